@@ -11,7 +11,7 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// acquire is for a node that is alone: no view is asked.
+// acquire takes over a grain without checking the cluster view. It is for single nodes.
 const acquire = `
 	INSERT INTO owner AS o (tenant, kind, id, epoch, activation, node, head, since)
 	VALUES ($1, $2, $3, 1, $4, $5, 0, now())
@@ -20,10 +20,9 @@ const acquire = `
 		since = excluded.since, released = false
 	RETURNING epoch, head`
 
-// Acquire implements storeapi.Store; with a view it is protocol.Acquire. It waits
-// for a write of the old owner that has begun, and no longer than that can take.
-// A lost answer is storeapi.ErrUnavailable: nobody holds the fence it made, and
-// acquiring again makes the next one.
+// Acquire implements storeapi.Store. With a view in the claim, it is protocol.Acquire. It waits for the
+// previous owner's write in flight, but no longer than such a write can take. A lost response is ErrUnavailable
+// rather than in doubt: nobody holds the fence that it created, and the next acquisition supersedes it.
 func (s *Store) Acquire(ctx context.Context, id storeapi.Identity, c storeapi.Claim) (storeapi.Fence, int64, error) {
 	if err := errors.Join(checkIdentity(id), checkText("node", c.Node)); err != nil {
 		return storeapi.Fence{}, 0, err
@@ -44,7 +43,7 @@ func (s *Store) Acquire(ctx context.Context, id storeapi.Identity, c storeapi.Cl
 		case err == nil:
 			return f, head, nil
 		case sqlState(err) == codeLockWait && time.Now().Before(deadline):
-			// A stopped process holds the row; its session ends within idleTimeout.
+			// A suspended process holds the row lock. Its session ends within idleTimeout, so retry.
 		case errors.Is(err, storeapi.ErrInDoubt):
 			return storeapi.Fence{}, 0, fmt.Errorf("%w: no response when acquiring %s: %s",
 				storeapi.ErrUnavailable, id, err.Error())
@@ -54,7 +53,7 @@ func (s *Store) Acquire(ctx context.Context, id storeapi.Identity, c storeapi.Cl
 	}
 }
 
-// acquireOn fills in the fence's epoch and the head.
+// acquireOn runs the acquisition, and sets f.Epoch and *head.
 func acquireOn(
 	ctx context.Context,
 	q querier,

@@ -2,10 +2,10 @@ package postgres
 
 import "context"
 
-// purpose is a reason to look at more than one tenant's rows.
+// purpose is a reason to access the rows of more than one tenant.
 type purpose string
 
-// All there are; a test knows which function has which.
+// These are all the permitted purposes. A test lists which function uses which.
 const (
 	forHealth      purpose = "what the database is and whether it answers"
 	forSecrets     purpose = "what all nodes share"
@@ -21,12 +21,12 @@ const (
 	forBackup      purpose = "backups of all tenants"
 )
 
-// across gives connections whose role sees the rows of all tenants. Whatever a
-// tenant's call leads to has a tenant, and goes by tenantPools.of instead.
+// crossTenant returns the pool whose role sees the rows of all tenants. Work on behalf of one tenant must use
+// tenantPools.forTenant instead.
 func (s *Store) crossTenant(purpose) *pool { return s.wide }
 
-// audited gives what reads and writes one tenant's part of the audit. Calls of
-// nobody known are of the tenant "", which row-level security lets nobody be.
+// auditPool returns the pool for one tenant's audit records. Unauthenticated calls are recorded under the
+// tenant "", which row-level security never matches, so they need the cross-tenant pool.
 func (s *Store) auditPool(tenant string) tenantPool {
 	if tenant == "" {
 		return tenantPool{pool: s.crossTenant(forAccesses)}
@@ -34,12 +34,12 @@ func (s *Store) auditPool(tenant string) tenantPool {
 	return s.commits.forTenant(tenant)
 }
 
-// row reads one row of a tenant; pgx.ErrNoRows when there is none.
+// queryRow reads one row as a tenant. It returns pgx.ErrNoRows if there is none.
 func (s *Store) queryRow(ctx context.Context, tenant, query string, args []any, dest ...any) error {
 	return queryRowOn(ctx, s.commits.forTenant(tenant), query, args, dest...)
 }
 
-// rowOf is row on connections of one's choice.
+// queryRowOn is queryRow on a given pool.
 func queryRowOn(ctx context.Context, p reader, query string, args []any, dest ...any) error {
 	var err error
 	outer := p.read(ctx, func(ctx context.Context, q querier) error {

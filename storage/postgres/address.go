@@ -11,16 +11,15 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// ErrPooler says that a connection pooler answers at the address of the database, and
-// keeps the settings of sessions to itself: their role above all, without which nothing
-// would keep tenants apart.
+// ErrPooler means that the database URL points to a connection pooler that drops session settings. These
+// include the session's role, on which tenant isolation depends.
 var ErrPooler = errors.New(
 	"postgres: the database URL points to a connection pooler (such as PgBouncer) that does not forward session " +
 		"settings; connect directly to PostgreSQL",
 )
 
-// checkSession tells whether sessions get the settings that the address is sent. db must
-// ask for row_security = off. A pooler refuses them, or is told to ignore them.
+// checkSession verifies that session settings reach the server. db must be configured with row_security = off.
+// A pooler either rejects such settings or is configured to ignore them.
 func checkSession(ctx context.Context, db *sql.DB) error {
 	var security string
 	err := db.QueryRowContext(ctx, `SELECT current_setting('row_security')`).Scan(&security)
@@ -37,8 +36,8 @@ func checkSession(ctx context.Context, db *sql.DB) error {
 	return nil
 }
 
-// checkSchema tells whether the login may make tables. From PostgreSQL 15 on only the
-// owner of a database may, unless somebody lets others.
+// checkSchema verifies that the login can create tables. Since PostgreSQL 15, only the database's owner can by
+// default.
 func checkSchema(ctx context.Context, db *sql.DB) error {
 	var login, database string
 	var schema sql.NullString

@@ -13,7 +13,7 @@ import (
 	"granary.dev/granary/storage/pgtest"
 )
 
-// E5: a start that no waiting can help ends, and says what to do.
+// E5: a startup error that retrying cannot fix ends the start, and says what to do.
 func TestE5_ALoginThatMayNotMakeTablesIsToldWhatToRun(t *testing.T) {
 	srv := dedicatedServer(t, pgtest.Options{})
 	for _, statement := range []string{`CREATE ROLE app LOGIN CREATEROLE PASSWORD 'app'`, `CREATE DATABASE kb`} {
@@ -32,7 +32,7 @@ func TestE5_ALoginThatMayNotMakeTablesIsToldWhatToRun(t *testing.T) {
 	openAt(t, url)
 }
 
-// pooler answers each connection as PgBouncer does that is not told of a setting.
+// pooler starts a fake PgBouncer that rejects unknown startup parameters.
 func pooler(t *testing.T) (address string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -73,7 +73,7 @@ func TestE5_APoolerThatRefusesSettingsIsNotWaitedFor(t *testing.T) {
 	}
 }
 
-// A pooler that ignores settings is as a server that was asked for none.
+// A pooler that ignores settings looks like a server that was not sent any.
 func TestE5_SessionsWithoutTheirSettingsAreNoticed(t *testing.T) {
 	pc, err := Config{URL: Secret(shared.Database(t))}.parse()
 	check(t, err)

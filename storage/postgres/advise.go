@@ -15,30 +15,30 @@ import (
 
 // Stable reasons of [Advice].
 const (
-	AdviceIndexMissing = "INDEX_MISSING" // one that the migrations made is gone, or was not finished
-	AdviceIndexUnused  = "INDEX_UNUSED"  // one that somebody added costs writes and serves no read
-	AdviceBloated      = "TABLE_BLOATED" // dead rows are not cleaned up in time
-	AdviceScanned      = "TABLE_SCANNED" // a large table is read as a whole again and again
+	AdviceIndexMissing = "INDEX_MISSING" // an index of the schema was dropped, or its build did not finish
+	AdviceIndexUnused  = "INDEX_UNUSED"  // a manually added index slows writes and is never read
+	AdviceBloated      = "TABLE_BLOATED" // dead rows are not vacuumed in time
+	AdviceScanned      = "TABLE_SCANNED" // a large table is scanned sequentially too often
 )
 
-// Advice is something that an operator can do for the database.
+// Advice is a recommendation for the database's operator.
 type Advice struct {
 	Reason    string
 	Subject   string // the index or table
-	Figure    string // what was counted
+	Figure    string // the statistics behind the advice
 	Message   string // what it means, and what to do
-	Statement string // does it
+	Statement string // SQL that applies the advice
 }
 
-// From which figures on something is worth a word. What is small costs nothing, and
-// autovacuum lets a fifth of a table die before it comes.
+// Thresholds for advice. Small tables cost little, and autovacuum by default waits until a fifth of a table's
+// rows are dead.
 const (
 	manyDead   = 10_000
 	deadShare  = .4
 	manyRows   = 50_000
 	manyScans  = 1_000
-	scanShare  = .05    // of all that is read of a table
-	manyWrites = 10_000 // for which an index nobody reads was kept up to date
+	scanShare  = .05    // sequential scans as a share of all scans
+	manyWrites = 10_000 // writes that maintained an unused index
 )
 
 var (
@@ -47,7 +47,7 @@ var (
 	createTablePattern = regexp.MustCompile(`(?m)^CREATE TABLE (\w+) \(`)
 )
 
-// made tells which tables and indexes the migrations make, an index with its definition.
+// migratedObjects returns the tables that the migrations create, and their indexes with definitions.
 func migratedObjects() (tables []string, indexes map[string]string, err error) {
 	indexes = make(map[string]string)
 	err = fs.WalkDir(migrations, ".", func(path string, d fs.DirEntry, err error) error {
@@ -69,8 +69,8 @@ func migratedObjects() (tables []string, indexes map[string]string, err error) {
 	return tables, indexes, err
 }
 
-// Advise looks at what the server counted, and tells what would make it faster.
-// Connections is how many it lets in.
+// Advise returns tuning advice based on the server's statistics, and the number of connections that the server
+// allows to non-superusers.
 func (s *Store) Advise(ctx context.Context) (out []Advice, connections int, err error) {
 	tables, indexes, err := migratedObjects()
 	if err != nil {
@@ -101,7 +101,7 @@ func (s *Store) Advise(ctx context.Context) (out []Advice, connections int, err 
 	return append(replication, out...), connections, err
 }
 
-// indexRow is an index of one of our tables, with what it served and what it cost.
+// indexRow holds the usage statistics of an index on one of the store's tables.
 type indexRow struct {
 	name, table     string
 	valid, enforces bool
@@ -169,11 +169,11 @@ func adviseIndexes(ctx context.Context, q querier, tables []string, missing map[
 	return out, nil
 }
 
-// tableRow is what the server counted of a table.
+// tableRow holds the server's statistics for a table.
 type tableRow struct {
 	name                           string
 	live, dead                     int64
-	vacuumed                       *time.Time // by itself; nil: never
+	vacuumed                       *time.Time // the last autovacuum; nil if never
 	scans, scanned, byIndex, bytes int64
 }
 
@@ -228,7 +228,7 @@ func (t tableRow) advise() (out []Advice) {
 	return out
 }
 
-// size prints bytes as people read them.
+// formatBytes formats a size in KiB or MiB.
 func formatBytes(bytes int64) string {
 	if bytes < 1<<20 {
 		return fmt.Sprintf("%d KiB", (bytes+1<<10-1)>>10)

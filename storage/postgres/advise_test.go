@@ -11,8 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// D3: what the server has counted becomes advice: each has its figure, and what it says to do
-// makes it go away.
+// D3: server statistics produce advice. Each item has a figure, and running its statement resolves it.
 func TestD3_AdviceFollowsFromWhatTheServerCounted(t *testing.T) {
 	url := shared.Database(t)
 	s := openAt(t, url)
@@ -34,7 +33,7 @@ func TestD3_AdviceFollowsFromWhatTheServerCounted(t *testing.T) {
 	for _, statement := range []string{
 		`ALTER TABLE wakeups SET (autovacuum_enabled = false)`,
 		`CREATE INDEX by_hand ON wakeups (kind)`,
-		`CREATE UNIQUE INDEX by_hand_too ON wakeups (tenant, kind, id, key)`, // it keeps a promise, used or not
+		`CREATE UNIQUE INDEX by_hand_too ON wakeups (tenant, kind, id, key)`, // enforces a constraint, so it is not unused
 		`INSERT INTO wakeups (tenant, kind, id, key, due) SELECT 'acme', 'kb', 'k', n::text, now() FROM generate_series(1, 30000) n`,
 		`DELETE FROM wakeups WHERE key::int > 5000`,
 		`DROP INDEX wakeups_due`,
@@ -45,7 +44,7 @@ func TestD3_AdviceFollowsFromWhatTheServerCounted(t *testing.T) {
 	}
 	want := []string{AdviceIndexUnused + " by_hand", AdviceIndexMissing + " wakeups_due", AdviceBloated + " wakeups"}
 	var out []Advice
-	for got := []string(nil); !slices.Equal(got, want); got = nil { // the server adds figures up beside the statements
+	for got := []string(nil); !slices.Equal(got, want); got = nil { // the server updates statistics asynchronously
 		check(t, t.Context().Err())
 		out = advice()
 		for _, a := range out {
@@ -99,7 +98,7 @@ func TestD3_TablesThatAreReadAsAWholeAreTold(t *testing.T) {
 	}
 }
 
-// The migrations are where the names come from: all that they make is in a new database.
+// The expected tables and indexes are parsed from the migrations.
 func TestD3_IndexesOfTheMigrationsAreKnown(t *testing.T) {
 	tables, indexes, err := migratedObjects()
 	check(t, err)

@@ -21,7 +21,7 @@ var ErrReplaced = errors.New("the database was replaced")
 // state away from the new server.
 type anchor struct {
 	systemRole string
-	ctx        context.Context // ends, with a cause that wraps ErrReplaced, when the store is cut off
+	ctx        context.Context // canceled, with a cause that wraps ErrReplaced, when the store is cut off
 	disconnect context.CancelCauseFunc
 
 	checking  sync.Mutex // one connection at a time examines an unknown server
@@ -39,7 +39,7 @@ func newAnchor(systemRole, heartbeat string) *anchor {
 	return a
 }
 
-// replace closes all connections and refuses new ones.
+// replace closes all connections and rejects new ones.
 func (a *anchor) replace(why string) error {
 	a.disconnect(fmt.Errorf("%w: %s", ErrReplaced, why))
 	return context.Cause(a.ctx)

@@ -12,10 +12,9 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// Append implements storeapi.Store. A batch that names a key already applied is
-// fenced: its holder decided on stale knowledge and must read again.
-// storeapi.ErrNotFound when it claims a blob that does not exist in the tenant
-// or belongs to another grain. Nothing is written in either case.
+// Append implements storeapi.Store. A batch with an idempotency key that was already applied returns ErrFenced,
+// because the owner decided on stale state and must reload. It returns ErrNotFound if the batch claims a blob
+// that does not exist in the tenant or belongs to another grain. Nothing is written in either case.
 func (s *Store) Append(ctx context.Context, f storeapi.Fence, b storeapi.Batch) error {
 	err := checkBatch(f, b)
 	if err == nil {
@@ -26,8 +25,8 @@ func (s *Store) Append(ctx context.Context, f storeapi.Fence, b storeapi.Batch) 
 	return err
 }
 
-// What a batch can carry besides moving the head. A statement is made for each
-// combination: most batches carry little, and what is not there costs nothing.
+// The optional parts of a batch. Each combination, or shape, has its own statement, so that a batch pays only
+// for the parts that it has.
 const (
 	withEvents = 1 << iota
 	withKeys
@@ -44,7 +43,7 @@ const (
 	appendShapes
 )
 
-// Each part takes the parameters it names (%d counts on from the first eight).
+// The SQL of each part. Parameters $1 to $8 are common to all; appendStatement numbers each %d from $9 on.
 const (
 	appendFence = `WITH fenced AS (
 	UPDATE owner SET head = head + $7::bigint, hash = CASE WHEN $7::bigint > 0 THEN $8::bytea ELSE hash END
@@ -65,7 +64,7 @@ const (
 		response = excluded.response, expires = excluded.expires
 	WHERE i.expires <= now() OR i.erasures <> excluded.erasures
 	RETURNING 1)`
-	// Only the holder writes wake-ups and counters, so their ctids cannot change meanwhile.
+	// Only the grain's owner writes wake-ups and counters, so their ctids cannot change concurrently.
 	appendClearWakeups = `, gone AS (
 	DELETE FROM wakeups WHERE ctid = ANY (ARRAY(
 		SELECT (SELECT ctid FROM wakeups WHERE tenant = $1 AND kind = $2 AND id = $3 AND key BETWEEN w.key AND w.key ORDER BY key)
@@ -80,7 +79,7 @@ const (
 	FROM fenced, unnest($%d::text[], $%d::text[], $%d::text[], $%d::timestamptz[]) AS d (key, name, reason, since)
 	ON CONFLICT (tenant, kind, id, key) DO UPDATE SET
 		name = excluded.name, reason = excluded.reason, since = excluded.since)`
-	// Sets and clears in one part: either list may be empty, and no name is in both.
+	// This part both sets and clears counters. Either list may be empty, and no name is in both.
 	appendCounters = `, uncounted AS (
 	DELETE FROM counters WHERE ctid = ANY (ARRAY(
 		SELECT (SELECT ctid FROM counters WHERE tenant = $1 AND kind = $2 AND id = $3 AND name = c.name)
@@ -114,7 +113,7 @@ const (
 	appendClaims           = ` WHEN NOT granary_claim_blobs_v1($1, $2, $3, $%d::text[]) THEN granary_refuse('` + codeBlob + `')`
 )
 
-// appendTexts are the statements of the shapes that were needed. The zero value is ready.
+// appendStatementCache caches the statement of each shape on first use. The zero value is ready to use.
 type appendStatementCache [appendShapes]atomic.Pointer[string]
 
 func (t *appendStatementCache) get(shape int) string {
@@ -159,7 +158,7 @@ func appendStatement(shape int) string {
 	return with.String() + " SELECT CASE" + checks.String() + " ELSE true END FROM fenced"
 }
 
-// appendBatch runs the statement; storeapi.ErrFenced when it found no row.
+// appendBatch runs the append statement. It returns ErrFenced if the owner row does not match.
 func (s *Store) appendBatch(ctx context.Context, q querier, f storeapi.Fence, b storeapi.Batch) error {
 	shape, args := appendArgs(f, b)
 	var done bool
@@ -170,5 +169,4 @@ func (s *Store) appendBatch(ctx context.Context, q querier, f storeapi.Fence, b 
 	return err
 }
 
-// isNoRows tells an empty answer.
 func isNoRows(err error) bool { return errors.Is(err, pgx.ErrNoRows) }

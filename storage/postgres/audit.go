@@ -137,7 +137,7 @@ type accessKey struct {
 	Seq            int64
 }
 
-// freshOf gives the records that were put: mostly all.
+// filterInserted returns the records of list that were inserted. Usually that is all of them.
 func filterInserted(list []storeapi.Access, put []accessKey) []storeapi.Access {
 	if len(put) == len(list) {
 		return list
@@ -252,8 +252,8 @@ func (s *Store) AuditTenants(ctx context.Context, after string, limit int) ([]st
 	)
 }
 
-// PutCheckpoint implements storeapi.AuditStore. The head is moved first: who is second
-// waits for its row and finds another number there.
+// PutCheckpoint implements storeapi.AuditStore. It advances the head first, so a concurrent writer waits for
+// that row and then finds that the number is taken.
 func (s *Store) PutCheckpoint(ctx context.Context, c storeapi.Checkpoint) error {
 	if err := checkText("tenant", c.Tenant, "key id", c.KeyID); err != nil {
 		return err

@@ -88,7 +88,7 @@ func appendArgs(f storeapi.Fence, b storeapi.Batch) (shape int, args []any) {
 	return shape, args
 }
 
-// lastHash is the hash the head has after the batch.
+// lastHash returns the journal's head hash after the batch.
 func lastHash(b storeapi.Batch) []byte {
 	if len(b.Events) == 0 {
 		return []byte{}
@@ -96,8 +96,8 @@ func lastHash(b storeapi.Batch) []byte {
 	return blob(b.Events[len(b.Events)-1].Hash)
 }
 
-// lastByKey gives each key once: the last setting of a key counts, and setting
-// wins over clearing. One statement cannot touch a row twice.
+// lastByKey deduplicates the keys to set and to clear, because one statement cannot change a row twice. The
+// last value of a key wins, and setting wins over clearing.
 func lastByKey[T any](rows []T, clear []string, key func(*T) string) (set []T, cleared []string) {
 	indexByKey := make(map[string]int, len(rows))
 	for i := range rows {
@@ -110,14 +110,14 @@ func lastByKey[T any](rows []T, clear []string, key func(*T) string) (set []T, c
 		set = append(set, rows[i])
 	}
 	for _, k := range clear {
-		if _, kept := indexByKey[k]; !kept && isText(k) { // what is no text was never set
+		if _, kept := indexByKey[k]; !kept && isText(k) { // an invalid key cannot have been set
 			cleared = append(cleared, k)
 		}
 	}
 	return set, cleared
 }
 
-// column picks one field of all rows.
+// column returns one field of each row, as an array parameter for unnest.
 func column[T, F any](rows []T, pick func(*T) F) []F {
 	out := make([]F, len(rows))
 	for i := range rows {
@@ -126,7 +126,7 @@ func column[T, F any](rows []T, pick func(*T) F) []F {
 	return out
 }
 
-// texts keeps an empty list from becoming NULL.
+// nonNilStrings turns nil into an empty list, which pgx would otherwise send as NULL.
 func nonNilStrings(list []string) []string {
 	if list == nil {
 		return []string{}
@@ -134,7 +134,7 @@ func nonNilStrings(list []string) []string {
 	return list
 }
 
-// orNull is NULL for the zero time.
+// orNull returns nil, which is sent as NULL, for the zero time.
 func orNull(t time.Time) *time.Time {
 	if t.IsZero() {
 		return nil
@@ -142,7 +142,7 @@ func orNull(t time.Time) *time.Time {
 	return &t
 }
 
-// blob keeps nil from becoming NULL.
+// blob turns nil into an empty slice, which pgx would otherwise send as NULL.
 func blob(b []byte) []byte {
 	if b == nil {
 		return []byte{}
@@ -150,7 +150,7 @@ func blob(b []byte) []byte {
 	return b
 }
 
-// checkBatch refuses batches that no holder may send: a mistake of the caller.
+// checkBatch rejects malformed batches, which are bugs in the caller.
 func checkBatch(f storeapi.Fence, b storeapi.Batch) error {
 	if err := checkFence(f); err != nil {
 		return err

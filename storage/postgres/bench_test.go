@@ -16,8 +16,8 @@ import (
 	"granary.dev/granary/storage/pgtest"
 )
 
-// The benchmarks run both stores in turns within one run, on the same disk and
-// with fsync: the figure to keep is the ratio.
+// benchStores opens a PostgreSQL and an embedded store on the same disk, with fsync. The benchmarks alternate
+// between them, and the meaningful result is the ratio.
 
 func benchStores(b *testing.B) (pg *Store, lite *embedded.Store) {
 	b.Helper()
@@ -33,7 +33,7 @@ func benchStores(b *testing.B) (pg *Store, lite *embedded.Store) {
 	return pg, lite
 }
 
-// turns runs a and b by turns and gives the median times.
+// alternate runs a and b in turns, and returns their median times.
 func alternate(a, b func()) (ta, tb time.Duration) {
 	var took [2][]time.Duration
 	for range 5 {
@@ -95,15 +95,15 @@ func (r *appendRun) run(b *testing.B, n int) {
 	wg.Wait()
 }
 
-// BenchmarkAppend: acknowledged appends of one 300-byte event per second at 1,
-// 16 and 64 writers, each with a grain of its own.
+// BenchmarkAppend measures acknowledged appends of one 300-byte event per second, with 1, 16 and 64 writers
+// that each have their own grain.
 func BenchmarkAppend(b *testing.B) {
 	for _, writers := range []int{1, 16, 64} {
 		b.Run(fmt.Sprint("writers=", writers), func(b *testing.B) {
 			pg, lite := benchStores(b)
 			p, l := newAppendRun(b, pg, writers), newAppendRun(b, lite, writers)
 			n := max(b.N, 10*writers)
-			p.run(b, 2*writers) // connections and plans
+			p.run(b, 2*writers) // warm up connections and plans
 			b.ResetTimer()
 			ta, tb := alternate(func() { p.run(b, n) }, func() { l.run(b, n) })
 			report(b, n/writers*writers, ta, tb)
@@ -135,8 +135,8 @@ func benchPut(b *testing.B, name string, n int, put func(s storeapi.ChunkStore, 
 	})
 }
 
-// BenchmarkPut: rows per second of chunks of 1 KB, in one statement and in several,
-// and of vectors of 384 dimensions.
+// BenchmarkPut measures rows written per second: 1 KB chunks, in one statement and in several, and vectors of
+// 384 dimensions.
 func BenchmarkPut(b *testing.B) {
 	for _, n := range []int{100, 2000} {
 		chunks := testChunks(n, 0)
@@ -157,8 +157,8 @@ func BenchmarkPut(b *testing.B) {
 	})
 }
 
-// BenchmarkActivate: what activating a small grain asks of the store: Acquire
-// (a durable commit), LoadSnapshot and the Events after it.
+// BenchmarkActivate measures the store calls that activate a small grain: Acquire (a durable commit),
+// LoadSnapshot and Events.
 func BenchmarkActivate(b *testing.B) {
 	pg, lite := benchStores(b)
 	grain := func(i int) storeapi.Identity {

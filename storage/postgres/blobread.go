@@ -14,9 +14,9 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// A reader of more than one part holds a lease on the bytes, so that it can
-// read on when the blob is deleted. It renews it as it reads; one that pauses
-// for longer than the lease may find them gone. PurgeDeleted overrides the lease.
+// The reader of a multi-part blob holds a lease on the parts, so that it can finish if the blob is deleted. It
+// renews the lease as it reads. If it pauses for longer than the lease, the parts may be removed. PurgeDeleted
+// overrides the lease.
 const (
 	readLease = "10 minutes"
 	renewRead = 3 * time.Minute
@@ -26,9 +26,8 @@ const leaseBlob = `
 	UPDATE blobs SET read_until = greatest(read_until, now() + interval '` + readLease + `')
 	WHERE tenant = $1 AND id = $2`
 
-// OpenBlob implements storeapi.BlobStore. Reading to the end verifies the
-// hash: storeapi.ErrCorrupt instead of io.EOF when the bytes have changed.
-// The reader needs no connection between two parts and does not end with ctx.
+// OpenBlob implements storeapi.BlobStore. Reading to the end verifies the hash, and returns ErrCorrupt instead
+// of io.EOF on a mismatch. The reader holds no connection between parts, and outlives ctx.
 func (s *Store) OpenBlob(ctx context.Context, tenant, id string) (io.ReadCloser, storeapi.BlobInfo, error) {
 	body, info, _, err := s.OpenSealedBlob(ctx, tenant, id)
 	return body, info, err
@@ -69,7 +68,7 @@ func (s *Store) OpenSealedBlob(
 		if err != nil {
 			return nil, none, nil, err
 		}
-		if !leased { // deleted since
+		if !leased { // deleted since the first query
 			return nil, none, nil, unknown
 		}
 	}
@@ -81,11 +80,11 @@ type blobReader struct {
 	ctx    context.Context
 	tenant string
 	info   storeapi.BlobInfo
-	hash   hash.Hash // nil: the bytes prove themselves
-	part   []byte    // what is left of the current part
-	next   int64     // number of the next
+	hash   hash.Hash // nil for an encrypted blob, which is authenticated when it is decrypted
+	part   []byte    // the unread rest of the current part
+	next   int64     // number of the next part
 	parts  int64
-	renew  time.Time // when the lease is due
+	renew  time.Time // when to renew the lease
 	closed bool
 }
 
@@ -139,7 +138,7 @@ func (r *blobReader) load() error {
 	return err
 }
 
-// Close implements io.Closer. The lease runs out by itself.
+// Close implements io.Closer. It leaves the lease to expire.
 func (r *blobReader) Close() error {
 	r.closed, r.part = true, nil
 	return nil

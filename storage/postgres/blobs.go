@@ -18,8 +18,7 @@ import (
 	"granary.dev/granary/storage/backup"
 )
 
-// blobPart is the size of one part of a blob, in bytes: what a reader and a
-// writer hold in memory.
+// blobPart is the size of one part of a blob, in bytes. A reader or writer holds one part in memory.
 const blobPart = backup.BlobPartSize
 
 // CreateBlob implements storeapi.BlobStore.
@@ -51,13 +50,12 @@ func (s *Store) createBlob(ctx context.Context, tenant string, sum hash.Hash) (*
 	if err != nil {
 		return nil, fmt.Errorf("postgres: new blob id: %w", err)
 	}
-	// Parts are written whatever becomes of ctx: who gives up calls Abort.
+	// Write has no context, and must not fail because this one ended. Callers cancel with Abort.
 	return &blobWriter{s: s, ctx: context.WithoutCancel(ctx), tenant: tenant, id: id.String(), hash: sum}, nil
 }
 
-// blobWriter writes a part whenever it has one. The row of the blob comes with
-// the first part and is not ready before Commit; one that is never committed
-// is collected like any that nobody claims.
+// blobWriter stores each part as soon as it is full. The blob's row is inserted with the first part, and is
+// marked ready by Commit. A blob that is never committed is garbage collected like any unclaimed blob.
 type blobWriter struct {
 	s      *Store
 	ctx    context.Context
@@ -65,11 +63,11 @@ type blobWriter struct {
 	id     string
 
 	mu       sync.Mutex
-	hash     hash.Hash // nil: the bytes prove themselves
+	hash     hash.Hash // nil for an encrypted blob, which is authenticated when it is decrypted
 	size     int64
 	part     []byte
 	parts    int64
-	writeErr error // of a write: what follows would be incomplete
+	writeErr error // the first failed write; the blob cannot be completed after it
 	finished bool
 }
 
@@ -100,7 +98,7 @@ func (w *blobWriter) Write(p []byte) (int, error) {
 	return n, w.writeErr
 }
 
-// reserve makes room for size bytes, by doubling, and never for more than a part.
+// reserve grows the buffer to hold size bytes. It doubles the capacity, up to one part.
 func (w *blobWriter) reserve(size int) {
 	if size > cap(w.part) {
 		grown := make([]byte, len(w.part), min(blobPart, max(size, 2*cap(w.part), 4096)))
@@ -109,7 +107,7 @@ func (w *blobWriter) reserve(size int) {
 	}
 }
 
-// flush writes a full part; the first makes the row.
+// flush writes a full part. The first flush also inserts the blob's row.
 func (w *blobWriter) flush() error {
 	query := `
 		INSERT INTO blob_parts (tenant, id, part, data)
@@ -156,8 +154,8 @@ func (w *blobWriter) CommitSealed(ctx context.Context, size int64, note []byte) 
 	return w.commit(ctx, storeapi.BlobInfo{ID: w.id, Size: size}, blob(note))
 }
 
-// commit writes the last part and the row's readiness in one statement; a blob of
-// one part is made by it as a whole.
+// commit writes the last part and marks the blob ready, in one statement. For a single-part blob, that
+// statement also inserts the row.
 func (w *blobWriter) commit(ctx context.Context, info storeapi.BlobInfo, note []byte) error {
 	if w.finished {
 		return errBlobFinished
@@ -196,7 +194,7 @@ func (w *blobWriter) Abort() {
 	w.discard()
 }
 
-// discard removes the parts that were written, or leaves them to the collection.
+// discard removes the parts that were written. If that fails, garbage collection removes them.
 func (w *blobWriter) discard() {
 	if w.parts == 0 && w.writeErr == nil {
 		return
@@ -213,7 +211,7 @@ func (s *Store) DeleteBlob(ctx context.Context, tenant, id string) error {
 	if err := checkKeys("tenant", tenant); err != nil {
 		return err
 	}
-	if uuid.Validate(id) != nil { // not one of ours: unknown
+	if uuid.Validate(id) != nil { // no blob can have such an ID
 		return ctx.Err()
 	}
 	var unleased bool // it exists and has no read lease
@@ -257,8 +255,8 @@ func (s *Store) ClaimedBlobs(ctx context.Context, id storeapi.Identity, after st
 	)
 }
 
-// purgeBlob removes a deleted blob, its parts first. A part that a writer adds
-// meanwhile keeps the row, for the next collection.
+// purgeBlob removes a deleted blob, starting with its parts. If a writer adds a part concurrently, the row
+// stays until the next garbage collection.
 func (s *Store) purgeBlob(ctx context.Context, tenant, id string) error {
 	err := execInBatches(ctx, s.bulk.forTenant(tenant), partBatchSize, `
 		DELETE FROM blob_parts WHERE tenant = $1 AND id = $2 AND part < (

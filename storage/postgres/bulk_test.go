@@ -25,7 +25,7 @@ func TestC3_BlobIsStreamedInPartsAndNeverWholeInMemory(t *testing.T) {
 	w, err := s.CreateBlob(t.Context(), "acme")
 	check(t, err)
 	defer w.Abort()
-	piece := bytes.Repeat([]byte("0123456789abcdef"), 10_000) // 160,000 bytes: no part ends with it
+	piece := bytes.Repeat([]byte("0123456789abcdef"), 10_000) // 160,000 bytes: not aligned with parts
 	const pieces = 20
 	for range pieces {
 		_, err := w.Write(piece)
@@ -42,7 +42,7 @@ func TestC3_BlobIsStreamedInPartsAndNeverWholeInMemory(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	r, _, err := s.OpenBlob(ctx, "acme", info.ID)
 	check(t, err)
-	cancel() // the reader reads on
+	cancel() // the reader outlives its context
 	n := 0
 	buf := make([]byte, 1000)
 	for err == nil {
@@ -144,7 +144,7 @@ func TestUploadThatDiedIsCollected(t *testing.T) {
 	if n := count(t, s, `SELECT count(*) FROM blob_parts`); n != 0 {
 		t.Fatalf("%d parts remain", n)
 	}
-	if _, err := w.Commit(t.Context()); !errors.Is(err, storeapi.ErrUnavailable) { // it was only slow
+	if _, err := w.Commit(t.Context()); !errors.Is(err, storeapi.ErrUnavailable) { // the writer was slow, not dead
 		t.Fatal(err)
 	}
 }
@@ -152,7 +152,7 @@ func TestUploadThatDiedIsCollected(t *testing.T) {
 func TestOneNodeCollectsAtATime(t *testing.T) {
 	url := shared.Database(t)
 	a, b := openAt(t, url), openAt(t, url)
-	collectAt(t, a, time.Now()) // the collections at the start are over, or wait for nobody
+	collectAt(t, a, time.Now()) // wait until the collections at startup are over
 	c, err := superuserPool(t, a.bulk).conn(t.Context())
 	check(t, err)
 	for locked := false; !locked; {
@@ -179,7 +179,7 @@ func TestInterruptedErasureAndIndexAreFinishedByTheCollection(t *testing.T) {
 			s.bulk,
 		).write(
 			t.Context(),
-			func(ctx context.Context, q querier) error { // and then the node died
+			func(ctx context.Context, q querier) error { // as if the node died after this step
 				_, err := markErasedOn(ctx, q, f)
 				return err
 			},

@@ -20,16 +20,16 @@ import (
 	"granary.dev/granary/internal/testkit/testsize"
 )
 
-// childEnv makes the test binary the old owner: a process of its own, which
-// can be stopped. It writes in a transaction, says so, waits for a line and then
-// tries to commit.
+// childEnv makes the test binary act as the old owner, in a process that can be suspended. It writes in a
+// transaction, prints a line, waits for a line on stdin, and then tries to commit.
 const childEnv = "GRANARY_TEST_POSTGRES_CHILD"
 
 type childTask struct {
 	URL   string
 	Fence storeapi.Fence
-	Scope *storeapi.Scope // where it writes chunks; nil: it appends
-	// Linger keeps its session open until the test ends it. Otherwise the server does, as for a node.
+	Scope *storeapi.Scope // the scope to write chunks to; if nil, it appends an event
+	// Linger keeps the session open until the test ends it. Otherwise the server's idle timeout does, as for a
+	// node.
 	Linger bool
 }
 
@@ -69,7 +69,7 @@ func childRun(task string) string {
 	if err != nil {
 		return err.Error()
 	}
-	_, err = c.Exec(ctx, "BEGIN; SET idle_in_transaction_session_timeout = 0") // however long the write takes
+	_, err = c.Exec(ctx, "BEGIN; SET idle_in_transaction_session_timeout = 0") // no timeout while it writes
 	if err = errors.Join(err, do.write(ctx, c)); err == nil && !do.Linger {
 		_, err = c.Exec(ctx, "RESET idle_in_transaction_session_timeout")
 	}
@@ -84,12 +84,12 @@ func childRun(task string) string {
 	return "committed"
 }
 
-// stopped is an old owner that was stopped in the middle of a write.
+// stoppedWriter is an old owner that was suspended in the middle of a write.
 type stoppedWriter struct {
 	cmd     *exec.Cmd
 	in      io.Writer
 	stdout  *bufio.Reader
-	session int32 // process id at the server
+	session int32 // the PID of its backend on the server
 }
 
 func stopWriter(t *testing.T, do childTask) *stoppedWriter {
@@ -112,7 +112,7 @@ func stopWriter(t *testing.T, do childTask) *stoppedWriter {
 	return p
 }
 
-// wake lets it go on, and gives how its commit ended.
+// wake resumes the process, and returns the outcome of its commit.
 func (p *stoppedWriter) wake(t *testing.T) string {
 	t.Helper()
 	check(t, p.cmd.Process.Signal(syscall.SIGCONT))
@@ -135,11 +135,11 @@ func TestE5_StoppedOwnerInATransactionDoesNotBlockTheTakeover(t *testing.T) {
 			id := storeapi.Identity{Kind: "kb", Tenant: "acme", ID: name}
 			f, _, err := s.Acquire(t.Context(), id, storeapi.Claim{Node: "old#1"})
 			check(t, err)
-			before := time.Now() // the session of the old owner is idle from some time after
+			before := time.Now() // the old owner's session becomes idle after this
 			child := stopWriter(t, childTask{URL: url, Fence: f})
 			renewals := make(chan error, 1)
 			go func() { renewals <- renewWhile(t.Context(), s, idleTimeout) }()
-			next, head, err := s.Acquire(t.Context(), id, claim) // it gives up after commitTimeout
+			next, head, err := s.Acquire(t.Context(), id, claim) // retries for up to commitTimeout
 			if check(t, err); head != 0 || next.Epoch != f.Epoch+1 {
 				t.Fatalf("acquired %+v at head %d", next, head)
 			}

@@ -10,8 +10,8 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// DeleteAttempts implements storeapi.ChunkStore. Each attempt goes in one
-// transaction, with the vectors that no chunk of the scope refers to any more.
+// DeleteAttempts implements storeapi.ChunkStore. Each attempt is deleted in one transaction, together with the
+// vectors that no remaining chunk of the scope refers to.
 func (s *Store) DeleteAttempts(ctx context.Context, sc storeapi.Scope, attempts []string) (int, error) {
 	if err := checkScope(sc); err != nil {
 		return 0, err
@@ -41,8 +41,7 @@ func deleteAttemptOn(ctx context.Context, tx querier, sc storeapi.Scope, attempt
 	return err
 }
 
-// dropAttempt removes an attempt under the scope's lock and tells how many
-// chunks it had.
+// dropAttempt removes an attempt and returns its number of chunks. The caller holds the scope's lock.
 func dropAttempt(ctx context.Context, tx querier, sc storeapi.Scope, attempt string) (int, error) {
 	_, err := tx.Exec(ctx, `DELETE FROM attempts WHERE tenant = $1 AND uid = $2 AND attempt = $3`,
 		sc.Tenant, sc.UID, attempt)
@@ -56,8 +55,8 @@ func dropAttempt(ctx context.Context, tx querier, sc storeapi.Scope, attempt str
 	return n, dropVectors(ctx, tx, sc, hashes)
 }
 
-// lockScope takes the scope's lock alone, in a statement of its own: those after
-// it see what was committed until then, and so all of the writers it waited for.
+// lockScope takes the scope's lock exclusively. It is a separate statement, so that the following statements
+// get a snapshot that includes the writers that it waited for.
 func lockScope(ctx context.Context, q querier, sc storeapi.Scope) error {
 	_, err := q.Exec(ctx, `SELECT pg_advisory_xact_lock($1)`, scopeLock(sc))
 	return err
@@ -114,8 +113,8 @@ func dropVectors(ctx context.Context, tx querier, sc storeapi.Scope, hashes []st
 	return err
 }
 
-// DeleteScope implements storeapi.ChunkStore: the vectors first, in steps, as
-// no deletion of chunks then needs to ask which are still referred to.
+// DeleteScope implements storeapi.ChunkStore. It deletes the vectors first, in batches, so that deleting the
+// chunks finds no vectors whose references need checking.
 func (s *Store) DeleteScope(ctx context.Context, sc storeapi.Scope) (chunks, vectors int, err error) {
 	if err := checkScope(sc); err != nil {
 		return 0, 0, err

@@ -9,7 +9,7 @@ import (
 	"granary.dev/granary/storage/internal/codec"
 )
 
-// chunkColumns is what scanChunk reads.
+// chunkColumns are the columns that scanChunk expects.
 const chunkColumns = `c.ordinal, c.hash, c.model, c.start_at, c.end_at, c.page, c.kind, c.language, c.headings, c.text, c.layout`
 
 func scanChunk(row pgx.CollectableRow, more ...any) (storeapi.Chunk, error) {
@@ -92,8 +92,9 @@ func (s *Store) CountChunks(
 	return chunks, embedded, err
 }
 
-// AttemptsOf implements storeapi.ChunkStore. Having had the scope's lock for a
-// moment, alone, is enough: a writer that gets it later looks at its fence later.
+// AttemptsOf implements storeapi.ChunkStore. It briefly takes the scope's lock exclusively, to wait for
+// previous owners' writes. That is enough, because a writer that gets the lock later also checks its fence
+// later.
 func (s *Store) AttemptsOf(ctx context.Context, sc storeapi.Scope) ([]storeapi.Attempt, error) {
 	if err := checkScope(sc); err != nil {
 		return nil, err

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// partRows and partBytes bound one statement that writes chunks. What fits
-	// into one goes in one round trip; more goes in a transaction.
+	// partRows and partBytes bound one statement that writes chunks. An attempt that fits is written in one
+	// round trip, and a larger one in a transaction.
 	partRows  = 512
 	partBytes = 512 << 10
 	// vectorRows and vectorBytes bound one statement that writes vectors.
@@ -20,19 +20,17 @@ const (
 	vectorBytes = 1 << 20
 )
 
-// scopeLock is the advisory lock of a scope. Who writes chunks or vectors shares
-// it until the commit. Who removes vectors has it alone: a vector must not go
-// while a chunk that refers to it is being committed. Two scopes may share a
-// number; then they wait for each other for nothing.
+// scopeLock returns the advisory lock of a scope. Writers of chunks and vectors hold it shared until they
+// commit. Deleting vectors takes it exclusively, because a vector must not be removed while a chunk that refers
+// to it is being committed. A hash collision between scopes only causes needless waiting.
 func scopeLock(sc storeapi.Scope) int64 {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte("chunks\x00" + sc.Tenant + "\x00" + sc.UID)) // never fails
 	return int64(h.Sum64())
 }
 
-// guard is the lock and then the fence. Writers of an earlier owner have both, or
-// neither: who has the lock alone, at any time after a takeover, has waited
-// for all that ever got it under a fence from before.
+// scopeGuard takes the scope's lock and then checks the fence. Because of this order, taking the lock
+// exclusively at any time after a takeover waits for every writer that passed an earlier fence.
 const scopeGuard = `granary_guard_v1($1, $2, $3, $4, $5, $6, $7)`
 
 func scopeGuardArgs(f storeapi.Fence, sc storeapi.Scope, exclusive bool, more ...any) []any {
@@ -40,8 +38,7 @@ func scopeGuardArgs(f storeapi.Fence, sc storeapi.Scope, exclusive bool, more ..
 	return append([]any{scopeLock(sc), exclusive, id.Tenant, id.Kind, id.ID, f.Epoch, f.Activation}, more...)
 }
 
-// putNewChunks writes the chunks of an attempt not seen before; no row when it
-// is there already.
+// putNewChunks writes the chunks of a new attempt. It returns no row if the attempt already exists.
 const putNewChunks = `WITH guard AS MATERIALIZED (
 	SELECT ` + scopeGuard + `
 ), a AS (
@@ -60,8 +57,7 @@ const insertChunks = `
 	SELECT $1, $2, $3, c.* FROM unnest($4::bigint[], $5::text[], $6::text[], $7::bigint[], $8::bigint[], $9::bigint[],
 		$10::smallint[], $11::text[], $12::text[], $13::bytea[], $14::text[]) AS c`
 
-// PutChunks implements storeapi.ChunkStore: all or nothing, and readers see the
-// old chunks until the commit.
+// PutChunks implements storeapi.ChunkStore. It is atomic, and readers see the old chunks until the commit.
 func (s *Store) PutChunks(ctx context.Context, f storeapi.Fence, a storeapi.Attempt, chunks []storeapi.Chunk) error {
 	if err := checkAttempt(f, a, chunks); err != nil {
 		return err
@@ -96,7 +92,7 @@ func putNewChunksOn(
 	return isNew, err
 }
 
-// cutPart takes as many chunks as one statement may write, at least one.
+// nextChunkBatch returns the leading chunks that fit into one statement, and at least one.
 func nextChunkBatch(rows []storeapi.Chunk) []storeapi.Chunk {
 	size := 0
 	for n, c := range rows {
@@ -127,10 +123,9 @@ func chunkColumnsOf(c []storeapi.Chunk) []any {
 	}
 }
 
-// replaceChunks writes what may replace an older attempt, and removes the vectors
-// that only the old chunks referred to. It uses no COPY: a process that is
-// stopped between two statements loses its session, and with it the lock, after
-// idleTimeout, whereas the server waits for the data of a COPY for ever.
+// replaceChunks writes an attempt that may already exist, and removes the vectors that only its old chunks
+// referred to. It does not use COPY: a process that is suspended between two statements loses its session and
+// the lock after idleTimeout, but the server waits for the data of a COPY forever.
 func replaceChunks(ctx context.Context, tx querier, f storeapi.Fence, a storeapi.Attempt, rows []storeapi.Chunk) error {
 	var known bool
 	err := tx.QueryRow(ctx, `SELECT EXISTS (SELECT 1 FROM attempts WHERE tenant = $1 AND uid = $2 AND attempt = $3)`,
@@ -169,13 +164,13 @@ func replaceChunks(ctx context.Context, tx querier, f storeapi.Fence, a storeapi
 			return err
 		}
 	}
-	if !known { // another one may have come between: its vectors stay until the scope goes
+	if !known { // the lock is only shared; vectors of a concurrent write stay until the scope is deleted
 		return nil
 	}
 	return dropVectors(ctx, tx, a.Scope, hashes)
 }
 
-// checkAttempt refuses what a caller may not send.
+// checkAttempt validates an attempt and its chunks.
 func checkAttempt(f storeapi.Fence, a storeapi.Attempt, chunks []storeapi.Chunk) error {
 	if err := errors.Join(checkWriter(f, a.Scope), checkKeys("attempt", a.ID, "document", a.Document)); err != nil {
 		return err

@@ -14,7 +14,7 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// own gives the fence of a grain that nobody takes over.
+// acquireFence returns the fence of a grain that is never taken over.
 func acquireFence(t testing.TB, s storeapi.Store) storeapi.Fence {
 	t.Helper()
 	f, _, err := s.Acquire(
@@ -42,7 +42,7 @@ func testChunks(n, from int) []storeapi.Chunk {
 func TestC4_TextOfAnyBytesComesBack(t *testing.T) {
 	s := openAt(t, shared.Database(t))
 	sc := storeapi.Scope{Tenant: "acme", UID: "u"}
-	for _, n := range []int{1, partRows + 1} { // both ways to write
+	for _, n := range []int{1, partRows + 1} { // one statement, and a transaction
 		a := storeapi.Attempt{Scope: sc, Document: "d", ID: fmt.Sprint(n)}
 		check(t, s.PutChunks(t.Context(), acquireFence(t, s), a, testChunks(n, 0)))
 		got, err := s.Chunks(t.Context(), sc, a.ID, -1, 1)
@@ -72,8 +72,7 @@ func putTestVectors(ctx context.Context, s *Store, f storeapi.Fence, sc storeapi
 	return s.PutVectors(ctx, f, sc, "m", v)
 }
 
-// A chunk that was written is a promise: the vectors it refers to stay,
-// whoever deletes another attempt with the same text meanwhile.
+// The vectors of a committed chunk survive the concurrent deletion of another attempt with the same text.
 func TestINV9_DeletionBesideWritingNeverTakesAVectorInUse(t *testing.T) {
 	s := openAt(t, shared.Database(t))
 	sc := storeapi.Scope{Tenant: "acme", UID: "u"}
@@ -108,8 +107,7 @@ func TestINV9_DeletionBesideWritingNeverTakesAVectorInUse(t *testing.T) {
 	}
 }
 
-// waitsFor tells when an operation of the store waits for the session that
-// holds tx, or has ended.
+// waitsFor blocks until a store operation either waits for the session of tx or ends, and reports which.
 func waitsFor(t *testing.T, s *Store, tx pgx.Tx, ended <-chan error) (waits bool, err error) {
 	t.Helper()
 	return waitsForSession(t, s, int32(tx.Conn().PgConn().PID()), ended)
@@ -132,9 +130,9 @@ func waitsForSession(t *testing.T, s *Store, session int32, ended <-chan error) 
 	}
 }
 
-// The two orders in which a deletion and a writer of the same text can meet.
+// A deletion and a write of the same text are tested in both orders.
 func TestINV9_WriterAndDeletionOfTheSameTextWaitForEachOther(t *testing.T) {
-	for _, n := range []int{20, partRows + 20} { // both ways to write
+	for _, n := range []int{20, partRows + 20} { // one statement, and a transaction
 		s := openAt(t, shared.Database(t))
 		sc := storeapi.Scope{Tenant: "acme", UID: "u"}
 		f := acquireFence(t, s)
@@ -150,7 +148,7 @@ func TestINV9_WriterAndDeletionOfTheSameTextWaitForEachOther(t *testing.T) {
 		}
 		ended := make(chan error, 1)
 
-		// The deletion has removed all and not committed: the writer waits, and then sees what is left.
+		// The deletion is uncommitted: the writer waits, and then finds no vectors.
 		old, tx := begin("old")
 		check(t, deleteAttemptOn(t.Context(), tx, sc, old.ID, new(int)))
 		next := storeapi.Attempt{Scope: sc, Document: "d", ID: "next"}
@@ -163,7 +161,7 @@ func TestINV9_WriterAndDeletionOfTheSameTextWaitForEachOther(t *testing.T) {
 			t.Fatalf("%d embedded, %v", embedded, err)
 		}
 
-		// The writer has written and not committed: the deletion waits, and keeps the vectors.
+		// The write is uncommitted: the deletion waits, and keeps the vectors.
 		check(t, putTestVectors(t.Context(), s, f, sc, 0, n))
 		second, tx := begin("second")
 		last := storeapi.Attempt{Scope: sc, Document: "d", ID: "last"}

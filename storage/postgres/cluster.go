@@ -10,11 +10,10 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// Renew makes or extends a node's lease and surveys those of all members:
-// protocol.Renew and protocol.Look as one statement. Every view that was
-// committed before the lease's time began is the one given, or an earlier one
-// than that. Errors: protocol.ErrFinal, storeapi.ErrUnavailable, and
-// storeapi.ErrInDoubt when the lease may have been extended.
+// Renew creates or extends a node's lease and surveys the leases of all members: protocol.Renew and
+// protocol.Look in one statement. The returned view is at least as new as any view that was committed before
+// the lease began. Errors: protocol.ErrFinal, ErrUnavailable, and ErrInDoubt if the lease may have been
+// extended.
 func (s *Store) Renew(ctx context.Context, r protocol.RenewRequest) (protocol.View, protocol.Survey, error) {
 	var view *protocol.View
 	var survey protocol.Survey
@@ -76,9 +75,8 @@ func renewOn(ctx context.Context, q querier, r protocol.RenewRequest, ttl time.D
 	return view, s, nil
 }
 
-// Swap commits next in place of the view before it: protocol.Swap. Errors:
-// protocol.ErrConflict, ErrNoLease and ErrLeaseHeld, storeapi.ErrUnavailable, and
-// storeapi.ErrInDoubt when next may be the view now.
+// Swap replaces the previous view with next, as protocol.Swap specifies. Errors: protocol.ErrConflict,
+// ErrNoLease, ErrLeaseHeld, ErrUnavailable, and ErrInDoubt if next may have been committed.
 func (s *Store) Swap(ctx context.Context, next protocol.View, by protocol.NodeID) (protocol.View, error) {
 	c, err := encodeView(next)
 	if err = errors.Join(err, checkNode(by), checkText("fingerprint", next.Fingerprint)); err != nil {
@@ -106,7 +104,7 @@ func swapOn(
 	return at.UTC(), err
 }
 
-// View reads the view as it is now; the zero view when there is none.
+// View returns the current cluster view, or the zero view if there is none.
 func (s *Store) View(ctx context.Context) (protocol.View, error) {
 	var version int64
 	var body []byte
@@ -124,9 +122,8 @@ func (s *Store) View(ctx context.Context) (protocol.View, error) {
 	return *view, nil
 }
 
-// Secret gives the value kept under a name for all nodes. Where there is none
-// yet, made is asked for one; of several nodes that do so at once, all get the
-// same.
+// Secret returns a named value that all nodes share, and creates it with generate if it does not exist. Nodes
+// that race to create it all get the same value.
 func (s *Store) Secret(ctx context.Context, name string, generate func() ([]byte, error)) ([]byte, error) {
 	if err := checkKeys("name", name); err != nil {
 		return nil, err
@@ -143,7 +140,7 @@ func (s *Store) Secret(ctx context.Context, name string, generate func() ([]byte
 	}
 	err = execute(ctx, s.crossTenant(forSecrets),
 		`INSERT INTO cluster_secret (name, value) VALUES ($1, $2) ON CONFLICT (name) DO NOTHING`, name, blob(fresh))
-	if err != nil && !errors.Is(err, storeapi.ErrInDoubt) { // in doubt: the row tells
+	if err != nil && !errors.Is(err, storeapi.ErrInDoubt) { // the read below resolves an in-doubt commit
 		return nil, err
 	}
 	if err := queryRowOn(ctx, s.crossTenant(forSecrets), find, []any{name}, &value); !isNoRows(err) {
@@ -152,7 +149,7 @@ func (s *Store) Secret(ctx context.Context, name string, generate func() ([]byte
 	return nil, fmt.Errorf("%w: secret %s was not stored", storeapi.ErrUnavailable, name)
 }
 
-// checkNode refuses an id that could not be read back.
+// checkNode rejects a node ID that could not be parsed back.
 func checkNode(id protocol.NodeID) error {
 	if _, err := protocol.ParseNodeID(id.String()); err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)

@@ -13,8 +13,8 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// BenchmarkCluster: p50 and p99 of what a cluster of ten asks of the store, with
-// fsync, one call after the other and 16 at a time.
+// BenchmarkCluster measures p50 and p99 of the store calls of a ten-node cluster, with fsync, sequentially and
+// with 16 concurrent callers.
 func BenchmarkCluster(b *testing.B) {
 	pg, _ := benchStores(b)
 	names := make([]string, 10)

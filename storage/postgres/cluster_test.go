@@ -39,7 +39,7 @@ func startCluster(t testing.TB, s *Store, names ...string) protocol.View {
 	return v
 }
 
-// longPlaced claims a grain that has been placed on the node for an hour.
+// longPlaced returns a claim for a grain that has been placed on the node for an hour.
 func longPlaced(v protocol.View, name string) storeapi.Claim {
 	return storeapi.Claim{
 		Node:      nodeID(name).String(),
@@ -49,7 +49,7 @@ func longPlaced(v protocol.View, name string) storeapi.Claim {
 	}
 }
 
-// later is as if d had passed for all leases and the view.
+// advanceTime moves the timestamps of all leases and the view back, as if d had passed.
 func advanceTime(t testing.TB, s *Store, d time.Duration) {
 	t.Helper()
 	check(t, s.leases.write(t.Context(), func(ctx context.Context, q querier) error {
@@ -105,7 +105,7 @@ func TestViewIsThereForWhoComesFirstAndForEveryStore(t *testing.T) {
 	v, err = s.Swap(t.Context(), v, nodeID("a"))
 	check(t, err)
 	other := openWithLongTimeouts(t, url, longTimeout)
-	for range 2 { // read whole, and known already
+	for range 2 { // first uncached, then cached
 		got, survey, err := other.Renew(t.Context(), protocol.RenewRequest{
 			Node:    nodeID("c"),
 			Addr:    "c:7947",
@@ -118,8 +118,7 @@ func TestViewIsThereForWhoComesFirstAndForEveryStore(t *testing.T) {
 	}
 }
 
-// A field that the protocol adds and the stored form lacks would be lost with
-// the next change of the view.
+// A field of protocol.View that the stored form lacks would be lost with the next change of the view.
 func TestEveryFieldOfAViewIsStored(t *testing.T) {
 	v := protocol.View{Members: make([]protocol.Member, 1), Overrides: make([]protocol.Override, 1)}
 	fill(reflect.ValueOf(&v).Elem())
@@ -131,7 +130,7 @@ func TestEveryFieldOfAViewIsStored(t *testing.T) {
 	}
 }
 
-// fill gives every field a value that is not zero.
+// fill sets every field to a non-zero value.
 func fill(v reflect.Value) {
 	switch _, isTime := v.Interface().(time.Time); {
 	case isTime:
@@ -186,11 +185,10 @@ func TestSecretIsTheSameForAllWhoAskAtOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := stores[0].Secret(t.Context(), "dev-key", func() ([]byte, error) { return nil, failing })
-	check(t, err) // nobody is asked for one that is there
+	check(t, err) // the generator is not called for an existing secret
 }
 
-// The commits and bulk data of a node may wait for each other; its lease must
-// not wait for them.
+// A node's commits and bulk writes may wait for each other, but its lease renewal must not wait for them.
 func TestE5_RenewalDoesNotWaitBehindCommitsAndBulkData(t *testing.T) {
 	s := openWithLongTimeouts(t, shared.Database(t), longTimeout)
 	startCluster(t, s, "a", "b")
@@ -214,7 +212,7 @@ func TestE5_RenewalDoesNotWaitBehindCommitsAndBulkData(t *testing.T) {
 	}
 }
 
-// A session that holds what renewals need is given up on within their time.
+// A renewal that is blocked by another session's lock fails within its timeout.
 func TestE5_RenewalEndsWithinItsTime(t *testing.T) {
 	url := shared.Database(t)
 	s := openAt(t, url)
@@ -226,7 +224,7 @@ func TestE5_RenewalEndsWithinItsTime(t *testing.T) {
 	check(t, err)
 	_, err = c.Exec(t.Context(), "SELECT granary_view_lock_v1(true)")
 	check(t, err)
-	for try := 1; ; try++ { // a machine that stands still spoils one measurement, a wrong limit all
+	for try := 1; ; try++ { // retried: a stalled machine spoils one measurement, a wrong timeout all of them
 		start := time.Now()
 		_, _, err = s.Renew(t.Context(), renewal("a"))
 		took := time.Since(start)
@@ -243,8 +241,8 @@ func TestE5_RenewalEndsWithinItsTime(t *testing.T) {
 	check(t, err)
 }
 
-// renewWhile renews and takes the lock that a change of the view takes, for a
-// time: nothing that waits for an owner row may hold these up.
+// renewWhile repeatedly renews a lease and takes the exclusive view lock, for d. A session that waits for an
+// owner row must block neither.
 func renewWhile(ctx context.Context, s *Store, d time.Duration) error {
 	for start := time.Now(); time.Since(start) < d; {
 		_, _, err := s.Renew(ctx, renewal("old"))
@@ -331,7 +329,7 @@ func TestMalformedNodesAndViewsAreRefusedBeforeTheyAreSent(t *testing.T) {
 	}
 }
 
-// readLeases reads all rows of the leases.
+// readLeases reads all of node_lease.
 func readLeases(ctx context.Context, s *Store) (map[protocol.NodeID]protocol.LeaseRow, error) {
 	list, err := collect(ctx, s.leases, `SELECT node, addr, final, expires, seen, pending FROM node_lease`, nil,
 		func(r pgx.CollectableRow) (row protocol.LeaseRow, err error) {

@@ -13,21 +13,20 @@ import (
 )
 
 const (
-	// blobGrace is how long a blob may stay unclaimed, as PostgreSQL reads it.
+	// blobGrace is how long a blob may stay unclaimed, as an SQL interval.
 	blobGrace = "24 hours"
-	// leaseGrace is for how long the lease of a node that is no member is kept,
-	// as PostgreSQL reads it: its row is what tells a process that wakes up late
-	// that its life is over. The view would tell it too.
+	// leaseGrace is how long the lease of a non-member is retained, as an SQL interval. The row tells a process
+	// that resumes late that its incarnation is over. The view would do that too.
 	leaseGrace = "7 days"
-	// rowStep bounds the rows one step of a removal takes, partStep those of
-	// half a megabyte and more.
+	// rowBatchSize bounds the rows that one deleting statement handles. partBatchSize does so for rows of half
+	// a megabyte or more.
 	rowBatchSize  = 1000
 	partBatchSize = 8
-	// collectionLock is the advisory lock of the one node that collects.
+	// collectionLock is the advisory lock of the one node that runs garbage collection.
 	collectionLock = 0x67726e2d636f6c6c // "grn-coll"
 )
 
-// collectLoop collects at the start and then every hour, until ctx ends.
+// collectLoop runs garbage collection at startup and then every hour, until ctx is canceled.
 func (s *Store) collectLoop(ctx context.Context) {
 	defer close(s.collected)
 	tick := time.NewTicker(time.Hour)
@@ -44,25 +43,24 @@ func (s *Store) collectLoop(ctx context.Context) {
 	}
 }
 
-// Collect removes blobs that nothing claimed for a day and those deleted,
-// expired idempotency records and values of the shelf, leases of nodes long gone, and what crashes have
-// left of erasures and of indexes. The store does so by itself at start and every hour. done is false
-// when another node is at it.
+// Collect runs garbage collection. It removes deleted blobs, blobs that stayed unclaimed for a day, expired
+// idempotency records and TTL entries, old leases, and the leftovers of interrupted erasures and index saves.
+// The store calls it at startup and every hour. done is false if another node is collecting.
 func (s *Store) Collect(ctx context.Context) (done bool, err error) { return s.collectAhead(ctx, 0) }
 
-// collectAhead collects as if it were later by ahead.
+// collectAhead collects as if the clock were ahead by the given duration.
 func (s *Store) collectAhead(ctx context.Context, ahead time.Duration) (done bool, err error) {
 	c, err := s.crossTenant(forCollection).conn(ctx)
 	if err != nil {
 		return false, err
 	}
-	// The lock belongs to the session: it ends with it, whatever happens here.
+	// The lock is session-level, so the server releases it if this process dies.
 	err = c.QueryRow(ctx, `SELECT pg_try_advisory_lock($1)`, int64(collectionLock)).Scan(&done)
 	if err == nil && done {
 		err = s.collectOn(ctx, ahead)
 		_, unlockErr := c.Exec(context.WithoutCancel(ctx), `SELECT pg_advisory_unlock($1)`, int64(collectionLock))
-		if unlockErr != nil { // never pool a session that may hold it
-			_ = c.Conn().Close(context.WithoutCancel(ctx)) // its end frees the lock
+		if unlockErr != nil { // never return a session that may hold the lock to the pool
+			_ = c.Conn().Close(context.WithoutCancel(ctx)) // releases the lock
 		}
 	}
 	err = s.crossTenant(forCollection).release(c, err)
@@ -100,8 +98,8 @@ func (s *Store) collectOn(ctx context.Context, ahead time.Duration) error {
 	)
 }
 
-// finishErasures completes erasures whose node has died, or who are under way:
-// removing a row twice does no harm.
+// finishErasures completes erasures whose node died. It may also join one that is in progress, which is
+// harmless because the deletions are idempotent.
 func (s *Store) finishErasures(ctx context.Context) error {
 	list, err := collect(
 		ctx,
@@ -116,7 +114,7 @@ func (s *Store) finishErasures(ctx context.Context) error {
 		return err
 	}
 	for _, id := range list {
-		// Generation 0: parts of its index are collected by their age.
+		// Generation 0 skips the index parts, which are collected by age.
 		if err := s.purgeGrain(ctx, id, 0); err != nil {
 			return err
 		}
@@ -124,8 +122,8 @@ func (s *Store) finishErasures(ctx context.Context) error {
 	return nil
 }
 
-// stepwise repeats a statement until it removes fewer rows than its bound,
-// which is its last parameter.
+// execInBatches repeats a statement until it changes fewer than bound rows. It passes bound as the statement's
+// last parameter.
 func execInBatches(ctx context.Context, p runner, bound int64, query string, args ...any) error {
 	args = append(args, bound)
 	for {

@@ -35,45 +35,44 @@ func (Secret) MarshalText() ([]byte, error) { return []byte(redacted), nil }
 func (Secret) LogValue() slog.Value { return slog.StringValue(redacted) }
 
 const (
-	// DefaultConns is how many connections a node has at most, unless it is told.
+	// DefaultConns is the default maximum number of connections of a node.
 	DefaultConns = 20
-	// MinConns is the fewest connections of a node: each purpose needs some.
+	// MinConns is the lowest maximum that leaves each of a node's pools enough connections.
 	MinConns = 9
 )
 
-// Config says where the database is.
+// Config configures the connections to the database.
 type Config struct {
-	// URL is the address of the database, postgres://user:password@host/name,
-	// or key=value pairs. With several hosts the one that takes writes is used.
+	// URL is the connection string: postgres://user:password@host/name, or key=value pairs. With several hosts,
+	// the one that accepts writes is used.
 	URL Secret
-	// MaxConns bounds the connections of this node; 0 is 20, less than 9 is 9.
-	// A fifth of them, at least two, is for bulk data, three are for what concerns
-	// several tenants, and two or three for leases and the view.
+	// MaxConns bounds this node's connections; 0 means DefaultConns, and lower values are raised to MinConns. A
+	// fifth of them, at least two, are for bulk data, three for cross-tenant work, and two or three for leases
+	// and the view.
 	MaxConns int
-	// LeaseTTL is how long a node's lease lasts, by the server's clock. All nodes
-	// of a cluster use the same; 0 is protocol.DefaultTiming.
+	// LeaseTTL is the duration of a node's lease, by the server's clock. It must be the same on all nodes. 0
+	// means that of protocol.DefaultTiming.
 	LeaseTTL time.Duration
-	// Breakers keep tenants' calls from a server that does not answer; nil: each finds out.
+	// Breakers fail tenants' calls fast while the server is unreachable. Nil disables them.
 	Breakers *breaker.Set
-	// Logger is told of what an operator should know; nil discards.
+	// Logger receives messages for the operator; nil discards them.
 	Logger *slog.Logger
 	// After is set if the store succeeds one whose database was replaced.
 	After *Handover
 
 	first  hostPort // the host to try first; zero: as in the URL
-	anchor *anchor  // checks the connections of pools; nil: nothing does
+	anchor *anchor  // checks the pools' new connections; nil disables the check
 }
 
-// Session settings. They hold for every statement of ours, so the address
-// cannot change them.
+// Session timeouts. They apply to all of the store's statements, and the URL cannot override them.
 const (
 	lockTimeout   = time.Second
 	idleTimeout   = 2 * time.Second
-	commitTimeout = 5 * time.Second // also: how long a commit runs on after its caller has gone
+	commitTimeout = 5 * time.Second // also how long a commit continues after its caller cancels
 	bulkTimeout   = 60 * time.Second
 	bulkLock      = 10 * time.Second
-	// A renewal that takes a second has failed (protocol.Timing): it ends before,
-	// and at the server first, so that the next one finds a connection.
+	// A renewal counts as failed after one second (protocol.Timing). These timeouts end it before that, and on
+	// the server first, so that the connection survives for the next renewal.
 	leaseLock    = 400 * time.Millisecond
 	leaseTimeout = 800 * time.Millisecond
 	leaseCall    = 900 * time.Millisecond
@@ -83,8 +82,8 @@ const (
 
 func millis(d time.Duration) string { return fmt.Sprintf("%dms", d.Milliseconds()) }
 
-// parse reads the address. Errors never quote it: what cannot be parsed cannot
-// be redacted with certainty either.
+// parse parses the URL and applies the session settings. Errors never quote the URL, because a malformed one
+// cannot be redacted reliably.
 func (c Config) parse() (*pgxpool.Config, error) {
 	if c.URL == "" {
 		return nil, fmt.Errorf("%w: a database URL is required", ErrInvalid)
@@ -120,17 +119,17 @@ func setSession(pc *pgxpool.Config, name, value string) {
 	p["options"] = strings.TrimLeft(p["options"]+" -c "+name+"="+optionSpecial.ReplaceAllString(value, `\$0`), " ")
 }
 
-// limits sets a session's waiting times.
+// setTimeouts sets a session's lock and statement timeouts.
 func setTimeouts(pc *pgxpool.Config, lock, statement time.Duration) {
 	setSession(pc, "lock_timeout", millis(lock))
 	setSession(pc, "statement_timeout", millis(statement))
 }
 
-// shares are the connections each purpose has.
+// poolSizes holds the number of connections of each pool.
 type poolSizes struct{ commits, bulk, wide, leases int32 }
 
-// shares splits the connections. The collector has two of the wide ones for as long
-// as it runs.
+// poolSizes divides MaxConns among the pools. Garbage collection uses two cross-tenant connections while it
+// runs.
 func (c Config) poolSizes() (s poolSizes) {
 	n := int32(max(cmp.Or(c.MaxConns, DefaultConns), MinConns))
 	s.bulk, s.wide, s.leases = max(n/5, 2), 3, min(n/4, 3)
@@ -138,6 +137,6 @@ func (c Config) poolSizes() (s poolSizes) {
 	return s
 }
 
-// ErrInvalid is a mistake of the caller: an empty key, a gap in a batch, text
-// that is not UTF-8. Nothing was written.
+// ErrInvalid means that the caller passed a bad argument, such as an empty key, a gap in a batch or invalid
+// UTF-8. Nothing was written.
 var ErrInvalid = errors.New("postgres: invalid argument")

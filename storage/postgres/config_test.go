@@ -17,11 +17,11 @@ import (
 )
 
 func TestPasswordIsInNoErrorAndNoLog(t *testing.T) {
-	const secret = "s3cr:et@/p%?w" //nolint:gosec // that is the test
+	const secret = "s3cr:et@/p%?w" //nolint:gosec // a test password
 	var log bytes.Buffer
 	logger := slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	for _, url := range []string{
-		"postgres://granary:s3cr%3Aet@127.0.0.1:1/db", // nobody listens
+		"postgres://granary:s3cr%3Aet@127.0.0.1:1/db", // connection refused
 		"postgres://granary:" + secret + "@127.0.0.1:1/db",
 		"postgres://granary:" + secret + "@host:port/db",
 		"postgres://granary:s3cr%zz@127.0.0.1/db",
@@ -156,7 +156,7 @@ func TestMalformedTextIsRefusedBeforeItIsSent(t *testing.T) {
 	if err != nil || ok {
 		t.Fatalf("a key that cannot be: %v, %v", ok, err)
 	}
-	// A key of a batch counts once, the last time it is set.
+	// A key that is set twice in a batch gets its last value.
 	later := testEvents(0, 1, "e")[0].Time
 	check(t, s.Append(t.Context(), f, storeapi.Batch{
 		SetWakeups:   []storeapi.Wakeup{{Key: "w", Due: later.AddDate(1, 0, 0)}, {Key: "w", Due: later}},

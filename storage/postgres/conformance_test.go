@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 		return
 	}
 	code := m.Run()
-	superuserPools.Range(func(_, p any) bool { // of stores that a test opened by itself
+	superuserPools.Range(func(_, p any) bool { // left by stores that were not opened with openAt
 		p.(*pool).Close()
 		return true
 	})
@@ -68,11 +68,11 @@ func openAt(t testing.TB, url string, edit ...func(*Config)) *Store {
 	return s
 }
 
-// patience is for tests that are not about time: the machine may be busy.
+// longTimeout is for tests that are not about timing, and must pass on a busy machine.
 const longTimeout = 30 * time.Second
 
-// openPatient opens a store whose leases, renewals and changes of the view outlast a machine that
-// stands still for seconds. They wait for a lock for as long as lock says.
+// openWithLongTimeouts opens a store whose leases, renewals and view changes survive a stall of several
+// seconds. lock is their lock timeout.
 func openWithLongTimeouts(t testing.TB, url string, lock time.Duration, edit ...func(*Config)) *Store {
 	t.Helper()
 	s := openAt(t, url, append([]func(*Config){func(c *Config) { c.LeaseTTL = longTimeout }}, edit...)...)
@@ -87,11 +87,11 @@ func openWithLongTimeouts(t testing.TB, url string, lock time.Duration, edit ...
 	return s
 }
 
-// roots are the pools that root has made, by the pool they are like.
+// superuserPools caches the results of superuserPool, by the pool that they copy.
 var superuserPools sync.Map
 
-// root is a pool like another one whose sessions are the login, which in tests is a
-// superuser: it sees and may do everything. They wait for a test that takes its time between two steps.
+// superuserPool returns a copy of a pool whose sessions keep the login's role, which in tests is a superuser.
+// Its timeouts are long, so that a test can pause between steps.
 func superuserPool(t testing.TB, like tenantPools) *pool {
 	t.Helper()
 	if p, ok := superuserPools.Load(like.pool); ok {
@@ -134,7 +134,8 @@ func stores(s *Store, url string) storagetest.Stores {
 	}
 }
 
-// collectAt collects as if it were that time; another collection may be at it.
+// collectAt runs garbage collection as if the time were now. It retries while another collection holds the
+// lock.
 func collectAt(t *testing.T, s *Store, now time.Time) {
 	t.Helper()
 	for {

@@ -8,8 +8,8 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// Owners implements storeapi.Directory. What is asked of one tenant names it in the
-// statement too, so that it reads that tenant's part of the index only.
+// Owners implements storeapi.Directory. A query for one tenant also names it in the statement, so that only
+// that tenant's range of the index is read.
 func (s *Store) Owners(ctx context.Context, q storeapi.OwnerQuery) ([]storeapi.Owner, error) {
 	if q.Limit <= 0 {
 		return nil, nil

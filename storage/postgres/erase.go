@@ -8,16 +8,15 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// Erase implements storeapi.Store. One commit makes everything invisible; then
-// the rows are removed in bounded steps. A snapshot at the head stays: it is
-// what the holder left to say that the grain is erased. When it fails between,
-// calling it again or the collection finishes it. Blobs the grain has claimed
-// lose their claim, so that those not deleted by then are collected.
+// Erase implements storeapi.Store. One commit makes everything invisible, and the rows are then deleted in
+// batches. A snapshot at the head is retained, because the owner saved it to record the erasure. If Erase fails
+// halfway, another call or garbage collection finishes it. The grain's blobs become unclaimed, so those that
+// were not deleted are garbage collected.
 func (s *Store) Erase(ctx context.Context, f storeapi.Fence) error {
 	if err := checkIdentity(f.Identity); err != nil {
 		return err
 	}
-	var below int64 // generation of the erasure: indexes saved before are older
+	var below int64 // the erasure's generation; earlier indexes have lower ones
 	err := s.bulk.forTenant(f.Identity.Tenant).transact(ctx, func(ctx context.Context, tx querier) error {
 		var err error
 		below, err = markErasedOn(ctx, tx, f)
@@ -81,9 +80,8 @@ func (s *Store) EndTenant(ctx context.Context, f storeapi.Fence) error {
 	})
 }
 
-// markErasedOn runs inside a transaction. It has the lock before it deletes:
-// each deletion is a statement of its own that sees all that was committed
-// until then.
+// markErasedOn hides a grain's data, and must run in a transaction. It locks the owner row first, so that each
+// deletion, as a separate statement, sees everything that was committed before.
 func markErasedOn(ctx context.Context, q querier, f storeapi.Fence) (below int64, err error) {
 	id := f.Identity
 	var head int64
@@ -124,8 +122,8 @@ func markErasedOn(ctx context.Context, q querier, f storeapi.Fence) (below int64
 	return below, err
 }
 
-// purgeGrain removes what an erasure has made invisible. It needs no fence:
-// it touches only rows that no reader and no holder can see any more.
+// purgeGrain deletes the rows that an erasure has hidden. It needs no fence, because nobody can see them any
+// more.
 func (s *Store) purgeGrain(ctx context.Context, id storeapi.Identity, below int64) error {
 	if err := s.purgeParts(ctx, id, 0, below); err != nil {
 		return err

@@ -14,29 +14,29 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// Codes granary_refuse raises, of a class that PostgreSQL does not use.
+// The SQLSTATEs that granary_refuse raises. PostgreSQL does not use their class.
 const (
-	codeBlob      = "GR001" // a blob to claim is not there or another grain's
+	codeBlob      = "GR001" // a blob to claim is missing or belongs to another grain
 	codeKey       = "GR002" // an idempotency key is already applied
 	codeFence     = "GR003" // the fence is not the current one
-	codeFinal     = "GR004" // see protocol.ErrFinal, and so on
+	codeFinal     = "GR004" // this and the following map to errors of package protocol
 	codeConflict  = "GR005"
 	codeNoLease   = "GR006"
 	codeLeaseHeld = "GR007"
-	codeNotPlaced = "GR008" // of a grain never seen
+	codeNotPlaced = "GR008" // for a grain without an owner row
 )
 
-// SQLSTATEs that are told apart.
+// The standard SQLSTATEs that need special handling.
 const (
 	codeForeignKey = "23503"
 	codeNoTable    = "42P01"
 	codeReadOnly   = "25006" // the primary has become a standby
 	codeLockWait   = "55P03" // lock_timeout
 	codeTooLong    = "54000" // a key does not fit an index entry
-	codeTooMany    = "53300" // connections
+	codeTooMany    = "53300" // too many connections
 )
 
-// sqlState gives the code of a server's error, "" when err is none.
+// sqlState returns the SQLSTATE of a server error, or "" for any other error.
 func sqlState(err error) string {
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
 		return e.Code
@@ -44,7 +44,7 @@ func sqlState(err error) string {
 	return ""
 }
 
-// ours tells errors that already say what they mean.
+// isClassified reports whether err already wraps one of the store's sentinel errors.
 func isClassified(err error) bool {
 	return slices.ContainsFunc([]error{
 		storeapi.ErrFenced, storeapi.ErrInDoubt, storeapi.ErrUnavailable, storeapi.ErrNotFound, storeapi.ErrCorrupt,
@@ -52,16 +52,15 @@ func isClassified(err error) bool {
 	}, func(target error) bool { return errors.Is(err, target) })
 }
 
-// refused says whether the server has answered, and so not committed: an
-// ERROR rolls back. A FATAL one ends the session, and can come after the
-// commit but before its answer.
+// isRolledBack reports whether the server responded with an ERROR, which rolls back. FATAL and PANIC end the
+// session, and can occur after the commit but before its response.
 func isRolledBack(err error) bool {
 	e, ok := errors.AsType[*pgconn.PgError](err)
 	return ok && e.SeverityUnlocalized != "FATAL" && e.SeverityUnlocalized != "PANIC"
 }
 
-// readError says what a failed read means. An error of the caller's own
-// context stays what it is.
+// readError maps a failed read to a store error. If the caller's context has ended, it returns the context's
+// error.
 func readError(ctx context.Context, err error) error {
 	switch {
 	case err == nil, isClassified(err):
@@ -72,8 +71,8 @@ func readError(ctx context.Context, err error) error {
 	return serverError(err)
 }
 
-// writeError says what a failed write means. It is in doubt unless the server
-// refused it or it was never sent.
+// writeError maps a failed write to a store error. The write is in doubt unless the server rejected it or it
+// was never sent.
 func writeError(err error) error {
 	switch {
 	case err == nil, isClassified(err):
@@ -84,7 +83,7 @@ func writeError(err error) error {
 	return fmt.Errorf("%w: %w", storeapi.ErrInDoubt, err)
 }
 
-// refusals are what the codes of our own mean.
+// customErrors maps the SQLSTATEs of granary_refuse to errors.
 var customErrors = map[string]error{
 	codeBlob:      fmt.Errorf("%w: blob to claim", storeapi.ErrNotFound),
 	codeKey:       fmt.Errorf("%w: an idempotency key is already applied", storeapi.ErrFenced),
@@ -96,9 +95,8 @@ var customErrors = map[string]error{
 	codeNotPlaced: storeapi.ErrNotPlaced,
 }
 
-// Rejected reports whether the server turned the address itself down: the user,
-// the password or the database in it, or what that user may do there. To try again does
-// not help.
+// Rejected reports whether the server rejected the user, the password or the database name, or denied a
+// privilege. Retrying does not help.
 func Rejected(err error) bool {
 	code := sqlState(err)
 	return strings.HasPrefix(code, "28") || code == "3D000" || code == codeNoPrivilege
@@ -122,19 +120,19 @@ func fenced(f storeapi.Fence) error {
 	return fmt.Errorf("%w: %s epoch %d", storeapi.ErrFenced, f.Identity, f.Epoch)
 }
 
-// maxKey bounds every identifier that becomes part of a key, in bytes: all of
-// a key must fit an index entry of PostgreSQL, 2,704 bytes.
+// maxKey bounds the bytes of each identifier in a key. The whole key must fit into a PostgreSQL index entry of
+// 2,704 bytes.
 const maxKey = 512
 
-// isText says whether PostgreSQL can store s as text.
+// isText reports whether PostgreSQL can store s as text.
 func isText(s string) bool { return utf8.ValidString(s) && strings.IndexByte(s, 0) < 0 }
 
-// asText replaces what PostgreSQL's text cannot hold: for what only people read.
+// asText replaces the bytes that PostgreSQL's text cannot hold. It is lossy, so it is only for display values.
 func asText(s string) string {
 	return strings.ToValidUTF8(strings.ReplaceAll(s, "\x00", "\uFFFD"), "\uFFFD")
 }
 
-// checkText refuses what PostgreSQL's text cannot hold.
+// checkText takes name and value pairs, and rejects values that PostgreSQL's text cannot hold.
 func checkText(pairs ...string) error {
 	for i := 0; i+1 < len(pairs); i += 2 {
 		if !isText(pairs[i+1]) {
@@ -144,7 +142,7 @@ func checkText(pairs ...string) error {
 	return nil
 }
 
-// checkKeys refuses identifiers that are empty, very long or not text.
+// checkKeys takes name and value pairs, and rejects identifiers that are empty, too long or not valid text.
 func checkKeys(pairs ...string) error {
 	for i := 0; i+1 < len(pairs); i += 2 {
 		switch name, v := pairs[i], pairs[i+1]; {
@@ -161,7 +159,7 @@ func checkIdentity(id storeapi.Identity) error {
 	return checkKeys("tenant", id.Tenant, "kind", id.Kind, "id", id.ID)
 }
 
-// checkFence refuses what no acquisition can have given.
+// checkFence rejects a fence that Acquire cannot have returned.
 func checkFence(f storeapi.Fence) error {
 	if err := checkIdentity(f.Identity); err != nil {
 		return err
@@ -173,7 +171,7 @@ func checkScope(s storeapi.Scope) error {
 	return checkKeys("tenant", s.Tenant, "uid", s.UID)
 }
 
-// checkWriter refuses a fence that can say nothing about the scope.
+// checkWriter validates a fence and a scope, which must belong to the same tenant.
 func checkWriter(f storeapi.Fence, sc storeapi.Scope) error {
 	if err := errors.Join(checkFence(f), checkScope(sc)); err != nil {
 		return err

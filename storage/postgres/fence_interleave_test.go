@@ -16,7 +16,7 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// held is a grain of the old owner that a new one takes over.
+// takeoverFixture is a grain with an old owner, and the claim of a new one.
 type takeoverFixture struct {
 	s        *Store
 	old, new storeapi.Fence
@@ -38,7 +38,7 @@ func newTakeoverFixture(t *testing.T, s *Store) *takeoverFixture {
 	return h
 }
 
-// takeOver acquires in a step of its own, and fails if it has to wait.
+// takeOver acquires the grain for the new owner, and fails if it has to wait for a lock.
 func (h *takeoverFixture) takeOver(ctx context.Context, q querier) error {
 	_, err := q.Exec(ctx, "SET lock_timeout = '1ms'")
 	err = errors.Join(err, acquireOn(ctx, q, &h.new, new(int64), h.claim, h.s.ttl))
@@ -46,7 +46,7 @@ func (h *takeoverFixture) takeOver(ctx context.Context, q querier) error {
 	return errors.Join(err, resetErr)
 }
 
-// before counts the steps of n that an order has before step i of o.
+// before counts the 'n' steps of an order that precede its 'o' step number i.
 func before(order string, i int) (n int) {
 	for _, who := range order {
 		switch {
@@ -121,7 +121,7 @@ func TestINV7_NoOrderShowsAStaleOwnerAKeyOfItsSuccessor(t *testing.T) {
 			shown := 0
 			for _, order := range orders(2, 4) {
 				h := newTakeoverFixture(t, s)
-				stale := false // it has been told that it is fenced, and would answer nothing
+				stale := false // the old owner got ErrFenced, and would not reply
 				var found []string
 				step := func(run func(context.Context, querier) (string, error)) func(context.Context, querier) error {
 					return func(ctx context.Context, q querier) error {
@@ -279,8 +279,8 @@ func TestINV8_WhatTheNewOwnerListsIsAllThatTheOldOneEverWrites(t *testing.T) {
 	}
 }
 
-// Three at once: a writer that waits for the lock of its scope, while its grain
-// is taken over, must look at its fence after it has the lock.
+// A writer that waits for its scope's lock while its grain is taken over must check its fence after it gets the
+// lock.
 func TestINV8_WriterThatWaitedForTheLockLooksAtItsFenceAfterwards(t *testing.T) {
 	s := openWithLongTimeouts(t, shared.Database(t), longTimeout)
 	for _, n := range []int{5, partRows + 5} {
@@ -318,8 +318,7 @@ func TestINV8_WriterThatWaitedForTheLockLooksAtItsFenceAfterwards(t *testing.T) 
 	}
 }
 
-// A grain's bulk writes are long; its appends and those who take it over do not
-// wait for them.
+// Bulk writes are slow, so neither appends nor takeovers may wait for them.
 func TestINV1_BulkWriteUnderWayHoldsUpNeitherAppendsNorTakeovers(t *testing.T) {
 	s := openWithLongTimeouts(t, shared.Database(t), longTimeout)
 	for _, w := range bulkWrites()[:2] {

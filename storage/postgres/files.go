@@ -56,7 +56,7 @@ func (s *Store) ExpiringFiles(ctx context.Context, tenant string, limit int) ([]
 		max(0, limit))
 }
 
-// files reads the files that a query gives of a tenant.
+// files runs a query for files, with the tenant as $1.
 func (s *Store) files(ctx context.Context, tenant, query string, args ...any) ([]storeapi.File, error) {
 	if err := checkKeys("tenant", tenant); err != nil {
 		return nil, err
@@ -74,8 +74,8 @@ func scanFile(r pgx.CollectableRow) (storeapi.File, error) {
 	return f, err
 }
 
-// UseFiles implements storeapi.FileStore. The rows stay locked until the uses are committed:
-// who drops one of them waits, and then finds these uses.
+// UseFiles implements storeapi.FileStore. The files stay locked until the uses are committed, so a concurrent
+// deletion waits and then finds these uses.
 func (s *Store) UseFiles(ctx context.Context, kb storeapi.Identity, ids []string) (out []storeapi.File, err error) {
 	if err := checkIdentity(kb); err != nil {
 		return nil, err

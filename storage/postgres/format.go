@@ -5,13 +5,12 @@ import (
 	"time"
 )
 
-// Format is how far the nodes of a database are on the way from one format of journals to the
-// next. Nodes of several releases use a database during an upgrade, and after it for as long as
-// there is to be a way back.
+// Format is the state of a database's upgrade from one journal format to the next. Nodes of several releases
+// use the database during an upgrade, and an older release can return until the rollback window closes.
 type Format struct {
-	Version int       // what is written
-	Ready   time.Time // since when all nodes know the next one; zero: they do not
-	Closed  time.Time // since when nodes that do not know it cannot start; zero: they can
+	Version int       // the format that nodes write
+	Ready   time.Time // since when all nodes support the newest format; zero if some do not
+	Closed  time.Time // since when older nodes cannot start; zero if they still can
 	Now     time.Time // by the server's clock
 }
 
@@ -22,8 +21,8 @@ var formatFloors = map[int]int{1: 1, 2: 14, 3: 17, 4: 29}
 // already starting to appear.
 const formatSettle = 5 * time.Second
 
-// next is where the way leads. all: all nodes that run know the newest format; keep is how long
-// there is to be a way back from when they first did.
+// next returns the state that follows f. all reports whether all running nodes support the newest format, and
+// keep is the rollback window, which starts when they first did.
 func (f Format) next(newest int, all bool, keep time.Duration) Format {
 	switch {
 	case f.Version >= newest:
@@ -42,7 +41,7 @@ func (f Format) next(newest int, all bool, keep time.Duration) Format {
 	return f
 }
 
-// Format reads how far it is.
+// Format returns the state of the format upgrade.
 func (s *Store) Format(ctx context.Context) (f Format, err error) {
 	err = s.crossTenant(forSecrets).read(ctx, func(ctx context.Context, q querier) error {
 		f, err = formatOn(ctx, q)
@@ -64,7 +63,7 @@ func formatOn(ctx context.Context, q querier) (f Format, err error) {
 	return f, err
 }
 
-// StepFormat goes on towards the newest format, as far as it may: see [Format.next].
+// StepFormat advances the upgrade to the newest format as far as [Format.next] allows.
 func (s *Store) StepFormat(ctx context.Context, newest int, all bool, keep time.Duration) (Format, error) {
 	f, err := s.Format(ctx)
 	if err != nil || f == f.next(newest, all, keep) {

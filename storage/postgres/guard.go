@@ -10,13 +10,12 @@ import (
 	"granary.dev/granary/internal/breaker"
 )
 
-// slowRead is how long a read may take before it counts against the server that its caller
-// gave it up. Bulk data may take its time.
+// slowRead is the duration after which a read that its caller canceled counts as a server failure. It does not
+// apply to bulk data.
 const slowRead = 2 * time.Second
 
-// guard puts breakers before what tenants' calls lead to. Leases and the view have none: a node
-// that holds back a renewal loses its grains. Nor has what looks after all tenants, which
-// waits between its tries by itself.
+// installBreakers adds circuit breakers to the tenants' pools. The lease pool has none, because a node that
+// skips a renewal loses its grains. Neither has the cross-tenant pool, whose users back off by themselves.
 func (s *Store) installBreakers(set *breaker.Set) {
 	for name, p := range map[string]*tenantPools{"commits": &s.commits, "bulk": &s.bulk} {
 		rules := breaker.Rules{IsFailure: isServerDown, Kind: failureKind}
@@ -26,12 +25,12 @@ func (s *Store) installBreakers(set *breaker.Set) {
 		p.breaker = set.For(breaker.Database, name).WithRules(rules)
 		rules.Always = true
 		p.always = set.For(breaker.Database, name).WithRules(rules)
-		// On the same connections: a server that answers is no help while all of them are taken.
+		// Probe through the same pool: a responsive server does not help while all connections are in use.
 		p.breaker.SetProbe(p.pool.ping)
 	}
 }
 
-// ping asks for nothing, on a connection of the pool.
+// ping runs a trivial query on a connection of the pool.
 func (p *pool) ping(ctx context.Context) error {
 	return p.read(ctx, func(ctx context.Context, q querier) error {
 		_, err := q.Exec(ctx, "SELECT 1")
@@ -39,8 +38,8 @@ func (p *pool) ping(ctx context.Context) error {
 	})
 }
 
-// down tells a server that cannot be asked from one that refused a statement, or took too long
-// for it.
+// isServerDown reports whether err means that the server is unavailable, as opposed to a statement that was
+// rejected or timed out.
 func isServerDown(err error) bool {
 	code := sqlState(err)
 	if code == "" {
@@ -51,7 +50,7 @@ func isServerDown(err error) bool {
 		code == codeReadOnly
 }
 
-// downKind names a failure for which the network has no name.
+// failureKind labels a failure that is neither a network error nor a server error. It returns "" for those.
 func failureKind(err error) string {
 	if _, named := errors.AsType[net.Error](err); named || sqlState(err) != "" {
 		return ""

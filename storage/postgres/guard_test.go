@@ -18,8 +18,8 @@ import (
 	"granary.dev/granary/storage/pgtest"
 )
 
-// E1: a server that is stopped is asked no more by what tenants' calls lead to, but by all that
-// decides who owns what. When it is back, that is found out without a call.
+// E1: while the server is stopped, the breaker rejects tenants' calls, but leases and fencing still try. A
+// probe detects when the server is back.
 func TestE1_AStoppedServerIsLeftAloneButForLeasesAndFences(t *testing.T) {
 	srv := dedicatedServer(t, pgtest.Options{})
 	set := breaker.New(breaker.Config{Logger: testLogger(t)})
@@ -61,7 +61,7 @@ func TestE1_AStoppedServerIsLeftAloneButForLeasesAndFences(t *testing.T) {
 			if err := t.Context().Err(); err != nil {
 				t.Fatal(err)
 			}
-			time.Sleep(time.Millisecond) // nobody asks: the probe is to find out
+			time.Sleep(time.Millisecond) // no calls: only the probe can close the breaker
 		}
 		check(t, s.Append(t.Context(), f, storeapi.Batch{Head: int64(round), Events: event(round + 1)}))
 	}
@@ -71,7 +71,7 @@ func event(seq int) []storeapi.Event {
 	return []storeapi.Event{{Seq: int64(seq), Time: time.Now(), Type: "added", Data: []byte("x")}}
 }
 
-// E1: what a statement did wrong says nothing of the server.
+// E1: a failed statement does not count as a server failure.
 func TestE1_OnlyAServerThatCannotBeAskedIsDown(t *testing.T) {
 	server := func(code string) error { return serverError(&pgconn.PgError{Code: code, Severity: "ERROR"}) }
 	for _, err := range []error{nil, storeapi.ErrNotFound, storeapi.ErrFenced, ErrInvalid, protocol.ErrConflict, server("57014"), server(codeLockWait),

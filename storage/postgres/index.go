@@ -18,16 +18,15 @@ const (
 	indexInline = 256 << 10
 	// indexPart is the size of one part of a larger index, in bytes.
 	indexPart = 1 << 20
-	// partGrace is how old parts that no row names are when they are
-	// collected: younger ones may be of a save under way.
+	// partGrace is the age at which unreferenced index parts are collected. Younger ones may belong to a save
+	// in progress.
 	partGrace = "1 hour"
 )
 
-// publishIndex makes an index the grain's, under the fence. $6 is its
-// generation, NULL for one in the row, which takes its number here. $10 is
-// what the grain's count of erasures was when the save began, or NULL: an
-// index of before an erasure must not come back after it. All $7 parts have to
-// be there. Of two saves at once the one that began later stays.
+// publishIndex makes an index the grain's current one, under the fence. $6 is its generation, or NULL for an
+// inline index, which gets one here. All $7 parts must exist. $10 is the grain's erasure count when the save
+// began, or NULL, so that an index from before an erasure cannot reappear after it. Of two concurrent saves,
+// the one that began later wins.
 const publishIndex = `WITH fenced AS (` + lockOwnerRow + `), here AS (
 	SELECT fenced.erasures, $7::bigint = 0 OR $7::bigint = (SELECT count(*) FROM index_parts
 		WHERE tenant = $1 AND kind = $2 AND id = $3 AND gen = $6::bigint) AS complete
@@ -46,23 +45,22 @@ const publishIndex = `WITH fenced AS (` + lockOwnerRow + `), here AS (
 		coalesce((SELECT gen FROM put), 0)
 	FROM here`
 
-// indexSave is one SaveIndex under way.
+// indexSave is the state of one call of SaveIndex.
 type indexSave struct {
 	fence         storeapi.Fence
-	gen           *int64 // nil: inline
-	startErasures *int64 // erasures at the first part; nil: inline
+	gen           *int64 // nil for an inline index
+	startErasures *int64 // the erasure count before the first part; nil for an inline index
 	parts         int64
 	sum           uint32
 	inline        []byte
 
-	published int64 // the generation it got, 0 when a later save was faster
-	replaced  int64 // parts of the one before
+	published int64 // its generation, or 0 if a later save won
+	replaced  int64 // the number of parts of the previous index
 }
 
-// SaveIndex implements storeapi.Store. A large index is written in parts under
-// a new generation, without holding the owner row; the row that names the
-// generation changes last and under the fence, so that readers see the old
-// index or the new one.
+// SaveIndex implements storeapi.Store. A large index is written in parts under a new generation, without
+// locking the owner row. The row that names the generation is updated last, under the fence, so readers see
+// either the old index or the new one.
 func (s *Store) SaveIndex(ctx context.Context, f storeapi.Fence, data []byte) error {
 	return s.SaveIndexFrom(ctx, f, bytes.NewReader(data), int64(len(data)))
 }
@@ -88,8 +86,8 @@ func (s *Store) SaveIndexFrom(ctx context.Context, f storeapi.Fence, r io.Reader
 	switch {
 	case err == nil && save.published != 0 && save.replaced > 0:
 		s.purgeLogged(ctx, f.Identity, 0, save.published)
-	case save.gen == nil, errors.Is(err, storeapi.ErrInDoubt): // no parts, or the row may name them
-	case err != nil || save.published == 0: // a later save was faster
+	case save.gen == nil, errors.Is(err, storeapi.ErrInDoubt): // there are no parts, or they may be published
+	case err != nil || save.published == 0: // failed, or a later save won
 		s.purgeLogged(ctx, f.Identity, *save.gen, *save.gen+1)
 	}
 	return err
@@ -129,7 +127,7 @@ func (s *Store) saveParts(ctx context.Context, save *indexSave, r io.Reader, siz
 	return nil
 }
 
-// publishOn runs the fenced statement.
+// publishOn runs publishIndex.
 func (save *indexSave) publishOn(ctx context.Context, q querier) error {
 	var erasures int64
 	var complete bool
@@ -151,8 +149,7 @@ func (save *indexSave) publishOn(ctx context.Context, q querier) error {
 	return nil
 }
 
-// purgeLogged removes parts that nothing names. A failure loses nothing: the
-// collection removes them.
+// purgeLogged is purgeParts that only logs a failure, because garbage collection removes the parts later.
 func (s *Store) purgeLogged(ctx context.Context, id storeapi.Identity, from, below int64) {
 	if err := s.purgeParts(context.WithoutCancel(ctx), id, from, below); err != nil {
 		s.log.Warn("failed to delete unused index parts; garbage collection will remove them",
@@ -160,8 +157,8 @@ func (s *Store) purgeLogged(ctx context.Context, id storeapi.Identity, from, bel
 	}
 }
 
-// purgeParts removes the grain's index parts of the generations from … below
-// that the index row does not name, a few megabytes at a time.
+// purgeParts deletes a grain's index parts of the generations in [from, below), except the current one. It
+// deletes a few megabytes at a time.
 func (s *Store) purgeParts(ctx context.Context, id storeapi.Identity, from, below int64) error {
 	return execInBatches(ctx, s.bulk.forTenant(id.Tenant), partBatchSize, `
 		DELETE FROM index_parts WHERE ctid = ANY (ARRAY(
@@ -171,8 +168,7 @@ func (s *Store) purgeParts(ctx context.Context, id storeapi.Identity, from, belo
 			LIMIT $6))`, id.Tenant, id.Kind, id.ID, from, below)
 }
 
-// OpenIndex implements storeapi.Store. Each part is a read of its own, so a slow reader holds
-// no connection.
+// OpenIndex implements storeapi.Store. Each part is a separate query, so a slow reader holds no connection.
 func (s *Store) OpenIndex(ctx context.Context, id storeapi.Identity) (io.ReadCloser, error) {
 	if err := checkIdentity(id); err != nil {
 		return nil, err

@@ -19,11 +19,9 @@ import (
 	"granary.dev/granary/internal/testkit/testsize"
 )
 
-// The old owner writes, the new one takes over and replays. Both do it in open
-// transactions, so that a commit can come as late as it may after its
-// statement. Every order of their steps is played; where a step has to wait
-// for a lock, the other session goes on. Whatever the new owner has replayed
-// must be all there ever is of its predecessor.
+// In these tests the old owner writes while the new one takes over and replays. Both use explicit transactions,
+// so that each commit can be delayed. Every interleaving of their steps is run; when a step waits for a lock,
+// the other session continues. No write of the old owner may become visible after the new owner's replay.
 
 // session is one connection that runs a script, a step at a time.
 type session struct {
@@ -31,7 +29,7 @@ type session struct {
 	pid   uint32
 	steps []func(context.Context, querier) error
 	next  int
-	done  chan error // of the step under way; nil when none is
+	done  chan error // the result of the step in flight; nil if there is none
 }
 
 func newSession(t *testing.T, p *pool, steps ...func(context.Context, querier) error) *session {
@@ -58,8 +56,8 @@ func (s *session) start(ctx context.Context) {
 	go func(done chan error) { done <- step(ctx, s.conn) }(s.done)
 }
 
-// settle waits until the step under way has ended or waits for a lock. A
-// failed step ends the script with a rollback.
+// settle waits until the step in flight has ended or is blocked on a lock. A failed step ends the script with a
+// rollback.
 func (s *session) settle(ctx context.Context, t *testing.T, observer querier) {
 	t.Helper()
 	for s.done != nil {
@@ -86,7 +84,7 @@ func (s *session) settle(ctx context.Context, t *testing.T, observer querier) {
 	}
 }
 
-// finish waits for the end of the step under way; lock_timeout bounds it.
+// finish waits for the step in flight to end, which lock_timeout bounds.
 func (s *session) finish(ctx context.Context, t *testing.T, observer querier) {
 	t.Helper()
 	if s.done != nil {
@@ -101,7 +99,7 @@ func play(ctx context.Context, t *testing.T, observer querier, order string, ses
 	rest := []rune(order)
 	for len(rest) > 0 {
 		i := slices.IndexFunc(rest, func(who rune) bool { return sessions[who].done == nil })
-		if i < 0 { // who is left waits, or has just got its lock
+		if i < 0 { // all remaining sessions have a step in flight
 			sessions[rest[0]].finish(ctx, t, observer)
 			continue
 		}
@@ -121,7 +119,7 @@ func play(ctx context.Context, t *testing.T, observer querier, order string, ses
 	}
 }
 
-// orders lists all merges of a steps of 'o' and b steps of 'n'.
+// orders lists all interleavings of a steps of the old owner ('o') and b steps of the new one ('n').
 func orders(a, b int) []string {
 	switch {
 	case a == 0 && b == 0:
@@ -142,7 +140,7 @@ func orders(a, b int) []string {
 // fencedWrite is one kind of statement under test.
 type fencedWrite struct {
 	name string
-	// prepare gives the write that the old owner tries in its transaction.
+	// prepare returns the write that the old owner attempts in its transaction.
 	prepare func(t *testing.T, s *Store, f storeapi.Fence, head int64) func(context.Context, querier) error
 }
 
@@ -197,7 +195,7 @@ func fencedWrites() []fencedWrite {
 	}
 }
 
-// unsafeWrites are fences that look right and are not: the test must find out.
+// unsafeWrites returns plausible but incorrect fences. The test must detect them.
 func unsafeWrites() []fencedWrite {
 	insert := func(f storeapi.Fence, head int64, fence string) func(context.Context, querier) error {
 		return func(ctx context.Context, q querier) error {
@@ -283,7 +281,7 @@ func playTakeovers(t *testing.T, s *Store, old, next storeapi.Claim) {
 
 var errStaleVisible = errors.New("a write of the old owner became visible after the replay")
 
-// takeover plays one order with a grain of its own. The error tells of a broken promise.
+// takeover runs one interleaving on a new grain. It returns an error if an invariant is violated.
 func takeover(
 	t *testing.T,
 	s *Store,
@@ -342,7 +340,7 @@ func takeover(
 	case w.name != "release" && wrote == (after == before):
 		return wrote, fmt.Errorf("acknowledged: %v, but there is\n%s", wrote, after)
 	}
-	// The new owner goes on from what it has replayed.
+	// The new owner must be able to append after the head that it replayed.
 	if err := s.Append(ctx, next, storeapi.Batch{Head: acquired, Events: testEvents(acquired, 1, "new")}); err != nil {
 		return wrote, fmt.Errorf("the new owner cannot append: %w", err)
 	}
@@ -358,7 +356,7 @@ func observe(t *testing.T, s *Store, id storeapi.Identity) (out string) {
 	return out
 }
 
-// observeOn reads all there is of a grain but who owns it.
+// observeOn returns all stored state of a grain except its owner.
 func observeOn(ctx context.Context, q querier, id storeapi.Identity) (out string, err error) {
 	err = q.QueryRow(ctx, `SELECT concat_ws(E'\n',
 		(SELECT format('head %s erased %s/%s', head, erased, erasures) FROM owner WHERE (tenant, kind, id) = ($1, $2, $3)),

@@ -21,10 +21,10 @@ import (
 	"granary.dev/granary/storage/pgtest"
 )
 
-// Tables without a tenant, and what the role of tenants may do there.
+// untenanted lists the tables without a tenant column, and the tenant role's privilege on each.
 var untenanted = map[string]string{
 	"node_lease":        "SELECT",
-	"cluster_view":      "SELECT", // who takes a grain over reads who may
+	"cluster_view":      "SELECT", // Acquire checks the placement
 	"cluster_secret":    "",
 	"schema_floor":      "",
 	"data_format":       "",
@@ -38,8 +38,8 @@ var untenanted = map[string]string{
 	"object_namespaces": "",
 }
 
-// row is an INSERT for a row of a tenant, made from the catalogue: every column
-// without a default gets a value of its type.
+// insertRow builds an INSERT of one tenant's row from the catalog. Every required column without a default gets
+// a value of its type.
 func insertRow(ctx context.Context, q querier, table, tenant string) (string, error) {
 	rows, err := q.Query(ctx, `
 		SELECT a.attname::text, a.atttypid::regtype::text FROM pg_attribute a
@@ -67,7 +67,7 @@ func insertRow(ctx context.Context, q querier, table, tenant string) (string, er
 		switch {
 		case name == "tenant":
 			value, ok = "'"+tenant+"'", true
-		case table == "usage_users" && name == "last": // a store that starts forgets who called long ago
+		case table == "usage_users" && name == "last": // garbage collection at startup would delete an old user
 			value = "1000000"
 		}
 		if !ok {
@@ -80,7 +80,7 @@ func insertRow(ctx context.Context, q querier, table, tenant string) (string, er
 		", ") + ") VALUES (" + strings.Join(vals, ", ") + ")", err
 }
 
-// tenantTables are the tables with a tenant, those that others refer to first.
+// tenantTables lists the tables with a tenant column, referenced tables first.
 func tenantTables(t *testing.T, q reader) (tables []string) {
 	t.Helper()
 	tables, err := collect(t.Context(), q, `
@@ -103,8 +103,8 @@ func runAs(ctx context.Context, p runner, sql string, args ...any) (n int64, err
 	return n, err
 }
 
-// B1, INV13: whatever a statement says, the role of tenants reaches the named tenant's
-// rows in every table there is, and none when none is named.
+// B1, INV13: in every table, any statement of the tenant role reaches only the current tenant's rows, and no
+// rows if no tenant is set.
 func TestB1_INV13_NoStatementReachesAnotherTenantsRows(t *testing.T) {
 	s := openAt(t, shared.Database(t))
 	all := superuserPool(t, s.bulk)
@@ -169,7 +169,7 @@ func TestB1_INV13_NoStatementReachesAnotherTenantsRows(t *testing.T) {
 	t.Logf("%d tables", len(tables))
 }
 
-// B1: the functions of migrations run as who calls them, and so see what that one sees.
+// B1: the schema's functions run with the caller's privileges, so row-level security applies to them.
 func TestB1_FunctionsSeeTheCallersTenantOnly(t *testing.T) {
 	s := openAt(t, shared.Database(t))
 	v := startCluster(t, s, "a")
@@ -202,7 +202,7 @@ func TestB1_FunctionsSeeTheCallersTenantOnly(t *testing.T) {
 	check(t, s.Verify(t.Context(), f))
 }
 
-// B1: a setting ends with its statement, so that no connection carries a tenant on.
+// B1: the tenant setting ends with its statement, so no pooled connection retains it.
 func TestB1_NoConnectionKeepsATenant(t *testing.T) {
 	s := openAt(t, shared.Database(t))
 	f := acquireFence(t, s)
@@ -230,8 +230,8 @@ func TestB1_NoConnectionKeepsATenant(t *testing.T) {
 	}
 }
 
-// B1, INV13: a table of a later migration is behind row-level security at the start of
-// its nodes, and before that out of reach.
+// B1, INV13: a table of a later migration gets row-level security when a node starts, and is inaccessible until
+// then.
 func TestB1_INV13_EveryTableHasItsPolicies(t *testing.T) {
 	url := shared.Database(t)
 	s := openAt(t, url)
@@ -288,8 +288,8 @@ func TestB1_INV13_EveryTableHasItsPolicies(t *testing.T) {
 	}
 }
 
-// B1: sessions work as roles that own nothing. The login needs no more than to be allowed to make two roles; without that the
-// start says what an administrator has to run, and has changed nothing.
+// B1: sessions run as roles that own nothing. The login only needs the right to create two roles. Without it,
+// Open changes nothing and prints the SQL that an administrator must run.
 func TestB1_StartWithoutTheRightToMakeRolesSaysWhatToRun(t *testing.T) {
 	srv := dedicatedServer(t, pgtest.Options{})
 	do := func(database, statement string) {
@@ -333,7 +333,7 @@ func TestB1_StartWithoutTheRightToMakeRolesSaysWhatToRun(t *testing.T) {
 			t.Errorf("a session is %s, want %s", role, want)
 		}
 	}
-	if major >= 16 { // a member that may not become the role
+	if major >= 16 { // a member without the SET option
 		do("postgres", `GRANT app_system TO app WITH SET FALSE`)
 		if _, err := Open(
 			t.Context(),
@@ -356,10 +356,13 @@ func TestB1_StartWithoutTheRightToMakeRolesSaysWhatToRun(t *testing.T) {
 	do("postgres", `ALTER ROLE app_tenant NOBYPASSRLS; ALTER ROLE app CREATEROLE`)
 	do("postgres", `CREATE ROLE second LOGIN PASSWORD 'app' CREATEROLE`)
 	do("postgres", `CREATE DATABASE other OWNER second`)
-	openAt(t, strings.NewReplacer("app:app", "second:app", "/kb", "/other").Replace(url)) // may make roles: does
+	openAt(
+		t,
+		strings.NewReplacer("app:app", "second:app", "/kb", "/other").Replace(url),
+	) // with CREATEROLE it creates them
 }
 
-// B1: this is all there is that looks at more than one tenant.
+// B1: every function that accesses several tenants is listed here.
 func TestB1_WhatLooksAtSeveralTenantsIsListed(t *testing.T) {
 	want := map[string][]string{
 		"Advise":              {"forHealth"},
@@ -417,7 +420,13 @@ func TestB1_WhatLooksAtSeveralTenantsIsListed(t *testing.T) {
 		"finishErasures":      {"forCollection"},
 		"purgeBlobs":          {"forCollection"},
 	}
-	wide := []string{"Stats", "crossTenant", "open", "release", "poolSizes"} // who may name the pool itself
+	wide := []string{
+		"Stats",
+		"crossTenant",
+		"open",
+		"release",
+		"poolSizes",
+	} // the functions that may use the pool directly
 	got := map[string][]string{}
 	names, err := filepath.Glob("*.go")
 	check(t, err)
@@ -454,9 +463,8 @@ func TestB1_WhatLooksAtSeveralTenantsIsListed(t *testing.T) {
 	}
 }
 
-// B1, INV13: who connects with the login's password, and becomes no other role, sees and
-// changes no row of any tenant, although the login owns the tables and is a member of
-// both roles. A database whose policies are of before is put right at the next start.
+// B1, INV13: a session of the login role can neither see nor change tenants' rows, although the login owns the
+// tables and is a member of both roles. Outdated policies are repaired at the next start.
 func TestB1_INV13_TheLoginSeesNoTenantsRows(t *testing.T) {
 	srv := dedicatedServer(t, pgtest.Options{})
 	check(
@@ -515,12 +523,12 @@ func TestB1_INV13_TheLoginSeesNoTenantsRows(t *testing.T) {
 	if _, err := runAs(t.Context(), again.wide, "UPDATE owner SET tenant = tenant"); err != nil {
 		t.Errorf("the system role: %v", err)
 	}
-	for _, table := range tables { // what nodes work as sees them still
+	for _, table := range tables { // the system role still sees them
 		if check(t, queryRowOn(t.Context(), again.wide, "SELECT count(*) FROM "+table, nil, &n)); n != 1 {
 			t.Errorf("%d rows of %s are left", n, table)
 		}
 	}
-	// The session of migrations is told instead of finding no rows.
+	// With row_security off, as in migrations, such a query fails instead of finding no rows.
 	if _, err := login.Exec(t.Context(),
 		"SET row_security = off; SELECT count(*) FROM events"); sqlState(err) != codeNoPrivilege {
 		t.Errorf("a migration that forgets whose rows it reads: %v", err)

@@ -87,8 +87,8 @@ func (s *Store) Events(ctx context.Context, id storeapi.Identity, after int64, l
 		})
 }
 
-// findKey looks the fence up and the key beside it: one snapshot for both, so
-// that a record of a successor never shows without the successor's fence.
+// findKey reads the fence and the idempotency key in one snapshot, so that a fenced owner never sees a record
+// of its successor.
 const findKey = `
 	SELECT i.request_hash, i.response, i.expires FROM owner o
 	LEFT JOIN idempotency i ON i.tenant = o.tenant AND i.kind = o.kind AND i.id = o.id AND i.erasures = o.erasures

@@ -33,9 +33,9 @@ func (s *Store) Keys(ctx context.Context, tenant string) (r storeapi.KeyRecord, 
 	return r, err
 }
 
-// keysLock orders changes of keys: who has it takes the next mark and keeps it until
-// the commit, so that marks become visible in their order. First writings, of which
-// there may be many, go without.
+// keysLock serializes key changes. Its holder takes the next mark (the change's sequence number) and keeps the
+// lock until the commit, so marks become visible in order. A tenant's first record, of which there can be many
+// at once, needs neither.
 const keysLock = `SELECT pg_advisory_xact_lock(1735549294, 2)`
 
 const nextMark = `(SELECT max(mark) FROM tenant_keys) + 1`
@@ -76,8 +76,8 @@ func (s *Store) PutKeys(ctx context.Context, r storeapi.KeyRecord) error {
 	})
 }
 
-// DestroyKeys implements storeapi.KeyStore. Old versions of the row stay in the
-// server's files until it vacuums, and in its log and back-ups.
+// DestroyKeys implements storeapi.KeyStore. Old versions of the row remain in the server's files until they are
+// vacuumed, and in its WAL and backups.
 func (s *Store) DestroyKeys(ctx context.Context, tenant string) error {
 	if err := checkKeys("tenant", tenant); err != nil {
 		return err

@@ -16,14 +16,14 @@ import (
 	"granary.dev/granary/storage/pgtest"
 )
 
-// keeper renews a node's lease and, now and then, changes the view.
+// leaseRenewer renews a node's lease continuously, and sometimes changes the view.
 type leaseRenewer struct {
 	s    *Store
 	name string
 
 	mu      sync.Mutex
 	sent    time.Time // when the last acknowledged renewal was sent
-	version int64     // the last view it was told of
+	version int64     // the latest view version that it received
 	acked   int
 	failed  int
 }
@@ -60,7 +60,7 @@ func (k *leaseRenewer) note(sent time.Time, version int64, err error) error {
 		k.acked++
 	case errors.Is(err, storeapi.ErrUnavailable), errors.Is(err, storeapi.ErrInDoubt):
 		k.failed++
-	case !errors.Is(err, protocol.ErrConflict): // another was faster
+	case !errors.Is(err, protocol.ErrConflict): // another node changed the view first
 		return fmt.Errorf("%s: %w", k.name, err)
 	}
 	return nil
@@ -120,7 +120,7 @@ func TestE5_RenewedLeasesAndCommittedViewsSurviveACrashOfTheServer(t *testing.T)
 	}
 }
 
-// wantRenewals waits until each has had n more.
+// wantRenewals waits until each renewer has had n more renewals acknowledged.
 func wantRenewals(ctx context.Context, t *testing.T, renewers []*leaseRenewer, n int) {
 	t.Helper()
 	acked := func(k *leaseRenewer) int {
@@ -130,7 +130,7 @@ func wantRenewals(ctx context.Context, t *testing.T, renewers []*leaseRenewer, n
 	}
 	for _, k := range renewers {
 		for target := acked(k) + n; acked(k) < target && ctx.Err() == nil; {
-			time.Sleep(time.Millisecond) // they run by themselves: there is no signal to wait for
+			time.Sleep(time.Millisecond) // there is no signal to wait for
 		}
 	}
 	check(t, ctx.Err())

@@ -28,7 +28,7 @@ type home struct {
 	restored                   bool
 }
 
-// arrival is the situation of a node that claims a database.
+// claimant is what is known about a node that claims a database, and about that database.
 type claimant struct {
 	Witness
 	found     server
@@ -77,7 +77,7 @@ func (a claimant) isRestored() bool {
 	return a.active && (a.home == nil || a.home.database != a.found.database())
 }
 
-// heartbeatLife is how long the heartbeat of a stopped node is kept.
+// heartbeatRetention is how long the heartbeat of a stopped node is kept.
 const heartbeatRetention = 7 * 24 * time.Hour
 
 // Claim records that the cluster runs on this database, starts the store's heartbeat, and returns
@@ -160,7 +160,7 @@ func (a *claimant) read(ctx context.Context, tx querier) error {
 	return nil
 }
 
-// settle carries out the verdict and returns the cluster's id.
+// applyVerdict updates the cluster's identity and pause as classify decides, and returns the cluster's ID.
 func (a *claimant) applyVerdict(ctx context.Context, tx querier) (string, error) {
 	id, next := a.clusterID, home{}
 	switch a.classify() {

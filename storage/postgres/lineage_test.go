@@ -151,7 +151,7 @@ func TestO2_AStoreIsBoundToOneHistoryOfItsDatabase(t *testing.T) {
 		t.Errorf("a write of the replaced store: %v", err)
 	}
 
-	// A new node gets there first, and takes the database for a copy until an old one arrives.
+	// A new node connects first, and treats the database as a copy until an existing node arrives.
 	newcomer := openAt(t, both)
 	if other, paused := claimAs(t, newcomer, Witness{}); other == id || !paused {
 		t.Errorf("a new node: same id %v, paused %v", other == id, paused)

@@ -17,21 +17,21 @@ import (
 	"granary.dev/granary/internal/testkit/testsize"
 )
 
-// The statements of this package against the functions of cluster/protocol that
-// they are meant to be: random histories of several nodes, the same results.
+// This model-based test runs random histories of several nodes against both the store and the pure functions of
+// cluster/protocol, and compares the results.
 //
-// Time passes by moving the rows of both back. A lease lasts an hour and steps
-// are minutes, so that the seconds a history really takes decide nothing.
+// Time is simulated by moving the timestamps of both back. A lease lasts an hour and steps are minutes, so the
+// real duration of the test has no effect.
 
 const (
 	modelTTL   = time.Hour
-	modelSlack = 10 * time.Second // how far two clocks that are read one after the other may differ
+	modelSlack = 10 * time.Second // the allowed difference between two consecutive clock readings
 )
 
-// model is the rows as the pure functions leave them.
+// model holds the rows that the pure functions produce.
 type model struct {
 	view    protocol.View
-	commits map[int64]time.Time // of each version
+	commits map[int64]time.Time // commit times by version
 	leases  map[protocol.NodeID]protocol.LeaseRow
 	owners  map[string]protocol.OwnerRow
 }
@@ -54,17 +54,17 @@ func (m *model) advanceTime(d time.Duration) {
 	}
 }
 
-// history plays one random history on both.
+// history runs one random history on the store and the model.
 type history struct {
 	t   *testing.T
 	s   *Store
 	rng *rand.Rand
 	m   model
-	ids []protocol.NodeID // boots there are, and may come
-	// fences that were ever given, by grain; the last one is not always current.
+	ids []protocol.NodeID // all incarnations that can appear
+	// fences holds every fence that was issued, by grain. The last one may have been released.
 	fences map[string][]storeapi.Fence
-	last   string         // the step at work, for failures
-	seen   map[string]int // how often each outcome came
+	last   string         // the current step, for failure messages
+	seen   map[string]int // counts by outcome
 }
 
 func TestStatementsDoWhatTheProtocolSays_A4_E5(t *testing.T) {
@@ -72,7 +72,7 @@ func TestStatementsDoWhatTheProtocolSays_A4_E5(t *testing.T) {
 	s := openWithLongTimeouts(t, shared.Database(t), longTimeout, func(c *Config) { c.LeaseTTL = modelTTL })
 	histories, steps := testsize.Of(30, 10), 250
 	seen := map[string]int{}
-	base := testsize.Of(rand.Uint64(), 1) // few histories reach every outcome only with known seeds
+	base := testsize.Of(rand.Uint64(), 1) // the short run needs fixed seeds to reach every outcome
 	for n := range histories {
 		seed := base + uint64(n)
 		check(t, superuserPool(t, s.commits).write(t.Context(), func(ctx context.Context, q querier) error {
@@ -117,7 +117,7 @@ func TestStatementsDoWhatTheProtocolSays_A4_E5(t *testing.T) {
 
 func pick[T any](rng *rand.Rand, from []T) T { return from[rng.IntN(len(from))] }
 
-// node is mostly an active member.
+// node returns a random node, usually an active member.
 func (h *history) node() protocol.NodeID {
 	var active []protocol.NodeID
 	for _, m := range h.m.view.Members {
@@ -154,7 +154,7 @@ func (h *history) step() {
 // same compares errors by their kinds, and counts the outcome.
 func (h *history) same(what string, got, want error) bool {
 	h.t.Helper()
-	kinds := map[string][2]error{ // of this package, of the protocol
+	kinds := map[string][2]error{ // the store's error, and the protocol's
 		"final":      {protocol.ErrFinal, protocol.ErrFinal},
 		"conflict":   {protocol.ErrConflict, protocol.ErrConflict},
 		"no lease":   {protocol.ErrNoLease, protocol.ErrNoLease},
@@ -210,7 +210,7 @@ func (h *history) renew() {
 	}
 }
 
-// sameView compares; commit times are the database's, and taken over when they are near.
+// sameView compares v with the model's view. Commit times come from the database, and only need to be close.
 func (h *history) sameView(v protocol.View) {
 	h.t.Helper()
 	if !near(v.CommittedAt, h.m.view.CommittedAt) {
@@ -222,7 +222,7 @@ func (h *history) sameView(v protocol.View) {
 	}
 }
 
-// change gives a view that could follow, from the current one or a stale one.
+// change returns a random successor of the current view, or sometimes of a stale one.
 func (h *history) change() (protocol.View, error) {
 	v, id := h.m.view, h.node()
 	if h.rng.IntN(10) == 0 && v.Version > 0 {
@@ -251,7 +251,7 @@ func (h *history) change() (protocol.View, error) {
 func (h *history) swap() {
 	next, err := h.change()
 	if err != nil {
-		return // no such change now
+		return // the change is not valid in this view
 	}
 	by := h.node()
 	h.last = fmt.Sprintf("swap to %+v by %v", next, by)
@@ -274,17 +274,16 @@ func (h *history) grain() (string, storeapi.Identity) {
 	return k, storeapi.Identity{Kind: "kb", Tenant: "acme", ID: k}
 }
 
-// claim is mostly about the current view, and about a time since when the node
-// may have been placed.
+// claim returns a random claim, usually for the current view and with a tenure.
 func (h *history) claim(id protocol.NodeID) storeapi.Claim {
 	c := storeapi.Claim{Node: id.String(), View: h.m.view.Version}
 	if h.rng.IntN(10) == 0 {
 		c.View = 1 + h.rng.Int64N(h.m.view.Version+2)
 	}
 	if c.View > 0 && h.rng.IntN(4) > 0 {
-		c.Since = 1 + h.rng.Int64N(c.View+1) // the view after it at most
+		c.Since = 1 + h.rng.Int64N(c.View+1) // at most the next view
 		c.SinceTime = h.m.commits[c.Since]
-		if c.Since > h.m.view.Version { // a view that is not there yet
+		if c.Since > h.m.view.Version { // a future view
 			c.SinceTime = time.Now().Add(-2 * modelTTL)
 		}
 	}
@@ -304,7 +303,7 @@ func (h *history) acquire() {
 	h.last = fmt.Sprintf("acquire %s by %+v", k, c)
 	placed := node
 	if c.View != h.m.view.Version {
-		placed = protocol.NodeID{} // the node's placement is of another view
+		placed = protocol.NodeID{} // the claim is for another view
 	}
 	row := h.m.owners[k]
 	next, err := protocol.Acquire(h.m.view, placed, row, h.m.leases[row.Node], protocol.AcquireRequest{
@@ -334,7 +333,7 @@ func (h *history) acquire() {
 	}
 }
 
-// use appends, verifies, looks a key up or releases under any fence there ever was.
+// use appends, verifies, looks up an idempotency key or releases, under one of the last two fences.
 func (h *history) use() {
 	k, id := h.grain()
 	if len(h.fences[k]) == 0 {
@@ -385,7 +384,7 @@ func (h *history) sameOwner(k string, id storeapi.Identity) {
 	}
 }
 
-// look compares all rows of the leases, and the view as it is read alone.
+// compareLeases compares all lease rows and the view with the model.
 func (h *history) compareLeases() {
 	h.last = "look"
 	v, err := h.s.View(h.t.Context())
@@ -401,7 +400,7 @@ func (h *history) compareLeases() {
 	}
 	for _, id := range slices.Collect(maps.Keys(rows)) {
 		got, want := rows[id], h.m.leases[id]
-		// never had one: only that it is over counts
+		// For a node that never had a lease, the exact expiry does not matter.
 		expires := near(got.Expires, want.Expires) || want.Expires.IsZero() || want.Addr == ""
 		got.Expires, want.Expires = time.Time{}, time.Time{}
 		if got != want || !expires {

@@ -81,7 +81,7 @@ func (s *Store) AbandonObject(ctx context.Context, o storeapi.Object) error {
 
 // SwapBlob implements storeapi.ObjectStore.
 func (s *Store) SwapBlob(ctx context.Context, swap storeapi.BlobSwap) (bool, error) {
-	var sourceErr error // the pool would take it for a lost connection
+	var sourceErr error // kept apart, because the pool would treat it as a lost connection
 	err := s.bulk.forTenant(swap.Tenant).transact(ctx, func(ctx context.Context, tx querier) error {
 		if err := swapObjects(ctx, tx, swap); err != nil {
 			return err

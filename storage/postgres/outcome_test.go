@@ -14,8 +14,7 @@ import (
 	"granary.dev/granary/storage/pgtest"
 )
 
-// blockedAppend starts an append while another session holds the owner row,
-// and gives control once the append waits for it.
+// blockedAppend is an append that waits for an owner row that another session has locked.
 type blockedAppend struct {
 	s      *Store
 	f      storeapi.Fence
@@ -80,7 +79,7 @@ func TestINV7_AppendWhoseConnectionIsLostIsInDoubt(t *testing.T) {
 
 func TestINV7_AppendThatWaitsTooLongForTheRowIsUnavailableAndWritesNothing(t *testing.T) {
 	b := blockAppend(t)
-	// The code tells that lock_timeout ended it, and none of the longer limits.
+	// The SQLSTATE shows that lock_timeout ended it, not one of the longer timeouts.
 	if err := <-b.result; !errors.Is(err, storeapi.ErrUnavailable) || errors.Is(err, storeapi.ErrInDoubt) ||
 		sqlState(err) != codeLockWait {
 		t.Fatalf("got %v, want only unavailable, for the lock", err)
@@ -106,7 +105,7 @@ func TestDatabaseThatIsDownIsUnavailableAndComesBack(t *testing.T) {
 	check(t, err)
 	url := srv.URL("postgres")
 	check(t, srv.Pause())
-	for range 40 { // connections that broke are told apart from a server that is not there
+	for range 40 { // use up the broken connections, whose failures are in doubt
 		err = s.Append(t.Context(), f, storeapi.Batch{Events: testEvents(0, 1, "e")})
 		if err == nil {
 			t.Fatal("appended to a server that is down")
@@ -161,7 +160,7 @@ func TestServerErrorsSayWhatIsKnown(t *testing.T) {
 
 var emptyServer pgtest.Template
 
-// ownServer is a server that a test may stop.
+// dedicatedServer starts a server that the test may stop.
 func dedicatedServer(t *testing.T, opts pgtest.Options) *pgtest.Server {
 	t.Helper()
 	opts.Home = emptyServer.Copy(t)

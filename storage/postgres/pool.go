@@ -22,34 +22,32 @@ type querier interface {
 	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
 }
 
-// wire is a connection, or a transaction on one, that can send several statements
-// at once.
+// batchQuerier is a querier that can also send several statements in one round trip.
 type batchQuerier interface {
 	querier
 	SendBatch(ctx context.Context, b *pgx.Batch) pgx.BatchResults
 }
 
-// resetEvery bounds how often broken connections make a pool drop all of its.
+// minResetInterval limits how often a broken connection makes a pool drop all its connections.
 const minResetInterval = time.Second
 
-// pool is the connections of one purpose, all with the same session settings.
+// pool is a connection pool for one purpose. All its sessions have the same settings.
 type pool struct {
 	*pgxpool.Pool
-	timeout        time.Duration // of a write once it has begun
-	acquireTimeout time.Duration // how long an operation waits for a connection
+	timeout        time.Duration // bounds a write once it has begun
+	acquireTimeout time.Duration // bounds the wait for a connection
 	lastReset      atomic.Int64  // unix nanoseconds
 	resets         atomic.Int64
 }
 
-// adjust sets what no start-up parameter can: synchronous_commit is switched
-// on where it is off, and kept where it asks for more than that;
-// transaction_timeout exists from PostgreSQL 17 on.
+// adjustSession applies the settings that depend on the server. It turns synchronous_commit on if it is off,
+// and keeps any other value. It sets transaction_timeout where that exists, since PostgreSQL 17.
 const adjustSession = `
 	SELECT CASE WHEN current_setting('synchronous_commit') = 'off' THEN set_config('synchronous_commit', 'on', false) END,
 		CASE WHEN current_setting('transaction_timeout', true) IS NOT NULL THEN set_config('transaction_timeout', $1, false) END`
 
-// openPool makes a pool whose sessions have the role from their beginning on: they
-// never are the login, which owns the tables.
+// openPool creates a pool whose sessions have the given role from the start. They never run as the login, which
+// owns the tables.
 func openPool(ctx context.Context, cfg Config, role string, size int32, lock, statement time.Duration) (*pool, error) {
 	pc, err := cfg.parse()
 	if err != nil {
@@ -72,7 +70,7 @@ func openPool(ctx context.Context, cfg Config, role string, size int32, lock, st
 	if cfg.anchor != nil {
 		pc.ConnConfig.DialFunc = cfg.anchor.dialer(pc.ConnConfig.DialFunc)
 	}
-	// The pool opens connections on this context's values, not on its end.
+	// The pool outlives ctx, and uses only its values.
 	pp, err := pgxpool.NewWithConfig(context.WithoutCancel(ctx), pc)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", storeapi.ErrUnavailable, err)
@@ -80,7 +78,7 @@ func openPool(ctx context.Context, cfg Config, role string, size int32, lock, st
 	return &pool{Pool: pp, timeout: statement, acquireTimeout: min(connectTimeout, statement)}, nil
 }
 
-// conn takes a connection. Nothing has been sent when it fails.
+// conn acquires a connection. If it fails, nothing has been sent.
 func (p *pool) conn(ctx context.Context) (*pgxpool.Conn, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -97,14 +95,14 @@ func (p *pool) conn(ctx context.Context) (*pgxpool.Conn, error) {
 	return nil, connLostError{fmt.Errorf("%w: no connection: %w", storeapi.ErrUnavailable, err)}
 }
 
-// lostError is of an operation whose connection ended before its answer, or that got none.
+// connLostError marks an operation that got no connection, or lost it before the response.
 type connLostError struct{ error }
 
-// Unwrap gives the cause.
+// Unwrap returns the cause.
 func (e connLostError) Unwrap() error { return e.error }
 
-// release gives a connection back after an operation that ended with err, which it
-// returns. It is a lostError if there is no connection any more.
+// release returns a connection to the pool after an operation that ended with err. It returns err, wrapped in a
+// connLostError if the connection is closed.
 func (p *pool) release(c *pgxpool.Conn, err error) error {
 	broken := c.Conn().IsClosed()
 	c.Release()
@@ -115,10 +113,10 @@ func (p *pool) release(c *pgxpool.Conn, err error) error {
 	return err
 }
 
-// distrust drops all connections when the server or the network has ended one: the
-// others have ended too, and would fail one operation each.
+// resetIfBroken drops all connections when the server or the network has closed one, or the server has become
+// read-only. The others are probably affected too, and would each fail one operation.
 func (p *pool) resetIfBroken(broken bool, err error) {
-	lost := broken && !pgconn.Timeout(err) && !errors.Is(err, context.Canceled) // not: ended by ourselves
+	lost := broken && !pgconn.Timeout(err) && !errors.Is(err, context.Canceled) // not closed by this process
 	if !lost && sqlState(err) != codeReadOnly {
 		return
 	}
@@ -129,7 +127,7 @@ func (p *pool) resetIfBroken(broken bool, err error) {
 	}
 }
 
-// read runs a query of the caller: its context ends it.
+// read runs a query that the caller's context can cancel.
 func (p *pool) read(ctx context.Context, run func(context.Context, querier) error) error {
 	return p.readOn(ctx, func(ctx context.Context, w batchQuerier) error { return run(ctx, w) })
 }
@@ -142,8 +140,8 @@ func (p *pool) readOn(ctx context.Context, run func(context.Context, batchQuerie
 	return readError(ctx, p.release(c, run(ctx, c)))
 }
 
-// write runs one statement that commits by itself. The caller's context ends
-// only the wait for a connection: from then on it runs to its end.
+// write runs one autocommit statement. The caller's context cancels only the wait for a connection; after that
+// the statement runs to its end.
 func (p *pool) write(ctx context.Context, run func(context.Context, querier) error) error {
 	return p.writeOn(ctx, func(ctx context.Context, w batchQuerier) error { return run(ctx, w) })
 }
@@ -186,7 +184,7 @@ func (p *pool) transactOn(ctx context.Context, run func(context.Context, batchQu
 
 // PoolStats are the counters and gauges of one pool of connections.
 type PoolStats struct {
-	Max       int32         // most connections it may have
+	Max       int32         // maximum number of connections
 	Total     int32         // open or being opened
 	InUse     int32         // taken by an operation
 	Idle      int32         // open and free
@@ -194,8 +192,8 @@ type PoolStats struct {
 	Acquired  int64         // times an operation took one
 	Waited    int64         // times an operation had to wait for one
 	WaitTime  time.Duration // sum of those waits
-	Cancelled int64         // waits that ended with their context
-	Resets    int64         // times all were dropped because one was found broken
+	Cancelled int64         // waits that were canceled
+	Resets    int64         // times all connections were dropped because one was broken
 }
 
 func (p *pool) stats() PoolStats {

@@ -47,7 +47,7 @@ func (s *Store) Receipts(ctx context.Context, q storeapi.ReceiptQuery) ([]storea
 		ORDER BY time, tenant, name LIMIT $6`
 	args := []any{q.Tenant, q.KnowledgeBase, q.After.Time, q.After.Tenant, q.After.Name, q.Limit}
 	if q.NamePrefix != "" {
-		// Apart from the rest, so that it goes by the primary key and not by time.
+		// A separate CTE makes the planner use the primary key rather than the index on time.
 		query = `WITH receipts AS MATERIALIZED (SELECT * FROM receipts WHERE tenant = $1 AND name >= $7 AND name < $8 ORDER BY name)` + query
 		args = append(args, q.NamePrefix, q.NamePrefix+"~")
 	}

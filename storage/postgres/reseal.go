@@ -14,12 +14,12 @@ import (
 
 var _ storeapi.ResealStore = (*Store)(nil)
 
-// sealedTable is where values of a kind lie.
+// sealedTable describes the table that holds one kind of encrypted value.
 type sealedTable struct {
-	key  []string // columns with their types
-	at   []string // expressions
-	data string   // expression of the bytes
-	put  string   // what is set to $2
+	key  []string // key columns, each with its type
+	at   []string // the columns of the value's associated data
+	data string   // the expression that reads the value
+	put  string   // the SET clause that stores $2
 }
 
 var sealedTables = map[string]sealedTable{
@@ -63,7 +63,7 @@ var sealedTables = map[string]sealedTable{
 	storeapi.SealedFiles: {key: []string{"id text"}, at: []string{"id"}, data: "data", put: "data = $2"},
 }
 
-// keyColumns gives the names, and the parameters from $n on, of a key.
+// keyColumns returns the key's column names, and matching parameters that start at $n.
 func (t sealedTable) keyColumns(n int) (names, params string) {
 	var ns, ps []string
 	for i, k := range t.key {
@@ -142,7 +142,7 @@ func (s *Store) PutSealed(
 		args = append(args, int64(s.codec.Sum(data)))
 	}
 	names, params := t.keyColumns(len(args) + 2)
-	// The first row from the key on, in key order, is the one if it still exists.
+	// This finds the first row at or after the key, in key order, and updates it only if it has that key.
 	query := fmt.Sprintf(`UPDATE %[1]s SET %[2]s WHERE ctid = (
 		SELECT CASE WHEN (%[3]s) = (%[4]s) THEN ctid END FROM %[1]s WHERE tenant = $1 AND (%[3]s) >= (%[4]s) ORDER BY %[3]s LIMIT 1) AND %[5]s = $%[6]d`,
 		kind, t.put, names, params, t.data, len(args)+1)
@@ -172,7 +172,7 @@ func (s *Store) SealedBlobs(ctx context.Context, tenant, after string, limit int
 	)
 }
 
-// errBlobChanged ends the transaction of a blob that is not what it was.
+// errBlobChanged rolls back the transaction for a blob that changed concurrently.
 var errBlobChanged = errors.New("postgres: the blob was deleted or replaced")
 
 // PutSealedBlob implements storeapi.ResealStore. All parts change in one transaction.
@@ -258,7 +258,7 @@ func (s *Store) SealedIndexes(
 	)
 }
 
-// DropIndex implements storeapi.ResealStore. Parts that nothing names any more go at once.
+// DropIndex implements storeapi.ResealStore. It also deletes the index's parts immediately.
 func (s *Store) DropIndex(ctx context.Context, tenant string, row storeapi.SealedRow) error {
 	var gen int64
 	err := s.bulk.forTenant(tenant).write(ctx, func(ctx context.Context, q querier) error {

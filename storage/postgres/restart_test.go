@@ -15,16 +15,16 @@ import (
 	"granary.dev/granary/storage/pgtest"
 )
 
-// loader is one owner that appends under a key of its own each time, and does
-// what a grain does when a commit fails: acquire again, ask for the key.
+// appender is an owner that appends with a new idempotency key each time. After a failed commit it acts like a
+// grain: it acquires again and looks up the key.
 type appender struct {
 	s       *Store
 	id      storeapi.Identity
 	f       storeapi.Fence
 	head    int64
-	acked   map[string]bool // keys that were answered OK, or found recorded
-	inDoubt *atomic.Int64   // commits whose answer got lost, of all loaders
-	found   int             // of those, the ones that had been committed
+	acked   map[string]bool // keys that were acknowledged, or found recorded
+	inDoubt *atomic.Int64   // commits whose response was lost, shared by all appenders
+	found   int             // failed commits whose key was found recorded
 	commits *atomic.Int64
 }
 
@@ -81,8 +81,7 @@ func (l *appender) once(ctx context.Context, key string) error {
 	}
 }
 
-// check holds the journal against what the loader knows: every key it was told
-// of is there exactly once, and nothing else.
+// check verifies that the journal has each acknowledged key exactly once, and nothing else.
 func (l *appender) check(t *testing.T) {
 	t.Helper()
 	seen := map[string]bool{}
@@ -131,10 +130,10 @@ func TestINV4_INV5_AcknowledgedSurvivesACrashOfTheServerInTheMiddleOfALoad(t *te
 	}
 	progress := func(n int64) {
 		for target := commits.Load() + n; commits.Load() < target && ctx.Err() == nil; {
-			time.Sleep(time.Millisecond) // the load runs by itself: there is no signal to wait for
+			time.Sleep(time.Millisecond) // there is no signal to wait for
 		}
 	}
-	// A restart may fall between two commits: they go on until one has met a commit under way.
+	// A restart may fall between two commits, so repeat until one interrupts a commit.
 	for i := 0; i < 3 || inDoubt.Load() == 0 && i < 30; i++ {
 		mode := pgtest.Immediate
 		if i == 1 {

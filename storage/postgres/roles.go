@@ -12,20 +12,19 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// roles are whom a node's sessions work as. They are named after the owner of the
-// tables, and so two installations on one server that have owners of their own do
-// not share them.
+// roles are the two roles that a node's sessions run as. They are named after the owner of the tables, so
+// installations with different owners on one server do not share them.
 type roles struct{ tenant, system string }
 
-// RolesError says that the two roles are missing and that the login may not make
-// them, or that they see more than they should. An administrator has to.
+// RolesError means that an administrator must fix the two roles: they are missing and the login cannot create
+// them, or they bypass row-level security.
 type RolesError struct {
-	Login string // whom the address of the database names
-	SQL   string // what to run; "" when that is not what is wrong
+	Login string // the user in the database URL
+	SQL   string // the statements to run; "" if the roles bypass row-level security
 	cause error
 }
 
-// Error implements error. It prints what has to be run.
+// Error implements error. The message includes the SQL to run.
 func (e *RolesError) Error() string {
 	if e.SQL == "" {
 		return "postgres: row-level security is not enforced for the roles of " + e.Login + ": " + e.cause.Error()
@@ -38,21 +37,21 @@ func (e *RolesError) Error() string {
 	)
 }
 
-// Unwrap gives what the server said.
+// Unwrap returns the server's error.
 func (e *RolesError) Unwrap() error { return e.cause }
 
 const (
 	codeNoPrivilege = "42501"
 	codeDuplicate   = "42710"
-	codeUnique      = "23505" // of two that make a role at once
-	codeInternal    = "XX000" // of two that grant one at once
-	// maxOwner leaves room in a name of 63 bytes.
+	codeUnique      = "23505" // two nodes create a role concurrently
+	codeInternal    = "XX000" // two nodes grant a role concurrently
+	// maxOwner leaves space for the suffix in PostgreSQL's 63-byte names.
 	maxOwner = 55
-	// rolesTries is how often what others do at the same time may get in the way.
+	// rolesTries bounds the attempts when other nodes create the roles concurrently.
 	rolesTries = 5
 )
 
-// ensureRoles makes the roles and lets the login become them, where that is missing.
+// ensureRoles creates the roles and grants them to the login, as far as that is still needed.
 func ensureRoles(ctx context.Context, db *sql.DB) (as roles, err error) {
 	var login, owner string
 	err = db.QueryRowContext(ctx, `
@@ -83,7 +82,7 @@ func ensureRoles(ctx context.Context, db *sql.DB) (as roles, err error) {
 			if err != nil {
 				return as, fmt.Errorf("postgres: create roles: %w", readError(ctx, err))
 			}
-		case codeDuplicate, codeUnique, codeInternal: // another node is at it
+		case codeDuplicate, codeUnique, codeInternal: // another node is creating them
 		case codeNoPrivilege:
 			return as, &RolesError{Login: login, SQL: strings.Join(missing, "; ") + ";", cause: err}
 		default:
@@ -96,9 +95,8 @@ func ensureRoles(ctx context.Context, db *sql.DB) (as roles, err error) {
 	}
 }
 
-// missingRoles gives the statements that are still needed. From PostgreSQL 16 on to be a
-// member of a role is not yet to be allowed to become it: who makes a role may give it,
-// to themselves too, and has to.
+// missingRoles returns the statements that are still needed. Since PostgreSQL 16, membership does not imply the
+// right to SET ROLE, so even a role's creator must grant it to itself WITH SET.
 func missingRoles(ctx context.Context, db *sql.DB, as roles, login string) (statements []string, err error) {
 	var needsSetOption bool
 	if err := db.QueryRowContext(ctx,
@@ -129,8 +127,8 @@ func missingRoles(ctx context.Context, db *sql.DB, as roles, login string) (stat
 	return statements, nil
 }
 
-// lacking counts tables that are not, or not wholly, given to the roles. A system
-// policy that says "true" is of before the login was kept out.
+// countUnisolated counts the tables whose grants or policies are incomplete. A system policy of just "true" is
+// outdated: it lets the login see all rows.
 const countUnisolated = `
 	WITH t AS (SELECT c.*, EXISTS (SELECT 1 FROM pg_attribute a WHERE a.attrelid = c.oid AND a.attname = 'tenant' AND NOT a.attisdropped) AS of_tenants
 		FROM pg_class c WHERE c.relnamespace = current_schema()::regnamespace AND c.relkind IN ('r', 'p'))
@@ -139,7 +137,7 @@ const countUnisolated = `
 		AND 2 = (SELECT count(*) FROM pg_policy p JOIN pg_roles r ON p.polroles = ARRAY[r.oid] WHERE p.polrelid = t.oid AND pg_get_expr(p.polqual, p.polrelid) <> 'true'
 			AND (p.polname, r.rolname) IN (('granary_tenant', $1), ('granary_system', $2))))`
 
-// isolate puts the tables that are new behind row-level security.
+// isolate enables row-level security on new tables.
 func (m *migrator) isolate(ctx context.Context, as roles) error {
 	var n int
 	if err := m.db.QueryRowContext(ctx, countUnisolated, as.tenant, as.system).Scan(&n); err != nil || n == 0 {
@@ -152,9 +150,8 @@ func (m *migrator) isolate(ctx context.Context, as roles) error {
 	return nil
 }
 
-// checkIsolation refuses to serve when the role of tenants sees more than a tenant's:
-// somebody may have made it a superuser. Of a login that does it tells only: nodes do
-// not work as it.
+// checkIsolation fails if the tenant role bypasses row-level security, for example because it was made a
+// superuser. A login that bypasses it only causes a warning, because sessions do not run as the login.
 func (s *Store) checkIsolation(ctx context.Context) error {
 	var enforced, bypassesRLS bool
 	var role, login string

@@ -22,8 +22,8 @@ import (
 //go:embed migrations/*.sql
 var migrations embed.FS
 
-// ErrNewerSchema says that the schema has moved on beyond what this binary can
-// work with: schema_floor names a version it does not know.
+// ErrNewerSchema means that the schema is too new for this binary: schema_floor names a version that it does
+// not know.
 var ErrNewerSchema = errors.New(
 	"postgres: the database was migrated by a newer version of granary and is incompatible with this one",
 )
@@ -31,31 +31,29 @@ var ErrNewerSchema = errors.New(
 const (
 	// migrationLock is the advisory lock under which one node migrates.
 	migrationLock = 0x6772616e617279 // "granary"
-	// A migration that waits for a table's lock makes everybody queue behind
-	// it: it gives up before they do (lockTimeout) and tries again.
+	// A migration that waits for a table lock blocks all statements behind it. It therefore times out before
+	// they do (lockTimeout), and retries.
 	migrationLockTimeout = lockTimeout / 2
 	migrationPause       = lockTimeout / 2
 	migrationTries       = 120
 )
 
-// migrate brings the schema forward to the version this binary knows: it runs what the
-// schema lacks, whatever it has of later numbers. Nodes that start at once take turns. A
-// database that is already further is left as it is: nodes of two versions run beside
-// each other in a rolling upgrade. One that ran another migration of the same number is
-// refused.
+// migrate applies the migrations that the database lacks, even if it has higher-numbered ones. Nodes that start
+// together take turns. A newer schema is left unchanged, because nodes of two versions run side by side in a
+// rolling upgrade. A database that applied a different migration under the same number is rejected.
 //
-// The roles come first, so that where they cannot be made nothing changes. Tables
-// are given to them last: until then one is out of everybody's reach.
+// The roles are created first, so that nothing changes if that fails. Tables are granted to them last; until
+// then a new table is inaccessible.
 func migrate(ctx context.Context, cfg Config, log *slog.Logger) (as roles, err error) {
 	pc, err := cfg.parse()
 	if err != nil {
 		return as, err
 	}
 	setTimeouts(pc, migrationLockTimeout, 0)
-	setSession(pc, "row_security", "off")                      // who would not see all rows fails
-	setSession(pc, "idle_in_transaction_session_timeout", "0") // between two statements of a migration
+	setSession(pc, "row_security", "off")                      // fail rather than skip hidden rows
+	setSession(pc, "idle_in_transaction_session_timeout", "0") // a migration may pause between statements
 	db := stdlib.OpenDB(*pc.ConnConfig)
-	defer func() { _ = db.Close() }() // nothing is left to lose
+	defer func() { _ = db.Close() }() // everything is committed by then
 	files, err := fs.Sub(migrations, "migrations")
 	if err != nil {
 		return as, fmt.Errorf("postgres: read migrations: %w", err)
@@ -107,8 +105,8 @@ func (m *migrator) run(ctx context.Context) error {
 	})
 }
 
-// compare tells whether a schema has all that this binary knows, noted as it is here.
-// Errors: ErrNewerSchema, [schema.ErrChanged].
+// compare reports whether all known migrations are applied, with matching checksums. Errors: ErrNewerSchema,
+// [schema.ErrChanged].
 func (m *migrator) compare(ctx context.Context, known schema.Migrations) (upToDate bool, err error) {
 	state, err := m.state(ctx)
 	if err != nil {
@@ -128,7 +126,7 @@ func (m *migrator) compare(ctx context.Context, known schema.Migrations) (upToDa
 	}), nil
 }
 
-// schemaState is what a database says of its schema.
+// schemaState is what a database has recorded about its migrations.
 type schemaState struct {
 	floor      int64
 	ran, noted map[int64]schema.Migration
@@ -151,7 +149,7 @@ func (m *migrator) state(ctx context.Context) (s schemaState, err error) {
 	return s, err
 }
 
-// alone runs do while no other node migrates.
+// withMigrationLock runs do while no other node migrates.
 func (m *migrator) withMigrationLock(ctx context.Context, do func() error) error {
 	locker, err := lock.NewPostgresSessionLocker(lock.WithLockID(migrationLock), lock.WithLockTimeout(1, 600))
 	if err != nil {
@@ -161,7 +159,7 @@ func (m *migrator) withMigrationLock(ctx context.Context, do func() error) error
 	if err != nil {
 		return fmt.Errorf("postgres: wait for other nodes' migrations: %w", readError(ctx, err))
 	}
-	defer func() { _ = conn.Close() }() // the lock goes with it
+	defer func() { _ = conn.Close() }()
 	if err := locker.SessionLock(ctx, conn); err != nil {
 		return fmt.Errorf("postgres: wait for other nodes' migrations: %w", readError(ctx, err))
 	}
@@ -169,8 +167,8 @@ func (m *migrator) withMigrationLock(ctx context.Context, do func() error) error
 	return errors.Join(err, locker.SessionUnlock(context.WithoutCancel(ctx), conn))
 }
 
-// up runs what is lacking, in order, and notes it. Each migration is a transaction of
-// its own, so that trying again goes on where it stopped.
+// up applies the missing migrations in order, and records their checksums. Each migration has its own
+// transaction, so a retry continues where the last attempt stopped.
 func (m *migrator) up(ctx context.Context, p *goose.Provider, known schema.Migrations) error {
 	return m.withLockRetry(ctx, fmt.Sprintf("migrate schema to version %d", known.Target()), func() error {
 		applied, err := p.Up(ctx)
@@ -190,7 +188,7 @@ func (m *migrator) up(ctx context.Context, p *goose.Provider, known schema.Migra
 	})
 }
 
-// patiently repeats what a table in use was in the way of.
+// withLockRetry retries do while it fails with a lock timeout.
 func (m *migrator) withLockRetry(ctx context.Context, what string, do func() error) error {
 	for try := 1; ; try++ {
 		err := do()

@@ -20,7 +20,7 @@ import (
 	"granary.dev/granary/storage/pgtest"
 )
 
-// migrateTo brings a database to what a later version of granary would.
+// migrateTo applies the real migrations and some later ones, as a future version would.
 func migrateTo(ctx context.Context, t *testing.T, url string, later map[string]string) error {
 	t.Helper()
 	files := fstest.MapFS{}
@@ -63,8 +63,7 @@ func TestNodesThatStartAtOnceMigrateOnce(t *testing.T) {
 	check(t, err)
 }
 
-// H3: a node of this version works on while one of the next migrates, and
-// starts again on the schema of the next.
+// H3: a node keeps working while a node of the next version migrates, and can restart on the new schema.
 func TestH3_RollingUpgradeDoesNotStopTheNodesOfTheVersionBefore(t *testing.T) {
 	url := shared.Database(t)
 	s := openAt(t, url)
@@ -87,7 +86,7 @@ func TestH3_RollingUpgradeDoesNotStopTheNodesOfTheVersionBefore(t *testing.T) {
 		migrated <- migrateTo(t.Context(), t, url, map[string]string{"00098_next.sql": next})
 	}()
 	head := int64(0)
-	for waiting := true; waiting; { // appends until the migration has waited for the slow one, and a while after
+	for waiting := true; waiting; { // append until the migration has been blocked and has then finished
 		check(t, s.Append(t.Context(), f, storeapi.Batch{Head: head, Events: testEvents(head, 1, "e")}))
 		head++
 		select {
@@ -118,7 +117,7 @@ func TestH3_RollingUpgradeDoesNotStopTheNodesOfTheVersionBefore(t *testing.T) {
 	}
 	check(t, again.Append(t.Context(), f, storeapi.Batch{Head: head, Events: testEvents(head, 1, "e")}))
 
-	// Two versions on, the floor rises above this binary.
+	// A still later version raises the schema floor above this binary.
 	check(t, migrateTo(t.Context(), t, url, map[string]string{
 		"00098_next.sql": next, "00099_floor.sql": "UPDATE schema_floor SET version = 98;",
 	}))
@@ -140,9 +139,9 @@ func TestINV13_EveryTableBeginsItsKeyWithTheTenant(t *testing.T) {
 	}
 }
 
-// A4: a migration with a lower number than the database has already is run, by one of
-// the nodes that start at once; one that was changed after it ran is refused; a
-// database from before sums are noted is taken as it is.
+// A4: a missing migration is applied even if higher numbers are present, by one of the nodes that start
+// together. A migration that changed after it was applied is rejected. A database without recorded checksums is
+// accepted.
 func TestMigrationsAreASetNotANumber(t *testing.T) {
 	url := shared.Database(t)
 	db, err := pgx.Connect(t.Context(), url)
@@ -167,7 +166,7 @@ func TestMigrationsAreASetNotANumber(t *testing.T) {
 	wg.Wait()
 	check(t, errors.Join(errs...))
 	do(`INSERT INTO between_ VALUES (1)`)
-	check(t, migrateTo(t.Context(), t, url, late)) // a node of before, beside the others
+	check(t, migrateTo(t.Context(), t, url, late)) // a node of the previous version
 	check(t, migrateTo(t.Context(), t, url, nil))
 
 	changed := map[string]string{
@@ -178,12 +177,12 @@ func TestMigrationsAreASetNotANumber(t *testing.T) {
 	if !errors.Is(err, schema.ErrChanged) || !strings.Contains(err.Error(), "00097_between.sql") {
 		t.Errorf("a migration that was changed: %v", err)
 	}
-	do(`DELETE FROM schema_sums WHERE version = 97`) // as if it had run before there were sums
+	do(`DELETE FROM schema_sums WHERE version = 97`) // as if it was applied before checksums existed
 	check(t, migrateTo(t.Context(), t, url, changed))
 	if err := migrateTo(t.Context(), t, url, both); !errors.Is(err, schema.ErrChanged) {
 		t.Errorf("after it was noted: %v", err)
 	}
-	// As a database of the scheme before: versions without sums, and without the table of them.
+	// Simulate a database from before the checksum table existed.
 	do(
 		`DROP TABLE schema_sums; DELETE FROM schema_version WHERE version_id IN (11, 97); DROP FUNCTION granary_isolate_v2; DROP TABLE between_`,
 	)
@@ -198,9 +197,9 @@ func TestMigrationsAreASetNotANumber(t *testing.T) {
 	}
 }
 
-// What was erased with a tenant before there was a note of it is a former tenant's.
+// The migration that adds owner.former fills it in for the grains of tenants that were erased earlier.
 func TestI1_MigrationNotesWhatFormerTenantsHad(t *testing.T) {
-	srv := dedicatedServer(t, pgtest.Options{}) // a login as operators should have one, that no row is shown
+	srv := dedicatedServer(t, pgtest.Options{}) // with the recommended kind of login, which sees no rows
 	check(
 		t,
 		srv.Do(t.Context(), "postgres", `CREATE ROLE app LOGIN PASSWORD 'app' CREATEROLE`),

@@ -13,35 +13,35 @@ import (
 	"granary.dev/granary/storage/crashpoint"
 )
 
-// Whose statement it is, is said twice: in its WHERE, and by the setting that
-// row-level security compares with (migration 10). One that forgets the first
-// finds nothing foreign because of the second; one that says neither finds nothing.
+// Each tenant statement names its tenant twice: in its WHERE clause, and in the setting that row-level security
+// compares with (migration 10). A statement that omits the first still sees no other tenant's rows, and one
+// that omits both sees nothing.
 
 // reader runs queries.
 type reader interface {
 	read(ctx context.Context, run func(context.Context, querier) error) error
 }
 
-// runner runs queries and statements that commit by themselves.
+// runner runs queries and autocommit statements.
 type runner interface {
 	reader
 	write(ctx context.Context, run func(context.Context, querier) error) error
 }
 
-// tenantPools are the connections that statements of tenants go over. Their role
-// sees no row before a tenant is named: there is no way to a connection but of and fencing.
+// tenantPools is a pool for tenants' statements. Its role sees no rows until a tenant is set, so it is used
+// only through forTenant and forFencing.
 type tenantPools struct {
 	pool            *pool
-	breaker, always *breaker.Breaker // the same one; always makes every call
+	breaker, always *breaker.Breaker // they share state, but always never rejects a call
 }
 
-// of gives the pool as one tenant sees it. While the server does not answer, it refuses at once.
+// forTenant returns the pool scoped to one tenant. Its calls fail fast while the server is unreachable.
 func (p tenantPools) forTenant(tenant string) tenantPool {
 	return tenantPool{pool: p.pool, tenant: tenant, breaker: p.breaker}
 }
 
-// fencing is of for what decides who owns a grain: that asks the server in any case, since a
-// grain that is not released, for a refusal of ours, is nobody's for the length of a lease.
+// forFencing is forTenant for acquiring and releasing grains, and always tries the server. If the breaker
+// rejected a release, the grain would be unavailable for the length of a lease.
 func (p tenantPools) forFencing(tenant string) tenantPool {
 	return tenantPool{pool: p.pool, tenant: tenant, breaker: p.always}
 }
@@ -78,10 +78,9 @@ func (t tenantPool) as(run func(context.Context, querier) error) func(context.Co
 	return func(ctx context.Context, w batchQuerier) error { return run(ctx, scoped{wire: w, tenant: t.tenant}) }
 }
 
-// scoped sends each statement behind one that names its tenant. Both go in one
-// message and, outside of a transaction, are one: the setting ends with its commit,
-// so that no connection comes back to the pool with a tenant, and no answer has to
-// be waited for twice.
+// scoped precedes each statement with one that sets the tenant. Both are sent in one round trip and, outside a
+// transaction, share an implicit one. The setting ends with the commit, so no connection returns to the pool
+// with a tenant set.
 type scoped struct {
 	wire   batchQuerier
 	tenant string
@@ -94,7 +93,7 @@ func (s scoped) send(ctx context.Context, sql string, args []any) pgx.BatchResul
 	b.Queue(setTenant, s.tenant)
 	b.Queue(sql, args...)
 	results := s.wire.SendBatch(ctx, b)
-	_, _ = results.Exec() // an error stays with the results: the statement's has it too
+	_, _ = results.Exec() // an error is sticky, and is returned by the next result too
 	return results
 }
 
@@ -103,12 +102,12 @@ func (s scoped) Exec(ctx context.Context, sql string, args ...any) (pgconn.Comma
 	results := s.send(ctx, sql, args)
 	tag, err := results.Exec()
 	if closeErr := results.Close(); err == nil {
-		err = closeErr // of the commit
+		err = closeErr // the commit's error
 	}
 	return tag, err
 }
 
-// QueryRow implements querier. The row has to be scanned.
+// QueryRow implements querier. The caller must scan the row.
 func (s scoped) QueryRow(ctx context.Context, sql string, args ...any) pgx.Row {
 	return scopedRow{s.send(ctx, sql, args)}
 }
@@ -129,13 +128,13 @@ func (s scoped) Query(ctx context.Context, sql string, args ...any) (pgx.Rows, e
 	results := s.send(ctx, sql, args)
 	rows, err := results.Query()
 	if err != nil {
-		_ = results.Close() // says the same
+		_ = results.Close() // returns the same error
 		return nil, err
 	}
 	return &scopedRows{Rows: rows, results: results}, nil
 }
 
-// scopedRows end with the batch they are of.
+// scopedRows closes its batch when the rows are closed.
 type scopedRows struct {
 	pgx.Rows
 	results  pgx.BatchResults

@@ -11,10 +11,9 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// BenchmarkIsolation: what naming the tenant costs. The same statements run as the
-// role of tenants, each behind one that names its tenant, and as the login, which
-// row-level security does not concern, by turns on one server with fsync; the ratio
-// is plain over isolated in time: 1 is that it costs nothing.
+// BenchmarkIsolation measures the cost of row-level security. It alternates the same statements, on one server
+// with fsync, between the tenant role and a superuser. The ratio is plain time over isolated time; 1 means no
+// cost.
 func BenchmarkIsolation(b *testing.B) {
 	s, _ := benchStores(b)
 	id := func(w int) storeapi.Identity {
@@ -66,7 +65,7 @@ func BenchmarkIsolation(b *testing.B) {
 						wg.Wait()
 					}
 				}
-				run(scoped)() // connections and plans
+				run(scoped)() // warm up connections and plans
 				run(plain)()
 				b.ResetTimer()
 				ta, tb := alternate(run(scoped), run(plain))

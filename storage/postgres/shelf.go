@@ -11,8 +11,7 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// PutEntry implements storeapi.TTLStore. The database's clock says when the time is over, so
-// that it is for all nodes at once.
+// PutEntry implements storeapi.TTLStore. Expiry uses the database's clock, so all nodes agree on it.
 func (s *Store) PutEntry(ctx context.Context, tenant, key string, value []byte, ttl time.Duration) error {
 	if err := checkKeys("tenant", tenant, "key", key); err != nil {
 		return err

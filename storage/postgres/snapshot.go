@@ -9,8 +9,8 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// holderRow is the owner row under its fence, locked until the transaction
-// ends: whoever waited for it looks at it again.
+// lockOwnerRow selects the owner row if the fence is current, and locks it until the transaction ends. A
+// statement that waited for the lock checks the fence again.
 const lockOwnerRow = `
 	SELECT head, erased, erasures FROM owner
 	WHERE tenant = $1 AND kind = $2 AND id = $3 AND epoch = $4 AND activation = $5 AND NOT released
@@ -30,8 +30,8 @@ const saveSnapshot = `WITH fenced AS (` + lockOwnerRow + `), put AS (
 	DELETE FROM snapshots WHERE tenant = $1 AND kind = $2::text || '/' || $3::text AND id = ANY($13::text[]) AND EXISTS (SELECT FROM put))
 	SELECT head FROM fenced`
 
-// SaveSnapshot implements storeapi.Store. A snapshot of before an erasure is
-// as old as any and is ignored; one beyond the head is refused.
+// SaveSnapshot implements storeapi.Store. A snapshot from before an erasure is ignored like any outdated one. A
+// snapshot beyond the head is rejected.
 func (s *Store) SaveSnapshot(ctx context.Context, f storeapi.Fence, snap storeapi.Snapshot) error {
 	if err := checkIdentity(f.Identity); err != nil {
 		return err
@@ -72,8 +72,8 @@ func saveSnapshotOn(
 	return err
 }
 
-// LoadSnapshot implements storeapi.Store. storeapi.ErrCorrupt when the stored
-// bytes do not match their checksum: the holder can still replay all events.
+// LoadSnapshot implements storeapi.Store. It returns ErrCorrupt if the checksum does not match. The owner can
+// then still replay all events.
 func (s *Store) LoadSnapshot(ctx context.Context, id storeapi.Identity) (storeapi.Snapshot, error) {
 	if err := checkIdentity(id); err != nil {
 		return storeapi.Snapshot{}, err

@@ -23,12 +23,12 @@ type Store struct {
 	log     *slog.Logger
 	commits tenantPools // appends, acquisitions, reads
 	bulk    tenantPools // blobs, chunks, vectors, indexes, erasure
-	wide    *pool       // what concerns several tenants, by across only
-	leases  *pool       // renewals and the view: never behind anything else
+	wide    *pool       // cross-tenant work; use it only through crossTenant
+	leases  *pool       // renewals and the view, which must not queue behind other work
 	ttl     time.Duration
-	view    atomic.Pointer[protocol.View] // the last one read, to decode each once
+	view    atomic.Pointer[protocol.View] // the last view read, to decode each only once
 	codec   *codec.Codec
-	append  appendStatementCache // statements by what a batch carries
+	append  appendStatementCache // append statements by shape
 
 	anchor      *anchor
 	isSuccessor bool // of a store that was replaced
@@ -53,10 +53,9 @@ var (
 	_ storeapi.TTLStore     = (*Store)(nil)
 )
 
-// Open connects, brings the schema up to date and starts the collector.
-// Errors: ErrInvalid when the address is not one, storeapi.ErrUnavailable when
-// the database cannot be reached, ErrNewerSchema when this binary is too old
-// for it. Close the store when done.
+// Open connects, migrates the schema and starts garbage collection. It returns ErrInvalid for a malformed URL,
+// ErrUnavailable if the database is unreachable, and ErrNewerSchema if this binary is too old for it. The
+// caller must close the store.
 func Open(ctx context.Context, cfg Config) (*Store, error) {
 	log := cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	cfg.first = cfg.findSuccessor(ctx)
@@ -106,8 +105,7 @@ func (s *Store) open(ctx context.Context, cfg Config, as roles) error {
 	return errors.Join(s.checkEncoding(ctx), s.checkIsolation(ctx))
 }
 
-// checkEncoding refuses a database whose text is not UTF-8: keys would not come
-// back as they were.
+// checkEncoding rejects a database whose encoding is not UTF-8, because keys would not round-trip.
 func (s *Store) checkEncoding(ctx context.Context) error {
 	var encoding string
 	err := queryRowOn(ctx, s.crossTenant(forHealth), "SHOW server_encoding", nil, &encoding)
@@ -117,9 +115,8 @@ func (s *Store) checkEncoding(ctx context.Context) error {
 	return err
 }
 
-// Close ends the collector, waits for the operations under way (each is
-// bounded by its time-out) and closes the connections. Later operations fail
-// with storeapi.ErrUnavailable. Idempotent.
+// Close stops garbage collection, waits for the operations in flight (each has a timeout) and closes the
+// connections. Later operations fail with ErrUnavailable. It is idempotent.
 func (s *Store) Close() error {
 	s.closeOnce.Do(func() {
 		s.collector()
@@ -137,16 +134,16 @@ func (s *Store) release() {
 	}
 }
 
-// Stats tells how the connections are used, since Open.
+// Stats holds the statistics of each connection pool since Open.
 type Stats struct {
 	Commits PoolStats // appends, acquisitions and reads
 	Bulk    PoolStats // blobs, chunks, vectors, indexes, erasure
-	Across  PoolStats // what concerns several tenants: due work, the audit, collection
+	Across  PoolStats // cross-tenant work: wake-ups, the audit log, garbage collection
 	Leases  PoolStats // renewals, changes and reads of the view
 
 }
 
-// Stats reads the counters.
+// Stats returns the current pool statistics.
 func (s *Store) Stats() Stats {
 	return Stats{
 		Commits: s.commits.pool.stats(),

@@ -13,18 +13,17 @@ import (
 	"granary.dev/granary/storage/internal/tally"
 )
 
-// usageParts is how many rows a tenant's day is spread over.
+// usageParts is the number of rows over which a tenant's daily counters are sharded.
 const usageParts = 8
 
-// usagePart is the row that one who counts adds to.
+// usagePart returns the shard that a writer, a grain or an audit stream, adds to.
 func usagePart(who string) int32 {
 	h := fnv.New32a()
 	_, _ = h.Write([]byte(who)) // never fails
 	return int32(h.Sum32() % usageParts)
 }
 
-// Rows are locked in the order of their keys, so that two who add to the same ones wait for
-// each other and not both.
+// These statements lock rows in key order, so that concurrent writers cannot deadlock.
 var (
 	incrementUsage = tally.Columns("%[1]s = u.%[1]s + excluded.%[1]s")
 	usageTypes     = strings.Repeat(", $%d::bigint[]", len(tally.Values(&storeapi.Usage{})))
@@ -52,7 +51,7 @@ func numbered(params string, from int) string {
 	return fmt.Sprintf(params, n...)
 }
 
-// usageArgs are days and parts, and a column for each value.
+// usageArgs returns the array parameters of a usage statement: days, parts, and one for each counter.
 func usageArgs(part int32, days []storeapi.DayUsage) []any {
 	args := []any{
 		column(days, func(u *storeapi.DayUsage) int32 { return int32(u.Day) }),
@@ -64,7 +63,7 @@ func usageArgs(part int32, days []storeapi.DayUsage) []any {
 	return args
 }
 
-// countAccesses counts records that are new, in the transaction that has taken them.
+// countAccesses adds new access records to the usage counters, in the transaction that inserted them.
 func countAccesses(ctx context.Context, q querier, fresh []storeapi.Access) error {
 	if len(fresh) == 0 {
 		return nil
@@ -102,7 +101,8 @@ func countAccesses(ctx context.Context, q querier, fresh []storeapi.Access) erro
 	return err
 }
 
-// countUsers locks the rows of those users only of whom something new is heard: one call a day.
+// countUsers updates the counts of active users. It locks only the rows of users with new activity, which is
+// one call per user and day.
 func countUsers(ctx context.Context, q querier, c *tally.Counter) error {
 	users := c.Users()
 	known, err := usersOf(ctx, q, users, "")
@@ -123,8 +123,8 @@ func countUsers(ctx context.Context, q querier, c *tally.Counter) error {
 		FROM unnest($1::text[], $2::bytea[]) AS n (tenant, who) ORDER BY 1, 2 ON CONFLICT (tenant, who) DO NOTHING`, tenants, who); err != nil {
 		return err
 	}
-	// Locked first, and then read: a row that somebody else has changed meanwhile may be missing
-	// from what the statement gives that has waited for it.
+	// Lock first, then read in a separate statement. A statement that waited for a lock may omit a row that was
+	// changed in the meantime.
 	if _, err := usersOf(ctx, q, newlyActive, "FOR UPDATE"); err != nil {
 		return err
 	}
@@ -202,8 +202,8 @@ func (s *Store) Usage(ctx context.Context, tenant string, from, to storeapi.Day)
 		[]any{int32(from), int32(to), tenant}, scan)
 }
 
-// EndUsage implements storeapi.UsageStore. It moves rows from the tenant to nobody, which the
-// tenant's own role may not.
+// EndUsage implements storeapi.UsageStore. It moves the tenant's counts to the anonymous tenant "", which the
+// tenant role cannot do.
 func (s *Store) EndUsage(ctx context.Context, f storeapi.Fence, at time.Time) error {
 	if err := checkIdentity(f.Identity); err != nil {
 		return err

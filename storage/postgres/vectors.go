@@ -21,8 +21,8 @@ type vectorRow struct {
 	data  []byte
 }
 
-// PutVectors implements storeapi.ChunkStore. Many vectors are written in parts:
-// after a failure some may be there, which a checkpoint is for.
+// PutVectors implements storeapi.ChunkStore. Many vectors are written in several statements, so some may be
+// stored after a failure. They serve as a checkpoint for the retry.
 func (s *Store) PutVectors(
 	ctx context.Context,
 	f storeapi.Fence,
@@ -47,8 +47,8 @@ func (s *Store) PutVectors(
 	if len(rows) == 0 {
 		return s.Verify(ctx, f)
 	}
-	// In one order everywhere: two writers of the same hashes wait for each
-	// other, never in a circle. Stable, so that the first of a hash stays.
+	// Sort, so that two writers of the same hashes cannot deadlock. The sort is stable, so that the first
+	// vector of a hash wins.
 	slices.SortStableFunc(rows, func(a, b vectorRow) int { return cmp.Compare(a.hash, b.hash) })
 	for len(rows) > 0 {
 		n, size := 0, 0

@@ -9,8 +9,8 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// viewBody is what of a view is stored as JSON; the rest has columns of its own.
-// Nodes of two versions read each other's: fields are only added.
+// viewBody is the part of a view that is stored as JSON; the rest has its own columns. Nodes of two versions
+// read each other's views, so fields may only be added.
 type viewBody struct {
 	Round     int            `json:"round"`
 	Members   []memberBody   `json:"members"`
@@ -67,8 +67,7 @@ func encodeView(v protocol.View) (viewColumns, error) {
 	return c, nil
 }
 
-// decodeView reads a view; version 0 is that there is none. The columns may be
-// NULL then.
+// decodeView decodes a stored view. Version 0 means that there is none, and the other columns may then be NULL.
 func decodeView(version int64, body []byte, fingerprint *string, committed *time.Time) (*protocol.View, error) {
 	v := &protocol.View{Version: version}
 	if version == 0 {
@@ -96,9 +95,8 @@ func decodeView(version int64, body []byte, fingerprint *string, committed *time
 	return v, nil
 }
 
-// knownView is what a statement is told of the view that is cached, so that an
-// equal one does not travel. Commit time and version: after the database was
-// restored from a copy, a version may come a second time.
+// knownView identifies the cached view, so that the server need not send it again. The commit time is included
+// because a version can repeat after the database is restored.
 func knownView(v *protocol.View) (version int64, committed *time.Time) {
 	if v.Version > 0 {
 		committed = &v.CommittedAt

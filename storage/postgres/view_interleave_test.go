@@ -17,17 +17,17 @@ import (
 	"granary.dev/granary/internal/testkit/testsize"
 )
 
-// A change of the view is played against what depends on the view, in every
-// order of their steps, with commits as late as they may come.
+// These tests interleave a view change with statements that depend on the view, in every order of their steps,
+// with each commit as a separate step.
 
-// errTooLate tells that something was decided by a view after its successor was committed.
+// errTooLate means that a statement used a view after its successor was committed.
 var errTooLate = errors.New("an older view was used after the next one was committed")
 
-// dependent is a statement that must not go by a view that is no more.
+// dependent is a statement that must not use a superseded view.
 type dependent struct {
 	name     string
-	function string // that carries the promise
-	// race plays one order and tells whether the statement went by the old view.
+	function string // the SQL function that takes the view lock
+	// race runs one interleaving, and reports whether the statement used the old view.
 	race func(t *testing.T, s *Store, order string) (old bool, err error)
 	a, b int // steps of the statement and of the change
 }
@@ -89,7 +89,7 @@ func TestINV6_NothingGoesByAViewAfterTheNextOneIsCommitted_E5(t *testing.T) {
 	}
 }
 
-// unlock takes the lock of the view out of a function.
+// unlock redefines an SQL function without its view lock.
 func unlock(t *testing.T, s *Store, function string) {
 	t.Helper()
 	check(t, superuserPool(t, s.commits).write(t.Context(), func(ctx context.Context, q querier) error {
@@ -106,7 +106,7 @@ func unlock(t *testing.T, s *Store, function string) {
 	}))
 }
 
-// swapScript is a transaction that changes the view; at is when, zero when it did not.
+// swapScript returns a transaction that changes the view. It sets *at to the commit time if it succeeds.
 func swapScript(t *testing.T, s *Store, next protocol.View, by protocol.NodeID, at *time.Time) *session {
 	t.Helper()
 	c, err := encodeView(next)
@@ -138,7 +138,7 @@ func playTwo(t *testing.T, s *Store, order string, o, n *session) {
 	play(t.Context(), t, observer, order, map[rune]*session{'o': o, 'n': n})
 }
 
-// twoNodes gives a view of a and b with leases that hold, whatever was before.
+// twoNodes resets the cluster to a view of the nodes a and b, with valid leases.
 func twoNodes(t *testing.T, s *Store) protocol.View {
 	t.Helper()
 	check(t, superuserPool(t, s.commits).write(t.Context(), func(ctx context.Context, q querier) error {
@@ -148,7 +148,7 @@ func twoNodes(t *testing.T, s *Store) protocol.View {
 	return startCluster(t, s, "a", "b")
 }
 
-// A lease begins when it is renewed: if that is after the change, the answer must tell of it.
+// A lease begins when it is renewed. If that is after the view change, the response must have the new view.
 func raceRenewal(t *testing.T, s *Store, order string) (old bool, err error) {
 	v := twoNodes(t, s)
 	next, err := v.Relocate("acme", "a")
@@ -179,7 +179,7 @@ func raceRenewal(t *testing.T, s *Store, order string) (old bool, err error) {
 	return returned.Version == v.Version, nil
 }
 
-// A node whose lease has run out renews it while another gives it up: one of both fails.
+// A node renews its expired lease while another marks it dead. Exactly one of the two must succeed.
 func raceMarkDead(t *testing.T, s *Store, order string) (renewed bool, err error) {
 	v := twoNodes(t, s)
 	advanceTime(t, s, time.Minute)
@@ -213,7 +213,7 @@ func raceAcquisition(t *testing.T, s *Store, order string, known bool) (acquired
 		_, _, err := s.Acquire(t.Context(), id, longPlaced(v, "b"))
 		check(t, err)
 	}
-	next, err := v.Relocate("acme", "a") // the claim names the view before
+	next, err := v.Relocate("acme", "a") // the claim below names the previous view
 	check(t, err)
 	var committed time.Time
 	f := storeapi.Fence{Identity: id, Activation: uuid.NewString(), Node: nodeID("a").String()}
@@ -239,7 +239,7 @@ func raceAcquisition(t *testing.T, s *Store, order string, known bool) (acquired
 	return acquired, nil
 }
 
-// While a renewal waits for a change that then fails, the view stays what it was.
+// A renewal that waits for a view change returns the old view if that change is rolled back.
 func TestRenewalBesideAChangeThatIsRolledBackTellsOfTheOldView(t *testing.T) {
 	s := openWithLongTimeouts(t, shared.Database(t), longTimeout)
 	v := twoNodes(t, s)
