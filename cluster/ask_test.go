@@ -19,7 +19,7 @@ import (
 
 func TestAskReachesTheGrainOfItsIdentity_A1(t *testing.T) {
 	n := startNode(t, cluster.Config{Kinds: kinds(func(id string) actor.Actor {
-		return polite(func(_ actor.Context, c call) { c.Reply(text(id+":"+textOf(c.Request())), nil) })
+		return cooperativeGrain(func(_ actor.Context, c call) { c.Reply(text(id+":"+textOf(c.Request())), nil) })
 	})})
 	for _, id := range []string{"a", "b", "a"} {
 		got, err := n.Ask(context.Background(), kb(id), text("hello"))
@@ -33,7 +33,7 @@ func TestConcurrentFirstCallsActivateOnce_A1(t *testing.T) {
 	var born atomic.Int32
 	n := startNode(t, cluster.Config{Kinds: kinds(func(string) actor.Actor {
 		born.Add(1)
-		return polite(echo)
+		return cooperativeGrain(echo)
 	})})
 	const identities, callers = 50, 40
 	var wg sync.WaitGroup
@@ -61,7 +61,7 @@ func TestConcurrentFirstCallsActivateOnce_A1(t *testing.T) {
 }
 
 func TestAskRefusesWhatCannotBeAddressed(t *testing.T) {
-	n := startNode(t, cluster.Config{Kinds: kinds(func(string) actor.Actor { return polite(echo) })})
+	n := startNode(t, cluster.Config{Kinds: kinds(func(string) actor.Actor { return cooperativeGrain(echo) })})
 	ended, cancel := context.WithCancel(context.Background())
 	cancel()
 	cases := map[string]struct {
@@ -93,7 +93,7 @@ func TestAskRefusesWhatCannotBeAddressed(t *testing.T) {
 func TestGrainsErrorPassesUnchanged(t *testing.T) {
 	own := errors.New("document is locked")
 	n := startNode(t, cluster.Config{Kinds: kinds(func(string) actor.Actor {
-		return polite(func(_ actor.Context, c call) { c.Reply(nil, own) })
+		return cooperativeGrain(func(_ actor.Context, c call) { c.Reply(nil, own) })
 	})})
 	if _, err := n.Ask(context.Background(), kb("a"), text("")); err != own {
 		t.Errorf("Ask() error = %v, want the very error of the grain", err)
@@ -105,7 +105,7 @@ func TestGrainsErrorPassesUnchanged(t *testing.T) {
 func TestAnErrorPassedOnByAGrainIsNotRetried(t *testing.T) {
 	var calls atomic.Int32
 	n := startNode(t, cluster.Config{Kinds: kinds(func(string) actor.Actor {
-		return polite(func(_ actor.Context, c call) {
+		return cooperativeGrain(func(_ actor.Context, c call) {
 			calls.Add(1)
 			c.Reply(nil, fmt.Errorf("asking the tenant: %w", cluster.ErrBusy))
 		})
@@ -120,7 +120,7 @@ func TestAnErrorPassedOnByAGrainIsNotRetried(t *testing.T) {
 
 func TestReplyWithNothingIsAnEmptyMessage(t *testing.T) {
 	n := startNode(t, cluster.Config{Kinds: kinds(func(string) actor.Actor {
-		return polite(func(_ actor.Context, c call) { c.Reply(nil, nil) })
+		return cooperativeGrain(func(_ actor.Context, c call) { c.Reply(nil, nil) })
 	})})
 	got, err := n.Ask(context.Background(), kb("a"), text(""))
 	if _, ok := got.(*emptypb.Empty); !ok || err != nil {
@@ -131,7 +131,7 @@ func TestReplyWithNothingIsAnEmptyMessage(t *testing.T) {
 func TestOnlyTheFirstReplyCounts(t *testing.T) {
 	kept := make(chan call, 1)
 	n := startNode(t, cluster.Config{Kinds: kinds(func(string) actor.Actor {
-		return polite(func(_ actor.Context, c call) {
+		return cooperativeGrain(func(_ actor.Context, c call) {
 			c.Reply(text("first"), nil)
 			c.Reply(text("second"), nil)
 			select {
@@ -156,7 +156,7 @@ func TestOnlyTheFirstReplyCounts(t *testing.T) {
 
 func TestReplyMayComeLaterFromAnyGoroutine(t *testing.T) {
 	n := startNode(t, cluster.Config{Kinds: kinds(func(string) actor.Actor {
-		return polite(func(_ actor.Context, c call) { go c.Reply(c.Request(), nil) })
+		return cooperativeGrain(func(_ actor.Context, c call) { go c.Reply(c.Request(), nil) })
 	})})
 	var wg sync.WaitGroup
 	for i := range 16 {
@@ -177,7 +177,7 @@ func TestCallerReturnsAtOnceWhenItsContextEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		seen := make(chan call, 1)
 		n := startNode(t, cluster.Config{Kinds: kinds(func(string) actor.Actor {
-			return polite(func(_ actor.Context, c call) { seen <- c })
+			return cooperativeGrain(func(_ actor.Context, c call) { seen <- c })
 		})})
 		start := time.Now()
 		_, err := n.Ask(deadline(t, 70*time.Millisecond), kb("a"), text(""))
@@ -201,7 +201,7 @@ func TestCallWithoutDeadlineGetsTheNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		seen := make(chan call, 1)
 		n := startNode(t, cluster.Config{AskTimeout: 3 * time.Second, Kinds: kinds(func(string) actor.Actor {
-			return polite(func(_ actor.Context, c call) { seen <- c })
+			return cooperativeGrain(func(_ actor.Context, c call) { seen <- c })
 		})})
 		start := time.Now()
 		done := make(chan error, 1)
@@ -239,7 +239,7 @@ func TestExpiredCallsAreDroppedAtDequeue(t *testing.T) {
 		gate := make(chan struct{})
 		var handled atomic.Int32
 		n := startNode(t, cluster.Config{AskTimeout: time.Second, Kinds: kinds(func(string) actor.Actor {
-			return polite(func(_ actor.Context, c call) {
+			return cooperativeGrain(func(_ actor.Context, c call) {
 				handled.Add(1)
 				<-gate
 				c.Reply(c.Request(), nil)
@@ -319,7 +319,7 @@ func TestCallersWhoLeftDoNotFillTheMailbox(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gate := make(chan struct{})
 		n := startNode(t, cluster.Config{MailboxSize: 4, Kinds: kinds(func(string) actor.Actor {
-			return polite(func(_ actor.Context, c call) { <-gate; c.Reply(c.Request(), nil) })
+			return cooperativeGrain(func(_ actor.Context, c call) { <-gate; c.Reply(c.Request(), nil) })
 		})})
 		var wg sync.WaitGroup
 		wg.Go(func() { _, _ = n.Ask(context.Background(), kb("a"), text("")) })

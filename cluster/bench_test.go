@@ -17,7 +17,7 @@ import (
 
 // BenchmarkAsk is one call to an active grain; package bench compares it.
 func BenchmarkAsk(b *testing.B) {
-	n := startNode(b, cluster.Config{Kinds: kinds(func(string) actor.Actor { return polite(echo) })})
+	n := startNode(b, cluster.Config{Kinds: kinds(func(string) actor.Actor { return cooperativeGrain(echo) })})
 	payload := wrapperspb.Bytes(make([]byte, 64))
 	ctx, cancel := context.WithTimeout(context.Background(), time.Hour)
 	defer cancel()
@@ -40,7 +40,7 @@ func BenchmarkAsk(b *testing.B) {
 }
 
 func BenchmarkActivate(b *testing.B) {
-	n := startNode(b, cluster.Config{Kinds: kinds(func(string) actor.Actor { return polite(echo) })})
+	n := startNode(b, cluster.Config{Kinds: kinds(func(string) actor.Actor { return cooperativeGrain(echo) })})
 	b.ReportAllocs()
 	for i := range b.N {
 		if _, err := n.Ask(context.Background(), kb(fmt.Sprint(i)), text("")); err != nil {
@@ -53,7 +53,7 @@ func TestAskToAnActiveGrainAllocatesAtMostTwice_P1(t *testing.T) {
 	if testsize.Race {
 		t.Skip("the race detector allocates")
 	}
-	n := startNode(t, cluster.Config{Kinds: kinds(func(string) actor.Actor { return polite(echo) })})
+	n := startNode(t, cluster.Config{Kinds: kinds(func(string) actor.Actor { return cooperativeGrain(echo) })})
 	payload := wrapperspb.Bytes(make([]byte, 64))
 	for name, ctx := range map[string]context.Context{
 		"own deadline":     deadline(t, time.Hour),
@@ -76,7 +76,7 @@ func TestIdleGrainsAreSmallAndHaveNoGoroutine_P5(t *testing.T) {
 		t.Skip("measures memory")
 	}
 	const grains = 20_000
-	n := startNode(t, cluster.Config{Kinds: kinds(func(string) actor.Actor { return polite(echo) })})
+	n := startNode(t, cluster.Config{Kinds: kinds(func(string) actor.Actor { return cooperativeGrain(echo) })})
 	ids := make([]cluster.Identity, grains)
 	for i := range ids { // what the callers hold is not the grains' memory
 		ids[i] = kb(fmt.Sprintf("0198c3f0-7e5a-7bd4-9a21-%012d", i))

@@ -21,7 +21,7 @@ func counter(lives *atomic.Int32) func(string) actor.Actor {
 	return func(string) actor.Actor {
 		lives.Add(1)
 		calls := 0
-		return polite(func(ctx actor.Context, c call) {
+		return cooperativeGrain(func(ctx actor.Context, c call) {
 			calls++
 			switch textOf(c.Request()) {
 			case "panic":
@@ -80,7 +80,7 @@ func TestACallThatWasTakenIsRepeatedOnlyWhenSafe(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var calls atomic.Int32
 			n := startNode(t, cluster.Config{Kinds: kinds(func(string) actor.Actor {
-				return polite(func(ctx actor.Context, _ call) {
+				return cooperativeGrain(func(ctx actor.Context, _ call) {
 					calls.Add(1)
 					ctx.Stop(ctx.Self())
 				})
@@ -138,7 +138,7 @@ func TestCallsBehindAPanicAreServedByTheNextLife(t *testing.T) {
 		gate := make(chan struct{})
 		var logs logBuffer
 		n := startNode(t, cluster.Config{Logger: logs.logger(), Kinds: kinds(func(string) actor.Actor {
-			return polite(func(_ actor.Context, c call) {
+			return cooperativeGrain(func(_ actor.Context, c call) {
 				if textOf(c.Request()) == "panic" {
 					<-gate
 					panic("broken on purpose")
@@ -200,10 +200,10 @@ func TestAGrainThatCannotStartFailsItsCallsAndTriesOncePerCall(t *testing.T) {
 	}
 }
 
-// stubborn is a grain whose child's failure is escalated.
-type stubborn struct{ grain }
+// escalatingGrain is a grain whose child's failure is escalated.
+type escalatingGrain struct{ grain }
 
-func (stubborn) HandleFailure(
+func (escalatingGrain) HandleFailure(
 	_ *actor.ActorSystem,
 	s actor.Supervisor,
 	_ *actor.PID,
@@ -219,7 +219,7 @@ func TestAnEscalatedFailureStopsTheGrainAndTheNextCallFindsAFreshOne(t *testing.
 	stopped := make(chan struct{}, 8)
 	n := startNode(t, cluster.Config{Logger: logs.logger(), Kinds: kinds(func(string) actor.Actor {
 		lives.Add(1)
-		return stubborn{func(ctx actor.Context) {
+		return escalatingGrain{func(ctx actor.Context) {
 			switch m := ctx.Message().(type) {
 			case call:
 				if textOf(m.Request()) == "break a child" {
@@ -253,7 +253,7 @@ func TestAnEscalatedFailureStopsTheGrainAndTheNextCallFindsAFreshOne(t *testing.
 // that were used again too early would wake a stranger.
 func TestGivingUpNeverWakesAnother(t *testing.T) {
 	n := startNode(t, cluster.Config{Kinds: kinds(func(string) actor.Actor {
-		return polite(func(_ actor.Context, c call) {
+		return cooperativeGrain(func(_ actor.Context, c call) {
 			if len(textOf(c.Request()))%2 == 0 {
 				go c.Reply(c.Request(), nil)
 				return
@@ -352,7 +352,7 @@ func TestAStoppingGrainTakesNoCalls(t *testing.T) {
 		var lives atomic.Int32
 		n := startNode(t, cluster.Config{Kinds: kinds(func(string) actor.Actor {
 			life := lives.Add(1)
-			return polite(func(ctx actor.Context, c call) {
+			return cooperativeGrain(func(ctx actor.Context, c call) {
 				if textOf(c.Request()) == "stop" {
 					<-hold
 					ctx.Spawn(actor.PropsFromFunc(func(ctx actor.Context) {

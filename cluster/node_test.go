@@ -19,7 +19,7 @@ import (
 
 func TestNewRefusesAWrongConfiguration(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
-	fine := kinds(func(string) actor.Actor { return polite(echo) })
+	fine := kinds(func(string) actor.Actor { return cooperativeGrain(echo) })
 	for name, cfg := range map[string]cluster.Config{
 		"no logger":        {Name: "a", Kinds: fine},
 		"no name":          {Logger: log, Kinds: fine},
@@ -42,7 +42,7 @@ func TestStopMayComeBeforeStartAndManyTimes(t *testing.T) {
 	cfg := cluster.Config{
 		Name:   "a",
 		Logger: slog.New(slog.DiscardHandler),
-		Kinds:  kinds(func(string) actor.Actor { return polite(echo) }),
+		Kinds:  kinds(func(string) actor.Actor { return cooperativeGrain(echo) }),
 	}
 	ctx := context.Background()
 	n, err := cluster.New(cfg)
@@ -217,7 +217,7 @@ func TestStopAnswersEvenTheCallsOfAGrainThatHangs(t *testing.T) {
 
 func TestOneNodeOpensNoSocket(t *testing.T) {
 	before := sockets(t)
-	n := startNode(t, cluster.Config{Kinds: kinds(func(string) actor.Actor { return polite(echo) })})
+	n := startNode(t, cluster.Config{Kinds: kinds(func(string) actor.Actor { return cooperativeGrain(echo) })})
 	if _, err := n.Ask(context.Background(), kb("a"), text("")); err != nil {
 		t.Fatal(err)
 	}
@@ -243,7 +243,7 @@ func sockets(t *testing.T) int {
 }
 
 func TestPlacementNamesTheOwner_A3(t *testing.T) {
-	n := startNode(t, cluster.Config{Kinds: kinds(func(string) actor.Actor { return polite(echo) })})
+	n := startNode(t, cluster.Config{Kinds: kinds(func(string) actor.Actor { return cooperativeGrain(echo) })})
 	before, err := n.Placement(kb("a"))
 	if err != nil {
 		t.Fatal(err)
@@ -267,7 +267,7 @@ func TestLogsHoldNoContentOfMessages(t *testing.T) {
 	var logs logBuffer
 	systems := make(chan *actor.ActorSystem, 1)
 	n := startNode(t, cluster.Config{Logger: logs.logger(), Kinds: kinds(func(string) actor.Actor {
-		return polite(func(ctx actor.Context, c call) {
+		return cooperativeGrain(func(ctx actor.Context, c call) {
 			systems <- ctx.ActorSystem()
 			c.Reply(nil, nil)
 		})

@@ -37,9 +37,9 @@ func shortLeases() protocol.Timing {
 	}
 }
 
-// authority is a store as package protocol demands one, with a counter for each
+// fakeStore is a store as package protocol demands one, with a counter for each
 // grain as its journal.
-type authority struct {
+type fakeStore struct {
 	timing protocol.Timing
 
 	mu     sync.Mutex
@@ -49,22 +49,22 @@ type authority struct {
 	acts   int
 }
 
-func newAuthority() *authority {
-	return &authority{
+func newFakeStore() *fakeStore {
+	return &fakeStore{
 		timing: longLeases(),
 		leases: map[protocol.NodeID]protocol.LeaseRow{},
 		owners: map[cluster.Identity]protocol.OwnerRow{},
 	}
 }
 
-func (a *authority) lease(id protocol.NodeID) (protocol.LeaseRow, bool) {
+func (a *fakeStore) lease(id protocol.NodeID) (protocol.LeaseRow, bool) {
 	row, ok := a.leases[id]
 	return row, ok
 }
 
 // storeClient is one node's way to the authority.
 type storeClient struct {
-	*authority
+	*fakeStore
 	cut atomic.Bool
 }
 
@@ -312,9 +312,9 @@ type member struct {
 func newText() proto.Message { return &wrapperspb.StringValue{} }
 
 // join starts a node that shares the authority's grains.
-func join(t testing.TB, a *authority, name string, edit ...func(*cluster.Config)) *member {
+func join(t testing.TB, a *fakeStore, name string, edit ...func(*cluster.Config)) *member {
 	t.Helper()
-	m := &member{name: name, storeClient: &storeClient{authority: a}}
+	m := &member{name: name, storeClient: &storeClient{fakeStore: a}}
 	cfg := cluster.Config{Name: name, DrainTimeout: 3 * time.Second,
 		Logger: slog.New(slog.NewTextHandler(testWriter{t}, &slog.HandlerOptions{Level: slog.LevelInfo})),
 		Kinds: []cluster.Kind{{
@@ -369,8 +369,8 @@ func await(t testing.TB, what string, ok func() bool) {
 	}
 }
 
-// settled waits until the view has exactly these live members and nothing moves.
-func settled(t testing.TB, ms ...*member) {
+// awaitStableView waits until the view has exactly these live members and nothing moves.
+func awaitStableView(t testing.TB, ms ...*member) {
 	t.Helper()
 	await(t, fmt.Sprintf("%d live members on all nodes", len(ms)), func() bool {
 		for _, m := range ms {

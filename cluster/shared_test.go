@@ -26,9 +26,9 @@ func ask(t testing.TB, n *cluster.Node, id cluster.Identity, what string) int64 
 }
 
 func TestAnyNodeServesAnyGrainAndEachHasOneOwner_A1_A3(t *testing.T) {
-	a := newAuthority()
+	a := newFakeStore()
 	nodes := []*member{join(t, a, "n1"), join(t, a, "n2"), join(t, a, "n3")}
-	settled(t, nodes...)
+	awaitStableView(t, nodes...)
 	for g := range 30 {
 		id := kb(fmt.Sprintf("kb-%d", g))
 		for i, n := range nodes {
@@ -67,17 +67,17 @@ type load struct {
 	wg      sync.WaitGroup
 }
 
-// begin starts one client for each of grains; each counts alone, so that it knows
+// startLoad starts one client for each of grains; each counts alone, so that it knows
 // what it must read.
-func begin(t testing.TB, grains int, through func() []*member) *load {
+func startLoad(t testing.TB, grains int, through func() []*member) *load {
 	var ids []cluster.Identity
 	for g := range grains {
 		ids = append(ids, kb(fmt.Sprintf("kb-%d", g)))
 	}
-	return beginOn(t, ids, through)
+	return startLoadOn(t, ids, through)
 }
 
-func beginOn(t testing.TB, ids []cluster.Identity, through func() []*member) *load {
+func startLoadOn(t testing.TB, ids []cluster.Identity, through func() []*member) *load {
 	l := &load{stop: make(chan struct{})}
 	for i, id := range ids {
 		l.wg.Go(func() { l.client(t, id, i, through) })
@@ -147,7 +147,7 @@ func (l *load) settle(t testing.TB, n *member, id cluster.Identity, acked *atomi
 }
 
 // end stops the load and checks that everything acknowledged is there, once.
-func (l *load) end(t testing.TB, a *authority) {
+func (l *load) end(t testing.TB, a *fakeStore) {
 	t.Helper()
 	close(l.stop)
 	l.wg.Wait()
@@ -173,12 +173,12 @@ func (l *load) end(t testing.TB, a *authority) {
 }
 
 func TestJoinAndLeaveCostNobodyAnError_A3_H3(t *testing.T) {
-	a := newAuthority()
+	a := newFakeStore()
 	n1, n2 := join(t, a, "n1"), join(t, a, "n2")
-	settled(t, n1, n2)
-	l := begin(t, 24, func() []*member { return []*member{n1, n2} })
+	awaitStableView(t, n1, n2)
+	l := startLoad(t, 24, func() []*member { return []*member{n1, n2} })
 	n3 := join(t, a, "n3")
-	settled(t, n1, n2, n3)
+	awaitStableView(t, n1, n2, n3)
 	await(t, "the new node has grains", func() bool { return len(n3.Activations()) > 0 })
 	if err := n2.Leave(deadline(t, 20*time.Second)); err != nil {
 		t.Fatal(err)
@@ -186,7 +186,7 @@ func TestJoinAndLeaveCostNobodyAnError_A3_H3(t *testing.T) {
 	if n := len(n2.Activations()); n != 0 {
 		t.Errorf("%d grains are on a node that has left", n)
 	}
-	settled(t, n1, n3) // n2 goes on sending calls on
+	awaitStableView(t, n1, n3) // n2 goes on sending calls on
 	l.end(t, a)
 	if l.failed.Load() > 0 {
 		t.Errorf("%d calls failed", l.failed.Load())
@@ -194,12 +194,12 @@ func TestJoinAndLeaveCostNobodyAnError_A3_H3(t *testing.T) {
 }
 
 func TestANodeWithoutTheStoreIsGivenUpAndComesBack_A2_E5(t *testing.T) {
-	a := newAuthority()
+	a := newFakeStore()
 	a.timing = shortLeases()
 	n1, n2, n3 := join(t, a, "n1"), join(t, a, "n2"), join(t, a, "n3")
-	settled(t, n1, n2, n3)
+	awaitStableView(t, n1, n2, n3)
 	first := n2.Self()
-	l := begin(t, 24, func() []*member { return []*member{n1, n3} })
+	l := startLoad(t, 24, func() []*member { return []*member{n1, n3} })
 	n2.storeClient.cut.Store(true)
 	await(t, "n2 is given up", func() bool { return n1.View().Gone(first) })
 	for _, i := range []int{1, 2, 3} {
@@ -210,7 +210,7 @@ func TestANodeWithoutTheStoreIsGivenUpAndComesBack_A2_E5(t *testing.T) {
 		m, ok := n1.View().Named("n2")
 		return ok && m.State == protocol.Live && m.NodeID != first
 	})
-	settled(t, n1, n2, n3)
+	awaitStableView(t, n1, n2, n3)
 	l.end(t, a)
 	if l.failed.Load() > 0 {
 		t.Errorf("%d calls failed", l.failed.Load())
@@ -218,10 +218,10 @@ func TestANodeWithoutTheStoreIsGivenUpAndComesBack_A2_E5(t *testing.T) {
 }
 
 func TestATenantIsRelocatedAndGivenBack_B3(t *testing.T) {
-	a := newAuthority()
+	a := newFakeStore()
 	n1, n2 := join(t, a, "n1"), join(t, a, "n2")
-	settled(t, n1, n2)
-	l := begin(t, 12, func() []*member { return []*member{n1, n2} })
+	awaitStableView(t, n1, n2)
+	l := startLoad(t, 12, func() []*member { return []*member{n1, n2} })
 	if err := n1.Relocate(deadline(t, 10*time.Second), "acme", "n2"); err != nil {
 		t.Fatal(err)
 	}
@@ -251,7 +251,7 @@ func TestATenantIsRelocatedAndGivenBack_B3(t *testing.T) {
 }
 
 func TestANodeThatOnlyRoutesOwnsNothing_A3(t *testing.T) {
-	a := newAuthority()
+	a := newFakeStore()
 	n1 := join(t, a, "n1")
 	r := join(t, a, "r1", func(c *cluster.Config) { c.Shared.Routes = true })
 	for g := range 10 {
@@ -266,10 +266,10 @@ func TestANodeThatOnlyRoutesOwnsNothing_A3(t *testing.T) {
 }
 
 func TestNodesOfOtherRulesStayOut_INV11(t *testing.T) {
-	a := newAuthority()
+	a := newFakeStore()
 	join(t, a, "n1")
 	n, err := cluster.New(cluster.Config{Name: "n2", Logger: (&logBuffer{}).logger(), Shared: &cluster.Shared{
-		Store: &storeClient{authority: a}, Errors: codec{}, Listen: "127.0.0.1:0", Timing: a.timing,
+		Store: &storeClient{fakeStore: a}, Errors: codec{}, Listen: "127.0.0.1:0", Timing: a.timing,
 		Table: protocol.TableConfig{Partitions: 97, Replication: 40, Load: 1.25}}})
 	if err != nil {
 		t.Fatal(err)
@@ -283,7 +283,7 @@ func TestNodesOfOtherRulesStayOut_INV11(t *testing.T) {
 }
 
 func TestAnOverloadedNodeGivesTenantsAwayAndTakesThemBack_B2_B3(t *testing.T) {
-	a := newAuthority()
+	a := newFakeStore()
 	loads := map[string]*atomic.Uint64{"n1": {}, "n2": {}}
 	set := func(name string, percent uint64) { loads[name].Store(percent) }
 	set("n1", 20)
@@ -298,12 +298,12 @@ func TestAnOverloadedNodeGivesTenantsAwayAndTakesThemBack_B2_B3(t *testing.T) {
 		})
 	}
 	n1, n2 := start("n1", gossipAt), start("n2", "127.0.0.1:0")
-	settled(t, n1, n2)
+	awaitStableView(t, n1, n2)
 	var ids []cluster.Identity
 	for i := range 16 {
 		ids = append(ids, cluster.Identity{Kind: "kb", Tenant: fmt.Sprintf("tenant-%d", i), ID: "notes"})
 	}
-	l := beginOn(t, ids, func() []*member { return []*member{n1, n2} })
+	l := startLoadOn(t, ids, func() []*member { return []*member{n1, n2} })
 	await(t, "both host something", func() bool { return len(n1.Activations()) > 0 && len(n2.Activations()) > 0 })
 	set("n1", 95)
 	guests := func() (n int) {
@@ -326,7 +326,7 @@ func TestAnOverloadedNodeGivesTenantsAwayAndTakesThemBack_B2_B3(t *testing.T) {
 }
 
 func TestACallGoesRoundACutBetweenTwoNodes_E5(t *testing.T) {
-	a := newAuthority()
+	a := newFakeStore()
 	at := porttest.Addr(t)
 	start := func(name, bind string) *member {
 		return join(t, a, name, func(c *cluster.Config) {
@@ -334,7 +334,7 @@ func TestACallGoesRoundACutBetweenTwoNodes_E5(t *testing.T) {
 		})
 	}
 	n1, n2, n3 := start("n1", at), start("n2", "127.0.0.1:0"), start("n3", "127.0.0.1:0")
-	settled(t, n1, n2, n3)
+	awaitStableView(t, n1, n2, n3)
 	await(t, "n1 hears of n2", func() bool { return len(n1.Gossip()) == 3 })
 	var id cluster.Identity
 	for i := 0; ; i++ {

@@ -36,8 +36,8 @@ type grain func(ctx actor.Context)
 
 func (g grain) Receive(ctx actor.Context) { g(ctx) }
 
-// polite answers calls with on and agrees to be passivated and drained.
-func polite(on func(ctx actor.Context, c call)) grain {
+// cooperativeGrain answers calls with on and agrees to be passivated and drained.
+func cooperativeGrain(on func(ctx actor.Context, c call)) grain {
 	return func(ctx actor.Context) {
 		switch m := ctx.Message().(type) {
 		case call:

@@ -28,8 +28,8 @@ const pepper = "pppppppppppppppppppppppppppppppp"
 
 func peppered(c *gateway.Config) { c.KeyPepper = caller.Secret(pepper) }
 
-// registry is what tenants say of callers; a test changes it under the lock.
-type registry struct {
+// fakeRegistry is what tenants say of callers; a test changes it under the lock.
+type fakeRegistry struct {
 	sync.Mutex
 	asked    atomic.Int64
 	down     bool
@@ -41,20 +41,20 @@ type registry struct {
 	events   map[int64]time.Time // when the fake knowledge base made them, by revision
 }
 
-func newRegistry(w *world) *registry {
-	r := &registry{
+func newFakeRegistry(env *testEnv) *fakeRegistry {
+	r := &fakeRegistry{
 		state:  v1.TenantState_TENANT_STATE_ACTIVE,
 		keys:   map[string]*nodev1.KeyRecord{},
 		grants: map[string][]*nodev1.Grant{},
 		events: map[int64]time.Time{},
 	}
-	w.grains.mu.Lock()
-	defer w.grains.mu.Unlock()
-	w.grains.access = r.answer
+	env.grains.mu.Lock()
+	defer env.grains.mu.Unlock()
+	env.grains.access = r.answer
 	return r
 }
 
-func (r *registry) answer(tenant string, q *nodev1.GetAccess) (proto.Message, error) {
+func (r *fakeRegistry) answer(tenant string, q *nodev1.GetAccess) (proto.Message, error) {
 	r.asked.Add(1)
 	r.Lock()
 	defer r.Unlock()
@@ -71,7 +71,7 @@ func (r *registry) answer(tenant string, q *nodev1.GetAccess) (proto.Message, er
 }
 
 // key makes a good key of a tenant.
-func (r *registry) key(t *testing.T, tenant string, grants ...*nodev1.Grant) apikey.Key {
+func (r *fakeRegistry) key(t *testing.T, tenant string, grants ...*nodev1.Grant) apikey.Key {
 	t.Helper()
 	k, err := apikey.New(tenant, []byte(pepper))
 	if err != nil {
@@ -84,14 +84,14 @@ func (r *registry) key(t *testing.T, tenant string, grants ...*nodev1.Grant) api
 	return k
 }
 
-func (r *registry) set(f func()) {
+func (r *fakeRegistry) set(f func()) {
 	r.Lock()
 	defer r.Unlock()
 	f()
 }
 
 // script serves reports of keys' uses, and knowledge bases to who may view them.
-func (r *registry) script(_ context.Context, a asked) (proto.Message, error) {
+func (r *fakeRegistry) script(_ context.Context, a grainCall) (proto.Message, error) {
 	if m, ok := a.msg.(*nodev1.TenantCall); ok {
 		if m.GetReportKeyUse() != nil {
 			r.reported.Add(1)
@@ -107,7 +107,7 @@ func (r *registry) script(_ context.Context, a asked) (proto.Message, error) {
 		})
 	}
 	if !tenant.AllowsKB(grants, tenant.RoleViewer, kb.DefaultWorkspace, a.id) {
-		return refuse(int32(apierror.CodeNotFound), apierror.ReasonKnowledgeBaseNotFound, "not here"), nil
+		return errorReply(int32(apierror.CodeNotFound), apierror.ReasonKnowledgeBaseNotFound, "not here"), nil
 	}
 	if a.kb().GetSearch() != nil {
 		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Search{Search: &v1.SearchResponse{}}}, nil
@@ -142,11 +142,11 @@ func mistyped(k apikey.Key) string {
 
 // An API key that is good for nothing, for whatever reason, is refused as any other text is.
 func TestEveryKeyThatIsNotGoodIsRefusedAlike_B1(t *testing.T) {
-	w := start(t, peppered)
-	r := newRegistry(w)
-	w.grains.setScript(r.script)
+	env := start(t, peppered)
+	r := newFakeRegistry(env)
+	env.grains.setScript(r.script)
 	good := r.key(t, "acme", &nodev1.Grant{Role: "viewer"})
-	if res, body := w.post(good.Reveal(), getHandbook, nameHandbook); res.StatusCode != http.StatusOK {
+	if res, body := env.post(good.Reveal(), getHandbook, nameHandbook); res.StatusCode != http.StatusOK {
 		t.Fatalf("a good key: %s %s", res.Status, body)
 	}
 	stolen, expired, foreign, gone := r.key(t, "acme"), r.key(t, "acme"), r.key(t, "umbrella"), r.key(t, "acme")
@@ -157,13 +157,13 @@ func TestEveryKeyThatIsNotGoodIsRefusedAlike_B1(t *testing.T) {
 		delete(r.keys, "umbrella/"+foreign.ID)
 		delete(r.keys, "acme/"+gone.ID)
 	})
-	want := answerOf(w.post("nonsense", getHandbook, nameHandbook))
+	want := answerOf(env.post("nonsense", getHandbook, nameHandbook))
 	asked := r.asked.Load()
-	if got := answerOf(w.post(mistyped(good), getHandbook, nameHandbook)); got != want || r.asked.Load() != asked {
+	if got := answerOf(env.post(mistyped(good), getHandbook, nameHandbook)); got != want || r.asked.Load() != asked {
 		t.Errorf("a mistyped key: %s, want %s; the tenant was asked %d times", got, want, r.asked.Load()-asked)
 	}
 	for name, k := range map[string]apikey.Key{"with another MAC": stolen, "expired": expired, "of another tenant": foreign, "revoked": gone} {
-		if got := answerOf(w.post(k.Reveal(), getHandbook, nameHandbook)); got != want {
+		if got := answerOf(env.post(k.Reveal(), getHandbook, nameHandbook)); got != want {
 			t.Errorf("%s: %s, want %s", name, got, want)
 		}
 	}
@@ -175,16 +175,16 @@ func TestEveryKeyThatIsNotGoodIsRefusedAlike_B1(t *testing.T) {
 
 // What tenants say is used for less than a second, and asked for once.
 func TestStandingIsAskedOnceForManyCallsAndARevocationWorksWithinASecond_B1_P2(t *testing.T) {
-	w := start(t, peppered)
-	r := newRegistry(w)
-	w.grains.setScript(r.script)
+	env := start(t, peppered)
+	r := newFakeRegistry(env)
+	env.grains.setScript(r.script)
 	k := r.key(t, "acme", &nodev1.Grant{Role: "viewer", KnowledgeBase: "handbook"})
 	var calls sync.WaitGroup
 	begin := time.Now()
 	for range 20 {
 		calls.Go(func() {
 			for range 5 {
-				if res, body := w.post(k.Reveal(), getHandbook, nameHandbook); res.StatusCode != http.StatusOK {
+				if res, body := env.post(k.Reveal(), getHandbook, nameHandbook); res.StatusCode != http.StatusOK {
 					t.Errorf("%s %s", res.Status, body)
 				}
 			}
@@ -201,7 +201,7 @@ func TestStandingIsAskedOnceForManyCallsAndARevocationWorksWithinASecond_B1_P2(t
 	revoked := time.Now()
 	for {
 		sent := time.Now()
-		res, _ := w.post(k.Reveal(), getHandbook, nameHandbook)
+		res, _ := env.post(k.Reveal(), getHandbook, nameHandbook)
 		if res.StatusCode == http.StatusUnauthorized {
 			return
 		}
@@ -214,12 +214,12 @@ func TestStandingIsAskedOnceForManyCallsAndARevocationWorksWithinASecond_B1_P2(t
 // A tenant that cannot be asked lets nobody in: a key may be revoked, a role taken,
 // the tenant suspended.
 func TestWithoutTheTenantEverybodyStaysOut_B1(t *testing.T) {
-	w := start(t, peppered)
-	r := newRegistry(w)
-	w.grains.setScript(r.script)
+	env := start(t, peppered)
+	r := newFakeRegistry(env)
+	env.grains.setScript(r.script)
 	r.set(func() { r.down = true })
-	for name, token := range map[string]string{"a key": r.key(t, "acme", &nodev1.Grant{Role: "viewer"}).Reveal(), "a token": w.token("viewer")} {
-		res, body := w.post(token, getHandbook, nameHandbook)
+	for name, token := range map[string]string{"a key": r.key(t, "acme", &nodev1.Grant{Role: "viewer"}).Reveal(), "a token": env.token("viewer")} {
+		res, body := env.post(token, getHandbook, nameHandbook)
 		if res.StatusCode != http.StatusServiceUnavailable || res.Header.Get("Retry-After") == "" {
 			t.Errorf("%s: %s %s", name, res.Status, body)
 		}
@@ -228,10 +228,10 @@ func TestWithoutTheTenantEverybodyStaysOut_B1(t *testing.T) {
 	// store is away: by a token only, and by the roles it carries.
 	r.set(func() { r.grants["acme/ada"] = []*nodev1.Grant{{Role: "admin"}} })
 	const search, strict, stale = "/granary.v1.SearchService/Search", `{"knowledgeBase":"handbook","query":"q"}`, `{"knowledgeBase":"handbook","query":"q","allowStale":true}`
-	if res, body := w.post(w.token("viewer"), search, strict); res.StatusCode != http.StatusServiceUnavailable {
+	if res, body := env.post(env.token("viewer"), search, strict); res.StatusCode != http.StatusServiceUnavailable {
 		t.Errorf("a token that searches: %s %s", res.Status, body)
 	}
-	if res, body := w.post(
+	if res, body := env.post(
 		r.key(t, "acme", &nodev1.Grant{Role: "viewer"}).Reveal(),
 		search,
 		stale,
@@ -239,11 +239,11 @@ func TestWithoutTheTenantEverybodyStaysOut_B1(t *testing.T) {
 		t.Errorf("a key that searches and takes what is stale: %s %s", res.Status, body)
 	}
 	for _, method := range []string{search, "/granary.v1.SearchService/ExplainSearch"} {
-		before := len(w.grains.all())
-		if res, body := w.post(w.token("viewer"), method, stale); res.StatusCode != http.StatusOK {
+		before := len(env.grains.all())
+		if res, body := env.post(env.token("viewer"), method, stale); res.StatusCode != http.StatusOK {
 			t.Errorf("a token that searches and takes what is stale: %s %s", res.Status, body)
 		}
-		if all := w.grains.all(); len(all) != before+1 || !all[before].kb().GetHeader().GetUnproven() ||
+		if all := env.grains.all(); len(all) != before+1 || !all[before].kb().GetHeader().GetUnproven() ||
 			len(all[before].kb().GetHeader().GetGrants()) != 1 {
 			t.Errorf("the knowledge base was asked %v", all[before:])
 		}
@@ -277,13 +277,13 @@ func TestWhoIsOfATenantThatIsNotActiveGetsNotIn_B1(t *testing.T) {
 		"unknown":            {unknown: true, code: 200},
 		"unknown, and so no": {unknown: true, refuse: true, code: 401, reason: apierror.ReasonUnauthenticated},
 	} {
-		w := start(t, peppered, func(cfg *gateway.Config) { cfg.RefuseUnknownTenants = c.refuse })
-		r := newRegistry(w)
-		w.grains.setScript(r.script)
+		env := start(t, peppered, func(cfg *gateway.Config) { cfg.RefuseUnknownTenants = c.refuse })
+		r := newFakeRegistry(env)
+		env.grains.setScript(r.script)
 		r.set(func() { r.state, r.unknown = c.state, c.unknown })
-		bad := answerOf(w.post("nonsense", getHandbook, nameHandbook))
-		for kind, token := range map[string]string{"token": w.token("admin"), "key": r.key(t, "acme", &nodev1.Grant{Role: "admin"}).Reveal()} {
-			res, body := w.post(token, getHandbook, nameHandbook)
+		bad := answerOf(env.post("nonsense", getHandbook, nameHandbook))
+		for kind, token := range map[string]string{"token": env.token("admin"), "key": r.key(t, "acme", &nodev1.Grant{Role: "admin"}).Reveal()} {
+			res, body := env.post(token, getHandbook, nameHandbook)
 			if res.StatusCode != c.code || !strings.Contains(body, c.reason) {
 				t.Errorf("%s, %s: %s %s", name, kind, res.Status, body)
 			}
@@ -296,9 +296,9 @@ func TestWhoIsOfATenantThatIsNotActiveGetsNotIn_B1(t *testing.T) {
 
 // What is bound to a subject comes on top of its token's roles, inside the token's workspace.
 func TestBoundRolesStayInsideTheTokensWorkspace_B1(t *testing.T) {
-	w := start(t)
-	r := newRegistry(w)
-	w.grains.setScript(r.script)
+	env := start(t)
+	r := newFakeRegistry(env)
+	env.grains.setScript(r.script)
 	r.set(func() {
 		r.grants["acme/ada"] = []*nodev1.Grant{{Role: "admin"}, {Role: "viewer", Workspace: "legal"}, {
 			Role:          "editor",
@@ -311,7 +311,7 @@ func TestBoundRolesStayInsideTheTokensWorkspace_B1(t *testing.T) {
 		"legal":   `{"role":"viewer","workspace":"legal"},{"role":"admin","workspace":"legal"},{"role":"viewer","workspace":"legal"}`,
 		"default": `{"role":"viewer","workspace":"default"},{"role":"admin","workspace":"default"},{"role":"editor","workspace":"default","knowledgeBase":"a"}`,
 	} {
-		token, err := w.auth.Issue(auth.Grant{
+		token, err := env.auth.Issue(auth.Grant{
 			Tenant:    "acme",
 			Subject:   "ada",
 			Roles:     []string{"viewer"},
@@ -321,7 +321,7 @@ func TestBoundRolesStayInsideTheTokensWorkspace_B1(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		res, body := w.post(token.Reveal(), "/granary.v1.AccessService/WhoAmI", "{}")
+		res, body := env.post(token.Reveal(), "/granary.v1.AccessService/WhoAmI", "{}")
 		if got := strings.ReplaceAll(body, ", ",
 			","); res.StatusCode != http.StatusOK || !strings.Contains(strings.ReplaceAll(got, " ", ""), "["+want+"]") {
 			t.Errorf("workspace %q: %s %s, want %s", workspace, res.Status, body, want)
@@ -334,36 +334,36 @@ func TestBoundRolesStayInsideTheTokensWorkspace_B1(t *testing.T) {
 func TestARevocationEndsOpenStreams_B1(t *testing.T) {
 	for name, c := range map[string]struct {
 		key    bool
-		change func(r *registry, id string)
+		change func(r *fakeRegistry, id string)
 		reason string
 	}{
 		"the role is taken": {
-			change: func(r *registry, _ string) { delete(r.grants, "acme/ada") },
+			change: func(r *fakeRegistry, _ string) { delete(r.grants, "acme/ada") },
 			reason: apierror.ReasonKnowledgeBaseNotFound,
 		},
 		"the tenant is suspended": {
-			change: func(r *registry, _ string) { r.state = v1.TenantState_TENANT_STATE_SUSPENDED },
+			change: func(r *fakeRegistry, _ string) { r.state = v1.TenantState_TENANT_STATE_SUSPENDED },
 			reason: apierror.ReasonTenantSuspended,
 		},
 		"the key is revoked": {
 			key:    true,
-			change: func(r *registry, id string) { delete(r.keys, "acme/"+id) },
+			change: func(r *fakeRegistry, id string) { delete(r.keys, "acme/"+id) },
 			reason: apierror.ReasonUnauthenticated,
 		},
 		"the key has less": {
 			key:    true,
-			change: func(r *registry, id string) { r.grants["acme/"+id] = nil },
+			change: func(r *fakeRegistry, id string) { r.grants["acme/"+id] = nil },
 			reason: apierror.ReasonKnowledgeBaseNotFound,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := start(t, peppered)
-			r := newRegistry(w)
-			w.grains.setScript(r.script)
+			env := start(t, peppered)
+			r := newFakeRegistry(env)
+			env.grains.setScript(r.script)
 			viewer := &nodev1.Grant{Role: "viewer", KnowledgeBase: "handbook"}
 			r.set(func() { r.grants["acme/ada"] = []*nodev1.Grant{viewer} })
-			token, id := w.token(), ""
+			token, id := env.token(), ""
 			if c.key {
 				k := r.key(t, "acme", viewer)
 				token, id = k.Reveal(), k.ID
@@ -371,7 +371,7 @@ func TestARevocationEndsOpenStreams_B1(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 			defer cancel()
 			stream, err := granaryv1connect.NewEventServiceClient(
-				w.client(token),
+				env.client(token),
 			).WatchEvents(
 				ctx,
 				&v1.WatchEventsRequest{KnowledgeBase: "handbook", FromStart: true},
@@ -400,7 +400,7 @@ func TestARevocationEndsOpenStreams_B1(t *testing.T) {
 				t.Errorf("after %v: %v, want %q", time.Since(changed), err, c.reason)
 			}
 			if c.reason == apierror.ReasonUnauthenticated {
-				w.log.await(t, `"auth_failure":"revoked_api_key"`, 10*time.Second)
+				env.log.await(t, `"auth_failure":"revoked_api_key"`, 10*time.Second)
 			}
 		})
 	}

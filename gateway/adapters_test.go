@@ -16,7 +16,7 @@ var pathValue = regexp.MustCompile(`\{[a-z.]+\}`)
 // B1: no route of another protocol tells a caller without a good credential anything but that.
 // What is right for each credential and each row is tested with a whole node.
 func TestB1_L1_EveryRouteOfOtherProtocolsAsksForACredential(t *testing.T) {
-	w := start(t)
+	env := start(t)
 	client := httpClient(t, false)
 	patterns := gateway.AdapterRoutes()
 	if len(patterns) < 30 {
@@ -31,12 +31,12 @@ func TestB1_L1_EveryRouteOfOtherProtocolsAsksForACredential(t *testing.T) {
 			continue
 		}
 		path = pathValue.ReplaceAllString(strings.TrimSuffix(path, "{$}"), "anything")
-		for _, credential := range []string{"", "Bearer nonsense", "Basic YWRhOnB3", "Bearer " + w.operatorToken()} {
+		for _, credential := range []string{"", "Bearer nonsense", "Basic YWRhOnB3", "Bearer " + env.operatorToken()} {
 			for _, body := range []string{"", "{}", `{"query":"x","name":"x","file_id":"x"}`} {
 				if method == http.MethodGet && body != "" {
 					continue
 				}
-				req, err := http.NewRequestWithContext(t.Context(), method, w.url+path, strings.NewReader(body))
+				req, err := http.NewRequestWithContext(t.Context(), method, env.url+path, strings.NewReader(body))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -56,7 +56,7 @@ func TestB1_L1_EveryRouteOfOtherProtocolsAsksForACredential(t *testing.T) {
 			}
 		}
 	}
-	if asked := w.grains.all(); len(asked) != 0 {
+	if asked := env.grains.all(); len(asked) != 0 {
 		t.Errorf("grains were asked: %v", asked)
 	}
 }

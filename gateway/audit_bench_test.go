@@ -49,11 +49,11 @@ func BenchmarkAudited(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	g := quickGrains{}
+	g := noopGrains{}
 	open := func(a gateway.Auditor) http.Handler {
-		door, err := gateway.New(gateway.Config{
+		handler, err := gateway.New(gateway.Config{
 			Grains:    g,
-			Blobs:     newBlobs(),
+			Blobs:     newFakeBlobs(),
 			Verifier:  authority,
 			UploadKey: caller.Secret(strings.Repeat("k", 32)),
 			Audit:     a,
@@ -61,7 +61,7 @@ func BenchmarkAudited(b *testing.B) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		return door.Handler()
+		return handler.Handler()
 	}
 	doors := [2]http.Handler{open(log), open(nil)}
 	for _, callers := range []int{1, 16, 64} {
@@ -71,13 +71,13 @@ func BenchmarkAudited(b *testing.B) {
 			per := max(b.N/turns/callers, 1)
 			b.ResetTimer()
 			for range turns {
-				for i, door := range doors {
+				for i, handler := range doors {
 					start := time.Now()
 					var all sync.WaitGroup
 					for range callers {
 						all.Go(func() {
 							for range per {
-								call(b, door, token.Reveal())
+								call(b, handler, token.Reveal())
 							}
 						})
 					}
@@ -95,21 +95,21 @@ func BenchmarkAudited(b *testing.B) {
 	}
 }
 
-func call(b *testing.B, door http.Handler, token string) {
+func call(b *testing.B, handler http.Handler, token string) {
 	req := httptest.NewRequest(http.MethodPost, getKB, strings.NewReader(`{"name":"handbook"}`))
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("Authorization", "Bearer "+token)
 	w := httptest.NewRecorder()
-	door.ServeHTTP(w, req)
+	handler.ServeHTTP(w, req)
 	if w.Code != http.StatusOK {
 		b.Error(w.Body)
 	}
 }
 
-// quickGrains answers at once and remembers nothing.
-type quickGrains struct{}
+// noopGrains answers at once and remembers nothing.
+type noopGrains struct{}
 
-func (quickGrains) Ask(_ context.Context, kind, _, _ string, _ proto.Message) (proto.Message, error) {
+func (noopGrains) Ask(_ context.Context, kind, _, _ string, _ proto.Message) (proto.Message, error) {
 	if kind == "tenant" {
 		return &nodev1.TenantReply{Result: &nodev1.TenantReply_Access{Access: &nodev1.Access{}}}, nil
 	}

@@ -49,72 +49,72 @@ func (s *scopes) PublicKeys() (string, error) { return "", nil }
 
 func TestI1_INV13_LaterTenantOfANameIsRecordedAndAnsweredApart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a, trails := &auditor{}, &scopes{}
+		a, trails := &fakeAuditor{}, &scopes{}
 		since := time.Date(2026, 3, 4, 5, 6, 7, 89000, time.UTC)
 		state := v1.TenantState_TENANT_STATE_ACTIVE
-		w := startInMemory(t, withAudit(a), func(c *gateway.Config) { c.Trail = trails })
-		w.grains.answer(knowledgeBaseReply("handbook", 1))
-		w.grains.access = func(string, *nodev1.GetAccess) (proto.Message, error) {
+		env := startInMemory(t, withAudit(a), func(c *gateway.Config) { c.Trail = trails })
+		env.grains.answer(knowledgeBaseReply("handbook", 1))
+		env.grains.access = func(string, *nodev1.GetAccess) (proto.Message, error) {
 			return &nodev1.TenantReply{
 				Result: &nodev1.TenantReply_Access{Access: &nodev1.Access{State: state, Since: timestamppb.New(since)}},
 			}, nil
 		}
 		set := func(change func()) { // the tenant may be asked beside a call that is answered already
-			w.grains.mu.Lock()
-			defer w.grains.mu.Unlock()
+			env.grains.mu.Lock()
+			defer env.grains.mu.Unlock()
 			change()
 		}
 		scope := storeapi.AuditScope("acme", since)
-		_, _ = w.post(w.token(caller.RoleViewer), getKB, `{"name":"handbook"}`)
+		_, _ = env.post(env.token(caller.RoleViewer), getKB, `{"name":"handbook"}`)
 		if r := a.one(t); r.Tenant != scope || r.Principal != "ada" {
 			t.Errorf("a call: %+v", r)
 		}
-		_, _ = w.do(
+		_, _ = env.do(
 			http.MethodPost,
 			tenantAdminService+"DescribeTenant",
 			`{"name":"acme"}`,
 			"Content-Type",
 			"application/json",
 			"Authorization",
-			"Bearer "+w.operatorToken(),
+			"Bearer "+env.operatorToken(),
 		)
 		if r := a.one(t); r.Tenant != scope || r.Credential != "operator" {
 			t.Errorf("an operator's call about it: %+v", r)
 		}
 		// One that ends the tenant is the record of the one it ended.
 		ended := since.Add(time.Hour)
-		w.grains.setScript(func(context.Context, asked) (proto.Message, error) {
+		env.grains.setScript(func(context.Context, grainCall) (proto.Message, error) {
 			set(func() { since = ended })
 			return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKnowledgeBaseNotFound, "no")
 		})
 		time.Sleep(time.Second) // what is known of it is that old at most
-		_, _ = w.do(
+		_, _ = env.do(
 			http.MethodPost,
 			tenantAdminService+"DescribeTenant",
 			`{"name":"acme"}`,
 			"Content-Type",
 			"application/json",
 			"Authorization",
-			"Bearer "+w.operatorToken(),
+			"Bearer "+env.operatorToken(),
 		)
 		if r := a.one(t); r.Tenant != scope || !since.Equal(ended) {
 			t.Errorf("a call that ended it: %+v", r)
 		}
 		set(func() { since = since.Add(-time.Hour) })
-		w.grains.answer(knowledgeBaseReply("handbook", 1))
+		env.grains.answer(knowledgeBaseReply("handbook", 1))
 		time.Sleep(time.Second)
 		const service = "/granary.v1.AuditService/"
-		_, _ = w.post(w.token(caller.RoleAdmin), service+"ListAuditEvents", `{}`)
-		_, _ = w.post(w.token(caller.RoleAdmin), service+"GetCheckpoint", `{}`)
+		_, _ = env.post(env.token(caller.RoleAdmin), service+"ListAuditEvents", `{}`)
+		_, _ = env.post(env.token(caller.RoleAdmin), service+"GetCheckpoint", `{}`)
 		for _, m := range []string{"ExportAudit", "VerifyAudit"} {
-			_, _ = w.do(
+			_, _ = env.do(
 				http.MethodPost,
 				service+m,
 				enveloped("{}"),
 				"Content-Type",
 				"application/connect+json",
 				"Authorization",
-				"Bearer "+w.token(caller.RoleAdmin),
+				"Bearer "+env.token(caller.RoleAdmin),
 			)
 		}
 		if len(trails.list) != 4 || strings.Join(trails.list, " ") != strings.Repeat(scope+" ", 3)+scope {
@@ -124,17 +124,17 @@ func TestI1_INV13_LaterTenantOfANameIsRecordedAndAnsweredApart(t *testing.T) {
 		// Who is refused because of the tenant's state is recorded with it, too.
 		set(func() { state = v1.TenantState_TENANT_STATE_SUSPENDED })
 		time.Sleep(time.Second) // what is known of it is that old at most
-		_, _ = w.post(w.token(caller.RoleViewer), getKB, `{"name":"handbook"}`)
+		_, _ = env.post(env.token(caller.RoleViewer), getKB, `{"name":"handbook"}`)
 		if r := a.one(t); r.Tenant != scope || r.Code == "ok" {
 			t.Errorf("a refusal: %+v", r)
 		}
 		// A tenant that cannot be asked: the trail is not shown, since whose it is is unknown.
 		trails.list = nil
-		w.grains.access = func(string, *nodev1.GetAccess) (proto.Message, error) {
+		env.grains.access = func(string, *nodev1.GetAccess) (proto.Message, error) {
 			return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "no")
 		}
 		v := startInMemory(t, withAudit(a), func(c *gateway.Config) { c.Trail = trails })
-		v.grains.access = w.grains.access
+		v.grains.access = env.grains.access
 		_, out := v.post(v.token(caller.RoleAdmin), service+"ListAuditEvents", `{}`)
 		if code, _, _ := failure(t, out); code != "unavailable" || len(trails.list) != 0 {
 			t.Errorf("%s, asked for %v", out, trails.list)

@@ -25,8 +25,8 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// auditor remembers records; it can refuse them.
-type auditor struct {
+// fakeAuditor remembers records; it can refuse them.
+type fakeAuditor struct {
 	mu     sync.Mutex
 	list   []storeapi.Access
 	ready  error
@@ -34,13 +34,13 @@ type auditor struct {
 	before func(storeapi.Access) // is told of each record before it counts
 }
 
-func (a *auditor) Ready() error {
+func (a *fakeAuditor) Ready() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.ready
 }
 
-func (a *auditor) Record(r storeapi.Access) error {
+func (a *fakeAuditor) Record(r storeapi.Access) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.before != nil {
@@ -55,7 +55,7 @@ func (a *auditor) Record(r storeapi.Access) error {
 	return nil
 }
 
-func (a *auditor) take() []storeapi.Access {
+func (a *fakeAuditor) take() []storeapi.Access {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	list := a.list
@@ -64,7 +64,7 @@ func (a *auditor) take() []storeapi.Access {
 }
 
 // one takes the only record there is.
-func (a *auditor) one(t *testing.T) storeapi.Access {
+func (a *fakeAuditor) one(t *testing.T) storeapi.Access {
 	t.Helper()
 	list := a.take()
 	if len(list) != 1 {
@@ -73,7 +73,7 @@ func (a *auditor) one(t *testing.T) storeapi.Access {
 	return list[0]
 }
 
-func withAudit(a *auditor) func(*gateway.Config) { return func(c *gateway.Config) { c.Audit = a } }
+func withAudit(a *fakeAuditor) func(*gateway.Config) { return func(c *gateway.Config) { c.Audit = a } }
 
 // publicMethods are all methods of the public API, by their descriptors.
 func publicMethods(t *testing.T) (out []protoreflect.MethodDescriptor) {
@@ -97,23 +97,31 @@ func enveloped(body string) string {
 }
 
 func TestI1_EveryMethodIsRecordedWhateverComesOfIt(t *testing.T) {
-	a := &auditor{}
-	w := start(t, withAudit(a))
-	w.grains.setScript(func(context.Context, asked) (proto.Message, error) {
+	a := &fakeAuditor{}
+	env := start(t, withAudit(a))
+	env.grains.setScript(func(context.Context, grainCall) (proto.Message, error) {
 		return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKnowledgeBaseNotFound, "no")
 	})
 	for _, m := range publicMethods(t) {
 		name := string(m.Parent().FullName()) + "/" + string(m.Name())
-		token := w.token(caller.RoleAdmin)
-		if ofOperators("/" + name) {
-			token = w.operatorToken()
+		token := env.token(caller.RoleAdmin)
+		if isOperatorMethod("/" + name) {
+			token = env.operatorToken()
 		}
 		for _, bearer := range []string{token, "nonsense"} {
 			content, body := "application/json", "{}"
 			if m.IsStreamingClient() || m.IsStreamingServer() {
 				content, body = "application/connect+json", enveloped("{}")
 			}
-			_, out := w.do(http.MethodPost, "/"+name, body, "Content-Type", content, "Authorization", "Bearer "+bearer)
+			_, out := env.do(
+				http.MethodPost,
+				"/"+name,
+				body,
+				"Content-Type",
+				content,
+				"Authorization",
+				"Bearer "+bearer,
+			)
 			list := a.take()
 			if len(list) == 0 {
 				t.Errorf("%s: nothing is recorded, the answer is %q", name, out)
@@ -133,18 +141,18 @@ func TestI1_EveryMethodIsRecordedWhateverComesOfIt(t *testing.T) {
 			}
 		}
 	}
-	_, _ = w.post(w.token(), "/granary.v1.SearchService/Sear%63hSecretWord", `{}`)
+	_, _ = env.post(env.token(), "/granary.v1.SearchService/Sear%63hSecretWord", `{}`)
 	if r := a.one(t); r.Method != "unknown" || r.Code != "unimplemented" {
 		t.Errorf("a method nobody has is recorded as %+v", r)
 	}
 }
 
 func TestI1_RecordSaysWhoWhatWhenFromWhereAndWhatCameOfIt(t *testing.T) {
-	a := &auditor{}
-	w := start(t, withAudit(a))
-	w.grains.answer(knowledgeBaseReply("handbook", 1))
+	a := &fakeAuditor{}
+	env := start(t, withAudit(a))
+	env.grains.answer(knowledgeBaseReply("handbook", 1))
 	before := time.Now()
-	_, _ = w.post(w.token(caller.RoleViewer), getKB, `{"name":"handbook"}`, "X-Request-Id", "r-1")
+	_, _ = env.post(env.token(caller.RoleViewer), getKB, `{"name":"handbook"}`, "X-Request-Id", "r-1")
 	r := a.one(t)
 	if r.Tenant != "acme" || r.Principal != "ada" || r.Credential != "token" ||
 		r.Method != "granary.v1.KnowledgeBaseService/GetKnowledgeBase" ||
@@ -156,44 +164,44 @@ func TestI1_RecordSaysWhoWhatWhenFromWhereAndWhatCameOfIt(t *testing.T) {
 		r.Duration <= 0 {
 		t.Errorf("a call that succeeds: %+v", r)
 	}
-	if h := w.grains.last(t).kb().GetHeader(); h.GetRemote() != "127.0.0.1" {
+	if h := env.grains.last(t).kb().GetHeader(); h.GetRemote() != "127.0.0.1" {
 		t.Errorf("the grain is told the client is at %q", h.GetRemote())
 	}
-	_, _ = w.post(
-		w.token(caller.RoleViewer),
+	_, _ = env.post(
+		env.token(caller.RoleViewer),
 		"/granary.v1.DocumentService/DeleteDocument",
 		`{"name":"knowledgeBases/handbook/documents/d1"}`,
 	)
 	if r := a.one(t); r.Code != "permission_denied" || r.Reason != apierror.ReasonPermission || r.Principal != "ada" {
 		t.Errorf("a refusal: %+v", r)
 	}
-	_, _ = w.post(w.token(caller.RoleEditor), "/granary.v1.DocumentService/CreateDocument",
+	_, _ = env.post(env.token(caller.RoleEditor), "/granary.v1.DocumentService/CreateDocument",
 		`{"spec":{"knowledgeBase":"handbook","documentId":"d1","displayName":"secret name"},"text":"secret text"}`)
 	if r := a.one(t); r.Resource != "knowledgeBases/handbook/documents/d1" {
 		t.Errorf("a document: %+v", r)
 	}
-	_, _ = w.post(w.token(caller.RoleViewer), getKB, `{"name":"Se cret/../"}`)
+	_, _ = env.post(env.token(caller.RoleViewer), getKB, `{"name":"Se cret/../"}`)
 	if r := a.one(t); r.Resource != "" || r.Code != "invalid_argument" {
 		t.Errorf("what is no name: %+v", r)
 	}
-	_, _ = w.do(http.MethodPost, clusterService+"RelocateTenant", `{"tenant":"tenants/other","node":"nodes/n1"}`,
-		"Content-Type", "application/json", "Authorization", "Bearer "+w.operatorToken())
+	_, _ = env.do(http.MethodPost, clusterService+"RelocateTenant", `{"tenant":"tenants/other","node":"nodes/n1"}`,
+		"Content-Type", "application/json", "Authorization", "Bearer "+env.operatorToken())
 	if r := a.one(t); r.Tenant != "other" || r.Principal != "olga" || r.Credential != "operator" {
 		t.Errorf("an operator's call: %+v", r)
 	}
-	_, _ = w.do(http.MethodPost, tenantAdminService+"DescribeTenant", `{"name":"other"}`,
-		"Content-Type", "application/json", "Authorization", "Bearer "+w.operatorToken())
+	_, _ = env.do(http.MethodPost, tenantAdminService+"DescribeTenant", `{"name":"other"}`,
+		"Content-Type", "application/json", "Authorization", "Bearer "+env.operatorToken())
 	if r := a.one(t); r.Tenant != "other" || r.Resource != "tenants/other" || r.Principal != "olga" {
 		t.Errorf("an operator's call about a tenant: %+v", r)
 	}
 	path := getKB + "?connect=v1&encoding=json&message=%7B%22name%22%3A%22handbook%22%7D"
-	res, _ := w.do(http.MethodGet, path, "", "Authorization", "Bearer "+w.token(caller.RoleViewer))
-	_, _ = w.do(
+	res, _ := env.do(http.MethodGet, path, "", "Authorization", "Bearer "+env.token(caller.RoleViewer))
+	_, _ = env.do(
 		http.MethodGet,
 		path,
 		"",
 		"Authorization",
-		"Bearer "+w.token(caller.RoleViewer),
+		"Bearer "+env.token(caller.RoleViewer),
 		"If-None-Match",
 		res.Header.Get("ETag"),
 	)
@@ -204,19 +212,19 @@ func TestI1_RecordSaysWhoWhatWhenFromWhereAndWhatCameOfIt(t *testing.T) {
 
 func TestI1_RecordIsWrittenBeforeTheAnswerLeaves(t *testing.T) {
 	out, told := httptest.NewRecorder(), 0
-	a := &auditor{before: func(storeapi.Access) {
+	a := &fakeAuditor{before: func(storeapi.Access) {
 		if told++; out.Body.Len() > 0 {
 			t.Error("the answer had begun")
 		}
 	}}
-	w := start(t, withAudit(a))
-	w.grains.answer(knowledgeBaseReply("handbook", 1))
-	for _, token := range []string{w.token(caller.RoleViewer), "nonsense"} {
+	env := start(t, withAudit(a))
+	env.grains.answer(knowledgeBaseReply("handbook", 1))
+	for _, token := range []string{env.token(caller.RoleViewer), "nonsense"} {
 		req := httptest.NewRequest(http.MethodPost, getKB, strings.NewReader(`{"name":"handbook"}`))
 		req.Header.Set("Content-Type", "application/json")
 		req.Header.Set("Authorization", "Bearer "+token)
 		out = httptest.NewRecorder()
-		w.gateway.Handler().ServeHTTP(out, req)
+		env.gateway.Handler().ServeHTTP(out, req)
 	}
 	if told != 2 {
 		t.Fatalf("%d records", told)
@@ -224,35 +232,35 @@ func TestI1_RecordIsWrittenBeforeTheAnswerLeaves(t *testing.T) {
 }
 
 func TestI1_StreamsAreRecordedWhenTheyOpenAndWhenTheyEnd(t *testing.T) {
-	a := &auditor{}
-	w := start(t, withAudit(a))
-	w.grains.answer(addReply(false))
+	a := &fakeAuditor{}
+	env := start(t, withAudit(a))
+	env.grains.answer(addReply(false))
 	body := enveloped(`{"spec":{"knowledgeBase":"handbook","documentId":"d1"}}`) + enveloped(`{"data":"YQ=="}`)
-	_, out := w.do(
+	_, out := env.do(
 		http.MethodPost,
 		"/granary.v1.DocumentService/UploadDocument",
 		body,
 		"Content-Type",
 		"application/connect+json",
 		"Authorization",
-		"Bearer "+w.token(caller.RoleEditor),
+		"Bearer "+env.token(caller.RoleEditor),
 	)
 	if list := a.take(); len(list) != 2 || list[0].Phase != storeapi.PhaseOpen || list[1].Phase != storeapi.PhaseEnd ||
 		list[1].Code != "ok" || list[1].Resource != "knowledgeBases/handbook/documents/d1" || !strings.Contains(out, "d1") {
 		t.Errorf("an upload: %+v, %s", list, out)
 	}
-	w.grains.answer(&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Error{Error: &nodev1.Error{
+	env.grains.answer(&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Error{Error: &nodev1.Error{
 		Code:   int32(apierror.CodeNotFound),
 		Reason: apierror.ReasonKnowledgeBaseNotFound,
 	}}})
-	_, _ = w.do(
+	_, _ = env.do(
 		http.MethodPost,
 		"/granary.v1.EventService/WatchEvents",
 		enveloped(`{"knowledgeBase":"handbook"}`),
 		"Content-Type",
 		"application/connect+json",
 		"Authorization",
-		"Bearer "+w.token(caller.RoleViewer),
+		"Bearer "+env.token(caller.RoleViewer),
 	)
 	if list := a.take(); len(list) != 2 || list[0].Phase != storeapi.PhaseOpen || list[1].Code != "not_found" ||
 		list[1].Resource != "knowledgeBases/handbook" {
@@ -284,9 +292,9 @@ func failure(t *testing.T, out string) (code, reason, outcome string) {
 }
 
 func TestI1_CallThatCannotBeRecordedFails(t *testing.T) {
-	a := &auditor{}
-	w := start(t, withAudit(a))
-	w.grains.answer(knowledgeBaseReply("handbook", 1))
+	a := &fakeAuditor{}
+	env := start(t, withAudit(a))
+	env.grains.answer(knowledgeBaseReply("handbook", 1))
 	const deleteKB = "/granary.v1.KnowledgeBaseService/DeleteKnowledgeBase"
 	want := func(what, out, outcome string) {
 		t.Helper()
@@ -300,28 +308,28 @@ func TestI1_CallThatCannotBeRecordedFails(t *testing.T) {
 	}
 	a.ready = audit.ErrUnavailable
 	for _, path := range []string{getKB, deleteKB} {
-		res, out := w.post(w.token(caller.RoleAdmin), path, `{"name":"handbook"}`)
+		res, out := env.post(env.token(caller.RoleAdmin), path, `{"name":"handbook"}`)
 		want("while the log is known to fail", out, "")
 		if res.StatusCode != http.StatusServiceUnavailable || res.Header.Get("Retry-After") != "1" {
 			t.Errorf("%d %v", res.StatusCode, res.Header)
 		}
 	}
-	if len(w.grains.all()) != 0 {
+	if len(env.grains.all()) != 0 {
 		t.Error("a grain was asked although nothing could be recorded")
 	}
 	a.ready, a.fail = nil, func(storeapi.Access) error { return errors.New("disk full, device sda1") }
-	_, out := w.post(w.token(caller.RoleAdmin), getKB, `{"name":"handbook"}`)
+	_, out := env.post(env.token(caller.RoleAdmin), getKB, `{"name":"handbook"}`)
 	want("a read", out, "")
 	if strings.Contains(out, "sda1") {
 		t.Error("the answer has the disk's words")
 	}
-	w.grains.answer(&nodev1.KnowledgeBaseReply{
+	env.grains.answer(&nodev1.KnowledgeBaseReply{
 		Revision: 3,
 		Result:   &nodev1.KnowledgeBaseReply_Done{Done: &nodev1.Done{}},
 	})
-	_, out = w.post(w.token(caller.RoleAdmin), deleteKB, `{"name":"handbook"}`)
+	_, out = env.post(env.token(caller.RoleAdmin), deleteKB, `{"name":"handbook"}`)
 	want("a change that may have been applied", out, "unknown")
-	_, out = w.post("nonsense", getKB, `{"name":"handbook"}`)
+	_, out = env.post("nonsense", getKB, `{"name":"handbook"}`)
 	want("a refusal", out, "")
 }
 
@@ -346,15 +354,15 @@ func TestI1_ClientsAddressIsBelievedOfTrustedProxiesOnly(t *testing.T) {
 		"an IPv4 in an IPv6":        {[]netip.Prefix{local}, []string{"::ffff:203.0.113.9"}, "203.0.113.9"},
 		"more hops than are looked": {[]netip.Prefix{local, inner}, []string{"203.0.113.9" + strings.Repeat(",10.0.0.1", 100)}, "10.0.0.1"},
 	} {
-		a := &auditor{}
-		w := start(t, withAudit(a), func(cfg *gateway.Config) { cfg.TrustedProxies = c.trusted })
-		w.grains.answer(knowledgeBaseReply("handbook", 1))
+		a := &fakeAuditor{}
+		env := start(t, withAudit(a), func(cfg *gateway.Config) { cfg.TrustedProxies = c.trusted })
+		env.grains.answer(knowledgeBaseReply("handbook", 1))
 		var headers []string
 		for _, h := range c.headers {
 			headers = append(headers, "X-Forwarded-For", h)
 		}
-		_, _ = w.post(w.token(caller.RoleViewer), getKB, `{"name":"handbook"}`, headers...)
-		if r := a.one(t); r.Remote != c.want || w.grains.last(t).kb().GetHeader().GetRemote() != c.want {
+		_, _ = env.post(env.token(caller.RoleViewer), getKB, `{"name":"handbook"}`, headers...)
+		if r := a.one(t); r.Remote != c.want || env.grains.last(t).kb().GetHeader().GetRemote() != c.want {
 			t.Errorf("%s: %s, want %s", what, r.Remote, c.want)
 		}
 	}

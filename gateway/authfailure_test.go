@@ -38,7 +38,7 @@ func signedToken(t *testing.T, key ed25519.PrivateKey, claim string, value any) 
 }
 
 // rejectedCredentials returns a credential for each cause that the access log names.
-func rejectedCredentials(t *testing.T, key ed25519.PrivateKey, r *registry) map[string]string {
+func rejectedCredentials(t *testing.T, key ed25519.PrivateKey, r *fakeRegistry) map[string]string {
 	t.Helper()
 	unknown, err := apikey.New("acme", []byte("the pepper of another server"))
 	if err != nil {
@@ -78,11 +78,11 @@ func TestTheAccessLogNamesWhyAuthenticationFailed_B1(t *testing.T) {
 		t.Fatal(err)
 	}
 	log := &syncBuffer{written: make(chan struct{}, 1)}
-	w := start(t, peppered, func(c *gateway.Config) {
+	env := start(t, peppered, func(c *gateway.Config) {
 		c.Verifier, c.Logger = authority, slog.New(slog.NewJSONHandler(log, nil))
 	})
-	r := newRegistry(w)
-	w.grains.setScript(r.script)
+	r := newFakeRegistry(env)
+	env.grains.setScript(r.script)
 	answers := map[string]bool{}
 	for credential, want := range rejectedCredentials(t, key, r) {
 		before := len(log.String())
@@ -90,7 +90,7 @@ func TestTheAccessLogNamesWhyAuthenticationFailed_B1(t *testing.T) {
 		if credential != "" {
 			headers = append(headers, "Authorization", "Bearer "+credential)
 		}
-		answers[answerOf(w.do(http.MethodPost, getHandbook, nameHandbook, headers...))] = true
+		answers[answerOf(env.do(http.MethodPost, getHandbook, nameHandbook, headers...))] = true
 		text := log.String()[before:]
 		var line map[string]any
 		if err := json.Unmarshal(
@@ -108,7 +108,7 @@ func TestTheAccessLogNamesWhyAuthenticationFailed_B1(t *testing.T) {
 		t.Errorf("callers can tell the causes apart: %v", answers)
 	}
 	before := len(log.String())
-	w.post(signedToken(t, key, "roles", []string{"viewer"}), getHandbook, nameHandbook)
+	env.post(signedToken(t, key, "roles", []string{"viewer"}), getHandbook, nameHandbook)
 	log.await(t, `"code":"ok"`, 10*time.Second)
 	if text := log.String()[before:]; strings.Contains(text, "auth_failure") {
 		t.Errorf("a valid token: %s", text)

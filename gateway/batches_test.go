@@ -10,8 +10,8 @@ import (
 )
 
 func TestAChangeOfManyIsRefusedWhenItIsUnclearOrAddsToAFullDisk_J1(t *testing.T) {
-	w := start(t, func(c *gateway.Config) { c.Full = func() bool { return true } })
-	w.grains.answer(
+	env := start(t, func(c *gateway.Config) { c.Full = func() bool { return true } })
+	env.grains.answer(
 		&nodev1.KnowledgeBaseReply{
 			Result: &nodev1.KnowledgeBaseReply_Changed{Changed: &v1.BatchChangeDocumentsResponse{}},
 		},
@@ -32,8 +32,8 @@ func TestAChangeOfManyIsRefusedWhenItIsUnclearOrAddsToAFullDisk_J1(t *testing.T)
 		remove + `"filter":{"state":["DOCUMENT_STATE_FAILED"]}`: http.StatusBadRequest,
 		remove + `"filter":{"states":["BROKEN"]}`:               http.StatusBadRequest,
 	} {
-		res, body := w.post(
-			w.token("editor"),
+		res, body := env.post(
+			env.token("editor"),
 			"/granary.v1.DocumentService/BatchChangeDocuments",
 			`{"parent":"handbook",`+fields+`}`,
 		)

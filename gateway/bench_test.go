@@ -28,21 +28,21 @@ func BenchmarkUnary_P2(b *testing.B) {
 
 // counting is a node's meter over an owner with tokens for all.
 func counting(b *testing.B) caller.Meters {
-	h := ratelimit.New("n1", plenty{})
+	h := ratelimit.New("n1", unlimitedOwner{})
 	b.Cleanup(func() { h.Close(context.Background()) })
-	return metersOf{h}
+	return limiterAdapter{h}
 }
 
-// metersOf is the holder as the gateway wants it, as in cmd/internal/node.
-type metersOf struct{ holder *ratelimit.Holder }
+// limiterAdapter is the holder as the gateway wants it, as in cmd/internal/node.
+type limiterAdapter struct{ holder *ratelimit.Holder }
 
-func (m metersOf) Account(tenant string, k tenant.Meter) caller.Account {
+func (m limiterAdapter) Account(tenant string, k tenant.Meter) caller.Account {
 	return m.holder.Account(tenant, k)
 }
 
-type plenty struct{}
+type unlimitedOwner struct{}
 
-func (plenty) Lease(
+func (unlimitedOwner) Lease(
 	_ context.Context,
 	_ string,
 	_ tenant.Meter,
@@ -73,11 +73,11 @@ func benchUnary(b *testing.B, meters caller.Meters) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	g := &grains{}
+	g := &fakeGrains{}
 	g.answer(knowledgeBaseReply("handbook", 1))
 	door, err := gateway.New(gateway.Config{
 		Grains:    g,
-		Blobs:     newBlobs(),
+		Blobs:     newFakeBlobs(),
 		Meters:    meters,
 		Verifier:  authority,
 		UploadKey: caller.Secret(strings.Repeat("k", 32)),
@@ -113,7 +113,7 @@ func cpuTime(b *testing.B) int64 {
 func BenchmarkNew(b *testing.B) {
 	for b.Loop() {
 		_, err := gateway.New(gateway.Config{
-			Grains: &grains{}, Blobs: newBlobs(), UploadKey: caller.Secret(strings.Repeat("k", 32)),
+			Grains: &fakeGrains{}, Blobs: newFakeBlobs(), UploadKey: caller.Secret(strings.Repeat("k", 32)),
 			Verifier: verifierFunc(nil),
 		})
 		if err != nil {

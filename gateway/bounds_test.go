@@ -13,7 +13,7 @@ import (
 )
 
 func TestOversizedRequestsGetSmallErrors_O3(t *testing.T) {
-	w := start(t)
+	env := start(t)
 	metadata := func(entries, keyLength int) string {
 		var b strings.Builder
 		for i := range entries {
@@ -35,8 +35,8 @@ func TestOversizedRequestsGetSmallErrors_O3(t *testing.T) {
 		"objects as a vector":       {`{"vector":[` + strings.Repeat("{},", 100_001) + `1]}`, "json", "more than 100000 fields"},
 		"commas in a text":          {`{"spec":{},"text":"\"` + strings.Repeat(",", 100_001) + `"}`, "json", "spec.knowledge_base"},
 	} {
-		res, body := w.do(http.MethodPost, granaryv1connect.DocumentServiceCreateDocumentProcedure, c.body,
-			"Authorization", "Bearer "+w.token("admin"), "Content-Type", "application/"+c.codec)
+		res, body := env.do(http.MethodPost, granaryv1connect.DocumentServiceCreateDocumentProcedure, c.body,
+			"Authorization", "Bearer "+env.token("admin"), "Content-Type", "application/"+c.codec)
 		if res.StatusCode != http.StatusBadRequest || !strings.Contains(body, c.want) ||
 			!strings.Contains(body, "REQUEST_INVALID") ||
 			len(body) > 8<<10 {

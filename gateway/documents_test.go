@@ -17,14 +17,14 @@ import (
 const createDocument = "/granary.v1.DocumentService/CreateDocument"
 
 func TestInlineTextBecomesABlobAndIsAdded_C3(t *testing.T) {
-	w := start(t)
-	w.grains.answer(addReply(false))
-	res, body := w.post(w.token("editor"), createDocument,
+	env := start(t)
+	env.grains.answer(addReply(false))
+	res, body := env.post(env.token("editor"), createDocument,
 		`{"spec":{"knowledgeBase":"handbook","displayName":"note.md"},"text":"Grüße"}`)
 	if res.StatusCode != 200 || !strings.Contains(body, "QUEUED") {
 		t.Fatalf("%d %s", res.StatusCode, body)
 	}
-	a := w.grains.last(t)
+	a := env.grains.last(t)
 	add := a.kb().GetAddDocument()
 	if a.id != "handbook" || add.GetSpec().GetKnowledgeBase() != "knowledgeBases/handbook" ||
 		add.GetSpec().GetMediaType() != "text/plain" {
@@ -32,29 +32,29 @@ func TestInlineTextBecomesABlobAndIsAdded_C3(t *testing.T) {
 	}
 	const sum = "f83e039796c6453a10f5519e39fd113901572316a1a8ea07cb525d2801dfd074"
 	s := add.GetSource()
-	if got := w.blobs.body(t, "acme", s.GetBlob()); got != "Grüße" || s.GetSizeBytes() != 7 || s.GetSha256() != sum {
+	if got := env.blobs.body(t, "acme", s.GetBlob()); got != "Grüße" || s.GetSizeBytes() != 7 || s.GetSha256() != sum {
 		t.Errorf("source %v of %q", s, got)
 	}
 }
 
 func TestValidateOnlyStoresNothing_C3(t *testing.T) {
-	w := start(t)
-	w.grains.answer(addReply(true))
-	res, body := w.post(
-		w.token("editor"),
+	env := start(t)
+	env.grains.answer(addReply(true))
+	res, body := env.post(
+		env.token("editor"),
 		createDocument,
 		`{"spec":{"knowledgeBase":"handbook"},"data":"aGk=","validateOnly":true}`,
 	)
 	if res.StatusCode != 200 || !strings.Contains(body, `"duplicate":true`) {
 		t.Fatalf("%d %s", res.StatusCode, body)
 	}
-	add := w.grains.last(t).kb().GetAddDocument()
+	add := env.grains.last(t).kb().GetAddDocument()
 	const hi = "8f434346648f6b96df89dda901c5176b10a6d83961dd3c1ac88b59b2dc327aa4"
 	if !add.GetValidateOnly() || add.GetSource().GetBlob() != "" || add.GetSource().GetSha256() != hi ||
 		add.GetSource().GetSizeBytes() != 2 {
 		t.Errorf("asked %v", add)
 	}
-	if w.blobs.count()+w.blobs.aborted != 0 {
+	if env.blobs.count()+env.blobs.aborted != 0 {
 		t.Error("a blob was made")
 	}
 }
@@ -62,15 +62,15 @@ func TestValidateOnlyStoresNothing_C3(t *testing.T) {
 // TestABlobIsDeletedOnlyWhenTheGrainDidNotTakeIt_INV4 is about never losing an
 // acknowledged document to tidiness.
 func TestABlobIsDeletedOnlyWhenTheGrainDidNotTakeIt_INV4(t *testing.T) {
-	reply := func(code int32, reason string) func(context.Context, asked) (proto.Message, error) {
-		return func(context.Context, asked) (proto.Message, error) { return refuse(code, reason, "no"), nil }
+	reply := func(code int32, reason string) func(context.Context, grainCall) (proto.Message, error) {
+		return func(context.Context, grainCall) (proto.Message, error) { return errorReply(code, reason, "no"), nil }
 	}
-	delivery := func(err error) func(context.Context, asked) (proto.Message, error) {
-		return func(context.Context, asked) (proto.Message, error) { return nil, err }
+	delivery := func(err error) func(context.Context, grainCall) (proto.Message, error) {
+		return func(context.Context, grainCall) (proto.Message, error) { return nil, err }
 	}
-	w := start(t)
+	env := start(t)
 	for name, c := range map[string]struct {
-		script  func(context.Context, asked) (proto.Message, error)
+		script  func(context.Context, grainCall) (proto.Message, error)
 		deleted bool
 	}{
 		"refused as duplicate":  {reply(6, apierror.ReasonDocumentDuplicate), true},
@@ -84,15 +84,15 @@ func TestABlobIsDeletedOnlyWhenTheGrainDidNotTakeIt_INV4(t *testing.T) {
 		"delivery unavailable":  {delivery(apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "x")), false},
 		"deadline":              {delivery(context.DeadlineExceeded), false},
 		"accepted":              {delivery(nil), false},
-		"accepted as duplicate": {func(context.Context, asked) (proto.Message, error) { return addReply(true), nil }, false},
+		"accepted as duplicate": {func(context.Context, grainCall) (proto.Message, error) { return addReply(true), nil }, false},
 	} {
 		if name == "accepted" {
-			c.script = func(context.Context, asked) (proto.Message, error) { return addReply(false), nil }
+			c.script = func(context.Context, grainCall) (proto.Message, error) { return addReply(false), nil }
 		}
-		w.grains.setScript(c.script)
-		w.post(w.token("editor"), createDocument, `{"spec":{"knowledgeBase":"handbook"},"text":"x"}`)
-		id := w.grains.last(t).kb().GetAddDocument().GetSource().GetBlob()
-		_, _, err := w.blobs.OpenBlob(t.Context(), "acme", id)
+		env.grains.setScript(c.script)
+		env.post(env.token("editor"), createDocument, `{"spec":{"knowledgeBase":"handbook"},"text":"x"}`)
+		id := env.grains.last(t).kb().GetAddDocument().GetSource().GetBlob()
+		_, _, err := env.blobs.OpenBlob(t.Context(), "acme", id)
 		if deleted := err != nil; deleted != c.deleted {
 			t.Errorf("%s: deleted %v, want %v", name, deleted, c.deleted)
 		}
@@ -100,19 +100,19 @@ func TestABlobIsDeletedOnlyWhenTheGrainDidNotTakeIt_INV4(t *testing.T) {
 }
 
 func TestStorageDownIsUnavailable_E2(t *testing.T) {
-	w := start(t)
+	env := start(t)
 	for _, cause := range []error{storeapi.ErrUnavailable, storeapi.ErrInDoubt} {
-		w.blobs.fail = cause
-		res, body := w.post(w.token("editor"), createDocument, `{"spec":{"knowledgeBase":"handbook"},"text":"x"}`)
-		if res.StatusCode != 503 || res.Header.Get("Retry-After") == "" || len(w.grains.all()) > 0 {
+		env.blobs.fail = cause
+		res, body := env.post(env.token("editor"), createDocument, `{"spec":{"knowledgeBase":"handbook"},"text":"x"}`)
+		if res.StatusCode != 503 || res.Header.Get("Retry-After") == "" || len(env.grains.all()) > 0 {
 			t.Errorf("%v: %d %s", cause, res.StatusCode, body)
 		}
 	}
 }
 
 func TestURLSourcesAreCheckedInForm_C3(t *testing.T) {
-	w := start(t)
-	w.grains.answer(addReply(false))
+	env := start(t)
+	env.grains.answer(addReply(false))
 	for u, ok := range map[string]bool{
 		"https://example.com/a.pdf":       true,
 		"HTTP://example.com":              true,
@@ -133,38 +133,38 @@ func TestURLSourcesAreCheckedInForm_C3(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		before := len(w.grains.all())
-		res, body := w.post(w.token("editor"), createDocument, string(raw))
-		reached := len(w.grains.all()) > before
+		before := len(env.grains.all())
+		res, body := env.post(env.token("editor"), createDocument, string(raw))
+		reached := len(env.grains.all()) > before
 		if reached != ok ||
 			!ok &&
 				(res.StatusCode != 400 || !strings.Contains(body, apierror.ReasonURLNotValid) || strings.Contains(body, "pw@")) {
 			t.Errorf("%s: %d %s", u, res.StatusCode, body)
 		}
-		if reached && w.grains.last(t).kb().GetAddDocument().GetSource().GetUrl() != u {
-			t.Errorf("%s: sent %v", u, w.grains.last(t))
+		if reached && env.grains.last(t).kb().GetAddDocument().GetSource().GetUrl() != u {
+			t.Errorf("%s: sent %v", u, env.grains.last(t))
 		}
 	}
-	if w.blobs.count() != 0 {
+	if env.blobs.count() != 0 {
 		t.Error("a URL made a blob")
 	}
 }
 
 func TestIdempotencyKeys_INV5(t *testing.T) {
-	w := start(t)
-	w.grains.answer(knowledgeBaseReply("handbook", 1))
+	env := start(t)
+	env.grains.answer(knowledgeBaseReply("handbook", 1))
 	const create = "/granary.v1.KnowledgeBaseService/CreateKnowledgeBase"
 	call := func(field string, headers ...string) (int, *nodev1.KnowledgeBaseCall) {
-		before := len(w.grains.all())
-		res, _ := w.post(
-			w.token("editor"),
+		before := len(env.grains.all())
+		res, _ := env.post(
+			env.token("editor"),
 			create,
 			`{"knowledgeBaseId":"handbook","requestId":"`+field+`"}`,
 			headers...)
-		if len(w.grains.all()) == before {
+		if len(env.grains.all()) == before {
 			return res.StatusCode, nil
 		}
-		return res.StatusCode, w.grains.last(t).kb()
+		return res.StatusCode, env.grains.last(t).kb()
 	}
 	_, byField := call("k1")
 	_, byHeader := call("", "Idempotency-Key", "k1")
@@ -193,15 +193,15 @@ func TestIdempotencyKeys_INV5(t *testing.T) {
 	if _, c := call(""); c.GetHeader().GetIdempotencyKey() != "" || c.GetHeader().GetMethod() != "" {
 		t.Error("a request without a key got one")
 	}
-	w.post(w.token("viewer"), getKB, `{"name":"handbook"}`, "Idempotency-Key", "k1")
-	if w.grains.last(t).kb().GetHeader().GetIdempotencyKey() != "" {
+	env.post(env.token("viewer"), getKB, `{"name":"handbook"}`, "Idempotency-Key", "k1")
+	if env.grains.last(t).kb().GetHeader().GetIdempotencyKey() != "" {
 		t.Error("a read is keyed")
 	}
 }
 
 // TestEveryDocumentMethodAsksItsKnowledgeBase covers routing and replies.
 func TestEveryDocumentMethodAsksItsKnowledgeBase(t *testing.T) {
-	w := start(t)
+	env := start(t)
 	const name = `{"name":"knowledgeBases/handbook/documents/d1"}`
 	document := &nodev1.KnowledgeBaseReply{
 		Result: &nodev1.KnowledgeBaseReply_Document{Document: &v1.Document{Name: "d"}},
@@ -267,23 +267,23 @@ func TestEveryDocumentMethodAsksItsKnowledgeBase(t *testing.T) {
 		"DocumentService/GetDocumentText": {name, &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Text{Text: &v1.GetDocumentTextResponse{Text: "t"}}}, `{"text":"t"}`},
 		"SearchService/Search":            {`{"knowledgeBase":"handbook","query":"q"}`, &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Search{Search: &v1.SearchResponse{Revision: 6}}}, `{"revision":"6"}`},
 	} {
-		w.grains.answer(c.reply)
-		res, body := w.post(w.token("admin"), "/granary.v1."+method, c.body)
+		env.grains.answer(c.reply)
+		res, body := env.post(env.token("admin"), "/granary.v1."+method, c.body)
 		if compact := strings.ReplaceAll(body, " ", ""); res.StatusCode != 200 || compact != c.want {
 			t.Errorf("%s: %d %s", method, res.StatusCode, body)
 		}
-		if a := w.grains.last(
+		if a := env.grains.last(
 			t,
 		); a.kind != "kb" || a.tenant != "acme" || a.id != "handbook" ||
 			a.kb().GetOperation() == nil {
 			t.Errorf("%s asked %v", method, a)
 		}
 	}
-	w.grains.answer(
+	env.grains.answer(
 		&nodev1.TenantReply{Result: &nodev1.TenantReply_List{List: &v1.ListKnowledgeBasesResponse{NextPageToken: "n"}}},
 	)
-	if _, body := w.post(
-		w.token("viewer"),
+	if _, body := env.post(
+		env.token("viewer"),
 		"/granary.v1.KnowledgeBaseService/ListKnowledgeBases",
 		`{}`,
 	); !strings.Contains(
@@ -296,8 +296,8 @@ func TestEveryDocumentMethodAsksItsKnowledgeBase(t *testing.T) {
 
 // D3: an explanation is that of the search itself, and has nothing of what documents say.
 func TestASearchIsExplainedWithoutTexts_D3(t *testing.T) {
-	w := start(t)
-	w.grains.answer(&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Search{Search: &v1.SearchResponse{
+	env := start(t)
+	env.grains.answer(&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Search{Search: &v1.SearchResponse{
 		Revision: 6,
 		Hits: []*v1.Hit{
 			{Text: "secret", Title: "secret", Before: []*v1.Chunk{{Text: "secret"}}},
@@ -310,23 +310,23 @@ func TestASearchIsExplainedWithoutTexts_D3(t *testing.T) {
 		Doubtful:     true,
 		Applied:      &v1.EffectiveConfig{},
 	}}})
-	res, body := w.post(w.token("viewer"), "/granary.v1.SearchService/ExplainSearch",
+	res, body := env.post(env.token("viewer"), "/granary.v1.SearchService/ExplainSearch",
 		`{"knowledgeBase":"handbook","query":"q","filter":"page = 3","neighbours":2}`)
 	const want = `{"explain":{"way":"exact"},"revision":"6","applied":{},"fallbackUsed":"f","message":"m","stale":true,"doubtful":true,"hitCount":2}`
 	if compact := strings.ReplaceAll(body, " ", ""); res.StatusCode != 200 || compact != want {
 		t.Errorf("%d %s, want %s", res.StatusCode, compact, want)
 	}
-	asked := w.grains.last(t).kb().GetSearch()
+	asked := env.grains.last(t).kb().GetSearch()
 	if !asked.GetExplain() || asked.GetQuery() != "q" || asked.GetFilter() != "page = 3" {
 		t.Errorf("the knowledge base was asked %v", asked)
 	}
 }
 
 func TestWhatIsDeletedTogetherIsOfOneKnowledgeBase_K1(t *testing.T) {
-	w := start(t)
+	env := start(t)
 	for _, names := range []string{`[]`, `["d1"]`, `["knowledgeBases/other/documents/d1"]`, `["knowledgeBases/handbook/documents/d1","knowledgeBases/handbook"]`} {
-		res, body := w.post(
-			w.token("editor"),
+		res, body := env.post(
+			env.token("editor"),
 			"/granary.v1.DocumentService/BatchDeleteDocuments",
 			`{"parent":"handbook","names":`+names+`}`,
 		)
@@ -334,16 +334,16 @@ func TestWhatIsDeletedTogetherIsOfOneKnowledgeBase_K1(t *testing.T) {
 			t.Errorf("%s: %d %s", names, res.StatusCode, body)
 		}
 	}
-	if n := len(w.grains.all()); n != 0 {
+	if n := len(env.grains.all()); n != 0 {
 		t.Errorf("%d calls reached a grain", n)
 	}
 }
 
 func TestNamesThatAreNoNames(t *testing.T) {
-	w := start(t)
-	w.grains.answer(knowledgeBaseReply("x", 1))
+	env := start(t)
+	env.grains.answer(knowledgeBaseReply("x", 1))
 	for _, name := range []string{"", "Handbook", "knowledgeBases/", "knowledgeBases/knowledgeBases/x", strings.Repeat("a", 64), "a-", "../x", "a/b", "-1"} {
-		res, body := w.post(w.token("editor"), "/granary.v1.KnowledgeBaseService/UpdateKnowledgeBase",
+		res, body := env.post(env.token("editor"), "/granary.v1.KnowledgeBaseService/UpdateKnowledgeBase",
 			`{"knowledgeBase":{"name":"`+name+`"},"updateMask":"displayName"}`)
 		if res.StatusCode != 400 || !strings.Contains(body, "knowledge_base.name") {
 			t.Errorf("%q: %d %s", name, res.StatusCode, body)

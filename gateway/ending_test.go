@@ -21,11 +21,11 @@ const soon = 500 * time.Millisecond
 
 // slowUpload sends the spec, waits until the credential has ended, and sends the rest. What
 // happens meanwhile is longer ago by then than the gateway believes what it knows of a caller.
-func (w *world) slowUpload(token string, meanwhile ...func()) (*v1.UploadDocumentResponse, error) {
-	w.Helper()
-	stream, err := granaryv1connect.NewDocumentServiceClient(w.client(token)).UploadDocument(w.Context())
+func (env *testEnv) slowUpload(token string, meanwhile ...func()) (*v1.UploadDocumentResponse, error) {
+	env.Helper()
+	stream, err := granaryv1connect.NewDocumentServiceClient(env.client(token)).UploadDocument(env.Context())
 	if err != nil {
-		w.Fatal(err)
+		env.Fatal(err)
 	}
 	// The call may be refused before or between these, which the answer tells.
 	_ = stream.Send(specMessage("handbook"))
@@ -48,28 +48,28 @@ func TestACredentialThatEndsDuringAnUploadIsJudgedWhenItBegins_C3(t *testing.T) 
 				Expires: time.Now().Add(soon),
 			}, nil
 		})
-		w := startInMemory(t, peppered, func(c *gateway.Config) { c.Verifier = verifier })
-		r := newRegistry(w)
-		w.grains.setScript(func(ctx context.Context, a asked) (proto.Message, error) {
+		env := startInMemory(t, peppered, func(c *gateway.Config) { c.Verifier = verifier })
+		r := newFakeRegistry(env)
+		env.grains.setScript(func(ctx context.Context, a grainCall) (proto.Message, error) {
 			if m, ok := a.msg.(*nodev1.KnowledgeBaseCall); ok && m.GetAddDocument() != nil {
 				return addReply(false), nil
 			}
 			return r.script(ctx, a)
 		})
-		if out, err := w.slowUpload("x"); err != nil || out.GetDocument().GetName() == "" {
+		if out, err := env.slowUpload("x"); err != nil || out.GetDocument().GetName() == "" {
 			t.Errorf("a token: %v, %v", out, err)
 		}
 		k := r.key(t, "acme", &nodev1.Grant{Role: "editor"})
 		r.set(func() { r.keys["acme/"+k.ID].ExpireTime = timestamppb.New(time.Now().Add(2 * soon)) })
-		if out, err := w.slowUpload(k.Reveal()); err != nil || out.GetDocument().GetName() == "" {
+		if out, err := env.slowUpload(k.Reveal()); err != nil || out.GetDocument().GetName() == "" {
 			t.Errorf("an API key: %v, %v", out, err)
 		}
-		if _, err := w.slowUpload(k.Reveal()); err == nil || reasonOf(t, err) != "UNAUTHENTICATED" {
+		if _, err := env.slowUpload(k.Reveal()); err == nil || reasonOf(t, err) != "UNAUTHENTICATED" {
 			t.Errorf("an API key that had ended before: %v", err)
 		}
 		k = r.key(t, "acme", &nodev1.Grant{Role: "editor"})
 		revoke := func() { r.set(func() { delete(r.keys, "acme/"+k.ID) }) }
-		if _, err := w.slowUpload(k.Reveal(), revoke); err == nil || reasonOf(t, err) != "UNAUTHENTICATED" {
+		if _, err := env.slowUpload(k.Reveal(), revoke); err == nil || reasonOf(t, err) != "UNAUTHENTICATED" {
 			t.Errorf("an API key that was revoked on the way: %v", err)
 		}
 	})
@@ -85,21 +85,21 @@ func TestAWatchEndsWithItsCredential_B1(t *testing.T) {
 				Expires: time.Now().Add(soon),
 			}, nil
 		})
-		w := startInMemory(t, func(c *gateway.Config) { c.Verifier = verifier })
-		s := &stage{uid: "u1", head: 1}
+		env := startInMemory(t, func(c *gateway.Config) { c.Verifier = verifier })
+		s := &fakeJournal{uid: "u1", head: 1}
 		s.next = func(ctx context.Context, _ int, r *nodev1.ReadEvents) error {
 			return hang(ctx, r.GetWait().AsDuration())
 		}
-		w.grains.setScript(s.ask)
+		env.grains.setScript(s.ask)
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		defer cancel()
-		stream := w.watch(ctx, &v1.WatchEventsRequest{})
+		stream := env.watch(ctx, &v1.WatchEventsRequest{})
 		for {
 			if _, err := stream.Receive(); err != nil {
 				if reasonOf(t, err) != "UNAUTHENTICATED" {
 					t.Errorf("ended by %v", err)
 				}
-				w.log.await(t, `"auth_failure":"expired"`, 10*time.Second)
+				env.log.await(t, `"auth_failure":"expired"`, 10*time.Second)
 				return
 			}
 		}

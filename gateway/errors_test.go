@@ -56,22 +56,22 @@ func detailsOf(t *testing.T, err error) (d details) {
 	return d
 }
 
-func (w *world) get(ctx context.Context) error {
-	c := granaryv1connect.NewKnowledgeBaseServiceClient(w.client(w.token("viewer")))
+func (env *testEnv) get(ctx context.Context) error {
+	c := granaryv1connect.NewKnowledgeBaseServiceClient(env.client(env.token("viewer")))
 	_, err := c.GetKnowledgeBase(ctx, &v1.GetKnowledgeBaseRequest{Name: "handbook"})
 	return err
 }
 
 func TestAGrainsErrorReachesTheClientWhole_E2(t *testing.T) {
-	w := start(t)
-	w.grains.answer(&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Error{Error: &nodev1.Error{
+	env := start(t)
+	env.grains.answer(&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Error{Error: &nodev1.Error{
 		Code: 8, Reason: apierror.ReasonDocumentLimit, Message: "1,000 documents are the most.",
 		Metadata:   map[string]string{"limit": "1000"},
 		Fields:     []*nodev1.FieldViolation{{Field: "spec", Description: "one too many"}},
 		RetryAfter: durationpb.New(1500 * time.Millisecond),
 	}}})
 	ctx, info := connect.NewClientContext(t.Context())
-	err := w.get(ctx)
+	err := env.get(ctx)
 	d := detailsOf(t, err)
 	if connect.CodeOf(err) != connect.CodeResourceExhausted || !strings.Contains(err.Error(), "1,000 documents") {
 		t.Errorf("error %v", err)
@@ -93,7 +93,7 @@ func TestAGrainsErrorReachesTheClientWhole_E2(t *testing.T) {
 }
 
 func TestEveryCodeOfTheDomainHasItsCodeOnTheWire(t *testing.T) {
-	w := start(t)
+	env := start(t)
 	for code, want := range map[apierror.Code]connect.Code{
 		apierror.CodeInvalidArgument:    connect.CodeInvalidArgument,
 		apierror.CodeDeadlineExceeded:   connect.CodeDeadlineExceeded,
@@ -108,8 +108,8 @@ func TestEveryCodeOfTheDomainHasItsCodeOnTheWire(t *testing.T) {
 		apierror.CodeUnavailable:        connect.CodeUnavailable,
 		apierror.CodeUnauthenticated:    connect.CodeUnauthenticated,
 	} {
-		w.grains.fail(fmt.Errorf("delivery: %w", apierror.Errorf(code, "SOME_REASON", "said so")))
-		err := w.get(t.Context())
+		env.grains.fail(fmt.Errorf("delivery: %w", apierror.Errorf(code, "SOME_REASON", "said so")))
+		err := env.get(t.Context())
 		if d := detailsOf(
 			t,
 			err,
@@ -121,60 +121,60 @@ func TestEveryCodeOfTheDomainHasItsCodeOnTheWire(t *testing.T) {
 }
 
 func TestForeignErrorsNeverReachAClient(t *testing.T) {
-	w := start(t)
+	env := start(t)
 	secret := errors.New("pq: password hunter2 refused by 10.0.0.7")
-	for name, script := range map[string]func(context.Context, asked) (proto.Message, error){
-		"foreign error": func(context.Context, asked) (proto.Message, error) { return nil, secret },
-		"unknown code": func(context.Context, asked) (proto.Message, error) {
-			return refuse(99, "ODD", secret.Error()), nil
+	for name, script := range map[string]func(context.Context, grainCall) (proto.Message, error){
+		"foreign error": func(context.Context, grainCall) (proto.Message, error) { return nil, secret },
+		"unknown code": func(context.Context, grainCall) (proto.Message, error) {
+			return errorReply(99, "ODD", secret.Error()), nil
 		},
-		"wrong type":  func(context.Context, asked) (proto.Message, error) { return &nodev1.Done{}, nil },
-		"no result":   func(context.Context, asked) (proto.Message, error) { return &nodev1.KnowledgeBaseReply{}, nil },
-		"wrong reply": func(context.Context, asked) (proto.Message, error) { return addReply(false), nil },
-		"nil":         func(context.Context, asked) (proto.Message, error) { return nil, nil },
-		"panic":       func(context.Context, asked) (proto.Message, error) { panic(secret) },
+		"wrong type":  func(context.Context, grainCall) (proto.Message, error) { return &nodev1.Done{}, nil },
+		"no result":   func(context.Context, grainCall) (proto.Message, error) { return &nodev1.KnowledgeBaseReply{}, nil },
+		"wrong reply": func(context.Context, grainCall) (proto.Message, error) { return addReply(false), nil },
+		"nil":         func(context.Context, grainCall) (proto.Message, error) { return nil, nil },
+		"panic":       func(context.Context, grainCall) (proto.Message, error) { panic(secret) },
 	} {
-		w.grains.setScript(script)
-		err := w.get(t.Context())
+		env.grains.setScript(script)
+		err := env.get(t.Context())
 		d := detailsOf(t, err)
 		if connect.CodeOf(err) != connect.CodeInternal || d.info.GetReason() != apierror.ReasonInternal ||
 			len(d.info.GetMetadata()["request_id"]) != 36 || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: %v %v", name, err, d)
 		}
-		if !strings.Contains(w.log.String(), d.info.GetMetadata()["request_id"]) {
+		if !strings.Contains(env.log.String(), d.info.GetMetadata()["request_id"]) {
 			t.Errorf("%s: the log does not have the request", name)
 		}
 	}
-	if !strings.Contains(w.log.String(), "hunter2") || !strings.Contains(w.log.String(), "errors_test.go") {
+	if !strings.Contains(env.log.String(), "hunter2") || !strings.Contains(env.log.String(), "errors_test.go") {
 		t.Error("the log has not the error and the panic's stack in full")
 	}
 }
 
 func TestDeadlineAndStorageErrors_E2(t *testing.T) {
-	w := start(t)
-	w.grains.fail(fmt.Errorf("blob: %w", storeapi.ErrUnavailable))
-	err := w.get(t.Context())
+	env := start(t)
+	env.grains.fail(fmt.Errorf("blob: %w", storeapi.ErrUnavailable))
+	err := env.get(t.Context())
 	if d := detailsOf(t, err); connect.CodeOf(err) != connect.CodeUnavailable || d.retry == nil {
 		t.Errorf("storage down: %v %v", err, d)
 	}
-	w.grains.fail(fmt.Errorf("blob: %w: no connection: %w", storeapi.ErrUnavailable, context.DeadlineExceeded))
-	if err = w.get(t.Context()); connect.CodeOf(err) != connect.CodeUnavailable {
+	env.grains.fail(fmt.Errorf("blob: %w: no connection: %w", storeapi.ErrUnavailable, context.DeadlineExceeded))
+	if err = env.get(t.Context()); connect.CodeOf(err) != connect.CodeUnavailable {
 		t.Errorf("a time of the store's own has passed: %v", err)
 	}
-	w.grains.setScript(
-		func(ctx context.Context, _ asked) (proto.Message, error) { <-ctx.Done(); return nil, ctx.Err() },
+	env.grains.setScript(
+		func(ctx context.Context, _ grainCall) (proto.Message, error) { <-ctx.Done(); return nil, ctx.Err() },
 	)
-	res, body := w.post(w.token("viewer"), getKB, `{"name":"handbook"}`, "Connect-Timeout-Ms", "50")
+	res, body := env.post(env.token("viewer"), getKB, `{"name":"handbook"}`, "Connect-Timeout-Ms", "50")
 	if res.StatusCode != 504 || !strings.Contains(body, apierror.ReasonDeadline) {
 		t.Errorf("deadline: %d %s", res.StatusCode, body)
 	}
 }
 
 func TestAClientsDeadlineIsCapped_E2(t *testing.T) {
-	w := start(t)
-	w.grains.answer(knowledgeBaseReply("handbook", 1))
-	w.post(w.token("viewer"), getKB, `{"name":"handbook"}`, "Connect-Timeout-Ms", "3600000")
-	if left := w.grains.last(
+	env := start(t)
+	env.grains.answer(knowledgeBaseReply("handbook", 1))
+	env.post(env.token("viewer"), getKB, `{"name":"handbook"}`, "Connect-Timeout-Ms", "3600000")
+	if left := env.grains.last(
 		t,
 	).kb().GetHeader().GetRemaining().AsDuration(); left > time.Minute ||
 		left < 50*time.Second {

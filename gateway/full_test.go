@@ -17,16 +17,16 @@ import (
 
 func TestOnAFullDiskNothingIsAddedAndAllElseWorks(t *testing.T) {
 	var full atomic.Bool
-	w := start(t, func(c *gateway.Config) { c.Full = full.Load })
-	w.grains.setScript(func(_ context.Context, a asked) (proto.Message, error) {
+	env := start(t, func(c *gateway.Config) { c.Full = full.Load })
+	env.grains.setScript(func(_ context.Context, a grainCall) (proto.Message, error) {
 		if a.kb().GetDeleteDocument() != nil {
 			return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Done{Done: &nodev1.Done{}}}, nil
 		}
 		return knowledgeBaseReply("handbook", 1), nil
 	})
-	admin := w.token("admin")
+	admin := env.token("admin")
 	ready := func(query string) (int, map[string]string) {
-		res, body := w.do(http.MethodGet, "/ready"+query, "")
+		res, body := env.do(http.MethodGet, "/ready"+query, "")
 		answer := map[string]string{}
 		if err := json.Unmarshal([]byte(body), &answer); err != nil {
 			t.Fatal(err)
@@ -34,7 +34,7 @@ func TestOnAFullDiskNothingIsAddedAndAllElseWorks(t *testing.T) {
 		return res.StatusCode, answer
 	}
 	const create = "/granary.v1.KnowledgeBaseService/CreateKnowledgeBase"
-	if res, body := w.post(admin, create, `{"knowledgeBaseId":"handbook"}`); res.StatusCode != http.StatusOK {
+	if res, body := env.post(admin, create, `{"knowledgeBaseId":"handbook"}`); res.StatusCode != http.StatusOK {
 		t.Fatalf("%s %s", res.Status, body)
 	}
 	if code, answer := ready("?for=writing"); code != http.StatusOK || answer["writing"] != "" {
@@ -46,7 +46,7 @@ func TestOnAFullDiskNothingIsAddedAndAllElseWorks(t *testing.T) {
 		"/granary.v1.DocumentService/CreateDocument": `{"spec":{"knowledgeBase":"handbook"},"text":"x"}`,
 		"/granary.v1.DocumentService/AppendUpload":   `{"data":"eA=="}`,
 	} {
-		res, answer := w.post(admin, procedure, body)
+		res, answer := env.post(admin, procedure, body)
 		if res.StatusCode != http.StatusTooManyRequests ||
 			!strings.Contains(answer, "STORE_FULL") && !strings.Contains(answer, "resource_exhausted") ||
 			!strings.Contains(answer, "Delete documents or free up disk space") ||
@@ -54,7 +54,7 @@ func TestOnAFullDiskNothingIsAddedAndAllElseWorks(t *testing.T) {
 			t.Errorf("%s: %s %v %s", procedure, res.Status, res.Header, answer)
 		}
 	}
-	if _, err := w.upload(
+	if _, err := env.upload(
 		specMessage("handbook"),
 		dataMessage([]byte("x")),
 	); err == nil ||
@@ -63,7 +63,7 @@ func TestOnAFullDiskNothingIsAddedAndAllElseWorks(t *testing.T) {
 	}
 	for procedure, body := range map[string]string{getHandbook: nameHandbook,
 		"/granary.v1.DocumentService/DeleteDocument": `{"name":"knowledgeBases/handbook/documents/d1"}`} {
-		if res, answer := w.post(admin, procedure, body); res.StatusCode != http.StatusOK {
+		if res, answer := env.post(admin, procedure, body); res.StatusCode != http.StatusOK {
 			t.Errorf("%s: %s %s", procedure, res.Status, answer)
 		}
 	}
@@ -80,16 +80,16 @@ func TestOnAFullDiskNothingIsAddedAndAllElseWorks(t *testing.T) {
 
 // I1: what is left of the disk for the audit is for calls that make room.
 func TestDeletingIsAuditedWithTheLastRoom(t *testing.T) {
-	a := &auditor{ready: storeapi.ErrFull}
-	w := start(t, withAudit(a))
-	w.grains.answer(&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Done{Done: &nodev1.Done{}}})
-	res, body := w.post(w.token("admin"), getHandbook, nameHandbook)
+	a := &fakeAuditor{ready: storeapi.ErrFull}
+	env := start(t, withAudit(a))
+	env.grains.answer(&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Done{Done: &nodev1.Done{}}})
+	res, body := env.post(env.token("admin"), getHandbook, nameHandbook)
 	if res.StatusCode != http.StatusServiceUnavailable || !strings.Contains(body, "no disk space for the audit log") {
 		t.Errorf("reading: %s %s", res.Status, body)
 	}
 	a.take()
-	res, body = w.post(
-		w.token("admin"),
+	res, body = env.post(
+		env.token("admin"),
 		"/granary.v1.DocumentService/DeleteDocument",
 		`{"name":"knowledgeBases/handbook/documents/d1"}`,
 	)

@@ -34,23 +34,23 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// asked is one call a grain got.
-type asked struct {
+// grainCall is one call a grain got.
+type grainCall struct {
 	kind, tenant, id string
 	msg              proto.Message
 }
 
-func (a asked) kb() *nodev1.KnowledgeBaseCall { return a.msg.(*nodev1.KnowledgeBaseCall) }
+func (a grainCall) kb() *nodev1.KnowledgeBaseCall { return a.msg.(*nodev1.KnowledgeBaseCall) }
 
-// grains is a scripted double of the port: script answers, calls are remembered.
-type grains struct {
+// fakeGrains is a scripted double of the port: script answers, calls are remembered.
+type fakeGrains struct {
 	mu     sync.Mutex
-	calls  []asked
-	script func(ctx context.Context, a asked) (proto.Message, error)
+	calls  []grainCall
+	script func(ctx context.Context, a grainCall) (proto.Message, error)
 	access func(tenant string, q *nodev1.GetAccess) (proto.Message, error) // nil: everybody is welcome
 }
 
-func (g *grains) Ask(ctx context.Context, kind, tenant, id string, msg proto.Message) (proto.Message, error) {
+func (g *fakeGrains) Ask(ctx context.Context, kind, tenant, id string, msg proto.Message) (proto.Message, error) {
 	if m, ok := msg.(*nodev1.TenantCall); ok && m.GetGetAccess() != nil {
 		g.mu.Lock()
 		defer g.mu.Unlock()
@@ -59,7 +59,7 @@ func (g *grains) Ask(ctx context.Context, kind, tenant, id string, msg proto.Mes
 		}
 		return &nodev1.TenantReply{Result: &nodev1.TenantReply_Access{Access: &nodev1.Access{}}}, nil
 	}
-	a := asked{kind, tenant, id, proto.Clone(msg)}
+	a := grainCall{kind, tenant, id, proto.Clone(msg)}
 	g.mu.Lock()
 	g.calls = append(g.calls, a)
 	script := g.script
@@ -67,27 +67,27 @@ func (g *grains) Ask(ctx context.Context, kind, tenant, id string, msg proto.Mes
 	return script(ctx, a)
 }
 
-func (g *grains) answer(m proto.Message) {
-	g.setScript(func(context.Context, asked) (proto.Message, error) { return m, nil })
+func (g *fakeGrains) answer(m proto.Message) {
+	g.setScript(func(context.Context, grainCall) (proto.Message, error) { return m, nil })
 }
 
-func (g *grains) fail(err error) {
-	g.setScript(func(context.Context, asked) (proto.Message, error) { return nil, err })
+func (g *fakeGrains) fail(err error) {
+	g.setScript(func(context.Context, grainCall) (proto.Message, error) { return nil, err })
 }
 
-func (g *grains) setScript(f func(context.Context, asked) (proto.Message, error)) {
+func (g *fakeGrains) setScript(f func(context.Context, grainCall) (proto.Message, error)) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.script = f
 }
 
-func (g *grains) all() []asked {
+func (g *fakeGrains) all() []grainCall {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return append([]asked(nil), g.calls...)
+	return append([]grainCall(nil), g.calls...)
 }
 
-func (g *grains) last(t *testing.T) asked {
+func (g *fakeGrains) last(t *testing.T) grainCall {
 	t.Helper()
 	all := g.all()
 	if len(all) == 0 {
@@ -96,8 +96,8 @@ func (g *grains) last(t *testing.T) asked {
 	return all[len(all)-1]
 }
 
-// blobs keeps blobs in memory; with discard it keeps sizes and hashes only.
-type blobs struct {
+// fakeBlobs keeps blobs in memory; with discard it keeps sizes and hashes only.
+type fakeBlobs struct {
 	mu      sync.Mutex
 	discard bool
 	fail    error // of CreateBlob
@@ -108,8 +108,8 @@ type blobs struct {
 	onBegin chan struct{} // the same, for each CreateBlob
 }
 
-func newBlobs() *blobs {
-	return &blobs{
+func newFakeBlobs() *fakeBlobs {
+	return &fakeBlobs{
 		kept:    map[string][]byte{},
 		info:    map[string]storeapi.BlobInfo{},
 		onAbort: make(chan struct{}, 1),
@@ -118,7 +118,7 @@ func newBlobs() *blobs {
 }
 
 type blobWriter struct {
-	store  *blobs
+	store  *fakeBlobs
 	tenant string
 	body   bytes.Buffer
 	size   int64
@@ -126,7 +126,7 @@ type blobWriter struct {
 	done   bool
 }
 
-func (b *blobs) CreateBlob(_ context.Context, tenant string) (storeapi.BlobWriter, error) {
+func (b *fakeBlobs) CreateBlob(_ context.Context, tenant string) (storeapi.BlobWriter, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	select {
@@ -136,7 +136,11 @@ func (b *blobs) CreateBlob(_ context.Context, tenant string) (storeapi.BlobWrite
 	return &blobWriter{store: b, tenant: tenant, hash: sha256.New()}, b.fail
 }
 
-func (b *blobs) PutBlobs(ctx context.Context, tenant string, contents [][]byte) (stored []storeapi.BlobInfo, _ error) {
+func (b *fakeBlobs) PutBlobs(
+	ctx context.Context,
+	tenant string,
+	contents [][]byte,
+) (stored []storeapi.BlobInfo, _ error) {
 	for _, content := range contents {
 		w := &blobWriter{store: b, tenant: tenant, hash: sha256.New()}
 		w.Write(content)
@@ -178,7 +182,7 @@ func (w *blobWriter) Abort() {
 	}
 }
 
-func (b *blobs) OpenBlob(_ context.Context, tenant, id string) (io.ReadCloser, storeapi.BlobInfo, error) {
+func (b *fakeBlobs) OpenBlob(_ context.Context, tenant, id string) (io.ReadCloser, storeapi.BlobInfo, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	body, ok := b.kept[tenant+"/"+id]
@@ -188,7 +192,7 @@ func (b *blobs) OpenBlob(_ context.Context, tenant, id string) (io.ReadCloser, s
 	return io.NopCloser(bytes.NewReader(body)), b.info[tenant+"/"+id], nil
 }
 
-func (b *blobs) DeleteBlob(_ context.Context, tenant, id string) error {
+func (b *fakeBlobs) DeleteBlob(_ context.Context, tenant, id string) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(b.kept, tenant+"/"+id)
@@ -196,7 +200,7 @@ func (b *blobs) DeleteBlob(_ context.Context, tenant, id string) error {
 }
 
 // ClaimedBlobs: nobody has claimed anything here.
-func (b *blobs) ClaimedBlobs(
+func (b *fakeBlobs) ClaimedBlobs(
 	_ context.Context,
 	id storeapi.Identity,
 	after string,
@@ -213,13 +217,13 @@ func (b *blobs) ClaimedBlobs(
 	return out[:min(limit, len(out))], nil
 }
 
-func (b *blobs) count() int {
+func (b *fakeBlobs) count() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return len(b.kept)
 }
 
-func (b *blobs) body(t *testing.T, tenant, id string) string {
+func (b *fakeBlobs) body(t *testing.T, tenant, id string) string {
 	t.Helper()
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -230,11 +234,11 @@ func (b *blobs) body(t *testing.T, tenant, id string) string {
 	return string(body)
 }
 
-// world is a gateway that serves on loopback, with its doubles.
-type world struct {
+// testEnv is a gateway that serves on loopback, with its doubles.
+type testEnv struct {
 	*testing.T
-	grains  *grains
-	blobs   *blobs
+	grains  *fakeGrains
+	blobs   *fakeBlobs
 	auth    *auth.Authority
 	gateway *gateway.Gateway
 	address string // host:port
@@ -278,13 +282,13 @@ func (s *syncBuffer) String() string {
 	return s.b.String()
 }
 
-func start(t *testing.T, change ...func(*gateway.Config)) *world {
+func start(t *testing.T, change ...func(*gateway.Config)) *testEnv {
 	t.Helper()
 	return startWith(t, func(*gateway.Gateway) {}, change...)
 }
 
 // startWith lets a test turn an unexported screw before anything is served.
-func startWith(t *testing.T, turn func(*gateway.Gateway), change ...func(*gateway.Config)) *world {
+func startWith(t *testing.T, turn func(*gateway.Gateway), change ...func(*gateway.Config)) *testEnv {
 	t.Helper()
 	return startOn(t, "127.0.0.1:0", turn, change...)
 }
@@ -294,28 +298,28 @@ func startWith(t *testing.T, turn func(*gateway.Gateway), change ...func(*gatewa
 var network memnet.Network
 
 // startInMemory is start for a test on the fake clock.
-func startInMemory(t *testing.T, change ...func(*gateway.Config)) *world {
+func startInMemory(t *testing.T, change ...func(*gateway.Config)) *testEnv {
 	t.Helper()
 	return startOn(t, network.Addr(), func(*gateway.Gateway) {}, change...)
 }
 
-func startOn(t *testing.T, addr string, turn func(*gateway.Gateway), change ...func(*gateway.Config)) *world {
+func startOn(t *testing.T, addr string, turn func(*gateway.Gateway), change ...func(*gateway.Config)) *testEnv {
 	t.Helper()
 	authority, err := auth.Open(filepath.Join(t.TempDir(), "key.pem"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := &world{
+	env := &testEnv{
 		T:      t,
-		grains: &grains{},
-		blobs:  newBlobs(),
+		grains: &fakeGrains{},
+		blobs:  newFakeBlobs(),
 		auth:   authority,
 		log:    &syncBuffer{written: make(chan struct{}, 1)},
 	}
-	w.grains.fail(errors.New("no script"))
+	env.grains.fail(errors.New("no script"))
 	cfg := gateway.Config{
-		Grains:         w.grains,
-		Blobs:          w.blobs,
+		Grains:         env.grains,
+		Blobs:          env.blobs,
 		Verifier:       authority,
 		Operators:      authority,
 		Version:        "test",
@@ -323,52 +327,52 @@ func startOn(t *testing.T, addr string, turn func(*gateway.Gateway), change ...f
 		KeyPepper:      caller.Secret(strings.Repeat("p", 32)),
 		WebhookSecrets: hookSecrets{},
 		Grace:          20 * time.Millisecond,
-		Logger:         slog.New(slog.NewJSONHandler(w.log, &slog.HandlerOptions{Level: slog.LevelDebug})),
+		Logger:         slog.New(slog.NewJSONHandler(env.log, &slog.HandlerOptions{Level: slog.LevelDebug})),
 
 		CheckScopeFilter: func(string) error { return nil },
 	}
 	for _, c := range change {
 		c(&cfg)
 	}
-	if w.gateway, err = gateway.New(cfg); err != nil {
+	if env.gateway, err = gateway.New(cfg); err != nil {
 		t.Fatal(err)
 	}
-	turn(w.gateway)
+	turn(env.gateway)
 	listener, err := network.Listen(t.Context(), addr)
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.address, w.url = listener.Addr().String(), "http://"+listener.Addr().String()
+	env.address, env.url = listener.Addr().String(), "http://"+listener.Addr().String()
 	served := make(chan error, 1)
-	go func() { served <- w.gateway.Serve(context.Background(), listener) }()
+	go func() { served <- env.gateway.Serve(context.Background(), listener) }()
 	t.Cleanup(func() {
-		_ = w.gateway.Shutdown(context.Background())
+		_ = env.gateway.Shutdown(context.Background())
 		if err := <-served; err != nil {
 			t.Errorf("Serve: %v", err)
 		}
 	})
-	return w
+	return env
 }
 
-func (w *world) token(roles ...string) string {
-	w.Helper()
-	return w.tokenOf("acme", "ada", roles...)
+func (env *testEnv) token(roles ...string) string {
+	env.Helper()
+	return env.tokenOf("acme", "ada", roles...)
 }
 
-func (w *world) tokenOf(tenant, subject string, roles ...string) string {
-	w.Helper()
-	token, err := w.auth.Issue(auth.Grant{Tenant: tenant, Subject: subject, Roles: roles, Life: time.Hour})
+func (env *testEnv) tokenOf(tenant, subject string, roles ...string) string {
+	env.Helper()
+	token, err := env.auth.Issue(auth.Grant{Tenant: tenant, Subject: subject, Roles: roles, Life: time.Hour})
 	if err != nil {
-		w.Fatal(err)
+		env.Fatal(err)
 	}
 	return token.Reveal()
 }
 
-func (w *world) operatorToken() string {
-	w.Helper()
-	token, err := w.auth.IssueOperator(auth.OperatorGrant{Subject: "olga", Life: time.Hour})
+func (env *testEnv) operatorToken() string {
+	env.Helper()
+	token, err := env.auth.IssueOperator(auth.OperatorGrant{Subject: "olga", Life: time.Hour})
 	if err != nil {
-		w.Fatal(err)
+		env.Fatal(err)
 	}
 	return token.Reveal()
 }
@@ -385,14 +389,14 @@ func httpClient(t *testing.T, h2 bool) *http.Client {
 }
 
 // client is a Connect client that sends the token and headers (name, value, …).
-func (w *world) client(token string, headers ...string) *connect.Client {
-	w.Helper()
-	return w.clientWith(token, headers)
+func (env *testEnv) client(token string, headers ...string) *connect.Client {
+	env.Helper()
+	return env.clientWith(token, headers)
 }
 
-func (w *world) clientWith(token string, headers []string, options ...connecthttp.Option) *connect.Client {
-	w.Helper()
-	return connect.NewClient(connecthttp.NewTransport(httpClient(w.T, true), w.url, options...),
+func (env *testEnv) clientWith(token string, headers []string, options ...connecthttp.Option) *connect.Client {
+	env.Helper()
+	return connect.NewClient(connecthttp.NewTransport(httpClient(env.T, true), env.url, options...),
 		func(next connect.ClientFunc) connect.ClientFunc {
 			return func(ctx context.Context, spec connect.Spec) (connect.ClientStream, error) {
 				info, _ := connect.CallInfoForClientContext(ctx)
@@ -408,11 +412,11 @@ func (w *world) clientWith(token string, headers []string, options ...connecthtt
 }
 
 // do sends one request over HTTP/1.1, as curl would.
-func (w *world) do(method, path, body string, headers ...string) (*http.Response, string) {
-	w.Helper()
-	req, err := http.NewRequest(method, w.url+path, strings.NewReader(body))
+func (env *testEnv) do(method, path, body string, headers ...string) (*http.Response, string) {
+	env.Helper()
+	req, err := http.NewRequest(method, env.url+path, strings.NewReader(body))
 	if err != nil {
-		w.Fatal(err)
+		env.Fatal(err)
 	}
 	if body == "" {
 		req.Body = http.NoBody
@@ -420,22 +424,22 @@ func (w *world) do(method, path, body string, headers ...string) (*http.Response
 	for i := 0; i+1 < len(headers); i += 2 {
 		req.Header.Add(headers[i], headers[i+1])
 	}
-	res, err := httpClient(w.T, false).Do(req)
+	res, err := httpClient(env.T, false).Do(req)
 	if err != nil {
-		w.Fatal(err)
+		env.Fatal(err)
 	}
 	defer res.Body.Close()
 	out, err := io.ReadAll(res.Body)
 	if err != nil {
-		w.Fatal(err)
+		env.Fatal(err)
 	}
 	return res, string(out)
 }
 
 // post calls an RPC with JSON and the token.
-func (w *world) post(token, procedure, body string, headers ...string) (*http.Response, string) {
-	w.Helper()
-	return w.do(http.MethodPost, procedure, body,
+func (env *testEnv) post(token, procedure, body string, headers ...string) (*http.Response, string) {
+	env.Helper()
+	return env.do(http.MethodPost, procedure, body,
 		append([]string{"Content-Type", "application/json", "Authorization", "Bearer " + token}, headers...)...)
 }
 
@@ -457,7 +461,7 @@ func addReply(duplicate bool) *nodev1.KnowledgeBaseReply {
 	}}
 }
 
-func refuse(code int32, reason, message string) *nodev1.KnowledgeBaseReply {
+func errorReply(code int32, reason, message string) *nodev1.KnowledgeBaseReply {
 	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Error{
 		Error: &nodev1.Error{Code: code, Reason: reason, Message: message},
 	}}

@@ -33,10 +33,10 @@ import (
 
 var b64 = base64.RawURLEncoding.EncodeToString
 
-// outsiders is a gateway that trusts two issuers of tenants and one of operators,
+// issuersEnv is a gateway that trusts two issuers of tenants and one of operators,
 // its own key, and API keys, and the means to make what it must not trust.
-type outsiders struct {
-	*world
+type issuersEnv struct {
+	*testEnv
 	rsa  *rsa.PrivateKey   // of idp, kid r
 	ec   *ecdsa.PrivateKey // of idp, kid e
 	ed   ed25519.PrivateKey
@@ -44,9 +44,9 @@ type outsiders struct {
 	keys map[string]*nodev1.KeyRecord
 }
 
-func newOutsiders(t *testing.T) *outsiders {
+func newIssuersEnv(t *testing.T) *issuersEnv {
 	t.Helper()
-	o := &outsiders{keys: map[string]*nodev1.KeyRecord{}}
+	o := &issuersEnv{keys: map[string]*nodev1.KeyRecord{}}
 	var errs [3]error
 	o.rsa, errs[0] = rsa.GenerateKey(rand.Reader, 2048)
 	o.ec, errs[1] = ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -84,7 +84,7 @@ func newOutsiders(t *testing.T) *outsiders {
 	}
 	ops := issuer("https://ops.example.com", "ops", file(d))
 	ops.Operator = true
-	local, own := keyed(t)
+	local, own := authorityWithKey(t)
 	o.own = own
 	tokens, err := auth.NewTokens(auth.Config{Local: local, Issuers: []auth.IssuerConfig{
 		issuer(
@@ -99,7 +99,7 @@ func newOutsiders(t *testing.T) *outsiders {
 		t.Fatal(err)
 	}
 	t.Cleanup(tokens.Close)
-	o.world = start(t, func(c *gateway.Config) {
+	o.testEnv = start(t, func(c *gateway.Config) {
 		c.Verifier, c.Operators, c.KeyPepper = tokens, tokens, caller.Secret(pepper)
 	})
 	o.grains.answer(knowledgeBaseReply("handbook", 1))
@@ -114,7 +114,7 @@ func newOutsiders(t *testing.T) *outsiders {
 }
 
 // key makes an API key that the tenant knows.
-func (o *outsiders) key(tenant string, ends time.Time) apikey.Key {
+func (o *issuersEnv) key(tenant string, ends time.Time) apikey.Key {
 	o.Helper()
 	k, err := apikey.New(tenant, []byte(pepper))
 	if err != nil {
@@ -146,7 +146,7 @@ func claims(change jwt.MapClaims) jwt.MapClaims {
 }
 
 // sign makes a token with a header of the test's choice.
-func (o *outsiders) sign(method jwt.SigningMethod, key any, header, change map[string]any) string {
+func (o *issuersEnv) sign(method jwt.SigningMethod, key any, header, change map[string]any) string {
 	o.Helper()
 	token := jwt.NewWithClaims(method, claims(change))
 	maps.Copy(token.Header, header)
@@ -163,7 +163,7 @@ func (o *outsiders) sign(method jwt.SigningMethod, key any, header, change map[s
 }
 
 // raw signs any texts as header and claims.
-func (o *outsiders) raw(header, body string) string {
+func (o *issuersEnv) raw(header, body string) string {
 	o.Helper()
 	text := b64([]byte(header)) + "." + b64([]byte(body))
 	sig, err := jwt.SigningMethodRS256.Sign(text, o.rsa)
@@ -174,18 +174,18 @@ func (o *outsiders) raw(header, body string) string {
 }
 
 // with is a token that is good but for its claims, headed one that is but for its header.
-func (o *outsiders) with(change map[string]any) string {
+func (o *issuersEnv) with(change map[string]any) string {
 	return o.sign(jwt.SigningMethodRS256, o.rsa, map[string]any{"kid": "r"}, change)
 }
 
-func (o *outsiders) headed(header map[string]any) string {
+func (o *issuersEnv) headed(header map[string]any) string {
 	h := map[string]any{"kid": "r"}
 	maps.Copy(h, header)
 	return o.sign(jwt.SigningMethodRS256, o.rsa, h, nil)
 }
 
 // signatures are tokens whose signature is not one.
-func (o *outsiders) signatures() map[string]string {
+func (o *issuersEnv) signatures() map[string]string {
 	good := o.with(nil)
 	parts := strings.Split(good, ".")
 	spki, err := x509.MarshalPKIXPublicKey(&o.rsa.PublicKey)
@@ -263,7 +263,7 @@ func (o *outsiders) signatures() map[string]string {
 }
 
 // neutral has the signature that is good for keys of small order.
-func (o *outsiders) neutral() string {
+func (o *issuersEnv) neutral() string {
 	parts := strings.Split(
 		o.sign(jwt.SigningMethodEdDSA, o.ed, nil, map[string]any{"iss": "https://other.example.com"}),
 		".",
@@ -278,7 +278,7 @@ func nextBase64(c byte) string {
 }
 
 // headers are tokens signed by the right key, with a header that must not be followed.
-func (o *outsiders) headers() map[string]string {
+func (o *issuersEnv) headers() map[string]string {
 	jwk := map[string]any{"kty": "RSA", "n": b64(o.rsa.N.Bytes()), "e": "AQAB"}
 	out := map[string]string{}
 	for name, h := range map[string]map[string]any{
@@ -310,7 +310,7 @@ func (o *outsiders) headers() map[string]string {
 }
 
 // contents are tokens signed by the right key that say what no token may.
-func (o *outsiders) contents() map[string]string {
+func (o *issuersEnv) contents() map[string]string {
 	now := time.Now()
 	good, err := json.Marshal(claims(nil))
 	if err != nil {
@@ -407,7 +407,7 @@ func (o *outsiders) contents() map[string]string {
 }
 
 // apiKeys are texts that look like a key and open nothing.
-func (o *outsiders) apiKeys() map[string]string {
+func (o *issuersEnv) apiKeys() map[string]string {
 	good := o.key("acme", time.Time{})
 	text := good.Reveal()
 	expired := o.key("acme", time.Now().Add(-time.Minute))
@@ -440,7 +440,7 @@ func (o *outsiders) apiKeys() map[string]string {
 }
 
 func TestHostileCredentialsAreAnsweredAlike_B1(t *testing.T) {
-	o := newOutsiders(t)
+	o := newIssuersEnv(t)
 	op := o.sign(jwt.SigningMethodEdDSA, o.ed, map[string]any{"kid": "d"},
 		map[string]any{"iss": "https://ops.example.com", "aud": "ops", "tenant": nil, "roles": []string{"operator"}})
 	good := map[string]string{
@@ -516,7 +516,7 @@ func TestHostileCredentialsAreAnsweredAlike_B1(t *testing.T) {
 }
 
 // reached counts calls of knowledge bases.
-func (o *outsiders) reached() (n int) {
+func (o *issuersEnv) reached() (n int) {
 	for _, a := range o.grains.all() {
 		if a.kind == "kb" {
 			n++
@@ -526,7 +526,7 @@ func (o *outsiders) reached() (n int) {
 }
 
 // scopes: a good credential that may not do a thing is told so, and no more.
-func (o *outsiders) scopes(key string) {
+func (o *issuersEnv) scopes(key string) {
 	o.Helper()
 	for name, token := range map[string]string{
 		"viewer's token": o.with(nil),

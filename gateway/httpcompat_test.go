@@ -20,8 +20,8 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// told is an error as every client gets it.
-type told struct {
+// errorBody is an error as every client gets it.
+type errorBody struct {
 	Code    string
 	Message string
 	Details []struct {
@@ -30,10 +30,10 @@ type told struct {
 	}
 }
 
-// wantTold reads an error, and wants it to have a reason and words.
-func wantTold(t *testing.T, body, reason string, words ...string) {
+// wantErrorBody reads an error, and wants it to have a reason and words.
+func wantErrorBody(t *testing.T, body, reason string, words ...string) {
 	t.Helper()
-	var e told
+	var e errorBody
 	if err := json.Unmarshal(
 		[]byte(body),
 		&e,
@@ -52,8 +52,8 @@ const searchPath = "/granary.v1.SearchService/Search"
 
 // J2: whoever is nearly right hears what to do.
 func TestNearMissesAreToldWhatToDo_J2(t *testing.T) {
-	w := start(t, func(c *gateway.Config) { c.PublicURL = "https://kb.example.com" })
-	w.grains.answer(knowledgeBaseReply("handbook", 1))
+	env := start(t, func(c *gateway.Config) { c.PublicURL = "https://kb.example.com" })
+	env.grains.answer(knowledgeBaseReply("handbook", 1))
 	const at = "https://kb.example.com"
 	help := at + "/docs/SearchService#Search"
 	for name, c := range map[string]struct {
@@ -85,12 +85,12 @@ func TestNearMissesAreToldWhatToDo_J2(t *testing.T) {
 		"another HTTP method":    {"POST", "/health", "application/json", "{}", 405, apierror.ReasonRequestInvalid, []string{"GET"}},
 		"a stream over HTTP/1.1": {"POST", "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", "", "{}", 505, apierror.ReasonRequestInvalid, []string{"HTTP/2"}},
 	} {
-		res, body := w.do(
+		res, body := env.do(
 			c.method,
 			c.path,
 			c.body,
 			"Authorization",
-			"Bearer "+w.token("editor"),
+			"Bearer "+env.token("editor"),
 			"Content-Type",
 			c.kind,
 		)
@@ -101,31 +101,31 @@ func TestNearMissesAreToldWhatToDo_J2(t *testing.T) {
 			t.Errorf("%s: Allow is %q", name, allow)
 		}
 		if c.reason != "" {
-			t.Run(name, func(t *testing.T) { wantTold(t, body, c.reason, c.says...) })
+			t.Run(name, func(t *testing.T) { wantErrorBody(t, body, c.reason, c.says...) })
 		}
 	}
-	if n := len(w.grains.all()); n != 0 {
+	if n := len(env.grains.all()); n != 0 {
 		t.Errorf("%d of them reached a grain", n)
 	}
 	// Without a credential all of it is the same question.
-	res, body := w.do(http.MethodPost, searchPath, "{}")
+	res, body := env.do(http.MethodPost, searchPath, "{}")
 	if res.StatusCode != 401 || res.Header.Get("WWW-Authenticate") == "" {
 		t.Errorf("%d %v", res.StatusCode, res.Header)
 	}
-	wantTold(t, body, apierror.ReasonUnauthenticated, "Authorization: Bearer")
+	wantErrorBody(t, body, apierror.ReasonUnauthenticated, "Authorization: Bearer")
 }
 
 // J2: JSON is JSON, whatever a tool calls it.
 func TestJSONIsReadWithoutItsContentType_J2(t *testing.T) {
-	w := start(t)
-	w.grains.answer(knowledgeBaseReply("handbook", 1))
+	env := start(t)
+	env.grains.answer(knowledgeBaseReply("handbook", 1))
 	for _, kind := range []string{"", "application/x-www-form-urlencoded", "text/plain;charset=UTF-8", "Application/JSON", "application/vnd.api+json"} {
-		res, body := w.do(
+		res, body := env.do(
 			http.MethodPost,
 			getKB,
 			`{"name":"handbook"}`,
 			"Authorization",
-			"Bearer "+w.token("viewer"),
+			"Bearer "+env.token("viewer"),
 			"Content-Type",
 			kind,
 		)
@@ -138,15 +138,15 @@ func TestJSONIsReadWithoutItsContentType_J2(t *testing.T) {
 
 // J2: streams are JSON, a line for each message, to who knows no frames.
 func TestStreamsArePlainLines_J2(t *testing.T) {
-	w := start(t)
-	w.grains.answer(addReply(false))
+	env := start(t)
+	env.grains.answer(addReply(false))
 	upload := func(body string) (*http.Response, string) {
-		return w.do(
+		return env.do(
 			http.MethodPost,
 			granaryv1connect.DocumentServiceUploadDocumentProcedure,
 			body,
 			"Authorization",
-			"Bearer "+w.token("editor"),
+			"Bearer "+env.token("editor"),
 		)
 	}
 	res, body := upload(`{"spec":{"knowledgeBase":"handbook"}}` + "\n" + `{"data":"VGVh"} {"data":"IQ=="}`)
@@ -154,7 +154,7 @@ func TestStreamsArePlainLines_J2(t *testing.T) {
 		!strings.Contains(body, `"documents/`) && !strings.Contains(body, "QUEUED") {
 		t.Errorf("%d %q", res.StatusCode, body)
 	}
-	if got := w.blobs.body(t, "acme", w.grains.last(t).kb().GetAddDocument().GetSource().GetBlob()); got != "Tea!" {
+	if got := env.blobs.body(t, "acme", env.grains.last(t).kb().GetAddDocument().GetSource().GetBlob()); got != "Tea!" {
 		t.Errorf("it has %q", got)
 	}
 	for name, c := range map[string]struct{ body, says string }{
@@ -169,16 +169,16 @@ func TestStreamsArePlainLines_J2(t *testing.T) {
 			t.Errorf("%s: %d %.300q", name, res.StatusCode, body)
 		}
 	}
-	w.grains.answer(refuse(5, apierror.ReasonKnowledgeBaseNotFound, "no such thing"))
-	res, body = w.post(
-		w.token("viewer"),
+	env.grains.answer(errorReply(5, apierror.ReasonKnowledgeBaseNotFound, "no such thing"))
+	res, body = env.post(
+		env.token("viewer"),
 		granaryv1connect.EventServiceWatchEventsProcedure,
 		`{"knowledgeBase":"handbook"}`,
 	)
 	if res.StatusCode != 404 {
 		t.Errorf("%d %s", res.StatusCode, body)
 	}
-	wantTold(t, body, apierror.ReasonKnowledgeBaseNotFound)
+	wantErrorBody(t, body, apierror.ReasonKnowledgeBaseNotFound)
 }
 
 // form is a body with files and fields (name, value, …), and its type. A name that begins with @ is a file's.
@@ -208,17 +208,17 @@ func form(t *testing.T, fields ...string) (body, kind string) {
 
 // J2, C3: a form with files adds documents, in whatever order its parts come.
 func TestFormsAddFiles_J2_C3(t *testing.T) {
-	w := start(t)
-	w.grains.answer(addReply(false))
+	env := start(t)
+	env.grains.answer(addReply(false))
 	big := strings.Repeat("A long text. ", 330_000) // more than one part of an upload
 	send := func(path string, fields ...string) (*http.Response, string) {
 		body, kind := form(t, fields...)
-		return w.do(
+		return env.do(
 			http.MethodPost,
 			path,
 			body,
 			"Authorization",
-			"Bearer "+w.token("editor"),
+			"Bearer "+env.token("editor"),
 			"Content-Type",
 			kind,
 			"Idempotency-Key",
@@ -256,12 +256,12 @@ func TestFormsAddFiles_J2_C3(t *testing.T) {
 	}
 	var texts []string
 	// the tenant is asked for room
-	added := slices.DeleteFunc(w.grains.all(), func(a asked) bool { return a.kind != "kb" })
+	added := slices.DeleteFunc(env.grains.all(), func(a grainCall) bool { return a.kind != "kb" })
 	for i, a := range added {
 		add := a.kb().GetAddDocument()
 		texts = append(
 			texts,
-			add.GetSpec().GetDisplayName()+" "+fmt.Sprint(len(w.blobs.body(t, "acme", add.GetSource().GetBlob()))),
+			add.GetSpec().GetDisplayName()+" "+fmt.Sprint(len(env.blobs.body(t, "acme", add.GetSource().GetBlob()))),
 		)
 		want := &v1.DocumentSpec{
 			KnowledgeBase: "knowledgeBases/handbook",
@@ -292,14 +292,14 @@ func TestFormsAddFiles_J2_C3(t *testing.T) {
 	)
 	if res.StatusCode != 200 ||
 		!strings.HasPrefix(strings.ReplaceAll(body, " ",
-			""), `{"document":{`) || w.grains.last(t).kb().GetAddDocument().GetSpec().GetDocumentId() != "12" {
+			""), `{"document":{`) || env.grains.last(t).kb().GetAddDocument().GetSpec().GetDocumentId() != "12" {
 		t.Errorf("%d %s", res.StatusCode, body)
 	}
 }
 
 func TestFormsThatAreWrongAddNothing_J2(t *testing.T) {
-	w := start(t)
-	w.grains.answer(&nodev1.TenantReply{Result: &nodev1.TenantReply_Done{}})
+	env := start(t)
+	env.grains.answer(&nodev1.TenantReply{Result: &nodev1.TenantReply_Done{}})
 	good := []string{"knowledgeBase", "handbook", "@a.txt", "text"}
 	for name, c := range map[string]struct {
 		fields []string
@@ -314,12 +314,12 @@ func TestFormsThatAreWrongAddNothing_J2(t *testing.T) {
 		"inside of a text":     {append([]string{"displayName.x", "x"}, good...), "has no subfields"},
 	} {
 		body, kind := form(t, c.fields...)
-		res, out := w.do(
+		res, out := env.do(
 			http.MethodPost,
 			createDocument,
 			body,
 			"Authorization",
-			"Bearer "+w.token("editor"),
+			"Bearer "+env.token("editor"),
 			"Content-Type",
 			kind,
 		)
@@ -328,19 +328,19 @@ func TestFormsThatAreWrongAddNothing_J2(t *testing.T) {
 			t.Errorf("%s: %d %s", name, res.StatusCode, out)
 		}
 		// Strangers do not learn what is wrong with a form.
-		res, out = w.do(http.MethodPost, createDocument, body, "Authorization", "Bearer x", "Content-Type", kind)
+		res, out = env.do(http.MethodPost, createDocument, body, "Authorization", "Bearer x", "Content-Type", kind)
 		if res.StatusCode != 401 || strings.Contains(out, c.says) {
 			t.Errorf("%s, of a stranger: %d %s", name, res.StatusCode, out)
 		}
 	}
 	body, kind := form(t, good...)
 	for name, broken := range map[string][2]string{"cut off": {body[:len(body)-30], kind}, "no boundary": {body, "multipart/form-data"}, "another one": {body, kind + "x"}} {
-		res, out := w.do(
+		res, out := env.do(
 			http.MethodPost,
 			createDocument,
 			broken[0],
 			"Authorization",
-			"Bearer "+w.token("editor"),
+			"Bearer "+env.token("editor"),
 			"Content-Type",
 			broken[1],
 		)
@@ -348,7 +348,7 @@ func TestFormsThatAreWrongAddNothing_J2(t *testing.T) {
 			t.Errorf("%s: %d %s", name, res.StatusCode, out)
 		}
 	}
-	for _, a := range w.grains.all() {
+	for _, a := range env.grains.all() {
 		if a.kind == "kb" {
 			t.Errorf("a knowledge base was asked %v", a)
 		}
@@ -357,24 +357,24 @@ func TestFormsThatAreWrongAddNothing_J2(t *testing.T) {
 
 // J2: the description of the API is open to all, and has the server's own address.
 func TestTheReferenceIsOpen_J2(t *testing.T) {
-	w := start(t)
+	env := start(t)
 	for path, has := range map[string]string{
-		"/docs":               w.url + searchPath,
+		"/docs":               env.url + searchPath,
 		"/docs/SearchService": `id="Search"`,
 		"/docs/errors":        `id="KNOWLEDGE_BASE_NOT_FOUND"`,
 		"/docs/page.css":      "prefers-color-scheme",
 		"/docs/page.js":       "clipboard",
-		"/openapi.yaml":       "url: " + w.url + "\n",
-		"/openapi.json":       `"url":"` + w.url + `"`,
+		"/openapi.yaml":       "url: " + env.url + "\n",
+		"/openapi.json":       `"url":"` + env.url + `"`,
 	} {
-		res, body := w.do(http.MethodGet, path, "")
+		res, body := env.do(http.MethodGet, path, "")
 		if res.StatusCode != 200 || !strings.Contains(body, has) ||
 			!strings.Contains(res.Header.Get("Content-Security-Policy"), "default-src 'none'") {
 			t.Errorf("%s: %d %v %.300s", path, res.StatusCode, res.Header, body)
 		}
 	}
 	for path, to := range map[string]string{"/docs/": "../docs"} {
-		req, err := http.NewRequest(http.MethodGet, w.url+path, nil)
+		req, err := http.NewRequest(http.MethodGet, env.url+path, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -388,7 +388,7 @@ func TestTheReferenceIsOpen_J2(t *testing.T) {
 		}
 	}
 	// A name that would mean something to a shell does not get into commands.
-	req, err := http.NewRequest(http.MethodGet, w.url+"/docs", nil)
+	req, err := http.NewRequest(http.MethodGet, env.url+"/docs", nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,7 +19,7 @@ func (p acceptAny) Verify(context.Context, string) (caller.Principal, error) {
 }
 
 func TestALargeTokenReadsAsItsSubjectAndAliases_M4(t *testing.T) {
-	w := start(t, func(c *gateway.Config) {
+	env := start(t, func(c *gateway.Config) {
 		c.Verifier = acceptAny{
 			Tenant:  "acme",
 			Subject: "Ada@x.org",
@@ -27,11 +27,15 @@ func TestALargeTokenReadsAsItsSubjectAndAliases_M4(t *testing.T) {
 			Roles:   []string{"viewer"},
 		}
 	})
-	w.grains.answer(knowledgeBaseReply("handbook", 1))
-	if res, body := w.post(strings.Repeat("a", 20<<10), getKB, `{"name":"handbook"}`); res.StatusCode != http.StatusOK {
+	env.grains.answer(knowledgeBaseReply("handbook", 1))
+	if res, body := env.post(
+		strings.Repeat("a", 20<<10),
+		getKB,
+		`{"name":"handbook"}`,
+	); res.StatusCode != http.StatusOK {
 		t.Fatal(res.Status, body)
 	}
-	if got := w.grains.last(
+	if got := env.grains.last(
 		t,
 	).kb().GetHeader().GetReader().GetPrincipals(); !slices.Equal(
 		got,

@@ -21,12 +21,12 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-func impatient(g *gateway.Gateway) { g.SetIdleTimes(300*time.Millisecond, time.Second) }
+func shortTimeouts(g *gateway.Gateway) { g.SetIdleTimes(300*time.Millisecond, time.Second) }
 
 func TestAClientThatStallsInItsRequestIsCutOff_E2(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := startOn(t, network.Addr(), impatient)
-		conn, err := network.DialContext(t.Context(), "tcp", w.address)
+		env := startOn(t, network.Addr(), shortTimeouts)
+		conn, err := network.DialContext(t.Context(), "tcp", env.address)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -35,7 +35,7 @@ func TestAClientThatStallsInItsRequestIsCutOff_E2(t *testing.T) {
 			conn,
 			"POST %s HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nAuthorization: Bearer %s\r\nContent-Length: 100\r\n\r\n{\"name\":",
 			getKB,
-			w.token("viewer"),
+			env.token("viewer"),
 		)
 		begin := time.Now()
 		res, err := http.ReadResponse(bufio.NewReader(conn), nil)
@@ -47,7 +47,7 @@ func TestAClientThatStallsInItsRequestIsCutOff_E2(t *testing.T) {
 		if took := time.Since(begin); res.StatusCode != http.StatusGatewayTimeout || took > time.Second {
 			t.Errorf("after %v: %d %s", took, res.StatusCode, body)
 		}
-		if len(w.grains.all()) != 0 {
+		if len(env.grains.all()) != 0 {
 			t.Error("half a request reached a grain")
 		}
 	})
@@ -55,9 +55,9 @@ func TestAClientThatStallsInItsRequestIsCutOff_E2(t *testing.T) {
 
 func TestAnUploadThatStallsIsCutOffAndDiscarded_E2(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := startOn(t, network.Addr(), impatient)
+		env := startOn(t, network.Addr(), shortTimeouts)
 		stream, err := granaryv1connect.NewDocumentServiceClient(
-			w.client(w.token("editor")),
+			env.client(env.token("editor")),
 		).UploadDocument(
 			t.Context(),
 		)
@@ -70,7 +70,7 @@ func TestAnUploadThatStallsIsCutOffAndDiscarded_E2(t *testing.T) {
 			}
 		}
 		select {
-		case <-w.blobs.onAbort:
+		case <-env.blobs.onAbort:
 		case <-time.After(time.Second):
 			t.Fatal("the upload waits on")
 		}
@@ -85,8 +85,8 @@ func TestAnUploadThatStallsIsCutOffAndDiscarded_E2(t *testing.T) {
 func TestAWatchOutlivesTheIdleTimes_A6(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, h2 := range []bool{false, true} {
-			w := startOn(t, network.Addr(), impatient)
-			w.grains.setScript((&stage{
+			env := startOn(t, network.Addr(), shortTimeouts)
+			env.grains.setScript((&fakeJournal{
 				uid:  "u1",
 				head: 1,
 				next: func(ctx context.Context, read int, r *nodev1.ReadEvents) error {
@@ -98,13 +98,13 @@ func TestAWatchOutlivesTheIdleTimes_A6(t *testing.T) {
 				},
 			}).ask)
 			body := `{"knowledgeBase":"handbook","heartbeat":"1s"}`
-			req, err := http.NewRequest(http.MethodPost, w.url+"/granary.v1.EventService/WatchEvents",
+			req, err := http.NewRequest(http.MethodPost, env.url+"/granary.v1.EventService/WatchEvents",
 				strings.NewReader("\x00\x00\x00\x00"+string(rune(len(body)))+body))
 			if err != nil {
 				t.Fatal(err)
 			}
 			req.Header.Set("Content-Type", "application/connect+json")
-			req.Header.Set("Authorization", "Bearer "+w.token("viewer"))
+			req.Header.Set("Authorization", "Bearer "+env.token("viewer"))
 			res, err := httpClient(t, h2).Do(req)
 			if err != nil {
 				t.Fatal(err)
@@ -121,9 +121,9 @@ func TestAWatchOutlivesTheIdleTimes_A6(t *testing.T) {
 
 func TestAWatcherThatDoesNotReadIsCutOff_E2(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := startOn(t, network.Addr(), impatient)
+		env := startOn(t, network.Addr(), shortTimeouts)
 		details := map[string]string{"x": strings.Repeat("x", 1<<20)}
-		w.grains.setScript(func(_ context.Context, a asked) (proto.Message, error) {
+		env.grains.setScript(func(_ context.Context, a grainCall) (proto.Message, error) {
 			r := a.kb().GetReadEvents()
 			return &nodev1.KnowledgeBaseReply{
 				Result: &nodev1.KnowledgeBaseReply_Events{Events: &nodev1.ReadEventsResult{
@@ -132,7 +132,7 @@ func TestAWatcherThatDoesNotReadIsCutOff_E2(t *testing.T) {
 				}},
 			}, nil
 		})
-		conn, err := network.DialContext(t.Context(), "tcp", w.address)
+		conn, err := network.DialContext(t.Context(), "tcp", env.address)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -142,13 +142,13 @@ func TestAWatcherThatDoesNotReadIsCutOff_E2(t *testing.T) {
 			conn,
 			"POST /granary.v1.EventService/WatchEvents HTTP/1.1\r\nHost: x\r\nContent-Type: application/connect+json\r\n"+
 				"Authorization: Bearer %s\r\nContent-Length: %d\r\n\r\n\x00\x00\x00\x00%c%s",
-			w.token("viewer"),
+			env.token("viewer"),
 			len(body)+5,
 			len(body),
 			body,
 		)
-		w.log.await(t, `"msg":"call"`, 10*time.Second)
-		if n := len(w.grains.all()); n > 64 {
+		env.log.await(t, `"msg":"call"`, 10*time.Second)
+		if n := len(env.grains.all()); n > 64 {
 			t.Errorf("%d MiB were read ahead for a client that reads nothing", n)
 		}
 	})

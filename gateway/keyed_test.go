@@ -17,14 +17,14 @@ import (
 // INV5: each RPC that changes a tenant or its access takes a request id, in the request or
 // in the header, and its grain is asked the same either way.
 func TestINV5_ChangesOfTenantsTravelUnderTheirKey(t *testing.T) {
-	w := start(t)
-	w.grains.fail(apierror.Errorf(apierror.CodeAborted, "REACHED", "the grain was reached"))
+	env := start(t)
+	env.grains.fail(apierror.Errorf(apierror.CodeAborted, "REACHED", "the grain was reached"))
 	bodies, checked := unaryMethods(t), 0
 	for _, m := range publicMethods(t) {
 		service := string(m.Parent().Name())
 		procedure := "/" + string(m.Parent().FullName()) + "/" + string(m.Name())
 		if m.IsStreamingClient() || !strings.HasPrefix(service, "Tenant") && service != "AccessService" ||
-			readsOnly(m) {
+			isReadOnly(m) {
 			continue
 		}
 		if m.Name() == "CreateScopedToken" {
@@ -35,18 +35,18 @@ func TestINV5_ChangesOfTenantsTravelUnderTheirKey(t *testing.T) {
 			continue
 		}
 		checked++
-		token := w.token("admin")
-		if ofOperators(procedure) {
-			token = w.operatorToken()
+		token := env.token("admin")
+		if isOperatorMethod(procedure) {
+			token = env.operatorToken()
 		}
 		in := bodies[procedure]
 		in = strings.Replace(in, "{", `{"requestId":"key-1",`, 1)
 		in = strings.Replace(in, ",}", "}", 1)
-		w.post(token, procedure, in)
-		first := w.grains.last(t)
-		w.post(token, procedure, bodies[procedure], "Idempotency-Key", "key-1")
-		second := w.grains.last(t)
-		for _, a := range []asked{first, second} {
+		env.post(token, procedure, in)
+		first := env.grains.last(t)
+		env.post(token, procedure, bodies[procedure], "Idempotency-Key", "key-1")
+		second := env.grains.last(t)
+		for _, a := range []grainCall{first, second} {
 			if h := headerOf(a.msg); h.GetIdempotencyKey() != "key-1" || h.GetMethod() != procedure[1:] {
 				t.Errorf("%s travels under %q of %q", m.Name(), h.GetIdempotencyKey(), h.GetMethod())
 			}
@@ -62,7 +62,7 @@ func TestINV5_ChangesOfTenantsTravelUnderTheirKey(t *testing.T) {
 		if !proto.Equal(first.msg, second.msg) {
 			t.Errorf("%s asks %v with the field and %v with the header", m.Name(), first.msg, second.msg)
 		}
-		if res, _ := w.post(token, procedure, in, "Idempotency-Key", "key-2"); res.StatusCode != 400 {
+		if res, _ := env.post(token, procedure, in, "Idempotency-Key", "key-2"); res.StatusCode != 400 {
 			t.Errorf("%s with two keys: %d", m.Name(), res.StatusCode)
 		}
 	}
@@ -71,31 +71,31 @@ func TestINV5_ChangesOfTenantsTravelUnderTheirKey(t *testing.T) {
 	}
 }
 
-// readsOnly tells a method that says that it changes nothing.
-func readsOnly(m protoreflect.MethodDescriptor) bool {
+// isReadOnly tells a method that says that it changes nothing.
+func isReadOnly(m protoreflect.MethodDescriptor) bool {
 	return strings.Contains(fmt.Sprint(m.Options()), "NO_SIDE_EFFECTS")
 }
 
 // INV5: a repeated request makes no second key, and says which one it has made.
 func TestINV5_ARepeatedRequestForAKeyTellsWhichOneItMade(t *testing.T) {
-	w := start(t)
+	env := start(t)
 	const create, body = "/granary.v1.AccessService/CreateApiKey", `{"grants":[{"role":"viewer"}],"requestId":"r"}`
 	var first string
-	w.grains.setScript(func(_ context.Context, a asked) (proto.Message, error) {
+	env.grains.setScript(func(_ context.Context, a grainCall) (proto.Message, error) {
 		if first == "" {
 			first = a.msg.(*nodev1.TenantCall).GetCreateKey().GetId()
 		}
 		return &nodev1.TenantReply{Result: &nodev1.TenantReply_Key{Key: &v1.ApiKey{Name: "apiKeys/" + first}}}, nil
 	})
-	if res, out := w.post(
-		w.token("admin"),
+	if res, out := env.post(
+		env.token("admin"),
 		create,
 		body,
 	); res.StatusCode != 200 || !strings.Contains(out, `"secret"`) ||
 		res.Header.Get("Cache-Control") != "no-store" {
 		t.Fatalf("%d %s", res.StatusCode, out)
 	}
-	res, out := w.post(w.token("admin"), create, body)
+	res, out := env.post(env.token("admin"), create, body)
 	if res.StatusCode != 409 || !strings.Contains(out, apierror.ReasonKeyExists) ||
 		!strings.Contains(out, `"api_key":"apiKeys/`+first+`"`) ||
 		strings.Contains(out, "secret") {
@@ -105,8 +105,8 @@ func TestINV5_ARepeatedRequestForAKeyTellsWhichOneItMade(t *testing.T) {
 
 // B4: an operator sees the recount of a tenant there is.
 func TestB4_OperatorsRecountATenant(t *testing.T) {
-	w := start(t)
-	w.grains.setScript(func(_ context.Context, a asked) (proto.Message, error) {
+	env := start(t)
+	env.grains.setScript(func(_ context.Context, a grainCall) (proto.Message, error) {
 		switch a.msg.(*nodev1.TenantCall).GetOperation().(type) {
 		case *nodev1.TenantCall_DescribeTenant:
 			if a.tenant != "acme" {
@@ -123,21 +123,21 @@ func TestB4_OperatorsRecountATenant(t *testing.T) {
 		return nil, fmt.Errorf("asked %v", a.msg)
 	})
 	const recount = tenantAdminService + "RecountTenantUsage"
-	if res, out := w.post(
-		w.operatorToken(),
+	if res, out := env.post(
+		env.operatorToken(),
 		recount,
 		`{"name":"tenants/acme"}`,
 	); res.StatusCode != 200 ||
 		!strings.Contains(out, `"counter":"7"`) {
 		t.Errorf("%d %s", res.StatusCode, out)
 	}
-	n := len(w.grains.all())
-	if res, out := w.post(
-		w.operatorToken(),
+	n := len(env.grains.all())
+	if res, out := env.post(
+		env.operatorToken(),
 		recount,
 		`{"name":"umbrella"}`,
 	); res.StatusCode != 404 || !strings.Contains(out, apierror.ReasonTenantNotFound) ||
-		len(w.grains.all()) != n+1 {
+		len(env.grains.all()) != n+1 {
 		t.Errorf("%d %s", res.StatusCode, out)
 	}
 }

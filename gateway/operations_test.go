@@ -24,9 +24,9 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// scripted is a double of the cluster port: it answers with its fields, fails
+// fakeCluster is a double of the cluster port: it answers with its fields, fails
 // with fail, and remembers what it was asked.
-type scripted struct {
+type fakeCluster struct {
 	mu    sync.Mutex
 	asked []string
 	fail  error
@@ -35,64 +35,66 @@ type scripted struct {
 	next  string // position of the next page
 }
 
-func (s *scripted) note(format string, args ...any) error {
+func (s *fakeCluster) note(format string, args ...any) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.asked = append(s.asked, fmt.Sprintf(format, args...))
 	return s.fail
 }
 
-func (s *scripted) calls() []string {
+func (s *fakeCluster) calls() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return append([]string(nil), s.asked...)
 }
 
-func (s *scripted) last() string {
+func (s *fakeCluster) last() string {
 	if all := s.calls(); len(all) > 0 {
 		return all[len(all)-1]
 	}
 	return ""
 }
 
-func (s *scripted) Nodes(context.Context) ([]*v1.Node, error) {
+func (s *fakeCluster) Nodes(context.Context) ([]*v1.Node, error) {
 	return s.nodes, s.note("nodes")
 }
 
-func (s *scripted) FinishUpgrade(_ context.Context, dryRun bool) (*v1.FinishUpgradeResponse, error) {
+func (s *fakeCluster) FinishUpgrade(_ context.Context, dryRun bool) (*v1.FinishUpgradeResponse, error) {
 	return &v1.FinishUpgradeResponse{}, s.note("upgrade %v", dryRun)
 }
 
-func (s *scripted) Resume(context.Context) (bool, error) { return true, s.note("resume") }
+func (s *fakeCluster) Resume(context.Context) (bool, error) { return true, s.note("resume") }
 
-func (s *scripted) AcknowledgeRewind(context.Context) (int64, error) { return 2, s.note("acknowledge") }
+func (s *fakeCluster) AcknowledgeRewind(context.Context) (int64, error) {
+	return 2, s.note("acknowledge")
+}
 
-func (s *scripted) View(context.Context) (*v1.ClusterView, error) {
+func (s *fakeCluster) View(context.Context) (*v1.ClusterView, error) {
 	return nil, s.note("view")
 }
 
-func (s *scripted) Placement(_ context.Context, tenant, kb string) (*v1.Placement, error) {
+func (s *fakeCluster) Placement(_ context.Context, tenant, kb string) (*v1.Placement, error) {
 	return nil, s.note("placement %q %q", tenant, kb)
 }
 
-func (s *scripted) Activations(_ context.Context, q operator.ActivationQuery) (*v1.ListActivationsResponse, error) {
+func (s *fakeCluster) Activations(_ context.Context, q operator.ActivationQuery) (*v1.ListActivationsResponse, error) {
 	return &v1.ListActivationsResponse{NextPageToken: s.next}, s.note("activations %q %q %q %d",
 		q.Node, q.Tenant, q.After, q.Limit)
 }
 
-func (s *scripted) Health(context.Context) (*v1.ClusterHealth, error) {
+func (s *fakeCluster) Health(context.Context) (*v1.ClusterHealth, error) {
 	return nil, s.note("health")
 }
 
-func (s *scripted) Map(context.Context, string) (*v1.GetClusterMapResponse, error) {
+func (s *fakeCluster) Map(context.Context, string) (*v1.GetClusterMapResponse, error) {
 	return &v1.GetClusterMapResponse{}, s.note("map")
 }
 
-func (s *scripted) Advice(context.Context) (*v1.GetAdviceResponse, error) {
+func (s *fakeCluster) Advice(context.Context) (*v1.GetAdviceResponse, error) {
 	return &v1.GetAdviceResponse{}, s.note("advice")
 }
 
-func (s *scripted) Report(_ context.Context, tenant string, days int) ([]report.Figures, report.Figures, error) {
+func (s *fakeCluster) Report(_ context.Context, tenant string, days int) ([]report.Figures, report.Figures, error) {
 	day := report.Figures{
 		From:            20_000,
 		To:              20_000,
@@ -107,38 +109,38 @@ func (s *scripted) Report(_ context.Context, tenant string, days int) ([]report.
 	return []report.Figures{day}, day, s.note("report %q %d", tenant, days)
 }
 
-func (s *scripted) ScalingPlan(_ context.Context, sizes []*v1.ScalingSize) (*v1.GetScalingPlanResponse, error) {
+func (s *fakeCluster) ScalingPlan(_ context.Context, sizes []*v1.ScalingSize) (*v1.GetScalingPlanResponse, error) {
 	return &v1.GetScalingPlanResponse{}, s.note("scaling %d", len(sizes))
 }
 
-func (s *scripted) Drain(_ context.Context, node string) error { return s.note("drain %q", node) }
+func (s *fakeCluster) Drain(_ context.Context, node string) error { return s.note("drain %q", node) }
 
-func (s *scripted) Relocate(_ context.Context, tenant, node string) error {
+func (s *fakeCluster) Relocate(_ context.Context, tenant, node string) error {
 	return s.note("relocate %q %q", tenant, node)
 }
 
-func (s *scripted) Rebalance(_ context.Context, dryRun bool) ([]*v1.TenantMove, error) {
+func (s *fakeCluster) Rebalance(_ context.Context, dryRun bool) ([]*v1.TenantMove, error) {
 	return nil, s.note("rebalance %v", dryRun)
 }
 
-func (s *scripted) DeadLetters(_ context.Context, after string, limit int) ([]*v1.DeadLetter, string, error) {
+func (s *fakeCluster) DeadLetters(_ context.Context, after string, limit int) ([]*v1.DeadLetter, string, error) {
 	return nil, s.next, s.note("dead letters %q %d", after, limit)
 }
 
-func (s *scripted) DeadLetter(_ context.Context, tenant, kb, document string) error {
+func (s *fakeCluster) DeadLetter(_ context.Context, tenant, kb, document string) error {
 	return s.note("dead letter %q %q %q", tenant, kb, document)
 }
 
-func (s *scripted) Drop(_ context.Context, p storeapi.CachePattern) (*v1.InvalidateCacheResponse, error) {
+func (s *fakeCluster) Drop(_ context.Context, p storeapi.CachePattern) (*v1.InvalidateCacheResponse, error) {
 	return &v1.InvalidateCacheResponse{}, s.note("drop %q %q %q", p.Kind, p.Tenant, p.KnowledgeBase)
 }
 
 // startCluster is a gateway with a scripted cluster, and an operator's client.
-func startCluster(t *testing.T) (*world, *scripted, granaryv1connect.ClusterServiceClient) {
+func startCluster(t *testing.T) (*testEnv, *fakeCluster, granaryv1connect.ClusterServiceClient) {
 	t.Helper()
-	s := &scripted{}
-	w := start(t, func(c *gateway.Config) { c.Cluster, c.Caches, c.Usage = s, s, s })
-	return w, s, granaryv1connect.NewClusterServiceClient(w.client(w.operatorToken()))
+	s := &fakeCluster{}
+	env := start(t, func(c *gateway.Config) { c.Cluster, c.Caches, c.Usage = s, s, s })
+	return env, s, granaryv1connect.NewClusterServiceClient(env.client(env.operatorToken()))
 }
 
 func same(t *testing.T, got, want proto.Message) {
@@ -254,7 +256,7 @@ func TestF2_UsageReachesOperators(t *testing.T) {
 }
 
 func TestChangesReachTheClusterAndTheLog_A7(t *testing.T) {
-	w, s, c := startCluster(t)
+	env, s, c := startCluster(t)
 	call := map[string]func() error{
 		`drain "n1"`: func() error {
 			_, err := c.DrainNode(t.Context(), &v1.DrainNodeRequest{Name: "nodes/n1"})
@@ -269,7 +271,7 @@ func TestChangesReachTheClusterAndTheLog_A7(t *testing.T) {
 			return err
 		},
 		`dead letter "acme" "handbook" "d.1"`: func() error {
-			w.grains.answer(
+			env.grains.answer(
 				&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Document{Document: &v1.Document{}}},
 			)
 			_, err := c.RetryDeadLetter(t.Context(), &v1.RetryDeadLetterRequest{
@@ -299,15 +301,15 @@ func TestChangesReachTheClusterAndTheLog_A7(t *testing.T) {
 			t.Errorf("asked %s, want %s: %v", s.last(), want, err)
 		}
 	}
-	if a := w.grains.last(t); a.kind != "kb" || a.tenant != "acme" || a.id != "handbook" ||
+	if a := env.grains.last(t); a.kind != "kb" || a.tenant != "acme" || a.id != "handbook" ||
 		a.kb().GetReprocessDocument().GetName() != "knowledgeBases/handbook/documents/d.1" || !a.kb().GetHeader().GetInternal() {
 		t.Errorf("the retry asked %v", a)
 	}
-	if n := strings.Count(w.log.String(), `"msg":"cluster change requested by operator"`); n != len(call) {
+	if n := strings.Count(env.log.String(), `"msg":"cluster change requested by operator"`); n != len(call) {
 		t.Errorf("%d changes are in the log, want %d", n, len(call))
 	}
 	for _, part := range []string{`"operator":"olga"`, `"method":"granary.v1.ClusterService/DrainNode"`, `"relocated_tenant":"acme"`, `"node":"n2"`} {
-		if !strings.Contains(w.log.String(), part) {
+		if !strings.Contains(env.log.String(), part) {
 			t.Errorf("the log has no %s", part)
 		}
 	}
@@ -318,11 +320,11 @@ func TestChangesReachTheClusterAndTheLog_A7(t *testing.T) {
 		s.last() != "rebalance true" {
 		t.Errorf("asked %s: %v", s.last(), err)
 	}
-	if a := w.grains.last(t); a.kind != "kb" || a.tenant != "acme" || a.id != "handbook" ||
+	if a := env.grains.last(t); a.kind != "kb" || a.tenant != "acme" || a.id != "handbook" ||
 		a.kb().GetReprocessDocument().GetName() != "knowledgeBases/handbook/documents/d.1" || !a.kb().GetHeader().GetInternal() {
 		t.Errorf("the retry asked %v", a)
 	}
-	if n := strings.Count(w.log.String(), `"msg":"cluster change requested by operator"`); n != len(call) {
+	if n := strings.Count(env.log.String(), `"msg":"cluster change requested by operator"`); n != len(call) {
 		t.Error("a dry run is logged as a change")
 	}
 }
@@ -342,7 +344,7 @@ func TestDeadLettersAreListedInPages_A7(t *testing.T) {
 }
 
 func TestErrorsOfTheClusterReachTheOperator_A7(t *testing.T) {
-	w, s, c := startCluster(t)
+	env, s, c := startCluster(t)
 	for _, want := range []*apierror.Error{
 		apierror.Errorf(apierror.CodeNotFound, apierror.ReasonNodeNotFound, "There is no node n9."),
 		apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonNodeState,
@@ -369,8 +371,8 @@ func TestErrorsOfTheClusterReachTheOperator_A7(t *testing.T) {
 	s.fail = errors.New("pq: password hunter2")
 	for procedure, body := range unaryMethods(t) {
 		if strings.HasPrefix(procedure, clusterService) {
-			if res, out := w.post(
-				w.operatorToken(),
+			if res, out := env.post(
+				env.operatorToken(),
 				procedure,
 				body,
 			); res.StatusCode != 500 ||
@@ -382,7 +384,7 @@ func TestErrorsOfTheClusterReachTheOperator_A7(t *testing.T) {
 }
 
 func TestClusterRequestsAreValidated_A7(t *testing.T) {
-	w, s, _ := startCluster(t)
+	env, s, _ := startCluster(t)
 	for method, bodies := range map[string][]string{
 		"GetPlacement":    {`{}`, `{"tenant":"ACME"}`, `{"tenant":"../x"}`, `{"tenant":"acme","knowledgeBase":"a/b"}`},
 		"ListActivations": {`{"node":"a b"}`, `{"tenant":"-"}`, `{"pageSize":1001}`, `{"pageSize":-1}`},
@@ -395,7 +397,7 @@ func TestClusterRequestsAreValidated_A7(t *testing.T) {
 		"InvalidateCache": {`{"pattern":"chunks"}`, `{"pattern":"questions/a"}`, `{"pattern":"answers/"}`, `{"pattern":"answers/[a]"}`, `{"tenant":"*"}`},
 	} {
 		for _, body := range bodies {
-			res, out := w.post(w.operatorToken(), clusterService+method, body)
+			res, out := env.post(env.operatorToken(), clusterService+method, body)
 			if res.StatusCode != http.StatusBadRequest || !strings.Contains(out, apierror.ReasonRequestInvalid) {
 				t.Errorf("%s %s: %d %s", method, body, res.StatusCode, out)
 			}

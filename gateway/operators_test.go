@@ -27,8 +27,8 @@ const (
 	auditAdminService  = "/granary.v1.AuditAdminService/"
 )
 
-// ofOperators tells the methods that are for operators.
-func ofOperators(procedure string) bool {
+// isOperatorMethod tells the methods that are for operators.
+func isOperatorMethod(procedure string) bool {
 	return strings.HasPrefix(procedure, clusterService) || strings.HasPrefix(procedure, encryptionService) ||
 		strings.HasPrefix(
 			procedure,
@@ -41,8 +41,8 @@ func ofOperators(procedure string) bool {
 		) || strings.HasPrefix(procedure, "/granary.v1.DoctorService/")
 }
 
-// keyed is an authority whose key the test has, to sign what the authority would not.
-func keyed(t *testing.T) (*auth.Authority, ed25519.PrivateKey) {
+// authorityWithKey is an authority whose key the test has, to sign what the authority would not.
+func authorityWithKey(t *testing.T) (*auth.Authority, ed25519.PrivateKey) {
 	t.Helper()
 	text, err := auth.NewKeyPEM()
 	if err != nil {
@@ -61,10 +61,10 @@ func keyed(t *testing.T) (*auth.Authority, ed25519.PrivateKey) {
 }
 
 func TestOnlyOperatorsReachTheClusterAPI_B1_A7(t *testing.T) {
-	authority, key := keyed(t)
-	s := &scripted{}
-	w := start(t, func(c *gateway.Config) { c.Cluster, c.Verifier, c.Operators = s, authority, authority })
-	w.auth = authority
+	authority, key := authorityWithKey(t)
+	s := &fakeCluster{}
+	env := start(t, func(c *gateway.Config) { c.Cluster, c.Verifier, c.Operators = s, authority, authority })
+	env.auth = authority
 	sign := func(audience string, age time.Duration) string {
 		now := time.Now().Add(-age)
 		text, err := jwt.NewWithClaims(jwt.SigningMethodEdDSA, jwt.MapClaims{
@@ -76,7 +76,7 @@ func TestOnlyOperatorsReachTheClusterAPI_B1_A7(t *testing.T) {
 		}
 		return "Bearer " + text
 	}
-	if res, out := w.do(http.MethodPost, clusterService+"GetView", `{}`, "Content-Type", "application/json",
+	if res, out := env.do(http.MethodPost, clusterService+"GetView", `{}`, "Content-Type", "application/json",
 		"Authorization", sign(auth.OperatorAudience, 0)); res.StatusCode != 200 {
 		t.Fatalf("the pattern of all refused tokens is not good itself: %d %s", res.StatusCode, out)
 	}
@@ -85,7 +85,7 @@ func TestOnlyOperatorsReachTheClusterAPI_B1_A7(t *testing.T) {
 	}
 	methods := map[string]string{clusterService + "NoSuchMethod": `{}`}
 	for procedure, body := range unaryMethods(t) {
-		if ofOperators(procedure) {
+		if isOperatorMethod(procedure) {
 			methods[procedure] = body
 		}
 	}
@@ -95,15 +95,15 @@ func TestOnlyOperatorsReachTheClusterAPI_B1_A7(t *testing.T) {
 	var first string
 	for procedure, body := range methods {
 		for name, header := range map[string]string{
-			"no token": "", "not a token": "Bearer x", "a tenant's viewer": "Bearer " + w.token("viewer"),
-			"a tenant's admin": "Bearer " + w.token("admin"), "expired": sign(auth.OperatorAudience, 2*time.Hour),
+			"no token": "", "not a token": "Bearer x", "a tenant's viewer": "Bearer " + env.token("viewer"),
+			"a tenant's admin": "Bearer " + env.token("admin"), "expired": sign(auth.OperatorAudience, 2*time.Hour),
 			"wrong audience": sign("granary-operators", 0), "audience of tenants": sign(auth.Audience, 0),
 		} {
 			headers := []string{"Content-Type", "application/json"}
 			if header != "" {
 				headers = append(headers, "Authorization", header)
 			}
-			res, out := w.do(http.MethodPost, procedure, body, headers...)
+			res, out := env.do(http.MethodPost, procedure, body, headers...)
 			if res.StatusCode != 401 || res.Header.Get("WWW-Authenticate") != `Bearer realm="granary"` {
 				t.Errorf("%s with %s: %d %s", procedure, name, res.StatusCode, out)
 			}
@@ -121,15 +121,15 @@ func TestOnlyOperatorsReachTheClusterAPI_B1_A7(t *testing.T) {
 }
 
 func TestNoOperatorReachesATenantsAPI_B1_A7(t *testing.T) {
-	w := start(t)
-	token := w.operatorToken()
+	env := start(t)
+	token := env.operatorToken()
 	methods := unaryMethods(t)
 	methods["/granary.v1.TenantService/NoSuchMethod"] = `{}`
 	for procedure, body := range methods {
-		if ofOperators(procedure) {
+		if isOperatorMethod(procedure) {
 			continue
 		}
-		if res, out := w.post(
+		if res, out := env.post(
 			token,
 			procedure,
 			body,
@@ -139,7 +139,7 @@ func TestNoOperatorReachesATenantsAPI_B1_A7(t *testing.T) {
 		}
 	}
 	for _, path := range []string{"/granary.v1.EventService/WatchEvents", "/granary.v1.DocumentService/UploadDocument"} {
-		_, out := w.do(
+		_, out := env.do(
 			http.MethodPost,
 			path,
 			"\x00\x00\x00\x00\x02{}",
@@ -152,19 +152,19 @@ func TestNoOperatorReachesATenantsAPI_B1_A7(t *testing.T) {
 			t.Errorf("%s: %q", path, out)
 		}
 	}
-	if n := len(w.grains.all()); n != 0 || w.blobs.count() != 0 {
-		t.Errorf("%d calls reached a grain, %d blobs", n, w.blobs.count())
+	if n := len(env.grains.all()); n != 0 || env.blobs.count() != 0 {
+		t.Errorf("%d calls reached a grain, %d blobs", n, env.blobs.count())
 	}
 }
 
 func TestWithoutAClusterOperatorsAreToldSo_A7(t *testing.T) {
-	w := start(t)
+	env := start(t)
 	for procedure, body := range unaryMethods(t) {
 		if !strings.HasPrefix(procedure, clusterService) ||
 			strings.HasSuffix(procedure, "/GetUsageReport") { // lone servers are used, too
 			continue
 		}
-		res, out := w.post(w.operatorToken(), procedure, body)
+		res, out := env.post(env.operatorToken(), procedure, body)
 		if res.StatusCode != 400 || !strings.Contains(out, "failed_precondition") ||
 			!strings.Contains(out, "is not part of a cluster") {
 			t.Errorf("%s: %d %s", procedure, res.StatusCode, out)
@@ -174,7 +174,7 @@ func TestWithoutAClusterOperatorsAreToldSo_A7(t *testing.T) {
 		t,
 		func(c *gateway.Config) { c.Operators = nil },
 	).post(
-		w.operatorToken(),
+		env.operatorToken(),
 		clusterService+"GetView",
 		`{}`,
 	); res.StatusCode != 401 {
@@ -187,10 +187,10 @@ type operatorsFunc func() (caller.Operator, error)
 func (f operatorsFunc) VerifyOperator(context.Context, string) (caller.Operator, error) { return f() }
 
 func TestAnOperatorsVerifierThatIsWrongIsNotBelieved_B1_A7(t *testing.T) {
-	s := &scripted{}
+	s := &fakeCluster{}
 	var o caller.Operator
 	var fail error
-	w := start(t, func(c *gateway.Config) {
+	env := start(t, func(c *gateway.Config) {
 		c.Cluster, c.Operators = s, operatorsFunc(func() (caller.Operator, error) { return o, fail })
 	})
 	operator := []string{caller.RoleOperator}
@@ -210,31 +210,31 @@ func TestAnOperatorsVerifierThatIsWrongIsNotBelieved_B1_A7(t *testing.T) {
 		"good": {caller.Operator{Subject: "olga", Roles: operator}, nil, 200},
 	} {
 		o, fail = c.operator, c.fail
-		if res, out := w.post("x", clusterService+"DrainNode", `{"name":"n1"}`); res.StatusCode != c.status {
+		if res, out := env.post("x", clusterService+"DrainNode", `{"name":"n1"}`); res.StatusCode != c.status {
 			t.Errorf("%s: %d %s, want %d", name, res.StatusCode, out, c.status)
 		}
 	}
 }
 
 func TestAnswersOfTheClusterAreNotCached_A7(t *testing.T) {
-	w, _, _ := startCluster(t)
+	env, _, _ := startCluster(t)
 	query := url.Values{"connect": {"v1"}, "encoding": {"json"}, "message": {`{}`}}
-	res, out := w.do(
+	res, out := env.do(
 		http.MethodGet,
 		clusterService+"GetView?"+query.Encode(),
 		"",
 		"Authorization",
-		"Bearer "+w.operatorToken(),
+		"Bearer "+env.operatorToken(),
 	)
 	if res.StatusCode != 200 || res.Header.Get("Cache-Control") != "no-store" || res.Header.Get("ETag") != "" {
 		t.Errorf("%d %v %s", res.StatusCode, res.Header, out)
 	}
-	res, _ = w.do(
+	res, _ = env.do(
 		http.MethodGet,
 		clusterService+"DrainNode?"+query.Encode(),
 		"",
 		"Authorization",
-		"Bearer "+w.operatorToken(),
+		"Bearer "+env.operatorToken(),
 	)
 	if res.StatusCode != http.StatusMethodNotAllowed {
 		t.Errorf("a change by GET: %d", res.StatusCode)
@@ -242,11 +242,11 @@ func TestAnswersOfTheClusterAreNotCached_A7(t *testing.T) {
 }
 
 func TestTheAccessLogNamesTheOperator_B1(t *testing.T) {
-	w, _, _ := startCluster(t)
-	token := w.operatorToken()
-	w.post(token, clusterService+"GetView", `{}`)
-	w.log.await(t, `"method":"granary.v1.ClusterService/GetView"`, 5*time.Second)
-	log := w.log.String()
+	env, _, _ := startCluster(t)
+	token := env.operatorToken()
+	env.post(token, clusterService+"GetView", `{}`)
+	env.log.await(t, `"method":"granary.v1.ClusterService/GetView"`, 5*time.Second)
+	log := env.log.String()
 	if !strings.Contains(log, `"operator":"olga"`) || strings.Contains(log, token[len(token)-20:]) ||
 		strings.Contains(log, "Bearer") {
 		t.Error(log)

@@ -121,8 +121,8 @@ var asksNoGrain = []string{
 // I1: whatever RPC is called, each grain that is asked for it is told who asks, in
 // which request and from where, so that its journal can say so.
 func TestEveryRPCTellsGrainsWhoAsksFromWhere_I1(t *testing.T) {
-	w := start(t, func(c *gateway.Config) { c.Cluster, c.Tenants = &scripted{}, directory{"acme"} })
-	w.grains.setScript(func(_ context.Context, a asked) (proto.Message, error) {
+	env := start(t, func(c *gateway.Config) { c.Cluster, c.Tenants = &fakeCluster{}, directory{"acme"} })
+	env.grains.setScript(func(_ context.Context, a grainCall) (proto.Message, error) {
 		if m, ok := a.msg.(*nodev1.TenantCall); ok {
 			switch m.GetOperation().(type) {
 			case *nodev1.TenantCall_Get, *nodev1.TenantCall_DescribeTenant: // the first of several questions
@@ -147,12 +147,12 @@ func TestEveryRPCTellsGrainsWhoAsksFromWhere_I1(t *testing.T) {
 				body += enveloped(part)
 			}
 		}
-		token, subject := w.token("admin"), "ada"
-		if ofOperators(procedure) {
-			token, subject = w.operatorToken(), "operator:olga"
+		token, subject := env.token("admin"), "ada"
+		if isOperatorMethod(procedure) {
+			token, subject = env.operatorToken(), "operator:olga"
 		}
-		before := len(w.grains.all())
-		w.do(
+		before := len(env.grains.all())
+		env.do(
 			"POST",
 			procedure,
 			body,
@@ -163,7 +163,7 @@ func TestEveryRPCTellsGrainsWhoAsksFromWhere_I1(t *testing.T) {
 			"X-Request-Id",
 			"request-7",
 		)
-		calls := w.grains.all()[before:]
+		calls := env.grains.all()[before:]
 		if none := slices.Contains(asksNoGrain, string(m.Name())); none != (len(calls) == 0) {
 			t.Errorf("%s asked %d grains", m.Name(), len(calls))
 		}
@@ -174,7 +174,7 @@ func TestEveryRPCTellsGrainsWhoAsksFromWhere_I1(t *testing.T) {
 				a.tenant != "acme" {
 				t.Errorf("%s told %v", m.Name(), h)
 			}
-			if operators := ofOperators(
+			if operators := isOperatorMethod(
 				procedure,
 			); h.GetInternal() != operators ||
 				!operators && (h.GetRequiredRole() == "" || len(h.GetGrants()) == 0) {

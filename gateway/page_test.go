@@ -58,7 +58,7 @@ func TestThePageOfTheAPIHasEveryReason(t *testing.T) {
 		"Document errors": {"../actors/ingest/errors.go", "../actors/ingest/embed.go", "../internal/domain/kb/processing.go", "../internal/pipeline/fetch/*.go", "../internal/pipeline/parse/core/*.go", "../internal/pipeline/parse/pdf/*.go",
 			"../internal/pipeline/ocr/doc.go", "../internal/pipeline/chunk/*.go", "../internal/pipeline/embed/remote_errors.go", "../internal/pipeline/embed/local.go", "../internal/domain/storeapi/vectors.go"},
 	} {
-		known, told := reasonsOf(t, files), reasonsTold(page, heading)
+		known, told := reasonsOf(t, files), documentedReasons(page, heading)
 		for _, reason := range slices.Sorted(maps.Keys(known)) {
 			if !told[reason] {
 				t.Errorf("%s: %s is not below %q", apiPage, reason, heading)
@@ -72,8 +72,8 @@ func TestThePageOfTheAPIHasEveryReason(t *testing.T) {
 	}
 }
 
-// reasonsTold are the reasons in the first column of the tables below a heading.
-func reasonsTold(page, heading string) map[string]bool {
+// documentedReasons are the reasons in the first column of the tables below a heading.
+func documentedReasons(page, heading string) map[string]bool {
 	told := map[string]bool{}
 	_, section, _ := strings.Cut(page, "# "+heading+"\n")
 	if next := strings.Index(section, "\n#"); next >= 0 {

@@ -36,10 +36,10 @@ import (
 
 const getKB = "/granary.v1.KnowledgeBaseService/GetKnowledgeBase"
 
-func dialGRPC(t *testing.T, w *world) *grpc.ClientConn {
+func dialGRPC(t *testing.T, env *testEnv) *grpc.ClientConn {
 	t.Helper()
 	conn, err := grpc.NewClient(
-		"passthrough:///"+w.address,
+		"passthrough:///"+env.address,
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithContextDialer(
 			func(ctx context.Context, addr string) (net.Conn, error) { return network.DialContext(ctx, "tcp", addr) },
@@ -53,9 +53,9 @@ func dialGRPC(t *testing.T, w *world) *grpc.ClientConn {
 }
 
 func TestConnectJSONOverCurl_A6(t *testing.T) {
-	w := start(t)
-	w.grains.answer(knowledgeBaseReply("handbook", 1))
-	res, body := w.post(w.token("editor"), "/granary.v1.KnowledgeBaseService/CreateKnowledgeBase",
+	env := start(t)
+	env.grains.answer(knowledgeBaseReply("handbook", 1))
+	res, body := env.post(env.token("editor"), "/granary.v1.KnowledgeBaseService/CreateKnowledgeBase",
 		`{"knowledgeBaseId":"handbook","displayName":"Handbook"}`)
 	if res.StatusCode != 200 || !strings.Contains(body, `"knowledgeBases/handbook"`) {
 		t.Fatalf("%d %s", res.StatusCode, body)
@@ -63,7 +63,7 @@ func TestConnectJSONOverCurl_A6(t *testing.T) {
 	if res.Header.Get("X-Request-Id") == "" {
 		t.Error("no request id")
 	}
-	a := w.grains.last(t)
+	a := env.grains.last(t)
 	if a.kind != "kb" || a.tenant != "acme" || a.id != "handbook" || a.kb().GetCreate().GetDisplayName() != "Handbook" {
 		t.Errorf("asked %v", a)
 	}
@@ -78,11 +78,11 @@ func TestConnectJSONOverCurl_A6(t *testing.T) {
 }
 
 func TestGRPC_A6(t *testing.T) {
-	w := start(t)
-	w.grains.answer(knowledgeBaseReply("handbook", 4))
-	conn := dialGRPC(t, w)
+	env := start(t)
+	env.grains.answer(knowledgeBaseReply("handbook", 4))
+	conn := dialGRPC(t, env)
 	ctx, cancel := context.WithTimeout(
-		metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+w.token("viewer")),
+		metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+env.token("viewer")),
 		20*time.Second,
 	)
 	defer cancel()
@@ -94,13 +94,13 @@ func TestGRPC_A6(t *testing.T) {
 		t.Errorf("got %v", &out)
 	}
 	deadline, _ := ctx.Deadline()
-	if left := w.grains.last(
+	if left := env.grains.last(
 		t,
 	).kb().GetHeader().GetRemaining().AsDuration(); left > 20*time.Second ||
 		left < time.Until(deadline) {
 		t.Errorf("remaining %v, want the client's 20 s", left)
 	}
-	w.grains.answer(refuse(5, apierror.ReasonKnowledgeBaseNotFound, "no such thing"))
+	env.grains.answer(errorReply(5, apierror.ReasonKnowledgeBaseNotFound, "no such thing"))
 	err := conn.Invoke(ctx, getKB, &v1.GetKnowledgeBaseRequest{Name: "handbook"}, &out)
 	if s := status.Convert(err); s.Code() != codes.NotFound || len(s.Details()) != 1 {
 		t.Errorf("%v %v", err, s.Details())
@@ -108,16 +108,16 @@ func TestGRPC_A6(t *testing.T) {
 }
 
 func TestGRPCWebOverHTTP1_A6(t *testing.T) {
-	w := start(t)
-	w.grains.answer(knowledgeBaseReply("handbook", 9))
+	env := start(t)
+	env.grains.answer(knowledgeBaseReply("handbook", 9))
 	call := func(name string) (string, []byte) {
 		raw, err := proto.Marshal(&v1.GetKnowledgeBaseRequest{Name: name})
 		if err != nil {
 			t.Fatal(err)
 		}
 		frame := append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(raw))), raw...)
-		res, body := w.do(http.MethodPost, getKB, string(frame), "Content-Type", "application/grpc-web+proto",
-			"X-Grpc-Web", "1", "Authorization", "Bearer "+w.token("viewer"))
+		res, body := env.do(http.MethodPost, getKB, string(frame), "Content-Type", "application/grpc-web+proto",
+			"X-Grpc-Web", "1", "Authorization", "Bearer "+env.token("viewer"))
 		if res.StatusCode != 200 || res.ProtoMajor != 1 {
 			t.Fatalf("%s %s", res.Proto, res.Status)
 		}
@@ -146,32 +146,32 @@ func TestGRPCWebOverHTTP1_A6(t *testing.T) {
 }
 
 func TestReadsByGETRevalidate_D1(t *testing.T) {
-	w := start(t)
-	w.grains.answer(knowledgeBaseReply("handbook", 7))
+	env := start(t)
+	env.grains.answer(knowledgeBaseReply("handbook", 7))
 	path := getKB + "?connect=v1&encoding=json&message=" + url.QueryEscape(`{"name":"handbook"}`)
-	auth := "Bearer " + w.token("viewer")
-	res, body := w.do(http.MethodGet, path, "", "Authorization", auth)
+	auth := "Bearer " + env.token("viewer")
+	res, body := env.do(http.MethodGet, path, "", "Authorization", auth)
 	tag := res.Header.Get("ETag")
 	if res.StatusCode != 200 || tag == "" || res.Header.Get("Cache-Control") != "private, no-cache" ||
 		!slices.Contains(res.Header.Values("Vary"), "Authorization") {
 		t.Fatalf("%d %s %v", res.StatusCode, body, res.Header)
 	}
-	res, body = w.do(http.MethodGet, path, "", "Authorization", auth, "If-None-Match", `"other", `+tag)
+	res, body = env.do(http.MethodGet, path, "", "Authorization", auth, "If-None-Match", `"other", `+tag)
 	if res.StatusCode != 304 || body != "" || res.Header.Get("ETag") != tag {
 		t.Errorf("same answer: %d %q %v", res.StatusCode, body, res.Header)
 	}
-	w.grains.answer(knowledgeBaseReply("handbook", 8))
-	res, _ = w.do(http.MethodGet, path, "", "Authorization", auth, "If-None-Match", tag)
+	env.grains.answer(knowledgeBaseReply("handbook", 8))
+	res, _ = env.do(http.MethodGet, path, "", "Authorization", auth, "If-None-Match", tag)
 	if res.StatusCode != 200 || res.Header.Get("ETag") == tag {
 		t.Errorf("new revision: %d, tag %s", res.StatusCode, res.Header.Get("ETag"))
 	}
-	w.grains.answer(refuse(5, apierror.ReasonKnowledgeBaseNotFound, "gone"))
-	res, _ = w.do(http.MethodGet, path, "", "Authorization", auth, "If-None-Match", tag)
+	env.grains.answer(errorReply(5, apierror.ReasonKnowledgeBaseNotFound, "gone"))
+	res, _ = env.do(http.MethodGet, path, "", "Authorization", auth, "If-None-Match", tag)
 	if res.StatusCode != 404 || res.Header.Get("Cache-Control") != "no-store" || res.Header.Get("ETag") != "" {
 		t.Errorf("error: %d %v", res.StatusCode, res.Header)
 	}
 	// What changes something cannot be asked by GET.
-	res, _ = w.do(
+	res, _ = env.do(
 		http.MethodGet,
 		"/granary.v1.KnowledgeBaseService/DeleteKnowledgeBase?connect=v1&encoding=json&message=%7B%7D",
 		"",
@@ -184,16 +184,18 @@ func TestReadsByGETRevalidate_D1(t *testing.T) {
 }
 
 func TestConnectClientByGET_D1(t *testing.T) {
-	w := start(t)
-	w.grains.answer(knowledgeBaseReply("handbook", 7))
-	c := granaryv1connect.NewKnowledgeBaseServiceClient(w.clientWith(w.token("viewer"), nil, connecthttp.WithHTTPGet()))
+	env := start(t)
+	env.grains.answer(knowledgeBaseReply("handbook", 7))
+	c := granaryv1connect.NewKnowledgeBaseServiceClient(
+		env.clientWith(env.token("viewer"), nil, connecthttp.WithHTTPGet()),
+	)
 	ctx, info := connect.NewClientContext(t.Context())
 	if _, err := c.GetKnowledgeBase(ctx, &v1.GetKnowledgeBaseRequest{Name: "handbook"}); err != nil {
 		t.Fatal(err)
 	}
 	tag := info.ResponseHeader().Get("ETag")
 	c = granaryv1connect.NewKnowledgeBaseServiceClient(
-		w.clientWith(w.token("viewer"), []string{"If-None-Match", tag}, connecthttp.WithHTTPGet()),
+		env.clientWith(env.token("viewer"), []string{"If-None-Match", tag}, connecthttp.WithHTTPGet()),
 	)
 	_, err := c.GetKnowledgeBase(t.Context(), &v1.GetKnowledgeBaseRequest{Name: "handbook"})
 	if tag == "" || !connecthttp.IsNotModifiedError(err) {
@@ -215,13 +217,13 @@ func unzipped(t *testing.T, body string) string {
 }
 
 func TestSmallAnswersAreNotCompressed(t *testing.T) {
-	w := start(t)
+	env := start(t)
 	for size, want := range map[int]string{10: "", 4000: "gzip"} {
-		w.grains.answer(&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_KnowledgeBase{
+		env.grains.answer(&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_KnowledgeBase{
 			KnowledgeBase: &v1.KnowledgeBase{Name: "knowledgeBases/handbook", Description: strings.Repeat("a", size)},
 		}})
 		for range 3 { // what compresses is used again
-			res, body := w.post(w.token("viewer"), getKB, `{"name":"handbook"}`, "Accept-Encoding", "gzip")
+			res, body := env.post(env.token("viewer"), getKB, `{"name":"handbook"}`, "Accept-Encoding", "gzip")
 			if got := res.Header.Get("Content-Encoding"); got != want {
 				t.Errorf("%d bytes: Content-Encoding %q, want %q", size, got, want)
 			}
@@ -236,8 +238,8 @@ func TestSmallAnswersAreNotCompressed(t *testing.T) {
 }
 
 func TestRequestsThatCannotBeReadAreRefusedClearly(t *testing.T) {
-	w := start(t)
-	w.grains.answer(knowledgeBaseReply("handbook", 1))
+	env := start(t)
+	env.grains.answer(knowledgeBaseReply("handbook", 1))
 	for name, c := range map[string]struct{ body, says string }{
 		"unknown field": {`{"name":"handbook","mane":"x"}`, `unknown field \"mane\"`},
 		"no JSON":       {`{"name":`, "cannot be decoded"},
@@ -247,7 +249,7 @@ func TestRequestsThatCannotBeReadAreRefusedClearly(t *testing.T) {
 		"too large":     {`{"name":"` + strings.Repeat("a", 2<<20) + `"}`, "exceeds this method's size limit"},
 		"rule broken":   {`{"name":"No Such Name"}`, `"field":"name"`},
 	} {
-		res, body := w.post(w.token("viewer"), getKB, c.body)
+		res, body := env.post(env.token("viewer"), getKB, c.body)
 		if res.StatusCode != 400 || !strings.Contains(body, `"invalid_argument"`) ||
 			!strings.Contains(body, apierror.ReasonRequestInvalid) || !strings.Contains(body, c.says) {
 			t.Errorf("%s: %d %s", name, res.StatusCode, body)
@@ -255,18 +257,18 @@ func TestRequestsThatCannotBeReadAreRefusedClearly(t *testing.T) {
 	}
 	bad := binary.BigEndian.AppendUint32([]byte{0}, 4)
 	bad = append(bad, 0x0a, 0x02, 0xff, 0xfe) // name = two bytes that are no UTF-8
-	res, body := w.do(http.MethodPost, getKB, string(bad), "Content-Type", "application/grpc-web+proto",
-		"Authorization", "Bearer "+w.token("viewer"))
+	res, body := env.do(http.MethodPost, getKB, string(bad), "Content-Type", "application/grpc-web+proto",
+		"Authorization", "Bearer "+env.token("viewer"))
 	if !strings.Contains(body, "grpc-status: 3") || !strings.Contains(body, "invalid UTF-8") {
 		t.Errorf("binary: %d %q", res.StatusCode, body)
 	}
-	if n := len(w.grains.all()); n != 0 {
+	if n := len(env.grains.all()); n != 0 {
 		t.Errorf("%d of them reached a grain", n)
 	}
 }
 
 func TestImportsTakePartsAsLargeAsTheProtosAllow(t *testing.T) {
-	w := start(t)
+	env := start(t)
 	part := make([]byte, 1<<20)
 	for procedure, messages := range map[string][]proto.Message{
 		granaryv1connect.ArchiveServiceImportKnowledgeBaseProcedure: {
@@ -289,8 +291,8 @@ func TestImportsTakePartsAsLargeAsTheProtosAllow(t *testing.T) {
 			}
 			body = append(binary.BigEndian.AppendUint32(append(body, 0), uint32(len(raw))), raw...)
 		}
-		_, answer := w.do(http.MethodPost, procedure, string(body), "Content-Type", "application/connect+proto",
-			"Authorization", "Bearer "+w.token("admin"))
+		_, answer := env.do(http.MethodPost, procedure, string(body), "Content-Type", "application/connect+proto",
+			"Authorization", "Bearer "+env.token("admin"))
 		// There is no archive in it, which only shows when it was read.
 		if !strings.Contains(answer, `"error"`) || strings.Contains(answer, apierror.ReasonRequestInvalid) {
 			t.Errorf("%s: %s", procedure, answer)
@@ -299,16 +301,16 @@ func TestImportsTakePartsAsLargeAsTheProtosAllow(t *testing.T) {
 }
 
 func TestUnknownMethod(t *testing.T) {
-	w := start(t)
-	res, body := w.post(w.token("viewer"), "/granary.v1.KnowledgeBaseService/Burn", `{}`)
+	env := start(t)
+	res, body := env.post(env.token("viewer"), "/granary.v1.KnowledgeBaseService/Burn", `{}`)
 	if res.StatusCode != http.StatusNotImplemented || !strings.Contains(body, apierror.ReasonUnknownOperation) {
 		t.Errorf("%d %s", res.StatusCode, body)
 	}
 }
 
 func TestReflectionListsEveryService_A6(t *testing.T) {
-	w := start(t)
-	stream, err := reflectpb.NewServerReflectionClient(dialGRPC(t, w)).ServerReflectionInfo(t.Context())
+	env := start(t)
+	stream, err := reflectpb.NewServerReflectionClient(dialGRPC(t, env)).ServerReflectionInfo(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -344,8 +346,8 @@ func TestReflectionListsEveryService_A6(t *testing.T) {
 
 func TestHealth(t *testing.T) {
 	ready := error(nil)
-	w := start(t, func(c *gateway.Config) { c.Ready = func(context.Context) error { return ready } })
-	h := healthpb.NewHealthClient(dialGRPC(t, w))
+	env := start(t, func(c *gateway.Config) { c.Ready = func(context.Context) error { return ready } })
+	h := healthpb.NewHealthClient(dialGRPC(t, env))
 	for service, want := range map[string]codes.Code{"": codes.OK, "granary.v1.SearchService": codes.OK, "nobody": codes.NotFound} {
 		out, err := h.Check(t.Context(), &healthpb.HealthCheckRequest{Service: service})
 		if status.Code(err) != want || want == codes.OK && out.GetStatus() != healthpb.HealthCheckResponse_SERVING {
@@ -357,7 +359,7 @@ func TestHealth(t *testing.T) {
 		t.Errorf("list: %v %v", all, err)
 	}
 	for path, want := range map[string]string{"/health": "alive", "/ready": "ready"} {
-		res, body := w.do(http.MethodGet, path, "")
+		res, body := env.do(http.MethodGet, path, "")
 		var answer map[string]string
 		if err := json.Unmarshal([]byte(body), &answer); err != nil || res.StatusCode != 200 ||
 			answer["status"] != want || answer["version"] != "test" {
@@ -365,38 +367,38 @@ func TestHealth(t *testing.T) {
 		}
 	}
 	ready = fmt.Errorf("dial postgres://user:hunter2@db: refused")
-	res, body := w.do(http.MethodGet, "/ready", "")
+	res, body := env.do(http.MethodGet, "/ready", "")
 	if res.StatusCode != 503 || strings.Contains(body, "hunter2") {
 		t.Errorf("not ready: %d %s", res.StatusCode, body)
 	}
 	ready = apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "The store cannot be reached.")
-	res, body = w.do(http.MethodGet, "/ready", "")
+	res, body = env.do(http.MethodGet, "/ready", "")
 	if res.StatusCode != 503 || !strings.Contains(body, "The store cannot be reached.") {
 		t.Errorf("not ready: %d %s", res.StatusCode, body)
 	}
-	if res, _ = w.do(http.MethodGet, "/health", ""); res.StatusCode != 200 {
+	if res, _ = env.do(http.MethodGet, "/health", ""); res.StatusCode != 200 {
 		t.Errorf("a node that is not ready is alive all the same: %d", res.StatusCode)
 	}
 }
 
 func TestConnectGETWithBase64(t *testing.T) {
-	w := start(t)
-	w.grains.answer(knowledgeBaseReply("handbook", 7))
+	env := start(t)
+	env.grains.answer(knowledgeBaseReply("handbook", 7))
 	raw, err := proto.Marshal(&v1.GetKnowledgeBaseRequest{Name: "knowledgeBases/handbook"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	res, _ := w.do(
+	res, _ := env.do(
 		http.MethodGet,
 		getKB+"?connect=v1&encoding=proto&base64=1&message="+base64.RawURLEncoding.EncodeToString(raw),
 		"",
 		"Authorization",
-		"Bearer "+w.token("viewer"),
+		"Bearer "+env.token("viewer"),
 	)
 	if res.StatusCode != 200 || res.Header.Get("Content-Type") != "application/proto" {
 		t.Errorf("%d %v", res.StatusCode, res.Header)
 	}
-	if got := w.grains.last(t); got.id != "handbook" || got.kb().GetGet().GetName() != "knowledgeBases/handbook" {
+	if got := env.grains.last(t); got.id != "handbook" || got.kb().GetGet().GetName() != "knowledgeBases/handbook" {
 		t.Errorf("asked %v", got)
 	}
 }

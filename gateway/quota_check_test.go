@@ -20,14 +20,14 @@ import (
 // B4: an upload for which there is no room is refused before it has travelled, and what
 // has come is dropped.
 func TestAnUploadWithoutRoomIsRefusedEarly_B4(t *testing.T) {
-	w := start(t)
+	env := start(t)
 	const room = 5 << 20
 	refusal := &nodev1.Error{
 		Code:    int32(apierror.CodeResourceExhausted),
 		Reason:  apierror.ReasonStorageLimit,
 		Message: "full",
 	}
-	w.grains.setScript(func(_ context.Context, a asked) (proto.Message, error) {
+	env.grains.setScript(func(_ context.Context, a grainCall) (proto.Message, error) {
 		if m, ok := a.msg.(*nodev1.TenantCall); ok {
 			if m.GetCheckStorage().GetBytes() > room {
 				return &nodev1.TenantReply{Result: &nodev1.TenantReply_Error{Error: refusal}}, nil
@@ -39,10 +39,10 @@ func TestAnUploadWithoutRoomIsRefusedEarly_B4(t *testing.T) {
 		}
 		return addReply(false), nil
 	})
-	ctx := metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+w.token("editor"))
+	ctx := metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+env.token("editor"))
 	stream, err := dialGRPC(
 		t,
-		w,
+		env,
 	).NewStream(
 		ctx,
 		&grpc.StreamDesc{ClientStreams: true},
@@ -61,7 +61,7 @@ func TestAnUploadWithoutRoomIsRefusedEarly_B4(t *testing.T) {
 		t.Fatalf("got %v", err)
 	}
 	last := int64(0)
-	for _, a := range w.grains.all() {
+	for _, a := range env.grains.all() {
 		last = max(last, a.kb().GetStorage().GetCheck())
 		if a.kb().GetAddDocument() != nil {
 			t.Error("the document was offered")
@@ -70,13 +70,13 @@ func TestAnUploadWithoutRoomIsRefusedEarly_B4(t *testing.T) {
 	if last > 2*room+int64(len(chunk)) {
 		t.Errorf("refused after %d bytes", last)
 	}
-	w.blobs.mu.Lock()
-	if w.blobs.aborted != 1 || len(w.blobs.kept) != 0 {
-		t.Errorf("aborted %d, kept %d", w.blobs.aborted, len(w.blobs.kept))
+	env.blobs.mu.Lock()
+	if env.blobs.aborted != 1 || len(env.blobs.kept) != 0 {
+		t.Errorf("aborted %d, kept %d", env.blobs.aborted, len(env.blobs.kept))
 	}
-	w.blobs.mu.Unlock()
+	env.blobs.mu.Unlock()
 	// In parts the knowledge base is not named: the tenant is asked.
-	c := granaryv1connect.NewDocumentServiceClient(w.client(w.token("editor")))
+	c := granaryv1connect.NewDocumentServiceClient(env.client(env.token("editor")))
 	token := ""
 	for part := range 8 {
 		res, err := c.AppendUpload(t.Context(), &v1.AppendUploadRequest{UploadToken: token, Data: make([]byte, 2<<20)})

@@ -22,8 +22,8 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// meter counts calls, up to a limit.
-type meter struct {
+// fakeLimiter counts calls, up to a limit.
+type fakeLimiter struct {
 	mu    sync.Mutex
 	used  map[string]int64
 	base  int64
@@ -35,23 +35,23 @@ type meter struct {
 
 // account is the meter of one tenant.
 type account struct {
-	*meter
+	*fakeLimiter
 	tenant string
 	kind   tenant.Meter
 	ended  atomic.Bool
 }
 
-func (m *meter) Account(tenant string, k tenant.Meter) caller.Account {
+func (m *fakeLimiter) Account(tenant string, k tenant.Meter) caller.Account {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.opened = append(m.opened, &account{meter: m, tenant: tenant, kind: k})
+	m.opened = append(m.opened, &account{fakeLimiter: m, tenant: tenant, kind: k})
 	return m.opened[len(m.opened)-1]
 }
 
 func (a *account) Ended() bool { return a.ended.Load() }
 
 func (a *account) Take(context.Context) (tenant.TokenState, error) {
-	m, tenantID := a.meter, a.tenant
+	m, tenantID := a.fakeLimiter, a.tenant
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if a.kind != tenant.MeterCalls || m.fail != nil {
@@ -69,22 +69,22 @@ func (a *account) Take(context.Context) (tenant.TokenState, error) {
 
 func (a *account) TakeForEndUser(ctx context.Context) (tenant.TokenState, error) { return a.Take(ctx) }
 
-func (m *meter) of(tenant string) int64 {
+func (m *fakeLimiter) of(tenant string) int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.used[tenant]
 }
 
-func metered(t *testing.T, base, limit int64) (*world, *meter) {
-	m := &meter{used: map[string]int64{}, base: base, limit: limit}
-	w := start(t, func(c *gateway.Config) { c.Meters = m })
-	w.grains.answer(knowledgeBaseReply("handbook", 1))
-	return w, m
+func withRateLimit(t *testing.T, base, limit int64) (*testEnv, *fakeLimiter) {
+	m := &fakeLimiter{used: map[string]int64{}, base: base, limit: limit}
+	env := start(t, func(c *gateway.Config) { c.Meters = m })
+	env.grains.answer(knowledgeBaseReply("handbook", 1))
+	return env, m
 }
 
 func TestEachCallOfATenantCountsWhateverBecomesOfIt_B4(t *testing.T) {
-	w, m := metered(t, 1000, 1000)
-	viewer := w.token("viewer")
+	env, m := withRateLimit(t, 1000, 1000)
+	viewer := env.token("viewer")
 	counts := func(what string, by int64, do func()) {
 		t.Helper()
 		before := m.of("acme")
@@ -95,13 +95,13 @@ func TestEachCallOfATenantCountsWhateverBecomesOfIt_B4(t *testing.T) {
 	get := getKB + `?encoding=json&connect=v1&message=%7B%22name%22%3A%22handbook%22%7D`
 	var tag string
 	counts("a read", 1, func() {
-		res, body := w.do(http.MethodGet, get, "", "Authorization", "Bearer "+viewer)
+		res, body := env.do(http.MethodGet, get, "", "Authorization", "Bearer "+viewer)
 		if tag = res.Header.Get("ETag"); res.StatusCode != 200 {
 			t.Fatal(res.Status, body)
 		}
 	})
 	counts("one that answers 304", 1, func() {
-		if res, _ := w.do(
+		if res, _ := env.do(
 			http.MethodGet,
 			get,
 			"",
@@ -114,9 +114,9 @@ func TestEachCallOfATenantCountsWhateverBecomesOfIt_B4(t *testing.T) {
 			t.Fatal(res.Status, res.Header)
 		}
 	})
-	counts("a request that is not valid", 1, func() { w.post(viewer, getKB, `{"nonsense":1}`) })
+	counts("a request that is not valid", 1, func() { env.post(viewer, getKB, `{"nonsense":1}`) })
 	counts("one without the role", 1, func() {
-		if res, body := w.post(
+		if res, body := env.post(
 			viewer,
 			"/granary.v1.KnowledgeBaseService/DeleteKnowledgeBase",
 			`{"name":"handbook"}`,
@@ -125,9 +125,9 @@ func TestEachCallOfATenantCountsWhateverBecomesOfIt_B4(t *testing.T) {
 			t.Fatal(res.Status, body, res.Header)
 		}
 	})
-	counts("a method that does not exist", 1, func() { w.post(viewer, "/granary.v1.TenantService/Nothing", `{}`) })
+	counts("a method that does not exist", 1, func() { env.post(viewer, "/granary.v1.TenantService/Nothing", `{}`) })
 	counts("one of nobody", 0, func() {
-		if res, _ := w.post(
+		if res, _ := env.post(
 			"rubbish",
 			getKB,
 			`{"name":"handbook"}`,
@@ -136,12 +136,12 @@ func TestEachCallOfATenantCountsWhateverBecomesOfIt_B4(t *testing.T) {
 			t.Fatal(res.Status, res.Header)
 		}
 	})
-	counts("health", 0, func() { w.do(http.MethodGet, "/health", "") })
-	counts("an operator's", 0, func() { w.post(w.operatorToken(), "/granary.v1.ClusterService/ListNodes", `{}`) })
+	counts("health", 0, func() { env.do(http.MethodGet, "/health", "") })
+	counts("an operator's", 0, func() { env.post(env.operatorToken(), "/granary.v1.ClusterService/ListNodes", `{}`) })
 	counts("a stream, when it opens", 1, func() {
-		w.grains.fail(apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKnowledgeBaseNotFound, "gone"))
+		env.grains.fail(apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKnowledgeBaseNotFound, "gone"))
 		s, err := granaryv1connect.NewEventServiceClient(
-			w.client(viewer),
+			env.client(viewer),
 		).WatchEvents(
 			t.Context(),
 			&v1.WatchEventsRequest{KnowledgeBase: "handbook"},
@@ -157,11 +157,11 @@ func TestEachCallOfATenantCountsWhateverBecomesOfIt_B4(t *testing.T) {
 }
 
 func TestACallerIsCountedWithoutALookUpUntilTheAccountEnds_B4(t *testing.T) {
-	w, m := metered(t, 1000, 1000)
-	ada, eve := w.token("editor"), w.tokenOf("umbrella", "eve", "editor") // end users have further accounts
+	env, m := withRateLimit(t, 1000, 1000)
+	ada, eve := env.token("editor"), env.tokenOf("umbrella", "eve", "editor") // end users have further accounts
 	for range 3 {
-		w.post(ada, getKB, `{"name":"handbook"}`)
-		w.post(eve, getKB, `{"name":"handbook"}`)
+		env.post(ada, getKB, `{"name":"handbook"}`)
+		env.post(eve, getKB, `{"name":"handbook"}`)
 	}
 	m.mu.Lock()
 	opened := slices.Clone(m.opened)
@@ -170,8 +170,8 @@ func TestACallerIsCountedWithoutALookUpUntilTheAccountEnds_B4(t *testing.T) {
 		t.Fatalf("%d accounts", len(opened))
 	}
 	opened[0].ended.Store(true)
-	w.post(ada, getKB, `{"name":"handbook"}`)
-	w.post(eve, getKB, `{"name":"handbook"}`)
+	env.post(ada, getKB, `{"name":"handbook"}`)
+	env.post(eve, getKB, `{"name":"handbook"}`)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if len(m.opened) != 3 || m.opened[2].tenant != "acme" || m.used["acme"] != 4 || m.used["umbrella"] != 4 {
@@ -180,7 +180,7 @@ func TestACallerIsCountedWithoutALookUpUntilTheAccountEnds_B4(t *testing.T) {
 }
 
 func TestHeadersTellHowCallsStand_B4(t *testing.T) {
-	w, _ := metered(t, 1000, 1500)
+	env, _ := withRateLimit(t, 1000, 1500)
 	check := func(res *http.Response, left string) {
 		t.Helper()
 		if got := res.Header.Get("RateLimit-Policy"); got != `"calls";q=1000;w=3600` {
@@ -191,12 +191,12 @@ func TestHeadersTellHowCallsStand_B4(t *testing.T) {
 		}
 	}
 	for range 500 { // of what was saved no more is shown than the policy says
-		res, _ := w.post(w.token("editor"), getKB, `{"name":"handbook"}`)
+		res, _ := env.post(env.token("editor"), getKB, `{"name":"handbook"}`)
 		check(res, "1000")
 	}
-	res, _ := w.post(w.token("editor"), getKB, `{"name":"handbook"}`)
+	res, _ := env.post(env.token("editor"), getKB, `{"name":"handbook"}`)
 	check(res, "999")
-	res, _ = w.post(w.token("viewer"), getKB, `{"name":"handbook"}`)
+	res, _ = env.post(env.token("viewer"), getKB, `{"name":"handbook"}`)
 	if got := res.Header.Get(
 		"RateLimit-Policy",
 	) + " " + res.Header.Get(
@@ -204,7 +204,7 @@ func TestHeadersTellHowCallsStand_B4(t *testing.T) {
 	); got != `"calls";q=900;w=3600 "calls";r=898;t=90` {
 		t.Errorf("a viewer is shown %s, not the share of end users", got)
 	}
-	res, _ = w.do(
+	res, _ = env.do(
 		http.MethodOptions,
 		getKB,
 		"",
@@ -218,7 +218,7 @@ func TestHeadersTellHowCallsStand_B4(t *testing.T) {
 	}
 	open := start(t, func(c *gateway.Config) {
 		c.AllowedOrigins = []string{"https://console.example.com"}
-		c.Meters = &meter{used: map[string]int64{}, base: settings.Unlimited, limit: settings.Unlimited}
+		c.Meters = &fakeLimiter{used: map[string]int64{}, base: settings.Unlimited, limit: settings.Unlimited}
 	})
 	open.grains.answer(knowledgeBaseReply("handbook", 1))
 	res, _ = open.post(open.token("viewer"), getKB, `{"name":"handbook"}`, "Origin", "https://console.example.com")
@@ -232,15 +232,15 @@ func TestHeadersTellHowCallsStand_B4(t *testing.T) {
 }
 
 func TestAtTheLimitClientsAreToldWhenToComeBack_B4(t *testing.T) {
-	w, m := metered(t, 2, 2)
-	token := w.token("viewer")
-	w.post(token, getKB, `{"name":"handbook"}`)
-	w.post(token, getKB, `{"name":"handbook"}`)
-	asked := len(w.grains.all())
-	res, body := w.post(token, getKB, `{"name":"handbook"}`)
+	env, m := withRateLimit(t, 2, 2)
+	token := env.token("viewer")
+	env.post(token, getKB, `{"name":"handbook"}`)
+	env.post(token, getKB, `{"name":"handbook"}`)
+	asked := len(env.grains.all())
+	res, body := env.post(token, getKB, `{"name":"handbook"}`)
 	if res.StatusCode != 429 || res.Header.Get("Retry-After") != "2" ||
 		res.Header.Get("RateLimit") != `"calls";r=0;t=90` ||
-		len(w.grains.all()) != asked {
+		len(env.grains.all()) != asked {
 		t.Fatalf("%s %s %v", res.Status, body, res.Header)
 	}
 	var e struct {
@@ -259,12 +259,16 @@ func TestAtTheLimitClientsAreToldWhenToComeBack_B4(t *testing.T) {
 		}
 	}
 	// Others have limits of their own.
-	if res, _ := w.post(w.tokenOf("umbrella", "eve", "viewer"), getKB, `{"name":"handbook"}`); res.StatusCode != 200 {
+	if res, _ := env.post(
+		env.tokenOf("umbrella", "eve", "viewer"),
+		getKB,
+		`{"name":"handbook"}`,
+	); res.StatusCode != 200 {
 		t.Error(res.Status)
 	}
 	// gRPC clients hear the same.
 	_, err := granaryv1connect.NewKnowledgeBaseServiceClient(
-		w.client(token),
+		env.client(token),
 	).GetKnowledgeBase(
 		t.Context(),
 		&v1.GetKnowledgeBaseRequest{Name: "handbook"},
@@ -275,7 +279,7 @@ func TestAtTheLimitClientsAreToldWhenToComeBack_B4(t *testing.T) {
 	m.mu.Lock()
 	m.fail = apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "away").After(time.Second)
 	m.mu.Unlock()
-	if res, body := w.post(
+	if res, body := env.post(
 		token,
 		getKB,
 		`{"name":"handbook"}`,
@@ -298,10 +302,10 @@ var uncounted = map[string]string{
 }
 
 func TestAtTheLimitATenantSeesWhyAndTakesAccessAway_B4(t *testing.T) {
-	w, m := metered(t, 1, 0)
-	w.grains.fail(apierror.Errorf(apierror.CodeAborted, "REACHED", "the grain was reached"))
+	env, m := withRateLimit(t, 1, 0)
+	env.grains.fail(apierror.Errorf(apierror.CodeAborted, "REACHED", "the grain was reached"))
 	for procedure, body := range unaryMethods(t) {
-		if ofOperators(procedure) {
+		if isOperatorMethod(procedure) {
 			continue
 		}
 		free, want := uncounted[strings.TrimPrefix(procedure, "/granary.v1.")], 429
@@ -311,8 +315,8 @@ func TestAtTheLimitATenantSeesWhyAndTakesAccessAway_B4(t *testing.T) {
 		if strings.HasSuffix(procedure, "/WhoAmI") {
 			want = 200
 		}
-		if res, out := w.post(
-			w.token("admin"),
+		if res, out := env.post(
+			env.token("admin"),
 			procedure,
 			body,
 		); res.StatusCode != want ||
@@ -326,12 +330,12 @@ func TestAtTheLimitATenantSeesWhyAndTakesAccessAway_B4(t *testing.T) {
 }
 
 func TestCallsThatAreNotCountedAreFewEach_B4(t *testing.T) {
-	w, m := metered(t, 1000, 2)
-	w.grains.fail(apierror.Errorf(apierror.CodeAborted, "REACHED", "the grain was reached"))
+	env, m := withRateLimit(t, 1000, 2)
+	env.grains.fail(apierror.Errorf(apierror.CodeAborted, "REACHED", "the grain was reached"))
 	const most = 30 // at once; a slow machine may see another one in 2 s
-	eve, refused := w.tokenOf("acme", "eve", "viewer"), 0
+	eve, refused := env.tokenOf("acme", "eve", "viewer"), 0
 	for range 2 * most {
-		if res, _ := w.post(eve, "/granary.v1.AccessService/WhoAmI", `{}`); res.StatusCode == 429 {
+		if res, _ := env.post(eve, "/granary.v1.AccessService/WhoAmI", `{}`); res.StatusCode == 429 {
 			refused++
 		} else if res.StatusCode != 200 {
 			t.Fatal(res.Status)
@@ -342,21 +346,25 @@ func TestCallsThatAreNotCountedAreFewEach_B4(t *testing.T) {
 	}
 	// Whose credential she has can be told, and it can be taken from her.
 	for _, procedure := range []string{"AccessService/ListApiKeys", "AccessService/RevokeApiKey"} {
-		if res, out := w.post(w.token("admin"), "/granary.v1."+procedure, uncounted[procedure]); res.StatusCode != 409 {
+		if res, out := env.post(
+			env.token("admin"),
+			"/granary.v1."+procedure,
+			uncounted[procedure],
+		); res.StatusCode != 409 {
 			t.Errorf("%s beside a flood: %d %s", procedure, res.StatusCode, out)
 		}
 	}
 	for range 2 * most { // a flood of what is refused for its role is bounded too
-		w.post(
-			w.tokenOf("acme", "bob", "viewer"),
+		env.post(
+			env.tokenOf("acme", "bob", "viewer"),
 			"/granary.v1.AccessService/RevokeApiKey",
 			uncounted["AccessService/RevokeApiKey"],
 		)
 	}
-	bob := w.tokenOf("acme", "bob", "viewer")
-	res, _ := w.post(bob, "/granary.v1.AccessService/WhoAmI", `{}`)
+	bob := env.tokenOf("acme", "bob", "viewer")
+	res, _ := env.post(bob, "/granary.v1.AccessService/WhoAmI", `{}`)
 	if res.StatusCode == 200 { // another one may just have become due
-		res, _ = w.post(bob, "/granary.v1.AccessService/WhoAmI", `{}`)
+		res, _ = env.post(bob, "/granary.v1.AccessService/WhoAmI", `{}`)
 	}
 	if res.StatusCode != 429 {
 		t.Errorf("after a flood: %d", res.StatusCode)

@@ -11,9 +11,9 @@ import (
 )
 
 func TestANodeThatCannotWriteIsOnlyReadyForReading_O2(t *testing.T) {
-	w := start(t, func(c *gateway.Config) { c.Writable = func() error { return errors.New("no writes") } })
+	env := start(t, func(c *gateway.Config) { c.Writable = func() error { return errors.New("no writes") } })
 	for query, ready := range map[string]bool{"": false, "?for=writing": false, "?for=reading": true} {
-		res, body := w.do(http.MethodGet, "/ready"+query, "")
+		res, body := env.do(http.MethodGet, "/ready"+query, "")
 		if (res.StatusCode == http.StatusOK) != ready || strings.Contains(body, "no writes") == ready {
 			t.Errorf("/ready%s: %s %s", query, res.Status, body)
 		}

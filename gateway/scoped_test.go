@@ -19,32 +19,32 @@ const (
 	handbookOnly = `{"scope":{"knowledgeBases":["handbook"]},"ttl":"60s"}`
 )
 
-func (w *world) scopedToken() string {
-	w.Helper()
-	w.grains.answer(knowledgeBaseReply("handbook", 1))
+func (env *testEnv) scopedToken() string {
+	env.Helper()
+	env.grains.answer(knowledgeBaseReply("handbook", 1))
 	var created struct{ Token string }
-	if res, body := w.post(
-		w.token("admin"),
+	if res, body := env.post(
+		env.token("admin"),
 		createScoped,
 		handbookOnly,
 	); json.Unmarshal([]byte(body), &created) != nil ||
 		created.Token == "" ||
 		res.Header.Get("Cache-Control") != "no-store" {
-		w.Fatal(res.Status, res.Header, body)
+		env.Fatal(res.Status, res.Header, body)
 	}
 	return created.Token
 }
 
 func TestAScopedTokenExpires_M2(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := startInMemory(t)
-		token := w.scopedToken()
+		env := startInMemory(t)
+		token := env.scopedToken()
 		for _, step := range []struct {
 			wait time.Duration
 			want int
 		}{{59 * time.Second, http.StatusOK}, {time.Second, http.StatusUnauthorized}} {
 			time.Sleep(step.wait)
-			if res, body := w.post(token, scopedWhoAmI, `{}`); res.StatusCode != step.want {
+			if res, body := env.post(token, scopedWhoAmI, `{}`); res.StatusCode != step.want {
 				t.Errorf("after another %v: %s %s", step.wait, res.Status, body)
 			}
 		}
@@ -54,15 +54,15 @@ func TestAScopedTokenExpires_M2(t *testing.T) {
 // A node of an earlier release would ignore a token's filter and a key's rate limit.
 func TestRestrictionsWaitUntilTheUpgradeIsFinished_M2(t *testing.T) {
 	var unfinished atomic.Bool
-	w := start(t, func(c *gateway.Config) { c.Upgraded = func() bool { return !unfinished.Load() } })
-	token := w.scopedToken()
+	env := start(t, func(c *gateway.Config) { c.Upgraded = func() bool { return !unfinished.Load() } })
+	token := env.scopedToken()
 	unfinished.Store(true)
 	for procedure, request := range map[string]string{
 		createScoped:                             handbookOnly,
 		"/granary.v1.AccessService/CreateApiKey": `{"grants":[{"role":"viewer"}],"callsPerMinute":5}`,
 	} {
-		if _, body := w.post(
-			w.token("admin"),
+		if _, body := env.post(
+			env.token("admin"),
 			procedure,
 			request,
 		); !strings.Contains(
@@ -72,7 +72,7 @@ func TestRestrictionsWaitUntilTheUpgradeIsFinished_M2(t *testing.T) {
 			t.Errorf("%s: %s", procedure, body)
 		}
 	}
-	if res, body := w.post(token, scopedWhoAmI, `{}`); res.StatusCode != http.StatusUnauthorized {
+	if res, body := env.post(token, scopedWhoAmI, `{}`); res.StatusCode != http.StatusUnauthorized {
 		t.Errorf("an existing token: %s %s", res.Status, body)
 	}
 }

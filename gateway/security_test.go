@@ -227,7 +227,7 @@ func unaryMethods(t *testing.T) map[string]string {
 }
 
 func TestEveryRPCNeedsACredential_B1(t *testing.T) {
-	w := start(t)
+	env := start(t)
 	methods := unaryMethods(t)
 	methods["/granary.v1.TenantService/NoSuchMethod"] = `{}`
 	var first string
@@ -237,7 +237,7 @@ func TestEveryRPCNeedsACredential_B1(t *testing.T) {
 			if auth != "" {
 				headers = append(headers, "Authorization", auth)
 			}
-			res, out := w.do(http.MethodPost, procedure, body, headers...)
+			res, out := env.do(http.MethodPost, procedure, body, headers...)
 			if res.StatusCode != 401 || res.Header.Get("WWW-Authenticate") != `Bearer realm="granary"` {
 				t.Errorf("%s with %q: %d %v", procedure, auth, res.StatusCode, res.Header)
 			}
@@ -250,24 +250,24 @@ func TestEveryRPCNeedsACredential_B1(t *testing.T) {
 		}
 	}
 	for _, path := range []string{"/granary.v1.EventService/WatchEvents", "/granary.v1.DocumentService/UploadDocument"} {
-		_, out := w.do(http.MethodPost, path, "\x00\x00\x00\x00\x02{}", "Content-Type", "application/connect+json")
+		_, out := env.do(http.MethodPost, path, "\x00\x00\x00\x00\x02{}", "Content-Type", "application/connect+json")
 		if !strings.Contains(out, "unauthenticated") {
 			t.Errorf("%s: %q", path, out)
 		}
 	}
-	res, _ := w.do(http.MethodPost, getKB, `{"name":"handbook"}`, "Content-Type", "application/json",
-		"Authorization", "Bearer "+w.token("viewer"), "Authorization", "Bearer "+w.token("admin"))
+	res, _ := env.do(http.MethodPost, getKB, `{"name":"handbook"}`, "Content-Type", "application/json",
+		"Authorization", "Bearer "+env.token("viewer"), "Authorization", "Bearer "+env.token("admin"))
 	if res.StatusCode != 401 {
 		t.Errorf("two credentials: %d", res.StatusCode)
 	}
-	if n := len(w.grains.all()); n != 0 {
+	if n := len(env.grains.all()); n != 0 {
 		t.Errorf("%d calls reached a grain", n)
 	}
 }
 
 func TestRoles_B1(t *testing.T) {
-	w := start(t)
-	w.grains.setScript(func(context.Context, asked) (proto.Message, error) {
+	env := start(t)
+	env.grains.setScript(func(context.Context, grainCall) (proto.Message, error) {
 		return nil, apierror.Errorf(apierror.CodeAborted, "REACHED", "the grain was reached")
 	})
 	admin := map[string]bool{
@@ -365,7 +365,7 @@ func TestRoles_B1(t *testing.T) {
 		"DeleteFile":                true,
 	}
 	for procedure, body := range unaryMethods(t) {
-		if ofOperators(procedure) {
+		if isOperatorMethod(procedure) {
 			continue // see TestNoTenantsTokenReachesTheClusterAPI
 		}
 		name := procedure[strings.LastIndex(procedure, "/")+1:]
@@ -377,13 +377,13 @@ func TestRoles_B1(t *testing.T) {
 			need = 2
 		}
 		for have, role := range []string{"viewer", "editor", "admin", ""} {
-			token := w.token()
+			token := env.token()
 			if role != "" {
-				token = w.token(role)
+				token = env.token(role)
 			} else {
 				have = -1
 			}
-			res, out := w.post(token, procedure, body)
+			res, out := env.post(token, procedure, body)
 			denied := res.StatusCode == 403 && strings.Contains(out, apierror.ReasonPermission)
 			passed := res.StatusCode == 409 ||
 				(strings.Contains(procedure, "ErasureService") || strings.Contains(procedure, "AuditService") || strings.Contains(procedure, "AskService")) &&
@@ -400,19 +400,27 @@ func TestRoles_B1(t *testing.T) {
 
 // TestTheTenantIsTheCredentials_B1 sends the same request with two credentials.
 func TestTheTenantIsTheCredentials_B1(t *testing.T) {
-	w := start(t)
-	w.grains.answer(knowledgeBaseReply("handbook", 1))
+	env := start(t)
+	env.grains.answer(knowledgeBaseReply("handbook", 1))
 	for _, tenant := range []string{"acme", "umbrella"} {
-		w.post(w.tokenOf(tenant, "eve", "viewer"), getKB, `{"name":"handbook"}`, "X-Tenant", "acme", "Tenant", "acme")
-		if a := w.grains.last(t); a.tenant != tenant || a.kb().GetHeader().GetTenant() != tenant {
+		env.post(
+			env.tokenOf(tenant, "eve", "viewer"),
+			getKB,
+			`{"name":"handbook"}`,
+			"X-Tenant",
+			"acme",
+			"Tenant",
+			"acme",
+		)
+		if a := env.grains.last(t); a.tenant != tenant || a.kb().GetHeader().GetTenant() != tenant {
 			t.Errorf("the credential of %s asked for %s", tenant, a.tenant)
 		}
 	}
-	w.grains.answer(
+	env.grains.answer(
 		&nodev1.TenantReply{Result: &nodev1.TenantReply_Tenant{Tenant: &v1.Tenant{Name: "tenants/umbrella"}}},
 	)
-	w.post(w.tokenOf("umbrella", "eve", "viewer"), "/granary.v1.TenantService/GetTenant", `{}`)
-	if a := w.grains.last(t); a.kind != "tenant" || a.tenant != "umbrella" || a.id != "umbrella" {
+	env.post(env.tokenOf("umbrella", "eve", "viewer"), "/granary.v1.TenantService/GetTenant", `{}`)
+	if a := env.grains.last(t); a.kind != "tenant" || a.tenant != "umbrella" || a.id != "umbrella" {
 		t.Errorf("asked %v", a)
 	}
 }
@@ -426,22 +434,22 @@ func (f verifierFunc) Verify(ctx context.Context, t string) (caller.Principal, e
 func TestAVerifierThatIsWrongIsNotBelieved_B1(t *testing.T) {
 	var p caller.Principal
 	var fail error
-	w := start(t, func(c *gateway.Config) {
+	env := start(t, func(c *gateway.Config) {
 		c.Verifier = verifierFunc(func(context.Context, string) (caller.Principal, error) { return p, fail })
 	})
-	w.grains.answer(knowledgeBaseReply("handbook", 1))
+	env.grains.answer(knowledgeBaseReply("handbook", 1))
 	for _, p = range []caller.Principal{
 		{}, {Tenant: "acme"}, {Subject: "ada"}, {Tenant: "../acme", Subject: "ada"}, {Tenant: "ACME", Subject: "ada"},
 		{Tenant: "acme\n", Subject: "ada"}, {Tenant: "acme", Subject: "a\x00b"},
 	} {
 		p.Roles = []string{"admin"}
-		if res, _ := w.post("x", getKB, `{"name":"handbook"}`); res.StatusCode != 401 {
+		if res, _ := env.post("x", getKB, `{"name":"handbook"}`); res.StatusCode != 401 {
 			t.Errorf("%+v: %d", p, res.StatusCode)
 		}
 	}
 	fail = apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
 		"The keys cannot be fetched.").After(2 * time.Second)
-	if res, _ := w.post(
+	if res, _ := env.post(
 		"x",
 		getKB,
 		`{"name":"handbook"}`,
@@ -455,20 +463,20 @@ func TestAVerifierThatIsWrongIsNotBelieved_B1(t *testing.T) {
 		Roles:   []string{"viewer"},
 		Expires: time.Now().Add(-time.Second),
 	}, nil
-	w.grains.setScript(
-		func(ctx context.Context, _ asked) (proto.Message, error) { <-ctx.Done(); return nil, ctx.Err() },
+	env.grains.setScript(
+		func(ctx context.Context, _ grainCall) (proto.Message, error) { <-ctx.Done(); return nil, ctx.Err() },
 	)
-	if res, body := w.post("x", getKB, `{"name":"handbook"}`); res.StatusCode != 401 {
+	if res, body := env.post("x", getKB, `{"name":"handbook"}`); res.StatusCode != 401 {
 		t.Errorf("expired: %d %s", res.StatusCode, body)
 	}
 }
 
 func TestCORS(t *testing.T) {
-	w := start(t, func(c *gateway.Config) {
+	env := start(t, func(c *gateway.Config) {
 		c.AllowedOrigins, c.AllowLocalOrigins = []string{"https://console.example.com"}, true
 	})
 	strict := start(t)
-	w.grains.answer(knowledgeBaseReply("handbook", 1))
+	env.grains.answer(knowledgeBaseReply("handbook", 1))
 	for origin, want := range map[string]bool{
 		"https://console.example.com":          true,
 		"http://localhost:5173":                true,
@@ -481,7 +489,7 @@ func TestCORS(t *testing.T) {
 		"file://localhost":                     false,
 		"http://user@localhost":                false,
 	} {
-		res, _ := w.do(http.MethodOptions, getKB, "", "Origin", origin, "Access-Control-Request-Method", "POST",
+		res, _ := env.do(http.MethodOptions, getKB, "", "Origin", origin, "Access-Control-Request-Method", "POST",
 			"Access-Control-Request-Headers", "authorization,x-grpc-web")
 		if got := res.Header.Get(
 			"Access-Control-Allow-Origin",
@@ -489,7 +497,7 @@ func TestCORS(t *testing.T) {
 			got != (res.StatusCode == 204) {
 			t.Errorf("preflight of %s: %d %v", origin, res.StatusCode, res.Header)
 		}
-		res, _ = w.post(w.token("viewer"), getKB, `{"name":"handbook"}`, "Origin", origin)
+		res, _ = env.post(env.token("viewer"), getKB, `{"name":"handbook"}`, "Origin", origin)
 		if got := res.Header.Get("Access-Control-Allow-Origin") == origin; got != want ||
 			got != strings.Contains(res.Header.Get("Access-Control-Expose-Headers"), "Grpc-Status") {
 			t.Errorf("call of %s: %v", origin, res.Header)
@@ -502,8 +510,8 @@ func TestCORS(t *testing.T) {
 }
 
 func TestRequestIDs(t *testing.T) {
-	w := start(t)
-	w.grains.answer(knowledgeBaseReply("handbook", 1))
+	env := start(t)
+	env.grains.answer(knowledgeBaseReply("handbook", 1))
 	for sent, kept := range map[string]bool{
 		"abc-1.2_Z":             true,
 		strings.Repeat("a", 64): true,
@@ -512,22 +520,22 @@ func TestRequestIDs(t *testing.T) {
 		`a"b`:                   false,
 		"ä":                     false,
 	} {
-		res, _ := w.post(w.token("viewer"), getKB, `{"name":"handbook"}`, "X-Request-Id", sent)
+		res, _ := env.post(env.token("viewer"), getKB, `{"name":"handbook"}`, "X-Request-Id", sent)
 		got := res.Header.Get("X-Request-Id")
-		if (got == sent) != kept || got == "" || got != w.grains.last(t).kb().GetHeader().GetRequestId() {
+		if (got == sent) != kept || got == "" || got != env.grains.last(t).kb().GetHeader().GetRequestId() {
 			t.Errorf("sent %q, answered %q", sent, got)
 		}
 	}
 }
 
 func TestAccessLogHasNoSecretsAndNoBodies(t *testing.T) {
-	w := start(t)
-	w.grains.answer(knowledgeBaseReply("handbook", 1))
-	token := w.token("viewer")
-	w.post(token, "/granary.v1.SearchService/Search", `{"knowledgeBase":"handbook","query":"salary of the boss"}`,
+	env := start(t)
+	env.grains.answer(knowledgeBaseReply("handbook", 1))
+	token := env.token("viewer")
+	env.post(token, "/granary.v1.SearchService/Search", `{"knowledgeBase":"handbook","query":"salary of the boss"}`,
 		"X-Request-Id", "req-7")
-	w.post(token+"x", getKB, `{"name":"handbook"}`)
-	log := w.log.String()
+	env.post(token+"x", getKB, `{"name":"handbook"}`)
+	log := env.log.String()
 	for _, never := range []string{token, token[len(token)-20:], "salary", "Bearer"} {
 		if strings.Contains(log, never) {
 			t.Errorf("the log contains %q", never)

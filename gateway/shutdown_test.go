@@ -26,18 +26,18 @@ func defaultGrace(c *gateway.Config) { c.Grace = 0 }
 func longGrace(c *gateway.Config) { c.Grace = time.Minute }
 
 // wantStoppedInTime checks that a shutdown is given less than 2 s, and has kept to that.
-func (w *world) wantStoppedInTime(begin time.Time) {
-	w.Helper()
-	if most, took := w.gateway.StopTime(), time.Since(begin); most > 2*time.Second || took > most {
-		w.Errorf("Shutdown took %v, and is given %v", took, most)
+func (env *testEnv) wantStoppedInTime(begin time.Time) {
+	env.Helper()
+	if most, took := env.gateway.StopTime(), time.Since(begin); most > 2*time.Second || took > most {
+		env.Errorf("Shutdown took %v, and is given %v", took, most)
 	}
 }
 
 func TestShutdownTellsWatchersOfHealth_H3(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := startInMemory(t, longGrace)
+		env := startInMemory(t, longGrace)
 		stream, err := healthpb.NewHealthClient(
-			dialGRPC(t, w),
+			dialGRPC(t, env),
 		).Watch(
 			t.Context(),
 			&healthpb.HealthCheckRequest{Service: "granary.v1.SearchService"},
@@ -50,7 +50,7 @@ func TestShutdownTellsWatchersOfHealth_H3(t *testing.T) {
 		}
 		begin := time.Now()
 		var stopping sync.WaitGroup
-		stopping.Go(func() { _ = w.gateway.Shutdown(context.Background()) })
+		stopping.Go(func() { _ = env.gateway.Shutdown(context.Background()) })
 		defer stopping.Wait()
 		if m, err := stream.Recv(); err != nil || m.GetStatus() != healthpb.HealthCheckResponse_NOT_SERVING {
 			t.Fatal(m, err)
@@ -58,7 +58,7 @@ func TestShutdownTellsWatchersOfHealth_H3(t *testing.T) {
 		if took := time.Since(begin); took > 0 {
 			t.Errorf("NOT_SERVING came after %v", took)
 		}
-		w.gateway.EndCalls()
+		env.gateway.EndCalls()
 		if _, err := stream.Recv(); status.Code(err) != codes.Unavailable {
 			t.Errorf("end: %v", err)
 		}
@@ -67,19 +67,19 @@ func TestShutdownTellsWatchersOfHealth_H3(t *testing.T) {
 
 func TestShutdownLetsACallInFlightEnd_H3(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := startInMemory(t, longGrace)
+		env := startInMemory(t, longGrace)
 		asking := make(chan struct{})
-		w.grains.setScript(func(ctx context.Context, _ asked) (proto.Message, error) {
+		env.grains.setScript(func(ctx context.Context, _ grainCall) (proto.Message, error) {
 			close(asking)
 			return knowledgeBaseReply("handbook", 1), hang(ctx, 200*time.Millisecond)
 		})
 		result := make(chan int, 1)
 		go func() {
-			res, _ := w.post(w.token("viewer"), getKB, `{"name":"handbook"}`)
+			res, _ := env.post(env.token("viewer"), getKB, `{"name":"handbook"}`)
 			result <- res.StatusCode
 		}()
 		<-asking
-		if err := w.gateway.Shutdown(context.Background()); err != nil {
+		if err := env.gateway.Shutdown(context.Background()); err != nil {
 			t.Error(err)
 		}
 		if code := <-result; code != 200 {
@@ -90,9 +90,9 @@ func TestShutdownLetsACallInFlightEnd_H3(t *testing.T) {
 
 func TestShutdownEndsWithACallThatHearsNothing_H3(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := startInMemory(t, defaultGrace)
+		env := startInMemory(t, defaultGrace)
 		asking, release := make(chan struct{}), make(chan struct{})
-		w.grains.setScript(func(context.Context, asked) (proto.Message, error) {
+		env.grains.setScript(func(context.Context, grainCall) (proto.Message, error) {
 			close(asking)
 			<-release // deaf to its context
 			return nil, context.Canceled
@@ -100,30 +100,30 @@ func TestShutdownEndsWithACallThatHearsNothing_H3(t *testing.T) {
 		ended := make(chan struct{})
 		go func() {
 			defer close(ended)
-			req, _ := http.NewRequest(http.MethodPost, w.url+getKB, strings.NewReader(`{"name":"handbook"}`))
+			req, _ := http.NewRequest(http.MethodPost, env.url+getKB, strings.NewReader(`{"name":"handbook"}`))
 			req.Header.Set("Content-Type", "application/json")
-			req.Header.Set("Authorization", "Bearer "+w.token("viewer"))
+			req.Header.Set("Authorization", "Bearer "+env.token("viewer"))
 			if res, err := httpClient(t, false).Do(req); err == nil {
 				_ = res.Body.Close()
 			}
 		}()
 		<-asking
 		begin := time.Now()
-		if err := w.gateway.Shutdown(context.Background()); err == nil {
+		if err := env.gateway.Shutdown(context.Background()); err == nil {
 			t.Error("nothing is said of the call that was cut off")
 		}
-		w.wantStoppedInTime(begin)
+		env.wantStoppedInTime(begin)
 		close(release)
 		<-ended
 	})
 }
 
 func TestShutdownBeforeServe(t *testing.T) {
-	w := start(t, defaultGrace)
+	env := start(t, defaultGrace)
 	g, err := gateway.New(gateway.Config{
-		Grains:    w.grains,
-		Blobs:     w.blobs,
-		Verifier:  w.auth,
+		Grains:    env.grains,
+		Blobs:     env.blobs,
+		Verifier:  env.auth,
 		UploadKey: caller.Secret(strings.Repeat("k", 32)),
 	})
 	if err != nil {
@@ -142,11 +142,11 @@ func TestShutdownBeforeServe(t *testing.T) {
 }
 
 func TestServeEndsWithItsContext(t *testing.T) {
-	w := start(t, defaultGrace)
+	env := start(t, defaultGrace)
 	g, err := gateway.New(gateway.Config{
-		Grains:    w.grains,
-		Blobs:     w.blobs,
-		Verifier:  w.auth,
+		Grains:    env.grains,
+		Blobs:     env.blobs,
+		Verifier:  env.auth,
 		UploadKey: caller.Secret(strings.Repeat("k", 32)),
 		Grace:     time.Millisecond,
 	})
@@ -175,11 +175,11 @@ func TestServeEndsWithItsContext(t *testing.T) {
 // A busy machine can take longer than the caller's deadline for a shutdown that loses nothing.
 func TestShutdownThatCutsNothingOffSucceedsAfterItsDeadline_H3(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := startInMemory(t, defaultGrace)
+		env := startInMemory(t, defaultGrace)
 		ctx, cancel := context.WithTimeout(t.Context(), 0)
 		defer cancel()
 		for range 20 {
-			if err := w.gateway.Shutdown(ctx); err != nil {
+			if err := env.gateway.Shutdown(ctx); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -25,10 +25,10 @@ const (
 	clientParent = "00-" + clientTrace + "-b7ad6b7169203331-"
 )
 
-// tracedDoor is a gateway that records a share of the traces that begin there, and what it recorded.
-func tracedDoor(
+// startTraced is a gateway that records a share of the traces that begin there, and what it recorded.
+func startTraced(
 	t testing.TB,
-	g *grains,
+	g *fakeGrains,
 	share float64,
 ) (call func(headers ...string) int, recorded *tracetest.InMemoryExporter) {
 	t.Helper()
@@ -52,7 +52,7 @@ func tracedDoor(
 	}
 	door, err := gateway.New(gateway.Config{
 		Grains:    g,
-		Blobs:     newBlobs(),
+		Blobs:     newFakeBlobs(),
 		Verifier:  authority,
 		UploadKey: caller.Secret(strings.Repeat("k", 32)),
 		Tracer:    tracer,
@@ -75,12 +75,12 @@ func tracedDoor(
 }
 
 func TestF3_CallsGoOnWithTheTracesOfTheirClients(t *testing.T) {
-	g, reached := &grains{}, ""
-	g.setScript(func(ctx context.Context, _ asked) (proto.Message, error) {
+	g, reached := &fakeGrains{}, ""
+	g.setScript(func(ctx context.Context, _ grainCall) (proto.Message, error) {
 		reached = tracing.ID(ctx)
 		return knowledgeBaseReply("handbook", 1), nil
 	})
-	call, recorded := tracedDoor(t, g, 0)
+	call, recorded := startTraced(t, g, 0)
 	for header, want := range map[string]int{clientParent + "01": 1, clientParent + "00": 0, "": 0, "00-nonsense-01": 0} {
 		recorded.Reset()
 		reached = ""
@@ -98,7 +98,8 @@ func TestF3_CallsGoOnWithTheTracesOfTheirClients(t *testing.T) {
 		for _, a := range spans[0].Attributes {
 			said[string(a.Key)] = a.Value.String()
 		}
-		if spans[0].Name != "granary.v1.KnowledgeBaseService/GetKnowledgeBase" || spans[0].Parent.SpanID().String() != "b7ad6b7169203331" ||
+		if spans[0].Name != "granary.v1.KnowledgeBaseService/GetKnowledgeBase" ||
+			spans[0].Parent.SpanID().String() != "b7ad6b7169203331" ||
 			said["tenant.id"] != "acme" ||
 			said["user.id"] != "ada" ||
 			said["rpc.code"] != "ok" ||
@@ -109,8 +110,8 @@ func TestF3_CallsGoOnWithTheTracesOfTheirClients(t *testing.T) {
 }
 
 func TestF3_ASpanNamesTheReasonOfAnErrorAndNotItsText(t *testing.T) {
-	g := &grains{}
-	call, recorded := tracedDoor(t, g, 1)
+	g := &fakeGrains{}
+	call, recorded := startTraced(t, g, 1)
 	for reason, code := range map[string]apierror.Code{apierror.ReasonKnowledgeBaseNotFound: apierror.CodeNotFound, apierror.ReasonUnavailable: apierror.CodeUnavailable} {
 		recorded.Reset()
 		g.fail(apierror.Errorf(code, reason, "the text of an error has secrets"))
@@ -130,10 +131,10 @@ func TestF3_ASpanNamesTheReasonOfAnErrorAndNotItsText(t *testing.T) {
 
 // F3: a call whose trace is not recorded allocates no more than one of a gateway without traces.
 func TestF3_CallsThatAreNotRecordedCostNothing(t *testing.T) {
-	g := &grains{}
+	g := &fakeGrains{}
 	g.answer(knowledgeBaseReply("handbook", 1))
 	measure := func(share float64) float64 {
-		call, _ := tracedDoor(t, g, share)
+		call, _ := startTraced(t, g, share)
 		return testing.AllocsPerRun(200, func() { call() })
 	}
 	without, with := measure(-1), measure(0)

@@ -43,17 +43,17 @@ func dataMessage(b []byte) *v1.UploadDocumentRequest {
 }
 
 // upload sends messages until one is not taken, as a client does.
-func (w *world) upload(messages ...*v1.UploadDocumentRequest) (*v1.UploadDocumentResponse, error) {
-	w.Helper()
-	c := granaryv1connect.NewDocumentServiceClient(w.client(w.token("editor")))
-	stream, err := c.UploadDocument(w.Context())
+func (env *testEnv) upload(messages ...*v1.UploadDocumentRequest) (*v1.UploadDocumentResponse, error) {
+	env.Helper()
+	c := granaryv1connect.NewDocumentServiceClient(env.client(env.token("editor")))
+	stream, err := c.UploadDocument(env.Context())
 	if err != nil {
-		w.Fatal(err)
+		env.Fatal(err)
 	}
 	for _, m := range messages {
 		if err := stream.Send(m); err != nil {
 			if !errors.Is(err, io.EOF) {
-				w.Logf("send: %v", err)
+				env.Logf("send: %v", err)
 			}
 			break
 		}
@@ -62,15 +62,15 @@ func (w *world) upload(messages ...*v1.UploadDocumentRequest) (*v1.UploadDocumen
 }
 
 func TestStreamedUpload_C3(t *testing.T) {
-	w := start(t)
-	w.grains.answer(addReply(false))
-	out, err := w.upload(specMessage("handbook"), dataMessage([]byte("one ")), dataMessage([]byte("two")))
+	env := start(t)
+	env.grains.answer(addReply(false))
+	out, err := env.upload(specMessage("handbook"), dataMessage([]byte("one ")), dataMessage([]byte("two")))
 	if err != nil || out.GetDocument().GetName() == "" {
 		t.Fatal(out, err)
 	}
-	a := w.grains.last(t)
+	a := env.grains.last(t)
 	add := a.kb().GetAddDocument()
-	if got := w.blobs.body(
+	if got := env.blobs.body(
 		t,
 		"acme",
 		add.GetSource().GetBlob(),
@@ -82,14 +82,14 @@ func TestStreamedUpload_C3(t *testing.T) {
 		h.GetMethod() != "granary.v1.DocumentService/UploadDocument" {
 		t.Errorf("header %v", h)
 	}
-	if out, err = w.upload(specMessage("handbook")); err != nil {
+	if out, err = env.upload(specMessage("handbook")); err != nil {
 		t.Errorf("an empty file: %v %v", out, err)
 	}
 }
 
 func TestUploadsThatAreNone_C3(t *testing.T) {
-	w := start(t)
-	w.grains.answer(addReply(false))
+	env := start(t)
+	env.grains.answer(addReply(false))
 	data := dataMessage([]byte("x"))
 	for name, c := range map[string]struct {
 		messages []*v1.UploadDocumentRequest
@@ -103,25 +103,25 @@ func TestUploadsThatAreNone_C3(t *testing.T) {
 		"message over 1 MiB": {[]*v1.UploadDocumentRequest{specMessage("handbook"), dataMessage(make([]byte, 1<<20+1))}, apierror.ReasonRequestInvalid},
 		"message over 3 MiB": {[]*v1.UploadDocumentRequest{specMessage("handbook"), dataMessage(make([]byte, 4<<20))}, apierror.ReasonRequestInvalid},
 	} {
-		_, err := w.upload(c.messages...)
+		_, err := env.upload(c.messages...)
 		if connect.CodeOf(err) != connect.CodeInvalidArgument || detailsOf(t, err).info.GetReason() != c.reason {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if len(w.grains.all()) != 0 || w.blobs.count() != 0 {
-		t.Errorf("%d calls to grains, %d blobs kept", len(w.grains.all()), w.blobs.count())
+	if len(env.grains.all()) != 0 || env.blobs.count() != 0 {
+		t.Errorf("%d calls to grains, %d blobs kept", len(env.grains.all()), env.blobs.count())
 	}
 }
 
 // TestAnUploadOverTheCapIsStoppedAndHeldInNoMemory_C3 sends 64 MiB + 1 byte by gRPC.
 func TestAnUploadOverTheCapIsStoppedAndHeldInNoMemory_C3(t *testing.T) {
 	testsize.Large(t)
-	w := start(t)
-	w.blobs.discard = true
+	env := start(t)
+	env.blobs.discard = true
 	const usual = 64 << 20
 	limits := &v1.TenantLimits{}
 	defer debug.SetGCPercent(debug.SetGCPercent(20)) // so that the heap shows what is held, not what is garbage
-	w.grains.setScript(func(_ context.Context, a asked) (proto.Message, error) {
+	env.grains.setScript(func(_ context.Context, a grainCall) (proto.Message, error) {
 		if a.kind == "tenant" {
 			return &nodev1.TenantReply{Result: &nodev1.TenantReply_Tenant{Tenant: &v1.Tenant{Limits: limits}}}, nil
 		}
@@ -133,10 +133,10 @@ func TestAnUploadOverTheCapIsStoppedAndHeldInNoMemory_C3(t *testing.T) {
 		var before, now runtime.MemStats
 		runtime.ReadMemStats(&before)
 		var peak uint64
-		ctx := metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+w.token("editor"))
+		ctx := metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+env.token("editor"))
 		stream, err := dialGRPC(
 			t,
-			w,
+			env,
 		).NewStream(
 			ctx,
 			&grpc.StreamDesc{ClientStreams: true},
@@ -168,11 +168,11 @@ func TestAnUploadOverTheCapIsStoppedAndHeldInNoMemory_C3(t *testing.T) {
 	if grown > 32<<20 {
 		t.Errorf("heap grew by %d MiB", grown>>20)
 	}
-	if got := w.grains.last(t).kb().GetAddDocument().GetSource().GetSizeBytes(); got != usual {
+	if got := env.grains.last(t).kb().GetAddDocument().GetSource().GetSizeBytes(); got != usual {
 		t.Errorf("size %d", got)
 	}
 	additions := func() (n int) {
-		for _, a := range w.grains.all() {
+		for _, a := range env.grains.all() {
 			if m, ok := a.msg.(*nodev1.KnowledgeBaseCall); ok && m.GetAddDocument() != nil {
 				n++
 			}
@@ -187,9 +187,9 @@ func TestAnUploadOverTheCapIsStoppedAndHeldInNoMemory_C3(t *testing.T) {
 	if grown > 32<<20 {
 		t.Errorf("heap grew by %d MiB", grown>>20)
 	}
-	w.blobs.mu.Lock()
-	aborted := w.blobs.aborted
-	w.blobs.mu.Unlock()
+	env.blobs.mu.Lock()
+	aborted := env.blobs.aborted
+	env.blobs.mu.Unlock()
 	if additions() != asked || aborted != 1 {
 		t.Errorf("grains asked: %v, aborted %d", additions() != asked, aborted)
 	}
@@ -203,8 +203,8 @@ func TestAnUploadOverTheCapIsStoppedAndHeldInNoMemory_C3(t *testing.T) {
 }
 
 func TestAnUploadBrokenOffLeavesNothing_C3(t *testing.T) {
-	w := start(t)
-	c := granaryv1connect.NewDocumentServiceClient(w.client(w.token("editor")))
+	env := start(t)
+	c := granaryv1connect.NewDocumentServiceClient(env.client(env.token("editor")))
 	ctx, cancel := context.WithCancel(t.Context())
 	stream, err := c.UploadDocument(ctx)
 	if err != nil {
@@ -215,29 +215,29 @@ func TestAnUploadBrokenOffLeavesNothing_C3(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	<-w.blobs.onBegin // else it is broken off before anything was begun
+	<-env.blobs.onBegin // else it is broken off before anything was begun
 	cancel()
 	select {
-	case <-w.blobs.onAbort:
+	case <-env.blobs.onAbort:
 	case <-time.After(5 * time.Second):
 		t.Fatal("the blob was not discarded")
 	}
-	if w.blobs.count() != 0 || len(w.grains.all()) != 0 {
+	if env.blobs.count() != 0 || len(env.grains.all()) != 0 {
 		t.Error("something was left")
 	}
 }
 
 // append sends one part and gives the next token.
-func (w *world) append(token, credential string, data []byte) (string, string) {
-	w.Helper()
+func (env *testEnv) append(token, credential string, data []byte) (string, string) {
+	env.Helper()
 	raw, err := json.Marshal(map[string]any{"uploadToken": token, "data": data})
 	if err != nil {
-		w.Fatal(err)
+		env.Fatal(err)
 	}
-	res, body := w.post(credential, "/granary.v1.DocumentService/AppendUpload", string(raw))
+	res, body := env.post(credential, "/granary.v1.DocumentService/AppendUpload", string(raw))
 	var out struct{ UploadToken string }
 	if err := json.Unmarshal([]byte(body), &out); err != nil {
-		w.Fatal(err)
+		env.Fatal(err)
 	}
 	if res.StatusCode != 200 {
 		return "", body
@@ -245,9 +245,9 @@ func (w *world) append(token, credential string, data []byte) (string, string) {
 	return out.UploadToken, body
 }
 
-func (w *world) createFrom(token, credential, more string) (int, string) {
-	w.Helper()
-	res, body := w.post(
+func (env *testEnv) createFrom(token, credential, more string) (int, string) {
+	env.Helper()
+	res, body := env.post(
 		credential,
 		createDocument,
 		`{"spec":{"knowledgeBase":"handbook"},"uploadToken":"`+token+`"`+more+`}`,
@@ -256,35 +256,35 @@ func (w *world) createFrom(token, credential, more string) (int, string) {
 }
 
 func TestUploadInParts_C3(t *testing.T) {
-	w := start(t)
-	w.grains.answer(addReply(false))
-	ada := w.token("editor")
+	env := start(t)
+	env.grains.answer(addReply(false))
+	ada := env.token("editor")
 	a, b := bytes.Repeat([]byte("a"), 64<<10), []byte("the end")
-	token, _ := w.append("", ada, a)
-	token, body := w.append(token, ada, b)
+	token, _ := env.append("", ada, a)
+	token, body := env.append(token, ada, b)
 	if !strings.Contains(body, `"65543"`) {
 		t.Errorf("size: %s", body)
 	}
-	if _, body := w.append(token, ada, b); !strings.Contains(body, apierror.ReasonUploadInvalid) {
+	if _, body := env.append(token, ada, b); !strings.Contains(body, apierror.ReasonUploadInvalid) {
 		t.Errorf("after a last part: %s", body)
 	}
-	if code, body := w.createFrom(token, ada, `,"validateOnly":true`); code != 200 {
+	if code, body := env.createFrom(token, ada, `,"validateOnly":true`); code != 200 {
 		t.Fatal(body)
 	}
-	if w.blobs.count() != 2 {
-		t.Fatalf("%d blobs after validation", w.blobs.count())
+	if env.blobs.count() != 2 {
+		t.Fatalf("%d blobs after validation", env.blobs.count())
 	}
-	if code, body := w.createFrom(token, ada, ""); code != 200 {
+	if code, body := env.createFrom(token, ada, ""); code != 200 {
 		t.Fatal(body)
 	}
-	source := w.grains.last(t).kb().GetAddDocument().GetSource()
-	if got := w.blobs.body(t, "acme", source.GetBlob()); got != string(a)+string(b) {
+	source := env.grains.last(t).kb().GetAddDocument().GetSource()
+	if got := env.blobs.body(t, "acme", source.GetBlob()); got != string(a)+string(b) {
 		t.Errorf("%d bytes", len(got))
 	}
-	if w.blobs.count() != 1 {
-		t.Errorf("%d blobs are left, want the document's alone", w.blobs.count())
+	if env.blobs.count() != 1 {
+		t.Errorf("%d blobs are left, want the document's alone", env.blobs.count())
 	}
-	if code, body := w.createFrom(
+	if code, body := env.createFrom(
 		token,
 		ada,
 		"",
@@ -295,12 +295,12 @@ func TestUploadInParts_C3(t *testing.T) {
 }
 
 func TestAKeyedCreateFromPartsCanBeRepeated_INV5(t *testing.T) {
-	w := start(t)
-	w.grains.answer(addReply(false))
-	ada := w.token("editor")
-	token, _ := w.append("", ada, []byte("all"))
+	env := start(t)
+	env.grains.answer(addReply(false))
+	ada := env.token("editor")
+	token, _ := env.append("", ada, []byte("all"))
 	for range 2 {
-		res, body := w.post(
+		res, body := env.post(
 			ada,
 			createDocument,
 			`{"spec":{"knowledgeBase":"handbook","requestId":"r1"},"uploadToken":"`+token+`"}`,
@@ -309,31 +309,31 @@ func TestAKeyedCreateFromPartsCanBeRepeated_INV5(t *testing.T) {
 			t.Fatal(body)
 		}
 	}
-	calls := w.grains.all()
+	calls := env.grains.all()
 	if one, two := calls[0].kb().GetAddDocument().GetSource(), calls[1].kb().GetAddDocument().GetSource(); one.GetSha256() != two.GetSha256() {
 		t.Errorf("%v and %v", one, two)
 	}
 }
 
 func TestARefusedCreateKeepsTheParts_C3(t *testing.T) {
-	w := start(t)
-	ada := w.token("editor")
-	token, _ := w.append("", ada, []byte("all"))
-	w.grains.answer(refuse(5, apierror.ReasonKnowledgeBaseNotFound, "no such knowledge base"))
-	if code, _ := w.createFrom(token, ada, ""); code != 404 || w.blobs.count() != 1 {
-		t.Errorf("%d, %d blobs", code, w.blobs.count())
+	env := start(t)
+	ada := env.token("editor")
+	token, _ := env.append("", ada, []byte("all"))
+	env.grains.answer(errorReply(5, apierror.ReasonKnowledgeBaseNotFound, "no such knowledge base"))
+	if code, _ := env.createFrom(token, ada, ""); code != 404 || env.blobs.count() != 1 {
+		t.Errorf("%d, %d blobs", code, env.blobs.count())
 	}
-	w.grains.answer(addReply(false))
-	if code, body := w.createFrom(token, ada, ""); code != 200 {
+	env.grains.answer(addReply(false))
+	if code, body := env.createFrom(token, ada, ""); code != 200 {
 		t.Error(body)
 	}
 }
 
 func TestUploadTokensThatAreNotGood_B1(t *testing.T) {
-	w := start(t)
-	w.grains.answer(addReply(false))
-	ada := w.token("editor")
-	good, _ := w.append("", ada, []byte("x"))
+	env := start(t)
+	env.grains.answer(addReply(false))
+	ada := env.token("editor")
+	good, _ := env.append("", ada, []byte("x"))
 	payload, mac, _ := strings.Cut(good, ".")
 	raw, err := base64.RawURLEncoding.DecodeString(payload)
 	if err != nil {
@@ -351,7 +351,7 @@ func TestUploadTokensThatAreNotGood_B1(t *testing.T) {
 		"long":                strings.Repeat("a", 60000) + ".b",
 		"mac in another form": payload + "." + mac + "=",
 	} {
-		if code, body := w.createFrom(
+		if code, body := env.createFrom(
 			token,
 			ada,
 			"",
@@ -359,7 +359,7 @@ func TestUploadTokensThatAreNotGood_B1(t *testing.T) {
 			!strings.Contains(body, apierror.ReasonUploadInvalid) {
 			t.Errorf("%s: %d %s", name, code, body)
 		}
-		if next, body := w.append(
+		if next, body := env.append(
 			token,
 			ada,
 			[]byte("y"),
@@ -369,9 +369,9 @@ func TestUploadTokensThatAreNotGood_B1(t *testing.T) {
 		}
 	}
 	for name, other := range map[string]string{
-		"another tenant": w.tokenOf("umbrella", "ada", "editor"), "another subject": w.tokenOf("acme", "eve", "editor"),
+		"another tenant": env.tokenOf("umbrella", "ada", "editor"), "another subject": env.tokenOf("acme", "eve", "editor"),
 	} {
-		if code, body := w.createFrom(
+		if code, body := env.createFrom(
 			good,
 			other,
 			"",
@@ -380,16 +380,16 @@ func TestUploadTokensThatAreNotGood_B1(t *testing.T) {
 			t.Errorf("%s: %d %s", name, code, body)
 		}
 	}
-	if code, body := w.createFrom(good, ada, ""); code != 200 {
+	if code, body := env.createFrom(good, ada, ""); code != 200 {
 		t.Errorf("the good one: %s", body)
 	}
 }
 
 func TestPartsAreCappedTogether_C3(t *testing.T) {
-	w := start(t, func(c *gateway.Config) { c.MaxUpload = 100 << 10 })
-	ada := w.token("editor")
-	token, _ := w.append("", ada, make([]byte, 64<<10))
-	if next, body := w.append(
+	env := start(t, func(c *gateway.Config) { c.MaxUpload = 100 << 10 })
+	ada := env.token("editor")
+	token, _ := env.append("", ada, make([]byte, 64<<10))
+	if next, body := env.append(
 		token,
 		ada,
 		make([]byte, 36<<10+1),
@@ -397,7 +397,7 @@ func TestPartsAreCappedTogether_C3(t *testing.T) {
 		!strings.Contains(body, apierror.ReasonUploadTooLarge) {
 		t.Errorf("over the cap: %s", body)
 	}
-	if next, body := w.append(token, ada, make([]byte, 36<<10)); next == "" {
+	if next, body := env.append(token, ada, make([]byte, 36<<10)); next == "" {
 		t.Errorf("to the cap: %s", body)
 	}
 }

@@ -19,9 +19,9 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// stage is a journal of n events that a scripted knowledge base reads from. next
+// fakeJournal is a journal of n events that a scripted knowledge base reads from. next
 // gets the number of each read, to fail it or to wait; nil answers at once.
-type stage struct {
+type fakeJournal struct {
 	uid      string
 	head     int64
 	progress []*v1.Progress
@@ -29,7 +29,7 @@ type stage struct {
 	reads    atomic.Int64 // streams of one test may overlap
 }
 
-func (s *stage) ask(ctx context.Context, a asked) (proto.Message, error) {
+func (s *fakeJournal) ask(ctx context.Context, a grainCall) (proto.Message, error) {
 	r := a.kb().GetReadEvents()
 	read := int(s.reads.Add(1))
 	if s.next != nil {
@@ -59,31 +59,31 @@ func hang(ctx context.Context, wait time.Duration) error {
 	}
 }
 
-func (w *world) watch(
+func (env *testEnv) watch(
 	ctx context.Context,
 	req *v1.WatchEventsRequest,
 ) granaryv1connect.EventServiceWatchEventsClientStream {
-	w.Helper()
+	env.Helper()
 	req.KnowledgeBase = "handbook"
-	stream, err := granaryv1connect.NewEventServiceClient(w.client(w.token("viewer"))).WatchEvents(ctx, req)
+	stream, err := granaryv1connect.NewEventServiceClient(env.client(env.token("viewer"))).WatchEvents(ctx, req)
 	if err != nil {
-		w.Fatal(err)
+		env.Fatal(err)
 	}
 	return stream
 }
 
 func TestWatchFromTheStartIsGaplessAndResumesAnywhere_A6(t *testing.T) {
-	w := start(t)
-	s := &stage{uid: "u1", head: 5, progress: []*v1.Progress{{Document: "d1"}, {Document: "d2"}}}
+	env := start(t)
+	s := &fakeJournal{uid: "u1", head: 5, progress: []*v1.Progress{{Document: "d1"}, {Document: "d2"}}}
 	s.next = func(ctx context.Context, read int, r *nodev1.ReadEvents) error {
 		if read == 1 {
 			return nil
 		}
 		return hang(ctx, r.GetWait().AsDuration())
 	}
-	w.grains.setScript(s.ask)
+	env.grains.setScript(s.ask)
 	ctx, cancel := context.WithCancel(t.Context())
-	stream := w.watch(ctx, &v1.WatchEventsRequest{FromStart: true, IncludeProgress: true})
+	stream := env.watch(ctx, &v1.WatchEventsRequest{FromStart: true, IncludeProgress: true})
 	var tokens []string
 	for want := int64(1); want <= 5; want++ {
 		m, err := stream.Receive()
@@ -98,13 +98,13 @@ func TestWatchFromTheStartIsGaplessAndResumesAnywhere_A6(t *testing.T) {
 		}
 	}
 	cancel()
-	if r := w.grains.all()[0].kb().GetReadEvents(); r.GetWait().AsDuration() != 0 || r.GetAfterRevision() != 0 {
+	if r := env.grains.all()[0].kb().GetReadEvents(); r.GetWait().AsDuration() != 0 || r.GetAfterRevision() != 0 {
 		t.Errorf("first read %v", r)
 	}
 	for after, token := range tokens[:4] {
 		ctx, cancel := context.WithCancel(t.Context())
-		w.grains.setScript((&stage{uid: "u1", head: 5}).ask)
-		m, err := w.watch(ctx, &v1.WatchEventsRequest{ResumeToken: token}).Receive()
+		env.grains.setScript((&fakeJournal{uid: "u1", head: 5}).ask)
+		m, err := env.watch(ctx, &v1.WatchEventsRequest{ResumeToken: token}).Receive()
 		if err != nil || m.GetEvent().GetRevision() != int64(after)+2 {
 			t.Errorf("resumed after %d: %v %v", after+1, m, err)
 		}
@@ -113,18 +113,18 @@ func TestWatchFromTheStartIsGaplessAndResumesAnywhere_A6(t *testing.T) {
 }
 
 func TestWatchFromNowOnBeginsWithAHeartbeatAndMissesNothing(t *testing.T) {
-	w := start(t)
-	s := &stage{uid: "u1", head: 7}
+	env := start(t)
+	s := &fakeJournal{uid: "u1", head: 7}
 	s.next = func(_ context.Context, read int, _ *nodev1.ReadEvents) error {
 		if read == 2 {
 			s.head = 8
 		}
 		return nil
 	}
-	w.grains.setScript(s.ask)
+	env.grains.setScript(s.ask)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	stream := w.watch(ctx, &v1.WatchEventsRequest{})
+	stream := env.watch(ctx, &v1.WatchEventsRequest{})
 	m, err := stream.Receive()
 	if err != nil || m.GetHeartbeat().GetRevision() != 7 || m.GetResumeToken() == "" {
 		t.Fatalf("first %v %v", m, err)
@@ -136,15 +136,15 @@ func TestWatchFromNowOnBeginsWithAHeartbeatAndMissesNothing(t *testing.T) {
 
 func TestHeartbeatsComeInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := startInMemory(t)
-		s := &stage{uid: "u1", head: 1, next: func(ctx context.Context, _ int, r *nodev1.ReadEvents) error {
+		env := startInMemory(t)
+		s := &fakeJournal{uid: "u1", head: 1, next: func(ctx context.Context, _ int, r *nodev1.ReadEvents) error {
 			return hang(ctx, r.GetWait().AsDuration())
 		}}
-		w.grains.setScript(s.ask)
+		env.grains.setScript(s.ask)
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		begin := time.Now() // the first one is on its way when the stream is open
-		stream := w.watch(ctx, &v1.WatchEventsRequest{Heartbeat: durationpb.New(time.Second)})
+		stream := env.watch(ctx, &v1.WatchEventsRequest{Heartbeat: durationpb.New(time.Second)})
 		for range 2 {
 			if m, err := stream.Receive(); err != nil || m.GetHeartbeat() == nil {
 				t.Fatal(m, err)
@@ -153,7 +153,7 @@ func TestHeartbeatsComeInTime(t *testing.T) {
 		if took := time.Since(begin); took != time.Second {
 			t.Errorf("the second heartbeat came after %v, want 1 s", took)
 		}
-		for _, a := range w.grains.all() {
+		for _, a := range env.grains.all() {
 			if wait := a.kb().GetReadEvents().GetWait().AsDuration(); wait > time.Second {
 				t.Errorf("a read may wait %v, beyond the next heartbeat", wait)
 			}
@@ -163,8 +163,8 @@ func TestHeartbeatsComeInTime(t *testing.T) {
 
 func TestWatchRidesOutAnOwnersMove_E2(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := startInMemory(t)
-		s := &stage{uid: "u1", head: 2, next: func(_ context.Context, read int, _ *nodev1.ReadEvents) error {
+		env := startInMemory(t)
+		s := &fakeJournal{uid: "u1", head: 2, next: func(_ context.Context, read int, _ *nodev1.ReadEvents) error {
 			switch read {
 			case 1, 2:
 				return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "moving")
@@ -173,10 +173,10 @@ func TestWatchRidesOutAnOwnersMove_E2(t *testing.T) {
 			}
 			return nil
 		}}
-		w.grains.setScript(s.ask)
+		env.grains.setScript(s.ask)
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		stream := w.watch(ctx, &v1.WatchEventsRequest{FromStart: true})
+		stream := env.watch(ctx, &v1.WatchEventsRequest{FromStart: true})
 		for want := int64(1); want <= 2; want++ {
 			if m, err := stream.Receive(); err != nil || m.GetEvent().GetRevision() != want {
 				t.Fatal(m, err)
@@ -186,35 +186,35 @@ func TestWatchRidesOutAnOwnersMove_E2(t *testing.T) {
 }
 
 func TestWatchErrors(t *testing.T) {
-	w := start(t)
+	env := start(t)
 	token := func(uid string) string {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		w.grains.setScript((&stage{uid: uid, head: 3}).ask)
-		m, err := w.watch(ctx, &v1.WatchEventsRequest{}).Receive()
+		env.grains.setScript((&fakeJournal{uid: uid, head: 3}).ask)
+		m, err := env.watch(ctx, &v1.WatchEventsRequest{}).Receive()
 		if err != nil {
 			t.Fatal(err)
 		}
 		return m.GetResumeToken()
 	}
 	other, own := token("u2"), token("u1")
-	s := &stage{uid: "u1", head: 3}
+	s := &fakeJournal{uid: "u1", head: 3}
 	for name, c := range map[string]struct {
-		script func(context.Context, asked) (proto.Message, error)
+		script func(context.Context, grainCall) (proto.Message, error)
 		req    *v1.WatchEventsRequest
 		code   connect.Code
 		reason string
 	}{
 		"malformed token":        {s.ask, &v1.WatchEventsRequest{ResumeToken: "?"}, connect.CodeInvalidArgument, apierror.ReasonResumeTokenInvalid},
 		"another incarnation's":  {s.ask, &v1.WatchEventsRequest{ResumeToken: other}, connect.CodeInvalidArgument, apierror.ReasonResumeTokenInvalid},
-		"from a future revision": {(&stage{uid: "u1", head: 2}).ask, &v1.WatchEventsRequest{ResumeToken: own}, connect.CodeInvalidArgument, apierror.ReasonResumeTokenInvalid},
+		"from a future revision": {(&fakeJournal{uid: "u1", head: 2}).ask, &v1.WatchEventsRequest{ResumeToken: own}, connect.CodeInvalidArgument, apierror.ReasonResumeTokenInvalid},
 		"heartbeat out of range": {s.ask, &v1.WatchEventsRequest{Heartbeat: durationpb.New(time.Millisecond)}, connect.CodeInvalidArgument, apierror.ReasonRequestInvalid},
-		"no such knowledge base": {func(context.Context, asked) (proto.Message, error) {
-			return refuse(5, apierror.ReasonKnowledgeBaseNotFound, "none"), nil
+		"no such knowledge base": {func(context.Context, grainCall) (proto.Message, error) {
+			return errorReply(5, apierror.ReasonKnowledgeBaseNotFound, "none"), nil
 		}, &v1.WatchEventsRequest{}, connect.CodeNotFound, apierror.ReasonKnowledgeBaseNotFound},
 	} {
-		w.grains.setScript(c.script)
-		_, err := w.watch(t.Context(), c.req).Receive()
+		env.grains.setScript(c.script)
+		_, err := env.watch(t.Context(), c.req).Receive()
 		if connect.CodeOf(err) != c.code || detailsOf(t, err).info.GetReason() != c.reason {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -222,16 +222,16 @@ func TestWatchErrors(t *testing.T) {
 }
 
 func TestAWatchEndsWhenItsKnowledgeBaseIsReplaced(t *testing.T) {
-	w := start(t)
-	s := &stage{uid: "u1", head: 1}
+	env := start(t)
+	s := &fakeJournal{uid: "u1", head: 1}
 	s.next = func(_ context.Context, read int, _ *nodev1.ReadEvents) error {
 		if read == 2 {
 			s.uid = "u2"
 		}
 		return nil
 	}
-	w.grains.setScript(s.ask)
-	stream := w.watch(t.Context(), &v1.WatchEventsRequest{FromStart: true})
+	env.grains.setScript(s.ask)
+	stream := env.watch(t.Context(), &v1.WatchEventsRequest{FromStart: true})
 	if _, err := stream.Receive(); err != nil {
 		t.Fatal(err)
 	}
@@ -243,9 +243,9 @@ func TestAWatchEndsWhenItsKnowledgeBaseIsReplaced(t *testing.T) {
 
 func TestAClientThatGoesEndsItsWatchAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := startInMemory(t)
+		env := startInMemory(t)
 		reading, ended := make(chan struct{}), make(chan error, 1)
-		s := &stage{uid: "u1", head: 1, next: func(ctx context.Context, read int, _ *nodev1.ReadEvents) error {
+		s := &fakeJournal{uid: "u1", head: 1, next: func(ctx context.Context, read int, _ *nodev1.ReadEvents) error {
 			if read == 1 {
 				return nil
 			}
@@ -254,9 +254,9 @@ func TestAClientThatGoesEndsItsWatchAtOnce(t *testing.T) {
 			ended <- ctx.Err()
 			return ctx.Err()
 		}}
-		w.grains.setScript(s.ask)
+		env.grains.setScript(s.ask)
 		ctx, cancel := context.WithCancel(t.Context())
-		if _, err := w.watch(ctx, &v1.WatchEventsRequest{}).Receive(); err != nil {
+		if _, err := env.watch(ctx, &v1.WatchEventsRequest{}).Receive(); err != nil {
 			t.Fatal(err)
 		}
 		<-reading
@@ -274,17 +274,17 @@ func TestAClientThatGoesEndsItsWatchAtOnce(t *testing.T) {
 }
 
 func TestWatchOverHTTP1WithJSON_A6(t *testing.T) {
-	w := start(t)
-	s := &stage{uid: "u1", head: 1, next: func(_ context.Context, read int, _ *nodev1.ReadEvents) error {
+	env := start(t)
+	s := &fakeJournal{uid: "u1", head: 1, next: func(_ context.Context, read int, _ *nodev1.ReadEvents) error {
 		if read > 1 {
 			return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKnowledgeBaseNotFound, "deleted")
 		}
 		return nil
 	}}
-	w.grains.setScript(s.ask)
+	env.grains.setScript(s.ask)
 	body := `{"knowledgeBase":"handbook","fromStart":true}`
-	_, out := w.do("POST", "/granary.v1.EventService/WatchEvents", "\x00\x00\x00\x00"+string(rune(len(body)))+body,
-		"Content-Type", "application/connect+json", "Authorization", "Bearer "+w.token("viewer"))
+	_, out := env.do("POST", "/granary.v1.EventService/WatchEvents", "\x00\x00\x00\x00"+string(rune(len(body)))+body,
+		"Content-Type", "application/connect+json", "Authorization", "Bearer "+env.token("viewer"))
 	if !strings.Contains(out, `"document.added"`) || !strings.Contains(out, apierror.ReasonKnowledgeBaseNotFound) {
 		t.Errorf("%q", out)
 	}
@@ -292,23 +292,23 @@ func TestWatchOverHTTP1WithJSON_A6(t *testing.T) {
 
 func TestShutdownWithAnOpenWatch_H3(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := startInMemory(t, defaultGrace)
-		s := &stage{uid: "u1", head: 1, next: func(ctx context.Context, read int, _ *nodev1.ReadEvents) error {
+		env := startInMemory(t, defaultGrace)
+		s := &fakeJournal{uid: "u1", head: 1, next: func(ctx context.Context, read int, _ *nodev1.ReadEvents) error {
 			if read == 1 {
 				return nil
 			}
 			<-ctx.Done()
 			return ctx.Err()
 		}}
-		w.grains.setScript(s.ask)
-		stream := w.watch(t.Context(), &v1.WatchEventsRequest{})
+		env.grains.setScript(s.ask)
+		stream := env.watch(t.Context(), &v1.WatchEventsRequest{})
 		first, err := stream.Receive()
 		if err != nil {
 			t.Fatal(err)
 		}
 		begin := time.Now()
 		done := make(chan error, 1)
-		go func() { done <- w.gateway.Shutdown(context.Background()) }()
+		go func() { done <- env.gateway.Shutdown(context.Background()) }()
 		_, err = stream.Receive()
 		if d := detailsOf(
 			t,
@@ -323,11 +323,11 @@ func TestShutdownWithAnOpenWatch_H3(t *testing.T) {
 		if err := <-done; err != nil {
 			t.Errorf("Shutdown: %v", err)
 		}
-		w.wantStoppedInTime(begin)
+		env.wantStoppedInTime(begin)
 		if first.GetResumeToken() == "" {
 			t.Error("no token to resume with")
 		}
-		if err := w.gateway.Shutdown(context.Background()); err != nil {
+		if err := env.gateway.Shutdown(context.Background()); err != nil {
 			t.Errorf("again: %v", err)
 		}
 	})

@@ -13,9 +13,9 @@ import (
 
 // A secret is in the answer that makes it, in that to the same request again, and in no other.
 func TestSecretsOfWebhooksAreShownWhenTheyAreMade_C1(t *testing.T) {
-	w := start(t)
+	env := start(t)
 	var made *nodev1.CreateWebhook
-	w.grains.setScript(func(_ context.Context, a asked) (proto.Message, error) {
+	env.grains.setScript(func(_ context.Context, a grainCall) (proto.Message, error) {
 		call := a.msg.(*nodev1.TenantCall)
 		if made == nil {
 			made = call.GetCreateWebhook() // the grain answers the second request as the first
@@ -23,19 +23,19 @@ func TestSecretsOfWebhooksAreShownWhenTheyAreMade_C1(t *testing.T) {
 		return &nodev1.TenantReply{Result: &nodev1.TenantReply_Webhook{Webhook: &nodev1.WebhookRecord{
 			Webhook: &v1.Webhook{Name: "webhooks/" + made.GetId()}, Salt: []byte("salt")}}}, nil
 	})
-	token := w.token("admin")
+	token := env.token("admin")
 	const create, body = "/granary.v1.WebhookService/CreateWebhook", `{"webhook":{"url":"https://example.com/"},"requestId":"r"}`
-	res, first := w.post(token, create, body)
+	res, first := env.post(token, create, body)
 	if want := `"secret":"whsec_acme/` + made.GetId() + `/salt"`; res.StatusCode != 200 ||
 		!strings.Contains(strings.ReplaceAll(first, " ", ""), want) ||
 		res.Header.Get("Cache-Control") != "no-store" {
 		t.Errorf("%d %s %v, want %s", res.StatusCode, first, res.Header, want)
 	}
-	if _, again := w.post(token, create, body); strings.ReplaceAll(again, " ",
+	if _, again := env.post(token, create, body); strings.ReplaceAll(again, " ",
 		"") != strings.ReplaceAll(first, " ", "") {
 		t.Errorf("again: %s, was %s", again, first)
 	}
-	if _, read := w.post(
+	if _, read := env.post(
 		token,
 		"/granary.v1.WebhookService/GetWebhook",
 		`{"name":"`+made.GetId()+`"}`,

@@ -38,27 +38,27 @@ func (p *parent) Receive(ctx actor.Context) {
 	}
 }
 
-// world is an actor system with one parent and one child of it.
-type world struct {
+// testEnv is an actor system with one parent and one child of it.
+type testEnv struct {
 	system        *actor.ActorSystem
 	parent, child *actor.PID
 }
 
-func newWorld(p *parent) world {
-	w := world{system: actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger {
+func newTestEnv(p *parent) testEnv {
+	env := testEnv{system: actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger {
 		return slog.New(slog.DiscardHandler)
 	}))}
-	w.parent = w.system.Root.Spawn(actor.PropsFromProducer(func() actor.Actor { return p }))
+	env.parent = env.system.Root.Spawn(actor.PropsFromProducer(func() actor.Actor { return p }))
 	reply := make(chan *actor.PID, 1)
-	w.system.Root.Send(w.parent, spawn{reply})
-	w.child = <-reply
-	return w
+	env.system.Root.Send(env.parent, spawn{reply})
+	env.child = <-reply
+	return env
 }
 
-func (w world) end() {
-	w.system.Root.Stop(w.parent)
+func (env testEnv) stop() {
+	env.system.Root.Stop(env.parent)
 	time.Sleep(2 * time.Second) // dead letters keep a goroutine for a second
-	w.system.Shutdown()
+	env.system.Shutdown()
 }
 
 // failing is a child that fails as soon as it starts, and notes when.
@@ -92,7 +92,7 @@ func TestDelaysGrowByTheFactorUpToTheMaximumThenTheChildIsGivenUp_A5(t *testing.
 			child:      failing(&starts, time.Now()),
 			terminated: func(who *actor.PID) { terminated = append(terminated, who) },
 		}
-		w := newWorld(p)
+		env := newTestEnv(p)
 		time.Sleep(time.Hour)
 		synctest.Wait()
 		s := time.Second
@@ -102,10 +102,10 @@ func TestDelaysGrowByTheFactorUpToTheMaximumThenTheChildIsGivenUp_A5(t *testing.
 		if len(retries) != 5 || retries[4] != "5 6s broken on purpose" {
 			t.Errorf("the parent heard of the retries %v", retries)
 		}
-		if len(gaveUp) != 1 || len(terminated) != 1 || !gaveUp[0].Equal(w.child) {
+		if len(gaveUp) != 1 || len(terminated) != 1 || !gaveUp[0].Equal(env.child) {
 			t.Errorf("given up %v, terminated %v, want the child once each", gaveUp, terminated)
 		}
-		w.end()
+		env.stop()
 	})
 }
 
@@ -113,7 +113,7 @@ func TestJitterSpreadsTheDelaysWithinItsShare(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var delays []time.Duration
 		var starts []time.Duration
-		w := newWorld(&parent{
+		env := newTestEnv(&parent{
 			Backoff: &supervise.Backoff{
 				Initial: time.Second, Max: time.Minute, Factor: 1, ResetAfter: time.Hour, Jitter: 0.5, MaxRetries: 200,
 				OnRetry: func(_ *actor.PID, _ int, d time.Duration, _ any) { delays = append(delays, d) },
@@ -130,7 +130,7 @@ func TestJitterSpreadsTheDelaysWithinItsShare(t *testing.T) {
 		if low > 600*time.Millisecond || high < 900*time.Millisecond {
 			t.Errorf("delays in %v to %v do not fill the range", low, high)
 		}
-		w.end()
+		env.stop()
 	})
 }
 
@@ -143,22 +143,22 @@ func TestTheCountStartsAnewAfterAGoodStretch(t *testing.T) {
 			OnRetry:  func(_ *actor.PID, failure int, _ time.Duration, _ any) { failures = append(failures, failure) },
 			OnGiveUp: func(*actor.PID, any) { gaveUp++ },
 		}
-		w := newWorld(&parent{Backoff: b, child: func(ctx actor.Context) {
+		env := newTestEnv(&parent{Backoff: b, child: func(ctx actor.Context) {
 			if ctx.Message() == "fail" {
 				panic("broken on purpose")
 			}
 		}})
 		for range 5 {
-			w.system.Root.Send(w.child, "fail")
+			env.system.Root.Send(env.child, "fail")
 			time.Sleep(5 * time.Second)
-			w.system.Root.Send(w.child, "fail")
+			env.system.Root.Send(env.child, "fail")
 			time.Sleep(2 * time.Minute)
 		}
 		synctest.Wait()
 		if want := []int{1, 2, 1, 2, 1, 2, 1, 2, 1, 2}; !slices.Equal(failures, want) || gaveUp != 0 {
 			t.Errorf("failures counted %v, given up %d times, want %v", failures, gaveUp, want)
 		}
-		w.end()
+		env.stop()
 	})
 }
 
@@ -166,7 +166,7 @@ func TestNoRetriesMeansStopAtTheFirstFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var starts []time.Duration
 		gaveUp := 0
-		w := newWorld(&parent{
+		env := newTestEnv(&parent{
 			Backoff: &supervise.Backoff{OnGiveUp: func(*actor.PID, any) { gaveUp++ }},
 			child:   failing(&starts, time.Now()),
 		})
@@ -175,7 +175,7 @@ func TestNoRetriesMeansStopAtTheFirstFailure(t *testing.T) {
 		if len(starts) != 1 || gaveUp != 1 {
 			t.Errorf("started %d times, given up %d times, want once each", len(starts), gaveUp)
 		}
-		w.end()
+		env.stop()
 	})
 }
 
@@ -186,16 +186,16 @@ func TestAParentWaitsForNothingWhileAChildIsDelayed(t *testing.T) {
 			Backoff: &supervise.Backoff{Initial: time.Hour, Max: time.Hour, MaxRetries: 3},
 			child:   failing(&starts, time.Now()),
 		}
-		w := newWorld(p)
+		env := newTestEnv(p)
 		synctest.Wait()
 		began := time.Now()
 		reply := make(chan *actor.PID, 1)
-		w.system.Root.Send(w.parent, spawn{reply})
+		env.system.Root.Send(env.parent, spawn{reply})
 		<-reply
 		if took := time.Since(began); took != 0 {
 			t.Errorf("the parent answered after %v", took)
 		}
-		w.end()
+		env.stop()
 	})
 }
 
@@ -203,13 +203,13 @@ func TestCloseLeavesNoRestartBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var starts []time.Duration
 		b := &supervise.Backoff{Initial: time.Minute, Max: time.Minute, MaxRetries: 3}
-		w := newWorld(&parent{Backoff: b, child: failing(&starts, time.Now())})
+		env := newTestEnv(&parent{Backoff: b, child: failing(&starts, time.Now())})
 		synctest.Wait()
 		reply := make(chan *actor.PID, 1)
-		w.system.Root.Send(w.parent, spawn{reply})
+		env.system.Root.Send(env.parent, spawn{reply})
 		<-reply
 		synctest.Wait()
-		w.end() // the parent closes it while both children wait
+		env.stop() // the parent closes it while both children wait
 		b.Close()
 		time.Sleep(time.Hour)
 		if len(starts) != 2 {
@@ -224,7 +224,7 @@ func TestAChildThatFailsAfterCloseIsStopped(t *testing.T) {
 		terminated := 0
 		b := &supervise.Backoff{MaxRetries: 3}
 		b.Close()
-		w := newWorld(&parent{
+		env := newTestEnv(&parent{
 			Backoff:    b,
 			child:      failing(&starts, time.Now()),
 			terminated: func(*actor.PID) { terminated++ },
@@ -234,6 +234,6 @@ func TestAChildThatFailsAfterCloseIsStopped(t *testing.T) {
 		if len(starts) != 1 || terminated != 1 {
 			t.Errorf("started %d times, terminated %d times, want once each", len(starts), terminated)
 		}
-		w.end()
+		env.stop()
 	})
 }

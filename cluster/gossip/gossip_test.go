@@ -19,7 +19,7 @@ import (
 
 func TestOneSeedIsEnoughForFiveMembersToKnowEachOther_A2(t *testing.T) {
 	metas := make([]Meta, 5)
-	all := five(t, func(i int, c *Config) {
+	all := startFive(t, func(i int, c *Config) {
 		metas[i] = Meta{
 			Actors:  fmt.Sprintf("10.0.0.%d:7947", i),
 			API:     fmt.Sprintf("n%d:8080", i),
@@ -52,7 +52,7 @@ func TestOneSeedIsEnoughForFiveMembersToKnowEachOther_A2(t *testing.T) {
 
 func TestLeaveCrashAndRejoinUnderANewBootAreNoticed_A2(t *testing.T) {
 	addr := porttest.Addr(t)
-	all := five(t, func(i int, c *Config) {
+	all := startFive(t, func(i int, c *Config) {
 		if i == 3 {
 			c.Bind = addr
 		}
@@ -68,7 +68,7 @@ func TestLeaveCrashAndRejoinUnderANewBootAreNoticed_A2(t *testing.T) {
 	// On a busy machine the good-bye can overtake the word that it is meant: who hears them
 	// like that takes n5 for dead.
 	left := func(others string) func([]Member) bool {
-		return func(m []Member) bool { return are(others+" n5#a=left")(m) || are(others+" n5#a=dead")(m) }
+		return func(m []Member) bool { return hasMembers(others+" n5#a=left")(m) || hasMembers(others+" n5#a=dead")(m) }
 	}
 	for _, g := range all[:4] {
 		await(t, g, "n5 gone", left("n1#a=alive n2#a=alive n3#a=alive n4#a=alive"))
@@ -109,11 +109,11 @@ func TestRestartAtTheSameAddressEndsTheFormerBootAtOnce_A2(t *testing.T) {
 	b.transport.cancel() // as a crash: nobody is told, and the port is free
 	_ = b.transport.Shutdown()
 	slow("n2#b", addr, a.Addr())
-	await(t, a, "the new boot alone", are("n1#a=alive n2#a=dead n2#b=alive"))
+	await(t, a, "the new boot alone", hasMembers("n1#a=alive n2#a=dead n2#b=alive"))
 }
 
 func TestMetadataUpdatesReachAll_A2(t *testing.T) {
-	all := five(t, func(_ int, c *Config) { c.Announce = 50 * time.Millisecond })
+	all := startFive(t, func(_ int, c *Config) { c.Announce = 50 * time.Millisecond })
 	awaitAll(t, all, fiveAlive)
 	for i := range 1000 {
 		all[2].SetMeta(Meta{Roles: []string{"host"}, Draining: i%2 == 1, Load: float64(i), View: int64(i)})
@@ -148,7 +148,7 @@ func TestMetadataTooLongAreRefused(t *testing.T) {
 // although only one half has the seed.
 func TestPartitionIsNoticedAndHeals_A2(t *testing.T) {
 	cut := &network{side: map[string]int{}}
-	all := five(t, func(i int, c *Config) { c.Reach = cut.from(i % 2) })
+	all := startFive(t, func(i int, c *Config) { c.Reach = cut.from(i % 2) })
 	for i, g := range all {
 		cut.place(g, i%2)
 	}
@@ -159,7 +159,7 @@ func TestPartitionIsNoticedAndHeals_A2(t *testing.T) {
 		if i%2 == 1 {
 			want = "n1#a=dead n2#a=alive n3#a=dead n4#a=alive n5#a=dead"
 		}
-		await(t, g, want, are(want))
+		await(t, g, want, hasMembers(want))
 	}
 	cut.set(false)
 	awaitAll(t, all, fiveAlive)
@@ -168,7 +168,7 @@ func TestPartitionIsNoticedAndHeals_A2(t *testing.T) {
 // The seed is gone for good; the halves find each other by former members.
 func TestPartitionHealsWithoutASeed_A2(t *testing.T) {
 	cut := &network{side: map[string]int{}}
-	all := five(t, func(i int, c *Config) { c.Reach = cut.from(i % 2) })
+	all := startFive(t, func(i int, c *Config) { c.Reach = cut.from(i % 2) })
 	for i, g := range all {
 		cut.place(g, i%2)
 	}
@@ -177,8 +177,8 @@ func TestPartitionHealsWithoutASeed_A2(t *testing.T) {
 		t.Fatal(err)
 	}
 	cut.set(true)
-	await(t, all[1], "half", are("n1#a=dead n2#a=alive n3#a=dead n4#a=alive n5#a=dead"))
-	await(t, all[2], "half", are("n1#a=dead n2#a=dead n3#a=alive n4#a=dead n5#a=alive"))
+	await(t, all[1], "half", hasMembers("n1#a=dead n2#a=alive n3#a=dead n4#a=alive n5#a=dead"))
+	await(t, all[2], "half", hasMembers("n1#a=dead n2#a=dead n3#a=alive n4#a=dead n5#a=alive"))
 	cut.set(false)
 	awaitAll(t, all[1:], "n1#a=dead n2#a=alive n3#a=alive n4#a=alive n5#a=alive")
 }

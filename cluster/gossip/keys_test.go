@@ -14,7 +14,7 @@ func TestKeysChangeWhileMembersRun_A2_I2(t *testing.T) {
 	var keys atomic.Pointer[[][]byte]
 	set := func(k ...[]byte) { keys.Store(&k) }
 	set(before)
-	all := five(t, func(_ int, c *Config) {
+	all := startFive(t, func(_ int, c *Config) {
 		c.Keys, c.KeysNow, c.Retry = [][]byte{before}, func() [][]byte { return *keys.Load() }, 50*time.Millisecond
 	})
 	awaitAll(t, all, fiveAlive)

@@ -119,15 +119,15 @@ func states(all []Member) string {
 	return strings.Join(out, " ")
 }
 
-// are wants exactly these members that are not forgotten, "id=state id=state", sorted.
-func are(want string) func([]Member) bool {
+// hasMembers wants exactly these members that are not forgotten, "id=state id=state", sorted.
+func hasMembers(want string) func([]Member) bool {
 	return func(m []Member) bool { return states(m) == want }
 }
 
 func awaitAll(t testing.TB, all []*Gossip, want string) {
 	t.Helper()
 	for _, g := range all {
-		await(t, g, want, are(want))
+		await(t, g, want, hasMembers(want))
 	}
 }
 
@@ -146,8 +146,8 @@ func find(all []Member, id string) Member {
 	return Member{}
 }
 
-// five starts n1#a … n5#a with n1 as the only seed.
-func five(t testing.TB, each func(i int, c *Config)) []*Gossip {
+// startFive starts n1#a … n5#a with n1 as the only seed.
+func startFive(t testing.TB, each func(i int, c *Config)) []*Gossip {
 	t.Helper()
 	var all []*Gossip
 	for i := range 5 {

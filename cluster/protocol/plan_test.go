@@ -113,9 +113,9 @@ func TestPlanTellsTheScoresItWentBy_B3(t *testing.T) {
 	}
 }
 
-// planWorld is a cluster whose nodes plan by themselves, all at the same moment,
+// planSim is a cluster whose nodes plan by themselves, all at the same moment,
 // on loads that are one look old and 5 % wrong.
-type planWorld struct {
+type planSim struct {
 	rng     *rand.Rand
 	nodes   []string
 	tenants []string
@@ -134,8 +134,8 @@ const (
 	coolDown  = 5 * time.Minute
 )
 
-func newPlanWorld(seed uint64, nodes, tenants int) *planWorld {
-	w := &planWorld{
+func newPlanSim(seed uint64, nodes, tenants int) *planSim {
+	w := &planSim{
 		rng:   rand.New(rand.NewPCG(seed, 7)),
 		nodes: names(nodes),
 		home:  map[string]string{},
@@ -155,7 +155,7 @@ func newPlanWorld(seed uint64, nodes, tenants int) *planWorld {
 
 // demand gives tenants loads that fall off as 1/rank^1.1, shuffled, none above
 // 0.4, for a mean load of the nodes.
-func (w *planWorld) demand(mean float64) {
+func (w *planSim) demand(mean float64) {
 	var sum float64
 	tenants := slices.Clone(w.tenants)
 	w.rng.Shuffle(len(tenants), func(i, j int) { tenants[i], tenants[j] = tenants[j], tenants[i] })
@@ -168,7 +168,7 @@ func (w *planWorld) demand(mean float64) {
 	}
 }
 
-func (w *planWorld) loads() map[string]float64 {
+func (w *planSim) loads() map[string]float64 {
 	out := make(map[string]float64)
 	for name, home := range w.home {
 		out[cmp.Or(w.on[name], home)] += w.load[name]
@@ -177,7 +177,7 @@ func (w *planWorld) loads() map[string]float64 {
 }
 
 // step lets every node plan once, and then carries the moves out.
-func (w *planWorld) step() {
+func (w *planSim) step() {
 	hosted := make(map[string][]protocol.Hosted)
 	for _, name := range w.tenants {
 		h := protocol.Hosted{
@@ -218,9 +218,9 @@ func (w *planWorld) step() {
 }
 
 // wrong is how far off a measurement is.
-func (w *planWorld) wrong() float64 { return 0.95 + 0.1*w.rng.Float64() }
+func (w *planSim) wrong() float64 { return 0.95 + 0.1*w.rng.Float64() }
 
-func (w *planWorld) fullest() (most float64) {
+func (w *planSim) fullest() (most float64) {
 	for _, l := range w.loads() {
 		most = max(most, l)
 	}
@@ -234,7 +234,7 @@ func TestPlansOfManyNodesComeToRest_B3(t *testing.T) {
 	const hour = int(time.Hour / lookEvery)
 	overloads, total := 0, 0
 	for seed := range uint64(8) {
-		w := newPlanWorld(seed, 10, 300)
+		w := newPlanSim(seed, 10, 300)
 		w.demand(0.55)
 		w.seen = w.loads()
 		before := w.fullest()

@@ -18,13 +18,13 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// record counts how often each request came.
-type record struct {
+// requestCounts counts how often each request came.
+type requestCounts struct {
 	mu    sync.Mutex
 	times map[string]int
 }
 
-func (r *record) add(call *nodev1.Call) {
+func (r *requestCounts) add(call *nodev1.Call) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.times == nil {
@@ -34,7 +34,7 @@ func (r *record) add(call *nodev1.Call) {
 	r.times[name]++
 }
 
-func (r *record) count(name string) int {
+func (r *requestCounts) count(name string) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.times[name]
@@ -44,7 +44,7 @@ func (r *record) count(name string) int {
 // must agree with what handlers had.
 func TestErrorsTellTheTruthWhenConnectionsAreCut_A4_E5(t *testing.T) {
 	noLeaks(t)
-	var had record
+	var had requestCounts
 	h := &handler{call: func(_ context.Context, call *nodev1.Call, reply func(*nodev1.Reply)) {
 		had.add(call)
 		go reply(answer(call))
@@ -106,7 +106,7 @@ func TestErrorsTellTheTruthWhenConnectionsAreCut_A4_E5(t *testing.T) {
 	}
 	for range cuts {
 		before := answered.Load()
-		until(t, "calls are answered", func() bool { return answered.Load() > before+100 })
+		pollUntil(t, "calls are answered", func() bool { return answered.Load() > before+100 })
 		p.cut()
 	}
 	end()
@@ -129,12 +129,12 @@ func TestSilentNodeIsGivenUpWhileCallsWait_E5(t *testing.T) {
 			context.AfterFunc(ctx, func() { reply(nil) })
 		}}
 		p := serveInMemory(t, transport.ServerConfig{Handler: h})
-		c := dialAsNodesDo(t, transport.Config{})
+		c := dialWithDefaults(t, transport.Config{})
 		reached := func() bool {
 			_, err := c.Call(context.Background(), p.addr, request("x"))
 			return err == nil
 		}
-		until(t, "the node is reached", reached)
+		pollUntil(t, "the node is reached", reached)
 		result := make(chan error, 1)
 		go func() {
 			_, err := c.Call(context.Background(), p.addr, request("hang"))
@@ -157,7 +157,7 @@ func TestSilentNodeIsGivenUpWhileCallsWait_E5(t *testing.T) {
 			t.Errorf("found out after %v", took)
 		}
 		p.open()
-		until(t, "the node is reached again", reached)
+		pollUntil(t, "the node is reached again", reached)
 	})
 }
 
@@ -202,7 +202,7 @@ func TestCallersConnectionGoneEndsTheHandlersContexts(t *testing.T) {
 func TestUnreachableNodeFailsFast_E5(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := dial(t, transport.Config{})
-		ctx, addr := within(t), network.Addr()
+		ctx, addr := testContext(t), network.Addr()
 		start := time.Now()
 		for range 1000 {
 			_, err := c.Call(ctx, addr, request("x"))
@@ -226,7 +226,7 @@ func TestRedialsLeakNothing(t *testing.T) {
 	for range redials {
 		before := p.dials.Load()
 		p.cut()
-		until(t, "a new connection", func() bool {
+		pollUntil(t, "a new connection", func() bool {
 			_, err := c.Call(t.Context(), p.addr, request("x"))
 			return err == nil && p.dials.Load() > before
 		})
@@ -236,11 +236,11 @@ func TestRedialsLeakNothing(t *testing.T) {
 	p.target.Store(&gone)
 	before := p.dials.Load()
 	p.cut()
-	until(t, "dials fail", func() bool {
+	pollUntil(t, "dials fail", func() bool {
 		_, err := c.Call(t.Context(), p.addr, request("x"))
 		return err != nil && p.dials.Load() > before+redials
 	})
-	until(t, "goroutines have ended", func() bool { return runtime.NumGoroutine() <= base })
+	pollUntil(t, "goroutines have ended", func() bool { return runtime.NumGoroutine() <= base })
 }
 
 func TestRestartedNodeIsReachedAtOnce_E5_H3(t *testing.T) {
@@ -251,7 +251,7 @@ func TestRestartedNodeIsReachedAtOnce_E5_H3(t *testing.T) {
 		n.kill()
 		// Long enough for the longest back-off.
 		down := time.Now()
-		until(t, "the node was down for a while", func() bool {
+		pollUntil(t, "the node was down for a while", func() bool {
 			_, err := c.Call(t.Context(), n.addr, request("x"))
 			if err == nil {
 				t.Fatal("a call was answered by nobody")
@@ -260,7 +260,7 @@ func TestRestartedNodeIsReachedAtOnce_E5_H3(t *testing.T) {
 		})
 		again := serveOn(t, n.addr, transport.ServerConfig{Handler: &handler{}})
 		start := time.Now()
-		until(t, "the node is reached", func() bool {
+		pollUntil(t, "the node is reached", func() bool {
 			_, err := c.Call(t.Context(), again.addr, request("x"))
 			return err == nil
 		})
@@ -282,7 +282,7 @@ func TestFirstCallAfterIdleTimeRedials(t *testing.T) {
 		if c.Connected(p.addr) {
 			t.Error("the cut is not noticed without a call")
 		}
-		if _, err := c.Call(within(t), p.addr, request("x")); err != nil {
+		if _, err := c.Call(testContext(t), p.addr, request("x")); err != nil {
 			t.Errorf("the first call: %v", err)
 		}
 	})

@@ -32,7 +32,7 @@ func TestCallReachesTheHandlerAsSentAndTheReplyTheCaller_A1(t *testing.T) {
 	}}
 	n := serve(t, transport.ServerConfig{Handler: h})
 	c := dial(t, transport.Config{})
-	r, err := c.Call(within(t), n.addr, request("hello"))
+	r, err := c.Call(testContext(t), n.addr, request("hello"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +41,7 @@ func TestCallReachesTheHandlerAsSentAndTheReplyTheCaller_A1(t *testing.T) {
 		string(call.GetRequest()) != "hello" || call.GetView() != 3 || call.GetId() == 0 {
 		t.Errorf("the handler got %v", call)
 	}
-	if left := time.Duration(call.GetRemainingMicros()) * time.Microsecond; left <= 0 || left > patience {
+	if left := time.Duration(call.GetRemainingMicros()) * time.Microsecond; left <= 0 || left > testTimeout {
 		t.Errorf("the caller has %v left", left)
 	}
 	if r.GetOutcome() != nodev1.Outcome_OUTCOME_ERROR || !r.GetNotApplied() ||
@@ -81,7 +81,7 @@ func TestThousandsOfConcurrentCallsGetEachTheirOwnReply(t *testing.T) {
 	}}
 	n := serve(t, transport.ServerConfig{Handler: h, MaxInFlight: calls})
 	c := dial(t, transport.Config{MaxInFlight: calls})
-	ctx := within(t)
+	ctx := testContext(t)
 	var callers sync.WaitGroup
 	for i := range calls {
 		callers.Go(func() {
@@ -118,7 +118,7 @@ func TestTooManyCallsInFlightAreRefusedAtOnce(t *testing.T) {
 	for range 3 {
 		wait(t, arrived, "call")
 	}
-	if _, err := small.Call(within(t), n.addr, request("x")); !errors.Is(err, transport.ErrFull) {
+	if _, err := small.Call(testContext(t), n.addr, request("x")); !errors.Is(err, transport.ErrFull) {
 		t.Errorf("a fourth call of a client that may have three: %v", err)
 	}
 	// Another peer's calls are counted apart; its fifth is one too many for the server.
@@ -128,7 +128,7 @@ func TestTooManyCallsInFlightAreRefusedAtOnce(t *testing.T) {
 	for range 4 {
 		wait(t, arrived, "call")
 	}
-	r, err := other.Call(within(t), n.addr, request("y"))
+	r, err := other.Call(testContext(t), n.addr, request("y"))
 	if err != nil || r.GetOutcome() != nodev1.Outcome_OUTCOME_BUSY || r.GetRetryAfterMicros() <= 0 {
 		t.Errorf("a fifth call to a server that takes four: %v, %v", r, err)
 	}
@@ -158,7 +158,7 @@ func TestBytesInFlightAreBounded(t *testing.T) {
 		callers.Go(func() { outcome(t, c, n.addr, request(big)) })
 		wait(t, arrived, "call")
 	}
-	if _, err := narrow.Call(within(t), n.addr, request(big)); !errors.Is(err, transport.ErrFull) {
+	if _, err := narrow.Call(testContext(t), n.addr, request(big)); !errors.Is(err, transport.ErrFull) {
 		t.Errorf("the client takes more than it may hold: %v", err)
 	}
 	if got := outcome(t, wide, n.addr, request(big)); got != nodev1.Outcome_OUTCOME_BUSY {
@@ -282,7 +282,7 @@ func TestCancelStormLeavesTheStreamAndItsRoomWhole(t *testing.T) {
 	if got := outcome(t, c, n.addr, request("ask")); got != nodev1.Outcome_OUTCOME_REPLY {
 		t.Errorf("after the storm: %v", got)
 	}
-	until(t, "all contexts have ended", func() bool { return inside.Load() == 0 })
+	pollUntil(t, "all contexts have ended", func() bool { return inside.Load() == 0 })
 	var after sync.WaitGroup
 	for range 256 {
 		after.Go(func() { outcome(t, c, n.addr, request("ask")) })
@@ -336,11 +336,11 @@ func TestPingAndAdminAnswer_A7(t *testing.T) {
 	}
 	n := serve(t, transport.ServerConfig{Handler: h})
 	c := dial(t, transport.Config{})
-	p, err := c.Ping(within(t), n.addr, &nodev1.PingRequest{From: "n2#b", View: 4, Back: "back"})
+	p, err := c.Ping(testContext(t), n.addr, &nodev1.PingRequest{From: "n2#b", View: 4, Back: "back"})
 	if err != nil || p.GetNode() != "n1#a" || p.GetView() != 5 || !p.GetReached() {
 		t.Errorf("ping: %v, %v", p, err)
 	}
-	a, err := c.Admin(within(t), n.addr, &nodev1.AdminRequest{})
+	a, err := c.Admin(testContext(t), n.addr, &nodev1.AdminRequest{})
 	if err != nil || len(a.GetActivations().GetActivations()) != 20_000 {
 		t.Errorf("admin: %d activations, %v", len(a.GetActivations().GetActivations()), err)
 	}
@@ -372,7 +372,7 @@ func TestPanicOfAHandlerCostsItsCallOnly(t *testing.T) {
 	if got := outcome(t, c, n.addr, request("panic")); got != nodev1.Outcome_OUTCOME_PANICKED {
 		t.Errorf("outcome %v", got)
 	}
-	if _, err := c.Ping(within(t), n.addr, &nodev1.PingRequest{}); status.Code(err) != codes.Internal {
+	if _, err := c.Ping(testContext(t), n.addr, &nodev1.PingRequest{}); status.Code(err) != codes.Internal {
 		t.Errorf("ping: %v", err)
 	}
 	if got := outcome(t, c, n.addr, request("x")); got != nodev1.Outcome_OUTCOME_REPLY {
@@ -391,7 +391,7 @@ func TestOnlyTheFirstReplyCounts(t *testing.T) {
 	c := dial(t, transport.Config{})
 	for i := range 100 {
 		body := []byte(fmt.Sprint(i))
-		r, err := c.Call(within(t), n.addr, request(string(body)))
+		r, err := c.Call(testContext(t), n.addr, request(string(body)))
 		if err != nil || !bytes.Equal(r.GetReply(), body) {
 			t.Fatalf("call %d: %v, %v", i, r, err)
 		}

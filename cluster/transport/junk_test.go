@@ -25,8 +25,8 @@ import (
 
 const callsMethod = "/granary.node.v1.NodeService/Calls"
 
-// plainly connects to a server without this package's client.
-func plainly(t *testing.T, addr string) *grpc.ClientConn {
+// dialRaw connects to a server without this package's client.
+func dialRaw(t *testing.T, addr string) *grpc.ClientConn {
 	t.Helper()
 	conn, err := grpc.NewClient(addr, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
@@ -38,7 +38,7 @@ func plainly(t *testing.T, addr string) *grpc.ClientConn {
 
 func stream(t *testing.T, conn *grpc.ClientConn, method string) grpc.ClientStream {
 	t.Helper()
-	s, err := conn.NewStream(within(t), &grpc.StreamDesc{ServerStreams: true, ClientStreams: true}, method)
+	s, err := conn.NewStream(testContext(t), &grpc.StreamDesc{ServerStreams: true, ClientStreams: true}, method)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,7 +77,7 @@ func TestExpiredCallsNeverReachTheHandler_E5(t *testing.T) {
 		reply(answer(call))
 	}}
 	n := serve(t, transport.ServerConfig{Handler: h})
-	s := stream(t, plainly(t, n.addr), callsMethod)
+	s := stream(t, dialRaw(t, n.addr), callsMethod)
 	got := replies(t, s, 1, &nodev1.CallBatch{Calls: []*nodev1.Call{{Id: 1, RemainingMicros: -1}}})
 	if got[1].GetOutcome() != nodev1.Outcome_OUTCOME_EXPIRED {
 		t.Errorf("a call whose time was over: %v", got[1])
@@ -137,7 +137,7 @@ func TestMalformedStreamsEndWithAnErrorAndHarmNobodyElse(t *testing.T) {
 		{"message that is too large", &nodev1.CallBatch{Calls: []*nodev1.Call{{Id: 1, Request: make([]byte, 2<<20)}}}},
 	}
 	for _, one := range cases {
-		s := stream(t, plainly(t, n.addr), callsMethod)
+		s := stream(t, dialRaw(t, n.addr), callsMethod)
 		if err := s.SendMsg(one.batch); err != nil {
 			t.Fatal(err)
 		}
@@ -154,7 +154,7 @@ func TestMalformedStreamsEndWithAnErrorAndHarmNobodyElse(t *testing.T) {
 func TestWhatLaterVersionsSendIsSkipped_H3(t *testing.T) {
 	noLeaks(t)
 	n := serve(t, transport.ServerConfig{Handler: &handler{}})
-	s := stream(t, plainly(t, n.addr), callsMethod)
+	s := stream(t, dialRaw(t, n.addr), callsMethod)
 	batch := &nodev1.CallBatch{
 		Calls:     []*nodev1.Call{{Id: 1, Request: []byte("x")}},
 		Cancelled: []uint64{77, 78},
@@ -182,9 +182,9 @@ func TestWhatLaterVersionsSendIsSkipped_H3(t *testing.T) {
 func TestUnknownMethodsAreErrors(t *testing.T) {
 	noLeaks(t)
 	n := serve(t, transport.ServerConfig{Handler: &handler{}})
-	conn := plainly(t, n.addr)
+	conn := dialRaw(t, n.addr)
 	for _, method := range []string{"/granary.node.v1.NodeService/Nothing", "/other.Service/Calls", "/x"} {
-		err := conn.Invoke(within(t), method, new(nodev1.PingRequest), new(nodev1.PingResponse))
+		err := conn.Invoke(testContext(t), method, new(nodev1.PingRequest), new(nodev1.PingResponse))
 		if status.Code(err) != codes.Unimplemented {
 			t.Errorf("%s: %v", method, err)
 		}
@@ -194,7 +194,7 @@ func TestUnknownMethodsAreErrors(t *testing.T) {
 	}
 	// Another message than the method takes.
 	err := conn.Invoke(
-		within(t),
+		testContext(t),
 		"/granary.node.v1.NodeService/Ping",
 		wrapperspb.Bytes([]byte("\xff")),
 		new(nodev1.PingResponse),
@@ -203,7 +203,7 @@ func TestUnknownMethodsAreErrors(t *testing.T) {
 		t.Error("a ping that is none was answered")
 	}
 	if err := conn.Invoke(
-		within(t),
+		testContext(t),
 		"/granary.node.v1.NodeService/Ping",
 		new(nodev1.PingRequest),
 		new(nodev1.PingResponse),
@@ -230,7 +230,7 @@ func TestJunkOnThePortEndsItsConnectionOnly(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_ = conn.SetDeadline(time.Now().Add(patience))
+		_ = conn.SetDeadline(time.Now().Add(testTimeout))
 		_, _ = io.WriteString(conn, junk)
 		_ = conn.(*net.TCPConn).CloseWrite()
 		if _, err := io.Copy(io.Discard, conn); errors.Is(err, context.DeadlineExceeded) {
@@ -261,19 +261,19 @@ func TestWhatIsNoNodeIsNotSentAnything(t *testing.T) {
 		<-served
 	})
 	c := dial(t, transport.Config{DialTimeout: 300 * time.Millisecond})
-	_, err = c.Call(within(t), l.Addr().String(), request("x"))
+	_, err = c.Call(testContext(t), l.Addr().String(), request("x"))
 	isOneOf(t, err, transport.ErrNotSent)
 	mute, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = mute.Close() }()
-	_, err = c.Call(within(t), mute.Addr().String(), request("x"))
+	_, err = c.Call(testContext(t), mute.Addr().String(), request("x"))
 	isOneOf(t, err, transport.ErrNotSent)
 }
 
-// hostile answers the calls of a client with whatever a test wants.
-func hostile(t *testing.T, answer func(*nodev1.CallBatch) proto.Message) string {
+// serveScripted answers the calls of a client with whatever a test wants.
+func serveScripted(t *testing.T, answer func(*nodev1.CallBatch) proto.Message) string {
 	t.Helper()
 	server := grpc.NewServer()
 	server.RegisterService(&grpc.ServiceDesc{
@@ -352,8 +352,8 @@ func TestMalformedRepliesLoseTheCallAndNothingElse(t *testing.T) {
 		}, nodev1.Outcome_OUTCOME_REPLY},
 	}
 	for _, one := range cases {
-		addr := hostile(t, one.answer)
-		r, err := c.Call(within(t), addr, request("x"))
+		addr := serveScripted(t, one.answer)
+		r, err := c.Call(testContext(t), addr, request("x"))
 		if one.want == 0 {
 			if !errors.Is(err, transport.ErrLost) {
 				t.Errorf("%s: %v, %v", one.name, r, err)
@@ -374,7 +374,7 @@ func TestPeerThatDoesNotReadIsNotReadFrom(t *testing.T) {
 	}}
 	const held = 8 << 20
 	n := serve(t, transport.ServerConfig{Handler: h, MaxMessage: 1 << 20, MaxHeld: held})
-	s := stream(t, plainly(t, n.addr), callsMethod)
+	s := stream(t, dialRaw(t, n.addr), callsMethod)
 	var memory runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&memory)
@@ -394,7 +394,7 @@ func TestPeerThatDoesNotReadIsNotReadFrom(t *testing.T) {
 		}
 	}()
 	var last int64
-	until(t, "the server has stopped reading", func() bool {
+	pollUntil(t, "the server has stopped reading", func() bool {
 		now := calls.Load()
 		still := now > 0 && now == last
 		last = now

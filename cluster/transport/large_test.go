@@ -27,7 +27,7 @@ func TestRequestsAndRepliesOfAllSizesArriveWhole(t *testing.T) {
 		callers.Go(func() {
 			call := request("")
 			call.Request = body
-			r, err := c.Call(within(t), n.addr, call)
+			r, err := c.Call(testContext(t), n.addr, call)
 			if err != nil || r.GetOutcome() != nodev1.Outcome_OUTCOME_REPLY || !bytes.Equal(r.GetReply(), body) {
 				t.Errorf("%d bytes: %v, %d bytes back, %v", size, r.GetOutcome(), len(r.GetReply()), err)
 			}
@@ -129,7 +129,7 @@ func TestLargeMessagesDoNotStallSmallOnes(t *testing.T) {
 			reply(&nodev1.Reply{Outcome: nodev1.Outcome_OUTCOME_REPLY})
 		}}
 		p := serveInMemory(t, transport.ServerConfig{Handler: h})
-		c := dialAsNodesDo(t, transport.Config{})
+		c := dialWithDefaults(t, transport.Config{})
 		outcome(t, c, p.addr, request("x"))
 		p.rate.Store(8 << 20)
 		for _, direction := range []string{"reply", "request"} {

@@ -39,7 +39,7 @@ func TestStopLetsCallsAnswerAndRefusesNewOnes_H3(t *testing.T) {
 	wait(t, arrived, "call")
 	stopped := make(chan error, 1)
 	go func() { stopped <- n.Stop(context.Background()) }()
-	until(t, "new calls are refused", func() bool {
+	pollUntil(t, "new calls are refused", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		r, err := c.Call(ctx, n.addr, request("y"))
@@ -52,7 +52,7 @@ func TestStopLetsCallsAnswerAndRefusesNewOnes_H3(t *testing.T) {
 	if err := wait(t, stopped, "stop"); err != nil {
 		t.Errorf("stop: %v", err)
 	}
-	_, err := c.Call(within(t), n.addr, request("x"))
+	_, err := c.Call(testContext(t), n.addr, request("x"))
 	isOneOf(t, err, transport.ErrNotSent)
 	if err := n.Stop(context.Background()); err != nil {
 		t.Errorf("second stop: %v", err)
@@ -108,7 +108,7 @@ func TestStopBeforeServe(t *testing.T) {
 // answer knows that the call was not taken.
 func TestRollingRestartLosesNoCall_H3(t *testing.T) {
 	noLeaks(t)
-	var had record
+	var had requestCounts
 	h := &handler{call: func(_ context.Context, call *nodev1.Call, reply func(*nodev1.Reply)) {
 		had.add(call)
 		go reply(answer(call))
@@ -153,7 +153,7 @@ func TestRollingRestartLosesNoCall_H3(t *testing.T) {
 	restarts := testsize.Of(20, 5)
 	for range restarts {
 		before := answered.Load()
-		until(t, "calls are answered", func() bool { return answered.Load() > before+100 })
+		pollUntil(t, "calls are answered", func() bool { return answered.Load() > before+100 })
 		if err := n.Stop(ctx); err != nil {
 			t.Errorf("stop: %v", err)
 		}

@@ -20,8 +20,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience is how long a test waits for what must come.
-const patience = 40 * time.Second
+// testTimeout is how long a test waits for what must come.
+const testTimeout = 40 * time.Second
 
 // network has the servers of tests that run on the fake clock of synctest, and reaches the
 // others over TCP.
@@ -117,12 +117,12 @@ func (n *node) kill() {
 // dial makes a client that, unless cfg says so, does not take a busy machine for a dead node.
 func dial(t *testing.T, cfg transport.Config) *transport.Client {
 	t.Helper()
-	cfg.DialTimeout, cfg.KeepAlive = cmp.Or(cfg.DialTimeout, patience), cmp.Or(cfg.KeepAlive, patience)
-	return dialAsNodesDo(t, cfg)
+	cfg.DialTimeout, cfg.KeepAlive = cmp.Or(cfg.DialTimeout, testTimeout), cmp.Or(cfg.KeepAlive, testTimeout)
+	return dialWithDefaults(t, cfg)
 }
 
-// dialAsNodesDo makes a client with the default times.
-func dialAsNodesDo(t *testing.T, cfg transport.Config) *transport.Client {
+// dialWithDefaults makes a client with the default times.
+func dialWithDefaults(t *testing.T, cfg transport.Config) *transport.Client {
 	t.Helper()
 	if cfg.Logger == nil {
 		cfg.Logger = logger(t)
@@ -134,10 +134,10 @@ func dialAsNodesDo(t *testing.T, cfg transport.Config) *transport.Client {
 	return c
 }
 
-// within is a context that ends after patience, and with the test.
-func within(t *testing.T) context.Context {
+// testContext is a context that ends after patience, and with the test.
+func testContext(t *testing.T) context.Context {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -149,7 +149,7 @@ func request(body string) *nodev1.Call {
 // outcome calls and gives the outcome, or fails the test.
 func outcome(t *testing.T, c *transport.Client, addr string, call *nodev1.Call) nodev1.Outcome {
 	t.Helper()
-	r, err := c.Call(within(t), addr, call)
+	r, err := c.Call(testContext(t), addr, call)
 	if err != nil {
 		t.Fatalf("call: %v", err)
 	}
@@ -162,18 +162,18 @@ func wait[T any](t *testing.T, ch <-chan T, what string) T {
 	select {
 	case v := <-ch:
 		return v
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Fatalf("no %s", what)
 	}
 	panic("not reached")
 }
 
-// until waits for a condition that nothing signals.
-func until(t *testing.T, what string, holds func() bool) {
+// pollUntil waits for a condition that nothing signals.
+func pollUntil(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
-	for late := time.After(patience); !holds(); {
+	for late := time.After(testTimeout); !holds(); {
 		select {
 		case <-tick.C:
 		case <-late:

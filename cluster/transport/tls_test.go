@@ -114,12 +114,12 @@ func TestNodesOfOneAuthorityTalkOverTLS13(t *testing.T) {
 	if got := outcome(t, c, n.addr, request(strings.Repeat("x", 1<<20))); got != nodev1.Outcome_OUTCOME_REPLY {
 		t.Errorf("outcome %v", got)
 	}
-	if _, err := c.Ping(within(t), n.addr, &nodev1.PingRequest{}); err != nil {
+	if _, err := c.Ping(testContext(t), n.addr, &nodev1.PingRequest{}); err != nil {
 		t.Errorf("ping: %v", err)
 	}
 	old := client.Clone()
 	old.MinVersion, old.MaxVersion = tls.VersionTLS12, tls.VersionTLS12
-	_, err := dial(t, transport.Config{TLS: old}).Call(within(t), n.addr, request("x"))
+	_, err := dial(t, transport.Config{TLS: old}).Call(testContext(t), n.addr, request("x"))
 	isOneOf(t, err, transport.ErrNotSent)
 }
 
@@ -153,13 +153,20 @@ func TestWhoeverIsNoNodeOfTheClusterIsTurnedAway(t *testing.T) {
 		one.ca.issue(t, f, one.change)
 		writePEM(t, f.ca, "CERTIFICATE", ours.cert.Raw) // it trusts us
 		client, server := f.config(t, nil)
-		if _, err := dial(t, transport.Config{TLS: client}).Call(within(t), n.addr, request("x")); err == nil {
+		if _, err := dial(t, transport.Config{TLS: client}).Call(testContext(t), n.addr, request("x")); err == nil {
 			t.Errorf("%s: our server serves it", one.name)
 		} else {
 			isOneOf(t, err, transport.ErrNotSent)
 		}
 		bad := serve(t, transport.ServerConfig{Handler: &handler{}, TLS: server})
-		if _, err := dial(t, transport.Config{TLS: goodClient}).Call(within(t), bad.addr, request("x")); err == nil {
+		if _, err := dial(
+			t,
+			transport.Config{TLS: goodClient},
+		).Call(
+			testContext(t),
+			bad.addr,
+			request("x"),
+		); err == nil {
 			t.Errorf("%s: our client calls it", one.name)
 		} else {
 			isOneOf(t, err, transport.ErrNotSent)
@@ -175,7 +182,7 @@ func TestWhoeverIsNoNodeOfTheClusterIsTurnedAway(t *testing.T) {
 		"plain text to TLS":     {nil, n.addr},
 		"TLS to a plain server": {goodClient, plain.addr},
 	} {
-		_, err := dial(t, transport.Config{TLS: attempt.tls}).Call(within(t), attempt.addr, request("x"))
+		_, err := dial(t, transport.Config{TLS: attempt.tls}).Call(testContext(t), attempt.addr, request("x"))
 		if err == nil {
 			t.Errorf("%s: was served", name)
 		} else {
@@ -205,16 +212,16 @@ func TestChangedTLSFilesAreReadAgain(t *testing.T) {
 	c := dial(t, transport.Config{TLS: clientA})
 	reach := func() error {
 		c.Forget(n.addr) // a connection that is up is not verified again
-		_, err := c.Call(within(t), n.addr, request("x"))
+		_, err := c.Call(testContext(t), n.addr, request("x"))
 		return err
 	}
 	if err := reach(); err != nil {
 		t.Fatal(err)
 	}
 	second.issue(t, b, nil)
-	until(t, "the server has another authority", func() bool { return reach() != nil })
+	pollUntil(t, "the server has another authority", func() bool { return reach() != nil })
 	second.issue(t, a, nil)
-	until(t, "both have the other authority", func() bool { return reach() == nil })
+	pollUntil(t, "both have the other authority", func() bool { return reach() == nil })
 
 	if err := os.WriteFile(a.key, []byte("no key"), 0o600); err != nil {
 		t.Fatal(err)

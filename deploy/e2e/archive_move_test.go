@@ -96,14 +96,14 @@ func (s shell) exported(kb string) *archivedKB {
 // found alike.
 func TestArchivesMoveBetweenStores_I3(t *testing.T) {
 	testsize.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	lone := start(t, t.TempDir(), freePort(t))
 	t.Cleanup(func() { lone.stop() })
 	c := newCluster(t, clusterOptions{nodes: 1, seed: 1})
 	c.tenants(t, 1)
 	_, there := tokens(t, filepath.Join(c.dir, "key"), "single", "whole")
 	from := shell{t, lone.addr, lone.token()}
-	source := partyAt(lone.addr, lone.token())
+	source := newErasureClient(lone.addr, lone.token())
 	kbs := []string{"notes", "files"}
 	for _, kb := range kbs {
 		_, err := source.kbs.CreateKnowledgeBase(t.Context(), &v1.CreateKnowledgeBaseRequest{
@@ -168,7 +168,7 @@ func TestArchivesMoveBetweenStores_I3(t *testing.T) {
 			t.Errorf("%s: exported\n%+v\n%+v\nand there, as %s,\n%+v\n%+v",
 				moved.from, a.kb, a.docs, moved.as, b.kb, b.docs)
 		}
-		p := partyAt(moved.to.api, moved.to.token)
+		p := newErasureClient(moved.to.api, moved.to.token)
 		for _, d := range b.docs {
 			p.settled(t, moved.as, d.ID, 1)
 		}

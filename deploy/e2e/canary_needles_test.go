@@ -115,7 +115,7 @@ func unpack(data []byte, look func(plain []byte)) {
 
 // The search finds what it is for, in each form and place.
 func TestCanariesAreFoundInEveryForm(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	secret := []byte("s3cret/näme+with=odd chars")
 	c := newCanary("test", secret, false)
 	packed := func(data []byte) []byte {

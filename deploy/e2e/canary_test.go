@@ -25,13 +25,13 @@ import (
 // INV13, I2: whatever is secret, or a tenant's, is planted as a canary and then looked
 // for in all that a server leaves behind, after everything that can go wrong did.
 func TestINV13_CanariesAppearNowhere(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	for name, nodes := range map[string]int{"a lone node": 1, "three nodes with PostgreSQL": 3} {
 		t.Run(name, func(t *testing.T) {
 			if nodes > 1 {
 				testsize.Long(t)
 			}
-			a := newAviary(t, nodes)
+			a := newCanaryEnv(t, nodes)
 			content := a.use()
 			a.misuse(content)
 			a.scrape()
@@ -45,13 +45,13 @@ func TestINV13_CanariesAppearNowhere(t *testing.T) {
 	}
 }
 
-// planted are the texts of a tenant's content.
-type planted struct {
+// plantedTexts are the texts of a tenant's content.
+type plantedTexts struct {
 	text, meta, name, kb, description, query, url, heading, broken, apiKey string
 }
 
 // ok wants a call of the owner to be answered.
-func (a *aviary) ok(method, message string) answer {
+func (a *canaryEnv) ok(method, message string) answer {
 	a.t.Helper()
 	for tries, deadline := 1, time.Now().Add(time.Minute); ; tries++ {
 		n := a.nodes[len(a.owners.String())%len(a.nodes)] // any
@@ -76,9 +76,9 @@ func js(format string, args ...any) string {
 }
 
 // use does what an ordinary day does.
-func (a *aviary) use() planted {
+func (a *canaryEnv) use() plantedTexts {
 	a.t.Helper()
-	p := planted{
+	p := plantedTexts{
 		text:        a.plant("text of a document", true),
 		meta:        a.plant("metadata", true),
 		name:        a.plant("name of a document", true),
@@ -137,7 +137,7 @@ func (a *aviary) use() planted {
 }
 
 // waitForEnds waits until all documents are done or given up.
-func (a *aviary) waitForEnds(want int) {
+func (a *canaryEnv) waitForEnds(want int) {
 	a.t.Helper()
 	for deadline := time.Now().Add(90 * time.Second); ; time.Sleep(200 * time.Millisecond) { // polling another process
 		list := a.ok("DocumentService/ListDocuments", `{"parent":"knowledgeBases/vault"}`).body
@@ -151,7 +151,7 @@ func (a *aviary) waitForEnds(want int) {
 }
 
 // get searches and reads by GET.
-func (a *aviary) get(p planted) {
+func (a *canaryEnv) get(p plantedTexts) {
 	message := js(`{"knowledgeBase":"vault","query":%s}`, "query "+p.query)
 	r, err := http.NewRequestWithContext(
 		a.t.Context(),
@@ -171,7 +171,7 @@ func (a *aviary) get(p planted) {
 }
 
 // watchEvents reads the stream for a moment, by the command line.
-func (a *aviary) watchEvents() {
+func (a *canaryEnv) watchEvents() {
 	ctx, cancel := context.WithTimeout(a.t.Context(), 5*time.Second)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, binary, "watch", "vault", "--json")
@@ -181,7 +181,7 @@ func (a *aviary) watchEvents() {
 }
 
 // apiKey makes a key and uses it. Its text is in one answer, and that is taken away.
-func (a *aviary) apiKey(p planted) string {
+func (a *canaryEnv) apiKey(p plantedTexts) string {
 	a.t.Helper()
 	before := a.owners.Len()
 	body := a.ok("AccessService/CreateApiKey", js(`{"displayName":%s,"grants":[{"role":"editor"}]}`, p.name)).body
@@ -200,7 +200,7 @@ func (a *aviary) apiKey(p planted) string {
 
 // misuse does what somebody hostile or confused does, with canaries where they
 // should not be.
-func (a *aviary) misuse(p planted) {
+func (a *canaryEnv) misuse(p plantedTexts) {
 	n := a.nodes[len(a.nodes)-1]
 	search := func(token string, headers ...string) answer {
 		return a.call(n, token, "SearchService/Search", `{"knowledgeBase":"vault","query":"x"}`, headers...)
@@ -273,7 +273,7 @@ func (a *aviary) misuse(p planted) {
 }
 
 // badConfigurations starts nodes whose configuration is wrong beside its secrets.
-func (a *aviary) badConfigurations() {
+func (a *canaryEnv) badConfigurations() {
 	a.t.Helper()
 	password := a.plant("a password in a configuration that is wrong", false)
 	for name, text := range map[string]string{
@@ -307,7 +307,7 @@ func (a *aviary) badConfigurations() {
 
 // awaitSpans waits until the node that disturb kills has exported its spans so far, which would otherwise
 // be lost unchecked. Spans are exported in order, so it is enough to wait for that of a new request.
-func (a *aviary) awaitSpans() {
+func (a *canaryEnv) awaitSpans() {
 	const method = "TenantService/GetUsage"
 	since := time.Now()
 	a.call(a.nodes[len(a.nodes)-1], a.admin, method, "{}")
@@ -317,7 +317,7 @@ func (a *aviary) awaitSpans() {
 }
 
 // disturb kills parsers at their work and then a node at its.
-func (a *aviary) disturb(p planted) {
+func (a *canaryEnv) disturb(p plantedTexts) {
 	a.t.Helper()
 	for i := range 8 {
 		a.ok(
@@ -340,7 +340,7 @@ func (a *aviary) disturb(p planted) {
 }
 
 // scrape reads what each node shows to Prometheus.
-func (a *aviary) scrape() {
+func (a *canaryEnv) scrape() {
 	a.t.Helper()
 	for _, n := range a.nodes {
 		r, err := http.NewRequestWithContext(a.t.Context(), http.MethodGet, "http://"+n.metrics+"/metrics", nil)
@@ -360,7 +360,7 @@ func (a *aviary) scrape() {
 }
 
 // leave deletes everything but what a failed document leaves, and stops the nodes.
-func (a *aviary) leave() {
+func (a *canaryEnv) leave() {
 	a.t.Helper()
 	a.ok("DocumentService/DeleteDocument", `{"name":"knowledgeBases/vault/documents/data"}`)
 	a.ok("KnowledgeBaseService/CreateKnowledgeBase", `{"knowledgeBaseId":"second"}`)
@@ -378,7 +378,7 @@ func (a *aviary) leave() {
 
 // exportAudit reads the whole audit: as its owner, whose it is, and as an operator, to
 // whom it shows no content.
-func (a *aviary) exportAudit() {
+func (a *canaryEnv) exportAudit() {
 	a.t.Helper()
 	for token, args := range map[string][]string{a.admin: {"audit", "export"}, a.operator: {"audit", "export", "--tenant", "acme"}} {
 		cmd := exec.CommandContext(a.t.Context(), binary, args...)

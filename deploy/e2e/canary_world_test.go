@@ -28,9 +28,9 @@ import (
 	"granary.dev/granary/storage/pgtest"
 )
 
-// aviary is a lone node or a cluster, set up as in production (no --dev), at debug
+// canaryEnv is a lone node or a cluster, set up as in production (no --dev), at debug
 // level, with a canary wherever there is something secret.
-type aviary struct {
+type canaryEnv struct {
 	t        *testing.T
 	dir      string
 	pg       *pgtest.Server // nil: a lone node
@@ -55,20 +55,20 @@ type canaryNode struct {
 }
 
 // plant makes a random text and remembers it.
-func (a *aviary) plant(name string, content bool) string {
+func (a *canaryEnv) plant(name string, content bool) string {
 	text := "Canary" + rand.Text()
 	a.watch(name, text, content)
 	return text
 }
 
-func (a *aviary) watch(name, secret string, content bool) {
+func (a *canaryEnv) watch(name, secret string, content bool) {
 	a.canaries = append(a.canaries, newCanary(name, []byte(secret), content))
 }
 
-// newAviary starts so many nodes; one is alone, with the embedded store.
-func newAviary(t *testing.T, nodes int) *aviary {
+// newCanaryEnv starts so many nodes; one is alone, with the embedded store.
+func newCanaryEnv(t *testing.T, nodes int) *canaryEnv {
 	t.Helper()
-	a := &aviary{t: t, dir: t.TempDir()}
+	a := &canaryEnv{t: t, dir: t.TempDir()}
 	if nodes > 1 {
 		var err error
 		a.pg, err = pgtest.Start(context.WithoutCancel(t.Context()), pgtest.Options{TCP: true})
@@ -103,7 +103,7 @@ func newAviary(t *testing.T, nodes int) *aviary {
 
 // settings writes the secrets that nodes share to files, and gives the part of the
 // configuration that names them.
-func (a *aviary) settings() string {
+func (a *canaryEnv) settings() string {
 	secrets := filepath.Join(a.dir, "secrets")
 	file := func(name string) string { return filepath.Join(secrets, name) }
 	write := func(name, text string) {
@@ -166,7 +166,7 @@ func (a *aviary) settings() string {
 	return config + fmt.Sprintf("store: %q\n", a.pg.URL("postgres"))
 }
 
-func (a *aviary) newNode(i int, common, seed string) *canaryNode {
+func (a *canaryEnv) newNode(i int, common, seed string) *canaryNode {
 	n := &canaryNode{name: fmt.Sprintf("n%d", i+1), api: freePort(a.t), metrics: freePort(a.t), log: &logBuffer{}}
 	n.data, n.config = filepath.Join(a.dir, n.name), filepath.Join(a.dir, n.name+".yaml")
 	text := common + fmt.Sprintf("data: %q\nlisten: %q\nmetrics: {listen: %q}\n", n.data, n.api, n.metrics)
@@ -185,7 +185,7 @@ func (a *aviary) newNode(i int, common, seed string) *canaryNode {
 }
 
 // granary runs the command line and gives its output.
-func (a *aviary) granary(args ...string) string {
+func (a *canaryEnv) granary(args ...string) string {
 	a.t.Helper()
 	out, err := exec.Command(binary, args...).Output()
 	if err != nil {
@@ -195,7 +195,7 @@ func (a *aviary) granary(args ...string) string {
 }
 
 // run starts a node and waits until it is ready.
-func (a *aviary) run(n *canaryNode) {
+func (a *canaryEnv) run(n *canaryNode) {
 	a.t.Helper()
 	n.cmd = exec.Command(binary, "serve", "--config", n.config)
 	n.cmd.Stdout, n.cmd.Stderr, n.cmd.SysProcAttr = n.log, n.log, childAttributes()
@@ -217,7 +217,7 @@ func (a *aviary) run(n *canaryNode) {
 
 // serveWeb is the embedding server and the source of URLs. It fails now and then,
 // and its errors repeat what it was sent, as those of some do.
-func (a *aviary) serveWeb(w http.ResponseWriter, r *http.Request) {
+func (a *canaryEnv) serveWeb(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	if strings.HasSuffix(r.URL.Path, "/embeddings") {
 		var q struct{ Input []string }
@@ -258,7 +258,7 @@ func (a *aviary) serveWeb(w http.ResponseWriter, r *http.Request) {
 }
 
 // call sends a message in JSON. Answers to the owner are kept apart.
-func (a *aviary) call(n *canaryNode, token, method, message string, headers ...string) answer {
+func (a *canaryEnv) call(n *canaryNode, token, method, message string, headers ...string) answer {
 	a.t.Helper()
 	r, err := http.NewRequestWithContext(
 		a.t.Context(),
@@ -277,7 +277,7 @@ func (a *aviary) call(n *canaryNode, token, method, message string, headers ...s
 	return a.do(r, token == a.admin)
 }
 
-func (a *aviary) do(r *http.Request, owner bool) answer {
+func (a *canaryEnv) do(r *http.Request, owner bool) answer {
 	a.t.Helper()
 	res, err := (&http.Client{Timeout: 30 * time.Second}).Do(r)
 	if err != nil {
@@ -299,7 +299,7 @@ func (a *aviary) do(r *http.Request, owner bool) answer {
 }
 
 // check looks for all canaries in all there is. It tells how many bytes it read.
-func (a *aviary) check() {
+func (a *canaryEnv) check() {
 	a.t.Helper()
 	for _, n := range a.nodes {
 		log := []byte(n.log.String())
@@ -342,7 +342,7 @@ func (a *aviary) check() {
 }
 
 // checkTraces looks into what the receiver of traces got: whoever runs it is not the tenant.
-func (a *aviary) checkTraces() {
+func (a *canaryEnv) checkTraces() {
 	spans, headers := a.traces.Spans(), a.traces.Headers()
 	if len(spans) < 100 || !strings.HasPrefix(headers[0].Get("Authorization"), "Canary") {
 		a.t.Errorf("%d spans came, in %d requests: this shows little", len(spans), len(headers))
@@ -351,7 +351,7 @@ func (a *aviary) checkTraces() {
 }
 
 // checkTables reads every table of the database, as the bytes of its values.
-func (a *aviary) checkTables() {
+func (a *canaryEnv) checkTables() {
 	conn, err := pgx.Connect(a.t.Context(), a.pg.URL("postgres"))
 	if err != nil {
 		a.t.Fatal(err)

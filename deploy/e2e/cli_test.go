@@ -111,7 +111,7 @@ func newUser(t *testing.T, args ...string) user {
 
 // The command line as its users know it (A2, C1, C5, E1): the first ten minutes, against a real server.
 func TestCommandLineFromCreateToDelete(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	u := newUser(t)
 	u.wants(u.run(0, "", "kb", "create", "handbook", "--display-name", "Staff handbook").out, "handbook",
 		"Staff handbook")

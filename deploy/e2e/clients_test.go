@@ -22,7 +22,7 @@ import (
 // its README runs word for word, and its own tests pass over a real server and a bad wire.
 
 func TestThePythonClient_L2(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	packages := pythonTools(t, "clients")
 	u, w := clientUser(t)
 	home := t.TempDir()
@@ -73,7 +73,7 @@ func TestThePythonClient_L2(t *testing.T) {
 }
 
 func TestTheTypeScriptClient_L2(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	folder := filepath.Join("..", "..", "clients", "typescript")
 	packages := installed(
 		t,
@@ -177,7 +177,7 @@ func TestBothDescriptionsOfTheNpmPackageAgree(t *testing.T) {
 }
 
 func TestTheGoClient_L2(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	u, w := clientUser(t)
 	main := filepath.Join(t.TempDir(), "main.go")
 	if err := os.WriteFile(main, []byte(readmeExample(t, "../../client", "go")), 0o600); err != nil {
@@ -193,9 +193,9 @@ func TestTheGoClient_L2(t *testing.T) {
 }
 
 func TestTheGoClientBearsABadWire_L2(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	u := newUser(t)
-	w := newWire(t, u.server)
+	w := newFaultyProxy(t, u.server)
 	idle := &http.Transport{}
 	defer idle.CloseIdleConnections()
 	granary, err := goclient.New(w.url, goclient.Token(u.server.token()), goclient.HTTP(&http.Client{Transport: idle}))
@@ -296,7 +296,7 @@ func clientUser(t *testing.T) (user, []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := newWire(t, u.server)
+	w := newFaultyProxy(t, u.server)
 	return u, []string{"GRANARY_SERVER=http://" + u.server.addr, "GRANARY_TOKEN=" + u.server.token(),
 		"GRANARY_WIRE=" + w.url, "GRANARY_WIRE_CONTROL=" + w.control, "GRANARY_NAMES=" + names}
 }

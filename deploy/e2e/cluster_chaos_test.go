@@ -135,10 +135,10 @@ func (ch *chaos) round(number, faults int) {
 }
 
 // workers makes the round's knowledge bases, of equal names for all tenants, and their clients.
-func (ch *chaos) workers(ctx context.Context, l *load) (bases []*shared, workers []*worker) {
+func (ch *chaos) workers(ctx context.Context, l *load) (bases []*sharedKBState, workers []*worker) {
 	for _, tn := range ch.tenants {
 		for k := range testsize.Of(2, 1) {
-			s := &shared{base: base{tn.name, fmt.Sprintf("%s-kb-%d", l.round, k+1)}}
+			s := &sharedKBState{base: kbRef{tn.name, fmt.Sprintf("%s-kb-%d", l.round, k+1)}}
 			for n := range chaosClients {
 				w := &worker{
 					load:   l,
@@ -159,10 +159,15 @@ func (ch *chaos) workers(ctx context.Context, l *load) (bases []*shared, workers
 }
 
 // follow starts a follower of each knowledge base; end them with the returned function.
-func (ch *chaos) follow(ctx context.Context, l *load, bases []*shared, workers []*worker) (map[base]*follower, func()) {
+func (ch *chaos) follow(
+	ctx context.Context,
+	l *load,
+	bases []*sharedKBState,
+	workers []*worker,
+) (map[kbRef]*follower, func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
-	out := make(map[base]*follower)
+	out := make(map[kbRef]*follower)
 	for i, s := range bases {
 		f := &follower{base: s.base, client: workers[i*chaosClients].client, begun: l}
 		out[s.base] = f
@@ -194,7 +199,7 @@ func (ch *chaos) create(ctx context.Context, w *worker) {
 }
 
 // until repeats a keyed request at one node after another until it is answered.
-func (w *worker) until(ctx context.Context, method, id string, req, res proto.Message) (t try) {
+func (w *worker) until(ctx context.Context, method, id string, req, res proto.Message) (t attemptResult) {
 	for {
 		w.node = (w.node + 1) % len(w.client.http)
 		one, cancel := context.WithTimeout(ctx, 5*time.Second)
@@ -208,7 +213,7 @@ func (w *worker) until(ctx context.Context, method, id string, req, res proto.Me
 }
 
 // awaitService waits until each knowledge base has acknowledged a write after the faults (INV14).
-func (ch *chaos) awaitService(ctx context.Context, l *load, bases []*shared, calm int64) {
+func (ch *chaos) awaitService(ctx context.Context, l *load, bases []*sharedKBState, calm int64) {
 	for _, s := range bases {
 		d, ok := l.firstWrite(ctx, s.base, calm)
 		if !ok {
@@ -220,7 +225,7 @@ func (ch *chaos) awaitService(ctx context.Context, l *load, bases []*shared, cal
 }
 
 // settle waits until every document has ended, and reads everything from every node.
-func (ch *chaos) settle(ctx context.Context, l *load, bases []*shared, workers []*worker, calm int64) {
+func (ch *chaos) settle(ctx context.Context, l *load, bases []*sharedKBState, workers []*worker, calm int64) {
 	for i, s := range bases {
 		w := workers[i*chaosClients]
 		var open []string
@@ -264,7 +269,7 @@ func (ch *chaos) unended(ctx context.Context, w *worker) (open []string, states 
 	}
 	states = make(map[string]int)
 	for _, d := range res.GetDocuments() {
-		if !ended(d) {
+		if !isTerminal(d) {
 			open = append(open, fmt.Sprintf("%s %s attempt %d %v",
 				d.GetName(), d.GetState(), d.GetAttempts(), d.GetError()))
 			continue
@@ -276,7 +281,7 @@ func (ch *chaos) unended(ctx context.Context, w *worker) (open []string, states 
 
 func (ch *chaos) count(l *load, f findings) {
 	ch.found.add(f)
-	fates := map[fate]string{fateOK: "ok", fateRefused: "refused", fateUnknown: "unknown"}
+	fates := map[opOutcome]string{outcomeOK: "ok", outcomeRejected: "refused", outcomeUnknown: "unknown"}
 	for _, ops := range l.history.byBase() {
 		for _, o := range ops {
 			ch.ops[string(o.action)+" "+fates[o.fate]]++
@@ -345,7 +350,7 @@ func quantiles(name string, d []time.Duration) string {
 // nothing acknowledged is lost or done twice, no answer is older than the one
 // before, and all work ends.
 func TestClusterUnderProcessFaultsLosesNothing_A4_E5(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	nodes, lanes, freeze := testsize.Of(4, 3), 2, testsize.Of(8*time.Second, 5*time.Second)
 	if longForm() {
 		nodes, lanes, freeze = 5, 3, 30*time.Second

@@ -42,9 +42,9 @@ func (f *findings) add(o findings) {
 	f.wrong = append(f.wrong, o.wrong...)
 }
 
-// checkBase checks everything that clients were told of one knowledge base
+// checkKB checks everything that clients were told of one knowledge base
 // against its journal (INV4, INV5) and against the model (INV6).
-func checkBase(b base, begin kbState, ops []*op, j *journal, began time.Time) findings {
+func checkKB(b kbRef, begin kbState, ops []*op, j *journal, began time.Time) findings {
 	f := findings{histories: 1}
 	known := make(map[string]bool)
 	for _, o := range ops {
@@ -70,7 +70,7 @@ func checkBase(b base, begin kbState, ops []*op, j *journal, began time.Time) fi
 	result, info := porcupine.CheckOperationsVerbose(model(begin), operations, checkTime)
 	if result != porcupine.Ok {
 		f.wrongf("%s: the history of %d operations is %s: %s",
-			b, len(operations), result, stuck(begin, operations, info))
+			b, len(operations), result, describeNonLinearizable(begin, operations, info))
 	}
 	return f
 }
@@ -81,11 +81,11 @@ func (f *findings) checkWrite(o *op, applied []event) {
 	switch {
 	case len(applied) > 1:
 		f.wrongf("%s was applied %d times: at %d and %d", o.id, len(applied), applied[0].seq, applied[1].seq)
-	case o.fate == fateOK && len(applied) == 0:
+	case o.fate == outcomeOK && len(applied) == 0:
 		f.wrongf("%s %s was acknowledged at revision %d and is lost", o.action, o.id, o.revision)
-	case o.fate == fateOK && o.revision > 0 && o.revision != applied[0].seq:
+	case o.fate == outcomeOK && o.revision > 0 && o.revision != applied[0].seq:
 		f.wrongf("%s was acknowledged at revision %d and is at %d", o.id, o.revision, applied[0].seq)
-	case o.fate == fateRefused && !o.loose && len(applied) > 0:
+	case o.fate == outcomeRejected && !o.loose && len(applied) > 0:
 		f.wrongf("%s was refused (%s) and is applied at %d", o.id, o.reason, applied[0].seq)
 	}
 	for _, e := range applied {
@@ -93,7 +93,7 @@ func (f *findings) checkWrite(o *op, applied []event) {
 			f.wrongf("%s, a %s, is in the journal as %s", o.id, o.action, e.kind)
 		}
 	}
-	if o.fate == fateOK {
+	if o.fate == outcomeOK {
 		f.acked++
 	} else if o.loose {
 		f.unknown++
@@ -101,8 +101,8 @@ func (f *findings) checkWrite(o *op, applied []event) {
 	}
 }
 
-// stuck describes the first operations that fit nowhere.
-func stuck(begin kbState, history []porcupine.Operation, info porcupine.LinearizationInfo) string {
+// describeNonLinearizable describes the first operations that fit nowhere.
+func describeNonLinearizable(begin kbState, history []porcupine.Operation, info porcupine.LinearizationInfo) string {
 	var longest []porcupine.Operation
 	for _, partial := range info.PartialLinearizationsOperations()[0] {
 		if len(partial) > len(longest) {
@@ -131,7 +131,7 @@ func stuck(begin kbState, history []porcupine.Operation, info porcupine.Lineariz
 type span struct{ first, last int64 }
 
 // searchable folds a journal and says when each put's text was searchable.
-func searchable(b base, j *journal) (map[string][]span, error) {
+func searchable(b kbRef, j *journal) (map[string][]span, error) {
 	out := make(map[string][]span)
 	state := kb.New(b.kb)
 	wrote := make(map[string]map[int64]string) // put by document and version
@@ -170,7 +170,7 @@ func searchable(b base, j *journal) (map[string][]span, error) {
 // checkSearches wants each search to find a word exactly if the journal says
 // that its text is searchable at the revision of the answer (INV8). A hit may be
 // left out if the text ceased to be searchable before the answer came.
-func (f *findings) checkSearches(b base, ops []*op, j *journal, began time.Time) {
+func (f *findings) checkSearches(b kbRef, ops []*op, j *journal, began time.Time) {
 	spans, err := searchable(b, j)
 	if err != nil {
 		f.wrongf("%v", err)
@@ -183,7 +183,7 @@ func (f *findings) checkSearches(b base, ops []*op, j *journal, began time.Time)
 		}
 	}
 	for _, o := range ops {
-		if o.action != actSearch || o.fate != fateOK {
+		if o.action != actSearch || o.fate != outcomeOK {
 			continue
 		}
 		f.searches++
@@ -222,7 +222,12 @@ func (j *journal) at(when time.Time) int64 {
 
 // checkAll reads the journals of a load's knowledge bases and checks them.
 // Followers of some of them, if any, are checked too.
-func (c *cluster) checkAll(ctx context.Context, l *load, bases []*shared, followers map[base]*follower) findings {
+func (c *cluster) checkAll(
+	ctx context.Context,
+	l *load,
+	bases []*sharedKBState,
+	followers map[kbRef]*follower,
+) findings {
 	var total findings
 	pool, err := c.connect(ctx)
 	if err != nil {
@@ -236,7 +241,7 @@ func (c *cluster) checkAll(ctx context.Context, l *load, bases []*shared, follow
 			total.wrongf("%v", err)
 			continue
 		}
-		total.add(checkBase(s.base, s.begin, byBase[s.base], j, l.history.begin))
+		total.add(checkKB(s.base, s.begin, byBase[s.base], j, l.history.begin))
 		if f := followers[s.base]; f != nil {
 			total.wrong = append(total.wrong, f.check(ctx, j)...)
 			total.streamed += int(f.reached())

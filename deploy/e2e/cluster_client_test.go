@@ -76,8 +76,8 @@ func (l *leaks) look(mine tenant, all []tenant, what string, body []byte) {
 	}
 }
 
-// try is what became of one request to one node.
-type try struct {
+// attemptResult is what became of one request to one node.
+type attemptResult struct {
 	sent   bool // the request may have left this process
 	answer answer
 	err    error // no answer came
@@ -110,12 +110,18 @@ func (c *client) close() {
 }
 
 // send makes one request. id is its request id and, for writes, the idempotency key.
-func (c *client) send(ctx context.Context, node int, method, id string, keyed bool, req, res proto.Message) try {
+func (c *client) send(
+	ctx context.Context,
+	node int,
+	method, id string,
+	keyed bool,
+	req, res proto.Message,
+) attemptResult {
 	body, err := proto.Marshal(req)
 	if err != nil {
-		return try{err: err}
+		return attemptResult{err: err}
 	}
-	var out try
+	var out attemptResult
 	var sent atomic.Bool
 	trace := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{WroteHeaders: func() { sent.Store(true) }})
 	r, err := http.NewRequestWithContext(
@@ -125,7 +131,7 @@ func (c *client) send(ctx context.Context, node int, method, id string, keyed bo
 		bytes.NewReader(body),
 	)
 	if err != nil {
-		return try{err: err}
+		return attemptResult{err: err}
 	}
 	r.GetBody = nil // Go repeats a request with an idempotency key by itself if it can
 	r.Header.Set("Content-Type", "application/proto")
@@ -177,7 +183,7 @@ const (
 // again are the codes after which a client tries another time.
 var again = []string{"unavailable", "deadline_exceeded", "resource_exhausted", "canceled"}
 
-func (t try) verdict() verdict {
+func (t attemptResult) verdict() verdict {
 	switch {
 	case t.err != nil && !t.sent:
 		return verdictAgain
@@ -197,7 +203,7 @@ func (t try) verdict() verdict {
 }
 
 // why names the failure for the counts.
-func (t try) why() string {
+func (t attemptResult) why() string {
 	switch {
 	case t.err != nil && !t.sent:
 		return "not sent"

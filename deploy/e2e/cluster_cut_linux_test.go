@@ -13,7 +13,7 @@ import (
 // The cuts must cut, each link by itself, or the tests behind them prove nothing.
 func TestCutLinksDropAndMendedOnesCarry(t *testing.T) {
 	testsize.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	n := newNetwork(t, 3)
 	for _, host := range []string{"n1", "n2"} {
 		conn, err := listen(n, host)
@@ -29,7 +29,7 @@ func TestCutLinksDropAndMendedOnesCarry(t *testing.T) {
 		if want { // an answer that is late is not lost
 			tries = 150
 		}
-		if got := asks(n, from, to, tries); got != want {
+		if got := udpReachable(n, from, to, tries); got != want {
 			t.Errorf("%s hears from %s: %v, want %v", from, to, got, want)
 		}
 	}
@@ -76,9 +76,9 @@ func echo(conn net.PacketConn) {
 	}
 }
 
-// asks sends a datagram from one host to another and says whether the answer
+// udpReachable sends a datagram from one host to another and says whether the answer
 // comes; some, since the first may wait for the other's address.
-func asks(n *network, from, to string, tries int) bool {
+func udpReachable(n *network, from, to string, tries int) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	conn, err := n.dialer(from)(ctx, "udp", n.address(to)+":7000")

@@ -24,22 +24,28 @@ import (
 )
 
 // parties gives an operator, and a tenant, at each node.
-func (c *cluster) parties(t *testing.T, tenant string) (operators, users []party) {
+func (c *cluster) parties(t *testing.T, tenant string) (operators, users []erasureClient) {
 	t.Helper()
 	c.tenants(t, 1) // writes the key
 	operator, of := tokens(t, filepath.Join(c.dir, "key"), tenant)
 	for _, m := range c.members {
-		operators, users = append(operators, partyAt(m.api, operator)), append(users, partyAt(m.api, of[tenant]))
+		operators, users = append(
+			operators,
+			newErasureClient(m.api, operator),
+		), append(
+			users,
+			newErasureClient(m.api, of[tenant]),
+		)
 	}
 	return operators, users
 }
 
 // small makes a knowledge base of documents that are found by one word.
-func (p party) small(t *testing.T, kb string, docs ...string) {
+func (p erasureClient) small(t *testing.T, kb string, docs ...string) {
 	t.Helper()
 	p.fill(t, kb)
 	for _, id := range docs {
-		until(t, "add "+id, 30*time.Second, func(ctx context.Context) error {
+		retryUntil(t, "add "+id, 30*time.Second, func(ctx context.Context) error {
 			_, err := p.docs.CreateDocument(ctx, &v1.CreateDocumentRequest{
 				Source: &v1.CreateDocumentRequest_Text{
 					Text: "Granaries keep barley, and this is " + kb + " " + id + ".",
@@ -148,7 +154,7 @@ func (w *watchers) get(
 const watchPause = 20 * time.Millisecond
 
 // watch starts readers of some knowledge bases.
-func (c *cluster) watch(t *testing.T, token string, users []party, kbs ...string) *watchers {
+func (c *cluster) watch(t *testing.T, token string, users []erasureClient, kbs ...string) *watchers {
 	ctx, cancel := context.WithCancel(t.Context())
 	w := &watchers{t: t, cluster: c, token: token, stop: cancel}
 	for node := range c.members {
@@ -219,7 +225,7 @@ func (w *watchers) reading() error {
 // no node, and not by "not modified" either.
 func TestNothingIsFoundAfterItsDeletionByAnyNode_I3(t *testing.T) {
 	testsize.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	c := newCluster(t, clusterOptions{nodes: 3, seed: 1})
 	operators, users := c.parties(t, "acme")
 	_, of := tokens(t, filepath.Join(c.dir, "key"), "acme")
@@ -232,9 +238,9 @@ func TestNothingIsFoundAfterItsDeletionByAnyNode_I3(t *testing.T) {
 		users[0].small(t, kb, docs...)
 	}
 	w := c.watch(t, of["acme"], users, kbs...)
-	erase := func(p party, target, name string) {
+	erase := func(p erasureClient, target, name string) {
 		t.Helper()
-		until(t, "delete "+target, 30*time.Second, func(ctx context.Context) error {
+		retryUntil(t, "delete "+target, 30*time.Second, func(ctx context.Context) error {
 			err := p.erase(ctx, target)
 			if connect.CodeOf(err) == connect.CodeNotFound {
 				return nil // a try before was applied
@@ -245,7 +251,7 @@ func TestNothingIsFoundAfterItsDeletionByAnyNode_I3(t *testing.T) {
 		sleep(t.Context(), 100*time.Millisecond)
 	}
 	sleep(t.Context(), time.Second)
-	until(t, "nothing is read", time.Minute, func(context.Context) error { return w.reading() })
+	retryUntil(t, "nothing is read", time.Minute, func(context.Context) error { return w.reading() })
 	for i, d := range docs[:8] {
 		for k, kb := range kbs {
 			erase(users[(i+k)%3], "knowledgeBases/"+kb+"/documents/"+d, kb+"/"+d)
@@ -255,7 +261,7 @@ func TestNothingIsFoundAfterItsDeletionByAnyNode_I3(t *testing.T) {
 	erase(users[2], "knowledgeBases/two", "two")
 	sleep(t.Context(), 500*time.Millisecond)
 	// With time to take it back everything is there yet, and nobody may see it.
-	until(t, "delete the tenant", 30*time.Second, func(ctx context.Context) error {
+	retryUntil(t, "delete the tenant", 30*time.Second, func(ctx context.Context) error {
 		_, err := operators[0].tenants.DeleteTenant(ctx, &v1.DeleteTenantRequest{
 			Name:        "tenants/acme",
 			UndeleteFor: durationpb.New(time.Hour),
@@ -271,7 +277,7 @@ func TestNothingIsFoundAfterItsDeletionByAnyNode_I3(t *testing.T) {
 // ends it, with one receipt, and nothing is left in the store or to the next of the name.
 func TestErasureOutlivesItsOwnerKilledOnTheWay_I3(t *testing.T) {
 	testsize.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	c := newCluster(t, clusterOptions{nodes: 3, seed: 1, crash: true})
 	operators, users := c.parties(t, "acme")
 	key := users[0].receiptKey(t)
@@ -300,7 +306,7 @@ func TestErasureOutlivesItsOwnerKilledOnTheWay_I3(t *testing.T) {
 
 // eraseWithKill erases a target while each node ends itself at its nth step, the first of
 // them only; then all are healed.
-func (c *cluster) eraseWithKill(t *testing.T, n int, by []party, target, key string) (step string) {
+func (c *cluster) eraseWithKill(t *testing.T, n int, by []erasureClient, target, key string) (step string) {
 	t.Helper()
 	before, err := by[0].receipts(t.Context(), target)
 	if err != nil {
@@ -322,7 +328,7 @@ func (c *cluster) eraseWithKill(t *testing.T, n int, by []party, target, key str
 		defer close(over)
 		for deadline := time.Now().Add(5 * time.Second); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
 			for _, m := range c.members {
-				if died(m.crashAt) != "" {
+				if crashStep(m.crashAt) != "" {
 					disarmAll()
 					return
 				}
@@ -335,7 +341,7 @@ func (c *cluster) eraseWithKill(t *testing.T, n int, by []party, target, key str
 	cancel()
 	<-over
 	for _, m := range c.members {
-		if s := died(m.crashAt); s != "" {
+		if s := crashStep(m.crashAt); s != "" {
 			step = s
 			_ = m.kill() // it is dead or about to be
 		}
@@ -343,7 +349,7 @@ func (c *cluster) eraseWithKill(t *testing.T, n int, by []party, target, key str
 	if err := c.heal(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "delete again", 60*time.Second, func(ctx context.Context) error {
+	retryUntil(t, "delete again", 60*time.Second, func(ctx context.Context) error {
 		if asked == nil {
 			return nil // acknowledged
 		}
@@ -354,7 +360,7 @@ func (c *cluster) eraseWithKill(t *testing.T, n int, by []party, target, key str
 		return err
 	})
 	var got []*v1.ErasureReceipt
-	until(t, fmt.Sprintf("no receipt of %s after a kill at step %d (%s)",
+	retryUntil(t, fmt.Sprintf("no receipt of %s after a kill at step %d (%s)",
 		target, n, step), 60*time.Second, func(ctx context.Context) (err error) {
 		if got, err = by[2].receipts(ctx, target); err == nil && len(got) == len(before) {
 			err = fmt.Errorf("%d receipts", len(got))
@@ -364,12 +370,12 @@ func (c *cluster) eraseWithKill(t *testing.T, n int, by []party, target, key str
 	if len(got) != len(before)+1 {
 		t.Errorf("%d receipts of one erasure of %s", len(got)-len(before), target)
 	}
-	verified(t, key, got[len(got)-1])
+	verifyReceipt(t, key, got[len(got)-1])
 	return step
 }
 
 // nothingOf wants that the store has nothing of a target, and that whoever takes its name sees nothing.
-func (c *cluster) nothingOf(t *testing.T, target string, users []party) {
+func (c *cluster) nothingOf(t *testing.T, target string, users []erasureClient) {
 	t.Helper()
 	pool, err := c.connect(t.Context())
 	if err != nil {
@@ -400,7 +406,7 @@ func (c *cluster) nothingOf(t *testing.T, target string, users []party) {
 		)
 	}
 	for _, q := range queries {
-		until(t, q, 30*time.Second, func(ctx context.Context) error {
+		retryUntil(t, q, 30*time.Second, func(ctx context.Context) error {
 			var n int
 			err := pool.QueryRow(ctx, q).Scan(&n)
 			if err == nil && n != 0 {
@@ -410,14 +416,14 @@ func (c *cluster) nothingOf(t *testing.T, target string, users []party) {
 		})
 	}
 	for i, p := range users {
-		until(t, "the next of the name", 30*time.Second, func(ctx context.Context) error {
+		retryUntil(t, "the next of the name", 30*time.Second, func(ctx context.Context) error {
 			_, err := p.kbs.CreateKnowledgeBase(ctx, &v1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "notes"})
 			if connect.CodeOf(err) == connect.CodeAlreadyExists {
 				err = nil
 			}
 			return err
 		})
-		until(t, "search", 30*time.Second, func(ctx context.Context) error {
+		retryUntil(t, "search", 30*time.Second, func(ctx context.Context) error {
 			found, err := p.found(ctx, "notes", "barley")
 			if err == nil && len(found) > 0 {
 				t.Errorf("node %d finds %v", i+1, found)

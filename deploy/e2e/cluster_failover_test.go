@@ -71,12 +71,12 @@ type traffic struct {
 	cluster *cluster
 	owners  *ownership
 	leaks   *leaks
-	bases   []*shared
+	bases   []*sharedKBState
 	workers []*worker
 	stop    chan struct{}
 	running sync.WaitGroup
 
-	followers map[base]*follower // nil: nobody follows the events
+	followers map[kbRef]*follower // nil: nobody follows the events
 	unfollow  func()
 }
 
@@ -94,7 +94,7 @@ func startTraffic(t *testing.T, c *cluster, kbs int, think time.Duration, edit f
 	}
 	for _, tn := range ch.tenants {
 		for k := range kbs {
-			s := &shared{base: base{tn.name, fmt.Sprintf("f-kb-%d", k+1)}}
+			s := &sharedKBState{base: kbRef{tn.name, fmt.Sprintf("f-kb-%d", k+1)}}
 			w := &worker{load: tr.load, client: c.client(tn, ch.tenants, ch.leaks), shared: s, number: len(tr.workers),
 				random: rand.New(rand.NewPCG(c.seed, uint64(len(tr.workers))))}
 			edit(w)
@@ -112,7 +112,7 @@ func startTraffic(t *testing.T, c *cluster, kbs int, think time.Duration, edit f
 func (tr *traffic) follow() {
 	ctx, cancel := context.WithCancel(tr.t.Context())
 	var all sync.WaitGroup
-	tr.followers = make(map[base]*follower)
+	tr.followers = make(map[kbRef]*follower)
 	for i, s := range tr.bases {
 		f := &follower{base: s.base, client: tr.workers[i].client, begun: tr.load}
 		tr.followers[s.base] = f
@@ -146,7 +146,7 @@ func (tr *traffic) finish() {
 }
 
 // owned gives the knowledge bases of a node.
-func (tr *traffic) owned(m *member) (out []base) {
+func (tr *traffic) owned(m *member) (out []kbRef) {
 	for b, name := range tr.owners.owners() {
 		if name == m.name {
 			out = append(out, b)
@@ -156,7 +156,7 @@ func (tr *traffic) owned(m *member) (out []base) {
 }
 
 // timed are those of some knowledge bases whose clients only write.
-func (tr *traffic) timed(bases []base) (out []base) {
+func (tr *traffic) timed(bases []kbRef) (out []kbRef) {
 	for _, b := range bases {
 		for _, w := range tr.workers {
 			if w.shared.base == b && w.only == actSet {
@@ -168,7 +168,7 @@ func (tr *traffic) timed(bases []base) (out []base) {
 }
 
 // richest is the member that owns most; nil when nobody owns anything.
-func (tr *traffic) richest() (m *member, bases []base) {
+func (tr *traffic) richest() (m *member, bases []kbRef) {
 	for _, candidate := range tr.cluster.members {
 		if owned := tr.owned(candidate); len(owned) > len(bases) {
 			m, bases = candidate, owned
@@ -191,10 +191,10 @@ type window struct{ from, to int64 }
 
 // writeTimes gives how long writes took: the slowest of each of some knowledge
 // bases that was under way in a window, and all others outside of all windows.
-func (tr *traffic) writeTimes(moved map[window][]base) (slowest, calm []time.Duration) {
-	worst := make(map[window]map[base]time.Duration)
+func (tr *traffic) writeTimes(moved map[window][]kbRef) (slowest, calm []time.Duration) {
+	worst := make(map[window]map[kbRef]time.Duration)
 	for w, bases := range moved {
-		worst[w] = make(map[base]time.Duration)
+		worst[w] = make(map[kbRef]time.Duration)
 		for _, b := range bases {
 			worst[w][b] = 0
 		}
@@ -228,7 +228,7 @@ func (tr *traffic) writeTimes(moved map[window][]base) (slowest, calm []time.Dur
 // nothing acknowledged is lost.
 func TestClusterServesAKilledNodesKnowledgeBases_E5(t *testing.T) {
 	testsize.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	kills, kbs, think := 2, 4, 400*time.Millisecond
 	if longForm() {
 		kills, kbs, think = 30, 8, 50*time.Millisecond
@@ -269,7 +269,7 @@ func TestClusterServesAKilledNodesKnowledgeBases_E5(t *testing.T) {
 // that repeats only what it never sent; no request fails.
 func TestClusterRestartedInTurnFailsNoRequest_H3(t *testing.T) {
 	testsize.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	rounds, kbs, think := 1, 4, 300*time.Millisecond
 	if longForm() {
 		rounds, kbs, think = 5, 8, 50*time.Millisecond
@@ -286,7 +286,7 @@ func TestClusterRestartedInTurnFailsNoRequest_H3(t *testing.T) {
 		}
 	})
 	sleep(t.Context(), 2*time.Second)
-	moved := make(map[window][]base)
+	moved := make(map[window][]kbRef)
 	var stops []time.Duration
 	for range rounds {
 		for _, m := range c.members {
@@ -307,7 +307,7 @@ func TestClusterRestartedInTurnFailsNoRequest_H3(t *testing.T) {
 	tr.finish()
 	var failures []string
 	for _, o := range tr.history.ops {
-		if o.fate == fateUnknown {
+		if o.fate == outcomeUnknown {
 			failures = append(failures, fmt.Sprintf("%s %s failed after %d tries: %s",
 				o.action, o.id, o.tries, o.reason))
 		}
@@ -316,7 +316,7 @@ func TestClusterRestartedInTurnFailsNoRequest_H3(t *testing.T) {
 	if c.cutOff > 0 {
 		failures = append(failures, fmt.Sprintf("%d stops cut calls off", c.cutOff))
 	}
-	judge(t, stalled, failures)
+	failUnlessStalled(t, stalled, failures)
 	t.Logf("%d requests through %d restarts, %d failed", len(tr.history.ops), len(stops), failed)
 	slowest, calm := tr.writeTimes(moved)
 	t.Logf("%s (goal p99 500ms)",
@@ -359,7 +359,7 @@ func TestClusterEvictsNobodyOnABusyMachine_P7(t *testing.T) {
 	stalled, after := stalls(), c.view(t)
 	end()
 	if before != after {
-		judge(t, stalled, []string{"the members changed:\n" + before + "\n" + after})
+		failUnlessStalled(t, stalled, []string{"the members changed:\n" + before + "\n" + after})
 	} else {
 		t.Logf("false evictions 0 in %v with %d busy loops on %d processors (a timer was late by %v at most)",
 			lasts, len(loops), runtime.NumCPU(), stalled)
@@ -367,8 +367,8 @@ func TestClusterEvictsNobodyOnABusyMachine_P7(t *testing.T) {
 	tr.finish()
 }
 
-// judge fails the test, unless the machine stalled for as long as a node may be silent.
-func judge(t *testing.T, stalled time.Duration, failures []string) {
+// failUnlessStalled fails the test, unless the machine stalled for as long as a node may be silent.
+func failUnlessStalled(t *testing.T, stalled time.Duration, failures []string) {
 	t.Helper()
 	for i, f := range failures {
 		if i == 10 {

@@ -166,8 +166,8 @@ func (n *nemesis) String() string {
 // backTime is how long a node may take to serve again after a fault.
 const backTime = 30 * time.Second
 
-// back waits, most times, until the victim is ready: else the next fault meets it joining.
-func back(ctx context.Context, r *rand.Rand, m *member) error {
+// awaitRecovery waits, most times, until the victim is ready: else the next fault meets it joining.
+func awaitRecovery(ctx context.Context, r *rand.Rand, m *member) error {
 	if r.IntN(4) == 0 {
 		sleep(ctx, time.Duration(r.IntN(3000))*time.Millisecond)
 		return nil
@@ -179,8 +179,8 @@ func back(ctx context.Context, r *rand.Rand, m *member) error {
 	return nil
 }
 
-// frozen is how long a process is stopped: mostly about a lease, sometimes long.
-func frozen(r *rand.Rand, longest time.Duration) time.Duration {
+// freezeDuration is how long a process is stopped: mostly about a lease, sometimes long.
+func freezeDuration(r *rand.Rand, longest time.Duration) time.Duration {
 	d := time.Second + time.Duration(r.Int64N(int64(4*time.Second)))
 	if r.IntN(4) == 0 {
 		d = 5*time.Second + time.Duration(r.Int64N(int64(25*time.Second)))
@@ -196,7 +196,7 @@ func faultKill(ctx context.Context, r *rand.Rand, m *member) error {
 	if err := m.start(); err != nil {
 		return err
 	}
-	return back(ctx, r, m)
+	return awaitRecovery(ctx, r, m)
 }
 
 func faultStop(ctx context.Context, r *rand.Rand, m *member) error {
@@ -207,7 +207,7 @@ func faultStop(ctx context.Context, r *rand.Rand, m *member) error {
 	if err := m.start(); err != nil {
 		return err
 	}
-	return back(ctx, r, m)
+	return awaitRecovery(ctx, r, m)
 }
 
 func faultFreeze(longest time.Duration) func(context.Context, *rand.Rand, *member) error {
@@ -215,11 +215,11 @@ func faultFreeze(longest time.Duration) func(context.Context, *rand.Rand, *membe
 		if _, err := m.signal(syscall.SIGSTOP, false); err != nil {
 			return err
 		}
-		sleep(ctx, frozen(r, longest))
+		sleep(ctx, freezeDuration(r, longest))
 		if _, err := m.signal(syscall.SIGCONT, false); err != nil {
 			return err
 		}
-		return back(ctx, r, m)
+		return awaitRecovery(ctx, r, m)
 	}
 }
 
@@ -355,7 +355,7 @@ func (c *cluster) faultCut(name string, weight int, links func(*rand.Rand, *memb
 		if err := c.network.mend(cut, refused); err != nil {
 			return err
 		}
-		return back(ctx, r, m)
+		return awaitRecovery(ctx, r, m)
 	}}
 }
 

@@ -34,12 +34,12 @@ func (a action) writes() bool {
 }
 
 // outcome of an operation, as its client knows it.
-type fate uint8
+type opOutcome uint8
 
 const (
-	fateUnknown fate = iota // no answer that says what happened
-	fateOK
-	fateRefused // the knowledge base decided against it
+	outcomeUnknown opOutcome = iota // no answer that says what happened
+	outcomeOK
+	outcomeRejected // the knowledge base decided against it
 )
 
 // docState is a document as clients see it: the zero value is a document that
@@ -53,7 +53,7 @@ type docState struct {
 type op struct {
 	id     string // also its idempotency key, its request id and the value it writes
 	client int
-	base   base
+	base   kbRef
 	action action
 	doc    string
 	expect int64 // swap: the configuration version that was read
@@ -66,7 +66,7 @@ type op struct {
 	// loose: a try other than the one that was answered may still be under way.
 	loose bool
 
-	fate   fate
+	fate   opOutcome
 	reason string // of a refusal or of the last failure
 
 	revision int64 // of the answer; 0: it has none
@@ -77,11 +77,11 @@ type op struct {
 	hits     []string
 }
 
-// base names a knowledge base.
-type base struct{ tenant, kb string }
+// kbRef names a knowledge base.
+type kbRef struct{ tenant, kb string }
 
 // String gives tenant/name.
-func (b base) String() string { return b.tenant + "/" + b.kb }
+func (b kbRef) String() string { return b.tenant + "/" + b.kb }
 
 // history is what all clients did, in memory. Safe for concurrent use.
 type history struct {
@@ -102,10 +102,10 @@ func (h *history) add(o *op) {
 }
 
 // byBase gives the operations of each knowledge base.
-func (h *history) byBase() map[base][]*op {
+func (h *history) byBase() map[kbRef][]*op {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	out := make(map[base][]*op)
+	out := make(map[kbRef][]*op)
 	for _, o := range h.ops {
 		out[o.base] = append(out[o.base], o)
 	}
@@ -114,12 +114,12 @@ func (h *history) byBase() map[base][]*op {
 
 // firstWrite finds the first acknowledged write of a knowledge base that was
 // sent after a moment, and says how long after it the acknowledgement came.
-func (h *history) firstWrite(b base, since int64) (time.Duration, bool) {
+func (h *history) firstWrite(b kbRef, since int64) (time.Duration, bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	first := int64(0)
 	for i := len(h.ops) - 1; i >= 0 && h.ops[i].end > since; i-- { // they are in order of their ends, nearly
-		if o := h.ops[i]; o.base == b && o.fate == fateOK && o.action.writes() && o.last >= since {
+		if o := h.ops[i]; o.base == b && o.fate == outcomeOK && o.action.writes() && o.last >= since {
 			first = o.end
 		}
 	}
@@ -175,7 +175,7 @@ type stepInput struct {
 }
 
 type stepOutput struct {
-	fate     fate
+	fate     opOutcome
 	revision int64 // 0: not known
 	config   int64
 	state    docState
@@ -186,14 +186,14 @@ type stepOutput struct {
 // step executes one operation on the model and reports whether the knowledge
 // base could have answered so.
 func step(s kbState, in stepInput, out stepOutput) (bool, kbState) {
-	if out.fate == fateRefused {
-		return refused(s, in), s
+	if out.fate == outcomeRejected {
+		return isValidRejection(s, in), s
 	}
 	next, ok := s, true
 	switch in.action {
 	case actPut:
 		version := s.doc(in.doc).version + 1
-		ok = out.fate == fateUnknown || out.state == docState{version, in.value}
+		ok = out.fate == outcomeUnknown || out.state == docState{version, in.value}
 		next = s.with(in.doc, docState{version, in.value})
 	case actDelete:
 		ok = s.doc(in.doc) != docState{}
@@ -201,7 +201,7 @@ func step(s kbState, in stepInput, out stepOutput) (bool, kbState) {
 	case actSet, actSwap:
 		next.config, next.text = s.config+1, in.value
 		ok = (in.action == actSet || in.expect == s.config) &&
-			(out.fate == fateUnknown || out.config == next.config && out.text == next.text)
+			(out.fate == outcomeUnknown || out.config == next.config && out.text == next.text)
 	case actGet:
 		ok = out.state == s.doc(in.doc)
 	case actRead:
@@ -217,8 +217,8 @@ func step(s kbState, in stepInput, out stepOutput) (bool, kbState) {
 	return ok, next
 }
 
-// refused reports whether the refusal of a write was right.
-func refused(s kbState, in stepInput) bool {
+// isValidRejection reports whether the refusal of a write was right.
+func isValidRejection(s kbState, in stepInput) bool {
 	switch in.action {
 	case actSwap:
 		return in.expect != s.config
@@ -258,9 +258,9 @@ func operations(ops []*op, applied func(*op) int64) []porcupine.Operation {
 	for _, o := range ops {
 		switch {
 		case o.action == actSearch: // checked against the journal, at its revision
-		case o.fate == fateOK:
+		case o.fate == outcomeOK:
 			res := stepOutput{
-				fate:     fateOK,
+				fate:     outcomeOK,
 				revision: o.revision,
 				config:   o.config,
 				state:    o.state,
@@ -271,13 +271,13 @@ func operations(ops []*op, applied func(*op) int64) []porcupine.Operation {
 				res.revision = applied(o)
 			}
 			add(o, o.call, o.end, res)
-		case !o.action.writes() && o.fate == fateUnknown: // a read that saw nothing
+		case !o.action.writes() && o.fate == outcomeUnknown: // a read that saw nothing
 		default:
-			if o.fate == fateRefused {
-				add(o, o.last, o.end, stepOutput{fate: fateRefused})
+			if o.fate == outcomeRejected {
+				add(o, o.last, o.end, stepOutput{fate: outcomeRejected})
 			}
 			if at := applied(o); at > 0 {
-				add(o, o.call, math.MaxInt64, stepOutput{fate: fateUnknown, revision: at})
+				add(o, o.call, math.MaxInt64, stepOutput{fate: outcomeUnknown, revision: at})
 			}
 		}
 	}

@@ -142,7 +142,7 @@ var clientEvents = map[string]action{
 }
 
 // readJournal reads a knowledge base's rows and checks that they are gapless (INV3).
-func readJournal(ctx context.Context, pool *pgxpool.Pool, b base) (*journal, error) {
+func readJournal(ctx context.Context, pool *pgxpool.Pool, b kbRef) (*journal, error) {
 	j := &journal{applied: make(map[string][]event)}
 	unseal, err := sealedtest.Open(ctx, pool)
 	if err != nil {
@@ -299,7 +299,7 @@ func (w *ownership) compare(grain string, now ownerRow) {
 }
 
 // owes says what the store knows of unfinished work of a knowledge base.
-func (w *ownership) owes(b base) []string {
+func (w *ownership) owes(b kbRef) []string {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	var n int
@@ -315,15 +315,15 @@ func (w *ownership) owes(b base) []string {
 }
 
 // owners gives the node name of each knowledge base's last owner.
-func (w *ownership) owners() map[base]string {
+func (w *ownership) owners() map[kbRef]string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	out := make(map[base]string)
+	out := make(map[kbRef]string)
 	for grain, r := range w.last {
 		parts := strings.SplitN(grain, "/", 3)
 		if len(parts) == 3 && parts[1] == "kb" {
 			name, _, _ := strings.Cut(r.node, "#")
-			out[base{parts[0], parts[2]}] = name
+			out[kbRef{parts[0], parts[2]}] = name
 		}
 	}
 	return out

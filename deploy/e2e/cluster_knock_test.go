@@ -19,9 +19,9 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// knocker calls one node with one credential, over and over and in every way there is,
+// accessProber calls one node with one credential, over and over and in every way there is,
 // whether earlier calls are answered or not, and holds a stream open.
-type knocker struct {
+type accessProber struct {
 	node int
 	kb   string
 	gets []granaryv1connect.KnowledgeBaseServiceClient // by way
@@ -40,22 +40,24 @@ type probe struct {
 	why        string // the reason it failed for, "" if it did not
 }
 
-// ways a credential is tried.
-var ways = []string{"POST", "GET", "gRPC", "stream"}
+// accessMethods a credential is tried.
+var accessMethods = []string{"POST", "GET", "gRPC", "stream"}
 
 const (
-	probeEach = 60 * time.Millisecond // between two calls of a knocker
-	probeTime = 20 * time.Second      // a call waits as long: longer than a node is frozen
+	probeInterval = 60 * time.Millisecond // between two calls of a knocker
+	probeTimeout  = 20 * time.Second      // a call waits as long: longer than a node is frozen
 )
 
-func (c *cluster) newKnocker(node int, token, kb string, one, two http.RoundTripper) *knocker {
+func (c *cluster) newKnocker(node int, token, kb string, one, two http.RoundTripper) *accessProber {
 	base := "http://" + c.members[node].api
 	kbs := func(next http.RoundTripper, o ...connecthttp.Option) granaryv1connect.KnowledgeBaseServiceClient {
 		return granaryv1connect.NewKnowledgeBaseServiceClient(
-			connect.NewClient(connecthttp.NewTransport(&http.Client{Transport: asTenant{next, token}}, base, o...)),
+			connect.NewClient(
+				connecthttp.NewTransport(&http.Client{Transport: tenantTransport{next, token}}, base, o...),
+			),
 		)
 	}
-	return &knocker{
+	return &accessProber{
 		node: node,
 		kb:   kb,
 		gets: []granaryv1connect.KnowledgeBaseServiceClient{
@@ -64,21 +66,21 @@ func (c *cluster) newKnocker(node int, token, kb string, one, two http.RoundTrip
 			kbs(two, connecthttp.WithGRPC()),
 		},
 		see: granaryv1connect.NewEventServiceClient(
-			connect.NewClient(connecthttp.NewTransport(&http.Client{Transport: asTenant{one, token}}, base)),
+			connect.NewClient(connecthttp.NewTransport(&http.Client{Transport: tenantTransport{one, token}}, base)),
 		),
 	}
 }
 
 // run calls until stop is closed, and waits for all answers.
-func (p *knocker) run(ctx context.Context, stop <-chan struct{}) {
+func (p *accessProber) run(ctx context.Context, stop <-chan struct{}) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var calls, stream sync.WaitGroup
-	stream.Go(func() { p.hold(ctx) })
-	tick := time.NewTicker(pace(probeEach))
+	stream.Go(func() { p.holdStream(ctx) })
+	tick := time.NewTicker(pace(probeInterval))
 	defer tick.Stop()
 	for i := p.node; ; i++ {
-		calls.Go(func() { p.call(ctx, i%len(ways)) })
+		calls.Go(func() { p.call(ctx, i%len(accessMethods)) })
 		select {
 		case <-tick.C:
 			continue
@@ -91,10 +93,10 @@ func (p *knocker) run(ctx context.Context, stop <-chan struct{}) {
 	}
 }
 
-func (p *knocker) call(ctx context.Context, way int) {
-	ctx, cancel := context.WithTimeout(ctx, probeTime)
+func (p *accessProber) call(ctx context.Context, way int) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	c := probe{begin: time.Now(), way: ways[way]}
+	c := probe{begin: time.Now(), way: accessMethods[way]}
 	var err error
 	if way < len(p.gets) {
 		_, err = p.gets[way].GetKnowledgeBase(ctx, &v1.GetKnowledgeBaseRequest{Name: "knowledgeBases/" + p.kb})
@@ -112,8 +114,8 @@ func (p *knocker) call(ctx context.Context, way int) {
 	p.calls = append(p.calls, c)
 }
 
-// hold keeps one stream open until it is refused for good.
-func (p *knocker) hold(ctx context.Context) {
+// holdStream keeps one stream open until it is refused for good.
+func (p *accessProber) holdStream(ctx context.Context) {
 	token := ""
 	for ctx.Err() == nil {
 		s, err := p.see.WatchEvents(ctx, &v1.WatchEventsRequest{
@@ -132,7 +134,7 @@ func (p *knocker) hold(ctx context.Context) {
 			}
 			_ = s.Close()
 		}
-		if final(reasonOf(err)) {
+		if isDefinitive(reasonOf(err)) {
 			p.mu.Lock()
 			p.ended = time.Now()
 			p.mu.Unlock()
@@ -142,7 +144,7 @@ func (p *knocker) hold(ctx context.Context) {
 	}
 }
 
-func (p *knocker) show(e *v1.Event) {
+func (p *accessProber) show(e *v1.Event) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if at := e.GetTime().AsTime(); e != nil && at.After(p.shown) {
@@ -150,8 +152,8 @@ func (p *knocker) show(e *v1.Event) {
 	}
 }
 
-// final tells the answers of who knows from those of trouble.
-func final(why string) bool {
+// isDefinitive tells the answers of who knows from those of trouble.
+func isDefinitive(why string) bool {
 	switch why {
 	case "UNAUTHENTICATED", "PERMISSION_DENIED", "TENANT_SUSPENDED", "TENANT_DELETED":
 		return true
@@ -159,16 +161,16 @@ func final(why string) bool {
 	return false
 }
 
-// stranger tells that no call has gone through yet.
-func (p *knocker) stranger() bool {
+// neverAccepted tells that no call has gone through yet.
+func (p *accessProber) neverAccepted() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return !slices.ContainsFunc(p.calls, func(c probe) bool { return c.why == "" })
 }
 
-// refused tells whether the credential is refused on the node in
+// rejectedEverywhere tells whether the credential is refused on the node in
 // every way, and the open stream has ended.
-func (p *knocker) refused(why string, since time.Time) bool {
+func (p *accessProber) rejectedEverywhere(why string, since time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	seen := make(map[string]bool)
@@ -177,11 +179,11 @@ func (p *knocker) refused(why string, since time.Time) bool {
 			seen[c.way] = true
 		}
 	}
-	return len(seen) == len(ways) && !p.ended.IsZero()
+	return len(seen) == len(accessMethods) && !p.ended.IsZero()
 }
 
 // check tells how long after what was taken a call began that still went through.
-func (p *knocker) check(t *testing.T, what string, at time.Time) (longest, shown, stream time.Duration) {
+func (p *accessProber) check(t *testing.T, what string, at time.Time) (longest, shown, stream time.Duration) {
 	t.Helper()
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -210,7 +212,7 @@ func (p *knocker) check(t *testing.T, what string, at time.Time) (longest, shown
 }
 
 // last tells how the last call of each way ended.
-func (p *knocker) last() string {
+func (p *accessProber) last() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	last := make(map[string]string)

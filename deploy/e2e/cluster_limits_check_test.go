@@ -28,10 +28,10 @@ type question struct {
 
 // questions are a sample of what a stranger may try. The whole matrix is tried in calm,
 // in cmd/internal/node.
-func (l *limited) questions() []*question {
+func (l *limitsEnv) questions() []*question {
 	l.t.Helper()
 	other := l.client(1)
-	theirs := baseName(1, 0)
+	theirs := kbName(1, 0)
 	other.insist(l.t, "DocumentService/CreateDocument", "theirs", &v1.CreateDocumentRequest{
 		Spec:   &v1.DocumentSpec{KnowledgeBase: theirs, DocumentId: "theirs"},
 		Source: &v1.CreateDocumentRequest_Text{Text: other.tenant.marker},
@@ -54,9 +54,9 @@ func (l *limited) questions() []*question {
 	id := strings.TrimPrefix(key.GetApiKey().GetName(), "apiKeys/")
 	swapped := id[1:] + id[:1]
 	base := func(method string, message func(string) proto.Message) *question {
-		return &question{method: method, message: message, theirs: theirs, nobodys: baseName(9, 0)}
+		return &question{method: method, message: message, theirs: theirs, nobodys: kbName(9, 0)}
 	}
-	mine := "knowledgeBases/" + baseName(0, 0) + "/documents/"
+	mine := "knowledgeBases/" + kbName(0, 0) + "/documents/"
 	return []*question{
 		base("KnowledgeBaseService/GetKnowledgeBase", func(n string) proto.Message {
 			return &v1.GetKnowledgeBaseRequest{Name: "knowledgeBases/" + n}
@@ -137,8 +137,8 @@ func (q *question) ask(ctx context.Context, c *client, node int, name string) (s
 		a.status, len(a.body), a.code, a.reason, strings.ReplaceAll(a.message, name, "NAME"), t.err), true
 }
 
-// strangers asks for what is another tenant's, all the time.
-func (l *limited) strangers(ctx context.Context, all []*question) {
+// checkOtherTenants asks for what is another tenant's, all the time.
+func (l *limitsEnv) checkOtherTenants(ctx context.Context, all []*question) {
 	c := l.client(0)
 	for n := 0; !l.over(); n++ {
 		q := all[n%len(all)]
@@ -153,7 +153,7 @@ func (l *limited) strangers(ctx context.Context, all []*question) {
 }
 
 // owner is the node that has a tenant's grain.
-func (l *limited) owner(who int) *member {
+func (l *limitsEnv) owner(who int) *member {
 	l.t.Helper()
 	pool, err := l.cluster.connect(l.t.Context())
 	if err != nil {
@@ -176,12 +176,12 @@ func (l *limited) owner(who int) *member {
 }
 
 // after is the member behind another.
-func (l *limited) after(m *member, n int) *member {
+func (l *limitsEnv) after(m *member, n int) *member {
 	return l.cluster.members[(m.index+n)%len(l.cluster.members)]
 }
 
 // faults does one harm after another.
-func (l *limited) faults() {
+func (l *limitsEnv) faults() {
 	ctx := l.t.Context()
 	do := func(what string, err error) {
 		l.t.Helper()
@@ -226,7 +226,7 @@ func (l *limited) faults() {
 }
 
 // settle waits until no place is in use any more, as all nodes say.
-func (l *limited) settle() {
+func (l *limitsEnv) settle() {
 	l.t.Helper()
 	l.model.hurry.Store(true)
 	for i := range l.tenants[:2] {
@@ -246,18 +246,18 @@ func (l *limited) settle() {
 }
 
 // ended reports whether all documents of a tenant have ended.
-func (l *limited) ended(c *client, who int) bool {
-	for k := range limitBases {
+func (l *limitsEnv) ended(c *client, who int) bool {
+	for k := range limitKBs {
 		res := &v1.ListDocumentsResponse{}
 		c.insist(
 			l.t,
 			"DocumentService/ListDocuments",
 			"",
-			&v1.ListDocumentsRequest{Parent: baseName(who, k), PageSize: 1000},
+			&v1.ListDocumentsRequest{Parent: kbName(who, k), PageSize: 1000},
 			res,
 		)
 		for _, d := range res.GetDocuments() {
-			if !ended(d) {
+			if !isTerminal(d) {
 				return false
 			}
 		}
@@ -266,7 +266,7 @@ func (l *limited) ended(c *client, who int) bool {
 }
 
 // check compares what was counted with the limits, and has everything counted anew.
-func (l *limited) check(all []*question) {
+func (l *limitsEnv) check(all []*question) {
 	t := l.t
 	t.Helper()
 	for _, w := range append(append(l.wrong, l.leaks.found...), l.model.violated...) {
@@ -312,7 +312,7 @@ func (l *limited) check(all []*question) {
 }
 
 // stillThere wants that nothing was taken from the tenant whose things a stranger named.
-func (l *limited) stillThere(all []*question) {
+func (l *limitsEnv) stillThere(all []*question) {
 	other := l.client(1)
 	for _, q := range all {
 		if get := strings.Contains(
@@ -326,7 +326,7 @@ func (l *limited) stillThere(all []*question) {
 }
 
 // raise gives the last tenant calls enough for the recount.
-func (l *limited) raise() {
+func (l *limitsEnv) raise() {
 	operator := l.cluster.client(tenant{token: l.operator}, nil, l.leaks)
 	defer operator.close()
 	operator.insist(l.t, "TenantAdminService/UpdateTenant", "", &v1.UpdateTenantRequest{Name: l.tenants[2].name,
@@ -334,7 +334,7 @@ func (l *limited) raise() {
 }
 
 // recount is what an admin does who wants to know whether the counters are right.
-func (l *limited) recount(who int) {
+func (l *limitsEnv) recount(who int) {
 	l.t.Helper()
 	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(500 * time.Millisecond) {
 		out, err := l.granary(l.t.Context(), who, who, "", "usage", "--recount", "--json")

@@ -121,8 +121,8 @@ func (m *slowModel) judge(whose string) {
 	}
 }
 
-// limited is a cluster whose tenants have limits, its load, and what is counted.
-type limited struct {
+// limitsEnv is a cluster whose tenants have limits, its load, and what is counted.
+type limitsEnv struct {
 	t        *testing.T
 	cluster  *cluster
 	model    *slowModel
@@ -143,7 +143,7 @@ type limited struct {
 const (
 	limitRuns  = 3
 	limitCalls = 320
-	limitBases = 4 // knowledge bases of each tenant
+	limitKBs   = 4 // knowledge bases of each tenant
 )
 
 // B1, B4, E5: uploads, deletions, cancellations and imports go on while nodes are
@@ -152,12 +152,12 @@ const (
 // ones; and afterwards all places are free and no counter has drifted.
 func TestClusterKeepsLimitsAndDoorsUnderFaults_B1_B4_E5(t *testing.T) {
 	testsize.Long(t)
-	sideBySide(t)
-	l := newLimited(t)
+	runInParallel(t)
+	l := newLimitsEnv(t)
 	archive, questions := l.archive(), l.questions()
 	for _, q := range questions {
 		c := l.client(0)
-		until(t, q.method+" in calm", time.Minute, func(ctx context.Context) error {
+		retryUntil(t, q.method+" in calm", time.Minute, func(ctx context.Context) error {
 			if q.want, _ = q.ask(ctx, c, 0, q.nobodys); q.want == "" {
 				return errors.New("no answer")
 			}
@@ -166,14 +166,14 @@ func TestClusterKeepsLimitsAndDoorsUnderFaults_B1_B4_E5(t *testing.T) {
 	}
 	l.began = time.Now()
 	for i := range l.tenants[:2] {
-		for k := range limitBases {
+		for k := range limitKBs {
 			l.run(func(ctx context.Context) { l.work(ctx, i, k) })
 		}
 		l.run(func(ctx context.Context) { l.imports(ctx, i, archive) })
 		l.run(func(ctx context.Context) { l.watchUsage(ctx, i) })
 	}
 	l.run(l.calls)
-	l.run(func(ctx context.Context) { l.strangers(ctx, questions) })
+	l.run(func(ctx context.Context) { l.checkOtherTenants(ctx, questions) })
 	l.faults()
 	close(l.stop)
 	l.load.Wait()
@@ -184,12 +184,19 @@ func TestClusterKeepsLimitsAndDoorsUnderFaults_B1_B4_E5(t *testing.T) {
 	l.check(questions)
 }
 
-func newLimited(t *testing.T) *limited {
+func newLimitsEnv(t *testing.T) *limitsEnv {
 	t.Helper()
 	model := newSlowModel(t, limitRuns)
 	c := newCluster(t, clusterOptions{nodes: 3, seed: seedOf(t), config: model.config()})
-	l := &limited{t: t, cluster: c, model: model, leaks: &leaks{}, tenants: c.tenants(t, 3), stop: make(chan struct{}),
-		done: map[string]int{}}
+	l := &limitsEnv{
+		t:       t,
+		cluster: c,
+		model:   model,
+		leaks:   &leaks{},
+		tenants: c.tenants(t, 3),
+		stop:    make(chan struct{}),
+		done:    map[string]int{},
+	}
 	authority, err := auth.Open(filepath.Join(c.dir, "key"))
 	if err != nil {
 		t.Fatal(err)
@@ -214,12 +221,12 @@ func newLimited(t *testing.T) *limited {
 			&v1.CreateTenantResponse{},
 		)
 		client := l.client(i)
-		for k := range limitBases {
+		for k := range limitKBs {
 			client.insist(
 				t,
 				"KnowledgeBaseService/CreateKnowledgeBase",
 				fmt.Sprint("create", k),
-				&v1.CreateKnowledgeBaseRequest{KnowledgeBaseId: baseName(i, k)},
+				&v1.CreateKnowledgeBaseRequest{KnowledgeBaseId: kbName(i, k)},
 				&v1.CreateKnowledgeBaseResponse{},
 			)
 		}
@@ -227,17 +234,17 @@ func newLimited(t *testing.T) *limited {
 	return l
 }
 
-// baseName is a tenant's own: no other has a knowledge base of the name.
-func baseName(tenant, k int) string { return fmt.Sprintf("base-%d-%d", tenant, k) }
+// kbName is a tenant's own: no other has a knowledge base of the name.
+func kbName(tenant, k int) string { return fmt.Sprintf("base-%d-%d", tenant, k) }
 
-func (l *limited) client(i int) *client {
+func (l *limitsEnv) client(i int) *client {
 	c := l.cluster.client(l.tenants[i], l.tenants, l.leaks)
 	l.t.Cleanup(c.close)
 	return c
 }
 
 // run does something beside the faults until they are over.
-func (l *limited) run(f func(ctx context.Context)) {
+func (l *limitsEnv) run(f func(ctx context.Context)) {
 	ctx, cancel := context.WithCancel(l.t.Context())
 	l.load.Go(func() {
 		defer cancel()
@@ -245,7 +252,7 @@ func (l *limited) run(f func(ctx context.Context)) {
 	})
 }
 
-func (l *limited) over() bool {
+func (l *limitsEnv) over() bool {
 	select {
 	case <-l.stop:
 		return true
@@ -254,13 +261,13 @@ func (l *limited) over() bool {
 	}
 }
 
-func (l *limited) count(what string) {
+func (l *limitsEnv) count(what string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.done[what]++
 }
 
-func (l *limited) finds(format string, args ...any) {
+func (l *limitsEnv) finds(format string, args ...any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.wrong = append(l.wrong, fmt.Sprintf(format, args...)); len(l.wrong) > 10 {
@@ -269,14 +276,14 @@ func (l *limited) finds(format string, args ...any) {
 }
 
 // work adds, changes, cancels, processes anew and deletes documents of a knowledge base.
-func (l *limited) work(ctx context.Context, who, k int) {
-	c, r, kb := l.client(who), rand.New(rand.NewPCG(l.cluster.seed, uint64(10*who+k))), baseName(who, k)
+func (l *limitsEnv) work(ctx context.Context, who, k int) {
+	c, r, kb := l.client(who), rand.New(rand.NewPCG(l.cluster.seed, uint64(10*who+k))), kbName(who, k)
 	for n := 0; !l.over(); n++ {
 		id := fmt.Sprintf("d%d", r.IntN(12))
 		name := "knowledgeBases/" + kb + "/documents/" + id
 		one, cancel := context.WithTimeout(ctx, 4*time.Second)
 		key, node := fmt.Sprint(kb, "-", n), r.IntN(3)
-		var t try
+		var t attemptResult
 		what := "add"
 		switch r.IntN(10) {
 		case 0:
@@ -335,16 +342,16 @@ var verdictNames = map[verdict]string{
 }
 
 // archive exports a knowledge base with some documents.
-func (l *limited) archive() string {
+func (l *limitsEnv) archive() string {
 	l.t.Helper()
 	c := l.client(0)
 	for i := range 3 {
 		c.insist(l.t, "DocumentService/CreateDocument", fmt.Sprint("seed", i), &v1.CreateDocumentRequest{
-			Spec:   &v1.DocumentSpec{KnowledgeBase: baseName(0, 0)},
+			Spec:   &v1.DocumentSpec{KnowledgeBase: kbName(0, 0)},
 			Source: &v1.CreateDocumentRequest_Text{Text: fmt.Sprintf("What everybody may import, part %d.", i)},
 		}, &v1.CreateDocumentResponse{})
 	}
-	out, err := l.granary(l.t.Context(), 0, 0, "", "kb", "export", baseName(0, 0))
+	out, err := l.granary(l.t.Context(), 0, 0, "", "kb", "export", kbName(0, 0))
 	if err != nil {
 		l.t.Fatal(err)
 	}
@@ -352,7 +359,7 @@ func (l *limited) archive() string {
 }
 
 // granary runs the command line as a tenant's admin.
-func (l *limited) granary(ctx context.Context, who, node int, input string, args ...string) ([]byte, error) {
+func (l *limitsEnv) granary(ctx context.Context, who, node int, input string, args ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, binary, append(args, "--server", "http://"+l.cluster.members[node].api)...)
 	cmd.Env = append(os.Environ(), "GRANARY_TOKEN="+l.tenants[who].token)
 	cmd.Stdin = strings.NewReader(input)
@@ -365,7 +372,7 @@ func (l *limited) granary(ctx context.Context, who, node int, input string, args
 }
 
 // imports makes knowledge bases of the archive, and deletes every second one.
-func (l *limited) imports(ctx context.Context, who int, archive string) {
+func (l *limitsEnv) imports(ctx context.Context, who int, archive string) {
 	for n := 0; !l.over(); n++ {
 		name, node := fmt.Sprintf("import-%d-%d", who, n), n%3
 		one, cancel := context.WithTimeout(ctx, 10*time.Second)
@@ -381,7 +388,7 @@ func (l *limited) imports(ctx context.Context, who int, archive string) {
 }
 
 // watchUsage wants that what nodes were granted is never more than the limit.
-func (l *limited) watchUsage(ctx context.Context, who int) {
+func (l *limitsEnv) watchUsage(ctx context.Context, who int) {
 	c := l.client(who)
 	for n := 0; !l.over(); n++ {
 		one, cancel := context.WithTimeout(ctx, 4*time.Second)
@@ -409,7 +416,7 @@ func quotaOf(u *v1.Usage, metric string) *v1.Quota {
 
 // calls calls for the last tenant until the faults are over and its limit is used up,
 // and counts.
-func (l *limited) calls(ctx context.Context) {
+func (l *limitsEnv) calls(ctx context.Context) {
 	c := l.client(2)
 	for n := 0; !l.over() || l.refused == 0 && l.served <= 2*limitCalls; n++ {
 		one, cancel := context.WithTimeout(ctx, 4*time.Second)
@@ -419,7 +426,7 @@ func (l *limited) calls(ctx context.Context) {
 			"KnowledgeBaseService/GetKnowledgeBase",
 			"call",
 			false,
-			&v1.GetKnowledgeBaseRequest{Name: "knowledgeBases/" + baseName(2, 0)},
+			&v1.GetKnowledgeBaseRequest{Name: "knowledgeBases/" + kbName(2, 0)},
 			&v1.GetKnowledgeBaseResponse{},
 		)
 		cancel()

@@ -24,10 +24,10 @@ const (
 	opTime    = 20 * time.Second // how long a client goes on with one operation
 )
 
-// shared is what the clients of a knowledge base tell each other: what one was
+// sharedKBState is what the clients of a knowledge base tell each other: what one was
 // told, all the others must see from then on.
-type shared struct {
-	base  base
+type sharedKBState struct {
+	base  kbRef
 	begin kbState // how it was created
 
 	mu       sync.Mutex
@@ -37,11 +37,11 @@ type shared struct {
 	puts     []*op // the latest that were acknowledged
 }
 
-func (s *shared) learn(o *op) {
+func (s *sharedKBState) learn(o *op) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.revision, s.config = max(s.revision, o.revision), max(s.config, o.config)
-	if o.action == actPut && o.fate == fateOK {
+	if o.action == actPut && o.fate == outcomeOK {
 		s.puts = append(s.puts, o)
 		if len(s.puts) > 32 {
 			s.puts = s.puts[1:]
@@ -70,7 +70,7 @@ func (l *load) breaks(format string, args ...any) {
 	l.broken = append(l.broken, fmt.Sprintf(format, args...))
 }
 
-func (l *load) note(t try) {
+func (l *load) note(t attemptResult) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.whys[t.why()]++
@@ -78,7 +78,7 @@ func (l *load) note(t try) {
 
 // firstWrite waits for the first acknowledged write of a knowledge base that
 // was sent after a moment, and says how long after it that was.
-func (l *load) firstWrite(ctx context.Context, b base, since int64) (time.Duration, bool) {
+func (l *load) firstWrite(ctx context.Context, b kbRef, since int64) (time.Duration, bool) {
 	for {
 		if d, ok := l.history.firstWrite(b, since); ok {
 			return d, true
@@ -94,7 +94,7 @@ func (l *load) firstWrite(ctx context.Context, b base, since int64) (time.Durati
 type worker struct {
 	load   *load
 	client *client
-	shared *shared
+	shared *sharedKBState
 	number int
 	random *rand.Rand
 	count  int
@@ -191,7 +191,7 @@ func (w *worker) perform(ctx context.Context, o *op) {
 	}
 	o.end = w.load.history.now()
 	w.load.history.add(o)
-	if o.fate == fateOK {
+	if o.fate == outcomeOK {
 		w.shared.learn(o)
 	}
 }
@@ -215,7 +215,7 @@ func (w *worker) attempt(ctx context.Context, o *op) bool {
 	w.load.note(t)
 	switch t.verdict() {
 	case verdictOK:
-		o.fate = fateOK
+		o.fate = outcomeOK
 		w.read(o, res)
 		return true
 	case verdictRefused:
@@ -240,16 +240,16 @@ var refusals = map[action]string{
 	actGet:    "DOCUMENT_NOT_FOUND",
 }
 
-func (w *worker) refused(o *op, t try) {
+func (w *worker) refused(o *op, t attemptResult) {
 	o.reason = t.answer.reason
 	if o.reason != refusals[o.action] {
 		w.load.breaks("%s %s: %s", o.action, o.id, t.answer)
-		o.fate, o.loose = fateUnknown, true
+		o.fate, o.loose = outcomeUnknown, true
 		return
 	}
-	o.fate = fateRefused
+	o.fate = outcomeRejected
 	if o.action == actGet {
-		o.fate = fateOK // it saw that there is none
+		o.fate = outcomeOK // it saw that there is none
 	}
 }
 

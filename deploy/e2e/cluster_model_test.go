@@ -11,7 +11,7 @@ import (
 
 // The checker must see each kind of wrong answer, or the chaos tests prove nothing.
 func TestCheckerSeesEachWrongAnswer(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	begin := kbState{revision: 2, config: 1}
 	put := func(id string, call, end, revision, version int64) *op {
 		return &op{
@@ -20,13 +20,13 @@ func TestCheckerSeesEachWrongAnswer(t *testing.T) {
 			doc:      "a",
 			call:     call,
 			end:      end,
-			fate:     fateOK,
+			fate:     outcomeOK,
 			revision: revision,
 			state:    docState{version, id},
 		}
 	}
 	get := func(call, end int64, d docState) *op {
-		return &op{id: "g", action: actGet, doc: "a", call: call, end: end, fate: fateOK, state: d}
+		return &op{id: "g", action: actGet, doc: "a", call: call, end: end, fate: outcomeOK, state: d}
 	}
 	read := func(call, end, revision, config int64, text string) *op {
 		return &op{
@@ -34,7 +34,7 @@ func TestCheckerSeesEachWrongAnswer(t *testing.T) {
 			action:   actRead,
 			call:     call,
 			end:      end,
-			fate:     fateOK,
+			fate:     outcomeOK,
 			revision: revision,
 			config:   config,
 			text:     text,
@@ -46,7 +46,7 @@ func TestCheckerSeesEachWrongAnswer(t *testing.T) {
 			action:   actSwap,
 			call:     call,
 			end:      end,
-			fate:     fateOK,
+			fate:     outcomeOK,
 			expect:   expect,
 			revision: revision,
 			config:   expect + 1,
@@ -54,18 +54,18 @@ func TestCheckerSeesEachWrongAnswer(t *testing.T) {
 		}
 	}
 	lost := func(o *op) *op {
-		o.fate, o.state, o.revision, o.config = fateUnknown, docState{}, 0, 0
+		o.fate, o.state, o.revision, o.config = outcomeUnknown, docState{}, 0, 0
 		return o
 	}
 	refuse := func(o *op, last int64) *op {
-		o.fate, o.last, o.state, o.revision = fateRefused, last, docState{}, 0
+		o.fate, o.last, o.state, o.revision = outcomeRejected, last, docState{}, 0
 		return o
 	}
 	del := func(call, end int64) *op {
-		return &op{id: "d", action: actDelete, doc: "a", call: call, end: end, fate: fateOK}
+		return &op{id: "d", action: actDelete, doc: "a", call: call, end: end, fate: outcomeOK}
 	}
 	list := func(call, end, revision int64, docs map[string]docState) *op {
-		return &op{id: "l", action: actList, call: call, end: end, fate: fateOK, revision: revision, docs: docs}
+		return &op{id: "l", action: actList, call: call, end: end, fate: outcomeOK, revision: revision, docs: docs}
 	}
 	for name, c := range map[string]struct {
 		ops     []*op

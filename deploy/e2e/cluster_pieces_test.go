@@ -11,7 +11,7 @@ import (
 // A2, A4, E5; INV1–INV10, INV13, INV14: the same, when the network falls apart in every way it can.
 func TestClusterInPiecesLosesNothing_A4_E5(t *testing.T) {
 	testsize.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	nodes, lanes := 3, 2
 	if longForm() {
 		nodes, lanes = 4, 3

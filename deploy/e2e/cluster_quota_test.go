@@ -21,7 +21,7 @@ import (
 // exactly one, exactly one wins, while a node is killed; a recount finds no drift.
 func TestOneOfManyUploadsTakesTheLastRoom_B4_C2(t *testing.T) {
 	testsize.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	c := newCluster(t, clusterOptions{nodes: 3, seed: 1})
 	who := c.tenants(t, 2)
 	authority, err := auth.Open(filepath.Join(c.dir, "key"))

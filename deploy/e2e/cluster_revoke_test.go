@@ -28,9 +28,9 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// hardship is trouble in which something is taken from callers. The owner of their tenants is the
+// revocationScenario is trouble in which something is taken from callers. The owner of their tenants is the
 // second node, and the commands go to the first.
-type hardship struct {
+type revocationScenario struct {
 	name   string
 	freeze int           // this node stands still meanwhile; 0: none
 	awake  time.Duration // it is woken so long after the last acknowledgement
@@ -43,10 +43,10 @@ type hardship struct {
 // after that second is shown on no open stream.
 func TestClusterTakesAccessWithinASecond_B1_E5(t *testing.T) {
 	testsize.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	c := newCluster(t, clusterOptions{nodes: 3, seed: 1})
 	r := newRevocations(t, c)
-	for i, h := range []hardship{
+	for i, h := range []revocationScenario{
 		{name: "in calm"},
 		{name: "another node stands still for a moment", freeze: 3, awake: 1200 * time.Millisecond},
 		{name: "another node stands still for long", freeze: 3, awake: 5 * time.Second},
@@ -97,13 +97,13 @@ func (c *cluster) authority(t *testing.T) *auth.Authority {
 	return a
 }
 
-// taking is a credential and how it is taken.
-type taking struct {
+// revocation is a credential and how it is taken.
+type revocation struct {
 	what, tenant, token string
-	why                 string // what its holder is told then
-	take                func(ctx context.Context) error
+	wantReason          string // what its holder is told then
+	revoke              func(ctx context.Context) error
 	at                  time.Time // when that was acknowledged
-	knockers            []*knocker
+	probers             []*accessProber
 }
 
 func (r *revocations) token(t *testing.T, tenant, subject string, roles ...string) string {
@@ -115,9 +115,9 @@ func (r *revocations) token(t *testing.T, tenant, subject string, roles ...strin
 	return token.Reveal()
 }
 
-// at sends a request to a node until it is answered. A try that got no answer may have been
+// callNode sends a request to a node until it is answered. A try that got no answer may have been
 // applied, so changes have a key; the text of an API key is in no second answer.
-func (r *revocations) at(ctx context.Context, node int, token, method string, req, res proto.Message) error {
+func (r *revocations) callNode(ctx context.Context, node int, token, method string, req, res proto.Message) error {
 	c := r.cluster.client(tenant{token: token}, nil, &leaks{})
 	defer c.close()
 	id, keyed := rand.Text(), !strings.Contains(method, "/Get") && method != "AccessService/CreateApiKey"
@@ -144,7 +144,7 @@ func (r *revocations) key(
 ) (id, secret string) {
 	t.Helper()
 	made := &v1.CreateApiKeyResponse{}
-	if err := r.at(
+	if err := r.callNode(
 		ctx,
 		0,
 		admin,
@@ -161,21 +161,21 @@ func (r *revocations) key(
 const keyLife = 4 * time.Second
 
 // expiring is a key that ends by itself.
-func (r *revocations) expiring(ctx context.Context, t *testing.T, tenant string, life time.Duration) *taking {
+func (r *revocations) expiring(ctx context.Context, t *testing.T, tenant string, life time.Duration) *revocation {
 	t.Helper()
 	end := time.Now().Add(life)
 	_, secret := r.key(ctx, t, r.token(t, tenant, "ada", caller.RoleAdmin), timestamppb.New(end))
-	return &taking{what: "a key expires", tenant: tenant, token: secret, why: "UNAUTHENTICATED", at: end}
+	return &revocation{what: "a key expires", tenant: tenant, token: secret, wantReason: "UNAUTHENTICATED", at: end}
 }
 
-// takings makes three tenants with a knowledge base each, and the credentials.
-func (r *revocations) takings(ctx context.Context, t *testing.T, round int) []*taking {
+// createCredentials makes three tenants with a knowledge base each, and the credentials.
+func (r *revocations) createCredentials(ctx context.Context, t *testing.T, round int) []*revocation {
 	t.Helper()
 	stays, stops, goes := fmt.Sprintf("stays-%d", round), fmt.Sprintf("stops-%d", round), fmt.Sprintf("goes-%d", round)
 	admins := make(map[string]string)
 	for _, name := range []string{stays, stops, goes} {
 		admins[name] = r.token(t, name, "ada", caller.RoleAdmin)
-		if err := r.at(
+		if err := r.callNode(
 			ctx,
 			0,
 			admins[name],
@@ -187,7 +187,7 @@ func (r *revocations) takings(ctx context.Context, t *testing.T, round int) []*t
 		}
 		r.moveTo(ctx, t, name, 1)
 	}
-	if err := r.at(
+	if err := r.callNode(
 		ctx,
 		0,
 		admins[stays],
@@ -201,7 +201,7 @@ func (r *revocations) takings(ctx context.Context, t *testing.T, round int) []*t
 	revoked, secret := r.key(ctx, t, admins[stays], nil)
 	_, other := r.key(ctx, t, admins[stops], nil)
 	ask := func(token, method string, req, res proto.Message) func(context.Context) error {
-		return func(ctx context.Context) error { return r.at(ctx, 0, token, method, req, res) }
+		return func(ctx context.Context) error { return r.callNode(ctx, 0, token, method, req, res) }
 	}
 	suspend := sync.OnceValue(func() error {
 		return ask(
@@ -213,13 +213,13 @@ func (r *revocations) takings(ctx context.Context, t *testing.T, round int) []*t
 			ctx,
 		)
 	})
-	return []*taking{
+	return []*revocation{
 		{
-			what:   "a key is revoked",
-			tenant: stays,
-			token:  secret,
-			why:    "UNAUTHENTICATED",
-			take: ask(
+			what:       "a key is revoked",
+			tenant:     stays,
+			token:      secret,
+			wantReason: "UNAUTHENTICATED",
+			revoke: ask(
 				admins[stays],
 				"AccessService/RevokeApiKey",
 				&v1.RevokeApiKeyRequest{Name: revoked},
@@ -228,11 +228,11 @@ func (r *revocations) takings(ctx context.Context, t *testing.T, round int) []*t
 		},
 		r.expiring(ctx, t, stays, keyLife),
 		{
-			what:   "a role is taken",
-			tenant: stays,
-			token:  r.token(t, stays, "bob"),
-			why:    "PERMISSION_DENIED",
-			take: ask(
+			what:       "a role is taken",
+			tenant:     stays,
+			token:      r.token(t, stays, "bob"),
+			wantReason: "PERMISSION_DENIED",
+			revoke: ask(
 				admins[stays],
 				"AccessService/RemoveRoleBinding",
 				&v1.RemoveRoleBindingRequest{Subject: "bob"},
@@ -240,25 +240,25 @@ func (r *revocations) takings(ctx context.Context, t *testing.T, round int) []*t
 			),
 		},
 		{
-			what:   "a tenant is suspended, token",
-			tenant: stops,
-			token:  admins[stops],
-			why:    "TENANT_SUSPENDED",
-			take:   func(context.Context) error { return suspend() },
+			what:       "a tenant is suspended, token",
+			tenant:     stops,
+			token:      admins[stops],
+			wantReason: "TENANT_SUSPENDED",
+			revoke:     func(context.Context) error { return suspend() },
 		},
 		{
-			what:   "a tenant is suspended, key",
-			tenant: stops,
-			token:  other,
-			why:    "TENANT_SUSPENDED",
-			take:   func(context.Context) error { return suspend() },
+			what:       "a tenant is suspended, key",
+			tenant:     stops,
+			token:      other,
+			wantReason: "TENANT_SUSPENDED",
+			revoke:     func(context.Context) error { return suspend() },
 		},
 		{
-			what:   "a tenant is deleted",
-			tenant: goes,
-			token:  admins[goes],
-			why:    "TENANT_DELETED",
-			take: ask(
+			what:       "a tenant is deleted",
+			tenant:     goes,
+			token:      admins[goes],
+			wantReason: "TENANT_DELETED",
+			revoke: ask(
 				r.operator,
 				"TenantAdminService/DeleteTenant",
 				&v1.DeleteTenantRequest{Name: goes},
@@ -301,7 +301,7 @@ func (r *revocations) moveTo(ctx context.Context, t *testing.T, tenant string, n
 	}
 	token := r.token(t, tenant, "ada", caller.RoleAdmin)
 	for elsewhere := 1; elsewhere > 0; sleep(ctx, 50*time.Millisecond) {
-		err := r.at(
+		err := r.callNode(
 			ctx,
 			0,
 			token,
@@ -319,30 +319,30 @@ func (r *revocations) moveTo(ctx context.Context, t *testing.T, tenant string, n
 	}
 }
 
-func (r *revocations) run(t *testing.T, round int, h hardship) {
+func (r *revocations) run(t *testing.T, round int, h revocationScenario) {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	taken := r.takings(ctx, t, round)
+	taken := r.createCredentials(ctx, t, round)
 	stop := make(chan struct{})
 	var running sync.WaitGroup
-	knock := func(k *taking) {
+	knock := func(k *revocation) {
 		for n := range r.cluster.members {
 			p := r.cluster.newKnocker(n, k.token, "box", r.one[n], r.two[n])
-			k.knockers = append(k.knockers, p)
+			k.probers = append(k.probers, p)
 			running.Go(func() { p.run(ctx, stop) })
 		}
 	}
 	running.Go(func() { r.write(ctx, taken[0].tenant, stop) })
 	end := sync.OnceFunc(func() { close(stop); running.Wait() })
 	defer end()
-	r.introduce(ctx, t, taken, knock)
+	r.awaitAccepted(ctx, t, taken, knock)
 	if h.freeze > 0 {
 		if _, err := r.cluster.members[h.freeze-1].signal(syscall.SIGSTOP, false); err != nil {
 			t.Fatal(err)
 		}
 		defer func() { _, _ = r.cluster.members[h.freeze-1].signal(syscall.SIGCONT, false) }()
 	}
-	r.takeAll(ctx, t, taken)
+	r.revokeAll(ctx, t, taken)
 	if h.kill {
 		if err := r.cluster.members[1].kill(); err != nil {
 			t.Fatal(err)
@@ -370,20 +370,20 @@ func (r *revocations) run(t *testing.T, round int, h hardship) {
 	}
 }
 
-// introduce has all knock until each is known on every node. A key that ends before that
+// awaitAccepted has all knock until each is known on every node. A key that ends before that
 // shows nothing, and one that lives longer takes its place.
-func (r *revocations) introduce(ctx context.Context, t *testing.T, taken []*taking, knock func(*taking)) {
+func (r *revocations) awaitAccepted(ctx context.Context, t *testing.T, taken []*revocation, knock func(*revocation)) {
 	t.Helper()
 	for _, k := range taken {
 		knock(k)
 	}
 	sleep(ctx, 1500*time.Millisecond) // in every way
 	for i, k := range taken {
-		for life := keyLife; slices.ContainsFunc(k.knockers, (*knocker).stranger); sleep(ctx, 20*time.Millisecond) {
+		for life := keyLife; slices.ContainsFunc(k.probers, (*accessProber).neverAccepted); sleep(ctx, 20*time.Millisecond) {
 			if ctx.Err() != nil {
 				t.Fatalf("%s: not every node lets a call through before", k.what)
 			}
-			if k.take == nil && time.Now().After(k.at) {
+			if k.revoke == nil && time.Now().After(k.at) {
 				life *= 2
 				k = r.expiring(ctx, t, k.tenant, life)
 				knock(k)
@@ -393,16 +393,16 @@ func (r *revocations) introduce(ctx context.Context, t *testing.T, taken []*taki
 	}
 }
 
-// takeAll takes everything at once.
-func (r *revocations) takeAll(ctx context.Context, t *testing.T, taken []*taking) {
+// revokeAll takes everything at once.
+func (r *revocations) revokeAll(ctx context.Context, t *testing.T, taken []*revocation) {
 	t.Helper()
 	var acks sync.WaitGroup
 	for _, k := range taken {
-		if k.take == nil {
+		if k.revoke == nil {
 			continue
 		}
 		acks.Go(func() {
-			if err := k.take(ctx); err != nil {
+			if err := k.revoke(ctx); err != nil {
 				t.Errorf("%s: %v", k.what, err)
 			}
 			k.at = time.Now()
@@ -421,22 +421,29 @@ func (r *revocations) write(ctx context.Context, tenant string, stop <-chan stru
 		select {
 		case <-stop:
 			return
-		case <-time.After(pace(probeEach)):
+		case <-time.After(pace(probeInterval)):
 		}
-		_ = r.at(ctx, 0, token.Reveal(), "KnowledgeBaseService/UpdateKnowledgeBase", &v1.UpdateKnowledgeBaseRequest{
-			KnowledgeBase: &v1.KnowledgeBase{Name: "knowledgeBases/box", Description: fmt.Sprint(i)},
-			UpdateMask:    &fieldmaskpb.FieldMask{Paths: []string{"description"}}}, &v1.UpdateKnowledgeBaseResponse{})
+		_ = r.callNode(
+			ctx,
+			0,
+			token.Reveal(),
+			"KnowledgeBaseService/UpdateKnowledgeBase",
+			&v1.UpdateKnowledgeBaseRequest{
+				KnowledgeBase: &v1.KnowledgeBase{Name: "knowledgeBases/box", Description: fmt.Sprint(i)},
+				UpdateMask:    &fieldmaskpb.FieldMask{Paths: []string{"description"}}},
+			&v1.UpdateKnowledgeBaseResponse{},
+		)
 	}
 }
 
 // await waits until everything is refused on all nodes in all ways.
-func (r *revocations) await(ctx context.Context, t *testing.T, taken []*taking) {
+func (r *revocations) await(ctx context.Context, t *testing.T, taken []*revocation) {
 	t.Helper()
 	for deadline := time.Now().Add(40 * time.Second); ; sleep(ctx, 50*time.Millisecond) {
 		var open []string
 		for _, k := range taken {
-			for _, p := range k.knockers {
-				if !p.refused(k.why, k.at) {
+			for _, p := range k.probers {
+				if !p.rejectedEverywhere(k.wantReason, k.at) {
 					open = append(open, fmt.Sprintf("%s, node %d: last %s", k.what, p.node+1, p.last()))
 				}
 			}
@@ -451,10 +458,10 @@ func (r *revocations) await(ctx context.Context, t *testing.T, taken []*taking) 
 	}
 }
 
-func (r *revocations) report(t *testing.T, k *taking) {
+func (r *revocations) report(t *testing.T, k *revocation) {
 	t.Helper()
 	var text []string
-	for _, p := range k.knockers {
+	for _, p := range k.probers {
 		longest, shown, stream := p.check(t, k.what, k.at)
 		text = append(text, fmt.Sprintf("node %d: last call %d ms, last event %d ms, stream ended %d ms", p.node+1,
 			longest.Milliseconds(), shown.Milliseconds(), stream.Milliseconds()))

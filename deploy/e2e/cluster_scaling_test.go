@@ -21,9 +21,9 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// planned asks a node how many nodes should own knowledge bases, of which four have been there
+// scalingPlan asks a node how many nodes should own knowledge bases, of which four have been there
 // for an hour.
-func planned(ctx context.Context, c granaryv1connect.ClusterServiceClient) (*v1.ScalingDecision, error) {
+func scalingPlan(ctx context.Context, c granaryv1connect.ClusterServiceClient) (*v1.ScalingDecision, error) {
 	processing := v1.ScalingGroup_SCALING_GROUP_PROCESSING
 	r, err := c.GetScalingPlan(ctx, &v1.GetScalingPlanRequest{Sizes: []*v1.ScalingSize{{
 		Group:        processing,
@@ -42,7 +42,7 @@ func planned(ctx context.Context, c granaryv1connect.ClusterServiceClient) (*v1.
 // stopped, as granary-autoscaler and Kubernetes do it, and no request fails.
 func TestClusterShrinksByItsPlanWithoutAFailedRequest_G1_G3(t *testing.T) {
 	testsize.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	c := newCluster(t, clusterOptions{nodes: 4, seed: seedOf(t), config: behindBalancer})
 	stalls := watchStalls(t)
 	front := newBalancer(c)
@@ -59,8 +59,8 @@ func TestClusterShrinksByItsPlanWithoutAFailedRequest_G1_G3(t *testing.T) {
 		},
 		"http://"+c.members[0].api,
 	)))
-	until(t, "the plan has three nodes", 2*time.Minute, func(ctx context.Context) error {
-		d, err := planned(ctx, operator)
+	retryUntil(t, "the plan has three nodes", 2*time.Minute, func(ctx context.Context) error {
+		d, err := scalingPlan(ctx, operator)
 		if err != nil || d.GetTargetInstances() != 3 {
 			sleep(ctx, time.Second) // nodes tell something new four times a minute
 			return fmt.Errorf("%v, %w", d, err)
@@ -68,11 +68,11 @@ func TestClusterShrinksByItsPlanWithoutAFailedRequest_G1_G3(t *testing.T) {
 		return nil
 	})
 	last := c.members[3]
-	until(t, "it is drained", time.Minute, func(ctx context.Context) error {
+	retryUntil(t, "it is drained", time.Minute, func(ctx context.Context) error {
 		_, err := operator.DrainNode(ctx, &v1.DrainNodeRequest{Name: last.name})
 		return err
 	})
-	until(t, "it has left", time.Minute, func(ctx context.Context) error {
+	retryUntil(t, "it has left", time.Minute, func(ctx context.Context) error {
 		r, err := operator.ListNodes(ctx, &v1.ListNodesRequest{})
 		for _, n := range r.GetNodes() {
 			if n.GetName() == "nodes/"+last.name && n.GetState() == v1.NodeState_NODE_STATE_LEFT {
@@ -89,11 +89,11 @@ func TestClusterShrinksByItsPlanWithoutAFailedRequest_G1_G3(t *testing.T) {
 	tr.finish()
 	var failures []string
 	for _, o := range tr.history.ops {
-		if o.fate == fateUnknown {
+		if o.fate == outcomeUnknown {
 			failures = append(failures, fmt.Sprintf("%s %s failed after %d tries: %s",
 				o.action, o.id, o.tries, o.reason))
 		}
 	}
 	t.Logf("%d requests, %d failed", len(tr.history.ops), len(failures))
-	judge(t, stalled, failures)
+	failUnlessStalled(t, stalled, failures)
 }

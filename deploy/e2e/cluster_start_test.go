@@ -13,7 +13,7 @@ import (
 // H3: a node that is told to stop while it waits for its database, or for its
 // place among the members, has done nothing wrong.
 func TestNodeToldToStopBeforeItIsReadyEndsInOrder_H3(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	log := &logBuffer{}
 	cmd := exec.Command(
 		binary,

@@ -23,7 +23,7 @@ import (
 // follower follows the events of a knowledge base through every fault: when a
 // stream ends or falls silent it resumes at the next node.
 type follower struct {
-	base    base
+	base    kbRef
 	client  *client
 	begun   *load
 	streams int
@@ -51,7 +51,7 @@ func (f *follower) stream(ctx context.Context, node int) {
 	defer cancel()
 	dog := time.AfterFunc(silence, cancel)
 	defer dog.Stop()
-	hc := &http.Client{Transport: asTenant{f.client.http[node].Transport, f.client.tenant.token}}
+	hc := &http.Client{Transport: tenantTransport{f.client.http[node].Transport, f.client.tenant.token}}
 	events := granaryv1connect.NewEventServiceClient(
 		connect.NewClient(connecthttp.NewTransport(hc, "http://"+f.client.cluster.members[node].api)),
 	)
@@ -125,14 +125,14 @@ func (f *follower) check(ctx context.Context, j *journal) (wrong []string) {
 	return wrong
 }
 
-// asTenant adds the tenant's token.
-type asTenant struct {
+// tenantTransport adds the tenant's token.
+type tenantTransport struct {
 	next  http.RoundTripper
 	token string
 }
 
 // RoundTrip implements http.RoundTripper.
-func (a asTenant) RoundTrip(r *http.Request) (*http.Response, error) {
+func (a tenantTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	r.Header.Set("Authorization", "Bearer "+a.token)
 	return a.next.RoundTrip(r)

@@ -51,7 +51,7 @@ func memoryGroup(t *testing.T, limit int64) string {
 
 // H1: in a small container on a large machine, the server and its parsers share what there is.
 func TestAServerKeepsWithinTheMemoryOfItsContainer_H1(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	group, metrics := memoryGroup(t, 1<<30), freePort(t)
 	s := startBy(
 		t,
@@ -76,7 +76,7 @@ func TestAServerKeepsWithinTheMemoryOfItsContainer_H1(t *testing.T) {
 			t.Errorf("the metrics do not say %q", line)
 		}
 	}
-	until(t, "not one parser", 30*time.Second, func(context.Context) error { // the log comes through a pipe
+	retryUntil(t, "not one parser", 30*time.Second, func(context.Context) error { // the log comes through a pipe
 		if log := s.log.String(); !strings.Contains(log, "parsers=1 ") {
 			return errors.New(log)
 		}

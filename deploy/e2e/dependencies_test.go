@@ -25,8 +25,8 @@ import (
 	"granary.dev/granary/storage/redistest"
 )
 
-// outside is a service that the server uses, and that ends and comes back.
-type outside struct {
+// externalService is a service that the server uses, and that ends and comes back.
+type externalService struct {
 	name string
 	stop func()
 	back func()
@@ -98,7 +98,7 @@ func vectorOf(text string) []float32 {
 }
 
 // startServices starts a Qdrant, a Redis and an embedding service, and says how a server uses them.
-func startServices(t *testing.T) (config string, all []outside, e *embedder) {
+func startServices(t *testing.T) (config string, all []externalService, e *embedder) {
 	t.Helper()
 	e = &embedder{addr: freePort(t)}
 	e.start(t)
@@ -131,7 +131,7 @@ redis: {addresses: ["%s"], password_file: %q}
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return config, []outside{
+	return config, []externalService{
 		{"embedding service", e.stop, func() { e.start(t) }},
 		{"Qdrant", vectors.Stop, vectors.Start},
 		{"Redis", func() {
@@ -144,8 +144,8 @@ redis: {addresses: ["%s"], password_file: %q}
 	}, e
 }
 
-// addedAndAsked is what people do in a knowledge base while services come and go.
-type addedAndAsked struct {
+// outageWorkload is what people do in a knowledge base while services come and go.
+type outageWorkload struct {
 	t  *testing.T
 	c  clients
 	kb string
@@ -160,14 +160,14 @@ type addedAndAsked struct {
 	longestOf string
 }
 
-func (a *addedAndAsked) text(i int) string {
+func (a *outageWorkload) text(i int) string {
 	return fmt.Sprintf("Sack w%dx of the barley harvest lies in silo s%dx beside the river.", i, i*7)
 }
 
-func (a *addedAndAsked) name(i int) string { return fmt.Sprintf("%s/documents/sack%d", a.kb, i) }
+func (a *outageWorkload) name(i int) string { return fmt.Sprintf("%s/documents/sack%d", a.kb, i) }
 
 // add adds documents until ctx ends. Each has to be found by its words soon.
-func (a *addedAndAsked) add(ctx context.Context) {
+func (a *outageWorkload) add(ctx context.Context) {
 	for i := 0; ctx.Err() == nil; i++ {
 		time.Sleep(50 * time.Millisecond)
 		id := fmt.Sprintf("sack%d", i)
@@ -198,7 +198,7 @@ func (a *addedAndAsked) add(ctx context.Context) {
 }
 
 // drop deletes a document. It is gone at some moment between the call and its answer.
-func (a *addedAndAsked) drop(i int) {
+func (a *outageWorkload) drop(i int) {
 	a.mu.Lock()
 	a.doomed[i] = true
 	a.mu.Unlock()
@@ -211,7 +211,7 @@ func (a *addedAndAsked) drop(i int) {
 	a.deleted[i] = true
 }
 
-func (a *addedAndAsked) search(mode granaryv1.SearchMode, i int) *granaryv1.SearchResponse {
+func (a *outageWorkload) search(mode granaryv1.SearchMode, i int) *granaryv1.SearchResponse {
 	begin := time.Now()
 	res, err := a.c.search.Search(a.t.Context(), &granaryv1.SearchRequest{
 		KnowledgeBase: a.kb,
@@ -232,7 +232,7 @@ func (a *addedAndAsked) search(mode granaryv1.SearchMode, i int) *granaryv1.Sear
 	return res
 }
 
-func (a *addedAndAsked) shows(res *granaryv1.SearchResponse, i int) bool {
+func (a *outageWorkload) shows(res *granaryv1.SearchResponse, i int) bool {
 	for _, h := range res.GetHits() {
 		if h.GetDocument() == a.name(i) {
 			return true
@@ -241,12 +241,12 @@ func (a *addedAndAsked) shows(res *granaryv1.SearchResponse, i int) bool {
 	return false
 }
 
-func (a *addedAndAsked) finds(mode granaryv1.SearchMode, i int) bool {
+func (a *outageWorkload) finds(mode granaryv1.SearchMode, i int) bool {
 	return a.shows(a.search(mode, i), i)
 }
 
 // ask asks for documents until ctx ends, and checks each answer.
-func (a *addedAndAsked) ask(ctx context.Context, r *rand.Rand) {
+func (a *outageWorkload) ask(ctx context.Context, r *rand.Rand) {
 	modes := []granaryv1.SearchMode{
 		granaryv1.SearchMode_SEARCH_MODE_HYBRID,
 		granaryv1.SearchMode_SEARCH_MODE_KEYWORD,
@@ -286,7 +286,7 @@ func (a *addedAndAsked) ask(ctx context.Context, r *rand.Rand) {
 // while people add, delete and ask. All that was acknowledged is there, each answer is right,
 // weaker ones say so, and everything goes on by itself. The long form does so 20 times each.
 func TestServicesThatComeAndGoCostNoAnswer_E3_E4(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	rounds := testsize.Of(2, 1)
 	if longForm() {
 		rounds = 20
@@ -296,7 +296,7 @@ func TestServicesThatComeAndGoCostNoAnswer_E3_E4(t *testing.T) {
 	config, services, embedder := startServices(t)
 	s := start(t, t.TempDir(), freePort(t), "--config", config)
 	defer s.kill()
-	a := &addedAndAsked{t: t, c: s.clients(), kb: "knowledgeBases/sacks",
+	a := &outageWorkload{t: t, c: s.clients(), kb: "knowledgeBases/sacks",
 		doomed: make(map[int]bool), deleted: make(map[int]bool), asked: make(map[string]int)}
 	if _, err := a.c.kbs.CreateKnowledgeBase(
 		t.Context(),
@@ -333,7 +333,7 @@ func TestServicesThatComeAndGoCostNoAnswer_E3_E4(t *testing.T) {
 }
 
 // checkAll wants that all documents get ready, and are found by meaning.
-func (a *addedAndAsked) checkAll() {
+func (a *outageWorkload) checkAll() {
 	a.t.Helper()
 	docs := a.c.awaitAll(a.t, a.kb, 3*time.Minute)
 	if want := a.added - len(a.deleted); len(docs) != want {

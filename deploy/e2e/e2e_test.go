@@ -291,7 +291,7 @@ func pendingWork(t *testing.T, data string) int {
 // A4, E5, INV4, INV5, INV8, INV10: kill −9 at random moments of an ingest loses nothing
 // acknowledged, doubles nothing, strands nothing.
 func TestKilledServerFinishesEveryDocumentByItself(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	kills := testsize.Of(10, 4)
 	count := 10 * kills
 	if longForm() {
@@ -414,7 +414,7 @@ func checkChunks(t *testing.T, c clients, d *granaryv1.Document) {
 // A second process is refused the folder, with a clear error, and the first
 // stops within the time a rolling restart needs.
 func TestSecondProcessIsRefusedAndStopIsQuick(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	data := t.TempDir()
 	s := start(t, data, freePort(t))
 	out, err := exec.Command(binary, "serve", "--dev", "--data", data, "--listen", freePort(t)).CombinedOutput()

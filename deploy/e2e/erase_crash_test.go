@@ -21,8 +21,8 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// crashing is a lone node that ends itself when it is told to.
-type crashing struct {
+// crashEnv is a lone node that ends itself when it is told to.
+type crashEnv struct {
 	t         *testing.T
 	data, api string
 	arm       string // file
@@ -30,13 +30,13 @@ type crashing struct {
 	cmd       *exec.Cmd
 	ended     chan struct{}
 	log       *logBuffer
-	operator  party
-	dev, acme party
+	operator  erasureClient
+	dev, acme erasureClient
 }
 
-func newCrashing(t *testing.T) *crashing {
+func newCrashEnv(t *testing.T) *crashEnv {
 	t.Helper()
-	c := &crashing{t: t, data: t.TempDir(), api: freePort(t), log: &logBuffer{}}
+	c := &crashEnv{t: t, data: t.TempDir(), api: freePort(t), log: &logBuffer{}}
 	c.arm = filepath.Join(c.data, "crash")
 	c.start()
 	t.Cleanup(func() {
@@ -44,13 +44,22 @@ func newCrashing(t *testing.T) *crashing {
 		<-c.ended
 	})
 	operator, of := tokens(t, filepath.Join(c.data, "dev-key"), "dev", "acme")
-	c.operator, c.dev, c.acme = partyAt(c.api, operator), partyAt(c.api, of["dev"]), partyAt(c.api, of["acme"])
+	c.operator, c.dev, c.acme = newErasureClient(
+		c.api,
+		operator,
+	), newErasureClient(
+		c.api,
+		of["dev"],
+	), newErasureClient(
+		c.api,
+		of["acme"],
+	)
 	c.key = c.dev.receiptKey(t)
 	return c
 }
 
 // start runs the process and waits until it is ready.
-func (c *crashing) start() {
+func (c *crashEnv) start() {
 	c.t.Helper()
 	path, err := crashBinary()
 	if err != nil {
@@ -67,7 +76,7 @@ func (c *crashing) start() {
 		_ = cmd.Wait()
 		close(ended)
 	}(c.cmd, c.ended)
-	until(c.t, "not ready", 30*time.Second, func(ctx context.Context) error {
+	retryUntil(c.t, "not ready", 30*time.Second, func(ctx context.Context) error {
 		r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+c.api+"/ready", nil)
 		if err != nil {
 			return err
@@ -86,7 +95,7 @@ func (c *crashing) start() {
 
 // crashAt erases a target with the process ending itself at the nth step, and has the next
 // one finish it; step is "" when the erasure was over before.
-func (c *crashing) crashAt(n int, by party, target string) (step string) {
+func (c *crashEnv) crashAt(n int, by erasureClient, target string) (step string) {
 	c.t.Helper()
 	before, err := c.reader(target).receipts(c.t.Context(), target)
 	if err != nil {
@@ -108,7 +117,7 @@ func (c *crashing) crashAt(n int, by party, target string) (step string) {
 	}()
 	select {
 	case <-c.ended:
-		step = died(c.arm)
+		step = crashStep(c.arm)
 		disarm(c.arm)
 		cancel()
 		<-over
@@ -117,7 +126,7 @@ func (c *crashing) crashAt(n int, by party, target string) (step string) {
 		// The receipt is there; what follows it, as the end of the journal does, may take a crash too.
 		select {
 		case <-c.ended:
-			step = died(c.arm)
+			step = crashStep(c.arm)
 			disarm(c.arm)
 			c.start()
 		case <-time.After(300 * time.Millisecond):
@@ -126,14 +135,14 @@ func (c *crashing) crashAt(n int, by party, target string) (step string) {
 			case <-c.ended:
 			case <-time.After(200 * time.Millisecond):
 			}
-			if step = died(c.arm); step != "" { // it was about to, and its end may take longer
+			if step = crashStep(c.arm); step != "" { // it was about to, and its end may take longer
 				<-c.ended
 				c.start()
 			}
 		}
 	}
 	if asked != nil { // not acknowledged: who asked says it again
-		until(c.t, "delete again", 30*time.Second, func(ctx context.Context) error {
+		retryUntil(c.t, "delete again", 30*time.Second, func(ctx context.Context) error {
 			err := by.erase(ctx, target)
 			if code := connect.CodeOf(err); code == connect.CodeNotFound || code == connect.CodeFailedPrecondition {
 				return nil
@@ -142,7 +151,7 @@ func (c *crashing) crashAt(n int, by party, target string) (step string) {
 		})
 	}
 	var got []*v1.ErasureReceipt
-	until(c.t, fmt.Sprintf("no receipt after the crash at step %d (%s)",
+	retryUntil(c.t, fmt.Sprintf("no receipt after the crash at step %d (%s)",
 		n, step), 40*time.Second, func(ctx context.Context) (err error) {
 		if got, err = c.reader(target).receipts(ctx, target); err == nil && len(got) == len(before) {
 			err = fmt.Errorf("%d receipts", len(got))
@@ -152,12 +161,12 @@ func (c *crashing) crashAt(n int, by party, target string) (step string) {
 	if len(got) != len(before)+1 {
 		c.t.Errorf("%d receipts of one erasure of %s", len(got)-len(before), target)
 	}
-	verified(c.t, c.key, got[len(got)-1])
+	verifyReceipt(c.t, c.key, got[len(got)-1])
 	return step
 }
 
 // reader is who may read the receipt of a target.
-func (c *crashing) reader(target string) party {
+func (c *crashEnv) reader(target string) erasureClient {
 	if strings.HasPrefix(target, "tenants/") {
 		return c.operator
 	}
@@ -165,7 +174,7 @@ func (c *crashing) reader(target string) party {
 }
 
 // count asks the database behind the server's back.
-func (c *crashing) count(query string, args ...any) (n int) {
+func (c *crashEnv) count(query string, args ...any) (n int) {
 	c.t.Helper()
 	db, err := sql.Open("sqlite", "file:"+filepath.Join(c.data, "granary.db")+"?mode=ro&_pragma=busy_timeout(5000)")
 	if err != nil {
@@ -179,7 +188,7 @@ func (c *crashing) count(query string, args ...any) (n int) {
 }
 
 // files counts the sources that are files.
-func (c *crashing) files() (n int) {
+func (c *crashEnv) files() (n int) {
 	for _, dir := range []string{"blobs", "tmp"} {
 		_ = filepath.WalkDir(filepath.Join(c.data, dir), func(_ string, d fs.DirEntry, err error) error {
 			if err == nil && !d.IsDir() {
@@ -193,7 +202,7 @@ func (c *crashing) files() (n int) {
 
 // rows counts what the store has, by where it is. A query's arguments are the tenant and
 // the id of a knowledge base.
-func (c *crashing) rows(queries map[string]string, tenant, kb string) map[string]int {
+func (c *crashEnv) rows(queries map[string]string, tenant, kb string) map[string]int {
 	out := map[string]int{"files": c.files()}
 	for name, query := range queries {
 		out[name] = c.count(query, tenant, kb)
@@ -203,7 +212,7 @@ func (c *crashing) rows(queries map[string]string, tenant, kb string) map[string
 
 // wantRows waits until the store has no more than it should: what follows a receipt, as the
 // end of a wake-up row does, takes a moment.
-func (c *crashing) wantRows(what string, queries map[string]string, tenant, kb string, want map[string]int) {
+func (c *crashEnv) wantRows(what string, queries map[string]string, tenant, kb string, want map[string]int) {
 	c.t.Helper()
 	var wrong string
 	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(50 * time.Millisecond) {
@@ -267,15 +276,15 @@ const mostSteps = 80
 // name sees nothing.
 func TestEraseOutlivesAKillAtEachStep_I3(t *testing.T) {
 	testsize.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	if _, err := crashBinary(); err != nil {
 		t.Fatal(err)
 	}
-	for name, erase := range map[string]func(*testing.T, *crashing, int) string{
+	for name, erase := range map[string]func(*testing.T, *crashEnv, int) string{
 		"document": eraseDocument, "knowledge base": eraseKnowledgeBase, "tenant": eraseTenant} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c, killed := newCrashing(t), steps{}
+			c, killed := newCrashEnv(t), steps{}
 			for n := 1; ; n++ {
 				step := erase(t, c, n)
 				if t.Failed() {
@@ -296,7 +305,7 @@ func TestEraseOutlivesAKillAtEachStep_I3(t *testing.T) {
 	}
 }
 
-func eraseDocument(t *testing.T, c *crashing, n int) string {
+func eraseDocument(t *testing.T, c *crashEnv, n int) string {
 	left := only("blobs", "chunks", "attempts", "vectors", "wake-ups", "index parts")
 	if n == 1 {
 		c.dev.fill(t, "notes", "stays")
@@ -317,7 +326,7 @@ func eraseDocument(t *testing.T, c *crashing, n int) string {
 	return step
 }
 
-func eraseKnowledgeBase(t *testing.T, c *crashing, n int) string {
+func eraseKnowledgeBase(t *testing.T, c *crashEnv, n int) string {
 	c.dev.fill(t, "notes", "one", "two")
 	step := c.crashAt(n, c.dev, "knowledgeBases/notes")
 	if got, err := c.dev.found(t.Context(), "notes", "barley"); connect.CodeOf(err) != connect.CodeNotFound {
@@ -329,7 +338,7 @@ func eraseKnowledgeBase(t *testing.T, c *crashing, n int) string {
 }
 
 // seesNothing makes the knowledge base anew, which finds nothing of before.
-func (c *crashing) seesNothing(p party, tenant string) {
+func (c *crashEnv) seesNothing(p erasureClient, tenant string) {
 	c.t.Helper()
 	list, err := p.kbs.ListKnowledgeBases(c.t.Context(), &v1.ListKnowledgeBasesRequest{})
 	if err != nil || len(list.GetKnowledgeBases()) != 0 {
@@ -365,7 +374,7 @@ var storeOfTenant = func() map[string]string {
 	return out
 }()
 
-func eraseTenant(t *testing.T, c *crashing, n int) string {
+func eraseTenant(t *testing.T, c *crashEnv, n int) string {
 	if n == 1 {
 		if _, err := c.operator.tenants.CreateTenant(
 			t.Context(),
@@ -380,7 +389,7 @@ func eraseTenant(t *testing.T, c *crashing, n int) string {
 	}
 	step := c.crashAt(n, c.operator, "tenants/acme")
 	c.wantRows(fmt.Sprintf("after step %d (%s)", n, step), storeOfTenant, "acme", "notes", map[string]int{})
-	until(t, "the name is not free", 20*time.Second, func(ctx context.Context) error {
+	retryUntil(t, "the name is not free", 20*time.Second, func(ctx context.Context) error {
 		_, err := c.operator.tenants.CreateTenant(ctx, &v1.CreateTenantRequest{TenantId: "acme", Tier: "enterprise"})
 		return err
 	})

@@ -35,18 +35,18 @@ var crashBinary = sync.OnceValues(func() (string, error) {
 	)
 })
 
-// party is somebody with a token at one node.
-type party struct {
+// erasureClient is somebody with a token at one node.
+type erasureClient struct {
 	clients
 	erasures   granaryv1connect.ErasureServiceClient
 	tenants    granaryv1connect.TenantAdminServiceClient
 	tombstones granaryv1connect.ErasureAdminServiceClient
 }
 
-func partyAt(api, token string) party {
+func newErasureClient(api, token string) erasureClient {
 	hc := &http.Client{Timeout: 15 * time.Second, Transport: bearer(token)}
 	c := connect.NewClient(connecthttp.NewTransport(hc, "http://"+api))
-	return party{
+	return erasureClient{
 		clients{
 			granaryv1connect.NewKnowledgeBaseServiceClient(c),
 			granaryv1connect.NewDocumentServiceClient(c),
@@ -82,8 +82,8 @@ func tokens(t *testing.T, keyFile string, tenants ...string) (operator string, o
 	return o.Reveal(), of
 }
 
-// until repeats what may fail while a server is away or catches up.
-func until(t *testing.T, what string, within time.Duration, do func(context.Context) error) {
+// retryUntil repeats what may fail while a server is away or catches up.
+func retryUntil(t *testing.T, what string, within time.Duration, do func(context.Context) error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), within)
 	defer cancel()
@@ -100,8 +100,8 @@ func until(t *testing.T, what string, within time.Duration, do func(context.Cont
 	}
 }
 
-// bulky is a document that is kept in a file of its own and has few words.
-func bulky(words string) []byte {
+// largeDocument is a document that is kept in a file of its own and has few words.
+func largeDocument(words string) []byte {
 	ballast := make([]byte, 80_000) // that stays large when it is compressed
 	rand.NewChaCha8([32]byte{}).Read(ballast)
 	return []byte(
@@ -111,9 +111,9 @@ func bulky(words string) []byte {
 
 // fill makes a knowledge base with documents, and waits until all are found. Each has two
 // versions, and their words are its own and those of a version.
-func (p party) fill(t *testing.T, kb string, docs ...string) {
+func (p erasureClient) fill(t *testing.T, kb string, docs ...string) {
 	t.Helper()
-	until(t, "create "+kb, 30*time.Second, func(ctx context.Context) error {
+	retryUntil(t, "create "+kb, 30*time.Second, func(ctx context.Context) error {
 		_, err := p.kbs.CreateKnowledgeBase(ctx, &v1.CreateKnowledgeBaseRequest{
 			KnowledgeBaseId: kb,
 			Config:          smallChunks,
@@ -127,9 +127,9 @@ func (p party) fill(t *testing.T, kb string, docs ...string) {
 		for version := 1; version <= 2; version++ {
 			words := strings.Repeat(fmt.Sprintf("Granaries keep barley %s %d. ", id, version), 10)
 			key := fmt.Sprint(kb, id, version, time.Now().UnixNano()) // a document of the same name may have been there
-			until(t, "add "+id, 30*time.Second, func(ctx context.Context) error {
+			retryUntil(t, "add "+id, 30*time.Second, func(ctx context.Context) error {
 				_, err := p.docs.CreateDocument(ctx, &v1.CreateDocumentRequest{
-					Source: &v1.CreateDocumentRequest_Data{Data: bulky(words)},
+					Source: &v1.CreateDocumentRequest_Data{Data: largeDocument(words)},
 					Spec: &v1.DocumentSpec{
 						KnowledgeBase: kb,
 						DocumentId:    id,
@@ -144,9 +144,9 @@ func (p party) fill(t *testing.T, kb string, docs ...string) {
 	}
 }
 
-func (p party) settled(t *testing.T, kb, id string, version int64) {
+func (p erasureClient) settled(t *testing.T, kb, id string, version int64) {
 	t.Helper()
-	until(t, id+" is not ready", 60*time.Second, func(ctx context.Context) error {
+	retryUntil(t, id+" is not ready", 60*time.Second, func(ctx context.Context) error {
 		r, err := p.docs.GetDocument(ctx, &v1.GetDocumentRequest{Name: "knowledgeBases/" + kb + "/documents/" + id})
 		if d := r.GetDocument(); err == nil &&
 			(d.GetState() != v1.DocumentState_DOCUMENT_STATE_READY || d.GetVersion() != version) {
@@ -157,7 +157,7 @@ func (p party) settled(t *testing.T, kb, id string, version int64) {
 }
 
 // found gives the documents a search finds, each once.
-func (p party) found(ctx context.Context, kb, query string) (map[string]bool, error) {
+func (p erasureClient) found(ctx context.Context, kb, query string) (map[string]bool, error) {
 	r, err := p.search.Search(ctx, &v1.SearchRequest{KnowledgeBase: kb, Query: query})
 	out := make(map[string]bool)
 	for _, h := range r.GetHits() {
@@ -166,8 +166,8 @@ func (p party) found(ctx context.Context, kb, query string) (map[string]bool, er
 	return out, err
 }
 
-// verified checks a receipt as its owner would: with the command line, without the server.
-func verified(t *testing.T, keyFile string, r *v1.ErasureReceipt) {
+// verifyReceipt checks a receipt as its owner would: with the command line, without the server.
+func verifyReceipt(t *testing.T, keyFile string, r *v1.ErasureReceipt) {
 	t.Helper()
 	cmd := exec.Command(binary, "receipt", "verify", "-", "--public-key", keyFile)
 	cmd.Stdin = strings.NewReader(string(r.GetEnvelope()))
@@ -177,7 +177,7 @@ func verified(t *testing.T, keyFile string, r *v1.ErasureReceipt) {
 }
 
 // receiptKey keeps the server's public key in a file.
-func (p party) receiptKey(t *testing.T) string {
+func (p erasureClient) receiptKey(t *testing.T) string {
 	t.Helper()
 	r, err := p.erasures.GetReceiptKey(t.Context(), &v1.GetReceiptKeyRequest{})
 	if err != nil {
@@ -191,7 +191,7 @@ func (p party) receiptKey(t *testing.T) string {
 }
 
 // receipts are those of a target, in a tenant's list or in the operators'.
-func (p party) receipts(ctx context.Context, target string) (out []*v1.ErasureReceipt, err error) {
+func (p erasureClient) receipts(ctx context.Context, target string) (out []*v1.ErasureReceipt, err error) {
 	var all []*v1.ErasureReceipt
 	if strings.HasPrefix(target, "tenants/") {
 		r, err := p.tombstones.ListTenantErasures(ctx, &v1.ListTenantErasuresRequest{Tenant: target, PageSize: 1000})
@@ -215,7 +215,7 @@ func (p party) receipts(ctx context.Context, target string) (out []*v1.ErasureRe
 }
 
 // erase asks for the deletion of a target.
-func (p party) erase(ctx context.Context, target string) error {
+func (p erasureClient) erase(ctx context.Context, target string) error {
 	var err error
 	switch {
 	case strings.HasPrefix(target, "tenants/"):
@@ -228,8 +228,8 @@ func (p party) erase(ctx context.Context, target string) error {
 	return err
 }
 
-// died reads at which step a process ended itself; "" when it did not.
-func died(file string) string {
+// crashStep reads at which step a process ended itself; "" when it did not.
+func crashStep(file string) string {
 	step, err := os.ReadFile(file + ".died")
 	if errors.Is(err, os.ErrNotExist) {
 		return ""

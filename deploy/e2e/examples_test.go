@@ -120,7 +120,7 @@ func TestQuickstartFindsItsDocuments(t *testing.T) {
 			t.Skip("there is no ", tool)
 		}
 	}
-	sideBySide(t)
+	runInParallel(t)
 	u := newUser(t, "--config", modelConfig(t))
 	u.dir = t.TempDir()
 	script := "set -e\n" + blocks(t, "../../docs/quickstart.md", "## Add documents\n")

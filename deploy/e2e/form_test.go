@@ -18,9 +18,9 @@ var (
 
 func longForm() bool { return *chaosFaults > 0 }
 
-// sideBySide lets a test run beside others: it mostly waits, for leases and restarts,
+// runInParallel lets a test run beside others: it mostly waits, for leases and restarts,
 // and measures nothing. In the long form every test is alone, and what it prints are figures.
-func sideBySide(t *testing.T) {
+func runInParallel(t *testing.T) {
 	if !longForm() {
 		t.Parallel()
 	}

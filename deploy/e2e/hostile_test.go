@@ -52,7 +52,7 @@ func hostileSet(t *testing.T) []hostile {
 	r := rand.New(rand.NewPCG(seed, 2))
 	all := slices.Concat(damaged(r, testsize.Of(4, 1)), wrongTypes(), evilPDFs())
 	if testsize.Of(true, false) {
-		all = slices.Concat(all, bombs(), deep(), baits(100_000), longLines())
+		all = slices.Concat(all, bombs(), deep(), quadraticInputs(100_000), longLines())
 	} else { // these two may use up a parser's CPU time; the tests of parsers have their own large inputs
 		all = slices.DeleteFunc(all, func(h hostile) bool { return h.name == "flate.pdf" || h.name == "form-self.pdf" })
 	}

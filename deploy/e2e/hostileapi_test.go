@@ -298,7 +298,7 @@ func hostileCalls(good string) map[string]struct{ method, body, code, reason str
 // Hostile input (A2, A6, D6): whatever a client sends is answered with a code and
 // a stable reason, at a bounded price, and everybody else is served.
 func TestHostileRequestsAreRefusedClearly(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	s, c, good := apiServer(t)
 	m := s.meter()
 	loris := s.slowLoris(t)

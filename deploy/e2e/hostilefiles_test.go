@@ -106,13 +106,13 @@ func bombs() []hostile {
 			word(wordText("the archive inside is not opened"), entry{"word/embeddings/a.zip", string(nested)}),
 			[]string{ready},
 		},
-		{"lying.docx", lying(word(wordText(spaces))), []string{archiveLarge, malformed}},
-		{"lying.epub", lying(book("<p>" + spaces + "</p>")), []string{archiveLarge, malformed}},
+		{"lying.docx", understatedZip(word(wordText(spaces))), []string{archiveLarge, malformed}},
+		{"lying.epub", understatedZip(book("<p>" + spaces + "</p>")), []string{archiveLarge, malformed}},
 		{"overlap.docx", overlapping(), []string{archiveLarge, malformed}},
-		{"entity.xml", laughs(), []string{ready, malformed}},
+		{"entity.xml", billionLaughs(), []string{ready, malformed}},
 		{
 			"entity.docx",
-			archive(contentTypes, entry{"word/document.xml", string(laughs())}),
+			archive(contentTypes, entry{"word/document.xml", string(billionLaughs())}),
 			[]string{ready, readyEmpty, malformed},
 		},
 		{
@@ -125,8 +125,8 @@ func bombs() []hostile {
 	}
 }
 
-// lying claims in both headers that every entry unpacks to one byte.
-func lying(data []byte) []byte {
+// understatedZip claims in both headers that every entry unpacks to one byte.
+func understatedZip(data []byte) []byte {
 	data = bytes.Clone(data)
 	for sign, at := range map[string]int{"PK\x01\x02": 24, "PK\x07\x08": 12} {
 		for i := 0; ; i += 4 {
@@ -185,8 +185,8 @@ func overlapping() []byte {
 	return append(out, tail...)
 }
 
-// laughs is the billion laughs.
-func laughs() []byte {
+// billionLaughs is the billion laughs.
+func billionLaughs() []byte {
 	var b strings.Builder
 	b.WriteString(`<?xml version="1.0"?><!DOCTYPE w [<!ENTITY l0 "ha">`)
 	for i := range 30 {
@@ -239,8 +239,8 @@ func deep() []hostile {
 	}
 }
 
-// baits cost quadratic time, or worse, in parsers that are not careful.
-func baits(size int) (out []hostile) {
+// quadraticInputs cost quadratic time, or worse, in parsers that are not careful.
+func quadraticInputs(size int) (out []hostile) {
 	fine := []string{ready, readyEmpty, malformed, tooDeep, textLarge, tooLarge}
 	for name, piece := range map[string]string{
 		"brackets.md":     "[",

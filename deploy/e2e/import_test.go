@@ -12,7 +12,7 @@ import (
 )
 
 func TestImportingAgainUpdatesAndPrunes_N5(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	u := newUser(t)
 	u.run(0, "", "kb", "create", "shop", "--model", "external:m/2")
 	load := func(code int, rows string, args ...string) string {
@@ -38,7 +38,7 @@ func TestImportingAgainUpdatesAndPrunes_N5(t *testing.T) {
 
 // Each kill comes at a random time within a stream of calls, while earlier records are being processed.
 func TestAKillDuringAnImportLosesAndDuplicatesNothing_N5(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	const perCall, callsPerKill = 25, 4
 	u, random := newUser(t, "--tier", "unlimited"), rand.New(rand.NewPCG(1, 2))
 	u.run(0, "", "kb", "create", "tickets", "--model", "external:m/2")

@@ -24,8 +24,8 @@ import (
 	"granary.dev/granary/storage/pgtest"
 )
 
-// local is a run of what `make cluster` runs.
-type local struct {
+// localCluster is a run of what `make cluster` runs.
+type localCluster struct {
 	t    *testing.T
 	dir  string
 	port int // of the first API
@@ -37,13 +37,13 @@ type local struct {
 	out bytes.Buffer
 }
 
-func (l *local) Write(p []byte) (int, error) {
+func (l *localCluster) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.out.Write(p)
 }
 
-func (l *local) text() string {
+func (l *localCluster) text() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.out.String()
@@ -52,9 +52,9 @@ func (l *local) text() string {
 // row is how many ports a cluster of three nodes takes, one behind the other.
 const row = 12
 
-func startLocal(t *testing.T, program, dir string) *local {
+func startLocal(t *testing.T, program, dir string) *localCluster {
 	t.Helper()
-	l := &local{t: t, dir: dir, port: porttest.Row(t, row), done: make(chan struct{})}
+	l := &localCluster{t: t, dir: dir, port: porttest.Row(t, row), done: make(chan struct{})}
 	l.cmd = exec.Command(
 		program,
 		"-granary",
@@ -87,7 +87,7 @@ func startLocal(t *testing.T, program, dir string) *local {
 }
 
 // await waits for words in the output.
-func (l *local) await(words string) {
+func (l *localCluster) await(words string) {
 	l.t.Helper()
 	for end := time.Now().Add(2 * time.Minute); !strings.Contains(l.text(), words); time.Sleep(50 * time.Millisecond) {
 		select {
@@ -104,7 +104,7 @@ func (l *local) await(words string) {
 var pidOf = regexp.MustCompile(`(n\d)  http.* pid (\d+) `)
 
 // pids are the processes of the nodes at the start.
-func (l *local) pids() map[string]int {
+func (l *localCluster) pids() map[string]int {
 	out := map[string]int{}
 	for _, m := range pidOf.FindAllStringSubmatch(l.text(), -1) {
 		out[m[1]], _ = strconv.Atoi(m[2])
@@ -113,7 +113,7 @@ func (l *local) pids() map[string]int {
 }
 
 // granary runs a command against a node, the first one being 0.
-func (l *local) granary(node int, args ...string) (string, error) {
+func (l *localCluster) granary(node int, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(l.t.Context(), time.Minute)
 	defer cancel()
 	args = append(
@@ -130,7 +130,7 @@ func (l *local) granary(node int, args ...string) (string, error) {
 	return string(out), err
 }
 
-func (l *local) awaitEnd() {
+func (l *localCluster) awaitEnd() {
 	l.t.Helper()
 	select {
 	case <-l.done:
@@ -152,7 +152,7 @@ func awaitGone(t *testing.T, pids map[string]int) {
 
 func TestOneCommandRunsAClusterThatOutlivesANodeAndLeavesNothing_A2_E5(t *testing.T) {
 	testsize.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	pgtest.Require(t)
 	base, err := os.MkdirTemp("", "granary-local-") // PostgreSQL's account may have to enter it
 	if err != nil {
@@ -176,13 +176,13 @@ func TestOneCommandRunsAClusterThatOutlivesANodeAndLeavesNothing_A2_E5(t *testin
 	if err := syscall.Kill(l.pids()["n2"], syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "n3 does not take over", 30*time.Second, func(context.Context) error {
+	retryUntil(t, "n3 does not take over", 30*time.Second, func(context.Context) error {
 		_, err := l.granary(2, "kb", "get", "handbook")
 		return err
 	})
 	l.await("n2 restarted")
 	// A process that has only just begun cannot stop in order.
-	until(t, "n2 does not serve again", time.Minute, func(context.Context) error {
+	retryUntil(t, "n2 does not serve again", time.Minute, func(context.Context) error {
 		_, err := l.granary(1, "kb", "get", "handbook")
 		return err
 	})

@@ -22,7 +22,7 @@ import (
 // that they are built on. Those for Python take as long to install as all else takes: make
 // test-mcp runs them, too.
 func TestAssistantsReadKnowledgeBases_L1(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	u := newUser(t)
 	u.run(0, "", "kb", "create", "handbook")
 	u.run(0, "The signing key is rotated each spring.", "doc", "add", "handbook", "-", "--name", "keys.md", "--wait")

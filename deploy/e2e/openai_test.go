@@ -14,14 +14,14 @@ import (
 	openaiwire "granary.dev/granary/gateway/openai/wire"
 )
 
-// failing answers as Granary does when a call cannot be, and counts how often clients come.
-type failing struct {
+// failingServer answers as Granary does when a call cannot be, and counts how often clients come.
+type failingServer struct {
 	mu   sync.Mutex
 	came map[string]int
 }
 
 // ServeHTTP implements http.Handler.
-func (f *failing) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (f *failingServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	what := filepath.Base(r.URL.Path)
 	f.mu.Lock()
 	f.came[what]++
@@ -51,7 +51,7 @@ func TestL1_OpenAIsPackagesUseGranary(t *testing.T) {
 	data, signs := t.TempDir(), t.TempDir()
 	s := start(t, data, freePort(t))
 	t.Cleanup(func() { s.kill() })
-	f := &failing{came: map[string]int{}}
+	f := &failingServer{came: map[string]int{}}
 	wrong := httptest.NewServer(f)
 	t.Cleanup(wrong.Close)
 
@@ -74,7 +74,7 @@ func TestL1_OpenAIsPackagesUseGranary(t *testing.T) {
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- script.Wait() }()
-	for !isThere(filepath.Join(signs, "attached")) {
+	for !exists(filepath.Join(signs, "attached")) {
 		select {
 		case err := <-ended:
 			t.Fatalf("%v\n%s", err, out.String())
@@ -95,7 +95,7 @@ func TestL1_OpenAIsPackagesUseGranary(t *testing.T) {
 	}
 }
 
-func isThere(path string) bool {
+func exists(path string) bool {
 	_, err := os.Stat(path)
 	return err == nil
 }

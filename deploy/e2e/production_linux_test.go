@@ -20,7 +20,7 @@ func TestProductionGuideWorksAsWritten_I2(t *testing.T) {
 			t.Skip("there is no ", tool)
 		}
 	}
-	sideBySide(t)
+	runInParallel(t)
 	m := newGuideMachine(t)
 	step := m.readGuide("production.md")
 	m.run(step("Create the keys", 0), step("Back up the master key", 0), step("Install a TLS certificate", 0))

@@ -15,7 +15,7 @@ import (
 // by meaning work meanwhile and afterwards.
 func TestARebuildGoesOnAfterAKill_N1(t *testing.T) {
 	testsize.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	const documents = 40
 	data, addr := t.TempDir(), freePort(t)
 	s := start(t, data, addr)

@@ -62,7 +62,7 @@ func (l *rewindLoad) until(what string, ok func() bool) {
 	}
 }
 
-func (l *rewindLoad) send(c *client, node int, method string, req, res proto.Message) try {
+func (l *rewindLoad) send(c *client, node int, method string, req, res proto.Message) attemptResult {
 	ctx, cancel := context.WithTimeout(l.t.Context(), 30*time.Second)
 	defer cancel()
 	return c.send(ctx, node, method, fmt.Sprint("r", l.ids.Add(1)), false, req, res)
@@ -176,7 +176,7 @@ func (l *rewindLoad) read(w ackedWrite) (found bool, text string) {
 		doc, res := &granaryv1.GetDocumentResponse{}, &granaryv1.GetDocumentTextResponse{}
 		got := l.send(w.tenant, 0, "DocumentService/GetDocument", &granaryv1.GetDocumentRequest{Name: name}, doc)
 		if found = got.answer.code != "not_found"; got.verdict() == verdictOK {
-			if !ended(doc.GetDocument()) {
+			if !isTerminal(doc.GetDocument()) {
 				return false
 			}
 			got = l.send(

@@ -16,7 +16,7 @@ import (
 // H3: a node that is told to stop says so, and goes on serving until balancers have noticed. Who
 // presses ^C, or sends a second signal, does not wait for them.
 func TestANodeThatStopsServesUntilBalancersNotice_H3(t *testing.T) {
-	sideBySide(t)
+	runInParallel(t)
 	dir := t.TempDir()
 	config := filepath.Join(dir, "granary.yaml")
 	if err := os.WriteFile(config, []byte("stop_wait: 1h\n"), 0o600); err != nil {

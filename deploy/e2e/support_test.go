@@ -144,8 +144,8 @@ func (s *server) post(method string, body string) answer {
 	return a
 }
 
-// ended reports whether processing of a document is over.
-func ended(d *granaryv1.Document) bool {
+// isTerminal reports whether processing of a document is over.
+func isTerminal(d *granaryv1.Document) bool {
 	switch d.GetState() {
 	case granaryv1.DocumentState_DOCUMENT_STATE_READY, granaryv1.DocumentState_DOCUMENT_STATE_READY_EMPTY,
 		granaryv1.DocumentState_DOCUMENT_STATE_FAILED, granaryv1.DocumentState_DOCUMENT_STATE_CANCELLED:
@@ -192,7 +192,7 @@ func (c clients) awaitAll(t *testing.T, kb string, within time.Duration) map[str
 		docs := c.documents(t, kb)
 		var open []string
 		for _, d := range docs {
-			if !ended(d) {
+			if !isTerminal(d) {
 				open = append(open, fmt.Sprintf("%s %s attempt %d %v",
 					d.GetDisplayName(), d.GetState(), d.GetAttempts(), d.GetError()))
 			}
@@ -207,8 +207,8 @@ func (c clients) awaitAll(t *testing.T, kb string, within time.Duration) map[str
 	}
 }
 
-// meter samples the memory of a server and of its parse workers.
-type meter struct {
+// memorySampler samples the memory of a server and of its parse workers.
+type memorySampler struct {
 	pid  int
 	stop chan struct{}
 	done chan struct{}
@@ -220,8 +220,13 @@ type meter struct {
 	seen    map[int]bool
 }
 
-func (s *server) meter() *meter {
-	m := &meter{pid: s.cmd.Process.Pid, stop: make(chan struct{}), done: make(chan struct{}), seen: map[int]bool{}}
+func (s *server) meter() *memorySampler {
+	m := &memorySampler{
+		pid:  s.cmd.Process.Pid,
+		stop: make(chan struct{}),
+		done: make(chan struct{}),
+		seen: map[int]bool{},
+	}
 	go func() {
 		defer close(m.done)
 		tick := time.NewTicker(20 * time.Millisecond)
@@ -239,13 +244,13 @@ func (s *server) meter() *meter {
 }
 
 // end stops the sampling; the figures may be read then.
-func (m *meter) end() {
+func (m *memorySampler) end() {
 	close(m.stop)
 	<-m.done
 	m.sample()
 }
 
-func (m *meter) sample() {
+func (m *memorySampler) sample() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.peak = max(m.peak, status(m.pid)["VmHWM"])
@@ -260,7 +265,7 @@ func (m *meter) sample() {
 }
 
 // checkGone wants that workers were seen at all, and that none outlived the server.
-func (m *meter) checkGone(t *testing.T) {
+func (m *memorySampler) checkGone(t *testing.T) {
 	t.Helper()
 	if runtime.GOOS == "linux" && (m.peak == 0 || len(m.seen) == 0) {
 		t.Error("memory was not measured")
@@ -272,7 +277,7 @@ func (m *meter) checkGone(t *testing.T) {
 	}
 }
 
-func (m *meter) String() string {
+func (m *memorySampler) String() string {
 	return fmt.Sprintf("server peak %d MiB; %d parse workers, largest %d MiB, together at most %d MiB",
 		m.peak>>20, len(m.seen), m.worker>>20, m.workers>>20)
 }

@@ -36,7 +36,7 @@ func TestClusterIsUpgradedAndGoesBack_H3(t *testing.T) {
 	defer front.end()
 	tr := startTraffic(t, c, 2, 100*time.Millisecond, func(w *worker) { w.front = front })
 	tr.follow()
-	w := &witnesses{worker: tr.workers[0]}
+	w := &modelProbes{worker: tr.workers[0]}
 	w.add(t, "old")
 	for _, way := range []struct{ name, program string }{{"there", binary}, {"back", *upgradeFrom}, {"there-again", binary}} {
 		for _, m := range c.members {
@@ -56,20 +56,20 @@ func TestClusterIsUpgradedAndGoesBack_H3(t *testing.T) {
 	tr.finish()
 	var failures []string
 	for _, o := range tr.history.ops {
-		if o.fate == fateUnknown {
+		if o.fate == outcomeUnknown {
 			failures = append(failures, fmt.Sprintf("%s %s failed after %d tries: %s",
 				o.action, o.id, o.tries, o.reason))
 		}
 	}
 	t.Logf("%d requests, %d failed", len(tr.history.ops), len(failures))
-	judge(t, stalled, failures)
+	failUnlessStalled(t, stalled, failures)
 	c.finishUpgrade(t, w)
 }
 
 // finishUpgrade ends the way back: what is new works from then on, and the release before says
 // that it cannot start. If both write the same format, nothing waits and nobody is locked out.
-func (c *cluster) finishUpgrade(t *testing.T, w *witnesses) {
-	rename := func() try {
+func (c *cluster) finishUpgrade(t *testing.T, w *modelProbes) {
+	rename := func() attemptResult {
 		ctx, cancel := context.WithTimeout(t.Context(), settleTime)
 		defer cancel()
 		return w.worker.until(ctx, "DocumentService/UpdateDocument", fmt.Sprint("rename-", time.Now().UnixNano()),
@@ -128,9 +128,9 @@ func (c *cluster) finishUpgrade(t *testing.T, w *witnesses) {
 	}
 }
 
-// witnesses are knowledge bases that are asked by meaning. Vectors of two models in one of them,
+// modelProbes are knowledge bases that are asked by meaning. Vectors of two models in one of them,
 // or a question by another model than the documents, give wrong answers.
-type witnesses struct {
+type modelProbes struct {
 	worker *worker
 	names  []string
 }
@@ -142,7 +142,7 @@ var topics = []struct{ text, question string }{
 }
 
 // add makes one, through any node.
-func (w *witnesses) add(t *testing.T, name string) {
+func (w *modelProbes) add(t *testing.T, name string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), settleTime)
 	defer cancel()
@@ -193,7 +193,7 @@ func (w *witnesses) add(t *testing.T, name string) {
 }
 
 // ask asks all of them through all nodes.
-func (w *witnesses) ask(t *testing.T) {
+func (w *modelProbes) ask(t *testing.T) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), settleTime)
 	defer cancel()

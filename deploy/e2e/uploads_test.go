@@ -19,7 +19,7 @@ import (
 // too many is refused by name (A2).
 func TestUploadsEndAt64MiB(t *testing.T) {
 	testsize.Long(t)
-	sideBySide(t)
+	runInParallel(t)
 	s, c, good := apiServer(t, "--tier", "starter")
 	m := s.meter()
 	const size = 64 << 20

@@ -9,23 +9,23 @@ import (
 	"testing"
 )
 
-// wire is a way to a server that fails when it is told to.
-type wire struct {
+// faultyProxy is a way to a server that fails when it is told to.
+type faultyProxy struct {
 	url, control string
 	target       string
 	mu           sync.Mutex
 	open         map[net.Conn]bool
-	swallow      bool // the next connection that is answered ends before the answer gets through
+	dropResponse bool // the next connection that is answered ends before the answer gets through
 }
 
-// newWire leads to a server. Programs that are tested POST to control: /cut or /swallow.
-func newWire(t *testing.T, s *server) *wire {
+// newFaultyProxy leads to a server. Programs that are tested POST to control: /cut or /swallow.
+func newFaultyProxy(t *testing.T, s *server) *faultyProxy {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := &wire{url: "http://" + listener.Addr().String(), target: s.addr, open: map[net.Conn]bool{}}
+	w := &faultyProxy{url: "http://" + listener.Addr().String(), target: s.addr, open: map[net.Conn]bool{}}
 	control := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/cut":
@@ -54,13 +54,13 @@ func newWire(t *testing.T, s *server) *wire {
 	return w
 }
 
-func (w *wire) lose() {
+func (w *faultyProxy) lose() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.swallow = true
+	w.dropResponse = true
 }
 
-func (w *wire) cut() {
+func (w *faultyProxy) cut() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for c := range w.open {
@@ -69,7 +69,7 @@ func (w *wire) cut() {
 }
 
 // hold notes a connection, so that it can be cut.
-func (w *wire) hold(c net.Conn, open bool) {
+func (w *faultyProxy) hold(c net.Conn, open bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.open[c] = open; !open {
@@ -78,7 +78,7 @@ func (w *wire) hold(c net.Conn, open bool) {
 	}
 }
 
-func (w *wire) carry(client net.Conn) {
+func (w *faultyProxy) carry(client net.Conn) {
 	w.hold(client, true)
 	defer w.hold(client, false)
 	there, err := net.Dial("tcp", w.target)
@@ -98,8 +98,8 @@ func (w *wire) carry(client net.Conn) {
 	for {
 		n, err := there.Read(answer)
 		w.mu.Lock()
-		lost := w.swallow && n > 0
-		w.swallow = w.swallow && !lost
+		lost := w.dropResponse && n > 0
+		w.dropResponse = w.dropResponse && !lost
 		w.mu.Unlock()
 		if err != nil || lost {
 			return

@@ -16,8 +16,8 @@ import (
 	"granary.dev/granary/gateway/archive"
 )
 
-// taken is what a sink was given.
-type taken struct {
+// received is what a sink was given.
+type received struct {
 	Header  archive.Header
 	Sources map[string]string
 	Docs    []archive.Document
@@ -25,9 +25,9 @@ type taken struct {
 	lazy    bool // reads no source
 }
 
-func (s *taken) open(h archive.Header) { s.Header, s.Sources = h, make(map[string]string) }
+func (s *received) open(h archive.Header) { s.Header, s.Sources = h, make(map[string]string) }
 
-type sink struct{ *taken }
+type sink struct{ *received }
 
 func (s sink) Header(h archive.Header) error { s.open(h); return nil }
 
@@ -50,8 +50,8 @@ func (s sink) Feedback(f archive.Feedback) error { s.Said = append(s.Said, strin
 
 var generous = archive.Limits{Documents: 1000, SourceSize: 1 << 20, SourceBytes: 1 << 24}
 
-func read(data []byte, lim archive.Limits) (*taken, archive.Summary, error) {
-	t := &taken{}
+func read(data []byte, lim archive.Limits) (*received, archive.Summary, error) {
+	t := &received{}
 	sum, err := archive.Read(bytes.NewReader(data), lim, sink{t})
 	return t, sum, err
 }
@@ -259,7 +259,7 @@ func TestHostileArchivesAreRefused_I3(t *testing.T) {
 	if _, err := archive.Read(
 		bytes.NewReader(good),
 		generous,
-		sink{&taken{lazy: true}},
+		sink{&received{lazy: true}},
 	); !errors.Is(
 		err,
 		archive.ErrInvalid,
@@ -271,20 +271,20 @@ func TestHostileArchivesAreRefused_I3(t *testing.T) {
 // I3: errors of the way and of the sink are not blamed on the archive.
 func TestOthersErrorsStayTheirs_I3(t *testing.T) {
 	lost := errors.New("the connection is lost")
-	r := io.MultiReader(bytes.NewReader(sample(t, 3)[:2000]), failing{lost})
+	r := io.MultiReader(bytes.NewReader(sample(t, 3)[:2000]), failingReader{lost})
 	if _, err := archive.Read(
 		r,
 		generous,
-		sink{&taken{}},
+		sink{&received{}},
 	); !errors.Is(err, lost) ||
 		errors.Is(err, archive.ErrInvalid) {
 		t.Errorf("got %v", err)
 	}
 }
 
-type failing struct{ err error }
+type failingReader struct{ err error }
 
-func (f failing) Read([]byte) (int, error) { return 0, f.err }
+func (f failingReader) Read([]byte) (int, error) { return 0, f.err }
 
 func FuzzArchive(f *testing.F) {
 	f.Add(sample(f, 3))

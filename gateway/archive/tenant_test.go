@@ -14,49 +14,52 @@ import (
 	"granary.dev/granary/gateway/archive"
 )
 
-// takenTenant is what the sink of a tenant's archive was given.
-type takenTenant struct {
+// receivedTenant is what the sink of a tenant's archive was given.
+type receivedTenant struct {
 	header     archive.TenantHeader
 	access     archive.Access
-	parts      map[string]*taken
+	parts      map[string]*received
 	whole      []string
 	refusePart error
 }
 
-func (s *takenTenant) Tenant(h archive.TenantHeader) error { s.header = h; return nil }
+func (s *receivedTenant) Tenant(h archive.TenantHeader) error { s.header = h; return nil }
 
-func (s *takenTenant) Workspace(w archive.Workspace) error {
+func (s *receivedTenant) Workspace(w archive.Workspace) error {
 	s.access.Workspaces = append(s.access.Workspaces, w)
 	return nil
 }
 
-func (s *takenTenant) Binding(b archive.Binding) error {
+func (s *receivedTenant) Binding(b archive.Binding) error {
 	s.access.Bindings = append(s.access.Bindings, b)
 	return nil
 }
 
-func (s *takenTenant) Key(k archive.Key) error { s.access.Keys = append(s.access.Keys, k); return nil }
+func (s *receivedTenant) Key(k archive.Key) error {
+	s.access.Keys = append(s.access.Keys, k)
+	return nil
+}
 
 // Files implements archive.TenantSink: they are a part without a name.
-func (s *takenTenant) Files() (archive.Sink, error) { return s.KnowledgeBase("") }
+func (s *receivedTenant) Files() (archive.Sink, error) { return s.KnowledgeBase("") }
 
-func (s *takenTenant) KnowledgeBase(id string) (archive.Sink, error) {
+func (s *receivedTenant) KnowledgeBase(id string) (archive.Sink, error) {
 	if s.parts == nil {
-		s.parts = make(map[string]*taken)
+		s.parts = make(map[string]*received)
 	}
-	s.parts[id] = &taken{}
+	s.parts[id] = &received{}
 	return sink{s.parts[id]}, s.refusePart
 }
 
-func (s *takenTenant) Part(id string, _ archive.Summary) error {
+func (s *receivedTenant) Part(id string, _ archive.Summary) error {
 	s.whole = append(s.whole, id)
 	return nil
 }
 
 var generousTenant = archive.TenantLimits{KnowledgeBases: 10, Workspaces: 10, Bindings: 10, Keys: 10, Part: generous}
 
-func readTenant(data []byte, lim archive.TenantLimits) (*takenTenant, archive.Summary, error) {
-	t := &takenTenant{}
+func readTenant(data []byte, lim archive.TenantLimits) (*receivedTenant, archive.Summary, error) {
+	t := &receivedTenant{}
 	sum, err := archive.ReadTenant(bytes.NewReader(data), lim, t)
 	return t, sum, err
 }
@@ -268,7 +271,7 @@ func TestHostileTenantArchivesAreRefused_I3(t *testing.T) {
 	if _, err := archive.ReadTenant(
 		bytes.NewReader(good),
 		generousTenant,
-		&takenTenant{refusePart: broken},
+		&receivedTenant{refusePart: broken},
 	); !errors.Is(
 		err,
 		broken,
@@ -314,4 +317,4 @@ func FuzzTenantArchive(f *testing.F) {
 	})
 }
 
-func (t *takenTenant) Group(archive.Group) error { return nil }
+func (t *receivedTenant) Group(archive.Group) error { return nil }

@@ -26,7 +26,7 @@ func child(dir string) int {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
-	l, err := Open(Config{Dir: filepath.Join(dir, "audit"), Node: "n", Store: fickle{s}})
+	l, err := Open(Config{Dir: filepath.Join(dir, "audit"), Node: "n", Store: flakyStore{s}})
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
@@ -49,10 +49,10 @@ func child(dir string) int {
 	select {}
 }
 
-// fickle takes one batch in two.
-type fickle struct{ *embedded.Store }
+// flakyStore takes one batch in two.
+type flakyStore struct{ *embedded.Store }
 
-func (f fickle) PutAccesses(ctx context.Context, list []storeapi.Access) error {
+func (f flakyStore) PutAccesses(ctx context.Context, list []storeapi.Access) error {
 	if rand.N(2) == 0 {
 		return storeapi.ErrUnavailable
 	}

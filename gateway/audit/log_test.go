@@ -291,8 +291,8 @@ func TestI1_WhatWaitsForTheStoreIsBoundedOnTheDiskAndTold(t *testing.T) {
 	}
 }
 
-// failing is a disk whose next writes or syncs fail.
-type failing struct {
+// failingDisk is a disk whose next writes or syncs fail.
+type failingDisk struct {
 	disk
 	write, sync, make atomic.Int64
 	cut               atomic.Int64 // bytes a failing write leaves; 0: half of them
@@ -300,7 +300,7 @@ type failing struct {
 
 type failingFile struct {
 	writer
-	d *failing
+	d *failingDisk
 }
 
 func (f failingFile) WriteAt(b []byte, at int64) (int, error) {
@@ -320,7 +320,7 @@ func (f failingFile) Sync() error {
 
 func (f failingFile) Truncate(int64) error { return syscall.EIO }
 
-func (d *failing) create(n, size int64) (*segment, error) {
+func (d *failingDisk) create(n, size int64) (*segment, error) {
 	if d.make.Load() > 0 && d.make.Add(-1) >= 0 {
 		return nil, syscall.ENOSPC
 	}
@@ -335,7 +335,7 @@ func TestI1_FailedWriteFailsItsCallsAndLaterOnesUntilItWorksAgain(t *testing.T) 
 	for _, what := range []string{"write", "sync"} {
 		t.Run(what, func(t *testing.T) {
 			s, dir := newStore(t), t.TempDir()
-			d := &failing{disk: osDisk{dir}}
+			d := &failingDisk{disk: osDisk{dir}}
 			l, err := open(Config{Dir: dir, Node: "n", Store: s}, d)
 			check(t, err)
 			check(t, l.Record(call("acme", 0)), l.Record(call("acme", 1)))
@@ -372,7 +372,7 @@ func TestI1_WriteCutAtAnyByteLosesNothingThatWasAcknowledged(t *testing.T) {
 	for cut := int64(1); cut <= whole; cut += testsize.Of[int64](7, 31) {
 		s, dir := newStore(t), t.TempDir()
 		s.away.Store(true)
-		d := &failing{disk: osDisk{dir}}
+		d := &failingDisk{disk: osDisk{dir}}
 		l, err := open(Config{Dir: dir, Node: "n", Store: s}, d)
 		check(t, err)
 		check(t, l.Record(call("acme", 0)), l.Record(call("acme", 1)))

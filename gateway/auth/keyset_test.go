@@ -26,8 +26,8 @@ func unhex(c byte) byte {
 	return c - '0'
 }
 
-// shelf is where a key set is read from: what a test puts there.
-type shelf struct {
+// fakeKeySource is where a key set is read from: what a test puts there.
+type fakeKeySource struct {
 	mu    sync.Mutex
 	text  []byte
 	err   error
@@ -35,13 +35,13 @@ type shelf struct {
 	reads atomic.Int64
 }
 
-func (s *shelf) put(text []byte, err error) {
+func (s *fakeKeySource) put(text []byte, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.text, s.err = text, err
 }
 
-func (s *shelf) read(ctx context.Context) ([]byte, error) {
+func (s *fakeKeySource) read(ctx context.Context) ([]byte, error) {
 	s.reads.Add(1)
 	s.mu.Lock()
 	text, err, delay := s.text, s.err, s.delay
@@ -54,7 +54,7 @@ func (s *shelf) read(ctx context.Context) ([]byte, error) {
 	}
 }
 
-func newKeySet(t *testing.T, s *shelf) *keySet {
+func newKeySet(t *testing.T, s *fakeKeySource) *keySet {
 	ctx, cancel := context.WithCancel(t.Context())
 	k := &keySet{name: "idp", read: s.read, now: time.Now, log: slog.New(slog.DiscardHandler), base: ctx}
 	t.Cleanup(func() { cancel(); k.reads.Wait() })
@@ -82,7 +82,7 @@ func isUnavailable(err error) bool {
 
 func TestARotationIsSeenAtOnceAndForgedKidsCannotHoldItUp_B1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &shelf{delay: 50 * time.Millisecond}
+		s := &fakeKeySource{delay: 50 * time.Millisecond}
 		s.put(edSet(t, "one"), nil)
 		k := newKeySet(t, s)
 		if _, _, err := k.candidates(t.Context(), "EdDSA", "one"); err != nil {
@@ -121,7 +121,7 @@ func TestARotationIsSeenAtOnceAndForgedKidsCannotHoldItUp_B1(t *testing.T) {
 
 func TestManyAtOnceCauseOneReadAndWaitersAreBounded_B1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &shelf{delay: time.Second}
+		s := &fakeKeySource{delay: time.Second}
 		s.put(edSet(t, "one"), nil)
 		k := newKeySet(t, s)
 		var good, refused atomic.Int64
@@ -153,7 +153,7 @@ func TestManyAtOnceCauseOneReadAndWaitersAreBounded_B1(t *testing.T) {
 
 func TestKeysServeOnWhileTheIssuerIsAwayForADay_B1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &shelf{}
+		s := &fakeKeySource{}
 		k := newKeySet(t, s)
 		s.put(nil, errors.New("away"))
 		if _, _, err := k.candidates(t.Context(), "EdDSA", "one"); !isUnavailable(err) {
@@ -195,7 +195,7 @@ func TestKeysServeOnWhileTheIssuerIsAwayForADay_B1(t *testing.T) {
 
 func TestAWithdrawnKeyIsNotGoodForLong_B1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &shelf{}
+		s := &fakeKeySource{}
 		s.put(edSet(t, "one"), nil)
 		k := newKeySet(t, s)
 		if _, _, err := k.candidates(t.Context(), "EdDSA", "one"); err != nil {

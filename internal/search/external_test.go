@@ -15,15 +15,15 @@ import (
 	"granary.dev/granary/internal/search/filter"
 )
 
-// elsewhere has the vectors of documents outside of the index.
-type elsewhere struct {
+// externalVectors has the vectors of documents outside of the index.
+type externalVectors struct {
 	points []search.ExternalMatch
 	rows   [][][]float32
 	asks   []search.ExternalRequest
 	err    error
 }
 
-func (e *elsewhere) add(d *search.SegmentDoc) {
+func (e *externalVectors) add(d *search.SegmentDoc) {
 	for i, v := range d.Embeddings {
 		if len(v.Vectors) > 0 {
 			e.points = append(e.points, search.ExternalMatch{
@@ -35,7 +35,7 @@ func (e *elsewhere) add(d *search.SegmentDoc) {
 	}
 }
 
-func (e *elsewhere) find(_ context.Context, ask search.ExternalRequest) (out search.ExternalResponse, err error) {
+func (e *externalVectors) find(_ context.Context, ask search.ExternalRequest) (out search.ExternalResponse, err error) {
 	e.asks = append(e.asks, ask)
 	for _, v := range ask.Vectors {
 		var near []search.ExternalMatch
@@ -88,10 +88,10 @@ func unitVector(r *rand.Rand) []float32 {
 
 // both makes an index that has its vectors, and one whose vectors are elsewhere, together with
 // better ones of attempts that were never committed or are gone.
-func both(t *testing.T, documents int) (with, without *search.View, outside *elsewhere) {
+func both(t *testing.T, documents int) (with, without *search.View, outside *externalVectors) {
 	t.Helper()
 	r := rand.New(rand.NewPCG(1, 2))
-	outside = &elsewhere{}
+	outside = &externalVectors{}
 	var whole, words []search.SegmentDoc
 	for i := range documents {
 		d := in("en", fmt.Sprintf("d%03d", i), fmt.Sprintf("wheat number%d", i%7))

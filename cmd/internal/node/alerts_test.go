@@ -100,14 +100,14 @@ func TestF4_EachAlertHasARunbook(t *testing.T) {
 
 var metricName = regexp.MustCompile(`\b(?:granary|go|process)_[a-z0-9_]+`)
 
-// whatANodeShows scrapes a node of a cluster on which every series has a value.
-func whatANodeShows(t *testing.T) nodetest.Scrape {
+// scrapeAllMetrics scrapes a node of a cluster on which every series has a value.
+func scrapeAllMetrics(t *testing.T) nodetest.Scrape {
 	t.Helper()
 	bucket := bucketSettings(t, s3test.Start(t))
 	n := nodetest.StartCluster(t, pg.Database(t), 1, func(cfg *node.Config) {
 		cfg.Bucket = bucket
 		cfg.Metrics.Tenants, cfg.Backup.Directory = []string{"dev"}, t.TempDir()
-		secured(development(t, "n1"))(cfg)
+		withClusterTLS(createDevCertificates(t, "n1"))(cfg)
 	}).Nodes[0]
 	n.CreateKB(t, "handbook")
 	if _, err := n.KBs.GetKnowledgeBase(
@@ -122,7 +122,7 @@ func whatANodeShows(t *testing.T) nodetest.Scrape {
 // F4: what alerts, runbooks and the other docs name is there: every metric is one that a node shows.
 func TestF4_AlertsAndDocsNameMetricsOfANode(t *testing.T) {
 	t.Parallel()
-	shown := whatANodeShows(t)
+	shown := scrapeAllMetrics(t)
 	named := make(map[string]string)
 	for _, a := range alerts(t) {
 		for _, name := range metricName.FindAllString(a.Expr, -1) {
@@ -177,7 +177,7 @@ func TestF1_DocsListWhatANodeShows(t *testing.T) {
 		slices.Sort(labels)
 		listed[row[1]] = strings.Join(labels, " ")
 	}
-	shown := whatANodeShows(t).Families("granary_")
+	shown := scrapeAllMetrics(t).Families("granary_")
 	for _, name := range slices.Sorted(maps.Keys(shown)) {
 		if labels, ok := listed[name]; !ok || labels != shown[name] {
 			t.Errorf("a node shows %s with the labels %q; listed: %v, %q", name, shown[name], ok, labels)
@@ -190,8 +190,8 @@ func TestF1_DocsListWhatANodeShows(t *testing.T) {
 	}
 }
 
-// ofPrometheus finds a program of Prometheus, where make test puts it or in PATH.
-func ofPrometheus(t *testing.T, program string) string {
+// prometheusTool finds a program of Prometheus, where make test puts it or in PATH.
+func prometheusTool(t *testing.T, program string) string {
 	t.Helper()
 	path, err := exec.LookPath(filepath.Join(repository, "build", program))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -237,7 +237,7 @@ func TestF4_AlertsAreRaisedByTheirCausesOnly(t *testing.T) {
 			t.Errorf("nothing in %s raises %s, or nothing leaves it silent", alertTests, a.Alert)
 		}
 	}
-	tool := ofPrometheus(t, "promtool")
+	tool := prometheusTool(t, "promtool")
 	for _, args := range [][]string{{"check", "rules", alertsFile}, {"test", "rules", alertTests}} {
 		if out, err := exec.CommandContext(t.Context(), tool, args...).CombinedOutput(); err != nil {
 			t.Errorf("promtool %v: %v\n%s", args, err, out)
@@ -250,7 +250,7 @@ func TestF4_PromtoolReadsANodesMetrics(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t)
 	s.CreateKB(t, "handbook")
-	cmd := exec.CommandContext(t.Context(), ofPrometheus(t, "promtool"), "check", "metrics")
+	cmd := exec.CommandContext(t.Context(), prometheusTool(t, "promtool"), "check", "metrics")
 	cmd.Stdin = strings.NewReader(s.Metrics(t).Text)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)

@@ -20,8 +20,8 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// heavy is an archive of n documents of a mebibyte each, twice with the same source.
-func heavy(t *testing.T, n int) []byte {
+// largeArchive is an archive of n documents of a mebibyte each, twice with the same source.
+func largeArchive(t *testing.T, n int) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	w, err := archive.NewWriter(&b, archive.Header{KnowledgeBase: archive.KnowledgeBase{ID: "heavy"}})
@@ -83,8 +83,8 @@ func sendImport(
 	return sent, err
 }
 
-// blobsOf counts sources in the store: those of knowledge bases, and those of nobody.
-func blobsOf(t *testing.T, data string) (claimed, loose int) {
+// countBlobs counts sources in the store: those of knowledge bases, and those of nobody.
+func countBlobs(t *testing.T, data string) (claimed, loose int) {
 	t.Helper()
 	db, err := sql.Open("sqlite", "file:"+filepath.Join(data, "granary.db")+"?mode=ro&_pragma=busy_timeout(5000)")
 	if err != nil {
@@ -102,11 +102,11 @@ func blobsOf(t *testing.T, data string) (claimed, loose int) {
 	return claimed, loose
 }
 
-// wantLoose waits until nobody's sources are gone.
-func wantLoose(t *testing.T, what, data string) {
+// awaitUnclaimedBlobs waits until nobody's sources are gone.
+func awaitUnclaimedBlobs(t *testing.T, what, data string) {
 	t.Helper()
 	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(20 * time.Millisecond) {
-		_, loose := blobsOf(t, data)
+		_, loose := countBlobs(t, data)
 		if loose == 0 {
 			return
 		}
@@ -123,7 +123,7 @@ func TestImportIsRefusedBeforeItsSourcesAreRead_I3(t *testing.T) {
 	testsize.Large(t)
 	t.Parallel()
 	const mib = 32 // some 8 are under way when the answer comes
-	data := heavy(t, mib)
+	data := largeArchive(t, mib)
 	s := nodetest.Start(t)
 	s.CreateKB(t, "taken")
 	limit := func(bytes int64) {
@@ -145,7 +145,7 @@ func TestImportIsRefusedBeforeItsSourcesAreRead_I3(t *testing.T) {
 			data = badConfig(t, mib)
 		}},
 		{"no room", "large", "STORAGE_LIMIT", func() {
-			data = heavy(t, mib)
+			data = largeArchive(t, mib)
 			limit(16 << 20)
 			for i := range 12 { // of the 16 MiB 4 are left
 				_, err := s.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{
@@ -158,7 +158,7 @@ func TestImportIsRefusedBeforeItsSourcesAreRead_I3(t *testing.T) {
 		}},
 	} {
 		c.prepare()
-		before, _ := blobsOf(t, s.Data)
+		before, _ := countBlobs(t, s.Data)
 		sent, err := sendImport(t.Context(), t, s.Clients, c.id, "", data)
 		if err == nil || reason(t, err) != c.reason {
 			t.Errorf("%s: %v", c.name, err)
@@ -166,8 +166,8 @@ func TestImportIsRefusedBeforeItsSourcesAreRead_I3(t *testing.T) {
 		if sent > len(data)/2 {
 			t.Errorf("%s: %d of %d bytes were read", c.name, sent, len(data))
 		}
-		wantLoose(t, c.name, s.Data)
-		if after, _ := blobsOf(t, s.Data); after != before {
+		awaitUnclaimedBlobs(t, c.name, s.Data)
+		if after, _ := countBlobs(t, s.Data); after != before {
 			t.Errorf("%s: %d sources, %d before", c.name, after, before)
 		}
 	}
@@ -206,7 +206,7 @@ func badConfig(t *testing.T, mib int) []byte {
 func TestABrokenImportLeavesNoSource_I3(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t)
-	data := heavy(t, 4)
+	data := largeArchive(t, 4)
 	for _, part := range []float64{.3, .9} {
 		ctx, cancel := context.WithCancel(t.Context())
 		stream, err := s.Archives.ImportKnowledgeBase(ctx)
@@ -230,17 +230,17 @@ func TestABrokenImportLeavesNoSource_I3(t *testing.T) {
 		}
 		time.Sleep(100 * time.Millisecond) // some of it is read
 		cancel()
-		wantLoose(t, fmt.Sprintf("cut off at %.0f %%", 100*part), s.Data)
+		awaitUnclaimedBlobs(t, fmt.Sprintf("cut off at %.0f %%", 100*part), s.Data)
 	}
 	if _, err := importKB(t, s.Clients, "whole", "twice", data); err != nil {
 		t.Fatal(err)
 	}
-	claimed, _ := blobsOf(t, s.Data)
+	claimed, _ := countBlobs(t, s.Data)
 	if _, err := importKB(t, s.Clients, "whole", "twice", data); err != nil {
 		t.Fatalf("the same request again: %v", err)
 	}
-	wantLoose(t, "sent again", s.Data)
-	if after, _ := blobsOf(t, s.Data); claimed != 8 || after != 8 {
+	awaitUnclaimedBlobs(t, "sent again", s.Data)
+	if after, _ := countBlobs(t, s.Data); claimed != 8 || after != 8 {
 		t.Errorf("%d sources, then %d", claimed, after)
 	}
 	// A limit that the archive's header does not show: it fails when documents are added.
@@ -256,9 +256,9 @@ func TestABrokenImportLeavesNoSource_I3(t *testing.T) {
 	if _, err := importKB(t, s.Clients, "short", "", data); err == nil || reason(t, err) != "STORAGE_LIMIT" {
 		t.Errorf("without room: %v", err)
 	}
-	wantLoose(t, "failed", s.Data)
+	awaitUnclaimedBlobs(t, "failed", s.Data)
 	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(50 * time.Millisecond) {
-		if after, _ := blobsOf(t, s.Data); after == 8 {
+		if after, _ := countBlobs(t, s.Data); after == 8 {
 			break
 		} else if time.Now().After(deadline) {
 			t.Fatalf("%d sources are left", after)

@@ -201,14 +201,14 @@ func TestExportImportRoundTrip_I3(t *testing.T) {
 	}
 	for _, query := range []string{"keeper number 7", "storms at the lighthouse", "chapter 3"} {
 		x, y := search(t, from, "notes", query), search(t, to, "copy", query)
-		if a, b := names(x), names(y); len(a) == 0 || !slices.Equal(a, b) {
+		if a, b := hitNames(x), hitNames(y); len(a) == 0 || !slices.Equal(a, b) {
 			t.Errorf("%q finds %v there and %v here", query, a, b)
 		}
 	}
 }
 
-// names are what is found, best first.
-func names(r *granaryv1.SearchResponse) (out []string) {
+// hitNames are what is found, best first.
+func hitNames(r *granaryv1.SearchResponse) (out []string) {
 	for _, h := range r.GetHits() {
 		out = append(out, h.GetDisplayName())
 	}

@@ -32,7 +32,7 @@ func BenchmarkFirstSentence_L3(b *testing.B) {
 		}
 		<-r.Context().Done() // a statement that is held back until the end would never arrive
 	})
-	s := nodetest.Start(b, answeredBy(model), unlimitedAnswers)
+	s := nodetest.Start(b, withLLM(model), unlimitedAnswers)
 	s.CreateKB(b, "handbook")
 	for i := range 20 {
 		s.Settle(

@@ -24,8 +24,8 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// answeredBy has a model write the answers of a node.
-func answeredBy(s *answertest.Server) func(*node.Config) {
+// withLLM has a model write the answers of a node.
+func withLLM(s *answertest.Server) func(*node.Config) {
 	return func(c *node.Config) {
 		c.Answers = node.AnswersConfig{
 			Provider:   "openai",
@@ -40,14 +40,14 @@ func answeredBy(s *answertest.Server) func(*node.Config) {
 	}
 }
 
-// told is an answer as a client gets it.
-type told struct {
+// streamedAnswer is an answer as a client gets it.
+type streamedAnswer struct {
 	found *granaryv1.SearchResponse
 	said  []*granaryv1.AnswerStatement
 	end   *granaryv1.AnswerEnd
 }
 
-func ask(ctx context.Context, c *nodetest.Clients, req *granaryv1.AskRequest) (out told, err error) {
+func ask(ctx context.Context, c *nodetest.Clients, req *granaryv1.AskRequest) (out streamedAnswer, err error) {
 	stream, err := c.Answers.Ask(ctx, req)
 	if err != nil {
 		return out, err
@@ -81,7 +81,7 @@ func officeKB(t *testing.T, s *nodetest.Server) {
 
 func TestL3_AnswersCiteThePlacesThatTheyRestOn(t *testing.T) {
 	model := answertest.Start(t, "It opens at 8 [1]. Bring cake. See [9].")
-	s := nodetest.Start(t, answeredBy(model))
+	s := nodetest.Start(t, withLLM(model))
 	officeKB(t, s)
 	const question = "When is the office open?"
 	got, err := ask(t.Context(), s.Clients, &granaryv1.AskRequest{KnowledgeBase: "handbook", Question: question})
@@ -240,7 +240,7 @@ func chat(t *testing.T, s *nodetest.Server, method, path, body string) (status i
 
 func TestL3_FrontEndsForModelsAskKnowledgeBases(t *testing.T) {
 	model := answertest.Start(t, "It opens at 8 [1]. Bring cake.")
-	s := nodetest.Start(t, answeredBy(model))
+	s := nodetest.Start(t, withLLM(model))
 	officeKB(t, s)
 	if status, body := chat(
 		t,

@@ -36,8 +36,8 @@ func reportOf(t *testing.T, s interface {
 	return nil
 }
 
-// recorded counts the records of calls of one method, by request id.
-func recorded(t *testing.T, c granaryv1connect.AuditServiceClient, method string) map[string]int {
+// countAuditRecords counts the records of calls of one method, by request id.
+func countAuditRecords(t *testing.T, c granaryv1connect.AuditServiceClient, method string) map[string]int {
 	t.Helper()
 	out := make(map[string]int)
 	req := &granaryv1.ListAuditEventsRequest{Filter: &granaryv1.AuditFilter{Method: method}, PageSize: 7}
@@ -74,9 +74,9 @@ func TestCallsThroughAllNodesAreInOneTrail_I1(t *testing.T) {
 		call(t.Context(), c.Nodes[i%3])
 	}
 	nodetest.Await(t, "all calls are in the store", func() bool {
-		return len(recorded(t, c.Nodes[1].Audit, method)) == n
+		return len(countAuditRecords(t, c.Nodes[1].Audit, method)) == n
 	})
-	for id, times := range recorded(t, c.Nodes[2].Audit, method) {
+	for id, times := range countAuditRecords(t, c.Nodes[2].Audit, method) {
 		if times != 1 {
 			t.Fatalf("call %s is recorded %d times", id, times)
 		}
@@ -107,7 +107,7 @@ func TestCallsThroughAllNodesAreInOneTrail_I1(t *testing.T) {
 	}
 	c.Nodes[2].Restart()
 	nodetest.Await(t, fmt.Sprint(n-before, " calls of the life before are in the store"), func() bool {
-		return len(recorded(t, c.Nodes[0].Audit, method)) == n
+		return len(countAuditRecords(t, c.Nodes[0].Audit, method)) == n
 	})
 }
 
@@ -135,7 +135,7 @@ func TestLaterTenantOfANameHasAnAuditOfItsOwn_I1_INV13(t *testing.T) {
 	}
 	const create, describe = "granary.v1.KnowledgeBaseService/CreateKnowledgeBase", "granary.v1.TenantAdminService/DescribeTenant"
 	nodetest.Await(t, "the calls are in the store", func() bool {
-		return len(recorded(t, s.Audit, create)) == 1 && len(recorded(t, s.Audit, describe)) == 1
+		return len(countAuditRecords(t, s.Audit, create)) == 1 && len(countAuditRecords(t, s.Audit, describe)) == 1
 	})
 	if _, err := s.Audit.GetCheckpoint(t.Context(), &granaryv1.GetCheckpointRequest{Refresh: true}); err != nil {
 		t.Fatal(err)

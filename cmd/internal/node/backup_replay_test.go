@@ -26,55 +26,55 @@ func TestAFullRestoreTakesErasuresAndRevocationsFromANewerBackup_M4(t *testing.T
 
 func testReplay(t *testing.T, original, targetFlag, target string) {
 	const docs = "knowledgeBases/farm/documents/"
-	w, ctx, model := newBackupWorld(t), t.Context(), answertest.Start(t, "")
-	s := w.start(original, answeredBy(model))
-	w.populate(s)
+	env, ctx, model := newBackupEnv(t), t.Context(), answertest.Start(t, "")
+	s := env.start(original, withLLM(model))
+	env.populate(s)
 	s.CreateKB(t, "barn")
-	w.admin(s, "erased").CreateKB(t, "secrets")
-	w.admin(s, "suspended").CreateKB(t, "secrets")
+	env.admin(s, "erased").CreateKB(t, "secrets")
+	env.admin(s, "suspended").CreateKB(t, "secrets")
 	bind := func(subject, role string) {
-		w.must(s.Access.SetRoleBinding(ctx, &v1.SetRoleBindingRequest{Binding: &v1.RoleBinding{
+		env.must(s.Access.SetRoleBinding(ctx, &v1.SetRoleBindingRequest{Binding: &v1.RoleBinding{
 			Subject: subject,
 			Grant:   &v1.AccessGrant{Role: role},
 		}}))
 	}
 	bind("carol", "admin")
 	leaked := ok(s.Access.CreateApiKey(ctx, &v1.CreateApiKeyRequest{Grants: []*v1.AccessGrant{{Role: "viewer"}}}))(t)
-	w.must(s.Groups.SetGroup(ctx, &v1.SetGroupRequest{Group: "staff", Members: []string{"user:u1", "user:u2"}}))
+	env.must(s.Groups.SetGroup(ctx, &v1.SetGroupRequest{Group: "staff", Members: []string{"user:u1", "user:u2"}}))
 	user := mint(t, s.URL, s.Clients, &v1.TokenScope{KnowledgeBases: []string{"farm"}, User: "u1"})
-	w.must(user.Search.GiveFeedback(ctx, &v1.GiveFeedbackRequest{
+	env.must(user.Search.GiveFeedback(ctx, &v1.GiveFeedbackRequest{
 		KnowledgeBase: "farm",
 		Feedback:      &v1.Feedback{Kind: v1.FeedbackKind_FEEDBACK_KIND_MISSING, Query: "sick leave"},
 	}))
 	model.Say("In a silo [1].")
-	w.must(ask(ctx, user, &v1.AskRequest{KnowledgeBase: "farm", Question: "Where is grain kept?", Store: true}))
+	env.must(ask(ctx, user, &v1.AskRequest{KnowledgeBase: "farm", Question: "Where is grain kept?", Store: true}))
 	draft := ok(s.Drafts.CreateDraft(ctx, &v1.CreateDraftRequest{Parent: "farm"}))(t).GetDraft().GetName()
-	w.must(s.Drafts.AddDraftSource(ctx, &v1.AddDraftSourceRequest{
+	env.must(s.Drafts.AddDraftSource(ctx, &v1.AddDraftSourceRequest{
 		Parent: draft,
 		Spec:   &v1.DocumentSpec{KnowledgeBase: "farm", DocumentId: "plan"},
 		Source: &v1.AddDraftSourceRequest_Text{Text: "Sell the mill."},
 	}))
-	older := w.create(s)
+	older := env.create(s)
 
-	w.must(s.Drafts.CommitDraft(ctx, &v1.CommitDraftRequest{Name: draft}))
-	w.setAudience(s, docs+"silo", "staff")
-	w.admin(s, "suspended").AddText(t, "secrets", "note", "Added after the backup.")
+	env.must(s.Drafts.CommitDraft(ctx, &v1.CommitDraftRequest{Name: draft}))
+	env.setAudience(s, docs+"silo", "staff")
+	env.admin(s, "suspended").AddText(t, "secrets", "note", "Added after the backup.")
 	for _, id := range []string{"mill", "tractor", "plan"} {
-		w.must(s.Documents.DeleteDocument(ctx, &v1.DeleteDocumentRequest{Name: docs + id}))
+		env.must(s.Documents.DeleteDocument(ctx, &v1.DeleteDocumentRequest{Name: docs + id}))
 	}
-	w.must(s.Documents.UpdateDocument(ctx, &v1.UpdateDocumentRequest{
+	env.must(s.Documents.UpdateDocument(ctx, &v1.UpdateDocumentRequest{
 		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"access"}},
 		Document: &v1.Document{
 			Name:   docs + "silo",
 			Access: &v1.AccessRule{Allow: []*v1.AllowList{{Principals: []string{"user:ada"}}}},
 		},
 	}))
-	w.must(s.Files.DeleteFile(ctx, &v1.DeleteFileRequest{Name: w.file}))
-	w.must(s.KBs.DeleteKnowledgeBase(ctx, &v1.DeleteKnowledgeBaseRequest{Name: "barn"}))
-	w.must(s.Access.RevokeApiKey(ctx, &v1.RevokeApiKeyRequest{Name: leaked.GetApiKey().GetName()}))
-	w.must(s.Access.RemoveRoleBinding(ctx, &v1.RemoveRoleBindingRequest{Subject: "bob"}))
+	env.must(s.Files.DeleteFile(ctx, &v1.DeleteFileRequest{Name: env.file}))
+	env.must(s.KBs.DeleteKnowledgeBase(ctx, &v1.DeleteKnowledgeBaseRequest{Name: "barn"}))
+	env.must(s.Access.RevokeApiKey(ctx, &v1.RevokeApiKeyRequest{Name: leaked.GetApiKey().GetName()}))
+	env.must(s.Access.RemoveRoleBinding(ctx, &v1.RemoveRoleBindingRequest{Subject: "bob"}))
 	bind("carol", "viewer")
-	w.must(
+	env.must(
 		s.Webhooks.DeleteWebhook(
 			ctx,
 			&v1.DeleteWebhookRequest{
@@ -82,25 +82,27 @@ func testReplay(t *testing.T, original, targetFlag, target string) {
 			},
 		),
 	)
-	w.must(s.Groups.SetGroup(ctx, &v1.SetGroupRequest{Group: "staff", Members: []string{"user:u2"}}))
-	w.must(s.Erasures.EraseEndUser(ctx, &v1.EraseEndUserRequest{User: "u1"}))
-	w.must(s.Operator.Admin.SuspendTenant(ctx, &v1.SuspendTenantRequest{Name: "suspended"}))
-	w.must(s.Operator.Admin.DeleteTenant(ctx, &v1.DeleteTenantRequest{Name: "erased", UndeleteFor: durationpb.New(0)}))
+	env.must(s.Groups.SetGroup(ctx, &v1.SetGroupRequest{Group: "staff", Members: []string{"user:u2"}}))
+	env.must(s.Erasures.EraseEndUser(ctx, &v1.EraseEndUserRequest{User: "u1"}))
+	env.must(s.Operator.Admin.SuspendTenant(ctx, &v1.SuspendTenantRequest{Name: "suspended"}))
+	env.must(
+		s.Operator.Admin.DeleteTenant(ctx, &v1.DeleteTenantRequest{Name: "erased", UndeleteFor: durationpb.New(0)}),
+	)
 	nodetest.Await(t, "the tenant is erased", func() bool { return s.Logged("tenant erased") })
-	newer, ledger := w.create(s), filepath.Join(t.TempDir(), "ledger")
-	w.run(s, "create", "--ledger", ledger)
-	if out := w.run(s, "replay", older, "--yes"); strings.Contains(out, "tenants/") {
+	newer, ledger := env.create(s), filepath.Join(t.TempDir(), "ledger")
+	env.run(s, "create", "--ledger", ledger)
+	if out := env.run(s, "replay", older, "--yes"); strings.Contains(out, "tenants/") {
 		t.Errorf("an older backup changed something: %s", out)
 	}
-	w.expectFailure(s, "is a ledger", "restore", ledger, "--kb", "farm", "--as", "copy")
-	w.expectFailure(nil, "is a ledger", "restore", ledger, targetFlag, target, "--master-key-file", w.masterKey)
-	w.expectFailure(w.start(""), "another store", "replay", ledger)
+	env.expectFailure(s, "is a ledger", "restore", ledger, "--kb", "farm", "--as", "copy")
+	env.expectFailure(nil, "is a ledger", "restore", ledger, targetFlag, target, "--master-key-file", env.masterKey)
+	env.expectFailure(env.start(""), "another store", "replay", ledger)
 
-	w.run(nil, "restore", older, targetFlag, target, "--master-key-file", w.masterKey)
-	s = w.start(target)
+	env.run(nil, "restore", older, targetFlag, target, "--master-key-file", env.masterKey)
+	s = env.start(target)
 	s.Settle(t, s.AddText(t, "farm", "later", "Added after the restore.").GetName())
 	bind("dave", "editor")
-	listed := w.run(s, "replay", newer)
+	listed := env.run(s, "replay", newer)
 	if got := ok(
 		s.Erasures.ExportEndUser(ctx, &v1.ExportEndUserRequest{User: "u1"}),
 	)(
@@ -109,14 +111,29 @@ func testReplay(t *testing.T, original, targetFlag, target string) {
 		!strings.Contains(listed, docs+"mill") {
 		t.Fatalf("a dry run left %v, and listed %s", got, listed)
 	}
-	w.run(s, "replay", ledger, "--yes", "--master-key-file", w.masterKey, "--bring-back", "tenants/dev/"+docs+"tractor")
+	env.run(
+		s,
+		"replay",
+		ledger,
+		"--yes",
+		"--master-key-file",
+		env.masterKey,
+		"--bring-back",
+		"tenants/dev/"+docs+"tractor",
+	)
 
 	nodetest.Await(t, "the key is revoked, and the tenants are erased and suspended", func() bool {
 		_, keyErr := nodetest.Dial(t, s.URL, leaked.GetSecret()).Access.WhoAmI(ctx, &v1.WhoAmIRequest{})
-		_, tenantErr := w.admin(s, "suspended").KBs.GetKnowledgeBase(ctx, &v1.GetKnowledgeBaseRequest{Name: "secrets"})
+		_, tenantErr := env.admin(
+			s,
+			"suspended",
+		).KBs.GetKnowledgeBase(
+			ctx,
+			&v1.GetKnowledgeBaseRequest{Name: "secrets"},
+		)
 		return keyErr != nil && tenantErr != nil && s.Logged("tenant erased")
 	})
-	w.awaitReceipts(s.Clients, 5)
+	env.awaitReceipts(s.Clients, 5)
 	if _, err := s.Drafts.GetDraft(ctx, &v1.GetDraftRequest{Name: draft}); err == nil {
 		t.Error("a draft has the text of an erased document")
 	}
@@ -124,7 +141,7 @@ func testReplay(t *testing.T, original, targetFlag, target string) {
 		t.Errorf("the metadata is that of the older backup: %v", d)
 	}
 	var left []string
-	for _, d := range ok(nodetest.Dial(t, s.URL, w.apiKey).Documents.ListDocuments(ctx, &v1.ListDocumentsRequest{Parent: "farm"}))(t).GetDocuments() {
+	for _, d := range ok(nodetest.Dial(t, s.URL, env.apiKey).Documents.ListDocuments(ctx, &v1.ListDocumentsRequest{Parent: "farm"}))(t).GetDocuments() {
 		left = append(left, d.GetDisplayName())
 	}
 	for _, b := range ok(s.Access.ListRoleBindings(ctx, &v1.ListRoleBindingsRequest{}))(t).GetBindings() {
@@ -144,14 +161,14 @@ func testReplay(t *testing.T, original, targetFlag, target string) {
 	).String(); got != "" {
 		t.Errorf("the end user or the webhook is back: %s", got)
 	}
-	if out := w.run(s, "replay", newer); strings.Count(out, "tenants/") != 1 {
+	if out := env.run(s, "replay", newer); strings.Count(out, "tenants/") != 1 {
 		t.Errorf("a second replay lists more than the tractor: %s", out)
 	}
-	w.expectAuditVerifies(s.Clients)
+	env.expectAuditVerifies(s.Clients)
 }
 
-func (w *backupWorld) setAudience(s *nodetest.Server, document, audience string) {
-	w.must(s.Documents.UpdateDocument(w.Context(), &v1.UpdateDocumentRequest{
+func (env *backupEnv) setAudience(s *nodetest.Server, document, audience string) {
+	env.must(s.Documents.UpdateDocument(env.Context(), &v1.UpdateDocumentRequest{
 		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"metadata"}},
 		Document:   &v1.Document{Name: document, Metadata: map[string]string{"audience": audience}},
 	}))
@@ -160,11 +177,11 @@ func (w *backupWorld) setAudience(s *nodetest.Server, document, audience string)
 func TestARestoredTextHasItsLastMetadata_M4(t *testing.T) {
 	t.Parallel()
 	const docs = "knowledgeBases/farm/documents/"
-	w, ctx := newBackupWorld(t), t.Context()
-	s := w.start("")
+	env, ctx := newBackupEnv(t), t.Context()
+	s := env.start("")
 	s.CreateKB(t, "farm")
 	put := func(id, text, audience string) {
-		w.must(s.Documents.CreateDocument(ctx, &v1.CreateDocumentRequest{
+		env.must(s.Documents.CreateDocument(ctx, &v1.CreateDocumentRequest{
 			Source: &v1.CreateDocumentRequest_Text{Text: text + " of grain: " + id},
 			Spec: &v1.DocumentSpec{
 				KnowledgeBase: "farm",
@@ -178,19 +195,19 @@ func TestARestoredTextHasItsLastMetadata_M4(t *testing.T) {
 	for id, audience := range map[string]string{"kept": "all", "hidden": "all", "redacted": "all", "metadata": "all", "secret": "staff"} {
 		put(id, "Prices", audience)
 	}
-	path := w.create(s)
-	w.setAudience(s, docs+"hidden", "staff")
-	w.setAudience(s, docs+"redacted", "staff")
+	path := env.create(s)
+	env.setAudience(s, docs+"hidden", "staff")
+	env.setAudience(s, docs+"redacted", "staff")
 	put("redacted", "Kinds", "all")
 	put("secret", "Kinds", "all")
-	w.must(s.Documents.DeleteDocument(ctx, &v1.DeleteDocumentRequest{Name: docs + "metadata"}))
-	w.awaitReceipts(s.Clients, 1)
+	env.must(s.Documents.DeleteDocument(ctx, &v1.DeleteDocumentRequest{Name: docs + "metadata"}))
+	env.awaitReceipts(s.Clients, 1)
 
-	out := w.run(s, "restore", path, "--kb", "farm", "--as", "copy")
+	out := env.run(s, "restore", path, "--kb", "farm", "--as", "copy")
 	if !strings.Contains(out, docs+"hidden/metadata") || !strings.Contains(out, "than the restored one: 2") {
 		t.Errorf("the restore does not list the changes of metadata: %s", out)
 	}
-	w.run(s, "restore", path, "--kb", "farm", "--as", "undone", "--bring-back", "*/metadata")
+	env.run(s, "restore", path, "--kb", "farm", "--as", "undone", "--bring-back", "*/metadata")
 	for base, want := range map[string]string{"copy": "kept", "undone": "hidden kept redacted"} {
 		visitor := mint(t, s.URL, s.Clients, &v1.TokenScope{
 			KnowledgeBases: []string{base},

@@ -11,8 +11,8 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// open gives the breaker of that name that is not closed, as operators see it; nil: it is closed.
-func open(t *testing.T, m *nodetest.Member, service, operation string) *granaryv1.Breaker {
+// openBreaker gives the breaker of that name that is not closed, as operators see it; nil: it is closed.
+func openBreaker(t *testing.T, m *nodetest.Member, service, operation string) *granaryv1.Breaker {
 	t.Helper()
 	h := health(t, m)
 	all := h.GetHealth().GetBreakers()
@@ -43,10 +43,10 @@ func TestADatabaseThatFailsIsLeftAlone_E1_E4(t *testing.T) {
 			writeUntilAcknowledged(t, m.Clients, "handbook", "before")
 			fail.begin(m.Store)
 			nodetest.Await(t, "operators see that the database is left alone", func() bool {
-				if err := write(t, m.Clients, "handbook", "during", "", time.Second); err == nil {
+				if err := writeDescription(t, m.Clients, "handbook", "during", "", time.Second); err == nil {
 					t.Fatal("a write was acknowledged")
 				}
-				b := open(t, m, "database", "commits")
+				b := openBreaker(t, m, "database", "commits")
 				return b != nil && b.GetLastFailure() != "" && b.GetNode() == "nodes/n1" &&
 					b.GetSinceTime().IsValid() &&
 					b.GetNextTryTime().IsValid()
@@ -59,7 +59,7 @@ func TestADatabaseThatFailsIsLeftAlone_E1_E4(t *testing.T) {
 			nodetest.Await(t, "all breakers are closed", func() bool {
 				return len(health(t, m).GetHealth().GetBreakers()) == 0
 			})
-			if got := readAnswered(t, m.Clients, "handbook"); got != "after" {
+			if got := readWithRetry(t, m.Clients, "handbook"); got != "after" {
 				t.Errorf("%q", got)
 			}
 		})
@@ -77,11 +77,11 @@ func TestOperatorsSeeAnEmbeddingServiceThatIsAway_E1(t *testing.T) {
 	link.Cut()
 	m.AddText(t, "handbook", "a.txt", "herons stand in the water")
 	nodetest.Await(t, "the service is left alone", func() bool {
-		b := open(t, m, "external_api", "embedding")
+		b := openBreaker(t, m, "external_api", "embedding")
 		return b.GetState() == granaryv1.BreakerState_BREAKER_STATE_OPEN && b.GetLastFailure() == "EMBEDDER_UNAVAILABLE"
 	})
 	link.Mend()
-	nodetest.Await(t, "it is asked again", func() bool { return open(t, m, "external_api", "embedding") == nil })
+	nodetest.Await(t, "it is asked again", func() bool { return openBreaker(t, m, "external_api", "embedding") == nil })
 }
 
 // E1: a server that stands alone shows what it leaves alone, too.

@@ -107,7 +107,7 @@ func checkWiki(t *testing.T, s *nodetest.Server, base string) {
 
 func TestListsFacetsSuggestionsAndOwnChunks_L5(t *testing.T) {
 	t.Parallel()
-	s := nodetest.Start(t, inQdrant(qdranttest.New(t, "").Addr()))
+	s := nodetest.Start(t, withQdrant(qdranttest.New(t, "").Addr()))
 	s.CreateKB(t, "wiki")
 	addTagged(t, s, "a", 10, "ops", "hr")
 	addTagged(t, s, "b", 0, "devops")

@@ -22,9 +22,9 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// bucketWorld is a backupWorld whose servers have a bucket.
-type bucketWorld struct {
-	*backupWorld
+// bucketEnv is a backupWorld whose servers have a bucket.
+type bucketEnv struct {
+	*backupEnv
 	server *s3test.Server
 	client *s3.Client
 }
@@ -43,68 +43,68 @@ func bucketSettings(t *testing.T, server *s3test.Server) node.BucketConfig {
 	}
 }
 
-func (w bucketWorld) configureBucket(c *node.Config) { c.Bucket = bucketSettings(w.T, w.server) }
+func (env bucketEnv) configureBucket(c *node.Config) { c.Bucket = bucketSettings(env.T, env.server) }
 
 // expectOutput runs the command line as the operator of s.
-func (w bucketWorld) expectOutput(s *nodetest.Server, want string, args ...string) {
-	w.Helper()
-	env := map[string]string{"GRANARY_SERVER": s.URL, "GRANARY_OPERATOR_TOKEN": s.Operator.Token,
-		s3.EnvURL: w.server.URL, s3.EnvAccessKeyID: "test-key", s3.EnvSecretAccessKey: "secret"}
+func (env bucketEnv) expectOutput(s *nodetest.Server, want string, args ...string) {
+	env.Helper()
+	cliEnv := map[string]string{"GRANARY_SERVER": s.URL, "GRANARY_OPERATOR_TOKEN": s.Operator.Token,
+		s3.EnvURL: env.server.URL, s3.EnvAccessKeyID: "test-key", s3.EnvSecretAccessKey: "secret"}
 	var out bytes.Buffer
 	root := cli.Root(cmdutil.Env{
 		Stdout:     &out,
 		Stderr:     &out,
-		Getenv:     func(name string) string { return env[name] },
+		Getenv:     func(name string) string { return cliEnv[name] },
 		IsTerminal: func(any) bool { return false },
 	})
 	root.SetArgs(args)
-	if code := cli.Execute(w.Context(), root); code != 0 || !strings.Contains(out.String(), want) {
-		w.Fatalf("%v: exit code %d, want %q in: %s", args, code, want, &out)
+	if code := cli.Execute(env.Context(), root); code != 0 || !strings.Contains(out.String(), want) {
+		env.Fatalf("%v: exit code %d, want %q in: %s", args, code, want, &out)
 	}
 }
 
-func (w bucketWorld) expectObjects(n int) {
-	w.Helper()
+func (env bucketEnv) expectObjects(n int) {
+	env.Helper()
 	if keys := slices.DeleteFunc(
-		s3test.Keys(w, w.client, "sources/"),
+		s3test.Keys(env, env.client, "sources/"),
 		func(k string) bool { return uuid.Validate(path.Base(k)) != nil },
 	); len(
 		keys,
 	) != n {
-		w.Fatalf("the bucket has the objects %q, want %d", keys, n)
+		env.Fatalf("the bucket has the objects %q, want %d", keys, n)
 	}
 }
 
 // page returns a web page that is too large for the database, but has little text.
-func (w bucketWorld) page(text string) string {
+func (env bucketEnv) page(text string) string {
 	return "<!doctype html><html><body><p>" + text + "</p><!-- " + base64.StdEncoding.EncodeToString(
-		w.large[:6000],
+		env.large[:6000],
 	) + " --></body></html>"
 }
 
-func (w bucketWorld) add(s *nodetest.Server, text string) (string, error) {
-	res, err := s.Documents.CreateDocument(w.Context(), &granaryv1.CreateDocumentRequest{
+func (env bucketEnv) add(s *nodetest.Server, text string) (string, error) {
+	res, err := s.Documents.CreateDocument(env.Context(), &granaryv1.CreateDocumentRequest{
 		Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "farm", MediaType: "text/html"},
-		Source: &granaryv1.CreateDocumentRequest_Text{Text: w.page(text)},
+		Source: &granaryv1.CreateDocumentRequest_Text{Text: env.page(text)},
 	})
 	return res.GetDocument().GetName(), err
 }
 
 func TestO3_SourcesInABucketFitOutagesBackupsAndCopies(t *testing.T) {
 	t.Parallel()
-	w := bucketWorld{backupWorld: newBackupWorld(t), server: s3test.Start(t)}
-	w.client = s3test.Client(t, w.server.URL, "")
-	s := w.start("", w.configureBucket)
+	env := bucketEnv{backupEnv: newBackupEnv(t), server: s3test.Start(t)}
+	env.client = s3test.Client(t, env.server.URL, "")
+	s := env.start("", env.configureBucket)
 	s.CreateKB(t, "farm")
-	silo, err := w.add(s, "The silo holds barley.")
-	w.must(nil, err)
+	silo, err := env.add(s, "The silo holds barley.")
+	env.must(nil, err)
 	s.Settle(t, silo)
-	w.expectObjects(1)
-	w.expectOutput(s, "1 moved to the database", "cluster", "bucket", "move", "--to", "database")
-	w.expectOutput(s, "1 objects deleted", "cluster", "bucket", "sweep", "--now")
-	w.expectOutput(s, "1 moved to the bucket", "cluster", "bucket", "move", "--to", "bucket")
-	w.expectOutput(s, "the backup is complete", "backup", "create", "s3://granary/backups/monday")
-	w.expectOutput(
+	env.expectObjects(1)
+	env.expectOutput(s, "1 moved to the database", "cluster", "bucket", "move", "--to", "database")
+	env.expectOutput(s, "1 objects deleted", "cluster", "bucket", "sweep", "--now")
+	env.expectOutput(s, "1 moved to the bucket", "cluster", "bucket", "move", "--to", "bucket")
+	env.expectOutput(s, "the backup is complete", "backup", "create", "s3://granary/backups/monday")
+	env.expectOutput(
 		s,
 		"knowledgeBases/restored",
 		"backup",
@@ -116,43 +116,43 @@ func TestO3_SourcesInABucketFitOutagesBackupsAndCopies(t *testing.T) {
 		"restored",
 		"--json",
 	)
-	w.expectObjects(2)
+	env.expectObjects(2)
 
-	w.server.SetHook(func(out http.ResponseWriter, r *http.Request, next http.Handler) {
+	env.server.SetHook(func(out http.ResponseWriter, r *http.Request, next http.Handler) {
 		if r.Method == http.MethodGet && uuid.Validate(path.Base(r.URL.Path)) == nil {
 			s3test.Fail(http.StatusForbidden, "AccessDenied")(out, r, next)
 			return
 		}
 		next.ServeHTTP(out, r)
 	})
-	waiting, err := w.add(s, "The barn holds hay.")
-	w.must(nil, err)
+	waiting, err := env.add(s, "The barn holds hay.")
+	env.must(nil, err)
 	nodetest.Await(t, "the document waits for the bucket", func() bool {
 		res, err := s.Documents.GetDocument(t.Context(), &granaryv1.GetDocumentRequest{Name: waiting})
 		return err == nil && res.GetDocument().GetError().GetReason() == "BUCKET_UNAVAILABLE" &&
 			!nodetest.Terminal(res.GetDocument().GetState())
 	})
-	w.server.SetHook(s3test.Fail(http.StatusForbidden, "AccessDenied"))
-	if _, err := w.add(
+	env.server.SetHook(s3test.Fail(http.StatusForbidden, "AccessDenied"))
+	if _, err := env.add(
 		s,
 		"The mill grinds rye.",
 	); reason(t, err) != "BUCKET_UNAVAILABLE" ||
 		!nodetest.Finds(t, s.Clients, "farm", "barley", silo) {
 		t.Errorf("during an outage, the search found nothing, or the upload ended with: %v", err)
 	}
-	w.expectOutput(s, "unavailable: ", "cluster", "bucket", "status")
+	env.expectOutput(s, "unavailable: ", "cluster", "bucket", "status")
 	s.Stop()
-	w.server.SetHook(nil)
+	env.server.SetHook(nil)
 
 	copied := filepath.Join(t.TempDir(), "copy")
-	w.must(nil, os.CopyFS(copied, os.DirFS(s.Data)))
-	s = w.start(copied, w.configureBucket)
-	if got := string(w.download(s.Clients, silo, 1)); got != w.page("The silo holds barley.") {
+	env.must(nil, os.CopyFS(copied, os.DirFS(s.Data)))
+	s = env.start(copied, env.configureBucket)
+	if got := string(env.download(s.Clients, silo, 1)); got != env.page("The silo holds barley.") {
 		t.Errorf("the copy downloads %.80q", got)
 	}
-	w.expectOutput(s, "inherited:  4", "cluster", "bucket", "status") // with the failed upload
-	w.expectOutput(s, "4 objects adopted", "cluster", "bucket", "adopt", "--yes")
-	w.must(s.Documents.DeleteDocument(t.Context(), &granaryv1.DeleteDocumentRequest{Name: silo}))
-	w.awaitReceipts(s.Clients, 1)
-	w.expectObjects(2)
+	env.expectOutput(s, "inherited:  4", "cluster", "bucket", "status") // with the failed upload
+	env.expectOutput(s, "4 objects adopted", "cluster", "bucket", "adopt", "--yes")
+	env.must(s.Documents.DeleteDocument(t.Context(), &granaryv1.DeleteDocumentRequest{Name: silo}))
+	env.awaitReceipts(s.Clients, 1)
+	env.expectObjects(2)
 }

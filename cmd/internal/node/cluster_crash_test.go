@@ -19,9 +19,9 @@ import (
 	"granary.dev/granary/storage/pgtest"
 )
 
-// write sets the description of a knowledge base within a time, under a key of
+// writeDescription sets the description of a knowledge base within a time, under a key of
 // its own if none is given.
-func write(t *testing.T, s *nodetest.Clients, kb, text, key string, within time.Duration) error {
+func writeDescription(t *testing.T, s *nodetest.Clients, kb, text, key string, within time.Duration) error {
 	t.Helper()
 	if key == "" {
 		key = rand.Text()
@@ -39,8 +39,8 @@ func write(t *testing.T, s *nodetest.Clients, kb, text, key string, within time.
 	return err
 }
 
-// read gives the description of a knowledge base.
-func read(t *testing.T, s *nodetest.Clients, kb string, within time.Duration) (string, error) {
+// readDescription gives the description of a knowledge base.
+func readDescription(t *testing.T, s *nodetest.Clients, kb string, within time.Duration) (string, error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), within)
 	defer cancel()
@@ -48,13 +48,13 @@ func read(t *testing.T, s *nodetest.Clients, kb string, within time.Duration) (s
 	return r.GetKnowledgeBase().GetDescription(), err
 }
 
-// readAnswered reads as a client does: it asks again while nobody can answer.
-func readAnswered(t *testing.T, s *nodetest.Clients, kb string) string {
+// readWithRetry reads as a client does: it asks again while nobody can answer.
+func readWithRetry(t *testing.T, s *nodetest.Clients, kb string) string {
 	t.Helper()
 	var got string
 	nodetest.Await(t, "a read of "+kb+" is answered", func() bool {
 		var err error
-		if got, err = read(t, s, kb, 10*time.Second); err != nil && !refused(err) {
+		if got, err = readDescription(t, s, kb, 10*time.Second); err != nil && !isUnavailable(err) {
 			t.Fatalf("%s: %v", kb, err)
 		}
 		return err == nil
@@ -62,8 +62,8 @@ func readAnswered(t *testing.T, s *nodetest.Clients, kb string) string {
 	return got
 }
 
-// refused tells whether an error says that nobody could answer now.
-func refused(err error) bool {
+// isUnavailable tells whether an error says that nobody could answer now.
+func isUnavailable(err error) bool {
 	switch connect.CodeOf(err) {
 	case connect.CodeUnavailable, connect.CodeDeadlineExceeded:
 		return err != nil
@@ -76,8 +76,8 @@ func writeUntilAcknowledged(t *testing.T, s *nodetest.Clients, kb, text string) 
 	t.Helper()
 	key := "until-" + kb + text
 	nodetest.Await(t, "a write to "+kb+" is acknowledged", func() bool {
-		err := write(t, s, kb, text, key, 10*time.Second)
-		if err != nil && !refused(err) {
+		err := writeDescription(t, s, kb, text, key, 10*time.Second)
+		if err != nil && !isUnavailable(err) {
 			t.Fatalf("%s: %v", kb, err)
 		}
 		return err == nil
@@ -97,7 +97,7 @@ func crashWithWork(
 	web.Hold()
 	for _, kb := range kbs {
 		through.CreateKB(t, kb)
-		if err := write(t, through.Clients, kb, "before", "", 10*time.Second); err != nil {
+		if err := writeDescription(t, through.Clients, kb, "before", "", 10*time.Second); err != nil {
 			t.Fatal(err)
 		}
 		docs = append(docs, through.AddURL(t, kb, web.URL("page-"+kb)).GetName())
@@ -123,7 +123,7 @@ func TestACrashedNodesWorkGoesOnElsewhereAndNothingIsLost_E5_A4(t *testing.T) {
 	if !n1.View().Gone(first) {
 		t.Error("a node took over from one that is a member")
 	}
-	zombie(t, n3, kbs)
+	checkEvictedNode(t, n3, kbs)
 	web.Await(t, len(docs)) // the runs have begun anew, without a client's call
 	web.Release()
 	for _, name := range docs {
@@ -149,24 +149,24 @@ func TestACrashedNodesWorkGoesOnElsewhereAndNothingIsLost_E5_A4(t *testing.T) {
 	})
 	c.Settle(n1, n2, n3)
 	for _, kb := range kbs {
-		if got := readAnswered(t, n3.Clients, kb); got != "after" {
+		if got := readWithRetry(t, n3.Clients, kb); got != "after" {
 			t.Errorf("%s through the node that is back: %q", kb, got)
 		}
 	}
 }
 
-// zombie asks a node that was given up and does not know it: it may refuse, or
+// checkEvictedNode asks a node that was given up and does not know it: it may refuse, or
 // give what the new owner has acknowledged, and no write gets through.
-func zombie(t *testing.T, m *nodetest.Member, kbs []string) {
+func checkEvictedNode(t *testing.T, m *nodetest.Member, kbs []string) {
 	t.Helper()
 	var all sync.WaitGroup
 	for _, kb := range kbs {
 		all.Go(func() {
-			got, err := read(t, m.Clients, kb, 700*time.Millisecond)
-			if err == nil && got != "after" || err != nil && !refused(err) {
+			got, err := readDescription(t, m.Clients, kb, 700*time.Millisecond)
+			if err == nil && got != "after" || err != nil && !isUnavailable(err) {
 				t.Errorf("INV6: %s through a node that was given up: %q, %v", kb, got, err)
 			}
-			if err := write(t, m.Clients, kb, "zombie", "", 700*time.Millisecond); !refused(err) {
+			if err := writeDescription(t, m.Clients, kb, "zombie", "", 700*time.Millisecond); !isUnavailable(err) {
 				t.Errorf("INV1: a write to %s through a node that was given up: %v", kb, err)
 			}
 		})
@@ -178,15 +178,15 @@ func zombie(t *testing.T, m *nodetest.Member, kbs []string) {
 func TestNothingIsStaleOrLostWhateverIsCut_E5(t *testing.T) {
 	t.Parallel()
 	c := nodetest.StartCluster(t, pg.Database(t), 2)
-	t.Run("a node without its store reads until its lease ends", func(t *testing.T) { withoutStore(t, c) })
+	t.Run("a node without its store reads until its lease ends", func(t *testing.T) { checkStorePartition(t, c) })
 	t.Run("statements that arrive after the lease change nothing", func(t *testing.T) { lateStatements(t, c) })
 	t.Run("nodes that do not reach each other stay members and serve their own", func(t *testing.T) {
-		withoutPeers(t, c)
+		checkPeerPartition(t, c)
 	})
 	t.Run("a node without its store stops in time", func(t *testing.T) { stopsWithoutStore(t, c) })
 }
 
-func withoutStore(t *testing.T, c *nodetest.Cluster) {
+func checkStorePartition(t *testing.T, c *nodetest.Cluster) {
 	n1, n2 := c.Nodes[0], c.Nodes[1]
 	first, kb := n2.ID(), c.KBs(n2, "dev", "cut", 1)[0]
 	n1.CreateKB(t, kb)
@@ -196,11 +196,11 @@ func withoutStore(t *testing.T, c *nodetest.Cluster) {
 	nodetest.Finds(t, n2.Clients, kb, "zebras", "")
 	n2.Store.Cut()
 	for _, m := range c.Nodes {
-		if got, err := read(t, m.Clients, kb, nodetest.Lease/2); err != nil || got != "before" {
+		if got, err := readDescription(t, m.Clients, kb, nodetest.Lease/2); err != nil || got != "before" {
 			t.Errorf("INV6: a read under the lease through %s: %q, %v", m.Name, got, err)
 		}
 	}
-	if err := write(t, n2.Clients, kb, "during", "during", 500*time.Millisecond); !refused(err) {
+	if err := writeDescription(t, n2.Clients, kb, "during", "during", 500*time.Millisecond); !isUnavailable(err) {
 		t.Errorf("a write without the store: %v", err)
 	}
 	n2.Expire()
@@ -208,13 +208,13 @@ func withoutStore(t *testing.T, c *nodetest.Cluster) {
 	if !n1.View().Gone(first) {
 		t.Error("n1 took over from a member")
 	}
-	if got, err := read(
+	if got, err := readDescription(
 		t,
 		n2.Clients,
 		kb,
 		700*time.Millisecond,
 	); err == nil && got != "after" ||
-		err != nil && !refused(err) {
+		err != nil && !isUnavailable(err) {
 		t.Errorf("INV6: through the node without a store: %q, %v", got, err)
 	}
 	staleAnswer(t, n2, kb)
@@ -223,7 +223,7 @@ func withoutStore(t *testing.T, c *nodetest.Cluster) {
 	if n2.ID() == first {
 		t.Error("a node that was given up came back with its old id")
 	}
-	if got := readAnswered(t, n2.Clients, kb); got != "after" {
+	if got := readWithRetry(t, n2.Clients, kb); got != "after" {
 		t.Errorf("%q", got)
 	}
 	if !n2.Logged("WARN", "this node was evicted") {
@@ -243,7 +243,7 @@ func staleAnswer(t *testing.T, m *nodetest.Member, kb string) {
 	if r, err := ask(true, 30*time.Second); err != nil || !r.GetStale() || len(r.GetHits()) != 1 {
 		t.Errorf("stale search without a store: %v, %v", r, err)
 	}
-	if r, err := ask(false, 2*time.Second); !refused(err) {
+	if r, err := ask(false, 2*time.Second); !isUnavailable(err) {
 		t.Errorf("search without a store: %v, %v", r, err)
 	}
 }
@@ -256,7 +256,7 @@ func stopsWithoutStore(t *testing.T, c *nodetest.Cluster) {
 	if !n2.Logged("WARN", "without leaving the cluster", "no lease") {
 		t.Error("it does not say that it did not leave")
 	}
-	c.Settle(others(c, n2)...)
+	c.Settle(nodesExcept(c, n2)...)
 }
 
 // writeWhileCut writes through the owner. What a gateway knows of its caller is good for less than
@@ -264,8 +264,8 @@ func stopsWithoutStore(t *testing.T, c *nodetest.Cluster) {
 // Then the node gets to ask, and is cut off again.
 func writeWhileCut(t *testing.T, kb string, owner, other *nodetest.Member) error {
 	for try := 1; ; try++ {
-		err := write(t, owner.Clients, kb, "own", "", 5*time.Second)
-		if err == nil || try == 6 || !refused(err) {
+		err := writeDescription(t, owner.Clients, kb, "own", "", 5*time.Second)
+		if err == nil || try == 6 || !isUnavailable(err) {
 			return err
 		}
 		owner.Actors.Mend()
@@ -276,8 +276,8 @@ func writeWhileCut(t *testing.T, kb string, owner, other *nodetest.Member) error
 	}
 }
 
-// withoutPeers cuts the calls between two nodes that both have the store.
-func withoutPeers(t *testing.T, c *nodetest.Cluster) {
+// checkPeerPartition cuts the calls between two nodes that both have the store.
+func checkPeerPartition(t *testing.T, c *nodetest.Cluster) {
 	n1, n2 := c.Nodes[0], c.Nodes[1]
 	kb1, kb2 := c.KBs(n1, "dev", "peer", 1)[0], c.KBs(n2, "dev", "peer", 1)[0]
 	n1.CreateKB(t, kb1)
@@ -289,7 +289,7 @@ func withoutPeers(t *testing.T, c *nodetest.Cluster) {
 		if err := writeWhileCut(t, kb, way[0], way[1]); err != nil {
 			t.Errorf("%s on its node: %v", kb, err)
 		}
-		if got, err := read(t, way[1].Clients, kb, 300*time.Millisecond); !refused(err) {
+		if got, err := readDescription(t, way[1].Clients, kb, 300*time.Millisecond); !isUnavailable(err) {
 			t.Errorf("%s through the other side: %q, %v", kb, got, err)
 		}
 	}
@@ -317,7 +317,7 @@ func withoutPeers(t *testing.T, c *nodetest.Cluster) {
 	}
 	for _, m := range c.Nodes {
 		for _, kb := range []string{kb1, kb2} {
-			if got := readAnswered(t, m.Clients, kb); got != "own" {
+			if got := readWithRetry(t, m.Clients, kb); got != "own" {
 				t.Errorf("%s through %s: %q", kb, m.Name, got)
 			}
 		}
@@ -345,12 +345,12 @@ func lateStatements(t *testing.T, c *nodetest.Cluster) {
 	n2.Store.Hold()
 	late := make(chan error, len(kbs))
 	for _, kb := range kbs {
-		go func() { late <- write(t, n2.Clients, kb, "late", "", time.Minute) }()
+		go func() { late <- writeDescription(t, n2.Clients, kb, "late", "", time.Minute) }()
 	}
 	n2.Expire()
 	nodetest.Await(t, "n2 is given up", func() bool { return n1.View().Gone(first) })
 	writeUntilAcknowledged(t, n1.Clients, kbs[0], "new owner")
-	if got := readAnswered(t, n1.Clients, kbs[1]); got != "before" {
+	if got := readWithRetry(t, n1.Clients, kbs[1]); got != "before" {
 		t.Errorf("%q", got)
 	}
 	n2.Store.Release()
@@ -358,14 +358,14 @@ func lateStatements(t *testing.T, c *nodetest.Cluster) {
 	for range kbs {
 		if err := <-late; err == nil {
 			acknowledged++ // sent again, to the new owner: nothing was applied
-		} else if !refused(err) {
+		} else if !isUnavailable(err) {
 			t.Error(err)
 		}
 	}
 	shown := 0
 	for _, kb := range kbs {
 		for _, m := range c.Nodes {
-			got := readAnswered(t, m.Clients, kb)
+			got := readWithRetry(t, m.Clients, kb)
 			if got == "late" {
 				shown++
 			} else if got != map[string]string{kbs[0]: "new owner", kbs[1]: "before"}[kb] {
@@ -443,7 +443,7 @@ func longOutage(t *testing.T, server *pgtest.Server, c *nodetest.Cluster) error 
 		return err == nil && held
 	})
 	c.Advance(nodetest.Lease / 4)
-	for _, m := range others(c, first) {
+	for _, m := range nodesExcept(c, first) {
 		m.Store.Mend()
 	}
 	return nil

@@ -29,10 +29,10 @@ func load(c *nodetest.Cluster, retry bool, through ...*nodetest.Member) *nodetes
 	return c.Load(kbs, retry, through...)
 }
 
-// withoutCrash checks that no run of a document ended with nobody to tell, and
+// wantNoCrashedRuns checks that no run of a document ended with nobody to tell, and
 // that each activation that wrote was released before another node took its grain.
 // The next owner does not wait for the release of a grain that moves while it loads.
-func withoutCrash(t *testing.T, c *nodetest.Cluster) {
+func wantNoCrashedRuns(t *testing.T, c *nodetest.Cluster) {
 	t.Helper()
 	for what, query := range map[string]string{
 		"takeovers without a release": `SELECT count(*) FROM (SELECT FROM audit_owner a JOIN owner o USING (tenant, kind, id)
@@ -48,11 +48,11 @@ func withoutCrash(t *testing.T, c *nodetest.Cluster) {
 			t.Errorf("%d %s", n, what)
 		}
 	}
-	withoutRestarts(t, c)
+	wantNoRestartedRuns(t, c)
 }
 
-// withoutRestarts checks that no run of a document was started twice in a row.
-func withoutRestarts(t *testing.T, c *nodetest.Cluster) {
+// wantNoRestartedRuns checks that no run of a document was started twice in a row.
+func wantNoRestartedRuns(t *testing.T, c *nodetest.Cluster) {
 	t.Helper()
 	unseal, err := sealedtest.Open(t.Context(), c.DB)
 	if err != nil {
@@ -92,9 +92,9 @@ func withoutRestarts(t *testing.T, c *nodetest.Cluster) {
 	}
 }
 
-// inRounds checks that no change of the view has moved more than a tenth of the
+// wantGradualMoves checks that no change of the view has moved more than a tenth of the
 // partitions, rounded up, and gives how many did each.
-func inRounds(t *testing.T, c *nodetest.Cluster) map[int64]int {
+func wantGradualMoves(t *testing.T, c *nodetest.Cluster) map[int64]int {
 	t.Helper()
 	views := c.Views(t)
 	tables := protocol.NewTables(nodetest.Table, 8)
@@ -141,10 +141,10 @@ func TestNodesJoinLeaveAndRestartWhileClientsWork_A3_H3(t *testing.T) {
 	l.Use(again)
 	c.Settle(n1, again, n4)
 	l.End()
-	if moved := inRounds(t, c); len(moved) < 3*protocol.Rounds { // of the many, by far most
+	if moved := wantGradualMoves(t, c); len(moved) < 3*protocol.Rounds { // of the many, by far most
 		t.Errorf("partitions moved in %d views only: %v", len(moved), moved)
 	}
-	withoutCrash(t, c)
+	wantNoCrashedRuns(t, c)
 }
 
 // activationsOn lists the grains on a node as an operator sees them.
@@ -226,5 +226,5 @@ func TestDocumentsUnderWayGoOnElsewhereWhenTheirNodeStops_A5_H3(t *testing.T) {
 			t.Errorf("%v", d)
 		}
 	}
-	withoutCrash(t, c)
+	wantNoCrashedRuns(t, c)
 }

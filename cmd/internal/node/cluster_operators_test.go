@@ -34,9 +34,9 @@ func health(t *testing.T, m *nodetest.Member) *granaryv1.GetClusterHealthRespons
 	return r
 }
 
-// awaitWell waits until a cluster of three is well. Grains that are handed over, and a node that is slow
+// awaitHealthy waits until a cluster of three is well. Grains that are handed over, and a node that is slow
 // to answer or to renew its lease, are rightly told as problems for a moment.
-func awaitWell(t *testing.T, m *nodetest.Member, what string) {
+func awaitHealthy(t *testing.T, m *nodetest.Member, what string) {
 	t.Helper()
 	var h *granaryv1.ClusterHealth
 	defer func() {
@@ -69,7 +69,7 @@ func TestOperatorsSteerTheClusterFromAnyNode_A7_B3(t *testing.T) {
 	t.Parallel()
 	web := nodetest.NewWeb(t)
 	c := nodetest.StartCluster(t, pg.Database(t), 3, web.Allow)
-	awaitWell(t, c.Nodes[1], "a new cluster is well")
+	awaitHealthy(t, c.Nodes[1], "a new cluster is well")
 	nodetest.Await(t, "all nodes answer in time when asked for advice", func() bool {
 		r, err := c.Nodes[2].Operator.Cluster.GetAdvice(t.Context(), &granaryv1.GetAdviceRequest{})
 		if err != nil || len(r.GetAdvice()) > 0 {
@@ -87,9 +87,9 @@ func TestOperatorsSteerTheClusterFromAnyNode_A7_B3(t *testing.T) {
 		t.Errorf("what would move where nothing is overloaded: %v, %v", r, err)
 	}
 	l.End()
-	withoutCrash(t, c)
+	wantNoCrashedRuns(t, c)
 	t.Run("dead letters", func(t *testing.T) { deadLetters(t, c, web) })
-	t.Run("store away", func(t *testing.T) { storeAway(t, c) })
+	t.Run("store away", func(t *testing.T) { checkHealthWithoutStore(t, c) })
 	t.Run("drain", func(t *testing.T) { drainAllButOne(t, c) })
 }
 
@@ -139,7 +139,7 @@ func relocations(t *testing.T, c *nodetest.Cluster, watched string) {
 		if err := relocate(t, c.Nodes[i], "dev", to); err != nil {
 			t.Fatal(err)
 		}
-		if err := write(t, n3.Clients, watched, "at "+to, "", 10*time.Second); err != nil {
+		if err := writeDescription(t, n3.Clients, watched, "at "+to, "", 10*time.Second); err != nil {
 			t.Fatal(err)
 		}
 		want := c.Node(to)
@@ -228,7 +228,7 @@ func deadLetters(t *testing.T, c *nodetest.Cluster, web *nodetest.Web) {
 	if err := retry(); reason(t, err) != apierror.ReasonDeadLetterNotFound {
 		t.Errorf("retried a document that is well: %v", err)
 	}
-	awaitWell(t, n1, "all is well after the retry")
+	awaitHealthy(t, n1, "all is well after the retry")
 }
 
 func listDeadLetters(t *testing.T, m *nodetest.Member) []*granaryv1.DeadLetter {
@@ -240,8 +240,8 @@ func listDeadLetters(t *testing.T, m *nodetest.Member) []*granaryv1.DeadLetter {
 	return r.GetDeadLetters()
 }
 
-// storeAway asks for the health where the store cannot be reached.
-func storeAway(t *testing.T, c *nodetest.Cluster) {
+// checkHealthWithoutStore asks for the health where the store cannot be reached.
+func checkHealthWithoutStore(t *testing.T, c *nodetest.Cluster) {
 	n1, n2, n3 := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	first := n2.ID()
 	n2.Store.Cut()
@@ -259,7 +259,11 @@ func storeAway(t *testing.T, c *nodetest.Cluster) {
 			n1.View().Gone(first)
 	})
 	n2.Store.Mend()
-	awaitWell(t, n1, "all is well again") // until n2 has a lease it may yet be given up, however settled the views are
+	awaitHealthy(
+		t,
+		n1,
+		"all is well again",
+	) // until n2 has a lease it may yet be given up, however settled the views are
 	c.Settle(n1, n2, n3)
 }
 

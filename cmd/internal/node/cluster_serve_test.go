@@ -43,8 +43,8 @@ func tenantOwner(t *testing.T, c *nodetest.Cluster) *nodetest.Member {
 	return c.Node(strings.TrimPrefix(r.GetPlacement().GetNode(), "nodes/"))
 }
 
-// others are the nodes of a cluster but for some.
-func others(c *nodetest.Cluster, but ...*nodetest.Member) []*nodetest.Member {
+// nodesExcept are the nodes of a cluster but for some.
+func nodesExcept(c *nodetest.Cluster, but ...*nodetest.Member) []*nodetest.Member {
 	return slices.DeleteFunc(slices.Clone(c.Nodes), func(m *nodetest.Member) bool { return slices.Contains(but, m) })
 }
 
@@ -52,8 +52,8 @@ func TestAnyNodeServesAnyRequest_A1_A3_A6(t *testing.T) {
 	t.Parallel()
 	web := nodetest.NewWeb(t)
 	c := nodetest.StartCluster(t, pg.Database(t), 3, web.Allow)
-	through := others(c, tenantOwner(t, c))[0]
-	owner := others(c, through)[0]
+	through := nodesExcept(c, tenantOwner(t, c))[0]
+	owner := nodesExcept(c, through)[0]
 	var mu sync.Mutex
 	called := map[string]bool{}
 	s := nodetest.Dial(t, through.URL, through.Token, func(path string) {
@@ -67,7 +67,7 @@ func TestAnyNodeServesAnyRequest_A1_A3_A6(t *testing.T) {
 			t.Errorf("%s was not tried", m)
 		}
 	}
-	t.Run("each owner through each node", func(t *testing.T) { eachThroughEach(t, c) })
+	t.Run("each owner through each node", func(t *testing.T) { checkEveryRoute(t, c) })
 	t.Run("roles", func(t *testing.T) { rolesOfNodes(t, c) })
 }
 
@@ -112,7 +112,7 @@ func everyMethod(t *testing.T, c *nodetest.Cluster, s *nodetest.Clients, owner *
 	everyDocumentMethod(t, c, s, kb, web)
 	fromFiles(t, s, kb)
 	rebuilds(t, s, kb)
-	goesBack(t, s, kb)
+	checkRestoreRevision(t, s, kb)
 	ranked, err := s.Search.Search(ctx, &granaryv1.SearchRequest{
 		KnowledgeBase: kb,
 		Query:         "rotate the signing key",
@@ -388,9 +388,9 @@ func uploadAcross(t *testing.T, c *nodetest.Cluster, s *nodetest.Clients, kb str
 	return d.GetName()
 }
 
-// eachThroughEach writes to a knowledge base of each node through each node, and
+// checkEveryRoute writes to a knowledge base of each node through each node, and
 // follows it through each: what one acknowledged, all others show at once.
-func eachThroughEach(t *testing.T, c *nodetest.Cluster) {
+func checkEveryRoute(t *testing.T, c *nodetest.Cluster) {
 	ctx := t.Context()
 	for _, owner := range c.Nodes {
 		kb := c.KBs(owner, "dev", "each-"+owner.Name, 1)[0]
@@ -426,14 +426,14 @@ func eachThroughEach(t *testing.T, c *nodetest.Cluster) {
 			}
 		}
 		for _, watcher := range c.Nodes {
-			gapless(t, watcher.Clients, kb, int64(len(c.Nodes)+2))
+			wantGaplessEvents(t, watcher.Clients, kb, int64(len(c.Nodes)+2))
 		}
 	}
-	oneActivationEach(t, c)
+	wantSingleActivations(t, c)
 }
 
-// gapless reads the first events of a knowledge base: each revision once.
-func gapless(t *testing.T, s *nodetest.Clients, kb string, n int64) {
+// wantGaplessEvents reads the first events of a knowledge base: each revision once.
+func wantGaplessEvents(t *testing.T, s *nodetest.Clients, kb string, n int64) {
 	t.Helper()
 	follow(t, s, kb)(n)
 }
@@ -467,8 +467,8 @@ func follow(t *testing.T, s *nodetest.Clients, kb string) func(until int64) {
 	}
 }
 
-// oneActivationEach checks that each grain lives on one node, where it is placed.
-func oneActivationEach(t *testing.T, c *nodetest.Cluster) {
+// wantSingleActivations checks that each grain lives on one node, where it is placed.
+func wantSingleActivations(t *testing.T, c *nodetest.Cluster) {
 	t.Helper()
 	at := map[string]string{}
 	op := c.Nodes[0].Operator.Cluster
@@ -505,7 +505,7 @@ func oneActivationEach(t *testing.T, c *nodetest.Cluster) {
 func rolesOfNodes(t *testing.T, c *nodetest.Cluster) {
 	door := c.Add(func(cfg *node.Config) { cfg.Node, cfg.Cluster.Roles = "door", []string{"gateway"} })
 	host := c.Add(func(cfg *node.Config) { cfg.Node, cfg.Cluster.Roles = "host", []string{"host"} })
-	hosts := others(c, door)
+	hosts := nodesExcept(c, door)
 	c.Settle(hosts...)
 	nodetest.Await(t, "the door knows the last view", func() bool { return door.View().Version == host.View().Version })
 	if _, member := host.View().Named("door"); member {
@@ -522,7 +522,7 @@ func rolesOfNodes(t *testing.T, c *nodetest.Cluster) {
 	}
 	var r *granaryv1.ListNodesResponse
 	nodetest.Await(t, "gossip has told the door the roles of all", func() bool {
-		r = sure(door.Operator.Cluster.ListNodes(t.Context(), &granaryv1.ListNodesRequest{}))(t)
+		r = mustReply(door.Operator.Cluster.ListNodes(t.Context(), &granaryv1.ListNodesRequest{}))(t)
 		return !slices.ContainsFunc(r.GetNodes(), func(n *granaryv1.Node) bool { return len(n.GetRoles()) == 0 })
 	})
 	for _, n := range r.GetNodes() {

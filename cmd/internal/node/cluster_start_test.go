@@ -38,7 +38,7 @@ func TestANodeComesBackUnderItsName_A2_A4(t *testing.T) {
 	if p := placement(t, n1, kb); p.GetNode() != "nodes/n2" {
 		t.Errorf("its share is not the one it had: %v", p)
 	}
-	if got := readAnswered(t, n2.Clients, kb); got != "kept" {
+	if got := readWithRetry(t, n2.Clients, kb); got != "kept" {
 		t.Errorf("%q", got)
 	}
 	t.Run("second process", func(t *testing.T) { secondProcess(t, c, n2) })
@@ -147,8 +147,8 @@ func files(t *testing.T, dir string) (names []string) {
 	return names
 }
 
-// development makes an authority and certificates as an operator would.
-func development(t *testing.T, nodes ...string) string {
+// createDevCertificates makes an authority and certificates as an operator would.
+func createDevCertificates(t *testing.T, nodes ...string) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "certs")
 	cmd := certs.Command()
@@ -162,8 +162,8 @@ func development(t *testing.T, nodes ...string) string {
 	return dir
 }
 
-// secured has a node speak TLS with a certificate of dir and encrypted gossip.
-func secured(dir string) func(*node.Config) {
+// withClusterTLS has a node speak TLS with a certificate of dir and encrypted gossip.
+func withClusterTLS(dir string) func(*node.Config) {
 	return func(cfg *node.Config) {
 		k := &cfg.Cluster
 		k.CAFile, k.CertFile, k.KeyFile = filepath.Join(
@@ -182,22 +182,22 @@ func secured(dir string) func(*node.Config) {
 
 func TestOnlyNodesOfTheAuthorityTakePart_A2(t *testing.T) {
 	t.Parallel()
-	dir, foreign := development(t, "n1", "n2"), development(t, "n3")
+	dir, foreign := createDevCertificates(t, "n1", "n2"), createDevCertificates(t, "n3")
 	c := nodetest.StartCluster(t, pg.Database(t), 2, func(cfg *node.Config) {
 		if cfg.Node == "n1" || cfg.Node == "n2" {
-			secured(dir)(cfg)
+			withClusterTLS(dir)(cfg)
 		}
 	})
 	n1, n2 := c.Nodes[0], c.Nodes[1]
 	for _, m := range c.Nodes { // across nodes, both ways
 		kb := c.KBs(m, "dev", m.Name, 1)[0]
 		n1.CreateKB(t, kb)
-		if err := write(t, n2.Clients, kb, "over TLS", "", 10*time.Second); err != nil {
+		if err := writeDescription(t, n2.Clients, kb, "over TLS", "", 10*time.Second); err != nil {
 			t.Error(err)
 		}
 	}
 	for name, edit := range map[string]func(*node.Config){
-		"another authority": func(cfg *node.Config) { cfg.Node = "n3"; secured(foreign)(cfg) },
+		"another authority": func(cfg *node.Config) { cfg.Node = "n3"; withClusterTLS(foreign)(cfg) },
 		"plain text":        func(cfg *node.Config) { cfg.Node = "n3" },
 	} {
 		stranger := c.Make(edit)
@@ -218,11 +218,11 @@ func TestOnlyNodesOfTheAuthorityTakePart_A2(t *testing.T) {
 	if _, member := n1.View().Named("n3"); member {
 		t.Error("a stranger is in the view")
 	}
-	nothingForStrangers(t, n1, foreign)
+	checkUntrustedPeersRejected(t, n1, foreign)
 }
 
-// nothingForStrangers calls a grain of a node as another node would.
-func nothingForStrangers(t *testing.T, m *nodetest.Member, foreign string) {
+// checkUntrustedPeersRejected calls a grain of a node as another node would.
+func checkUntrustedPeersRejected(t *testing.T, m *nodetest.Member, foreign string) {
 	t.Helper()
 	client, _, err := transport.TLSConfig(
 		filepath.Join(foreign, "ca.pem"),
@@ -262,7 +262,7 @@ func nothingForStrangers(t *testing.T, m *nodetest.Member, foreign string) {
 // Between nodes there is no plain text off loopback, and what belongs together
 // must be there together.
 func TestNodesSpeakPlainTextOnLoopbackOnly_A2(t *testing.T) {
-	dir := development(t, "n1")
+	dir := createDevCertificates(t, "n1")
 	base := func(edit func(*node.ClusterConfig)) node.Config {
 		cfg := node.Config{Dev: true, Node: "n1", Store: "postgres://granary@127.0.0.1/granary"}
 		edit(&cfg.Cluster)

@@ -28,7 +28,7 @@ func lastPrompt(model *answertest.Server) string {
 func TestL3_Conversations(t *testing.T) {
 	t.Parallel()
 	model := answertest.Start(t, "")
-	s := nodetest.Start(t, answeredBy(model))
+	s := nodetest.Start(t, withLLM(model))
 	officeKB(t, s)
 	for _, check := range []func(*testing.T, *nodetest.Server, *answertest.Server){
 		followUpsKeepTheirSubject, followUpsLeaveCachedResultsUnchanged, storedAnswersFollowAccessRules, mergedHitsKeepTheSettings,

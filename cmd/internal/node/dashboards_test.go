@@ -20,18 +20,18 @@ import (
 	"granary.dev/granary/storage/qdranttest"
 )
 
-// shown is a query of a dashboard, and where it stands there.
-type shown struct{ panel, expr, unit string }
+// dashboardQuery is a query of a dashboard, and where it stands there.
+type dashboardQuery struct{ panel, expr, unit string }
 
 // dashboards reads the queries of all dashboards, those of variables and annotations among them.
-func dashboards(t *testing.T) []shown {
+func dashboards(t *testing.T) []dashboardQuery {
 	t.Helper()
 	files, err := filepath.Glob(repository + "/deploy/grafana/*.json")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("%v, %v", files, err)
 	}
 	fill := strings.NewReplacer("$__rate_interval", "1m", "$job", "granary", "$tenant", "dev")
-	var all []shown
+	var all []dashboardQuery
 	for _, file := range files {
 		text, err := os.ReadFile(file)
 		if err != nil {
@@ -53,7 +53,7 @@ func dashboards(t *testing.T) []shown {
 			t.Fatalf("%s: %v", file, err)
 		}
 		add := func(panel, expr, unit string) {
-			all = append(all, shown{d.Title + ", " + panel, fill.Replace(expr), unit})
+			all = append(all, dashboardQuery{d.Title + ", " + panel, fill.Replace(expr), unit})
 		}
 		for _, p := range d.Panels {
 			for _, q := range p.Targets {
@@ -75,7 +75,7 @@ func dashboards(t *testing.T) []shown {
 var labelValues = regexp.MustCompile(`^label_values\((.*), (\w+)\)$`)
 
 // wrongUnit says what is wrong with values in a unit; "": nothing.
-func (q shown) wrongUnit(values []float64) string {
+func (q dashboardQuery) wrongUnit(values []float64) string {
 	has := func(parts ...string) bool {
 		return slices.ContainsFunc(parts, func(p string) bool { return strings.Contains(q.expr, p) })
 	}
@@ -109,7 +109,7 @@ func (q shown) wrongUnit(values []float64) string {
 }
 
 // answered tells whether Prometheus has something to say, and checks what that is.
-func (q shown) answered(t *testing.T, p prometheus) bool {
+func (q dashboardQuery) answered(t *testing.T, p prometheus) bool {
 	values, err := p.ask(q.expr)
 	if err != nil {
 		t.Errorf("%s: %v\n%s", q.panel, err, q.expr)
@@ -134,7 +134,7 @@ func loadedNode(t *testing.T) (addr string, work func()) {
 	m := nodetest.StartCluster(t, pg.Database(t), 1, func(c *node.Config) {
 		c.Metrics.Listen, c.Metrics.Tenants = addr, []string{"dev"}
 		c.Embedding = node.EmbedderConfig{Provider: "openai", URL: embeddingService(t).URL + "/v1", Model: "m", Dims: 3}
-		inQdrant(qdranttest.New(t, "").Addr())(c)
+		withQdrant(qdranttest.New(t, "").Addr())(c)
 	}).Nodes[0]
 	times := 0
 	return addr, func() {
@@ -158,7 +158,7 @@ func loadedNode(t *testing.T) (addr string, work func()) {
 // unit that its panel says. F4: Prometheus evaluates the rules of all alerts.
 func TestF5_DashboardsShowANodeAtWork_F4(t *testing.T) {
 	t.Parallel()
-	ofPrometheus(t, "prometheus") // before a node is started for nothing
+	prometheusTool(t, "prometheus") // before a node is started for nothing
 	addr, work := loadedNode(t)
 	// Another node, so that an alert is raised.
 	full := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -185,7 +185,7 @@ func TestF5_DashboardsShowANodeAtWork_F4(t *testing.T) {
 		}
 	}()
 	nodetest.Await(t, "every query gives a series", func() bool {
-		queries = slices.DeleteFunc(queries, func(q shown) bool { return q.answered(t, p) })
+		queries = slices.DeleteFunc(queries, func(q dashboardQuery) bool { return q.answered(t, p) })
 		return len(queries) == 0
 	})
 

@@ -151,7 +151,7 @@ func TestO4_DoctorNamesEachBrokenDependencyOfAConfiguration(t *testing.T) {
 	var llm node.Config
 	model := answertest.Start(t, "")
 	model.Say("A test [1].")
-	answeredBy(model)(&llm)
+	withLLM(model)(&llm)
 	store, seed := pg.EmptyDatabase(t), httptest.NewServer(nil)
 	defer seed.Close()
 	values := map[string]string{
@@ -165,7 +165,7 @@ func TestO4_DoctorNamesEachBrokenDependencyOfAConfiguration(t *testing.T) {
 		"model":    llm.Answers.Model,
 		"llmkey":   fileWith(t, answertest.Key),
 		"key":      fileWith(t, "password"),
-		"master":   newBackupWorld(t).masterKey,
+		"master":   newBackupEnv(t).masterKey,
 		"data":     t.TempDir(),
 		"api":      certificateFile(t, 99),
 		"node":     certificateFile(t, 99),
@@ -363,9 +363,9 @@ func TestO4_DoctorNamesTheProblemsOfACluster(t *testing.T) {
 
 func TestO4_DoctorBundleHasNoSecretsOrText(t *testing.T) {
 	t.Parallel()
-	ctx, w, store := t.Context(), newBackupWorld(t), pg.Database(t)
+	ctx, env, store := t.Context(), newBackupEnv(t), pg.Database(t)
 	services, broken := startHTTPServices(t)
-	s := w.start(store, func(c *node.Config) {
+	s := env.start(store, func(c *node.Config) {
 		c.Embedding.URL, c.Embedding.APIKeyFile = services+"/plantedpath", fileWith(t, "plantedembeddingkey")
 		c.Answers = node.AnswersConfig{
 			Provider:   "openai",
@@ -394,8 +394,8 @@ func TestO4_DoctorBundleHasNoSecretsOrText(t *testing.T) {
 		password,
 		s.Token,
 		s.Operator.Token,
-		strings.TrimSpace(string(ok(os.ReadFile(w.masterKey))(t))),
-		strings.Split(string(ok(os.ReadFile(w.signingKey))(t)), "\n")[1],
+		strings.TrimSpace(string(ok(os.ReadFile(env.masterKey))(t))),
+		strings.Split(string(ok(os.ReadFile(env.signingKey))(t)), "\n")[1],
 	}
 	want := map[string]string{
 		"findings.json":   "rejected the API key",

@@ -20,8 +20,8 @@ import (
 
 func TestAnEndUsersDataIsExportedAndErasedForGood_M4(t *testing.T) {
 	t.Parallel()
-	w, ctx, model := newBackupWorld(t), t.Context(), answertest.Start(t, "")
-	s := w.start("", answeredBy(model))
+	env, ctx, model := newBackupEnv(t), t.Context(), answertest.Start(t, "")
+	s := env.start("", withLLM(model))
 	officeKB(t, s)
 	model.Say("It opens at 8 [1].")
 	ok(s.Groups.SetGroup(ctx, &granaryv1.SetGroupRequest{Group: "temps", Members: []string{"user:u1"}}))(t)
@@ -48,7 +48,7 @@ func TestAnEndUsersDataIsExportedAndErasedForGood_M4(t *testing.T) {
 			t,
 		)
 	}
-	path := w.create(s)
+	path := env.create(s)
 	export := func(user string) *granaryv1.ExportEndUserResponse {
 		return ok(s.Erasures.ExportEndUser(ctx, &granaryv1.ExportEndUserRequest{User: user}))(t)
 	}
@@ -65,8 +65,8 @@ func TestAnEndUsersDataIsExportedAndErasedForGood_M4(t *testing.T) {
 		t.Errorf("the receipt is %v", receipt)
 	}
 	ok(s.Erasures.GetErasureReceipt(ctx, &granaryv1.GetErasureReceiptRequest{Name: receipt.GetName()}))(t)
-	w.run(s, "restore", path, "--kb", "handbook", "--as", "before")
-	w.run(s, "restore", w.create(s), "--kb", "handbook", "--as", "after")
+	env.run(s, "restore", path, "--kb", "handbook", "--as", "before")
+	env.run(s, "restore", env.create(s), "--kb", "handbook", "--as", "after")
 	s.Restart()
 	if got, other := export(
 		"u1",
@@ -86,38 +86,38 @@ func TestAnEndUsersDataIsExportedAndErasedForGood_M4(t *testing.T) {
 			t.Errorf("%s: %.2000q", route, text)
 		}
 	}
-	w.expectAuditVerifies(s.Clients)
+	env.expectAuditVerifies(s.Clients)
 
 	// A full restore undoes erasures, until their receipts are replayed.
 	document := ok(s.Documents.ListDocuments(ctx, &granaryv1.ListDocumentsRequest{Parent: "handbook"}))(t).GetDocuments()[0].GetName()
 	ok(s.Documents.DeleteDocument(ctx, &granaryv1.DeleteDocumentRequest{Name: document}))(t)
-	w.awaitReceipts(s.Clients, 2)
-	saved := w.writeFile([]byte(w.runAsAdmin(s, "receipt", "list", "--json")))
+	env.awaitReceipts(s.Clients, 2)
+	saved := env.writeFile([]byte(env.runAsAdmin(s, "receipt", "list", "--json")))
 	data := filepath.Join(t.TempDir(), "data")
-	w.run(nil, "restore", path, "--data", data, "--master-key-file", w.masterKey)
-	s = w.start(data)
+	env.run(nil, "restore", path, "--data", data, "--master-key-file", env.masterKey)
+	s = env.start(data)
 	for _, args := range [][]string{nil, {"--yes"}} {
-		if out := w.runAsAdmin(
+		if out := env.runAsAdmin(
 			s,
 			append([]string{"receipt", "replay", saved}, args...)...); !strings.Contains(out, document) ||
 			!strings.Contains(out, receipt.GetTarget()) {
 			t.Errorf("the replay with %q: %s", args, out)
 		}
 	}
-	w.awaitReceipts(s.Clients, 2)
+	env.awaitReceipts(s.Clients, 2)
 	if got := export("u1"); len(got.GetFeedback()) > 0 {
 		t.Errorf("after the replay, the user has %v", got)
 	}
 }
 
 // runAsAdmin runs the command line with the tenant's credential.
-func (w *backupWorld) runAsAdmin(s *nodetest.Server, args ...string) string {
-	w.Helper()
+func (env *backupEnv) runAsAdmin(s *nodetest.Server, args ...string) string {
+	env.Helper()
 	var out bytes.Buffer
-	env := map[string]string{"GRANARY_SERVER": s.URL, "GRANARY_TOKEN": s.Token}
-	root := cli.Root(cmdutil.Env{Stdout: &out, Stderr: &out, Getenv: func(name string) string { return env[name] }})
-	if root.SetArgs(args); cli.Execute(w.Context(), root) != 0 {
-		w.Fatalf("granary %q: %s", args, &out)
+	cliEnv := map[string]string{"GRANARY_SERVER": s.URL, "GRANARY_TOKEN": s.Token}
+	root := cli.Root(cmdutil.Env{Stdout: &out, Stderr: &out, Getenv: func(name string) string { return cliEnv[name] }})
+	if root.SetArgs(args); cli.Execute(env.Context(), root) != 0 {
+		env.Fatalf("granary %q: %s", args, &out)
 	}
 	return out.String()
 }

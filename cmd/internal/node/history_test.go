@@ -17,11 +17,11 @@ func TestARevisionIsFoundSearchedAndRestored_N3(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t)
 	s.CreateKB(t, "handbook")
-	goesBack(t, s.Clients, "handbook")
+	checkRestoreRevision(t, s.Clients, "handbook")
 }
 
-// goesBack replaces one document and erases others, and goes back to before that.
-func goesBack(t *testing.T, s *nodetest.Clients, kb string) {
+// checkRestoreRevision replaces one document and erases others, and goes back to before that.
+func checkRestoreRevision(t *testing.T, s *nodetest.Clients, kb string) {
 	t.Helper()
 	ctx := t.Context()
 	do := func(_ any, err error) {

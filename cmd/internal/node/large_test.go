@@ -17,8 +17,8 @@ func TestALargeKnowledgeBaseSurvivesReencryptionAndRestores_N5_O1(t *testing.T) 
 	t.Parallel()
 	const documents = 4200
 	for _, store := range []string{"", pg.Database(t)} {
-		w, ctx := newBackupWorld(t), t.Context()
-		s := w.start(store, func(c *node.Config) { c.Tier = "unlimited" })
+		env, ctx := newBackupEnv(t), t.Context()
+		s := env.start(store, func(c *node.Config) { c.Tier = "unlimited" })
 		s.CreateKB(t, "farm")
 		r := &granaryv1.BatchUpsertDocumentsRequest{Parent: "farm"}
 		for n := range documents {
@@ -28,7 +28,7 @@ func TestALargeKnowledgeBaseSurvivesReencryptionAndRestores_N5_O1(t *testing.T) 
 				Metadata:   map[string]string{"n": fmt.Sprint(n)},
 			})
 			if len(r.Records) == 700 {
-				w.must(s.Documents.BatchUpsertDocuments(ctx, r))
+				env.must(s.Documents.BatchUpsertDocuments(ctx, r))
 				s.Settle(t, fmt.Sprint("knowledgeBases/farm/documents/d", n))
 				r.Records = nil
 			}
@@ -55,13 +55,13 @@ func TestALargeKnowledgeBaseSurvivesReencryptionAndRestores_N5_O1(t *testing.T) 
 			}
 		}
 		s.Restart()
-		w.must(
+		env.must(
 			s.Documents.DeleteDocument(
 				ctx,
 				&granaryv1.DeleteDocumentRequest{Name: "knowledgeBases/farm/documents/d4101"},
 			),
 		)
-		w.awaitReceipts(s.Clients, 1)
+		env.awaitReceipts(s.Clients, 1)
 		expect(s, "farm")
 		s.Restart()
 		if parts := ok(
@@ -73,11 +73,11 @@ func TestALargeKnowledgeBaseSurvivesReencryptionAndRestores_N5_O1(t *testing.T) 
 		) != 9 {
 			t.Errorf("the snapshot has the parts %v", parts)
 		}
-		w.must(s.Operator.Keys.ReencryptTenant(ctx, &granaryv1.ReencryptTenantRequest{Tenant: "dev"}))
-		file, data := w.create(s), t.TempDir()
-		w.run(nil, "restore", file, "--master-key-file", w.masterKey, "--data", data)
-		expect(w.start(data), "farm")
-		w.run(s, "restore", file, "--kb", "farm", "--as", "copy")
+		env.must(s.Operator.Keys.ReencryptTenant(ctx, &granaryv1.ReencryptTenantRequest{Tenant: "dev"}))
+		file, data := env.create(s), t.TempDir()
+		env.run(nil, "restore", file, "--master-key-file", env.masterKey, "--data", data)
+		expect(env.start(data), "farm")
+		env.run(s, "restore", file, "--kb", "farm", "--as", "copy")
 		expect(s, "copy")
 	}
 }

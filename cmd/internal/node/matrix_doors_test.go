@@ -63,10 +63,10 @@ var doorRows = []struct{ method, path, body string }{
 // B1, INV13: other protocols tell nothing to those whom the API would tell nothing.
 func TestNobodyGetsAtWhatIsNotTheirsByOtherProtocols_B1_INV13_L1(t *testing.T) {
 	m := newMatrix(t)
-	each := func(do func(cell, who string, a answer)) {
+	each := func(do func(cell, who string, a rawResponse)) {
 		for _, row := range doorRows {
 			cell := row.method + " " + row.path + " " + row.body
-			for who, credential := range m.strangers(false) {
+			for who, credential := range m.invalidCredentials(false) {
 				a := m.knock(row.method, row.path, row.body, credential)
 				if !strings.HasPrefix(a.text, "401\n") {
 					t.Errorf("%s with %s: %s", cell, who, a.text)
@@ -82,9 +82,9 @@ func TestNobodyGetsAtWhatIsNotTheirsByOtherProtocols_B1_INV13_L1(t *testing.T) {
 		}
 	}
 	before := map[string]string{}
-	each(func(cell, who string, a answer) { before[cell+who] = a.text })
+	each(func(cell, who string, a rawResponse) { before[cell+who] = a.text })
 	m.settle()
-	each(func(cell, who string, a answer) {
+	each(func(cell, who string, a rawResponse) {
 		if a.text != before[cell+who] {
 			t.Errorf("%s as %s: that acme has something shows:\n%s\n--- before ---\n%s",
 				cell, who, a.text, before[cell+who])
@@ -98,7 +98,7 @@ func TestNobodyGetsAtWhatIsNotTheirsByOtherProtocols_B1_INV13_L1(t *testing.T) {
 }
 
 // knock sends a request of another protocol.
-func (m *matrix) knock(method, path, body, authorization string) answer {
+func (m *matrix) knock(method, path, body, authorization string) rawResponse {
 	m.Helper()
 	req, err := http.NewRequestWithContext(m.Context(), method, m.w.base+path, strings.NewReader(body))
 	if err != nil {
@@ -122,5 +122,5 @@ func (m *matrix) knock(method, path, body, authorization string) answer {
 	if err != nil {
 		m.Fatal(err)
 	}
-	return answer{text: transcript(res, got)}
+	return rawResponse{text: transcript(res, got)}
 }

@@ -77,7 +77,7 @@ func everyRPC() []protoreflect.MethodDescriptor {
 // something, tenant globex that has nothing.
 type matrix struct {
 	*testing.T
-	w         *wire
+	w         *rawClient
 	authority *auth.Authority
 	key       ed25519.PrivateKey
 	kb, doc   string // acme's
@@ -89,14 +89,14 @@ type matrix struct {
 	hooks     *httptest.Server
 	cells     int
 
-	oneProtocol bool              // call each method over one protocol only
-	before      map[string]answer // of globex and of strangers inside acme, when there was nothing yet
+	oneProtocol bool                   // call each method over one protocol only
+	before      map[string]rawResponse // of globex and of strangers inside acme, when there was nothing yet
 }
 
 func newMatrix(t *testing.T, edit ...func(*node.Config)) *matrix {
 	hooks := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(hooks.Close)
-	s := nodetest.Start(t, answeredBy(answertest.Start(t, "It is planned for May [1].")), func(c *node.Config) {
+	s := nodetest.Start(t, withLLM(answertest.Start(t, "It is planned for May [1].")), func(c *node.Config) {
 		c.Fetch.Ports = []uint16{80, 443, 8080, 8443, hooks.Listener.Addr().(*net.TCPAddr).AddrPort().Port()}
 		for _, e := range edit {
 			e(c)
@@ -120,7 +120,7 @@ func newMatrix(t *testing.T, edit ...func(*node.Config)) *matrix {
 	t.Cleanup(site.Close)
 	return &matrix{
 		T:         t,
-		w:         newWire(t, s.URL),
+		w:         newRawClient(t, s.URL),
 		authority: authority,
 		key:       key.(ed25519.PrivateKey),
 		site:      site.URL,
@@ -131,7 +131,7 @@ func newMatrix(t *testing.T, edit ...func(*node.Config)) *matrix {
 		apiKey:    "aaaaaaaaaaaaaaaa",
 		receipt:   "erasureReceipts/0123456789abcdef0123456789abcdef",
 		file:      "file-none",
-		before:    map[string]answer{},
+		before:    map[string]rawResponse{},
 	}
 }
 
@@ -176,8 +176,8 @@ func (m *matrix) forged(method jwt.SigningMethod, key any, edit func(jwt.MapClai
 	return "Bearer " + text
 }
 
-// strangers are credentials that are none, for either API.
-func (m *matrix) strangers(operator bool) map[string]string {
+// invalidCredentials are credentials that are none, for either API.
+func (m *matrix) invalidCredentials(operator bool) map[string]string {
 	public := m.key.Public().(ed25519.PublicKey)
 	audience, other := auth.Audience, m.operatorToken()
 	if operator {
@@ -243,7 +243,7 @@ func (m *matrix) owner(p *granaryv1.Permission) string {
 }
 
 // try is one cell.
-func (m *matrix) try(rpc protoreflect.MethodDescriptor, way, authorization string) answer {
+func (m *matrix) try(rpc protoreflect.MethodDescriptor, way, authorization string) rawResponse {
 	m.Helper()
 	m.cells++
 	return m.w.call(rpc, way, authorization, matrixRows[string(rpc.Name())](m)...)
@@ -295,7 +295,7 @@ var unlike = map[string]bool{
 }
 
 // eachOutsider tries every method of tenants as every outsider.
-func (m *matrix) eachOutsider(do func(cell string, rpc protoreflect.MethodDescriptor, who string, a answer)) {
+func (m *matrix) eachOutsider(do func(cell string, rpc protoreflect.MethodDescriptor, who string, a rawResponse)) {
 	m.Helper()
 	for _, rpc := range everyRPC() {
 		p := permissionOf(rpc)
@@ -403,9 +403,9 @@ func TestNobodyGetsAtWhatIsNotTheirsByAnyRPC_B1_INV13(t *testing.T) {
 		}
 	}
 	m.setGroup("globex", "user:bob") // what the matrix itself would set, so that its lists stay the same
-	m.eachOutsider(func(cell string, _ protoreflect.MethodDescriptor, _ string, a answer) { m.before[cell] = a })
+	m.eachOutsider(func(cell string, _ protoreflect.MethodDescriptor, _ string, a rawResponse) { m.before[cell] = a })
 	m.settle()
-	m.eachOutsider(func(cell string, rpc protoreflect.MethodDescriptor, _ string, a answer) {
+	m.eachOutsider(func(cell string, rpc protoreflect.MethodDescriptor, _ string, a rawResponse) {
 		if was := m.before[cell]; a.code != was.code || a.text != was.text && !unlike[string(rpc.Name())] {
 			t.Errorf("%s: that acme has something shows:\n%s\n--- before ---\n%s", cell, a.text, was.text)
 		}
@@ -423,7 +423,7 @@ func TestNobodyGetsAtWhatIsNotTheirsByAnyRPC_B1_INV13(t *testing.T) {
 // credentials tries what is no credential, and what is too weak.
 func (m *matrix) credentials() {
 	m.Helper()
-	strangers := map[bool]map[string]string{false: m.strangers(false), true: m.strangers(true)}
+	strangers := map[bool]map[string]string{false: m.invalidCredentials(false), true: m.invalidCredentials(true)}
 	for _, rpc := range everyRPC() {
 		p := permissionOf(rpc)
 		operator := p.GetScope() == granaryv1.PermissionScope_PERMISSION_SCOPE_CLUSTER

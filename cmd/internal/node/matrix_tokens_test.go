@@ -50,7 +50,7 @@ func TestRolesInOneKnowledgeBaseTellNothingOfOthers_B1_INV13(t *testing.T) {
 			}
 		}
 	}
-	each := func(do func(cell string, a answer)) {
+	each := func(do func(cell string, a rawResponse)) {
 		for _, rpc := range everyRPC() {
 			if permissionOf(rpc).GetScope() != granaryv1.PermissionScope_PERMISSION_SCOPE_KNOWLEDGE_BASE {
 				continue
@@ -62,10 +62,10 @@ func TestRolesInOneKnowledgeBaseTellNothingOfOthers_B1_INV13(t *testing.T) {
 			}
 		}
 	}
-	before := map[string]answer{}
-	each(func(cell string, a answer) { before[cell] = a })
+	before := map[string]rawResponse{}
+	each(func(cell string, a rawResponse) { before[cell] = a })
 	m.settle()
-	each(func(cell string, a answer) {
+	each(func(cell string, a rawResponse) {
 		if a.code != connect.CodeNotFound || a.text != before[cell].text {
 			t.Errorf("%s: that there is another knowledge base shows:\n%s\n--- before ---\n%s",
 				cell, a.text, before[cell].text)
@@ -94,9 +94,9 @@ func TestRolesInOneKnowledgeBaseTellNothingOfOthers_B1_INV13(t *testing.T) {
 	t.Logf("%d cells tried", m.cells)
 }
 
-// twins are two tenants who have the same names, and so would find each other's
+// lookalikeTenants are two tenants who have the same names, and so would find each other's
 // things wherever the tenant was forgotten.
-func twins(t *testing.T) (m *matrix, acme, globex *nodetest.Clients) {
+func lookalikeTenants(t *testing.T) (m *matrix, acme, globex *nodetest.Clients) {
 	m = newMatrix(t)
 	for tenant, c := range map[string]**nodetest.Clients{"acme": &acme, "globex": &globex} {
 		*c = nodetest.Dial(t, m.w.base, strings.TrimPrefix(m.token(tenant, "", "admin"), "Bearer "))
@@ -134,7 +134,7 @@ func twins(t *testing.T) (m *matrix, acme, globex *nodetest.Clients) {
 // pages, streams and uploads, idempotency keys, ETags.
 func TestOneTenantsTokensOpenNothingInAnothersHands_B1_INV13(t *testing.T) {
 	t.Parallel()
-	m, acme, globex := twins(t)
+	m, acme, globex := lookalikeTenants(t)
 	ctx := t.Context()
 
 	page, err := acme.Documents.ListDocuments(ctx, &granaryv1.ListDocumentsRequest{Parent: "plans", PageSize: 1})

@@ -21,9 +21,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// wire speaks the protocols of the API byte by byte: what a client library would
+// rawClient speaks the protocols of the API byte by byte: what a client library would
 // hide is what the isolation matrix compares.
-type wire struct {
+type rawClient struct {
 	t     *testing.T
 	base  string
 	http1 *http.Client
@@ -38,12 +38,12 @@ const (
 	overGRPC    = "grpc"
 )
 
-func newWire(t *testing.T, base string) *wire {
+func newRawClient(t *testing.T, base string) *rawClient {
 	h2 := &http.Transport{Protocols: new(http.Protocols)}
 	h2.Protocols.SetUnencryptedHTTP2(true)
 	h1 := &http.Transport{}
 	t.Cleanup(func() { h1.CloseIdleConnections(); h2.CloseIdleConnections() })
-	return &wire{t: t, base: base, http1: &http.Client{Transport: h1}, http2: &http.Client{Transport: h2}}
+	return &rawClient{t: t, base: base, http1: &http.Client{Transport: h1}, http2: &http.Client{Transport: h2}}
 }
 
 // protocolsOf lists the ways a method can be called.
@@ -59,15 +59,19 @@ func (m *matrix) protocolsOf(rpc protoreflect.MethodDescriptor) []string {
 	return ways
 }
 
-// answer is everything a client sees of a response, but for the date.
-type answer struct {
+// rawResponse is everything a client sees of a response, but for the date.
+type rawResponse struct {
 	code connect.Code // 0 is OK
 	text string       // status line, headers, body and trailers
 }
 
 // call sends the messages of one request with an Authorization header as given,
 // or none.
-func (w *wire) call(m protoreflect.MethodDescriptor, way, authorization string, messages ...proto.Message) answer {
+func (w *rawClient) call(
+	m protoreflect.MethodDescriptor,
+	way, authorization string,
+	messages ...proto.Message,
+) rawResponse {
 	w.t.Helper()
 	req, err := http.NewRequestWithContext(
 		w.t.Context(),
@@ -94,18 +98,18 @@ func (w *wire) call(m protoreflect.MethodDescriptor, way, authorization string, 
 	defer func() { _ = res.Body.Close() }()
 	read := io.ReadAll
 	if m.Name() == "WatchEvents" {
-		read = untilAMessage
+		read = readFirstMessage
 	}
 	body, err := read(res.Body)
 	if err != nil {
 		w.t.Fatalf("%s over %s: %v", m.FullName(), way, err)
 	}
-	return answer{code: codeOf(w.t, way, m, res, body), text: transcript(res, body)}
+	return rawResponse{code: codeOf(w.t, way, m, res, body), text: transcript(res, body)}
 }
 
-// untilAMessage reads a stream that has no end of its own: up to its first message,
+// readFirstMessage reads a stream that has no end of its own: up to its first message,
 // or all of it if it is refused.
-func untilAMessage(r io.Reader) ([]byte, error) {
+func readFirstMessage(r io.Reader) ([]byte, error) {
 	var head [5]byte
 	if n, err := io.ReadFull(r, head[:]); errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return head[:n], nil
@@ -120,7 +124,7 @@ func untilAMessage(r io.Reader) ([]byte, error) {
 }
 
 // fill makes the body and headers of a request.
-func (w *wire) fill(req *http.Request, m protoreflect.MethodDescriptor, way string, messages []proto.Message) {
+func (w *rawClient) fill(req *http.Request, m protoreflect.MethodDescriptor, way string, messages []proto.Message) {
 	var body []byte
 	stream := m.IsStreamingClient() || m.IsStreamingServer()
 	for _, msg := range messages {

@@ -22,11 +22,11 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// worlds compares what a restricted user gets from a tenant with hidden documents and from one without them.
-type worlds struct {
+// tenantPair compares what a restricted user gets from a tenant with hidden documents and from one without them.
+type tenantPair struct {
 	*testing.T
-	with, without *world
-	credential    func(*world) string
+	with, without *tenantEnv
+	credential    func(*tenantEnv) string
 	tried         map[string]bool
 	succeeded     int
 }
@@ -49,48 +49,51 @@ func TestHiddenDocumentsChangeNoAnswerOfAnyRoute_M1_INV17(t *testing.T) {
 	m.hooks = hooks
 	seeds, _ := strconv.Atoi(os.Getenv("GRANARY_TEST_SEEDS"))
 	for seed := range uint64(max(seeds, 1)) {
-		newWorld := func(tenant string, withHidden bool) *world {
-			w := &world{matrix: *m, tenant: fmt.Sprint(tenant, seed), withHidden: withHidden}
-			w.admin = m.admin(w.tenant)
-			w.build(seed, stalled.URL)
-			return w
+		newWorld := func(tenant string, withHidden bool) *tenantEnv {
+			env := &tenantEnv{matrix: *m, tenant: fmt.Sprint(tenant, seed), withHidden: withHidden}
+			env.admin = m.admin(env.tenant)
+			env.build(seed, stalled.URL)
+			return env
 		}
-		ws := &worlds{T: t, with: newWorld("acme", true), without: newWorld("emca", false)}
-		ws.with.awaitGroups()
-		ws.without.awaitGroups()
-		ws.checkAdminSeesHidden()
-		ws.run()
-		t.Logf("seed %d: %d requests were compared, and %d of them succeeded", seed, len(ws.tried), ws.succeeded)
+		pair := &tenantPair{T: t, with: newWorld("acme", true), without: newWorld("emca", false)}
+		pair.with.awaitGroups()
+		pair.without.awaitGroups()
+		pair.checkAdminSeesHidden()
+		pair.run()
+		t.Logf("seed %d: %d requests were compared, and %d of them succeeded", seed, len(pair.tried), pair.succeeded)
 	}
 }
 
 // run makes all reads in each role, and then all writes. The admin's calls have filled the caches before.
-func (ws *worlds) run() {
-	ws.tried = make(map[string]bool)
-	hiddenBefore := ws.hiddenDocuments()
+func (pair *tenantPair) run() {
+	pair.tried = make(map[string]bool)
+	hiddenBefore := pair.hiddenDocuments()
 	for _, reads := range []bool{true, false} {
 		for _, role := range []string{scopedRole, publicRole, "viewer", "editor"} {
-			tokens := map[*world]string{ws.with: ws.with.credential(role), ws.without: ws.without.credential(role)}
-			ws.credential = func(w *world) string { return tokens[w] }
-			ws.everyMethod(role, reads)
-			ws.everyRoute(role, reads)
+			tokens := map[*tenantEnv]string{
+				pair.with:    pair.with.credential(role),
+				pair.without: pair.without.credential(role),
+			}
+			pair.credential = func(env *tenantEnv) string { return tokens[env] }
+			pair.everyMethod(role, reads)
+			pair.everyRoute(role, reads)
 		}
 	}
-	ws.everyVariant("editor, after its writes")
-	if diff := firstDifference(hiddenBefore, ws.hiddenDocuments()); diff != "" {
-		ws.Errorf("a restricted editor changed hidden documents:\n%s", diff)
+	pair.everyVariant("editor, after its writes")
+	if diff := firstDifference(hiddenBefore, pair.hiddenDocuments()); diff != "" {
+		pair.Errorf("a restricted editor changed hidden documents:\n%s", diff)
 	}
 }
 
-func (ws *worlds) hiddenDocuments() (out []string) {
+func (pair *tenantPair) hiddenDocuments() (out []string) {
 	for _, id := range []string{"doc1", "doc3", "twin", "pending"} {
 		d := ok(
-			ws.with.admin.Documents.GetDocument(
-				ws.Context(),
-				&granaryv1.GetDocumentRequest{Name: ws.with.name() + "/documents/" + id},
+			pair.with.admin.Documents.GetDocument(
+				pair.Context(),
+				&granaryv1.GetDocumentRequest{Name: pair.with.name() + "/documents/" + id},
 			),
 		)(
-			ws.T,
+			pair.T,
 		).GetDocument()
 		out = append(
 			out,
@@ -107,14 +110,14 @@ func (ws *worlds) hiddenDocuments() (out []string) {
 }
 
 // checkAdminSeesHidden shows that the requests reach the hidden documents. It also puts them into the caches.
-func (ws *worlds) checkAdminSeesHidden() {
-	w := ws.with
-	w.doc = "doc1"
-	w.receipt = ok(w.admin.Erasures.ListErasureReceipts(w.Context(), &granaryv1.ListErasureReceiptsRequest{Document: w.name() + "/documents/erased"}))(w.T).GetReceipts()[0].GetName()
-	ws.without.receipt = w.receipt
+func (pair *tenantPair) checkAdminSeesHidden() {
+	env := pair.with
+	env.doc = "doc1"
+	env.receipt = ok(env.admin.Erasures.ListErasureReceipts(env.Context(), &granaryv1.ListErasureReceiptsRequest{Document: env.name() + "/documents/erased"}))(env.T).GetReceipts()[0].GetName()
+	pair.without.receipt = env.receipt
 	for range 3 {
-		for _, r := range searchVariants(w) {
-			ok(w.admin.Search.Search(w.Context(), r))(w.T)
+		for _, r := range searchVariants(env) {
+			ok(env.admin.Search.Search(env.Context(), r))(env.T)
 		}
 	}
 	for _, rpc := range everyRPC() {
@@ -135,37 +138,37 @@ func (ws *worlds) checkAdminSeesHidden() {
 			rpc.Name(),
 		) {
 			if got := fmt.Sprint(
-				w.callJSON(rpc, "Bearer "+w.admin.Token, matrixRows[string(rpc.Name())](&w.matrix)),
+				env.callJSON(rpc, "Bearer "+env.admin.Token, matrixRows[string(rpc.Name())](&env.matrix)),
 			); !strings.Contains(
 				got,
 				secretWord,
 			) {
-				ws.Fatalf("%s does not show the admin a hidden document: %s", rpc.Name(), got)
+				pair.Fatalf("%s does not show the admin a hidden document: %s", rpc.Name(), got)
 			}
 		}
 	}
 }
 
 // compare makes one request in both worlds, unless it was made before. It then waits for the work that it started.
-func (ws *worlds) compare(what string, reads bool, ask func(*world) []any) {
-	ws.Helper()
-	if ws.tried[what] {
+func (pair *tenantPair) compare(what string, reads bool, ask func(*tenantEnv) []any) {
+	pair.Helper()
+	if pair.tried[what] {
 		return
 	}
-	ws.tried[what] = true
-	with, without := ask(ws.with), ask(ws.without)
+	pair.tried[what] = true
+	with, without := ask(pair.with), ask(pair.without)
 	if text := fmt.Sprint(with); strings.Count(text, secretWord) != strings.Count(fmt.Sprint(without), secretWord) {
-		ws.Errorf("%s reveals a hidden document: %s", what, text)
+		pair.Errorf("%s reveals a hidden document: %s", what, text)
 	}
-	if diff := firstDifference(ws.without.comparable(without), ws.with.comparable(with)); diff != "" {
-		ws.Errorf("%s differs (-without +with hidden documents):\n%s", what, diff)
+	if diff := firstDifference(pair.without.comparable(without), pair.with.comparable(with)); diff != "" {
+		pair.Errorf("%s differs (-without +with hidden documents):\n%s", what, diff)
 	}
 	if with[0] != "200 OK" {
 		return
 	}
-	if ws.succeeded++; !reads {
-		awaitIdle(ws.T, ws.without.admin, ws.without.kb)
-		awaitIdle(ws.T, ws.with.user(), ws.with.kb)
+	if pair.succeeded++; !reads {
+		awaitIdle(pair.T, pair.without.admin, pair.without.kb)
+		awaitIdle(pair.T, pair.with.user(), pair.with.kb)
 	}
 }
 
@@ -176,29 +179,29 @@ const scopedRole = "scoped"
 const publicRole = "public"
 
 // credential returns the Authorization header of the restricted user.
-func (w *world) credential(role string) string {
+func (env *tenantEnv) credential(role string) string {
 	if role == publicRole {
-		return "Bearer " + unlimitedPublicKey(w.T, w.admin, w.kb)
+		return "Bearer " + unlimitedPublicKey(env.T, env.admin, env.kb)
 	}
 	if role != scopedRole {
-		return w.token(w.tenant, "", role)
+		return env.token(env.tenant, "", role)
 	}
-	return "Bearer " + ok(w.admin.Access.CreateScopedToken(w.Context(), &granaryv1.CreateScopedTokenRequest{
+	return "Bearer " + ok(env.admin.Access.CreateScopedToken(env.Context(), &granaryv1.CreateScopedTokenRequest{
 		Scope: &granaryv1.TokenScope{
-			KnowledgeBases: []string{w.kb},
+			KnowledgeBases: []string{env.kb},
 			User:           "ada",
 			CallsPerMinute: 1000000,
 		},
-	}))(w.T).GetToken()
+	}))(env.T).GetToken()
 }
 
 // awaitGroups waits until the gateway knows the user's groups, which can take a second.
-func (w *world) awaitGroups() {
+func (env *tenantEnv) awaitGroups() {
 	for _, role := range []string{scopedRole, "viewer"} {
-		c := nodetest.Dial(w.T, w.w.base, strings.TrimPrefix(w.credential(role), "Bearer "))
+		c := nodetest.Dial(env.T, env.w.base, strings.TrimPrefix(env.credential(role), "Bearer "))
 		await(func() bool {
 			return slices.Contains(
-				ok(c.Access.WhoAmI(w.Context(), &granaryv1.WhoAmIRequest{}))(w.T).GetPrincipals(),
+				ok(c.Access.WhoAmI(env.Context(), &granaryv1.WhoAmIRequest{}))(env.T).GetPrincipals(),
 				"group:staff",
 			)
 		})
@@ -206,72 +209,76 @@ func (w *world) awaitGroups() {
 }
 
 // user returns clients of the restricted user.
-func (w *world) user() *nodetest.Clients {
-	if w.viewer == nil {
-		w.viewer = nodetest.Dial(w.T, w.w.base, strings.TrimPrefix(w.token(w.tenant, "", "viewer"), "Bearer "))
+func (env *tenantEnv) user() *nodetest.Clients {
+	if env.viewer == nil {
+		env.viewer = nodetest.Dial(
+			env.T,
+			env.w.base,
+			strings.TrimPrefix(env.token(env.tenant, "", "viewer"), "Bearer "),
+		)
 	}
-	return w.viewer
+	return env.viewer
 }
 
-func (ws *worlds) compareRPC(
+func (pair *tenantPair) compareRPC(
 	who string,
 	rpc protoreflect.MethodDescriptor,
 	reads bool,
-	request func(*world) []proto.Message,
+	request func(*tenantEnv) []proto.Message,
 ) {
-	ws.Helper()
-	ws.compare(fmt.Sprint(who, ": ",
-		rpc.Name(), " ", protojson.Format(request(ws.with)[0])), reads, func(w *world) []any {
-		return w.callJSON(rpc, ws.credential(w), request(w))
+	pair.Helper()
+	pair.compare(fmt.Sprint(who, ": ",
+		rpc.Name(), " ", protojson.Format(request(pair.with)[0])), reads, func(env *tenantEnv) []any {
+		return env.callJSON(rpc, pair.credential(env), request(env))
 	})
 }
 
-func (ws *worlds) everyMethod(who string, reads bool) {
+func (pair *tenantPair) everyMethod(who string, reads bool) {
 	for _, rpc := range everyRPC() {
 		if isRead := safe(rpc) || rpc.IsStreamingServer(); isRead != reads {
 			continue
 		}
 		for _, doc := range targets {
-			ws.with.doc, ws.without.doc = doc, doc
-			ws.compareRPC(who, rpc, reads, func(w *world) []proto.Message {
-				return matrixRows[string(rpc.Name())](&w.matrix)
+			pair.with.doc, pair.without.doc = doc, doc
+			pair.compareRPC(who, rpc, reads, func(env *tenantEnv) []proto.Message {
+				return matrixRows[string(rpc.Name())](&env.matrix)
 			})
 		}
 	}
 	if reads {
-		ws.everyVariant(who)
+		pair.everyVariant(who)
 		return
 	}
-	ws.compareAll(who, false, writeVariants)
+	pair.compareAll(who, false, writeVariants)
 }
 
-func (ws *worlds) everyVariant(who string) {
-	ws.compareAll(who, true, func(w *world) (out []proto.Message) {
-		for _, r := range searchVariants(w) {
+func (pair *tenantPair) everyVariant(who string) {
+	pair.compareAll(who, true, func(env *tenantEnv) (out []proto.Message) {
+		for _, r := range searchVariants(env) {
 			out = append(out, r)
 		}
-		return append(out, listVariants(w)...)
+		return append(out, listVariants(env)...)
 	})
 }
 
 // compareAll sends each request to the method that is named after its type.
-func (ws *worlds) compareAll(who string, reads bool, requests func(*world) []proto.Message) {
+func (pair *tenantPair) compareAll(who string, reads bool, requests func(*tenantEnv) []proto.Message) {
 	all := everyRPC()
-	for i, r := range requests(ws.with) {
+	for i, r := range requests(pair.with) {
 		name := strings.TrimSuffix(string(r.ProtoReflect().Descriptor().Name()), "Request")
 		rpc := all[slices.IndexFunc(all, func(m protoreflect.MethodDescriptor) bool { return string(m.Name()) == name })]
-		ws.compareRPC(who, rpc, reads, func(w *world) []proto.Message { return requests(w)[i : i+1] })
+		pair.compareRPC(who, rpc, reads, func(env *tenantEnv) []proto.Message { return requests(env)[i : i+1] })
 	}
 }
 
-func searchVariants(w *world) (out []*granaryv1.SearchRequest) {
+func searchVariants(env *tenantEnv) (out []*granaryv1.SearchRequest) {
 	misspelled := strings.Replace(secretWord, "i", "e", 1)
 	for i, query := range []string{"road map", secretWord, misspelled, "salary " + secretWord + "-budget", `"the ` + secretWord + `"`,
 		"road map signing key rotation budget travel office contract release customer planned quarter " + secretWord} {
 		for _, mode := range []granaryv1.SearchMode{granaryv1.SearchMode_SEARCH_MODE_HYBRID, granaryv1.SearchMode_SEARCH_MODE_KEYWORD} {
 			retrieval := &granaryv1.RetrievalConfig{Mode: mode.Enum(), TopN: proto.Int32(3)}
 			out = append(out, &granaryv1.SearchRequest{
-				KnowledgeBase: w.kb,
+				KnowledgeBase: env.kb,
 				Query:         query,
 				Retrieval:     retrieval,
 				Neighbours:    1,
@@ -280,59 +287,59 @@ func searchVariants(w *world) (out []*granaryv1.SearchRequest) {
 		}
 	}
 	return append(out, &granaryv1.SearchRequest{
-		KnowledgeBase: w.kb,
+		KnowledgeBase: env.kb,
 		Query:         "budget " + secretWord,
-		AsOfRevision:  w.revision,
+		AsOfRevision:  env.revision,
 	},
 		&granaryv1.SearchRequest{
-			KnowledgeBase: w.kb,
+			KnowledgeBase: env.kb,
 			Query:         "budget",
 			Filter:        `document = "doc1" OR metadata.name : "*bar*"`,
 		},
-		&granaryv1.SearchRequest{KnowledgeBase: w.kb, Query: "budget " + secretWord[:4], AsYouType: true},
-		&granaryv1.SearchRequest{KnowledgeBases: searchTargets(w.kb, "missing"), Query: "road map " + misspelled},
+		&granaryv1.SearchRequest{KnowledgeBase: env.kb, Query: "budget " + secretWord[:4], AsYouType: true},
+		&granaryv1.SearchRequest{KnowledgeBases: searchTargets(env.kb, "missing"), Query: "road map " + misspelled},
 		&granaryv1.SearchRequest{
-			KnowledgeBase: w.kb,
+			KnowledgeBase: env.kb,
 			Query:         "latest budget " + secretWord,
 			PageSize:      100,
 			Retrieval:     &granaryv1.RetrievalConfig{MaxPerDocument: proto.Int32(1)},
 		},
-		&granaryv1.SearchRequest{KnowledgeBase: w.kb, Query: "budget", AsUser: &granaryv1.EndUser{User: "bob"}})
+		&granaryv1.SearchRequest{KnowledgeBase: env.kb, Query: "budget", AsUser: &granaryv1.EndUser{User: "bob"}})
 }
 
-func listVariants(w *world) []proto.Message {
+func listVariants(env *tenantEnv) []proto.Message {
 	return []proto.Message{
-		&granaryv1.ListDocumentsRequest{Parent: w.kb, PageSize: 2, Skip: 1, Count: true},
+		&granaryv1.ListDocumentsRequest{Parent: env.kb, PageSize: 2, Skip: 1, Count: true},
 		&granaryv1.ListDocumentsRequest{
-			Parent:   w.kb,
+			Parent:   env.kb,
 			Batch:    "none",
 			Order:    granaryv1.ListOrder_LIST_ORDER_NEWEST_FIRST,
 			PageSize: 1,
 		},
-		&granaryv1.ListDocumentsRequest{Parent: w.kb, NameContains: secretWord, Count: true},
-		&granaryv1.ListDocumentsRequest{Parent: w.kb, After: "doc1"},
-		&granaryv1.ListDocumentsRequest{Parent: w.kb, After: "erased"},
+		&granaryv1.ListDocumentsRequest{Parent: env.kb, NameContains: secretWord, Count: true},
+		&granaryv1.ListDocumentsRequest{Parent: env.kb, After: "doc1"},
+		&granaryv1.ListDocumentsRequest{Parent: env.kb, After: "erased"},
 		&granaryv1.ListDocumentsRequest{
-			Parent:  w.kb,
+			Parent:  env.kb,
 			Filter:  `metadata.name : "*"`,
 			OrderBy: "metadata.name desc",
 			Count:   true,
 		},
-		&granaryv1.SuggestRequest{KnowledgeBase: w.kb, Query: "d", Limit: 2},
-		&granaryv1.ListFacetsRequest{KnowledgeBase: w.kb, Query: "budget " + secretWord, MaxValues: 1},
-		&granaryv1.ListRevisionsRequest{Name: w.kb, PageSize: 3},
-		&granaryv1.ListRevisionsRequest{Name: w.kb, DocumentId: "doc1"},
+		&granaryv1.SuggestRequest{KnowledgeBase: env.kb, Query: "d", Limit: 2},
+		&granaryv1.ListFacetsRequest{KnowledgeBase: env.kb, Query: "budget " + secretWord, MaxValues: 1},
+		&granaryv1.ListRevisionsRequest{Name: env.kb, PageSize: 3},
+		&granaryv1.ListRevisionsRequest{Name: env.kb, DocumentId: "doc1"},
 		&granaryv1.ListKnowledgeBasesRequest{Full: true},
 		&granaryv1.ListErasureReceiptsRequest{PageSize: 1},
-		&granaryv1.GetDocumentTextRequest{Name: w.name() + "/documents/doc1", Version: 1},
-		&granaryv1.DownloadDocumentRequest{Name: w.name() + "/documents/doc1", Version: 1},
-		&granaryv1.GetAnalyticsRequest{KnowledgeBase: w.kb},
+		&granaryv1.GetDocumentTextRequest{Name: env.name() + "/documents/doc1", Version: 1},
+		&granaryv1.DownloadDocumentRequest{Name: env.name() + "/documents/doc1", Version: 1},
+		&granaryv1.GetAnalyticsRequest{KnowledgeBase: env.kb},
 	}
 }
 
-func writeVariants(w *world) []proto.Message {
+func writeVariants(env *tenantEnv) []proto.Message {
 	twin := func(spec *granaryv1.DocumentSpec) proto.Message {
-		spec.KnowledgeBase = w.kb
+		spec.KnowledgeBase = env.kb
 		return &granaryv1.CreateDocumentRequest{
 			Spec:         spec,
 			Source:       &granaryv1.CreateDocumentRequest_Text{Text: twinText},
@@ -344,13 +351,16 @@ func writeVariants(w *world) []proto.Message {
 		twin(&granaryv1.DocumentSpec{OnDuplicate: granaryv1.OnDuplicate_ON_DUPLICATE_FAIL}),
 		twin(&granaryv1.DocumentSpec{Access: &granaryv1.AccessRule{Id: "board"}}),
 		twin(&granaryv1.DocumentSpec{Access: rulesThatHide[1]}),
-		&granaryv1.ListFacetsRequest{KnowledgeBase: w.kb, Words: secretWord, MaxDocuments: 100},
-		&granaryv1.AskRequest{KnowledgeBase: w.kb, Question: "Which documents mention " + secretWord + "?"},
-		&granaryv1.GiveFeedbackRequest{KnowledgeBase: w.kb, Feedback: &granaryv1.Feedback{Rating: 2, Document: "doc1"}},
-		&granaryv1.GiveFeedbackRequest{KnowledgeBase: w.kb, Feedback: &granaryv1.Feedback{Document: "doc1"}},
-		&granaryv1.BatchDeleteDocumentsRequest{Parent: w.kb, Names: []string{w.name() + "/documents/doc3"}},
+		&granaryv1.ListFacetsRequest{KnowledgeBase: env.kb, Words: secretWord, MaxDocuments: 100},
+		&granaryv1.AskRequest{KnowledgeBase: env.kb, Question: "Which documents mention " + secretWord + "?"},
+		&granaryv1.GiveFeedbackRequest{
+			KnowledgeBase: env.kb,
+			Feedback:      &granaryv1.Feedback{Rating: 2, Document: "doc1"},
+		},
+		&granaryv1.GiveFeedbackRequest{KnowledgeBase: env.kb, Feedback: &granaryv1.Feedback{Document: "doc1"}},
+		&granaryv1.BatchDeleteDocumentsRequest{Parent: env.kb, Names: []string{env.name() + "/documents/doc3"}},
 		&granaryv1.BatchChangeDocumentsRequest{
-			Parent:         w.kb,
+			Parent:         env.kb,
 			Filter:         &granaryv1.DocumentFilter{},
 			Action:         granaryv1.DocumentAction_DOCUMENT_ACTION_EDIT_METADATA,
 			RemoveMetadata: []string{"name"},
@@ -379,7 +389,7 @@ var routeBodies = map[string]string{
 }
 
 // everyRoute compares the routes of MCP, OpenAI and Dify.
-func (ws *worlds) everyRoute(who string, reads bool) {
+func (pair *tenantPair) everyRoute(who string, reads bool) {
 	for _, pattern := range gateway.AdapterRoutes() {
 		method, path, hasMethod := strings.Cut(pattern, " ")
 		if !hasMethod {
@@ -405,14 +415,14 @@ func (ws *worlds) everyRoute(who string, reads bool) {
 			).Replace
 			switch isRead := method == http.MethodGet || strings.Contains(body, secretWord); {
 			case strings.HasPrefix(path, "/mcp") && reads:
-				ws.everyTool(who, fill(path), doc)
+				pair.everyTool(who, fill(path), doc)
 			case strings.HasPrefix(path, "/mcp"):
 			case method == http.MethodPost && !known:
-				ws.Fatalf("%s has no request in routeBodies", pattern)
+				pair.Fatalf("%s has no request in routeBodies", pattern)
 			case isRead == reads:
-				ws.compare(fmt.Sprint(who, ": ",
-					method, " ", fill(path), " ", fill(body)), reads, func(w *world) []any {
-					return w.send(method, fill(path), "application/json", []byte(fill(body)), ws.credential(w))
+				pair.compare(fmt.Sprint(who, ": ",
+					method, " ", fill(path), " ", fill(body)), reads, func(env *tenantEnv) []any {
+					return env.send(method, fill(path), "application/json", []byte(fill(body)), pair.credential(env))
 				})
 			}
 		}
@@ -420,17 +430,17 @@ func (ws *worlds) everyRoute(who string, reads bool) {
 }
 
 // everyTool calls each tool that the MCP server lists.
-func (ws *worlds) everyTool(who, path, doc string) {
-	send := func(w *world, method, params string) []any {
-		return w.send(
+func (pair *tenantPair) everyTool(who, path, doc string) {
+	send := func(env *tenantEnv, method, params string) []any {
+		return env.send(
 			http.MethodPost,
 			path,
 			"application/json",
 			fmt.Appendf(nil, `{"jsonrpc":"2.0","id":1,"method":%q,"params":%s}`, method, params),
-			ws.credential(w),
+			pair.credential(env),
 		)
 	}
-	ws.compare(who+": tools/list at "+path, true, func(w *world) []any { return send(w, "tools/list", "{}") })
+	pair.compare(who+": tools/list at "+path, true, func(env *tenantEnv) []any { return send(env, "tools/list", "{}") })
 	var listed struct {
 		Result struct {
 			Tools []struct {
@@ -439,16 +449,16 @@ func (ws *worlds) everyTool(who, path, doc string) {
 			}
 		}
 	}
-	list := send(ws.with, "tools/list", "{}")
+	list := send(pair.with, "tools/list", "{}")
 	if (who == scopedRole || who == publicRole) && list[0] != "200 OK" {
 		return
 	}
 	if err := json.Unmarshal(
-		ok(json.Marshal(list[len(list)-1]))(ws.T),
+		ok(json.Marshal(list[len(list)-1]))(pair.T),
 		&listed,
 	); err != nil ||
 		len(listed.Result.Tools) == 0 {
-		ws.Fatalf("%s lists no tools: %v", path, list)
+		pair.Fatalf("%s lists no tools: %v", path, list)
 	}
 	values := map[string]string{
 		"id":             "plans/" + doc,
@@ -460,10 +470,14 @@ func (ws *worlds) everyTool(who, path, doc string) {
 		arguments := make(map[string]string)
 		for _, name := range tool.InputSchema.Required {
 			if arguments[name] = values[name]; values[name] == "" {
-				ws.Fatalf("there is no value for the argument %s of the tool %s", name, tool.Name)
+				pair.Fatalf("there is no value for the argument %s of the tool %s", name, tool.Name)
 			}
 		}
-		params := string(ok(json.Marshal(map[string]any{"name": tool.Name, "arguments": arguments}))(ws.T))
-		ws.compare(who+": "+path+" "+params, true, func(w *world) []any { return send(w, "tools/call", params) })
+		params := string(ok(json.Marshal(map[string]any{"name": tool.Name, "arguments": arguments}))(pair.T))
+		pair.compare(
+			who+": "+path+" "+params,
+			true,
+			func(env *tenantEnv) []any { return send(env, "tools/call", params) },
+		)
 	}
 }

@@ -22,9 +22,9 @@ import (
 
 // send makes a request, and returns the status and the JSON values of the response. It reads a Connect stream
 // until its end, or until the last event of the history.
-func (w *world) send(method, path, contentType string, body []byte, authorization string) (values []any) {
-	w.Helper()
-	req := ok(http.NewRequestWithContext(w.Context(), method, w.w.base+path, bytes.NewReader(body)))(w.T)
+func (env *tenantEnv) send(method, path, contentType string, body []byte, authorization string) (values []any) {
+	env.Helper()
+	req := ok(http.NewRequestWithContext(env.Context(), method, env.w.base+path, bytes.NewReader(body)))(env.T)
 	req.Header = http.Header{
 		"Content-Type":    {contentType},
 		"Authorization":   {authorization},
@@ -32,11 +32,11 @@ func (w *world) send(method, path, contentType string, body []byte, authorizatio
 		"Accept":          {"application/json, text/event-stream"},
 		"Accept-Encoding": {"identity"},
 	}
-	res := ok(w.w.http1.Do(req))(w.T)
+	res := ok(env.w.http1.Do(req))(env.T)
 	defer func() { _ = res.Body.Close() }()
 	values = []any{res.Status}
 	if res.Header.Get("Content-Type") != "application/connect+json" {
-		for line := range strings.Lines(compactJSON(ok(io.ReadAll(res.Body))(w.T))) {
+		for line := range strings.Lines(compactJSON(ok(io.ReadAll(res.Body))(env.T))) {
 			values = append(values, parseJSON([]byte(strings.TrimPrefix(line, "data: "))))
 		}
 		return values
@@ -45,7 +45,7 @@ func (w *world) send(method, path, contentType string, body []byte, authorizatio
 		if _, err := io.ReadFull(res.Body, head); err != nil {
 			return values
 		}
-		frame := ok(io.ReadAll(io.LimitReader(res.Body, int64(binary.BigEndian.Uint32(head[1:])))))(w.T)
+		frame := ok(io.ReadAll(io.LimitReader(res.Body, int64(binary.BigEndian.Uint32(head[1:])))))(env.T)
 		if message, _ := parseJSON(frame).(map[string]any); message["heartbeat"] == nil { // heartbeats depend on timing
 			values = append(values, message)
 		}
@@ -71,17 +71,21 @@ func parseJSON(text []byte) (v any) {
 }
 
 // callJSON calls a method over Connect with JSON. It unpacks the archive of a knowledge base.
-func (w *world) callJSON(rpc protoreflect.MethodDescriptor, authorization string, messages []proto.Message) []any {
-	w.Helper()
-	contentType, body := "application/json", ok(protojson.Marshal(messages[0]))(w.T)
+func (env *tenantEnv) callJSON(
+	rpc protoreflect.MethodDescriptor,
+	authorization string,
+	messages []proto.Message,
+) []any {
+	env.Helper()
+	contentType, body := "application/json", ok(protojson.Marshal(messages[0]))(env.T)
 	if rpc.IsStreamingClient() || rpc.IsStreamingServer() {
 		contentType, body = "application/connect+json", nil
 		for _, m := range messages {
-			text := ok(protojson.Marshal(m))(w.T)
+			text := ok(protojson.Marshal(m))(env.T)
 			body = append(binary.BigEndian.AppendUint32(append(body, 0), uint32(len(text))), text...)
 		}
 	}
-	values := w.send(
+	values := env.send(
 		http.MethodPost,
 		fmt.Sprintf("/%s/%s", rpc.Parent().FullName(), rpc.Name()),
 		contentType,
@@ -92,26 +96,26 @@ func (w *world) callJSON(rpc protoreflect.MethodDescriptor, authorization string
 	values = slices.DeleteFunc(values, func(v any) bool {
 		message, _ := v.(map[string]any)
 		piece, isData := message["data"].(string)
-		data = append(data, ok(base64.StdEncoding.DecodeString(piece))(w.T)...)
+		data = append(data, ok(base64.StdEncoding.DecodeString(piece))(env.T)...)
 		return isData
 	})
 	if rpc.Name() == "ExportKnowledgeBase" && len(data) > 0 {
-		return append(values, w.unpack(data)...)
+		return append(values, env.unpack(data)...)
 	}
 	return append(values, string(data))
 }
 
-func (w *world) unpack(archive []byte) (values []any) {
-	w.Helper()
-	z := ok(zstd.NewReader(bytes.NewReader(archive), zstd.WithDecoderConcurrency(1)))(w.T)
+func (env *tenantEnv) unpack(archive []byte) (values []any) {
+	env.Helper()
+	z := ok(zstd.NewReader(bytes.NewReader(archive), zstd.WithDecoderConcurrency(1)))(env.T)
 	defer z.Close()
 	for files := tar.NewReader(z); ; {
 		h, err := files.Next()
 		if err == io.EOF {
 			return values
 		}
-		values = append(values, ok(h, err)(w.T).Name)
-		for line := range strings.Lines(compactJSON(ok(io.ReadAll(files))(w.T))) {
+		values = append(values, ok(h, err)(env.T).Name)
+		for line := range strings.Lines(compactJSON(ok(io.ReadAll(files))(env.T))) {
 			values = append(values, parseJSON([]byte(line)))
 		}
 	}
@@ -145,28 +149,28 @@ func memoize[T any](f func(string) T) func(string) T {
 }
 
 // comparable returns what must be equal in both worlds.
-func (w *world) comparable(v any) any {
+func (env *tenantEnv) comparable(v any) any {
 	switch v := v.(type) {
 	case string:
 		if inner, isObject := parseJSON([]byte(v)).(map[string]any); isObject { // the text of an MCP result
-			return w.comparable(inner)
+			return env.comparable(inner)
 		}
-		return maskIDs(strings.ReplaceAll(v, w.tenant, "TENANT"))
+		return maskIDs(strings.ReplaceAll(v, env.tenant, "TENANT"))
 	case []any:
 		var out []any
 		for _, item := range v {
 			if !isSharedQuota(item) && !isVectorStore(item) {
-				out = append(out, w.comparable(item))
+				out = append(out, env.comparable(item))
 			}
 		}
 		return out
 	case map[string]any:
-		return w.comparableFields(v)
+		return env.comparableFields(v)
 	}
 	return v
 }
 
-func (w *world) comparableFields(fields map[string]any) map[string]any {
+func (env *tenantEnv) comparableFields(fields map[string]any) map[string]any {
 	out := make(map[string]any)
 	for name, value := range fields {
 		switch {
@@ -176,11 +180,11 @@ func (w *world) comparableFields(fields map[string]any) map[string]any {
 			out[name] = "SIGNED"
 		case name == "value" && fields["debug"] != nil: // the same error detail in binary, with its map in random order
 		case name == "steps": // whether a query's embedding was cached depends on timing
-			out[name] = slices.DeleteFunc(w.comparable(value).([]any), func(s any) bool {
+			out[name] = slices.DeleteFunc(env.comparable(value).([]any), func(s any) bool {
 				return s.(map[string]any)["name"] == "embed"
 			})
 		case !isIncomparable(name):
-			out[name] = w.comparable(value)
+			out[name] = env.comparable(value)
 		}
 	}
 	return out

@@ -63,8 +63,8 @@ var (
 	}
 )
 
-// world is one of two tenants with the same history, except that only one has the hidden documents.
-type world struct {
+// tenantEnv is one of two tenants with the same history, except that only one has the hidden documents.
+type tenantEnv struct {
 	matrix
 	tenant     string
 	withHidden bool
@@ -89,8 +89,8 @@ func randomText(random *rand.Rand, sentences int, extra string) string {
 const twinText = "The same text was added twice."
 
 // build plays the seeded history. It draws the same random numbers in both worlds.
-func (w *world) build(seed uint64, stalled string) {
-	w.prepare()
+func (env *tenantEnv) build(seed uint64, stalled string) {
+	env.prepare()
 	random := rand.New(rand.NewPCG(seed, 31))
 	for i := range 10 {
 		hidden := i%2 == 1 || i > 3 && random.IntN(3) == 0
@@ -99,10 +99,10 @@ func (w *world) build(seed uint64, stalled string) {
 			rule, extra = rulesThatHide[random.IntN(len(rulesThatHide))], secretWord
 		}
 		if i == 7 {
-			w.revision = ok(
-				w.admin.KBs.GetKnowledgeBase(w.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: w.kb}),
+			env.revision = ok(
+				env.admin.KBs.GetKnowledgeBase(env.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: env.kb}),
 			)(
-				w.T,
+				env.T,
 			).GetKnowledgeBase().GetRevision()
 		}
 		first, second, later := randomText(
@@ -116,145 +116,145 @@ func (w *world) build(seed uint64, stalled string) {
 		), random.IntN(
 			2,
 		) == 0
-		if hidden && !w.withHidden {
+		if hidden && !env.withHidden {
 			continue
 		}
-		w.playDocument(id, extra, rule, hidden && later, first, second)
+		env.playDocument(id, extra, rule, hidden && later, first, second)
 	}
-	w.add("doc0", "doc0.txt", randomText(random, 4, ""), nil)
-	w.add("gone", "gone.txt", "It is deleted.", rulesThatShow[2])
-	w.delete("gone")
-	if w.withHidden {
-		w.add("doc1", secretWord+".txt", randomText(random, 4, secretWord), nil) // keeps its rule
-		w.add("twin", "twin.txt", twinText, rulesThatHide[0])
-		w.add("erased", secretWord+".txt", secretWord, nil)
-		w.setAccess("erased", rulesThatHide[1])
-		w.giveFeedback("erased", secretWord)
-		w.delete("erased")
+	env.add("doc0", "doc0.txt", randomText(random, 4, ""), nil)
+	env.add("gone", "gone.txt", "It is deleted.", rulesThatShow[2])
+	env.delete("gone")
+	if env.withHidden {
+		env.add("doc1", secretWord+".txt", randomText(random, 4, secretWord), nil) // keeps its rule
+		env.add("twin", "twin.txt", twinText, rulesThatHide[0])
+		env.add("erased", secretWord+".txt", secretWord, nil)
+		env.setAccess("erased", rulesThatHide[1])
+		env.giveFeedback("erased", secretWord)
+		env.delete("erased")
 	}
-	w.add("last", "last.txt", "The road map is done.", nil)
+	env.add("last", "last.txt", "The road map is done.", nil)
 	await(func() bool {
 		list := ok(
-			w.admin.Webhooks.ListWebhookDeliveries(
-				w.Context(),
-				&granaryv1.ListWebhookDeliveriesRequest{Parent: w.webhook},
+			env.admin.Webhooks.ListWebhookDeliveries(
+				env.Context(),
+				&granaryv1.ListWebhookDeliveriesRequest{Parent: env.webhook},
 			),
 		)(
-			w.T,
+			env.T,
 		).GetDeliveries()
 		return slices.ContainsFunc(list, func(d *granaryv1.WebhookDelivery) bool {
 			return strings.HasSuffix(d.GetSubject(), "/last")
 		})
 	})
-	if w.withHidden { // stays pending
-		ok(w.admin.Documents.CreateDocument(w.Context(), &granaryv1.CreateDocumentRequest{
+	if env.withHidden { // stays pending
+		ok(env.admin.Documents.CreateDocument(env.Context(), &granaryv1.CreateDocumentRequest{
 			Source: &granaryv1.CreateDocumentRequest_Url{Url: stalled + "/" + secretWord},
 			Spec: &granaryv1.DocumentSpec{
-				KnowledgeBase: w.kb,
+				KnowledgeBase: env.kb,
 				DocumentId:    "pending",
 				Batch:         "none",
 				Access:        rulesThatHide[0],
 			},
-		}))(w.T)
+		}))(env.T)
 	}
 }
 
 // prepare creates the groups, the knowledge base, its named rules, and a webhook.
-func (w *world) prepare() {
-	ctx, c := w.Context(), w.admin
+func (env *tenantEnv) prepare() {
+	ctx, c := env.Context(), env.admin
 	ok(
 		c.Groups.SetGroup(ctx, &granaryv1.SetGroupRequest{Group: "team", Members: []string{"user:ada", "group:staff"}}),
 	)(
-		w.T,
+		env.T,
 	)
-	ok(c.Groups.SetGroup(ctx, &granaryv1.SetGroupRequest{Group: "staff", Members: []string{"group:team"}}))(w.T)
+	ok(c.Groups.SetGroup(ctx, &granaryv1.SetGroupRequest{Group: "staff", Members: []string{"group:team"}}))(env.T)
 	ok(
 		c.KBs.CreateKnowledgeBase(
 			ctx,
-			&granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: w.kb, KeepVersions: durationpb.New(time.Hour)},
+			&granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: env.kb, KeepVersions: durationpb.New(time.Hour)},
 		),
 	)(
-		w.T,
+		env.T,
 	)
 	for _, id := range []string{"staff", "board"} {
 		ok(
 			c.Rules.SetAccessRule(
 				ctx,
-				&granaryv1.SetAccessRuleRequest{KnowledgeBase: w.kb, Rule: namedRule(id, "group:"+id)},
+				&granaryv1.SetAccessRuleRequest{KnowledgeBase: env.kb, Rule: namedRule(id, "group:"+id)},
 			),
 		)(
-			w.T,
+			env.T,
 		)
 	}
-	w.webhook = ok(c.Webhooks.CreateWebhook(ctx, &granaryv1.CreateWebhookRequest{
+	env.webhook = ok(c.Webhooks.CreateWebhook(ctx, &granaryv1.CreateWebhookRequest{
 		Webhook: &granaryv1.Webhook{
-			Url:        w.hooks.URL,
+			Url:        env.hooks.URL,
 			EventTypes: []string{"document.added"},
 		},
-	}))(w.T).GetWebhook().GetName()
+	}))(env.T).GetWebhook().GetName()
 }
 
 // playDocument adds a document and gives feedback on it. With later, it is open for its first version.
-func (w *world) playDocument(id, extra string, rule *granaryv1.AccessRule, later bool, first, second string) {
+func (env *tenantEnv) playDocument(id, extra string, rule *granaryv1.AccessRule, later bool, first, second string) {
 	if later {
-		w.add(id, id+extra+".txt", first, nil)
-		w.add(id, id+extra+".txt", second, rule)
+		env.add(id, id+extra+".txt", first, nil)
+		env.add(id, id+extra+".txt", second, rule)
 	} else {
-		w.add(id, id+extra+".txt", first, rule)
+		env.add(id, id+extra+".txt", first, rule)
 	}
-	w.giveFeedback(id, "road map "+extra)
+	env.giveFeedback(id, "road map "+extra)
 }
 
-func (w *world) add(id, name, text string, rule *granaryv1.AccessRule) {
-	w.Helper()
-	ok(w.admin.Documents.CreateDocument(w.Context(), &granaryv1.CreateDocumentRequest{
+func (env *tenantEnv) add(id, name, text string, rule *granaryv1.AccessRule) {
+	env.Helper()
+	ok(env.admin.Documents.CreateDocument(env.Context(), &granaryv1.CreateDocumentRequest{
 		Source: &granaryv1.CreateDocumentRequest_Text{Text: text},
 		Spec: &granaryv1.DocumentSpec{
-			KnowledgeBase: w.kb,
+			KnowledgeBase: env.kb,
 			DocumentId:    id,
 			DisplayName:   name,
 			Batch:         "none",
 			Access:        rule,
 			Metadata:      map[string]string{"name": name},
 		},
-	}))(w.T)
-	awaitIdle(w.T, w.admin, w.kb)
+	}))(env.T)
+	awaitIdle(env.T, env.admin, env.kb)
 }
 
-func (w *world) setAccess(id string, rule *granaryv1.AccessRule) {
-	w.Helper()
-	ok(w.admin.Documents.UpdateDocument(w.Context(), &granaryv1.UpdateDocumentRequest{
-		Document:   &granaryv1.Document{Name: w.name() + "/documents/" + id, Access: rule},
+func (env *tenantEnv) setAccess(id string, rule *granaryv1.AccessRule) {
+	env.Helper()
+	ok(env.admin.Documents.UpdateDocument(env.Context(), &granaryv1.UpdateDocumentRequest{
+		Document:   &granaryv1.Document{Name: env.name() + "/documents/" + id, Access: rule},
 		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"access"}},
-	}))(w.T)
+	}))(env.T)
 }
 
-func (w *world) giveFeedback(id, query string) {
-	w.Helper()
+func (env *tenantEnv) giveFeedback(id, query string) {
+	env.Helper()
 	ok(
-		w.admin.Search.GiveFeedback(
-			w.Context(),
+		env.admin.Search.GiveFeedback(
+			env.Context(),
 			&granaryv1.GiveFeedbackRequest{
-				KnowledgeBase: w.kb,
+				KnowledgeBase: env.kb,
 				Feedback:      &granaryv1.Feedback{Rating: 4, Document: id, Query: query},
 			},
 		),
 	)(
-		w.T,
+		env.T,
 	)
 }
 
-func (w *world) delete(id string) {
-	w.Helper()
+func (env *tenantEnv) delete(id string) {
+	env.Helper()
 	ok(
-		w.admin.Documents.DeleteDocument(
-			w.Context(),
-			&granaryv1.DeleteDocumentRequest{Name: w.name() + "/documents/" + id},
+		env.admin.Documents.DeleteDocument(
+			env.Context(),
+			&granaryv1.DeleteDocumentRequest{Name: env.name() + "/documents/" + id},
 		),
 	)(
-		w.T,
+		env.T,
 	)
-	awaitIdle(w.T, w.admin, w.kb)
+	awaitIdle(env.T, env.admin, env.kb)
 }
 
 // awaitIdle waits until no document that the client sees is being processed or erased.

@@ -95,7 +95,7 @@ func checkOwnerFilters(t *testing.T, s *nodetest.Server, kb string) {
 
 func TestFiltersTell64BitIntegersApart_C5(t *testing.T) {
 	t.Parallel()
-	for place, edit := range map[string]func(*node.Config){"embedded": func(*node.Config) {}, "qdrant": inQdrant(qdranttest.New(t, "").Addr())} {
+	for place, edit := range map[string]func(*node.Config){"embedded": func(*node.Config) {}, "qdrant": withQdrant(qdranttest.New(t, "").Addr())} {
 		t.Run(place, func(t *testing.T) {
 			s := nodetest.Start(t, edit)
 			s.CreateKB(t, "deals")

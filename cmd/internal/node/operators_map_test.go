@@ -9,7 +9,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-func loneOnMap(t *testing.T, s *nodetest.Server, tenant string) *granaryv1.MappedNode {
+func singleNodeOnMap(t *testing.T, s *nodetest.Server, tenant string) *granaryv1.MappedNode {
 	t.Helper()
 	m, err := s.Operator.Cluster.GetClusterMap(t.Context(), &granaryv1.GetClusterMapRequest{Tenant: tenant})
 	if err != nil || len(m.GetNodes()) != 1 || m.GetView() != nil {
@@ -24,7 +24,7 @@ func TestMapHasTheFirstGrainsOfANode_J1(t *testing.T) {
 	for i := range 120 {
 		s.CreateKB(t, fmt.Sprintf("kb-%03d", i))
 	}
-	n := loneOnMap(t, s, "tenants/dev")
+	n := singleNodeOnMap(t, s, "tenants/dev")
 	if len(n.GetActivations()) != 50 || !n.GetMoreActivations() {
 		t.Fatalf("%d grains, more: %v", len(n.GetActivations()), n.GetMoreActivations())
 	}
@@ -34,7 +34,7 @@ func TestMapHasTheFirstGrainsOfANode_J1(t *testing.T) {
 		}
 	}
 	// The tenant itself is there: it is asked in whose audit the call stands.
-	if n = loneOnMap(t, s, "other"); len(n.GetActivations()) > 1 || n.GetMoreActivations() {
+	if n = singleNodeOnMap(t, s, "other"); len(n.GetActivations()) > 1 || n.GetMoreActivations() {
 		t.Errorf("of another tenant: %v", n)
 	}
 }
@@ -52,7 +52,7 @@ func TestMapHasAGenerationUntilItServes_J1(t *testing.T) {
 	}
 	var builds []*granaryv1.GenerationBuild
 	nodetest.Await(t, "the generation is ready", func() bool {
-		builds = loneOnMap(t, s, "").GetBuilds()
+		builds = singleNodeOnMap(t, s, "").GetBuilds()
 		return len(builds) == 1 && builds[0].GetState() == granaryv1.GenerationState_GENERATION_STATE_READY
 	})
 	if b := builds[0]; b.GetKnowledgeBase() != "knowledgeBases/notes" || b.GetNumber() != 2 ||
@@ -62,7 +62,7 @@ func TestMapHasAGenerationUntilItServes_J1(t *testing.T) {
 	if _, err := s.KBs.PromoteRebuild(t.Context(), &granaryv1.PromoteRebuildRequest{Name: "notes"}); err != nil {
 		t.Fatal(err)
 	}
-	nodetest.Await(t, "nothing is built", func() bool { return len(loneOnMap(t, s, "").GetBuilds()) == 0 })
+	nodetest.Await(t, "nothing is built", func() bool { return len(singleNodeOnMap(t, s, "").GetBuilds()) == 0 })
 }
 
 func TestGenerationMovesOnTheMapWithItsKnowledgeBase_J1(t *testing.T) {

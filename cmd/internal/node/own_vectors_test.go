@@ -43,8 +43,8 @@ func expectNearest(t *testing.T, s *nodetest.Server, id, want string, vector ...
 
 func TestOwnVectorsAreCheckedAndKept_N6(t *testing.T) {
 	t.Parallel()
-	w, ctx, nan := newBackupWorld(t), t.Context(), float32(math.NaN())
-	s := w.start("")
+	env, ctx, nan := newBackupEnv(t), t.Context(), float32(math.NaN())
+	s := env.start("")
 	createExternalKB(t, s, "external:own/3")
 	expectUpsert(
 		t,
@@ -115,7 +115,7 @@ func TestOwnVectorsAreCheckedAndKept_N6(t *testing.T) {
 	)(
 		t,
 	)
-	w.run(s, "restore", w.create(s), "--kb", "tickets", "--as", "restored")
+	env.run(s, "restore", env.create(s), "--kb", "tickets", "--as", "restored")
 	s.Restart()
 	for _, id := range []string{"tickets", "imported", "restored"} {
 		expectNearest(t, s, id, "x", 1, 0, 0)
@@ -128,7 +128,7 @@ func TestOwnVectorsAreCheckedAndKept_N6(t *testing.T) {
 	expectNearest(t, s, "ordinary", "VECTOR_INVALID", 1, 0, 0)
 	both := ok(s.Search.Search(ctx, &granaryv1.SearchRequest{Query: "words", Vector: []float32{0, 1, 0},
 		KnowledgeBases: []*granaryv1.SearchTarget{{KnowledgeBase: "tickets"}, {KnowledgeBase: "ordinary"}}}))(t)
-	if !slices.Contains(names(both), "note") || len(both.GetHits()) < 3 {
+	if !slices.Contains(hitNames(both), "note") || len(both.GetHits()) < 3 {
 		t.Errorf("a search in both kinds of knowledge base: %v", both)
 	}
 }

@@ -25,7 +25,7 @@ type setting struct{ kind, value, flag, meaning string }
 
 func TestThePageOfTheConfigurationHasEverySetting(t *testing.T) {
 	text := readPage(t)
-	told := settingsTold(t, text)
+	told := documentedSettings(t, text)
 	known := map[string]reflect.Value{}
 	// What is wrong with a configuration does not keep its defaults from being filled.
 	alone, _ := node.Config{}.Complete()
@@ -53,7 +53,7 @@ func TestThePageOfTheConfigurationHasEverySetting(t *testing.T) {
 
 func TestThePageOfTheConfigurationHasEveryFlag(t *testing.T) {
 	told := map[string]bool{}
-	for name, row := range settingsTold(t, readPage(t)) {
+	for name, row := range documentedSettings(t, readPage(t)) {
 		if row.flag == "" {
 			continue
 		}
@@ -126,8 +126,8 @@ func readPage(t *testing.T) string {
 	return string(text)
 }
 
-// settingsTold reads the tables of settings: name, type, default, flag, meaning.
-func settingsTold(t *testing.T, page string) map[string]setting {
+// documentedSettings reads the tables of settings: name, type, default, flag, meaning.
+func documentedSettings(t *testing.T, page string) map[string]setting {
 	t.Helper()
 	told := map[string]setting{}
 	inTable := false

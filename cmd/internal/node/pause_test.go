@@ -62,7 +62,7 @@ func TestAPausedServerContactsNothingUntilItIsResumed_O2(t *testing.T) {
 	must(nil, err)
 	must(nil, store.Pause(t.Context(), storeapi.PausedByRestore))
 	must(nil, store.Close())
-	s := nodetest.Start(t, inQdrant(qdrant.Addr()), func(c *node.Config) {
+	s := nodetest.Start(t, withQdrant(qdrant.Addr()), func(c *node.Config) {
 		c.Data, c.Redis = data, node.RedisConfig{
 			Addresses:    []string{redis.Addr()},
 			PasswordFile: password,

@@ -19,32 +19,32 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-func newPermissionWorld(t *testing.T) *world {
-	w := &world{matrix: *newMatrix(t), tenant: "acme"}
-	w.admin = w.matrix.admin(w.tenant)
+func newPermissionEnv(t *testing.T) *tenantEnv {
+	env := &tenantEnv{matrix: *newMatrix(t), tenant: "acme"}
+	env.admin = env.matrix.admin(env.tenant)
 	ok(
-		w.admin.KBs.CreateKnowledgeBase(
+		env.admin.KBs.CreateKnowledgeBase(
 			t.Context(),
-			&granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: w.kb, KeepVersions: durationpb.New(time.Hour)},
+			&granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: env.kb, KeepVersions: durationpb.New(time.Hour)},
 		),
 	)(
 		t,
 	)
-	return w
+	return env
 }
 
-func (w *world) clientsOf(g auth.Grant) *nodetest.Clients {
-	g.Tenant = w.tenant
-	return nodetest.Dial(w.T, w.w.base, ok(w.authority.Issue(g))(w.T).Reveal())
+func (env *tenantEnv) clientsOf(g auth.Grant) *nodetest.Clients {
+	g.Tenant = env.tenant
+	return nodetest.Dial(env.T, env.w.base, ok(env.authority.Issue(g))(env.T).Reveal())
 }
 
 // found returns the ids of the documents that a search for "plan" finds, or its error.
-func (w *world) found(c *nodetest.Clients, edit ...func(*granaryv1.SearchRequest)) string {
-	req := &granaryv1.SearchRequest{KnowledgeBase: w.kb, Query: "plan"}
+func (env *tenantEnv) found(c *nodetest.Clients, edit ...func(*granaryv1.SearchRequest)) string {
+	req := &granaryv1.SearchRequest{KnowledgeBase: env.kb, Query: "plan"}
 	for _, e := range edit {
 		e(req)
 	}
-	res, err := c.Search.Search(w.Context(), req)
+	res, err := c.Search.Search(env.Context(), req)
 	if err != nil {
 		return err.Error()
 	}
@@ -56,65 +56,65 @@ func (w *world) found(c *nodetest.Clients, edit ...func(*granaryv1.SearchRequest
 	return strings.Join(ids, " ")
 }
 
-func (w *world) expect(want string, c *nodetest.Clients, edit ...func(*granaryv1.SearchRequest)) {
-	w.Helper()
+func (env *tenantEnv) expect(want string, c *nodetest.Clients, edit ...func(*granaryv1.SearchRequest)) {
+	env.Helper()
 	for range 3 { // the third answer comes from the result cache
-		if got := w.found(c, edit...); got != want {
-			w.Fatalf("found %q, want %q", got, want)
+		if got := env.found(c, edit...); got != want {
+			env.Fatalf("found %q, want %q", got, want)
 		}
 	}
 }
 
-func (w *world) setRule(id string, allow ...string) {
-	w.Helper()
+func (env *tenantEnv) setRule(id string, allow ...string) {
+	env.Helper()
 	ok(
-		w.admin.Rules.SetAccessRule(
-			w.Context(),
-			&granaryv1.SetAccessRuleRequest{KnowledgeBase: w.kb, Rule: namedRule(id, allow...)},
+		env.admin.Rules.SetAccessRule(
+			env.Context(),
+			&granaryv1.SetAccessRuleRequest{KnowledgeBase: env.kb, Rule: namedRule(id, allow...)},
 		),
 	)(
-		w.T,
+		env.T,
 	)
 }
 
 func TestChangedRulesApplyAtOnceAndToOldRevisions_M1(t *testing.T) {
 	t.Parallel()
-	w := newPermissionWorld(t)
-	ada := w.clientsOf(auth.Grant{Subject: "ada", Roles: []string{"viewer"}, Groups: []string{"ops"}})
-	w.setRule("shared", "group:ops")
-	w.add("a", "a.txt", "The first plan.", &granaryv1.AccessRule{Id: "shared"})
-	w.add("b", "b.txt", "The second plan.", nil)
+	env := newPermissionEnv(t)
+	ada := env.clientsOf(auth.Grant{Subject: "ada", Roles: []string{"viewer"}, Groups: []string{"ops"}})
+	env.setRule("shared", "group:ops")
+	env.add("a", "a.txt", "The first plan.", &granaryv1.AccessRule{Id: "shared"})
+	env.add("b", "b.txt", "The second plan.", nil)
 	revision := ok(
-		w.admin.KBs.GetKnowledgeBase(t.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: w.kb}),
+		env.admin.KBs.GetKnowledgeBase(t.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: env.kb}),
 	)(
 		t,
 	).GetKnowledgeBase().GetRevision()
 	past := func(r *granaryv1.SearchRequest) { r.AsOfRevision = revision }
-	w.add("b", "b.txt", "The second plan, revised.", nil)
-	w.expect("a b", ada)
-	w.expect("a b", ada, past)
+	env.add("b", "b.txt", "The second plan, revised.", nil)
+	env.expect("a b", ada)
+	env.expect("a b", ada, past)
 
-	w.setRule("shared", "group:board")
-	w.expect("b", ada)
-	w.setAccess("b", inlineRule([]string{"user:ada"}, []string{"everyone"}))
-	w.expect("", ada)
-	w.expect("", ada, past)
-	w.expect("a b", w.admin, past)
+	env.setRule("shared", "group:board")
+	env.expect("b", ada)
+	env.setAccess("b", inlineRule([]string{"user:ada"}, []string{"everyone"}))
+	env.expect("", ada)
+	env.expect("", ada, past)
+	env.expect("a b", env.admin, past)
 
 	ok(
-		w.admin.KBs.RestoreKnowledgeBase(
+		env.admin.KBs.RestoreKnowledgeBase(
 			t.Context(),
-			&granaryv1.RestoreKnowledgeBaseRequest{Name: w.kb, Revision: revision},
+			&granaryv1.RestoreKnowledgeBaseRequest{Name: env.kb, Revision: revision},
 		),
 	)(
 		t,
 	)
-	awaitIdle(t, w.admin, w.kb)
-	w.expect("", ada)
-	w.setAccess("a", nil)
-	w.expect("a", ada)
+	awaitIdle(t, env.admin, env.kb)
+	env.expect("", ada)
+	env.setAccess("a", nil)
+	env.expect("a", ada)
 	if d := ok(
-		ada.Documents.GetDocument(t.Context(), &granaryv1.GetDocumentRequest{Name: w.name() + "/documents/a"}),
+		ada.Documents.GetDocument(t.Context(), &granaryv1.GetDocumentRequest{Name: env.name() + "/documents/a"}),
 	)(
 		t,
 	).GetDocument(); d.GetVersion() != 1 ||
@@ -125,35 +125,40 @@ func TestChangedRulesApplyAtOnceAndToOldRevisions_M1(t *testing.T) {
 
 func TestNestedGroupsGiveRolesAndDocuments_M1(t *testing.T) {
 	t.Parallel()
-	w := newPermissionWorld(t)
-	w.add("a", "a.txt", "The first plan.", inlineRule(nil, []string{"group:staff"}))
+	env := newPermissionEnv(t)
+	env.add("a", "a.txt", "The first plan.", inlineRule(nil, []string{"group:staff"}))
 	ok(
-		w.admin.Groups.SetGroup(
+		env.admin.Groups.SetGroup(
 			t.Context(),
 			&granaryv1.SetGroupRequest{Group: "staff", Members: []string{"group:ops", "user:bob"}},
 		),
 	)(
 		t,
 	)
-	ok(w.admin.Access.SetRoleBinding(t.Context(), &granaryv1.SetRoleBindingRequest{
+	ok(env.admin.Access.SetRoleBinding(t.Context(), &granaryv1.SetRoleBindingRequest{
 		Binding: &granaryv1.RoleBinding{
 			Subject: "group:staff",
-			Grant:   &granaryv1.AccessGrant{Role: "viewer", KnowledgeBase: w.kb},
+			Grant:   &granaryv1.AccessGrant{Role: "viewer", KnowledgeBase: env.kb},
 		},
 	}))(t)
-	eve, bob := w.clientsOf(
+	eve, bob := env.clientsOf(
 		auth.Grant{Subject: "eve", Groups: []string{"ops"}},
-	), w.clientsOf(
+	), env.clientsOf(
 		auth.Grant{Subject: "bob"},
 	)
-	w.expect("a", eve)
-	w.expect("a", bob)
-	if got := w.found(w.clientsOf(auth.Grant{Subject: "group:staff"})); !strings.Contains(got, "permission_denied") {
+	env.expect("a", eve)
+	env.expect("a", bob)
+	if got := env.found(
+		env.clientsOf(auth.Grant{Subject: "group:staff"}),
+	); !strings.Contains(
+		got,
+		"permission_denied",
+	) {
 		t.Errorf("a subject that is named like a group got %q", got)
 	}
 
-	explained := ok(w.admin.Rules.ExplainAccess(t.Context(), &granaryv1.ExplainAccessRequest{
-		Document: w.name() + "/documents/a",
+	explained := ok(env.admin.Rules.ExplainAccess(t.Context(), &granaryv1.ExplainAccessRequest{
+		Document: env.name() + "/documents/a",
 		AsUser:   &granaryv1.EndUser{User: "eve", Groups: []string{"ops"}},
 	}))(t)
 	if !explained.GetVisible() ||
@@ -164,33 +169,37 @@ func TestNestedGroupsGiveRolesAndDocuments_M1(t *testing.T) {
 		t.Errorf("explanation: %v", explained)
 	}
 	asBob := func(r *granaryv1.SearchRequest) { r.AsUser = &granaryv1.EndUser{User: "bob"} }
-	w.expect("a", w.admin, asBob)
+	env.expect("a", env.admin, asBob)
 	ok(
-		w.admin.Groups.UpdateGroupMembers(
+		env.admin.Groups.UpdateGroupMembers(
 			t.Context(),
 			&granaryv1.UpdateGroupMembersRequest{Group: "staff", Remove: []string{"user:bob"}},
 		),
 	)(
 		t,
 	)
-	w.expect("", w.admin, asBob)
-	await(func() bool { return strings.Contains(w.found(bob), "permission_denied") })
+	env.expect("", env.admin, asBob)
+	await(func() bool { return strings.Contains(env.found(bob), "permission_denied") })
 }
 
 func TestSeeingAllDocumentsIsAPermissionOfItsOwnAndAudited_M1(t *testing.T) {
 	t.Parallel()
-	w := newPermissionWorld(t)
-	w.add("a", "a.txt", "The first plan.", inlineRule(nil, []string{"user:ada"}))
+	env := newPermissionEnv(t)
+	env.add("a", "a.txt", "The first plan.", inlineRule(nil, []string{"user:ada"}))
 	key := func(all bool) *nodetest.Clients {
-		return nodetest.Dial(t, w.w.base, ok(w.admin.Access.CreateApiKey(t.Context(), &granaryv1.CreateApiKeyRequest{
-			Grants: []*granaryv1.AccessGrant{{Role: "editor", AllDocuments: all}}}))(t).GetSecret())
+		return nodetest.Dial(
+			t,
+			env.w.base,
+			ok(env.admin.Access.CreateApiKey(t.Context(), &granaryv1.CreateApiKeyRequest{
+				Grants: []*granaryv1.AccessGrant{{Role: "editor", AllDocuments: all}}}))(t).GetSecret(),
+		)
 	}
 	plain, all := key(false), key(true)
-	w.expect("", plain)
-	w.expect("a", all)
-	w.expect("a", all, func(r *granaryv1.SearchRequest) { r.AsUser = &granaryv1.EndUser{User: "ada"} })
+	env.expect("", plain)
+	env.expect("a", all)
+	env.expect("a", all, func(r *granaryv1.SearchRequest) { r.AsUser = &granaryv1.EndUser{User: "ada"} })
 	_, err := plain.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{
-		Spec:   &granaryv1.DocumentSpec{KnowledgeBase: w.kb, DocumentId: "a"},
+		Spec:   &granaryv1.DocumentSpec{KnowledgeBase: env.kb, DocumentId: "a"},
 		Source: &granaryv1.CreateDocumentRequest_Text{Text: "Overwritten."},
 	})
 	if err == nil || !strings.Contains(err.Error(), "not available") || strings.Contains(err.Error(), "a.txt") {
@@ -198,7 +207,7 @@ func TestSeeingAllDocumentsIsAPermissionOfItsOwnAndAudited_M1(t *testing.T) {
 	}
 	await(func() bool {
 		reasons := make(map[string]int)
-		for _, e := range ok(w.admin.Audit.ListAuditEvents(t.Context(), &granaryv1.ListAuditEventsRequest{PageSize: 500}))(t).GetEvents() {
+		for _, e := range ok(env.admin.Audit.ListAuditEvents(t.Context(), &granaryv1.ListAuditEventsRequest{PageSize: 500}))(t).GetEvents() {
 			if strings.HasSuffix(e.GetMethod(), "/Search") {
 				reasons[e.GetReason()]++
 			}
@@ -212,14 +221,18 @@ func TestSeeingAllDocumentsIsAPermissionOfItsOwnAndAudited_M1(t *testing.T) {
 
 func TestATenantArchiveKeepsRulesAndGroups_M1(t *testing.T) {
 	t.Parallel()
-	w := newPermissionWorld(t)
-	w.setRule("shared", "group:ops")
-	w.add("a", "a.txt", "The first plan.", &granaryv1.AccessRule{Id: "shared"})
-	w.add("b", "b.txt", "The second plan.", inlineRule([]string{"group:ops"}, []string{"everyone"}))
-	w.add("c", "c.txt", "The third plan.", &granaryv1.AccessRule{Id: "shared"})
-	ok(w.admin.Groups.SetGroup(t.Context(), &granaryv1.SetGroupRequest{Group: "ops", Members: []string{"user:ada"}}))(t)
+	env := newPermissionEnv(t)
+	env.setRule("shared", "group:ops")
+	env.add("a", "a.txt", "The first plan.", &granaryv1.AccessRule{Id: "shared"})
+	env.add("b", "b.txt", "The second plan.", inlineRule([]string{"group:ops"}, []string{"everyone"}))
+	env.add("c", "c.txt", "The third plan.", &granaryv1.AccessRule{Id: "shared"})
+	ok(
+		env.admin.Groups.SetGroup(t.Context(), &granaryv1.SetGroupRequest{Group: "ops", Members: []string{"user:ada"}}),
+	)(
+		t,
+	)
 	var archive bytes.Buffer
-	for stream := ok(w.admin.Archives.ExportTenant(t.Context(), &granaryv1.ExportTenantRequest{}))(t); ; {
+	for stream := ok(env.admin.Archives.ExportTenant(t.Context(), &granaryv1.ExportTenantRequest{}))(t); ; {
 		piece, err := stream.Receive()
 		if errors.Is(err, io.EOF) {
 			break
@@ -227,8 +240,8 @@ func TestATenantArchiveKeepsRulesAndGroups_M1(t *testing.T) {
 		archive.Write(ok(piece, err)(t).GetData())
 	}
 
-	w.tenant, w.admin = "globex", w.matrix.admin("globex")
-	stream := ok(w.admin.Archives.ImportTenant(t.Context()))(t)
+	env.tenant, env.admin = "globex", env.matrix.admin("globex")
+	stream := ok(env.admin.Archives.ImportTenant(t.Context()))(t)
 	ok(
 		0,
 		stream.Send(
@@ -246,17 +259,17 @@ func TestATenantArchiveKeepsRulesAndGroups_M1(t *testing.T) {
 		t,
 	)
 	ok(stream.CloseAndReceive())(t)
-	awaitIdle(t, w.admin, w.kb)
-	ann := w.clientsOf(auth.Grant{Subject: "ann", Roles: []string{"viewer"}})
-	w.expect("b", ann)
-	w.expect("a c", w.admin, func(r *granaryv1.SearchRequest) { r.AsUser = &granaryv1.EndUser{User: "ada"} })
-	w.setRule("shared", "user:ann")
-	w.expect("a b c", ann)
+	awaitIdle(t, env.admin, env.kb)
+	ann := env.clientsOf(auth.Grant{Subject: "ann", Roles: []string{"viewer"}})
+	env.expect("b", ann)
+	env.expect("a c", env.admin, func(r *granaryv1.SearchRequest) { r.AsUser = &granaryv1.EndUser{User: "ada"} })
+	env.setRule("shared", "user:ann")
+	env.expect("a b c", ann)
 }
 
 // tryAsOwner calls a method with the role that it needs. The rule that GetAccessRule reads exists only briefly,
 // because an editor may not use every method in a knowledge base with access rules.
-func (m *matrix) tryAsOwner(rpc protoreflect.MethodDescriptor) answer {
+func (m *matrix) tryAsOwner(rpc protoreflect.MethodDescriptor) rawResponse {
 	m.Helper()
 	if rpc.Name() == "GetAccessRule" || rpc.Name() == "SetAccessRule" {
 		rules := m.admin("acme").Rules
@@ -296,38 +309,38 @@ func (m *matrix) setGroup(tenant string, members ...string) {
 
 func TestAnAdminThroughAGroupCreatesScopedTokens_M2(t *testing.T) {
 	t.Parallel()
-	w := newPermissionWorld(t)
-	w.add("a", "a.txt", "The first plan.", inlineRule(nil, []string{"user:bob"}))
-	w.add("b", "b.txt", "The second plan.", inlineRule(nil, []string{"group:admins"}))
+	env := newPermissionEnv(t)
+	env.add("a", "a.txt", "The first plan.", inlineRule(nil, []string{"user:bob"}))
+	env.add("b", "b.txt", "The second plan.", inlineRule(nil, []string{"group:admins"}))
 	ok(
-		w.admin.Groups.SetGroup(
+		env.admin.Groups.SetGroup(
 			t.Context(),
 			&granaryv1.SetGroupRequest{Group: "admins", Members: []string{"user:eve"}},
 		),
 	)(
 		t,
 	)
-	ok(w.admin.Access.SetRoleBinding(t.Context(), &granaryv1.SetRoleBindingRequest{
+	ok(env.admin.Access.SetRoleBinding(t.Context(), &granaryv1.SetRoleBindingRequest{
 		Binding: &granaryv1.RoleBinding{
 			Subject: "group:admins",
-			Grant:   &granaryv1.AccessGrant{Role: "admin", KnowledgeBase: w.kb},
+			Grant:   &granaryv1.AccessGrant{Role: "admin", KnowledgeBase: env.kb},
 		},
 	}))(t)
-	bob := mint(t, w.w.base, w.clientsOf(auth.Grant{Subject: "eve"}), &granaryv1.TokenScope{
-		KnowledgeBases: []string{w.kb},
+	bob := mint(t, env.w.base, env.clientsOf(auth.Grant{Subject: "eve"}), &granaryv1.TokenScope{
+		KnowledgeBases: []string{env.kb},
 		User:           "bob",
 		CallsPerMinute: 100_000,
 	})
-	w.expect("a", bob)
+	env.expect("a", bob)
 
 	// The token ends with its parent's membership, even if its own user has the role.
 	ok(
-		w.admin.Groups.SetGroup(
+		env.admin.Groups.SetGroup(
 			t.Context(),
 			&granaryv1.SetGroupRequest{Group: "admins", Members: []string{"user:bob"}},
 		),
 	)(
 		t,
 	)
-	await(func() bool { return strings.Contains(w.found(bob), "permission_denied") })
+	await(func() bool { return strings.Contains(env.found(bob), "permission_denied") })
 }

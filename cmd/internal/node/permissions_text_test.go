@@ -12,18 +12,18 @@ import (
 )
 
 // readEverything returns all that a caller gets about a document, including errors, by every route to its text.
-func (w *world) readEverything(c *nodetest.Clients, id string, revision int64) string {
-	ctx, name := w.Context(), w.name()+"/documents/"+id
+func (env *tenantEnv) readEverything(c *nodetest.Clients, id string, revision int64) string {
+	ctx, name := env.Context(), env.name()+"/documents/"+id
 	var out strings.Builder
 	note := func(response any, err error) { fmt.Fprintln(&out, response, err) }
 	for _, asOf := range []int64{0, revision} {
-		note(c.Search.Search(ctx, &granaryv1.SearchRequest{KnowledgeBase: w.kb, Query: "plan", AsOfRevision: asOf}))
+		note(c.Search.Search(ctx, &granaryv1.SearchRequest{KnowledgeBase: env.kb, Query: "plan", AsOfRevision: asOf}))
 	}
 	for version := range int64(3) {
 		note(c.Documents.GetDocumentText(ctx, &granaryv1.GetDocumentTextRequest{Name: name, Version: version}))
 		note(c.Documents.DownloadDocument(ctx, &granaryv1.DownloadDocumentRequest{Name: name, Version: version}))
 	}
-	note(c.Search.Suggest(ctx, &granaryv1.SuggestRequest{KnowledgeBase: w.kb, Query: secretWord[:4]}))
+	note(c.Search.Suggest(ctx, &granaryv1.SuggestRequest{KnowledgeBase: env.kb, Query: secretWord[:4]}))
 	note(c.Documents.ListChunks(ctx, &granaryv1.ListChunksRequest{Parent: name}))
 	note(c.Events.ListDocumentEvents(ctx, &granaryv1.ListDocumentEventsRequest{Name: name}))
 	return out.String()
@@ -31,14 +31,14 @@ func (w *world) readEverything(c *nodetest.Clients, id string, revision int64) s
 
 func TestReplacedTextKeepsItsRuleAndMetadataOnEveryRoute_M4(t *testing.T) {
 	t.Parallel()
-	w := newPermissionWorld(t)
+	env := newPermissionEnv(t)
 	everyone := inlineRule(nil, []string{"everyone"})
-	ada, bob := w.clientsOf(auth.Grant{Subject: "ada", Roles: []string{"viewer"}}), w.clientsOf(auth.Grant{
+	ada, bob := env.clientsOf(auth.Grant{Subject: "ada", Roles: []string{"viewer"}}), env.clientsOf(auth.Grant{
 		Subject: "bob",
 		Roles:   []string{"viewer"},
 	})
-	token := mint(t, w.w.base, w.admin, &granaryv1.TokenScope{
-		KnowledgeBases: []string{w.kb},
+	token := mint(t, env.w.base, env.admin, &granaryv1.TokenScope{
+		KnowledgeBases: []string{env.kb},
 		Filter:         `metadata.name != "` + secretWord + `.txt"`,
 	})
 	for _, c := range []struct {
@@ -46,9 +46,9 @@ func TestReplacedTextKeepsItsRuleAndMetadataOnEveryRoute_M4(t *testing.T) {
 		rule     *granaryv1.AccessRule
 		outsider *nodetest.Clients
 	}{{"filtered", nil, token}, {"ruled", inlineRule(nil, []string{"user:ada"}), bob}} {
-		w.add(c.id, secretWord+".txt", "The plan is "+secretWord+".", c.rule)
+		env.add(c.id, secretWord+".txt", "The plan is "+secretWord+".", c.rule)
 		revision := ok(
-			w.admin.KBs.GetKnowledgeBase(t.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: w.kb}),
+			env.admin.KBs.GetKnowledgeBase(t.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: env.kb}),
 		)(
 			t,
 		).GetKnowledgeBase().GetRevision()
@@ -57,29 +57,29 @@ func TestReplacedTextKeepsItsRuleAndMetadataOnEveryRoute_M4(t *testing.T) {
 			wider = nil
 		}
 		for _, edition := range [][2]string{{"public.docx", "PK\x03\x04 cut off"}, {"public.txt", "The plan is public."}} {
-			ok(w.admin.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{
+			ok(env.admin.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{
 				Source: &granaryv1.CreateDocumentRequest_Data{Data: []byte(edition[1])},
 				Spec: &granaryv1.DocumentSpec{
-					KnowledgeBase: w.kb,
+					KnowledgeBase: env.kb,
 					DocumentId:    c.id,
 					DisplayName:   edition[0],
 					Access:        wider,
 					Metadata:      map[string]string{"name": "public"},
 				},
 			}))(t)
-			awaitIdle(t, w.admin, w.kb)
-			if got := w.readEverything(c.outsider, c.id, revision); strings.Contains(got, secretWord) {
+			awaitIdle(t, env.admin, env.kb)
+			if got := env.readEverything(c.outsider, c.id, revision); strings.Contains(got, secretWord) {
 				t.Errorf("%s after %s: an outsider reads\n%s", c.id, edition[0], got)
 			}
-			if got := w.readEverything(ada, c.id, revision); !strings.Contains(got, "is "+secretWord) {
+			if got := env.readEverything(ada, c.id, revision); !strings.Contains(got, "is "+secretWord) {
 				t.Errorf("%s after %s: its reader has lost the text:\n%s", c.id, edition[0], got)
 			}
 		}
-		w.expect(c.id, c.outsider)
+		env.expect(c.id, c.outsider)
 		ok(
-			w.admin.Documents.DeleteDocument(
+			env.admin.Documents.DeleteDocument(
 				t.Context(),
-				&granaryv1.DeleteDocumentRequest{Name: w.name() + "/documents/" + c.id},
+				&granaryv1.DeleteDocumentRequest{Name: env.name() + "/documents/" + c.id},
 			),
 		)(
 			t,
@@ -89,10 +89,10 @@ func TestReplacedTextKeepsItsRuleAndMetadataOnEveryRoute_M4(t *testing.T) {
 
 func TestADraftHidesASourceWithARule_M4(t *testing.T) {
 	t.Parallel()
-	w, ctx := newPermissionWorld(t), t.Context()
-	bob := w.clientsOf(auth.Grant{Subject: "bob", Roles: []string{"editor"}})
+	env, ctx := newPermissionEnv(t), t.Context()
+	bob := env.clientsOf(auth.Grant{Subject: "bob", Roles: []string{"editor"}})
 	draft := ok(
-		w.admin.Drafts.CreateDraft(ctx, &granaryv1.CreateDraftRequest{Parent: w.name()}),
+		env.admin.Drafts.CreateDraft(ctx, &granaryv1.CreateDraftRequest{Parent: env.name()}),
 	)(
 		t,
 	).GetDraft().GetName()
@@ -100,11 +100,11 @@ func TestADraftHidesASourceWithARule_M4(t *testing.T) {
 		_, err := c.Drafts.AddDraftSource(ctx, &granaryv1.AddDraftSourceRequest{
 			Parent: draft,
 			Source: &granaryv1.AddDraftSourceRequest_Text{Text: id},
-			Spec:   &granaryv1.DocumentSpec{KnowledgeBase: w.kb, DocumentId: id, Access: rule},
+			Spec:   &granaryv1.DocumentSpec{KnowledgeBase: env.kb, DocumentId: id, Access: rule},
 		})
 		return err
 	}
-	for _, err := range []error{add(w.admin, secretWord, inlineRule(nil, []string{"user:ada"})), add(w.admin, secretWord, nil), add(bob, "open", nil)} {
+	for _, err := range []error{add(env.admin, secretWord, inlineRule(nil, []string{"user:ada"})), add(env.admin, secretWord, nil), add(bob, "open", nil)} {
 		ok(0, err)(t)
 	}
 	if got := ok(

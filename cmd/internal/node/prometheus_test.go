@@ -21,7 +21,7 @@ type prometheus struct{ url string }
 // startPrometheus has one scrape these addresses as the job granary, by the rules of alerts.yaml.
 func startPrometheus(t *testing.T, targets ...string) prometheus {
 	t.Helper()
-	program := ofPrometheus(t, "prometheus")
+	program := prometheusTool(t, "prometheus")
 	rules, err := filepath.Abs(alertsFile)
 	if err != nil {
 		t.Fatal(err)

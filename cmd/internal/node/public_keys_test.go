@@ -29,50 +29,50 @@ func unlimitedPublicKey(t *testing.T, admin *nodetest.Clients, base string) stri
 	}))(t).GetApiKey().GetPublicKey().GetKey()
 }
 
-func (w teamWorld) publicKey(filter string, limits *granaryv1.PublicKeyLimits) (key, name string) {
+func (env teamEnv) publicKey(filter string, limits *granaryv1.PublicKeyLimits) (key, name string) {
 	k := ok(
-		w.Access.CreatePublicKey(
-			w.t.Context(),
+		env.Access.CreatePublicKey(
+			env.t.Context(),
 			&granaryv1.CreatePublicKeyRequest{KnowledgeBase: teamKB, Filter: filter, Limits: limits},
 		),
 	)(
-		w.t,
+		env.t,
 	).GetApiKey()
 	return k.GetPublicKey().GetKey(), k.GetName()
 }
 
 // visit searches or asks as a browser does, and returns the status, the CORS header and the body.
-func (w teamWorld) visit(key string, chat bool, header, value string) string {
+func (env teamEnv) visit(key string, chat bool, header, value string) string {
 	method, field := "SearchService/Search", "query"
 	if chat {
 		method, field = "AskService/Ask", "question"
 	}
 	body := strings.NewReader(fmt.Sprintf(`{"knowledgeBase": %q, %q: "budget"}`, teamKB, field))
 	req := ok(
-		http.NewRequestWithContext(w.t.Context(), http.MethodPost, w.URL+"/granary.v1."+method+"?public", body),
+		http.NewRequestWithContext(env.t.Context(), http.MethodPost, env.URL+"/granary.v1."+method+"?public", body),
 	)(
-		w.t,
+		env.t,
 	)
 	req.Header, req.Close = http.Header{"Authorization": {"Bearer " + key}, header: {value}}, true
-	res := ok(http.DefaultClient.Do(req))(w.t)
+	res := ok(http.DefaultClient.Do(req))(env.t)
 	defer res.Body.Close()
 	return fmt.Sprintf("%d [%s] %s",
-		res.StatusCode, res.Header.Get("Access-Control-Allow-Origin"), ok(io.ReadAll(res.Body))(w.t))
+		res.StatusCode, res.Header.Get("Access-Control-Allow-Origin"), ok(io.ReadAll(res.Body))(env.t))
 }
 
 // admitted counts a visitor's requests up to the first one that is refused for a reason. The visitor writes a new
 // address into X-Forwarded-For each time, to which a proxy appends the one that it sees.
-func (w teamWorld) admitted(key string, chat bool, seen, reason string) int {
-	w.t.Helper()
+func (env teamEnv) admitted(key string, chat bool, seen, reason string) int {
+	env.t.Helper()
 	for n := range 200 {
 		forwarded := fmt.Sprintf("198.51.100.%d, %s", n, strings.ReplaceAll(seen, "N", fmt.Sprint(n)))
-		if got := w.visit(key, chat, "X-Forwarded-For", forwarded); strings.Contains(got, reason) {
+		if got := env.visit(key, chat, "X-Forwarded-For", forwarded); strings.Contains(got, reason) {
 			return n
 		} else if !strings.Contains(got, "red.txt") {
-			w.t.Fatal(got)
+			env.t.Fatal(got)
 		}
 	}
-	w.t.Fatalf("%s never meets %s", seen, reason)
+	env.t.Fatalf("%s never meets %s", seen, reason)
 	return 0
 }
 
@@ -80,36 +80,36 @@ func behindProxy(c *node.Config) { c.TrustedProxies = []string{"127.0.0.1/32"} }
 
 func TestAPublicKeyFindsOnlyDocumentsWithoutARule_M5(t *testing.T) {
 	t.Parallel()
-	w := newTeamWorld(t)
-	w.put("staff", "red", "The budget is for all staff.")
-	ok(w.Documents.UpdateDocument(t.Context(), &granaryv1.UpdateDocumentRequest{
+	env := newTeamEnv(t)
+	env.put("staff", "red", "The budget is for all staff.")
+	ok(env.Documents.UpdateDocument(t.Context(), &granaryv1.UpdateDocumentRequest{
 		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"access"}},
 		Document:   &granaryv1.Document{Name: teamDocument("staff"), Access: inlineRule(nil, []string{"everyone"})},
 	}))(t)
-	key, _ := w.publicKey(redOnly, &granaryv1.PublicKeyLimits{CallsPerMinute: 1_000_000})
-	public, anonymous := nodetest.Dial(t, w.URL, key), w.token(&granaryv1.TokenScope{Filter: redOnly})
+	key, _ := env.publicKey(redOnly, &granaryv1.PublicKeyLimits{CallsPerMinute: 1_000_000})
+	public, anonymous := nodetest.Dial(t, env.URL, key), env.token(&granaryv1.TokenScope{Filter: redOnly})
 	for range 3 { // the later rounds are answered from the cache
-		if token, key := w.find(anonymous, ""), w.find(public, ""); token != "red staff" || key != "red" {
+		if token, key := env.find(anonymous, ""), env.find(public, ""); token != "red staff" || key != "red" {
 			t.Errorf("an anonymous token finds %q, and the key %q", token, key)
 		}
 	}
-	if got := fmt.Sprint(w.open(public, "staff", 0)); strings.Count(got, "not_found") != 5 {
+	if got := fmt.Sprint(env.open(public, "staff", 0)); strings.Count(got, "not_found") != 5 {
 		t.Error(got)
 	}
-	w.opensOnlyWhatItFinds(public)
+	env.opensOnlyWhatItFinds(public)
 
-	_, secret := newKeyClients(t, w.Server, &granaryv1.CreateApiKeyRequest{Grants: roleGrants("admin")})
+	_, secret := newKeyClients(t, env.Server, &granaryv1.CreateApiKeyRequest{Grants: roleGrants("admin")})
 	for _, wrong := range []string{"grnp_dev_" + path.Base(secret), key + "a", "grnp_", strings.Replace(key, "_dev_", "_other_", 1)} {
-		if got := w.find(nodetest.Dial(t, w.URL, wrong), ""); got != apierror.ReasonUnauthenticated {
+		if got := env.find(nodetest.Dial(t, env.URL, wrong), ""); got != apierror.ReasonUnauthenticated {
 			t.Errorf("%s finds %q", wrong, got)
 		}
 	}
-	bound, _ := w.publicKey("", &granaryv1.PublicKeyLimits{AllowedOrigins: []string{"https://docs.example.com"}})
+	bound, _ := env.publicKey("", &granaryv1.PublicKeyLimits{AllowedOrigins: []string{"https://docs.example.com"}})
 	for _, c := range [][3]string{
-		{bound, "https://docs.example.com", "200 [https://docs.example.com]"}, {bound, w.URL, "200"}, {bound, "", "403"},
-		{bound, "https://other.example.com", "403"}, {w.Token, "https://docs.example.com", "403 []"},
+		{bound, "https://docs.example.com", "200 [https://docs.example.com]"}, {bound, env.URL, "200"}, {bound, "", "403"},
+		{bound, "https://other.example.com", "403"}, {env.Token, "https://docs.example.com", "403 []"},
 	} {
-		if got := w.visit(c[0], false, "Origin", c[1]); !strings.HasPrefix(got, c[2]) {
+		if got := env.visit(c[0], false, "Origin", c[1]); !strings.HasPrefix(got, c[2]) {
 			t.Errorf("%.5s from %q: %s", c[0], c[1], got)
 		}
 	}
@@ -117,7 +117,7 @@ func TestAPublicKeyFindsOnlyDocumentsWithoutARule_M5(t *testing.T) {
 		http.NewRequestWithContext(
 			t.Context(),
 			http.MethodOptions,
-			w.URL+"/granary.v1.SearchService/Search?public",
+			env.URL+"/granary.v1.SearchService/Search?public",
 			nil,
 		),
 	)(
@@ -130,20 +130,24 @@ func TestAPublicKeyFindsOnlyDocumentsWithoutARule_M5(t *testing.T) {
 	if res := ok(http.DefaultClient.Do(preflight))(t); res.StatusCode != http.StatusNoContent {
 		t.Errorf("the preflight: %s", res.Status)
 	}
-	ok(w.KBs.DeleteKnowledgeBase(t.Context(), &granaryv1.DeleteKnowledgeBaseRequest{Name: teamKB}))(t)
-	nodetest.Await(t, "the end of the key", func() bool { return w.find(public, "") == apierror.ReasonUnauthenticated })
+	ok(env.KBs.DeleteKnowledgeBase(t.Context(), &granaryv1.DeleteKnowledgeBaseRequest{Name: teamKB}))(t)
+	nodetest.Await(
+		t,
+		"the end of the key",
+		func() bool { return env.find(public, "") == apierror.ReasonUnauthenticated },
+	)
 }
 
 func TestOneVisitorCannotUseUpTheCallsOfOthers_M5(t *testing.T) {
 	t.Parallel()
-	direct := newTeamWorld(t)
+	direct := newTeamEnv(t)
 	key, _ := direct.publicKey("", &granaryv1.PublicKeyLimits{CallsPerMinute: 3})
 	direct.admitted(key, false, "192.0.2.N", apierror.ReasonCallLimit) // no proxy is trusted, so these are one visitor
 
-	w, hour := newTeamWorld(t, ofTier("starter"), behindProxy), time.Now().UTC().Hour()
-	key, _ = w.publicKey("", nil)
+	env, hour := newTeamEnv(t, withTier("starter"), behindProxy), time.Now().UTC().Hour()
+	key, _ = env.publicKey("", nil)
 	ok(
-		w.Operator.Admin.UpdateTenant(
+		env.Operator.Admin.UpdateTenant(
 			t.Context(),
 			&granaryv1.UpdateTenantRequest{Name: "dev", LimitOverrides: &granaryv1.TenantLimits{ApiCallsPerHour: 200}},
 		),
@@ -151,7 +155,13 @@ func TestOneVisitorCannotUseUpTheCallsOfOthers_M5(t *testing.T) {
 		t,
 	)
 	for _, visitor := range []string{"2001:db8::N", "192.0.2.1"} {
-		if n := w.admitted(key, false, visitor, apierror.ReasonCallLimit); n != 40 && time.Now().UTC().Hour() == hour {
+		if n := env.admitted(
+			key,
+			false,
+			visitor,
+			apierror.ReasonCallLimit,
+		); n != 40 &&
+			time.Now().UTC().Hour() == hour {
 			t.Errorf("%s made %d of 200 calls", visitor, n)
 		}
 	}
@@ -159,25 +169,25 @@ func TestOneVisitorCannotUseUpTheCallsOfOthers_M5(t *testing.T) {
 
 func TestTheChatBudgetIsSharedAndSurvivesARestart_M5(t *testing.T) {
 	t.Parallel()
-	w, day := newTeamWorld(t, answeredBy(answertest.Start(t,
+	env, day := newTeamEnv(t, withLLM(answertest.Start(t,
 		"It is approved [1].")), behindProxy), time.Now().UTC().Day()
-	key, name := w.publicKey("", &granaryv1.PublicKeyLimits{CallsPerMinute: 1_000_000})
-	got := []int{w.admitted(key, true, "192.0.2.1", apierror.ReasonChatDisabled)}
-	ok(w.Access.UpdatePublicKey(t.Context(), &granaryv1.UpdatePublicKeyRequest{
+	key, name := env.publicKey("", &granaryv1.PublicKeyLimits{CallsPerMinute: 1_000_000})
+	got := []int{env.admitted(key, true, "192.0.2.1", apierror.ReasonChatDisabled)}
+	ok(env.Access.UpdatePublicKey(t.Context(), &granaryv1.UpdatePublicKeyRequest{
 		Name:       name,
 		Limits:     &granaryv1.PublicKeyLimits{AnswersPerDay: 10},
 		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"answers_per_day"}},
 	}))(t)
-	public := nodetest.Dial(t, w.URL, key)
+	public := nodetest.Dial(t, env.URL, key)
 	nodetest.Await(t, "the budget", func() bool {
 		return ok(public.Access.WhoAmI(t.Context(), &granaryv1.WhoAmIRequest{}))(t).GetAnswersConfigured()
 	})
-	got = append(got, w.admitted(key, true, "192.0.2.1", apierror.ReasonChatBudget))
-	w.Restart()
+	got = append(got, env.admitted(key, true, "192.0.2.1", apierror.ReasonChatBudget))
+	env.Restart()
 	got = append(
 		got,
-		w.admitted(key, true, "192.0.2.1", apierror.ReasonChatBudget),
-		w.admitted(key, true, "203.0.113.N", apierror.ReasonChatBudget),
+		env.admitted(key, true, "192.0.2.1", apierror.ReasonChatBudget),
+		env.admitted(key, true, "203.0.113.N", apierror.ReasonChatBudget),
 	)
 	if fmt.Sprint(got) != "[0 2 0 8]" && time.Now().UTC().Day() == day {
 		t.Errorf("answers without a budget, for one visitor, for the same after a restart, and for all others: %v", got)
@@ -194,8 +204,8 @@ func TestTheAssistantIsConfiguredOnTheServer_M5(t *testing.T) {
 		answertest.Piece(w, "It is approved [1].")
 		answertest.End(w)
 	})
-	w := newTeamWorld(t, answeredBy(model))
-	ok(w.KBs.UpdateKnowledgeBase(t.Context(), &granaryv1.UpdateKnowledgeBaseRequest{
+	env := newTeamEnv(t, withLLM(model))
+	ok(env.KBs.UpdateKnowledgeBase(t.Context(), &granaryv1.UpdateKnowledgeBaseRequest{
 		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"config.assistant"}},
 		KnowledgeBase: &granaryv1.KnowledgeBase{
 			Name: teamKB,
@@ -203,14 +213,20 @@ func TestTheAssistantIsConfiguredOnTheServer_M5(t *testing.T) {
 				Instructions: new("STORED"), StarterQuestions: new("Who?\r\n\n When? ")}},
 		},
 	}))(t)
-	public, token := nodetest.Dial(t, w.URL, unlimitedPublicKey(t, w.Clients, teamKB)), w.token(&granaryv1.TokenScope{})
+	public, token := nodetest.Dial(
+		t,
+		env.URL,
+		unlimitedPublicKey(t, env.Clients, teamKB),
+	), env.token(
+		&granaryv1.TokenScope{},
+	)
 	for i, c := range []struct {
 		who                          *nodetest.Clients
 		question, instructions, want string
 	}{
 		{public, "budget", "", "STORED"}, {token, "budget", "", "STOREDSTYLED"}, {public, "Thanks!", "", ""},
 		{public, "budget", "REPLACED", apierror.ReasonPermission}, {token, "budget", "REPLACED", apierror.ReasonPermission},
-		{w.token(&granaryv1.TokenScope{AllowInstructions: true}), "budget", "REPLACED", "REPLACEDSTYLED"},
+		{env.token(&granaryv1.TokenScope{AllowInstructions: true}), "budget", "REPLACED", "REPLACEDSTYLED"},
 	} {
 		prompt.Store("")
 		a, err := ask(t.Context(), c.who, &granaryv1.AskRequest{
@@ -243,7 +259,7 @@ func TestTheAssistantIsConfiguredOnTheServer_M5(t *testing.T) {
 	}
 	nodetest.Await(t, "three searches, and none for the thanks", func() bool {
 		q := ok(
-			w.Quality.ListFrequentQueries(t.Context(), &granaryv1.ListFrequentQueriesRequest{KnowledgeBase: teamKB}),
+			env.Quality.ListFrequentQueries(t.Context(), &granaryv1.ListFrequentQueriesRequest{KnowledgeBase: teamKB}),
 		)(
 			t,
 		).GetQueries()

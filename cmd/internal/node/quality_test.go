@@ -14,8 +14,8 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// sure takes the answer of a call that has to succeed: sure(call())(t).
-func sure[T any](answer T, err error) func(*testing.T) T {
+// mustReply takes the answer of a call that has to succeed: sure(call())(t).
+func mustReply[T any](answer T, err error) func(*testing.T) T {
 	return func(t *testing.T) T {
 		t.Helper()
 		if err != nil {
@@ -25,16 +25,16 @@ func sure[T any](answer T, err error) func(*testing.T) T {
 	}
 }
 
-// judged is a knowledge base "office" with two documents, which is searched by words.
-type judged struct {
+// qualityEnv is a knowledge base "office" with two documents, which is searched by words.
+type qualityEnv struct {
 	*nodetest.Server
 	t              *testing.T
 	hours, parking string
 }
 
-func startJudged(t *testing.T) judged {
+func startQualityEnv(t *testing.T) qualityEnv {
 	s := nodetest.Start(t)
-	sure(s.KBs.CreateKnowledgeBase(t.Context(), &granaryv1.CreateKnowledgeBaseRequest{
+	mustReply(s.KBs.CreateKnowledgeBase(t.Context(), &granaryv1.CreateKnowledgeBaseRequest{
 		KnowledgeBaseId: "office",
 		Config: &granaryv1.Config{
 			Retrieval: &granaryv1.RetrievalConfig{Mode: granaryv1.SearchMode_SEARCH_MODE_KEYWORD.Enum()},
@@ -43,50 +43,58 @@ func startJudged(t *testing.T) judged {
 	add := func(name, text string) string {
 		return s.Settle(t, s.AddText(t, "office", name, text).GetName()).GetName()
 	}
-	return judged{s, t, add("hours.md",
+	return qualityEnv{s, t, add("hours.md",
 		"The office is open from nine."), add("parking.md", "Bicycles stand in the yard behind the office.")}
 }
 
-func (j judged) say(f *granaryv1.Feedback) {
-	sure(
+func (j qualityEnv) say(f *granaryv1.Feedback) {
+	mustReply(
 		j.Search.GiveFeedback(j.t.Context(), &granaryv1.GiveFeedbackRequest{KnowledgeBase: "office", Feedback: f}),
 	)(
 		j.t,
 	)
 }
 
-func (j judged) set(questions ...*granaryv1.TestQuestion) (*granaryv1.SetTestQuestionsResponse, error) {
+func (j qualityEnv) set(questions ...*granaryv1.TestQuestion) (*granaryv1.SetTestQuestionsResponse, error) {
 	return j.Quality.SetTestQuestions(j.t.Context(), &granaryv1.SetTestQuestionsRequest{
 		KnowledgeBase: "office",
 		Questions:     questions,
 	})
 }
 
-func (j judged) questions(kb string) *granaryv1.ListTestQuestionsResponse {
-	return sure(j.Quality.ListTestQuestions(j.t.Context(), &granaryv1.ListTestQuestionsRequest{KnowledgeBase: kb}))(j.t)
+func (j qualityEnv) questions(kb string) *granaryv1.ListTestQuestionsResponse {
+	return mustReply(
+		j.Quality.ListTestQuestions(j.t.Context(), &granaryv1.ListTestQuestionsRequest{KnowledgeBase: kb}),
+	)(
+		j.t,
+	)
 }
 
-func (j judged) run(topN int32, key string) *granaryv1.TestRun {
-	return sure(j.Quality.CreateTestRun(j.t.Context(), &granaryv1.CreateTestRunRequest{
+func (j qualityEnv) run(topN int32, key string) *granaryv1.TestRun {
+	return mustReply(j.Quality.CreateTestRun(j.t.Context(), &granaryv1.CreateTestRunRequest{
 		KnowledgeBase: "office",
 		RequestId:     key,
 		Retrieval:     &granaryv1.RetrievalConfig{TopN: &topN},
 	}))(j.t).GetRun()
 }
 
-func (j judged) analytics() *granaryv1.GetAnalyticsResponse {
-	return sure(j.Quality.GetAnalytics(j.t.Context(), &granaryv1.GetAnalyticsRequest{KnowledgeBase: "office"}))(j.t)
+func (j qualityEnv) analytics() *granaryv1.GetAnalyticsResponse {
+	return mustReply(
+		j.Quality.GetAnalytics(j.t.Context(), &granaryv1.GetAnalyticsRequest{KnowledgeBase: "office"}),
+	)(
+		j.t,
+	)
 }
 
 // used checks "unanswered of searches", followed by "query searches+reports" of each question.
-func (j judged) used(want string) {
+func (j qualityEnv) used(want string) {
 	j.t.Helper()
 	var searches, unanswered int64
 	for _, day := range j.analytics().GetDays() {
 		searches, unanswered = searches+day.GetSearches(), unanswered+day.GetUnanswered()
 	}
 	got := fmt.Sprint(unanswered, " of ", searches)
-	for _, q := range sure(j.Quality.ListUnansweredQuestions(j.t.Context(), &granaryv1.ListUnansweredQuestionsRequest{KnowledgeBase: "office"}))(j.t).GetQuestions() {
+	for _, q := range mustReply(j.Quality.ListUnansweredQuestions(j.t.Context(), &granaryv1.ListUnansweredQuestionsRequest{KnowledgeBase: "office"}))(j.t).GetQuestions() {
 		got += fmt.Sprintf(", %s %d+%d", q.GetQuery(), q.GetSearches(), q.GetReports())
 	}
 	if got != want {
@@ -95,10 +103,10 @@ func (j judged) used(want string) {
 }
 
 // storedLogs counts the rows with logs of searches that do not show a word, and all of them.
-func (j judged) storedLogs(word string) (sealed, all int) {
+func (j qualityEnv) storedLogs(word string) (sealed, all int) {
 	j.Stop()
 	defer j.Restart()
-	db := sure(sql.Open("sqlite", filepath.Join(j.Data, "granary.db")))(j.t)
+	db := mustReply(sql.Open("sqlite", filepath.Join(j.Data, "granary.db")))(j.t)
 	defer db.Close()
 	err := db.QueryRow(
 		`SELECT count(*) FILTER (WHERE instr(value, CAST(? AS BLOB)) = 0), count(*) FROM shelf WHERE key LIKE 'searches/%'`,
@@ -114,9 +122,9 @@ func (j judged) storedLogs(word string) (sealed, all int) {
 }
 
 func TestUseIsCountedKeptAndErased_C8(t *testing.T) {
-	j := startJudged(t)
+	j := startQualityEnv(t)
 	for _, query := range []string{"office open", "office open", "Zebras?", "zebras"} {
-		sure(j.Search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: "office", Query: query}))(t)
+		mustReply(j.Search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: "office", Query: query}))(t)
 	}
 	j.say(&granaryv1.Feedback{Query: "holidays", Kind: granaryv1.FeedbackKind_FEEDBACK_KIND_MISSING})
 	j.say(&granaryv1.Feedback{Query: "one wrong hit", Document: j.hours, Rating: 2})
@@ -137,7 +145,7 @@ func TestUseIsCountedKeptAndErased_C8(t *testing.T) {
 		t.Error("no sealed log is stored")
 	}
 	j.used("2 of 4, Zebras? 2+0, holidays 0+1")
-	sure(
+	mustReply(
 		j.Quality.DeleteUnansweredQuestions(
 			t.Context(),
 			&granaryv1.DeleteUnansweredQuestionsRequest{KnowledgeBase: "office", Queries: []string{"ZEBRAS"}},
@@ -147,9 +155,9 @@ func TestUseIsCountedKeptAndErased_C8(t *testing.T) {
 	)
 	j.used("2 of 4, holidays 0+1")
 
-	sure(j.set(&granaryv1.TestQuestion{Query: "open", Phrase: "nine"}))(t)
+	mustReply(j.set(&granaryv1.TestQuestion{Query: "open", Phrase: "nine"}))(t)
 	j.say(&granaryv1.Feedback{Query: "not saved yet", Rating: 1})
-	sure(j.KBs.DeleteKnowledgeBase(t.Context(), &granaryv1.DeleteKnowledgeBaseRequest{Name: "office"}))(t)
+	mustReply(j.KBs.DeleteKnowledgeBase(t.Context(), &granaryv1.DeleteKnowledgeBaseRequest{Name: "office"}))(t)
 	nodetest.Await(t, "the name is free", func() bool {
 		_, err := j.KBs.CreateKnowledgeBase(
 			t.Context(),
@@ -164,12 +172,12 @@ func TestUseIsCountedKeptAndErased_C8(t *testing.T) {
 }
 
 func TestFeedbackBecomesRunsByRevisionAndSetting_C6(t *testing.T) {
-	j := startJudged(t)
+	j := startQualityEnv(t)
 	j.say(&granaryv1.Feedback{Query: "bicycles", Document: j.parking, Rating: 5})
 	j.say(&granaryv1.Feedback{Query: "office open", Document: j.parking, Rating: 4}) // the second hit
-	sure(
+	mustReply(
 		j.set(
-			sure(
+			mustReply(
 				j.Quality.SuggestTestQuestions(
 					t.Context(),
 					&granaryv1.SuggestTestQuestionsRequest{KnowledgeBase: "office"},
@@ -188,7 +196,7 @@ func TestFeedbackBecomesRunsByRevisionAndSetting_C6(t *testing.T) {
 		narrow.GetRevision() != wide.GetRevision() {
 		t.Errorf("by setting:\n%v\n%v", wide, narrow)
 	}
-	sure(j.Documents.DeleteDocument(t.Context(), &granaryv1.DeleteDocumentRequest{Name: j.parking}))(t)
+	mustReply(j.Documents.DeleteDocument(t.Context(), &granaryv1.DeleteDocumentRequest{Name: j.parking}))(t)
 	if after := j.run(
 		10,
 		"",
@@ -196,7 +204,7 @@ func TestFeedbackBecomesRunsByRevisionAndSetting_C6(t *testing.T) {
 		after.GetNumber() != 3 {
 		t.Errorf("without the document: %v", after)
 	}
-	read := sure(
+	read := mustReply(
 		j.Quality.GetTestRun(t.Context(), &granaryv1.GetTestRunRequest{KnowledgeBase: "office", Number: 1}),
 	)(
 		t,
@@ -206,7 +214,7 @@ func TestFeedbackBecomesRunsByRevisionAndSetting_C6(t *testing.T) {
 	}
 	j.used("0 of 0")
 
-	sure(
+	mustReply(
 		importKB(t, j.Clients, "copy", "", exportKB(t, j.Clients, "office", granaryv1.Compression_COMPRESSION_NONE)),
 	)(
 		t,
@@ -220,7 +228,7 @@ func TestFeedbackBecomesRunsByRevisionAndSetting_C6(t *testing.T) {
 }
 
 func TestBadTestQuestionsChangeNothing_C6(t *testing.T) {
-	j := startJudged(t)
+	j := startQualityEnv(t)
 	if _, err := j.Quality.CreateTestRun(
 		t.Context(),
 		&granaryv1.CreateTestRunRequest{KnowledgeBase: "office"},
@@ -230,7 +238,7 @@ func TestBadTestQuestionsChangeNothing_C6(t *testing.T) {
 	) != "TEST_SET_EMPTY" {
 		t.Error(err)
 	}
-	sure(
+	mustReply(
 		j.set(
 			&granaryv1.TestQuestion{Query: "open", Documents: []*granaryv1.ExpectedDocument{{Id: path.Base(j.hours)}}},
 		),
@@ -255,7 +263,7 @@ func TestBadTestQuestionsChangeNothing_C6(t *testing.T) {
 	for range 100 {
 		j.run(10, "")
 	}
-	sure(j.set(many[1:]...))(t)
+	mustReply(j.set(many[1:]...))(t)
 	if full := j.run(10, ""); len(full.GetResults()) != 200 || full.GetHitRate() != 1 {
 		t.Errorf("a full set: %v", full)
 	}
@@ -273,9 +281,9 @@ func TestBadTestQuestionsChangeNothing_C6(t *testing.T) {
 // everyQualityMethod calls each once, and leaves the question q1 and the run 1.
 func everyQualityMethod(t *testing.T, c *nodetest.Clients, kb string) {
 	ctx, q := t.Context(), c.Quality
-	sure(q.GetAnalytics(ctx, &granaryv1.GetAnalyticsRequest{KnowledgeBase: kb}))(t)
-	sure(q.ListUnansweredQuestions(ctx, &granaryv1.ListUnansweredQuestionsRequest{KnowledgeBase: kb}))(t)
-	sure(
+	mustReply(q.GetAnalytics(ctx, &granaryv1.GetAnalyticsRequest{KnowledgeBase: kb}))(t)
+	mustReply(q.ListUnansweredQuestions(ctx, &granaryv1.ListUnansweredQuestionsRequest{KnowledgeBase: kb}))(t)
+	mustReply(
 		q.DeleteUnansweredQuestions(
 			ctx,
 			&granaryv1.DeleteUnansweredQuestionsRequest{KnowledgeBase: kb, Queries: []string{"lunch"}},
@@ -283,19 +291,23 @@ func everyQualityMethod(t *testing.T, c *nodetest.Clients, kb string) {
 	)(
 		t,
 	)
-	sure(q.SuggestTestQuestions(ctx, &granaryv1.SuggestTestQuestionsRequest{KnowledgeBase: kb}))(t)
-	sure(q.SetTestQuestions(ctx, &granaryv1.SetTestQuestionsRequest{
+	mustReply(q.SuggestTestQuestions(ctx, &granaryv1.SuggestTestQuestionsRequest{KnowledgeBase: kb}))(t)
+	mustReply(q.SetTestQuestions(ctx, &granaryv1.SetTestQuestionsRequest{
 		KnowledgeBase: kb,
 		Questions: []*granaryv1.TestQuestion{
 			{Query: "signing key", Phrase: "key"},
 			{Query: "lunch", Phrase: "soup"},
 		},
 	}))(t)
-	sure(q.DeleteTestQuestions(ctx, &granaryv1.DeleteTestQuestionsRequest{KnowledgeBase: kb, Ids: []string{"q2"}}))(t)
-	sure(q.ListTestQuestions(ctx, &granaryv1.ListTestQuestionsRequest{KnowledgeBase: kb}))(t)
-	sure(q.CreateTestRun(ctx, &granaryv1.CreateTestRunRequest{KnowledgeBase: kb}))(t)
-	sure(q.ListTestRuns(ctx, &granaryv1.ListTestRunsRequest{KnowledgeBase: kb}))(t)
-	if run := sure(
+	mustReply(
+		q.DeleteTestQuestions(ctx, &granaryv1.DeleteTestQuestionsRequest{KnowledgeBase: kb, Ids: []string{"q2"}}),
+	)(
+		t,
+	)
+	mustReply(q.ListTestQuestions(ctx, &granaryv1.ListTestQuestionsRequest{KnowledgeBase: kb}))(t)
+	mustReply(q.CreateTestRun(ctx, &granaryv1.CreateTestRunRequest{KnowledgeBase: kb}))(t)
+	mustReply(q.ListTestRuns(ctx, &granaryv1.ListTestRunsRequest{KnowledgeBase: kb}))(t)
+	if run := mustReply(
 		q.GetTestRun(ctx, &granaryv1.GetTestRunRequest{KnowledgeBase: kb, Number: 1}),
 	)(
 		t,

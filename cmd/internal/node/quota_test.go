@@ -18,7 +18,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-func ofTier(tier string) func(*node.Config) { return func(c *node.Config) { c.Tier = tier } }
+func withTier(tier string) func(*node.Config) { return func(c *node.Config) { c.Tier = tier } }
 
 // outcomes counts the answers to calls of one tenant.
 type outcomes struct {
@@ -113,7 +113,7 @@ func (o *outcomes) spend(ctx context.Context, n int, servers ...*nodetest.Server
 
 func TestATenantHasExactlyItsCallsOfAnHour_B4(t *testing.T) {
 	check := sameHour(t)
-	s := nodetest.Start(t, ofTier("starter"))
+	s := nodetest.Start(t, withTier("starter"))
 	o := &outcomes{}
 	for range 400 {
 		o.call(t.Context(), s)
@@ -138,7 +138,7 @@ func TestATenantHasExactlyItsCallsOfAnHour_B4(t *testing.T) {
 }
 
 func TestSearchesBeyondTheLimitAreAnsweredByWordsAndSaySo_B4(t *testing.T) {
-	s := nodetest.Start(t, ofTier("starter"))
+	s := nodetest.Start(t, withTier("starter"))
 	s.CreateKB(t, "notes")
 	s.Settle(t, s.AddText(t, "notes", "a", "The quick brown fox jumps over the lazy dog.").GetName())
 	search := func(mode granaryv1.SearchMode) (*granaryv1.SearchResponse, error) {
@@ -189,7 +189,7 @@ func TestSearchesBeyondTheLimitAreAnsweredByWordsAndSaySo_B4(t *testing.T) {
 func TestThreeNodesAdmitExactlyTheLimitThoughTheOwnerDies_B4(t *testing.T) {
 	t.Parallel()
 	check := sameHour(t)
-	c := nodetest.StartCluster(t, pg.Database(t), 3, ofTier("starter"))
+	c := nodetest.StartCluster(t, pg.Database(t), 3, withTier("starter"))
 	place, err := c.Nodes[0].Operator.Cluster.GetPlacement(t.Context(), &granaryv1.GetPlacementRequest{Tenant: "dev"})
 	if err != nil {
 		t.Fatal(err)

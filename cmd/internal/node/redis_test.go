@@ -21,8 +21,8 @@ import (
 	"granary.dev/granary/storage/redistest"
 )
 
-// reranking is a service that likes long texts, and counts how often it is asked.
-func reranking(t *testing.T) (url string, asked *atomic.Int64) {
+// startReranker is a service that likes long texts, and counts how often it is asked.
+func startReranker(t *testing.T) (url string, asked *atomic.Int64) {
 	t.Helper()
 	asked = new(atomic.Int64)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -55,8 +55,8 @@ func find(t *testing.T, m *nodetest.Member, kb, question string) string {
 	return strings.Join(names, " ")
 }
 
-// shared counts what a node found in Redis.
-func shared(t *testing.T, m *nodetest.Member, kind string) float64 {
+// sharedCacheHits counts what a node found in Redis.
+func sharedCacheHits(t *testing.T, m *nodetest.Member, kind string) float64 {
 	t.Helper()
 	return m.Metrics(t).Sum("granary_cache_hits_total", `level="redis"`, fmt.Sprintf("kind=%q", kind))
 }
@@ -70,7 +70,7 @@ func TestNodesShareACacheInRedis_D1_D2_I2(t *testing.T) {
 	if err := os.WriteFile(password, []byte(server.Password+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	url, reranked := reranking(t)
+	url, reranked := startReranker(t)
 	c := nodetest.StartCluster(t, pg.Database(t), 2, func(cfg *node.Config) {
 		// The machine may be busy, and this test is not about time.
 		cfg.Redis = node.RedisConfig{
@@ -107,7 +107,7 @@ func TestNodesShareACacheInRedis_D1_D2_I2(t *testing.T) {
 		return in("*:questions:dev:*") > 0 && in("*:answers:dev:"+first+":*") > 0
 	})
 	find(t, n1, second, question)
-	if shared(t, n2, "questions") == 0 {
+	if sharedCacheHits(t, n2, "questions") == 0 {
 		t.Error("a question that one node embedded was embedded again by the other")
 	}
 	dump := server.Dump(t)
@@ -126,7 +126,7 @@ func TestNodesShareACacheInRedis_D1_D2_I2(t *testing.T) {
 		if got := find(t, n1, first, question); got != want {
 			t.Fatalf("found %q, want %q", got, want)
 		}
-		return shared(t, n2, "answers") > 0
+		return sharedCacheHits(t, n2, "answers") > 0
 	})
 	if n := reranked.Load() - before; n != 0 {
 		t.Errorf("reranked %d times more", n)
@@ -149,12 +149,18 @@ func TestNodesShareACacheInRedis_D1_D2_I2(t *testing.T) {
 		}
 	}
 
-	t.Run("invalidated", func(t *testing.T) { invalidated(t, c, first, question, reranked, in) })
-	t.Run("killed", func(t *testing.T) { redisKilled(t, c, server, first, in) })
+	t.Run("invalidated", func(t *testing.T) { checkInvalidation(t, c, first, question, reranked, in) })
+	t.Run("killed", func(t *testing.T) { checkRedisOutage(t, c, server, first, in) })
 }
 
-// invalidated drops what is cached through one node, and looks at the other and at Redis.
-func invalidated(t *testing.T, c *nodetest.Cluster, kb, question string, reranked *atomic.Int64, in func(string) int) {
+// checkInvalidation drops what is cached through one node, and looks at the other and at Redis.
+func checkInvalidation(
+	t *testing.T,
+	c *nodetest.Cluster,
+	kb, question string,
+	reranked *atomic.Int64,
+	in func(string) int,
+) {
 	n1, n2 := c.Nodes[0], c.Nodes[1]
 	find(t, n1, kb, question)
 	before := reranked.Load()
@@ -185,8 +191,8 @@ func invalidated(t *testing.T, c *nodetest.Cluster, kb, question string, reranke
 	}
 }
 
-// redisKilled takes Redis away while questions are asked, and brings it back.
-func redisKilled(t *testing.T, c *nodetest.Cluster, server *redistest.Server, kb string, in func(string) int) {
+// checkRedisOutage takes Redis away while questions are asked, and brings it back.
+func checkRedisOutage(t *testing.T, c *nodetest.Cluster, server *redistest.Server, kb string, in func(string) int) {
 	ctx, stop := context.WithCancel(t.Context())
 	var all sync.WaitGroup
 	defer all.Wait()

@@ -162,7 +162,7 @@ func TestAnImportSkipsADocumentThatExpiresMeanwhile_I3(t *testing.T) {
 	if r, err := stream.CloseAndReceive(); err != nil || r.GetDocuments() != 0 || r.GetExpiredDocuments() != 1 {
 		t.Errorf("the import returned %v, %v", r, err)
 	}
-	wantLoose(t, "after the import", s.Data)
+	awaitUnclaimedBlobs(t, "after the import", s.Data)
 }
 
 func TestADocumentKeepsItsFormatWhenItIsParsedAgain_N1_I3(t *testing.T) {

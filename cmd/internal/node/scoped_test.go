@@ -123,8 +123,8 @@ func (m *matrix) deniesOtherRoutes(t *testing.T, token string) {
 	}
 }
 
-// teamWorld is a knowledge base with one document for each of two teams.
-type teamWorld struct {
+// teamEnv is a knowledge base with one document for each of two teams.
+type teamEnv struct {
 	*nodetest.Server
 	t *testing.T
 }
@@ -134,24 +134,24 @@ const (
 	redOnly = `metadata.team = "red"`
 )
 
-func newTeamWorld(t *testing.T, edit ...func(*node.Config)) teamWorld {
-	w := teamWorld{nodetest.Start(t, edit...), t}
-	if _, err := w.KBs.CreateKnowledgeBase(
+func newTeamEnv(t *testing.T, edit ...func(*node.Config)) teamEnv {
+	env := teamEnv{nodetest.Start(t, edit...), t}
+	if _, err := env.KBs.CreateKnowledgeBase(
 		t.Context(),
 		&granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: teamKB, KeepVersions: durationpb.New(time.Hour)},
 	); err != nil {
 		t.Fatal(err)
 	}
-	w.put("red", "red", "The red budget is approved.")
-	w.put("blue", "blue", "The blue budget is secret.")
-	return w
+	env.put("red", "red", "The red budget is approved.")
+	env.put("blue", "blue", "The blue budget is secret.")
+	return env
 }
 
 func teamDocument(id string) string { return "knowledgeBases/" + teamKB + "/documents/" + id }
 
-func (w teamWorld) put(id, team, text string) {
-	w.t.Helper()
-	if _, err := w.Documents.CreateDocument(w.t.Context(), &granaryv1.CreateDocumentRequest{
+func (env teamEnv) put(id, team, text string) {
+	env.t.Helper()
+	if _, err := env.Documents.CreateDocument(env.t.Context(), &granaryv1.CreateDocumentRequest{
 		Source: &granaryv1.CreateDocumentRequest_Text{Text: text},
 		Spec: &granaryv1.DocumentSpec{
 			KnowledgeBase: teamKB,
@@ -160,20 +160,20 @@ func (w teamWorld) put(id, team, text string) {
 			Metadata:      map[string]string{"team": team},
 		},
 	}); err != nil {
-		w.t.Fatal(err)
+		env.t.Fatal(err)
 	}
-	w.Settle(w.t, teamDocument(id))
+	env.Settle(env.t, teamDocument(id))
 }
 
-func (w teamWorld) token(scope *granaryv1.TokenScope) *nodetest.Clients {
-	w.t.Helper()
+func (env teamEnv) token(scope *granaryv1.TokenScope) *nodetest.Clients {
+	env.t.Helper()
 	scope.KnowledgeBases = []string{teamKB}
-	return mint(w.t, w.URL, w.Clients, scope)
+	return mint(env.t, env.URL, env.Clients, scope)
 }
 
 // find returns the ids of the documents that a search finds, or the reason of its error.
-func (w teamWorld) find(c *nodetest.Clients, filter string) string {
-	r, err := c.Search.Search(w.t.Context(), &granaryv1.SearchRequest{
+func (env teamEnv) find(c *nodetest.Clients, filter string) string {
+	r, err := c.Search.Search(env.t.Context(), &granaryv1.SearchRequest{
 		KnowledgeBase: teamKB,
 		Query:         "budget",
 		Filter:        filter,
@@ -183,12 +183,12 @@ func (w teamWorld) find(c *nodetest.Clients, filter string) string {
 		ids = append(ids, path.Base(h.GetDocument()))
 	}
 	slices.Sort(ids)
-	return strings.Join(ids, " ") + reasonOrNone(w.t, err)
+	return strings.Join(ids, " ") + reasonOrNone(env.t, err)
 }
 
 // open returns what each way to open a document gives.
-func (w teamWorld) open(c *nodetest.Clients, id string, version int64) []string {
-	ctx, name := w.t.Context(), teamDocument(id)
+func (env teamEnv) open(c *nodetest.Clients, id string, version int64) []string {
+	ctx, name := env.t.Context(), teamDocument(id)
 	_, get := c.Documents.GetDocument(ctx, &granaryv1.GetDocumentRequest{Name: name})
 	_, chunks := c.Documents.ListChunks(ctx, &granaryv1.ListChunksRequest{Parent: name})
 	_, feedback := c.Search.GiveFeedback(ctx, &granaryv1.GiveFeedbackRequest{
@@ -198,7 +198,7 @@ func (w teamWorld) open(c *nodetest.Clients, id string, version int64) []string 
 	text, read := c.Documents.GetDocumentText(ctx, &granaryv1.GetDocumentTextRequest{Name: name, Version: version})
 	stream, err := c.Documents.DownloadDocument(ctx, &granaryv1.DownloadDocumentRequest{Name: name, Version: version})
 	if err != nil {
-		w.t.Fatal(err)
+		env.t.Fatal(err)
 	}
 	defer func() { _ = stream.Close() }()
 	source, download := stream.Receive()
@@ -208,11 +208,11 @@ func (w teamWorld) open(c *nodetest.Clients, id string, version int64) []string 
 
 func TestTheFilterOfAScopedTokenCanOnlyBeNarrowed_M2(t *testing.T) {
 	t.Parallel()
-	w := newTeamWorld(t, answeredBy(answertest.Start(t, "It is approved [1].")))
-	red := w.token(&granaryv1.TokenScope{Filter: redOnly})
+	env := newTeamEnv(t, withLLM(answertest.Start(t, "It is approved [1].")))
+	red := env.token(&granaryv1.TokenScope{Filter: redOnly})
 	for range 3 { // the later rounds are answered from the cache
-		for c, want := range map[*nodetest.Clients]string{w.Clients: "blue red", red: "red", w.token(&granaryv1.TokenScope{Filter: "NOT " + redOnly}): "blue"} {
-			if got := w.find(c, ""); got != want {
+		for c, want := range map[*nodetest.Clients]string{env.Clients: "blue red", red: "red", env.token(&granaryv1.TokenScope{Filter: "NOT " + redOnly}): "blue"} {
+			if got := env.find(c, ""); got != want {
 				t.Errorf("found %q, want %q", got, want)
 			}
 		}
@@ -226,7 +226,7 @@ func TestTheFilterOfAScopedTokenCanOnlyBeNarrowed_M2(t *testing.T) {
 		// the token's filter does not count toward the limits
 		strings.Repeat(`name : "txt" OR `, 127) + `name : "txt"`: "red",
 	} {
-		if got := w.find(red, filter); got != want {
+		if got := env.find(red, filter); got != want {
 			t.Errorf("with %.60s: %q, want %q", filter, got, want)
 		}
 	}
@@ -238,7 +238,7 @@ func TestTheFilterOfAScopedTokenCanOnlyBeNarrowed_M2(t *testing.T) {
 	if hits := a.found.GetHits(); err != nil || len(hits) != 1 || hits[0].GetDocument() != teamDocument("red") {
 		t.Errorf("an answer rests on %v: %v", hits, err)
 	}
-	w.CreateKB(t, "other")
+	env.CreateKB(t, "other")
 	for want, requests := range map[string][]*granaryv1.SearchRequest{
 		apierror.ReasonKnowledgeBaseNotFound: {{KnowledgeBase: "other"}},
 		apierror.ReasonPermission:            {{KnowledgeBase: teamKB, Explain: true}, {KnowledgeBase: teamKB, AsOfRevision: 1}, {KnowledgeBase: teamKB, Generation: 1}},
@@ -250,38 +250,43 @@ func TestTheFilterOfAScopedTokenCanOnlyBeNarrowed_M2(t *testing.T) {
 			}
 		}
 	}
-	w.opensOnlyWhatItFinds(red)
+	env.opensOnlyWhatItFinds(red)
 }
 
-func (w teamWorld) opensOnlyWhatItFinds(red *nodetest.Clients) {
-	missing := w.open(red, "none", 0)
-	for i, got := range w.open(red, "blue", 0) {
+func (env teamEnv) opensOnlyWhatItFinds(red *nodetest.Clients) {
+	missing := env.open(red, "none", 0)
+	for i, got := range env.open(red, "blue", 0) {
 		if want := strings.ReplaceAll(missing[i], "none", "blue"); got != want || !strings.Contains(got, "not_found") {
-			w.t.Errorf("a hidden document gives %q, and a missing one %q", got, missing[i])
+			env.t.Errorf("a hidden document gives %q, and a missing one %q", got, missing[i])
 		}
 	}
-	w.put("blue", "red", "The budget is public.")
-	if old := w.open(w.Clients, "blue", 1); !strings.Contains(old[3], "secret") || !strings.Contains(old[4], "secret") {
-		w.t.Fatalf("version 1 is not kept: %q", old)
+	env.put("blue", "red", "The budget is public.")
+	if old := env.open(
+		env.Clients,
+		"blue",
+		1,
+	); !strings.Contains(old[3], "secret") ||
+		!strings.Contains(old[4], "secret") {
+		env.t.Fatalf("version 1 is not kept: %q", old)
 	}
 	const public = "The budget is public. <nil>"
-	if got := w.open(red, "blue", 1); !slices.Equal(got, []string{"<nil>", "<nil>", "<nil>", public, public}) {
-		w.t.Errorf("a document that matches since version 2 gives %q", got)
+	if got := env.open(red, "blue", 1); !slices.Equal(got, []string{"<nil>", "<nil>", "<nil>", public, public}) {
+		env.t.Errorf("a document that matches since version 2 gives %q", got)
 	}
 }
 
 func TestAScopedTokenHasNoMoreThanItsParentAndEndsWithIt_M2(t *testing.T) {
 	t.Parallel()
-	w := newTeamWorld(t)
-	w.CreateKB(t, "other")
-	w.refusesBadScopes()
+	env := newTeamEnv(t)
+	env.CreateKB(t, "other")
+	env.refusesBadScopes()
 	end := time.Now().Add(5 * time.Minute).UTC().Truncate(time.Second)
-	backend, key := newKeyClients(t, w.Server, &granaryv1.CreateApiKeyRequest{
+	backend, key := newKeyClients(t, env.Server, &granaryv1.CreateApiKeyRequest{
 		CreateScopedTokens: true,
 		ExpireTime:         timestamppb.New(end),
 		Grants:             []*granaryv1.AccessGrant{{Role: "viewer", KnowledgeBase: teamKB}},
 	})
-	editor, _ := newKeyClients(t, w.Server, &granaryv1.CreateApiKeyRequest{Grants: roleGrants("editor")})
+	editor, _ := newKeyClients(t, env.Server, &granaryv1.CreateApiKeyRequest{Grants: roleGrants("editor")})
 	for c, want := range map[*nodetest.Clients]string{backend: apierror.ReasonKnowledgeBaseNotFound, editor: apierror.ReasonPermission} {
 		_, err := c.Access.CreateScopedToken(
 			t.Context(),
@@ -293,7 +298,7 @@ func TestAScopedTokenHasNoMoreThanItsParentAndEndsWithIt_M2(t *testing.T) {
 			t.Errorf("%v, want %s", err, want)
 		}
 	}
-	user := mint(t, w.URL, backend, &granaryv1.TokenScope{
+	user := mint(t, env.URL, backend, &granaryv1.TokenScope{
 		KnowledgeBases: []string{teamKB},
 		User:           "u17",
 		CallsPerMinute: 1_000_000,
@@ -306,20 +311,24 @@ func TestAScopedTokenHasNoMoreThanItsParentAndEndsWithIt_M2(t *testing.T) {
 		t.Errorf("%v, %v", who, err)
 	}
 	nodetest.Await(t, "an audit record with the key and the user", func() bool {
-		r, _ := w.Audit.ListAuditEvents(
+		r, _ := env.Audit.ListAuditEvents(
 			t.Context(),
 			&granaryv1.ListAuditEventsRequest{Filter: &granaryv1.AuditFilter{Principal: "user:u17"}},
 		)
 		return len(r.GetEvents()) > 0 && r.GetEvents()[0].GetCredential() == "scoped_token" &&
 			r.GetEvents()[0].GetKeyId() == path.Base(key)
 	})
-	if _, err := w.Access.RevokeApiKey(t.Context(), &granaryv1.RevokeApiKeyRequest{Name: key}); err != nil {
+	if _, err := env.Access.RevokeApiKey(t.Context(), &granaryv1.RevokeApiKeyRequest{Name: key}); err != nil {
 		t.Fatal(err)
 	}
-	nodetest.Await(t, "the end of the token", func() bool { return w.find(user, "") == apierror.ReasonUnauthenticated })
+	nodetest.Await(
+		t,
+		"the end of the token",
+		func() bool { return env.find(user, "") == apierror.ReasonUnauthenticated },
+	)
 }
 
-func (w teamWorld) refusesBadScopes() {
+func (env teamEnv) refusesBadScopes() {
 	for scope, want := range map[*granaryv1.TokenScope]string{
 		{Filter: "team = "}:  apierror.ReasonFilterInvalid,
 		{Filter: "page = 1"}: apierror.ReasonFilterInvalid,
@@ -329,30 +338,30 @@ func (w teamWorld) refusesBadScopes() {
 		{Groups: slices.Repeat([]string{strings.Repeat("g", 100)}, 100)}: apierror.ReasonRequestInvalid,
 	} {
 		scope.KnowledgeBases = []string{teamKB}
-		if _, err := w.Access.CreateScopedToken(
-			w.t.Context(),
+		if _, err := env.Access.CreateScopedToken(
+			env.t.Context(),
 			&granaryv1.CreateScopedTokenRequest{Scope: scope},
 		); reasonOrNone(
-			w.t,
+			env.t,
 			err,
 		) != want {
-			w.t.Errorf("%.100v: %v, want %s", scope, err, want)
+			env.t.Errorf("%.100v: %v, want %s", scope, err, want)
 		}
 	}
 }
 
 func TestAScopedTokenWorksOnlyFromItsOrigins_M2(t *testing.T) {
 	t.Parallel()
-	w := newTeamWorld(t, func(c *node.Config) { c.AllowedOrigins = []string{"https://*.example.com"} })
-	token := w.token(&granaryv1.TokenScope{AllowedOrigins: []string{"https://*.red.example.com"}}).Token
-	client := newWire(t, w.URL).http1
+	env := newTeamEnv(t, func(c *node.Config) { c.AllowedOrigins = []string{"https://*.example.com"} })
+	token := env.token(&granaryv1.TokenScope{AllowedOrigins: []string{"https://*.red.example.com"}}).Token
+	client := newRawClient(t, env.URL).http1
 	for route, body := range map[string]string{
 		"/granary.v1.SearchService/Search":           `{"knowledgeBase":"` + teamKB + `","query":"budget"}`,
 		"/v1/vector_stores/vs_" + teamKB + "/search": `{"query":"budget"}`,
 		"/mcp/" + teamKB:                             `{"jsonrpc":"2.0","id":1,"method":"tools/call","params":{"name":"search","arguments":{"query":"budget"}}}`,
 	} {
 		for origin, allowed := range map[string]bool{"https://app.red.example.com": true, "https://blue.example.com": false, "": false} {
-			req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, w.URL+route, strings.NewReader(body))
+			req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, env.URL+route, strings.NewReader(body))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -377,65 +386,65 @@ func TestAScopedTokenWorksOnlyFromItsOrigins_M2(t *testing.T) {
 }
 
 // exhaust searches until a rate limit rejects it, and checks that this happened at limit calls per minute.
-func (w teamWorld) exhaust(c *nodetest.Clients, limit int) {
-	w.t.Helper()
+func (env teamEnv) exhaust(c *nodetest.Clients, limit int) {
+	env.t.Helper()
 	began := time.Now().Truncate(time.Minute)
 	for call := 1; ; call++ {
-		switch got := w.find(c, `name : "red"`); {
+		switch got := env.find(c, `name : "red"`); {
 		case got == apierror.ReasonCallLimit && call > limit:
 			return
 		case got != "red" || call > limit*(1+int(time.Since(began)/time.Minute)):
-			w.t.Fatalf("call %d with a limit of %d found %q", call, limit, got)
+			env.t.Fatalf("call %d with a limit of %d found %q", call, limit, got)
 		}
 	}
 }
 
 func TestCredentialsHaveRateLimitsOfTheirOwn_M2(t *testing.T) {
 	t.Parallel()
-	w := newTeamWorld(t)
+	env := newTeamEnv(t)
 	for range 2 { // each token counts by itself
-		w.exhaust(w.token(&granaryv1.TokenScope{User: "u17", CallsPerMinute: 3}), 3)
+		env.exhaust(env.token(&granaryv1.TokenScope{User: "u17", CallsPerMinute: 3}), 3)
 	}
-	limited, _ := newKeyClients(t, w.Server, &granaryv1.CreateApiKeyRequest{
+	limited, _ := newKeyClients(t, env.Server, &granaryv1.CreateApiKeyRequest{
 		Grants:         roleGrants("viewer"),
 		CallsPerMinute: 5,
 	})
-	w.exhaust(limited, 5)
+	env.exhaust(limited, 5)
 
-	backend, _ := newKeyClients(t, w.Server, &granaryv1.CreateApiKeyRequest{
+	backend, _ := newKeyClients(t, env.Server, &granaryv1.CreateApiKeyRequest{
 		Grants:         roleGrants("admin"),
 		CallsPerMinute: 10,
 	})
 	user, began := mint(
 		t,
-		w.URL,
+		env.URL,
 		backend,
 		&granaryv1.TokenScope{KnowledgeBases: []string{teamKB}, CallsPerMinute: 1_000_000},
 	), time.Now()
-	for admitted := 0; w.find(user, "") != apierror.ReasonCallLimit; admitted++ {
+	for admitted := 0; env.find(user, "") != apierror.ReasonCallLimit; admitted++ {
 		if admitted > 10*(2+int(time.Since(began)/time.Minute)) {
 			t.Fatalf("a token made %d calls, although its key may make 10 a minute", admitted)
 		}
 	}
-	if got := w.find(backend, ""); got != "blue red" {
+	if got := env.find(backend, ""); got != "blue red" {
 		t.Errorf("after its token was rejected, the key found %q", got)
 	}
 }
 
 func TestEndUsersCannotLockAdminsOut_M2(t *testing.T) {
 	t.Parallel()
-	w := newTeamWorld(t, ofTier("starter"))
-	viewer, _ := newKeyClients(t, w.Server, &granaryv1.CreateApiKeyRequest{Grants: roleGrants("viewer")})
-	user := w.token(&granaryv1.TokenScope{CallsPerMinute: 1000})
-	if _, err := w.Operator.Admin.UpdateTenant(t.Context(), &granaryv1.UpdateTenantRequest{Name: "dev",
+	env := newTeamEnv(t, withTier("starter"))
+	viewer, _ := newKeyClients(t, env.Server, &granaryv1.CreateApiKeyRequest{Grants: roleGrants("viewer")})
+	user := env.token(&granaryv1.TokenScope{CallsPerMinute: 1000})
+	if _, err := env.Operator.Admin.UpdateTenant(t.Context(), &granaryv1.UpdateTenantRequest{Name: "dev",
 		LimitOverrides: &granaryv1.TenantLimits{ApiCallsPerHour: 200}}); err != nil {
 		t.Fatal(err)
 	}
 	for _, call := range []func() string{
-		func() string { return w.find(viewer, "") },
-		func() string { return w.find(user, "") },
+		func() string { return env.find(viewer, "") },
+		func() string { return env.find(user, "") },
 		func() string { // end users cause these calls, although an admin makes them
-			_, err := w.Access.CreateScopedToken(t.Context(), &granaryv1.CreateScopedTokenRequest{Scope: &granaryv1.TokenScope{KnowledgeBases: []string{teamKB}}})
+			_, err := env.Access.CreateScopedToken(t.Context(), &granaryv1.CreateScopedTokenRequest{Scope: &granaryv1.TokenScope{KnowledgeBases: []string{teamKB}}})
 			return reasonOrNone(t, err)
 		},
 	} {
@@ -446,7 +455,7 @@ func TestEndUsersCannotLockAdminsOut_M2(t *testing.T) {
 		}
 	}
 	for i := range 20 {
-		if got := refusedFor(t, w.Clients); got != "" {
+		if got := rejectionReason(t, env.Clients); got != "" {
 			t.Fatalf("call %d of an admin: %s", i+1, got)
 		}
 	}
@@ -454,8 +463,8 @@ func TestEndUsersCannotLockAdminsOut_M2(t *testing.T) {
 
 func TestOneEndUserCannotLockOutTheOthers_M4(t *testing.T) {
 	t.Parallel()
-	w := newTeamWorld(t, ofTier("starter"))
-	ok(w.Operator.Admin.UpdateTenant(t.Context(), &granaryv1.UpdateTenantRequest{Name: "dev",
+	env := newTeamEnv(t, withTier("starter"))
+	ok(env.Operator.Admin.UpdateTenant(t.Context(), &granaryv1.UpdateTenantRequest{Name: "dev",
 		LimitOverrides: &granaryv1.TenantLimits{ApiCallsPerHour: 200, VectorOperationsPerMinute: 20}}))(t)
 	search := func(c *nodetest.Clients, n int) error {
 		_, err := c.Search.Search(t.Context(), &granaryv1.SearchRequest{
@@ -467,21 +476,21 @@ func TestOneEndUserCannotLockOutTheOthers_M4(t *testing.T) {
 	}
 	reasons := make(map[string]bool)
 	for n := range 250 { // a new token for each search
-		r, err := w.Access.CreateScopedToken(
+		r, err := env.Access.CreateScopedToken(
 			t.Context(),
 			&granaryv1.CreateScopedTokenRequest{
 				Scope: &granaryv1.TokenScope{KnowledgeBases: []string{teamKB}, User: "u1"},
 			},
 		)
 		if err == nil {
-			err = search(nodetest.Dial(t, w.URL, r.GetToken()), n)
+			err = search(nodetest.Dial(t, env.URL, r.GetToken()), n)
 		}
 		reasons[reasonOrNone(t, err)] = true
 	}
 	if !reasons[apierror.ReasonCallLimit] || !reasons[apierror.ReasonVectorLimit] {
 		t.Errorf("the first user met only %v", reasons)
 	}
-	if err := search(w.token(&granaryv1.TokenScope{User: "u2"}), -1); err != nil {
+	if err := search(env.token(&granaryv1.TokenScope{User: "u2"}), -1); err != nil {
 		t.Errorf("the first search of a second user: %v", err)
 	}
 }

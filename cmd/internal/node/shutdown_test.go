@@ -15,7 +15,7 @@ import (
 func TestShutdownAfterItsDeadlineLeavesNothingAndLosesNothing_A8(t *testing.T) {
 	before := goleak.IgnoreCurrent()
 	t.Run("node", func(t *testing.T) {
-		s := nodetest.Start(t, traced(tracingtest.Start(t)))
+		s := nodetest.Start(t, withTracing(tracingtest.Start(t)))
 		s.CreateKB(t, "notes")
 		document := s.AddText(t, "notes", "keys.md", rotation).GetName()
 		if err := s.Abort(); err != nil && !errors.Is(err, context.DeadlineExceeded) {

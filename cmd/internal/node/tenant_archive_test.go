@@ -123,8 +123,8 @@ func tenantContentOf(t *testing.T, data []byte) *tenantContent {
 	return c
 }
 
-// furnish gives a tenant something of everything.
-func furnish(t *testing.T, s *nodetest.Server) {
+// populateTenant gives a tenant something of everything.
+func populateTenant(t *testing.T, s *nodetest.Server) {
 	t.Helper()
 	var err error
 	ok := func(_ any, e error) { err = errors.Join(err, e) }
@@ -192,7 +192,7 @@ func furnish(t *testing.T, s *nodetest.Server) {
 func TestTenantExportImportRoundTrip_I3(t *testing.T) {
 	t.Parallel()
 	from, to := nodetest.Start(t), nodetest.Start(t)
-	furnish(t, from)
+	populateTenant(t, from)
 	data := exportTenant(t, from.Clients)
 	text := strings.ToLower(string(data))
 	for _, k := range tenantContentOf(t, data).access.Keys {
@@ -266,10 +266,15 @@ func TestTenantExportImportRoundTrip_I3(t *testing.T) {
 	); err != nil {
 		t.Error(err)
 	}
-	if got := names(search(t, to, "notes", "deep harbour")); slices.Contains(got, "harbour0.txt") {
+	if got := hitNames(search(t, to, "notes", "deep harbour")); slices.Contains(got, "harbour0.txt") {
 		t.Errorf("the document of a deleted file is found: %v", got)
 	}
-	if got := names(search(t, to, "contracts", "keeper of the lighthouse")); !slices.Equal(got, []string{"lease.md"}) {
+	if got := hitNames(
+		search(t, to, "contracts", "keeper of the lighthouse"),
+	); !slices.Equal(
+		got,
+		[]string{"lease.md"},
+	) {
 		t.Errorf("found %v", got)
 	}
 }
@@ -279,7 +284,7 @@ func TestTenantExportImportRoundTrip_I3(t *testing.T) {
 func TestABadTenantArchiveGivesNoRoles_I3(t *testing.T) {
 	t.Parallel()
 	from, to := nodetest.Start(t), nodetest.Start(t)
-	furnish(t, from)
+	populateTenant(t, from)
 	data := exportTenant(t, from.Clients)
 	for name, bad := range map[string][]byte{
 		"nothing":                 nil,

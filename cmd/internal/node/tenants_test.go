@@ -34,8 +34,8 @@ func clientOf(t *testing.T, url, data, tenant, subject string, roles ...string) 
 	return nodetest.Dial(t, url, token.Reveal())
 }
 
-// refusedFor tells why a client may not list its knowledge bases, "" when it may.
-func refusedFor(t *testing.T, c *nodetest.Clients) string {
+// rejectionReason tells why a client may not list its knowledge bases, "" when it may.
+func rejectionReason(t *testing.T, c *nodetest.Clients) string {
 	t.Helper()
 	_, err := c.KBs.ListKnowledgeBases(t.Context(), &granaryv1.ListKnowledgeBasesRequest{})
 	if err == nil {
@@ -48,7 +48,7 @@ func TestOnlyTenantsThatWereCreatedGetInWhereItIsSaidSo_B1(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t, func(c *node.Config) { c.Tenants.RefuseUnknown = true })
 	acme := clientOf(t, s.URL, s.Data, "acme", "ada", "admin")
-	if got := refusedFor(t, acme); got != apierror.ReasonUnauthenticated {
+	if got := rejectionReason(t, acme); got != apierror.ReasonUnauthenticated {
 		t.Errorf("before it is created: %q", got)
 	}
 	if _, err := s.Operator.Admin.CreateTenant(
@@ -57,7 +57,7 @@ func TestOnlyTenantsThatWereCreatedGetInWhereItIsSaidSo_B1(t *testing.T) {
 	); err != nil {
 		t.Fatal(err)
 	}
-	nodetest.Await(t, "acme gets in", func() bool { return refusedFor(t, acme) == "" })
+	nodetest.Await(t, "acme gets in", func() bool { return rejectionReason(t, acme) == "" })
 	acme.CreateKB(t, "handbook")
 	if _, err := s.Operator.Admin.DeleteTenant(
 		t.Context(),
@@ -66,7 +66,7 @@ func TestOnlyTenantsThatWereCreatedGetInWhereItIsSaidSo_B1(t *testing.T) {
 		t.Fatal(err)
 	}
 	nodetest.Await(t, "acme is erased and unknown", func() bool {
-		return refusedFor(t, acme) == apierror.ReasonUnauthenticated
+		return rejectionReason(t, acme) == apierror.ReasonUnauthenticated
 	})
 	list, err := s.Operator.Admin.ListTenants(t.Context(), &granaryv1.ListTenantsRequest{})
 	if err != nil || strings.Contains(list.String(), "acme") {
@@ -100,7 +100,7 @@ func TestDecisionsHoldOnEveryNodeWithinASecond_B1_I3(t *testing.T) {
 	}
 	k1, k2 := nodetest.Dial(t, n1.URL, key.GetSecret()), nodetest.Dial(t, n2.URL, key.GetSecret())
 	for _, k := range []*nodetest.Clients{k1, k2} {
-		if got := refusedFor(t, k); got != "" {
+		if got := rejectionReason(t, k); got != "" {
 			t.Errorf("a new key: %q", got)
 		}
 	}
@@ -111,8 +111,8 @@ func TestDecisionsHoldOnEveryNodeWithinASecond_B1_I3(t *testing.T) {
 		t.Fatal(err)
 	}
 	within(t, "the key is refused", func() bool {
-		return refusedFor(t, k1) == apierror.ReasonUnauthenticated &&
-			refusedFor(t, k2) == apierror.ReasonUnauthenticated
+		return rejectionReason(t, k1) == apierror.ReasonUnauthenticated &&
+			rejectionReason(t, k2) == apierror.ReasonUnauthenticated
 	})
 
 	if _, err := operate.SuspendTenant(
@@ -122,16 +122,16 @@ func TestDecisionsHoldOnEveryNodeWithinASecond_B1_I3(t *testing.T) {
 		t.Fatal(err)
 	}
 	within(t, "acme is locked out", func() bool {
-		return refusedFor(t, a1) == apierror.ReasonTenantSuspended &&
-			refusedFor(t, a2) == apierror.ReasonTenantSuspended
+		return rejectionReason(t, a1) == apierror.ReasonTenantSuspended &&
+			rejectionReason(t, a2) == apierror.ReasonTenantSuspended
 	})
-	if got := refusedFor(t, n2.Clients); got != "" {
+	if got := rejectionReason(t, n2.Clients); got != "" {
 		t.Errorf("another tenant: %q", got)
 	}
 	if _, err := n2.Operator.Admin.ResumeTenant(t.Context(), &granaryv1.ResumeTenantRequest{Name: "acme"}); err != nil {
 		t.Fatal(err)
 	}
-	within(t, "acme is back", func() bool { return refusedFor(t, a1) == "" && refusedFor(t, a2) == "" })
+	within(t, "acme is back", func() bool { return rejectionReason(t, a1) == "" && rejectionReason(t, a2) == "" })
 
 	before := keyOf(t, n1, "acme")
 	if _, err := n2.Operator.Admin.DeleteTenant(
@@ -147,7 +147,11 @@ func TestDecisionsHoldOnEveryNodeWithinASecond_B1_I3(t *testing.T) {
 	if after := keyOf(t, n2, "acme"); before == "" || after == before {
 		t.Errorf("sealed with %q before and %q after", before, after)
 	}
-	within(t, "the next acme gets in", func() bool { return refusedFor(t, a1) == "" && refusedFor(t, a2) == "" })
+	within(
+		t,
+		"the next acme gets in",
+		func() bool { return rejectionReason(t, a1) == "" && rejectionReason(t, a2) == "" },
+	)
 	a1.CreateKB(t, "handbook") // the name is free
 	if r, err := a2.Search.Search(
 		t.Context(),

@@ -139,14 +139,14 @@ func TestAReplacedCertificateIsShownWithoutARestart_I2(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	open := trusting(first)
+	open := clientTrusting(first)
 	defer open.CloseIdleConnections()
 	if _, err := get(open, n.URL()+"/health"); err != nil {
 		t.Fatal(err)
 	}
 	_, _, second := certificate(t, dir)
-	nodetest.Await(t, "the new certificate is shown", func() bool { return greets(second, n.URL()) })
-	if greets(first, n.URL()) {
+	nodetest.Await(t, "the new certificate is shown", func() bool { return handshakeSucceeds(second, n.URL()) })
+	if handshakeSucceeds(first, n.URL()) {
 		t.Error("the old certificate is shown, too")
 	}
 	if _, err := get(open, n.URL()+"/health"); err != nil {
@@ -154,7 +154,7 @@ func TestAReplacedCertificateIsShownWithoutARestart_I2(t *testing.T) {
 	}
 
 	refused := func(text string) bool {
-		c := trusting(second)
+		c := clientTrusting(second)
 		defer c.CloseIdleConnections()
 		body, err := get(c, "https://"+n.MetricsAddr().String()+"/metrics")
 		return err == nil && strings.Contains(body, "granary_changed_files_refused{files=\"api\"} "+text)
@@ -166,24 +166,24 @@ func TestAReplacedCertificateIsShownWithoutARestart_I2(t *testing.T) {
 		t.Fatal(err)
 	}
 	nodetest.Await(t, "the metrics say that the pair cannot be used", func() bool { return refused("1") })
-	if !greets(second, n.URL()) {
+	if !handshakeSucceeds(second, n.URL()) {
 		t.Error("the last good certificate is not shown any more")
 	}
 	_, _, third := certificate(t, dir)
-	nodetest.Await(t, "a good pair ends that", func() bool { return greets(third, n.URL()) })
+	nodetest.Await(t, "a good pair ends that", func() bool { return handshakeSucceeds(third, n.URL()) })
 }
 
-// trusting is a client that knows one certificate.
-func trusting(pool *x509.CertPool) *http.Client {
+// clientTrusting is a client that knows one certificate.
+func clientTrusting(pool *x509.CertPool) *http.Client {
 	return &http.Client{Transport: &http.Transport{
 		TLSClientConfig:   &tls.Config{RootCAs: pool},
 		ForceAttemptHTTP2: true,
 	}}
 }
 
-// greets tells whether a new connection gets a certificate that is known.
-func greets(pool *x509.CertPool, url string) bool {
-	c := trusting(pool)
+// handshakeSucceeds tells whether a new connection gets a certificate that is known.
+func handshakeSucceeds(pool *x509.CertPool, url string) bool {
+	c := clientTrusting(pool)
 	defer c.CloseIdleConnections()
 	_, err := get(c, url+"/health")
 	return err == nil

@@ -22,8 +22,8 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// traced sends all traces of a node to a receiver.
-func traced(r *tracingtest.Receiver) func(*node.Config) {
+// withTracing sends all traces of a node to a receiver.
+func withTracing(r *tracingtest.Receiver) func(*node.Config) {
 	return func(c *node.Config) {
 		all := 1.
 		c.Tracing = node.TracingConfig{Endpoint: r.GRPC, Protocol: "grpc", Sample: &all}
@@ -33,7 +33,7 @@ func traced(r *tracingtest.Receiver) func(*node.Config) {
 // F3: a trace is found from the log, and from the time that its call took.
 func TestF3_LogAndMetricsLeadToATrace(t *testing.T) {
 	r := tracingtest.Start(t)
-	s := nodetest.Start(t, traced(r))
+	s := nodetest.Start(t, withTracing(r))
 	s.CreateKB(t, "handbook")
 	ask, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+s.MetricsAddr()+"/metrics", nil)
 	if err != nil {
@@ -163,7 +163,7 @@ func child(t *testing.T, all []tracingtest.Span, of tracingtest.Span, name strin
 func TestF3_OneTraceHasTheWholeWayOfADocument(t *testing.T) {
 	r, web := tracingtest.Start(t), newServices(t)
 	link := proxytest.NewLink(t, web.Listener.Addr().String())
-	s := nodetest.Start(t, traced(r), func(c *node.Config) {
+	s := nodetest.Start(t, withTracing(r), func(c *node.Config) {
 		c.Embedding = node.EmbedderConfig{
 			Provider: "openai",
 			URL:      "http://" + link.Addr() + "/v1",
@@ -234,7 +234,7 @@ func TestF3_OneTraceHasTheWholeWayOfADocument(t *testing.T) {
 func TestF3_ATraceCrossesNodes(t *testing.T) {
 	t.Parallel()
 	r := tracingtest.Start(t)
-	c := nodetest.StartCluster(t, pg.Database(t), 2, traced(r))
+	c := nodetest.StartCluster(t, pg.Database(t), 2, withTracing(r))
 	through, owner := c.Nodes[0], c.Nodes[1]
 	kb := c.KBs(owner, "dev", "far", 1)[0]
 	through.CreateKB(t, kb)

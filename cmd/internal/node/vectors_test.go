@@ -15,8 +15,8 @@ import (
 	"granary.dev/granary/storage/qdranttest"
 )
 
-// inQdrant has new knowledge bases keep their vectors in a server.
-func inQdrant(addr string) func(*node.Config) {
+// withQdrant has new knowledge bases keep their vectors in a server.
+func withQdrant(addr string) func(*node.Config) {
 	return func(c *node.Config) {
 		c.Embedding.Vectors, c.Qdrant.URL = "qdrant", "http://"+addr
 	}
@@ -67,8 +67,8 @@ func TestBothPlacesOfVectorsServeAlike_A9(t *testing.T) {
 	t.Parallel()
 	places := map[string]func(t *testing.T) func(*node.Config){
 		"embedded":          func(*testing.T) func(*node.Config) { return func(*node.Config) {} },
-		"qdrant in process": func(t *testing.T) func(*node.Config) { return inQdrant(qdranttest.New(t, "").Addr()) },
-		"qdrant":            func(t *testing.T) func(*node.Config) { return inQdrant(qdranttest.Real(t, "").Addr()) },
+		"qdrant in process": func(t *testing.T) func(*node.Config) { return withQdrant(qdranttest.New(t, "").Addr()) },
+		"qdrant":            func(t *testing.T) func(*node.Config) { return withQdrant(qdranttest.Real(t, "").Addr()) },
 	}
 	told := make(map[string][]string)
 	for _, place := range slices.Sorted(maps.Keys(places)) {
@@ -133,7 +133,7 @@ func TestQdrantIsKilledUnderWay_E3(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			q := open(t)
 			q.Stop()
-			s := nodetest.Start(t, inQdrant(q.Addr()))
+			s := nodetest.Start(t, withQdrant(q.Addr()))
 			nodetest.Await(t, "the log tells that it is away", func() bool {
 				return s.Logged("the vector store is unavailable", "qdrant.url")
 			})

@@ -96,7 +96,7 @@ func TestWebhooksOutliveTheNodeThatTellsThem_C1(t *testing.T) {
 	r := newHookReceiver(t)
 	c := nodetest.StartCluster(t, pg.Database(t), 2, r.allow)
 	dies := tenantOwner(t, c)
-	stays := others(c, dies)[0]
+	stays := nodesExcept(c, dies)[0]
 	made, err := stays.Webhooks.CreateWebhook(t.Context(), &granaryv1.CreateWebhookRequest{Webhook: &granaryv1.Webhook{
 		Url:        r.URL,
 		EventTypes: []string{"document.ready"},

@@ -21,8 +21,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// world is a server that has what a test gives it.
-type world struct {
+// fakeAPI is a server that has what a test gives it.
+type fakeAPI struct {
 	granaryv1connect.KnowledgeBaseServiceClient
 	granaryv1connect.DocumentServiceClient
 	granaryv1connect.SearchServiceClient
@@ -34,7 +34,7 @@ type world struct {
 	asked   []*v1.SearchRequest
 }
 
-func (w *world) ListKnowledgeBases(
+func (w *fakeAPI) ListKnowledgeBases(
 	_ context.Context,
 	r *v1.ListKnowledgeBasesRequest,
 ) (*v1.ListKnowledgeBasesResponse, error) {
@@ -48,7 +48,7 @@ func (w *world) ListKnowledgeBases(
 	return out, nil
 }
 
-func (w *world) GetKnowledgeBase(
+func (w *fakeAPI) GetKnowledgeBase(
 	_ context.Context,
 	r *v1.GetKnowledgeBaseRequest,
 ) (*v1.GetKnowledgeBaseResponse, error) {
@@ -61,7 +61,7 @@ func (w *world) GetKnowledgeBase(
 	}, nil
 }
 
-func (w *world) GetDocument(_ context.Context, r *v1.GetDocumentRequest) (*v1.GetDocumentResponse, error) {
+func (w *fakeAPI) GetDocument(_ context.Context, r *v1.GetDocumentRequest) (*v1.GetDocumentResponse, error) {
 	return &v1.GetDocumentResponse{
 		Document: &v1.Document{
 			Name:        r.GetName(),
@@ -71,7 +71,10 @@ func (w *world) GetDocument(_ context.Context, r *v1.GetDocumentRequest) (*v1.Ge
 	}, nil
 }
 
-func (w *world) GetDocumentText(_ context.Context, r *v1.GetDocumentTextRequest) (*v1.GetDocumentTextResponse, error) {
+func (w *fakeAPI) GetDocumentText(
+	_ context.Context,
+	r *v1.GetDocumentTextRequest,
+) (*v1.GetDocumentTextResponse, error) {
 	from := min(int(r.GetOffset()), len(w.text))
 	return &v1.GetDocumentTextResponse{
 		Text:       w.text[from:min(len(w.text), from+int(r.GetMaxBytes()))],
@@ -81,7 +84,7 @@ func (w *world) GetDocumentText(_ context.Context, r *v1.GetDocumentTextRequest)
 	}, nil
 }
 
-func (w *world) Search(_ context.Context, r *v1.SearchRequest) (*v1.SearchResponse, error) {
+func (w *fakeAPI) Search(_ context.Context, r *v1.SearchRequest) (*v1.SearchResponse, error) {
 	switch r.GetQuery() {
 	case "panic":
 		panic("no secret here")
@@ -105,7 +108,7 @@ func (w *world) Search(_ context.Context, r *v1.SearchRequest) (*v1.SearchRespon
 }
 
 // call calls a tool as a client does.
-func (w *world) call(t *testing.T, one, tool string, args map[string]any) *mcp.CallToolResult {
+func (w *fakeAPI) call(t *testing.T, one, tool string, args map[string]any) *mcp.CallToolResult {
 	t.Helper()
 	server := New(Config{Tools: tools.Set{KnowledgeBases: w, Documents: w, Texts: w, Searches: w}}, one != "")
 	ctx := tools.Within(t.Context(), tools.Scope{KnowledgeBase: one, Server: "https://kb.example.com"})
@@ -145,7 +148,7 @@ func hit(document string, text string) *v1.Hit {
 
 // L1: no answer is longer than its tool says, and it says how to go on.
 func TestAnswersAreCappedAndSayHowToGoOn_L1(t *testing.T) {
-	w := &world{bases: 40, version: 3}
+	w := &fakeAPI{bases: 40, version: 3}
 	for i := range 60 {
 		w.text += strings.Repeat("All work and no play. ", 100) + fmt.Sprintf("Line %d.\n", i)
 	}
@@ -179,7 +182,7 @@ func TestAnswersAreCappedAndSayHowToGoOn_L1(t *testing.T) {
 }
 
 func TestSearchToolsReportCorrectionsOnce_K3(t *testing.T) {
-	w := &world{bases: 2, hits: []*v1.Hit{hit("d", "A needle.")}}
+	w := &fakeAPI{bases: 2, hits: []*v1.Hit{hit("d", "A needle.")}}
 	for tool, args := range map[string]map[string]any{"search": {"query": "neddle"}, "query": {"query": "neddle", "knowledge_base": "k0"}} {
 		if got := strings.ReplaceAll(read(w.call(t, "", tool, args)), `\`, ""); !strings.Contains(got,
 			`Corrected "neddle" to "needle". `) {
@@ -190,7 +193,7 @@ func TestSearchToolsReportCorrectionsOnce_K3(t *testing.T) {
 
 // L1: going on from answer to answer gives the whole text, once.
 func TestALongTextIsReadToItsEnd_L1(t *testing.T) {
-	w := &world{version: 3, text: strings.Repeat("All work and no play.\n", 5000)}
+	w := &fakeAPI{version: 3, text: strings.Repeat("All work and no play.\n", 5000)}
 	var got strings.Builder
 	for offset := 0; ; {
 		head, text, _ := strings.Cut(
@@ -227,7 +230,7 @@ func TestALongTextIsReadToItsEnd_L1(t *testing.T) {
 }
 
 func TestExtraAndNullArgumentsAreIgnored_L1(t *testing.T) {
-	w := &world{bases: 1, version: 1}
+	w := &fakeAPI{bases: 1, version: 1}
 	want := read(w.call(t, "k0", "query", map[string]any{"query": "x"}))
 	out := w.call(t, "k0", "query", map[string]any{
 		"query":          "x",
@@ -243,7 +246,7 @@ func TestExtraAndNullArgumentsAreIgnored_L1(t *testing.T) {
 
 // L1: what a model can react to is an answer that says what to do.
 func TestMistakesAreAnswered_L1(t *testing.T) {
-	w := &world{bases: 2, version: 1}
+	w := &fakeAPI{bases: 2, version: 1}
 	for _, c := range []struct {
 		one, tool string
 		args      map[string]any
@@ -291,7 +294,7 @@ func TestMistakesAreAnswered_L1(t *testing.T) {
 func TestGrepShowsEachLineOnceAndInItsPlace(t *testing.T) {
 	table := hit("t.csv", "id,error\n7,ERR_42 again\n")
 	table.Start, table.End = 100, 115
-	w := &world{
+	w := &fakeAPI{
 		hits:  []*v1.Hit{table, hit("a.md", "one\nERR_42 is this\n"), hit("a.md", "one\nERR_42 is this\n")},
 		asked: []*v1.SearchRequest{},
 	}
@@ -306,7 +309,7 @@ func TestGrepShowsEachLineOnceAndInItsPlace(t *testing.T) {
 }
 
 func TestGrepLiftsTheLimitPerDocument_L1(t *testing.T) {
-	w := &world{asked: []*v1.SearchRequest{}}
+	w := &fakeAPI{asked: []*v1.SearchRequest{}}
 	w.call(t, "k0", "grep", map[string]any{"pattern": "needle"})
 	if r := w.asked[0].GetRetrieval(); r.MaxPerDocument == nil || r.GetMaxPerDocument() != 0 {
 		t.Errorf("searched with %v", r)
@@ -316,7 +319,7 @@ func TestGrepLiftsTheLimitPerDocument_L1(t *testing.T) {
 func TestGrepShowsARepeatedHeaderOnce_L1(t *testing.T) {
 	later := hit("t.csv", "id,error\n7,disk error\n")
 	later.Start, later.End = 100, 113
-	w := &world{hits: []*v1.Hit{later, hit("t.csv", "id,error\n1,none\n")}}
+	w := &fakeAPI{hits: []*v1.Hit{later, hit("t.csv", "id,error\n1,none\n")}}
 	if got := read(
 		w.call(t, "k0", "grep", map[string]any{"pattern": "error"}),
 	); got != "t.csv\nk0/t.csv@3#10: id,error\nk0/t.csv@3#100: 7,disk error" {
@@ -326,7 +329,7 @@ func TestGrepShowsARepeatedHeaderOnce_L1(t *testing.T) {
 
 func TestGrepIgnoresCaseInTurkishAndGreek_L1(t *testing.T) {
 	for pattern, text := range map[string]string{"ofis": "İzmir Ofis", "kapı": "KAPI", "οδος": "ΟΔΟΣ", "far": strings.Repeat("İ", 500) + " FAR"} {
-		w := &world{hits: []*v1.Hit{hit("a.md", text)}}
+		w := &fakeAPI{hits: []*v1.Hit{hit("a.md", text)}}
 		if got := read(
 			w.call(t, "k0", "grep", map[string]any{"pattern": pattern}),
 		); !strings.HasSuffix(

@@ -59,7 +59,7 @@ type store interface {
 	storeapi.Directory
 }
 
-type world struct {
+type testEnv struct {
 	store
 	*testing.T
 	db     *sql.DB
@@ -75,7 +75,7 @@ type world struct {
 const waitForLocks = "?_pragma=busy_timeout(60000)"
 
 // each runs a test over both stores.
-func each(t *testing.T, test func(*world)) {
+func each(t *testing.T, test func(*testEnv)) {
 	t.Run("embedded", func(t *testing.T) {
 		dir := embeddedtest.Folder(t)
 		s, err := embedded.Open(t.Context(), embedded.Config{Dir: dir})
@@ -83,7 +83,7 @@ func each(t *testing.T, test func(*world)) {
 		t.Cleanup(func() { check(t, s.Close()) })
 		db, err := sql.Open("sqlite", "file:"+filepath.Join(dir, "granary.db")+waitForLocks)
 		check(t, err)
-		test(newWorld(t, s, db, true))
+		test(newTestEnv(t, s, db, true))
 	})
 	t.Run("postgres", func(t *testing.T) {
 		testsize.Long(t)
@@ -93,43 +93,51 @@ func each(t *testing.T, test func(*world)) {
 		t.Cleanup(func() { check(t, s.Close()) })
 		db, err := sql.Open("pgx", url)
 		check(t, err)
-		test(newWorld(t, s, db, false))
+		test(newTestEnv(t, s, db, false))
 	})
 }
 
-func newWorld(t *testing.T, s store, db *sql.DB, lite bool) *world {
+func newTestEnv(t *testing.T, s store, db *sql.DB, lite bool) *testEnv {
 	t.Cleanup(func() { check(t, db.Close()) })
 	text, err := auditchain.NewKeyPEM()
 	check(t, err)
 	signer, err := auditchain.ParseSigner(text)
 	check(t, err)
-	w := &world{store: s, T: t, db: db, lite: lite, signer: signer, clock: time.Date(2026, 3, 4, 5, 6, 7, 0, time.UTC),
-		fences: map[string]storeapi.Fence{}, chains: map[string]*storeapi.Chain{}}
-	w.maker = &auditchain.Checkpointer{Store: s, Signer: signer, Now: w.now}
-	return w
+	env := &testEnv{
+		store:  s,
+		T:      t,
+		db:     db,
+		lite:   lite,
+		signer: signer,
+		clock:  time.Date(2026, 3, 4, 5, 6, 7, 0, time.UTC),
+		fences: map[string]storeapi.Fence{},
+		chains: map[string]*storeapi.Chain{},
+	}
+	env.maker = &auditchain.Checkpointer{Store: s, Signer: signer, Now: env.now}
+	return env
 }
 
-func (w *world) now() time.Time {
-	w.clock = w.clock.Add(time.Second)
-	return w.clock
+func (env *testEnv) now() time.Time {
+	env.clock = env.clock.Add(time.Second)
+	return env.clock
 }
 
 // events appends n chained events to a grain of acme.
-func (w *world) events(kind, id string, n int) {
-	w.Helper()
+func (env *testEnv) events(kind, id string, n int) {
+	env.Helper()
 	ident := storeapi.Identity{Kind: kind, Tenant: "acme", ID: id}
-	f, ok := w.fences[ident.String()]
+	f, ok := env.fences[ident.String()]
 	if !ok {
 		var err error
-		f, _, err = w.Acquire(w.Context(), ident, storeapi.Claim{Node: "n"})
-		check(w, err)
-		w.fences[ident.String()], w.chains[ident.String()] = f, &storeapi.Chain{}
+		f, _, err = env.Acquire(env.Context(), ident, storeapi.Claim{Node: "n"})
+		check(env, err)
+		env.fences[ident.String()], env.chains[ident.String()] = f, &storeapi.Chain{}
 	}
-	c := w.chains[ident.String()]
+	c := env.chains[ident.String()]
 	for range n {
 		e := storeapi.Event{
 			Seq:       c.Seq + 1,
-			Time:      w.now(),
+			Time:      env.now(),
 			Type:      "document.added",
 			Data:      fmt.Appendf(nil, "data %d", c.Seq),
 			Principal: "ada",
@@ -137,36 +145,36 @@ func (w *world) events(kind, id string, n int) {
 			Remote:    "192.0.2.1",
 		}
 		e.Hash = storeapi.Link(c.Hash, ident, e)
-		check(w, w.Append(w.Context(), f, storeapi.Batch{Head: c.Seq, Events: []storeapi.Event{e}}))
+		check(env, env.Append(env.Context(), f, storeapi.Batch{Head: c.Seq, Events: []storeapi.Event{e}}))
 		c.Seq, c.Hash = e.Seq, e.Hash
 	}
 }
 
-func (w *world) erase(kind, id string) {
-	w.Helper()
+func (env *testEnv) erase(kind, id string) {
+	env.Helper()
 	key := storeapi.Identity{Kind: kind, Tenant: "acme", ID: id}.String()
-	check(w, w.SaveSnapshot(w.Context(), w.fences[key], storeapi.Snapshot{
-		Seq:   w.chains[key].Seq,
+	check(env, env.SaveSnapshot(env.Context(), env.fences[key], storeapi.Snapshot{
+		Seq:   env.chains[key].Seq,
 		State: []byte("s"),
-		Hash:  w.chains[key].Hash,
+		Hash:  env.chains[key].Hash,
 	}),
-		w.Erase(w.Context(), w.fences[key]))
+		env.Erase(env.Context(), env.fences[key]))
 }
 
 // accesses adds n records to a stream of acme.
-func (w *world) accesses(stream string, n int) {
-	w.Helper()
-	c := w.chains[stream]
+func (env *testEnv) accesses(stream string, n int) {
+	env.Helper()
+	c := env.chains[stream]
 	if c == nil {
 		c = &storeapi.Chain{}
-		w.chains[stream] = c
+		env.chains[stream] = c
 	}
 	for range n {
 		a := storeapi.Access{
 			Tenant:     "acme",
 			Stream:     stream,
 			Seq:        c.Seq + 1,
-			Time:       w.now(),
+			Time:       env.now(),
 			Phase:      "end",
 			Principal:  "ada",
 			Credential: "token",
@@ -181,52 +189,52 @@ func (w *world) accesses(stream string, n int) {
 			Count:      1,
 		}
 		a.Hash = storeapi.LinkAccess(c.Hash, a)
-		check(w, w.PutAccesses(w.Context(), []storeapi.Access{a}))
+		check(env, env.PutAccesses(env.Context(), []storeapi.Access{a}))
 		c.Seq, c.Hash = a.Seq, a.Hash
 	}
 }
 
-func (w *world) checkpoint() storeapi.Checkpoint {
-	w.Helper()
-	c, ok, err := w.maker.Make(w.Context(), "acme")
-	check(w, err)
+func (env *testEnv) checkpoint() storeapi.Checkpoint {
+	env.Helper()
+	c, ok, err := env.maker.Make(env.Context(), "acme")
+	check(env, err)
 	if !ok {
-		w.Fatal("no checkpoint")
+		env.Fatal("no checkpoint")
 	}
 	return c
 }
 
 // fill makes a tenant with some history.
-func (w *world) fill() {
-	w.Helper()
-	w.events("tenant", "acme", 2)
-	w.events("kb", "handbook", 3)
-	w.events("kb", "gone", 3)
-	w.accesses("n#1", 3)
-	w.checkpoint()
-	w.erase("kb", "gone")
-	w.events("kb", "gone", 2)
-	w.events("kb", "handbook", 2)
-	w.accesses("n#1", 2)
-	w.checkpoint()
-	w.accesses("n#2", 3)
+func (env *testEnv) fill() {
+	env.Helper()
+	env.events("tenant", "acme", 2)
+	env.events("kb", "handbook", 3)
+	env.events("kb", "gone", 3)
+	env.accesses("n#1", 3)
+	env.checkpoint()
+	env.erase("kb", "gone")
+	env.events("kb", "gone", 2)
+	env.events("kb", "handbook", 2)
+	env.accesses("n#1", 2)
+	env.checkpoint()
+	env.accesses("n#2", 3)
 	key := storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "handbook"}.String()
-	check(w, w.SaveSnapshot(w.Context(), w.fences[key], storeapi.Snapshot{
+	check(env, env.SaveSnapshot(env.Context(), env.fences[key], storeapi.Snapshot{
 		Seq:   5,
 		State: []byte("state"),
-		Hash:  w.chains[key].Hash,
+		Hash:  env.chains[key].Hash,
 	}))
-	w.checkpoint()
-	if n := w.checkpoint(); n.Number != 3 {
-		w.Fatalf("checkpoint %d, though nothing had changed", n.Number)
+	env.checkpoint()
+	if n := env.checkpoint(); n.Number != 3 {
+		env.Fatalf("checkpoint %d, though nothing had changed", n.Number)
 	}
 }
 
 // export gives the lines of an export.
-func (w *world) export(data bool) []byte {
-	w.Helper()
+func (env *testEnv) export(data bool) []byte {
+	env.Helper()
 	var out bytes.Buffer
-	check(w, auditchain.Export(w.Context(), w, w.signer.Public(), "acme", data, lines(&out)))
+	check(env, auditchain.Export(env.Context(), env, env.signer.Public(), "acme", data, lines(&out)))
 	return out.Bytes()
 }
 
@@ -236,80 +244,80 @@ func lines(out *bytes.Buffer) func(auditchain.Item) error {
 	return func(i auditchain.Item) error { return enc.Encode(i) }
 }
 
-func (w *world) verify() *auditchain.Report {
-	w.Helper()
-	r, err := auditchain.Read(bytes.NewReader(w.export(true)), w.signer.Public())
-	check(w, err)
+func (env *testEnv) verify() *auditchain.Report {
+	env.Helper()
+	r, err := auditchain.Read(bytes.NewReader(env.export(true)), env.signer.Public())
+	check(env, err)
 	return r
 }
 
-func (w *world) wantGood() *auditchain.Report {
-	w.Helper()
-	r := w.verify()
+func (env *testEnv) wantGood() *auditchain.Report {
+	env.Helper()
+	r := env.verify()
 	if !r.OK() {
-		w.Fatalf("problems: %v", r.Problems)
+		env.Fatalf("problems: %v", r.Problems)
 	}
 	return r
 }
 
 func TestI1_WholeAuditIsVerifiedFromAnExport(t *testing.T) {
-	each(t, func(w *world) {
-		w.fill()
-		r := w.wantGood()
+	each(t, func(env *testEnv) {
+		env.fill()
+		r := env.wantGood()
 		if r.Journals != 3 || r.Events != 2+5+2 || r.Streams != 2 || r.Accesses != 8 || r.Checkpoints != 3 ||
 			r.Last != 3 ||
 			len(r.Erased) != 1 ||
 			r.Erased[0] != (auditchain.Erasure{Chain: "journal/kb/gone", Seq: 3}) ||
 			r.Uncovered != 0 {
-			w.Fatalf("%+v", r)
+			env.Fatalf("%+v", r)
 		}
-		w.events("kb", "handbook", 2)
-		if r := w.wantGood(); r.Uncovered != 2 {
-			w.Fatalf("two events came after the checkpoint: %+v", r)
+		env.events("kb", "handbook", 2)
+		if r := env.wantGood(); r.Uncovered != 2 {
+			env.Fatalf("two events came after the checkpoint: %+v", r)
 		}
 		// Without the data it is as good, and holds none.
-		bare := w.export(false)
+		bare := env.export(false)
 		if bytes.Contains(bare, []byte(`"data"`)) {
-			w.Fatal("an export without data has some")
+			env.Fatal("an export without data has some")
 		}
-		again, err := auditchain.Read(bytes.NewReader(bare), w.signer.Public())
-		check(w, err)
+		again, err := auditchain.Read(bytes.NewReader(bare), env.signer.Public())
+		check(env, err)
 		if !again.OK() {
-			w.Fatal(again.Problems)
+			env.Fatal(again.Problems)
 		}
 		// Who has another key is told so.
 		text, err := auditchain.NewKeyPEM()
-		check(w, err)
+		check(env, err)
 		other, err := auditchain.ParseSigner(text)
-		check(w, err)
+		check(env, err)
 		foreign, err := auditchain.Read(bytes.NewReader(bare), other.Public())
-		check(w, err)
+		check(env, err)
 		if foreign.OK() || !strings.Contains(foreign.Problems[0].What, "unknown key") {
-			w.Fatal(foreign.Problems)
+			env.Fatal(foreign.Problems)
 		}
 		// A signer with a new key still vouches for what the earlier one signed.
-		public, err := w.signer.Public().PEM()
-		check(w, err)
+		public, err := env.signer.Public().PEM()
+		check(env, err)
 		if _, err := auditchain.ParseSigner(public); !errors.Is(err, auditchain.ErrKey) {
-			w.Fatalf("a file without a private key: %v", err)
+			env.Fatalf("a file without a private key: %v", err)
 		}
 		both, err := auditchain.ParseSigner(append(text, public...))
-		check(w, err)
-		w.signer, w.maker.Signer = both, both
-		w.checkpoint()
-		w.wantGood()
+		check(env, err)
+		env.signer, env.maker.Signer = both, both
+		env.checkpoint()
+		env.wantGood()
 	})
 }
 
 func TestI1_ManyCheckpointsAddUp(t *testing.T) {
-	each(t, func(w *world) {
-		w.fill()
+	each(t, func(env *testEnv) {
+		env.fill()
 		for range 140 {
-			w.events("kb", "handbook", 1)
-			w.checkpoint()
+			env.events("kb", "handbook", 1)
+			env.checkpoint()
 		}
-		if r := w.wantGood(); r.Checkpoints != 143 {
-			w.Fatalf("%+v", r)
+		if r := env.wantGood(); r.Checkpoints != 143 {
+			env.Fatalf("%+v", r)
 		}
 	})
 }
@@ -321,12 +329,12 @@ func TestI1_CutOrChangedExportIsNoticed(t *testing.T) {
 	t.Cleanup(func() { check(t, s.Close()) })
 	db, err := sql.Open("sqlite", "file:"+filepath.Join(dir, "data", "granary.db")+waitForLocks)
 	check(t, err)
-	w := newWorld(t, s, db, true)
-	w.fill()
-	lines := bytes.SplitAfter(bytes.TrimSuffix(w.export(true), []byte("\n")), []byte("\n"))
+	env := newTestEnv(t, s, db, true)
+	env.fill()
+	lines := bytes.SplitAfter(bytes.TrimSuffix(env.export(true), []byte("\n")), []byte("\n"))
 	read := func(what string, lines [][]byte) {
 		t.Helper()
-		r, err := auditchain.Read(bytes.NewReader(bytes.Join(lines, nil)), w.signer.Public())
+		r, err := auditchain.Read(bytes.NewReader(bytes.Join(lines, nil)), env.signer.Public())
 		if err == nil && r.OK() {
 			t.Errorf("%s: nothing is noticed", what)
 		}

@@ -13,35 +13,35 @@ import (
 
 // A store that was set back as a whole is whole: only who knows a later checkpoint sees it.
 func TestI1_StoreSetBackAsAWholeIsNoticedByACheckpointKnownFromBefore(t *testing.T) {
-	each(t, func(w *world) {
-		w.fill()
-		w.save()
-		w.events("kb", "handbook", 1)
-		known := w.checkpoint()
+	each(t, func(env *testEnv) {
+		env.fill()
+		env.save()
+		env.events("kb", "handbook", 1)
+		known := env.checkpoint()
 		expect := fmt.Sprintf("%d:%x", known.Number, auditchain.HashOf(known))
 		read := func() *auditchain.Report {
-			r, err := auditchain.Read(bytes.NewReader(w.export(true)), w.signer.Public())
-			check(w, err)
+			r, err := auditchain.Read(bytes.NewReader(env.export(true)), env.signer.Public())
+			check(env, err)
 			return r
 		}
 		r := read()
 		if r.Expect(expect); !r.OK() {
-			w.Fatal(r.Problems)
+			env.Fatal(r.Problems)
 		}
 		if r.Expect(strings.ToUpper(expect)); !r.OK() {
-			w.Fatal(r.Problems)
+			env.Fatal(r.Problems)
 		}
-		w.restore()
+		env.restore()
 		if r = read(); !r.OK() {
-			w.Fatal(r.Problems)
+			env.Fatal(r.Problems)
 		}
 		if r.Expect(expect); r.OK() || r.Problems[0].Seq != known.Number {
-			w.Fatal("nothing is noticed")
+			env.Fatal("nothing is noticed")
 		}
 		for _, bad := range []string{"", "4", "x:y"} {
 			r := read()
 			if r.Expect(bad); r.OK() {
-				w.Errorf("%q was taken for a checkpoint", bad)
+				env.Errorf("%q was taken for a checkpoint", bad)
 			}
 		}
 	})

@@ -25,38 +25,38 @@ var audited = []string{
 	"audit_checkpoints",
 }
 
-func (w *world) exec(query string, args ...any) {
-	w.Helper()
+func (env *testEnv) exec(query string, args ...any) {
+	env.Helper()
 	for q := range strings.SplitSeq(query, ";") {
 		if strings.TrimSpace(q) == "" {
 			continue
 		}
-		r, err := w.db.ExecContext(w.Context(), q, args...)
-		check(w, err)
+		r, err := env.db.ExecContext(env.Context(), q, args...)
+		check(env, err)
 		if n, err := r.RowsAffected(); strings.Contains(q, "acme") && (err != nil || n == 0) {
-			w.Fatalf("%s changed nothing", q)
+			env.Fatalf("%s changed nothing", q)
 		}
 	}
 }
 
-func (w *world) save() {
-	w.Helper()
+func (env *testEnv) save() {
+	env.Helper()
 	for _, t := range audited {
-		w.exec("CREATE TABLE saved_" + t + " AS SELECT * FROM " + t)
+		env.exec("CREATE TABLE saved_" + t + " AS SELECT * FROM " + t)
 	}
 }
 
-func (w *world) restore() {
-	w.Helper()
+func (env *testEnv) restore() {
+	env.Helper()
 	for _, t := range audited {
-		w.exec("DELETE FROM " + t + "; INSERT INTO " + t + " SELECT * FROM saved_" + t)
+		env.exec("DELETE FROM " + t + "; INSERT INTO " + t + " SELECT * FROM saved_" + t)
 	}
 }
 
 // changed is an expression for another value of a column.
-func (w *world) changed(column, kind string) string {
+func (env *testEnv) changed(column, kind string) string {
 	switch kind = strings.ToUpper(kind); {
-	case column == "packed" && w.lite:
+	case column == "packed" && env.lite:
 		return "1 - packed"
 	case strings.HasPrefix(kind, "INT"):
 		return column + " + 1000"
@@ -74,17 +74,17 @@ func (w *world) changed(column, kind string) string {
 
 type column struct{ name, kind string }
 
-func (w *world) columns(table string) (out []column) {
-	w.Helper()
-	rows, err := w.db.QueryContext(w.Context(), "SELECT * FROM "+table+" LIMIT 1")
-	check(w, err)
+func (env *testEnv) columns(table string) (out []column) {
+	env.Helper()
+	rows, err := env.db.QueryContext(env.Context(), "SELECT * FROM "+table+" LIMIT 1")
+	check(env, err)
 	defer rows.Close()
 	types, err := rows.ColumnTypes()
-	check(w, err)
+	check(env, err)
 	for _, c := range types {
 		out = append(out, column{c.Name(), c.DatabaseTypeName()})
 	}
-	check(w, rows.Err())
+	check(env, rows.Err())
 	return out
 }
 
@@ -107,9 +107,9 @@ var unaudited = map[string][]string{
 
 func TestI1_EveryFieldOfEveryRowThatIsChangedIsNamed(t *testing.T) {
 	testsize.Large(t)
-	each(t, func(w *world) {
-		w.fill()
-		w.save()
+	each(t, func(env *testEnv) {
+		env.fill()
+		env.save()
 		n := 0
 		for _, c := range []struct {
 			table, where, chain string
@@ -131,30 +131,30 @@ func TestI1_EveryFieldOfEveryRowThatIsChangedIsNamed(t *testing.T) {
 			{"audit_checkpoints", "tenant = 'acme' AND number = 2", "checkpoints", []int64{2}},
 			{"audit_checkpoints", "tenant = 'acme' AND number = 3", "checkpoints", []int64{3}},
 		} {
-			for _, col := range w.columns(c.table) {
+			for _, col := range env.columns(c.table) {
 				if slices.Contains(unaudited[c.table], col.name) {
 					continue
 				}
-				w.exec(fmt.Sprintf("UPDATE %s SET %s = %s WHERE %s",
-					c.table, col.name, w.changed(col.name, col.kind), c.where))
-				r := w.verify()
+				env.exec(fmt.Sprintf("UPDATE %s SET %s = %s WHERE %s",
+					c.table, col.name, env.changed(col.name, col.kind), c.where))
+				r := env.verify()
 				if chain := c.chain; !names(r, chain, c.seqs...) &&
 					(chain != "" || !names(r, "journal/kb/handbook") && !names(r, "journal/kb/handbook (snapshot)")) {
-					w.Errorf("%s of %s where %s: %v", col.name, c.table, c.where, r.Problems)
+					env.Errorf("%s of %s where %s: %v", col.name, c.table, c.where, r.Problems)
 				}
-				w.restore()
+				env.restore()
 				n++
 			}
 		}
-		w.wantGood()
-		w.Logf("%d fields were changed", n)
+		env.wantGood()
+		env.Logf("%d fields were changed", n)
 	})
 }
 
 func TestI1_RemovedSwappedForgedAndReplayedRowsAreNamed(t *testing.T) {
-	each(t, func(w *world) {
-		w.fill()
-		w.save()
+	each(t, func(env *testEnv) {
+		env.fill()
+		env.save()
 		const handbook, kb = "tenant = 'acme' AND kind = 'kb' AND id = 'handbook'", "journal/kb/handbook"
 		const stream = "tenant = 'acme' AND stream = 'n#1'"
 		back := func(table, seq, rows, where string) string {
@@ -199,64 +199,64 @@ func TestI1_RemovedSwappedForgedAndReplayedRowsAreNamed(t *testing.T) {
 			{"one more is replayed", "INSERT INTO audit_checkpoints SELECT tenant, 4, body, key_id, signature FROM audit_checkpoints WHERE tenant = 'acme' AND number = 1", "checkpoints", 4},
 		} {
 			query := c.query
-			if !w.lite {
+			if !env.lite {
 				query = strings.ReplaceAll(query, "hash = ''", "hash = ''::bytea")
 			} else {
 				query = strings.ReplaceAll(query, "hash = ''", "hash = x''")
 			}
-			w.exec(query)
-			if r := w.verify(); !names(r, c.chain, c.seq) || r.Problems[0].Chain != c.chain {
-				w.Errorf("%s: %v", c.what, r.Problems)
+			env.exec(query)
+			if r := env.verify(); !names(r, c.chain, c.seq) || r.Problems[0].Chain != c.chain {
+				env.Errorf("%s: %v", c.what, r.Problems)
 			}
 			if strings.Contains(c.what, "rolled back") { // what contradicts the last checkpoint is not signed
-				w.accesses("n#3", 1)
-				if _, _, err := w.maker.Make(w.Context(), "acme"); !errors.Is(err, storeapi.ErrChain) {
-					w.Errorf("%s: the next checkpoint: %v", c.what, err)
+				env.accesses("n#3", 1)
+				if _, _, err := env.maker.Make(env.Context(), "acme"); !errors.Is(err, storeapi.ErrChain) {
+					env.Errorf("%s: the next checkpoint: %v", c.what, err)
 				}
-				delete(w.chains, "n#3")
+				delete(env.chains, "n#3")
 			}
-			w.restore()
+			env.restore()
 		}
-		w.wantGood()
+		env.wantGood()
 	})
 }
 
 // Who can write the database can make all links of a journal anew. The checkpoints
 // that were signed before tell.
 func TestI1_JournalMadeAnewDiffersFromItsCheckpoints(t *testing.T) {
-	each(t, func(w *world) {
-		w.fill()
+	each(t, func(env *testEnv) {
+		env.fill()
 		id := storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "handbook"}
-		list, err := w.Events(w.Context(), id, 0, 100)
-		check(w, err)
+		list, err := env.Events(env.Context(), id, 0, 100)
+		check(env, err)
 		var hash []byte
 		for _, e := range list {
 			if e.Seq == 2 {
 				e.Principal = "mallory"
 			}
 			hash = storeapi.Link(hash, id, e)
-			w.forge(
+			env.forge(
 				"UPDATE events SET hash = $1, principal = $2 WHERE tenant = 'acme' AND id = 'handbook' AND seq = $3",
 				hash,
 				e.Principal,
 				e.Seq,
 			)
 		}
-		w.forge("UPDATE owner SET hash = $1 WHERE tenant = 'acme' AND id = 'handbook' AND head = $2", hash, len(list))
-		w.forge("UPDATE snapshots SET hash = $1 WHERE tenant = 'acme' AND id = 'handbook' AND seq = $2",
+		env.forge("UPDATE owner SET hash = $1 WHERE tenant = 'acme' AND id = 'handbook' AND head = $2", hash, len(list))
+		env.forge("UPDATE snapshots SET hash = $1 WHERE tenant = 'acme' AND id = 'handbook' AND seq = $2",
 			hash, len(list))
-		r := w.verify()
+		r := env.verify()
 		if !names(r, "journal/kb/handbook", 3) || !strings.Contains(r.Problems[0].What, "checkpoint 1") {
-			w.Fatal(r.Problems)
+			env.Fatal(r.Problems)
 		}
 	})
 }
 
-func (w *world) forge(query string, args ...any) {
-	w.Helper()
-	r, err := w.db.ExecContext(w.Context(), query, args...)
-	check(w, err)
+func (env *testEnv) forge(query string, args ...any) {
+	env.Helper()
+	r, err := env.db.ExecContext(env.Context(), query, args...)
+	check(env, err)
 	if n, err := r.RowsAffected(); err != nil || n != 1 {
-		w.Fatalf("%s changed %d rows, %v", query, n, err)
+		env.Fatalf("%s changed %d rows, %v", query, n, err)
 	}
 }

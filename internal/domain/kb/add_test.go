@@ -20,10 +20,10 @@ const (
 )
 
 // outcome names what Add decided, and checks that the answer says the same.
-func outcome(t *testing.T, w *world, r kb.AddRequest) string {
+func outcome(t *testing.T, env *testEnv, r kb.AddRequest) string {
 	t.Helper()
-	r.NewID, r.Limits = w.fresh("new"), unlimited
-	a, err := w.k.Add(r)
+	r.NewID, r.Limits = env.fresh("new"), unlimited
+	a, err := env.k.Add(r)
 	switch {
 	case err != nil:
 		if a.Events != nil || a.ID != "" || a.Exists {
@@ -31,15 +31,15 @@ func outcome(t *testing.T, w *world, r kb.AddRequest) string {
 		}
 		return reasonOf(err)
 	case a.Exists:
-		before := w.k.Document(a.ID)
-		w.apply(a.Events...)
-		if d := w.k.Document(a.ID); d.Version != before.Version || d.State != before.State || d.Live != before.Live {
+		before := env.k.Document(a.ID)
+		env.apply(a.Events...)
+		if d := env.k.Document(a.ID); d.Version != before.Version || d.State != before.State || d.Live != before.Live {
 			t.Errorf("it was there, and became %+v", d)
 		}
 		return givesExisting
 	}
-	w.apply(a.Events...)
-	d := w.k.Document(a.ID)
+	env.apply(a.Events...)
+	d := env.k.Document(a.ID)
 	if d == nil || d.State != kb.StateQueued || d.Source != r.Source {
 		t.Fatalf("added %q: %+v", a.ID, d)
 	}
@@ -72,19 +72,19 @@ func TestSameBytesMeetTheDocumentThatIsThere_C2(t *testing.T) {
 			// Naming the document that has the bytes changes nothing.
 			for _, id := range []string{"", "there"} {
 				t.Run(fmt.Sprintf("%s/%d/%s", state, dup, id), func(t *testing.T) {
-					w := active(t)
-					w.add(kb.AddRequest{ID: "there", Source: inline(w, "x")})
-					w.bring("there", state)
-					got := outcome(t, w, kb.AddRequest{
+					env := active(t)
+					env.add(kb.AddRequest{ID: "there", Source: inline(env, "x")})
+					env.bring("there", state)
+					got := outcome(t, env, kb.AddRequest{
 						ID:          id,
-						Source:      inline(w, "x"),
+						Source:      inline(env, "x"),
 						OnDuplicate: kb.OnDuplicate(dup),
 					})
 					if got != want {
 						t.Errorf("got %s, wanted %s", got, want)
 					}
-					if w.k.Documents.Len() != 1 {
-						t.Errorf("%d documents with the same bytes", w.k.Documents.Len())
+					if env.k.Documents.Len() != 1 {
+						t.Errorf("%d documents with the same bytes", env.k.Documents.Len())
 					}
 				})
 			}
@@ -97,24 +97,24 @@ func TestOtherBytesUnderAKnownIDAreItsNextVersion_C2(t *testing.T) {
 		for dup := range 4 {
 			for _, elsewhere := range []bool{false, true} {
 				t.Run(fmt.Sprintf("%s/%d/%v", state, dup, elsewhere), func(t *testing.T) {
-					w := active(t)
+					env := active(t)
 					if elsewhere { // the bytes belong to another document already
-						w.add(kb.AddRequest{ID: "other", Source: inline(w, "y")})
+						env.add(kb.AddRequest{ID: "other", Source: inline(env, "y")})
 					}
-					w.add(kb.AddRequest{ID: "there", Name: "name.txt", Source: inline(w, "x")})
-					w.bring("there", state)
+					env.add(kb.AddRequest{ID: "there", Name: "name.txt", Source: inline(env, "x")})
+					env.bring("there", state)
 					want := givesVersion
 					if kb.OnDuplicate(dup) == kb.DuplicateFail {
 						want = givesTaken
 					}
 					if got := outcome(
 						t,
-						w,
-						kb.AddRequest{ID: "there", Source: inline(w, "y"), OnDuplicate: kb.OnDuplicate(dup)},
+						env,
+						kb.AddRequest{ID: "there", Source: inline(env, "y"), OnDuplicate: kb.OnDuplicate(dup)},
 					); got != want {
 						t.Fatalf("got %s, wanted %s", got, want)
 					}
-					if d := w.k.Document("there"); d.Name != "name.txt" {
+					if d := env.k.Document("there"); d.Name != "name.txt" {
 						t.Errorf("the display name became %q", d.Name)
 					}
 				})
@@ -125,19 +125,19 @@ func TestOtherBytesUnderAKnownIDAreItsNextVersion_C2(t *testing.T) {
 
 func TestADocumentBeingDeletedTakesNothingUnderItsIDAndItsBytesAreFree_C2(t *testing.T) {
 	for dup := range 4 {
-		w := active(t)
-		w.add(kb.AddRequest{ID: "gone", Source: inline(w, "x")})
-		w.bring("gone", kb.StateDeleting)
+		env := active(t)
+		env.add(kb.AddRequest{ID: "gone", Source: inline(env, "x")})
+		env.bring("gone", kb.StateDeleting)
 		for _, content := range []string{"x", "y"} {
-			r := kb.AddRequest{ID: "gone", Source: inline(w, content), OnDuplicate: kb.OnDuplicate(dup)}
-			if got := outcome(t, w, r); got != givesState {
+			r := kb.AddRequest{ID: "gone", Source: inline(env, content), OnDuplicate: kb.OnDuplicate(dup)}
+			if got := outcome(t, env, r); got != givesState {
 				t.Errorf("on_duplicate %d, bytes %s under its id: %s", dup, content, got)
 			}
 		}
 		if got := outcome(
 			t,
-			w,
-			kb.AddRequest{Source: inline(w, "x"), OnDuplicate: kb.OnDuplicate(dup)},
+			env,
+			kb.AddRequest{Source: inline(env, "x"), OnDuplicate: kb.OnDuplicate(dup)},
 		); got != givesNew {
 			t.Errorf("on_duplicate %d, same bytes: %s", dup, got)
 		}
@@ -146,18 +146,18 @@ func TestADocumentBeingDeletedTakesNothingUnderItsIDAndItsBytesAreFree_C2(t *tes
 
 func TestAPageThatWaitsToBeFetchedIsNotFetchedTwice_K1(t *testing.T) {
 	for dup, want := range []string{givesExisting, givesExisting, givesVersion, givesTaken} {
-		w := active(t)
-		w.add(kb.AddRequest{ID: "page", Source: kb.Source{URL: "https://example.com/a"}})
+		env := active(t)
+		env.add(kb.AddRequest{ID: "page", Source: kb.Source{URL: "https://example.com/a"}})
 		if got := outcome(
 			t,
-			w,
+			env,
 			kb.AddRequest{Source: kb.Source{URL: "https://example.com/a"}, OnDuplicate: kb.OnDuplicate(dup)},
 		); got != want {
 			t.Errorf("on_duplicate %d: got %s, wanted %s", dup, got, want)
 		}
 		if got := outcome(
 			t,
-			w,
+			env,
 			kb.AddRequest{Source: kb.Source{URL: "https://example.com/b"}, OnDuplicate: kb.OnDuplicate(dup)},
 		); got != givesNew {
 			t.Errorf("another URL: %s", got)
@@ -167,14 +167,14 @@ func TestAPageThatWaitsToBeFetchedIsNotFetchedTwice_K1(t *testing.T) {
 
 func TestFetchedBytesOfAnotherDocumentFailOnlyIfThatWasAsked_K1(t *testing.T) {
 	for dup := range kb.OnDuplicate(4) {
-		w := active(t)
-		first := w.add(kb.AddRequest{ID: "first", Source: inline(w, "x")})
-		w.add(kb.AddRequest{ID: "page", Source: kb.Source{URL: "https://example.com/a"}, OnDuplicate: dup})
-		d := w.start("page")
+		env := active(t)
+		first := env.add(kb.AddRequest{ID: "first", Source: inline(env, "x")})
+		env.add(kb.AddRequest{ID: "page", Source: kb.Source{URL: "https://example.com/a"}, OnDuplicate: dup})
+		d := env.start("page")
 		fetch := func(d *kb.Document) *kb.Document {
-			source := kb.Source{Blob: w.fresh("blob"), Size: 1, SHA256: first.Source.SHA256}
-			w.do(w.k.Documents.Fetched("page", d.Version, d.Attempt, source, "", ""))
-			return w.k.Document("page")
+			source := kb.Source{Blob: env.fresh("blob"), Size: 1, SHA256: first.Source.SHA256}
+			env.do(env.k.Documents.Fetched("page", d.Version, d.Attempt, source, "", ""))
+			return env.k.Document("page")
 		}
 		d = fetch(d)
 		if dup != kb.DuplicateFail {
@@ -188,22 +188,22 @@ func TestFetchedBytesOfAnotherDocumentFailOnlyIfThatWasAsked_K1(t *testing.T) {
 			t.Errorf("on_duplicate %d: %s %+v", dup, d.State, d.Error)
 		}
 		// Processing it again asks for no second document with these bytes either.
-		w.do(w.k.Reprocess("page", nil))
-		if d = fetch(w.start("page")); d.State != kb.StateFailed {
+		env.do(env.k.Reprocess("page", nil))
+		if d = fetch(env.start("page")); d.State != kb.StateFailed {
 			t.Errorf("on_duplicate %d, reprocessed: %s", dup, d.State)
 		}
 	}
 }
 
 func TestTheOldestHolderOfBytesAndANameAnswersForThemAndIsFollowedByTheNext_C2_INV12(t *testing.T) {
-	w := active(t)
-	w.add(kb.AddRequest{ID: "a", Source: inline(w, "x")})
-	w.add(kb.AddRequest{ID: "b", Source: inline(w, "y")})
-	w.add(kb.AddRequest{ID: "b", Source: inline(w, "x")}) // both have x now
-	w.add(kb.AddRequest{ID: "c", Name: "c.txt", Source: inline(w, "x")})
+	env := active(t)
+	env.add(kb.AddRequest{ID: "a", Source: inline(env, "x")})
+	env.add(kb.AddRequest{ID: "b", Source: inline(env, "y")})
+	env.add(kb.AddRequest{ID: "b", Source: inline(env, "x")}) // both have x now
+	env.add(kb.AddRequest{ID: "c", Name: "c.txt", Source: inline(env, "x")})
 	holder := func(name string) string {
 		t.Helper()
-		a, err := w.k.Add(kb.AddRequest{Name: name, Source: inline(w, "x"), NewID: "new", Limits: unlimited})
+		a, err := env.k.Add(kb.AddRequest{Name: name, Source: inline(env, "x"), NewID: "new", Limits: unlimited})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -212,7 +212,7 @@ func TestTheOldestHolderOfBytesAndANameAnswersForThemAndIsFollowedByTheNext_C2_I
 		}
 		return a.ID
 	}
-	w.start("a") // a change of a must not hand its bytes to b
+	env.start("a") // a change of a must not hand its bytes to b
 	for _, want := range []string{"a", "b", ""} {
 		if got := holder(""); got != want {
 			t.Errorf("holder %q, wanted %q", got, want)
@@ -221,17 +221,17 @@ func TestTheOldestHolderOfBytesAndANameAnswersForThemAndIsFollowedByTheNext_C2_I
 			t.Errorf("holder %q of another name, wanted c", got)
 		}
 		if want != "" {
-			w.do(w.k.DeleteDocument(want))
+			env.do(env.k.DeleteDocument(want))
 		}
 	}
 }
 
 func TestSameBytesInAnotherCharsetAreReadAgain_K4(t *testing.T) {
-	w := active(t)
-	w.add(kb.AddRequest{ID: "there", Source: inline(w, "x")})
-	w.bring("there", kb.StateReady)
+	env := active(t)
+	env.add(kb.AddRequest{ID: "there", Source: inline(env, "x")})
+	env.bring("there", kb.StateReady)
 	for _, c := range [][2]string{{"text/plain; charset=ibm850", givesVersion}, {"text/plain; charset=IBM850", givesExisting}, {"", givesExisting}} {
-		if got := outcome(t, w, kb.AddRequest{ID: "there", Source: inline(w, "x"), MediaType: c[0]}); got != c[1] {
+		if got := outcome(t, env, kb.AddRequest{ID: "there", Source: inline(env, "x"), MediaType: c[0]}); got != c[1] {
 			t.Errorf("%q: got %s, wanted %s", c[0], got, c[1])
 		}
 	}

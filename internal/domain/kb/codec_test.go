@@ -242,13 +242,13 @@ func TestASnapshotOfANewerReleaseAndAnImpossibleOneAreErrors_INV12(t *testing.T)
 }
 
 func TestAnEventThatDoesNotFitIsAnErrorAndChangesNothing_INV12(t *testing.T) {
-	w := active(t)
-	w.add(kb.AddRequest{ID: "a", Source: inline(w, "x")})
-	w.bring("a", kb.StateReady)
-	before := observe(t, w.k, allSources())
-	next := w.k.Revision() + 1
+	env := active(t)
+	env.add(kb.AddRequest{ID: "a", Source: inline(env, "x")})
+	env.bring("a", kb.StateReady)
+	before := observe(t, env.k, allSources())
+	next := env.k.Revision() + 1
 	for _, seq := range []int64{0, next - 1, next + 1} {
-		if err := w.k.Apply(seq, w.now, &kb.Registered{}); err == nil || !strings.Contains(err.Error(), "gap") {
+		if err := env.k.Apply(seq, env.now, &kb.Registered{}); err == nil || !strings.Contains(err.Error(), "gap") {
 			t.Errorf("event %d where %d is next: %v", seq, next, err)
 		}
 	}
@@ -262,16 +262,16 @@ func TestAnEventThatDoesNotFitIsAnErrorAndChangesNothing_INV12(t *testing.T) {
 		"not being deleted":     &kb.DocumentDeleted{ID: "a"},
 		"unknown being deleted": &kb.DocumentDeleted{ID: "b"},
 	} {
-		if err := w.k.Apply(next, w.now, e); err == nil {
+		if err := env.k.Apply(next, env.now, e); err == nil {
 			t.Errorf("%s: taken", name)
 		}
 	}
-	if after := observe(t, w.k, allSources()); after != before {
+	if after := observe(t, env.k, allSources()); after != before {
 		t.Errorf("changed from\n%s\nto\n%s", before, after)
 	}
-	w.do(w.k.Reprocess("a", nil))
+	env.do(env.k.Reprocess("a", nil))
 	for _, stage := range []kb.DocumentState{kb.StateNone, kb.StateQueued, kb.StateReady, kb.StateDeleting, 99} {
-		if err := w.k.Apply(next+1, w.now, &kb.DocumentStarted{ID: "a", Version: 2, Stage: stage}); err == nil {
+		if err := env.k.Apply(next+1, env.now, &kb.DocumentStarted{ID: "a", Version: 2, Stage: stage}); err == nil {
 			t.Errorf("a run started at %s", stage)
 		}
 	}
@@ -301,18 +301,18 @@ func FuzzDecodeEventNeverPanicsNorDoesItsFold_INV12(f *testing.F) {
 		}
 		_ = tenant.New("acme", settings.TierStarter).Apply(1, e)
 		_ = kb.New("docs").Apply(1, epoch, e)
-		w := active(t)
-		w.add(kb.AddRequest{ID: "a", Source: inline(w, "x")})
-		_ = w.k.Apply(w.k.Revision()+1, epoch, e) // an error is fine, a panic is not
-		observe(t, w.k, allSources())
+		env := active(t)
+		env.add(kb.AddRequest{ID: "a", Source: inline(env, "x")})
+		_ = env.k.Apply(env.k.Revision()+1, epoch, e) // an error is fine, a panic is not
+		observe(t, env.k, allSources())
 	})
 }
 
 func FuzzRestoreNeverPanics_INV12(f *testing.F) {
-	w := active(f)
-	w.add(kb.AddRequest{ID: "a", Source: inline(w, "x")})
-	w.bring("a", kb.StateReady)
-	data, err := w.k.Freeze()()
+	env := active(f)
+	env.add(kb.AddRequest{ID: "a", Source: inline(env, "x")})
+	env.bring("a", kb.StateReady)
+	data, err := env.k.Freeze()()
 	if err != nil {
 		f.Fatal(err)
 	}

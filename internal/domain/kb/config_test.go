@@ -89,17 +89,19 @@ func TestAMaskPathChangesItsFieldsAndClearsWhatIsUnset_C7(t *testing.T) {
 	}
 	for _, path := range paths {
 		for what, layer := range map[string]settings.Config{"set": given, "clear": {}} {
-			w := newWorld(t)
-			w.do(w.k.Create("uid", kb.Patch{DisplayName: "name", Description: "text", Config: have}))
-			w.do(w.k.Update("", kb.Patch{DisplayName: "other", Description: "other", Config: layer}, []string{path}))
-			got, want := w.k.Config(), have
+			env := newTestEnv(t)
+			env.do(env.k.Create("uid", kb.Patch{DisplayName: "name", Description: "text", Config: have}))
+			env.do(
+				env.k.Update("", kb.Patch{DisplayName: "other", Description: "other", Config: layer}, []string{path}),
+			)
+			got, want := env.k.Config(), have
 			for leaf, v := range leaves(&want) {
 				if leaf == path || strings.HasPrefix(leaf, path+".") {
 					v.Set(leaves(&layer)[leaf])
 				}
 			}
-			if !reflect.DeepEqual(got, want) || w.k.ConfigVersion() != 2 || w.k.DisplayName() != "name" ||
-				w.k.Description() != "text" {
+			if !reflect.DeepEqual(got, want) || env.k.ConfigVersion() != 2 || env.k.DisplayName() != "name" ||
+				env.k.Description() != "text" {
 				t.Errorf("%s %s: %s, wanted %s", what, path, image(t, got), image(t, want))
 			}
 		}
@@ -107,38 +109,39 @@ func TestAMaskPathChangesItsFieldsAndClearsWhatIsUnset_C7(t *testing.T) {
 }
 
 func TestUpdateMasksTheDescriptiveFieldsAndRefusesOthers_C7(t *testing.T) {
-	w := newWorld(t)
-	w.do(w.k.Create("uid", kb.Patch{DisplayName: "name", Description: "text", Config: full(1)}))
-	w.do(
-		w.k.Update(
+	env := newTestEnv(t)
+	env.do(env.k.Create("uid", kb.Patch{DisplayName: "name", Description: "text", Config: full(1)}))
+	env.do(
+		env.k.Update(
 			"",
 			kb.Patch{DisplayName: "new name", Description: "x", Config: settings.Config{}},
 			[]string{"display_name"},
 		),
 	)
-	w.do(
-		w.k.Update(
+	env.do(
+		env.k.Update(
 			"",
 			kb.Patch{DisplayName: "y", Description: "new text", Config: settings.Config{}},
 			[]string{"description"},
 		),
 	)
-	if w.k.DisplayName() != "new name" || w.k.Description() != "new text" || !reflect.DeepEqual(w.k.Config(), full(1)) {
-		t.Errorf("updated to %s", observe(t, w.k, nil))
+	if env.k.DisplayName() != "new name" || env.k.Description() != "new text" ||
+		!reflect.DeepEqual(env.k.Config(), full(1)) {
+		t.Errorf("updated to %s", observe(t, env.k, nil))
 	}
-	w.do(
-		w.k.Update(
+	env.do(
+		env.k.Update(
 			"",
 			kb.Patch{DisplayName: "", Description: "", Config: settings.Config{}},
 			[]string{"display_name", "description", "config.embedding"},
 		),
 	)
-	if w.k.DisplayName() != "" || w.k.Description() != "" || w.k.Config().Embedding.Model != nil ||
-		w.k.ConfigVersion() != 4 {
-		t.Errorf("cleared to %s", observe(t, w.k, nil))
+	if env.k.DisplayName() != "" || env.k.Description() != "" || env.k.Config().Embedding.Model != nil ||
+		env.k.ConfigVersion() != 4 {
+		t.Errorf("cleared to %s", observe(t, env.k, nil))
 	}
 	for _, mask := range [][]string{nil, {}, {""}, {"*"}, {"uid"}, {"config."}, {"Config"}, {"display_name", "config.chunking.words"}} {
-		_, err := w.k.Update("", kb.Patch{DisplayName: "z", Description: "z", Config: settings.Config{}}, mask)
+		_, err := env.k.Update("", kb.Patch{DisplayName: "z", Description: "z", Config: settings.Config{}}, mask)
 		e := refused(t, err, apierror.CodeInvalidArgument, apierror.ReasonFieldMaskInvalid)
 		if len(mask) == 2 && e.Metadata["path"] != mask[1] {
 			t.Errorf("the error names path %q", e.Metadata["path"])

@@ -92,19 +92,19 @@ func (m *machine) checkGenerations(d *kb.Document) {
 }
 
 func TestGenerationsTakeTurns_N1(t *testing.T) {
-	w := active(t)
+	env := active(t)
 	for _, id := range []string{"a", "b", "c"} {
-		w.add(kb.AddRequest{ID: id, Source: inline(w, id)})
-		w.bring(id, kb.StateReady)
+		env.add(kb.AddRequest{ID: id, Source: inline(env, id)})
+		env.bring(id, kb.StateReady)
 	}
-	w.do(w.k.Generations.Rebuild(kb.Generation{Model: "n"}, "m"))
-	_, err := w.k.Generations.Promote(w.now, false)
+	env.do(env.k.Generations.Rebuild(kb.Generation{Model: "n"}, "m"))
+	_, err := env.k.Generations.Promote(env.now, false)
 	refused(t, err, apierror.CodeFailedPrecondition, apierror.ReasonGenerationState)
 	built := func(id string, generation int64, model string) {
 		t.Helper()
-		live := *w.k.Document(id).Live
+		live := *env.k.Document(id).Live
 		live.Model = model
-		w.do(w.k.Generations.DocumentIsBuilt(&kb.DocumentBuilt{
+		env.do(env.k.Generations.DocumentIsBuilt(&kb.DocumentBuilt{
 			ID:         id,
 			Generation: generation,
 			From:       live.Attempt,
@@ -114,51 +114,51 @@ func TestGenerationsTakeTurns_N1(t *testing.T) {
 	built("a", 2, "n")
 	built("b", 2, "n")
 	built("c", 2, "n")
-	if d := w.k.Document("a"); d.Live.Model != "m" || d.Next.Model != "n" {
+	if d := env.k.Document("a"); d.Live.Model != "m" || d.Next.Model != "n" {
 		t.Errorf("before the promotion: %s", image(t, d))
 	}
-	w.do(w.k.Generations.Promote(w.now.Add(time.Hour), false))
+	env.do(env.k.Generations.Promote(env.now.Add(time.Hour), false))
 
 	// One moves on, and one comes, while the new generation serves.
-	w.do(w.k.Reprocess("b", nil))
-	w.bring("b", kb.StateReady)
-	w.do(w.k.Generations.RollBack())
+	env.do(env.k.Reprocess("b", nil))
+	env.bring("b", kb.StateReady)
+	env.do(env.k.Generations.RollBack())
 	for id, model := range map[string]string{"a": "m", "b": "m", "c": "m"} {
-		if d := w.k.Document(id); d.Live.Model != model || d.Former != nil || d.Model != model {
+		if d := env.k.Document(id); d.Live.Model != model || d.Former != nil || d.Model != model {
 			t.Errorf("after the rollback: %s", image(t, d))
 		}
 	}
-	if b := w.k.Generations.Building(); b == nil || b.Model != "n" || !b.Hold || w.k.Generations.Serving().ID != 1 {
+	if b := env.k.Generations.Building(); b == nil || b.Model != "n" || !b.Hold || env.k.Generations.Serving().ID != 1 {
 		t.Errorf("after the rollback %s is being built", image(t, b))
 	}
-	if d := w.k.Document("b"); d.Live == nil || !d.Live.Embedded || d.Next != nil || w.k.Document("a").Next == nil {
+	if d := env.k.Document("b"); d.Live == nil || !d.Live.Embedded || d.Next != nil || env.k.Document("a").Next == nil {
 		t.Errorf("the newer generation has %s", image(t, d))
 	}
-	w.do(w.k.Generations.CancelBuild(true))
-	if unused := w.k.Generations.UnusedModels(); len(unused) != 1 || unused[0] != "n" ||
-		w.k.Generations.Declined() != "n" {
-		t.Errorf("given up: unused %v, declined %q", unused, w.k.Generations.Declined())
+	env.do(env.k.Generations.CancelBuild(true))
+	if unused := env.k.Generations.UnusedModels(); len(unused) != 1 || unused[0] != "n" ||
+		env.k.Generations.Declined() != "n" {
+		t.Errorf("given up: unused %v, declined %q", unused, env.k.Generations.Declined())
 	}
-	_, err = w.k.Generations.RollBack()
+	_, err = env.k.Generations.RollBack()
 	refused(t, err, apierror.CodeFailedPrecondition, apierror.ReasonGenerationState)
 }
 
 func TestRechunkingDoesNotBringBackARejectedModel_N1(t *testing.T) {
-	for name, reject := range map[string]func(*world){
-		"cancelled": func(w *world) { w.do(w.k.Generations.CancelBuild(true)) },
-		"rolled back": func(w *world) {
-			w.do(w.k.Generations.Promote(w.now.Add(time.Hour), false))
-			w.do(w.k.Generations.RollBack())
+	for name, reject := range map[string]func(*testEnv){
+		"cancelled": func(env *testEnv) { env.do(env.k.Generations.CancelBuild(true)) },
+		"rolled back": func(env *testEnv) {
+			env.do(env.k.Generations.Promote(env.now.Add(time.Hour), false))
+			env.do(env.k.Generations.RollBack())
 		},
 	} {
-		w := active(t)
-		w.do(w.k.Generations.Rebuild(kb.Generation{Model: "n"}, "m"))
-		reject(w)
-		w.do(w.k.Generations.Rebuild(kb.Generation{Model: "m", Chunking: &settings.ChunkingConfig{}}, "m"))
-		if w.do(w.k.Generations.CancelBuild(true)); w.k.Generations.Declined() != "n" {
-			t.Errorf("%s: the declined model is %q", name, w.k.Generations.Declined())
+		env := active(t)
+		env.do(env.k.Generations.Rebuild(kb.Generation{Model: "n"}, "m"))
+		reject(env)
+		env.do(env.k.Generations.Rebuild(kb.Generation{Model: "m", Chunking: &settings.ChunkingConfig{}}, "m"))
+		if env.do(env.k.Generations.CancelBuild(true)); env.k.Generations.Declined() != "n" {
+			t.Errorf("%s: the declined model is %q", name, env.k.Generations.Declined())
 		}
-		if w.do(w.k.Generations.Rebuild(kb.Generation{Model: "n"}, "m")); w.k.Generations.Declined() != "" {
+		if env.do(env.k.Generations.Rebuild(kb.Generation{Model: "n"}, "m")); env.k.Generations.Declined() != "" {
 			t.Errorf("%s: the model is still declined after a request for it", name)
 		}
 	}

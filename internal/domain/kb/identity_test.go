@@ -137,20 +137,20 @@ var identityCases = []identityCase{
 func TestADocumentIsItsSource_K1(t *testing.T) {
 	for _, c := range identityCases {
 		t.Run(c.name, func(t *testing.T) {
-			w := active(t)
+			env := active(t)
 			for _, r := range c.there {
-				w.add(r)
+				env.add(r)
 			}
-			before := w.k.Documents.Len()
+			before := env.k.Documents.Len()
 			c.then.NewID, c.then.Limits = "new", unlimited
-			a, err := w.k.Add(c.then)
+			a, err := env.k.Add(c.then)
 			if err != nil {
 				t.Fatal(err)
 			}
-			w.apply(a.Events...)
+			env.apply(a.Events...)
 			got := givesExisting
 			switch {
-			case w.k.Documents.Len() > before:
+			case env.k.Documents.Len() > before:
 				got = givesNew
 			case !a.Exists:
 				got = givesVersion
@@ -158,7 +158,7 @@ func TestADocumentIsItsSource_K1(t *testing.T) {
 			if got += " of " + a.ID; got != c.want {
 				t.Errorf("%s, wanted %s", got, c.want)
 			}
-			if origin := w.k.Document(a.ID).Origin; c.then.Origin != "" && origin != c.then.Origin {
+			if origin := env.k.Document(a.ID).Origin; c.then.Origin != "" && origin != c.then.Origin {
 				t.Errorf("it comes from %q", origin)
 			}
 		})
@@ -166,48 +166,50 @@ func TestADocumentIsItsSource_K1(t *testing.T) {
 }
 
 func TestAPageFollowsTheURLThatItsIDIsGiven_K1(t *testing.T) {
-	w := active(t)
-	w.add(from("", "x", "", kb.Source{URL: pageURL}))
-	w.add(from("", "x", "", kb.Source{URL: pageURL + "/2"}))
-	if d := w.k.Document("x"); d.Origin != pageURL+"/2" {
+	env := active(t)
+	env.add(from("", "x", "", kb.Source{URL: pageURL}))
+	env.add(from("", "x", "", kb.Source{URL: pageURL + "/2"}))
+	if d := env.k.Document("x"); d.Origin != pageURL+"/2" {
 		t.Errorf("it comes from %q", d.Origin)
 	}
-	w.add(from("", "y", "", kb.Source{URL: pageURL}))
-	w.add(from("", "y", "", kb.Source{URL: pageURL + "/2"})) // x has that one
-	if x, y := w.k.Document("x"), w.k.Document("y"); x.Origin != pageURL+"/2" || y.Origin != pageURL {
+	env.add(from("", "y", "", kb.Source{URL: pageURL}))
+	env.add(from("", "y", "", kb.Source{URL: pageURL + "/2"})) // x has that one
+	if x, y := env.k.Document("x"), env.k.Document("y"); x.Origin != pageURL+"/2" || y.Origin != pageURL {
 		t.Errorf("they come from %q and %q", x.Origin, y.Origin)
 	}
 }
 
 func TestALongIDIsCutWhereItIsTaken_K1(t *testing.T) {
-	w := active(t)
+	env := active(t)
 	long := strings.Repeat("a", 118) + strings.Repeat(".", 9) + "b"
-	w.add(from("file:///1", long, "", bytesOf("1")))
-	d := w.add(from("file:///2", long, "", bytesOf("1")))
+	env.add(from("file:///1", long, "", bytesOf("1")))
+	d := env.add(from("file:///2", long, "", bytesOf("1")))
 	if !kb.ValidDocumentID(d.ID) || d.ID == long {
 		t.Errorf("the second one is called %q", d.ID)
 	}
-	if again := w.add(from("file:///2", long, "", bytesOf("2"))); again.ID != d.ID {
+	if again := env.add(from("file:///2", long, "", bytesOf("2"))); again.ID != d.ID {
 		t.Errorf("%q became %q", d.ID, again.ID)
 	}
 }
 
 func TestWhatIsDeletedIsWaitedForUnderItsIDOnly_K1(t *testing.T) {
-	w := active(t)
-	w.add(from("file:///a/x", "x", "", bytesOf("1")))
-	w.do(w.k.DeleteDocument("x"))
-	if got := outcome(t, w, from("file:///a/x", "x", "", bytesOf("1"))); got != givesState {
+	env := active(t)
+	env.add(from("file:///a/x", "x", "", bytesOf("1")))
+	env.do(env.k.DeleteDocument("x"))
+	if got := outcome(t, env, from("file:///a/x", "x", "", bytesOf("1"))); got != givesState {
 		t.Errorf("from the same origin: %s", got)
 	}
-	if got := outcome(t, w, from("file:///b/x", "x", "", bytesOf("1"))); got != givesNew {
+	if got := outcome(t, env, from("file:///b/x", "x", "", bytesOf("1"))); got != givesNew {
 		t.Errorf("from another origin: %s", got)
 	}
 }
 
 func TestKnownBytesWithAnotherDescriptionChangeItWithoutProcessing_K1(t *testing.T) {
-	w := active(t)
+	env := active(t)
 	end := epoch.Add(100 * time.Hour)
-	w.add(kb.AddRequest{Origin: "file:///x", Name: "x", Metadata: map[string]string{"team": "a"}, Source: bytesOf("1")})
+	env.add(
+		kb.AddRequest{Origin: "file:///x", Name: "x", Metadata: map[string]string{"team": "a"}, Source: bytesOf("1")},
+	)
 	for _, c := range []struct {
 		what    string
 		add     kb.AddRequest
@@ -223,56 +225,56 @@ func TestKnownBytesWithAnotherDescriptionChangeItWithoutProcessing_K1(t *testing
 		{"an end", kb.AddRequest{ExpireAt: end}, 1, true},
 		{"the same end", kb.AddRequest{ExpireAt: end}, 0, false},
 	} {
-		c.add.Origin, c.add.Source, c.add.Limits, c.add.Now = "file:///x", bytesOf("1"), unlimited, w.now
-		a, err := w.k.Add(c.add)
+		c.add.Origin, c.add.Source, c.add.Limits, c.add.Now = "file:///x", bytesOf("1"), unlimited, env.now
+		a, err := env.k.Add(c.add)
 		if err != nil || !a.Exists || a.Updated != c.updated || len(a.Events) != c.events {
 			t.Errorf("%s: %+v %v", c.what, a, err)
 		}
-		w.apply(a.Events...)
+		env.apply(a.Events...)
 	}
 	var d *kb.Document
-	for d = range w.k.Documents.All {
+	for d = range env.k.Documents.All {
 	}
 	if d.Name != "y" || d.Metadata["team"] != "7" || d.Types["team"] != kb.ValueNumber || !d.ExpireAt.Equal(end) ||
 		d.Version != 1 ||
-		w.k.Documents.Len() != 1 {
+		env.k.Documents.Len() != 1 {
 		t.Errorf("it became %s", image(t, d))
 	}
 	// Other bytes without metadata keep what there is, but no end of their own.
-	d = w.add(from("file:///x", "", "", bytesOf("2")))
+	d = env.add(from("file:///x", "", "", bytesOf("2")))
 	if d.Metadata["team"] != "7" || d.Types["team"] != kb.ValueNumber || !d.ExpireAt.IsZero() {
 		t.Errorf("the next version is %s", image(t, d))
 	}
 }
 
 func TestWhatTheFirstReleaseStoredGoesOn_K1(t *testing.T) {
-	w := active(t)
-	w.apply(&kb.DocumentAdded{ID: "README.md-16af9751", Version: 1, Name: "README.md", Source: bytesOf("1")},
+	env := active(t)
+	env.apply(&kb.DocumentAdded{ID: "README.md-16af9751", Version: 1, Name: "README.md", Source: bytesOf("1")},
 		&kb.DocumentAdded{ID: "page", Version: 1, Source: kb.Source{URL: pageURL}})
 	data := `{"format":1,"phase":1,"documents":[{"id":"page","version":1,"state":1,"created_seq":1,"source":{"url":"` + pageURL + `"}}]}`
 	old, err := kb.Restore("docs", []byte(data))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, k := range map[string]*kb.KB{"journal": w.k, "snapshot": old} {
+	for name, k := range map[string]*kb.KB{"journal": env.k, "snapshot": old} {
 		if d := k.Document("page"); d.Origin != pageURL {
 			t.Errorf("%s: the page comes from %q", name, d.Origin)
 		}
 	}
 	if got := outcome(
 		t,
-		w,
+		env,
 		from("file:///a/README.md", "README.md-16af9751", "README.md", bytesOf("1")),
 	); got != givesExisting ||
-		w.k.Documents.Len() != 2 {
-		t.Errorf("the same folder again: %s, %d documents", got, w.k.Documents.Len())
+		env.k.Documents.Len() != 2 {
+		t.Errorf("the same folder again: %s, %d documents", got, env.k.Documents.Len())
 	}
 	if got := outcome(
 		t,
-		w,
+		env,
 		from("", "", "", kb.Source{URL: pageURL}),
 	); got != givesExisting ||
-		w.k.Documents.Len() != 2 {
-		t.Errorf("the same page again: %s, %d documents", got, w.k.Documents.Len())
+		env.k.Documents.Len() != 2 {
+		t.Errorf("the same page again: %s, %d documents", got, env.k.Documents.Len())
 	}
 }

@@ -8,9 +8,9 @@ import (
 )
 
 // addOne adds a document from inline bytes.
-func (w *world) addOne(id string) {
-	w.Helper()
-	w.apply(&kb.DocumentAdded{
+func (env *testEnv) addOne(id string) {
+	env.Helper()
+	env.apply(&kb.DocumentAdded{
 		ID:      id,
 		Version: 1,
 		Name:    id,
@@ -18,43 +18,43 @@ func (w *world) addOne(id string) {
 	})
 }
 
-func (w *world) run(id string) {
-	w.Helper()
-	w.apply(&kb.DocumentStarted{ID: id, Version: 1, Attempt: "try-" + id, Stage: kb.StateParsing})
+func (env *testEnv) run(id string) {
+	env.Helper()
+	env.apply(&kb.DocumentStarted{ID: id, Version: 1, Attempt: "try-" + id, Stage: kb.StateParsing})
 }
 
-func (w *world) ready(id string) {
-	w.Helper()
-	w.apply(&kb.DocumentIndexed{ID: id, Version: 1, Attempt: "try-" + id, Chunks: 1, Model: "m"})
+func (env *testEnv) ready(id string) {
+	env.Helper()
+	env.apply(&kb.DocumentIndexed{ID: id, Version: 1, Attempt: "try-" + id, Chunks: 1, Model: "m"})
 }
 
 // F1: a knowledge base has come to be of use when nothing is left to process and something is
 // ready, and that once only.
 func TestF1_FillingEndsOnce(t *testing.T) {
-	w := active(t)
-	if f := w.k.InitialLoad(); f != (kb.InitialLoad{}) {
+	env := active(t)
+	if f := env.k.InitialLoad(); f != (kb.InitialLoad{}) {
 		t.Errorf("without a document: %+v", f)
 	}
-	w.addOne("a")
-	began := w.now
-	w.addOne("b")
-	w.run("a")
-	w.apply(&kb.DocumentFailed{ID: "a", Version: 1, Error: kb.DocumentError{Reason: "R"}})
-	w.run("b")
-	if w.k.InitialLoad().Done() {
+	env.addOne("a")
+	began := env.now
+	env.addOne("b")
+	env.run("a")
+	env.apply(&kb.DocumentFailed{ID: "a", Version: 1, Error: kb.DocumentError{Reason: "R"}})
+	env.run("b")
+	if env.k.InitialLoad().Done() {
 		t.Error("over while a document is processed")
 	}
-	w.ready("b")
-	ended := w.now
-	w.addOne("c")
-	w.run("c")
-	w.ready("c")
-	if f := w.k.InitialLoad(); !f.Began.Equal(began) || !f.Ended.Equal(ended) {
+	env.ready("b")
+	ended := env.now
+	env.addOne("c")
+	env.run("c")
+	env.ready("c")
+	if f := env.k.InitialLoad(); !f.Began.Equal(began) || !f.Ended.Equal(ended) {
 		t.Errorf("from %v to %v, want %v to %v", f.Began, f.Ended, began, ended)
 	}
 
 	// A snapshot of a release that did not look says nothing: it is not measured.
-	data, err := w.k.Freeze()()
+	data, err := env.k.Freeze()()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,29 +74,29 @@ func TestF1_FillingEndsOnce(t *testing.T) {
 
 // F1: the queue tells what documents wait for.
 func TestF1_QueueCountsWhatIsNotDone(t *testing.T) {
-	w := active(t)
+	env := active(t)
 	check := func(want kb.Queue) {
 		t.Helper()
-		if q := w.k.Documents.Queue(); q != want {
+		if q := env.k.Documents.Queue(); q != want {
 			t.Errorf("%+v, want %+v", q, want)
 		}
 	}
 	check(kb.Queue{})
-	w.addOne("a")
-	w.addOne("b")
+	env.addOne("a")
+	env.addOne("b")
 	check(kb.Queue{Waiting: 2})
-	w.run("a")
+	env.run("a")
 	check(kb.Queue{Waiting: 1, Running: 1})
-	w.apply(&kb.DocumentRetried{
+	env.apply(&kb.DocumentRetried{
 		ID:      "a",
 		Version: 1,
 		Error:   kb.DocumentError{Reason: "R", Retryable: true},
-		RetryAt: w.now.Add(1e9),
+		RetryAt: env.now.Add(1e9),
 	})
 	check(kb.Queue{Waiting: 1, Again: 1})
-	w.run("a")
-	w.ready("a")
+	env.run("a")
+	env.ready("a")
 	check(kb.Queue{Waiting: 1})
-	w.do(w.k.Delete(""))
+	env.do(env.k.Delete(""))
 	check(kb.Queue{})
 }

@@ -36,7 +36,7 @@ func TestTiersAllowExactlyWhatTheTableSays_B4(t *testing.T) {
 }
 
 // filled is a knowledge base with n documents of one byte each, from a snapshot.
-func filled(t *testing.T, n int64) *world {
+func filled(t *testing.T, n int64) *testEnv {
 	t.Helper()
 	docs := make([]string, n)
 	for i := range docs {
@@ -52,47 +52,47 @@ func filled(t *testing.T, n int64) *world {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := newWorld(t)
-	w.k = k
-	return w
+	env := newTestEnv(t)
+	env.k = k
+	return env
 }
 
 func TestTheLastDocumentOfATierFitsAndOneMoreDoesNot_B4_C2(t *testing.T) {
 	for _, tier := range []settings.Tier{settings.TierStarter, settings.TierProfessional, settings.TierEnterprise} {
 		limits, _ := settings.LimitsOf(tier)
-		w := filled(t, limits.DocumentsPerKB-1)
-		w.add(kb.AddRequest{ID: "last", Limits: limits})
-		_, err := w.k.Add(kb.AddRequest{NewID: "more", Limits: limits})
+		env := filled(t, limits.DocumentsPerKB-1)
+		env.add(kb.AddRequest{ID: "last", Limits: limits})
+		_, err := env.k.Add(kb.AddRequest{NewID: "more", Limits: limits})
 		e := refused(t, err, apierror.CodeResourceExhausted, apierror.ReasonDocumentLimit)
 		if e.Metadata["limit"] != fmt.Sprint(limits.DocumentsPerKB) {
 			t.Errorf("%s: the error names limit %q", tier, e.Metadata["limit"])
 		}
 		// A version is not a further document, not even of one without bytes.
-		w.add(kb.AddRequest{ID: "last", Source: inline(w, "bytes"), Limits: limits})
-		w.add(kb.AddRequest{ID: "d0", Source: inline(w, "other"), Limits: limits})
+		env.add(kb.AddRequest{ID: "last", Source: inline(env, "bytes"), Limits: limits})
+		env.add(kb.AddRequest{ID: "d0", Source: inline(env, "other"), Limits: limits})
 		// One that is there is answered, not refused.
-		if a, err := w.k.Add(
+		if a, err := env.k.Add(
 			kb.AddRequest{Source: kb.Source{SHA256: "s1"}, Limits: limits},
 		); err != nil || !a.Exists ||
 			a.ID != "d1" {
 			t.Errorf("%s: duplicate at the limit: %q %v", tier, a.ID, err)
 		}
 		// Room comes back when the bytes are gone, not when deletion is asked for.
-		w.do(w.k.DeleteDocument("d2"))
-		_, err = w.k.Add(kb.AddRequest{NewID: "more", Limits: limits})
+		env.do(env.k.DeleteDocument("d2"))
+		_, err = env.k.Add(kb.AddRequest{NewID: "more", Limits: limits})
 		refused(t, err, apierror.CodeResourceExhausted, apierror.ReasonDocumentLimit)
-		w.apply(&kb.DocumentDeleted{ID: "d2"})
-		w.add(kb.AddRequest{ID: "more", Limits: limits})
+		env.apply(&kb.DocumentDeleted{ID: "d2"})
+		env.add(kb.AddRequest{ID: "more", Limits: limits})
 	}
 }
 
 func TestTheLastByteOfATierFitsAndOneMoreDoesNot_B4_C2(t *testing.T) {
 	for _, tier := range []settings.Tier{settings.TierStarter, settings.TierProfessional, settings.TierEnterprise} {
 		limits, _ := settings.LimitsOf(tier)
-		w := active(t)
-		w.add(kb.AddRequest{ID: "a", Source: kb.Source{SHA256: "a", Size: limits.StorageBytes - 10}, Limits: limits})
-		w.add(kb.AddRequest{ID: "b", Source: kb.Source{SHA256: "b", Size: 10}, Limits: limits})
-		_, err := w.k.Add(kb.AddRequest{NewID: "c", Source: kb.Source{SHA256: "c", Size: 1}, Limits: limits})
+		env := active(t)
+		env.add(kb.AddRequest{ID: "a", Source: kb.Source{SHA256: "a", Size: limits.StorageBytes - 10}, Limits: limits})
+		env.add(kb.AddRequest{ID: "b", Source: kb.Source{SHA256: "b", Size: 10}, Limits: limits})
+		_, err := env.k.Add(kb.AddRequest{NewID: "c", Source: kb.Source{SHA256: "c", Size: 1}, Limits: limits})
 		if e := refused(
 			t,
 			err,
@@ -104,32 +104,32 @@ func TestTheLastByteOfATierFitsAndOneMoreDoesNot_B4_C2(t *testing.T) {
 			t.Errorf("%s: the error names limit %q", tier, e.Metadata["limit"])
 		}
 		// A new version gives the bytes of the former back.
-		_, err = w.k.Add(kb.AddRequest{ID: "b", Source: kb.Source{SHA256: "b2", Size: 11}, Limits: limits})
+		_, err = env.k.Add(kb.AddRequest{ID: "b", Source: kb.Source{SHA256: "b2", Size: 11}, Limits: limits})
 		refused(t, err, apierror.CodeResourceExhausted, apierror.ReasonStorageLimit)
-		w.add(kb.AddRequest{ID: "b", Source: kb.Source{SHA256: "b2", Size: 9}, Limits: limits})
-		w.add(kb.AddRequest{ID: "c", Source: kb.Source{SHA256: "c", Size: 1}, Limits: limits})
-		if got := w.k.Documents.SourceBytes(); got != limits.StorageBytes {
+		env.add(kb.AddRequest{ID: "b", Source: kb.Source{SHA256: "b2", Size: 9}, Limits: limits})
+		env.add(kb.AddRequest{ID: "c", Source: kb.Source{SHA256: "c", Size: 1}, Limits: limits})
+		if got := env.k.Documents.SourceBytes(); got != limits.StorageBytes {
 			t.Errorf("%s: holds %d bytes of %d", tier, got, limits.StorageBytes)
 		}
 	}
 }
 
 func TestTheBytesOfAURLAreCheckedWhenTheyAreKnown_B4_C2(t *testing.T) {
-	w := active(t)
+	env := active(t)
 	limits := settings.Limits{DocumentsPerKB: 10, StorageBytes: 100}
-	w.add(kb.AddRequest{ID: "a", Source: kb.Source{SHA256: "a", Size: 60}, Limits: limits})
-	w.add(kb.AddRequest{ID: "page", Source: kb.Source{URL: "https://example.com/"}, Limits: limits})
-	if err := w.k.CheckStorage("page", 40, limits, nil); err != nil {
+	env.add(kb.AddRequest{ID: "a", Source: kb.Source{SHA256: "a", Size: 60}, Limits: limits})
+	env.add(kb.AddRequest{ID: "page", Source: kb.Source{URL: "https://example.com/"}, Limits: limits})
+	if err := env.k.CheckStorage("page", 40, limits, nil); err != nil {
 		t.Errorf("40 bytes where 40 are free: %v", err)
 	}
-	refused(t, w.k.CheckStorage("page", 41, limits, nil), apierror.CodeResourceExhausted, apierror.ReasonStorageLimit)
+	refused(t, env.k.CheckStorage("page", 41, limits, nil), apierror.CodeResourceExhausted, apierror.ReasonStorageLimit)
 	refused(
 		t,
-		w.k.CheckStorage("page", 1<<62, limits, nil),
+		env.k.CheckStorage("page", 1<<62, limits, nil),
 		apierror.CodeResourceExhausted,
 		apierror.ReasonStorageLimit,
 	)
-	if err := w.k.CheckStorage("a", 100, limits, nil); err != nil {
+	if err := env.k.CheckStorage("a", 100, limits, nil); err != nil {
 		t.Errorf("a document's own bytes count against it: %v", err)
 	}
 }

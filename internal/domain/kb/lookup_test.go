@@ -13,9 +13,9 @@ import (
 func TestC2_FewDocumentsAndManyAreFoundAlike(t *testing.T) {
 	for _, n := range []int{1, 2, 7, 8, 9, 10, 40} {
 		t.Run(fmt.Sprint(n, " more"), func(t *testing.T) {
-			w := active(t)
+			env := active(t)
 			ask := func(k *kb.KB, s kb.Source) string {
-				a, err := k.Add(kb.AddRequest{NewID: "asked", Source: s, Limits: unlimited, Now: w.now})
+				a, err := k.Add(kb.AddRequest{NewID: "asked", Source: s, Limits: unlimited, Now: env.now})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -24,16 +24,16 @@ func TestC2_FewDocumentsAndManyAreFoundAlike(t *testing.T) {
 				}
 				return a.ID
 			}
-			same, page := inline(w, "same"), kb.Source{URL: "https://example.com/"}
-			w.add(kb.AddRequest{ID: "b", Source: same})
-			w.add(kb.AddRequest{ID: "a", Source: same, Distinct: true})
-			w.add(kb.AddRequest{ID: "page", Source: page})
+			same, page := inline(env, "same"), kb.Source{URL: "https://example.com/"}
+			env.add(kb.AddRequest{ID: "b", Source: same})
+			env.add(kb.AddRequest{ID: "a", Source: same, Distinct: true})
+			env.add(kb.AddRequest{ID: "page", Source: page})
 			for i := range n {
-				w.add(kb.AddRequest{ID: fmt.Sprint("more-", i), Source: inline(w, fmt.Sprint(i))})
+				env.add(kb.AddRequest{ID: fmt.Sprint("more-", i), Source: inline(env, fmt.Sprint(i))})
 			}
 			want := func(hash, url string, ids int) {
 				t.Helper()
-				for name, k := range map[string]*kb.KB{"as it is": w.k, "folded": w.fold(), "restored": w.restored()} {
+				for name, k := range map[string]*kb.KB{"as it is": env.k, "folded": env.fold(), "restored": env.restored()} {
 					if h, u := ask(k, same), ask(k, page); h != hash || u != url || k.Documents.Len() != ids {
 						t.Errorf("%s: %q has the bytes, %q the page, %d documents", name, h, u, k.Documents.Len())
 					}
@@ -56,18 +56,18 @@ func TestC2_FewDocumentsAndManyAreFoundAlike(t *testing.T) {
 				}
 			}
 			end := func(id string) {
-				w.do([]kb.Event{&kb.DocumentDeleteRequested{ID: id}}, nil)
+				env.do([]kb.Event{&kb.DocumentDeleteRequested{ID: id}}, nil)
 			}
 			want("b", "page", n+3)
 			end("b") // the next oldest has it
 			want("a", "page", n+3)
-			w.do([]kb.Event{&kb.DocumentDeleted{ID: "b"}}, nil)
+			env.do([]kb.Event{&kb.DocumentDeleted{ID: "b"}}, nil)
 			want("a", "page", n+2)
 			end("page")
 			want("a", "", n+2)
 			for i := range n { // and back to few
 				end(fmt.Sprint("more-", i))
-				w.do([]kb.Event{&kb.DocumentDeleted{ID: fmt.Sprint("more-", i)}}, nil)
+				env.do([]kb.Event{&kb.DocumentDeleted{ID: fmt.Sprint("more-", i)}}, nil)
 			}
 			want("a", "", 2)
 		})

@@ -35,25 +35,25 @@ func TestRetryDelaysGrowAreCappedAndLoseAtMostHalfToJitter_C4(t *testing.T) {
 
 func TestDefaultRetryWaitsAboutTwentyMinutesInAll_C4(t *testing.T) {
 	p := kb.DefaultRetry()
-	w := active(t)
-	w.add(kb.AddRequest{ID: "a", Source: inline(w, "x")})
+	env := active(t)
+	env.add(kb.AddRequest{ID: "a", Source: inline(env, "x")})
 	var waited time.Duration
 	for n := 1; ; n++ {
-		d := w.start("a")
-		w.do(
-			w.k.Documents.RunFailed(
+		d := env.start("a")
+		env.do(
+			env.k.Documents.RunFailed(
 				"a",
 				d.Version,
 				d.Attempt,
 				kb.DocumentError{Reason: "RATE", Retryable: true},
 				0,
-				w.now,
+				env.now,
 				0,
 				p,
 				false,
 			),
 		)
-		if d = w.k.Document("a"); d.State == kb.StateFailed {
+		if d = env.k.Document("a"); d.State == kb.StateFailed {
 			if n != p.Attempts || d.Error.Reason != "RATE" || d.Runs != p.Attempts {
 				t.Errorf("failed after run %d of %d with %+v", n, p.Attempts, d.Error)
 			}
@@ -62,7 +62,7 @@ func TestDefaultRetryWaitsAboutTwentyMinutesInAll_C4(t *testing.T) {
 		if !d.State.Pending() || d.Error.Reason != "RATE" || d.Failures != n {
 			t.Errorf("failure %d: %s", n, image(t, d))
 		}
-		waited += d.RetryAt.Sub(w.now.Add(-time.Second)) // apply moved the clock on by one second
+		waited += d.RetryAt.Sub(env.now.Add(-time.Second)) // apply moved the clock on by one second
 	}
 	if waited != 1215*time.Second {
 		t.Errorf("waits %v in all", waited)
@@ -77,16 +77,16 @@ func TestRetryAfterWinsOverAShorterDelay_C4(t *testing.T) {
 		11 * time.Second: 11 * time.Second,
 		time.Hour:        time.Hour,
 	} {
-		w := active(t)
-		w.add(kb.AddRequest{ID: "a", Source: inline(w, "x")})
-		d := w.start("a")
-		events, err := w.k.Documents.RunFailed(
+		env := active(t)
+		env.add(kb.AddRequest{ID: "a", Source: inline(env, "x")})
+		d := env.start("a")
+		events, err := env.k.Documents.RunFailed(
 			"a",
 			d.Version,
 			d.Attempt,
 			kb.DocumentError{Retryable: true},
 			wait,
-			w.now,
+			env.now,
 			0,
 			p,
 			false,
@@ -94,7 +94,7 @@ func TestRetryAfterWinsOverAShorterDelay_C4(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := events[0].(*kb.DocumentRetried).RetryAt.Sub(w.now); got != want {
+		if got := events[0].(*kb.DocumentRetried).RetryAt.Sub(env.now); got != want {
 			t.Errorf("Retry-After %v: waits %v, wanted %v", wait, got, want)
 		}
 	}
@@ -104,50 +104,60 @@ func TestRetryAfterWinsOverAShorterDelay_C4(t *testing.T) {
 // a row, without progress, count.
 func TestFailuresAfterProgressDoNotAddUp_C4(t *testing.T) {
 	p := kb.RetryPolicy{Attempts: 3, Initial: time.Second, Max: time.Minute}
-	w := active(t)
-	w.add(kb.AddRequest{ID: "a", Source: inline(w, "x")})
+	env := active(t)
+	env.add(kb.AddRequest{ID: "a", Source: inline(env, "x")})
 	cause := kb.DocumentError{Reason: "RATE", Retryable: true}
 	for range 20 {
-		d, failed := w.start("a"), w.now
-		w.do(w.k.Documents.RunFailed("a", d.Version, d.Attempt, cause, 0, failed, 0, p, true))
-		if got := w.k.Document("a"); got.State != kb.StateQueued || got.RetryAt.Sub(failed) != time.Second {
+		d, failed := env.start("a"), env.now
+		env.do(env.k.Documents.RunFailed("a", d.Version, d.Attempt, cause, 0, failed, 0, p, true))
+		if got := env.k.Document("a"); got.State != kb.StateQueued || got.RetryAt.Sub(failed) != time.Second {
 			t.Fatalf("after progress: %s, again at %v", got.State, got.RetryAt)
 		}
 	}
-	d := w.start("a")
-	w.do(w.k.Documents.RunFailed("a", d.Version, d.Attempt, cause, 0, w.now, 0, p, false))
-	d = w.start("a")
-	w.do(w.k.Documents.RunFailed("a", d.Version, d.Attempt, cause, 0, w.now, 0, p, false))
-	if got := w.k.Document("a"); got.State != kb.StateFailed || got.Runs != 22 {
+	d := env.start("a")
+	env.do(env.k.Documents.RunFailed("a", d.Version, d.Attempt, cause, 0, env.now, 0, p, false))
+	d = env.start("a")
+	env.do(env.k.Documents.RunFailed("a", d.Version, d.Attempt, cause, 0, env.now, 0, p, false))
+	if got := env.k.Document("a"); got.State != kb.StateFailed || got.Runs != 22 {
 		t.Errorf("after failures in a row: %s after %d runs", got.State, got.Runs)
 	}
 }
 
 func TestAnErrorThatWillNotPassEndsTheVersionAtOnce_C4(t *testing.T) {
-	w := active(t)
-	w.add(kb.AddRequest{ID: "a", Source: inline(w, "x")})
-	if d := w.bring("a", kb.StateFailed); d.Runs != 1 || d.Error.Reason != "MALFORMED" || d.Running {
+	env := active(t)
+	env.add(kb.AddRequest{ID: "a", Source: inline(env, "x")})
+	if d := env.bring("a", kb.StateFailed); d.Runs != 1 || d.Error.Reason != "MALFORMED" || d.Running {
 		t.Errorf("failed as %s", image(t, d))
 	}
 }
 
 // reports are the four ways a run reports, as calls that differ in identity only.
-func reports(w *world) map[string]func(id string, version int64, attempt string) error {
+func reports(env *testEnv) map[string]func(id string, version int64, attempt string) error {
 	return map[string]func(string, int64, string) error{
 		"fetched": func(id string, v int64, a string) error {
-			_, err := w.k.Documents.Fetched(id, v, a, kb.Source{Blob: "b", SHA256: "s"}, "", "")
+			_, err := env.k.Documents.Fetched(id, v, a, kb.Source{Blob: "b", SHA256: "s"}, "", "")
 			return err
 		},
 		"chunks": func(id string, v int64, a string) error {
-			_, err := w.k.Documents.ChunksWritten(id, v, a, 1, "m", kb.Content{})
+			_, err := env.k.Documents.ChunksWritten(id, v, a, 1, "m", kb.Content{})
 			return err
 		},
 		"index": func(id string, v int64, a string) error {
-			_, err := w.k.Documents.IndexWritten(id, v, a, 3, 3, "m", kb.Content{})
+			_, err := env.k.Documents.IndexWritten(id, v, a, 3, 3, "m", kb.Content{})
 			return err
 		},
 		"failed": func(id string, v int64, a string) error {
-			_, err := w.k.Documents.RunFailed(id, v, a, kb.DocumentError{Retryable: true}, 0, w.now, 0, patience, false)
+			_, err := env.k.Documents.RunFailed(
+				id,
+				v,
+				a,
+				kb.DocumentError{Retryable: true},
+				0,
+				env.now,
+				0,
+				patience,
+				false,
+			)
 			return err
 		},
 	}
@@ -155,51 +165,63 @@ func reports(w *world) map[string]func(id string, version int64, attempt string)
 
 func TestReportsOfARunThatIsNotCurrentAreDropped_C4(t *testing.T) {
 	// Each end takes a running document away from the run that goes on reporting.
-	ends := map[string]func(w *world, d *kb.Document){
-		"paused": func(w *world, _ *kb.Document) { w.apply(w.k.Documents.Pause()...) },
-		"failed": func(w *world, d *kb.Document) {
-			w.do(w.k.Documents.RunFailed(d.ID, d.Version, d.Attempt, kb.DocumentError{}, 0, w.now, 0, patience, false))
-		},
-		"waiting for a retry": func(w *world, d *kb.Document) {
-			w.do(
-				w.k.Documents.RunFailed(
+	ends := map[string]func(env *testEnv, d *kb.Document){
+		"paused": func(env *testEnv, _ *kb.Document) { env.apply(env.k.Documents.Pause()...) },
+		"failed": func(env *testEnv, d *kb.Document) {
+			env.do(
+				env.k.Documents.RunFailed(
 					d.ID,
 					d.Version,
 					d.Attempt,
-					kb.DocumentError{Retryable: true},
+					kb.DocumentError{},
 					0,
-					w.now,
+					env.now,
 					0,
 					patience,
 					false,
 				),
 			)
 		},
-		"cancelled":  func(w *world, d *kb.Document) { w.do(w.k.Cancel(d.ID)) },
-		"deleted":    func(w *world, d *kb.Document) { w.do(w.k.DeleteDocument(d.ID)) },
-		"superseded": func(w *world, d *kb.Document) { w.add(kb.AddRequest{ID: d.ID, Source: inline(w, "y")}) },
-		"taken over": func(w *world, d *kb.Document) { w.start(d.ID) },
-		"indexed": func(w *world, d *kb.Document) {
-			w.do(w.k.Documents.IndexWritten(d.ID, d.Version, d.Attempt, 0, 0, "m", kb.Content{}))
+		"waiting for a retry": func(env *testEnv, d *kb.Document) {
+			env.do(
+				env.k.Documents.RunFailed(
+					d.ID,
+					d.Version,
+					d.Attempt,
+					kb.DocumentError{Retryable: true},
+					0,
+					env.now,
+					0,
+					patience,
+					false,
+				),
+			)
 		},
-		"base fenced": func(w *world, _ *kb.Document) { w.do(w.k.Delete("")) },
-		"base erased": func(w *world, _ *kb.Document) { w.do(w.k.Delete("")); w.erase() },
+		"cancelled":  func(env *testEnv, d *kb.Document) { env.do(env.k.Cancel(d.ID)) },
+		"deleted":    func(env *testEnv, d *kb.Document) { env.do(env.k.DeleteDocument(d.ID)) },
+		"superseded": func(env *testEnv, d *kb.Document) { env.add(kb.AddRequest{ID: d.ID, Source: inline(env, "y")}) },
+		"taken over": func(env *testEnv, d *kb.Document) { env.start(d.ID) },
+		"indexed": func(env *testEnv, d *kb.Document) {
+			env.do(env.k.Documents.IndexWritten(d.ID, d.Version, d.Attempt, 0, 0, "m", kb.Content{}))
+		},
+		"base fenced": func(env *testEnv, _ *kb.Document) { env.do(env.k.Delete("")) },
+		"base erased": func(env *testEnv, _ *kb.Document) { env.do(env.k.Delete("")); env.erase() },
 	}
 	for name, end := range ends {
-		w := active(t)
-		w.add(kb.AddRequest{ID: "a", Source: inline(w, "x")})
-		d := w.start("a")
-		end(w, d)
-		for report, call := range reports(w) {
+		env := active(t)
+		env.add(kb.AddRequest{ID: "a", Source: inline(env, "x")})
+		d := env.start("a")
+		end(env, d)
+		for report, call := range reports(env) {
 			if err := call("a", d.Version, d.Attempt); !errors.Is(err, kb.ErrStale) {
 				t.Errorf("%s, then %s: %v", name, report, err)
 			}
 		}
 	}
-	w := active(t)
-	w.add(kb.AddRequest{ID: "a", Source: inline(w, "x")})
-	d := w.start("a")
-	for report, call := range reports(w) {
+	env := active(t)
+	env.add(kb.AddRequest{ID: "a", Source: inline(env, "x")})
+	d := env.start("a")
+	for report, call := range reports(env) {
 		if err := errors.Join(
 			call("a", d.Version+1, d.Attempt),
 			call("a", d.Version, "other"),
@@ -217,15 +239,15 @@ func TestReportsOfARunThatIsNotCurrentAreDropped_C4(t *testing.T) {
 }
 
 func TestARunGoesOnWhereTheDurableWorkEnds_C4(t *testing.T) {
-	w := active(t)
-	w.add(kb.AddRequest{ID: "page", Source: kb.Source{URL: "https://example.com/"}})
-	d := w.start("page")
+	env := active(t)
+	env.add(kb.AddRequest{ID: "page", Source: kb.Source{URL: "https://example.com/"}})
+	d := env.start("page")
 	if d.State != kb.StateFetching {
 		t.Fatalf("a URL starts at %s", d.State)
 	}
 	first := d.Attempt
-	w.do(
-		w.k.Documents.Fetched(
+	env.do(
+		env.k.Documents.Fetched(
 			"page",
 			d.Version,
 			d.Attempt,
@@ -234,26 +256,26 @@ func TestARunGoesOnWhereTheDurableWorkEnds_C4(t *testing.T) {
 			"Page",
 		),
 	)
-	d = w.start("page")
+	d = env.start("page")
 	if d.State != kb.StateParsing || d.Attempt == first || d.Crashes != 1 || d.MediaType != "text/html" ||
 		d.Name != "Page" {
 		t.Fatalf("after a crash with the bytes stored: %s", image(t, d))
 	}
-	w.do(w.k.Documents.ChunksWritten("page", d.Version, d.Attempt, 0, "m", kb.Content{}))
-	if d = w.start("page"); d.State != kb.StateParsing || d.Crashes != 2 || d.Model != "" {
+	env.do(env.k.Documents.ChunksWritten("page", d.Version, d.Attempt, 0, "m", kb.Content{}))
+	if d = env.start("page"); d.State != kb.StateParsing || d.Crashes != 2 || d.Model != "" {
 		t.Fatalf("after a crash with no chunks: %s", image(t, d))
 	}
-	w.do(w.k.Documents.ChunksWritten("page", d.Version, d.Attempt, 2, "m", kb.Content{}))
+	env.do(env.k.Documents.ChunksWritten("page", d.Version, d.Attempt, 2, "m", kb.Content{}))
 	written := d.Attempt
-	d = w.k.Document("page")
-	if d.Live == nil || d.Live.Attempt != written || d.Live.Embedded || w.k.Documents.Chunks() != 2 {
+	d = env.k.Document("page")
+	if d.Live == nil || d.Live.Attempt != written || d.Live.Embedded || env.k.Documents.Chunks() != 2 {
 		t.Fatalf("written chunks are not found by keywords: %s", image(t, d))
 	}
-	w.apply(w.k.Documents.Pause()...)
-	if d = w.start("page"); d.State != kb.StateEmbedding || d.Attempt != written || d.Crashes != 2 || d.Chunked != 2 {
+	env.apply(env.k.Documents.Pause()...)
+	if d = env.start("page"); d.State != kb.StateEmbedding || d.Attempt != written || d.Crashes != 2 || d.Chunked != 2 {
 		t.Fatalf("after a pause with the chunks written: %s", image(t, d))
 	}
-	if _, err := w.k.Documents.IndexWritten(
+	if _, err := env.k.Documents.IndexWritten(
 		"page",
 		d.Version,
 		d.Attempt,
@@ -267,7 +289,7 @@ func TestARunGoesOnWhereTheDurableWorkEnds_C4(t *testing.T) {
 	) {
 		t.Errorf("committed with one of two embeddings: %v", err)
 	}
-	if _, err := w.k.Documents.IndexWritten(
+	if _, err := env.k.Documents.IndexWritten(
 		"page",
 		d.Version,
 		d.Attempt,
@@ -281,7 +303,7 @@ func TestARunGoesOnWhereTheDurableWorkEnds_C4(t *testing.T) {
 	) {
 		t.Errorf("committed one of two written chunks: %v", err)
 	}
-	if _, err := w.k.Documents.Fetched(
+	if _, err := env.k.Documents.Fetched(
 		"page",
 		d.Version,
 		d.Attempt,
@@ -294,31 +316,31 @@ func TestARunGoesOnWhereTheDurableWorkEnds_C4(t *testing.T) {
 	) {
 		t.Errorf("went back from EMBEDDING to PARSING: %v", err)
 	}
-	w.do(w.k.Documents.IndexWritten("page", d.Version, d.Attempt, 2, 2, "m", kb.Content{}))
+	env.do(env.k.Documents.IndexWritten("page", d.Version, d.Attempt, 2, 2, "m", kb.Content{}))
 }
 
 func TestADocumentThatTakesTheProcessDownIsQuarantinedAndCanBeTriedAgain_C4(t *testing.T) {
-	w := active(t)
-	w.add(kb.AddRequest{ID: "bomb", Source: inline(w, "x")})
+	env := active(t)
+	env.add(kb.AddRequest{ID: "bomb", Source: inline(env, "x")})
 	for run := 1; run <= kb.MaxCrashes; run++ {
-		if d := w.start("bomb"); d.State != kb.StateParsing || d.Runs != run {
+		if d := env.start("bomb"); d.State != kb.StateParsing || d.Runs != run {
 			t.Fatalf("run %d: %s", run, image(t, d))
 		}
 	}
-	w.do(w.k.Documents.Start("bomb", "one too many"))
-	d := w.k.Document("bomb")
+	env.do(env.k.Documents.Start("bomb", "one too many"))
+	d := env.k.Document("bomb")
 	if d.State != kb.StateFailed || d.Error.Reason != kb.ReasonQuarantined || d.Error.Stage != "parse" ||
 		d.Runs != kb.MaxCrashes {
 		t.Fatalf("after %d crashes: %s", kb.MaxCrashes, image(t, d))
 	}
-	w.do(w.k.Reprocess("bomb", nil))
-	if d = w.start("bomb"); d.Crashes != 0 || d.Runs != 1 {
+	env.do(env.k.Reprocess("bomb", nil))
+	if d = env.start("bomb"); d.Crashes != 0 || d.Runs != 1 {
 		t.Errorf("tried again: %s", image(t, d))
 	}
 	// Orderly stops are no crashes, however many.
 	for range 3 * kb.MaxCrashes {
-		w.apply(w.k.Documents.Pause()...)
-		d = w.start("bomb")
+		env.apply(env.k.Documents.Pause()...)
+		d = env.start("bomb")
 	}
 	if d.Crashes != 0 || d.State != kb.StateParsing {
 		t.Errorf("after orderly stops: %s", image(t, d))
@@ -326,22 +348,22 @@ func TestADocumentThatTakesTheProcessDownIsQuarantinedAndCanBeTriedAgain_C4(t *t
 }
 
 func TestGarbageIsWhatTheNextVersionReplaced_C4(t *testing.T) {
-	w := active(t)
-	w.add(kb.AddRequest{ID: "a", Source: inline(w, "x")})
-	one := w.bring("a", kb.StateReady)
-	w.add(kb.AddRequest{ID: "a", Source: inline(w, "y")})
-	two := w.start("a")
+	env := active(t)
+	env.add(kb.AddRequest{ID: "a", Source: inline(env, "x")})
+	one := env.bring("a", kb.StateReady)
+	env.add(kb.AddRequest{ID: "a", Source: inline(env, "y")})
+	two := env.start("a")
 	if g := kb.GarbageBetween(one, two); len(g.Attempts)+len(g.Blobs) != 0 {
 		t.Errorf("while searches see the former version: %v", g)
 	}
-	w.do(w.k.Documents.ChunksWritten("a", two.Version, two.Attempt, 1, "m", kb.Content{}))
-	before := w.k.Document("a")
-	w.do(w.k.Documents.IndexWritten("a", two.Version, two.Attempt, 1, 1, "m", kb.Content{}))
-	g := kb.GarbageBetween(before, w.k.Document("a"))
+	env.do(env.k.Documents.ChunksWritten("a", two.Version, two.Attempt, 1, "m", kb.Content{}))
+	before := env.k.Document("a")
+	env.do(env.k.Documents.IndexWritten("a", two.Version, two.Attempt, 1, 1, "m", kb.Content{}))
+	g := kb.GarbageBetween(before, env.k.Document("a"))
 	if len(g.Attempts) != 1 || g.Attempts[0] != one.Attempt || len(g.Blobs) != 1 || g.Blobs[0] != one.Source.Blob {
 		t.Errorf("after the new version is whole: %v", g)
 	}
-	g = kb.GarbageBetween(w.k.Document("a"), nil)
+	g = kb.GarbageBetween(env.k.Document("a"), nil)
 	if len(g.Attempts) != 1 || g.Attempts[0] != two.Attempt || len(g.Blobs) != 1 || g.Blobs[0] != two.Source.Blob {
 		t.Errorf("after deletion: %v", g)
 	}

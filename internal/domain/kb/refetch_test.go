@@ -7,50 +7,50 @@ import (
 )
 
 // pageIn brings a page into a state, with the bytes of the given content.
-func pageIn(w *world, state kb.DocumentState, content string) *kb.Document {
-	w.add(kb.AddRequest{ID: "page", Source: kb.Source{URL: pageURL}})
+func pageIn(env *testEnv, state kb.DocumentState, content string) *kb.Document {
+	env.add(kb.AddRequest{ID: "page", Source: kb.Source{URL: pageURL}})
 	if state == kb.StateQueued {
-		return w.k.Document("page")
+		return env.k.Document("page")
 	}
-	d := w.start("page")
+	d := env.start("page")
 	if state == kb.StateFetching {
 		return d
 	}
-	w.do(w.k.Documents.Fetched("page", d.Version, d.Attempt, inline(w, content), "text/html", "page"))
+	env.do(env.k.Documents.Fetched("page", d.Version, d.Attempt, inline(env, content), "text/html", "page"))
 	if state >= kb.StateEmbedding {
-		w.do(w.k.Documents.ChunksWritten("page", d.Version, d.Attempt, 3, "m", kb.Content{}))
+		env.do(env.k.Documents.ChunksWritten("page", d.Version, d.Attempt, 3, "m", kb.Content{}))
 	}
 	switch state {
 	case kb.StateReady:
-		w.do(w.k.Documents.IndexWritten("page", d.Version, d.Attempt, 3, 3, "m", kb.Content{}))
+		env.do(env.k.Documents.IndexWritten("page", d.Version, d.Attempt, 3, 3, "m", kb.Content{}))
 	case kb.StateFailed:
-		w.do(
-			w.k.Documents.RunFailed(
+		env.do(
+			env.k.Documents.RunFailed(
 				"page",
 				d.Version,
 				d.Attempt,
 				kb.DocumentError{Reason: "MALFORMED"},
 				0,
-				w.now,
+				env.now,
 				0,
 				kb.DefaultRetry(),
 				false,
 			),
 		)
 	}
-	return w.k.Document("page")
+	return env.k.Document("page")
 }
 
 // fetchAgain adds the page again and has the next run fetch it.
-func fetchAgain(w *world, content string, dup kb.OnDuplicate) *kb.Document {
-	w.Helper()
-	w.add(kb.AddRequest{Source: kb.Source{URL: pageURL}, OnDuplicate: dup})
-	d := w.start("page")
+func fetchAgain(env *testEnv, content string, dup kb.OnDuplicate) *kb.Document {
+	env.Helper()
+	env.add(kb.AddRequest{Source: kb.Source{URL: pageURL}, OnDuplicate: dup})
+	d := env.start("page")
 	if d.State != kb.StateFetching {
-		w.Fatalf("the next version starts at %s", d.State)
+		env.Fatalf("the next version starts at %s", d.State)
 	}
-	w.do(w.k.Documents.Fetched("page", d.Version, d.Attempt, inline(w, content), "text/html", "page"))
-	return w.k.Document("page")
+	env.do(env.k.Documents.Fetched("page", d.Version, d.Attempt, inline(env, content), "text/html", "page"))
+	return env.k.Document("page")
 }
 
 func TestAPageThatIsAddedAgainIsFetchedAgain_K1(t *testing.T) {
@@ -70,9 +70,9 @@ func TestAPageThatIsAddedAgainIsFetchedAgain_K1(t *testing.T) {
 		{"a changed page, which was being embedded", kb.StateEmbedding, "y", 0, kb.StateQueued},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			w := active(t)
-			before := pageIn(w, c.state, "x")
-			d := fetchAgain(w, c.content, c.dup)
+			env := active(t)
+			before := pageIn(env, c.state, "x")
+			d := fetchAgain(env, c.content, c.dup)
 			if d.State != c.want || d.Version != 2 || d.Source.SHA256 != "sha-"+c.content ||
 				d.Unchanged != (c.want == kb.StateReady) {
 				t.Errorf("it became %s", image(t, d))
@@ -93,33 +93,33 @@ func TestAPageThatIsAddedAgainIsFetchedAgain_K1(t *testing.T) {
 }
 
 func TestASiteThatWasAwayCostsNoProcessing_K1(t *testing.T) {
-	w := active(t)
-	ready := pageIn(w, kb.StateReady, "x")
-	w.add(kb.AddRequest{Source: kb.Source{URL: pageURL}})
-	d := w.start("page")
-	w.do(
-		w.k.Documents.RunFailed(
+	env := active(t)
+	ready := pageIn(env, kb.StateReady, "x")
+	env.add(kb.AddRequest{Source: kb.Source{URL: pageURL}})
+	d := env.start("page")
+	env.do(
+		env.k.Documents.RunFailed(
 			"page",
 			d.Version,
 			d.Attempt,
 			kb.DocumentError{Reason: "HTTP_STATUS"},
 			0,
-			w.now,
+			env.now,
 			0,
 			kb.DefaultRetry(),
 			false,
 		),
 	)
-	d = w.k.Document("page")
+	d = env.k.Document("page")
 	if d.State != kb.StateFailed || d.Live != ready.Live || d.Source.Blob != ready.Source.Blob {
 		t.Fatalf("while it is away: %s", image(t, d))
 	}
-	d = fetchAgain(w, "x", 0)
+	d = fetchAgain(env, "x", 0)
 	if d.State != kb.StateReady || !d.Unchanged || d.Live.Version != 3 || d.Live.Attempt != ready.Live.Attempt {
 		t.Errorf("when it is back: %s", image(t, d))
 	}
-	w.do(w.k.Reprocess("page", nil))
-	if d = w.start("page"); d.State != kb.StateParsing || d.Unchanged {
+	env.do(env.k.Reprocess("page", nil))
+	if d = env.start("page"); d.State != kb.StateParsing || d.Unchanged {
 		t.Errorf("reprocessed: %s", image(t, d))
 	}
 }

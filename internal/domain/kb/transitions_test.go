@@ -45,7 +45,7 @@ var origins = []string{"", "", "file:///a", "file:///b", urls[0]}
 
 // machine draws commands and keeps what it needs to judge their effect.
 type machine struct {
-	*world
+	*testEnv
 	deleted  map[string]bool // documents whose deletion was asked for
 	crashes  map[string]int  // runs of the newest version that ended with nobody to tell
 	observed map[string]int  // what happened, by event type and reason
@@ -101,7 +101,7 @@ func TestRandomCommandsKeepEveryInvariant_INV12_C1_C2_C4(t *testing.T) {
 }
 
 func walk(t *rapid.T, observed map[string]int) {
-	m := &machine{world: newWorld(t), deleted: map[string]bool{}, crashes: map[string]int{}, observed: observed}
+	m := &machine{testEnv: newTestEnv(t), deleted: map[string]bool{}, crashes: map[string]int{}, observed: observed}
 	m.seen, m.moved = m.judge, m.judgeMoved
 	if rapid.IntRange(0, 9).Draw(t, "exists") > 0 {
 		m.create(t)

@@ -58,8 +58,8 @@ func TestUpdateDocumentChangesWhatItsMaskNamesAndNothingElse_K1(t *testing.T) {
 		{[]string{"metadata", "typed_metadata"}, kb.Description{Metadata: map[string]string{"rank": "7"}},
 			kb.Description{Name: "n", Origin: "o", Metadata: map[string]string{"rank": "7"}, ExpireAt: end}},
 	} {
-		w := active(t)
-		w.add(kb.AddRequest{
+		env := active(t)
+		env.add(kb.AddRequest{
 			ID:       "a",
 			Name:     "n",
 			Origin:   "o",
@@ -69,15 +69,15 @@ func TestUpdateDocumentChangesWhatItsMaskNamesAndNothingElse_K1(t *testing.T) {
 			Source:   bytesOf("1"),
 			Now:      epoch,
 		})
-		ready := w.bring("a", kb.StateReady)
-		w.do(w.k.UpdateDocument(kb.UpdateRequest{
+		ready := env.bring("a", kb.StateReady)
+		env.do(env.k.UpdateDocument(kb.UpdateRequest{
 			ID:          "a",
 			Revision:    ready.UpdatedSeq,
 			Paths:       c.paths,
 			Description: c.to,
 			Now:         epoch,
 		}))
-		d := w.k.Document("a")
+		d := env.k.Document("a")
 		got := kb.Description{
 			Name:     d.Name,
 			Origin:   d.Origin,
@@ -88,10 +88,10 @@ func TestUpdateDocumentChangesWhatItsMaskNamesAndNothingElse_K1(t *testing.T) {
 		if image(t, got) != image(t, c.want) {
 			t.Errorf("%v: got %s, wanted %s", c.paths, image(t, got), image(t, c.want))
 		}
-		if d.State != kb.StateReady || d.Live != ready.Live || d.Version != 1 || d.UpdatedSeq != w.k.Revision() {
+		if d.State != kb.StateReady || d.Live != ready.Live || d.Version != 1 || d.UpdatedSeq != env.k.Revision() {
 			t.Errorf("%v: it is %s", c.paths, image(t, d))
 		}
-		if events, err := w.k.UpdateDocument(
+		if events, err := env.k.UpdateDocument(
 			kb.UpdateRequest{ID: "a", Paths: c.paths, Description: c.to, Now: epoch},
 		); err != nil ||
 			len(events) > 0 {
@@ -101,9 +101,9 @@ func TestUpdateDocumentChangesWhatItsMaskNamesAndNothingElse_K1(t *testing.T) {
 }
 
 func TestUpdateDocumentRefusesWhatCannotBe_K1(t *testing.T) {
-	w := active(t)
-	w.add(kb.AddRequest{ID: "a", Origin: "o", Source: bytesOf("1")})
-	w.add(kb.AddRequest{ID: "b", Source: kb.Source{URL: pageURL}})
+	env := active(t)
+	env.add(kb.AddRequest{ID: "a", Origin: "o", Source: bytesOf("1")})
+	env.add(kb.AddRequest{ID: "b", Source: kb.Source{URL: pageURL}})
 	many := make(map[string]string)
 	for i := range kb.MaxMetadata + 1 {
 		many[fmt.Sprint(i)] = ""
@@ -122,34 +122,34 @@ func TestUpdateDocumentRefusesWhatCannotBe_K1(t *testing.T) {
 		{kb.UpdateRequest{ID: "b", Paths: []string{"origin"}, Description: kb.Description{Origin: "o"}}, apierror.CodeAlreadyExists, apierror.ReasonDocumentDuplicate},
 		{kb.UpdateRequest{ID: "a", Paths: []string{"origin"}, Description: kb.Description{Origin: pageURL}}, apierror.CodeAlreadyExists, apierror.ReasonDocumentDuplicate},
 	} {
-		events, err := w.k.UpdateDocument(c.r)
+		events, err := env.k.UpdateDocument(c.r)
 		refused(t, err, c.code, c.reason)
 		if len(events) > 0 {
 			t.Errorf("events beside the error %v", err)
 		}
 	}
 	// A page without an origin of its own comes from its URL.
-	w.do(w.k.UpdateDocument(kb.UpdateRequest{
+	env.do(env.k.UpdateDocument(kb.UpdateRequest{
 		ID:          "b",
 		Paths:       []string{"origin"},
 		Description: kb.Description{Origin: "p"},
 	}))
-	w.do(w.k.UpdateDocument(kb.UpdateRequest{ID: "b", Paths: []string{"origin"}}))
-	if d := w.k.Document("b"); d.Origin != pageURL {
+	env.do(env.k.UpdateDocument(kb.UpdateRequest{ID: "b", Paths: []string{"origin"}}))
+	if d := env.k.Document("b"); d.Origin != pageURL {
 		t.Errorf("the page comes from %q", d.Origin)
 	}
 }
 
 func TestDeletingManyDocumentsNamesThoseThatAreNotThere_K1(t *testing.T) {
-	w := active(t)
+	env := active(t)
 	for _, id := range []string{"a", "b", "c"} {
-		w.add(kb.AddRequest{ID: id})
+		env.add(kb.AddRequest{ID: id})
 	}
-	w.do(w.k.DeleteDocument("c"))
-	events, missing, err := w.k.DeleteDocuments([]string{"a", "c", "nobody", "a", "b"})
-	w.do(events, err)
-	if fmt.Sprint(missing) != "[c nobody]" || w.k.Documents.Count(kb.StateDeleting) != 3 || len(events) != 2 {
-		t.Errorf("missing %v, %d deleted with %d events", missing, w.k.Documents.Count(kb.StateDeleting), len(events))
+	env.do(env.k.DeleteDocument("c"))
+	events, missing, err := env.k.DeleteDocuments([]string{"a", "c", "nobody", "a", "b"})
+	env.do(events, err)
+	if fmt.Sprint(missing) != "[c nobody]" || env.k.Documents.Count(kb.StateDeleting) != 3 || len(events) != 2 {
+		t.Errorf("missing %v, %d deleted with %d events", missing, env.k.Documents.Count(kb.StateDeleting), len(events))
 	}
 }
 
@@ -187,10 +187,10 @@ func TestTheStartOfTheRetentionStaysUnlessItIsNamed_I3(t *testing.T) {
 		}},
 		{"both, one by one", kb.Retention{}, []string{"retention.from", "retention.max_age"}, last, last},
 	} {
-		w := newWorld(t)
-		w.do(w.k.Create("uid", kb.Patch{Retention: c.was}))
-		w.do(w.k.Update("", kb.Patch{Retention: c.to}, c.paths))
-		if got := w.k.Documents.Retention(); got != c.want {
+		env := newTestEnv(t)
+		env.do(env.k.Create("uid", kb.Patch{Retention: c.was}))
+		env.do(env.k.Update("", kb.Patch{Retention: c.to}, c.paths))
+		if got := env.k.Documents.Retention(); got != c.want {
 			t.Errorf("%s: %+v, wanted %+v", c.name, got, c.want)
 		}
 	}

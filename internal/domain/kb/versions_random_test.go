@@ -11,8 +11,8 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// chronicle notes what searches saw at each revision, and what became garbage.
-type chronicle struct {
+// revisionLog notes what searches saw at each revision, and what became garbage.
+type revisionLog struct {
 	*machine
 	saw       map[int64][]*kb.Document
 	collected map[string]bool
@@ -20,7 +20,7 @@ type chronicle struct {
 
 func bulkOf(g kb.Garbage) []string { return slices.Concat(g.Attempts, g.Blobs) }
 
-func (c *chronicle) note(e kb.Event, _ string, _ *kb.Document) {
+func (c *revisionLog) note(e kb.Event, _ string, _ *kb.Document) {
 	for _, before := range c.saw[c.k.Revision()-1] {
 		for _, id := range bulkOf(kb.GarbageBetween(before, c.k.Document(before.ID))) {
 			c.collected[id] = true
@@ -32,7 +32,7 @@ func (c *chronicle) note(e kb.Event, _ string, _ *kb.Document) {
 	}
 }
 
-func (c *chronicle) check(*rapid.T) {
+func (c *revisionLog) check(*rapid.T) {
 	shown := func(d *kb.Document) string { return fmt.Sprint(d.Name, d.Metadata, d.Live.Blob) }
 	for revision := c.k.Versions.OldestRevision(); revision <= c.k.Revision(); revision++ {
 		for _, then := range c.saw[revision] {
@@ -58,12 +58,12 @@ func (c *chronicle) check(*rapid.T) {
 func TestThePastStaysTrueAndWithinTheLimitUnderRandomCommands_N3_INV12(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := &machine{
-			world:    active(t).keepVersions(),
+			testEnv:  active(t).keepVersions(),
 			deleted:  map[string]bool{},
 			crashes:  map[string]int{},
 			observed: map[string]int{},
 		}
-		c := &chronicle{m, map[int64][]*kb.Document{}, map[string]bool{}}
+		c := &revisionLog{m, map[int64][]*kb.Document{}, map[string]bool{}}
 		m.seen = c.note
 		finish := func(t *rapid.T) { m.finish(m.pick(t).ID) }
 		t.Repeat(map[string]func(*rapid.T){

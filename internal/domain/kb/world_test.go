@@ -32,8 +32,8 @@ type stored struct {
 	reset bool // the name was erased after this entry
 }
 
-// world is a knowledge base with its journal: events go through the stored form.
-type world struct {
+// testEnv is a knowledge base with its journal: events go through the stored form.
+type testEnv struct {
 	failer
 	k       *kb.KB
 	journal []stored
@@ -45,81 +45,81 @@ type world struct {
 	moved func(before []*kb.Document)
 }
 
-func newWorld(f failer) *world { return &world{failer: f, k: kb.New("docs"), now: epoch} }
+func newTestEnv(f failer) *testEnv { return &testEnv{failer: f, k: kb.New("docs"), now: epoch} }
 
 // active is a world whose knowledge base exists.
-func active(f failer) *world {
-	w := newWorld(f)
-	w.do(w.k.Create("uid-1", kb.Patch{DisplayName: "Docs", Description: "", Config: settings.Config{}}))
-	return w
+func active(f failer) *testEnv {
+	env := newTestEnv(f)
+	env.do(env.k.Create("uid-1", kb.Patch{DisplayName: "Docs", Description: "", Config: settings.Config{}}))
+	return env
 }
 
 // fresh makes an id nobody used before.
-func (w *world) fresh(kind string) string {
-	w.ids++
-	return fmt.Sprintf("%s%d", kind, w.ids)
+func (env *testEnv) fresh(kind string) string {
+	env.ids++
+	return fmt.Sprintf("%s%d", kind, env.ids)
 }
 
 // do applies what a command decided, which the command must have allowed.
-func (w *world) do(events []kb.Event, err error) {
-	w.Helper()
+func (env *testEnv) do(events []kb.Event, err error) {
+	env.Helper()
 	if err != nil {
-		w.Fatalf("refused: %v", err)
+		env.Fatalf("refused: %v", err)
 	}
-	w.apply(events...)
+	env.apply(events...)
 }
 
 // apply journals and folds events; a decided event must be applicable.
-func (w *world) apply(events ...kb.Event) {
-	w.Helper()
+func (env *testEnv) apply(events ...kb.Event) {
+	env.Helper()
 	for _, e := range events {
-		w.now = w.now.Add(time.Second)
+		env.now = env.now.Add(time.Second)
 		typ, data, err := event.Encode(e)
 		if err != nil {
-			w.Fatalf("encode: %v", err)
+			env.Fatalf("encode: %v", err)
 		}
 		id := kb.Subject(e)
-		before := w.k.Document(id)
-		frozen := image(w, before)
+		before := env.k.Document(id)
+		frozen := image(env, before)
 		var all []*kb.Document
 		if kb.AffectsManyDocuments(e) {
-			all = slices.Collect(w.k.Documents.All)
+			all = slices.Collect(env.k.Documents.All)
 		}
-		entry := stored{seq: w.k.Revision() + 1, at: w.now, typ: typ, data: data}
-		if err := w.k.Apply(entry.seq, entry.at, e); err != nil {
-			w.Fatalf("a decided event cannot be applied: %v", err)
+		entry := stored{seq: env.k.Revision() + 1, at: env.now, typ: typ, data: data}
+		if err := env.k.Apply(entry.seq, entry.at, e); err != nil {
+			env.Fatalf("a decided event cannot be applied: %v", err)
 		}
-		w.journal = append(w.journal, entry)
-		if image(w, before) != frozen {
-			w.Fatalf("%s changed a document that was handed out", typ)
+		env.journal = append(env.journal, entry)
+		if image(env, before) != frozen {
+			env.Fatalf("%s changed a document that was handed out", typ)
 		}
-		if w.seen != nil {
-			w.seen(e, id, before)
+		if env.seen != nil {
+			env.seen(e, id, before)
 		}
-		if w.moved != nil {
-			w.moved(all)
+		if env.moved != nil {
+			env.moved(all)
 		}
 	}
 }
 
 // erase ends a knowledge base that is being deleted, and frees its name.
-func (w *world) erase() {
-	w.apply(&kb.Deleted{})
-	w.k.ResetTo(w.k.Revision())
-	w.journal[len(w.journal)-1].reset = true
+func (env *testEnv) erase() {
+	env.apply(&kb.Deleted{})
+	env.k.ResetTo(env.k.Revision())
+	env.journal[len(env.journal)-1].reset = true
 }
 
 // fold replays the journal from its stored form.
-func (w *world) fold() *kb.KB {
-	w.Helper()
-	k := kb.New(w.k.ID())
-	for _, s := range w.journal {
+func (env *testEnv) fold() *kb.KB {
+	env.Helper()
+	k := kb.New(env.k.ID())
+	for _, s := range env.journal {
 		e, err := event.Decode(s.typ, s.data)
 		if err != nil {
-			w.Fatalf("decode: %v", err)
+			env.Fatalf("decode: %v", err)
 		}
 		if err := k.Apply(s.seq, s.at, e); err != nil {
-			w.Fatalf("replay: %v", err)
+			env.Fatalf("replay: %v", err)
 		}
 		if s.reset {
 			k.ResetTo(k.Revision())
@@ -129,15 +129,15 @@ func (w *world) fold() *kb.KB {
 }
 
 // restored goes through a snapshot.
-func (w *world) restored() *kb.KB {
-	w.Helper()
-	data, err := w.k.FreezePacked()()
+func (env *testEnv) restored() *kb.KB {
+	env.Helper()
+	data, err := env.k.FreezePacked()()
 	if err != nil {
-		w.Fatalf("freeze: %v", err)
+		env.Fatalf("freeze: %v", err)
 	}
-	k, err := kb.Restore(w.k.ID(), data)
+	k, err := kb.Restore(env.k.ID(), data)
 	if err != nil {
-		w.Fatalf("restore: %v", err)
+		env.Fatalf("restore: %v", err)
 	}
 	return k
 }
@@ -210,72 +210,72 @@ func image(f failer, v any) string {
 }
 
 // inline is a source of the given content.
-func inline(w *world, content string) kb.Source {
-	return kb.Source{Blob: w.fresh("blob"), Size: int64(len(content)), SHA256: "sha-" + content}
+func inline(env *testEnv, content string) kb.Source {
+	return kb.Source{Blob: env.fresh("blob"), Size: int64(len(content)), SHA256: "sha-" + content}
 }
 
 // add puts a document in, and must succeed.
-func (w *world) add(r kb.AddRequest) *kb.Document {
-	w.Helper()
+func (env *testEnv) add(r kb.AddRequest) *kb.Document {
+	env.Helper()
 	if r.Limits == (settings.Limits{}) {
 		r.Limits = unlimited
 	}
-	r.NewID = w.fresh("doc")
-	a, err := w.k.Add(r)
+	r.NewID = env.fresh("doc")
+	a, err := env.k.Add(r)
 	if err != nil || a.Exists {
-		w.Fatalf("add: there %v, error %v", a.Exists, err)
+		env.Fatalf("add: there %v, error %v", a.Exists, err)
 	}
-	w.apply(a.Events...)
-	return w.k.Document(a.ID)
+	env.apply(a.Events...)
+	return env.k.Document(a.ID)
 }
 
 // start begins a run with a new attempt.
-func (w *world) start(id string) *kb.Document {
-	w.Helper()
-	w.do(w.k.Documents.Start(id, w.fresh("attempt")))
-	return w.k.Document(id)
+func (env *testEnv) start(id string) *kb.Document {
+	env.Helper()
+	env.do(env.k.Documents.Start(id, env.fresh("attempt")))
+	return env.k.Document(id)
 }
 
 // bring moves a fresh inline document into a state, along the usual way.
-func (w *world) bring(id string, to kb.DocumentState) *kb.Document {
-	w.Helper()
-	d := w.k.Document(id)
+func (env *testEnv) bring(id string, to kb.DocumentState) *kb.Document {
+	env.Helper()
+	d := env.k.Document(id)
 	if to == kb.StateQueued {
 		return d
 	}
 	switch to {
 	case kb.StateCancelled:
-		w.do(w.k.Cancel(id))
+		env.do(env.k.Cancel(id))
 	case kb.StateDeleting:
-		w.do(w.k.DeleteDocument(id))
+		env.do(env.k.DeleteDocument(id))
 	default:
-		d = w.start(id)
+		d = env.start(id)
 	}
 	switch to {
 	case kb.StateEmbedding:
-		w.do(w.k.Documents.ChunksWritten(id, d.Version, d.Attempt, 3, "m", kb.Content{}))
+		env.do(env.k.Documents.ChunksWritten(id, d.Version, d.Attempt, 3, "m", kb.Content{}))
 	case kb.StateReady:
-		w.do(w.k.Documents.ChunksWritten(id, d.Version, d.Attempt, 3, "m", kb.Content{}))
-		w.do(w.k.Documents.IndexWritten(id, d.Version, d.Attempt, 3, 3, "m", kb.Content{}))
+		env.do(env.k.Documents.ChunksWritten(id, d.Version, d.Attempt, 3, "m", kb.Content{}))
+		env.do(env.k.Documents.IndexWritten(id, d.Version, d.Attempt, 3, 3, "m", kb.Content{}))
 	case kb.StateReadyEmpty:
-		w.do(w.k.Documents.IndexWritten(id, d.Version, d.Attempt, 0, 0, "m", kb.Content{}))
+		env.do(env.k.Documents.IndexWritten(id, d.Version, d.Attempt, 0, 0, "m", kb.Content{}))
 	case kb.StateFailed:
-		w.do(
-			w.k.Documents.RunFailed(
+		env.do(
+			env.k.Documents.RunFailed(
 				id,
 				d.Version,
 				d.Attempt,
 				kb.DocumentError{Reason: "MALFORMED"},
 				0,
-				w.now,
+				env.now,
 				0,
 				kb.DefaultRetry(),
 				false,
 			),
 		)
 	}
-	if d = w.k.Document(id); d.State != to {
-		w.Fatalf("document %q is %s, wanted %s", id, d.State, to)
+	if d = env.k.Document(id); d.State != to {
+		env.Fatalf("document %q is %s, wanted %s", id, d.State, to)
 	}
 	return d
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // must applies what a rule decided.
-func (w *tenantWorld) must(events []kb.Event, err error) {
+func (w *tenantEnv) must(events []kb.Event, err error) {
 	w.Helper()
 	if err != nil {
 		w.Fatal(err)

@@ -24,8 +24,8 @@ type word struct {
 	need int64
 }
 
-// division plays the owner of a limit, its store, the network and the holders.
-type division struct {
+// allotmentSim plays the owner of a limit, its store, the network and the holders.
+type allotmentSim struct {
 	t       *rapid.T
 	limit   int64
 	g       *tenant.Allotments
@@ -34,7 +34,7 @@ type division struct {
 	network []word
 }
 
-func (d *division) word(id string, need int64) word {
+func (d *allotmentSim) word(id string, need int64) word {
 	h := d.holders[id]
 	h.seq++
 	h.waits = h.epoch<<24 | h.seq
@@ -47,7 +47,7 @@ func (d *division) word(id string, need int64) word {
 
 // deliver has the owner take a word and make it durable, and the holder hear the answer
 // unless it is lost.
-func (d *division) deliver(w word, heard bool) {
+func (d *allotmentSim) deliver(w word, heard bool) {
 	had, _ := d.g.Of(w.Holder)
 	if d.g.ApplyReport(w.AllotmentRequest) {
 		d.g.Grow(w.Holder, w.need, w.need+4, d.limit, 3)
@@ -60,14 +60,14 @@ func (d *division) deliver(w word, heard bool) {
 }
 
 // crash loses the owner's memory.
-func (d *division) crash() {
+func (d *allotmentSim) crash() {
 	d.g = tenant.NewAllotments()
 	for id, a := range d.durable {
 		d.g.Load(id, a.Version, a.Value)
 	}
 }
 
-func (d *division) check() {
+func (d *allotmentSim) check() {
 	sum, used := int64(0), int64(0)
 	for id, h := range d.holders {
 		a, _ := d.g.Of(id)
@@ -91,7 +91,7 @@ func TestAllotmentsNeverExceedTheLimit_B4(t *testing.T) {
 }
 
 func allotmentSchedule(t *rapid.T) {
-	d := &division{
+	d := &allotmentSim{
 		t:       t,
 		limit:   20,
 		g:       tenant.NewAllotments(),

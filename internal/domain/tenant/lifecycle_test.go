@@ -148,7 +148,7 @@ func TestAnErasedTenantIsNobodyKnows_I3_INV12(t *testing.T) {
 // purge starts only when its time has come.
 func TestALifeOfATenantIsTheFoldOfItsEvents_INV12(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
-		w := &tenantWorld{T: t, t: tenant.New("acme", settings.TierStarter)}
+		w := &tenantEnv{T: t, t: tenant.New("acme", settings.TierStarter)}
 		now := epoch
 		suspended, deleted := false, time.Time{}
 		names := rapid.SampledFrom([]string{"a", "b", "legal"})

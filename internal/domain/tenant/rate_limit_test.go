@@ -116,7 +116,7 @@ type message struct {
 	lessor int
 }
 
-type rateWorld struct {
+type rateSim struct {
 	meter tenant.Meter
 	now   time.Time
 	skew  time.Duration // of the owner's clock
@@ -129,7 +129,7 @@ type rateWorld struct {
 	banks map[int64]int64 // of the windows, as seen
 }
 
-func (w *rateWorld) send(t *rapid.T, n *rateNode) message {
+func (w *rateSim) send(t *rapid.T, n *rateNode) message {
 	n.seq++
 	if rapid.Bool().Draw(t, "give back") {
 		n.held = n.used
@@ -147,19 +147,19 @@ func (w *rateWorld) send(t *rapid.T, n *rateNode) message {
 	}, n.lessor}
 }
 
-func (w *rateWorld) deliver(m message) (tenant.TokenLease, int) {
+func (w *rateSim) deliver(m message) (tenant.TokenLease, int) {
 	m.q.Known = m.lessor == w.boot
 	return w.owner.lease(m.q, w.now.Add(w.skew), w.base), w.boot
 }
 
-func (w *rateWorld) crash(t *rapid.T) {
+func (w *rateSim) crash(t *rapid.T) {
 	rec := w.owner.rec
 	w.boot++
 	w.owner = &rateOwner{rate: tenant.NewRate(w.meter, rec), rec: rec}
 	w.skew = time.Duration(rapid.IntRange(-90, 90).Draw(t, "skew")) * time.Second
 }
 
-func (w *rateWorld) actions() map[string]func(*rapid.T) {
+func (w *rateSim) actions() map[string]func(*rapid.T) {
 	pick := func(t *rapid.T) *rateNode { return rapid.SampledFrom(w.nodes).Draw(t, "node") }
 	return map[string]func(*rapid.T){
 		"use": func(t *rapid.T) {
@@ -225,7 +225,7 @@ func (w *rateWorld) actions() map[string]func(*rapid.T) {
 	}
 }
 
-func (w *rateWorld) check(t *rapid.T) {
+func (w *rateSim) check(t *rapid.T) {
 	w.owner.rate.Roll(w.now.Add(w.skew), w.base)
 	u := w.owner.rate.Usage(w.base)
 	if u.Bank > w.base/2 || u.Used < 0 || u.Remaining > w.base+u.Bank || u.BurstLeft > u.Bank {
@@ -245,7 +245,7 @@ func (w *rateWorld) check(t *rapid.T) {
 
 func TestB4_NoHistoryOfCrashesAndLostMessagesGrantsMoreThanTheLimit(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := &rateWorld{
+		w := &rateSim{
 			meter: tenant.MeterVectors,
 			now:   noon,
 			base:  rapid.SampledFrom([]int64{1, 7, 30, 300}).Draw(t, "limit"),

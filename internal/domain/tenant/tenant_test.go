@@ -29,14 +29,14 @@ func topN(n int) settings.Config {
 	return settings.Config{Retrieval: settings.RetrievalConfig{TopN: &n}}
 }
 
-// tenantWorld is a tenant whose events go through their stored form.
-type tenantWorld struct {
+// tenantEnv is a tenant whose events go through their stored form.
+type tenantEnv struct {
 	*testing.T
 	t       *tenant.Tenant
 	journal []stored
 }
 
-func (w *tenantWorld) apply(events ...kb.Event) {
+func (w *tenantEnv) apply(events ...kb.Event) {
 	w.Helper()
 	for _, e := range events {
 		typ, data, err := event.Encode(e)
@@ -52,7 +52,7 @@ func (w *tenantWorld) apply(events ...kb.Event) {
 }
 
 // same: the state is the fold of its events, and what its snapshot restores (INV12).
-func (w *tenantWorld) same() {
+func (w *tenantEnv) same() {
 	w.Helper()
 	folded := tenant.New(w.t.ID(), w.t.Tier())
 	for _, s := range w.journal {
@@ -80,8 +80,8 @@ func (w *tenantWorld) same() {
 	}
 }
 
-func newTenant(t *testing.T) *tenantWorld {
-	return &tenantWorld{T: t, t: tenant.New("acme", settings.TierStarter)}
+func newTenant(t *testing.T) *tenantEnv {
+	return &tenantEnv{T: t, t: tenant.New("acme", settings.TierStarter)}
 }
 
 func TestATenantsConfigurationIsVersionedAndGuardedByItsEtag_C7_INV12(t *testing.T) {

@@ -25,16 +25,16 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// served is a site on loopback: files by path, in which HOST stands for its own address.
-type served struct {
+// testSite is a site on loopback: files by path, in which HOST stands for its own address.
+type testSite struct {
 	base  string
 	port  uint16
 	files map[string]string
 }
 
-func serve(t *testing.T, files map[string]string) *served {
+func serve(t *testing.T, files map[string]string) *testSite {
 	t.Helper()
-	s := &served{files: files}
+	s := &testSite{files: files}
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		text, ok := s.files[r.URL.RequestURI()]
 		if !ok {
@@ -65,7 +65,7 @@ func serve(t *testing.T, files map[string]string) *served {
 }
 
 // crawler reaches the served site, and knows no names.
-func (s *served) crawler() *Crawler {
+func (s *testSite) crawler() *Crawler {
 	return New(fetch.New(fetch.Config{
 		AllowedNetworks: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")},
 		Ports:           []uint16{s.port},
@@ -88,7 +88,7 @@ func index(sitemaps ...string) string {
 }
 
 // paths are the pages of a listing without the address of their host.
-func paths(s *served, pages []Page) string {
+func paths(s *testSite, pages []Page) string {
 	var out []string
 	for _, p := range pages {
 		out = append(out, strings.TrimPrefix(p.URL, s.base))
@@ -395,10 +395,10 @@ func TestRobotsRules_K2(t *testing.T) {
 	}
 }
 
-// slow is a host that takes a second for each page.
-type slow struct{ now, most, all atomic.Int32 }
+// slowHost is a host that takes a second for each page.
+type slowHost struct{ now, most, all atomic.Int32 }
 
-func (s *slow) FetchChanged(ctx context.Context, url string, _ fetch.Validators, w io.Writer) (fetch.Meta, error) {
+func (s *slowHost) FetchChanged(ctx context.Context, url string, _ fetch.Validators, w io.Writer) (fetch.Meta, error) {
 	s.all.Add(1)
 	now := s.now.Add(1)
 	defer s.now.Add(-1)
@@ -412,7 +412,7 @@ func (s *slow) FetchChanged(ctx context.Context, url string, _ fetch.Validators,
 func TestAHostIsAskedPolitely_K2(t *testing.T) {
 	for _, delay := range []time.Duration{0, 5 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
-			s, start := &slow{}, time.Now()
+			s, start := &slowHost{}, time.Now()
 			c := New(s)
 			l := &Listing{scope: scope{host: "example.com", folder: "/"}, robots: &robots{delay: delay}}
 			done := make(chan error)

@@ -13,15 +13,15 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// shelf has room for one value, and counts writes. Unlike a store it can live in fake time.
-type shelf struct {
+// fakeTTLStore has room for one value, and counts writes. Unlike a store it can live in fake time.
+type fakeTTLStore struct {
 	storeapi.TTLStore
 	value   []byte
 	writes  int
 	refused int // writes still to fail
 }
 
-func (s *shelf) PutEntry(_ context.Context, _, _ string, value []byte, _ time.Duration) error {
+func (s *fakeTTLStore) PutEntry(_ context.Context, _, _ string, value []byte, _ time.Duration) error {
 	if s.refused > 0 {
 		s.refused--
 		return storeapi.ErrUnavailable
@@ -31,19 +31,19 @@ func (s *shelf) PutEntry(_ context.Context, _, _ string, value []byte, _ time.Du
 	return nil
 }
 
-func (s *shelf) GetEntry(context.Context, string, string) ([]byte, error) {
+func (s *fakeTTLStore) GetEntry(context.Context, string, string) ([]byte, error) {
 	if s.value == nil {
 		return nil, storeapi.ErrNotFound
 	}
 	return s.value, nil
 }
 
-func (s *shelf) DeleteEntry(context.Context, string, string) error {
+func (s *fakeTTLStore) DeleteEntry(context.Context, string, string) error {
 	s.value = nil
 	return nil
 }
 
-func recorder(t testing.TB, s *shelf) (r *searchlog.Recorder) {
+func recorder(t testing.TB, s *fakeTTLStore) (r *searchlog.Recorder) {
 	r = searchlog.New(searchlog.Config{
 		TTLStore: s,
 		Now:      time.Now,
@@ -55,7 +55,7 @@ func recorder(t testing.TB, s *shelf) (r *searchlog.Recorder) {
 }
 
 // storedAfter waits, and reads the log as the next owner would.
-func storedAfter(t *testing.T, wait time.Duration, s *shelf) *searchlog.Log {
+func storedAfter(t *testing.T, wait time.Duration, s *fakeTTLStore) *searchlog.Log {
 	t.Helper()
 	time.Sleep(wait)
 	synctest.Wait()
@@ -68,7 +68,7 @@ func storedAfter(t *testing.T, wait time.Duration, s *shelf) *searchlog.Log {
 
 func TestSearchesAreOneWriteAlsoAfterAnOutage_C8(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, start := &shelf{refused: 1}, time.Now()
+		s, start := &fakeTTLStore{refused: 1}, time.Now()
 		r := recorder(t, s)
 		var users sync.WaitGroup
 		for i := range 100 {
@@ -88,7 +88,7 @@ func TestSearchesAreOneWriteAlsoAfterAnOutage_C8(t *testing.T) {
 
 func TestAFloodLeavesTheFrequentAndTheNew_C8(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &shelf{}
+		s := &fakeTTLStore{}
 		r := recorder(t, s)
 		r.Searched("Lunch?", 0, false)
 		r.RecordNoResult(" lunch")
@@ -106,7 +106,7 @@ func TestAFloodLeavesTheFrequentAndTheNew_C8(t *testing.T) {
 }
 
 func TestALateSearchDoesNotBringAnErasedLogBack_C8(t *testing.T) {
-	s := &shelf{}
+	s := &fakeTTLStore{}
 	r := recorder(t, s)
 	r.RecordNoResult("lunch")
 	r.Save(t.Context())
@@ -120,7 +120,7 @@ func TestALateSearchDoesNotBringAnErasedLogBack_C8(t *testing.T) {
 
 // The limit is the reading of the clock, which a count by the hour cannot do without.
 func BenchmarkSearched(b *testing.B) {
-	r := recorder(b, &shelf{})
+	r := recorder(b, &fakeTTLStore{})
 	for name, f := range map[string]func(){
 		"limit":      func() { _ = time.Now() },
 		"answered":   func() { r.Searched("When is the office open?", time.Millisecond, true) },
