@@ -46,7 +46,7 @@ func TestSourcesBehindCredentialsAreSynced_K6(t *testing.T) {
 	config := filepath.Join(t.TempDir(), "granary.yaml")
 	check(t, os.WriteFile(config, fmt.Appendf(nil, "fetch:\n  allow_networks: [127.0.0.1/32]\n  ports: [%d]\n",
 		source.Listener.Addr().(*net.TCPAddr).Port), 0o600))
-	s := serve(t, today, filepath.Join(data, "dev-key"), "--dev", "--data", data, "--config", config)
+	s := serve(t, currentVersion, filepath.Join(data, "dev-key"), "--dev", "--data", data, "--config", config)
 	want := func(text string, args ...string) {
 		t.Helper()
 		if out := s.run("dev", args...); !strings.Contains(out, text) || strings.Contains(out, secret) {

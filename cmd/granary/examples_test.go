@@ -43,7 +43,7 @@ func TestExamplesInTheDocumentationAreCommandsOfTheBinary(t *testing.T) {
 					continue // a variable in a code sample
 				}
 				found++
-				if err := understood(words(line[at[1]:])); err != nil {
+				if err := parseCommandLine(words(line[at[1]:])); err != nil {
 					t.Errorf("%s: %s: %v", page, line, err)
 				}
 			}
@@ -54,9 +54,9 @@ func TestExamplesInTheDocumentationAreCommandsOfTheBinary(t *testing.T) {
 	}
 }
 
-// understood parses a command line without running it. If the line is abbreviated with an ellipsis, the number
+// parseCommandLine parses a command line without running it. If the line is abbreviated with an ellipsis, the number
 // of its arguments is not checked.
-func understood(line []string) error {
+func parseCommandLine(line []string) error {
 	cmd, rest, err := command(cmdutil.Env{}).Find(line)
 	if err != nil {
 		return err

@@ -34,9 +34,9 @@ N3q8ryccAAQAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=
 --b--
 `
 
-func TestFilesOfAFolderAreCitedByPageAndTellWhatIsLeftOut_K4(t *testing.T) {
+func TestFilesAreCitedByPageAndWarnOfSkippedContent_K4(t *testing.T) {
 	data, folder := t.TempDir(), t.TempDir()
-	s := serve(t, today, filepath.Join(data, "dev-key"), "--dev", "--data", data)
+	s := serve(t, currentVersion, filepath.Join(data, "dev-key"), "--dev", "--data", data)
 	s.run("dev", "kb", "create", "hall")
 	check(t, os.WriteFile(filepath.Join(folder, "day.fodp"), []byte(slidesInXML), 0o600),
 		os.WriteFile(filepath.Join(folder, "flour.eml"), []byte(mailWithArchive), 0o600))
@@ -51,7 +51,7 @@ func TestFilesOfAFolderAreCitedByPageAndTellWhatIsLeftOut_K4(t *testing.T) {
 	}
 	found := s.answer(question{As: "dev", Args: []string{"search", "hall", "lunch at noon", "--top", "1", "--json"}})
 	want := parseAnswer(`{"hits": [{"page": 2, "text": "Lunch is served at noon."}]}`)
-	if missing := lacking("", want, found); len(missing) > 0 {
+	if missing := missingFields("", want, found); len(missing) > 0 {
 		t.Error(missing)
 	}
 }

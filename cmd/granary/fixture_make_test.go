@@ -24,9 +24,9 @@ var makeWith = flag.String("make", "",
 
 func source(name string) string { return filepath.Join(fixtures, "sources", name) }
 
-// maker populates a store through the command line, as users would.
-type maker struct {
-	inquiry
+// fixtureBuilder populates a store through the command line, as users would.
+type fixtureBuilder struct {
+	recorder
 	start func() *server // starts another server on the same store
 	slow  string         // URL of a source that never responds
 }
@@ -34,7 +34,7 @@ type maker struct {
 // makeFixtures regenerates all fixtures of the first release.
 func makeFixtures(t *testing.T, path string) {
 	old := binary(path)
-	slow, config := neverAnswers(t)
+	slow, config := serveHanging(t)
 	makeFolder(t, old, slow, config)
 	makeDatabase(t, old, slow, config)
 	makeArchives(t, old)
@@ -47,7 +47,7 @@ func makeFolder(t *testing.T, old program, slow, config string) {
 		return serve(t, old, filepath.Join(dir, "dev-key"), "--dev", "--data", dir, "--config", file)
 	})
 	write(t, "folder.tar.zst", pack(t, dir))
-	answers(t, old, "folder", openFolder, list)
+	recordAnswers(t, old, "folder", openFolder, list)
 }
 
 func makeDatabase(t *testing.T, old program, slow, config string) {
@@ -58,7 +58,7 @@ func makeDatabase(t *testing.T, old program, slow, config string) {
 	}
 	list := fill(t, slow, master, nil, func() *server { return serveDatabase(t, old, url, dir, config) })
 	dumpDatabase(t, "", url, dir)
-	answers(t, old, "database", openDatabase, list)
+	recordAnswers(t, old, "database", openDatabase, list)
 }
 
 // dumpDatabase saves a dump of the database, and the keys in dir, as fixtures with the prefix release.
@@ -95,24 +95,24 @@ func makeArchives(t *testing.T, old program) {
 	}
 	s.end(nil)
 	// An import parses and chunks the documents again, which later versions may do differently.
-	answers(t, old, "archives", openArchives, nil, "revision", "chunkCount", "embeddedChunkCount", "chunks")
+	recordAnswers(t, old, "archives", openArchives, nil, "revision", "chunkCount", "embeddedChunkCount", "chunks")
 }
 
-// answers records the first release's responses about the data that it stored.
-func answers(t *testing.T, old program, name string, open opened, list []question, but ...string) {
+// recordAnswers records the first release's responses about the data that it stored.
+func recordAnswers(t *testing.T, old program, name string, open openFunc, list []question, omit ...string) {
 	s := open(t, old)
 	s.settle()
-	i := inquiry{server: s, list: list}
-	i.everything()
+	i := recorder{server: s, list: list}
+	i.askEverything()
 	s.end(nil)
 	again := open(t, old)
 	again.settle()
-	keep(again, name, i.list, but...)
+	saveQuestions(again, name, i.list, omit...)
 	again.end(nil)
 }
 
 // restart stops or kills the server, and starts a new one.
-func (m *maker) restart(cause error) {
+func (m *fixtureBuilder) restart(cause error) {
 	m.end(cause)
 	m.server = m.start()
 }
@@ -120,14 +120,14 @@ func (m *maker) restart(cause error) {
 // fill creates every kind of data that a store can hold, and stops the server while documents are being
 // processed. It returns the questions that can only be recorded during this run.
 func fill(t *testing.T, slow, masterKey string, end error, start func() *server) []question {
-	m := &maker{start: start, slow: slow}
+	m := &fixtureBuilder{start: start, slow: slow}
 	m.server = start()
 	m.tenants()
 	m.documents()
 	m.run(asOperator, "cluster", "keys", "rotate", "--tenant", "acme")
 	m.add("acme", "handbook", "parcels.md", "parcels")
 	m.rotateMaster(masterKey)
-	m.former()
+	m.reuseTenantName()
 	m.run("acme", "doc", "delete", "handbook", "minutes")
 	m.run("acme", "kb", "delete", "projects", "--yes")
 	m.await("two receipts", func() bool {
@@ -146,7 +146,7 @@ func fill(t *testing.T, slow, masterKey string, end error, start func() *server)
 }
 
 // credentials creates an API key, idempotent requests and audit checkpoints, and records questions about them.
-func (m *maker) credentials() {
+func (m *fixtureBuilder) credentials() {
 	key := strings.TrimSpace(m.run("acme", "key", "create", "ci", "--role", "editor", "--kb", "handbook"))
 	m.ask(key, "whoami", "--json")
 	m.ask(key, "doc", "text", "handbook", "parcels")
@@ -163,7 +163,7 @@ func (m *maker) credentials() {
 	}
 }
 
-func (m *maker) tenants() {
+func (m *fixtureBuilder) tenants() {
 	m.run(asOperator, "tenant", "create", "acme", "--display-name", "Acme", "--tier", "professional")
 	m.run("acme", "tenant", "config", "--set", "retrieval.top_n=3", "--set", "chunking.target_words=80")
 	m.run("acme", "workspace", "create", "people", "--display-name", "People desk")
@@ -180,7 +180,7 @@ func (m *maker) tenants() {
 }
 
 // add adds a document and waits until it is processed.
-func (m *maker) add(as, kb, file, id string, more ...string) {
+func (m *fixtureBuilder) add(as, kb, file, id string, more ...string) {
 	m.run(
 		as,
 		append(
@@ -188,7 +188,7 @@ func (m *maker) add(as, kb, file, id string, more ...string) {
 			more...)...)
 }
 
-func (m *maker) documents() {
+func (m *fixtureBuilder) documents() {
 	m.add("acme", "handbook", "leave-1.md", "leave", "--meta", "team=people", "--meta", "year=2026")
 	m.add("acme", "handbook", "leave-2.md", "leave", "--meta", "team=people", "--meta", "year=2027")
 	m.add("acme", "handbook", "travel.html", "travel", "--expires", "2999-12-31T00:00:00Z")
@@ -217,7 +217,7 @@ func (m *maker) documents() {
 }
 
 // rotateMaster changes the master key and keeps the old one, as backups need it.
-func (m *maker) rotateMaster(file string) {
+func (m *fixtureBuilder) rotateMaster(file string) {
 	m.run(asOperator, "master-key", "add", file)
 	list := strings.Split(strings.TrimSpace(m.run(asOperator, "master-key", "list", file)), "\n")
 	added, _, _ := strings.Cut(list[len(list)-1], " ")
@@ -225,8 +225,8 @@ func (m *maker) rotateMaster(file string) {
 	m.run(asOperator, "cluster", "keys", "rotate-master")
 }
 
-// former creates a tenant, erases it, and reuses its name for a new tenant.
-func (m *maker) former() {
+// reuseTenantName creates a tenant, erases it, and reuses its name for a new tenant.
+func (m *fixtureBuilder) reuseTenantName() {
 	for _, kb := range []string{"before", "after"} {
 		m.run("globex", "kb", "create", kb)
 		m.add("globex", kb, "minutes.md", "minutes")
@@ -250,7 +250,7 @@ func (m *maker) former() {
 }
 
 // quarantine gets a document quarantined, by killing the server five times while it is processed.
-func (m *maker) quarantine() {
+func (m *fixtureBuilder) quarantine() {
 	m.run("acme", "doc", "add", "tickets", m.slow+"/a.html", "--id", "slow")
 	m.kill("slow", 5)
 	m.await("the quarantine", func() bool {
@@ -259,7 +259,7 @@ func (m *maker) quarantine() {
 }
 
 // kill kills the server the given number of times, each time during another attempt to process doc.
-func (m *maker) kill(doc string, times int) {
+func (m *fixtureBuilder) kill(doc string, times int) {
 	for run := range times {
 		m.await("another run", func() bool {
 			got, _ := parseAnswer(m.run("acme", "doc", "get", "tickets", doc, "--json")).(map[string]any)["document"].(map[string]any)
@@ -278,9 +278,9 @@ func (s *server) await(what string, there func() bool) {
 	}
 }
 
-// neverAnswers starts a web server that never responds. It returns its URL, and a configuration that allows
+// serveHanging starts a web server that never responds. It returns its URL, and a configuration that allows
 // fetching from it.
-func neverAnswers(t testing.TB) (url, config string) {
+func serveHanging(t testing.TB) (url, config string) {
 	over := make(chan struct{})
 	web := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		select {

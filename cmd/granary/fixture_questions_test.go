@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// inquiry records questions together with a release's responses.
-type inquiry struct {
+// recorder records questions together with a release's responses.
+type recorder struct {
 	*server
 	list []question
 }
 
 // ask runs a question, records it, and returns the response.
-func (i *inquiry) ask(as string, args ...string) any {
+func (i *recorder) ask(as string, args ...string) any {
 	q := question{As: as, Args: args}
 	q.Answer = i.answer(q)
 	i.list = append(i.list, q)
@@ -22,7 +22,7 @@ func (i *inquiry) ask(as string, args ...string) any {
 }
 
 // watch records the first events of a knowledge base, and a watch that resumes after the first of them.
-func (i *inquiry) watch(as, kb string, lines int) {
+func (i *recorder) watch(as, kb string, lines int) {
 	q := question{As: as, Args: []string{"watch", kb, "--json", "--no-progress", "--from-start"}, Lines: lines}
 	q.Answer = i.answer(q)
 	events := q.Answer.([]any)
@@ -46,8 +46,8 @@ func items(answer any, field string) (ids []string, all []map[string]any) {
 	return ids, all
 }
 
-// everything records questions about all data in the store.
-func (i *inquiry) everything() {
+// askEverything records questions about all data in the store.
+func (i *recorder) askEverything() {
 	for _, tenant := range []string{"acme", "globex"} {
 		for _, what := range []string{"tenant get", "tenant config", "workspace list", "role list", "key list"} {
 			i.ask(tenant, append(strings.Fields(what), "--json")...)
@@ -84,7 +84,7 @@ func (i *inquiry) everything() {
 	i.ask(asOperator, "POST", "granary.v1.ErasureAdminService/ListTenantErasures", "", "{}")
 }
 
-func (i *inquiry) knowledgeBase(tenant, kb string) {
+func (i *recorder) knowledgeBase(tenant, kb string) {
 	i.ask(tenant, "kb", "get", kb, "--json")
 	docs, all := items(i.ask(tenant, "doc", "list", kb, "--json"), "documents")
 	for n, doc := range docs {
@@ -95,11 +95,11 @@ func (i *inquiry) knowledgeBase(tenant, kb string) {
 	}
 }
 
-// keep saves the questions as a fixture. Each response is reduced to what a second run on the same store also
+// saveQuestions saves the questions as a fixture. Each response is reduced to what a second run on the same store also
 // returns, without the omitted fields.
-func keep(again *server, name string, list []question, but ...string) {
+func saveQuestions(again *server, name string, list []question, omit ...string) {
 	for n := range list {
-		list[n].Answer = without(common(list[n].Answer, again.answer(list[n])), but)
+		list[n].Answer = without(common(list[n].Answer, again.answer(list[n])), omit)
 	}
 	data, err := json.MarshalIndent(list, "", " ")
 	check(again.t, err)

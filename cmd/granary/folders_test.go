@@ -25,7 +25,7 @@ import (
 // also removes all others, even after an interrupted sync. The documents of other folders are not affected.
 func TestFoldersAndKnowledgeBaseAgree_K1_K2(t *testing.T) {
 	data := t.TempDir()
-	s := serve(t, today, filepath.Join(data, "dev-key"), "--dev", "--data", data, "--tier", "unlimited")
+	s := serve(t, currentVersion, filepath.Join(data, "dev-key"), "--dev", "--data", data, "--tier", "unlimited")
 	for seed := range testsize.Of(4, 1) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			f := &folders{
@@ -93,7 +93,7 @@ func (f *folders) compare() {
 			return // there is nothing to add
 		}
 	case 1:
-		f.cutOff(folder)
+		f.interruptSync(folder)
 		fallthrough
 	default:
 		command = []string{"sync", f.kb, folder, "--force"}
@@ -122,8 +122,8 @@ func (f *folders) compare() {
 	}
 }
 
-// cutOff starts a sync and interrupts it at a random moment.
-func (f *folders) cutOff(folder string) {
+// interruptSync starts a sync and interrupts it at a random moment.
+func (f *folders) interruptSync(folder string) {
 	ctx, cancel := context.WithTimeout(f.t.Context(), time.Duration(f.r.IntN(20))*time.Millisecond)
 	defer cancel()
 	var out strings.Builder
@@ -170,7 +170,7 @@ func (f *folders) documents() map[string]text {
 // A moved folder keeps its documents, and an emptied folder loses none without --force.
 func TestMovedAndEmptiedFolders_K2(t *testing.T) {
 	data, root := t.TempDir(), t.TempDir()
-	s := serve(t, today, filepath.Join(data, "dev-key"), "--dev", "--data", data)
+	s := serve(t, currentVersion, filepath.Join(data, "dev-key"), "--dev", "--data", data)
 	s.run("dev", "kb", "create", "hall")
 	before, after := filepath.Join(root, "before"), filepath.Join(root, "now here")
 	check(t, os.Mkdir(before, 0o755))

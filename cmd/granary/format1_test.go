@@ -26,8 +26,8 @@ var pg = pgtest.New(pgtest.Options{TCP: true})
 
 func TestMain(m *testing.M) { nodetest.Main(m, pg.Close) }
 
-// opened starts the given version of the server on a copy of a release's data.
-type opened func(t testing.TB, p program) *server
+// openFunc starts the given version of the server on a copy of a release's data.
+type openFunc func(t testing.TB, p program) *server
 
 // openFolder starts a server on a copy of the first release's data folder, whose server was killed.
 func openFolder(t testing.TB, p program) *server { return openFolderOf(t, p, "") }
@@ -105,18 +105,18 @@ func TestFirstReleasesDataOpens_I5(t *testing.T) {
 	if *makeWith != "" {
 		makeFixtures(t, *makeWith)
 	}
-	for name, open := range map[string]opened{"folder": openFolder, "database": openDatabase, "archives": openArchives} {
+	for name, open := range map[string]openFunc{"folder": openFolder, "database": openDatabase, "archives": openArchives} {
 		t.Run(name, func(t *testing.T) {
 			if name == "database" {
 				testsize.Long(t) // the later releases' databases are upgraded in both tiers
 			}
-			s := open(t, today)
+			s := open(t, currentVersion)
 			s.settle()
 			s.compare(name)
-			s.findsAsTyped()
-			s.isRebuilt()
+			s.findsWithoutDiacritics()
+			s.awaitReindex()
 			s.compare(name)
-			s.writesGoOn()
+			s.checkWrites()
 		})
 	}
 }
@@ -143,14 +143,14 @@ func (s *server) compare(name string) {
 	for _, q := range list {
 		q.Answer = without(q.Answer, []string{"attempts"}) // the first release counted some attempts twice
 		q.Answer = without(q.Answer, []string{"score"})    // the current model recomputes the vectors
-		for _, what := range lacking("answer", q.Answer, s.answer(q)) {
+		for _, what := range missingFields("answer", q.Answer, s.answer(q)) {
 			s.t.Errorf("%s\n\t%s", q, what)
 		}
 	}
 }
 
-// isRebuilt waits until the automatic reindex has switched searches to the current model (N1).
-func (s *server) isRebuilt() {
+// awaitReindex waits until the automatic reindex has switched searches to the current model (N1).
+func (s *server) awaitReindex() {
 	s.t.Helper()
 	s.await("the generation of today's model", func() bool {
 		k := s.run("acme", "kb", "get", "handbook", "--json")
@@ -162,8 +162,8 @@ func (s *server) isRebuilt() {
 	})
 }
 
-// findsAsTyped searches for a word without its diacritics, which the first release did not find (K3).
-func (s *server) findsAsTyped() {
+// findsWithoutDiacritics searches for a word without its diacritics, which the first release did not find (K3).
+func (s *server) findsWithoutDiacritics() {
 	s.t.Helper()
 	s.await("the index made anew", func() bool {
 		return strings.Contains(
@@ -173,7 +173,7 @@ func (s *server) findsAsTyped() {
 	})
 }
 
-func (s *server) writesGoOn() {
+func (s *server) checkWrites() {
 	s.t.Helper()
 	s.run("acme", "doc", "add", "handbook", source("leave-1.md"), "--id", "leave", "--name", "leave.md", "--wait")
 	s.run("acme", "doc", "add", "handbook", source("minutes.md"), "--id", "garden", "--wait")

@@ -29,9 +29,9 @@ func TestSecondReleasesDataOpens_I5(t *testing.T) {
 	if *makeWith != "" {
 		makeSecondFixtures(t, binary(*makeWith))
 	}
-	for name, open := range map[string]opened{"folder": openSecondFolder, "database": openSecondDatabase} {
+	for name, open := range map[string]openFunc{"folder": openSecondFolder, "database": openSecondDatabase} {
 		t.Run(name, func(t *testing.T) {
-			s := open(t, today)
+			s := open(t, currentVersion)
 			s.compare(second + name)
 			s.run("acme", "kb", "promote", "wiki")
 			s.finds("wiki", "signing key", "rotate command")
@@ -76,7 +76,7 @@ func makeSecondFixtures(t *testing.T, old program) {
 	})
 	check(t, os.RemoveAll(filepath.Join(dir, "reserve"))) // empty space, which a server recreates
 	write(t, second+"folder.tar.zst", pack(t, dir))
-	keep(openSecondFolder(t, old), second+"folder", list, mayChange...)
+	saveQuestions(openSecondFolder(t, old), second+"folder", list, mayChange...)
 
 	keys, url := t.TempDir(), pg.EmptyDatabase(t)
 	if code := old(
@@ -93,13 +93,13 @@ func makeSecondFixtures(t *testing.T, old program) {
 	}
 	list = fillSecond(site, nil, func() *server { return serveDatabase(t, old, url, keys, config) })
 	dumpDatabase(t, second, url, keys)
-	keep(openSecondDatabase(t, old), second+"database", list, mayChange...)
+	saveQuestions(openSecondDatabase(t, old), second+"database", list, mayChange...)
 }
 
 // fillSecond uses what format 2 added, and returns questions about it with their answers. The
 // restart leaves snapshots, and events that came after them. Nothing in it expires.
 func fillSecond(site string, end error, start func() *server) []question {
-	m := &maker{start: start}
+	m := &fixtureBuilder{start: start}
 	m.server = start()
 	m.run(asOperator, "tenant", "create", "acme", "--tier", "professional")
 	m.run("acme", "webhook", "create", site+"/hook", "--event", "knowledge_base.deleted", "--kb", "wiki")
@@ -149,13 +149,13 @@ func fillSecond(site string, end error, start func() *server) []question {
 }
 
 // call posts a request that must succeed.
-func (m *maker) call(method, body string) {
+func (m *fixtureBuilder) call(method, body string) {
 	if answer := m.post("acme", "granary.v1."+method, method, body); strings.HasPrefix(answer, `{"code"`) {
 		m.t.Fatalf("%s: %s", method, answer)
 	}
 }
 
-func (m *maker) askSecond(site string) {
+func (m *fixtureBuilder) askSecond(site string) {
 	m.knowledgeBase("acme", "handbook")
 	m.knowledgeBase("acme", "wiki")
 	for _, line := range []string{"webhook list", "file list", "feedback list handbook", "kb revisions handbook", "site list wiki", "site runs wiki " + site,

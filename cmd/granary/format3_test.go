@@ -64,11 +64,11 @@ func TestThirdReleasesDataOpens_I5(t *testing.T) {
 	if *makeWith != "" {
 		makeThirdFixtures(t, binary(*makeWith))
 	}
-	for name, open := range map[string]opened{"folder": openThirdFolder, "database": openThirdDatabase, "archive": openThirdArchive, "backup": openThirdBackup} {
+	for name, open := range map[string]openFunc{"folder": openThirdFolder, "database": openThirdDatabase, "archive": openThirdArchive, "backup": openThirdBackup} {
 		t.Run(name, func(t *testing.T) {
-			s := open(t, today)
+			s := open(t, currentVersion)
 			s.compare(third + name)
-			s.rulesHold()
+			s.checkAccessRules()
 			s.run("acme", "doc", "add", "handbook", zipFile(t, "The canteen opens at one."), "--id", "pack", "--wait")
 			s.finds("handbook", "canteen", "at one")
 			s.run("acme", "doc", "delete", "handbook", "pack")
@@ -80,8 +80,8 @@ func TestThirdReleasesDataOpens_I5(t *testing.T) {
 	}
 }
 
-// rulesHold checks who finds the restricted documents: u1 is in the group hr, u2 in hr and temps, u3 in none.
-func (s *server) rulesHold() {
+// checkAccessRules checks who finds the restricted documents: u1 is in the group hr, u2 in hr and temps, u3 in none.
+func (s *server) checkAccessRules() {
 	s.t.Helper()
 	for word, readers := range map[string]string{"canteen": "u1 u2 u3", "salaries": "u1 u2", "parental": "u1", "reception": "u3"} {
 		for _, user := range []string{"u1", "u2", "u3"} {
@@ -134,7 +134,7 @@ func makeThirdFixtures(t *testing.T, old program) {
 	m.end(errKill)
 	check(t, os.RemoveAll(filepath.Join(dir, "reserve"))) // empty space, which a server recreates
 	write(t, third+"folder.tar.zst", pack(t, dir))
-	keep(openThirdFolder(t, old), third+"folder", m.list, mayChange...)
+	saveQuestions(openThirdFolder(t, old), third+"folder", m.list, mayChange...)
 
 	keys, url := t.TempDir(), pg.EmptyDatabase(t)
 	if code := old(
@@ -161,12 +161,12 @@ func makeThirdFixtures(t *testing.T, old program) {
 	)
 	m.end(nil)
 	dumpDatabase(t, third, url, keys)
-	keep(openThirdDatabase(t, old), third+"database", slices.Clone(m.list), mayChange...)
-	keep(openThirdBackup(t, old), third+"backup", m.list, mayChange...)
+	saveQuestions(openThirdDatabase(t, old), third+"database", slices.Clone(m.list), mayChange...)
+	saveQuestions(openThirdBackup(t, old), third+"backup", m.list, mayChange...)
 
-	imported := inquiry{server: openThirdArchive(t, old)}
+	imported := recorder{server: openThirdArchive(t, old)}
 	imported.askThird()
-	keep(
+	saveQuestions(
 		openThirdArchive(t, old),
 		third+"archive",
 		imported.list,
@@ -175,8 +175,8 @@ func makeThirdFixtures(t *testing.T, old program) {
 
 // fillThird uses what format 3 added, and returns the running server with questions about it.
 // The restart leaves snapshots, and events that came after them. Nothing in it expires.
-func fillThird(dav string, start func() *server) *maker {
-	m := &maker{start: start}
+func fillThird(dav string, start func() *server) *fixtureBuilder {
+	m := &fixtureBuilder{start: start}
 	m.server = start()
 	m.run(asOperator, "tenant", "create", "acme", "--tier", "professional")
 	m.run("acme", "group", "set", "temps", "user:u2")
@@ -244,13 +244,13 @@ func fillThird(dav string, start func() *server) *maker {
 }
 
 // firstRevision returns the revision at which a document of the handbook was first ready.
-func (m *maker) firstRevision(doc string) string {
+func (m *fixtureBuilder) firstRevision(doc string) string {
 	list := parseAnswer(m.run("acme", "kb", "revisions", "handbook", "--doc", doc, "--json")).(map[string]any)["revisions"].([]any)
 	return list[len(list)-1].(map[string]any)["revision"].(string)
 }
 
 // askThird asks for what an archive holds too.
-func (i *inquiry) askThird() {
+func (i *recorder) askThird() {
 	i.knowledgeBase("acme", "handbook")
 	i.knowledgeBase("acme", "2027-wiki")
 	for _, line := range []string{"group list", "group members hr", "rule list handbook",

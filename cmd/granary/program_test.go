@@ -28,8 +28,14 @@ import (
 // program runs a command line with one version of granary, until it exits or ctx is canceled.
 type program func(ctx context.Context, env map[string]string, stdin io.Reader, stdout, stderr io.Writer, args ...string) int
 
-// today runs the version under test, in this process.
-func today(ctx context.Context, env map[string]string, stdin io.Reader, stdout, stderr io.Writer, args ...string) int {
+// currentVersion runs the version under test, in this process.
+func currentVersion(
+	ctx context.Context,
+	env map[string]string,
+	stdin io.Reader,
+	stdout, stderr io.Writer,
+	args ...string,
+) int {
 	root := command(cmdutil.Env{
 		Stdin:  stdin,
 		Stdout: stdout,
@@ -85,7 +91,7 @@ func serve(t testing.TB, p program, key string, args ...string) *server {
 	t.Helper()
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(t.Context()))
 	s := &server{t: t, program: p, key: key, tokens: map[string]string{}}
-	out, logs := newTail(regexp.MustCompile(`granary serves on (?:http://)?(\S+)`)), &bytes.Buffer{}
+	out, logs := newOutputMatcher(regexp.MustCompile(`granary serves on (?:http://)?(\S+)`)), &bytes.Buffer{}
 	found, ended := out.found, make(chan int, 1)
 	go func() {
 		ended <- p(ctx, nil, nil, out, logs, append([]string{"serve", "--listen", "127.0.0.1:0", "--metrics", "none"}, args...)...)
@@ -111,18 +117,20 @@ func serve(t testing.TB, p program, key string, args ...string) *server {
 	return s
 }
 
-// tail is a writer that signals the first match of a pattern in its output.
-type tail struct {
+// outputMatcher is a writer that signals the first match of a pattern in its output.
+type outputMatcher struct {
 	mu    sync.Mutex
 	text  bytes.Buffer
 	what  *regexp.Regexp
 	found chan string
 }
 
-func newTail(what *regexp.Regexp) *tail { return &tail{what: what, found: make(chan string, 1)} }
+func newOutputMatcher(what *regexp.Regexp) *outputMatcher {
+	return &outputMatcher{what: what, found: make(chan string, 1)}
+}
 
 // Write implements io.Writer.
-func (w *tail) Write(p []byte) (int, error) {
+func (w *outputMatcher) Write(p []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.text.Write(p)

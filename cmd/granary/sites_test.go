@@ -44,7 +44,7 @@ func TestAWebSiteIsFollowed_K2(t *testing.T) {
 	port := site.Listener.Addr().(*net.TCPAddr).Port
 	check(t, os.WriteFile(config, fmt.Appendf(nil,
 		"fetch:\n  allow_networks: [127.0.0.1/32]\n  ports: [%d]\n  contact: https://example.com/bot\n", port), 0o600))
-	s := serve(t, today, filepath.Join(data, "dev-key"), "--dev", "--data", data, "--config", config)
+	s := serve(t, currentVersion, filepath.Join(data, "dev-key"), "--dev", "--data", data, "--config", config)
 	s.run("dev", "kb", "create", "wiki")
 
 	write("robots.txt", "Sitemap: "+site.URL+"/sitemap.txt\n")

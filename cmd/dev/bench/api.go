@@ -24,7 +24,7 @@ const connections = 16
 var transport = &http.Transport{MaxIdleConnsPerHost: 512, DisableCompression: true}
 
 var (
-	errRefused   = errors.New("refused")     // a retry would fail too
+	errRejected  = errors.New("refused")     // a retry would fail too
 	errTransient = errors.New("retry later") // the server asks for a retry
 )
 
@@ -80,7 +80,7 @@ func (a api) request(ctx context.Context, method string, req proto.Message) (*ht
 // readResponse copies the body of a successful response, and turns any other into an error.
 func readResponse(res *http.Response, to io.Writer) error {
 	defer func() { _ = res.Body.Close() }()
-	cause := errRefused
+	cause := errRejected
 	switch res.StatusCode {
 	case http.StatusOK:
 		_, err := io.Copy(to, res.Body)
@@ -196,14 +196,14 @@ func (a api) remove(ctx context.Context, n int) error {
 // at most two rounds ahead of the processing.
 func (a api) addAll(ctx context.Context, n, round int, text func(i int) string) error {
 	err := a.create(ctx)
-	for from, told := 0, time.Now(); err == nil && from < n; from += round {
+	for from, lastReport := 0, time.Now(); err == nil && from < n; from += round {
 		err = inParallel(connections, min(round, n-from), func(i int) error {
 			return a.addMarkdown(ctx, from+i, text(from+i))
 		})
 		err = errors.Join(err, a.awaitReady(ctx, from-round))
-		if time.Since(told) > 15*time.Second {
+		if time.Since(lastReport) > 15*time.Second {
 			note("%d of %d documents", from, n)
-			told = time.Now()
+			lastReport = time.Now()
 		}
 	}
 	if err != nil {

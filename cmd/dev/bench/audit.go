@@ -118,7 +118,7 @@ func (b *auditBench) search(ctx context.Context, n int) error {
 	return user.call(ctx, "SearchService/Search", &granaryv1.SearchRequest{
 		KnowledgeBase: "kb",
 		Query:         b.corpus.question(n, auditChunks),
-		Retrieval:     &granaryv1.RetrievalConfig{Mode: new(byWords)},
+		Retrieval:     &granaryv1.RetrievalConfig{Mode: new(keywordMode)},
 	}, nil)
 }
 

@@ -35,29 +35,29 @@ func backupMode(fs *flag.FlagSet) measurement {
 	fs.IntVar(&b.perDoc, "per-document", 100, "chunks of a document")
 	fs.IntVar(&b.rounds, "rounds", 3, "the fastest round counts")
 	return func(ctx context.Context, e *env) (err error) {
-		lone := e.newServer("data", e.embedding)
-		if b.env = e; !lone.hasData() {
-			if err = lone.start(ctx); err == nil {
-				_, err = lone.fill(ctx, newCorpus(b.perDoc, 8, false), b.chunks)
+		standalone := e.newServer("data", e.embedding)
+		if b.env = e; !standalone.hasData() {
+			if err = standalone.start(ctx); err == nil {
+				_, err = standalone.fill(ctx, newCorpus(b.perDoc, 8, false), b.chunks)
 			}
-			lone.stop() // saves the index
+			standalone.stop() // saves the index
 		}
 		if err != nil {
 			return err
 		}
-		key := filepath.Join(lone.dir, "master-key")
+		key := filepath.Join(standalone.dir, "master-key")
 		e.kept = false // PostgreSQL starts empty in each run
 		b.fleet, err = e.newFleet(ctx, "backup", fmt.Sprintf("%sencryption: {master_key_file: %q}\n",
 			e.embedding, key), "autovacuum=off")
 		if err != nil {
 			return err
 		}
-		return b.compare(ctx, lone, key)
+		return b.compare(ctx, standalone, key)
 	}
 }
 
 // compare moves the data of an embedded server to PostgreSQL, and measures both.
-func (b *backupBench) compare(ctx context.Context, lone *server, key string) error {
+func (b *backupBench) compare(ctx context.Context, standalone *server, key string) error {
 	file, dump := filepath.Join(b.dir, "granary.backup"), filepath.Join(b.dir, "granary.sql")
 	var database, url string
 	var err error
@@ -90,7 +90,7 @@ func (b *backupBench) compare(ctx context.Context, lone *server, key string) err
 		return url
 	}
 	restore := []string{b.granary, "backup", "restore", file, "--master-key-file", key}
-	fromEmbedded := create(lone)
+	fromEmbedded := create(standalone)
 	intoEmbedded := measure(nil, func() []string {
 		err = os.RemoveAll(filepath.Join(b.dir, "restored"))
 		return append(restore, "--data", filepath.Join(b.dir, "restored"))

@@ -23,8 +23,8 @@ const (
 
 // clusterBench is three nodes and one PostgreSQL, with a knowledge base for each tenant.
 type clusterBench struct {
-	chunks int
-	lasts  time.Duration
+	chunks   int
+	duration time.Duration
 
 	fleet   *fleet
 	corpus  *corpus
@@ -43,7 +43,7 @@ func clusterMode(fs *flag.FlagSet) measurement {
 	var tenants int
 	intVar(fs, &tenants, "tenants", 100, 1, "tenants, each with one knowledge base")
 	fs.IntVar(&b.chunks, "chunks", 50_000, "chunks of all tenants together")
-	fs.DurationVar(&b.lasts, "lasts", time.Minute,
+	fs.DurationVar(&b.duration, "lasts", time.Minute,
 		"duration of the load at half of the capacity; 0 only loads the data")
 	return func(ctx context.Context, e *env) error {
 		if b.chunks < tenants*clusterDocument {
@@ -52,7 +52,7 @@ func clusterMode(fs *flag.FlagSet) measurement {
 		if err := b.start(ctx, e, tenants); err != nil {
 			return err
 		}
-		if err := b.load(ctx, filepath.Join(e.dir, "loaded")); err != nil || b.lasts == 0 {
+		if err := b.load(ctx, filepath.Join(e.dir, "loaded")); err != nil || b.duration == 0 {
 			return err
 		}
 		return b.measure(ctx)
@@ -85,8 +85,8 @@ func (b *clusterBench) start(ctx context.Context, e *env, tenants int) (err erro
 }
 
 // load ingests the documents unless the file loaded records that the database has them.
-func (b *clusterBench) load(ctx context.Context, loaded string) error {
-	if _, err := os.Stat(loaded); err == nil {
+func (b *clusterBench) load(ctx context.Context, markerFile string) error {
+	if _, err := os.Stat(markerFile); err == nil {
 		return nil
 	}
 	var done atomic.Int64
@@ -104,7 +104,7 @@ func (b *clusterBench) load(ctx context.Context, loaded string) error {
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(loaded, nil, 0o600)
+	return os.WriteFile(markerFile, nil, 0o600)
 }
 
 // measure restarts the nodes, and reports cold searches, the capacity, and the latency at half of it.
@@ -118,7 +118,7 @@ func (b *clusterBench) measure(ctx context.Context) error {
 		return err
 	}
 	b.row("first search of each tenant after a restart", percentiles(cold), "–", "–")
-	capacity, err := mix.saturate(ctx, b.lasts/3)
+	capacity, err := mix.saturate(ctx, b.duration/3)
 	if err != nil {
 		return err
 	}
@@ -127,7 +127,7 @@ func (b *clusterBench) measure(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	took, failed := mix.offer(ctx, capacity/2, b.lasts)
+	took, failed := mix.offer(ctx, capacity/2, b.duration)
 	after, err := b.readCounters(ctx)
 	if err != nil {
 		return err
@@ -138,7 +138,7 @@ func (b *clusterBench) measure(ctx context.Context) error {
 		b.row(fmt.Sprintf("%s, %d %% of the load", op.name, op.percent), percentiles(took[i]), "–", "–")
 	}
 	b.row(fmt.Sprintf("%.0f/s for %s",
-		capacity/2, b.lasts), fmt.Sprintf("%s; %d of %d failed", percentiles(all), failed, len(all)),
+		capacity/2, b.duration), fmt.Sprintf("%s; %d of %d failed", percentiles(all), failed, len(all)),
 		"goal p99 200 ms", times(quantile(all, 0.99), latencyGoal))
 	n := int64(max(1, len(all)))
 	b.row(

@@ -56,7 +56,7 @@ func newMixedLoad(b *clusterBench) *mixedLoad {
 	l := &mixedLoad{clusterBench: b, uploaded: make(chan uploaded, 1<<16)}
 	l.serial.Store(time.Now().UnixMicro())
 	l.operations = []loadOperation{
-		{"hybrid search", 70, l.searchBy(byBoth)}, {"keyword search", 10, l.searchBy(byWords)},
+		{"hybrid search", 70, l.searchBy(hybridMode)}, {"keyword search", 10, l.searchBy(keywordMode)},
 		{"get a document", 7, l.get}, {"list documents", 3, l.list},
 		{"upload", 5, l.upload}, {"delete", 5, l.delete},
 	}
@@ -135,7 +135,7 @@ func (l *mixedLoad) searchEach(ctx context.Context) ([]time.Duration, error) {
 	return took, inParallel(2, len(took), func(i int) error {
 		t, start := l.tenants[i], time.Now()
 		t.api = t.at(l.fleet.members[i%clusterNodes])
-		err := l.searchBy(byBoth)(ctx, t)
+		err := l.searchBy(hybridMode)(ctx, t)
 		took[i] = time.Since(start)
 		return err
 	})
@@ -143,13 +143,13 @@ func (l *mixedLoad) searchEach(ctx context.Context) ([]time.Duration, error) {
 
 // saturate runs a closed loop, and returns the successful requests per second after the warm-up.
 // The time includes the processing of the documents that were still queued at the end.
-func (l *mixedLoad) saturate(ctx context.Context, lasts time.Duration) (float64, error) {
+func (l *mixedLoad) saturate(ctx context.Context, duration time.Duration) (float64, error) {
 	var done atomic.Int64
 	var workers sync.WaitGroup
 	start := time.Now().Add(warmUp)
 	for range saturation {
 		workers.Go(func() {
-			for time.Since(start) < lasts && ctx.Err() == nil {
+			for time.Since(start) < duration && ctx.Err() == nil {
 				if _, err := l.send(ctx); err == nil && time.Now().After(start) {
 					done.Add(1)
 				}
@@ -169,12 +169,16 @@ func (l *mixedLoad) saturate(ctx context.Context, lasts time.Duration) (float64,
 
 // offer runs an open loop with Poisson arrivals, and returns the latencies of each operation.
 // A latency starts when the request was due, so a stall of the client or the server counts in full.
-func (l *mixedLoad) offer(ctx context.Context, rate float64, lasts time.Duration) (took [][]time.Duration, failed int) {
+func (l *mixedLoad) offer(
+	ctx context.Context,
+	rate float64,
+	duration time.Duration,
+) (took [][]time.Duration, failed int) {
 	took = make([][]time.Duration, len(l.operations))
 	var mu sync.Mutex
 	var requests sync.WaitGroup
 	start := time.Now()
-	for offset := time.Duration(0); offset < lasts; offset += time.Duration(rand.ExpFloat64() / rate * float64(time.Second)) {
+	for offset := time.Duration(0); offset < duration; offset += time.Duration(rand.ExpFloat64() / rate * float64(time.Second)) {
 		due := start.Add(offset)
 		if ctxtime.Sleep(ctx, time.Until(due)) != nil {
 			break

@@ -15,36 +15,36 @@ import (
 
 // usage is the time used since a meter was started.
 type usage struct {
-	wall time.Duration
-	cpu  time.Duration // CPU time of this process and its exited children
-	kids time.Duration // CPU time of those children alone
-	host time.Duration // CPU time of the whole machine, or 0 if unknown
+	wall     time.Duration
+	cpu      time.Duration // CPU time of this process and its exited children
+	children time.Duration // CPU time of those children alone
+	host     time.Duration // CPU time of the whole machine, or 0 if unknown
 }
 
 // meter measures usage from its creation.
 type meter struct {
-	at   time.Time
-	cpu  time.Duration
-	kids time.Duration
-	host time.Duration
+	at       time.Time
+	cpu      time.Duration
+	children time.Duration
+	host     time.Duration
 }
 
 func newMeter() meter {
-	return meter{at: time.Now(), cpu: cpuTime(), kids: cpuOf(syscall.RUSAGE_CHILDREN), host: hostTime()}
+	return meter{at: time.Now(), cpu: cpuTime(), children: cpuOf(syscall.RUSAGE_CHILDREN), host: hostTime()}
 }
 
 func (m meter) read() usage {
 	return usage{
-		wall: time.Since(m.at),
-		cpu:  cpuTime() - m.cpu,
-		kids: cpuOf(syscall.RUSAGE_CHILDREN) - m.kids,
-		host: hostTime() - m.host,
+		wall:     time.Since(m.at),
+		cpu:      cpuTime() - m.cpu,
+		children: cpuOf(syscall.RUSAGE_CHILDREN) - m.children,
+		host:     hostTime() - m.host,
 	}
 }
 
-// ours returns the number of cores that were available to the benchmark: all, minus those that other programs
+// availableCores returns the number of cores that were available to the benchmark: all, minus those that other programs
 // used.
-func (u usage) ours() float64 {
+func (u usage) availableCores() float64 {
 	cores := float64(runtime.GOMAXPROCS(0))
 	others := float64(u.host-u.cpu) / float64(u.wall)
 	return max(cores-max(others, 0), float64(u.cpu)/float64(u.wall))

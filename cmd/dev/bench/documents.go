@@ -251,7 +251,7 @@ func (b *documentsBench) search(ctx context.Context) error {
 // recall compares semantic search with an exact search for the query as it was typed. Typo tolerance embeds
 // another text if the records lack a word, so only the figure without it is that of the index.
 func (b *documentsBench) recall(ctx context.Context) (err error) {
-	exact := newTruth(b.env.given, b.corpus, b.documents, func(int) bool { return true })
+	exact := newGroundTruth(b.env.synthetic, b.corpus, b.documents, func(int) bool { return true })
 	var recall [2]float64
 	for i := 0; i < len(recall) && err == nil; i++ {
 		config := &granaryv1.RetrievalConfig{

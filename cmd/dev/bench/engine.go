@@ -82,7 +82,7 @@ func (r engineRun) measure(ctx context.Context) (err error) {
 	if err := r.firstAnswer(ctx); err != nil {
 		return err
 	}
-	restarted, err := r.atRest(ctx)
+	restarted, err := r.idleMemory(ctx)
 	if err != nil {
 		return err
 	}
@@ -92,7 +92,11 @@ func (r engineRun) measure(ctx context.Context) (err error) {
 	} else {
 		r.row("resident after a restart", restarted.String(), "–", "–")
 	}
-	if err := errors.Join(r.searches(ctx, byWords), r.searches(ctx, byBoth), r.besidePeer(ctx)); err != nil {
+	if err := errors.Join(
+		r.searches(ctx, keywordMode),
+		r.searches(ctx, hybridMode),
+		r.compareWithPgvector(ctx),
+	); err != nil {
 		return err
 	}
 	s.stop()
@@ -119,7 +123,7 @@ func (r engineRun) ingest(ctx context.Context) (memory resident, err error) {
 		return memory, err
 	}
 	used := m.read()
-	if memory, err = r.atRest(ctx); err != nil {
+	if memory, err = r.idleMemory(ctx); err != nil {
 		return memory, err
 	}
 	cpu := s.stop()
@@ -133,14 +137,14 @@ func (r engineRun) ingest(ctx context.Context) (memory resident, err error) {
 	return memory, err
 }
 
-// atRest returns the memory of an idle server that has the whole corpus and has served some searches.
-func (r engineRun) atRest(ctx context.Context) (resident, error) {
+// idleMemory returns the memory of an idle server that has the whole corpus and has served some searches.
+func (r engineRun) idleMemory(ctx context.Context) (resident, error) {
 	k, err := r.server.state(ctx)
 	if err == nil && k.GetChunkCount() != int64(r.chunks) {
 		err = fmt.Errorf("%s has %d chunks instead of %d", r.server.dir, k.GetChunkCount(), r.chunks)
 	}
 	for i := 0; i < 20 && err == nil; i++ {
-		_, err = r.server.search(ctx, r.request(byBoth))
+		_, err = r.server.search(ctx, r.request(hybridMode))
 	}
 	err = errors.Join(err, r.server.awaitIdle(ctx), ctxtime.Sleep(ctx, r.idle))
 	return r.server.resident(), err
@@ -156,7 +160,7 @@ func (r engineRun) firstAnswer(ctx context.Context) error {
 			return err
 		}
 		first, err := underLoad(1, 1, r.server.cpu, func() error {
-			_, err := r.server.search(ctx, r.request(byBoth))
+			_, err := r.server.search(ctx, r.request(hybridMode))
 			return err
 		})
 		if err != nil {

@@ -10,26 +10,26 @@ import (
 )
 
 const (
-	byWords   = granaryv1.SearchMode_SEARCH_MODE_KEYWORD
-	byVectors = granaryv1.SearchMode_SEARCH_MODE_VECTOR
-	byBoth    = granaryv1.SearchMode_SEARCH_MODE_HYBRID
+	keywordMode = granaryv1.SearchMode_SEARCH_MODE_KEYWORD
+	vectorMode  = granaryv1.SearchMode_SEARCH_MODE_VECTOR
+	hybridMode  = granaryv1.SearchMode_SEARCH_MODE_HYBRID
 )
 
-var modeNames = map[granaryv1.SearchMode]string{byWords: "keyword", byVectors: "semantic", byBoth: "hybrid"}
+var modeNames = map[granaryv1.SearchMode]string{keywordMode: "keyword", vectorMode: "semantic", hybridMode: "hybrid"}
 
-// loaded is a server's throughput and latency under a load.
-type loaded struct {
+// loadResult is a server's throughput and latency under a load.
+type loadResult struct {
 	rate          float64
 	cpu, p50, p99 time.Duration // per call; cpu is the server's alone
 }
 
-func (l loaded) String() string { return fmt.Sprintf("%.0f/s, %s CPU", l.rate, ms(l.cpu)) }
+func (l loadResult) String() string { return fmt.Sprintf("%.0f/s, %s CPU", l.rate, ms(l.cpu)) }
 
 // underLoad makes n calls on the given number of connections.
-func underLoad(connections, n int, cpu func() (time.Duration, error), call func() error) (loaded, error) {
+func underLoad(connections, n int, cpu func() (time.Duration, error), call func() error) (loadResult, error) {
 	before, err := cpu()
 	if err != nil {
-		return loaded{}, err
+		return loadResult{}, err
 	}
 	took, began := make([]time.Duration, n), time.Now()
 	err = inParallel(connections, n, func(i int) error {
@@ -39,11 +39,11 @@ func underLoad(connections, n int, cpu func() (time.Duration, error), call func(
 		return err
 	})
 	if err != nil {
-		return loaded{}, err
+		return loadResult{}, err
 	}
 	rate := float64(n) / time.Since(began).Seconds()
 	after, err := cpu()
-	return loaded{rate, (after - before) / time.Duration(n), quantile(took, 0.5), quantile(took, 0.99)}, err
+	return loadResult{rate, (after - before) / time.Duration(n), quantile(took, 0.5), quantile(took, 0.99)}, err
 }
 
 // request returns a top-10 search with a new query.
@@ -58,10 +58,10 @@ func (r engineRun) request(mode granaryv1.SearchMode) *granaryv1.SearchRequest {
 
 func (r engineRun) searches(ctx context.Context, mode granaryv1.SearchMode) error {
 	// The texts of hits are cached in memory, so a server that has just started is slower.
-	var first, many loaded
+	var first, many loadResult
 	for round := range 5 {
 		var err error
-		if many, err = r.together(ctx, r.server.api, mode); err != nil {
+		if many, err = r.searchConcurrently(ctx, r.server.api, mode); err != nil {
 			return err
 		}
 		if round == 0 {

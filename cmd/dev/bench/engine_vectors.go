@@ -13,13 +13,13 @@ import (
 // latentDims is the intrinsic dimension of the synthetic vectors. That of real embeddings is low too.
 const latentDims = 48
 
-// givenVectors embeds the texts of a corpus in microseconds. A text is a point in a low-dimensional space: the
+// syntheticEmbedder embeds the texts of a corpus in microseconds. A text is a point in a low-dimensional space: the
 // sum of the directions of its fields, topics and words. That point is projected to the full dimension, and
 // noise is added. So the vectors form nested clusters, and texts with the same words are close.
 //
 // A direction is packed into 16-bit lanes, with 1 for positive and 0 for negative, so that one addition sums
 // four dimensions.
-type givenVectors struct {
+type syntheticEmbedder struct {
 	directions [1 << 12][latentDims / 4]uint64
 	axes       [latentDims][dims / 4]uint64
 	onRequest  func(texts []string) // optional
@@ -27,8 +27,8 @@ type givenVectors struct {
 
 const eachLane = 0x0001_0001_0001_0001
 
-func newGivenVectors() *givenVectors {
-	g, r := new(givenVectors), rand.New(rand.NewPCG(1, 5))
+func newSyntheticEmbedder() *syntheticEmbedder {
+	g, r := new(syntheticEmbedder), rand.New(rand.NewPCG(1, 5))
 	fill := func(lanes []uint64) {
 		for i := range lanes {
 			lanes[i] = r.Uint64() & eachLane
@@ -49,7 +49,7 @@ type directionSum struct {
 	n     int
 }
 
-func (s *directionSum) add(g *givenVectors, word string) {
+func (s *directionSum) add(g *syntheticEmbedder, word string) {
 	h := uint64(0)
 	for i := range len(word) {
 		h = (h ^ uint64(word[i]|0x20)) * 0x9E3779B97F4A7C15
@@ -75,7 +75,7 @@ func (s *directionSum) unit() (z [latentDims]float64) {
 
 // of returns the vector of text, as integers, which are fast to format and parse. It ignores short words and
 // numbers, and therefore headings and document names.
-func (g *givenVectors) of(text string) (v [dims]int32) {
+func (g *syntheticEmbedder) of(text string) (v [dims]int32) {
 	var topics, words directionSum
 	for word := range strings.FieldsSeq(text) {
 		if word = strings.TrimSuffix(word, "."); len(word) < 5 || word[len(word)-1] <= '9' {
@@ -88,9 +88,9 @@ func (g *givenVectors) of(text string) (v [dims]int32) {
 		}
 	}
 	var sum [dims / 4]uint64
-	about, said, total := topics.unit(), words.unit(), int32(0)
+	topicPart, wordPart, total := topics.unit(), words.unit(), int32(0)
 	for j := range g.axes {
-		z := int32(math.Round(60 * (about[j] + 0.7*said[j]) / math.Sqrt(1+float64(j)/4)))
+		z := int32(math.Round(60 * (topicPart[j] + 0.7*wordPart[j]) / math.Sqrt(1+float64(j)/4)))
 		for i, lanes := range &g.axes[j] {
 			sum[i] += lanes * uint64(z)
 		}
@@ -121,7 +121,7 @@ func appendVector(b []byte, v [dims]int32) []byte {
 }
 
 // ServeHTTP implements OpenAI's embeddings API.
-func (g *givenVectors) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (g *syntheticEmbedder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var asked struct{ Input []string }
 	if err := json.NewDecoder(r.Body).Decode(&asked); err != nil || len(asked.Input) == 0 {
 		http.Error(w, "no texts", http.StatusBadRequest)
@@ -149,18 +149,18 @@ func product(a, b *[dims]int32) float64 {
 	return float64(sum)
 }
 
-// truth is the ground truth for recall: the ten highest similarities for each of some queries.
-type truth struct {
-	given     *givenVectors
+// groundTruth is the ground truth for recall: the ten highest similarities for each of some queries.
+type groundTruth struct {
+	synthetic *syntheticEmbedder
 	questions []string
 	vectors   [][dims]int32
 	nearest   [][10]float64 // ascending
 }
 
-// newTruth compares each question with all visible passages.
-func newTruth(g *givenVectors, c *corpus, chunks int, visible func(passage int) bool) *truth {
+// newGroundTruth compares each question with all visible passages.
+func newGroundTruth(g *syntheticEmbedder, c *corpus, chunks int, visible func(passage int) bool) *groundTruth {
 	const questions = 30
-	t := &truth{given: g, nearest: make([][10]float64, questions)}
+	t := &groundTruth{synthetic: g, nearest: make([][10]float64, questions)}
 	for i := range questions {
 		t.questions = append(t.questions, c.question(-1-i, chunks))
 		t.vectors = append(t.vectors, g.of(t.questions[i]))
@@ -182,7 +182,7 @@ func newTruth(g *givenVectors, c *corpus, chunks int, visible func(passage int) 
 }
 
 // recall returns the recall@10 of find.
-func (t *truth) recall(find func(question string) ([]string, error)) (float64, error) {
+func (t *groundTruth) recall(find func(question string) ([]string, error)) (float64, error) {
 	right := 0
 	for i, q := range t.questions {
 		texts, err := find(q)
@@ -190,7 +190,7 @@ func (t *truth) recall(find func(question string) ([]string, error)) (float64, e
 			return 0, err
 		}
 		for _, text := range texts {
-			if v := t.given.of(text); product(&v, &t.vectors[i])/math.Sqrt(product(&v, &v)) >= t.nearest[i][0] {
+			if v := t.synthetic.of(text); product(&v, &t.vectors[i])/math.Sqrt(product(&v, &v)) >= t.nearest[i][0] {
 				right++
 			}
 		}

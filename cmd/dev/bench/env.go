@@ -27,13 +27,13 @@ type (
 type env struct {
 	granary, dir string
 	kept         bool // dir outlives the run
-	given        *givenVectors
+	synthetic    *syntheticEmbedder
 	embedding    string // the setting that selects the simulated service
 	cleanups     []func() error
 }
 
 func runMode(ctx context.Context, name string, m mode, args []string) (err error) {
-	e, fs := &env{given: newGivenVectors()}, flag.NewFlagSet(name, flag.ContinueOnError)
+	e, fs := &env{synthetic: newSyntheticEmbedder()}, flag.NewFlagSet(name, flag.ContinueOnError)
 	fs.StringVar(&e.granary, "granary", "bin/granary", "the server binary")
 	fs.StringVar(&e.dir, "data", "",
 		"a folder that is kept; engine, permissions, documents, cluster and backup reuse the data in it")
@@ -47,7 +47,7 @@ func runMode(ctx context.Context, name string, m mode, args []string) (err error
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(e.dir)) }()
 	}
-	service := httptest.NewServer(e.given)
+	service := httptest.NewServer(e.synthetic)
 	defer service.Close()
 	e.embedding = fmt.Sprintf("embedding: {provider: openai, url: %q, model: given, dims: %d, batch: 512}\n",
 		service.URL, dims)
@@ -66,31 +66,31 @@ func (e *env) cleanUp() (err error) {
 }
 
 // intVar defines a flag for a number with a lower bound.
-func intVar(fs *flag.FlagSet, p *int, name string, value, least int, usage string) {
+func intVar(fs *flag.FlagSet, p *int, name string, value, lowest int, usage string) {
 	*p = value
 	fs.Func(name, fmt.Sprintf("%s (default %d)", usage, value), func(text string) (err error) {
-		*p, err = parseAtLeast(text, least)
+		*p, err = parseAtLeast(text, lowest)
 		return err
 	})
 }
 
 // intsVar defines a flag for a comma-separated list of such numbers.
-func intsVar(fs *flag.FlagSet, p *[]int, name string, value []int, least int, usage string) {
+func intsVar(fs *flag.FlagSet, p *[]int, name string, value []int, lowest int, usage string) {
 	*p = value
 	fs.Func(name, fmt.Sprintf("%s, comma-separated (default %v)", usage, value), func(list string) (err error) {
 		*p = nil
 		for text := range strings.SplitSeq(list, ",") {
-			n, parseErr := parseAtLeast(text, least)
+			n, parseErr := parseAtLeast(text, lowest)
 			*p, err = append(*p, n), errors.Join(err, parseErr)
 		}
 		return err
 	})
 }
 
-func parseAtLeast(text string, least int) (int, error) {
+func parseAtLeast(text string, lowest int) (int, error) {
 	n, err := strconv.Atoi(text)
-	if err != nil || n < least {
-		return 0, fmt.Errorf("%q is not a number of at least %d", text, least)
+	if err != nil || n < lowest {
+		return 0, fmt.Errorf("%q is not a number of at least %d", text, lowest)
 	}
 	return n, nil
 }

@@ -16,10 +16,10 @@ import (
 )
 
 const (
-	thinkTime   = 50 * time.Millisecond
-	tryAgain    = 25 * time.Millisecond
-	operation   = 30 * time.Second // how long a client retries one write
-	betweenKill = 2 * time.Second
+	thinkTime    = 50 * time.Millisecond
+	retryDelay   = 25 * time.Millisecond
+	writeTimeout = 30 * time.Second // how long a client retries one write
+	betweenKill  = 2 * time.Second
 )
 
 // failoverMode measures how long the knowledge bases of a killed node are unavailable for writes (P7): from the
@@ -85,14 +85,14 @@ func killOne(ctx context.Context, fl *fleet, writers []*writer, round int) ([]ti
 	if err != nil {
 		return nil, err
 	}
-	place, err := protocol.NewPlacement(v, protocol.NewTables(protocol.DefaultTableConfig(), 2))
+	placement, err := protocol.NewPlacement(v, protocol.NewTables(protocol.DefaultTableConfig(), 2))
 	if err != nil {
 		return nil, err
 	}
 	victim := fl.members[round%len(fl.members)]
 	var lost []*writer
 	for _, w := range writers {
-		if owner, ok := place.Owner(
+		if owner, ok := placement.Owner(
 			protocol.Identity{Kind: "kb", Tenant: w.tenant, ID: w.kb},
 		); ok &&
 			owner.Name == victim.name() {
@@ -143,7 +143,7 @@ func (w *writer) write(ctx context.Context, n int) bool {
 	w.attempted = n
 	w.mu.Unlock()
 	key := fmt.Sprintf("p7-%d-%d", w.number, n)
-	op, cancel := context.WithTimeout(ctx, operation)
+	op, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	for try := 0; ; try++ {
 		m := w.fleet.members[(w.number+n+try)%len(w.fleet.members)]
@@ -153,7 +153,7 @@ func (w *writer) write(ctx context.Context, n int) bool {
 		if err == nil {
 			w.sent, w.acked, w.last = sent, time.Now(), n
 			w.writes++
-		} else if errors.Is(err, errRefused) || op.Err() != nil && ctx.Err() == nil {
+		} else if errors.Is(err, errRejected) || op.Err() != nil && ctx.Err() == nil {
 			w.broken = err
 		}
 		over := err == nil || w.broken != nil || ctx.Err() != nil
@@ -161,7 +161,7 @@ func (w *writer) write(ctx context.Context, n int) bool {
 		if over {
 			return err == nil
 		}
-		_ = ctxtime.Sleep(op, tryAgain)
+		_ = ctxtime.Sleep(op, retryDelay)
 	}
 }
 
@@ -169,7 +169,7 @@ func (w *writer) write(ctx context.Context, n int) bool {
 // acknowledged.
 func (w *writer) await(ctx context.Context, after time.Time) (time.Time, error) {
 	var at time.Time
-	ctx, cancel := context.WithTimeout(ctx, 2*operation)
+	ctx, cancel := context.WithTimeout(ctx, 2*writeTimeout)
 	defer cancel()
 	err := poll(ctx, pollEvery, func() (bool, error) {
 		w.mu.Lock()

@@ -27,7 +27,7 @@ func fairness(ctx context.Context, e *env, embedder *fixedEmbedder) error {
 		return err
 	}
 	f := &fairRun{served: make([]int, quietKBs+1), done: make(chan struct{})}
-	at := places(len(f.served), 1)
+	at := kbRefs(len(f.served), 1)
 	err = e.onNode(ctx, rigConfig{embedder: embedder, slots: slots, onEvent: f.event}, at, func(r *rig) error {
 		defer open()
 		if err := addUnevenly(ctx, r, at); err != nil {
@@ -76,7 +76,7 @@ func (f *fairRun) event(id storeapi.Identity, e storeapi.Event) {
 }
 
 // addUnevenly adds all documents, the noisy knowledge base's first.
-func addUnevenly(ctx context.Context, r *rig, at []place) error {
+func addUnevenly(ctx context.Context, r *rig, at []kbRef) error {
 	d, n := newDocuments(7, documentSize), quietDocs*noisyFactor
 	for _, p := range at {
 		texts := d.many(n)

@@ -50,7 +50,7 @@ func idleMode(fs *flag.FlagSet) measurement {
 
 // ask searches the knowledge base of tenant n, and fails without a hit.
 func ask(ctx context.Context, r *rig, n int) error {
-	return r.search(ctx, place{tenantName(n), seededKB}, &granaryv1.SearchRequest{Query: seededQuery(n)})
+	return r.search(ctx, kbRef{tenantName(n), seededKB}, &granaryv1.SearchRequest{Query: seededQuery(n)})
 }
 
 // idleMemory activates each tenant and its knowledge base with a search, waits until the node has trimmed them,
@@ -110,15 +110,15 @@ func idleMemory(ctx context.Context, r *rig, c rigConfig, f idleFlags) error {
 func idleHeap(ctx context.Context) (uint64, error) {
 	deadline := time.Now().Add(maxSettle)
 	last := heap()
-	for calm := 0; calm < 3; {
+	for stable := 0; stable < 3; {
 		if err := ctxtime.Sleep(ctx, trimAfter); err != nil { // poll, because the node does not signal this
 			return 0, err
 		}
 		now := heap()
 		if float64(now) > 0.998*float64(last) {
-			calm++
+			stable++
 		} else {
-			calm = 0
+			stable = 0
 		}
 		last = now
 		if time.Now().After(deadline) {
@@ -169,7 +169,7 @@ func activation(ctx context.Context, r *rig, c rigConfig, f idleFlags) error {
 			"%d of %d passivated pairs at random, one at a time, hybrid search; %.2f of %s free of other programs",
 			len(first),
 			f.tenants,
-			u.ours(),
+			u.availableCores(),
 			machine(),
 		),
 	)

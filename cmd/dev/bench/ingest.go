@@ -109,7 +109,7 @@ func throughput(
 	embedder *fixedEmbedder,
 	n int,
 ) (rate float64, u usage, err error) {
-	count, at := newCounter(f.docs), places(n, maxTenants)
+	count, at := newCounter(f.docs), kbRefs(n, maxTenants)
 	err = e.onNode(ctx, rigConfig{embedder: embedder, onEvent: count.event}, at, func(r *rig) error {
 		texts := newDocuments(uint64(n)+100, documentSize).many(f.docs)
 		runtime.GC()
@@ -136,19 +136,19 @@ func throughput(
 }
 
 func ingestRow(f ingestFlags, n int, sum time.Duration, rate float64, u usage) {
-	limit := u.ours() / sum.Seconds()
+	limit := u.availableCores() / sum.Seconds()
 	per := u.cpu / time.Duration(f.docs)
 	note(
 		"P3 %d KBs: CPU %s per document, %s of it in parse workers; %.2f cores used of %.2f that other programs left",
 		n,
 		ms(per),
-		ms(u.kids/time.Duration(f.docs)),
+		ms(u.children/time.Duration(f.docs)),
 		float64(u.cpu)/float64(u.wall),
-		u.ours(),
+		u.availableCores(),
 	)
 	row(fmt.Sprintf("P3 ingest into %d KBs", n), fmt.Sprintf("%.0f documents/s, %s CPU each", rate, ms(per)),
 		fmt.Sprintf("limit %.0f documents/s, stages alone %s CPU", limit, ms(sum)),
 		fmt.Sprintf("%.2f of the limit; %.2f by CPU", rate/limit, float64(sum)/float64(per)),
 		fmt.Sprintf("%d documents of %d KB, embedder %v/chunk, %.2f of %s free of other programs",
-			f.docs, documentSize>>10, f.cost, u.ours(), machine()))
+			f.docs, documentSize>>10, f.cost, u.availableCores(), machine()))
 }

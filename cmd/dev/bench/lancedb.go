@@ -43,7 +43,7 @@ func lanceMode(fs *flag.FlagSet) measurement {
 	intVar(fs, &b.questions, "questions", 250, 1, "in each round")
 	intVar(fs, &b.rounds, "rounds", 5, 1, "after one that warms up")
 	return func(ctx context.Context, e *env) error {
-		b.server, e.given.onRequest = e.newServer("granary", e.embedding), b.record
+		b.server, e.synthetic.onRequest = e.newServer("granary", e.embedding), b.record
 		if err := b.ingest(ctx); err != nil {
 			return err
 		}
@@ -152,9 +152,9 @@ func (b *lanceBench) compare(ctx context.Context, e *env) (err error) {
 
 // lancePeer is the process of tools/peers/lancedb_peer.py, which describes the protocol.
 type lancePeer struct {
-	given *givenVectors
-	in    io.Writer
-	out   *bufio.Reader
+	synthetic *syntheticEmbedder
+	in        io.Writer
+	out       *bufio.Reader
 }
 
 func (e *env) startLanceDB(ctx context.Context, python string) (*lancePeer, error) {
@@ -167,14 +167,14 @@ func (e *env) startLanceDB(ctx context.Context, python string) (*lancePeer, erro
 		return nil, err
 	}
 	e.onExit(func() error { return errors.Join(in.Close(), cmd.Wait(), os.RemoveAll(cmd.Args[2])) })
-	return &lancePeer{e.given, in, bufio.NewReader(out)}, nil
+	return &lancePeer{e.synthetic, in, bufio.NewReader(out)}, nil
 }
 
 // ask sends texts with their vectors, and returns the CPU time of the action.
 func (p *lancePeer) ask(action string, texts []string, metadata ...map[string]string) (cpu time.Duration, err error) {
 	vectors := make([][dims]int32, len(texts))
 	for i, text := range texts {
-		vectors[i] = p.given.of(text)
+		vectors[i] = p.synthetic.of(text)
 	}
 	if err := json.NewEncoder(
 		p.in,

@@ -25,7 +25,7 @@ const (
 // latency uploads in an open loop at a fixed mean rate, and measures the time from the start of each upload
 // until a keyword search finds the document.
 func latency(ctx context.Context, e *env, docs int, embedder *fixedEmbedder, rate float64) error {
-	at, took, chunked := places(latencyKBs, maxTenants), make([]time.Duration, docs), make(chunkedRevisions, docs)
+	at, took, chunked := kbRefs(latencyKBs, maxTenants), make([]time.Duration, docs), make(chunkedRevisions, docs)
 	for i := range chunked {
 		chunked[i] = make(chan int64, 1)
 	}
@@ -72,7 +72,7 @@ func (c chunkedRevisions) record(_ storeapi.Identity, e storeapi.Event) {
 	}
 }
 
-func (c chunkedRevisions) addAndFind(ctx context.Context, r *rig, p place, n int, text []byte) error {
+func (c chunkedRevisions) addAndFind(ctx context.Context, r *rig, p kbRef, n int, text []byte) error {
 	if err := r.add(ctx, p, n, text); err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func (c chunkedRevisions) addAndFind(ctx context.Context, r *rig, p place, n int
 		return r.search(ctx, p, &granaryv1.SearchRequest{
 			Query:       marker(n),
 			MinRevision: revision,
-			Retrieval:   &granaryv1.RetrievalConfig{Mode: new(byWords)},
+			Retrieval:   &granaryv1.RetrievalConfig{Mode: new(keywordMode)},
 		})
 	case <-ctx.Done():
 		return ctx.Err()

@@ -84,10 +84,10 @@ func (b *permissionsBench) measureUser(ctx context.Context, share int) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(user.find(ctx, b.request(byBoth).GetQuery()), b.server.awaitIdle(ctx)); err != nil {
+	if err := errors.Join(user.find(ctx, b.request(hybridMode).GetQuery()), b.server.awaitIdle(ctx)); err != nil {
 		return err
 	}
-	for _, mode := range []granaryv1.SearchMode{byBoth, byVectors, byWords} {
+	for _, mode := range []granaryv1.SearchMode{hybridMode, vectorMode, keywordMode} {
 		restricted, open, err := b.compareCost(ctx, user, mode)
 		if err != nil {
 			return err
@@ -114,7 +114,7 @@ func (b *permissionsBench) compareCost(
 	var sums [2]time.Duration
 	for round := range b.rounds + 1 {
 		for i, caller := range []api{user, b.server.api} {
-			load, err := b.together(ctx, caller, mode)
+			load, err := b.searchConcurrently(ctx, caller, mode)
 			if err != nil {
 				return 0, 0, err
 			}
@@ -144,13 +144,18 @@ func (b *permissionsBench) recall(
 				TopN:          new(int32(10)),
 				Diversity:     new(0.0),
 				Candidates:    candidates,
-				TypoTolerance: new(mode != byVectors),
+				TypoTolerance: new(mode != vectorMode),
 			},
 		}, &out) // the exact scan does not correct typos
 		return textsOf(&out, err)
 	}
-	if mode == byVectors {
-		exact := newTruth(b.given, b.corpus, b.chunks, func(document int) bool { return ruleOf(document) < share })
+	if mode == vectorMode {
+		exact := newGroundTruth(
+			b.synthetic,
+			b.corpus,
+			b.chunks,
+			func(document int) bool { return ruleOf(document) < share },
+		)
 		return exact.recall(func(question string) ([]string, error) { return find(question, nil) })
 	}
 	found, wanted := 0, 0

@@ -47,7 +47,7 @@ func (f *quotaFlags) run(ctx context.Context, _ *env) error {
 // cost compares the CPU time of a check, with a few active tenants and with all.
 func (f *quotaFlags) cost(ctx context.Context, names []string) error {
 	before := heap()
-	h := ratelimit.New("n1", plenty{})
+	h := ratelimit.New("n1", unlimitedLessor{})
 	defer h.Close(ctx)
 	for _, t := range names {
 		if _, err := h.Take(ctx, t, tenant.MeterCalls); err != nil {
@@ -151,11 +151,11 @@ func (f *quotaFlags) exact(ctx context.Context, names []string) error {
 	return ctx.Err()
 }
 
-// plenty grants practically unlimited tokens, so that the cost of leases is not counted as that of checks.
-type plenty struct{}
+// unlimitedLessor grants practically unlimited tokens, so that the cost of leases is not counted as that of checks.
+type unlimitedLessor struct{}
 
 // Lease implements ratelimit.Lessor.
-func (plenty) Lease(
+func (unlimitedLessor) Lease(
 	_ context.Context,
 	_ string,
 	_ tenant.Meter,

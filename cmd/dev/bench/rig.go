@@ -66,7 +66,7 @@ func (e *env) newRig(ctx context.Context, c rigConfig) (*rig, error) {
 }
 
 // onNode runs f on a new node that has the given knowledge bases.
-func (e *env) onNode(ctx context.Context, c rigConfig, kbs []place, f func(*rig) error) (err error) {
+func (e *env) onNode(ctx context.Context, c rigConfig, kbs []kbRef, f func(*rig) error) (err error) {
 	defer func() { err = errors.Join(err, e.cleanUp()) }()
 	r, err := e.newRig(ctx, c)
 	if err != nil {
@@ -145,7 +145,7 @@ func (r *rig) stop(ctx context.Context) error {
 }
 
 // callKB calls a knowledge base, and converts an error in its reply to a Go error.
-func (r *rig) callKB(ctx context.Context, kb place, m *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {
+func (r *rig) callKB(ctx context.Context, kb kbRef, m *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {
 	m.Header = &nodev1.Header{Tenant: kb.tenant, Principal: "bench", Internal: true}
 	got, err := (&asker{node: r.node}).Ask(ctx, grain.KindKB, kb.tenant, kb.id, m)
 	if err != nil {
@@ -161,19 +161,19 @@ func (r *rig) callKB(ctx context.Context, kb place, m *nodev1.KnowledgeBaseCall)
 	return reply, nil
 }
 
-// place identifies a knowledge base.
-type place struct{ tenant, id string }
+// kbRef identifies a knowledge base.
+type kbRef struct{ tenant, id string }
 
-func places(n, tenants int) []place {
-	out := make([]place, n)
+func kbRefs(n, tenants int) []kbRef {
+	out := make([]kbRef, n)
 	for i := range out {
-		out[i] = place{fmt.Sprint("tenant-", i%tenants), fmt.Sprint("kb-", i)}
+		out[i] = kbRef{fmt.Sprint("tenant-", i%tenants), fmt.Sprint("kb-", i)}
 	}
 	return out
 }
 
 // add uploads a document as the gateway does: it stores the blob, and then calls the knowledge base.
-func (r *rig) add(ctx context.Context, kb place, n int, data []byte) error {
+func (r *rig) add(ctx context.Context, kb kbRef, n int, data []byte) error {
 	info, err := putBlob(ctx, r.store.Store, kb.tenant, data)
 	if err != nil {
 		return err
@@ -187,7 +187,7 @@ func (r *rig) add(ctx context.Context, kb place, n int, data []byte) error {
 }
 
 // search fails if there is no hit.
-func (r *rig) search(ctx context.Context, kb place, req *granaryv1.SearchRequest) error {
+func (r *rig) search(ctx context.Context, kb kbRef, req *granaryv1.SearchRequest) error {
 	req.KnowledgeBase = kb.id
 	reply, err := r.callKB(ctx, kb, &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Search{Search: req}})
 	if err == nil && len(reply.GetSearch().GetHits()) == 0 {

@@ -27,7 +27,7 @@ const (
 type scaleBench struct {
 	sizes              []int
 	share              float64
-	lasts              time.Duration
+	duration           time.Duration
 	kbs, docs, workers int
 
 	fleet   *fleet
@@ -39,7 +39,7 @@ func scaleMode(fs *flag.FlagSet) measurement {
 	b := new(scaleBench)
 	intsVar(fs, &b.sizes, "sizes", []int{1, 2, 3, 4, 8}, 1, "processes, ascending")
 	fs.Float64Var(&b.share, "share", 0.15, "share of a core of each process, 0 for no limit")
-	fs.DurationVar(&b.lasts, "lasts", 15*time.Second, "how long each size is measured")
+	fs.DurationVar(&b.duration, "lasts", 15*time.Second, "how long each size is measured")
 	fs.IntVar(&b.kbs, "kbs", 400, "knowledge bases")
 	fs.IntVar(&b.docs, "docs", 3, "documents in each")
 	fs.IntVar(&b.workers, "workers", 32, "requests under way, for each process")
@@ -60,7 +60,7 @@ func (b *scaleBench) run(ctx context.Context, e *env) (err error) {
 	if b.fleet, err = e.newFleet(ctx, "scale", "embedding: {second_model: none}\n"); err != nil {
 		return err
 	}
-	var first scaled
+	var first scaleResult
 	for _, n := range b.sizes {
 		if err = b.fleet.grow(ctx, n); err == nil && b.callers == nil {
 			b.callers, err = b.fleet.fill(ctx, b.kbs, b.docs)
@@ -78,8 +78,8 @@ func (b *scaleBench) run(ctx context.Context, e *env) (err error) {
 	return nil
 }
 
-// scaled is the result for one cluster size.
-type scaled struct {
+// scaleResult is the result for one cluster size.
+type scaleResult struct {
 	rate   float64       // operations per second
 	cpu    time.Duration // CPU time of the nodes per operation
 	busy   float64       // share of a core that each process used under load
@@ -88,7 +88,7 @@ type scaled struct {
 }
 
 // measure limits each process to its share, and saturates the cluster.
-func (b *scaleBench) measure(ctx context.Context) (s scaled, err error) {
+func (b *scaleBench) measure(ctx context.Context) (s scaleResult, err error) {
 	s.idle, err = b.busyShare(ctx, warmUp)
 	defer func() { err = errors.Join(err, b.limit(0)) }()
 	if err := errors.Join(err, b.limit(b.share)); err != nil {
@@ -106,7 +106,7 @@ func (b *scaleBench) measure(ctx context.Context) (s scaled, err error) {
 		return s, err
 	}
 	start, ops, fails := time.Now(), done.Load(), failed.Load()
-	if s.busy, err = b.busyShare(ctx, b.lasts); done.Load() == ops {
+	if s.busy, err = b.busyShare(ctx, b.duration); done.Load() == ops {
 		return s, errors.Join(err, errors.New("no operation succeeded"))
 	}
 	s.rate, s.failed = float64(done.Load()-ops)/time.Since(start).Seconds(), failed.Load()-fails
@@ -115,10 +115,10 @@ func (b *scaleBench) measure(ctx context.Context) (s scaled, err error) {
 }
 
 // busyShare waits, and returns the mean share of a core that each node used meanwhile.
-func (b *scaleBench) busyShare(ctx context.Context, lasts time.Duration) (float64, error) {
+func (b *scaleBench) busyShare(ctx context.Context, duration time.Duration) (float64, error) {
 	before, err := b.fleet.cpu()
 	start := time.Now()
-	if err := errors.Join(err, ctxtime.Sleep(ctx, lasts)); err != nil {
+	if err := errors.Join(err, ctxtime.Sleep(ctx, duration)); err != nil {
 		return 0, err
 	}
 	after, err := b.fleet.cpu()
@@ -155,7 +155,7 @@ func (b *scaleBench) work(ctx context.Context, number int, done, failed *atomic.
 	}
 }
 
-func (b *scaleBench) row(n int, got, one scaled) {
+func (b *scaleBench) row(n int, got, one scaleResult) {
 	efficiency := got.rate / one.rate / float64(n) * float64(b.sizes[0])
 	goal := "goal ≥ 0.8"
 	switch {

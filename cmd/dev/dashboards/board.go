@@ -20,33 +20,33 @@ type row struct {
 
 // panel answers one question.
 type panel struct {
-	title   string
-	about   string // what it shows, and which values are bad
-	runbook string // name of a file in docs/runbooks without its extension; optional
-	as      drawing
-	width   int // in grid columns; 0 divides the row equally
-	unit    unit
-	most    float64 // maximum of the axis; 0 scales automatically
-	limits  []limit
-	says    []string // labels for the values 0, 1, …
-	queries []query
-	text    string // Markdown content of a text panel
+	title       string
+	about       string // what it shows, and which values are bad
+	runbook     string // name of a file in docs/runbooks without its extension; optional
+	as          visualization
+	width       int // in grid columns; 0 divides the row equally
+	unit        unit
+	axisMax     float64 // maximum of the axis; 0 scales automatically
+	limits      []threshold
+	valueLabels []string // labels for the values 0, 1, …
+	queries     []query
+	text        string // Markdown content of a text panel
 }
 
 // query is a PromQL query. Grafana sets $job to the scrape job, $tenant to the selected tenant, and
 // $__rate_interval to a range that covers several scrapes.
 type query struct{ expr, legend string }
 
-// drawing is the visualization of a panel.
-type drawing string
+// visualization selects how a panel displays its values.
+type visualization string
 
 const (
-	lines  drawing = ""       // time series
-	layers drawing = "layers" // stacked time series
-	tile   drawing = "tile"   // the current value
-	names  drawing = "names"  // the names of the current series
-	states drawing = "states" // state timeline, with a colour for each value
-	words  drawing = "words"  // Markdown text
+	lines     visualization = ""       // time series
+	stacked   visualization = "layers" // stacked time series
+	tile      visualization = "tile"   // the current value
+	names     visualization = "names"  // the names of the current series
+	states    visualization = "states" // state timeline, with a colour for each value
+	textPanel visualization = "words"  // Markdown text
 )
 
 // unit is the id of a Grafana unit.
@@ -63,19 +63,19 @@ const (
 	perMinute unit = "cpm"
 )
 
-// limit is a threshold: values of at least from are shown in colour.
-type limit struct {
+// threshold colours the values that are at least from.
+type threshold struct {
 	from   float64
 	colour string
 }
 
 // above shows values of at least warn in orange, and of at least bad in red.
-func above(warn, bad float64) []limit { return []limit{{warn, "orange"}, {bad, "red"}} }
+func above(warn, bad float64) []threshold { return []threshold{{warn, "orange"}, {bad, "red"}} }
 
 // bad shows values of at least from in red.
-func bad(from float64) []limit { return []limit{{from, "red"}} }
+func bad(from float64) []threshold { return []threshold{{from, "red"}} }
 
 // below shows values below bad in red, and below good in orange.
-func below(bad, good float64) []limit {
-	return []limit{{math.Inf(-1), "red"}, {bad, "orange"}, {good, "green"}}
+func below(bad, good float64) []threshold {
+	return []threshold{{math.Inf(-1), "red"}, {bad, "orange"}, {good, "green"}}
 }

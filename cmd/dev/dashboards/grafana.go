@@ -138,7 +138,7 @@ func (p panel) grafana(books []book) (object, error) {
 		}
 		o["links"] = []object{at.link()}
 	}
-	if p.as == words {
+	if p.as == textPanel {
 		o["type"], o["options"] = "text", object{"mode": "markdown", "content": p.text}
 		return o, nil
 	}
@@ -149,8 +149,8 @@ func (p panel) grafana(books []book) (object, error) {
 		"color":      object{"mode": "palette-classic"},
 		"mappings":   p.mappings(),
 	}
-	if p.most != 0 {
-		defaults["max"] = p.most
+	if p.axisMax != 0 {
+		defaults["max"] = p.axisMax
 	}
 	overrides := []object{}
 	switch p.as {
@@ -209,7 +209,7 @@ func (p panel) strokes() object {
 	if len(p.limits) > 0 {
 		s["thresholdsStyle"] = object{"mode": "dashed"}
 	}
-	if p.as == layers {
+	if p.as == stacked {
 		s["fillOpacity"], s["stacking"] = 40, object{"mode": "normal", "group": "A"}
 	}
 	return s
@@ -248,16 +248,16 @@ func (p panel) thresholds() object {
 // mappings returns the labels that replace numeric values.
 func (p panel) mappings() []object {
 	all := []object{}
-	if len(p.says) > 0 {
+	if len(p.valueLabels) > 0 {
 		options := make(object)
-		for i, text := range p.says {
+		for i, text := range p.valueLabels {
 			options[fmt.Sprint(i)] = object{"text": text, "index": i}
 		}
 		all = append(all, object{"type": "value", "options": options})
 	}
 	if p.as == tile { // an average or ratio without samples is NaN
 		all = append(all, object{"type": "special", "options": object{"match": "nan",
-			"result": object{"text": "no data", "color": "#808080", "index": len(p.says)}}})
+			"result": object{"text": "no data", "color": "#808080", "index": len(p.valueLabels)}}})
 	}
 	return all
 }

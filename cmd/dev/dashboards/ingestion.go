@@ -51,14 +51,14 @@ func ingestion() board {
 						},
 					},
 					{
-						title:   "Embedding service",
-						as:      tile,
-						unit:    number,
-						limits:  bad(1),
-						says:    []string{"available", "unavailable"},
-						runbook: "embedding-unavailable",
-						about:   "While the service is unavailable, documents are keyword-searchable and wait for their vectors. The built-in model is always available.",
-						queries: []query{{`max(granary_embedding_away{job="$job"})`, ""}},
+						title:       "Embedding service",
+						as:          tile,
+						unit:        number,
+						limits:      bad(1),
+						valueLabels: []string{"available", "unavailable"},
+						runbook:     "embedding-unavailable",
+						about:       "While the service is unavailable, documents are keyword-searchable and wait for their vectors. The built-in model is always available.",
+						queries:     []query{{`max(granary_embedding_away{job="$job"})`, ""}},
 					},
 				},
 			},
@@ -68,7 +68,7 @@ func ingestion() board {
 				[]panel{
 					{
 						title: "Pending documents",
-						as:    layers,
+						as:    stacked,
 						unit:  number,
 						about: "Documents that are not ready, by state. A large backlog is normal as long as it shrinks.",
 						queries: []query{
@@ -142,7 +142,7 @@ sum by (step) (rate(granary_processing_duration_seconds_sum{job="$job", step!~"d
 				[]panel{
 					{
 						title: "Attempts by outcome",
-						as:    layers,
+						as:    stacked,
 						unit:  perMinute,
 						about: "Processing attempts that succeeded, will be retried, or failed permanently.",
 						queries: []query{

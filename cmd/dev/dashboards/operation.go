@@ -1,7 +1,7 @@
 package main
 
-// faults matches the codes of server errors, as GranaryErrorRateHigh does.
-const faults = `internal|unavailable|unknown|data_loss|deadline_exceeded`
+// serverErrors matches the codes of server errors, as GranaryErrorRateHigh does.
+const serverErrors = `internal|unavailable|unknown|data_loss|deadline_exceeded`
 
 // operation returns the on-call dashboard.
 func operation() board {
@@ -46,7 +46,7 @@ max by (alertname) (ALERTS{job="$job", alertname=~"Granary.+", alertstate="firin
 						runbook: "error-rate-high",
 						about:   "Share of requests that failed with a server error in the last 5 minutes. Alerts above 5 %.",
 						queries: []query{{`
-sum(rate(granary_api_requests_total{job="$job", code=~"` + faults + `"}[5m]))
+sum(rate(granary_api_requests_total{job="$job", code=~"` + serverErrors + `"}[5m]))
   / (sum(rate(granary_api_requests_total{job="$job"}[5m])) > 0) or vector(0)`, ""}},
 					},
 					{
@@ -82,7 +82,7 @@ sum(rate(granary_api_requests_total{job="$job", code=~"` + faults + `"}[5m]))
 				[]panel{
 					{
 						title: "Request rate",
-						as:    layers,
+						as:    stacked,
 						unit:  calls,
 						about: "By outcome. rejected: client errors, including rate limits; failed: server errors.",
 						queries: []query{
@@ -91,11 +91,11 @@ sum(rate(granary_api_requests_total{job="$job", code=~"` + faults + `"}[5m]))
 								"ok",
 							},
 							{
-								`sum(rate(granary_api_requests_total{job="$job", code!~"ok|not_modified|` + faults + `"}[$__rate_interval]))`,
+								`sum(rate(granary_api_requests_total{job="$job", code!~"ok|not_modified|` + serverErrors + `"}[$__rate_interval]))`,
 								"rejected",
 							},
 							{
-								`sum(rate(granary_api_requests_total{job="$job", code=~"` + faults + `"}[$__rate_interval])) or vector(0)`,
+								`sum(rate(granary_api_requests_total{job="$job", code=~"` + serverErrors + `"}[$__rate_interval])) or vector(0)`,
 								"failed",
 							},
 						},
@@ -143,7 +143,7 @@ sum(rate(granary_api_requests_total{job="$job", code=~"` + faults + `"}[5m]))
 						title:   "CPU usage",
 						unit:    share,
 						limits:  bad(.8),
-						most:    1,
+						axisMax: 1,
 						runbook: "cpu-high",
 						about:   "Share of the CPU available to each node, excluding parser processes. Alerts above 80 %.",
 						queries: []query{
@@ -157,7 +157,7 @@ sum(rate(granary_api_requests_total{job="$job", code=~"` + faults + `"}[5m]))
 						title:   "Memory usage",
 						unit:    share,
 						limits:  bad(.85),
-						most:    1,
+						axisMax: 1,
 						runbook: "memory-high",
 						about:   "Share of each node's memory limit. The kernel kills a node that exceeds the limit. Alerts above 85 %.",
 						queries: []query{
@@ -180,13 +180,13 @@ sum(rate(granary_api_requests_total{job="$job", code=~"` + faults + `"}[5m]))
 				8,
 				[]panel{
 					{
-						title:   "Circuit breakers",
-						as:      states,
-						unit:    number,
-						limits:  bad(1),
-						says:    []string{"closed", "open"},
-						runbook: "service-unavailable",
-						about:   "Green: closed. Red: open on at least one node after repeated failures. Empty: no external dependencies.",
+						title:       "Circuit breakers",
+						as:          states,
+						unit:        number,
+						limits:      bad(1),
+						valueLabels: []string{"closed", "open"},
+						runbook:     "service-unavailable",
+						about:       "Green: closed. Red: open on at least one node after repeated failures. Empty: no external dependencies.",
 						queries: []query{
 							{
 								`max by (service, operation) (granary_breaker_open{job="$job"})`,
@@ -214,7 +214,7 @@ sum(rate(granary_api_requests_total{job="$job", code=~"` + faults + `"}[5m]))
 						title:   "Audit log backlog",
 						unit:    share,
 						limits:  bad(.5),
-						most:    1,
+						axisMax: 1,
 						runbook: "audit-backlog",
 						about:   "Unshipped audit records on each node's disk, as a share of the limit. At 100 % the node rejects requests. Alerts above 50 %.",
 						queries: []query{
@@ -247,11 +247,11 @@ sum(rate(granary_api_requests_total{job="$job", code=~"` + faults + `"}[5m]))
 						},
 					},
 					{
-						title:  "PostgreSQL connection pool usage",
-						unit:   share,
-						limits: bad(.9),
-						most:   1,
-						about:  "By pool, on the busiest node. Requests wait when a pool is exhausted; raise store_connections to enlarge it.",
+						title:   "PostgreSQL connection pool usage",
+						unit:    share,
+						limits:  bad(.9),
+						axisMax: 1,
+						about:   "By pool, on the busiest node. Requests wait when a pool is exhausted; raise store_connections to enlarge it.",
 						queries: []query{
 							{
 								`max by (pool) (granary_postgres_pool_connections_in_use{job="$job"} / granary_postgres_pool_max_connections{job="$job"})`,
@@ -266,10 +266,10 @@ sum(rate(granary_api_requests_total{job="$job", code=~"` + faults + `"}[5m]))
 				8,
 				[]panel{
 					{
-						title: "Cache hit rate",
-						unit:  share,
-						most:  1,
-						about: "By level: node memory, Redis and HTTP clients. It is low after a restart and when most queries are new.",
+						title:   "Cache hit rate",
+						unit:    share,
+						axisMax: 1,
+						about:   "By level: node memory, Redis and HTTP clients. It is low after a restart and when most queries are new.",
 						queries: []query{{`
 sum by (level) (rate(granary_cache_hits_total{job="$job"}[$__rate_interval]))
   / (sum by (level) (rate(granary_cache_hits_total{job="$job"}[$__rate_interval]) + rate(granary_cache_misses_total{job="$job"}[$__rate_interval])) > 0)`, "{{level}}"}},

@@ -126,7 +126,7 @@ func runbooks(books []book) board {
 			out.rows = append(out.rows, row{height: 14})
 		}
 		r := &out.rows[len(out.rows)-1]
-		r.panels = append(r.panels, panel{title: b.title, as: words, width: width / 2, text: relink(b.text, books)})
+		r.panels = append(r.panels, panel{title: b.title, as: textPanel, width: width / 2, text: relink(b.text, books)})
 	}
 	if r := &out.rows[len(out.rows)-1]; len(r.panels) == 1 {
 		r.panels[0].width = width

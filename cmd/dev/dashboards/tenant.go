@@ -57,7 +57,7 @@ func tenant() board {
 			{"", 8, []panel{
 				{
 					title: "Request rate",
-					as:    layers,
+					as:    stacked,
 					unit:  calls,
 					about: "By outcome. rejected: client errors, including rate limits; failed: server errors.",
 					queries: []query{
@@ -92,7 +92,7 @@ topk(5, label_replace(histogram_quantile(0.95, sum by (method, le) (rate(granary
 					},
 					{
 						title: "Search latency by step",
-						as:    layers,
+						as:    stacked,
 						unit:  seconds,
 						about: "Mean duration, excluding cached responses. wait: queue time; embed: query embedding; words: keyword search; vectors: semantic search; rerank: the reranker; texts: loading hit texts.",
 						queries: []query{{`
@@ -163,7 +163,7 @@ sum by (step) (rate(granary_search_duration_seconds_sum{job="$job", step!="all"}
 				[]panel{
 					{
 						title: "Searches by confidence",
-						as:    layers,
+						as:    stacked,
 						unit:  calls,
 						about: "good: the top hit probably answers the query; low confidence (`doubtful`): no hit seems to.",
 						queries: []query{

@@ -48,7 +48,7 @@ func askAll(ctx context.Context, c *devserver.Client, files []file) error {
 	asked, found := 0, 0
 	var times []time.Duration
 	for _, q := range questions() {
-		if !slices.ContainsFunc(files, func(f file) bool { return subject(f.name) == q.answer }) {
+		if !slices.ContainsFunc(files, func(f file) bool { return withoutVersion(f.name) == q.answer }) {
 			fmt.Printf("\n? %s\n  not asked: %s is not among the documents\n", q.text, q.answer)
 			continue
 		}
@@ -85,7 +85,7 @@ func printAnswer(q question, hits []*granaryv1.Hit, took time.Duration) (found b
 		fmt.Println("  no answer")
 		return false
 	}
-	at := slices.IndexFunc(hits, func(h *granaryv1.Hit) bool { return subject(h.GetDisplayName()) == q.answer })
+	at := slices.IndexFunc(hits, func(h *granaryv1.Hit) bool { return withoutVersion(h.GetDisplayName()) == q.answer })
 	show := hits[0]
 	if at > 0 && at < topHits {
 		show = hits[at]

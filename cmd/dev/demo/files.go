@@ -29,8 +29,8 @@ type file struct {
 // moduleVersion matches the module version in a file's name.
 var moduleVersion = regexp.MustCompile(`@v[^/]+`)
 
-// subject returns a file's name without the module version.
-func subject(name string) string { return moduleVersion.ReplaceAllString(name, "") }
+// withoutVersion returns a file's name without the module version.
+func withoutVersion(name string) string { return moduleVersion.ReplaceAllString(name, "") }
 
 // corpus collects distinct files, up to a limit.
 type corpus struct {
@@ -50,7 +50,7 @@ func findFiles(ctx context.Context, binary string, limit int) ([]file, error) {
 	}
 	c := &corpus{limit: limit, paths: make(map[string]bool), contents: make(map[[sha256.Size]byte]bool)}
 	c.walk(goroot, "go/", isDocumentation)
-	modules := builtFrom(binary)
+	modules := dependencyDirs(binary)
 	for _, m := range modules {
 		c.add(filepath.Join(cache, filepath.FromSlash(m), "README.md"), m+"/README.md")
 	}
@@ -75,8 +75,8 @@ func goFolders(ctx context.Context) (goroot, cache string, err error) {
 	return strings.TrimSpace(lines[0]), strings.TrimSpace(lines[1]), nil
 }
 
-// builtFrom returns the binary's dependencies, as folders of the module cache.
-func builtFrom(binary string) []string {
+// dependencyDirs returns the binary's dependencies, as folders of the module cache.
+func dependencyDirs(binary string) []string {
 	info, err := buildinfo.ReadFile(binary)
 	if err != nil {
 		return nil // no build info: the walk of the whole cache finds them too

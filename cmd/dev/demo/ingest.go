@@ -11,13 +11,13 @@ import (
 
 const (
 	knowledgeBase = "documentation"
-	// ingestWithin is the timeout of the whole ingestion, and allows for slow machines.
-	ingestWithin = 20 * time.Minute
+	// ingestTimeout is the timeout of the whole ingestion, and allows for slow machines.
+	ingestTimeout = 20 * time.Minute
 )
 
 // ingest adds the files, waits until all are processed, and prints the throughput.
 func ingest(ctx context.Context, c *devserver.Client, files []file) error {
-	ctx, cancel := context.WithTimeout(ctx, ingestWithin)
+	ctx, cancel := context.WithTimeout(ctx, ingestTimeout)
 	defer cancel()
 	documents := make([]devserver.Document, len(files))
 	for i, f := range files {

@@ -43,7 +43,7 @@ func runCluster(soft, hard context.Context, o options, out io.Writer) (err error
 	}
 	c := &cluster{options: o, out: out}
 	defer func() { err = errors.Join(err, c.stop(hard), unlock()) }()
-	c.say("starting PostgreSQL …")
+	c.logf("starting PostgreSQL …")
 	// Do not interrupt the start of PostgreSQL, which would leave a partly initialized data directory.
 	c.pg, err = pgtest.Start(context.WithoutCancel(soft), pgtest.Options{
 		TCP:   true,
@@ -62,7 +62,7 @@ func runCluster(soft, hard context.Context, o options, out io.Writer) (err error
 	c.welcome()
 	var watch sync.WaitGroup
 	for _, n := range c.nodes {
-		watch.Go(func() { n.supervise(soft, c.say) })
+		watch.Go(func() { n.supervise(soft, c.logf) })
 	}
 	<-soft.Done()
 	watch.Wait()
@@ -78,7 +78,7 @@ func (c *cluster) startNodes(ctx context.Context) error {
 		}
 		c.nodes = append(c.nodes, n)
 		if i == 0 {
-			c.say("starting the nodes …")
+			c.logf("starting the nodes …")
 			if err := n.awaitReady(ctx); err != nil {
 				return err
 			}
@@ -98,18 +98,18 @@ func (c *cluster) stop(hard context.Context) error {
 	for i := len(c.nodes) - 1; i >= 0; i-- {
 		n := c.nodes[i]
 		if n.running() {
-			c.say("draining %s …", n.name)
+			c.logf("draining %s …", n.name)
 		}
 		errs = append(errs, n.stop(hard))
 	}
 	if c.pg != nil {
-		c.say("stopping PostgreSQL …")
+		c.logf("stopping PostgreSQL …")
 		errs = append(errs, c.pg.Stop())
 	}
 	return errors.Join(errs...)
 }
 
-func (c *cluster) say(format string, args ...any) {
+func (c *cluster) logf(format string, args ...any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	_, _ = fmt.Fprintf(c.out, format+"\n", args...)
@@ -117,12 +117,12 @@ func (c *cluster) say(format string, args ...any) {
 
 func (c *cluster) welcome() {
 	first, second := c.nodes[0], c.nodes[min(1, len(c.nodes)-1)]
-	c.say("\n%d nodes; data in %s\n", len(c.nodes), c.dir)
+	c.logf("\n%d nodes; data in %s\n", len(c.nodes), c.dir)
 	for _, n := range c.nodes {
-		c.say("  %s  http://%s  gossip %s  calls %s  metrics http://%s/metrics  pid %d  log %s",
+		c.logf("  %s  http://%s  gossip %s  calls %s  metrics http://%s/metrics  pid %d  log %s",
 			n.name, n.api, n.gossip, n.actors, n.metrics, n.process.PID(), n.logPath)
 	}
-	c.say(`
+	c.logf(`
 In another terminal, with any of the nodes:
 
   %[1]s kb create handbook --data %[2]s --server http://%[3]s

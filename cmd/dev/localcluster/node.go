@@ -21,10 +21,10 @@ const (
 	readyTimeout = 60 * time.Second
 	// drainTimeout is how long a node may take to drain before it is killed.
 	drainTimeout = 40 * time.Second
-	// restartAfter is the delay before a crashed node is restarted. It doubles each time that the node crashes
+	// restartDelay is the delay before a crashed node is restarted. It doubles each time that the node crashes
 	// again within a minute.
-	restartAfter = 5 * time.Second
-	restartMost  = time.Minute
+	restartDelay    = 5 * time.Second
+	maxRestartDelay = time.Minute
 )
 
 // node is the configuration of one node, which outlives restarts of its process.
@@ -104,8 +104,8 @@ func (n *node) awaitReady(ctx context.Context) error {
 }
 
 // supervise restarts the node whenever it crashes, until ctx is canceled.
-func (n *node) supervise(ctx context.Context, say func(string, ...any)) {
-	pause := restartAfter
+func (n *node) supervise(ctx context.Context, logf func(string, ...any)) {
+	pause := restartDelay
 	for {
 		began := time.Now()
 		select {
@@ -115,22 +115,22 @@ func (n *node) supervise(ctx context.Context, say func(string, ...any)) {
 		}
 		err := n.process.Wait()
 		if err == nil {
-			say("%s exited", n.name)
+			logf("%s exited", n.name)
 			return
 		}
 		if time.Since(began) > time.Minute {
-			pause = restartAfter
+			pause = restartDelay
 		}
-		say("%s exited (%v); restarting in %v", n.name, err, pause)
+		logf("%s exited (%v); restarting in %v", n.name, err, pause)
 		if ctxtime.Sleep(ctx, pause) != nil {
 			return
 		}
-		pause = min(2*pause, restartMost)
+		pause = min(2*pause, maxRestartDelay)
 		if err := n.start(); err != nil {
-			say("%v", err)
+			logf("%v", err)
 			return
 		}
-		say("%s restarted, pid %d", n.name, n.process.PID())
+		logf("%s restarted, pid %d", n.name, n.process.PID())
 	}
 }
 

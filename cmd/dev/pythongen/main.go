@@ -49,7 +49,7 @@ func main() {
 		for name, text := range map[string][]byte{
 			"v1/__init__.py":     index.Bytes(),
 			"_async/services.py": services.Bytes(),
-			"_sync/services.py":  []byte(blocking.Replace(services.String())),
+			"_sync/services.py":  []byte(toSync.Replace(services.String())),
 		} {
 			if _, err := p.NewGeneratedFile(name, "").Write(text); err != nil {
 				return err
@@ -59,8 +59,8 @@ func main() {
 	})
 }
 
-// blocking converts the asyncio services to synchronous ones.
-var blocking = strings.NewReplacer("async def ", "def ", "await ", "", "AsyncIter", "Iter", "AsyncGen", "Gen")
+// toSync converts the asyncio services to synchronous ones.
+var toSync = strings.NewReplacer("async def ", "def ", "await ", "", "AsyncIter", "Iter", "AsyncGen", "Gen")
 
 // source is a Python file that is being generated.
 type source struct{ bytes.Buffer }
@@ -90,10 +90,10 @@ func defined(f *protogen.File) []string {
 }
 
 // doc writes a docstring, with the line breaks of the proto comment.
-func (s *source) doc(indent string, comments protogen.Comments, instead string) {
+func (s *source) doc(indent string, comments protogen.Comments, fallback string) {
 	text := strings.TrimSpace(strings.ReplaceAll(string(comments), "\n ", "\n"))
 	if text == "" {
-		text = instead
+		text = fallback
 	}
 	text = strings.ReplaceAll(strings.ReplaceAll(text, `\`, `\\`), `"""`, `'''`)
 	if strings.HasSuffix(text, `"`) {
@@ -107,8 +107,8 @@ func (s *source) doc(indent string, comments protogen.Comments, instead string) 
 	s.line(`%s"""`, indent)
 }
 
-// words writes a proto comment as a Python comment.
-func (s *source) words(indent string, comments protogen.Comments) {
+// comment writes a proto comment as a Python comment.
+func (s *source) comment(indent string, comments protogen.Comments) {
 	for line := range strings.Lines(string(comments)) {
 		s.line("%s", strings.TrimRight(indent+"#"+strings.TrimSuffix(line, "\n"), " "))
 	}

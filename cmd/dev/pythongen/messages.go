@@ -9,15 +9,15 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// also maps messages to handwritten mixin classes, which add convenience methods.
-var also = map[protoreflect.FullName]string{
+// mixinClasses maps messages to handwritten mixin classes, which add convenience methods.
+var mixinClasses = map[protoreflect.FullName]string{
 	"granary.v1.Document":       "Identified",
 	"granary.v1.Hit":            "Cited",
 	"granary.v1.SearchResponse": "Hits",
 }
 
-// known maps protobuf's well-known types to Python types.
-var known = map[protoreflect.FullName]string{
+// wellKnownTypes maps protobuf's well-known types to Python types.
+var wellKnownTypes = map[protoreflect.FullName]string{
 	"google.protobuf.Timestamp": "datetime.datetime",
 	"google.protobuf.Duration":  "datetime.timedelta",
 	"google.protobuf.FieldMask": "FieldMask",
@@ -107,7 +107,7 @@ func (s *source) enum(e *protogen.Enum) {
 	s.doc("    ", e.Comments.Leading, "An enum of the API.")
 	s.line("")
 	for _, v := range e.Values {
-		s.words("    ", v.Comments.Leading)
+		s.comment("    ", v.Comments.Leading)
 		s.line("    %s = %q", short(e, v.Desc.Name()), v.Desc.Name())
 	}
 }
@@ -134,7 +134,7 @@ func (s *source) message(m *protogen.Message) error {
 		return fmt.Errorf("%s: enums inside messages are not written", m.Desc.FullName())
 	}
 	bases := "Message"
-	if mixin := also[m.Desc.FullName()]; mixin != "" {
+	if mixin := mixinClasses[m.Desc.FullName()]; mixin != "" {
 		bases = mixin + ", " + bases
 	}
 	s.line("\n\nclass %s(%s):", m.Desc.Name(), bases)
@@ -147,7 +147,7 @@ func (s *source) message(m *protogen.Message) error {
 		if err != nil {
 			return err
 		}
-		s.words("    ", f.Comments.Leading)
+		s.comment("    ", f.Comments.Leading)
 		name := string(f.Desc.Name())
 		if slices.Contains(keywords, name) {
 			name += "_"
@@ -204,7 +204,7 @@ func single(d protoreflect.FieldDescriptor) (kind, value string, err error) {
 		if d.Message().ParentFile().Package() == d.ParentFile().Package() {
 			return string(d.Message().Name()), "None", nil
 		}
-		if kind := known[d.Message().FullName()]; kind != "" {
+		if kind := wellKnownTypes[d.Message().FullName()]; kind != "" {
 			return kind, "None", nil
 		}
 	}

@@ -19,7 +19,7 @@ import (
 type example struct {
 	Shell    string            // the message, quoted for a shell
 	Messages []json.RawMessage // more than one for a client stream
-	place    int               // its position on the page
+	position int               // its position on the page
 }
 
 var (
@@ -45,7 +45,7 @@ func readExamples(page string) (map[string]example, error) {
 		if _, ok := found[line[1]]; ok {
 			continue
 		}
-		e, unknown := example{place: len(found) + 1}, ""
+		e, unknown := example{position: len(found) + 1}, ""
 		text := shellCode.ReplaceAllStringFunc(line[2], func(s string) string {
 			name := shellCode.FindStringSubmatch(s)[1]
 			if values[name] == "" {

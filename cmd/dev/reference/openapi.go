@@ -201,13 +201,13 @@ func (a *api) components() components {
 			member[schema]{strings.ReplaceAll(strings.TrimPrefix(string(name), "granary.v1."), ".", "_"), s},
 		)
 	}
-	c.Schemas = append(c.Schemas, member[schema]{"Error", a.problem()})
+	c.Schemas = append(c.Schemas, member[schema]{"Error", a.errorSchema()})
 	slices.SortFunc(c.Schemas, func(x, y member[schema]) int { return strings.Compare(x.name, y.name) })
 	return c
 }
 
-// problem returns the schema of an error response.
-func (a *api) problem() *schema {
+// errorSchema returns the schema of an error response.
+func (a *api) errorSchema() *schema {
 	text := func(d string) *schema { return &schema{Type: "string", Description: d} }
 	reasons := text("A stable, machine-readable reason.")
 	for _, r := range a.reasons {

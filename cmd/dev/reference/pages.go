@@ -17,8 +17,8 @@ import (
 //go:embed pages
 var sources embed.FS
 
-// place is the data that a page's template is executed with.
-type place struct {
+// pageData is the data that a page's template is executed with.
+type pageData struct {
 	*api
 	Title   string
 	Up      string // relative path from the page to the docs folder
@@ -27,10 +27,10 @@ type place struct {
 }
 
 // Services exposes all services to the templates.
-func (p place) Services() []service { return p.services }
+func (p pageData) Services() []service { return p.services }
 
 // Reasons exposes all error reasons to the templates.
-func (p place) Reasons() []reason { return p.reasons }
+func (p pageData) Reasons() []reason { return p.reasons }
 
 // pages renders a page for each service, an index, and a page of errors. They are rendered at build time,
 // because using templates in the server would stop the linker from removing unused methods.
@@ -49,7 +49,7 @@ func (a *api) pages() (map[string][]byte, error) {
 		return nil, err
 	}
 	files := map[string][]byte{}
-	render := func(file, name string, p place) error {
+	render := func(file, name string, p pageData) error {
 		var out bytes.Buffer
 		p.api = a
 		err := t.ExecuteTemplate(&out, name, p)
@@ -57,17 +57,17 @@ func (a *api) pages() (map[string][]byte, error) {
 		files[file] = bytes.ReplaceAll(out.Bytes(), []byte(`href="errors#`), []byte(`href="`+p.Up+`errors#`))
 		return err
 	}
-	if err := render("docs", "index.html", place{Title: "Granary API", Up: "docs/"}); err != nil {
+	if err := render("docs", "index.html", pageData{Title: "Granary API", Up: "docs/"}); err != nil {
 		return nil, err
 	}
-	if err := render("docs/errors", "errors.html", place{Title: "Errors"}); err != nil {
+	if err := render("docs/errors", "errors.html", pageData{Title: "Errors"}); err != nil {
 		return nil, err
 	}
 	for _, s := range a.services {
 		if err := render(
 			"docs/"+s.Name,
 			"service.html",
-			place{Title: s.Name, Service: s, Types: typesOf(s)},
+			pageData{Title: s.Name, Service: s, Types: typesOf(s)},
 		); err != nil {
 			return nil, err
 		}
@@ -155,7 +155,7 @@ func (a *api) fields(d protoreflect.Descriptor) (all []field) {
 	for i, p := range s.Properties {
 		d := m.Fields().Get(i)
 		f := field{Name: p.name, Help: a.comments[d.FullName()], Limits: limits(p.value)}
-		for _, w := range p.value.words {
+		for _, w := range p.value.constraints {
 			f.Limits = append(f.Limits, strings.ToLower(w[:1])+strings.TrimSuffix(w[1:], "."))
 		}
 		f.Type, f.Link = typeName(d)

@@ -173,15 +173,15 @@ func readAPI(ctx context.Context, repository string) (*api, error) {
 			a.services = append(a.services, s)
 		}
 	}
-	slices.SortStableFunc(a.services, func(x, y service) int { return x.place() - y.place() })
+	slices.SortStableFunc(a.services, func(x, y service) int { return x.position() - y.position() })
 	return a, nil
 }
 
-// place returns the position of the service's first example on the page. A service without examples sorts last.
-func (s service) place() int {
+// position returns the position of the service's first example on the page. A service without examples sorts last.
+func (s service) position() int {
 	first := math.MaxInt32
 	for _, m := range s.Methods {
-		if p := m.Example.place; p > 0 {
+		if p := m.Example.position; p > 0 {
 			first = min(first, p)
 		}
 	}

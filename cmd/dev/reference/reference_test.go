@@ -42,7 +42,7 @@ func TestTheProtosCompileFromTheTreeAlone_J2(t *testing.T) {
 }
 
 // J2: the OpenAPI description has every method with its role, example and response, and every validation rule.
-func TestTheDescriptionIsWhole_J2(t *testing.T) {
+func TestTheDescriptionIsComplete_J2(t *testing.T) {
 	a, err := readAPI(t.Context(), repository)
 	if err != nil {
 		t.Fatal(err)
@@ -120,7 +120,7 @@ func (a *api) eachReference(do func(string)) {
 }
 
 // J2: the pages have no broken links.
-func TestThePagesLeadSomewhere_J2(t *testing.T) {
+func TestThePagesHaveNoBrokenLinks_J2(t *testing.T) {
 	a, err := readAPI(t.Context(), repository)
 	if err != nil {
 		t.Fatal(err)
@@ -147,11 +147,11 @@ func TestThePagesLeadSomewhere_J2(t *testing.T) {
 	}
 }
 
-func TestRulesThatHaveNoNameAreToldInWords(t *testing.T) {
+func TestRulesWithoutAKeywordAreDescribed(t *testing.T) {
 	s, list := schema{}, (&validate.Int32Rules{In: []int32{3, 5}}).ProtoReflect()
 	s.rule("string", "email", protoreflect.ValueOfBool(true))
 	s.rule("int32", "in", list.Get(list.Descriptor().Fields().ByName("in")))
-	if want := []string{"Constraint email: true.", "Constraint in: 3, 5."}; !slices.Equal(s.words, want) {
-		t.Errorf("told %q", s.words)
+	if want := []string{"Constraint email: true.", "Constraint in: 3, 5."}; !slices.Equal(s.constraints, want) {
+		t.Errorf("told %q", s.constraints)
 	}
 }

@@ -26,7 +26,7 @@ func (a *api) rules(s *schema, f protoreflect.FieldDescriptor) (required bool) {
 	}
 	s.apply(r)
 	// An unset field without presence has its zero value, so it is required if that value is invalid.
-	return r.GetRequired() || !f.HasPresence() && f.ContainingOneof() == nil && s.refusesNothing()
+	return r.GetRequired() || !f.HasPresence() && f.ContainingOneof() == nil && s.rejectsZeroValue()
 }
 
 // apply adds validation rules to s, as JSON Schema keywords where those exist, and otherwise as sentences.
@@ -40,7 +40,7 @@ func (s *schema) apply(r *validate.FieldRules) {
 		s.rule(string(kind.Name()), string(f.Name()), v)
 		return true
 	})
-	slices.Sort(s.words) // the order of Range is undefined
+	slices.Sort(s.constraints) // the order of Range is undefined
 }
 
 func (s *schema) rule(kind, name string, v protoreflect.Value) {
@@ -50,9 +50,9 @@ func (s *schema) rule(kind, name string, v protoreflect.Value) {
 	case "string.max_len":
 		s.MaxLength = v.Uint()
 	case "string.max_bytes":
-		s.say("At most %s in UTF-8.", size(v.Uint()))
+		s.addConstraint("At most %s in UTF-8.", size(v.Uint()))
 	case "bytes.max_len":
-		s.say("At most %s.", size(v.Uint()))
+		s.addConstraint("At most %s.", size(v.Uint()))
 	case "string.pattern":
 		s.Pattern = portable(v.String())
 	case "string.in":
@@ -74,7 +74,7 @@ func (s *schema) rule(kind, name string, v protoreflect.Value) {
 		if v.List().Len() == 1 && v.List().Get(0).Int() == 0 {
 			return // excluding only UNSPECIFIED is not worth mentioning
 		}
-		s.say("Not %s.", plain(v))
+		s.addConstraint("Not %s.", plain(v))
 	default:
 		s.compare(name, v)
 	}
@@ -104,7 +104,7 @@ func (s *schema) compare(name string, v protoreflect.Value) {
 		number = value
 	case protoreflect.Message:
 		if d, ok := value.Interface().(*durationpb.Duration); ok && text != "" {
-			s.say(text, "`"+fmt.Sprint(d.GetSeconds())+"s`")
+			s.addConstraint(text, "`"+fmt.Sprint(d.GetSeconds())+"s`")
 			return
 		}
 		bound = nil
@@ -115,11 +115,11 @@ func (s *schema) compare(name string, v protoreflect.Value) {
 	case bound != nil:
 		*bound = &number
 	case name == "gte" && fmt.Sprint(v.Interface()) == "0":
-		s.say("At least 0.")
+		s.addConstraint("At least 0.")
 	case text != "":
-		s.say(text, plain(v))
+		s.addConstraint(text, plain(v))
 	default:
-		s.say("Constraint %s: %s.", name, plain(v))
+		s.addConstraint("Constraint %s: %s.", name, plain(v))
 	}
 }
 
@@ -138,8 +138,8 @@ func plain(v protoreflect.Value) string {
 	return fmt.Sprint(v.Interface())
 }
 
-func (s *schema) say(format string, args ...any) {
-	s.words = append(s.words, fmt.Sprintf(format, args...))
+func (s *schema) addConstraint(format string, args ...any) {
+	s.constraints = append(s.constraints, fmt.Sprintf(format, args...))
 }
 
 // size formats a number of bytes, in KiB or MiB if it is a whole multiple.
@@ -158,8 +158,8 @@ func portable(pattern string) string {
 	return strings.ReplaceAll(pattern, `\P{Cc}`, `[^\x00-\x1f\x7f-\x9f]`)
 }
 
-// refusesNothing reports whether a field's zero value violates its rules.
-func (s *schema) refusesNothing() bool {
+// rejectsZeroValue reports whether a field's zero value violates its rules.
+func (s *schema) rejectsZeroValue() bool {
 	if s.Pattern != "" && !regexp.MustCompile(s.Pattern).MatchString("") {
 		return true
 	}

@@ -36,7 +36,7 @@ type schema struct {
 	MaxProperties    uint64          `json:"maxProperties,omitempty"`
 	Examples         []any           `json:"examples,omitempty"`
 
-	words []string // sentences for rules that JSON Schema has no keyword for
+	constraints []string // sentences for rules that JSON Schema has no keyword for
 }
 
 // ordered is an object whose members keep their order.
@@ -108,14 +108,14 @@ func (a *api) object(s *schema, d protoreflect.MessageDescriptor) {
 	}
 	for i := range d.Oneofs().Len() {
 		if o := d.Oneofs().Get(i); !o.IsSynthetic() {
-			s.Description = paragraphs(s.Description, choice(o))
+			s.Description = paragraphs(s.Description, describeOneof(o))
 		}
 	}
 }
 
-// choice describes a oneof in a sentence. JSON Schema has oneOf, but many code generators turn that into
+// describeOneof describes a oneof in a sentence. JSON Schema has oneOf, but many code generators turn that into
 // unusable types.
-func choice(o protoreflect.OneofDescriptor) string {
+func describeOneof(o protoreflect.OneofDescriptor) string {
 	names := make([]string, o.Fields().Len())
 	for i := range names {
 		names[i] = "`" + o.Fields().Get(i).JSONName() + "`"
@@ -164,7 +164,7 @@ func (a *api) property(f protoreflect.FieldDescriptor) (s *schema, required bool
 		s = a.value(f)
 	}
 	required = a.rules(s, f)
-	s.Description = paragraphs(a.comments[f.FullName()], strings.Join(s.words, " "))
+	s.Description = paragraphs(a.comments[f.FullName()], strings.Join(s.constraints, " "))
 	return s, required
 }
 

@@ -134,12 +134,12 @@ func (a answerer) Answer(
 	req *v1.AskRequest,
 	e *evidence.Evidence,
 	used *search.TokenUsage,
-	tell func(*v1.AnswerStatement) error,
+	emit func(*v1.AnswerStatement) error,
 ) (*v1.AnswerEnd, error) {
 	defer a.countTokens(*used, used)
 	q, began := questionOf(req, e.Hits, used), time.Now()
 	q.Required = e.Required
-	end, err := a.writer.Write(ctx, q, func(s answer.Statement) error { return tell(statementOf(s, e.Hits)) })
+	end, err := a.writer.Write(ctx, q, func(s answer.Statement) error { return emit(statementOf(s, e.Hits)) })
 	if err != nil {
 		if failed, ok := errors.AsType[*pipeline.Error](err); ok {
 			a.count.Ended(metrics.AnswerFailed, time.Since(began))
@@ -167,14 +167,14 @@ func (a answerer) Answer(
 
 // answerError converts a failure of the LLM, or a rejection by its circuit breaker, to an API error.
 func answerError(err error) error {
-	if refused, ok := errors.AsType[*breaker.Error](err); ok {
-		if refused.Reason == breaker.ReasonFull {
+	if rejected, ok := errors.AsType[*breaker.Error](err); ok {
+		if rejected.Reason == breaker.ReasonFull {
 			return apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonAnswersBusy,
 				"This node has reached its limit of concurrent answers. Retry later.").After(time.Second)
 		}
 		return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonAnswersUnavailable,
 			"The language model failed repeatedly, so its circuit breaker is open. Retry later.").
-			With("cause", refused.Reason).After(max(time.Until(refused.RetryAt), time.Second))
+			With("cause", rejected.Reason).After(max(time.Until(rejected.RetryAt), time.Second))
 	}
 	failed, ok := errors.AsType[*pipeline.Error](err)
 	if !ok {

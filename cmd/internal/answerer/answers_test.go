@@ -99,7 +99,7 @@ func TestAnswersGetTheContextThatTheQuestionNeeds_L6(t *testing.T) {
 }
 
 // twoHops returns a test environment, and a question that needs a second search.
-func twoHops(t *testing.T) (w *world, question string) {
+func twoHops(t *testing.T) (w *testEnv, question string) {
 	w = start(t, node.AnswersConfig{})
 	w.add("billing.md", "Billing belongs to Orion.")
 	w.add("teams.md", "Orion has 12 members.")

@@ -54,8 +54,8 @@ func files(t *testing.T, dir string) map[string]string {
 	return out
 }
 
-// talk performs a TLS handshake between two nodes, with the transport's configuration.
-func talk(t *testing.T, clientDir, clientName, serverDir, serverName string) error {
+// connectNodes performs a TLS handshake between two nodes, with the transport's configuration.
+func connectNodes(t *testing.T, clientDir, clientName, serverDir, serverName string) error {
 	t.Helper()
 	config := func(dir, name string) (client, server *tls.Config) {
 		client, server, err := transport.TLSConfig(
@@ -118,7 +118,7 @@ func TestOneCommandMakesWhatNodesNeedToTrustEachOther_A2(t *testing.T) {
 	if !strings.Contains(out, filepath.Join(dir, "n3-key.pem")) || !strings.Contains(out, "--gossip-key-file") {
 		t.Error(out)
 	}
-	if err := talk(t, dir, "n1", dir, "n2"); err != nil {
+	if err := connectNodes(t, dir, "n1", dir, "n2"); err != nil {
 		t.Errorf("two nodes: %v", err)
 	}
 	for _, name := range []string{"ca-key.pem", "n1-key.pem", "gossip.key"} {
@@ -185,7 +185,7 @@ func TestNodesOfAnotherAuthorityAreNotTrusted(t *testing.T) {
 	ours, theirs := t.TempDir(), t.TempDir()
 	mustRun(t, "--out", ours)
 	mustRun(t, "--out", theirs)
-	if talk(t, ours, "n1", theirs, "n2") == nil || talk(t, theirs, "n1", ours, "n2") == nil {
+	if connectNodes(t, ours, "n1", theirs, "n2") == nil || connectNodes(t, theirs, "n1", ours, "n2") == nil {
 		t.Error("strangers spoke")
 	}
 }
@@ -201,7 +201,7 @@ func TestMoreNodesUseTheAuthorityThatIsThere(t *testing.T) {
 			t.Errorf("%s has changed", name)
 		}
 	}
-	if err := talk(t, dir, "n3", dir, "n1"); err != nil {
+	if err := connectNodes(t, dir, "n3", dir, "n1"); err != nil {
 		t.Error(err)
 	}
 }

@@ -64,7 +64,7 @@ key usages clientAuth and serverAuth.`,
 				return err
 			}
 			r.until = time.Now().AddDate(0, 0, days)
-			written, err := r.make()
+			written, err := r.generate()
 			if err != nil {
 				return fmt.Errorf("cert: %w", err)
 			}

@@ -42,15 +42,15 @@ type file struct {
 	mode fs.FileMode
 }
 
-// make generates and writes the files, and returns their paths. It writes nothing if a node's certificate
+// generate creates and writes the files, and returns their paths. It writes nothing if a node's certificate
 // already exists. It reuses an existing CA and gossip key, so that a cluster can grow. With force, it
 // regenerates everything.
-func (r request) make() ([]string, error) {
+func (r request) generate() ([]string, error) {
 	if !r.force {
 		for _, n := range r.nodes {
 			for _, name := range []string{certFile(n), keyFile(n)} {
-				if there, err := r.exists(name); err != nil || there {
-					return nil, errors.Join(err, existsError(there, filepath.Join(r.dir, name)))
+				if found, err := r.exists(name); err != nil || found {
+					return nil, errors.Join(err, existsError(found, filepath.Join(r.dir, name)))
 				}
 			}
 		}
@@ -114,8 +114,8 @@ func (r request) authority() (*authority, []file, error) {
 
 // gossipKey returns the file of a new gossip key, or nothing if the existing key is reused.
 func (r request) gossipKey() ([]file, error) {
-	there, err := r.exists(gossipFile)
-	if err != nil || there && !r.force {
+	found, err := r.exists(gossipFile)
+	if err != nil || found && !r.force {
 		return nil, err
 	}
 	key := make([]byte, gossipKeyBytes)
@@ -131,8 +131,8 @@ func (r request) exists(name string) (bool, error) {
 	return err == nil, err
 }
 
-func existsError(there bool, path string) error {
-	if !there {
+func existsError(found bool, path string) error {
+	if !found {
 		return nil
 	}
 	return fmt.Errorf(

@@ -18,7 +18,7 @@ func Memory() (bytes int64, ok bool) { return memory("/") }
 const noLimit = 1 << 60
 
 // memory is Memory for the file system at root.
-func memory(root string) (least int64, ok bool) {
+func memory(root string) (lowest int64, ok bool) {
 	groups, err := os.ReadFile(filepath.Join(root, "proc/self/cgroup"))
 	if err != nil {
 		return 0, false
@@ -36,24 +36,24 @@ func memory(root string) (least int64, ok bool) {
 				continue
 			}
 		}
-		if limit, set := strictest(filepath.Join(root, mounted), parts[2], file); set && (!ok || limit < least) {
-			least, ok = limit, true
+		if limit, set := lowestLimit(filepath.Join(root, mounted), parts[2], file); set && (!ok || limit < lowest) {
+			lowest, ok = limit, true
 		}
 	}
-	return least, ok
+	return lowest, ok
 }
 
-// strictest returns the lowest limit of a cgroup and its ancestors. Inside a container, the cgroup may have its
+// lowestLimit returns the lowest limit of a cgroup and its ancestors. Inside a container, the cgroup may have its
 // path from the host while its files are at the root of the mount.
-func strictest(mounted, group, file string) (least int64, ok bool) {
+func lowestLimit(mounted, group, file string) (lowest int64, ok bool) {
 	for dir := filepath.Clean("/" + group); ; dir = filepath.Dir(dir) {
 		text, err := os.ReadFile(filepath.Join(mounted, dir, file))
-		n, wrong := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64) // "max" means no limit
-		if err == nil && wrong == nil && n < noLimit && (!ok || n < least) {
-			least, ok = n, true
+		n, parseErr := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64) // "max" means no limit
+		if err == nil && parseErr == nil && n < noLimit && (!ok || n < lowest) {
+			lowest, ok = n, true
 		}
 		if dir == "/" {
-			return least, ok
+			return lowest, ok
 		}
 	}
 }

@@ -78,7 +78,7 @@ file. Back up the key before you store data with it.`,
 			if err := atomicfile.Write(args[0], key, 0o600); err != nil {
 				return err
 			}
-			if err := name(cmd, key); err != nil {
+			if err := printKeyIDs(cmd, key); err != nil {
 				return err
 			}
 			return remindToBackUp(cmd, "Wrote a new master key to "+args[0]+".")
@@ -113,7 +113,7 @@ func listCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return name(cmd, text)
+			return printKeyIDs(cmd, text)
 		},
 	}
 }
@@ -179,7 +179,7 @@ func edit(change func(lines []string, at int) ([]string, error)) func(*cobra.Com
 		if err := atomicfile.Write(args[0], out, 0o600); err != nil {
 			return err
 		}
-		return name(cmd, out)
+		return printKeyIDs(cmd, out)
 	}
 }
 
@@ -192,8 +192,8 @@ If the key is lost, the data that it encrypts cannot be recovered.`)
 	return err
 }
 
-// name prints the ids of the keys, never the keys themselves.
-func name(cmd *cobra.Command, text sealed.Secret) error {
+// printKeyIDs prints the ids of the keys, never the keys themselves.
+func printKeyIDs(cmd *cobra.Command, text sealed.Secret) error {
 	m, err := sealed.FixedMaster(text)
 	if err != nil {
 		return err

@@ -10,7 +10,7 @@ import (
 // Backups registers the metrics of scheduled backups.
 func (r *Registry) Backups(every time.Duration, status func() backup.Status) error {
 	type s = backup.Status
-	return r.register(&counted[s]{
+	return r.register(&statsCollector[s]{
 		status,
 		[]field[s]{
 			gauge(

@@ -23,10 +23,10 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// quick is a fake backend that responds immediately.
-type quick struct{ service.Blobs }
+// instantBackend is a fake backend that responds immediately.
+type instantBackend struct{ service.Blobs }
 
-func (quick) Ask(_ context.Context, kind, _, _ string, _ proto.Message) (proto.Message, error) {
+func (instantBackend) Ask(_ context.Context, kind, _, _ string, _ proto.Message) (proto.Message, error) {
 	if kind == "tenant" {
 		return &nodev1.TenantReply{Result: &nodev1.TenantReply_Access{Access: &nodev1.Access{}}}, nil
 	}
@@ -73,8 +73,8 @@ func BenchmarkObserved_P2(b *testing.B) {
 	var doors [2]http.Handler
 	for i, o := range []gateway.Observer{nil, r.Calls} {
 		g, err := gateway.New(gateway.Config{
-			Grains:    quick{},
-			Blobs:     quick{},
+			Grains:    instantBackend{},
+			Blobs:     instantBackend{},
 			Verifier:  authority,
 			Observer:  o,
 			UploadKey: caller.Secret(strings.Repeat("k", 32)),

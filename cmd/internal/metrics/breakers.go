@@ -29,7 +29,7 @@ func (r *Registry) Breakers(states func() []breaker.State) error {
 		states,
 		[]breakerMetric{
 			metric("granary_breaker_open", "1 while the circuit breaker is open or half-open.", prometheus.GaugeValue,
-				func(s breaker.State) float64 { return truth(s.Phase != breaker.Closed) }),
+				func(s breaker.State) float64 { return boolValue(s.Phase != breaker.Closed) }),
 			metric("granary_breaker_opened_total", "Times the circuit breaker opened.", prometheus.CounterValue,
 				func(s breaker.State) float64 { return float64(s.Opened) }),
 			metric(

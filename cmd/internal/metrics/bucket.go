@@ -5,7 +5,7 @@ import "granary.dev/granary/storage/bucket"
 // Bucket registers the metrics of the bucket that stores source files.
 func (r *Registry) Bucket(stats func() bucket.Stats) error {
 	type s = bucket.Stats
-	return r.register(&counted[s]{
+	return r.register(&statsCollector[s]{
 		stats,
 		[]field[s]{
 			gauge(

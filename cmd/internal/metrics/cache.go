@@ -9,14 +9,14 @@ import (
 
 // Cache registers the cache metrics (D1). reads returns the number of conditional reads that were not modified,
 // and the number that returned a body.
-func (r *Registry) Cache(stats func() cache.Stats, reads func() (had, got int64)) error {
+func (r *Registry) Cache(stats func() cache.Stats, reads func() (notModified, got int64)) error {
 	type s struct {
 		cache.Stats
 		reads cache.Counts
 	}
 	both := func() s {
-		had, got := reads()
-		return s{stats(), cache.Counts{Hits: had, Misses: got}}
+		notModified, got := reads()
+		return s{stats(), cache.Counts{Hits: notModified, Misses: got}}
 	}
 	uses := []struct {
 		level, kind string
@@ -54,13 +54,13 @@ func (r *Registry) Cache(stats func() cache.Stats, reads func() (had, got int64)
 			func(s s) int64 { return s.Shared.Failures },
 		),
 	)
-	return r.register(&counted[s]{both, fields})
+	return r.register(&statsCollector[s]{both, fields})
 }
 
 // Redis registers the metrics of the Redis connection pool (D4).
 func (r *Registry) Redis(stats func() redis.Stats) error {
 	type s = redis.Stats
-	return r.register(&counted[s]{stats, []field[s]{
+	return r.register(&statsCollector[s]{stats, []field[s]{
 		gauge("granary_redis_connections", "Open connections to Redis.", func(s s) int64 { return s.Connections }),
 		gauge("granary_redis_connections_idle", "Idle connections to Redis.", func(s s) int64 { return s.Idle }),
 		counter("granary_redis_connections_reused_total", "Redis calls that reused a pooled connection.",

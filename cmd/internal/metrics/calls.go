@@ -25,14 +25,14 @@ type Calls struct {
 	tenants  *prometheus.CounterVec // calls of the listed tenants, by outcome
 
 	methods sync.Map // method name to *method, only for methods that this server has
-	reasons words
+	reasons boundedLabel
 	listed  map[string]*tenantCounters
 }
 
 // method caches the series of one API method that nearly every call updates.
 type method struct {
-	good    prometheus.Counter
-	seconds prometheus.Observer // nil for streams
+	succeeded prometheus.Counter
+	seconds   prometheus.Observer // nil for streams
 }
 
 // tenantCounters are the series of a listed tenant.
@@ -62,7 +62,7 @@ func newCalls(tenants []string) *Calls {
 			Help: "API requests of the tenants in metrics.tenants: ok, refused (client errors and rate limits), failed (server errors).",
 		},
 			[]string{"tenant", "outcome"}),
-		reasons: words{most: mostReasons},
+		reasons: boundedLabel{limit: maxReasons},
 		listed:  make(map[string]*tenantCounters),
 	}
 	for _, cause := range []string{caller.CauseMissing, caller.CauseMalformed, caller.CauseSignature, caller.CauseIssuer, caller.CauseAudience,
@@ -87,7 +87,7 @@ func (c *Calls) Called(o gateway.Outcome) {
 		observe(m.seconds, o.Took, o.Trace)
 	}
 	if o.Code == "ok" {
-		m.good.Inc()
+		m.succeeded.Inc()
 	} else {
 		c.requests.WithLabelValues(o.Method, o.Code).Inc()
 	}
@@ -103,7 +103,7 @@ func (c *Calls) method(o gateway.Outcome) *method {
 	if m, ok := c.methods.Load(o.Method); ok {
 		return m.(*method)
 	}
-	first := &method{good: c.requests.WithLabelValues(o.Method, "ok")}
+	first := &method{succeeded: c.requests.WithLabelValues(o.Method, "ok")}
 	if !o.Stream {
 		first.seconds = c.seconds.WithLabelValues(o.Method)
 	}
@@ -134,18 +134,18 @@ func (t *tenantCounters) count(code string) {
 	}
 }
 
-// mostReasons exceeds the number of reasons in internal/domain/apierror/reasons.go.
-const mostReasons = 150
+// maxReasons exceeds the number of reasons in internal/domain/apierror/reasons.go.
+const maxReasons = 150
 
-// words limits the cardinality of a label. A node of a later version may return unknown reasons, and those
+// boundedLabel limits the cardinality of a label. A node of a later version may return unknown reasons, and those
 // beyond the limit are counted as "other".
-type words struct {
-	most  int
+type boundedLabel struct {
+	limit int
 	mu    sync.RWMutex
 	known map[string]bool
 }
 
-func (w *words) of(word string) string {
+func (w *boundedLabel) of(word string) string {
 	w.mu.RLock()
 	ok := w.known[word]
 	w.mu.RUnlock()
@@ -157,7 +157,7 @@ func (w *words) of(word string) string {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !w.known[word] && len(w.known) >= w.most {
+	if !w.known[word] && len(w.known) >= w.limit {
 		return "other"
 	}
 	if w.known == nil {

@@ -12,7 +12,7 @@ func (r *Registry) Files(name string, refused func() bool) error {
 		Name:        "granary_changed_files_refused",
 		Help:        "1 while changed certificate or key files are invalid and the previous ones stay in use: api, nodes, gossip.",
 		ConstLabels: prometheus.Labels{"files": name},
-	}, func() float64 { return truth(refused()) }))
+	}, func() float64 { return boolValue(refused()) }))
 }
 
 // Certificate registers the expiry time of one of the node's certificates.

@@ -43,8 +43,8 @@ func newRegistry(t *testing.T, tenants ...string) *Registry {
 	return r
 }
 
-// whole returns a registry with the metrics of a node's components.
-func whole(t *testing.T) *Registry {
+// fullRegistry returns a registry with the metrics of a node's components.
+func fullRegistry(t *testing.T) *Registry {
 	t.Helper()
 	r := newRegistry(t, "acme")
 	store, err := embedded.Open(t.Context(), embedded.Config{Dir: filepath.Join(t.TempDir(), "data")})
@@ -87,7 +87,7 @@ func whole(t *testing.T) *Registry {
 				Answers: cache.Counts{Hits: 1, Misses: 2},
 				Shared:  cache.SharedStats{Answers: cache.Counts{Hits: 3, Misses: 4}},
 			}
-		}, func() (had, got int64) { return 5, 6 }),
+		}, func() (notModified, got int64) { return 5, 6 }),
 		r.Redis((*redis.Client)(nil).Stats),
 		r.Database(func() postgres.Stats {
 			return postgres.Stats{Bulk: postgres.PoolStats{Waited: 7, WaitTime: 1500 * time.Millisecond}}
@@ -113,7 +113,7 @@ func (noTokens) Tenants() int64  { return 0 }
 
 // F1: names, units and help texts follow the Prometheus conventions.
 func TestF1_MetricsKeepPrometheusConventions(t *testing.T) {
-	problems, err := testutil.GatherAndLint(whole(t).reg)
+	problems, err := testutil.GatherAndLint(fullRegistry(t).reg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -141,7 +141,7 @@ granary_cache_misses_total{kind="questions",level="redis"} 0
 granary_cache_misses_total{kind="reads",level="http"} 6
 `
 	if err := testutil.GatherAndCompare(
-		whole(t).reg,
+		fullRegistry(t).reg,
 		strings.NewReader(want),
 		"granary_cache_hits_total",
 		"granary_cache_misses_total",
@@ -168,7 +168,7 @@ granary_breaker_open{operation="embedding",service="external_api"} 1
 granary_breaker_open{operation="get",service="cache"} 0
 `
 	if err := testutil.GatherAndCompare(
-		whole(t).reg,
+		fullRegistry(t).reg,
 		strings.NewReader(want),
 		"granary_breaker_calls_total",
 		"granary_breaker_open",
@@ -202,7 +202,7 @@ granary_tenant_requests_total{outcome="ok",tenant="acme"} 0
 granary_tenant_requests_total{outcome="refused",tenant="acme"} 0
 `
 	err := testutil.GatherAndCompare(
-		whole(t).reg,
+		fullRegistry(t).reg,
 		strings.NewReader(want),
 		"granary_encryption_failures_total",
 		"granary_encryption_destroyed_reads_total",
@@ -234,10 +234,10 @@ func TestF1_SeriesAreBounded(t *testing.T) {
 		"granary_tenant_requests_total",
 		"granary_api_request_duration_seconds",
 	)
-	if err != nil || count > 4+mostReasons+1+3+2 {
+	if err != nil || count > 4+maxReasons+1+3+2 {
 		t.Errorf("%d series, %v", count, err)
 	}
-	if n := testutil.ToFloat64(r.Calls.errors.WithLabelValues("other")); n != 100_000-mostReasons+1 {
+	if n := testutil.ToFloat64(r.Calls.errors.WithLabelValues("other")); n != 100_000-maxReasons+1 {
 		t.Errorf("%v errors have another reason", n)
 	}
 	for _, w := range []string{"", "lower", "1", "A B", strings.Repeat("A", 65), "Ä"} {
@@ -250,7 +250,7 @@ func TestF1_SeriesAreBounded(t *testing.T) {
 	}
 }
 
-func TestF1_EndsOfAppendsAndLeasesAreTold(t *testing.T) {
+func TestF1_OutcomesOfAppendsAndLeasesAreCounted(t *testing.T) {
 	r := newRegistry(t)
 	for want, err := range map[string]error{
 		appendCommitted:   nil,
@@ -321,7 +321,7 @@ func TestF1_PortServesMetricsAndProbesOnly(t *testing.T) {
 	defer held.Close()
 	_, _ = io.WriteString(held, "GET /metrics HTTP/1.1\r\n") // an unfinished request
 	start := time.Now()
-	if err := errors.Join(s.Stop(t.Context()), s.Stop(t.Context())); err != nil || time.Since(start) > 10*stopTime {
+	if err := errors.Join(s.Stop(t.Context()), s.Stop(t.Context())); err != nil || time.Since(start) > 10*stopTimeout {
 		t.Errorf("stopped after %v: %v", time.Since(start), err)
 	}
 	if c, err := net.Dial("tcp", addr); err == nil {

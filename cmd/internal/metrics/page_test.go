@@ -66,7 +66,7 @@ func TestF1_ReferenceTablesMatchTheHelpTexts(t *testing.T) {
 // gatherAll returns Granary's own metrics, sorted by name.
 func gatherAll(t *testing.T) []*dto.MetricFamily {
 	t.Helper()
-	r := whole(t)
+	r := fullRegistry(t)
 	err := errors.Join(
 		r.Disk(nil),
 		r.Recovery(func() bool { return false }, func() int64 { return 0 }),

@@ -18,7 +18,7 @@ func newPools(stats func() postgres.Stats) prometheus.Collector {
 		{"across", func(s s) postgres.PoolStats { return s.Across }},
 		{"leases", func(s s) postgres.PoolStats { return s.Leases }},
 	}
-	out := &counted[s]{stats: stats}
+	out := &statsCollector[s]{stats: stats}
 	for _, m := range []struct {
 		name, help string
 		kind       prometheus.ValueType

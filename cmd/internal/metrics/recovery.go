@@ -8,7 +8,7 @@ func (r *Registry) DatabaseWritable(writable func() bool) error {
 		Name: "granary_postgres_writable",
 		Help: "1 while PostgreSQL accepts this node's heartbeats. Unlike the circuit breakers, it needs no requests.",
 	},
-		func() float64 { return truth(writable()) }))
+		func() float64 { return boolValue(writable()) }))
 }
 
 // Recovery registers whether the cluster is paused, and whether its database went back in time.
@@ -18,7 +18,7 @@ func (r *Registry) Recovery(paused func() bool, rewindReports func() int64) erro
 			Name: "granary_cluster_paused",
 			Help: "1 while a restored or copied cluster sends no webhooks, runs no scheduled syncs, and uses neither Qdrant nor Redis.",
 		},
-			func() float64 { return truth(paused()) }),
+			func() float64 { return boolValue(paused()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "granary_cluster_rewind_reports",
 			Help: "Unacknowledged reports that the database went back in time, one for each node and rewind.",

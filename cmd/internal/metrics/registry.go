@@ -74,8 +74,8 @@ func (r *Registry) register(all ...prometheus.Collector) error {
 	return nil
 }
 
-// counted is a collector for a component's struct of counters. It reads the struct once per scrape.
-type counted[S any] struct {
+// statsCollector is a collector for a component's struct of counters. It reads the struct once per scrape.
+type statsCollector[S any] struct {
 	stats  func() S
 	fields []field[S]
 }
@@ -111,13 +111,13 @@ func gauge[S any, N number](name, help string, of func(S) N) field[S] {
 	}
 }
 
-// split is the series for one value of a label.
-type split[S any] struct {
+// labelSeries is the series for one value of a label.
+type labelSeries[S any] struct {
 	value string
 	of    func(S) int64
 }
 
-func by[S any](name, help, label string, kind prometheus.ValueType, parts ...split[S]) []field[S] {
+func byLabel[S any](name, help, label string, kind prometheus.ValueType, parts ...labelSeries[S]) []field[S] {
 	desc := prometheus.NewDesc(name, help, []string{label}, nil)
 	out := make([]field[S], len(parts))
 	for i, p := range parts {
@@ -127,25 +127,25 @@ func by[S any](name, help, label string, kind prometheus.ValueType, parts ...spl
 }
 
 // Describe implements prometheus.Collector.
-func (c *counted[S]) Describe(ch chan<- *prometheus.Desc) {
-	told := make(map[*prometheus.Desc]bool)
+func (c *statsCollector[S]) Describe(ch chan<- *prometheus.Desc) {
+	described := make(map[*prometheus.Desc]bool)
 	for _, f := range c.fields {
-		if !told[f.desc] {
-			told[f.desc] = true
+		if !described[f.desc] {
+			described[f.desc] = true
 			ch <- f.desc
 		}
 	}
 }
 
 // Collect implements prometheus.Collector.
-func (c *counted[S]) Collect(ch chan<- prometheus.Metric) {
+func (c *statsCollector[S]) Collect(ch chan<- prometheus.Metric) {
 	s := c.stats()
 	for _, f := range c.fields {
 		ch <- prometheus.MustNewConstMetric(f.desc, f.kind, f.of(s), f.labels...)
 	}
 }
 
-func truth(ok bool) float64 {
+func boolValue(ok bool) float64 {
 	if ok {
 		return 1
 	}

@@ -10,9 +10,9 @@ import (
 
 // Searches records searches on the nodes that own the knowledge bases.
 type Searches struct {
-	seconds *prometheus.HistogramVec
-	answers *prometheus.CounterVec
-	weaker  prometheus.Counter
+	seconds   *prometheus.HistogramVec
+	answers   *prometheus.CounterVec
+	fallbacks prometheus.Counter
 
 	all, wait, embed, words, vectors, rerank, texts prometheus.Observer
 	answer                                          map[string]prometheus.Counter
@@ -30,7 +30,7 @@ func newSearches() *Searches {
 			Name: "granary_searches_total",
 			Help: "Searches by result: good, doubtful (low confidence), none (no hits).",
 		}, []string{"answer"}),
-		weaker: prometheus.NewCounter(prometheus.CounterOpts{
+		fallbacks: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "granary_search_fallbacks_total",
 			Help: "Searches that used a fallback because a model or the vector store was unavailable, or a rate limit was reached.",
 		}),
@@ -54,25 +54,25 @@ func newSearches() *Searches {
 }
 
 func (s *Searches) collectors() []prometheus.Collector {
-	return []prometheus.Collector{s.seconds, s.answers, s.weaker}
+	return []prometheus.Collector{s.seconds, s.answers, s.fallbacks}
 }
 
 // Searched records one search. Steps that did not run are not observed.
 func (s *Searches) Searched(t *retrieval.SearchStats) {
 	observe(s.all, t.Total, t.Trace)
-	ifAny(s.wait, t.Wait)
-	ifAny(s.embed, t.Embed)
-	ifAny(s.words, t.Keyword)
-	ifAny(s.vectors, t.Vectors)
-	ifAny(s.rerank, t.Rerank)
-	ifAny(s.texts, t.Texts)
+	observeIfRun(s.wait, t.Wait)
+	observeIfRun(s.embed, t.Embed)
+	observeIfRun(s.words, t.Keyword)
+	observeIfRun(s.vectors, t.Vectors)
+	observeIfRun(s.rerank, t.Rerank)
+	observeIfRun(s.texts, t.Texts)
 	s.answer[t.Outcome].Inc()
 	if t.Fallback {
-		s.weaker.Inc()
+		s.fallbacks.Inc()
 	}
 }
 
-func ifAny(o prometheus.Observer, d time.Duration) {
+func observeIfRun(o prometheus.Observer, d time.Duration) {
 	if d > 0 {
 		o.Observe(d.Seconds())
 	}

@@ -18,12 +18,12 @@ import (
 
 const (
 	// By default, Prometheus has a scrape timeout of 10 s and sends one scrape at a time.
-	scrapeTime  = 10 * time.Second
-	mostScrapes = 4
-	maxHeader   = 16 << 10
-	readTime    = 5 * time.Second
-	idleTime    = 2 * time.Minute
-	stopTime    = time.Second
+	scrapeTimeout = 10 * time.Second
+	maxScrapes    = 4
+	maxHeader     = 16 << 10
+	readTimeout   = 5 * time.Second
+	idleTimeout   = 2 * time.Minute
+	stopTimeout   = time.Second
 )
 
 // Server serves a node's metrics and health probes. A node without a gateway has no other port for probes.
@@ -47,25 +47,28 @@ func (r *Registry) Serve(l net.Listener, ready func() error, log *slog.Logger) *
 	mux.Handle("GET /metrics", promhttp.HandlerFor(gather, promhttp.HandlerOpts{
 		ErrorLog:            peers,
 		ErrorHandling:       promhttp.ContinueOnError,
-		MaxRequestsInFlight: mostScrapes,
+		MaxRequestsInFlight: maxScrapes,
 		EnableOpenMetrics:   true,
 	})) // exemplars require OpenMetrics
-	mux.HandleFunc("GET /health", func(w http.ResponseWriter, _ *http.Request) { say(w, http.StatusOK, "alive", "") })
+	mux.HandleFunc(
+		"GET /health",
+		func(w http.ResponseWriter, _ *http.Request) { writeStatus(w, http.StatusOK, "alive", "") },
+	)
 	mux.HandleFunc("GET /ready", func(w http.ResponseWriter, _ *http.Request) {
 		if err := ready(); err != nil {
-			say(w, http.StatusServiceUnavailable, "not ready", err.Error())
+			writeStatus(w, http.StatusServiceUnavailable, "not ready", err.Error())
 			return
 		}
-		say(w, http.StatusOK, "ready", "")
+		writeStatus(w, http.StatusOK, "ready", "")
 	})
 	s := &Server{
 		done: make(chan struct{}),
 		http: &http.Server{
-			Handler:           plain(mux),
-			ReadHeaderTimeout: readTime,
-			ReadTimeout:       readTime,
-			WriteTimeout:      scrapeTime,
-			IdleTimeout:       idleTime,
+			Handler:           withNoStore(mux),
+			ReadHeaderTimeout: readTimeout,
+			ReadTimeout:       readTimeout,
+			WriteTimeout:      scrapeTimeout,
+			IdleTimeout:       idleTimeout,
 			MaxHeaderBytes:    maxHeader,
 			ErrorLog:          peers,
 		},
@@ -90,7 +93,7 @@ func (r *Registry) WriteText(w io.Writer) error {
 	return nil
 }
 
-func say(w http.ResponseWriter, code int, status, reason string) {
+func writeStatus(w http.ResponseWriter, code int, status, reason string) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(code)
 	_ = json.NewEncoder(w).Encode(struct { // the client may have disconnected
@@ -99,8 +102,8 @@ func say(w http.ResponseWriter, code int, status, reason string) {
 	}{status, reason})
 }
 
-// plain disables caching and content sniffing of responses.
-func plain(next http.Handler) http.Handler {
+// withNoStore disables caching and content sniffing of responses.
+func withNoStore(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Cache-Control", "no-store")
 		w.Header().Set("X-Content-Type-Options", "nosniff")
@@ -110,7 +113,7 @@ func plain(next http.Handler) http.Handler {
 
 // Stop waits briefly for scrapes in flight, and then closes the server. It is idempotent.
 func (s *Server) Stop(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, stopTime)
+	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
 	err := s.http.Shutdown(ctx)
 	if err != nil {

@@ -56,5 +56,5 @@ func (r *Registry) Usage(recent func() report.Recent) error {
 			)
 		}
 	}
-	return r.register(&counted[s]{recent, fields})
+	return r.register(&statsCollector[s]{recent, fields})
 }

@@ -21,19 +21,19 @@ import (
 )
 
 const (
-	stopTime    = 2 * time.Second // longest wait for the last spans to be sent
-	requestTime = 10 * time.Second
-	tellEvery   = time.Minute // minimum interval between warnings about dropped spans
-	maxToldText = 300
+	stopTimeout    = 2 * time.Second // longest wait for the last spans to be sent
+	requestTimeout = 10 * time.Second
+	warnInterval   = time.Minute // minimum interval between warnings about dropped spans
+	maxErrorText   = 300
 )
 
 // Sender exports spans. Create it with [Start].
 type Sender struct {
-	provider *sdk.TracerProvider
-	out      *exporter
-	idle     func() // closes idle connections
-	share    float64
-	ended    counter
+	provider  *sdk.TracerProvider
+	out       *exporter
+	closeIdle func() // closes idle connections
+	share     float64
+	ended     counter
 }
 
 // Stats counts spans since the start. A span that is neither sent nor pending was dropped.
@@ -44,12 +44,12 @@ type Stats struct {
 
 // Start creates a Sender. It connects on the first export.
 func Start(ctx context.Context, c Config, log *slog.Logger) (*Sender, error) {
-	client, idle := c.client()
+	client, closeIdle := c.client()
 	to, err := otlptrace.New(ctx, client)
 	if err != nil {
 		return nil, fmt.Errorf("tracing: %w", err)
 	}
-	who, err := resource.New(
+	res, err := resource.New(
 		ctx,
 		resource.WithTelemetrySDK(),
 		resource.WithAttributes(
@@ -63,8 +63,8 @@ func Start(ctx context.Context, c Config, log *slog.Logger) (*Sender, error) {
 		log.Warn("ignoring entries of OTEL_RESOURCE_ATTRIBUTES that are not name=value")
 	}
 	out := &exporter{SpanExporter: to, log: log, secrets: c.Headers}
-	out.life, out.end = context.WithCancel(context.Background())
-	s := &Sender{out: out, idle: idle, share: c.Sampling.Share}
+	out.exportCtx, out.cancelExports = context.WithCancel(context.Background())
+	s := &Sender{out: out, closeIdle: closeIdle, share: c.Sampling.Share}
 	sampler := sdk.ParentBased(sdk.AlwaysSample())
 	if c.Sampling.Alone {
 		// Sampling by trace id lets all services with the same ratio reach the same decision.
@@ -74,13 +74,13 @@ func Start(ctx context.Context, c Config, log *slog.Logger) (*Sender, error) {
 		sdk.WithSpanProcessor(&s.ended),
 		sdk.WithBatcher(out),
 		sdk.WithSampler(sampler),
-		sdk.WithResource(who),
+		sdk.WithResource(res),
 	)
 	return s, nil
 }
 
 // client returns the OTLP client, and a function that closes the connections that it leaves open after shutdown.
-func (c Config) client() (client otlptrace.Client, idle func()) {
+func (c Config) client() (client otlptrace.Client, closeIdle func()) {
 	if c.Protocol == GRPC {
 		options := []otlptracegrpc.Option{
 			otlptracegrpc.WithEndpoint(c.Address.Host),
@@ -97,16 +97,18 @@ func (c Config) client() (client otlptrace.Client, idle func()) {
 		Proxy:               http.ProxyFromEnvironment,
 		TLSClientConfig:     c.TLS,
 		ForceAttemptHTTP2:   true,
-		TLSHandshakeTimeout: requestTime,
+		TLSHandshakeTimeout: requestTimeout,
 		IdleConnTimeout:     90 * time.Second,
 	}
 	// A redirect would carry the headers to an address that nobody configured.
-	refuse := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	noRedirects := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	options := []otlptracehttp.Option{
 		otlptracehttp.WithEndpoint(c.Address.Host),
 		otlptracehttp.WithURLPath(c.Address.Path),
 		otlptracehttp.WithHeaders(c.Headers),
-		otlptracehttp.WithHTTPClient(&http.Client{Transport: transport, Timeout: requestTime, CheckRedirect: refuse}),
+		otlptracehttp.WithHTTPClient(
+			&http.Client{Transport: transport, Timeout: requestTimeout, CheckRedirect: noRedirects},
+		),
 	}
 	if !c.Address.Secure {
 		options = append(options, otlptracehttp.WithInsecure())
@@ -128,13 +130,13 @@ func (s *Sender) Stats() Stats {
 // Stop flushes the pending spans, for at most two seconds or until ctx is done, and stops all goroutines. Spans
 // that the receiver did not accept are not an error.
 func (s *Sender) Stop(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, stopTime)
+	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
-	defer context.AfterFunc(ctx, s.out.end)()
+	defer context.AfterFunc(ctx, s.out.cancelExports)()
 	// With an expired context, the provider would leave its processors running. The deadline cancels the exports instead.
 	_ = s.provider.Shutdown(context.WithoutCancel(ctx)) // the exporter logs what is lost
-	s.out.end()
-	s.idle()
+	s.out.cancelExports()
+	s.closeIdle()
 }
 
 // exporter wraps a SpanExporter to count spans and log failures. Its requests can be canceled at once.
@@ -143,12 +145,12 @@ type exporter struct {
 	log     *slog.Logger
 	secrets Headers
 
-	life context.Context // cancels all requests
-	end  context.CancelFunc
+	exportCtx     context.Context // cancels all requests
+	cancelExports context.CancelFunc
 
-	sent    atomic.Int64
-	told    time.Time // time of the last warning; needs no lock, because exports are serial
-	failing bool
+	sent        atomic.Int64
+	lastWarning time.Time // time of the last warning; needs no lock, because exports are serial
+	failing     bool
 }
 
 // ExportSpans implements sdk.SpanExporter. It returns no error, because the library would write
@@ -156,7 +158,7 @@ type exporter struct {
 func (e *exporter) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(e.life, cancel)()
+	defer context.AfterFunc(e.exportCtx, cancel)()
 	err := e.SpanExporter.ExportSpans(ctx, spans)
 	if err == nil {
 		e.sent.Add(int64(len(spans)))
@@ -166,8 +168,8 @@ func (e *exporter) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) er
 		}
 		return nil
 	}
-	if !e.failing || time.Since(e.told) > tellEvery {
-		e.failing, e.told = true, time.Now()
+	if !e.failing || time.Since(e.lastWarning) > warnInterval {
+		e.failing, e.lastWarning = true, time.Now()
 		e.log.Warn("failed to export traces; spans are dropped", "error", e.redact(err))
 	}
 	return nil
@@ -181,7 +183,7 @@ func (e *exporter) redact(err error) string {
 			text = strings.ReplaceAll(text, secret, redacted)
 		}
 	}
-	return text[:min(len(text), maxToldText)]
+	return text[:min(len(text), maxErrorText)]
 }
 
 // counter counts all spans that ended, including those that a full queue drops before the exporter.

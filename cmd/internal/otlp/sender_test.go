@@ -73,7 +73,7 @@ func TestF3_SpansReachTheReceiverOverBothProtocols(t *testing.T) {
 
 // F3: a receiver that never responds only causes dropped spans. Requests do not wait for it, and Stop leaves no
 // goroutine, which TestMain checks.
-func TestF3_AReceiverThatNeverAnswersHoldsNobodyUp(t *testing.T) {
+func TestF3_AnUnresponsiveReceiverBlocksNothing(t *testing.T) {
 	for _, p := range []Protocol{GRPC, HTTP} {
 		r := tracingtest.Start(t)
 		r.Hold()

@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	startWithin = 30 * time.Second
-	stopWithin  = 20 * time.Second
+	startTimeout = 30 * time.Second
+	stopTimeout  = 20 * time.Second
 )
 
 // Run starts the binary on a free loopback port, calls use with a client of it, and stops it.
@@ -60,7 +60,7 @@ func Run(ctx context.Context, binary, dir string, flags []string, use func(*Clie
 		return fmt.Errorf("start %s: %w (build it with `make build`)", binary, err)
 	}
 	// The server prints its URL after it has written its token.
-	err = process.Await(ctx, startWithin, func(context.Context) bool {
+	err = process.Await(ctx, startTimeout, func(context.Context) bool {
 		log, _ := os.ReadFile(logPath)
 		return strings.Contains(string(log), " on "+url)
 	})
@@ -68,7 +68,7 @@ func Run(ctx context.Context, binary, dir string, flags []string, use func(*Clie
 		process.Kill()
 		return err
 	}
-	defer func() { err = errors.Join(err, process.Stop(context.Background(), os.Interrupt, stopWithin)) }()
+	defer func() { err = errors.Join(err, process.Stop(context.Background(), os.Interrupt, stopTimeout)) }()
 	token, err := os.ReadFile(filepath.Join(dir, "dev-token"))
 	if err != nil {
 		return fmt.Errorf("read the server's token: %w", err)

@@ -64,21 +64,21 @@ func (s *server) begin(as string, lines int, args ...string) string {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), 10*time.Second)
 	defer cancel()
-	out := &until{lines: lines, end: cancel}
+	out := &lineLimitWriter{lines: lines, end: cancel}
 	s.program(ctx, s.env(as), nil, out, io.Discard, args...)
 	all := strings.SplitAfter(out.text.String(), "\n")
 	return strings.Join(all[:min(lines, len(all))], "")
 }
 
-// until is a writer that calls end once it has received enough lines.
-type until struct {
+// lineLimitWriter is a writer that calls end once it has received enough lines.
+type lineLimitWriter struct {
 	lines int
 	end   func()
 	text  strings.Builder
 }
 
 // Write implements io.Writer.
-func (u *until) Write(p []byte) (int, error) {
+func (u *lineLimitWriter) Write(p []byte) (int, error) {
 	n, err := u.text.Write(p)
 	if strings.Count(u.text.String(), "\n") >= u.lines {
 		u.end()
@@ -129,8 +129,8 @@ func without(v any, fields []string) any {
 	return v
 }
 
-// lacking lists the paths at which got lacks or contradicts a value of want.
-func lacking(at string, want, got any) []string {
+// missingFields lists the paths at which got lacks or contradicts a value of want.
+func missingFields(at string, want, got any) []string {
 	switch want := want.(type) {
 	case nil:
 		return nil
@@ -138,10 +138,10 @@ func lacking(at string, want, got any) []string {
 		there, _ := got.(map[string]any)
 		var out []string
 		for _, name := range slices.Sorted(maps.Keys(want)) {
-			if name == "revision" && later(want[name], there[name]) {
+			if name == "revision" && isLaterRevision(want[name], there[name]) {
 				continue
 			}
-			out = append(out, lacking(at+"."+name, want[name], there[name])...)
+			out = append(out, missingFields(at+"."+name, want[name], there[name])...)
 		}
 		return out
 	case []any:
@@ -151,27 +151,27 @@ func lacking(at string, want, got any) []string {
 		}
 		var out []string
 		for i := range want {
-			out = append(out, lacking(fmt.Sprintf("%s[%d]", at, i), want[i], there[i])...)
+			out = append(out, missingFields(fmt.Sprintf("%s[%d]", at, i), want[i], there[i])...)
 		}
 		return out
 	}
-	if !reflect.DeepEqual(want, got) && !near(want, got) {
+	if !reflect.DeepEqual(want, got) && !bothScores(want, got) {
 		return []string{fmt.Sprintf("%s: %v instead of %v", at, got, want)}
 	}
 	return nil
 }
 
-// later reports whether got is a later revision than want. The current version may need more events to finish
+// isLaterRevision reports whether got is a later revision than want. The current version may need more events to finish
 // the work that was pending when the release was killed.
-func later(want, got any) bool {
+func isLaterRevision(want, got any) bool {
 	a, wrong := strconv.ParseInt(fmt.Sprint(want), 10, 64)
 	b, alsoWrong := strconv.ParseInt(fmt.Sprint(got), 10, 64)
 	return wrong == nil && alsoWrong == nil && b > a
 }
 
-// near reports whether both values are scores. Scores differ between versions, so only the order of hits is
+// bothScores reports whether both values are scores. Scores differ between versions, so only the order of hits is
 // compared.
-func near(want, got any) bool {
+func bothScores(want, got any) bool {
 	a, isNumber := want.(float64)
 	b, alsoNumber := got.(float64)
 	return isNumber && alsoNumber && a != math.Trunc(a) && 0 < min(a, b) && max(a, b) <= 1

@@ -20,15 +20,15 @@ import (
 
 func TestMain(m *testing.M) { nodetest.Main(m) }
 
-// world is a node with the knowledge base "k", and a fake LLM.
-type world struct {
+// testEnv is a node with the knowledge base "k", and a fake LLM.
+type testEnv struct {
 	*nodetest.Server
 	t   testing.TB
 	llm *answertest.Server
 }
 
-func start(t testing.TB, config node.AnswersConfig) *world {
-	w := &world{t: t, llm: answertest.Start(t, "It is so [1].")}
+func start(t testing.TB, config node.AnswersConfig) *testEnv {
+	w := &testEnv{t: t, llm: answertest.Start(t, "It is so [1].")}
 	config.Provider, config.URL, config.Model, config.APIKeyFile = "openai", w.llm.URL, "small", filepath.Join(
 		t.TempDir(),
 		"key",
@@ -39,7 +39,7 @@ func start(t testing.TB, config node.AnswersConfig) *world {
 	return w
 }
 
-func (w *world) check(_ any, err error) {
+func (w *testEnv) check(_ any, err error) {
 	w.t.Helper()
 	if err != nil {
 		w.t.Fatal(err)
@@ -47,7 +47,7 @@ func (w *world) check(_ any, err error) {
 }
 
 // add adds a document whose id is its name.
-func (w *world) add(name, text string, edit ...func(*v1.DocumentSpec)) {
+func (w *testEnv) add(name, text string, edit ...func(*v1.DocumentSpec)) {
 	w.t.Helper()
 	spec := &v1.DocumentSpec{KnowledgeBase: "k", DocumentId: name, DisplayName: name}
 	for _, e := range edit {
@@ -61,7 +61,7 @@ func (w *world) add(name, text string, edit ...func(*v1.DocumentSpec)) {
 	w.Settle(w.t, r.GetDocument().GetName())
 }
 
-func (w *world) scoped(scope *v1.TokenScope) *nodetest.Clients {
+func (w *testEnv) scoped(scope *v1.TokenScope) *nodetest.Clients {
 	scope.KnowledgeBases = append(scope.KnowledgeBases, "k")
 	r, err := w.Access.CreateScopedToken(w.t.Context(), &v1.CreateScopedTokenRequest{Scope: scope})
 	w.check(r, err)
@@ -80,7 +80,7 @@ type exchange struct {
 	prompts    string
 }
 
-func (w *world) ask(c *nodetest.Clients, req *v1.AskRequest) (out exchange) {
+func (w *testEnv) ask(c *nodetest.Clients, req *v1.AskRequest) (out exchange) {
 	if req.GetKnowledgeBases() == nil {
 		req.KnowledgeBase = "k"
 	}
@@ -113,7 +113,7 @@ func (w *world) ask(c *nodetest.Clients, req *v1.AskRequest) (out exchange) {
 }
 
 // script makes the LLM call one tool in each round, choose the passage that it got last, and answer with text.
-func (w *world) script(text string, calls ...[2]string) {
+func (w *testEnv) script(text string, calls ...[2]string) {
 	number := regexp.MustCompile(`passage (\d+)`)
 	w.llm.SetHandler(func(out http.ResponseWriter, _ *http.Request, q answertest.Request) {
 		answertest.Begin(out)
@@ -130,7 +130,7 @@ func (w *world) script(text string, calls ...[2]string) {
 }
 
 // send makes a request to the OpenAI-compatible API, and returns the status and the body.
-func (w *world) send(c *nodetest.Clients, method, path, body string) (int, string) {
+func (w *testEnv) send(c *nodetest.Clients, method, path, body string) (int, string) {
 	req, err := http.NewRequestWithContext(w.t.Context(), method, w.URL+path, strings.NewReader(body))
 	w.check(req, err)
 	req.Header.Set("Authorization", "Bearer "+c.Token)

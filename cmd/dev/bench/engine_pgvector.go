@@ -17,7 +17,7 @@ const wantedRecall = 0.95
 
 // nearestTexts is the result of sequential top-10 vector searches that return texts.
 type nearestTexts struct {
-	loaded
+	loadResult
 	recall float64
 }
 
@@ -26,28 +26,28 @@ func (n nearestTexts) String() string {
 }
 
 func (r engineRun) nearest(
-	t *truth,
+	t *groundTruth,
 	cpu func() (time.Duration, error),
 	find func(string) ([]string, error),
 ) (out nearestTexts, err error) {
 	if out.recall, err = t.recall(find); err != nil {
 		return out, err
 	}
-	out.loaded, err = underLoad(1, r.questions/4, cpu, func() error {
-		_, err := find(r.request(byVectors).GetQuery())
+	out.loadResult, err = underLoad(1, r.questions/4, cpu, func() error {
+		_, err := find(r.request(vectorMode).GetQuery())
 		return err
 	})
 	return out, err
 }
 
-// besidePeer compares semantic search with pgvector, which searches only by vectors.
-func (r engineRun) besidePeer(ctx context.Context) error {
+// compareWithPgvector compares semantic search with pgvector, which searches only by vectors.
+func (r engineRun) compareWithPgvector(ctx context.Context) error {
 	if r.model != serviceModel || r.chunks > max(r.recallTo, r.peerUpTo) {
 		return nil
 	}
-	t := newTruth(r.given, r.corpus, r.chunks, func(int) bool { return true })
+	t := newGroundTruth(r.synthetic, r.corpus, r.chunks, func(int) bool { return true })
 	ours, err := r.nearest(t, r.server.cpu, func(question string) ([]string, error) {
-		req := r.request(byVectors)
+		req := r.request(vectorMode)
 		req.Query, req.Retrieval.Diversity = question, new(0.0)
 		req.Retrieval.TypoTolerance = new(false) // a corrected query would not match the ground truth's vector
 		return textsOf(r.server.search(ctx, req))
@@ -73,7 +73,7 @@ func (r engineRun) besidePeer(ctx context.Context) error {
 
 // pgvector measures a private PostgreSQL that holds all data in memory, with the smallest ef_search that reaches
 // wantedRecall. Without the extension, it returns [pgx.ErrNoRows].
-func (r engineRun) pgvector(ctx context.Context, t *truth) (out nearestTexts, how string, err error) {
+func (r engineRun) pgvector(ctx context.Context, t *groundTruth) (out nearestTexts, how string, err error) {
 	room := fmt.Sprintf("%dMB", 128+r.chunks/150)
 	server, err := pgtest.Start(ctx, pgtest.Options{
 		TCP: true,
@@ -97,7 +97,7 @@ func (r engineRun) pgvector(ctx context.Context, t *truth) (out nearestTexts, ho
 	built, err := cpu()
 	find := func(question string) ([]string, error) {
 		rows, _ := conn.Query(ctx, "SELECT text FROM chunks ORDER BY embedding <=> $1 LIMIT 10",
-			string(appendVector(nil, r.given.of(question))))
+			string(appendVector(nil, r.synthetic.of(question))))
 		return pgx.CollectRows(rows, pgx.RowTo[string])
 	}
 	width := 0
@@ -131,7 +131,7 @@ func (r engineRun) fillPeer(ctx context.Context, conn *pgx.Conn) (version string
 		var err error
 		for n := 0; n < r.chunks && err == nil; n++ {
 			text := r.corpus.passage(n)
-			_, err = fmt.Fprintf(to, "%s\t%s\n", text, appendVector(nil, r.given.of(text)))
+			_, err = fmt.Fprintf(to, "%s\t%s\n", text, appendVector(nil, r.synthetic.of(text)))
 		}
 		_ = to.CloseWithError(err)
 	}()

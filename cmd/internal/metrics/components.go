@@ -13,24 +13,24 @@ import (
 
 // Encryption registers the counters of encryption failures (F4, I2).
 func (r *Registry) Encryption(stats func() sealed.Stats) error {
-	fields := by(
+	fields := byLabel(
 		"granary_encryption_failures_total",
 		"Encryption and decryption failures: seal (encrypting), keys (loading keys), unknown_key, tampered (modified or moved), not_sealed "+
 			"(unexpected plaintext).",
 		"cause",
 		prometheus.CounterValue,
-		split[sealed.Stats]{"seal", func(s sealed.Stats) int64 { return s.Seal }},
-		split[sealed.Stats]{"keys", func(s sealed.Stats) int64 { return s.Keys }},
-		split[sealed.Stats]{"unknown_key", func(s sealed.Stats) int64 { return s.Unknown }},
-		split[sealed.Stats]{"tampered", func(s sealed.Stats) int64 { return s.Tampered }},
-		split[sealed.Stats]{"not_sealed", func(s sealed.Stats) int64 { return s.Unsealed }},
+		labelSeries[sealed.Stats]{"seal", func(s sealed.Stats) int64 { return s.Seal }},
+		labelSeries[sealed.Stats]{"keys", func(s sealed.Stats) int64 { return s.Keys }},
+		labelSeries[sealed.Stats]{"unknown_key", func(s sealed.Stats) int64 { return s.Unknown }},
+		labelSeries[sealed.Stats]{"tampered", func(s sealed.Stats) int64 { return s.Tampered }},
+		labelSeries[sealed.Stats]{"not_sealed", func(s sealed.Stats) int64 { return s.Unsealed }},
 	)
 	fields = append(fields, counter(
 		"granary_encryption_destroyed_reads_total",
 		"Reads of data whose tenant keys were destroyed. These are not failures.",
 		func(s sealed.Stats) int64 { return s.Destroyed },
 	))
-	return r.register(&counted[sealed.Stats]{stats, fields})
+	return r.register(&statsCollector[sealed.Stats]{stats, fields})
 }
 
 // auditState is the log's counters, and whether it can be written.
@@ -43,14 +43,14 @@ type auditState struct {
 // rejected.
 func (r *Registry) Audit(log *audit.Log, limit int64) error {
 	type s = auditState
-	return r.register(&counted[s]{func() s { return s{log.Stats(), log.Ready() == nil} }, []field[s]{
+	return r.register(&statsCollector[s]{func() s { return s{log.Stats(), log.Ready() == nil} }, []field[s]{
 		counter("granary_audit_records_total", "Audit records written to this node's disk.", func(s s) int64 {
 			return s.Records
 		}),
 		counter("granary_audit_write_failures_total", "Audit records that could not be written. Their requests failed.",
 			func(s s) int64 { return s.Refused }),
 		gauge("granary_audit_writable", "1 if the audit log is writable. At 0 the node rejects requests.",
-			func(s s) float64 { return truth(s.writable) }),
+			func(s s) float64 { return boolValue(s.writable) }),
 		counter("granary_audit_summarised_calls_total",
 			"Unauthenticated requests that were counted in a summary instead of recorded individually.",
 			func(s s) int64 { return s.Summarised }),
@@ -74,7 +74,7 @@ func (r *Registry) Audit(log *audit.Log, limit int64) error {
 // Trail registers the metrics of audit checkpoint signing (I1).
 func (r *Registry) Trail(stats func() auditchain.Stats) error {
 	type s = auditchain.Stats
-	return r.register(&counted[s]{stats, []field[s]{
+	return r.register(&statsCollector[s]{stats, []field[s]{
 		counter("granary_audit_checkpoints_total",
 			"Checkpoint runs that signed a tenant's checkpoint or found it up to date.",
 			func(s s) int64 { return s.Made }),
@@ -121,48 +121,52 @@ func (r *Registry) Grains(stats func() actors.Stats) error {
 		gauge(
 			"granary_embedding_away",
 			"1 while the embedding service is unavailable. Documents wait, and searches fall back to keyword search.",
-			func(s s) float64 { return truth(s.EmbedderUnavailable) },
+			func(s s) float64 { return boolValue(s.EmbedderUnavailable) },
 		),
 	}
 	fields = append(
 		fields,
-		by("granary_processing_documents", "Ingestion queue depth on this node: waiting, running, retry (in backoff).",
-			"state", prometheus.GaugeValue,
-			split[s]{"waiting", func(s s) int64 { return s.Queue.Waiting }},
-			split[s]{"running", func(s s) int64 { return s.Queue.Running }},
-			split[s]{"retry", func(s s) int64 { return s.Queue.Again }})...)
+		byLabel(
+			"granary_processing_documents",
+			"Ingestion queue depth on this node: waiting, running, retry (in backoff).",
+			"state",
+			prometheus.GaugeValue,
+			labelSeries[s]{"waiting", func(s s) int64 { return s.Queue.Waiting }},
+			labelSeries[s]{"running", func(s s) int64 { return s.Queue.Running }},
+			labelSeries[s]{"retry", func(s s) int64 { return s.Queue.Again }},
+		)...)
 	fields = append(
 		fields,
-		by(
+		byLabel(
 			"granary_processing_ended_total",
 			"Finished ingestion attempts: ready, retried (will be retried), failed (permanently).",
 			"outcome",
 			prometheus.CounterValue,
-			split[s]{"ready", func(s s) int64 { return s.Ready }},
-			split[s]{"retried", func(s s) int64 { return s.Retried }},
-			split[s]{"failed", func(s s) int64 { return s.Failed }},
+			labelSeries[s]{"ready", func(s s) int64 { return s.Ready }},
+			labelSeries[s]{"retried", func(s s) int64 { return s.Retried }},
+			labelSeries[s]{"failed", func(s s) int64 { return s.Failed }},
 		)...)
 	fields = append(
 		fields,
-		by(
+		byLabel(
 			"granary_webhook_deliveries_total",
 			"Webhook delivery attempts: delivered, retried (will be retried), given_up.",
 			"outcome",
 			prometheus.CounterValue,
-			split[s]{"delivered", func(s s) int64 { return s.Delivered }},
-			split[s]{"retried", func(s s) int64 { return s.Undelivered }},
-			split[s]{"given_up", func(s s) int64 { return s.GivenUp }},
+			labelSeries[s]{"delivered", func(s s) int64 { return s.Delivered }},
+			labelSeries[s]{"retried", func(s s) int64 { return s.Undelivered }},
+			labelSeries[s]{"given_up", func(s s) int64 { return s.GivenUp }},
 		)...)
 	fields = append(
 		fields,
-		by(
+		byLabel(
 			"granary_connector_runs_total",
 			"Finished runs of connectors and websites: complete, partial (some items failed), failed.",
 			"outcome",
 			prometheus.CounterValue,
-			split[s]{"complete", func(s s) int64 { return s.Connectors.Complete }},
-			split[s]{"partial", func(s s) int64 { return s.Connectors.Partial }},
-			split[s]{"failed", func(s s) int64 { return s.Connectors.Failed }},
+			labelSeries[s]{"complete", func(s s) int64 { return s.Connectors.Complete }},
+			labelSeries[s]{"partial", func(s s) int64 { return s.Connectors.Partial }},
+			labelSeries[s]{"failed", func(s s) int64 { return s.Connectors.Failed }},
 		)...)
 	fields = append(fields,
 		counter("granary_connector_repeated_failures_total",
@@ -176,22 +180,26 @@ func (r *Registry) Grains(stats func() actors.Stats) error {
 			func(s s) int64 { return s.Connectors.Throttled }))
 	fields = append(
 		fields,
-		by(
+		byLabel(
 			"granary_erasures_total",
 			"Completed erasures: document, knowledge_base, tenant.",
 			"target",
 			prometheus.CounterValue,
-			split[s]{"document", func(s s) int64 { return s.ErasedDocuments }},
-			split[s]{"knowledge_base", func(s s) int64 { return s.ErasedKnowledgeBases }},
-			split[s]{"tenant", func(s s) int64 { return s.ErasedTenants }},
+			labelSeries[s]{"document", func(s s) int64 { return s.ErasedDocuments }},
+			labelSeries[s]{"knowledge_base", func(s s) int64 { return s.ErasedKnowledgeBases }},
+			labelSeries[s]{"tenant", func(s s) int64 { return s.ErasedTenants }},
 		)...)
 	fields = append(
 		fields,
-		by("granary_erasure_failures_total", "Erasure steps that failed and will be retried: knowledge_base, tenant.",
-			"target", prometheus.CounterValue,
-			split[s]{"knowledge_base", func(s s) int64 { return s.ErasureFailures }},
-			split[s]{"tenant", func(s s) int64 { return s.PurgeFailures }})...)
-	return r.register(&counted[s]{stats, fields})
+		byLabel(
+			"granary_erasure_failures_total",
+			"Erasure steps that failed and will be retried: knowledge_base, tenant.",
+			"target",
+			prometheus.CounterValue,
+			labelSeries[s]{"knowledge_base", func(s s) int64 { return s.ErasureFailures }},
+			labelSeries[s]{"tenant", func(s s) int64 { return s.PurgeFailures }},
+		)...)
+	return r.register(&statsCollector[s]{stats, fields})
 }
 
 // Cluster registers the metrics of the node's cluster membership. Unless shared is set, the node is standalone
@@ -203,7 +211,7 @@ func (r *Registry) Cluster(stats func() cluster.Stats, shared bool) error {
 	if shared {
 		fields = append(fields,
 			gauge("granary_cluster_lease_valid", "1 while this node's lease is valid.", func(s s) float64 {
-				return truth(s.LeaseValid)
+				return boolValue(s.LeaseValid)
 			}),
 			counter("granary_cluster_lease_lapses_total", "Times this node's lease expired before it was renewed.",
 				func(s s) int64 { return s.Lapses }),
@@ -216,7 +224,7 @@ func (r *Registry) Cluster(stats func() cluster.Stats, shared bool) error {
 			gauge("granary_cluster_load_ratio", "CPU utilization of this node, 0 to 1, averaged over a few seconds.",
 				func(s s) float64 { return s.Load }))
 	}
-	return r.register(&counted[s]{stats, fields})
+	return r.register(&statsCollector[s]{stats, fields})
 }
 
 // tokenStats is a snapshot of Tokens.
@@ -231,7 +239,7 @@ type Tokens interface {
 // Tokens registers the metrics of the node's rate limiters.
 func (r *Registry) Tokens(t Tokens) error {
 	type s = tokenStats
-	return r.register(&counted[s]{func() s { return s{t.Credited(), t.Tenants()} }, []field[s]{
+	return r.register(&statsCollector[s]{func() s { return s{t.Credited(), t.Tenants()} }, []field[s]{
 		counter("granary_tokens_credited_total",
 			"Requests admitted without a rate limit token because the tenant's owner node was unreachable.",
 			func(s s) int64 { return s.credited }),
@@ -257,7 +265,7 @@ func (r *Registry) Disk(full func() bool) error {
 		Name: "granary_disk_full",
 		Help: "1 while the embedded store's disk is full and new data is rejected.",
 	},
-		func() float64 { return truth(full != nil && full()) }))
+		func() float64 { return boolValue(full != nil && full()) }))
 }
 
 // Database registers the metrics of the PostgreSQL connection pools (D4).
