@@ -75,7 +75,7 @@ func batchCost(b storeapi.Batch) int {
 
 func appendBatch(t *txn, f storeapi.Fence, b storeapi.Batch, now int64) error {
 	id := f.Identity
-	moved, err := t.changed(`
+	moved, err := t.execCount(`
 		UPDATE owner SET head = head + ?1, hash = CASE WHEN ?1 > 0 THEN ?8 ELSE hash END
 		WHERE tenant = ?2 AND kind = ?3 AND id = ?4
 		  AND epoch = ?5 AND activation = ?6 AND released = 0 AND head = ?7`,
@@ -108,16 +108,16 @@ func appendBatch(t *txn, f storeapi.Fence, b storeapi.Batch, now int64) error {
 			return err
 		}
 	}
-	if err := moveWakeups(t, id, b); err != nil {
+	if err := applyWakeups(t, id, b); err != nil {
 		return err
 	}
-	if err := moveDeadLetters(t, id, b); err != nil {
+	if err := applyDeadLetters(t, id, b); err != nil {
 		return err
 	}
-	if err := moveCounters(t, id, b); err != nil {
+	if err := applyCounters(t, id, b); err != nil {
 		return err
 	}
-	if err := moveFiles(t, id, b); err != nil {
+	if err := applyFiles(t, id, b); err != nil {
 		return err
 	}
 	if err := addReceipts(t, id, b); err != nil {
@@ -191,7 +191,7 @@ func insertEvents(t *txn, id storeapi.Identity, events []storeapi.Event) error {
 // recordKey keeps the first response of a key: only an expired or erased
 // record gives way.
 func recordKey(t *txn, id storeapi.Identity, r storeapi.Idempotency, now int64) error {
-	n, err := t.changed(`
+	n, err := t.execCount(`
 		INSERT INTO idempotency
 			(tenant, kind, id, principal, method, key, erasures, request_hash, response, expires)
 		VALUES (?1, ?2, ?3, ?4, ?5, ?6, (SELECT erasures FROM owner WHERE tenant = ?1 AND kind = ?2 AND id = ?3), ?7, ?8, ?9)
@@ -211,7 +211,7 @@ func recordKey(t *txn, id storeapi.Identity, r storeapi.Idempotency, now int64) 
 	return nil
 }
 
-func moveWakeups(t *txn, id storeapi.Identity, b storeapi.Batch) error {
+func applyWakeups(t *txn, id storeapi.Identity, b storeapi.Batch) error {
 	for _, key := range b.ClearWakeups {
 		err := t.exec(`DELETE FROM wakeups WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND key = ?4`,
 			id.Tenant, id.Kind, id.ID, key)
@@ -231,7 +231,7 @@ func moveWakeups(t *txn, id storeapi.Identity, b storeapi.Batch) error {
 	return nil
 }
 
-func moveDeadLetters(t *txn, id storeapi.Identity, b storeapi.Batch) error {
+func applyDeadLetters(t *txn, id storeapi.Identity, b storeapi.Batch) error {
 	for _, key := range b.ClearDeadLetters {
 		err := t.exec(`DELETE FROM dead_letters WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND key = ?4`,
 			id.Tenant, id.Kind, id.ID, key)
@@ -254,7 +254,7 @@ func moveDeadLetters(t *txn, id storeapi.Identity, b storeapi.Batch) error {
 
 func claimBlobs(t *txn, id storeapi.Identity, blobs []string) error {
 	for _, b := range blobs {
-		n, err := t.changed(`
+		n, err := t.execCount(`
 			UPDATE blobs SET owner_kind = ?1, owner_id = ?2
 			WHERE tenant = ?3 AND id = ?4
 			  AND (owner_kind = '' OR (owner_kind = ?1 AND owner_id = ?2))`,

@@ -35,7 +35,7 @@ func putAccesses(t *txn, list []storeapi.Access, now time.Time) error {
 		}
 		a := last
 		last = nil
-		return moveStream(t, a.Tenant, a.Stream, a.Seq, a.Hash)
+		return advanceStream(t, a.Tenant, a.Stream, a.Seq, a.Hash)
 	}
 	fresh, compacted := make([]storeapi.Access, 0, len(list)), int64(0)
 	for i := range list {
@@ -72,7 +72,7 @@ func putAccesses(t *txn, list []storeapi.Access, now time.Time) error {
 
 // putAccess returns 1 if the record is new, and 0 if the store has its row.
 func putAccess(t *txn, a *storeapi.Access) (int64, error) {
-	return t.changed(
+	return t.execCount(
 		`
 		INSERT INTO accesses (tenant, stream, seq, time, phase, principal, credential, key_id, method, resource, remote,
 			request_id, code, reason, duration, count, hash)
@@ -98,7 +98,7 @@ func putAccess(t *txn, a *storeapi.Access) (int64, error) {
 	)
 }
 
-func moveStream(t *txn, tenant, stream string, seq int64, hash []byte) error {
+func advanceStream(t *txn, tenant, stream string, seq int64, hash []byte) error {
 	return t.exec(`
 		INSERT INTO audit_streams (tenant, stream, seq, hash) VALUES (?1, ?2, ?3, ?4)
 		ON CONFLICT (tenant, stream) DO UPDATE SET seq = excluded.seq, hash = excluded.hash
@@ -156,7 +156,7 @@ func (s *Store) PutCheckpoint(ctx context.Context, c storeapi.Checkpoint) error 
 			[]any{c.Tenant}, &last); err != nil {
 			return err
 		}
-		n, err := t.changed(`
+		n, err := t.execCount(`
 			INSERT INTO audit_checkpoints (tenant, number, body, key_id, signature) SELECT ?1, ?2, ?3, ?4, ?5 WHERE ?2 = ?6 + 1
 			ON CONFLICT (tenant, number) DO NOTHING`, c.Tenant, c.Number, blob(c.Body), c.KeyID, blob(c.Signature), last)
 		if err != nil {
@@ -165,7 +165,7 @@ func (s *Store) PutCheckpoint(ctx context.Context, c storeapi.Checkpoint) error 
 		if n == 0 {
 			return fmt.Errorf("%w: %d of tenant %s", storeapi.ErrCheckpoint, c.Number, c.Tenant)
 		}
-		return moveStream(t, c.Tenant, "", c.Number, c.Hash)
+		return advanceStream(t, c.Tenant, "", c.Number, c.Hash)
 	})
 }
 
@@ -206,7 +206,7 @@ func (s *Store) RetireCheckpoints(ctx context.Context, tenant string, below int6
 	if limit <= 0 {
 		return false, nil
 	}
-	n, err := s.changed(ctx, "", stepCost, `
+	n, err := s.execCount(ctx, "", stepCost, `
 			DELETE FROM audit_checkpoints WHERE tenant = ?1 AND number IN (
 				SELECT number FROM audit_checkpoints WHERE tenant = ?1 AND number < ?2 ORDER BY number LIMIT ?3)`, tenant, below, limit)
 	return n == int64(limit), err

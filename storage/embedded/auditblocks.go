@@ -117,13 +117,13 @@ func (s *Store) CompactAccesses(ctx context.Context, prev []byte, records []stor
 	}
 	key := []any{b.Tenant, b.Stream, b.First, b.Last}
 	return s.write(ctx, "", stepCost, func(t *txn) error {
-		moved, err := t.changed(
+		moved, err := t.execCount(
 			`UPDATE audit_streams SET compacted = ?4 WHERE tenant = ?1 AND stream = ?2 AND compacted < ?3`,
 			key...)
 		if err != nil {
 			return err
 		}
-		deleted, err := t.changed(`DELETE FROM accesses WHERE tenant = ?1 AND stream = ?2 AND seq BETWEEN ?3 AND ?4`,
+		deleted, err := t.execCount(`DELETE FROM accesses WHERE tenant = ?1 AND stream = ?2 AND seq BETWEEN ?3 AND ?4`,
 			key...)
 		if err != nil {
 			return err
@@ -146,14 +146,14 @@ func (s *Store) RetireAccesses(
 		return false, nil
 	}
 	err = s.write(ctx, "", stepCost, func(t *txn) error {
-		n, err := t.changed(`
+		n, err := t.execCount(`
 			DELETE FROM accesses WHERE tenant = ?1 AND stream = ?2 AND seq IN (
 				SELECT seq FROM accesses WHERE tenant = ?1 AND stream = ?2 AND seq <= ?3 ORDER BY seq LIMIT ?4)`, tenant, stream, upTo, limit)
 		if left = n == int64(limit); err != nil || left {
 			return err
 		}
 		step := min(limit, auditblock.RetireStep)
-		n, err = t.changed(`
+		n, err = t.execCount(`
 			DELETE FROM access_blocks WHERE rowid IN (
 				SELECT rowid FROM access_blocks WHERE tenant = ?1 AND stream = ?2 AND last_seq <= ?3 ORDER BY last_seq LIMIT ?4)`, tenant, stream, upTo, step)
 		if left = n == int64(step); err != nil || left {

@@ -118,7 +118,7 @@ func BenchmarkActivate(b *testing.B) {
 	const grains = 1000
 	state := bytes.Repeat([]byte("state of a tiny grain "), 20)
 	for i := range grains {
-		f, _, err := s.Acquire(b.Context(), killGrain(i), storeapi.Claim{Node: "n"})
+		f, _, err := s.Acquire(b.Context(), testGrain(i), storeapi.Claim{Node: "n"})
 		check(b, err)
 		batch := storeapi.Batch{}
 		for seq := range int64(12) {
@@ -130,7 +130,7 @@ func BenchmarkActivate(b *testing.B) {
 	var whole, acquire []time.Duration
 	b.ResetTimer()
 	for i := range b.N {
-		id := killGrain(i % grains)
+		id := testGrain(i % grains)
 		start := time.Now()
 		_, head, err := s.Acquire(b.Context(), id, storeapi.Claim{Node: "n"})
 		check(b, err)
@@ -156,7 +156,7 @@ func BenchmarkPutChunks(b *testing.B) {
 	for i := range chunks {
 		chunks[i].Text = string(bytes.Repeat([]byte("t"), 1000))
 	}
-	f := own(b, s)
+	f := acquireFence(b, s)
 	for i := 0; b.Loop(); i++ {
 		a := storeapi.Attempt{Scope: storeapi.Scope{Tenant: "acme", UID: "u"}, Document: "d", ID: fmt.Sprint(i)}
 		check(b, s.PutChunks(b.Context(), f, a, chunks))
@@ -171,7 +171,7 @@ func BenchmarkPutVectors(b *testing.B) {
 	for i := range v {
 		v[i] = storeapi.Vectors{Hash: testChunks(i + 1)[i].Hash, Data: [][]float32{make([]float32, 384)}}
 	}
-	f := own(b, s)
+	f := acquireFence(b, s)
 	for i := 0; b.Loop(); i++ {
 		check(b, s.PutVectors(b.Context(), f, storeapi.Scope{Tenant: "acme", UID: fmt.Sprint(i)}, "m", v))
 	}
@@ -186,7 +186,7 @@ func BenchmarkCommitBesideBulk(b *testing.B) {
 	for i := range chunks {
 		chunks[i].Text = string(bytes.Repeat([]byte("t"), 1000))
 	}
-	f := own(b, s)
+	f := acquireFence(b, s)
 	stop, ended := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(ended)

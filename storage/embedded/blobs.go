@@ -49,7 +49,7 @@ func (s *Store) createBlob(ctx context.Context, tenant string, sum hash.Hash) (*
 	if err := checkKeys("tenant", tenant); err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(ctx.Err(), s.mayGrow()); err != nil {
+	if err := cmp.Or(ctx.Err(), s.checkFreeSpace()); err != nil {
 		return nil, err
 	}
 	id, err := uuid.NewRandom()
@@ -69,26 +69,26 @@ type blobWriter struct {
 	tenant string
 	id     string
 
-	mu    sync.Mutex
-	hash  hash.Hash // nil: the bytes prove themselves
-	size  int64
-	small []byte
-	file  *os.File // nil while the blob is small
-	fault error    // of a write: what follows would be incomplete
-	ended bool
+	mu       sync.Mutex
+	hash     hash.Hash // nil: the bytes prove themselves
+	size     int64
+	small    []byte
+	file     *os.File // nil while the blob is small
+	writeErr error    // of a write: what follows would be incomplete
+	finished bool
 }
 
-var errBlobEnded = errors.New("embedded: the blob is already committed or aborted")
+var errBlobFinished = errors.New("embedded: the blob is already committed or aborted")
 
 // Write implements io.Writer.
 func (w *blobWriter) Write(p []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.ended {
-		return 0, errBlobEnded
+	if w.finished {
+		return 0, errBlobFinished
 	}
-	if w.fault != nil {
-		return 0, w.fault
+	if w.writeErr != nil {
+		return 0, w.writeErr
 	}
 	n, err := w.store(p)
 	if w.hash != nil {
@@ -96,9 +96,9 @@ func (w *blobWriter) Write(p []byte) (int, error) {
 	}
 	w.size += int64(n)
 	if err != nil {
-		w.fault = fileError(err)
+		w.writeErr = fileError(err)
 	}
-	return n, w.fault
+	return n, w.writeErr
 }
 
 func (w *blobWriter) store(p []byte) (int, error) {
@@ -117,7 +117,7 @@ func (w *blobWriter) store(p []byte) (int, error) {
 		}
 		w.small = nil
 	}
-	if err := w.s.mayGrow(); err != nil {
+	if err := w.s.checkFreeSpace(); err != nil {
 		return 0, err // before it takes the last of the disk
 	}
 	return w.file.Write(p)
@@ -147,13 +147,13 @@ func (w *blobWriter) CommitSealed(ctx context.Context, size int64, note []byte) 
 }
 
 func (w *blobWriter) commit(ctx context.Context, info storeapi.BlobInfo, note []byte) error {
-	if w.ended {
-		return errBlobEnded
+	if w.finished {
+		return errBlobFinished
 	}
-	if err := cmp.Or(w.fault, ctx.Err()); err != nil {
+	if err := cmp.Or(w.writeErr, ctx.Err()); err != nil {
 		return err
 	}
-	w.ended = true
+	w.finished = true
 	defer w.s.files.end(w.id)
 	var data []byte
 	if w.file == nil {
@@ -185,10 +185,10 @@ func (w *blobWriter) commit(ctx context.Context, info storeapi.BlobInfo, note []
 func (w *blobWriter) Abort() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.ended {
+	if w.finished {
 		return
 	}
-	w.ended = true
+	w.finished = true
 	if w.file != nil {
 		if err := w.s.files.discard(w.file); err != nil {
 			w.s.log.Warn("failed to remove the temporary file of an aborted blob; garbage collection will remove it",

@@ -21,7 +21,7 @@ func writeInParts[T any](
 	size func(T) int,
 	insert func(*txn, []T) error,
 ) error {
-	if err := s.mayGrow(); err != nil {
+	if err := s.checkFreeSpace(); err != nil {
 		return err
 	}
 	for len(items) > 0 {
@@ -69,7 +69,7 @@ func (s *Store) SmallBlobs(ctx context.Context, tenant string, ids []string) (ou
 	if err := checkKeys("tenant", tenant); err != nil {
 		return nil, err
 	}
-	err = s.read.few(ctx, `
+	err = s.read.eachByKey(ctx, `
 		SELECT b.id, b.size, b.sha256, b.data, b.note FROM json_each(?2) j
 		CROSS JOIN blobs b ON b.tenant = ?1 AND b.id = j.value WHERE b.size <= ?3 AND b.data IS NOT NULL`,
 		[]any{tenant, jsonList(ids), storeapi.MaxSmallBlob}, func(rows *sql.Rows) error {

@@ -14,13 +14,13 @@ const (
 	checkpointEvery = 16 << 20
 	// mostAhead is how many bytes the writer writes without the end of a checkpoint. Then it
 	// waits: on a slow disk it would else outrun the checkpointer, and the log fill the disk.
-	mostAhead = 3 * checkpointEvery
+	maxUncheckpointed = 3 * checkpointEvery
 	// opPages is what an operation writes beside its own bytes: the pages of the
 	// tables and indexes it touches.
-	opPages = 4 * pageSize
+	opPageOverhead = 4 * pageSize
 	// logPages is how long the log is when the writer itself folds the rest of it
 	// back, so that writes go to its start: 16 MB.
-	logPages = 2000
+	walRestartPages = 2000
 )
 
 // checkpointer folds the write-ahead log back into the database file beside the
@@ -29,15 +29,15 @@ const (
 // the writer then folds back that small rest between two transactions, and the log
 // begins again. Without that it would grow for as long as writes go on.
 type checkpointer struct {
-	db   *sql.DB
-	log  *slog.Logger
-	due  chan struct{} // capacity 1
-	rest atomic.Bool   // the log is long, and all but a rest is folded back
-	quit chan struct{}
-	done chan struct{}
+	db          *sql.DB
+	log         *slog.Logger
+	due         chan struct{} // capacity 1
+	tailPending atomic.Bool   // the log is long, and all but a rest is folded back
+	quit        chan struct{}
+	done        chan struct{}
 
-	folding sync.Mutex   // held during a checkpoint
-	ahead   atomic.Int64 // bytes written since the last one ended
+	running        sync.Mutex   // held during a checkpoint
+	uncheckpointed atomic.Int64 // bytes written since the last one ended
 }
 
 func newCheckpointer(path string, log *slog.Logger) (*checkpointer, error) {
@@ -62,7 +62,7 @@ func (c *checkpointer) stop() {
 	<-c.done
 }
 
-func (c *checkpointer) ask() {
+func (c *checkpointer) request() {
 	select {
 	case c.due <- struct{}{}:
 	default:
@@ -77,19 +77,19 @@ func (c *checkpointer) loop() {
 			return
 		case <-c.due:
 		}
-		pages, err := c.foldBy(c.db)
+		pages, err := c.checkpointAfterCurrent(c.db)
 		if err != nil {
 			// Nothing is lost, the log only grows; the next commits meet the same disk.
 			c.log.Warn("WAL checkpoint failed", "err", err)
 			continue
 		}
-		c.rest.Store(pages >= logPages)
+		c.tailPending.Store(pages >= walRestartPages)
 	}
 }
 
 // cut empties the log unless somebody uses it. It does not wait for them: writes would wait too.
-func (c *checkpointer) cut(ctx context.Context) error {
-	if _, err := fold(c.db); err != nil {
+func (c *checkpointer) truncate(ctx context.Context) error {
+	if _, err := checkpoint(c.db); err != nil {
 		return err
 	}
 	_, err := c.db.ExecContext(ctx, `PRAGMA busy_timeout = 0; PRAGMA wal_checkpoint(TRUNCATE)`)
@@ -97,11 +97,11 @@ func (c *checkpointer) cut(ctx context.Context) error {
 }
 
 // foldBy is fold after the checkpoint that is under way.
-func (c *checkpointer) foldBy(db rowReader) (pages int, err error) {
-	c.folding.Lock()
-	defer c.folding.Unlock()
-	defer c.ahead.Store(0)
-	return fold(db)
+func (c *checkpointer) checkpointAfterCurrent(db rowReader) (pages int, err error) {
+	c.running.Lock()
+	defer c.running.Unlock()
+	defer c.uncheckpointed.Store(0)
+	return checkpoint(db)
 }
 
 // rowReader is a pool of connections, or one of them.
@@ -111,35 +111,35 @@ type rowReader interface {
 
 // fold copies what it can of the log without keeping anybody waiting, and tells how
 // long the log is, in pages.
-func fold(db rowReader) (pages int, err error) {
+func checkpoint(db rowReader) (pages int, err error) {
 	var busy, copied int
 	err = db.QueryRowContext(context.Background(), `PRAGMA wal_checkpoint(PASSIVE)`).Scan(&busy, &pages, &copied)
 	return pages, classify(err)
 }
 
 // foldRest is the writer's part, between two transactions.
-func (w *writer) foldRest(group []*op) {
+func (w *writer) maintainWAL(group []*op) {
 	if w.conn != nil && !w.reserve.held.Load() {
-		if err := w.shorten(); err != nil {
+		if err := w.checkpointAndCheckSpace(); err != nil {
 			w.log.Warn("WAL checkpoint failed", "err", err)
 		}
 		return
 	}
 	for _, o := range group {
-		w.unfolded += o.cost + opPages
-		w.folder.ahead.Add(int64(o.cost + opPages))
+		w.sinceRequest += o.cost + opPageOverhead
+		w.folder.uncheckpointed.Add(int64(o.cost + opPageOverhead))
 	}
-	if w.unfolded >= min(checkpointEvery, int(w.reserve.size/unfoldedPart)) || w.reserve.full() {
-		w.unfolded = 0
-		w.folder.ask()
+	if w.sinceRequest >= min(checkpointEvery, int(w.reserve.size/walDivisor)) || w.reserve.full() {
+		w.sinceRequest = 0
+		w.folder.request()
 	}
 	var err error
 	switch {
 	case w.conn == nil:
-	case w.folder.ahead.Load() >= mostAhead:
-		_, err = w.folder.foldBy(w.conn)
-	case w.folder.rest.Swap(false):
-		_, err = fold(w.conn)
+	case w.folder.uncheckpointed.Load() >= maxUncheckpointed:
+		_, err = w.folder.checkpointAfterCurrent(w.conn)
+	case w.folder.tailPending.Swap(false):
+		_, err = checkpoint(w.conn)
 	}
 	if err != nil {
 		w.log.Warn("WAL checkpoint failed", "err", err)

@@ -49,9 +49,9 @@ func child(t *testing.T, role, dir string) *exec.Cmd {
 	return cmd
 }
 
-const killGrains = 8
+const testGrains = 8
 
-func killGrain(i int) storeapi.Identity {
+func testGrain(i int) storeapi.Identity {
 	return storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "k" + strconv.Itoa(i)}
 }
 
@@ -65,10 +65,10 @@ func childAppend(dir string) error {
 	}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	errs := make([]error, killGrains)
-	for i := range killGrains {
+	errs := make([]error, testGrains)
+	for i := range testGrains {
 		wg.Go(func() {
-			f, head, err := s.Acquire(ctx, killGrain(i), storeapi.Claim{Node: "child"})
+			f, head, err := s.Acquire(ctx, testGrain(i), storeapi.Claim{Node: "child"})
 			for err == nil {
 				head++
 				err = s.Append(ctx, f, storeapi.Batch{Head: head - 1, Events: []storeapi.Event{{
@@ -91,7 +91,7 @@ func childAppend(dir string) error {
 
 func TestINV4_AcknowledgedEventsSurviveKill9(t *testing.T) {
 	dir := t.TempDir()
-	acked := make([]int64, killGrains)
+	acked := make([]int64, testGrains)
 	for round := range 12 {
 		cmd := child(t, "append", dir)
 		out, err := cmd.StdoutPipe()
@@ -103,12 +103,12 @@ func TestINV4_AcknowledgedEventsSurviveKill9(t *testing.T) {
 		}
 		// Kill it in the middle of its work, and read what it had said until then.
 		killAfter := 150 + 37*round
-		lines := bufio.NewScanner(out)
+		tenants := bufio.NewScanner(out)
 		n := 0
-		for ; lines.Scan(); n++ {
+		for ; tenants.Scan(); n++ {
 			var i int
 			var seq int64
-			if _, err := fmt.Sscanf(lines.Text(), "%d %d", &i, &seq); err != nil {
+			if _, err := fmt.Sscanf(tenants.Text(), "%d %d", &i, &seq); err != nil {
 				break // the last line may be cut
 			}
 			acked[i] = max(acked[i], seq)
@@ -142,11 +142,11 @@ func verifyAfterKill(t *testing.T, dir string, round int, acked []int64) {
 		}
 	}()
 	for i, want := range acked {
-		o, err := s.Owner(t.Context(), killGrain(i))
+		o, err := s.Owner(t.Context(), testGrain(i))
 		if err != nil && want > 0 {
 			t.Fatalf("round %d: %v", round, err)
 		}
-		list, err := s.Events(t.Context(), killGrain(i), 0, 1<<30)
+		list, err := s.Events(t.Context(), testGrain(i), 0, 1<<30)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -171,7 +171,7 @@ func childLimit(dir string) error {
 	if err != nil {
 		return err
 	}
-	f, _, err := s.Acquire(ctx, killGrain(0), storeapi.Claim{Node: "child"})
+	f, _, err := s.Acquire(ctx, testGrain(0), storeapi.Claim{Node: "child"})
 	if err != nil {
 		return err
 	}
@@ -234,7 +234,7 @@ func childFailing(ctx context.Context, s *Store, fill func(int64) error) (int64,
 	if err := fill(head); !errors.Is(err, storeapi.ErrInDoubt) && !errors.Is(err, storeapi.ErrUnavailable) {
 		return 0, fmt.Errorf("a commit on a full disk answered %w", err)
 	}
-	list, err := s.Events(ctx, killGrain(0), 0, 1000) // reads go on
+	list, err := s.Events(ctx, testGrain(0), 0, 1000) // reads go on
 	if err != nil || head == 0 || int64(len(list)) != head {
 		return 0, fmt.Errorf("%d of %d events readable: %w", len(list), head, err)
 	}

@@ -115,7 +115,7 @@ func deleteChunkStep(t *txn, sc storeapi.Scope, attempt string, p purge) (rows, 
 	hashes := map[string]struct{}{}
 	err = t.each(`
 		SELECT row, gen, hash FROM chunks
-		WHERE attempt = `+theAttempt+` AND gen < ?4 AND gen <> ?5 LIMIT ?6`,
+		WHERE attempt = `+attemptNumberSQL+` AND gen < ?4 AND gen <> ?5 LIMIT ?6`,
 		[]any{sc.Tenant, sc.UID, attempt, p.below, p.keep, deleteRows}, func(r *sql.Rows) error {
 			var id, gen int64
 			var hash string
@@ -145,7 +145,7 @@ func deleteUnreferenced(t *txn, sc storeapi.Scope, hashes map[string]struct{}) e
 	for hash := range hashes {
 		err := t.exec(`
 			DELETE FROM vectors WHERE row IN (
-				SELECT row FROM `+vectorKeys+` v WHERE scope = `+theScope+` AND hash = ?3 AND NOT EXISTS (`+chunksOfVector+`))`,
+				SELECT row FROM `+vectorKeys+` v WHERE scope = `+scopeNumberSQL+` AND hash = ?3 AND NOT EXISTS (`+chunksOfVector+`))`,
 			sc.Tenant, sc.UID, shortHash(hash))
 		if err != nil {
 			return err
@@ -163,9 +163,9 @@ func (s *Store) DeleteScope(ctx context.Context, sc storeapi.Scope) (chunks, vec
 	// Vectors go first: they are the greater part, and no deletion of chunks
 	// then needs to ask which of them are still referred to.
 	err = s.inSteps(ctx, sc.Tenant, func(t *txn) (bool, error) {
-		n, err := t.changed(`
+		n, err := t.execCount(`
 				DELETE FROM vectors WHERE row IN (
-					SELECT row FROM `+vectorKeys+` WHERE scope = `+theScope+` LIMIT ?3)`,
+					SELECT row FROM `+vectorKeys+` WHERE scope = `+scopeNumberSQL+` LIMIT ?3)`,
 			sc.Tenant, sc.UID, deleteRows)
 		vectors += int(n)
 		return n == deleteRows, err
@@ -200,7 +200,7 @@ func (s *Store) CountAttempts(
 	query := `
 		SELECT (SELECT count(*) FROM attempts a CROSS JOIN chunks c ON c.attempt = a.number AND c.gen = a.gen
 		        WHERE a.tenant = ?1 AND a.uid = ?2),
-		       (SELECT count(*) FROM ` + vectorKeys + ` WHERE scope = ` + theScope + `)`
+		       (SELECT count(*) FROM ` + vectorKeys + ` WHERE scope = ` + scopeNumberSQL + `)`
 	args := []any{sc.Tenant, sc.UID}
 	if attempts != nil {
 		args = append(args, jsonList(attempts))
@@ -208,7 +208,7 @@ func (s *Store) CountAttempts(
 		WITH going AS (SELECT number, gen FROM attempts WHERE tenant = ?1 AND uid = ?2 AND attempt IN (SELECT value FROM json_each(?3)))
 		SELECT (SELECT count(*) FROM going a CROSS JOIN chunks c ON c.attempt = a.number AND c.gen = a.gen),
 		       (SELECT count(*) FROM ` + vectorKeys + ` v
-		        WHERE v.scope = ` + theScope + `
+		        WHERE v.scope = ` + scopeNumberSQL + `
 		          AND v.hash IN (SELECT hash FROM chunks WHERE attempt IN (SELECT number FROM going))
 		          AND NOT EXISTS (` + chunksOfVector + ` AND c.attempt NOT IN (SELECT number FROM going)))`
 	}

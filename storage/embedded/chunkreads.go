@@ -40,7 +40,7 @@ func (s *Store) Chunks(
 		return nil, nil
 	}
 	var out []storeapi.Chunk
-	err := s.read.few(ctx, `
+	err := s.read.eachByKey(ctx, `
 		SELECT `+chunkColumns+` FROM attempts a
 		CROSS JOIN chunks c ON c.attempt = a.number AND c.gen = a.gen
 		WHERE a.tenant = ?1 AND a.uid = ?2 AND a.attempt = ?3 AND c.ordinal > ?4
@@ -71,7 +71,7 @@ func (s *Store) ChunksByRef(ctx context.Context, sc storeapi.Scope, refs []store
 	for i, r := range refs {
 		asked[i] = strconv.Itoa(r.Ordinal) + ":" + r.Attempt
 	}
-	err := s.read.few(ctx, `
+	err := s.read.eachByKey(ctx, `
 		SELECT `+chunkColumns+`, j.key FROM json_each(?3) j
 		CROSS JOIN attempts a ON a.tenant = ?1 AND a.uid = ?2 AND a.attempt = substr(j.value, instr(j.value, ':') + 1)
 		CROSS JOIN chunks c ON c.attempt = a.number AND c.gen = a.gen
@@ -97,10 +97,10 @@ func (s *Store) CountChunks(
 	if err := checkScope(sc); err != nil {
 		return 0, 0, err
 	}
-	err = s.read.few(ctx, `
+	err = s.read.eachByKey(ctx, `
 		SELECT count(*), count(v.row) FROM attempts a
 		CROSS JOIN chunks c ON c.attempt = a.number AND c.gen = a.gen
-		LEFT JOIN vector_hashes v ON v.level IN (0, 1) AND v.scope = c.scope AND v.hash = c.hash AND v.model = `+theModel+`
+		LEFT JOIN vector_hashes v ON v.level IN (0, 1) AND v.scope = c.scope AND v.hash = c.hash AND v.model = `+modelNumberSQL+`
 		WHERE a.tenant = ?1 AND a.uid = ?2 AND a.attempt = ?3`,
 		[]any{sc.Tenant, sc.UID, attempt, model}, func(rows *sql.Rows) error {
 			return classify(rows.Scan(&chunks, &embedded))

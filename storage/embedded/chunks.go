@@ -30,12 +30,12 @@ func (s *Store) PutChunks(ctx context.Context, f storeapi.Fence, a storeapi.Atte
 		_, err := s.deleteAttempt(ctx, a.Scope, a.ID, current)
 		return err
 	}
-	if err := s.mayGrow(); err != nil {
+	if err := s.checkFreeSpace(); err != nil {
 		return err
 	}
 	p := &chunkPut{attempt: a}
 	for rest := chunks; len(rest) > 0; {
-		part, cost := cutPart(rest)
+		part, cost := nextChunkBatch(rest)
 		rest = rest[len(part):]
 		err := s.write(ctx, a.Tenant, cost, func(t *txn) error {
 			if err := current(t); err != nil {
@@ -44,10 +44,10 @@ func (s *Store) PutChunks(ctx context.Context, f storeapi.Fence, a storeapi.Atte
 			if p.gen == 0 {
 				p.gen = s.newGen()
 			}
-			return p.part(t, part, len(part) == len(chunks), len(rest) == 0)
+			return p.writePart(t, part, len(part) == len(chunks), len(rest) == 0)
 		})
 		if errors.Is(err, storeapi.ErrFenced) && p.begun {
-			return s.withdraw(ctx, p, err)
+			return s.removeFencedParts(ctx, p, err)
 		}
 		if err != nil {
 			return err // rows already written are collected with the attempt
@@ -63,11 +63,11 @@ func (s *Store) PutChunks(ctx context.Context, f storeapi.Fence, a storeapi.Atte
 
 // withdraw removes the parts of a writer that lost its grain; readers never saw
 // them. A failure loses nothing: the attempt is listed, and collected.
-func (s *Store) withdraw(ctx context.Context, p *chunkPut, why error) error {
+func (s *Store) removeFencedParts(ctx context.Context, p *chunkPut, why error) error {
 	a := p.attempt
 	_, err := s.purgeAttempt(context.WithoutCancel(ctx), a.Scope, a.ID, purge{
 		below:   p.gen + 1,
-		keep:    p.seen,
+		keep:    p.visibleGen,
 		pending: p.gen,
 	})
 	if err != nil {
@@ -91,18 +91,18 @@ func checkAttempt(a storeapi.Attempt, chunks []storeapi.Chunk) error {
 	if err := checkKeys("attempt", a.ID, "document", a.Document); err != nil {
 		return err
 	}
-	seen := make(map[int]struct{}, len(chunks))
+	visibleGen := make(map[int]struct{}, len(chunks))
 	for _, c := range chunks {
-		if _, twice := seen[c.Ordinal]; twice || c.Ordinal < 0 {
+		if _, twice := visibleGen[c.Ordinal]; twice || c.Ordinal < 0 {
 			return fmt.Errorf("embedded: ordinal %d of attempt %s is negative or duplicated", c.Ordinal, a.ID)
 		}
-		seen[c.Ordinal] = struct{}{}
+		visibleGen[c.Ordinal] = struct{}{}
 	}
 	return nil
 }
 
 // cutPart takes as many chunks as one operation may write, at least one.
-func cutPart(chunks []storeapi.Chunk) (part []storeapi.Chunk, cost int) {
+func nextChunkBatch(chunks []storeapi.Chunk) (part []storeapi.Chunk, cost int) {
 	for n, c := range chunks {
 		size := 256 + len(c.Text)
 		if n > 0 && (n == partRows || cost+size > partBytes) {
@@ -115,22 +115,22 @@ func cutPart(chunks []storeapi.Chunk) (part []storeapi.Chunk, cost int) {
 
 // chunkPut is one PutChunks under way.
 type chunkPut struct {
-	attempt   storeapi.Attempt
-	gen       int64
-	number    int64 // of the attempt
-	begun     bool
-	seen      int64 // the generation readers saw when it began, 0: none
-	leftovers bool  // rows of older generations may exist
+	attempt    storeapi.Attempt
+	gen        int64
+	number     int64 // of the attempt
+	begun      bool
+	visibleGen int64 // the generation readers saw when it began, 0: none
+	leftovers  bool  // rows of older generations may exist
 }
 
 // part writes one part. The first announces the generation, the last makes it visible.
-func (p *chunkPut) part(t *txn, chunks []storeapi.Chunk, whole, last bool) error {
+func (p *chunkPut) writePart(t *txn, chunks []storeapi.Chunk, whole, last bool) error {
 	a := p.attempt
 	if !p.begun {
 		if err := p.begin(t); err != nil {
 			return err
 		}
-	} else if err := p.stillMine(t); err != nil {
+	} else if err := p.checkNotSuperseded(t); err != nil {
 		return err
 	}
 	if err := (&chunkInserter{t: t, scope: a.Scope}).insert(p.number, p.gen, chunks); err != nil {
@@ -195,7 +195,7 @@ func (p *chunkPut) begin(t *txn) error {
 	a := p.attempt
 	p.number = p.gen
 	known, err := t.row(`SELECT gen, number FROM attempts WHERE tenant = ?1 AND uid = ?2 AND attempt = ?3`,
-		[]any{a.Tenant, a.UID, a.ID}, &p.seen, &p.number)
+		[]any{a.Tenant, a.UID, a.ID}, &p.visibleGen, &p.number)
 	if err != nil {
 		return err
 	}
@@ -207,7 +207,7 @@ func (p *chunkPut) begin(t *txn) error {
 		a.Tenant, a.UID, a.ID, a.Document, a.Version, p.gen)
 }
 
-func (p *chunkPut) stillMine(t *txn) error {
+func (p *chunkPut) checkNotSuperseded(t *txn) error {
 	a := p.attempt
 	var one int
 	mine, err := t.row(`SELECT 1 FROM attempts WHERE tenant = ?1 AND uid = ?2 AND attempt = ?3 AND pending = ?4`,

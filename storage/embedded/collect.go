@@ -31,15 +31,15 @@ func (s *Store) collectLoop(ctx context.Context, every time.Duration) {
 		if err := s.Collect(ctx); err != nil && ctx.Err() == nil {
 			s.log.Error("garbage collection failed", "err", err)
 		}
-		if !s.restUntil(ctx, tick.C) {
+		if !s.compactWhenIdle(ctx, tick.C) {
 			return
 		}
 	}
 }
 
 // restUntil gives room back whenever the store rests, until a tick; false when ctx ends.
-func (s *Store) restUntil(ctx context.Context, tick <-chan time.Time) bool {
-	rested := int64(-1) // transactions when it last did
+func (s *Store) compactWhenIdle(ctx context.Context, tick <-chan time.Time) bool {
+	compactedAt := int64(-1) // transactions when it last did
 	for {
 		before := s.writer.groups.Load()
 		select {
@@ -47,16 +47,16 @@ func (s *Store) restUntil(ctx context.Context, tick <-chan time.Time) bool {
 			return false
 		case <-tick:
 			return true
-		case <-time.After(restLook):
+		case <-time.After(idleCheckInterval):
 		}
 		now := s.writer.groups.Load()
-		if now-before > restGroups || now == rested {
+		if now-before > maxIdleGroups || now == compactedAt {
 			continue
 		}
-		if err := s.rest(ctx); err != nil && ctx.Err() == nil {
+		if err := s.compact(ctx); err != nil && ctx.Err() == nil {
 			s.log.Warn("failed to return free space to the file system", "error", err)
-		} else if !s.Full() && !s.longLog() {
-			rested = now
+		} else if !s.Full() && !s.isWALLarge() {
+			compactedAt = now
 		}
 	}
 }
@@ -68,8 +68,8 @@ func (s *Store) Collect(ctx context.Context) error {
 	return errors.Join(
 		s.collectBlobs(ctx),
 		s.collectFiles(ctx),
-		s.collectKeys(ctx),
-		s.collectShelf(ctx),
+		s.collectIdempotencyKeys(ctx),
+		s.collectTTLEntries(ctx),
 		s.collectUsers(ctx),
 		s.shrink(ctx),
 	)
@@ -148,8 +148,8 @@ func (s *Store) collectFiles(ctx context.Context) error {
 	})
 }
 
-func (s *Store) collectKeys(ctx context.Context) error {
-	return s.stepwise(ctx, "", collectRows, `
+func (s *Store) collectIdempotencyKeys(ctx context.Context) error {
+	return s.execInBatches(ctx, "", collectRows, `
 			DELETE FROM idempotency WHERE (tenant, kind, id, principal, method, key) IN (
 				SELECT tenant, kind, id, principal, method, key FROM idempotency WHERE expires <= ?1 LIMIT ?2)`,
 		micros(s.now()))
@@ -159,7 +159,7 @@ func (s *Store) collectKeys(ctx context.Context) error {
 // and replacements of attempts, and parts of an index that no row names. It
 // looks only at generations of earlier runs, which nobody writes any more.
 func (s *Store) finishInterrupted(ctx context.Context) error {
-	return errors.Join(s.finishErasures(ctx), s.finishAttempts(ctx), s.stepwise(ctx, "", partStep, `
+	return errors.Join(s.finishErasures(ctx), s.finishAttempts(ctx), s.execInBatches(ctx, "", partStep, `
 			DELETE FROM index_parts WHERE rowid IN (
 				SELECT p.rowid FROM index_parts p
 				LEFT JOIN indexes i ON i.tenant = p.tenant AND i.kind = p.kind AND i.id = p.id AND i.gen = p.gen
@@ -215,10 +215,10 @@ func (s *Store) inSteps(ctx context.Context, tenant string, step func(*txn) (mor
 }
 
 // stepwise repeats a statement until it removes fewer rows than its bound, which is its last parameter.
-func (s *Store) stepwise(ctx context.Context, tenant string, bound int64, query string, args ...any) error {
+func (s *Store) execInBatches(ctx context.Context, tenant string, bound int64, query string, args ...any) error {
 	args = append(args, bound)
 	return s.inSteps(ctx, tenant, func(t *txn) (bool, error) {
-		n, err := t.changed(query, args...)
+		n, err := t.execCount(query, args...)
 		return n >= bound, err
 	})
 }

@@ -19,16 +19,16 @@ import (
 func (w *writer) commitGroup(group []*op) {
 	began := time.Now()
 	committing, err := w.transact(group)
-	w.queue.done(group, committing.Sub(began), time.Since(committing))
+	w.queue.charge(group, committing.Sub(began), time.Since(committing))
 	w.groups.Add(1)
 	w.ops.Add(int64(len(group)))
 	w.largest.Store(max(w.largest.Load(), int64(len(group))))
 	for _, o := range group {
 		outcome := cmp.Or(err, o.err)
-		w.ranFull = w.ranFull || errors.Is(outcome, storeapi.ErrFull)
+		w.hitDiskFull = w.hitDiskFull || errors.Is(outcome, storeapi.ErrFull)
 		o.done <- outcome
 	}
-	w.foldRest(group)
+	w.maintainWAL(group)
 }
 
 // transact tells when the commit began. It returns an error only when it holds for
@@ -38,7 +38,7 @@ func (w *writer) transact(group []*op) (committing time.Time, err error) {
 	if err := w.ensureConn(); err != nil {
 		return committing, err
 	}
-	w.secure()
+	w.releaseReserveIfNeeded()
 	t := &txn{w: w}
 	if err := t.exec("BEGIN IMMEDIATE"); err != nil {
 		w.log.Error("failed to begin transaction", "err", err)
@@ -164,7 +164,7 @@ func (t *txn) exec(query string, args ...any) error {
 }
 
 // changed runs a statement and tells how many rows it changed.
-func (t *txn) changed(query string, args ...any) (int64, error) {
+func (t *txn) execCount(query string, args ...any) (int64, error) {
 	st, err := t.stmt(query)
 	if err != nil {
 		return 0, err

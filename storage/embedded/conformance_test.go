@@ -104,14 +104,14 @@ func TestConformance(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, "granary.db"), migrated(), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		spare(t, dir)
+		fakeReserve(t, dir)
 		return stores(splitHashLevels(openAt(t, dir, clock)), clock)
 	}, storagetest.Options{})
 }
 
 // spare makes the file of the reserve without its room, which takes a processor 40 ms to
 // give and to take back.
-func spare(t testing.TB, dir string) {
+func fakeReserve(t testing.TB, dir string) {
 	t.Helper()
 	path, size := Reserve(dir)
 	if err := errors.Join(os.WriteFile(path, nil, 0o600), os.Truncate(path, size)); err != nil {
@@ -141,6 +141,6 @@ func copyFolder(t testing.TB, from string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	spare(t, to)
+	fakeReserve(t, to)
 	return to
 }

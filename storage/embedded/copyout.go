@@ -50,6 +50,6 @@ func (r *reader) copyOut(
 	ticket := copyTickets.Add(1)
 	copyBuffers.Store(ticket, &buf)
 	defer copyBuffers.Delete(ticket)
-	err := r.few(ctx, query, append(args, ticket), scan)
+	err := r.eachByKey(ctx, query, append(args, ticket), scan)
 	return buf, err
 }

@@ -16,7 +16,7 @@ func (s *Store) Counters(ctx context.Context, id storeapi.Identity) ([]storeapi.
 		[]any{id.Tenant, id.Kind, id.ID}, func(c *storeapi.Counter) []any { return []any{&c.Name, &c.Epoch, &c.Value} })
 }
 
-func moveCounters(t *txn, id storeapi.Identity, b storeapi.Batch) error {
+func applyCounters(t *txn, id storeapi.Identity, b storeapi.Batch) error {
 	for _, name := range b.ClearCounters {
 		err := t.exec(`DELETE FROM counters WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND name = ?4`,
 			id.Tenant, id.Kind, id.ID, name)

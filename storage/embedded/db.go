@@ -17,7 +17,7 @@ const (
 	// fit several to a page; larger pages would make every small commit write more.
 	pageSize = 8192
 	// logLimit is what the log file is cut back to after a burst, in bytes.
-	logLimit = 64 << 20
+	walSizeLimit = 64 << 20
 	// writerCache and readerCache are page caches per connection, in KiB. They are small: the
 	// kernel caches the file for all of them, and each commit walks through the writer's and
 	// empties those of the readers. A reader's holds the inner pages of a search's three trees; with
@@ -43,7 +43,7 @@ func dataSource(path string, writer bool) string {
 		pragma("cache_size", -writerCache)
 		pragma("synchronous", "FULL")
 		pragma("wal_autocheckpoint", 0) // see checkpointer
-		pragma("journal_size_limit", logLimit)
+		pragma("journal_size_limit", walSizeLimit)
 		pragma("secure_delete", "FAST") // zeroes what is deleted in pages that are written anyway
 	} else {
 		pragma("cache_size", -readerCache)
@@ -84,7 +84,7 @@ func prepareDB(ctx context.Context, db *sql.DB, path string) error {
 	if mode != "wal" {
 		return fmt.Errorf("embedded: the file system does not support a write-ahead log (journal mode %q)", mode)
 	}
-	if _, err := fold(db); err != nil {
+	if _, err := checkpoint(db); err != nil {
 		return fmt.Errorf("embedded: checkpoint the write-ahead log: %w", err)
 	}
 	return nil
@@ -148,12 +148,12 @@ func (r *reader) row(ctx context.Context, query string, args []any, dest ...any)
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	free := context.WithoutCancel(ctx)
-	st, err := r.prepared(free, query)
+	uncancelable := context.WithoutCancel(ctx)
+	st, err := r.prepared(uncancelable, query)
 	if err != nil {
 		return classify(err)
 	}
-	err = st.QueryRowContext(free, args...).Scan(dest...)
+	err = st.QueryRowContext(uncancelable, args...).Scan(dest...)
 	if err == nil || errors.Is(err, sql.ErrNoRows) {
 		return err
 	}
@@ -161,7 +161,7 @@ func (r *reader) row(ctx context.Context, query string, args []any, dest ...any)
 }
 
 // few is each for rows that are found by their keys: as in row, the context is only asked before.
-func (r *reader) few(ctx context.Context, query string, args []any, scan func(*sql.Rows) error) error {
+func (r *reader) eachByKey(ctx context.Context, query string, args []any, scan func(*sql.Rows) error) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}

@@ -17,7 +17,7 @@ func DiskSpace(dir string) (free, all int64) {
 }
 
 // fill gives an empty file blocks of its own.
-func fill(f *os.File, size int64) error {
+func preallocate(f *os.File, size int64) error {
 	err := syscall.Fallocate(int(f.Fd()), 0, 0, size)
 	if errors.Is(err, syscall.EOPNOTSUPP) || errors.Is(err, syscall.ENOSYS) {
 		return writeZeros(f, size)

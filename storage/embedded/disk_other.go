@@ -10,4 +10,4 @@ import (
 // DiskSpace reports unlimited space on this system. The reserve is given up when a write fails.
 func DiskSpace(string) (free, all int64) { return math.MaxInt64, math.MaxInt64 }
 
-func fill(f *os.File, size int64) error { return writeZeros(f, size) }
+func preallocate(f *os.File, size int64) error { return writeZeros(f, size) }

@@ -62,7 +62,7 @@ func (s *Store) EndTenant(ctx context.Context, f storeapi.Fence) error {
 		return err
 	}
 	return s.write(ctx, f.Identity.Tenant, stepCost, func(t *txn) error {
-		n, err := t.changed(`
+		n, err := t.execCount(`
 			UPDATE owner SET former = head WHERE tenant = ?1 AND EXISTS (SELECT 1 FROM owner o
 				WHERE o.tenant = ?1 AND o.kind = ?2 AND o.id = ?3 AND o.epoch = ?4 AND o.activation = ?5 AND o.released = 0)`, fenceArgs(f)...)
 		if err == nil && n == 0 {
@@ -74,7 +74,7 @@ func (s *Store) EndTenant(ctx context.Context, f storeapi.Fence) error {
 
 func markErased(t *txn, f storeapi.Fence) error {
 	id := f.Identity
-	n, err := t.changed(`
+	n, err := t.execCount(`
 		UPDATE owner SET erased = head, anchor = hash, erasures = erasures + 1, purging = 1
 		WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND epoch = ?4 AND activation = ?5 AND released = 0`, fenceArgs(f)...)
 	if err != nil {
@@ -113,7 +113,7 @@ func (s *Store) purgeGrain(ctx context.Context, id storeapi.Identity, below int6
 }
 
 func purgeStep(t *txn, id storeapi.Identity) (more bool, err error) {
-	events, err := t.changed(`
+	events, err := t.execCount(`
 		DELETE FROM events WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND seq IN (
 			SELECT e.seq FROM events e WHERE e.tenant = ?1 AND e.kind = ?2 AND e.id = ?3
 			  AND e.seq <= (SELECT o.erased FROM owner o WHERE o.tenant = ?1 AND o.kind = ?2 AND o.id = ?3)
@@ -122,7 +122,7 @@ func purgeStep(t *txn, id storeapi.Identity) (more bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	keys, err := t.changed(`
+	keys, err := t.execCount(`
 		DELETE FROM idempotency WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND (principal, method, key) IN (
 			SELECT i.principal, i.method, i.key FROM idempotency i
 			JOIN owner o ON o.tenant = i.tenant AND o.kind = i.kind AND o.id = i.id AND o.erasures <> i.erasures

@@ -102,7 +102,7 @@ func (s *Store) EndFileUses(ctx context.Context, tenant, file string) error {
 	return s.exec(ctx, tenant, 256, `DELETE FROM file_uses WHERE tenant = ?1 AND file = ?2`, tenant, file)
 }
 
-func moveFiles(t *txn, id storeapi.Identity, b storeapi.Batch) error {
+func applyFiles(t *txn, id storeapi.Identity, b storeapi.Batch) error {
 	for _, f := range b.DropFiles {
 		if err := t.exec(`DELETE FROM files WHERE tenant = ?1 AND id = ?2`, id.Tenant, f); err != nil {
 			return err

@@ -19,7 +19,7 @@ const (
 	vectorKeys = `(SELECT * FROM vector_hashes WHERE level IN (0, 1))`
 	// vectorKeysAfter are the first ?5 entries of theScope and theModel after the hash ?3. SQLite merges the levels without sorting.
 	vectorKeysAfter   = vectorKeysOfLevel + `0 UNION ALL ` + vectorKeysOfLevel + `1 ORDER BY hash LIMIT ?5`
-	vectorKeysOfLevel = `SELECT row, hash FROM vector_hashes WHERE scope = ` + theScope + ` AND hash > ?3 AND model = ` + theModel + ` AND level = `
+	vectorKeysOfLevel = `SELECT row, hash FROM vector_hashes WHERE scope = ` + scopeNumberSQL + ` AND hash > ?3 AND model = ` + modelNumberSQL + ` AND level = `
 	// chunksOfVector are the chunks c that have the vectors v.
 	chunksOfVector = `SELECT 1 FROM chunk_hashes h CROSS JOIN chunks c ON c.row = h.row
 		WHERE h.level IN (0, 1) AND h.scope = v.scope AND h.hash = substr(v.hash, 1, 6) AND c.hash = v.hash`

@@ -43,7 +43,7 @@ func splitHashLevels(s *Store) *Store {
 
 func TestP15_RecentHashesStayFewAndGoWithTheirRows(t *testing.T) {
 	s := splitHashLevels(openAt(t, t.TempDir(), nil))
-	f, tables := own(t, s), []string{"chunk_hashes", "vector_hashes"}
+	f, tables := acquireFence(t, s), []string{"chunk_hashes", "vector_hashes"}
 	for from := 0; from < 200; from += 5 {
 		importRecords(t, s, f, from, 5)
 	}
@@ -81,7 +81,7 @@ func BenchmarkImportAtAMillion(b *testing.B) {
 		return n
 	}
 	s := openAt(b, b.TempDir(), nil)
-	f, next := own(b, s), 0
+	f, next := acquireFence(b, s), 0
 	for ; next < 2*recentHashes; next += batch {
 		importRecords(b, s, f, next, batch)
 	}
@@ -92,7 +92,7 @@ func BenchmarkImportAtAMillion(b *testing.B) {
 			INSERT INTO vector_hashes SELECT 1, 1, substr(a, 1 + (i >> 14), 1) || substr(a, 1 + (i >> 8 & 63), 1) || substr(a, 1 + (i >> 2 & 63), 1) || '------------', -i, 2
 			FROM n, (SELECT '-0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ_abcdefghijklmnopqrstuvwxyz' AS a);
 			INSERT INTO chunk_hashes SELECT 1, 1, substr(hash, 1, 6), row FROM vector_hashes WHERE row < 0`)
-	}), s.writer.folder.cut(b.Context()))
+	}), s.writer.folder.truncate(b.Context()))
 	before := written()
 	for ; b.Loop(); next += batch {
 		importRecords(b, s, f, next, batch)

@@ -51,7 +51,7 @@ func (s *Store) SaveIndexFrom(ctx context.Context, f storeapi.Fence, r io.Reader
 	row.sum = s.codec.Sum(row.inline)
 	var replaced int // parts of a larger one that must go
 	err := s.write(ctx, f.Identity.Tenant, 256+int(size), func(t *txn) error {
-		o, err := holder(t, f)
+		o, err := readOwnerRow(t, f)
 		if err != nil {
 			return err
 		}
@@ -71,11 +71,11 @@ func (s *Store) SaveIndexFrom(ctx context.Context, f storeapi.Fence, r io.Reader
 // saveParts takes its generation number inside the writer, so that numbers
 // and erasures have one order: what an erasure purges is older than it.
 func (s *Store) saveParts(ctx context.Context, f storeapi.Fence, r io.Reader, size int64) error {
-	if err := s.mayGrow(); err != nil {
+	if err := s.checkFreeSpace(); err != nil {
 		return err
 	}
 	row := indexRow{inline: []byte{}}
-	var began int64 // the grain's erasures at the first part
+	var startErasures int64 // the grain's erasures at the first part
 	part := make([]byte, indexPart)
 	for ; size > 0; row.parts++ {
 		part = part[:min(indexPart, size)]
@@ -84,7 +84,7 @@ func (s *Store) saveParts(ctx context.Context, f storeapi.Fence, r io.Reader, si
 		if err == nil {
 			row.sum = s.codec.SumMore(row.sum, part)
 			err = s.write(ctx, f.Identity.Tenant, indexPart, func(t *txn) error {
-				return row.addPart(t, s, f, part, &began)
+				return row.addPart(t, s, f, part, &startErasures)
 			})
 		}
 		if err != nil {
@@ -92,7 +92,7 @@ func (s *Store) saveParts(ctx context.Context, f storeapi.Fence, r io.Reader, si
 			return err
 		}
 	}
-	err := s.write(ctx, f.Identity.Tenant, 256, func(t *txn) error { return row.save(t, f, began) })
+	err := s.write(ctx, f.Identity.Tenant, 256, func(t *txn) error { return row.save(t, f, startErasures) })
 	switch {
 	case err == nil:
 		s.purgeLogged(ctx, f.Identity, 0, row.gen+1) // and its own parts, if a later save was faster
@@ -103,13 +103,13 @@ func (s *Store) saveParts(ctx context.Context, f storeapi.Fence, r io.Reader, si
 }
 
 // addPart writes one part under the fence; the first takes the generation.
-func (r *indexRow) addPart(t *txn, s *Store, f storeapi.Fence, part []byte, began *int64) error {
-	o, err := holder(t, f)
+func (r *indexRow) addPart(t *txn, s *Store, f storeapi.Fence, part []byte, startErasures *int64) error {
+	o, err := readOwnerRow(t, f)
 	if err != nil {
 		return err
 	}
 	if r.parts == 0 {
-		r.gen, *began = s.newGen(), o.erasures
+		r.gen, *startErasures = s.newGen(), o.erasures
 	}
 	return t.exec(`
 		INSERT INTO index_parts (tenant, kind, id, gen, part, data) VALUES (?1, ?2, ?3, ?4, ?5, ?6)`,
@@ -120,7 +120,7 @@ func (r *indexRow) addPart(t *txn, s *Store, f storeapi.Fence, part []byte, bega
 // grain's count was when the save began: an index of before an erasure must
 // not come back after it.
 func (r *indexRow) save(t *txn, f storeapi.Fence, erasures int64) error {
-	o, err := holder(t, f)
+	o, err := readOwnerRow(t, f)
 	if err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func (s *Store) purgeLogged(ctx context.Context, id storeapi.Identity, from, bel
 // purgeParts removes the grain's index parts of the generations from … below
 // that the index row does not name, a few megabytes at a time.
 func (s *Store) purgeParts(ctx context.Context, id storeapi.Identity, from, below int64) error {
-	return s.stepwise(ctx, id.Tenant, partStep, `
+	return s.execInBatches(ctx, id.Tenant, partStep, `
 				DELETE FROM index_parts WHERE rowid IN (
 					SELECT p.rowid FROM index_parts p
 					WHERE p.tenant = ?1 AND p.kind = ?2 AND p.id = ?3 AND p.gen >= ?4 AND p.gen < ?5
@@ -208,7 +208,7 @@ func (s *Store) IndexShards(ctx context.Context, id storeapi.Identity) ([]string
 }
 
 func (s *Store) shardNames(ctx context.Context, table string, id storeapi.Identity) (names []string, err error) {
-	err = s.read.few(
+	err = s.read.eachByKey(
 		ctx,
 		`SELECT id FROM `+table+` WHERE tenant = ?1 AND kind = ?2 ORDER BY id`,
 		[]any{id.Tenant, id.Shard("").Kind},
@@ -222,7 +222,7 @@ func (s *Store) shardNames(ctx context.Context, table string, id storeapi.Identi
 
 // ChangeIndexShards implements storeapi.Store.
 func (s *Store) ChangeIndexShards(ctx context.Context, f storeapi.Fence, c storeapi.ShardChange) error {
-	if err := s.mayGrow(); err != nil && len(c.Put) > 0 {
+	if err := s.checkFreeSpace(); err != nil && len(c.Put) > 0 {
 		return err
 	}
 	id, cost := f.Identity.Shard(""), stepCost*len(c.Remove)

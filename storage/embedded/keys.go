@@ -57,7 +57,7 @@ func (s *Store) PutKeys(ctx context.Context, r storeapi.KeyRecord) error {
 				INSERT INTO tenant_keys (tenant, version, wrapped, master, key_id, created, rotated)
 				VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7) ON CONFLICT (tenant) DO NOTHING`
 		}
-		n, err := t.changed(
+		n, err := t.execCount(
 			query,
 			r.Tenant,
 			r.Version,
@@ -93,7 +93,7 @@ func (s *Store) DestroyKeys(ctx context.Context, tenant string) error {
 	if err != nil {
 		return err
 	}
-	return s.emptyLog(ctx)
+	return s.truncateWAL(ctx)
 }
 
 // ListKeys implements storeapi.KeyStore.
@@ -131,15 +131,15 @@ func (s *Store) KeyChanges(
 }
 
 // HasContent implements storeapi.KeyStore.
-func (s *Store) HasContent(ctx context.Context) (there bool, err error) {
-	err = s.read.row(ctx, `SELECT EXISTS (SELECT 1 FROM owner) OR EXISTS (SELECT 1 FROM blobs)`, nil, &there)
-	return there, err
+func (s *Store) HasContent(ctx context.Context) (hasContent bool, err error) {
+	err = s.read.row(ctx, `SELECT EXISTS (SELECT 1 FROM owner) OR EXISTS (SELECT 1 FROM blobs)`, nil, &hasContent)
+	return hasContent, err
 }
 
 // emptyLog folds the write-ahead log back into the database file and cuts it, so
 // that what was overwritten is in neither. Readers that are open for longer than
 // busyMillis leave it to the next checkpoint.
-func (s *Store) emptyLog(ctx context.Context) error {
+func (s *Store) truncateWAL(ctx context.Context) error {
 	if s.pins.isPinned() { // waiting for the backup's snapshot would block all writes
 		s.log.Warn("a backup is running: wrapped copies of destroyed keys remain in the WAL until the next checkpoint")
 		return nil

@@ -38,7 +38,7 @@ func check(t testing.TB, errs ...error) {
 }
 
 // own gives the fence of a grain that nobody takes over.
-func own(t testing.TB, s *Store) storeapi.Fence {
+func acquireFence(t testing.TB, s *Store) storeapi.Fence {
 	t.Helper()
 	f, _, err := s.Acquire(
 		t.Context(),
@@ -63,10 +63,13 @@ func TestC4_InterruptedPutChunksIsInvisibleAndCollected(t *testing.T) {
 	sc := storeapi.Scope{Tenant: "acme", UID: "u"}
 	kept := storeapi.Attempt{Scope: sc, Document: "d", Version: 1, ID: "kept"}
 	lost := storeapi.Attempt{Scope: sc, Document: "d", Version: 2, ID: "lost"}
-	check(t, s.PutChunks(t.Context(), own(t, s), kept, testChunks(5)))
+	check(t, s.PutChunks(t.Context(), acquireFence(t, s), kept, testChunks(5)))
 	for _, a := range []storeapi.Attempt{kept, lost} { // one replaces, one is new; both stop after a part
 		p := &chunkPut{attempt: a, gen: s.newGen()}
-		check(t, s.write(t.Context(), "", 1, func(tx *txn) error { return p.part(tx, testChunks(3), false, false) }))
+		check(
+			t,
+			s.write(t.Context(), "", 1, func(tx *txn) error { return p.writePart(tx, testChunks(3), false, false) }),
+		)
 	}
 	list, err := s.AttemptsOf(t.Context(), sc)
 	check(t, err)
@@ -91,9 +94,12 @@ func TestC4_LaterWriteOfAnAttemptSupersedesTheEarlier(t *testing.T) {
 	s := openAt(t, t.TempDir(), nil)
 	a := storeapi.Attempt{Scope: storeapi.Scope{Tenant: "acme", UID: "u"}, Document: "d", ID: "a"}
 	earlier := &chunkPut{attempt: a, gen: s.newGen()}
-	check(t, s.write(t.Context(), "", 1, func(tx *txn) error { return earlier.part(tx, testChunks(3), false, false) }))
-	check(t, s.PutChunks(t.Context(), own(t, s), a, testChunks(2)))
-	err := s.write(t.Context(), "", 1, func(tx *txn) error { return earlier.part(tx, testChunks(1), false, true) })
+	check(
+		t,
+		s.write(t.Context(), "", 1, func(tx *txn) error { return earlier.writePart(tx, testChunks(3), false, false) }),
+	)
+	check(t, s.PutChunks(t.Context(), acquireFence(t, s), a, testChunks(2)))
+	err := s.write(t.Context(), "", 1, func(tx *txn) error { return earlier.writePart(tx, testChunks(1), false, true) })
 	if !errors.Is(err, storeapi.ErrUnavailable) {
 		t.Fatalf("the earlier write went on: %v", err)
 	}
@@ -109,19 +115,19 @@ func TestINV8_WriterThatIsFencedBetweenTwoPartsLeavesNothing(t *testing.T) {
 	a := storeapi.Attempt{Scope: storeapi.Scope{Tenant: "acme", UID: "u"}, Document: "d", ID: "a"}
 	for _, seen := range []int{0, 5} {
 		if seen > 0 {
-			check(t, s.PutChunks(t.Context(), own(t, s), a, testChunks(seen)))
+			check(t, s.PutChunks(t.Context(), acquireFence(t, s), a, testChunks(seen)))
 		}
 		for interrupted := false; !interrupted; {
-			f := own(t, s)
+			f := acquireFence(t, s)
 			ended := make(chan error, 1)
 			go func() { ended <- s.PutChunks(context.WithoutCancel(t.Context()), f, a, testChunks(20*partRows)) }()
 			for begun := false; !begun; { // or over already: then once more
 				begun = count(t, s, `SELECT count(*) FROM chunks`) > seen || len(ended) > 0
 			}
-			own(t, s)
+			acquireFence(t, s)
 			err := <-ended
 			if interrupted = errors.Is(err, storeapi.ErrFenced); !interrupted {
-				check(t, err, s.PutChunks(t.Context(), own(t, s), a, testChunks(seen)))
+				check(t, err, s.PutChunks(t.Context(), acquireFence(t, s), a, testChunks(seen)))
 			}
 		}
 		got, err := s.Chunks(t.Context(), a.Scope, "a", -1, 100)
@@ -139,8 +145,8 @@ func TestC4_InterruptedDeletionIsFinished(t *testing.T) {
 	s := openAt(t, t.TempDir(), nil)
 	sc := storeapi.Scope{Tenant: "acme", UID: "u"}
 	chunks := testChunks(700)
-	check(t, s.PutChunks(t.Context(), own(t, s), storeapi.Attempt{Scope: sc, Document: "d", ID: "a"}, chunks))
-	check(t, s.PutVectors(t.Context(), own(t, s), sc, "m", []storeapi.Vectors{{
+	check(t, s.PutChunks(t.Context(), acquireFence(t, s), storeapi.Attempt{Scope: sc, Document: "d", ID: "a"}, chunks))
+	check(t, s.PutVectors(t.Context(), acquireFence(t, s), sc, "m", []storeapi.Vectors{{
 		Hash: chunks[0].Hash,
 		Data: [][]float32{{1}},
 	}}))
@@ -161,7 +167,7 @@ func TestC4_InterruptedDeletionIsFinished(t *testing.T) {
 
 func TestI3_InterruptedEraseIsInvisibleAndFinished(t *testing.T) {
 	s := openAt(t, t.TempDir(), nil)
-	id := killGrain(0)
+	id := testGrain(0)
 	f, _, err := s.Acquire(t.Context(), id, storeapi.Claim{Node: "n"})
 	check(t, err)
 	key := storeapi.IdempotencyKey{Principal: "p", Method: "m", Key: "k"}
@@ -198,7 +204,7 @@ func TestI3_InterruptedEraseIsInvisibleAndFinished(t *testing.T) {
 // large index are being written under the same fence.
 func TestINV12_IndexOfBeforeAnErasureDoesNotComeBack(t *testing.T) {
 	s := openAt(t, t.TempDir(), nil)
-	f, _, err := s.Acquire(t.Context(), killGrain(0), storeapi.Claim{Node: "n"})
+	f, _, err := s.Acquire(t.Context(), testGrain(0), storeapi.Claim{Node: "n"})
 	check(t, err)
 	late := indexRow{gen: s.newGen(), parts: 1, inline: []byte{}}
 	check(t, s.Erase(t.Context(), f))
@@ -210,7 +216,7 @@ func TestINV12_IndexOfBeforeAnErasureDoesNotComeBack(t *testing.T) {
 
 func TestIndexPartsThatNothingNamesAreCollected(t *testing.T) {
 	s := openAt(t, t.TempDir(), nil)
-	id := killGrain(0)
+	id := testGrain(0)
 	f, _, err := s.Acquire(t.Context(), id, storeapi.Claim{Node: "n"})
 	check(t, err)
 	check(t, s.SaveIndex(t.Context(), f, make([]byte, 3<<20)), s.SaveIndex(t.Context(), f, make([]byte, 2<<20)))
@@ -270,7 +276,7 @@ func TestC3_StrayFilesAreCollectedAndOthersLeftAlone(t *testing.T) {
 func TestExpiredKeysAreCollectedAndSpaceIsGivenBack(t *testing.T) {
 	clock := &testClock{}
 	s := openAt(t, t.TempDir(), clock)
-	f, _, err := s.Acquire(t.Context(), killGrain(0), storeapi.Claim{Node: "n"})
+	f, _, err := s.Acquire(t.Context(), testGrain(0), storeapi.Claim{Node: "n"})
 	check(t, err)
 	for head := range int64(40) {
 		check(t, s.Append(t.Context(), f, storeapi.Batch{Head: head,
@@ -319,7 +325,7 @@ func TestCollectorRunsByItselfAndEndsWithClose(t *testing.T) {
 func change(t *testing.T, s *Store, query string, args ...any) {
 	t.Helper()
 	check(t, s.write(t.Context(), "", 1, func(tx *txn) error {
-		n, err := tx.changed(query, args...)
+		n, err := tx.execCount(query, args...)
 		if err == nil && n == 0 {
 			err = errors.New("nothing to change")
 		}
@@ -337,7 +343,16 @@ func wantCorrupt(t *testing.T, what string, err error) {
 func TestVectorsThatChangedOnDiskAreCorrupt(t *testing.T) {
 	s := openAt(t, t.TempDir(), nil)
 	sc := storeapi.Scope{Tenant: "acme", UID: "u"}
-	check(t, s.PutVectors(t.Context(), own(t, s), sc, "m", []storeapi.Vectors{{Hash: "h", Data: [][]float32{{1, 2}}}}))
+	check(
+		t,
+		s.PutVectors(
+			t.Context(),
+			acquireFence(t, s),
+			sc,
+			"m",
+			[]storeapi.Vectors{{Hash: "h", Data: [][]float32{{1, 2}}}},
+		),
+	)
 	change(t, s, `UPDATE vectors SET data = CAST(substr(data, 1, 9) || x'77' || substr(data, 11) AS BLOB)`)
 	_, err := s.VectorsByHash(t.Context(), sc, "m", []string{"h"})
 	wantCorrupt(t, "vectors", err)
@@ -348,7 +363,7 @@ func TestVectorsThatChangedOnDiskAreCorrupt(t *testing.T) {
 
 func TestINV12_StateAndIndexThatChangedOnDiskAreCorrupt(t *testing.T) {
 	s := openAt(t, t.TempDir(), nil)
-	id := killGrain(0)
+	id := testGrain(0)
 	f, _, err := s.Acquire(t.Context(), id, storeapi.Claim{Node: "n"})
 	check(t, err)
 	load := func() error { _, err := s.LoadSnapshot(t.Context(), id); return err }

@@ -31,7 +31,7 @@ func (s *Store) BeginObject(ctx context.Context, o storeapi.Object) error {
 }
 
 func makeObjectLive(t *txn, o storeapi.Object, now int64) (bool, error) {
-	n, err := t.changed(
+	n, err := t.execCount(
 		`UPDATE objects SET state = 1, size = ?4, changed = ?5 WHERE tenant = ?1 AND blob = ?2 AND id = ?3 AND state = 0`,
 		o.Tenant,
 		o.Blob,
@@ -102,7 +102,7 @@ func (s *Store) SwapBlob(ctx context.Context, swap storeapi.BlobSwap) (done bool
 	} else if err := s.files.publish(w.file, swap.ID); err != nil {
 		return false, fileError(err)
 	}
-	w.ended = true
+	w.finished = true
 	defer s.files.end(swap.ID)
 	now, needsFile := micros(s.now()), false
 	err = s.write(ctx, swap.Tenant, 512+len(data), func(t *txn) (err error) {

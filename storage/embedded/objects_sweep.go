@@ -77,7 +77,7 @@ func (s *Store) RecordOrphans(ctx context.Context, namespace string, ids []strin
 	err = s.write(ctx, "", stepCost, func(t *txn) error {
 		orphans = 0
 		for _, id := range ids {
-			n, err := t.changed(
+			n, err := t.execCount(
 				`INSERT INTO objects (tenant, blob, id, namespace, state, changed) VALUES (?1, '', ?2, ?3, 2, ?4) ON CONFLICT DO NOTHING`,
 				storeapi.StoreKeys,
 				id,
@@ -159,7 +159,7 @@ func (s *Store) AdoptNamespaces(ctx context.Context, owner string) error {
 // ClaimListing implements storeapi.ObjectStore.
 func (s *Store) ClaimListing(ctx context.Context, namespace string, interval time.Duration) (bool, error) {
 	now := s.now()
-	rows, err := s.changed(ctx, "", 256, `UPDATE object_namespaces SET listed = ?2 WHERE id = ?1 AND listed <= ?3`,
+	rows, err := s.execCount(ctx, "", 256, `UPDATE object_namespaces SET listed = ?2 WHERE id = ?1 AND listed <= ?3`,
 		namespace, micros(now), micros(now.Add(-interval)))
 	return rows > 0, err
 }

@@ -25,6 +25,6 @@ func (s *Store) Paused(ctx context.Context) (p storeapi.Pause, err error) {
 
 // Resume implements storeapi.PauseStore.
 func (s *Store) Resume(ctx context.Context) (bool, error) {
-	deleted, err := s.changed(ctx, storeapi.StoreKeys, 256, `DELETE FROM cluster_pause`)
+	deleted, err := s.execCount(ctx, storeapi.StoreKeys, 256, `DELETE FROM cluster_pause`)
 	return err == nil && deleted > 0, err
 }

@@ -11,7 +11,7 @@ import (
 
 func TestI3_PurgeRemovesWhatACrashLeft(t *testing.T) {
 	s := openAt(t, t.TempDir(), nil)
-	id := own(t, s).Identity
+	id := acquireFence(t, s).Identity
 	change(t, s, `INSERT INTO indexes (tenant, kind, id, gen, parts, sum, data) VALUES (?1, ?2, ?3, ?4, 0, 0, x'')`,
 		id.Tenant, id.Kind, id.ID, s.bootGen+2)
 	change(t, s, `INSERT INTO index_parts VALUES (?1, ?2, ?3, ?4, 0, x'00')`, id.Tenant, id.Kind, id.ID, s.bootGen+1)
@@ -29,7 +29,7 @@ func TestI3_PurgeRemovesWhatACrashLeft(t *testing.T) {
 
 func TestI3_PurgeRetriesAFailedRemoval(t *testing.T) {
 	s := openAt(t, t.TempDir(), nil)
-	id := own(t, s).Identity
+	id := acquireFence(t, s).Identity
 	check(t, s.PurgeDeleted(t.Context(), id))
 	blob := putBlob(t, s, 100_000).ID
 	// Not even root can unlink a directory with an entry.

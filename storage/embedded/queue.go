@@ -15,25 +15,25 @@ const (
 	sharedCost = 128 << 10
 	// crowd is for how many waiting tenants a transaction grows by as much again. Each of
 	// them waits for all the others anyway, and would else wait for their commits, too.
-	crowd = 16
+	crowdSize = 16
 	// atWork is how long a tenant counts as being at work after its last operation:
 	// between two of a document's lie milliseconds of parsing and embedding.
-	atWork = 50 * time.Millisecond
+	activeWindow = 50 * time.Millisecond
 	// expects is how long the writer waits for the next operation of a tenant that
 	// is behind the others: the pipeline's next write follows the last within it,
 	// and would else find the writer inside another's transaction each time.
-	expects = 1500 * time.Microsecond
+	anticipationWindow = 1500 * time.Microsecond
 	// credit is the writer's time a tenant may have saved up while it was idle: what
 	// a few documents take. More would let who was idle for long hold up the others.
-	credit = 20 * time.Millisecond
+	maxIdleCredit = 20 * time.Millisecond
 	// rides is how much more of the writer's time than the first another tenant may
 	// have used whose operations go into the same transaction: those of many small
 	// users share a commit, those of a great one do not make it longer for them.
-	rides = 2 * time.Millisecond
+	maxGroupSkew = 2 * time.Millisecond
 	// lingers is how long an unhurried operation waits for others, unless lingerOps are there. A
 	// commit costs as much processor time as two of them, and leaves a processor idle.
-	lingers   = 6 * time.Millisecond
-	lingerOps = 16
+	lingerTime = 6 * time.Millisecond
+	lingerOps  = 16
 	// opWeight is the fixed part of an operation's cost, in bytes.
 	opWeight = 2 << 10
 )
@@ -42,29 +42,29 @@ const (
 // time its transactions take: whoever has used the least goes next. Inside a
 // tenant, operations keep their order among the small and among the bulk ones.
 type queue struct {
-	mu      sync.Mutex
-	lines   map[string]*line
-	clock   time.Duration // virtual time: what the line served last had used
-	pace    float64       // nanoseconds a unit of weight takes
-	paused  time.Time     // when the writer began to wait for expected operations; zero since a transaction
-	until   time.Time     // when that ends
-	awaited []*line       // whose they are
-	closed  bool
-	filled  chan struct{} // capacity 1: an operation came
+	mu             sync.Mutex
+	tenants        map[string]*tenantQueue
+	clock          time.Duration  // virtual time: what the line served last had used
+	nanosPerWeight float64        // nanoseconds a unit of weight takes
+	paused         time.Time      // when the writer began to wait for expected operations; zero since a transaction
+	until          time.Time      // when that ends
+	awaited        []*tenantQueue // whose they are
+	closed         bool
+	arrived        chan struct{} // capacity 1: an operation came
 }
 
 // line is one tenant's part of the queue; the store's own work is that of tenant "".
-type line struct {
+type tenantQueue struct {
 	tenant      string
 	used        time.Duration // virtual time it has reached
 	small, bulk []*op
 	last        time.Time // when an operation came or was answered
-	hurried     time.Time // the same, of those that may not wait
+	lastUrgent  time.Time // the same, of those that may not wait
 	expected    bool      // its operations were answered and no other came yet
 }
 
 func newQueue() *queue {
-	return &queue{lines: make(map[string]*line), filled: make(chan struct{}, 1)}
+	return &queue{tenants: make(map[string]*tenantQueue), arrived: make(chan struct{}, 1)}
 }
 
 // put adds an operation; false when the queue is closed.
@@ -74,16 +74,16 @@ func (q *queue) put(o *op) bool {
 	if q.closed {
 		return false
 	}
-	l := q.lines[o.tenant]
+	l := q.tenants[o.tenant]
 	if l == nil {
-		l = &line{tenant: o.tenant}
-		q.lines[o.tenant] = l
+		l = &tenantQueue{tenant: o.tenant}
+		q.tenants[o.tenant] = l
 	}
 	if !l.busy() {
-		l.used = max(l.used, q.clock-credit)
+		l.used = max(l.used, q.clock-maxIdleCredit)
 	}
 	if l.last, l.expected = time.Now(), false; o.due.IsZero() {
-		l.hurried = l.last
+		l.lastUrgent = l.last
 	}
 	if o.cost > smallCost {
 		l.bulk = append(l.bulk, o)
@@ -91,29 +91,29 @@ func (q *queue) put(o *op) bool {
 		l.small = append(l.small, o)
 	}
 	select {
-	case q.filled <- struct{}{}:
+	case q.arrived <- struct{}{}:
 	default:
 	}
 	return true
 }
 
-func (l *line) busy() bool { return len(l.small)+len(l.bulk) > 0 }
+func (l *tenantQueue) busy() bool { return len(l.small)+len(l.bulk) > 0 }
 
 // close refuses what comes and returns what waits.
 func (q *queue) close() (rest []*op) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.closed = true
-	for _, l := range q.lines {
+	for _, l := range q.tenants {
 		rest = append(append(rest, l.small...), l.bulk...)
 	}
-	clear(q.lines)
+	clear(q.tenants)
 	return rest
 }
 
 // next takes the operations of one transaction. Without any, it tells how long to
 // wait for an expected one; 0 is until one comes.
-func (q *queue) next(most int) (group []*op, wait time.Duration) {
+func (q *queue) next(maxOps int) (group []*op, wait time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	waiting := q.waiting()
@@ -121,26 +121,26 @@ func (q *queue) next(most int) (group []*op, wait time.Duration) {
 		return nil, 0
 	}
 	first, now := waiting[0], time.Now()
-	if wait := waiting.lingering(now); wait > 0 {
+	if wait := waiting.lingerDelay(now); wait > 0 {
 		return nil, wait
 	}
-	if wait := q.expecting(first, now); wait > 0 {
+	if wait := q.anticipationDelay(first, now); wait > 0 {
 		return nil, wait
 	}
 	q.paused = time.Time{}
 	q.clock = max(q.clock, first.used)
 	heap.Init(&waiting) // who was waited for has been charged, and may be among them by now
-	if !q.shared(first, now) {
-		return q.gather(waiting, most, groupCost, math.MaxInt64), 0
+	if !q.isContended(first, now) {
+		return q.gather(waiting, maxOps, groupCost, math.MaxInt64), 0
 	}
-	times := max(1, len(waiting)/crowd)
-	return q.gather(waiting, min(most, times*sharedOps), min(groupCost, times*sharedCost), first.used+rides), 0
+	times := max(1, len(waiting)/crowdSize)
+	return q.gather(waiting, min(maxOps, times*sharedOps), min(groupCost, times*sharedCost), first.used+maxGroupSkew), 0
 }
 
 // gather takes up to so many operations and bytes, of lines that have used no more than furthest.
-func (q *queue) gather(waiting turns, ops, bytes int, furthest time.Duration) []*op {
+func (q *queue) gather(waiting tenantHeap, ops, bytes int, maxUsed time.Duration) []*op {
 	group := make([]*op, 0, 16) // not nil, also when all submitters gave up
-	for taken, cost, bulk := 0, 0, 0; taken < ops && cost < bytes && len(waiting) > 0 && waiting[0].used <= furthest; {
+	for taken, cost, bulk := 0, 0, 0; taken < ops && cost < bytes && len(waiting) > 0 && waiting[0].used <= maxUsed; {
 		l := waiting[0]
 		o := l.take(bulk < bulkCost)
 		if o == nil {
@@ -148,7 +148,7 @@ func (q *queue) gather(waiting turns, ops, bytes int, furthest time.Duration) []
 			continue
 		}
 		taken++
-		l.used += q.guess(o.cost)
+		l.used += q.estimate(o.cost)
 		heap.Fix(&waiting, 0)
 		if o.cost > smallCost {
 			bulk += o.cost
@@ -163,8 +163,8 @@ func (q *queue) gather(waiting turns, ops, bytes int, furthest time.Duration) []
 }
 
 // waiting gives the lines that have operations.
-func (q *queue) waiting() (t turns) {
-	for _, l := range q.lines {
+func (q *queue) waiting() (t tenantHeap) {
+	for _, l := range q.tenants {
 		if l.busy() {
 			t = append(t, l)
 		}
@@ -174,26 +174,26 @@ func (q *queue) waiting() (t turns) {
 }
 
 // turns is a heap of lines: who has used the least comes first, and of equals who came first.
-type turns []*line
+type tenantHeap []*tenantQueue
 
-func (t turns) Len() int      { return len(t) }
-func (t turns) Swap(i, j int) { t[i], t[j] = t[j], t[i] }
+func (t tenantHeap) Len() int      { return len(t) }
+func (t tenantHeap) Swap(i, j int) { t[i], t[j] = t[j], t[i] }
 
-func (t turns) Less(i, j int) bool {
+func (t tenantHeap) Less(i, j int) bool {
 	return t[i].used < t[j].used || t[i].used == t[j].used && t[i].last.Before(t[j].last)
 }
 
-func (t *turns) Push(l any) { *t = append(*t, l.(*line)) }
+func (t *tenantHeap) Push(l any) { *t = append(*t, l.(*tenantQueue)) }
 
-func (t *turns) Pop() any {
+func (t *tenantHeap) Pop() any {
 	last := (*t)[len(*t)-1]
 	*t = (*t)[:len(*t)-1]
 	return last
 }
 
 // lingering tells how long all that waits may wait for more.
-func (t turns) lingering(now time.Time) time.Duration {
-	wait, ops := lingers, 0
+func (t tenantHeap) lingerDelay(now time.Time) time.Duration {
+	wait, ops := lingerTime, 0
 	for _, l := range t {
 		ops += len(l.small)
 		if ops >= lingerOps || len(l.bulk) > 0 {
@@ -209,7 +209,7 @@ func (t turns) lingering(now time.Time) time.Duration {
 	return wait
 }
 
-func (l *line) take(bulk bool) (o *op) {
+func (l *tenantQueue) take(bulk bool) (o *op) {
 	if len(l.small) > 0 {
 		o, l.small = l.small[0], l.small[1:]
 	} else if bulk && len(l.bulk) > 0 {
@@ -222,12 +222,12 @@ func (l *line) take(bulk bool) (o *op) {
 // has used less is about to ask. Such a wait is charged like work to whom it is for,
 // and there is one between two transactions at most: the writer is never kept from
 // the others' work for longer than their equal part.
-func (q *queue) expecting(first *line, now time.Time) time.Duration {
+func (q *queue) anticipationDelay(first *tenantQueue, now time.Time) time.Duration {
 	if q.paused.IsZero() {
-		for _, l := range q.lines {
-			if l.expected && l.used < first.used && now.Sub(l.last) < expects {
+		for _, l := range q.tenants {
+			if l.expected && l.used < first.used && now.Sub(l.last) < anticipationWindow {
 				q.awaited = append(q.awaited, l)
-				q.paused, q.until = now, later(q.until, l.last.Add(expects))
+				q.paused, q.until = now, maxTime(q.until, l.last.Add(anticipationWindow))
 			}
 		}
 	}
@@ -243,7 +243,7 @@ func (q *queue) expecting(first *line, now time.Time) time.Duration {
 	return 0
 }
 
-func later(a, b time.Time) time.Time {
+func maxTime(a, b time.Time) time.Time {
 	if a.After(b) {
 		return a
 	}
@@ -251,31 +251,32 @@ func later(a, b time.Time) time.Time {
 }
 
 // shared tells whether several tenants are at work, and not only at backlogs.
-func (q *queue) shared(first *line, now time.Time) bool {
-	others, hurried := false, first.hurries(now)
-	for tenant, l := range q.lines {
-		if l != first && tenant != "" && (l.busy() || now.Sub(l.last) < atWork) {
-			if others, hurried = true, hurried || l.hurries(now); hurried {
+func (q *queue) isContended(first *tenantQueue, now time.Time) bool {
+	others, urgent := false, first.hasUrgentWork(now)
+	for tenant, l := range q.tenants {
+		if l != first && tenant != "" && (l.busy() || now.Sub(l.last) < activeWindow) {
+			if others, urgent = true, urgent || l.hasUrgentWork(now); urgent {
 				break
 			}
 		}
 	}
-	return others && hurried
+	return others && urgent
 }
 
 // hurries tells whether an operation that may not wait is there, or was a moment ago.
-func (l *line) hurries(now time.Time) bool {
-	hurried := func(o *op) bool { return o.due.IsZero() }
-	return now.Sub(l.hurried) < atWork || slices.ContainsFunc(l.small, hurried) || slices.ContainsFunc(l.bulk, hurried)
+func (l *tenantQueue) hasUrgentWork(now time.Time) bool {
+	urgent := func(o *op) bool { return o.due.IsZero() }
+	return now.Sub(l.lastUrgent) < activeWindow || slices.ContainsFunc(l.small, urgent) ||
+		slices.ContainsFunc(l.bulk, urgent)
 }
 
-func (q *queue) guess(cost int) time.Duration {
-	return time.Duration(q.pace * float64(cost+opWeight))
+func (q *queue) estimate(cost int) time.Duration {
+	return time.Duration(q.nanosPerWeight * float64(cost+opWeight))
 }
 
 // done charges a transaction to those whose operations it held: the work by its
 // weight, the commit in equal parts.
-func (q *queue) done(group []*op, work, commit time.Duration) {
+func (q *queue) charge(group []*op, work, commit time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	weight := 0
@@ -284,7 +285,7 @@ func (q *queue) done(group []*op, work, commit time.Duration) {
 	}
 	now := time.Now()
 	for _, o := range group {
-		l := q.lines[o.tenant]
+		l := q.tenants[o.tenant]
 		if l == nil {
 			continue // closed meanwhile
 		}
@@ -292,18 +293,21 @@ func (q *queue) done(group []*op, work, commit time.Duration) {
 			float64(work)*float64(o.cost+opWeight)/float64(weight),
 		) + commit/time.Duration(
 			len(group),
-		) - q.guess(
+		) - q.estimate(
 			o.cost,
 		)
 		if l.last = now; o.due.IsZero() {
-			l.hurried, l.expected = now, !l.busy() && o.tenant != ""
+			l.lastUrgent, l.expected = now, !l.busy() && o.tenant != ""
 		}
 	}
-	q.pace += (float64(work)/float64(weight) - q.pace) / 8
-	for tenant, l := range q.lines {
+	q.nanosPerWeight += (float64(work)/float64(weight) - q.nanosPerWeight) / 8
+	for tenant, l := range q.tenants {
 		// Who is idle and owes nothing joins again as if it were new.
-		if idle := now.Sub(l.last); !l.busy() && idle > atWork && (l.used <= q.clock-credit || idle > time.Second) {
-			delete(q.lines, tenant)
+		if idle := now.Sub(
+			l.last,
+		); !l.busy() && idle > activeWindow &&
+			(l.used <= q.clock-maxIdleCredit || idle > time.Second) {
+			delete(q.tenants, tenant)
 		}
 	}
 }

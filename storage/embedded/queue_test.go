@@ -23,7 +23,7 @@ func serveQueue(q *queue, work, commit time.Duration, quit <-chan struct{}) {
 				late = time.After(wait)
 			}
 			select {
-			case <-q.filled:
+			case <-q.arrived:
 			case <-late:
 			case <-quit:
 				return
@@ -32,7 +32,7 @@ func serveQueue(q *queue, work, commit time.Duration, quit <-chan struct{}) {
 		}
 		took := time.Duration(len(group)) * work
 		time.Sleep(took + commit)
-		q.done(group, took, commit)
+		q.charge(group, took, commit)
 		for _, o := range group {
 			o.done <- nil
 		}
@@ -112,7 +112,7 @@ func TestSmallTenantsShareTransactions(t *testing.T) {
 				t.Fatalf("nothing more after %d of %d", ops, n)
 			}
 			groups, ops = groups+1, ops+len(group)
-			q.done(group, time.Millisecond, time.Millisecond)
+			q.charge(group, time.Millisecond, time.Millisecond)
 		}
 		if groups > n/sharedOps {
 			t.Errorf("%d operations took %d transactions", n, groups)
@@ -120,9 +120,9 @@ func TestSmallTenantsShareTransactions(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		q.put(&op{tenant: "last", cost: 100, done: make(chan error, 1)})
 		group, _ := q.next(groupOps)
-		q.done(group, time.Millisecond, time.Millisecond)
-		if len(q.lines) != 1 {
-			t.Errorf("%d tenants are remembered that are idle", len(q.lines)-1)
+		q.charge(group, time.Millisecond, time.Millisecond)
+		if len(q.tenants) != 1 {
+			t.Errorf("%d tenants are remembered that are idle", len(q.tenants)-1)
 		}
 	})
 }
@@ -149,7 +149,7 @@ func TestACrowdOfTenantsIsServedInTurnByFewTransactions_A5(t *testing.T) {
 				}
 				served++
 			}
-			q.done(group, time.Millisecond, time.Millisecond)
+			q.charge(group, time.Millisecond, time.Millisecond)
 		}
 		if groups > n/50 {
 			t.Errorf("%d operations took %d transactions", n, groups)
@@ -173,22 +173,22 @@ func TestUnhurriedOperationsShareATransaction(t *testing.T) {
 				t.Fatalf("%s: %d operations and a wait of %v, want %d and %v", what, len(group), waits, ops, wait)
 			}
 			if ops > 0 {
-				q.done(group, time.Millisecond, time.Millisecond)
+				q.charge(group, time.Millisecond, time.Millisecond)
 				time.Sleep(2 * time.Second)
 			}
 		}
-		put(1, time.Now().Add(lingers))
-		want("one", 0, lingers)
-		time.Sleep(lingers / 3)
-		put(8, time.Now().Add(lingers))
-		want("more", 0, lingers*2/3)
-		time.Sleep(lingers * 2 / 3)
+		put(1, time.Now().Add(lingerTime))
+		want("one", 0, lingerTime)
+		time.Sleep(lingerTime / 3)
+		put(8, time.Now().Add(lingerTime))
+		want("more", 0, lingerTime*2/3)
+		time.Sleep(lingerTime * 2 / 3)
 		want("when the first is due", 9, 0)
 
-		put(lingerOps, time.Now().Add(lingers))
+		put(lingerOps, time.Now().Add(lingerTime))
 		want("many", lingerOps, 0)
 
-		put(9, time.Now().Add(lingers))
+		put(9, time.Now().Add(lingerTime))
 		put(1, time.Time{})
 		want("beside one that is hurried", sharedOps, 0)
 	})

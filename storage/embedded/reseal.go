@@ -87,14 +87,14 @@ var sealedTables = map[string]sealedTable{
 }
 
 // numbers are the columns of keys that are no texts.
-var numbers = map[string]bool{"seq": true, "gen": true, "ordinal": true}
+var integerColumns = map[string]bool{"seq": true, "gen": true, "ordinal": true}
 
 // params gives the parameters of a key from ?n on.
 func (t sealedTable) params(n int) string {
 	var out []string
 	for i, name := range t.key {
 		p := fmt.Sprintf("?%d", n+i)
-		if numbers[name] {
+		if integerColumns[name] {
 			p = "CAST(" + p + " AS INTEGER)"
 		} else if name == "hash" {
 			p = shortHashSQL(p)
@@ -104,15 +104,15 @@ func (t sealedTable) params(n int) string {
 	return strings.Join(out, ", ")
 }
 
-func sealedTableOf(kind string, key []string, may bool) (sealedTable, error) {
+func sealedTableOf(kind string, key []string, keyOptional bool) (sealedTable, error) {
 	t, ok := sealedTables[kind]
-	if !ok || len(key) != len(t.key) && (!may || key != nil) {
+	if !ok || len(key) != len(t.key) && (!keyOptional || key != nil) {
 		return t, fmt.Errorf("embedded: unknown kind of encrypted row %q with a key of %d columns", kind, len(key))
 	}
 	return t, nil
 }
 
-func anys(list []string) (out []any) {
+func toAnySlice(list []string) (out []any) {
 	for _, s := range list {
 		out = append(out, s)
 	}
@@ -144,7 +144,7 @@ func (s *Store) SealedRows(
 		t.long,
 		kind,
 	) + ` WHERE tenant = ?1` + where + ` ORDER BY ` + names + ` LIMIT ?3)`
-	err = s.read.each(ctx, query, append([]any{tenant, done, limit}, anys(after)...), func(rows *sql.Rows) error {
+	err = s.read.each(ctx, query, append([]any{tenant, done, limit}, toAnySlice(after)...), func(rows *sql.Rows) error {
 		row := storeapi.SealedRow{Key: make([]string, len(t.key)), At: make([]string, len(t.at))}
 		var dest []any
 		for i := range row.Key {
@@ -181,8 +181,8 @@ func (s *Store) PutSealed(
 		where = "row = (SELECT row FROM " + t.long + " WHERE " + where + ")"
 	}
 	query := "UPDATE " + kind + " SET " + t.put + " WHERE " + where
-	args = append(append(args, row.Data), anys(row.Key)...)
-	n, err := s.changed(ctx, tenant, 256+len(data), query, args...)
+	args = append(append(args, row.Data), toAnySlice(row.Key)...)
+	n, err := s.execCount(ctx, tenant, 256+len(data), query, args...)
 	return n == 1, err
 }
 
@@ -192,18 +192,18 @@ func (s *Store) SealedBlobs(
 	tenant, after string,
 	limit int,
 ) (out []storeapi.SealedBlob, err error) {
-	var filed []bool
+	var inFiles []bool
 	err = s.read.each(ctx, `
 		SELECT id, note, data IS NULL, substr(data, 1, ?4) FROM blobs WHERE tenant = ?1 AND id > ?2 AND note IS NOT NULL ORDER BY id LIMIT ?3`,
 		[]any{tenant, after, limit, storeapi.SealedHead}, func(rows *sql.Rows) error {
 			var b storeapi.SealedBlob
 			var inFile bool
 			err := rows.Scan(&b.ID, &b.Note, &inFile, &b.Head)
-			out, filed = append(out, b), append(filed, inFile)
+			out, inFiles = append(out, b), append(inFiles, inFile)
 			return classify(err)
 		})
 	for i := range out {
-		if err == nil && filed[i] {
+		if err == nil && inFiles[i] {
 			out[i].Head, err = s.fileHead(out[i].ID)
 		}
 	}
@@ -261,11 +261,11 @@ func (s *Store) PutSealedBlob(
 	} else if err := s.files.publish(w.file, b.ID); err != nil {
 		return false, fmt.Errorf("%w: %w", storeapi.ErrUnavailable, err)
 	}
-	w.ended = true
+	w.finished = true
 	defer s.files.end(b.ID)
 	gone := false
 	err = s.write(ctx, tenant, 256+len(data), func(t *txn) error {
-		n, err := t.changed(
+		n, err := t.execCount(
 			`UPDATE blobs SET note = ?4, data = ?5 WHERE tenant = ?1 AND id = ?2 AND note = ?3 AND (data IS NULL) = ?6`,
 			tenant,
 			b.ID,
@@ -276,8 +276,8 @@ func (s *Store) PutSealedBlob(
 		)
 		if done = n == 1; err == nil && !done {
 			var one int
-			there, find := t.row(`SELECT 1 FROM blobs WHERE tenant = ?1 AND id = ?2`, []any{tenant, b.ID}, &one)
-			gone, err = !there, find
+			exists, find := t.row(`SELECT 1 FROM blobs WHERE tenant = ?1 AND id = ?2`, []any{tenant, b.ID}, &one)
+			gone, err = !exists, find
 		}
 		return err
 	})

@@ -19,17 +19,17 @@ import (
 const (
 	// The reserve is a part of the file system, within bounds: enough for what is in the
 	// log when the disk runs full, and for some ten thousand small writes after that.
-	reservePart = 64
-	reserveMin  = 8 << 20
-	reserveMax  = 64 << 20
+	reserveDivisor = 64
+	reserveMin     = 8 << 20
+	reserveMax     = 64 << 20
 	// unfoldedPart is the part of the reserve that the log may grow to before it is folded
 	// back, which needs room for what it adds to the database.
-	unfoldedPart = 4
+	walDivisor = 4
 	// nearlyNothing is the part of the reserve's size that is left of the disk when the
 	// reserve is given up.
-	nearlyNothing = 8
+	releaseDivisor = 8
 	// scarcePart is the part of the reserve that is for deletions alone.
-	scarcePart = 4
+	scarceDivisor = 4
 )
 
 // reserve is room for what must be written although the disk is full: owners of grains,
@@ -42,26 +42,26 @@ const (
 //
 // What adds to the store is refused unless the reserve is held and as much is free beside it.
 type reserve struct {
-	dir    string
-	size   int64
-	log    *slog.Logger
-	held   atomic.Bool
-	lost   chan struct{} // capacity 1: it is not held any more
-	scarce atomic.Bool   // given up, and most of it is used
-	told   atomic.Bool   // the log says that the disk is full
+	dir        string
+	size       int64
+	log        *slog.Logger
+	held       atomic.Bool
+	lost       chan struct{} // capacity 1: it is not held any more
+	scarce     atomic.Bool   // given up, and most of it is used
+	loggedFull atomic.Bool   // the log says that the disk is full
 }
 
 func openReserve(dir string, log *slog.Logger) *reserve {
 	r := &reserve{dir: dir, log: log, lost: make(chan struct{}, 1)}
 	_, r.size = Reserve(dir)
 	switch info, err := os.Stat(r.path()); {
-	case err == nil && info.Size() == r.size && r.free() >= r.size/nearlyNothing:
+	case err == nil && info.Size() == r.size && r.free() >= r.size/releaseDivisor:
 		r.held.Store(true)
 		return r
 	case err == nil: // the disk is full, or the file what the last run could save
 		r.remove()
 	}
-	if !r.take() {
+	if !r.acquire() {
 		r.lost <- struct{}{}
 	}
 	return r
@@ -71,7 +71,7 @@ func openReserve(dir string, log *slog.Logger) *reserve {
 // full, and how large it is.
 func Reserve(dir string) (path string, size int64) {
 	_, all := DiskSpace(dir)
-	return filepath.Join(dir, "reserve"), min(max(all/reservePart, reserveMin), reserveMax) / pageSize * pageSize
+	return filepath.Join(dir, "reserve"), min(max(all/reserveDivisor, reserveMin), reserveMax) / pageSize * pageSize
 }
 
 func (r *reserve) path() string { return filepath.Join(r.dir, "reserve") }
@@ -86,7 +86,7 @@ func (r *reserve) free() int64 {
 func (r *reserve) full() bool {
 	full := !r.held.Load() || r.free() < r.size
 	switch {
-	case full == r.told.Swap(full):
+	case full == r.loggedFull.Swap(full):
 	case full:
 		r.log.Error("the disk is full: writes are rejected until space is freed; reads and deletes still work",
 			"folder", r.dir)
@@ -97,7 +97,7 @@ func (r *reserve) full() bool {
 }
 
 // take makes the file if there is room for it and as much beside it.
-func (r *reserve) take() bool {
+func (r *reserve) acquire() bool {
 	if r.free() < 2*r.size {
 		return false
 	}
@@ -116,7 +116,7 @@ func (r *reserve) allocate(size int64) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(fill(f, size), f.Close()); err != nil {
+	if err := errors.Join(preallocate(f, size), f.Close()); err != nil {
 		r.remove()
 		return err
 	}
@@ -139,7 +139,7 @@ func (r *reserve) remove() {
 }
 
 // due tells whether the reserve must be given up now.
-func (r *reserve) due() bool { return r.held.Load() && r.free() < r.size/nearlyNothing }
+func (r *reserve) mustRelease() bool { return r.held.Load() && r.free() < r.size/releaseDivisor }
 
 // writeZeros fills a file on a file system that cannot allocate.
 func writeZeros(f *os.File, size int64) error {
@@ -155,7 +155,7 @@ func writeZeros(f *os.File, size int64) error {
 }
 
 // mayGrow refuses what adds to a store whose disk is full.
-func (s *Store) mayGrow() error {
+func (s *Store) checkFreeSpace() error {
 	if s.Full() {
 		return storeapi.ErrFull
 	}
@@ -166,11 +166,11 @@ func (s *Store) mayGrow() error {
 func (s *Store) Full() bool { return s.writer.reserve.full() }
 
 // lookForRoom is the time between two looks whether a full disk has room again.
-const lookForRoom = time.Second
+const freeSpacePollInterval = time.Second
 
 // regainLoop ends the state of a full disk by itself when there is room again.
-func (s *Store) regainLoop(ctx context.Context) {
-	defer close(s.watched)
+func (s *Store) regainReserveLoop(ctx context.Context) {
+	defer close(s.regainDone)
 	r := s.writer.reserve
 	for {
 		select {
@@ -179,10 +179,10 @@ func (s *Store) regainLoop(ctx context.Context) {
 		case <-r.lost:
 		}
 		for !r.held.Load() {
-			if err := s.regain(ctx); err != nil && ctx.Err() == nil {
+			if err := s.regainReserve(ctx); err != nil && ctx.Err() == nil {
 				s.log.Warn("failed to return free space to the file system", "error", err)
 			}
-			if ctxtime.Sleep(ctx, lookForRoom) != nil {
+			if ctxtime.Sleep(ctx, freeSpacePollInterval) != nil {
 				return
 			}
 		}
@@ -191,27 +191,27 @@ func (s *Store) regainLoop(ctx context.Context) {
 
 // regain takes the reserve again. What deletions have freed in the database goes back to the
 // disk, and when there is nearly enough room, what was kept there too.
-func (s *Store) regain(ctx context.Context) error {
+func (s *Store) regainReserve(ctx context.Context) error {
 	r := s.writer.reserve
 	var pages int64
 	if err := s.read.row(ctx, `SELECT freelist_count FROM pragma_freelist_count`, nil, &pages); err != nil {
 		return err
 	}
-	free, kept := r.free(), pages*pageSize
-	back := kept - r.size
-	if free >= r.size && free+kept >= 2*r.size {
-		back = kept
+	free, freeInDB := r.free(), pages*pageSize
+	toRelease := freeInDB - r.size
+	if free >= r.size && free+freeInDB >= 2*r.size {
+		toRelease = freeInDB
 	}
 	if free >= 2*r.size {
-		back = 0
+		toRelease = 0
 	}
-	for ; back >= pageSize; back -= collectRows * pageSize {
-		err := s.write(ctx, "", stepCost, func(t *txn) error { return vacuum(t, min(collectRows, back/pageSize)) })
+	for ; toRelease >= pageSize; toRelease -= collectRows * pageSize {
+		err := s.write(ctx, "", stepCost, func(t *txn) error { return vacuum(t, min(collectRows, toRelease/pageSize)) })
 		if err != nil {
 			return err
 		}
 	}
-	if r.take() {
+	if r.acquire() {
 		r.full()
 	}
 	return nil
@@ -223,10 +223,10 @@ func vacuum(t *txn, pages int64) error {
 }
 
 // secure is the writer's part, before a transaction: it gives the reserve up when that is due.
-func (w *writer) secure() {
+func (w *writer) releaseReserveIfNeeded() {
 	r := w.reserve
 	switch {
-	case r.held.Load() && !w.ranFull && !r.due():
+	case r.held.Load() && !w.hitDiskFull && !r.mustRelease():
 		return
 	case r.held.Swap(false):
 		r.full()
@@ -236,14 +236,14 @@ func (w *writer) secure() {
 		case r.lost <- struct{}{}:
 		default:
 		}
-	case w.claimed && !w.ranFull:
+	case w.claimed && !w.hitDiskFull:
 		return
 	}
-	w.ranFull = false
-	err := w.shorten()
+	w.hitDiskFull = false
+	err := w.checkpointAndCheckSpace()
 	if err == nil && !w.claimed {
 		w.claimed = true
-		err = w.claim()
+		err = w.claimFreeSpace()
 	}
 	if err != nil {
 		r.log.Warn("failed to keep all reserved disk space", "error", err)
@@ -252,21 +252,21 @@ func (w *writer) secure() {
 
 // shorten folds the log back, so that it is written from its start, and looks how much room is left in
 // the database.
-func (w *writer) shorten() error {
-	if _, err := fold(w.conn); err != nil {
+func (w *writer) checkpointAndCheckSpace() error {
+	if _, err := checkpoint(w.conn); err != nil {
 		return err
 	}
 	var pages int64
 	if _, err := (&txn{w}).row(`SELECT freelist_count FROM pragma_freelist_count`, nil, &pages); err != nil {
 		return err
 	}
-	w.reserve.scarce.Store(pages*pageSize < w.reserve.size/scarcePart)
+	w.reserve.scarce.Store(pages*pageSize < w.reserve.size/scarceDivisor)
 	return nil
 }
 
 // claim makes free pages of most of the room on the disk. The rest is for the audit and
 // other files. What a crash leaves here is collected as parts of an index that is not there.
-func (w *writer) claim() error {
+func (w *writer) claimFreeSpace() error {
 	t := &txn{w}
 	left := min(w.reserve.free(), w.reserve.size) / 4 * 3
 	piece := min(max(left/8, 64<<10), 4<<20)
@@ -278,9 +278,9 @@ func (w *writer) claim() error {
 			min(piece, left),
 		)
 		if err == nil {
-			_, err = fold(w.conn)
+			_, err = checkpoint(w.conn)
 		}
 		left -= piece
 	}
-	return errors.Join(err, t.exec(`DELETE FROM index_parts WHERE tenant = ''`), w.shorten())
+	return errors.Join(err, t.exec(`DELETE FROM index_parts WHERE tenant = ''`), w.checkpointAndCheckSpace())
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // heavy are chunks of some kilobytes each.
-func heavy(n int) []storeapi.Chunk {
+func largeChunks(n int) []storeapi.Chunk {
 	chunks := testChunks(n)
 	for i := range chunks {
 		chunks[i].Text = strings.Repeat(fmt.Sprint("word", i, " "), 400)
@@ -24,7 +24,7 @@ func heavy(n int) []storeapi.Chunk {
 }
 
 // full is a store whose disk somebody else has filled.
-type full struct {
+type fullDiskStore struct {
 	*testing.T
 	*Store
 	dir   string
@@ -33,19 +33,19 @@ type full struct {
 	scope storeapi.Scope
 }
 
-func (f *full) attempt(id string) storeapi.Attempt {
+func (f *fullDiskStore) attempt(id string) storeapi.Attempt {
 	return storeapi.Attempt{Scope: f.scope, Document: "d-" + id, Version: 1, ID: id}
 }
 
 // change commits one small event, as every decision of a grain does.
-func (f *full) change() error {
+func (f *fullDiskStore) change() error {
 	f.head++
 	return f.Append(f.Context(), f.fence, storeapi.Batch{Head: f.head - 1, Events: []storeapi.Event{
 		{Seq: f.head, Time: time.Now(), Type: "test", Data: []byte(strings.Repeat("x", 300))}}})
 }
 
 // within waits until something is true.
-func (f *full) within(limit time.Duration, what string, is func() bool) {
+func (f *fullDiskStore) waitFor(limit time.Duration, what string, is func() bool) {
 	f.Helper()
 	for late := time.Now().Add(limit); !is(); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(late) {
@@ -54,16 +54,16 @@ func (f *full) within(limit time.Duration, what string, is func() bool) {
 	}
 }
 
-func newFull(t *testing.T, dir string, attempts int) *full {
-	f := &full{
+func newFullDiskStore(t *testing.T, dir string, attempts int) *fullDiskStore {
+	f := &fullDiskStore{
 		T:     t,
 		dir:   dir,
 		Store: openAt(t, filepath.Join(dir, "data"), nil),
 		scope: storeapi.Scope{Tenant: "acme", UID: "u"},
 	}
-	f.fence = own(t, f.Store)
+	f.fence = acquireFence(t, f.Store)
 	for i := range attempts {
-		check(t, f.PutChunks(t.Context(), f.fence, f.attempt(fmt.Sprint(i)), heavy(300)))
+		check(t, f.PutChunks(t.Context(), f.fence, f.attempt(fmt.Sprint(i)), largeChunks(300)))
 	}
 	if f.Full() {
 		t.Fatal("full before anybody filled it")
@@ -74,9 +74,9 @@ func newFull(t *testing.T, dir string, attempts int) *full {
 
 func TestAFullDiskIsReadAndDeletedFromAndGoesOnWhenThereIsRoom(t *testing.T) {
 	storagetest.OnSmallDisk(t, 48<<20, func(dir string) {
-		f := newFull(t, dir, 4)
+		f := newFullDiskStore(t, dir, 4)
 		for name, err := range map[string]error{
-			"chunks": f.PutChunks(t.Context(), f.fence, f.attempt("more"), heavy(1)),
+			"chunks": f.PutChunks(t.Context(), f.fence, f.attempt("more"), largeChunks(1)),
 			"vectors": f.PutVectors(t.Context(), f.fence, f.scope, "m", []storeapi.Vectors{{
 				Hash: "h",
 				Data: [][]float32{{1}},
@@ -98,8 +98,8 @@ func TestAFullDiskIsReadAndDeletedFromAndGoesOnWhenThereIsRoom(t *testing.T) {
 			t.Fatalf("%d deleted, %v", n, err)
 		}
 		check(t, os.Remove(filepath.Join(dir, "filler")))
-		f.within(20*time.Second, "room", func() bool { return !f.Full() })
-		check(t, f.PutChunks(t.Context(), f.fence, f.attempt("more"), heavy(300)))
+		f.waitFor(20*time.Second, "room", func() bool { return !f.Full() })
+		check(t, f.PutChunks(t.Context(), f.fence, f.attempt("more"), largeChunks(300)))
 	})
 }
 
@@ -107,7 +107,7 @@ func TestAFullDiskIsReadAndDeletedFromAndGoesOnWhenThereIsRoom(t *testing.T) {
 func TestDeletingMakesRoomOnAFullDisk(t *testing.T) {
 	testsize.Large(t)
 	storagetest.OnSmallDisk(t, 64<<20, func(dir string) {
-		f := newFull(t, dir, 16) // some 17 MB
+		f := newFullDiskStore(t, dir, 16) // some 17 MB
 		check(t, f.change())
 		if !f.Full() {
 			t.Fatal("not full")
@@ -117,20 +117,20 @@ func TestDeletingMakesRoomOnAFullDisk(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		f.within(20*time.Second, "room", func() bool { return !f.Full() })
-		check(t, f.PutChunks(t.Context(), f.fence, f.attempt("more"), heavy(300)))
+		f.waitFor(20*time.Second, "room", func() bool { return !f.Full() })
+		check(t, f.PutChunks(t.Context(), f.fence, f.attempt("more"), largeChunks(300)))
 	})
 }
 
 func TestAStoreOpensOnAFullDisk(t *testing.T) {
 	testsize.Large(t)
 	storagetest.OnSmallDisk(t, 48<<20, func(dir string) {
-		f := newFull(t, dir, 4)
+		f := newFullDiskStore(t, dir, 4)
 		for _, crash := range []bool{false, true, false} {
 			check(t, f.change())
 			if crash { // the reserve was never given up
 				check(t, os.RemoveAll(filepath.Join(dir, "filler")))
-				f.within(20*time.Second, "room", func() bool { return !f.Full() })
+				f.waitFor(20*time.Second, "room", func() bool { return !f.Full() })
 				storagetest.Fill(t, dir, "filler")
 			}
 			check(t, f.Close())
@@ -152,7 +152,7 @@ func TestAStoreOpensOnAFullDisk(t *testing.T) {
 func TestTheLastRoomIsForDeletions(t *testing.T) {
 	testsize.Large(t)
 	storagetest.OnSmallDisk(t, 48<<20, func(dir string) {
-		f := newFull(t, dir, 4)
+		f := newFullDiskStore(t, dir, 4)
 		var err error
 		n := 0
 		for ; err == nil; n += 100 {

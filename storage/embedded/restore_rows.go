@@ -160,7 +160,7 @@ func (l *loader) insertAttempt() error {
 
 func (l *loader) insertChunk() error {
 	r := l.r
-	attempt, err := l.lookUp(&l.attempt, `SELECT coalesce(`+theAttempt+`, 0)`, "tenant", "uid", "attempt")
+	attempt, err := l.lookUp(&l.attempt, `SELECT coalesce(`+attemptNumberSQL+`, 0)`, "tenant", "uid", "attempt")
 	if err != nil || attempt == 0 { // without its attempt, a chunk is the leftover of a deletion
 		return err
 	}

@@ -37,7 +37,7 @@ func migrateTo(ctx context.Context, db *sql.DB, files fs.FS, log *slog.Logger) e
 	if err != nil {
 		return fmt.Errorf("embedded: prepare migrations: %w", err)
 	}
-	if err := compare(ctx, db, known); err != nil {
+	if err := checkMigrations(ctx, db, known); err != nil {
 		return err
 	}
 	applied, err := p.Up(ctx)
@@ -61,7 +61,7 @@ func migrateTo(ctx context.Context, db *sql.DB, files fs.FS, log *slog.Logger) e
 }
 
 // compare refuses a folder that has what this binary does not know, or knows otherwise.
-func compare(ctx context.Context, db *sql.DB, known schema.Migrations) error {
+func checkMigrations(ctx context.Context, db *sql.DB, known schema.Migrations) error {
 	var ran, noted map[int64]schema.Migration
 	var versions, sums bool
 	err := db.QueryRowContext(ctx, `

@@ -25,7 +25,7 @@ func migrateWith(t *testing.T, dir string, files fs.FS) error {
 }
 
 // ownFiles are the migrations, and others beside or in place of them.
-func ownFiles(t *testing.T, more map[string]string) fstest.MapFS {
+func migrationsWith(t *testing.T, more map[string]string) fstest.MapFS {
 	t.Helper()
 	out := fstest.MapFS{}
 	names, err := fs.Glob(migrations, "migrations/*.sql")
@@ -53,34 +53,34 @@ func TestMigrationsAreASetNotANumber(t *testing.T) {
 		t.Fatal(err)
 	}
 	late := map[string]string{"09000_late.sql": "CREATE TABLE late (x INTEGER);"}
-	if err := migrateWith(t, dir, ownFiles(t, late)); err != nil {
+	if err := migrateWith(t, dir, migrationsWith(t, late)); err != nil {
 		t.Fatal(err)
 	}
 	both := maps.Clone(late)
 	both["08000_between.sql"] = "CREATE TABLE between_ (x INTEGER);"
-	if err := migrateWith(t, dir, ownFiles(t, both)); err != nil {
+	if err := migrateWith(t, dir, migrationsWith(t, both)); err != nil {
 		t.Fatal(err)
 	}
 	tamper(t, dir, `INSERT INTO between_ VALUES (1)`) // it is there
 	if err := migrateWith(
 		t,
 		dir,
-		ownFiles(t, late),
+		migrationsWith(t, late),
 	); !errors.Is(err, ErrNewerSchema) ||
 		!strings.Contains(err.Error(), "8000") {
 		t.Errorf("a folder with a migration in between that is not known: %v", err)
 	}
 	changed := maps.Clone(both)
 	changed["08000_between.sql"] = "CREATE TABLE between_ (x INTEGER, y INTEGER);"
-	err := migrateWith(t, dir, ownFiles(t, changed))
+	err := migrateWith(t, dir, migrationsWith(t, changed))
 	if !errors.Is(err, schema.ErrChanged) || !strings.Contains(err.Error(), "08000_between.sql") {
 		t.Errorf("a migration that was changed: %v", err)
 	}
 	tamper(t, dir, `DELETE FROM schema_sums WHERE version = 8000`) // as if it had run before there were sums
-	if err := migrateWith(t, dir, ownFiles(t, changed)); err != nil {
+	if err := migrateWith(t, dir, migrationsWith(t, changed)); err != nil {
 		t.Errorf("without a sum: %v", err)
 	}
-	if err := migrateWith(t, dir, ownFiles(t, both)); !errors.Is(err, schema.ErrChanged) {
+	if err := migrateWith(t, dir, migrationsWith(t, both)); !errors.Is(err, schema.ErrChanged) {
 		t.Errorf("after it was noted: %v", err)
 	}
 }

@@ -61,12 +61,12 @@ func (s *Store) ClearEntries(ctx context.Context, tenant string) error {
 	if err := checkKeys("tenant", tenant); err != nil {
 		return err
 	}
-	return s.stepwise(ctx, "", collectRows,
+	return s.execInBatches(ctx, "", collectRows,
 		`DELETE FROM shelf WHERE rowid IN (SELECT rowid FROM shelf WHERE tenant = ?1 LIMIT ?2)`, tenant)
 }
 
 // collectShelf removes what is past its time.
-func (s *Store) collectShelf(ctx context.Context) error {
-	return s.stepwise(ctx, "", collectRows,
+func (s *Store) collectTTLEntries(ctx context.Context) error {
+	return s.execInBatches(ctx, "", collectRows,
 		`DELETE FROM shelf WHERE rowid IN (SELECT rowid FROM shelf WHERE expires <= ?1 LIMIT ?2)`, micros(s.now()))
 }

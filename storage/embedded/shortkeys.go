@@ -12,9 +12,9 @@ import (
 // Rows of chunks and vectors are many, so their keys are short: numbers stand for scope, attempt
 // and model. A number is looked up, by the tenant, in the transaction that uses it.
 const (
-	theScope   = `(SELECT number FROM scopes WHERE tenant = ?1 AND uid = ?2)`
-	theAttempt = `(SELECT number FROM attempts WHERE tenant = ?1 AND uid = ?2 AND attempt = ?3)`
-	theModel   = `(SELECT number FROM models WHERE name = ?4)`
+	scopeNumberSQL   = `(SELECT number FROM scopes WHERE tenant = ?1 AND uid = ?2)`
+	attemptNumberSQL = `(SELECT number FROM attempts WHERE tenant = ?1 AND uid = ?2 AND attempt = ?3)`
+	modelNumberSQL   = `(SELECT number FROM models WHERE name = ?4)`
 )
 
 // shortHashSQL is shortHash of an SQL expression.
@@ -24,12 +24,12 @@ func shortHashSQL(hash string) string {
 
 // scopeNumber gives the number of a scope, a new one if it has none.
 func scopeNumber(t *txn, sc storeapi.Scope) (int64, error) {
-	return numberOf(t, `SELECT number FROM scopes WHERE tenant = ?1 AND uid = ?2`,
+	return findOrCreateNumber(t, `SELECT number FROM scopes WHERE tenant = ?1 AND uid = ?2`,
 		`INSERT INTO scopes (tenant, uid) VALUES (?1, ?2) RETURNING number`, sc.Tenant, sc.UID)
 }
 
 func modelNumber(t *txn, name string) (int64, error) {
-	return numberOf(t, `SELECT number FROM models WHERE name = ?1`,
+	return findOrCreateNumber(t, `SELECT number FROM models WHERE name = ?1`,
 		`INSERT INTO models (name) VALUES (?1) RETURNING number`, name)
 }
 
@@ -38,7 +38,7 @@ func (s *Store) Models(ctx context.Context) (names []string, err error) {
 	return queryAll(ctx, s.read, `SELECT name FROM models WHERE name <> ''`, nil, oneColumn[string])
 }
 
-func numberOf(t *txn, find, add string, key ...any) (number int64, err error) {
+func findOrCreateNumber(t *txn, find, add string, key ...any) (number int64, err error) {
 	found, err := t.row(find, key, &number)
 	if err == nil && !found {
 		_, err = t.row(add, key, &number)

@@ -14,7 +14,7 @@ import (
 
 // A4, INV13: rows of before the short keys are found, each by its own tenant, and can be deleted.
 func TestRowsWithLongKeysAreBroughtForward(t *testing.T) {
-	ctx, dir, files := t.Context(), t.TempDir(), ownFiles(t, nil)
+	ctx, dir, files := t.Context(), t.TempDir(), migrationsWith(t, nil)
 	maps.DeleteFunc(files, func(name string, _ *fstest.MapFile) bool { return name >= "00014" })
 	check(t, migrateWith(t, dir, files))
 	hash, tenants := strings.Repeat("0a", 32), []string{"acme", "rival"}
@@ -57,7 +57,7 @@ func TestRowsWithLongKeysAreBroughtForward(t *testing.T) {
 // INV15: a row that a re-encryption does not meet is lost with the earlier key.
 func TestSealedRowsWithShortKeysAreEachListedOnce(t *testing.T) {
 	ctx, s := t.Context(), splitHashLevels(openAt(t, t.TempDir(), nil))
-	f := own(t, s)
+	f := acquireFence(t, s)
 	for _, uid := range []string{"v", "u"} {
 		for _, name := range []string{"b", "a"} {
 			a := storeapi.Attempt{Scope: storeapi.Scope{Tenant: "acme", UID: uid}, Document: "d", ID: name}
@@ -98,7 +98,7 @@ func TestAStoreThatRestsGivesRoomBack(t *testing.T) {
 	<-s.collected
 	change(t, s, `INSERT INTO shelf VALUES ('acme', 'k', 0, zeroblob(7 << 20))`)
 	change(t, s, `DELETE FROM shelf`)
-	check(t, s.rest(t.Context()))
+	check(t, s.compact(t.Context()))
 	for _, path := range []string{s.writer.path, s.writer.path + "-wal"} {
 		info, err := os.Stat(path)
 		if check(t, err); info.Size() > 3<<20 {

@@ -8,15 +8,15 @@ import (
 
 const (
 	// freePart is the part of the database that may be free pages, which are used again.
-	freePart = 64
+	freePagesDivisor = 64
 	// restLook is the time between two looks whether the store rests, and restGroups how many
 	// transactions it may have made in it.
-	restLook   = 10 * time.Second
-	restGroups = 20
+	idleCheckInterval = 10 * time.Second
+	maxIdleGroups     = 20
 	// restLog is how long the log of a resting store may be, in bytes.
-	restLog = 4 << 20
+	maxIdleWALSize = 4 << 20
 	// lastShrink is how long a store that closes gives pages back.
-	lastShrink = 2 * time.Second
+	closeShrinkTimeout = 2 * time.Second
 )
 
 // shrink gives free pages back to the file system, such as those of a replaced index. On a full
@@ -26,7 +26,7 @@ func (s *Store) shrink(ctx context.Context) error {
 		var free, pages int64
 		err := s.read.row(ctx, `SELECT freelist_count, page_count FROM pragma_freelist_count, pragma_page_count`,
 			nil, &free, &pages)
-		if err != nil || free < max(collectRows, pages/freePart) {
+		if err != nil || free < max(collectRows, pages/freePagesDivisor) {
 			return err
 		}
 		left := free
@@ -47,27 +47,27 @@ func (s *Store) shrink(ctx context.Context) error {
 }
 
 // rest gives back the room that a burst of writes took: free pages, and the length of the log.
-func (s *Store) rest(ctx context.Context) error {
+func (s *Store) compact(ctx context.Context) error {
 	if s.Full() {
 		return nil
 	}
 	if err := s.shrink(ctx); err != nil {
 		return err
 	}
-	if s.longLog() {
-		return s.writer.folder.cut(ctx)
+	if s.isWALLarge() {
+		return s.writer.folder.truncate(ctx)
 	}
 	return nil
 }
 
-func (s *Store) longLog() bool {
+func (s *Store) isWALLarge() bool {
 	log, err := os.Stat(s.writer.path + "-wal")
-	return err == nil && log.Size() > restLog
+	return err == nil && log.Size() > maxIdleWALSize
 }
 
 // shrinkLast is for what grains replaced as they stopped.
-func (s *Store) shrinkLast() {
-	ctx, cancel := context.WithTimeout(context.Background(), lastShrink)
+func (s *Store) shrinkOnClose() {
+	ctx, cancel := context.WithTimeout(context.Background(), closeShrinkTimeout)
 	defer cancel()
 	if err := s.shrink(ctx); err != nil {
 		s.log.Debug("free pages will be reclaimed at the next start", "err", err)

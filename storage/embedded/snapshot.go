@@ -18,7 +18,7 @@ type ownerRow struct {
 
 // holder reads the owner row under the fence inside a transaction.
 // For PostgreSQL: FOR UPDATE.
-func holder(t *txn, f storeapi.Fence) (ownerRow, error) {
+func readOwnerRow(t *txn, f storeapi.Fence) (ownerRow, error) {
 	var o ownerRow
 	found, err := t.row(`
 		SELECT head, erased, erasures FROM owner
@@ -39,7 +39,7 @@ func (s *Store) SaveSnapshot(ctx context.Context, f storeapi.Fence, snap storeap
 	state, packed := s.codec.Pack(snap.State)
 	sum := int64(s.codec.Sum(snap.State))
 	return s.write(ctx, f.Identity.Tenant, 256+len(state), func(t *txn) error {
-		o, err := holder(t, f)
+		o, err := readOwnerRow(t, f)
 		switch {
 		case err != nil:
 			return err
@@ -49,7 +49,7 @@ func (s *Store) SaveSnapshot(ctx context.Context, f storeapi.Fence, snap storeap
 			return nil
 		}
 		id := snap.StoredAs(f.Identity)
-		stored, err := t.changed(`
+		stored, err := t.execCount(`
 			INSERT INTO snapshots (tenant, kind, id, seq, packed, state_sum, state, hash)
 			VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)
 			ON CONFLICT (tenant, kind, id) DO UPDATE SET

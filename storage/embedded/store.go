@@ -47,11 +47,11 @@ type Store struct {
 	bootGen int64 // generations at or below it belong to an earlier run
 	lastGen atomic.Int64
 
-	collector context.CancelFunc
-	collected chan struct{} // closed when the collector has ended
-	watched   chan struct{} // closed when nobody looks for room any more
-	closeOnce sync.Once
-	closeErr  error
+	collector  context.CancelFunc
+	collected  chan struct{} // closed when the collector has ended
+	regainDone chan struct{} // closed when nobody looks for room any more
+	closeOnce  sync.Once
+	closeErr   error
 }
 
 var (
@@ -74,11 +74,11 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 		return nil, errors.New("embedded: a data directory is required")
 	}
 	s := &Store{
-		dir:       cfg.Dir,
-		log:       cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
-		now:       cfg.Clock,
-		collected: make(chan struct{}),
-		watched:   make(chan struct{}),
+		dir:        cfg.Dir,
+		log:        cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
+		now:        cfg.Clock,
+		collected:  make(chan struct{}),
+		regainDone: make(chan struct{}),
 	}
 	if s.now == nil {
 		s.now = time.Now
@@ -101,7 +101,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	collectCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	s.collector = cancel
 	go s.collectLoop(collectCtx, every)
-	go s.regainLoop(collectCtx)
+	go s.regainReserveLoop(collectCtx)
 	return s, nil
 }
 
@@ -160,8 +160,8 @@ func (s *Store) Close() error {
 	s.closeOnce.Do(func() {
 		s.collector()
 		<-s.collected
-		<-s.watched
-		s.shrinkLast()
+		<-s.regainDone
+		s.shrinkOnClose()
 		s.writer.stop()
 		s.writer.folder.stop()
 		s.closeErr = s.release()
@@ -215,7 +215,7 @@ func (s *Store) write(ctx context.Context, tenant string, cost int, run func(*tx
 }
 
 // changed runs one statement in a write of its own, and returns the number of rows that it changed.
-func (s *Store) changed(
+func (s *Store) execCount(
 	ctx context.Context,
 	tenant string,
 	cost int,
@@ -223,7 +223,7 @@ func (s *Store) changed(
 	args ...any,
 ) (rows int64, err error) {
 	err = s.write(ctx, tenant, cost, func(t *txn) (err error) {
-		rows, err = t.changed(query, args...)
+		rows, err = t.execCount(query, args...)
 		return err
 	})
 	return rows, err

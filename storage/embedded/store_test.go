@@ -119,7 +119,7 @@ func TestOpenIsSilentWithoutALogger(t *testing.T) {
 
 func TestClosedStoreIsUnavailable(t *testing.T) {
 	s := openAt(t, t.TempDir(), nil)
-	id := killGrain(0)
+	id := testGrain(0)
 	f, _, err := s.Acquire(t.Context(), id, storeapi.Claim{Node: "n"})
 	if err != nil {
 		t.Fatal(err)

@@ -158,7 +158,7 @@ func (s *Store) Lives(
 // collectUsers forgets who called when it does not count any more.
 func (s *Store) collectUsers(ctx context.Context) error {
 	before := int64(storeapi.DayOf(s.now())) - tally.Kept
-	return s.stepwise(ctx, "", collectRows,
+	return s.execInBatches(ctx, "", collectRows,
 		`DELETE FROM usage_users WHERE (tenant, who) IN (SELECT tenant, who FROM usage_users WHERE last < ?1 LIMIT ?2)`,
 		before)
 }

@@ -108,9 +108,9 @@ func storedHashes(t *txn, sc storeapi.Scope, model string, rows []vectorRow) (ma
 
 // keysOfHashes joins the hashes j in the JSON list ?3 with their entries k in theScope and theModel.
 func keysOfHashes() string {
-	return `json_each(?3) j CROSS JOIN ` + vectorKeys + ` k ON k.scope = ` + theScope + ` AND k.hash = ` + shortHashSQL(
+	return `json_each(?3) j CROSS JOIN ` + vectorKeys + ` k ON k.scope = ` + scopeNumberSQL + ` AND k.hash = ` + shortHashSQL(
 		"j.value",
-	) + ` AND k.model = ` + theModel
+	) + ` AND k.model = ` + modelNumberSQL
 }
 
 // VectorsByHash implements storeapi.ChunkStore. storeapi.ErrCorrupt when one of
@@ -124,7 +124,7 @@ func (s *Store) VectorsByHash(ctx context.Context, sc storeapi.Scope, model stri
 	if len(hashes) == 0 {
 		return out, nil
 	}
-	err := s.read.few(
+	err := s.read.eachByKey(
 		ctx,
 		`SELECT j.value, v.space, v.data FROM `+keysOfHashes()+` CROSS JOIN vectors v ON v.row = k.row`,
 		[]any{sc.Tenant, sc.UID, jsonList(hashes), model},
@@ -157,7 +157,7 @@ func (s *Store) ListVectors(
 	if err := checkScope(sc); err != nil {
 		return nil, "", err
 	}
-	err = s.read.few(
+	err = s.read.eachByKey(
 		ctx,
 		`SELECT k.hash, v.space, v.data FROM (`+vectorKeysAfter+`) k CROSS JOIN vectors v ON v.row = k.row ORDER BY k.hash`,
 		[]any{sc.Tenant, sc.UID, shortHash(after), model, limit},

@@ -61,12 +61,12 @@ type writer struct {
 	stopOnce sync.Once
 	groupOps int // 1 in the benchmark that compares
 
-	folder   *checkpointer
-	unfolded int // bytes written since the last checkpoint was asked for
+	folder       *checkpointer
+	sinceRequest int // bytes written since the last checkpoint was asked for
 
-	reserve *reserve
-	claimed bool // what a full disk had left is claimed
-	ranFull bool // a write failed for want of room
+	reserve     *reserve
+	claimed     bool // what a full disk had left is claimed
+	hitDiskFull bool // a write failed for want of room
 
 	db    *sql.DB
 	conn  *sql.Conn // nil after a failed commit, until it is opened again
@@ -103,7 +103,7 @@ func (w *writer) submit(ctx context.Context, tenant string, cost int, run func(*
 	}
 	o := &op{tenant: tenant, run: run, cost: cost, done: make(chan error, 1)}
 	if storeapi.IsBatchable(ctx) {
-		o.due = time.Now().Add(lingers)
+		o.due = time.Now().Add(lingerTime)
 	}
 	if !w.queue.put(o) {
 		return errClosed()
@@ -112,17 +112,17 @@ func (w *writer) submit(ctx context.Context, tenant string, cost int, run func(*
 }
 
 func (w *writer) await(ctx context.Context, o *op) error {
-	var gaveUp error
+	var cancelErr error
 	select {
 	case err := <-o.done:
 		return err
 	case <-ctx.Done():
-		gaveUp = ctx.Err()
+		cancelErr = ctx.Err()
 	case <-w.done:
-		gaveUp = errClosed()
+		cancelErr = errClosed()
 	}
 	if o.state.CompareAndSwap(opWaiting, opCancelled) {
-		return gaveUp
+		return cancelErr
 	}
 	return <-o.done
 }
@@ -143,9 +143,9 @@ func (w *writer) loop() {
 	defer close(w.done)
 	defer w.dropConn()
 	for {
-		group := w.collect()
+		group := w.nextGroup()
 		if group == nil {
-			w.refuseRest()
+			w.rejectQueued()
 			return
 		}
 		if len(group) > 0 {
@@ -156,7 +156,7 @@ func (w *writer) loop() {
 
 // collect waits for operations and takes those of one transaction; the group may
 // be empty when their submitters gave up. nil means stop.
-func (w *writer) collect() []*op {
+func (w *writer) nextGroup() []*op {
 	for {
 		select {
 		case <-w.quit:
@@ -185,14 +185,14 @@ func (w *writer) pause(wait time.Duration) bool {
 	select {
 	case <-w.quit:
 		return false
-	case <-w.queue.filled:
+	case <-w.queue.arrived:
 	case <-late:
 	}
 	return true
 }
 
 // refuseRest answers what is still queued; nothing is queued any more then.
-func (w *writer) refuseRest() {
+func (w *writer) rejectQueued() {
 	for _, o := range w.queue.close() {
 		if o.state.CompareAndSwap(opWaiting, opTaken) {
 			o.done <- errClosed()

@@ -17,7 +17,7 @@ import (
 )
 
 // openQuiet opens a store whose collector has ended: nothing but the test writes.
-func openQuiet(t testing.TB) *Store {
+func openWithoutCollector(t testing.TB) *Store {
 	t.Helper()
 	s := openAt(t, t.TempDir(), nil)
 	s.collector()
@@ -27,7 +27,7 @@ func openQuiet(t testing.TB) *Store {
 
 // holdWriter keeps the writer inside an operation until the returned function
 // is called, so that a test can fill the queue behind it.
-func holdWriter(t *testing.T, s *Store) (letGo func()) {
+func holdWriter(t *testing.T, s *Store) (release func()) {
 	t.Helper()
 	entered, free := make(chan struct{}), make(chan struct{})
 	ended := make(chan error, 1)
@@ -48,12 +48,12 @@ func holdWriter(t *testing.T, s *Store) (letGo func()) {
 }
 
 // waiting blocks until n operations of the kind are queued, without sleeping on a guess.
-func waiting(t *testing.T, s *Store, bulk bool, n int) {
+func waitUntilQueued(t *testing.T, s *Store, bulk bool, n int) {
 	t.Helper()
 	queued := func() (sum int) {
 		s.writer.queue.mu.Lock()
 		defer s.writer.queue.mu.Unlock()
-		for _, l := range s.writer.queue.lines {
+		for _, l := range s.writer.queue.tenants {
 			if bulk {
 				sum += len(l.bulk)
 			} else {
@@ -71,23 +71,23 @@ func waiting(t *testing.T, s *Store, bulk bool, n int) {
 
 func TestContextThatEndsInTheQueueWritesNothing(t *testing.T) {
 	s := openAt(t, t.TempDir(), nil)
-	id := killGrain(0)
+	id := testGrain(0)
 	f, _, err := s.Acquire(t.Context(), id, storeapi.Claim{Node: "n"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	letGo := holdWriter(t, s)
+	release := holdWriter(t, s)
 	ctx, cancel := context.WithCancel(t.Context())
 	answer := make(chan error, 1)
 	go func() {
 		answer <- s.Append(ctx, f, storeapi.Batch{Events: []storeapi.Event{{Seq: 1, Type: "t"}}})
 	}()
-	waiting(t, s, false, 1)
+	waitUntilQueued(t, s, false, 1)
 	cancel()
 	if err := <-answer; !errors.Is(err, context.Canceled) {
 		t.Fatalf("got %v", err)
 	}
-	letGo()
+	release()
 	// The head did not move: the same batch goes through now.
 	if err := s.Append(t.Context(), f, storeapi.Batch{Events: []storeapi.Event{{Seq: 1, Type: "t"}}}); err != nil {
 		t.Fatal(err)
@@ -110,17 +110,17 @@ func TestOperationTakenCompletesWhateverItsContext(t *testing.T) {
 }
 
 func TestWaitingOperationsShareOneCommit(t *testing.T) {
-	s := openQuiet(t)
-	letGo := holdWriter(t, s)
+	s := openWithoutCollector(t)
+	release := holdWriter(t, s)
 	before := s.Stats()
 	const n = 100
 	var wg sync.WaitGroup
 	errs := make([]error, n)
 	for i := range n {
-		wg.Go(func() { _, _, errs[i] = s.Acquire(context.Background(), killGrain(i), storeapi.Claim{Node: "n"}) })
+		wg.Go(func() { _, _, errs[i] = s.Acquire(context.Background(), testGrain(i), storeapi.Claim{Node: "n"}) })
 	}
-	waiting(t, s, false, n)
-	letGo()
+	waitUntilQueued(t, s, false, n)
+	release()
 	wg.Wait()
 	if err := errors.Join(errs...); err != nil {
 		t.Fatal(err)
@@ -132,8 +132,8 @@ func TestWaitingOperationsShareOneCommit(t *testing.T) {
 }
 
 func TestBulkWorkRidesOnePartToATransaction(t *testing.T) {
-	s := openQuiet(t)
-	letGo := holdWriter(t, s)
+	s := openWithoutCollector(t)
+	release := holdWriter(t, s)
 	before := s.Stats().Groups
 	var wg sync.WaitGroup
 	for range 5 {
@@ -143,8 +143,8 @@ func TestBulkWorkRidesOnePartToATransaction(t *testing.T) {
 			}
 		})
 	}
-	waiting(t, s, true, 5)
-	letGo()
+	waitUntilQueued(t, s, true, 5)
+	release()
 	wg.Wait()
 	if got := s.Stats().Groups - before; got != 6 {
 		t.Fatalf("5 bulk parts took %d transactions with the holder's, want 6", got)
@@ -152,8 +152,8 @@ func TestBulkWorkRidesOnePartToATransaction(t *testing.T) {
 }
 
 func TestFailingOperationIsRolledBackAlone(t *testing.T) {
-	s := openQuiet(t)
-	letGo := holdWriter(t, s)
+	s := openWithoutCollector(t)
+	release := holdWriter(t, s)
 	const n = 20
 	boom := errors.New("boom")
 	var wg sync.WaitGroup
@@ -170,8 +170,8 @@ func TestFailingOperationIsRolledBackAlone(t *testing.T) {
 			})
 		})
 	}
-	waiting(t, s, false, n)
-	letGo()
+	waitUntilQueued(t, s, false, n)
+	release()
 	wg.Wait()
 	for i, err := range errs {
 		if i%2 == 0 && err != nil || i%2 == 1 && !errors.Is(err, boom) {
@@ -187,8 +187,8 @@ func TestFailingOperationIsRolledBackAlone(t *testing.T) {
 // one operation. SQLite then drops the whole transaction, so every operation of
 // the group must answer that nothing was written, and that must be true.
 func TestINV4_FullDatabaseWritesNothingOfTheGroup(t *testing.T) {
-	s := openQuiet(t)
-	small, big := killGrain(0), killGrain(1)
+	s := openWithoutCollector(t)
+	small, big := testGrain(0), testGrain(1)
 	f, _, err1 := s.Acquire(t.Context(), small, storeapi.Claim{Node: "n"})
 	g, _, err2 := s.Acquire(t.Context(), big, storeapi.Claim{Node: "n"})
 	pages := count(t, s, `SELECT page_count FROM pragma_page_count`)
@@ -196,7 +196,7 @@ func TestINV4_FullDatabaseWritesNothingOfTheGroup(t *testing.T) {
 	if err := errors.Join(err1, err2, err3); err != nil {
 		t.Fatal(err)
 	}
-	letGo := holdWriter(t, s)
+	release := holdWriter(t, s)
 	var wg sync.WaitGroup
 	var smallErr, bigErr error
 	wg.Go(func() {
@@ -207,9 +207,9 @@ func TestINV4_FullDatabaseWritesNothingOfTheGroup(t *testing.T) {
 			Events: []storeapi.Event{{Seq: 1, Type: "t", Data: make([]byte, 1<<20)}},
 		})
 	})
-	waiting(t, s, false, 1)
-	waiting(t, s, true, 1)
-	letGo()
+	waitUntilQueued(t, s, false, 1)
+	waitUntilQueued(t, s, true, 1)
+	release()
 	wg.Wait()
 	if !errors.Is(bigErr, storeapi.ErrUnavailable) {
 		t.Fatalf("the large append answered %v", bigErr)
@@ -243,7 +243,7 @@ func (s *Store) setPageLimit(pages int) error {
 // anew all the same, and what was written must be there.
 func TestLogStaysBoundedWhileWritesGoOn(t *testing.T) {
 	dir := t.TempDir()
-	writeMuch(t, openAt(t, dir, nil), dir)
+	writeAndCheckWALSize(t, openAt(t, dir, nil), dir)
 }
 
 func TestLogStaysBoundedWhileTheCheckpointerGetsNoTurn(t *testing.T) {
@@ -253,16 +253,16 @@ func TestLogStaysBoundedWhileTheCheckpointerGetsNoTurn(t *testing.T) {
 	s := openAt(t, dir, nil)
 	s.writer.folder.stop()
 	s.writer.folder.quit = make(chan struct{}) // for Close
-	writeMuch(t, s, dir)
+	writeAndCheckWALSize(t, s, dir)
 }
 
-func writeMuch(t *testing.T, s *Store, dir string) {
+func writeAndCheckWALSize(t *testing.T, s *Store, dir string) {
 	t.Helper()
 	const writers, rounds = 4, 150
 	var wg sync.WaitGroup
 	for i := range writers {
 		wg.Go(func() {
-			f, _, err := s.Acquire(context.Background(), killGrain(i), storeapi.Claim{Node: "n"})
+			f, _, err := s.Acquire(context.Background(), testGrain(i), storeapi.Claim{Node: "n"})
 			for n := int64(1); n <= rounds && err == nil; n++ {
 				err = s.Append(context.Background(), f, storeapi.Batch{
 					Head:   n - 1,
