@@ -7,10 +7,9 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// Append implements storeapi.Store. A batch that names a key already applied is
-// fenced: its holder decided on stale knowledge and must read again.
-// storeapi.ErrNotFound when it claims a blob that does not exist in the tenant
-// or belongs to another grain. Nothing is written in either case.
+// Append implements storeapi.Store. A batch with an idempotency key that was already applied returns ErrFenced,
+// because the owner decided on stale state and must reload. It returns ErrNotFound if the batch claims a blob
+// that does not exist in the tenant or belongs to another grain. Nothing is written in either case.
 func (s *Store) Append(ctx context.Context, f storeapi.Fence, b storeapi.Batch) error {
 	if err := checkBatch(f, b); err != nil {
 		return err
@@ -19,7 +18,7 @@ func (s *Store) Append(ctx context.Context, f storeapi.Fence, b storeapi.Batch) 
 	return s.write(ctx, f.Identity.Tenant, batchCost(b), func(t *txn) error { return appendBatch(t, f, b, now) })
 }
 
-// checkBatch refuses batches that no holder may send: a mistake of the caller.
+// checkBatch rejects malformed batches, which are bugs in the caller.
 func checkBatch(f storeapi.Fence, b storeapi.Batch) error {
 	if err := checkIdentity(f.Identity); err != nil {
 		return err
@@ -131,8 +130,8 @@ func appendBatch(t *txn, f storeapi.Fence, b storeapi.Batch, now int64) error {
 	return claimBlobs(t, id, b.ClaimBlobs)
 }
 
-// checkFence fails unless f is the current fence. The writer is alone: what it
-// finds holds until the transaction ends.
+// checkFence fails unless f is the current fence. There is only one writer, so the result holds until the
+// transaction ends.
 func checkFence(t *txn, f storeapi.Fence) error {
 	var one int
 	found, err := t.row(isCurrent, fenceArgs(f), &one)
@@ -142,7 +141,7 @@ func checkFence(t *txn, f storeapi.Fence) error {
 	return err
 }
 
-// isCurrent has a row when the fence of ?1 … ?5 is the current one.
+// isCurrent returns a row if the fence in ?1 … ?5 is the current one.
 const isCurrent = `
 	SELECT 1 FROM owner
 	WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND epoch = ?4 AND activation = ?5 AND released = 0`
@@ -155,7 +154,7 @@ func fenced(f storeapi.Fence) error {
 	return fmt.Errorf("%w: %s epoch %d", storeapi.ErrFenced, f.Identity, f.Epoch)
 }
 
-// lastHash is the hash the head has after the batch.
+// lastHash returns the journal's head hash after the batch.
 func lastHash(b storeapi.Batch) []byte {
 	if len(b.Events) == 0 {
 		return []byte{}
@@ -188,8 +187,7 @@ func insertEvents(t *txn, id storeapi.Identity, events []storeapi.Event) error {
 	return nil
 }
 
-// recordKey keeps the first response of a key: only an expired or erased
-// record gives way.
+// recordKey stores the first response for an idempotency key. It replaces only an expired or erased record.
 func recordKey(t *txn, id storeapi.Identity, r storeapi.Idempotency, now int64) error {
 	n, err := t.execCount(`
 		INSERT INTO idempotency
@@ -269,7 +267,7 @@ func claimBlobs(t *txn, id storeapi.Identity, blobs []string) error {
 	return nil
 }
 
-// blob keeps nil from becoming NULL.
+// blob turns nil into an empty slice, which the driver would otherwise store as NULL.
 func blob(b []byte) []byte {
 	if b == nil {
 		return []byte{}

@@ -18,7 +18,7 @@ func (s *Store) PutAccesses(ctx context.Context, list []storeapi.Access) error {
 		return nil
 	}
 	if s.writer.reserve.scarce.Load() {
-		return storeapi.ErrFull // the rest is for deletions; calls wait in the node's log
+		return storeapi.ErrFull // the remaining space is for deletions; the node buffers the records
 	}
 	now := s.now()
 	return s.write(ctx, "", 256*len(list), func(t *txn) error {
@@ -26,9 +26,9 @@ func (s *Store) PutAccesses(ctx context.Context, list []storeapi.Access) error {
 	})
 }
 
-// putAccesses moves each stream once for all of its records that stand together.
+// putAccesses inserts the records, and advances each stream's head once per run of consecutive records.
 func putAccesses(t *txn, list []storeapi.Access, now time.Time) error {
-	var last *storeapi.Access // that is new; its stream has not moved yet
+	var last *storeapi.Access // the latest new record whose stream is not advanced yet
 	move := func() error {
 		if last == nil {
 			return nil
@@ -47,7 +47,7 @@ func putAccesses(t *txn, list []storeapi.Access, now time.Time) error {
 				return err
 			}
 		}
-		if a.Seq <= compacted { // it is in a block
+		if a.Seq <= compacted { // already compacted into a block
 			continue
 		}
 		if last != nil && (last.Tenant != a.Tenant || last.Stream != a.Stream || last.Seq > a.Seq) {

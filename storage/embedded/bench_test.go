@@ -14,9 +14,9 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// BenchmarkAppend measures acknowledged appends of one 300-byte event per
-// second at 1, 16 and 64 writers, each with a grain of its own: grouped and
-// one commit per append, in turns within one run. The figure to keep is the ratio.
+// BenchmarkAppend measures acknowledged appends of one 300-byte event per second, with 1, 16 and 64 writers
+// that each have their own grain. It alternates group commit with one commit per append; the meaningful result
+// is the ratio.
 func BenchmarkAppend(b *testing.B) {
 	for _, writers := range []int{1, 16, 64} {
 		b.Run(fmt.Sprint("writers=", writers), func(b *testing.B) {
@@ -60,7 +60,7 @@ type appendRun struct {
 	s      *Store
 	fences []storeapi.Fence
 	heads  []int64
-	links  [][]byte // of the last events, if they are chained
+	links  [][]byte // each writer's last chain hash; nil for unchained events
 }
 
 func newAppendRun(b *testing.B, s *Store, writers int) *appendRun {
@@ -111,8 +111,8 @@ func (r *appendRun) run(b *testing.B, n int) time.Duration {
 	return time.Since(start)
 }
 
-// BenchmarkActivate measures what activating a small grain asks of the store:
-// Acquire (a durable commit), LoadSnapshot and the Events after it.
+// BenchmarkActivate measures the store calls that activate a small grain: Acquire (a durable commit),
+// LoadSnapshot and Events.
 func BenchmarkActivate(b *testing.B) {
 	s := openAt(b, b.TempDir(), nil)
 	const grains = 1000
@@ -215,8 +215,8 @@ func BenchmarkCommitBesideBulk(b *testing.B) {
 	b.ReportMetric(float64(took[len(took)*99/100].Microseconds()), "p99-µs")
 }
 
-// BenchmarkChained compares appends of chained events, their links computed, with those
-// of events without a link, in turns within one run at 16 writers. The ratio counts.
+// BenchmarkChained measures the cost of the hash chain. It alternates appends with and without computed links,
+// with 16 writers, and reports the ratio.
 func BenchmarkChained(b *testing.B) {
 	s := openAt(b, b.TempDir(), nil)
 	const writers = 16

@@ -17,14 +17,14 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// blobFiles is the folder of large blobs. A file's name is the blob's id, a
-// UUID of our own making: nothing a client says becomes part of a path.
+// blobFiles manages the files of large blobs. A file's name is the blob's ID, a UUID that the store generated,
+// so no client input becomes part of a path.
 type blobFiles struct {
 	blobs string // DIR/blobs
 	tmp   string // DIR/tmp
 
 	mu      sync.Mutex
-	writers map[string]*blobWriter // being written; the collection leaves them alone
+	writers map[string]*blobWriter // open writers, whose files garbage collection skips
 	readers map[*trackedFile]struct{}
 	closed  bool
 
@@ -47,7 +47,7 @@ func openBlobFiles(dir string) (*blobFiles, error) {
 	return b, nil
 }
 
-// begin registers a writer; false when the store is closed.
+// begin registers a writer. It returns false if the store is closed.
 func (b *blobFiles) begin(w *blobWriter) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -71,7 +71,7 @@ func (b *blobFiles) writing(id string) bool {
 	return ok
 }
 
-// abortAll ends every writer that is still open and lets no new one in.
+// abortAll aborts every open writer and rejects new ones.
 func (b *blobFiles) abortAll() {
 	b.mu.Lock()
 	b.closed = true
@@ -88,14 +88,14 @@ func (b *blobFiles) createTemp(id string) (*os.File, error) {
 	return os.OpenFile(filepath.Join(b.tmp, id), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 }
 
-// publish brings a temporary file to the disk under its final name.
+// publish syncs a temporary file and renames it to its final name.
 func (b *blobFiles) publish(f *os.File, id string) error {
 	err := errors.Join(f.Sync(), f.Close())
 	if err == nil {
 		err = b.move(f.Name(), id)
 	}
 	if err != nil {
-		_ = os.Remove(f.Name()) // may have moved already; the collection finds it
+		_ = os.Remove(f.Name()) // if it was already renamed, garbage collection removes it
 	}
 	return err
 }
@@ -203,13 +203,13 @@ func (b *blobFiles) each(visit func(id, path string, published bool) error) erro
 	for _, root := range []string{b.tmp, b.blobs} {
 		err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 			if err != nil {
-				if errors.Is(err, fs.ErrNotExist) { // removed while we walk
+				if errors.Is(err, fs.ErrNotExist) { // removed during the walk
 					return nil
 				}
 				return err
 			}
 			if d.IsDir() || uuid.Validate(d.Name()) != nil {
-				return nil // not ours to judge
+				return nil // not a blob file
 			}
 			return visit(d.Name(), path, root == b.blobs)
 		})

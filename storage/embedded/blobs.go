@@ -20,9 +20,8 @@ import (
 	"granary.dev/granary/storage/crashpoint"
 )
 
-// blobInline is the largest blob kept in the database, in bytes: it rides in a
-// group commit instead of costing two fsyncs and a file of its own. 64 KiB, and
-// room for what encryption adds to them.
+// blobInline is the size of the largest blob that is stored in the database: 64 KiB plus the overhead of
+// encryption. Such a blob joins a group commit instead of costing two fsyncs and its own file.
 const blobInline = 64<<10 + 512
 
 const insertBlob = `INSERT INTO blobs (tenant, id, size, sha256, created, data, note) VALUES (?, ?, ?, ?, ?, ?, ?)`
@@ -70,11 +69,11 @@ type blobWriter struct {
 	id     string
 
 	mu       sync.Mutex
-	hash     hash.Hash // nil: the bytes prove themselves
+	hash     hash.Hash // nil for an encrypted blob, which is authenticated when it is decrypted
 	size     int64
 	small    []byte
 	file     *os.File // nil while the blob is small
-	writeErr error    // of a write: what follows would be incomplete
+	writeErr error    // the first failed write; the blob cannot be completed after it
 	finished bool
 }
 
@@ -118,14 +117,13 @@ func (w *blobWriter) store(p []byte) (int, error) {
 		w.small = nil
 	}
 	if err := w.s.checkFreeSpace(); err != nil {
-		return 0, err // before it takes the last of the disk
+		return 0, err // stop before the upload fills the disk
 	}
 	return w.file.Write(p)
 }
 
-// Commit implements storeapi.BlobWriter. A large blob's file is on the disk
-// under its name before the row that names it: a crash between leaves a file
-// without a row, which is collected, never a row without a file.
+// Commit implements storeapi.BlobWriter. A large blob's file is durable before its row is inserted. A crash in
+// between leaves an orphaned file, which is garbage collected, but never a row without a file.
 func (w *blobWriter) Commit(ctx context.Context) (storeapi.BlobInfo, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -198,8 +196,8 @@ func (w *blobWriter) Abort() {
 	w.s.files.end(w.id)
 }
 
-// OpenBlob implements storeapi.BlobStore. Reading to the end verifies the
-// hash: storeapi.ErrCorrupt instead of io.EOF when the bytes have changed.
+// OpenBlob implements storeapi.BlobStore. Reading to the end verifies the hash, and returns ErrCorrupt instead
+// of io.EOF on a mismatch.
 func (s *Store) OpenBlob(ctx context.Context, tenant, id string) (io.ReadCloser, storeapi.BlobInfo, error) {
 	body, info, _, err := s.OpenSealedBlob(ctx, tenant, id)
 	return body, info, err
@@ -240,8 +238,8 @@ func (s *Store) OpenSealedBlob(
 	return r, info, note, nil
 }
 
-// openFile opens a blob's file; a missing one means that the blob was deleted
-// since its row was read, or else that the folder was damaged.
+// openFile opens a blob's file. If the file is missing, either the blob was deleted since its row was read or
+// the folder is damaged.
 func (s *Store) openFile(ctx context.Context, owner storeapi.Identity, id string) (io.ReadCloser, error) {
 	f, err := s.files.openTracked(owner, id)
 	if err == nil {
@@ -263,7 +261,7 @@ func (s *Store) openFile(ctx context.Context, owner storeapi.Identity, id string
 
 type blobReader struct {
 	src  io.ReadCloser
-	hash hash.Hash // nil: the bytes prove themselves
+	hash hash.Hash // nil for an encrypted blob, which is authenticated when it is decrypted
 	info storeapi.BlobInfo
 }
 
@@ -288,13 +286,13 @@ func (r *blobReader) Read(p []byte) (int, error) {
 // Close implements io.Closer.
 func (r *blobReader) Close() error { return r.src.Close() }
 
-// DeleteBlob implements storeapi.BlobStore. Readers that are open read on. A file that
-// a crash has left behind its row goes too.
+// DeleteBlob implements storeapi.BlobStore. Open readers can finish. It also removes a file that a crash left
+// without its row.
 func (s *Store) DeleteBlob(ctx context.Context, tenant, id string) error {
 	if err := checkKeys("tenant", tenant); err != nil {
 		return err
 	}
-	if uuid.Validate(id) != nil { // not one of ours: unknown, and no name of a file
+	if uuid.Validate(id) != nil { // no blob has such an ID, and it must not become a path
 		return ctx.Err()
 	}
 	var inFile bool
@@ -309,7 +307,7 @@ func (s *Store) DeleteBlob(ctx context.Context, tenant, id string) error {
 		inFile = !foreign && !s.files.writing(id)
 		return err
 	})
-	if err != nil && inFile { // the row may be gone
+	if err != nil && inFile { // the deletion may have committed
 		s.files.swept.Store(false)
 	}
 	if err != nil || !inFile {

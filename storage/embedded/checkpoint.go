@@ -9,35 +9,35 @@ import (
 )
 
 const (
-	// checkpointEvery is after how many written bytes, roughly, the log is folded
-	// back into the database file.
+	// checkpointEvery is the approximate number of bytes written between checkpoints.
 	checkpointEvery = 16 << 20
-	// mostAhead is how many bytes the writer writes without the end of a checkpoint. Then it
-	// waits: on a slow disk it would else outrun the checkpointer, and the log fill the disk.
+	// maxUncheckpointed is the number of bytes that the writer may write before it waits for a checkpoint. On a
+	// slow disk it would otherwise outrun the checkpointer, and the WAL would fill the disk.
 	maxUncheckpointed = 3 * checkpointEvery
-	// opPages is what an operation writes beside its own bytes: the pages of the
-	// tables and indexes it touches.
+	// opPageOverhead estimates what an operation writes besides its payload: the table and index pages that it
+	// touches.
 	opPageOverhead = 4 * pageSize
-	// logPages is how long the log is when the writer itself folds the rest of it
-	// back, so that writes go to its start: 16 MB.
+	// walRestartPages is the WAL length (16 MB) at which the writer checkpoints the tail itself, so that the
+	// WAL restarts from its beginning.
 	walRestartPages = 2000
 )
 
-// checkpointer folds the write-ahead log back into the database file beside the
-// writer: it takes tens of milliseconds, for which nobody's commit should wait. What
-// comes meanwhile stays in the log, and while writes go on something always does; so
-// the writer then folds back that small rest between two transactions, and the log
-// begins again. Without that it would grow for as long as writes go on.
+// checkpointer copies the write-ahead log (WAL) into the database file in the background. A checkpoint takes
+// tens of milliseconds, and no commit should wait for that.
+//
+// SQLite restarts the WAL only once all of it is checkpointed. Under continuous writes, each background
+// checkpoint leaves a tail of new pages, so the WAL would grow without bound. The writer therefore checkpoints
+// that short tail itself, between two transactions.
 type checkpointer struct {
 	db          *sql.DB
 	log         *slog.Logger
 	due         chan struct{} // capacity 1
-	tailPending atomic.Bool   // the log is long, and all but a rest is folded back
+	tailPending atomic.Bool   // the WAL is long, and only its tail is not checkpointed
 	quit        chan struct{}
 	done        chan struct{}
 
 	running        sync.Mutex   // held during a checkpoint
-	uncheckpointed atomic.Int64 // bytes written since the last one ended
+	uncheckpointed atomic.Int64 // bytes written since the last checkpoint ended
 }
 
 func newCheckpointer(path string, log *slog.Logger) (*checkpointer, error) {
@@ -56,7 +56,7 @@ func newCheckpointer(path string, log *slog.Logger) (*checkpointer, error) {
 
 func (c *checkpointer) start() { go c.loop() }
 
-// stop ends the loop after the checkpoint at work.
+// stop ends the loop after the current checkpoint.
 func (c *checkpointer) stop() {
 	close(c.quit)
 	<-c.done
@@ -79,7 +79,7 @@ func (c *checkpointer) loop() {
 		}
 		pages, err := c.checkpointAfterCurrent(c.db)
 		if err != nil {
-			// Nothing is lost, the log only grows; the next commits meet the same disk.
+			// No data is lost; the WAL only grows. If the disk is failing, the next commits report it.
 			c.log.Warn("WAL checkpoint failed", "err", err)
 			continue
 		}
@@ -87,7 +87,7 @@ func (c *checkpointer) loop() {
 	}
 }
 
-// cut empties the log unless somebody uses it. It does not wait for them: writes would wait too.
+// truncate empties the WAL unless it is in use. It does not wait for readers, because that would block writes.
 func (c *checkpointer) truncate(ctx context.Context) error {
 	if _, err := checkpoint(c.db); err != nil {
 		return err
@@ -96,7 +96,7 @@ func (c *checkpointer) truncate(ctx context.Context) error {
 	return classify(err)
 }
 
-// foldBy is fold after the checkpoint that is under way.
+// checkpointAfterCurrent waits for a running checkpoint, and then runs another.
 func (c *checkpointer) checkpointAfterCurrent(db rowReader) (pages int, err error) {
 	c.running.Lock()
 	defer c.running.Unlock()
@@ -104,20 +104,20 @@ func (c *checkpointer) checkpointAfterCurrent(db rowReader) (pages int, err erro
 	return checkpoint(db)
 }
 
-// rowReader is a pool of connections, or one of them.
+// rowReader is a connection pool or a single connection.
 type rowReader interface {
 	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
 }
 
-// fold copies what it can of the log without keeping anybody waiting, and tells how
-// long the log is, in pages.
+// checkpoint runs a passive checkpoint, which blocks nobody, and returns the WAL's length in pages.
 func checkpoint(db rowReader) (pages int, err error) {
 	var busy, copied int
 	err = db.QueryRowContext(context.Background(), `PRAGMA wal_checkpoint(PASSIVE)`).Scan(&busy, &pages, &copied)
 	return pages, classify(err)
 }
 
-// foldRest is the writer's part, between two transactions.
+// maintainWAL runs on the writer between two transactions. It requests a background checkpoint when one is due,
+// and checkpoints inline when that is not enough.
 func (w *writer) maintainWAL(group []*op) {
 	if w.conn != nil && !w.reserve.held.Load() {
 		if err := w.checkpointAndCheckSpace(); err != nil {

@@ -20,14 +20,13 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// The tests below run this test binary again as another process: one that is
-// killed, and one that may not write beyond a file size.
+// These tests run the test binary as a child process: one that is killed, and one with a file size limit.
 const (
 	childEnv = "GRANARY_EMBEDDED_TEST_CHILD"
 	childDir = "GRANARY_EMBEDDED_TEST_DIR"
 )
 
-// childMain runs the part of the child process; false in the test process.
+// childMain runs the child process's role. It returns false in the parent.
 func childMain() bool {
 	role := os.Getenv(childEnv)
 	if role == "" {
@@ -55,8 +54,8 @@ func testGrain(i int) storeapi.Identity {
 	return storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "k" + strconv.Itoa(i)}
 }
 
-// childAppend appends to several grains at once and says each acknowledged
-// sequence number, one line each, until it is killed.
+// childAppend appends to several grains concurrently until it is killed, and prints each acknowledged sequence
+// number on a line.
 func childAppend(dir string) error {
 	ctx := context.Background()
 	s, err := Open(ctx, Config{Dir: dir})
@@ -101,7 +100,7 @@ func TestINV4_AcknowledgedEventsSurviveKill9(t *testing.T) {
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
 		}
-		// Kill it in the middle of its work, and read what it had said until then.
+		// Kill the child while it writes, and read everything that it printed before.
 		killAfter := 150 + 37*round
 		tenants := bufio.NewScanner(out)
 		n := 0
@@ -109,7 +108,7 @@ func TestINV4_AcknowledgedEventsSurviveKill9(t *testing.T) {
 			var i int
 			var seq int64
 			if _, err := fmt.Sscanf(tenants.Text(), "%d %d", &i, &seq); err != nil {
-				break // the last line may be cut
+				break // the last line may be incomplete
 			}
 			acked[i] = max(acked[i], seq)
 			if n == killAfter {
@@ -132,7 +131,7 @@ func TestINV4_AcknowledgedEventsSurviveKill9(t *testing.T) {
 
 func verifyAfterKill(t *testing.T, dir string, round int, acked []int64) {
 	t.Helper()
-	s, err := Open(t.Context(), Config{Dir: dir}) // the dead holder's lock is gone
+	s, err := Open(t.Context(), Config{Dir: dir}) // the killed process's lock was released
 	if err != nil {
 		t.Fatalf("round %d: %v", round, err)
 	}
@@ -162,8 +161,7 @@ func verifyAfterKill(t *testing.T, dir string, round int, acked []int64) {
 	}
 }
 
-// childLimit lets the disk fail for real: beyond a limit the kernel refuses to
-// let this process's files grow. It holds the store to its errors.
+// childLimit causes real write failures with a file size limit (RLIMIT_FSIZE), and checks the store's errors.
 func childLimit(dir string) error {
 	signal.Ignore(syscall.SIGXFSZ)
 	ctx := context.Background()
@@ -184,7 +182,7 @@ func childLimit(dir string) error {
 	if err := syscall.Getrlimit(syscall.RLIMIT_FSIZE, &free); err != nil {
 		return err
 	}
-	log, err := os.Stat(filepath.Join(dir, "granary.db-wal")) // what the migrations took of it
+	log, err := os.Stat(filepath.Join(dir, "granary.db-wal")) // the migrations already use some of it
 	if err != nil {
 		return err
 	}
@@ -212,7 +210,7 @@ func childLimit(dir string) error {
 	return s.Close()
 }
 
-// childFailing writes until the disk refuses and tells how many were acknowledged.
+// childFailing appends until a write fails, and returns the number of acknowledged events.
 func childFailing(ctx context.Context, s *Store, fill func(int64) error) (int64, error) {
 	head := int64(0)
 	err := fill(head)
@@ -234,7 +232,7 @@ func childFailing(ctx context.Context, s *Store, fill func(int64) error) (int64,
 	if err := fill(head); !errors.Is(err, storeapi.ErrInDoubt) && !errors.Is(err, storeapi.ErrUnavailable) {
 		return 0, fmt.Errorf("a commit on a full disk answered %w", err)
 	}
-	list, err := s.Events(ctx, testGrain(0), 0, 1000) // reads go on
+	list, err := s.Events(ctx, testGrain(0), 0, 1000) // reads still work
 	if err != nil || head == 0 || int64(len(list)) != head {
 		return 0, fmt.Errorf("%d of %d events readable: %w", len(list), head, err)
 	}

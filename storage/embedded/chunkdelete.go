@@ -10,10 +10,9 @@ import (
 // deleteRows bounds what one step of a deletion removes.
 const deleteRows = 128
 
-// DeleteAttempts implements storeapi.ChunkStore. One commit makes the attempts
-// invisible; their rows, and the vectors no chunk of the scope refers to any
-// more, then go in bounded steps. What a crash leaves between is still listed
-// by AttemptsOf and is collected at the next start.
+// DeleteAttempts implements storeapi.ChunkStore. One commit hides each attempt. Its rows, and the vectors that
+// no remaining chunk of the scope refers to, are then deleted in batches. After a crash, AttemptsOf still lists
+// the attempt, and the next start finishes the deletion.
 func (s *Store) DeleteAttempts(ctx context.Context, sc storeapi.Scope, attempts []string) (int, error) {
 	if err := checkScope(sc); err != nil {
 		return 0, err
@@ -29,7 +28,7 @@ func (s *Store) DeleteAttempts(ctx context.Context, sc storeapi.Scope, attempts 
 	return removed, nil
 }
 
-// deleteAttempt deletes one attempt if allowed says so when it begins.
+// deleteAttempt deletes one attempt, unless allowed returns an error in the first transaction.
 func (s *Store) deleteAttempt(
 	ctx context.Context,
 	sc storeapi.Scope,
@@ -43,15 +42,15 @@ func (s *Store) deleteAttempt(
 	return s.purgeAttempt(context.WithoutCancel(ctx), sc, attempt, p)
 }
 
-// purge says which rows of an attempt go: generations below one, except one.
+// purge selects the rows of an attempt to delete: the generations less than below, except keep.
 type purge struct {
 	below   int64
 	keep    int64 // 0: none
-	counted int64 // the generation readers saw: its rows are what the caller counts
-	pending int64 // what attempts.pending must still say at the end
+	counted int64 // the generation that was visible, whose rows are counted for the caller
+	pending int64 // the expected attempts.pending; another value means a newer write
 }
 
-// hideAttempt makes an attempt invisible and stops whoever is writing it.
+// hideAttempt makes an attempt invisible, and makes any write of it in progress fail.
 func (s *Store) hideAttempt(
 	ctx context.Context,
 	sc storeapi.Scope,
@@ -79,8 +78,8 @@ func (s *Store) hideAttempt(
 	return p, known, err
 }
 
-// purgeAttempt removes rows no reader sees, step by step, and then the trace
-// of the purge. Returns how many of them the caller counts.
+// purgeAttempt deletes invisible rows in batches, and then clears the attempt's pending marker. It returns the
+// number of deleted rows of the generation p.counted.
 func (s *Store) purgeAttempt(ctx context.Context, sc storeapi.Scope, attempt string, p purge) (int, error) {
 	removed := 0
 	err := s.inSteps(ctx, sc.Tenant, func(t *txn) (bool, error) {
@@ -154,14 +153,13 @@ func deleteUnreferenced(t *txn, sc storeapi.Scope, hashes map[string]struct{}) e
 	return nil
 }
 
-// DeleteScope implements storeapi.ChunkStore: every attempt, and then the
-// vectors that were written without a chunk.
+// DeleteScope implements storeapi.ChunkStore. It also deletes vectors that have no chunk.
 func (s *Store) DeleteScope(ctx context.Context, sc storeapi.Scope) (chunks, vectors int, err error) {
 	if err := checkScope(sc); err != nil {
 		return 0, 0, err
 	}
-	// Vectors go first: they are the greater part, and no deletion of chunks
-	// then needs to ask which of them are still referred to.
+	// Delete the vectors first. They are most of the data, and deleting the chunks then finds no vectors whose
+	// references need checking.
 	err = s.inSteps(ctx, sc.Tenant, func(t *txn) (bool, error) {
 		n, err := t.execCount(`
 				DELETE FROM vectors WHERE row IN (

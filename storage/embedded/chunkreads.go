@@ -9,7 +9,7 @@ import (
 	"granary.dev/granary/storage/internal/codec"
 )
 
-// chunkColumns is what scanChunk reads.
+// chunkColumns are the columns that scanChunk expects.
 const chunkColumns = `c.ordinal, c.hash, (SELECT name FROM models WHERE number = c.model),
 	c.start_at, c.end_at, c.page, c.kind, c.language, c.headings, c.text, c.layout`
 
@@ -66,7 +66,7 @@ func (s *Store) ChunksByRef(ctx context.Context, sc storeapi.Scope, refs []store
 	if len(refs) == 0 {
 		return out, nil
 	}
-	// One text for each, the ordinal first: SQLite would parse a pair once for each of its parts.
+	// Encode each reference as "ordinal:attempt". SQLite would parse a JSON pair once for each of its elements.
 	asked := make([]string, len(refs))
 	for i, r := range refs {
 		asked[i] = strconv.Itoa(r.Ordinal) + ":" + r.Attempt

@@ -15,12 +15,10 @@ const (
 	partBytes = 256 << 10
 )
 
-// PutChunks implements storeapi.ChunkStore. The chunks are written in parts
-// under a new generation and replace the attempt's old ones in one commit; each
-// part looks at the fence in its own transaction.
-// A second PutChunks or a deletion of the same attempt supersedes one that is
-// still being written, which then fails with storeapi.ErrUnavailable; nothing
-// of it was visible.
+// PutChunks implements storeapi.ChunkStore. The chunks are written in parts under a new generation, and replace
+// the attempt's old chunks in one commit. Each part checks the fence in its own transaction. Another PutChunks
+// or a deletion of the same attempt supersedes a write in progress, which then fails with ErrUnavailable and
+// never becomes visible.
 func (s *Store) PutChunks(ctx context.Context, f storeapi.Fence, a storeapi.Attempt, chunks []storeapi.Chunk) error {
 	if err := errors.Join(checkWriter(f, a.Scope), checkAttempt(a, chunks)); err != nil {
 		return err
@@ -61,8 +59,8 @@ func (s *Store) PutChunks(ctx context.Context, f storeapi.Fence, a storeapi.Atte
 	return err
 }
 
-// withdraw removes the parts of a writer that lost its grain; readers never saw
-// them. A failure loses nothing: the attempt is listed, and collected.
+// removeFencedParts deletes the parts of a writer that was fenced, which readers never saw. If that fails, the
+// attempt is still listed, and is cleaned up later.
 func (s *Store) removeFencedParts(ctx context.Context, p *chunkPut, why error) error {
 	a := p.attempt
 	_, err := s.purgeAttempt(context.WithoutCancel(ctx), a.Scope, a.ID, purge{
@@ -76,7 +74,7 @@ func (s *Store) removeFencedParts(ctx context.Context, p *chunkPut, why error) e
 	return why
 }
 
-// checkWriter refuses a fence that can say nothing about the scope.
+// checkWriter validates a fence and a scope, which must belong to the same tenant.
 func checkWriter(f storeapi.Fence, sc storeapi.Scope) error {
 	if err := errors.Join(checkIdentity(f.Identity), checkScope(sc)); err != nil {
 		return err
@@ -101,7 +99,7 @@ func checkAttempt(a storeapi.Attempt, chunks []storeapi.Chunk) error {
 	return nil
 }
 
-// cutPart takes as many chunks as one operation may write, at least one.
+// nextChunkBatch returns the leading chunks that fit into one operation, and at least one.
 func nextChunkBatch(chunks []storeapi.Chunk) (part []storeapi.Chunk, cost int) {
 	for n, c := range chunks {
 		size := 256 + len(c.Text)
@@ -113,17 +111,17 @@ func nextChunkBatch(chunks []storeapi.Chunk) (part []storeapi.Chunk, cost int) {
 	return chunks, cost
 }
 
-// chunkPut is one PutChunks under way.
+// chunkPut is the state of one call of PutChunks.
 type chunkPut struct {
 	attempt    storeapi.Attempt
 	gen        int64
-	number     int64 // of the attempt
+	number     int64 // the attempt's short key
 	begun      bool
-	visibleGen int64 // the generation readers saw when it began, 0: none
+	visibleGen int64 // the generation that was visible when the put began; 0 if none
 	leftovers  bool  // rows of older generations may exist
 }
 
-// part writes one part. The first announces the generation, the last makes it visible.
+// writePart writes one part. The first part marks the generation as pending, and the last makes it visible.
 func (p *chunkPut) writePart(t *txn, chunks []storeapi.Chunk, whole, last bool) error {
 	a := p.attempt
 	if !p.begun {
@@ -139,13 +137,13 @@ func (p *chunkPut) writePart(t *txn, chunks []storeapi.Chunk, whole, last bool) 
 	if err := t.w.chunkHashes.add(t, len(chunks)); err != nil {
 		return err
 	}
-	p.begun = true // last: a part that fails is rolled back, and the put ends with it
+	p.begun = true // only now, because a part that fails is rolled back
 	if !last {
 		return nil
 	}
 	pending := p.gen
 	if whole && !p.leftovers {
-		pending = 0 // written at once and nothing to remove: no trace for the collection
+		pending = 0 // complete, with no old rows to clean up
 	}
 	return t.exec(`
 		UPDATE attempts SET document = ?4, version = ?5, gen = ?6, pending = ?7

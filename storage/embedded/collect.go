@@ -13,13 +13,13 @@ import (
 const (
 	// blobGrace is how long a blob may stay unclaimed.
 	blobGrace = 24 * time.Hour
-	// collectRows bounds one step of the collection.
+	// collectRows bounds one batch of garbage collection.
 	collectRows = 256
-	// partStep bounds one step that removes parts of indexes.
+	// partStep bounds one batch that deletes index parts.
 	partStep = 4
 )
 
-// collectLoop collects at the start and then at every tick, until ctx ends.
+// collectLoop runs garbage collection at startup and then periodically, until ctx is canceled.
 func (s *Store) collectLoop(ctx context.Context, every time.Duration) {
 	defer close(s.collected)
 	if err := s.finishInterrupted(ctx); err != nil && ctx.Err() == nil {
@@ -37,9 +37,10 @@ func (s *Store) collectLoop(ctx context.Context, every time.Duration) {
 	}
 }
 
-// restUntil gives room back whenever the store rests, until a tick; false when ctx ends.
+// compactWhenIdle returns free space to the file system whenever the store is idle, until the next tick. It
+// returns false if ctx is canceled.
 func (s *Store) compactWhenIdle(ctx context.Context, tick <-chan time.Time) bool {
-	compactedAt := int64(-1) // transactions when it last did
+	compactedAt := int64(-1) // the transaction count at the last compaction
 	for {
 		before := s.writer.groups.Load()
 		select {
@@ -61,9 +62,9 @@ func (s *Store) compactWhenIdle(ctx context.Context, tick <-chan time.Time) bool
 	}
 }
 
-// Collect removes blobs that nothing claimed for a day, blob files without a
-// row, expired idempotency records and values of the shelf, and gives free pages back. The store
-// does so by itself at start and every hour.
+// Collect runs garbage collection. It removes blobs that stayed unclaimed for a day, orphaned blob files, and
+// expired idempotency records and TTL entries, and returns free pages to the file system. The store calls it at
+// startup and every hour.
 func (s *Store) Collect(ctx context.Context) error {
 	return errors.Join(
 		s.collectBlobs(ctx),
@@ -117,8 +118,8 @@ func (s *Store) collectBlobs(ctx context.Context) error {
 	return nil
 }
 
-// collectFiles removes files that no row names and no writer is working on.
-// A writer that has just ended has its row by then: the row is asked for last.
+// collectFiles removes the files that have neither a row nor an open writer. It checks for the writer first,
+// because a writer unregisters only after its row is committed.
 func (s *Store) collectFiles(ctx context.Context) error {
 	return s.files.each(func(id, path string, published bool) error {
 		if err := ctx.Err(); err != nil {
@@ -155,9 +156,8 @@ func (s *Store) collectIdempotencyKeys(ctx context.Context) error {
 		micros(s.now()))
 }
 
-// finishInterrupted completes what a crash has cut short: erasures, deletions
-// and replacements of attempts, and parts of an index that no row names. It
-// looks only at generations of earlier runs, which nobody writes any more.
+// finishInterrupted cleans up after a crash: it finishes erasures, deletions and replacements of attempts, and
+// removes unreferenced index parts. It touches only generations of earlier runs, which have no writers.
 func (s *Store) finishInterrupted(ctx context.Context) error {
 	return errors.Join(s.finishErasures(ctx), s.finishAttempts(ctx), s.execInBatches(ctx, "", partStep, `
 			DELETE FROM index_parts WHERE rowid IN (
@@ -200,7 +200,7 @@ func (s *Store) finishAttempts(ctx context.Context) error {
 	return nil
 }
 
-// inSteps repeats a bounded step, each time in a write of its own, while it reports that there is more.
+// inSteps repeats a bounded step, each in its own write, while the step reports that there is more to do.
 func (s *Store) inSteps(ctx context.Context, tenant string, step func(*txn) (more bool, err error)) error {
 	for more := true; more; {
 		err := s.write(ctx, tenant, stepCost, func(t *txn) (err error) {
@@ -214,7 +214,8 @@ func (s *Store) inSteps(ctx context.Context, tenant string, step func(*txn) (mor
 	return nil
 }
 
-// stepwise repeats a statement until it removes fewer rows than its bound, which is its last parameter.
+// execInBatches repeats a statement until it changes fewer than bound rows. It passes bound as the statement's
+// last parameter.
 func (s *Store) execInBatches(ctx context.Context, tenant string, bound int64, query string, args ...any) error {
 	args = append(args, bound)
 	return s.inSteps(ctx, tenant, func(t *txn) (bool, error) {

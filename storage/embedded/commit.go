@@ -13,9 +13,9 @@ import (
 	"granary.dev/granary/storage/crashpoint"
 )
 
-// commitGroup runs the operations in one transaction and answers each.
-// An operation that fails is rolled back alone; the others commit. When the
-// commit itself fails, no operation of the group can know its outcome.
+// commitGroup runs the operations in one transaction, and sends each its result. An operation that fails is
+// rolled back alone, and the others commit. If the commit itself fails, the whole group gets its error, and may
+// be in doubt.
 func (w *writer) commitGroup(group []*op) {
 	began := time.Now()
 	committing, err := w.transact(group)
@@ -31,8 +31,8 @@ func (w *writer) commitGroup(group []*op) {
 	w.maintainWAL(group)
 }
 
-// transact tells when the commit began. It returns an error only when it holds for
-// the whole group.
+// transact runs and commits a group, and returns the time at which the commit began. It returns only errors
+// that apply to the whole group.
 func (w *writer) transact(group []*op) (committing time.Time, err error) {
 	committing = time.Now()
 	if err := w.ensureConn(); err != nil {
@@ -48,7 +48,7 @@ func (w *writer) transact(group []*op) (committing time.Time, err error) {
 	wrote := false
 	for _, o := range group {
 		if err := t.runOp(o, len(group) == 1); err != nil {
-			// SQLite gave up the whole transaction: nothing of it was written.
+			// SQLite rolled back the whole transaction, so nothing was written.
 			w.log.Error("transaction lost", "operations", len(group), "err", err)
 			w.dropConn()
 			return committing, err
@@ -77,8 +77,8 @@ func (w *writer) transact(group []*op) (committing time.Time, err error) {
 	return committing, nil
 }
 
-// ensureConn opens the writing connection again after it was dropped, and
-// proves that it can read the schema before anything is written through it.
+// ensureConn reopens the write connection after it was dropped, and checks that it can read the schema before
+// anything is written.
 func (w *writer) ensureConn() error {
 	if w.conn != nil {
 		return nil
@@ -91,15 +91,15 @@ func (w *writer) ensureConn() error {
 	var version int64
 	err = conn.QueryRowContext(ctx, "SELECT max(version_id) FROM schema_version").Scan(&version)
 	if err != nil {
-		_ = conn.Close() // already reporting why
+		_ = conn.Close() // the query's error is the one to report
 		return classify(err)
 	}
 	w.conn = conn
 	return nil
 }
 
-// dropConn closes the physical connection, which rolls back what was open in
-// it. The next transaction opens a new one.
+// dropConn closes the physical connection, which rolls back any open transaction. The next transaction opens a
+// new one.
 func (w *writer) dropConn() {
 	if w.conn == nil {
 		return
@@ -119,14 +119,14 @@ func (w *writer) dropConn() {
 	w.conn = nil
 }
 
-// txn is the open transaction as an operation sees it. Errors of the driver
-// come out classified; what an operation returns itself passes unchanged.
+// txn is an operation's handle on the open transaction. Its methods classify driver errors. An error that the
+// operation itself returns is passed on unchanged.
 type txn struct{ w *writer }
 
-// runOp runs one operation. Its own error lands in o.err; the error returned
-// means that the whole transaction is gone.
+// runOp runs one operation, and stores its error in o.err. A returned error means that the whole transaction is
+// lost.
 func (t *txn) runOp(o *op, alone bool) error {
-	if alone { // the transaction itself is the savepoint
+	if alone { // rolling back the transaction is enough
 		o.err = o.run(t)
 		return nil
 	}
@@ -141,7 +141,7 @@ func (t *txn) runOp(o *op, alone bool) error {
 	return t.exec("RELEASE op")
 }
 
-// stmt gives the cached prepared statement; query texts are constants.
+// stmt returns a cached prepared statement. Queries are constants, so the cache is bounded.
 func (t *txn) stmt(query string) (*sql.Stmt, error) {
 	if st, ok := t.w.stmts[query]; ok {
 		return st, nil
@@ -163,7 +163,7 @@ func (t *txn) exec(query string, args ...any) error {
 	return classify(err)
 }
 
-// changed runs a statement and tells how many rows it changed.
+// execCount runs a statement and returns the number of rows that it changed.
 func (t *txn) execCount(query string, args ...any) (int64, error) {
 	st, err := t.stmt(query)
 	if err != nil {
@@ -200,7 +200,7 @@ func (t *txn) each(query string, args []any, scan func(*sql.Rows) error) error {
 	if err != nil {
 		return classify(err)
 	}
-	defer func() { _ = rows.Close() }() // rows.Err below tells what matters
+	defer func() { _ = rows.Close() }() // rows.Err reports failures
 	for rows.Next() {
 		if err := scan(rows); err != nil {
 			return classify(err)

@@ -87,7 +87,7 @@ func stores(s *Store, clock *testClock) storagetest.Stores {
 }
 
 func TestConformance(t *testing.T) {
-	migrated := sync.OnceValue(func() []byte { // schema_test.go has what the migrations promise
+	migrated := sync.OnceValue(func() []byte { // migrate once; schema_test.go tests the migrations
 		dir := t.TempDir()
 		s, err := Open(t.Context(), Config{Dir: dir})
 		if err == nil {
@@ -109,8 +109,7 @@ func TestConformance(t *testing.T) {
 	}, storagetest.Options{})
 }
 
-// spare makes the file of the reserve without its room, which takes a processor 40 ms to
-// give and to take back.
+// fakeReserve creates the reserve as a sparse file. Allocating and freeing the real one costs 40 ms of CPU.
 func fakeReserve(t testing.TB, dir string) {
 	t.Helper()
 	path, size := Reserve(dir)
@@ -119,8 +118,8 @@ func fakeReserve(t testing.TB, dir string) {
 	}
 }
 
-// copyFolder copies what a crash would leave: database, log and blobs, without
-// the shared memory that the processes of the old boot held.
+// copyFolder copies the files that survive a crash of the machine: database, WAL and blobs, but not SQLite's
+// shared-memory file.
 func copyFolder(t testing.TB, from string) string {
 	t.Helper()
 	to := t.TempDir()

@@ -11,8 +11,8 @@ import (
 	"modernc.org/sqlite"
 )
 
-// The driver gives each blob new memory, so that to read an index would make as much garbage as
-// it is large. The SQL function copy_out(ticket, blob) appends a blob to a buffer instead.
+// The driver allocates a new slice for each blob, so reading an index would create as much garbage as the index
+// is large. The SQL function copy_out(ticket, blob) appends the blob to a reusable buffer instead.
 var (
 	copyTickets atomic.Int64
 	copyBuffers sync.Map // ticket → *[]byte
@@ -20,7 +20,7 @@ var (
 	errNoBuffer = errors.New("copy_out: no such ticket, or no blob")
 )
 
-// registerCopyOut comes before connections are opened.
+// registerCopyOut must be called before a connection is opened.
 var registerCopyOut = sync.OnceValue(func() error {
 	return sqlite.RegisterFunction("copy_out", &sqlite.FunctionImpl{
 		NArgs:        2,
@@ -39,7 +39,8 @@ var registerCopyOut = sync.OnceValue(func() error {
 	})
 })
 
-// copyOut runs a query whose last argument is a ticket for copy_out, and gives buf with what that appended.
+// copyOut runs a query whose last parameter is a ticket for copy_out. It returns buf with the copied bytes
+// appended.
 func (r *reader) copyOut(
 	ctx context.Context,
 	buf []byte,

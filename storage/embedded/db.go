@@ -13,26 +13,25 @@ import (
 )
 
 const (
-	// pageSize: vectors, chunks and small sources (0.5 to 4 KB)
-	// fit several to a page; larger pages would make every small commit write more.
+	// pageSize fits several vectors, chunks or small sources (0.5 to 4 KB) into a page. Larger pages would make
+	// every small commit write more.
 	pageSize = 8192
-	// logLimit is what the log file is cut back to after a burst, in bytes.
+	// walSizeLimit is the size in bytes to which the WAL is truncated after a burst of writes.
 	walSizeLimit = 64 << 20
-	// writerCache and readerCache are page caches per connection, in KiB. They are small: the
-	// kernel caches the file for all of them, and each commit walks through the writer's and
-	// empties those of the readers. A reader's holds the inner pages of a search's three trees; with
-	// four times as much, a search of 100,000 chunks by words took a tenth longer.
+	// writerCache and readerCache are the page caches per connection, in KiB. They are small because the kernel
+	// caches the file for all connections, and each commit scans the writer's cache and invalidates those of
+	// the readers. A reader's cache holds the interior pages of the three B-trees that a search uses. With four
+	// times as much, a keyword search of 100,000 chunks took a tenth longer.
 	writerCache = 2 << 10
 	readerCache = 512
 	// readers is the number of connections for reading; reads are short.
 	readers = 8
-	// busyMillis is how long SQLite waits for a lock of an outside tool.
+	// busyMillis is how long SQLite waits for a lock that an external tool holds.
 	busyMillis = 5000
 )
 
-// dataSource builds the driver's address of the database file. Memory mapping
-// stays off: a read error in a mapped page would kill the process instead of
-// failing one read.
+// dataSource builds the driver's connection string. Memory mapping stays off, because a read error in a mapped
+// page would kill the process instead of failing one read.
 func dataSource(path string, writer bool) string {
 	q := url.Values{}
 	pragma := func(name string, value any) { q.Add("_pragma", fmt.Sprintf("%s(%v)", name, value)) }
@@ -68,9 +67,8 @@ func openDB(path string, writer bool, n int) (*sql.DB, error) {
 	return db, nil
 }
 
-// prepareDB makes the database file when there is none, and sees to its write-ahead log. A
-// log that a killed process left is folded back: then the next write goes to its start, for
-// which a full disk has room.
+// prepareDB creates the database file if needed, and enables the write-ahead log. It checkpoints a WAL that a
+// killed process left, so that the next write reuses the WAL's start, which works even on a full disk.
 func prepareDB(ctx context.Context, db *sql.DB, path string) error {
 	if info, err := os.Stat(path); err != nil || info.Size() == 0 {
 		if err := createDB(ctx, db, path); err != nil {
@@ -90,8 +88,8 @@ func prepareDB(ctx context.Context, db *sql.DB, path string) error {
 	return nil
 }
 
-// createDB makes the file with our modes (SQLite's log files take after it) and sets what
-// can only be set on an empty one.
+// createDB creates the file with mode 0600, which SQLite's WAL files inherit, and applies the settings that
+// need an empty database.
 func createDB(ctx context.Context, db *sql.DB, path string) error {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
@@ -127,7 +125,7 @@ func newReader(path string) (*reader, error) {
 	return &reader{db: db, stmts: map[string]*sql.Stmt{}}, nil
 }
 
-// prepared gives the cached statement; texts are constants, so the cache is bounded.
+// prepared returns a cached prepared statement. Queries are constants, so the cache is bounded.
 func (r *reader) prepared(ctx context.Context, query string) (*sql.Stmt, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -142,8 +140,8 @@ func (r *reader) prepared(ctx context.Context, query string) (*sql.Stmt, error) 
 	return st, nil
 }
 
-// row reads one row. It is found by key in microseconds, so the context is only
-// asked before: a cancellable query would cost a goroutine. sql.ErrNoRows when none.
+// row reads one row, or returns sql.ErrNoRows. A lookup by key takes microseconds, so ctx is only checked
+// beforehand: a cancelable query would cost a goroutine.
 func (r *reader) row(ctx context.Context, query string, args []any, dest ...any) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -160,7 +158,7 @@ func (r *reader) row(ctx context.Context, query string, args []any, dest ...any)
 	return classify(err)
 }
 
-// few is each for rows that are found by their keys: as in row, the context is only asked before.
+// eachByKey is each for lookups by key. Like row, it checks ctx only beforehand.
 func (r *reader) eachByKey(ctx context.Context, query string, args []any, scan func(*sql.Rows) error) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -168,7 +166,7 @@ func (r *reader) eachByKey(ctx context.Context, query string, args []any, scan f
 	return r.each(context.WithoutCancel(ctx), query, args, scan)
 }
 
-// each calls scan for every row of the answer.
+// each calls scan for every row of the result.
 func (r *reader) each(ctx context.Context, query string, args []any, scan func(*sql.Rows) error) (err error) {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -181,7 +179,7 @@ func (r *reader) each(ctx context.Context, query string, args []any, scan func(*
 	if err != nil {
 		return classify(err)
 	}
-	defer func() { _ = rows.Close() }() // rows.Err below tells what matters
+	defer func() { _ = rows.Close() }() // rows.Err reports failures
 	for rows.Next() {
 		if err := scan(rows); err != nil {
 			return err

@@ -9,11 +9,10 @@ import (
 // eraseRows bounds what one step of an erasure removes.
 const eraseRows = 256
 
-// Erase implements storeapi.Store. One commit makes everything invisible; then
-// the rows are removed in bounded steps. A snapshot at the head stays: it is
-// what the holder left to say that the grain is erased. When it fails between, calling it
-// again or the next start finishes it. Blobs the grain has claimed lose their
-// claim, so that those not deleted by then are collected.
+// Erase implements storeapi.Store. One commit makes everything invisible, and the rows are then deleted in
+// batches. A snapshot at the head is retained, because the owner saved it to record the erasure. If Erase fails
+// halfway, another call or the next start finishes it. The grain's blobs become unclaimed, so those that were
+// not deleted are garbage collected.
 func (s *Store) Erase(ctx context.Context, f storeapi.Fence) error {
 	if err := checkIdentity(f.Identity); err != nil {
 		return err
@@ -103,8 +102,8 @@ func markErased(t *txn, f storeapi.Fence) error {
 	return nil
 }
 
-// purgeGrain removes what an erasure has made invisible. It needs no fence:
-// it touches only rows that no reader and no holder can see any more.
+// purgeGrain deletes the rows that an erasure has hidden. It needs no fence, because nobody can see them any
+// more.
 func (s *Store) purgeGrain(ctx context.Context, id storeapi.Identity, below int64) error {
 	if err := s.purgeParts(ctx, id, 0, below); err != nil {
 		return err

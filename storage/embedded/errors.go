@@ -17,8 +17,7 @@ import (
 // maxKey bounds every identifier that becomes part of a key, in bytes.
 const maxKey = 1024
 
-// classify turns a driver's error into one of the journal's. Errors of the
-// caller's context stay what they are.
+// classify maps a driver error to a storeapi error. Context errors are returned unchanged.
 func classify(err error) error {
 	switch {
 	case err == nil:
@@ -35,7 +34,7 @@ func classify(err error) error {
 	return fmt.Errorf("%w: %w", storeapi.ErrUnavailable, err)
 }
 
-// sqliteCode gives the primary result code, 0 when err is not SQLite's.
+// sqliteCode returns the primary result code of an SQLite error, or 0 for any other error.
 func sqliteCode(err error) int {
 	if e, ok := errors.AsType[*sqlite.Error](err); ok {
 		return e.Code() & 0xff
@@ -43,7 +42,7 @@ func sqliteCode(err error) int {
 	return 0
 }
 
-// fileError turns an error of writing a file into one of the journal's.
+// fileError maps a file system error to a storeapi error.
 func fileError(err error) error {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		return fmt.Errorf("%w: %w", storeapi.ErrFull, err)
@@ -51,12 +50,10 @@ func fileError(err error) error {
 	return fmt.Errorf("%w: %w", storeapi.ErrUnavailable, err)
 }
 
-// commitError tells what a failed COMMIT means. SQLite writes the frame that
-// makes a transaction durable last, so a disk that ran full before it has
-// surely not committed. Any other failure (a failing write or fsync) may have
-// left it on the disk, where only a crash would bring it back: the next commit
-// that succeeds, such as the holder's re-acquisition, overwrites it in the log
-// and so ends the doubt.
+// commitError maps a failed COMMIT to a storeapi error. SQLite writes the commit frame last, so a transaction
+// that hit a full disk has certainly not committed. Any other failure of a write or fsync may have left the
+// transaction in the WAL, where only crash recovery would revive it. It is in doubt until the next successful
+// commit, such as the owner's re-acquisition, overwrites it.
 func commitError(err error) error {
 	if sqliteCode(err) == sqlite3.SQLITE_FULL {
 		return fmt.Errorf("%w: %w", storeapi.ErrFull, err)
@@ -64,8 +61,8 @@ func commitError(err error) error {
 	return fmt.Errorf("%w: %w", storeapi.ErrInDoubt, err)
 }
 
-// checkKeys refuses identifiers that not every implementation of the ports can
-// store and tell apart: empty ones, invalid UTF-8, NUL, and very long ones.
+// checkKeys takes name and value pairs, and rejects identifiers that not every store can keep and distinguish:
+// empty or very long ones, invalid UTF-8, and NUL.
 func checkKeys(pairs ...string) error {
 	for i := 0; i+1 < len(pairs); i += 2 {
 		name, v := pairs[i], pairs[i+1]

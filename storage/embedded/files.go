@@ -16,9 +16,9 @@ func (s *Store) Files(ctx context.Context, tenant string, ids []string) ([]store
 		jsonList(ids))
 }
 
-// jsonList is a list as json_each reads it.
+// jsonList encodes a list as a parameter for json_each.
 func jsonList[T string | int64](list []T) string {
-	text, _ := json.Marshal(list) // of texts or numbers: never fails
+	text, _ := json.Marshal(list) // cannot fail for these types
 	return string(text)
 }
 
@@ -41,7 +41,7 @@ func (s *Store) ExpiringFiles(ctx context.Context, tenant string, limit int) ([]
 		max(0, limit))
 }
 
-// filesOf reads the files that a query gives of a tenant.
+// filesOf runs a query for files, with the tenant as ?1.
 func (s *Store) filesOf(ctx context.Context, tenant, query string, args ...any) ([]storeapi.File, error) {
 	if err := checkKeys("tenant", tenant); err != nil {
 		return nil, err
@@ -120,7 +120,7 @@ func applyFiles(t *txn, id storeapi.Identity, b storeapi.Batch) error {
 	return nil
 }
 
-// orNull is NULL for the zero time.
+// orNull returns t in microseconds, or NULL for the zero time.
 func orNull(t time.Time) any {
 	if t.IsZero() {
 		return nil

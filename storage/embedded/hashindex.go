@@ -8,7 +8,7 @@ package embedded
 const (
 	// recentHashes is the size of level 0. It balances the writes to both levels at about a million rows.
 	recentHashes = 16 << 10
-	// mergesPerTurnover is in how many steps that many entries move.
+	// mergesPerTurnover is the number of merges in which recentHashes entries move to level 1.
 	mergesPerTurnover = 16
 
 	// indexChunks and indexVectors add the entries of the last ?2 rows to level ?1; -1 means all rows.
@@ -17,10 +17,10 @@ const (
 
 	// vectorKeys are the entries of both levels, for lookups.
 	vectorKeys = `(SELECT * FROM vector_hashes WHERE level IN (0, 1))`
-	// vectorKeysAfter are the first ?5 entries of theScope and theModel after the hash ?3. SQLite merges the levels without sorting.
+	// vectorKeysAfter are the first ?5 entries of scopeNumberSQL and modelNumberSQL after the hash ?3. SQLite merges the levels without sorting.
 	vectorKeysAfter   = vectorKeysOfLevel + `0 UNION ALL ` + vectorKeysOfLevel + `1 ORDER BY hash LIMIT ?5`
 	vectorKeysOfLevel = `SELECT row, hash FROM vector_hashes WHERE scope = ` + scopeNumberSQL + ` AND hash > ?3 AND model = ` + modelNumberSQL + ` AND level = `
-	// chunksOfVector are the chunks c that have the vectors v.
+	// chunksOfVector selects the chunks c that refer to the vector row v.
 	chunksOfVector = `SELECT 1 FROM chunk_hashes h CROSS JOIN chunks c ON c.row = h.row
 		WHERE h.level IN (0, 1) AND h.scope = v.scope AND h.hash = substr(v.hash, 1, 6) AND c.hash = v.hash`
 )

@@ -14,13 +14,13 @@ import (
 )
 
 const (
-	// indexInline is the largest index kept in one row, in bytes.
+	// indexInline is the size of the largest index that is stored in one row, in bytes.
 	indexInline = 256 << 10
 	// indexPart is the size of one part of a larger index, in bytes.
 	indexPart = 1 << 20
 )
 
-// indexRow names what readers see of a grain's index.
+// indexRow is the row that makes one generation of a grain's index the current one.
 type indexRow struct {
 	gen    int64
 	parts  int
@@ -28,10 +28,9 @@ type indexRow struct {
 	inline []byte
 }
 
-// SaveIndex implements storeapi.Store. A large index is written in parts under
-// a new generation, each part under the fence; the row that names the
-// generation changes last, so that readers see the old index or the new one.
-// Of two saves at once the one that began later stays.
+// SaveIndex implements storeapi.Store. A large index is written in parts under a new generation, each part
+// under the fence. The row that names the generation is updated last, so readers see either the old index or
+// the new one. Of two concurrent saves, the one that began later wins.
 func (s *Store) SaveIndex(ctx context.Context, f storeapi.Fence, data []byte) error {
 	return s.SaveIndexFrom(ctx, f, bytes.NewReader(data), int64(len(data)))
 }
@@ -49,7 +48,7 @@ func (s *Store) SaveIndexFrom(ctx context.Context, f storeapi.Fence, r io.Reader
 		return fmt.Errorf("embedded: read index to save: %w", err)
 	}
 	row.sum = s.codec.Sum(row.inline)
-	var replaced int // parts of a larger one that must go
+	var replaced int // the previous index's number of parts
 	err := s.write(ctx, f.Identity.Tenant, 256+int(size), func(t *txn) error {
 		o, err := readOwnerRow(t, f)
 		if err != nil {
@@ -68,14 +67,14 @@ func (s *Store) SaveIndexFrom(ctx context.Context, f storeapi.Fence, r io.Reader
 	return err
 }
 
-// saveParts takes its generation number inside the writer, so that numbers
-// and erasures have one order: what an erasure purges is older than it.
+// saveParts writes a large index. It takes its generation inside the writer, so that generations and erasures
+// have one order, and an erasure purges exactly the older generations.
 func (s *Store) saveParts(ctx context.Context, f storeapi.Fence, r io.Reader, size int64) error {
 	if err := s.checkFreeSpace(); err != nil {
 		return err
 	}
 	row := indexRow{inline: []byte{}}
-	var startErasures int64 // the grain's erasures at the first part
+	var startErasures int64 // the grain's erasure count at the first part
 	part := make([]byte, indexPart)
 	for ; size > 0; row.parts++ {
 		part = part[:min(indexPart, size)]
@@ -95,14 +94,14 @@ func (s *Store) saveParts(ctx context.Context, f storeapi.Fence, r io.Reader, si
 	err := s.write(ctx, f.Identity.Tenant, 256, func(t *txn) error { return row.save(t, f, startErasures) })
 	switch {
 	case err == nil:
-		s.purgeLogged(ctx, f.Identity, 0, row.gen+1) // and its own parts, if a later save was faster
-	case !errors.Is(err, storeapi.ErrInDoubt): // in doubt, the row may name the parts
+		s.purgeLogged(ctx, f.Identity, 0, row.gen+1) // includes its own parts if a later save won
+	case !errors.Is(err, storeapi.ErrInDoubt): // if in doubt, the parts may be published
 		s.purgeLogged(ctx, f.Identity, row.gen, row.gen+1)
 	}
 	return err
 }
 
-// addPart writes one part under the fence; the first takes the generation.
+// addPart writes one part under the fence. The first part allocates the generation.
 func (r *indexRow) addPart(t *txn, s *Store, f storeapi.Fence, part []byte, startErasures *int64) error {
 	o, err := readOwnerRow(t, f)
 	if err != nil {
@@ -116,9 +115,8 @@ func (r *indexRow) addPart(t *txn, s *Store, f storeapi.Fence, part []byte, star
 		f.Identity.Tenant, f.Identity.Kind, f.Identity.ID, r.gen, r.parts, part)
 }
 
-// save makes the index the grain's, under the fence. erasures is what the
-// grain's count was when the save began: an index of before an erasure must
-// not come back after it.
+// save makes the index the grain's current one, under the fence. erasures is the grain's erasure count when the
+// save began, so that an index from before an erasure cannot reappear after it.
 func (r *indexRow) save(t *txn, f storeapi.Fence, erasures int64) error {
 	o, err := readOwnerRow(t, f)
 	if err != nil {
@@ -135,8 +133,7 @@ func (r *indexRow) save(t *txn, f storeapi.Fence, erasures int64) error {
 		f.Identity.Tenant, f.Identity.Kind, f.Identity.ID, r.gen, r.parts, int64(r.sum), r.inline)
 }
 
-// purgeLogged removes parts that nothing names. A failure loses nothing: the
-// collection at the next start removes them.
+// purgeLogged is purgeParts that only logs a failure, because the next start removes the parts.
 func (s *Store) purgeLogged(ctx context.Context, id storeapi.Identity, from, below int64) {
 	if err := s.purgeParts(context.WithoutCancel(ctx), id, from, below); err != nil {
 		s.log.Warn("failed to delete unused index parts; the next start will remove them",
@@ -144,8 +141,8 @@ func (s *Store) purgeLogged(ctx context.Context, id storeapi.Identity, from, bel
 	}
 }
 
-// purgeParts removes the grain's index parts of the generations from … below
-// that the index row does not name, a few megabytes at a time.
+// purgeParts deletes a grain's index parts of the generations in [from, below), except the current one. It
+// deletes a few megabytes at a time.
 func (s *Store) purgeParts(ctx context.Context, id storeapi.Identity, from, below int64) error {
 	return s.execInBatches(ctx, id.Tenant, partStep, `
 				DELETE FROM index_parts WHERE rowid IN (
@@ -172,8 +169,7 @@ func (s *Store) readIndexRow(ctx context.Context, id storeapi.Identity, buffer [
 	return r, err
 }
 
-// OpenIndex implements storeapi.Store. Each part is a read of its own, so a slow reader holds
-// no connection.
+// OpenIndex implements storeapi.Store. Each part is a separate query, so a slow reader holds no connection.
 func (s *Store) OpenIndex(ctx context.Context, id storeapi.Identity) (io.ReadCloser, error) {
 	if err := checkIdentity(id); err != nil {
 		return nil, err

@@ -126,9 +126,8 @@ func (s *Store) Verify(ctx context.Context, f storeapi.Fence) error {
 	return err
 }
 
-// FindIdempotency implements storeapi.Store. The fence and the key are read by
-// one statement, so that a record of a successor never shows without the
-// successor's fence.
+// FindIdempotency implements storeapi.Store. It reads the fence and the key in one statement, so that a fenced
+// owner never sees a record of its successor.
 func (s *Store) FindIdempotency(ctx context.Context, f storeapi.Fence, key storeapi.IdempotencyKey,
 ) (storeapi.Idempotency, bool, error) {
 	if err := checkIdentity(f.Identity); err != nil {

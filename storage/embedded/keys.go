@@ -74,8 +74,8 @@ func (s *Store) PutKeys(ctx context.Context, r storeapi.KeyRecord) error {
 	})
 }
 
-// DestroyKeys implements storeapi.KeyStore. The bytes are overwritten in the
-// database file and its log is emptied, as far as readers allow.
+// DestroyKeys implements storeapi.KeyStore. It overwrites the wrapped keys in the database file, and truncates
+// the WAL unless readers prevent that.
 func (s *Store) DestroyKeys(ctx context.Context, tenant string) error {
 	if err := checkKeys("tenant", tenant); err != nil {
 		return err
@@ -136,9 +136,8 @@ func (s *Store) HasContent(ctx context.Context) (hasContent bool, err error) {
 	return hasContent, err
 }
 
-// emptyLog folds the write-ahead log back into the database file and cuts it, so
-// that what was overwritten is in neither. Readers that are open for longer than
-// busyMillis leave it to the next checkpoint.
+// truncateWAL checkpoints and truncates the WAL, so that overwritten data remains in neither file. If a reader
+// stays open for longer than busyMillis, that is left to the next checkpoint.
 func (s *Store) truncateWAL(ctx context.Context) error {
 	if s.pins.isPinned() { // waiting for the backup's snapshot would block all writes
 		s.log.Warn("a backup is running: wrapped copies of destroyed keys remain in the WAL until the next checkpoint")

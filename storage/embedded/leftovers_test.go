@@ -37,7 +37,7 @@ func check(t testing.TB, errs ...error) {
 	}
 }
 
-// own gives the fence of a grain that nobody takes over.
+// acquireFence returns the fence of a grain that is never taken over.
 func acquireFence(t testing.TB, s *Store) storeapi.Fence {
 	t.Helper()
 	f, _, err := s.Acquire(
@@ -108,8 +108,7 @@ func TestC4_LaterWriteOfAnAttemptSupersedesTheEarlier(t *testing.T) {
 	}
 }
 
-// A writer that loses its grain between two parts takes back what it has
-// written; what readers saw of the attempt stays.
+// A writer that is fenced between two parts removes what it has written. The attempt's visible chunks stay.
 func TestINV8_WriterThatIsFencedBetweenTwoPartsLeavesNothing(t *testing.T) {
 	s := openAt(t, t.TempDir(), nil)
 	a := storeapi.Attempt{Scope: storeapi.Scope{Tenant: "acme", UID: "u"}, Document: "d", ID: "a"}
@@ -121,7 +120,7 @@ func TestINV8_WriterThatIsFencedBetweenTwoPartsLeavesNothing(t *testing.T) {
 			f := acquireFence(t, s)
 			ended := make(chan error, 1)
 			go func() { ended <- s.PutChunks(context.WithoutCancel(t.Context()), f, a, testChunks(20*partRows)) }()
-			for begun := false; !begun; { // or over already: then once more
+			for begun := false; !begun; { // if the write already ended, the outer loop retries
 				begun = count(t, s, `SELECT count(*) FROM chunks`) > seen || len(ended) > 0
 			}
 			acquireFence(t, s)
@@ -223,7 +222,7 @@ func TestIndexPartsThatNothingNamesAreCollected(t *testing.T) {
 	if n := count(t, s, `SELECT count(*) FROM index_parts`); n != 2 {
 		t.Fatalf("%d parts after replacing, want 2", n)
 	}
-	gen := s.newGen() // of a save that never ended
+	gen := s.newGen() // of an interrupted save
 	for part := range 9 {
 		check(t, s.write(t.Context(), "", 1, func(tx *txn) error {
 			return tx.exec(`INSERT INTO index_parts VALUES (?1, ?2, ?3, ?4, ?5, x'00')`,
@@ -311,7 +310,7 @@ func TestCollectorRunsByItselfAndEndsWithClose(t *testing.T) {
 	clock.ahead.Store(int64(25 * time.Hour))
 	s, err := Open(t.Context(), Config{Dir: dir, Clock: clock.now, CollectEvery: time.Millisecond})
 	check(t, err)
-	for { // no sleep on a guess: until the collector has done it
+	for { // poll until the collector has removed it
 		_, _, err := s.OpenBlob(context.Background(), "acme", info.ID)
 		if errors.Is(err, storeapi.ErrNotFound) {
 			break
@@ -321,7 +320,7 @@ func TestCollectorRunsByItselfAndEndsWithClose(t *testing.T) {
 	check(t, s.Close())
 }
 
-// change alters stored rows behind the store's back.
+// change modifies stored rows directly, and fails the test if none match.
 func change(t *testing.T, s *Store, query string, args ...any) {
 	t.Helper()
 	check(t, s.write(t.Context(), "", 1, func(tx *txn) error {
@@ -378,7 +377,7 @@ func TestINV12_StateAndIndexThatChangedOnDiskAreCorrupt(t *testing.T) {
 	save(3 << 20)
 	change(t, s, `DELETE FROM index_parts WHERE part = 1`)
 	wantCorrupt(t, "index with a part missing", loadIndex())
-	save(3 << 20) // the holder replaces what is broken
+	save(3 << 20) // the owner can replace a corrupt index
 }
 
 func TestC3_BlobsThatChangedOnDiskAreCorrupt(t *testing.T) {

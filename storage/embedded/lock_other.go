@@ -7,7 +7,7 @@ import (
 	"os"
 )
 
-// lockFolder refuses: without flock nothing would keep a second process away.
+// lockFolder always fails, because without flock nothing would keep a second process out.
 func lockFolder(string) (*os.File, error) {
 	return nil, errors.New("embedded: the embedded store requires a Unix system (flock)")
 }

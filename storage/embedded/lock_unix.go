@@ -15,10 +15,9 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// lockFolder takes DIR/LOCK for this process and writes its pid there for
-// operators. The kernel lets go of the lock when the holder dies, however it
-// dies; what the file says is never trusted. The file itself is never removed:
-// removing it would let two processes lock two different files of that name.
+// lockFolder locks DIR/LOCK, and writes the process's PID there for operators. The kernel releases the lock
+// however the holder dies, so the file's content is only informational. The file is never removed, because two
+// processes could then lock two different files of that name.
 func lockFolder(dir string) (*os.File, error) {
 	path := filepath.Join(dir, "LOCK")
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
@@ -51,14 +50,14 @@ func readHolder(f *os.File) string {
 	return pid
 }
 
-// writeHolder changes the file in place, for which a full disk has room.
+// writeHolder overwrites the file in place, which also works on a full disk.
 func writeHolder(f *os.File) error {
 	n, err := f.WriteAt([]byte(strconv.Itoa(os.Getpid())+"\n"), 0)
 	return errors.Join(err, f.Truncate(int64(n)))
 }
 
-// unlockFolder lets go before it closes: a child process that is just being started shares the
-// descriptor, and would keep the lock until its program runs.
+// unlockFolder unlocks explicitly before it closes. A child process between fork and exec shares the
+// descriptor, and would otherwise keep the lock.
 func unlockFolder(f *os.File) error {
 	return errors.Join(syscall.Flock(int(f.Fd()), syscall.LOCK_UN), f.Close())
 }

@@ -90,7 +90,7 @@ func (s *Store) SwapBlob(ctx context.Context, swap storeapi.BlobSwap) (done bool
 	if !s.files.begin(w) {
 		return false, errClosed()
 	}
-	defer w.Abort() // does nothing after the end
+	defer w.Abort() // does nothing once the writer is finished
 	if _, err := io.Copy(w, swap.Body); err != nil {
 		return false, err
 	}
@@ -138,8 +138,8 @@ func swapRows(t *txn, swap storeapi.BlobSwap, data []byte, now int64) (bool, err
 			swap.Tenant, swap.ID, swap.Note, data))
 }
 
-// InstanceID returns a UUID that differs for each copy of the data directory. storeID tells stores
-// apart whose files look alike.
+// InstanceID returns a UUID that differs for each copy of the data directory. storeID distinguishes stores
+// whose files have the same identity.
 func (s *Store) InstanceID(storeID string) (string, error) {
 	file, err := fileIdentity(s.writer.path)
 	return uuid.NewSHA1(uuid.Nil, []byte(storeID+" "+file)).String(), err

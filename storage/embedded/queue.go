@@ -9,65 +9,65 @@ import (
 )
 
 const (
-	// sharedOps and sharedCost bound one transaction while several tenants are at
-	// work, and with it how long one of them waits for the transaction of another.
+	// sharedOps and sharedCost bound one transaction while several tenants are active, and so how long one
+	// tenant waits for another's transaction.
 	sharedOps  = 4
 	sharedCost = 128 << 10
-	// crowd is for how many waiting tenants a transaction grows by as much again. Each of
-	// them waits for all the others anyway, and would else wait for their commits, too.
+	// crowdSize scales those bounds: they are multiplied by the number of waiting tenants divided by crowdSize.
+	// With many tenants, each waits for all the others anyway, and small transactions would only add commits to
+	// that wait.
 	crowdSize = 16
-	// atWork is how long a tenant counts as being at work after its last operation:
-	// between two of a document's lie milliseconds of parsing and embedding.
+	// activeWindow is how long a tenant counts as active after its last operation. It spans the milliseconds of
+	// parsing and embedding between two writes of one document.
 	activeWindow = 50 * time.Millisecond
-	// expects is how long the writer waits for the next operation of a tenant that
-	// is behind the others: the pipeline's next write follows the last within it,
-	// and would else find the writer inside another's transaction each time.
+	// anticipationWindow is how long the writer idles for the next operation of a tenant that has used less
+	// than the others (anticipatory scheduling). The pipeline's next write usually arrives within it, and would
+	// otherwise always find the writer busy with another tenant's transaction.
 	anticipationWindow = 1500 * time.Microsecond
-	// credit is the writer's time a tenant may have saved up while it was idle: what
-	// a few documents take. More would let who was idle for long hold up the others.
+	// maxIdleCredit is the writer time that a tenant can save up while idle, about what a few documents take.
+	// More would let a long-idle tenant delay the others.
 	maxIdleCredit = 20 * time.Millisecond
-	// rides is how much more of the writer's time than the first another tenant may
-	// have used whose operations go into the same transaction: those of many small
-	// users share a commit, those of a great one do not make it longer for them.
+	// maxGroupSkew is how far ahead of the first tenant, in virtual time, another may be and still join its
+	// transaction. Many light users thus share a commit, and a heavy user does not lengthen it.
 	maxGroupSkew = 2 * time.Millisecond
-	// lingers is how long an unhurried operation waits for others, unless lingerOps are there. A
-	// commit costs as much processor time as two of them, and leaves a processor idle.
+	// lingerTime is how long a batchable operation waits for others, unless lingerOps are queued. A commit
+	// costs as much CPU time as two operations, and leaves a processor idle.
 	lingerTime = 6 * time.Millisecond
 	lingerOps  = 16
 	// opWeight is the fixed part of an operation's cost, in bytes.
 	opWeight = 2 << 10
 )
 
-// queue shares the writer between tenants by start-time fair queueing over the
-// time its transactions take: whoever has used the least goes next. Inside a
-// tenant, operations keep their order among the small and among the bulk ones.
+// queue shares the writer between tenants by start-time fair queueing. Tenants are charged for the time that
+// their transactions take, and the one that has used least goes next. Within a tenant, small operations keep
+// their order, and so do bulk ones.
 type queue struct {
 	mu             sync.Mutex
 	tenants        map[string]*tenantQueue
-	clock          time.Duration  // virtual time: what the line served last had used
-	nanosPerWeight float64        // nanoseconds a unit of weight takes
-	paused         time.Time      // when the writer began to wait for expected operations; zero since a transaction
-	until          time.Time      // when that ends
-	awaited        []*tenantQueue // whose they are
+	clock          time.Duration  // virtual time: the usage of the tenant that was served last
+	nanosPerWeight float64        // moving average of the writer's speed
+	paused         time.Time      // when the writer began to idle in anticipation; reset by each transaction
+	until          time.Time      // when the anticipation ends
+	awaited        []*tenantQueue // the tenants that it waits for
 	closed         bool
-	arrived        chan struct{} // capacity 1: an operation came
+	arrived        chan struct{} // capacity 1: signals a new operation
 }
 
-// line is one tenant's part of the queue; the store's own work is that of tenant "".
+// tenantQueue is one tenant's part of the queue. The store's own work belongs to the tenant "".
 type tenantQueue struct {
 	tenant      string
-	used        time.Duration // virtual time it has reached
+	used        time.Duration // the tenant's virtual time
 	small, bulk []*op
-	last        time.Time // when an operation came or was answered
-	lastUrgent  time.Time // the same, of those that may not wait
-	expected    bool      // its operations were answered and no other came yet
+	last        time.Time // when an operation last arrived or completed
+	lastUrgent  time.Time // the same, for operations that are not batchable
+	expected    bool      // its operations have completed, and the next is anticipated
 }
 
 func newQueue() *queue {
 	return &queue{tenants: make(map[string]*tenantQueue), arrived: make(chan struct{}, 1)}
 }
 
-// put adds an operation; false when the queue is closed.
+// put adds an operation. It returns false if the queue is closed.
 func (q *queue) put(o *op) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -99,7 +99,7 @@ func (q *queue) put(o *op) bool {
 
 func (l *tenantQueue) busy() bool { return len(l.small)+len(l.bulk) > 0 }
 
-// close refuses what comes and returns what waits.
+// close rejects new operations and returns the queued ones.
 func (q *queue) close() (rest []*op) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -111,8 +111,8 @@ func (q *queue) close() (rest []*op) {
 	return rest
 }
 
-// next takes the operations of one transaction. Without any, it tells how long to
-// wait for an expected one; 0 is until one comes.
+// next takes the operations of one transaction. If it returns nil, wait is how long to wait before the next
+// call; 0 means until an operation arrives.
 func (q *queue) next(maxOps int) (group []*op, wait time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -129,7 +129,7 @@ func (q *queue) next(maxOps int) (group []*op, wait time.Duration) {
 	}
 	q.paused = time.Time{}
 	q.clock = max(q.clock, first.used)
-	heap.Init(&waiting) // who was waited for has been charged, and may be among them by now
+	heap.Init(&waiting) // anticipationDelay may have charged one of the waiting tenants
 	if !q.isContended(first, now) {
 		return q.gather(waiting, maxOps, groupCost, math.MaxInt64), 0
 	}
@@ -137,9 +137,10 @@ func (q *queue) next(maxOps int) (group []*op, wait time.Duration) {
 	return q.gather(waiting, min(maxOps, times*sharedOps), min(groupCost, times*sharedCost), first.used+maxGroupSkew), 0
 }
 
-// gather takes up to so many operations and bytes, of lines that have used no more than furthest.
+// gather takes operations in fair order, up to the given count and bytes, from tenants that have used at most
+// maxUsed.
 func (q *queue) gather(waiting tenantHeap, ops, bytes int, maxUsed time.Duration) []*op {
-	group := make([]*op, 0, 16) // not nil, also when all submitters gave up
+	group := make([]*op, 0, 16) // non-nil even if all operations were canceled
 	for taken, cost, bulk := 0, 0, 0; taken < ops && cost < bytes && len(waiting) > 0 && waiting[0].used <= maxUsed; {
 		l := waiting[0]
 		o := l.take(bulk < bulkCost)
@@ -155,14 +156,14 @@ func (q *queue) gather(waiting tenantHeap, ops, bytes int, maxUsed time.Duration
 		} else {
 			cost += o.cost
 		}
-		if o.state.CompareAndSwap(opWaiting, opTaken) { // else its submitter gave up
+		if o.state.CompareAndSwap(opWaiting, opTaken) { // fails if it was canceled
 			group = append(group, o)
 		}
 	}
 	return group
 }
 
-// waiting gives the lines that have operations.
+// waiting returns the tenants that have queued operations.
 func (q *queue) waiting() (t tenantHeap) {
 	for _, l := range q.tenants {
 		if l.busy() {
@@ -173,7 +174,7 @@ func (q *queue) waiting() (t tenantHeap) {
 	return t
 }
 
-// turns is a heap of lines: who has used the least comes first, and of equals who came first.
+// tenantHeap orders tenants by virtual time, and then by arrival.
 type tenantHeap []*tenantQueue
 
 func (t tenantHeap) Len() int      { return len(t) }
@@ -191,7 +192,7 @@ func (t *tenantHeap) Pop() any {
 	return last
 }
 
-// lingering tells how long all that waits may wait for more.
+// lingerDelay returns how long the queued operations can still wait for more to batch with.
 func (t tenantHeap) lingerDelay(now time.Time) time.Duration {
 	wait, ops := lingerTime, 0
 	for _, l := range t {
@@ -218,10 +219,9 @@ func (l *tenantQueue) take(bulk bool) (o *op) {
 	return o
 }
 
-// expecting tells how long to wait before first is served, because a tenant that
-// has used less is about to ask. Such a wait is charged like work to whom it is for,
-// and there is one between two transactions at most: the writer is never kept from
-// the others' work for longer than their equal part.
+// anticipationDelay returns how long to idle before serving first, because a tenant that has used less is about
+// to submit. The idle time is charged to that tenant like work, and there is at most one such wait between two
+// transactions. Anticipation therefore never takes more than the tenant's fair share.
 func (q *queue) anticipationDelay(first *tenantQueue, now time.Time) time.Duration {
 	if q.paused.IsZero() {
 		for _, l := range q.tenants {
@@ -250,7 +250,7 @@ func maxTime(a, b time.Time) time.Time {
 	return b
 }
 
-// shared tells whether several tenants are at work, and not only at backlogs.
+// isContended reports whether several tenants are active, and at least one of them has urgent work.
 func (q *queue) isContended(first *tenantQueue, now time.Time) bool {
 	others, urgent := false, first.hasUrgentWork(now)
 	for tenant, l := range q.tenants {
@@ -263,7 +263,7 @@ func (q *queue) isContended(first *tenantQueue, now time.Time) bool {
 	return others && urgent
 }
 
-// hurries tells whether an operation that may not wait is there, or was a moment ago.
+// hasUrgentWork reports whether the tenant has, or recently had, an operation that is not batchable.
 func (l *tenantQueue) hasUrgentWork(now time.Time) bool {
 	urgent := func(o *op) bool { return o.due.IsZero() }
 	return now.Sub(l.lastUrgent) < activeWindow || slices.ContainsFunc(l.small, urgent) ||
@@ -274,8 +274,8 @@ func (q *queue) estimate(cost int) time.Duration {
 	return time.Duration(q.nanosPerWeight * float64(cost+opWeight))
 }
 
-// done charges a transaction to those whose operations it held: the work by its
-// weight, the commit in equal parts.
+// charge bills a finished transaction to its tenants, replacing the estimates of gather. The work is divided by
+// weight, and the commit equally.
 func (q *queue) charge(group []*op, work, commit time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -287,7 +287,7 @@ func (q *queue) charge(group []*op, work, commit time.Duration) {
 	for _, o := range group {
 		l := q.tenants[o.tenant]
 		if l == nil {
-			continue // closed meanwhile
+			continue // the queue was closed
 		}
 		l.used += time.Duration(
 			float64(work)*float64(o.cost+opWeight)/float64(weight),
@@ -302,7 +302,7 @@ func (q *queue) charge(group []*op, work, commit time.Duration) {
 	}
 	q.nanosPerWeight += (float64(work)/float64(weight) - q.nanosPerWeight) / 8
 	for tenant, l := range q.tenants {
-		// Who is idle and owes nothing joins again as if it were new.
+		// Forget idle tenants that owe nothing, or have been idle for long. They rejoin as new ones.
 		if idle := now.Sub(
 			l.last,
 		); !l.busy() && idle > activeWindow &&

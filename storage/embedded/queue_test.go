@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// serveQueue runs the queue as the writer does: an operation takes work, a commit commit.
+// serveQueue simulates the writer, with fixed durations for an operation and a commit.
 func serveQueue(q *queue, work, commit time.Duration, quit <-chan struct{}) {
 	for {
 		select {
@@ -39,8 +39,8 @@ func serveQueue(q *queue, work, commit time.Duration, quit <-chan struct{}) {
 	}
 }
 
-// A5: beside a tenant with many operations, another's wait for little more than the
-// transaction at work; and it does not keep the writer from the first one.
+// A5: while one tenant floods the queue, another's operations wait little longer than the current transaction,
+// and the first still makes progress.
 func TestWriterIsSharedBetweenTenants_A5(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q, quit := newQueue(), make(chan struct{})
@@ -72,7 +72,7 @@ func TestWriterIsSharedBetweenTenants_A5(t *testing.T) {
 			}()
 		}
 		time.Sleep(time.Second)
-		write("calm") // from here on two are at work
+		write("calm") // two tenants are active from now on
 		before := flooded.Load()
 		began := time.Now()
 		var sum, longest time.Duration
@@ -97,7 +97,7 @@ func TestWriterIsSharedBetweenTenants_A5(t *testing.T) {
 	})
 }
 
-// Many tenants with an operation each share transactions, and none is forgotten.
+// Many tenants with one operation each share transactions, and all are served.
 func TestSmallTenantsShareTransactions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newQueue()
@@ -127,8 +127,8 @@ func TestSmallTenantsShareTransactions(t *testing.T) {
 	})
 }
 
-// Thousands of tenants write at once when a node stops. They are served as they came, and do not
-// wait for a commit of each four.
+// Thousands of tenants write at once when a node stops. They are served in arrival order, in transactions much
+// larger than sharedOps.
 func TestACrowdOfTenantsIsServedInTurnByFewTransactions_A5(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newQueue()
@@ -157,7 +157,7 @@ func TestACrowdOfTenantsIsServedInTurnByFewTransactions_A5(t *testing.T) {
 	})
 }
 
-// P3: unhurried operations wait for each other, but not for long, and never keep another waiting.
+// P3: batchable operations wait briefly for each other, and never delay an urgent one.
 func TestUnhurriedOperationsShareATransaction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newQueue()

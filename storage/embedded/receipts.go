@@ -34,7 +34,8 @@ func (s *Store) Receipts(ctx context.Context, q storeapi.ReceiptQuery) ([]storea
 	}
 	from, args := "receipts", []any{q.Cluster, q.Tenant, q.KnowledgeBase, after, q.After.Tenant, q.After.Name, q.Limit}
 	if q.NamePrefix != "" {
-		// Its LIMIT keeps the inner query apart, which so goes by the primary key and not by time.
+		// LIMIT keeps SQLite from flattening the subquery, so that it uses the primary key rather than the
+		// index on time.
 		from = "(SELECT * FROM receipts WHERE tenant = ?2 AND name >= ?8 AND name < ?8 || '~' LIMIT -1)"
 		args = append(args, q.NamePrefix)
 	}

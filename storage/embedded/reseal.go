@@ -15,16 +15,16 @@ import (
 
 var _ storeapi.ResealStore = (*Store)(nil)
 
-// sealedTable is where values of a kind lie.
+// sealedTable describes the table that holds one kind of encrypted value.
 type sealedTable struct {
-	key  []string // columns
-	at   []string // expressions
-	data string   // expression of the bytes
-	put  string   // what is set to ?2
+	key  []string // key columns
+	at   []string // the columns of the value's associated data
+	data string   // the expression that reads the value
+	put  string   // the SET clause that stores ?2
 
-	// Of a table with short keys:
-	long string // its rows with the keys written out
-	seek string // lets an index find the rows after the key ?4 …
+	// Only for tables with short keys:
+	long string // a subquery with the keys expanded
+	seek string // a condition that lets an index seek to the key in ?4 …
 }
 
 const (
@@ -36,7 +36,7 @@ const (
 		CROSS JOIN models m ON m.number = k.model WHERE k.level = `
 )
 
-// asText gives columns as the texts that rows are named by.
+// asText returns a select list of columns, with binary hashes converted to hex.
 func asText(columns []string) string {
 	return strings.ReplaceAll(strings.Join(columns, ", "), "hash", "iif(typeof(hash) = 'blob', lower(hex(hash)), hash)")
 }
@@ -86,10 +86,10 @@ var sealedTables = map[string]sealedTable{
 	storeapi.SealedFiles: {key: []string{"id"}, at: []string{"id"}, data: "data", put: "data = ?2"},
 }
 
-// numbers are the columns of keys that are no texts.
+// integerColumns are the key columns that are not text.
 var integerColumns = map[string]bool{"seq": true, "gen": true, "ordinal": true}
 
-// params gives the parameters of a key from ?n on.
+// params returns the placeholders for the key, starting at ?n.
 func (t sealedTable) params(n int) string {
 	var out []string
 	for i, name := range t.key {
@@ -210,7 +210,7 @@ func (s *Store) SealedBlobs(
 	return out, err
 }
 
-// fileHead gives the first bytes of a file, none of one that is gone.
+// fileHead returns the first bytes of a blob's file, or nil if the file was deleted.
 func (s *Store) fileHead(id string) ([]byte, error) {
 	f, err := s.files.open(id)
 	if errors.Is(err, os.ErrNotExist) {
@@ -230,8 +230,8 @@ func (s *Store) fileHead(id string) ([]byte, error) {
 	return head[:n], nil
 }
 
-// PutSealedBlob implements storeapi.ResealStore. A file takes the other's place; who has
-// that open reads on. Of file and note either may be the new one after a crash.
+// PutSealedBlob implements storeapi.ResealStore. A new file replaces the old one, whose open readers can
+// finish. The file and the note are not replaced atomically, so after a crash either may be the new one.
 func (s *Store) PutSealedBlob(
 	ctx context.Context,
 	tenant string,
@@ -248,7 +248,7 @@ func (s *Store) PutSealedBlob(
 	if !s.files.begin(w) {
 		return false, errClosed()
 	}
-	defer w.Abort() // does nothing after the end
+	defer w.Abort() // does nothing once the writer is finished
 	if _, err := io.Copy(w, r); err != nil {
 		return false, err
 	}
@@ -311,7 +311,7 @@ func (s *Store) SealedIndexes(
 	return out, err
 }
 
-// DropIndex implements storeapi.ResealStore. Parts that nothing names any more go at once.
+// DropIndex implements storeapi.ResealStore. It also deletes the index's parts immediately.
 func (s *Store) DropIndex(ctx context.Context, tenant string, row storeapi.SealedRow) error {
 	var gen int64
 	err := s.write(ctx, tenant, 256, func(t *txn) error {

@@ -17,38 +17,36 @@ import (
 )
 
 const (
-	// The reserve is a part of the file system, within bounds: enough for what is in the
-	// log when the disk runs full, and for some ten thousand small writes after that.
+	// The reserve is 1/reserveDivisor of the file system, within bounds. It must hold the WAL's content when
+	// the disk fills up, and some ten thousand small writes after that.
 	reserveDivisor = 64
 	reserveMin     = 8 << 20
 	reserveMax     = 64 << 20
-	// unfoldedPart is the part of the reserve that the log may grow to before it is folded
-	// back, which needs room for what it adds to the database.
+	// The WAL is checkpointed at 1/walDivisor of the reserve at the latest, because a checkpoint needs space to
+	// grow the database.
 	walDivisor = 4
-	// nearlyNothing is the part of the reserve's size that is left of the disk when the
-	// reserve is given up.
+	// The reserve is released when free space falls below 1/releaseDivisor of its size.
 	releaseDivisor = 8
-	// scarcePart is the part of the reserve that is for deletions alone.
+	// The last 1/scarceDivisor of the reserve is only for deletions.
 	scarceDivisor = 4
 )
 
-// reserve is room for what must be written although the disk is full: owners of grains,
-// counters, the audit, and deletions, which make room. While there is room it is a file. When
-// nearly nothing is left the file is given up, and what it held becomes free pages of the
-// database and length of its log: SQLite writes both in place, so that nobody else on the
-// disk can take them.
+// reserve is emergency disk space for the writes that must work on a full disk: grain ownership, counters, the
+// audit log, and deletions, which free space. Normally it is a file. When the disk is nearly full the file is
+// released, and its space is turned into free database pages and WAL length. SQLite reuses both in place, so
+// other programs cannot take them.
 //
-//	held ──nearly nothing left──▶ given up ──room for it, and as much beside it──▶ held
+//	held ──disk nearly full──▶ released ──twice its size is free──▶ held
 //
-// What adds to the store is refused unless the reserve is held and as much is free beside it.
+// Writes that grow the store are rejected unless the reserve is held and as much space again is free.
 type reserve struct {
 	dir        string
 	size       int64
 	log        *slog.Logger
 	held       atomic.Bool
-	lost       chan struct{} // capacity 1: it is not held any more
-	scarce     atomic.Bool   // given up, and most of it is used
-	loggedFull atomic.Bool   // the log says that the disk is full
+	lost       chan struct{} // capacity 1: signals that it is no longer held
+	scarce     atomic.Bool   // released, and mostly used up
+	loggedFull atomic.Bool   // the last logged state was "full"
 }
 
 func openReserve(dir string, log *slog.Logger) *reserve {
@@ -58,7 +56,7 @@ func openReserve(dir string, log *slog.Logger) *reserve {
 	case err == nil && info.Size() == r.size && r.free() >= r.size/releaseDivisor:
 		r.held.Store(true)
 		return r
-	case err == nil: // the disk is full, or the file what the last run could save
+	case err == nil: // the disk is full, or the last run could save only part of the reserve
 		r.remove()
 	}
 	if !r.acquire() {
@@ -67,8 +65,7 @@ func openReserve(dir string, log *slog.Logger) *reserve {
 	return r
 }
 
-// Reserve gives the file that keeps room in a data folder for the time when the disk is
-// full, and how large it is.
+// Reserve returns the path and size of a data folder's emergency space file.
 func Reserve(dir string) (path string, size int64) {
 	_, all := DiskSpace(dir)
 	return filepath.Join(dir, "reserve"), min(max(all/reserveDivisor, reserveMin), reserveMax) / pageSize * pageSize
@@ -76,13 +73,13 @@ func Reserve(dir string) (path string, size int64) {
 
 func (r *reserve) path() string { return filepath.Join(r.dir, "reserve") }
 
-// free is the room that is left on the disk.
+// free returns the available bytes on the disk.
 func (r *reserve) free() int64 {
 	free, _ := DiskSpace(r.dir)
 	return free
 }
 
-// full tells whether nothing may be added, and logs when that changes.
+// full reports whether the store must not grow, and logs when that changes.
 func (r *reserve) full() bool {
 	full := !r.held.Load() || r.free() < r.size
 	switch {
@@ -96,7 +93,7 @@ func (r *reserve) full() bool {
 	return full
 }
 
-// take makes the file if there is room for it and as much beside it.
+// acquire creates the reserve file if twice its size is free.
 func (r *reserve) acquire() bool {
 	if r.free() < 2*r.size {
 		return false
@@ -110,7 +107,7 @@ func (r *reserve) acquire() bool {
 	return true
 }
 
-// allocate makes the file with real blocks, or none.
+// allocate creates the file with allocated blocks. It leaves no file if that fails.
 func (r *reserve) allocate(size int64) error {
 	f, err := os.OpenFile(r.path(), os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
@@ -123,7 +120,8 @@ func (r *reserve) allocate(size int64) error {
 	return nil
 }
 
-// save keeps what a process that ends gives back, for the next one to start with.
+// save runs at shutdown. If the reserve was released, it reserves as much as it can of the space that closing
+// the database freed, for the next start.
 func (r *reserve) save() {
 	for size := r.size; !r.held.Load() && size >= reserveMin/4; size /= 2 {
 		if r.allocate(size) == nil {
@@ -138,10 +136,10 @@ func (r *reserve) remove() {
 	}
 }
 
-// due tells whether the reserve must be given up now.
+// mustRelease reports whether the disk is so full that the reserve is needed.
 func (r *reserve) mustRelease() bool { return r.held.Load() && r.free() < r.size/releaseDivisor }
 
-// writeZeros fills a file on a file system that cannot allocate.
+// writeZeros fills a file on a file system without fallocate.
 func writeZeros(f *os.File, size int64) error {
 	zeros := make([]byte, 1<<20)
 	for size > 0 {
@@ -154,7 +152,7 @@ func writeZeros(f *os.File, size int64) error {
 	return f.Sync()
 }
 
-// mayGrow refuses what adds to a store whose disk is full.
+// checkFreeSpace returns ErrFull if the store must not grow.
 func (s *Store) checkFreeSpace() error {
 	if s.Full() {
 		return storeapi.ErrFull
@@ -162,13 +160,14 @@ func (s *Store) checkFreeSpace() error {
 	return nil
 }
 
-// Full tells whether the disk is so full that nothing is added. Reading and deleting work.
+// Full reports whether the disk is so full that writes that add data are rejected. Reads and deletions still
+// work.
 func (s *Store) Full() bool { return s.writer.reserve.full() }
 
-// lookForRoom is the time between two looks whether a full disk has room again.
+// freeSpacePollInterval is the interval between checks of a full disk.
 const freeSpacePollInterval = time.Second
 
-// regainLoop ends the state of a full disk by itself when there is room again.
+// regainReserveLoop acquires a released reserve again once there is space, which ends the full state.
 func (s *Store) regainReserveLoop(ctx context.Context) {
 	defer close(s.regainDone)
 	r := s.writer.reserve
@@ -189,8 +188,8 @@ func (s *Store) regainReserveLoop(ctx context.Context) {
 	}
 }
 
-// regain takes the reserve again. What deletions have freed in the database goes back to the
-// disk, and when there is nearly enough room, what was kept there too.
+// regainReserve tries to acquire the reserve again. Free pages beyond the reserve's size are returned to the
+// file system. If that would nearly suffice, the pages that stand in for the reserve are returned too.
 func (s *Store) regainReserve(ctx context.Context) error {
 	r := s.writer.reserve
 	var pages int64
@@ -217,12 +216,13 @@ func (s *Store) regainReserve(ctx context.Context) error {
 	return nil
 }
 
-// vacuum gives free pages of the database back to the file system.
+// vacuum returns free pages of the database to the file system.
 func vacuum(t *txn, pages int64) error {
 	return t.each(fmt.Sprintf(`PRAGMA incremental_vacuum(%d)`, pages), nil, func(*sql.Rows) error { return nil })
 }
 
-// secure is the writer's part, before a transaction: it gives the reserve up when that is due.
+// releaseReserveIfNeeded runs on the writer before each transaction. It releases the reserve when the disk is
+// nearly full, or a write has failed for lack of space.
 func (w *writer) releaseReserveIfNeeded() {
 	r := w.reserve
 	switch {
@@ -250,8 +250,8 @@ func (w *writer) releaseReserveIfNeeded() {
 	}
 }
 
-// shorten folds the log back, so that it is written from its start, and looks how much room is left in
-// the database.
+// checkpointAndCheckSpace checkpoints so that the WAL is reused from its start, and updates reserve.scarce from
+// the database's free pages.
 func (w *writer) checkpointAndCheckSpace() error {
 	if _, err := checkpoint(w.conn); err != nil {
 		return err
@@ -264,8 +264,9 @@ func (w *writer) checkpointAndCheckSpace() error {
 	return nil
 }
 
-// claim makes free pages of most of the room on the disk. The rest is for the audit and
-// other files. What a crash leaves here is collected as parts of an index that is not there.
+// claimFreeSpace turns three quarters of the released space into free database pages, by inserting and deleting
+// filler rows. The rest is left for the audit log and other files. Filler that a crash leaves behind is
+// collected as unreferenced index parts.
 func (w *writer) claimFreeSpace() error {
 	t := &txn{w}
 	left := min(w.reserve.free(), w.reserve.size) / 4 * 3

@@ -14,7 +14,7 @@ import (
 	"granary.dev/granary/storage/storagetest"
 )
 
-// heavy are chunks of some kilobytes each.
+// largeChunks returns chunks of a few kilobytes each.
 func largeChunks(n int) []storeapi.Chunk {
 	chunks := testChunks(n)
 	for i := range chunks {
@@ -23,7 +23,7 @@ func largeChunks(n int) []storeapi.Chunk {
 	return chunks
 }
 
-// full is a store whose disk somebody else has filled.
+// fullDiskStore is a store whose disk was filled by another program.
 type fullDiskStore struct {
 	*testing.T
 	*Store
@@ -44,7 +44,7 @@ func (f *fullDiskStore) change() error {
 		{Seq: f.head, Time: time.Now(), Type: "test", Data: []byte(strings.Repeat("x", 300))}}})
 }
 
-// within waits until something is true.
+// waitFor polls until a condition is true.
 func (f *fullDiskStore) waitFor(limit time.Duration, what string, is func() bool) {
 	f.Helper()
 	for late := time.Now().Add(limit); !is(); time.Sleep(20 * time.Millisecond) {
@@ -87,7 +87,7 @@ func TestAFullDiskIsReadAndDeletedFromAndGoesOnWhenThereIsRoom(t *testing.T) {
 				t.Errorf("%s: %v", name, err)
 			}
 		}
-		for range 500 { // what grains decide goes on, whoever takes what is given up
+		for range 500 { // commits keep working, even if another program takes all free space
 			check(t, f.change())
 			storagetest.Fill(t, dir, "filler")
 		}
@@ -103,7 +103,7 @@ func TestAFullDiskIsReadAndDeletedFromAndGoesOnWhenThereIsRoom(t *testing.T) {
 	})
 }
 
-// Only what is deleted makes room here: nobody touches the filler.
+// The filler stays, so only deletions free space.
 func TestDeletingMakesRoomOnAFullDisk(t *testing.T) {
 	testsize.Large(t)
 	storagetest.OnSmallDisk(t, 64<<20, func(dir string) {
@@ -128,7 +128,7 @@ func TestAStoreOpensOnAFullDisk(t *testing.T) {
 		f := newFullDiskStore(t, dir, 4)
 		for _, crash := range []bool{false, true, false} {
 			check(t, f.change())
-			if crash { // the reserve was never given up
+			if crash { // restart while the reserve is still held
 				check(t, os.RemoveAll(filepath.Join(dir, "filler")))
 				f.waitFor(20*time.Second, "room", func() bool { return !f.Full() })
 				storagetest.Fill(t, dir, "filler")
@@ -148,7 +148,7 @@ func TestAStoreOpensOnAFullDisk(t *testing.T) {
 	})
 }
 
-// The audit of reads takes what there is, but not the last of it.
+// Audit records may use the reserve, but not its last part.
 func TestTheLastRoomIsForDeletions(t *testing.T) {
 	testsize.Large(t)
 	storagetest.OnSmallDisk(t, 48<<20, func(dir string) {

@@ -17,13 +17,12 @@ import (
 //go:embed migrations/*.sql
 var migrations embed.FS
 
-// ErrNewerSchema says that a newer version of Granary has written the folder.
-// Going back is refused: old statements would misread new tables.
+// ErrNewerSchema means that a newer version of Granary has migrated the folder. Downgrades are rejected,
+// because old statements would misread new tables.
 var ErrNewerSchema = errors.New("embedded: the data directory was written by a newer version of granary")
 
-// migrate brings the schema forward to the version this binary knows: it runs what the
-// schema lacks, whatever it has of later numbers. One process has the folder, so that
-// nobody else migrates.
+// migrate applies the migrations that the database lacks, even if it has higher-numbered ones. The folder's
+// lock ensures that no other process migrates.
 func migrate(ctx context.Context, db *sql.DB, log *slog.Logger) error {
 	files, err := fs.Sub(migrations, "migrations")
 	if err != nil {
@@ -60,7 +59,7 @@ func migrateTo(ctx context.Context, db *sql.DB, files fs.FS, log *slog.Logger) e
 	return nil
 }
 
-// compare refuses a folder that has what this binary does not know, or knows otherwise.
+// checkMigrations rejects a database that has applied an unknown or modified migration.
 func checkMigrations(ctx context.Context, db *sql.DB, known schema.Migrations) error {
 	var ran, noted map[int64]schema.Migration
 	var versions, sums bool

@@ -13,7 +13,7 @@ import (
 	"granary.dev/granary/storage/internal/schema"
 )
 
-// migrateWith brings a folder to what this version with other files would.
+// migrateWith migrates a folder with the given migration files.
 func migrateWith(t *testing.T, dir string, files fs.FS) error {
 	t.Helper()
 	db, err := openDB(filepath.Join(dir, "granary.db"), true, 1)
@@ -24,7 +24,7 @@ func migrateWith(t *testing.T, dir string, files fs.FS) error {
 	return migrateTo(t.Context(), db, files, slog.New(slog.DiscardHandler))
 }
 
-// ownFiles are the migrations, and others beside or in place of them.
+// migrationsWith returns the real migrations, with more added or replaced.
 func migrationsWith(t *testing.T, more map[string]string) fstest.MapFS {
 	t.Helper()
 	out := fstest.MapFS{}
@@ -45,8 +45,8 @@ func migrationsWith(t *testing.T, more map[string]string) fstest.MapFS {
 	return out
 }
 
-// A4: a migration with a lower number than the folder has already is run; one that
-// was changed after it ran is refused; a folder from before sums are noted is taken as it is.
+// A4: a missing migration is applied even if higher numbers are present. A migration that changed after it was
+// applied is rejected. A folder without recorded checksums is accepted.
 func TestMigrationsAreASetNotANumber(t *testing.T) {
 	dir := t.TempDir()
 	if err := openAt(t, dir, nil).Close(); err != nil {
@@ -61,7 +61,7 @@ func TestMigrationsAreASetNotANumber(t *testing.T) {
 	if err := migrateWith(t, dir, migrationsWith(t, both)); err != nil {
 		t.Fatal(err)
 	}
-	tamper(t, dir, `INSERT INTO between_ VALUES (1)`) // it is there
+	tamper(t, dir, `INSERT INTO between_ VALUES (1)`) // the table exists
 	if err := migrateWith(
 		t,
 		dir,
@@ -76,7 +76,7 @@ func TestMigrationsAreASetNotANumber(t *testing.T) {
 	if !errors.Is(err, schema.ErrChanged) || !strings.Contains(err.Error(), "08000_between.sql") {
 		t.Errorf("a migration that was changed: %v", err)
 	}
-	tamper(t, dir, `DELETE FROM schema_sums WHERE version = 8000`) // as if it had run before there were sums
+	tamper(t, dir, `DELETE FROM schema_sums WHERE version = 8000`) // as if it was applied before checksums existed
 	if err := migrateWith(t, dir, migrationsWith(t, changed)); err != nil {
 		t.Errorf("without a sum: %v", err)
 	}

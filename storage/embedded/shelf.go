@@ -65,7 +65,7 @@ func (s *Store) ClearEntries(ctx context.Context, tenant string) error {
 		`DELETE FROM shelf WHERE rowid IN (SELECT rowid FROM shelf WHERE tenant = ?1 LIMIT ?2)`, tenant)
 }
 
-// collectShelf removes what is past its time.
+// collectTTLEntries removes expired entries.
 func (s *Store) collectTTLEntries(ctx context.Context) error {
 	return s.execInBatches(ctx, "", collectRows,
 		`DELETE FROM shelf WHERE rowid IN (SELECT rowid FROM shelf WHERE expires <= ?1 LIMIT ?2)`, micros(s.now()))

@@ -9,8 +9,8 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// Rows of chunks and vectors are many, so their keys are short: numbers stand for scope, attempt
-// and model. A number is looked up, by the tenant, in the transaction that uses it.
+// Chunks and vectors have many rows, so their keys are short: numbers stand for scope, attempt and model. These
+// subqueries look a number up within the tenant, in the transaction that uses it.
 const (
 	scopeNumberSQL   = `(SELECT number FROM scopes WHERE tenant = ?1 AND uid = ?2)`
 	attemptNumberSQL = `(SELECT number FROM attempts WHERE tenant = ?1 AND uid = ?2 AND attempt = ?3)`
@@ -22,7 +22,7 @@ func shortHashSQL(hash string) string {
 	return strings.ReplaceAll(`iif(length(#) = 64 AND lower(#) = #, coalesce(unhex(#), #), #)`, "#", hash)
 }
 
-// scopeNumber gives the number of a scope, a new one if it has none.
+// scopeNumber returns the number of a scope, and allocates one if needed.
 func scopeNumber(t *txn, sc storeapi.Scope) (int64, error) {
 	return findOrCreateNumber(t, `SELECT number FROM scopes WHERE tenant = ?1 AND uid = ?2`,
 		`INSERT INTO scopes (tenant, uid) VALUES (?1, ?2) RETURNING number`, sc.Tenant, sc.UID)
@@ -54,7 +54,7 @@ func forgetScope(t *txn, sc storeapi.Scope) error {
 		  AND NOT EXISTS (SELECT 1 FROM `+vectorKeys+` WHERE scope = scopes.number)`, sc.Tenant, sc.UID)
 }
 
-// shortHash is a hash as rows have it: the bytes of a SHA-256, any other as it is.
+// shortHash returns the stored form of a hash: raw bytes for a hex SHA-256, and otherwise the string itself.
 func shortHash(hash string) any {
 	b, err := hex.DecodeString(hash)
 	if err != nil || len(b) != sha256.Size || strings.ToLower(hash) != hash {

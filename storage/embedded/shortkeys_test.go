@@ -12,13 +12,13 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// A4, INV13: rows of before the short keys are found, each by its own tenant, and can be deleted.
+// A4, INV13: rows from before the migration to short keys are found by their own tenant, and can be deleted.
 func TestRowsWithLongKeysAreBroughtForward(t *testing.T) {
 	ctx, dir, files := t.Context(), t.TempDir(), migrationsWith(t, nil)
 	maps.DeleteFunc(files, func(name string, _ *fstest.MapFile) bool { return name >= "00014" })
 	check(t, migrateWith(t, dir, files))
 	hash, tenants := strings.Repeat("0a", 32), []string{"acme", "rival"}
-	for i, tenant := range tenants { // generation i+3 is one that a crash has cut short
+	for i, tenant := range tenants { // generation i+3 was interrupted by a crash
 		tamper(t, dir, fmt.Sprintf(`
 			INSERT INTO attempts VALUES ('%[1]s', 'u', 'a', 'd', 1, %[2]d, %[2]d + 2);
 			INSERT INTO chunks VALUES (NULL, '%[1]s', 'u', 'a', %[2]d, 0, '%[3]s', 'm', 1, 2, 3, 4, 'en', '', CAST(x'f500ff' AS TEXT) || '%[1]s'),
@@ -54,7 +54,7 @@ func TestRowsWithLongKeysAreBroughtForward(t *testing.T) {
 	}
 }
 
-// INV15: a row that a re-encryption does not meet is lost with the earlier key.
+// INV15: re-encryption must see every row, because a missed row is lost with the old key.
 func TestSealedRowsWithShortKeysAreEachListedOnce(t *testing.T) {
 	ctx, s := t.Context(), splitHashLevels(openAt(t, t.TempDir(), nil))
 	f := acquireFence(t, s)
@@ -94,7 +94,7 @@ func TestSealedRowsWithShortKeysAreEachListedOnce(t *testing.T) {
 
 func TestAStoreThatRestsGivesRoomBack(t *testing.T) {
 	s := openAt(t, t.TempDir(), nil)
-	s.collector() // its reads would keep the log
+	s.collector() // its reads would prevent truncating the WAL
 	<-s.collected
 	change(t, s, `INSERT INTO shelf VALUES ('acme', 'k', 0, zeroblob(7 << 20))`)
 	change(t, s, `DELETE FROM shelf`)

@@ -7,20 +7,19 @@ import (
 )
 
 const (
-	// freePart is the part of the database that may be free pages, which are used again.
+	// Up to 1/freePagesDivisor of the database may stay as free pages, for reuse.
 	freePagesDivisor = 64
-	// restLook is the time between two looks whether the store rests, and restGroups how many
-	// transactions it may have made in it.
+	// The store counts as idle if it ran at most maxIdleGroups transactions in idleCheckInterval.
 	idleCheckInterval = 10 * time.Second
 	maxIdleGroups     = 20
-	// restLog is how long the log of a resting store may be, in bytes.
+	// maxIdleWALSize is the size in bytes above which an idle store truncates its WAL.
 	maxIdleWALSize = 4 << 20
-	// lastShrink is how long a store that closes gives pages back.
+	// closeShrinkTimeout bounds how long Close spends returning free pages.
 	closeShrinkTimeout = 2 * time.Second
 )
 
-// shrink gives free pages back to the file system, such as those of a replaced index. On a full
-// disk they are the reserve, and stay.
+// shrink returns free pages, such as those of a replaced index, to the file system. On a full disk they serve
+// as the reserve, and are kept.
 func (s *Store) shrink(ctx context.Context) error {
 	for {
 		var free, pages int64
@@ -46,7 +45,7 @@ func (s *Store) shrink(ctx context.Context) error {
 	}
 }
 
-// rest gives back the room that a burst of writes took: free pages, and the length of the log.
+// compact returns the space that a burst of writes left behind: free pages and a long WAL.
 func (s *Store) compact(ctx context.Context) error {
 	if s.Full() {
 		return nil
@@ -65,7 +64,7 @@ func (s *Store) isWALLarge() bool {
 	return err == nil && log.Size() > maxIdleWALSize
 }
 
-// shrinkLast is for what grains replaced as they stopped.
+// shrinkOnClose returns the pages of the data that grains replaced as they stopped.
 func (s *Store) shrinkOnClose() {
 	ctx, cancel := context.WithTimeout(context.Background(), closeShrinkTimeout)
 	defer cancel()

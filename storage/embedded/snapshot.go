@@ -9,15 +9,14 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// ownerRow is what an operation under a fence needs to know of the grain.
+// ownerRow holds the fields of a grain's owner row that fenced operations need.
 type ownerRow struct {
 	head     int64
 	erased   int64 // events up to here are erased
 	erasures int64
 }
 
-// holder reads the owner row under the fence inside a transaction.
-// For PostgreSQL: FOR UPDATE.
+// readOwnerRow reads the owner row in a transaction, or returns ErrFenced if f is not current.
 func readOwnerRow(t *txn, f storeapi.Fence) (ownerRow, error) {
 	var o ownerRow
 	found, err := t.row(`
@@ -30,8 +29,8 @@ func readOwnerRow(t *txn, f storeapi.Fence) (ownerRow, error) {
 	return o, err
 }
 
-// SaveSnapshot implements storeapi.Store. A snapshot of before an erasure is
-// as old as any and is ignored; one beyond the head is refused.
+// SaveSnapshot implements storeapi.Store. A snapshot from before an erasure is ignored like any outdated one. A
+// snapshot beyond the head is rejected.
 func (s *Store) SaveSnapshot(ctx context.Context, f storeapi.Fence, snap storeapi.Snapshot) error {
 	if err := checkIdentity(f.Identity); err != nil {
 		return err
@@ -67,8 +66,8 @@ func (s *Store) SaveSnapshot(ctx context.Context, f storeapi.Fence, snap storeap
 	})
 }
 
-// LoadSnapshot implements storeapi.Store. storeapi.ErrCorrupt when the stored
-// bytes do not match their checksum: the holder can still replay all events.
+// LoadSnapshot implements storeapi.Store. It returns ErrCorrupt if the checksum does not match. The owner can
+// then still replay all events.
 func (s *Store) LoadSnapshot(ctx context.Context, id storeapi.Identity) (storeapi.Snapshot, error) {
 	if err := checkIdentity(id); err != nil {
 		return storeapi.Snapshot{}, err

@@ -17,15 +17,15 @@ import (
 	"granary.dev/granary/storage/internal/codec"
 )
 
-// Config says where and how to keep the data.
+// Config configures a store. Only Dir is required.
 type Config struct {
-	// Dir is the data folder; made when it does not exist (mode 0700).
+	// Dir is the data folder. It is created with mode 0700 if it does not exist.
 	Dir string
-	// Logger is told of what an operator should know; nil discards.
+	// Logger receives messages for the operator; nil discards them.
 	Logger *slog.Logger
-	// Clock gives the time that expiry and collection go by; nil is time.Now.
+	// Clock returns the time for expiry and garbage collection; nil means time.Now.
 	Clock func() time.Time
-	// CollectEvery is how often leftovers are collected, besides at start; 0 is one hour.
+	// CollectEvery is the interval of garbage collection, which also runs at startup; 0 means one hour.
 	CollectEvery time.Duration
 }
 
@@ -49,7 +49,7 @@ type Store struct {
 
 	collector  context.CancelFunc
 	collected  chan struct{} // closed when the collector has ended
-	regainDone chan struct{} // closed when nobody looks for room any more
+	regainDone chan struct{} // closed when regainReserveLoop has ended
 	closeOnce  sync.Once
 	closeErr   error
 }
@@ -65,10 +65,9 @@ var (
 	_ storeapi.TTLStore     = (*Store)(nil)
 )
 
-// Open takes the folder for this process and brings its schema up to date.
-// Errors: storeapi.ErrLocked when another process holds the folder,
-// ErrNewerSchema when a newer version has written it, storeapi.ErrCorrupt when
-// the database is not readable. Close the store when done.
+// Open locks the folder and migrates its schema. It returns ErrLocked if another process holds the folder,
+// ErrNewerSchema if a newer version has written it, and ErrCorrupt if the database is unreadable. The caller
+// must close the store.
 func Open(ctx context.Context, cfg Config) (*Store, error) {
 	if cfg.Dir == "" {
 		return nil, errors.New("embedded: a data directory is required")
@@ -93,7 +92,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	s.writer.folder.start()
 	s.writer.start()
 	if !s.writer.reserve.held.Load() {
-		// The first of what comes claims what a full disk has left, before others do.
+		// An empty write makes the writer claim the disk's remaining space before other programs take it.
 		if err := s.write(ctx, "", 0, func(*txn) error { return nil }); err != nil {
 			s.log.Warn("the disk is full: opening the store read-only", "error", err)
 		}
@@ -150,12 +149,11 @@ func (s *Store) openWriter(ctx context.Context, path string, r *reserve) error {
 	return err
 }
 
-// newGen gives a number that no earlier write of this folder ever used.
+// newGen returns a generation number that is higher than any that this folder has used.
 func (s *Store) newGen() int64 { return s.lastGen.Add(1) }
 
-// Close ends the transaction at work, refuses what still waits with
-// ErrUnavailable, discards blobs not yet committed and gives the folder free.
-// Idempotent.
+// Close finishes the current transaction, fails queued writes with ErrUnavailable, discards uncommitted blobs
+// and unlocks the folder. It is idempotent.
 func (s *Store) Close() error {
 	s.closeOnce.Do(func() {
 		s.collector()
@@ -169,8 +167,8 @@ func (s *Store) Close() error {
 	return s.closeErr
 }
 
-// release closes what open has opened, in reverse: the lock goes last, so that
-// no other process can come in while files are still being closed.
+// release closes what open has opened, in reverse order. The lock goes last, so that no other process starts
+// while files are still being closed.
 func (s *Store) release() error {
 	var errs []error
 	if s.files != nil {
@@ -195,26 +193,26 @@ func (s *Store) release() error {
 	return nil
 }
 
-// Stats tells how well writes are grouped, since Open.
+// Stats holds the group commit counters since Open.
 type Stats struct {
 	Groups  int64 // transactions
 	Ops     int64 // operations in them
-	Largest int64 // most operations in one
+	Largest int64 // the most operations in one transaction
 }
 
-// Stats reads the counters.
+// Stats returns the current group commit counters.
 func (s *Store) Stats() Stats {
 	w := s.writer
 	return Stats{Groups: w.groups.Load(), Ops: w.ops.Load(), Largest: w.largest.Load()}
 }
 
-// write runs one operation of a tenant through the writer, in its turn; cost is about
-// the bytes it writes.
+// write queues one operation for a tenant and waits for its commit. cost is the approximate number of bytes
+// that it writes.
 func (s *Store) write(ctx context.Context, tenant string, cost int, run func(*txn) error) error {
 	return s.writer.submit(ctx, tenant, cost, run)
 }
 
-// changed runs one statement in a write of its own, and returns the number of rows that it changed.
+// execCount runs one statement as its own write, and returns the number of rows that it changed.
 func (s *Store) execCount(
 	ctx context.Context,
 	tenant string,
@@ -229,12 +227,12 @@ func (s *Store) execCount(
 	return rows, err
 }
 
-// exec is changed for a caller that does not count rows.
+// exec is execCount for a caller that does not need the count.
 func (s *Store) exec(ctx context.Context, tenant string, cost int, query string, args ...any) error {
 	return s.write(ctx, tenant, cost, func(t *txn) error { return t.exec(query, args...) })
 }
 
-// privateDir makes a folder that only our user can enter, or closes an existing one to others.
+// privateDir creates a folder that only this user can access, or restricts an existing one.
 func privateDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("embedded: create data directory: %w", err)
@@ -248,8 +246,8 @@ func privateDir(dir string) error {
 	}
 	err = os.Chmod(dir, 0o700)
 	if errors.Is(err, fs.ErrPermission) && info.Mode().Perm()&0o002 == 0 {
-		// A volume that is mounted into a container is root's, and one of our groups may write
-		// there. What we make in it nobody else can read.
+		// A volume that is mounted into a container belongs to root, and is writable through a group. That is
+		// acceptable, because the store's own files are private.
 		return nil
 	}
 	if err != nil {
@@ -258,7 +256,7 @@ func privateDir(dir string) error {
 	return nil
 }
 
-// micros and fromMicros: times are kept in microseconds, as PostgreSQL does.
+// micros converts a time to its stored form. Times have microsecond precision, as in PostgreSQL.
 func micros(t time.Time) int64 { return t.UnixMicro() }
 
 func fromMicros(us int64) time.Time { return time.UnixMicro(us).UTC() }
@@ -276,8 +274,8 @@ func (t *microTime) Scan(src any) error {
 	return nil
 }
 
-// Shrink empties the caches of pages, which bulk work leaves full, and which Go's
-// collector does not see. The kernel still caches the file.
+// Shrink frees SQLite's page caches, which bulk work leaves full and Go's garbage collector does not manage.
+// The kernel still caches the file.
 func (s *Store) Shrink(ctx context.Context) {
 	s.read.db.SetMaxIdleConns(0)
 	s.read.db.SetMaxIdleConns(readers)

@@ -83,7 +83,7 @@ func TestNewerSchemaIsRefused(t *testing.T) {
 		t.Fatalf("got %v", err)
 	}
 	tamper(t, dir, `DELETE FROM schema_version WHERE version_id = 9000`)
-	openAt(t, dir, nil) // the refusal let go of the lock
+	openAt(t, dir, nil) // the failed Open released the lock
 }
 
 func TestFileThatIsNoDatabaseIsCorrupt(t *testing.T) {
@@ -149,8 +149,7 @@ func TestClosedStoreIsUnavailable(t *testing.T) {
 	}
 }
 
-// TestINV4_CloseAmongWritersLosesNothingAcknowledged closes while many write:
-// each gets an answer, and what was answered OK is there afterwards.
+// Close runs during many concurrent writes. Each write gets a result, and every acknowledged one survives.
 func TestINV4_CloseAmongWritersLosesNothingAcknowledged(t *testing.T) {
 	dir := t.TempDir()
 	s := openAt(t, dir, nil)
@@ -197,7 +196,7 @@ func TestINV4_CloseAmongWritersLosesNothingAcknowledged(t *testing.T) {
 	}
 }
 
-// tamper changes a closed folder's database behind the store's back.
+// tamper runs a statement directly on the database of a closed folder.
 func tamper(t testing.TB, dir, query string, args ...any) {
 	t.Helper()
 	db, err := openDB(filepath.Join(dir, "granary.db"), true, 1)

@@ -10,7 +10,7 @@ import (
 	"granary.dev/granary/storage/internal/tally"
 )
 
-// Statements that name all columns.
+// These statements are generated from the list of usage columns.
 var (
 	addUsage = fmt.Sprintf(`INSERT INTO usage_days (tenant, day, %s) VALUES (?, ?%s)
 		ON CONFLICT (tenant, day) DO UPDATE SET %s`,
@@ -39,7 +39,7 @@ func addDay(t *txn, tenant string, u storeapi.DayUsage) error {
 	return t.exec(addUsage, args...)
 }
 
-// countAccesses counts records that are new.
+// countAccesses adds new access records to the usage counters.
 func countAccesses(t *txn, fresh []storeapi.Access, now time.Time) error {
 	if len(fresh) == 0 {
 		return nil
@@ -125,7 +125,7 @@ func (s *Store) PutLife(ctx context.Context, l storeapi.NodeDay) error {
 		return err
 	}
 	if s.writer.reserve.scarce.Load() {
-		return storeapi.ErrFull // the rest is for deletions
+		return storeapi.ErrFull // the remaining space is for deletions
 	}
 	return s.exec(ctx, "", 256+len(l.Up), `
 			INSERT INTO usage_lives (day, life, up, searches, relevance) VALUES (?1, ?2, ?3, ?4, ?5)
@@ -155,7 +155,7 @@ func (s *Store) Lives(
 	return list, first, err
 }
 
-// collectUsers forgets who called when it does not count any more.
+// collectUsers deletes the users whose last activity is too old to count.
 func (s *Store) collectUsers(ctx context.Context) error {
 	before := int64(storeapi.DayOf(s.now())) - tally.Kept
 	return s.execInBatches(ctx, "", collectRows,

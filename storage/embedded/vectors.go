@@ -10,8 +10,8 @@ import (
 	"granary.dev/granary/storage/internal/codec"
 )
 
-// PutVectors implements storeapi.ChunkStore. Many vectors are written in parts:
-// after a failure some may be there, which a checkpoint is for.
+// PutVectors implements storeapi.ChunkStore. Many vectors are written in several parts, so some may be stored
+// after a failure. They serve as a checkpoint for the retry.
 func (s *Store) PutVectors(
 	ctx context.Context,
 	f storeapi.Fence,
@@ -106,7 +106,7 @@ func storedHashes(t *txn, sc storeapi.Scope, model string, rows []vectorRow) (ma
 	)
 }
 
-// keysOfHashes joins the hashes j in the JSON list ?3 with their entries k in theScope and theModel.
+// keysOfHashes joins the hashes j in the JSON list ?3 with their entries k in scopeNumberSQL and modelNumberSQL.
 func keysOfHashes() string {
 	return `json_each(?3) j CROSS JOIN ` + vectorKeys + ` k ON k.scope = ` + scopeNumberSQL + ` AND k.hash = ` + shortHashSQL(
 		"j.value",
@@ -181,7 +181,7 @@ func (s *Store) DeleteVectors(ctx context.Context, f storeapi.Fence, sc storeapi
 	if err := errors.Join(checkWriter(f, sc), checkKeys("model", model)); err != nil {
 		return 0, err
 	}
-	removed, last := 0, any("") // texts come before bytes
+	removed, last := 0, any("") // SQLite sorts text before blobs
 	err := s.inSteps(ctx, sc.Tenant, func(t *txn) (bool, error) {
 		if err := checkFence(t, f); err != nil {
 			return false, err

@@ -13,8 +13,7 @@ import (
 )
 
 const (
-	// smallCost parts small operations from bulk ones: of those that write more, in
-	// bytes, only one transaction's worth is taken at a time.
+	// smallCost is the size in bytes above which an operation counts as bulk.
 	smallCost = 64 << 10
 	// groupOps and groupCost bound one transaction.
 	groupOps  = 256
@@ -22,35 +21,34 @@ const (
 	// bulkCost bounds what bulk operations add to one transaction, and with it
 	// how long a small commit waits for them.
 	bulkCost = 1 << 20
-	// stepCost is what a step of a deletion counts for: one of them to a transaction.
+	// stepCost is the cost of one batch of a deletion. A transaction takes at most one.
 	stepCost = bulkCost
 )
 
-// States of an operation. Whoever moves it out of opWaiting decides its fate:
-// the submitter (its context ended, nothing is written) or the writer (it runs
-// to its end, whatever becomes of the context).
+// The states of an operation. The submitter and the writer race to move it out of opWaiting. If the submitter
+// wins, its context has ended and nothing is written. If the writer wins, the operation runs to its end
+// regardless of the context.
 const (
 	opWaiting int32 = iota
 	opTaken
 	opCancelled
 )
 
-// op is one unit of work for the writer: all of it or nothing.
+// op is one atomic unit of work for the writer.
 type op struct {
-	tenant string // who is charged; "" is the store itself
+	tenant string // the tenant that is charged; "" is the store itself
 	run    func(*txn) error
 	cost   int       // bytes it writes, roughly
-	due    time.Time // until when it may wait for others; zero: not at all
+	due    time.Time // how long it may linger for batching; zero means urgent
 	state  atomic.Int32
 	done   chan error // capacity 1
-	err    error      // the writer's own: result of run
+	err    error      // the result of run; only the writer accesses it
 }
 
-// writer owns the one connection that writes. It drains the operations that
-// wait into one transaction, each inside a savepoint of its own, commits once
-// (one fsync for all of them) and then answers all.
+// writer owns the only write connection, and implements group commit. It runs the queued operations in one
+// transaction, each in its own savepoint, commits with one fsync, and then sends each its result.
 //
-//	waiting ──take──▶ run in savepoint ──▶ COMMIT ──▶ answered
+//	waiting ──take──▶ run in savepoint ──▶ COMMIT ──▶ done
 //	   └──context ended──▶ cancelled, nothing written
 type writer struct {
 	path     string
@@ -59,14 +57,14 @@ type writer struct {
 	quit     chan struct{} // closed by stop
 	done     chan struct{} // closed when the loop has ended
 	stopOnce sync.Once
-	groupOps int // 1 in the benchmark that compares
+	groupOps int // changed only by a benchmark
 
 	folder       *checkpointer
-	sinceRequest int // bytes written since the last checkpoint was asked for
+	sinceRequest int // bytes written since the last checkpoint request
 
 	reserve     *reserve
-	claimed     bool // what a full disk had left is claimed
-	hitDiskFull bool // a write failed for want of room
+	claimed     bool // claimFreeSpace has run since the reserve was released
+	hitDiskFull bool // a write failed because the disk is full
 
 	db    *sql.DB
 	conn  *sql.Conn // nil after a failed commit, until it is opened again
@@ -95,8 +93,8 @@ func newWriter(path string, db *sql.DB, r *reserve, log *slog.Logger) *writer {
 	}
 }
 
-// submit queues one operation and waits for its outcome. A context that ends
-// before the writer took the operation yields its error and nothing is written.
+// submit queues one operation and waits for its result. If ctx ends before the writer takes the operation, it
+// returns ctx's error and nothing is written.
 func (w *writer) submit(ctx context.Context, tenant string, cost int, run func(*txn) error) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -132,8 +130,8 @@ func errClosed() error { return fmt.Errorf("%w: the store is closed", storeapi.E
 // start runs the loop until stop.
 func (w *writer) start() { go w.loop() }
 
-// stop ends the loop after the transaction at work; what still waits is
-// answered with ErrUnavailable. Safe to call more than once.
+// stop ends the loop after the current transaction. Queued operations fail with ErrUnavailable. It is
+// idempotent.
 func (w *writer) stop() {
 	w.stopOnce.Do(func() { close(w.quit) })
 	<-w.done
@@ -154,8 +152,8 @@ func (w *writer) loop() {
 	}
 }
 
-// collect waits for operations and takes those of one transaction; the group may
-// be empty when their submitters gave up. nil means stop.
+// nextGroup waits for operations, and takes those of one transaction. The group is empty if they were all
+// canceled, and nil if the writer must stop.
 func (w *writer) nextGroup() []*op {
 	for {
 		select {
@@ -173,8 +171,7 @@ func (w *writer) nextGroup() []*op {
 	}
 }
 
-// pause waits until an operation comes, and for no longer than wait unless it is 0;
-// false means stop.
+// pause waits for a new operation, for at most wait unless that is 0. It returns false if the writer must stop.
 func (w *writer) pause(wait time.Duration) bool {
 	var late <-chan time.Time
 	if wait > 0 {
@@ -191,7 +188,7 @@ func (w *writer) pause(wait time.Duration) bool {
 	return true
 }
 
-// refuseRest answers what is still queued; nothing is queued any more then.
+// rejectQueued closes the queue, and fails the operations in it.
 func (w *writer) rejectQueued() {
 	for _, o := range w.queue.close() {
 		if o.state.CompareAndSwap(opWaiting, opTaken) {

@@ -16,7 +16,7 @@ import (
 	"granary.dev/granary/internal/testkit/testsize"
 )
 
-// openQuiet opens a store whose collector has ended: nothing but the test writes.
+// openWithoutCollector opens a store and stops its garbage collection, so that only the test writes.
 func openWithoutCollector(t testing.TB) *Store {
 	t.Helper()
 	s := openAt(t, t.TempDir(), nil)
@@ -47,7 +47,7 @@ func holdWriter(t *testing.T, s *Store) (release func()) {
 	})
 }
 
-// waiting blocks until n operations of the kind are queued, without sleeping on a guess.
+// waitUntilQueued spins until n bulk or small operations are queued.
 func waitUntilQueued(t *testing.T, s *Store, bulk bool, n int) {
 	t.Helper()
 	queued := func() (sum int) {
@@ -88,7 +88,7 @@ func TestContextThatEndsInTheQueueWritesNothing(t *testing.T) {
 		t.Fatalf("got %v", err)
 	}
 	release()
-	// The head did not move: the same batch goes through now.
+	// The head did not move, so the same batch now succeeds.
 	if err := s.Append(t.Context(), f, storeapi.Batch{Events: []storeapi.Event{{Seq: 1, Type: "t"}}}); err != nil {
 		t.Fatal(err)
 	}
@@ -183,9 +183,8 @@ func TestFailingOperationIsRolledBackAlone(t *testing.T) {
 	}
 }
 
-// TestINV4_FullDatabaseWritesNothingOfTheGroup lets the database run full inside
-// one operation. SQLite then drops the whole transaction, so every operation of
-// the group must answer that nothing was written, and that must be true.
+// The database fills up during one operation, and SQLite then rolls back the whole transaction. Every operation
+// of the group must report that nothing was written, and that must be true.
 func TestINV4_FullDatabaseWritesNothingOfTheGroup(t *testing.T) {
 	s := openWithoutCollector(t)
 	small, big := testGrain(0), testGrain(1)
@@ -214,7 +213,7 @@ func TestINV4_FullDatabaseWritesNothingOfTheGroup(t *testing.T) {
 	if !errors.Is(bigErr, storeapi.ErrUnavailable) {
 		t.Fatalf("the large append answered %v", bigErr)
 	}
-	list, err := s.Events(t.Context(), small, 0, 10) // reads go on
+	list, err := s.Events(t.Context(), small, 0, 10) // reads still work
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -232,15 +231,15 @@ func TestINV4_FullDatabaseWritesNothingOfTheGroup(t *testing.T) {
 	}
 }
 
-// setPageLimit makes the writing connection believe that the disk ends there.
+// setPageLimit simulates a full disk by limiting the database's pages on the write connection.
 func (s *Store) setPageLimit(pages int) error {
 	return s.write(context.Background(), "", 1, func(tx *txn) error {
 		return tx.exec(fmt.Sprintf(`PRAGMA max_page_count = %d`, pages))
 	})
 }
 
-// The log is folded back beside the writer, which never pauses here: it must begin
-// anew all the same, and what was written must be there.
+// Checkpoints run concurrently with a writer that never pauses. The WAL must still restart, and no data may be
+// lost.
 func TestLogStaysBoundedWhileWritesGoOn(t *testing.T) {
 	dir := t.TempDir()
 	writeAndCheckWALSize(t, openAt(t, dir, nil), dir)
@@ -287,7 +286,7 @@ func writeAndCheckWALSize(t *testing.T, s *Store, dir string) {
 	}
 }
 
-// noise cannot be compressed.
+// noise returns incompressible bytes.
 func noise(n int) []byte {
 	b := make([]byte, n)
 	_, _ = rand.Read(b) // never fails
