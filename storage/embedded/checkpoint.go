@@ -127,18 +127,18 @@ func (w *writer) maintainWAL(group []*op) {
 	}
 	for _, o := range group {
 		w.sinceRequest += o.cost + opPageOverhead
-		w.folder.uncheckpointed.Add(int64(o.cost + opPageOverhead))
+		w.checkpointer.uncheckpointed.Add(int64(o.cost + opPageOverhead))
 	}
 	if w.sinceRequest >= min(checkpointEvery, int(w.reserve.size/walDivisor)) || w.reserve.full() {
 		w.sinceRequest = 0
-		w.folder.request()
+		w.checkpointer.request()
 	}
 	var err error
 	switch {
 	case w.conn == nil:
-	case w.folder.uncheckpointed.Load() >= maxUncheckpointed:
-		_, err = w.folder.checkpointAfterCurrent(w.conn)
-	case w.folder.tailPending.Swap(false):
+	case w.checkpointer.uncheckpointed.Load() >= maxUncheckpointed:
+		_, err = w.checkpointer.checkpointAfterCurrent(w.conn)
+	case w.checkpointer.tailPending.Swap(false):
 		_, err = checkpoint(w.conn)
 	}
 	if err != nil {

@@ -92,7 +92,7 @@ func BenchmarkImportAtAMillion(b *testing.B) {
 			INSERT INTO vector_hashes SELECT 1, 1, substr(a, 1 + (i >> 14), 1) || substr(a, 1 + (i >> 8 & 63), 1) || substr(a, 1 + (i >> 2 & 63), 1) || '------------', -i, 2
 			FROM n, (SELECT '-0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ_abcdefghijklmnopqrstuvwxyz' AS a);
 			INSERT INTO chunk_hashes SELECT 1, 1, substr(hash, 1, 6), row FROM vector_hashes WHERE row < 0`)
-	}), s.writer.folder.truncate(b.Context()))
+	}), s.writer.checkpointer.truncate(b.Context()))
 	before := written()
 	for ; b.Loop(); next += batch {
 		importRecords(b, s, f, next, batch)

@@ -54,7 +54,7 @@ func (s *Store) compact(ctx context.Context) error {
 		return err
 	}
 	if s.isWALLarge() {
-		return s.writer.folder.truncate(ctx)
+		return s.writer.checkpointer.truncate(ctx)
 	}
 	return nil
 }

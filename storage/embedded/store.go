@@ -89,7 +89,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	if every <= 0 {
 		every = time.Hour
 	}
-	s.writer.folder.start()
+	s.writer.checkpointer.start()
 	s.writer.start()
 	if !s.writer.reserve.held.Load() {
 		// An empty write makes the writer claim the disk's remaining space before other programs take it.
@@ -145,7 +145,7 @@ func (s *Store) openWriter(ctx context.Context, path string, r *reserve) error {
 	}
 	s.bootGen = boot << 32
 	s.lastGen.Store(s.bootGen)
-	s.writer.folder, err = newCheckpointer(path, s.log)
+	s.writer.checkpointer, err = newCheckpointer(path, s.log)
 	return err
 }
 
@@ -161,7 +161,7 @@ func (s *Store) Close() error {
 		<-s.regainDone
 		s.shrinkOnClose()
 		s.writer.stop()
-		s.writer.folder.stop()
+		s.writer.checkpointer.stop()
 		s.closeErr = s.release()
 	})
 	return s.closeErr
@@ -177,8 +177,8 @@ func (s *Store) release() error {
 	if s.read != nil {
 		errs = append(errs, s.read.close())
 	}
-	if s.writer != nil && s.writer.folder != nil {
-		errs = append(errs, s.writer.folder.db.Close())
+	if s.writer != nil && s.writer.checkpointer != nil {
+		errs = append(errs, s.writer.checkpointer.db.Close())
 	}
 	if s.writer != nil {
 		errs = append(errs, s.writer.db.Close())

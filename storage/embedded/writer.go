@@ -59,7 +59,7 @@ type writer struct {
 	stopOnce sync.Once
 	groupOps int // changed only by a benchmark
 
-	folder       *checkpointer
+	checkpointer *checkpointer
 	sinceRequest int // bytes written since the last checkpoint request
 
 	reserve     *reserve

@@ -250,8 +250,8 @@ func TestLogStaysBoundedWhileTheCheckpointerGetsNoTurn(t *testing.T) {
 	testsize.Large(t)
 	dir := t.TempDir()
 	s := openAt(t, dir, nil)
-	s.writer.folder.stop()
-	s.writer.folder.quit = make(chan struct{}) // for Close
+	s.writer.checkpointer.stop()
+	s.writer.checkpointer.quit = make(chan struct{}) // for Close
 	writeAndCheckWALSize(t, s, dir)
 }
 

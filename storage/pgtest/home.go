@@ -16,7 +16,7 @@ import (
 //
 //	HOME/server    the server's own folder, its account's
 //	HOME/password  ours
-func (s *Server) moveIn(ctx context.Context) error {
+func (s *Server) openHome(ctx context.Context) error {
 	home, err := filepath.Abs(s.opts.Home)
 	if err != nil {
 		return fmt.Errorf("pgtest: %w", err)
@@ -25,7 +25,7 @@ func (s *Server) moveIn(ctx context.Context) error {
 	if err := os.MkdirAll(home, 0o755); err != nil {
 		return fmt.Errorf("pgtest: %w", err)
 	}
-	if err := s.reachable(home); err != nil {
+	if err := s.checkReachable(home); err != nil {
 		return err
 	}
 	password := filepath.Join(home, "password")
@@ -52,7 +52,7 @@ func (s *Server) moveIn(ctx context.Context) error {
 
 // reachable tells early, and in plain words, that the server's account cannot
 // get to its folder.
-func (s *Server) reachable(dir string) error {
+func (s *Server) checkReachable(dir string) error {
 	for ; s.as != nil; dir = filepath.Dir(dir) {
 		info, err := os.Stat(dir)
 		if err != nil {

@@ -37,7 +37,7 @@ func findBinaries(ctx context.Context) (string, error) {
 		glob:        "/usr/lib/postgresql/*/bin",
 		clusterConf: "/etc/postgresql-common/createcluster.conf",
 		root:        os.Geteuid() == 0,
-		say:         os.Stderr,
+		stderr:      os.Stderr,
 		run:         runCommand,
 	}
 	return m.binaries(ctx)
@@ -48,7 +48,7 @@ type machine struct {
 	glob        string // where Debian puts the versions
 	clusterConf string
 	root        bool
-	say         io.Writer
+	stderr      io.Writer
 	run         func(ctx context.Context, name string, args ...string) error
 }
 
@@ -99,7 +99,7 @@ func version(dir string) float64 {
 func (m machine) install(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, installTimeout)
 	defer cancel()
-	_, err := fmt.Fprintln(m.say,
+	_, err := fmt.Fprintln(m.stderr,
 		"pgtest: no PostgreSQL here; installing the Debian package postgresql with apt-get, without a cluster")
 	if err != nil { // nothing is installed in silence
 		return err
@@ -116,14 +116,14 @@ func (m machine) install(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := declineCluster(m.clusterConf); err != nil {
+	if err := disableMainCluster(m.clusterConf); err != nil {
 		return err
 	}
 	return get("postgresql")
 }
 
 // declineCluster sets create_main_cluster = false and keeps the other lines.
-func declineCluster(path string) error {
+func disableMainCluster(path string) error {
 	old, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("pgtest: %w", err)

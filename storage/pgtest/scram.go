@@ -11,7 +11,7 @@ import (
 // secretOf is what the server keeps of a password. Its password is derived in one round
 // instead of 4,096, which under the race detector would take a seventh of the time of tests
 // that connect often.
-func secretOf(password string) (string, error) {
+func scramSecret(password string) (string, error) {
 	salt := []byte("granary")
 	salted, err := pbkdf2.Key(sha256.New, password, salt, 1, sha256.Size)
 	if err != nil {

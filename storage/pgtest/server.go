@@ -60,7 +60,7 @@ func Start(ctx context.Context, opts Options) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{bin: bin, password: rand.Text(), port: 5432, tcp: opts.TCP, opts: opts, as: as}
-	if err := s.settle(ctx); err != nil {
+	if err := s.prepare(ctx); err != nil {
 		s.reserved.Release()
 		return nil, err
 	}
@@ -73,7 +73,7 @@ func Start(ctx context.Context, opts Options) (*Server, error) {
 func (s *Server) data() string { return filepath.Join(s.root, "data") }
 
 // settle gives the server a folder with a cluster, and a port.
-func (s *Server) settle(ctx context.Context) (err error) {
+func (s *Server) prepare(ctx context.Context) (err error) {
 	if s.tcp {
 		if s.reserved, err = porttest.Reserve(ctx, 1); err != nil {
 			return err
@@ -81,7 +81,7 @@ func (s *Server) settle(ctx context.Context) (err error) {
 		s.port = s.reserved.Port
 	}
 	if s.opts.Home != "" {
-		return s.moveIn(ctx)
+		return s.openHome(ctx)
 	}
 	if s.root, err = os.MkdirTemp(s.opts.Dir, "granary-pg-"); err != nil {
 		return fmt.Errorf("pgtest: %w", err)
@@ -95,7 +95,7 @@ func (s *Server) settle(ctx context.Context) (err error) {
 // create runs initdb. The password file is gone before anything listens.
 func (s *Server) create(ctx context.Context) error {
 	pw := filepath.Join(s.root, "pw")
-	secret, err := secretOf(s.password)
+	secret, err := scramSecret(s.password)
 	if err != nil {
 		return err
 	}

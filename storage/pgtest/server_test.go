@@ -136,13 +136,13 @@ func TestHomeThatTheServerCannotEnterIsSaid(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := &Server{as: &account{name: "somebody"}}
-	if err := s.reachable(
+	if err := s.checkReachable(
 		dir,
 	); err == nil || !strings.Contains(err.Error(), "somebody") ||
 		!strings.Contains(err.Error(), dir) {
 		t.Fatal(err)
 	}
-	if err := (&Server{}).reachable(dir); err != nil {
+	if err := (&Server{}).checkReachable(dir); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -180,11 +180,11 @@ func TestEachTestGetsACloneOfTheTemplate(t *testing.T) {
 
 func TestMissingServerIsInstalledWithoutACluster(t *testing.T) {
 	dir := t.TempDir()
-	var said bytes.Buffer
+	var printed bytes.Buffer
 	var ran []string
 	m := machine{
 		glob: filepath.Join(dir, "pg", "*", "bin"), clusterConf: filepath.Join(dir, "etc", "createcluster.conf"),
-		root: true, say: &said,
+		root: true, stderr: &printed,
 	}
 	m.run = func(_ context.Context, name string, args ...string) error {
 		ran = append(ran, name+" "+args[len(args)-1])
@@ -218,8 +218,8 @@ func TestMissingServerIsInstalledWithoutACluster(t *testing.T) {
 	if !slices.Equal(ran, want) {
 		t.Fatalf("ran %q", ran)
 	}
-	if !strings.Contains(said.String(), "installing the Debian package postgresql") {
-		t.Fatalf("said %q", said.String())
+	if !strings.Contains(printed.String(), "installing the Debian package postgresql") {
+		t.Fatalf("said %q", printed.String())
 	}
 	fakeServer(t, filepath.Join(dir, "pg", "9.6", "bin")) // older, though later in the alphabet
 	if got, _ = m.binaries(t.Context()); got != filepath.Join(dir, "pg", "15", "bin") {
@@ -228,7 +228,7 @@ func TestMissingServerIsInstalledWithoutACluster(t *testing.T) {
 }
 
 func TestMissingServerThatCannotBeInstalledIsToldApart(t *testing.T) {
-	m := machine{glob: filepath.Join(t.TempDir(), "*"), say: &bytes.Buffer{}}
+	m := machine{glob: filepath.Join(t.TempDir(), "*"), stderr: &bytes.Buffer{}}
 	if _, err := m.binaries(t.Context()); !errors.Is(err, ErrNoServer) {
 		t.Fatal(err)
 	}

@@ -39,7 +39,7 @@ func Open(c Config) (*Client, error) {
 	}
 	// The driver would write to standard error, for the whole process. What fails is returned.
 	logging.Disable()
-	c = c.filled()
+	c = c.withDefaults()
 	return &Client{db: driver.NewUniversalClient(c.options()), config: c}, nil
 }
 
@@ -97,9 +97,9 @@ func (c *Client) hint(err error) string {
 	if alert, ok := errors.AsType[*net.OpError](err); ok && alert.Op == "remote error" { // as crypto/tls has it
 		return "the server rejected the TLS handshake (check redis.cert_file): "
 	}
-	late, ok := errors.AsType[net.Error](err)
+	netErr, ok := errors.AsType[net.Error](err)
 	switch {
-	case c.config.TLS != nil && ok && late.Timeout(): // Redis waits for the end of a line
+	case c.config.TLS != nil && ok && netErr.Timeout(): // Redis waits for the end of a line
 		return "the server is unavailable or does not use TLS at this address (check redis.tls): "
 	case c.config.TLS != nil && (errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) || errors.Is(err, io.EOF)):
 		// In TLS 1.3 the server rejects a certificate after the client's handshake, and its reset can overtake the alert.
@@ -135,7 +135,7 @@ func (c *Client) Remember(ctx context.Context, at storeapi.CacheKey, value []byt
 }
 
 // page is how many keys the server looks at in one step of a search for them.
-const page = 2000
+const scanCount = 2000
 
 // Forget implements storeapi.SharedCache. It looks at all keys, in steps between which the
 // server answers others, and takes as long as ctx lets it.
@@ -152,7 +152,7 @@ func (c *Client) Forget(ctx context.Context, p storeapi.CachePattern) error {
 	) + ":*"
 	err := c.eachServer(ctx, func(ctx context.Context, db *driver.Client) error {
 		for cursor := uint64(0); ; {
-			keys, next, err := db.Scan(ctx, cursor, pattern, page).Result()
+			keys, next, err := db.Scan(ctx, cursor, pattern, scanCount).Result()
 			if err != nil {
 				return err
 			}

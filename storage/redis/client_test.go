@@ -21,12 +21,12 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // patient is for tests that are not about time: the machine may be busy.
-const patient = 30 * time.Second
+const longTimeout = 30 * time.Second
 
 func open(t *testing.T, c Config) *Client {
 	t.Helper()
 	if c.Timeout == 0 {
-		c.Timeout = patient
+		c.Timeout = longTimeout
 	}
 	client, err := Open(c)
 	if err != nil {
@@ -49,10 +49,10 @@ func at(kind, tenant, kb, key string) storeapi.CacheKey {
 }
 
 // there tells which of some places have a value.
-func there(t *testing.T, c *Client, places []storeapi.CacheKey) string {
+func cachedIndexes(t *testing.T, c *Client, cacheKeys []storeapi.CacheKey) string {
 	t.Helper()
 	var out strings.Builder
-	for i, p := range places {
+	for i, p := range cacheKeys {
 		v, err := c.Recall(t.Context(), p)
 		if err != nil {
 			t.Fatal(err)
@@ -89,7 +89,7 @@ func TestValuesAreKeptAndForgotten_A9_D2(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := open(t, config(t))
-			places := []storeapi.CacheKey{
+			cacheKeys := []storeapi.CacheKey{
 				at(
 					"questions",
 					"acme",
@@ -102,7 +102,7 @@ func TestValuesAreKeptAndForgotten_A9_D2(t *testing.T) {
 				at("answers", "acme-2", "notes", "how"),
 			}
 			fill := func() {
-				for _, p := range places {
+				for _, p := range cacheKeys {
 					if err := c.Remember(t.Context(), p, []byte(p.Tenant+p.KnowledgeBase), time.Hour); err != nil {
 						t.Fatal(err)
 					}
@@ -120,13 +120,19 @@ func TestValuesAreKeptAndForgotten_A9_D2(t *testing.T) {
 				{storeapi.CachePattern{}, ""},
 			} {
 				fill()
-				if v, err := c.Recall(t.Context(), places[1]); err != nil || string(v) != "acmenotes" {
+				if v, err := c.Recall(t.Context(), cacheKeys[1]); err != nil || string(v) != "acmenotes" {
 					t.Fatalf("%q, %v", v, err)
 				}
-				if err := c.Forget(t.Context(), drop.p); err != nil || there(t, c, places) != drop.left {
-					t.Errorf("after %+v there are %s, want %s; %v", drop.p, there(t, c, places), drop.left, err)
+				if err := c.Forget(t.Context(), drop.p); err != nil || cachedIndexes(t, c, cacheKeys) != drop.left {
+					t.Errorf(
+						"after %+v there are %s, want %s; %v",
+						drop.p,
+						cachedIndexes(t, c, cacheKeys),
+						drop.left,
+						err,
+					)
 				}
-				for i, p := range places { // what is the same in memory
+				for i, p := range cacheKeys { // what is the same in memory
 					if left := strings.Contains(drop.left, fmt.Sprint(i)); drop.p.Matches(p) == left {
 						t.Errorf("%+v names %+v: %t", drop.p, p, !left)
 					}

@@ -47,7 +47,7 @@ const (
 	// ioTimeout ends what has no time of its own.
 	ioTimeout = time.Second
 	// idle is how many connections are open before somebody needs them.
-	idle = 2
+	minIdleConns = 2
 )
 
 // plainPrefix has nothing that means something in a pattern of keys.
@@ -87,7 +87,7 @@ func (c Config) options() *driver.UniversalOptions {
 		CredentialsProvider:      c.Login,
 		TLSConfig:                c.TLS,
 		PoolSize:                 c.PoolSize,
-		MinIdleConns:             idle,
+		MinIdleConns:             minIdleConns,
 		PipelinePoolSize:         -1,
 		DialTimeout:              dialTimeout,
 		DialerRetries:            1,
@@ -104,7 +104,7 @@ func (c Config) options() *driver.UniversalOptions {
 	return o
 }
 
-func (c Config) filled() Config {
+func (c Config) withDefaults() Config {
 	c.Prefix, c.Timeout = cmp.Or(c.Prefix, DefaultPrefix), cmp.Or(c.Timeout, DefaultTimeout)
 	return c
 }

@@ -23,7 +23,7 @@ const installTimeout = 10 * time.Minute
 
 // inTools is the server in Debian's package redis-tools. It is the checker of dumps only
 // when it is called by that name.
-const inTools = "/usr/bin/redis-check-rdb"
+const toolsBinary = "/usr/bin/redis-check-rdb"
 
 // program finds the server, after installing it if need be. It does so once.
 var program = sync.OnceValues(func() (string, error) {
@@ -71,8 +71,8 @@ func installed() string {
 	if path, err := exec.LookPath("redis-server"); err == nil {
 		return path
 	}
-	if info, err := os.Stat(inTools); err == nil && !info.IsDir() {
-		return inTools
+	if info, err := os.Stat(toolsBinary); err == nil && !info.IsDir() {
+		return toolsBinary
 	}
 	return ""
 }

@@ -14,20 +14,20 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-func auditPromises() []promise {
-	return []promise{
-		{"I1_AccessesComeBackAsTheyWereInTheirChains", accessesComeBack},
+func auditTests() []testCase {
+	return []testCase{
+		{"I1_AccessesComeBackAsTheyWereInTheirChains", accessesRoundTrip},
 		{"I1_AccessesSentAgainAreThereOnce", accessesOnce},
 		{"I1_AccessesAreListedByTimeFilteredAndPaged", accessesListed},
 		{"INV13_AccessesOfTenantsDoNotMix", accessesApart},
 		{"I1_CheckpointsAreNumberedWithoutGapsByOneWriterEach", checkpointsNumbered},
-		{"I1_AuditOutlivesTheStoreThatWroteIt", auditOutlives},
+		{"I1_AuditOutlivesTheStoreThatWroteIt", auditIsDurable},
 		{"I1_OnlyTheFirstOfAStreamAndOfCheckpointsAreRetired", auditRetired},
 		{"O3_CompactedAccessesAreListedAsBefore", compactedAccessesAreListed},
 		{"O3_CompactionMovesVerifiedRecordsOnceOrNotAtAll", compactionIsAtomic},
 		{"O3_CompactionIsSafeWithOtherWritersAndReaders", compactionIsConcurrent},
 		{"O3_CompactedAccessesAreRetiredExactly", compactedAccessesAreRetired},
-		{"INV13_PartsOfTheAuditOfSeveralTenantsOfANameDoNotMix", accessesOfLives},
+		{"INV13_PartsOfTheAuditOfSeveralTenantsOfANameDoNotMix", accessesOfIncarnations},
 		{"I1_EndOfATenantIsNotedOfAllItsGrainsUnderTheFence", tenantEnds},
 	}
 }
@@ -86,7 +86,7 @@ func (s *suite) wantStreams(t *testing.T, tenant string, want ...storeapi.Stream
 	}
 }
 
-func accessesComeBack(t *testing.T, s *suite) {
+func accessesRoundTrip(t *testing.T, s *suite) {
 	must(t, s.Audit.PutAccesses(s.ctx, nil))
 	list := accesses("acme", "n1#a", 0, nil, 8)
 	list[3] = storeapi.Access{Tenant: "acme", Stream: "n1#a", Seq: 4, Time: at(0)} // all that may be empty
@@ -258,11 +258,11 @@ func checkpointsNumbered(t *testing.T, s *suite) {
 	s.wantStreams(t, "acme") // their chain is no stream of accesses
 }
 
-func auditOutlives(t *testing.T, s *suite) {
+func auditIsDurable(t *testing.T, s *suite) {
 	list := accesses("acme", "n1#a", 0, nil, 3)
 	must(t, s.Audit.PutAccesses(s.ctx, list))
 	must(t, s.Audit.PutCheckpoint(s.ctx, checkpoint("acme", 1)))
-	s.outlives(t, func(s *suite) {
+	s.checkDurable(t, func(s *suite) {
 		s.wantStream(t, "acme", "n1#a", list)
 		s.wantCheckpoints(t, "acme", 1)
 	})
@@ -331,7 +331,7 @@ func auditRetired(t *testing.T, s *suite) {
 	s.wantCheckpoints(t, "other", 1)
 }
 
-func accessesOfLives(t *testing.T, s *suite) {
+func accessesOfIncarnations(t *testing.T, s *suite) {
 	second, third := storeapi.AuditScope("acme", at(time.Hour)), storeapi.AuditScope("acme", at(2*time.Hour))
 	parts := map[string][]storeapi.Access{}
 	for i, scope := range []string{"acme", second, third, "acme-b"} {

@@ -125,7 +125,7 @@ func compactionIsAtomic(t *testing.T, s *suite) {
 	wantErr(t, "the same block again", s.compact(list, 0, 4), storeapi.ErrCompacted)
 	wantErr(t, "an overlapping block", s.compact(list, 3, 8), storeapi.ErrCompacted)
 	must(t, s.Audit.PutAccesses(s.ctx, forged)) // the first copy of each record stays
-	s.outlives(t, func(s *suite) { s.wantStream(t, "acme", "n1#a", list) })
+	s.checkDurable(t, func(s *suite) { s.wantStream(t, "acme", "n1#a", list) })
 	s.wantStreams(t, "acme", storeapi.StreamHead{Stream: "n1#a", Seq: 12, Hash: list[11].Hash, Compacted: 4})
 }
 

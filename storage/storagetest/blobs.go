@@ -19,9 +19,9 @@ import (
 // blobSizes are around every place where a store may change how it keeps one.
 func blobSizes() []int { return []int{0, 1, 1000, 64<<10 - 1, 64 << 10, 64<<10 + 1, 3<<20 + 5} }
 
-func blobPromises() []promise {
-	return []promise{
-		{"C3_BlobsOfEverySizeComeBack", blobsComeBack},
+func blobTests() []testCase {
+	return []testCase{
+		{"C3_BlobsOfEverySizeComeBack", blobsRoundTrip},
 		{"N5_BlobsAreWrittenAndReadInBatches", blobBatches},
 		{"C3_AbortedBlobLeavesNothing", blobAborted},
 		{"C3_DeletedBlobIsGoneAndOpenReadersFinish", blobDeleted},
@@ -38,12 +38,12 @@ func RunBlobs(t *testing.T, open func(t *testing.T) Stores) {
 	if testsize.Race {
 		t.Skip("one goroutine at a time: run it without the race detector")
 	}
-	for _, p := range blobPromises() {
-		t.Run(p.name, func(t *testing.T) { p.keep(t, &suite{Stores: open(t), ctx: t.Context()}) })
+	for _, p := range blobTests() {
+		t.Run(p.name, func(t *testing.T) { p.run(t, &suite{Stores: open(t), ctx: t.Context()}) })
 	}
 }
 
-func blobsComeBack(t *testing.T, s *suite) {
+func blobsRoundTrip(t *testing.T, s *suite) {
 	ids := map[string]bool{}
 	for _, n := range blobSizes() {
 		want := noise(uint64(n), n)
@@ -186,23 +186,23 @@ func blobsListed(t *testing.T, s *suite) {
 	mine, theirs := grain("acme", "k1"), grain("acme", "k2")
 	f, _ := s.acquire(t, mine)
 	g, _ := s.acquire(t, theirs)
-	var own, loose []string
+	var own, unclaimed []string
 	for _, n := range blobSizes() {
 		own = append(own, s.putBlob(t, "acme", noise(uint64(n), n)).ID)
 	}
 	other := s.putBlob(t, "acme", noise(1, 10)).ID
 	for range 3 {
-		loose = append(loose, s.putBlob(t, "acme", noise(2, 10)).ID)
+		unclaimed = append(unclaimed, s.putBlob(t, "acme", noise(2, 10)).ID)
 	}
 	s.putBlob(t, "foreign", noise(3, 10))
 	must(t, s.claim(f, 0, own...))
 	must(t, s.claim(g, 0, other))
 	slices.Sort(own)
-	slices.Sort(loose)
+	slices.Sort(unclaimed)
 	for _, want := range []struct {
 		of   storeapi.Identity
 		list []string
-	}{{mine, own}, {theirs, []string{other}}, {storeapi.Identity{Tenant: "acme"}, loose}, {grain("foreign", "k1"), nil}} {
+	}{{mine, own}, {theirs, []string{other}}, {storeapi.Identity{Tenant: "acme"}, unclaimed}, {grain("foreign", "k1"), nil}} {
 		if got := s.listed(t, want.of); !slices.Equal(got, want.list) {
 			t.Errorf("blobs of %v: %v, want %v", want.of, got, want.list)
 		}
@@ -219,22 +219,22 @@ func blobsCollected(t *testing.T, s *suite) {
 	}
 	id := grain("acme", "k1")
 	f, _ := s.acquire(t, id)
-	var kept, loose []string
+	var kept, unclaimed []string
 	for _, n := range blobSizes() {
 		kept = append(kept, s.putBlob(t, "acme", noise(1, n)).ID)
-		loose = append(loose, s.putBlob(t, "acme", noise(2, n)).ID)
+		unclaimed = append(unclaimed, s.putBlob(t, "acme", noise(2, n)).ID)
 	}
 	must(t, s.claim(f, 0, kept...))
 	now := time.Now()
 	s.CollectAt(t, now.Add(23*time.Hour))
-	for _, b := range append(kept, loose...) {
+	for _, b := range append(kept, unclaimed...) {
 		s.blob(t, "acme", b)
 	}
 	s.CollectAt(t, now.Add(25*time.Hour))
 	for _, b := range kept {
 		s.blob(t, "acme", b)
 	}
-	for _, b := range loose {
+	for _, b := range unclaimed {
 		_, _, err := s.Blobs.OpenBlob(s.ctx, "acme", b)
 		wantErr(t, "unclaimed blob after a day", err, storeapi.ErrNotFound)
 	}

@@ -7,8 +7,8 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-func chainPromises() []promise {
-	return []promise{
+func chainTests() []testCase {
+	return []testCase{
 		{"I1_OwnerRowHasTheHashOfTheHead", ownerHasHash},
 		{"I1_SnapshotKeepsTheHashItWasMadeAt", snapshotHasHash},
 		{"I1_ErasedJournalKeepsTheAnchorItsChainGoesOnFrom", eraseKeepsAnchor},

@@ -37,9 +37,9 @@ func chunksOf(n int) []storeapi.Chunk {
 	return out
 }
 
-func chunkPromises() []promise {
-	return []promise{
-		{"C4_ChunksComeBackAsTheyWere", chunksComeBack},
+func chunkTests() []testCase {
+	return []testCase{
+		{"C4_ChunksComeBackAsTheyWere", chunksRoundTrip},
 		{"N5_AttemptsAreAddedInBatches", attemptBatches},
 		{"C4_PutReplacesWhatTheAttemptHad", chunksReplaced},
 		{"C4_ThousandsOfChunksArePagedInOrder", chunksPaged},
@@ -71,7 +71,7 @@ func (s *suite) wantChunks(t *testing.T, sc storeapi.Scope, attempt string, want
 	}
 }
 
-func chunksComeBack(t *testing.T, s *suite) {
+func chunksRoundTrip(t *testing.T, s *suite) {
 	sc := scope("acme", "u1")
 	want := chunksOf(20)
 	must(t, s.putChunks(t, attemptOf(sc, "d1", "a1"), want))

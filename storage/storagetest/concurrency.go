@@ -12,13 +12,13 @@ import (
 	"granary.dev/granary/internal/testkit/testsize"
 )
 
-func concurrencyPromises() []promise {
-	return []promise{
+func concurrencyTests() []testCase {
+	return []testCase{
 		{"INV1_INV3_INV4_GaplessUnderWritersAndTakeovers", takeovers},
 		{"INV2_ConcurrentAcquisitionsGetEpochsOfTheirOwn", concurrentAcquire},
 		{"INV1_OneOfManyAppendsAtOneHeadWins", oneWinnerPerHead},
 		{"OneFencedBatchDoesNotFailItsNeighbours", fencedNeighbours},
-		{"BulkWritesDoNotStopCommits", bulkBeside},
+		{"BulkWritesDoNotStopCommits", commitsDuringBulkWrites},
 	}
 }
 
@@ -38,12 +38,12 @@ func takeovers(t *testing.T, s *suite) {
 	errs := make([]error, s.opts.Writers)
 	var wg sync.WaitGroup
 	for w := range s.opts.Writers {
-		wg.Go(func() { results[w], errs[w] = s.fight(w, grain("acme", fmt.Sprint("k", w%grains))) })
+		wg.Go(func() { results[w], errs[w] = s.contend(w, grain("acme", fmt.Sprint("k", w%grains))) })
 	}
 	wg.Wait()
 	for w := range results { // writers in step can fence each other every time: those try once more, alone
 		if len(results[w]) == 0 && errs[w] == nil {
-			results[w], errs[w] = s.fight(w, grain("acme", fmt.Sprint("k", w%grains)))
+			results[w], errs[w] = s.contend(w, grain("acme", fmt.Sprint("k", w%grains)))
 		}
 	}
 	must(t, errors.Join(errs...))
@@ -69,7 +69,7 @@ func takeovers(t *testing.T, s *suite) {
 
 // fight is one writer: it appends, takes over when fenced, and now and then
 // when nobody asked for it.
-func (s *suite) fight(w int, id storeapi.Identity) ([]acked, error) {
+func (s *suite) contend(w int, id storeapi.Identity) ([]acked, error) {
 	var out []acked
 	rng := rand.New(rand.NewPCG(uint64(w), 42))
 	f, head, err := s.Journal.Acquire(s.ctx, id, storeapi.Claim{Node: fmt.Sprint("node-", w)})
@@ -180,7 +180,7 @@ func fencedNeighbours(t *testing.T, s *suite) {
 }
 
 // bulkBeside runs every kind of bulk write beside a stream of small commits.
-func bulkBeside(t *testing.T, s *suite) {
+func commitsDuringBulkWrites(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	f, _ := s.acquire(t, id)
 	big := grain("acme", "big")

@@ -9,13 +9,13 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-func counterPromises() []promise {
-	return []promise{
-		{"B4_CountersAreSetReplacedAndClearedWithEventsAndWithout", countersMove},
-		{"B4_CountersAndEventsAreOneCommit", countersAreOfTheCommit},
+func counterTests() []testCase {
+	return []testCase{
+		{"B4_CountersAreSetReplacedAndClearedWithEventsAndWithout", countersAreUpdated},
+		{"B4_CountersAndEventsAreOneCommit", countersAreAtomicWithCommit},
 		{"INV1_FencedBatchSetsAndClearsNoCounter", fencedMovesNoCounter},
 		{"INV13_CountersOfGrainsDoNotMixAndAreErasedWithTheirs", eraseRemovesCounters},
-		{"B4_CountersOutliveTheStoreThatWroteThem", countersOutlive},
+		{"B4_CountersOutliveTheStoreThatWroteThem", countersAreDurable},
 	}
 }
 
@@ -28,7 +28,7 @@ func (s *suite) wantCounters(t *testing.T, id storeapi.Identity, want ...storeap
 	}
 }
 
-func countersMove(t *testing.T, s *suite) {
+func countersAreUpdated(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	s.wantCounters(t, id)
 	f, _ := s.acquire(t, id)
@@ -56,7 +56,7 @@ func countersMove(t *testing.T, s *suite) {
 	checkGapless(s.ctx, t, s.Journal, id)
 }
 
-func countersAreOfTheCommit(t *testing.T, s *suite) {
+func countersAreAtomicWithCommit(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	f, _ := s.acquire(t, id)
 	kept := storeapi.Counter{Name: "calls", Epoch: 1, Value: 1}
@@ -134,10 +134,10 @@ func eraseRemovesCounters(t *testing.T, s *suite) {
 	}
 }
 
-func countersOutlive(t *testing.T, s *suite) {
+func countersAreDurable(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	f, _ := s.acquire(t, id)
 	want := storeapi.Counter{Name: "calls", Epoch: 490_000, Value: 1_000}
 	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{SetCounters: []storeapi.Counter{want}}))
-	s.outlives(t, func(s *suite) { s.wantCounters(t, id, want) })
+	s.checkDurable(t, func(s *suite) { s.wantCounters(t, id, want) })
 }

@@ -8,9 +8,9 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-func deadLetterPromises() []promise {
-	return []promise{
-		{"A7_DeadLettersAreSetReplacedAndClearedWithTheEvents", deadLettersMove},
+func deadLetterTests() []testCase {
+	return []testCase{
+		{"A7_DeadLettersAreSetReplacedAndClearedWithTheEvents", deadLettersAreUpdated},
 		{"A7_FencedBatchSetsAndClearsNone", fencedMovesNoDeadLetter},
 		{"A7_DeadLettersOfAllGrainsArePagedInOrder", deadLettersPaged},
 		{"INV13_EraseRemovesTheDeadLettersOfItsGrainOnly", eraseRemovesDeadLetters},
@@ -39,7 +39,7 @@ func rowOf(id storeapi.Identity, d storeapi.DeadLetter) storeapi.DeadLetterRow {
 	return storeapi.DeadLetterRow{Identity: id, DeadLetter: d}
 }
 
-func deadLettersMove(t *testing.T, s *suite) {
+func deadLettersAreUpdated(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	f, _ := s.acquire(t, id)
 	s.wantDead(t)

@@ -7,8 +7,8 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-func directoryPromises() []promise {
-	return []promise{{"B1_OwnersAreListedByTenantKindAndIDFilteredAndPaged", ownersListed}}
+func directoryTests() []testCase {
+	return []testCase{{"B1_OwnersAreListedByTenantKindAndIDFilteredAndPaged", ownersListed}}
 }
 
 func ownersListed(t *testing.T, s *suite) {

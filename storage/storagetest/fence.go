@@ -9,8 +9,8 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-func fencePromises() []promise {
-	return []promise{
+func fenceTests() []testCase {
+	return []testCase{
 		{"INV2_AcquireRaisesTheEpoch", acquireRaisesEpoch},
 		{"INV1_StaleFenceCannotAppend", staleCannotAppend},
 		{"INV1_StaleFenceCannotSaveASnapshotOrAnIndex", staleCannotSave},

@@ -9,13 +9,13 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-func fencedBulkPromises() []promise {
-	return []promise{
+func fencedBulkTests() []testCase {
+	return []testCase{
 		{"INV8_StaleOwnerWritesNoChunks", staleWritesNoChunks},
 		{"INV8_StaleOwnerReplacesAndRemovesNoChunks", staleReplacesNoChunks},
 		{"INV8_StaleOwnerWritesNoVectors", staleWritesNoVectors},
 		{"INV13_FenceOfAnotherTenantWritesNothing", foreignFenceWritesNothing},
-		{"INV8_NoRowsComeAfterTheNewOwnerHasListedThem", nothingAfterTheList},
+		{"INV8_NoRowsComeAfterTheNewOwnerHasListedThem", noWritesAfterListing},
 	}
 }
 
@@ -23,7 +23,7 @@ func fencedBulkPromises() []promise {
 var bulkSizes = []int{1, 20, 3000}
 
 // ended gives two fences that hold no more: one taken over, one released.
-func (s *suite) ended(t *testing.T, tenant string) map[string]storeapi.Fence {
+func (s *suite) invalidFences(t *testing.T, tenant string) map[string]storeapi.Fence {
 	t.Helper()
 	stale, _ := s.acquire(t, grain(tenant, "k1"))
 	s.acquire(t, grain(tenant, "k1"))
@@ -46,7 +46,7 @@ func (s *suite) wantNoAttempts(t *testing.T, sc storeapi.Scope) {
 
 func staleWritesNoChunks(t *testing.T, s *suite) {
 	sc := scope("acme", "u1")
-	for name, f := range s.ended(t, "acme") {
+	for name, f := range s.invalidFences(t, "acme") {
 		for _, n := range append(bulkSizes, 0) {
 			err := s.Chunks.PutChunks(s.ctx, f, attemptOf(sc, "d1", "a1"), chunksOf(n))
 			wantErr(t, fmt.Sprint(n, " chunks, fence ", name), err, storeapi.ErrFenced)
@@ -63,7 +63,7 @@ func staleReplacesNoChunks(t *testing.T, s *suite) {
 	must(t, s.putChunks(t, a, want))
 	v := vectorsOf(want, 4)
 	must(t, s.putVectors(t, sc, "m1", v))
-	for name, f := range s.ended(t, "acme") {
+	for name, f := range s.invalidFences(t, "acme") {
 		for _, n := range append(bulkSizes, 0) {
 			err := s.Chunks.PutChunks(s.ctx, f, a, chunksOf(n))
 			wantErr(t, fmt.Sprint(n, " chunks in place of others, fence ", name), err, storeapi.ErrFenced)
@@ -76,7 +76,7 @@ func staleReplacesNoChunks(t *testing.T, s *suite) {
 
 func staleWritesNoVectors(t *testing.T, s *suite) {
 	sc := scope("acme", "u1")
-	for name, f := range s.ended(t, "acme") {
+	for name, f := range s.invalidFences(t, "acme") {
 		for _, n := range append(bulkSizes, 0) {
 			v := vectorsOf(chunksOf(n), 4)
 			wantErr(t, fmt.Sprint(n, " vectors, fence ",
@@ -105,7 +105,7 @@ func foreignFenceWritesNothing(t *testing.T, s *suite) {
 
 // nothingAfterTheList lets writers of the old owner write beside a takeover.
 // What the new owner then lists, or removes, is all there will be of them.
-func nothingAfterTheList(t *testing.T, s *suite) {
+func noWritesAfterListing(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	for round := range 5 {
 		stale, _ := s.acquire(t, id)

@@ -7,9 +7,9 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-func fencedReadPromises() []promise {
-	return []promise{
-		{"INV7_VerifyKnowsTheCurrentFenceAndNoOther", verifyKnows},
+func fencedReadTests() []testCase {
+	return []testCase{
+		{"INV7_VerifyKnowsTheCurrentFenceAndNoOther", verifyAcceptsOnlyCurrent},
 		{"INV7_StaleOwnerIsNotShownTheKeysOfItsSuccessor", staleFindsNoKey},
 		{"INV7_ReleasedOwnerFindsNoKey", releasedFindsNoKey},
 	}
@@ -32,7 +32,7 @@ func forgeries(f storeapi.Fence) map[string]storeapi.Fence {
 	return out
 }
 
-func verifyKnows(t *testing.T, s *suite) {
+func verifyAcceptsOnlyCurrent(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	stale, _ := s.acquire(t, id)
 	must(t, s.Journal.Verify(s.ctx, stale))

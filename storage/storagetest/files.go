@@ -9,14 +9,14 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-func filePromises() []promise {
-	return []promise{
-		{"L1_FilesAreSetReplacedAndDroppedWithEvents", filesMove},
+func fileTests() []testCase {
+	return []testCase{
+		{"L1_FilesAreSetReplacedAndDroppedWithEvents", filesAreUpdated},
 		{"L1_FilesAreListedInBothOrders", filesAreListed},
 		{"L1_NobodyUsesAFileThatIsDropped", droppedFilesAreNotUsed},
-		{"L1_WhoUsedAFileBeforeItWasDroppedIsKnown", droppingMeetsUse},
+		{"L1_WhoUsedAFileBeforeItWasDroppedIsKnown", dropRacesWithUse},
 		{"INV13_FilesOfTenantsDoNotMixAndAreErasedWithTheirs", eraseRemovesFiles},
-		{"L1_FilesOutliveTheStoreThatWroteThem", filesOutlive},
+		{"L1_FilesOutliveTheStoreThatWroteThem", filesAreDurable},
 	}
 }
 
@@ -48,7 +48,7 @@ func (s *suite) wantListed(t *testing.T, tenant string, want ...storeapi.File) {
 	wantFiles(t, got, err, want...)
 }
 
-func filesMove(t *testing.T, s *suite) {
+func filesAreUpdated(t *testing.T, s *suite) {
 	f := s.owner(t, "acme")
 	a, b, c := file("a", time.Time{}), file("b", at(time.Hour)), file("c", at(0))
 	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Events: events(0, 1), SetFiles: []storeapi.File{b, a, c}}))
@@ -145,7 +145,7 @@ func droppedFilesAreNotUsed(t *testing.T, s *suite) {
 }
 
 // droppingMeetsUse: whoever got a file that is dropped in the same moment is found.
-func droppingMeetsUse(t *testing.T, s *suite) {
+func dropRacesWithUse(t *testing.T, s *suite) {
 	f := s.owner(t, "acme")
 	const files, users = 8, 4
 	var all []storeapi.File
@@ -215,9 +215,9 @@ func eraseRemovesFiles(t *testing.T, s *suite) {
 	}
 }
 
-func filesOutlive(t *testing.T, s *suite) {
+func filesAreDurable(t *testing.T, s *suite) {
 	f := s.owner(t, "acme")
 	want := file("a", at(time.Minute))
 	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{SetFiles: []storeapi.File{want}}))
-	s.outlives(t, func(s *suite) { s.wantListed(t, "acme", want) })
+	s.checkDurable(t, func(s *suite) { s.wantListed(t, "acme", want) })
 }

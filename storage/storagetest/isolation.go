@@ -8,8 +8,8 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-func isolationPromises() []promise {
-	return []promise{
+func isolationTests() []testCase {
+	return []testCase{
 		{"INV13_TenantsWithTheSameIdsShareNothingInTheJournal", journalIsolation},
 		{"INV13_TenantsWithTheSameIdsShareNoChunksOrVectors", chunkIsolation},
 	}
@@ -101,8 +101,8 @@ func chunkIsolation(t *testing.T, s *suite) {
 	}
 }
 
-func durabilityPromises() []promise {
-	return []promise{
+func durabilityTests() []testCase {
+	return []testCase{
 		{"INV4_EverythingIsThereAfterReopening", func(t *testing.T, s *suite) { survives(t, s, s.Reopen) }},
 		{"INV4_EverythingAcknowledgedIsThereAfterACrash", func(t *testing.T, s *suite) { survives(t, s, s.Crash) }},
 	}

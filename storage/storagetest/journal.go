@@ -11,9 +11,9 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-func journalPromises() []promise {
-	return []promise{
-		{"INV4_EventsComeBackAsTheyWere", eventsComeBack},
+func journalTests() []testCase {
+	return []testCase{
+		{"INV4_EventsComeBackAsTheyWere", eventsRoundTrip},
 		{"EventsArePagedInOrder", eventsPaged},
 		{"EventOfAMegabyteComesBack", bigEvent},
 		{"UnicodeIdentitiesAreToldApart", unicodeIdentities},
@@ -21,7 +21,7 @@ func journalPromises() []promise {
 	}
 }
 
-func eventsComeBack(t *testing.T, s *suite) {
+func eventsRoundTrip(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	f, _ := s.acquire(t, id)
 	want := events(0, 3)
@@ -101,8 +101,8 @@ func emptyBatch(t *testing.T, s *suite) {
 	checkGapless(s.ctx, t, s.Journal, id)
 }
 
-func idempotencyPromises() []promise {
-	return []promise{
+func idempotencyTests() []testCase {
+	return []testCase{
 		{"INV5_ResponseIsFoundUnderItsKeyOnly", keyFound},
 		{"INV5_AppliedKeyAppliesNoSecondTime", keyAppliesOnce},
 		{"INV5_ExpiredKeyIsFreeAgain", keyExpires},
@@ -215,9 +215,9 @@ func fencedRecordsNoKey(t *testing.T, s *suite) {
 	s.wantNoKey(t, id, rec.IdempotencyKey)
 }
 
-func wakeupPromises() []promise {
-	return []promise{
-		{"INV10_WakeupsAreSetMovedAndClearedWithTheEvents", wakeupsMove},
+func wakeupTests() []testCase {
+	return []testCase{
+		{"INV10_WakeupsAreSetMovedAndClearedWithTheEvents", wakeupsAreUpdated},
 		{"INV10_FencedBatchSetsAndClearsNone", fencedMovesNoWakeup},
 		{"INV10_MostOverdueComeFirst", mostOverdueFirst},
 	}
@@ -238,7 +238,7 @@ func (s *suite) wantDue(t *testing.T, now time.Time, limit int, want ...string) 
 	return due
 }
 
-func wakeupsMove(t *testing.T, s *suite) {
+func wakeupsAreUpdated(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	f, _ := s.acquire(t, id)
 	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Events: events(0, 1), SetWakeups: []storeapi.Wakeup{

@@ -11,9 +11,9 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-func keyPromises() []promise {
-	return []promise{
-		{"I2_KeysComeBackAsTheyWereAndMoveByVersion", keysComeBack},
+func keyTests() []testCase {
+	return []testCase{
+		{"I2_KeysComeBackAsTheyWereAndMoveByVersion", keysRoundTrip},
 		{"I2_OfManyWritersOfOneVersionOneWins", keysOneWins},
 		{"I2_DestroyedKeysAreGoneAndTheirVersionIsNotUsedAgain", keysDestroyed},
 		{"I2_ChangesOfKeysAreToldInOrderAndComplete", keysChanges},
@@ -50,7 +50,7 @@ func (s *suite) wantKeys(t *testing.T, want storeapi.KeyRecord) {
 	}
 }
 
-func keysComeBack(t *testing.T, s *suite) {
+func keysRoundTrip(t *testing.T, s *suite) {
 	_, err := s.Keys.Keys(s.ctx, "acme")
 	wantErr(t, "keys never written", err, storeapi.ErrNotFound)
 	wantErr(t, "version 2 of nothing", s.Keys.PutKeys(s.ctx, keysOf("acme", 2)), storeapi.ErrKeysChanged)

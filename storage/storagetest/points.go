@@ -21,7 +21,7 @@ func RunVectors(t *testing.T, open func(t *testing.T) storeapi.VectorStore) {
 	t.Helper()
 	for _, p := range []struct {
 		name string
-		keep func(t *testing.T, s *vectorSuite)
+		run  func(t *testing.T, s *vectorSuite)
 	}{
 		{"C5_TheNearestComeFirstByTheirBestWindow", nearestFirst},
 		{"C5_NamedPointsAreScored", namedScored},
@@ -37,7 +37,7 @@ func RunVectors(t *testing.T, open func(t *testing.T) storeapi.VectorStore) {
 		t.Run(p.name, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 			defer cancel()
-			p.keep(t, &vectorSuite{
+			p.run(t, &vectorSuite{
 				VectorStore: open(t),
 				ctx:         ctx,
 				model:       "model/" + uuid.NewString(),

@@ -10,14 +10,14 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-func receiptPromises() []promise {
-	return []promise{
+func receiptTests() []testCase {
+	return []testCase{
 		{"I3_ReceiptsOutliveTheJournalThatWroteThemAndAreWrittenOnce", receiptsOutlive},
 		{"INV13_ReceiptsAreTheTenantsOrTheClustersAndNobodyElses", receiptsAreKeptApart},
 		{"M4_ATombstoneReplacesOnlyItsEventAndKeepsTheChain", tombstonesKeepTheChain},
 		{"INV1_FencedBatchAddsNoReceipt", fencedAddsNoReceipt},
 		{"I3_AttemptsAreCountedAsTheyAreDeleted", attemptsAreCounted},
-		{"I3_ErasureLeavesTheWakeUpOfItsOwnEnd", erasureIsNotForgotten},
+		{"I3_ErasureLeavesTheWakeUpOfItsOwnEnd", eraseKeepsItsWakeup},
 	}
 }
 
@@ -200,7 +200,7 @@ func attemptsAreCounted(t *testing.T, s *suite) {
 	}
 }
 
-func erasureIsNotForgotten(t *testing.T, s *suite) {
+func eraseKeepsItsWakeup(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	f, _ := s.acquire(t, id)
 	due := time.Now().Add(-time.Hour)

@@ -18,22 +18,22 @@ func RunShelf(t *testing.T, open func(t *testing.T) storeapi.TTLStore) {
 	t.Helper()
 	for _, p := range []struct {
 		name string
-		keep func(context.Context, *testing.T, storeapi.TTLStore)
+		run  func(context.Context, *testing.T, storeapi.TTLStore)
 	}{
-		{"C3_ValuesAreThereUntilTheyAreReplacedOrDropped", shelfKeeps},
-		{"C3_ValuesAreGoneWhenTheirTimeIsOver", shelfForgets},
-		{"INV13_ValuesOfTenantsAreKeptApartAndClearedAlone", shelfIsolation},
-		{"C3_WhatIsNoKeyIsRefused", shelfRefuses},
+		{"C3_ValuesAreThereUntilTheyAreReplacedOrDropped", ttlEntriesAreStored},
+		{"C3_ValuesAreGoneWhenTheirTimeIsOver", ttlEntriesExpire},
+		{"INV13_ValuesOfTenantsAreKeptApartAndClearedAlone", ttlIsolation},
+		{"C3_WhatIsNoKeyIsRefused", ttlRejectsInvalidKeys},
 	} {
 		t.Run(p.name, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			p.keep(ctx, t, open(t))
+			p.run(ctx, t, open(t))
 		})
 	}
 }
 
-func wantShelf(ctx context.Context, t *testing.T, s storeapi.TTLStore, tenant, key string, want []byte) {
+func wantEntry(ctx context.Context, t *testing.T, s storeapi.TTLStore, tenant, key string, want []byte) {
 	t.Helper()
 	got, err := s.GetEntry(ctx, tenant, key)
 	if want == nil {
@@ -46,29 +46,29 @@ func wantShelf(ctx context.Context, t *testing.T, s storeapi.TTLStore, tenant, k
 	}
 }
 
-func shelfKeeps(ctx context.Context, t *testing.T, s storeapi.TTLStore) {
-	wantShelf(ctx, t, s, "acme", "k", nil)
+func ttlEntriesAreStored(ctx context.Context, t *testing.T, s storeapi.TTLStore) {
+	wantEntry(ctx, t, s, "acme", "k", nil)
 	large := noise(1, 1<<20)
 	must(t, s.PutEntry(ctx, "acme", "k", []byte("one"), time.Hour))
 	must(t, s.PutEntry(ctx, "acme", "draft/żółć 1", large, time.Hour))
 	must(t, s.PutEntry(ctx, "acme", "empty", nil, time.Hour))
-	wantShelf(ctx, t, s, "acme", "k", []byte("one"))
-	wantShelf(ctx, t, s, "acme", "draft/żółć 1", large)
-	wantShelf(ctx, t, s, "acme", "empty", []byte{})
+	wantEntry(ctx, t, s, "acme", "k", []byte("one"))
+	wantEntry(ctx, t, s, "acme", "draft/żółć 1", large)
+	wantEntry(ctx, t, s, "acme", "empty", []byte{})
 	must(t, s.PutEntry(ctx, "other", "draft/2", nil, time.Hour))
 	if keys, err := s.ListEntries(ctx, "acme", "draft/"); err != nil || !slices.Equal(keys, []string{"draft/żółć 1"}) {
 		t.Errorf("the keys with a prefix are %q: %v", keys, err)
 	}
 	must(t, s.PutEntry(ctx, "acme", "k", []byte("two"), 30*24*time.Hour))
-	wantShelf(ctx, t, s, "acme", "k", []byte("two"))
+	wantEntry(ctx, t, s, "acme", "k", []byte("two"))
 	must(t, s.DeleteEntry(ctx, "acme", "k"))
 	must(t, s.DeleteEntry(ctx, "acme", "k"))
 	must(t, s.DeleteEntry(ctx, "acme", "unknown"))
-	wantShelf(ctx, t, s, "acme", "k", nil)
-	wantShelf(ctx, t, s, "acme", "draft/żółć 1", large)
+	wantEntry(ctx, t, s, "acme", "k", nil)
+	wantEntry(ctx, t, s, "acme", "draft/żółć 1", large)
 }
 
-func shelfForgets(ctx context.Context, t *testing.T, s storeapi.TTLStore) {
+func ttlEntriesExpire(ctx context.Context, t *testing.T, s storeapi.TTLStore) {
 	must(t, s.PutEntry(ctx, "acme", "short", []byte("v"), 20*time.Millisecond))
 	must(t, s.PutEntry(ctx, "acme", "renewed", []byte("v"), 20*time.Millisecond))
 	must(t, s.PutEntry(ctx, "acme", "renewed", []byte("w"), time.Hour))
@@ -81,27 +81,27 @@ func shelfForgets(ctx context.Context, t *testing.T, s storeapi.TTLStore) {
 		must(t, err)
 		runtime.Gosched()
 	}
-	wantShelf(ctx, t, s, "acme", "renewed", []byte("w"))
-	wantShelf(ctx, t, s, "acme", "long", []byte("v"))
+	wantEntry(ctx, t, s, "acme", "renewed", []byte("w"))
+	wantEntry(ctx, t, s, "acme", "long", []byte("v"))
 }
 
-func shelfIsolation(ctx context.Context, t *testing.T, s storeapi.TTLStore) {
+func ttlIsolation(ctx context.Context, t *testing.T, s storeapi.TTLStore) {
 	for _, tenant := range []string{"acme", "acme2", "other"} {
 		must(t, s.PutEntry(ctx, tenant, "k", []byte(tenant), time.Hour))
 		must(t, s.PutEntry(ctx, tenant, "k2", []byte(tenant), time.Hour))
 	}
-	wantShelf(ctx, t, s, "acme", "k", []byte("acme"))
+	wantEntry(ctx, t, s, "acme", "k", []byte("acme"))
 	must(t, s.DeleteEntry(ctx, "acme2", "k"))
-	wantShelf(ctx, t, s, "acme", "k", []byte("acme"))
+	wantEntry(ctx, t, s, "acme", "k", []byte("acme"))
 	must(t, s.ClearEntries(ctx, "acme"))
 	must(t, s.ClearEntries(ctx, "nobody"))
-	wantShelf(ctx, t, s, "acme", "k", nil)
-	wantShelf(ctx, t, s, "acme", "k2", nil)
-	wantShelf(ctx, t, s, "acme2", "k2", []byte("acme2"))
-	wantShelf(ctx, t, s, "other", "k", []byte("other"))
+	wantEntry(ctx, t, s, "acme", "k", nil)
+	wantEntry(ctx, t, s, "acme", "k2", nil)
+	wantEntry(ctx, t, s, "acme2", "k2", []byte("acme2"))
+	wantEntry(ctx, t, s, "other", "k", []byte("other"))
 }
 
-func shelfRefuses(ctx context.Context, t *testing.T, s storeapi.TTLStore) {
+func ttlRejectsInvalidKeys(ctx context.Context, t *testing.T, s storeapi.TTLStore) {
 	for what, err := range map[string]error{
 		"a value of nobody's":       s.PutEntry(ctx, "", "k", nil, time.Hour),
 		"a value without a key":     s.PutEntry(ctx, "acme", "", nil, time.Hour),
@@ -112,29 +112,29 @@ func shelfRefuses(ctx context.Context, t *testing.T, s storeapi.TTLStore) {
 			t.Errorf("%s was taken", what)
 		}
 	}
-	wantShelf(ctx, t, s, "acme", "k", nil)
+	wantEntry(ctx, t, s, "acme", "k", nil)
 }
 
-func shelfPromises() []promise {
-	return []promise{
-		{"C3_ValuesPastTheirTimeAreCollectedAndNoOthers", shelfIsCollected},
-		{"C3_ValuesOutliveTheStoreThatWroteThem", shelfOutlives},
+func ttlTests() []testCase {
+	return []testCase{
+		{"C3_ValuesPastTheirTimeAreCollectedAndNoOthers", ttlEntriesAreCollected},
+		{"C3_ValuesOutliveTheStoreThatWroteThem", ttlEntriesAreDurable},
 	}
 }
 
-func shelfIsCollected(t *testing.T, s *suite) {
+func ttlEntriesAreCollected(t *testing.T, s *suite) {
 	if s.CollectAt == nil {
 		t.Skip("this adapter collects elsewhere")
 	}
 	must(t, s.Shelf.PutEntry(s.ctx, "acme", "an hour", []byte("v"), time.Hour))
 	must(t, s.Shelf.PutEntry(s.ctx, "acme", "a week", []byte("v"), 7*24*time.Hour))
 	s.CollectAt(t, time.Now().Add(2*time.Hour))
-	wantShelf(s.ctx, t, s.Shelf, "acme", "an hour", nil) // by the clock its time is not over: the row is gone
-	wantShelf(s.ctx, t, s.Shelf, "acme", "a week", []byte("v"))
+	wantEntry(s.ctx, t, s.Shelf, "acme", "an hour", nil) // by the clock its time is not over: the row is gone
+	wantEntry(s.ctx, t, s.Shelf, "acme", "a week", []byte("v"))
 }
 
-func shelfOutlives(t *testing.T, s *suite) {
+func ttlEntriesAreDurable(t *testing.T, s *suite) {
 	must(t, s.Shelf.PutEntry(s.ctx, "acme", "k", []byte("v"), time.Hour))
 	s.Stores = s.Reopen(t)
-	wantShelf(s.ctx, t, s.Shelf, "acme", "k", []byte("v"))
+	wantEntry(s.ctx, t, s.Shelf, "acme", "k", []byte("v"))
 }

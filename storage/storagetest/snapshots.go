@@ -12,9 +12,9 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-func snapshotPromises() []promise {
-	return []promise{
-		{"INV12_NewestSnapshotComesBackAsItWas", snapshotComesBack},
+func snapshotTests() []testCase {
+	return []testCase{
+		{"INV12_NewestSnapshotComesBackAsItWas", snapshotRoundTrip},
 		{"INV12_OlderSnapshotIsIgnored", olderSnapshot},
 		{"INV12_SnapshotBeyondTheHeadIsRefused", snapshotBeyondHead},
 	}
@@ -29,7 +29,7 @@ func (s *suite) wantSnapshot(t *testing.T, id storeapi.Identity, want storeapi.S
 	}
 }
 
-func snapshotComesBack(t *testing.T, s *suite) {
+func snapshotRoundTrip(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	f, _ := s.acquire(t, id)
 	head := s.append(t, f, 0, 9)
@@ -74,9 +74,9 @@ func snapshotBeyondHead(t *testing.T, s *suite) {
 	wantErr(t, "load", err, storeapi.ErrNotFound)
 }
 
-func indexPromises() []promise {
-	return []promise{
-		{"IndexComesBackAsItWas", indexComesBack},
+func indexTests() []testCase {
+	return []testCase{
+		{"IndexComesBackAsItWas", indexRoundTrip},
 		{"N5_I3_ShardsAreFencedReplacedAndErased", indexShards},
 		{"N5_I3_PartsGoWithTheSnapshotThatObsoletesThem", snapshotParts},
 		{"LargeIndexIsReplacedAsAWhole", largeIndexReplaced},
@@ -102,7 +102,7 @@ func (s *suite) wantIndex(t *testing.T, id storeapi.Identity, want []byte) {
 	}
 }
 
-func indexComesBack(t *testing.T, s *suite) {
+func indexRoundTrip(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	f, _ := s.acquire(t, id)
 	for i, n := range []int{10, 0, 256 << 10, 5<<20 + 17, 1 << 20, 100, 3 << 20, 1000} { // grows into parts and shrinks again
@@ -157,8 +157,8 @@ func largeIndexReplaced(t *testing.T, s *suite) {
 	s.wantIndex(t, id, want[versions-1])
 }
 
-func erasePromises() []promise {
-	return []promise{
+func eraseTests() []testCase {
+	return []testCase{
 		{"I3_INV3_EraseRemovesAllButEpochAndHead", eraseKeepsHead},
 		{"INV12_EraseKeepsTheSnapshotAtTheHead", eraseKeepsSnapshotAtHead},
 		{"INV13_EraseLeavesTheNeighboursAlone", eraseLeavesNeighbours},

@@ -58,13 +58,13 @@ type suite struct {
 	ctx  context.Context
 }
 
-type promise struct {
+type testCase struct {
 	name string
-	keep func(t *testing.T, s *suite)
+	run  func(t *testing.T, s *suite)
 }
 
 // several are the groups in which several goroutines use a store at once.
-var several = []string{"Audit", "Concurrency", "FencedBulk", "Keys", "Snapshots"}
+var concurrentGroups = []string{"Audit", "Concurrency", "FencedBulk", "Keys", "Snapshots"}
 
 // Run runs the whole suite; open is called once for each test. With the race detector it
 // runs what can have races: all of it takes five times as long there.
@@ -72,61 +72,61 @@ func Run(t *testing.T, open func(t *testing.T) Stores, opts Options) {
 	t.Helper()
 	opts.Writers = cmp.Or(opts.Writers, testsize.Of(64, 16))
 	groups := []struct {
-		name     string
-		promises []promise
+		name  string
+		tests []testCase
 	}{
-		{"Fence", fencePromises()},
-		{"FencedReads", fencedReadPromises()},
-		{"FencedBulk", fencedBulkPromises()},
+		{"Fence", fenceTests()},
+		{"FencedReads", fencedReadTests()},
+		{"FencedBulk", fencedBulkTests()},
 		{
 			"Journal",
-			journalPromises(),
+			journalTests(),
 		},
-		{"Chains", chainPromises()},
-		{"Audit", auditPromises()},
-		{"Usage", usagePromises()},
-		{"Directory", directoryPromises()},
-		{"Idempotency", idempotencyPromises()},
+		{"Chains", chainTests()},
+		{"Audit", auditTests()},
+		{"Usage", usageTests()},
+		{"Directory", directoryTests()},
+		{"Idempotency", idempotencyTests()},
 		{
 			"Wakeups",
-			wakeupPromises(),
+			wakeupTests(),
 		},
-		{"DeadLetters", deadLetterPromises()},
-		{"Counters", counterPromises()},
-		{"Receipts", receiptPromises()},
-		{"Snapshots", snapshotPromises()},
-		{"Index", indexPromises()},
-		{"Erase", erasePromises()},
-		{"Isolation", isolationPromises()},
-		{"Chunks", chunkPromises()},
-		{"Vectors", vectorPromises()},
-		{"Delete", deletePromises()},
-		{"Blobs", blobPromises()},
-		{"Concurrency", concurrencyPromises()},
+		{"DeadLetters", deadLetterTests()},
+		{"Counters", counterTests()},
+		{"Receipts", receiptTests()},
+		{"Snapshots", snapshotTests()},
+		{"Index", indexTests()},
+		{"Erase", eraseTests()},
+		{"Isolation", isolationTests()},
+		{"Chunks", chunkTests()},
+		{"Vectors", vectorTests()},
+		{"Delete", deleteTests()},
+		{"Blobs", blobTests()},
+		{"Concurrency", concurrencyTests()},
 		{
 			"Durability",
-			durabilityPromises(),
+			durabilityTests(),
 		},
-		{"Keys", keyPromises()},
-		{"Shelf", shelfPromises()},
-		{"Files", filePromises()},
+		{"Keys", keyTests()},
+		{"Shelf", ttlTests()},
+		{"Files", fileTests()},
 	}
 	if !testsize.Race {
 		RunShelf(t, func(t *testing.T) storeapi.TTLStore { return open(t).Shelf })
 	}
 	for _, g := range groups {
 		t.Run(g.name, func(t *testing.T) {
-			if testsize.Race && !slices.Contains(several, g.name) {
+			if testsize.Race && !slices.Contains(concurrentGroups, g.name) {
 				t.Skip("one goroutine at a time: run it without the race detector")
 			}
 			if g.name == "Keys" && open(t).Keys == nil {
 				t.Skip("what encrypts keeps its keys in the store below")
 			}
-			for _, p := range g.promises {
+			for _, p := range g.tests {
 				t.Run(p.name, func(t *testing.T) {
 					ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 					defer cancel()
-					p.keep(t, &suite{Stores: open(t), opts: opts, ctx: ctx})
+					p.run(t, &suite{Stores: open(t), opts: opts, ctx: ctx})
 				})
 			}
 		})
@@ -243,7 +243,7 @@ func allPages[T any](t *testing.T, last T, next func(last T) ([]T, error)) (all 
 }
 
 // outlives runs check on what a crash would leave behind, and on the store when it is opened again.
-func (s *suite) outlives(t *testing.T, check func(*suite)) {
+func (s *suite) checkDurable(t *testing.T, check func(*suite)) {
 	t.Helper()
 	if s.Crash != nil {
 		check(&suite{Stores: s.Crash(t), opts: s.opts, ctx: s.ctx})

@@ -12,13 +12,13 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-func usagePromises() []promise {
-	return []promise{
-		{"F2_UsageIsCountedWithTheCommitThatHasIt", usageOfTheCommit},
+func usageTests() []testCase {
+	return []testCase{
+		{"F2_UsageIsCountedWithTheCommitThatHasIt", usageIsAtomicWithCommit},
 		{"F2_CallsAreCountedOnceHoweverOftenTheyCome", callsOnce},
 		{"F2_CallsOfManyNodesAtOnceAreAllCounted", callsOfMany},
 		{"F2_UsageOfATenantThatIsGoneIsNobodys", usageEnds},
-		{"F2_LivesOfNodesTellTheirDays", livesTell},
+		{"F2_LivesOfNodesTellTheirDays", nodeDaysRoundTrip},
 	}
 }
 
@@ -31,7 +31,7 @@ func (s *suite) wantUsage(t *testing.T, tenant string, from, to storeapi.Day, wa
 	}
 }
 
-func usageOfTheCommit(t *testing.T, s *suite) {
+func usageIsAtomicWithCommit(t *testing.T, s *suite) {
 	one, two := storeapi.DayUsage{
 		Day:   20_000,
 		Usage: storeapi.Usage{Documents: 2, DocumentMillis: 900, KnowledgeBases: 1},
@@ -185,7 +185,7 @@ func usageEnds(t *testing.T, s *suite) {
 	s.wantUsage(t, "", 0, day, storeapi.DayUsage{Day: day, Usage: sum})
 }
 
-func livesTell(t *testing.T, s *suite) {
+func nodeDaysRoundTrip(t *testing.T, s *suite) {
 	want := func(from, to, first storeapi.Day, lives ...storeapi.NodeDay) {
 		t.Helper()
 		got, begun, err := s.Usage.Lives(s.ctx, from, to)

@@ -35,9 +35,9 @@ func hashesOf(v []storeapi.Vectors) []string {
 	return out
 }
 
-func vectorPromises() []promise {
-	return []promise{
-		{"C4_VectorsComeBackExactly", vectorsComeBack},
+func vectorTests() []testCase {
+	return []testCase{
+		{"C4_VectorsComeBackExactly", vectorsRoundTrip},
 		{"C4_FinishedVectorsAreKept", vectorsKept},
 		{"C4_ModelsDoNotMix", modelsDoNotMix},
 		{"O3_VectorsAreListedInPages", listVectors},
@@ -59,7 +59,7 @@ func (s *suite) wantVectors(t *testing.T, sc storeapi.Scope, model string, ask [
 	}
 }
 
-func vectorsComeBack(t *testing.T, s *suite) {
+func vectorsRoundTrip(t *testing.T, s *suite) {
 	sc := scope("acme", "u1")
 	want := vectorsOf(chunksOf(1200), 96)
 	want[0].Data[0][0] = float32(math.Inf(-1))
@@ -130,7 +130,7 @@ func deleteVectors(t *testing.T, s *suite) {
 	must(t, s.putVectors(t, sc, "old", v))
 	must(t, s.putVectors(t, sc, "new", v))
 	must(t, s.putVectors(t, other, "old", v))
-	for name, f := range s.ended(t, "acme") {
+	for name, f := range s.invalidFences(t, "acme") {
 		if _, err := s.Chunks.DeleteVectors(s.ctx, f, sc, "old"); !errors.Is(err, storeapi.ErrFenced) {
 			t.Fatalf("fence %s: %v", name, err)
 		}
@@ -148,8 +148,8 @@ func deleteVectors(t *testing.T, s *suite) {
 	s.wantCount(t, sc, "a1", "new", len(chunks), len(chunks))
 }
 
-func deletePromises() []promise {
-	return []promise{
+func deleteTests() []testCase {
+	return []testCase{
 		{"INV9_DeleteAttemptsKeepsVectorsStillReferredTo", deleteAttempts},
 		{"INV9_DeleteAttemptsOfThousandsOfChunks", deleteManyChunks},
 		{"INV13_DeleteScopeRemovesAllAndOnlyItsOwn", deleteScope},

@@ -20,7 +20,7 @@ type Parts struct {
 }
 
 // partsAhead is how many parts are being fetched while one is read.
-const partsAhead = 2
+const prefetchParts = 2
 
 type fetched struct {
 	data []byte
@@ -30,8 +30,8 @@ type fetched struct {
 type partReader struct {
 	Parts
 	codec      *Codec
-	asked      int
-	coming     []chan fetched
+	requested  int
+	pending    []chan fetched
 	part, rest []byte
 	read       uint32 // checksum so far
 	sealed     bool   // the parts prove themselves to who unseals them
@@ -42,18 +42,18 @@ type partReader struct {
 // missing, and at the end if the checksum is another and they are not sealed.
 func (c *Codec) Open(p Parts) io.ReadCloser {
 	r := &partReader{Parts: p, codec: c, rest: p.Inline, read: c.Sum(p.Inline)}
-	for range partsAhead {
-		r.ask(nil)
+	for range prefetchParts {
+		r.prefetch(nil)
 	}
 	return r
 }
 
-func (r *partReader) ask(buf []byte) {
-	if r.asked == r.Count {
+func (r *partReader) prefetch(buf []byte) {
+	if r.requested == r.Count {
 		return
 	}
-	n, done := r.asked, make(chan fetched, 1)
-	r.asked, r.coming = n+1, append(r.coming, done)
+	n, done := r.requested, make(chan fetched, 1)
+	r.requested, r.pending = n+1, append(r.pending, done)
 	go func() {
 		data, err := r.Fetch(n, buf)
 		if err == nil && len(data) == 0 {
@@ -74,20 +74,20 @@ func (r *partReader) Read(p []byte) (int, error) {
 }
 
 func (r *partReader) next() error {
-	if len(r.coming) == 0 {
+	if len(r.pending) == 0 {
 		if !r.sealed && r.read != r.Sum {
 			return fmt.Errorf("%w: %s", storeapi.ErrCorrupt, r.Name)
 		}
 		return io.EOF
 	}
-	got := <-r.coming[0]
-	if r.coming = r.coming[1:]; got.err != nil {
+	got := <-r.pending[0]
+	if r.pending = r.pending[1:]; got.err != nil {
 		return got.err
 	}
 	if r.part == nil {
 		r.sealed = Sealed(got.data)
 	}
-	r.ask(r.part[:0])
+	r.prefetch(r.part[:0])
 	if r.part, r.rest = got.data, got.data; !r.sealed {
 		r.read = r.codec.SumMore(r.read, got.data)
 	}
@@ -96,10 +96,10 @@ func (r *partReader) next() error {
 
 // Close waits for what is being fetched.
 func (r *partReader) Close() error {
-	for _, done := range r.coming {
+	for _, done := range r.pending {
 		<-done
 	}
-	if r.coming, r.rest = nil, nil; r.Release != nil {
+	if r.pending, r.rest = nil, nil; r.Release != nil {
 		r.Release()
 	}
 	return nil

@@ -69,9 +69,9 @@ func Columns(format string) string {
 
 // What records say; see gateway/audited.go.
 const (
-	searchMethod  = "granary.v1.SearchService/Search"
-	explainMethod = "granary.v1.SearchService/ExplainSearch"
-	operators     = "operator"
+	searchMethod       = "granary.v1.SearchService/Search"
+	explainMethod      = "granary.v1.SearchService/ExplainSearch"
+	operatorCredential = "operator"
 )
 
 // Row is a day of a tenant.
@@ -83,14 +83,14 @@ type Row struct {
 // User is somebody of a tenant.
 type User struct{ Tenant, Hash string }
 
-type place struct {
+type dayKey struct {
 	tenant string
 	day    storeapi.Day
 }
 
 // Counter sums records up.
 type Counter struct {
-	days  map[place]*storeapi.Usage
+	days  map[dayKey]*storeapi.Usage
 	users map[User]map[storeapi.Day]bool
 }
 
@@ -109,22 +109,22 @@ func Tenants(list []storeapi.Access) []string {
 // counted as nobody's. Those that come so late that nobody may know any more who called on their
 // day count no users.
 func Count(list []storeapi.Access, ended map[string]time.Time, now time.Time) *Counter {
-	known := storeapi.DayOf(now) - (Kept - month)
-	c := &Counter{make(map[place]*storeapi.Usage), make(map[User]map[storeapi.Day]bool)}
+	oldestTracked := storeapi.DayOf(now) - (Kept - month)
+	c := &Counter{make(map[dayKey]*storeapi.Usage), make(map[User]map[storeapi.Day]bool)}
 	for i := range list {
 		a := &list[i]
 		tenant, _ := storeapi.ParseAuditScope(a.Tenant)
-		if tenant == "" || a.Credential == operators || a.Phase == storeapi.PhaseSummary {
+		if tenant == "" || a.Credential == operatorCredential || a.Phase == storeapi.PhaseSummary {
 			continue
 		}
-		day, gone := storeapi.DayOf(a.Time), a.Time.Before(ended[tenant])
-		if gone {
+		day, erased := storeapi.DayOf(a.Time), a.Time.Before(ended[tenant])
+		if erased {
 			tenant = ""
 		}
 		if a.Phase != storeapi.PhaseOpen { // its end will count
 			c.call(c.day(tenant, day), a)
 		}
-		if len(a.User) > 0 && !gone && day >= known {
+		if len(a.User) > 0 && !erased && day >= oldestTracked {
 			u := User{tenant, string(a.User)}
 			if c.users[u] == nil {
 				c.users[u] = make(map[storeapi.Day]bool)
@@ -136,7 +136,7 @@ func Count(list []storeapi.Access, ended map[string]time.Time, now time.Time) *C
 }
 
 func (c *Counter) day(tenant string, day storeapi.Day) *storeapi.Usage {
-	p := place{tenant, day}
+	p := dayKey{tenant, day}
 	if c.days[p] == nil {
 		c.days[p] = new(storeapi.Usage)
 	}
