@@ -2,5 +2,5 @@
 
 package crashpoint
 
-// Here marks a step.
+// Here marks a crash point. It does nothing without the build tag crashpoints.
 func Here(string) {}

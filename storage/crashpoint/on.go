@@ -12,10 +12,10 @@ import (
 var (
 	file = os.Getenv("GRANARY_CRASHPOINTS")
 	mu   sync.Mutex
-	left int // steps until the last one; 0: not armed
+	left int // steps until the crash; 0 if not armed
 )
 
-// Here marks a step.
+// Here marks a crash point, and kills the process if the countdown ends at it.
 func Here(step string) {
 	mu.Lock()
 	defer mu.Unlock()
@@ -33,10 +33,10 @@ func Here(step string) {
 	if self, err := os.FindProcess(os.Getpid()); err == nil && os.WriteFile(file+".died", []byte(step), 0o600) == nil {
 		_ = self.Kill()
 	}
-	select {} // with the lock: no other step is taken until the process is gone
+	select {} // keep the lock, so that no other step runs before the process dies
 }
 
-// armed reads the file; 0 when there is none.
+// armed returns the number in the control file, or 0 if there is none.
 func armed() int {
 	if file == "" {
 		return 0

@@ -1,6 +1,6 @@
-// Package embeddedtest gives tests data folders of the embedded store whose schema is
-// there already. The migrations run once in a process; each folder begins with a copy
-// of what they made. They are tested in storage/embedded itself.
+// Package embeddedtest gives tests data folders of the embedded store that are already migrated. The migrations
+// run once per process, and each folder starts with a copy of the result. The migrations themselves are tested
+// in storage/embedded.
 package embeddedtest
 
 import (
@@ -14,10 +14,10 @@ import (
 	"granary.dev/granary/storage/embedded"
 )
 
-// file is the only one that the migrations make.
+// file is the database, the only file that the migrations create.
 const file = "granary.db"
 
-// Folder makes a data folder, for this test only.
+// Folder creates a migrated data folder that is removed when the test ends.
 func Folder(t testing.TB) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "data")
@@ -27,7 +27,7 @@ func Folder(t testing.TB) string {
 	return dir
 }
 
-// Fill makes dir a data folder; there must be no database in it.
+// Fill turns dir into a migrated data folder. It must not contain a database.
 func Fill(dir string) error {
 	database, err := migrated()
 	if err != nil {
@@ -44,9 +44,8 @@ func Fill(dir string) error {
 	return errors.Join(err, f.Close(), Spare(dir))
 }
 
-// Spare makes the file in which a store keeps room for a full disk, without that room: the
-// store takes it as it is. 64 MiB take a processor 40 ms to give and to take back, which
-// tests do hundreds of times. Those of full disks do without it.
+// Spare creates the store's disk reserve as a sparse file, which the store accepts. Allocating and freeing the
+// real 64 MiB costs 40 ms of CPU, and tests open hundreds of stores. Tests of full disks must not use it.
 func Spare(dir string) error {
 	path, size := embedded.Reserve(dir)
 	return errors.Join(os.WriteFile(path, nil, 0o600), os.Truncate(path, size))

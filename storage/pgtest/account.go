@@ -13,13 +13,13 @@ import (
 	"granary.dev/granary/internal/testkit/childproc"
 )
 
-// account is whom the server runs as when the tests run as root.
+// account is the user that the server runs as when the tests run as root.
 type account struct {
 	name     string
 	uid, gid int
 }
 
-// serverAccount is nil when the tests' own user will do.
+// serverAccount returns nil if the server can run as the tests' own user.
 func serverAccount() (*account, error) {
 	if os.Geteuid() != 0 {
 		return nil, nil
@@ -39,8 +39,8 @@ func serverAccount() (*account, error) {
 	return nil, errors.New("pgtest: PostgreSQL does not run as root, and there is no user postgres or nobody")
 }
 
-// attr makes a process of the account, in a group of its own: Ctrl-C at the
-// tests must not reach the server before they have closed it.
+// attr returns the attributes that run a process as the account, in its own process group. Ctrl-C must not
+// reach the server before the tests have closed it.
 func (a *account) attr() *syscall.SysProcAttr {
 	attr := childproc.Attributes(syscall.SIGQUIT)
 	if a != nil {
@@ -49,8 +49,8 @@ func (a *account) attr() *syscall.SysProcAttr {
 	return attr
 }
 
-// environment keeps what the server needs and nothing that would change it
-// (PGDATA, PGPORT, a locale in which its log reads differently).
+// environment returns a minimal environment, without variables that would affect the server, such as PGDATA,
+// PGPORT or a locale that translates its log.
 func environment() []string {
 	return []string{"PATH=" + os.Getenv("PATH"), "LC_ALL=C", "TZ=UTC"}
 }

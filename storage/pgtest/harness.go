@@ -15,33 +15,33 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// EnvRequire names the environment variable that makes a missing server a failure.
+// EnvRequire names the environment variable that makes tests fail, instead of skip, without a server.
 const EnvRequire = "GRANARY_TEST_REQUIRE_POSTGRES"
 
 const template = "granary_template"
 
-// Options says what kind of server the tests need.
+// Options configures a test server.
 type Options struct {
-	// Migrate brings the template database to the state every test's database
-	// begins in. It must leave no connection open. nil: empty databases.
+	// Migrate prepares the template database that each test's database is cloned from. It must leave no
+	// connection open. If it is nil, the databases are empty.
 	Migrate func(ctx context.Context, url string) error
-	// Fsync makes commits durable against a crash of the machine, at the cost
-	// of the disk's latency. Off, they survive a crash of the server only.
+	// Fsync makes commits survive a crash of the machine, at the cost of disk latency. Without it they survive
+	// only a crash of the server.
 	Fsync bool
-	// TCP makes the server listen at a free port of the loopback interface
-	// instead of a socket in its folder: for tests that put a proxy before it.
+	// TCP makes the server listen on a free loopback port instead of a Unix socket, for tests that put a proxy
+	// in front of it.
 	TCP bool
 	// Settings are further server settings, "name=value".
 	Settings []string
-	// Dir is where the server's folder is made; "" is the system's temporary folder.
+	// Dir is the parent of the server's folder; "" means the system's temporary folder.
 	Dir string
-	// Home, when set, is the server's folder: made by the first Start, and kept by
-	// Stop, so that the next Start finds the data. For one server at a time.
+	// Home, if set, is a persistent folder for the server. The first Start creates it and Stop keeps it, so the
+	// next Start finds the data. Only one server may use it at a time.
 	Home string
 }
 
-// Harness is one server shared by the tests of a package. It starts with the
-// first database asked for. Safe for concurrent use.
+// Harness is one server that the tests of a package share. It starts when the first database is requested. It
+// is safe for concurrent use.
 type Harness struct {
 	opts Options
 	last atomic.Int64 // number of the last database
@@ -49,10 +49,10 @@ type Harness struct {
 	mu     sync.Mutex
 	begun  bool
 	server *Server
-	err    error // why there is none
+	err    error // why there is no server
 }
 
-// New makes a harness; nothing is started yet. Close it after the tests.
+// New returns a harness without starting a server. Close it after the tests.
 func New(opts Options) *Harness { return &Harness{opts: opts} }
 
 // Close stops the server if one was started. Idempotent.
@@ -67,8 +67,7 @@ func (h *Harness) Close() error {
 	return err
 }
 
-// Server gives the shared server. Without one the test is skipped, or fails
-// when EnvRequire is set.
+// Server returns the shared server. Without PostgreSQL the test is skipped, or fails if EnvRequire is set.
 func (h *Harness) Server(t testing.TB) *Server {
 	t.Helper()
 	h.mu.Lock()
@@ -88,8 +87,8 @@ func Require(t testing.TB) {
 	SkipWithout(t, err)
 }
 
-// SkipWithout ends a test that has no server: skipped, loudly, when none is
-// installed and none is required; failed otherwise.
+// SkipWithout ends a test whose server failed to start with err. It skips the test, with a message on standard
+// error, if PostgreSQL is neither installed nor required. Any other error fails the test.
 func SkipWithout(t testing.TB, err error) {
 	t.Helper()
 	switch {
@@ -117,14 +116,14 @@ func (h *Harness) start(ctx context.Context) (*Server, error) {
 	return s, nil
 }
 
-// Database clones the template for this test and gives its address. It is
-// dropped when the test ends, whoever is still connected to it.
+// Database clones the template for this test and returns its URL. The database is dropped when the test ends,
+// even if connections are still open.
 func (h *Harness) Database(t testing.TB) string {
 	t.Helper()
 	return h.clone(t, template)
 }
 
-// EmptyDatabase is like Database, without what Migrate has made.
+// EmptyDatabase is like Database, but without the migrations.
 func (h *Harness) EmptyDatabase(t testing.TB) string {
 	t.Helper()
 	return h.clone(t, "template0")

@@ -12,10 +12,10 @@ import (
 	"strings"
 )
 
-// moveIn makes or finds the cluster of Options.Home:
+// openHome creates or reuses the cluster in Options.Home:
 //
-//	HOME/server    the server's own folder, its account's
-//	HOME/password  ours
+//	HOME/server     the server's folder, owned by its account
+//	HOME/password   owned by the tests' user
 func (s *Server) openHome(ctx context.Context) error {
 	home, err := filepath.Abs(s.opts.Home)
 	if err != nil {
@@ -29,7 +29,7 @@ func (s *Server) openHome(ctx context.Context) error {
 		return err
 	}
 	password := filepath.Join(home, "password")
-	// Written last: without it the making was interrupted.
+	// The password is written last, so without it the creation was interrupted.
 	kept, err := os.ReadFile(password)
 	switch {
 	case err == nil:
@@ -50,8 +50,7 @@ func (s *Server) openHome(ctx context.Context) error {
 	return nil
 }
 
-// reachable tells early, and in plain words, that the server's account cannot
-// get to its folder.
+// checkReachable returns a clear error if the server's account cannot enter dir or one of its parents.
 func (s *Server) checkReachable(dir string) error {
 	for ; s.as != nil; dir = filepath.Dir(dir) {
 		info, err := os.Stat(dir)

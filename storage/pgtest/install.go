@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// ErrNoServer says that there is no PostgreSQL here and none could be installed.
+// ErrNoServer means that PostgreSQL is not installed and could not be installed.
 var ErrNoServer = errors.New("pgtest: no PostgreSQL server found")
 
 // installTimeout bounds an installation, which waits for other uses of apt.
@@ -27,8 +27,7 @@ const installTimeout = 10 * time.Minute
 // installed: to run the tests on another major version.
 const EnvBinaries = "GRANARY_TEST_POSTGRES_BIN"
 
-// findBinaries gives the folder of the newest server installed, after
-// installing one if need be.
+// findBinaries returns the folder of the newest installed server, and installs one if needed.
 func findBinaries(ctx context.Context) (string, error) {
 	if dir := os.Getenv(EnvBinaries); dir != "" {
 		return dir, nil
@@ -43,7 +42,7 @@ func findBinaries(ctx context.Context) (string, error) {
 	return m.binaries(ctx)
 }
 
-// machine is what finding and installing needs of the system.
+// machine abstracts the system for finding and installing PostgreSQL, so that tests can fake it.
 type machine struct {
 	glob        string // where Debian puts the versions
 	clusterConf string
@@ -68,7 +67,7 @@ func (m machine) binaries(ctx context.Context) (string, error) {
 	return "", fmt.Errorf("%w below %s after installing the package", ErrNoServer, m.glob)
 }
 
-// installed gives the newest version that has a server, "" when none.
+// installed returns the folder of the newest version that has a server, or "".
 func (m machine) installed() string {
 	found, _ := filepath.Glob(m.glob) // the pattern is constant and well-formed
 	found = slices.DeleteFunc(found, func(dir string) bool {
@@ -94,14 +93,14 @@ func version(dir string) float64 {
 	return v
 }
 
-// install installs the Debian package. Its common part goes first, so that
-// the cluster which the package would make and start can be declined.
+// install installs the Debian package. It installs postgresql-common first, so that it can disable the cluster
+// that the main package would create and start.
 func (m machine) install(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, installTimeout)
 	defer cancel()
 	_, err := fmt.Fprintln(m.stderr,
 		"pgtest: no PostgreSQL here; installing the Debian package postgresql with apt-get, without a cluster")
-	if err != nil { // nothing is installed in silence
+	if err != nil { // never install without saying so
 		return err
 	}
 	get := func(pkg string) error {
@@ -122,7 +121,7 @@ func (m machine) install(ctx context.Context) error {
 	return get("postgresql")
 }
 
-// declineCluster sets create_main_cluster = false and keeps the other lines.
+// disableMainCluster sets create_main_cluster = false and keeps the other lines.
 func disableMainCluster(path string) error {
 	old, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {

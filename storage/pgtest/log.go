@@ -12,7 +12,7 @@ const tailBytes = 8 << 10
 
 var readyLine = []byte("database system is ready to accept") // connections, or read-only ones
 
-// serverLog reads what the server says: when it is ready, and why it failed.
+// serverLog watches the server's log for readiness, and keeps its tail for error messages.
 type serverLog struct {
 	ready chan struct{} // closed at the ready line
 

@@ -8,9 +8,8 @@ import (
 	"fmt"
 )
 
-// secretOf is what the server keeps of a password. Its password is derived in one round
-// instead of 4,096, which under the race detector would take a seventh of the time of tests
-// that connect often.
+// scramSecret returns the SCRAM verifier that the server stores for a password. It uses one iteration instead
+// of 4,096, which under the race detector would take a seventh of the time of tests that connect often.
 func scramSecret(password string) (string, error) {
 	salt := []byte("granary")
 	salted, err := pbkdf2.Key(sha256.New, password, salt, 1, sha256.Size)

@@ -72,7 +72,7 @@ func Start(ctx context.Context, opts Options) (*Server, error) {
 
 func (s *Server) data() string { return filepath.Join(s.root, "data") }
 
-// settle gives the server a folder with a cluster, and a port.
+// prepare reserves a port if needed, and sets up the server's folder and cluster.
 func (s *Server) prepare(ctx context.Context) (err error) {
 	if s.tcp {
 		if s.reserved, err = porttest.Reserve(ctx, 1); err != nil {
@@ -92,7 +92,7 @@ func (s *Server) prepare(ctx context.Context) (err error) {
 	return nil
 }
 
-// create runs initdb. The password file is gone before anything listens.
+// create runs initdb. The password file is removed before the server starts.
 func (s *Server) create(ctx context.Context) error {
 	pw := filepath.Join(s.root, "pw")
 	secret, err := scramSecret(s.password)
@@ -119,7 +119,7 @@ func (s *Server) create(ctx context.Context) error {
 	return os.Remove(pw)
 }
 
-// run starts the server and waits until it says that it takes connections.
+// run starts the server and waits until it logs that it accepts connections.
 func (s *Server) run(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
@@ -148,7 +148,7 @@ func (s *Server) arguments() []string {
 	onOff := map[bool]string{false: "off", true: "on"}
 	socket, listen := s.root, ""
 	if s.tcp {
-		socket, listen = "", "127.0.0.1" // the path of a socket may not be long
+		socket, listen = "", "127.0.0.1" // no Unix socket, whose path length is limited
 	}
 	args := []string{"-D", s.data(), "-k", socket, "-p", strconv.Itoa(s.port)}
 	settings := []string{
@@ -162,7 +162,7 @@ func (s *Server) arguments() []string {
 	return args
 }
 
-// URL is the address of a database of this server, with user and password.
+// URL returns the URL of a database of this server, with user and password.
 func (s *Server) URL(database string) string {
 	u := url.URL{Scheme: "postgres", User: url.UserPassword("granary", s.password), Path: "/" + database}
 	q := url.Values{"sslmode": {"disable"}}
@@ -182,7 +182,7 @@ func (s *Server) Program(name string) string { return filepath.Join(s.bin, name)
 // PID returns the id of the running server's main process.
 func (s *Server) PID() int { return s.process.PID() }
 
-// Password is the secret in its addresses, for tests that look for leaks.
+// Password returns the password in the server's URLs, for tests that look for leaks.
 func (s *Server) Password() string { return s.password }
 
 // Restart stops the server in this mode and starts it over the same data at
@@ -211,7 +211,7 @@ func (s *Server) Stop() error {
 	return errors.Join(err, os.RemoveAll(s.root))
 }
 
-// end waits for the server's end and kills it if it does not come.
+// end stops the server and waits for it to exit. It kills the server after a timeout.
 func (s *Server) end(mode Mode) error {
 	if s.process != nil &&
 		errors.Is(s.process.Stop(context.Background(), syscall.Signal(mode), startTimeout), childproc.ErrKilled) {

@@ -156,7 +156,7 @@ func TestEachTestGetsACloneOfTheTemplate(t *testing.T) {
 		_, err = conn.Exec(ctx, "CREATE TABLE migrated AS SELECT 'once' AS answer")
 		return errors.Join(err, conn.Close(ctx))
 	}})
-	t.Cleanup(func() { // runs last: the databases are dropped while the server is there
+	t.Cleanup(func() { // runs last, after the databases are dropped
 		if err := errors.Join(h.Close(), h.Close()); err != nil {
 			t.Error(err)
 		}

@@ -1,9 +1,8 @@
-// Package redis keeps in Redis, or what speaks like it, what nodes of a cluster share for a
-// while: a second level of their caches.
+// Package redis implements the shared, second-level cache of a cluster's nodes on Redis or a compatible server.
 //
-// Redis is never the truth and never a lock. Each call has a short time, and whoever makes it
-// can do without an answer, so that Redis costs speed only when it is slow or away. Values come
-// sealed ([granary.dev/granary/storage/sealed]): this package looks into none.
+// Redis is never the source of truth and never a lock. Each call has a short timeout, and every caller can
+// continue without a response, so a slow or unavailable Redis costs only speed. Values arrive encrypted
+// ([granary.dev/granary/storage/sealed]), and are opaque to this package.
 package redis
 
 import (
@@ -24,7 +23,7 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// Client speaks to one Redis. Safe for concurrent use.
+// Client is a client of one Redis deployment. It is safe for concurrent use.
 type Client struct {
 	db     driver.UniversalClient
 	config Config
@@ -32,27 +31,27 @@ type Client struct {
 
 var _ storeapi.SharedCache = (*Client)(nil)
 
-// Open returns a client, which connects when it is first needed: Redis may be away.
+// Open returns a client. It does not wait for a connection, so Redis may be unavailable.
 func Open(c Config) (*Client, error) {
 	if err := c.Check(); err != nil {
 		return nil, fmt.Errorf("redis: %w", err)
 	}
-	// The driver would write to standard error, for the whole process. What fails is returned.
+	// The driver's process-wide logger writes to standard error. Failures are returned as errors anyway.
 	logging.Disable()
 	c = c.withDefaults()
 	return &Client{db: driver.NewUniversalClient(c.options()), config: c}, nil
 }
 
-// Close ends all connections.
+// Close closes all connections.
 func (c *Client) Close() error {
 	err := c.db.Close()
 	if _, ok := errors.AsType[net.Error](err); ok {
-		return nil // the server was the first to end one
+		return nil // the server had already closed a connection
 	}
 	return err
 }
 
-// call makes a call within the time that one may take.
+// call runs f with the configured timeout, through the guard if there is one.
 func (c *Client) call(ctx context.Context, operation string, f func(context.Context) error) error {
 	timed := func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
@@ -71,7 +70,7 @@ func (c *Client) call(ctx context.Context, operation string, f func(context.Cont
 	return nil
 }
 
-// Ping tells whether Redis answers, without asking the guard, which may want to know.
+// Ping checks that Redis responds. It bypasses the guard, which may use it as its probe.
 func (c *Client) Ping(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, c.config.Timeout)
 	defer cancel()
@@ -81,7 +80,8 @@ func (c *Client) Ping(ctx context.Context) error {
 	return nil
 }
 
-// Reach is Ping with time for a new connection, and says what keeps one from being made.
+// Reach is Ping without the short timeout, so that it can open a connection. Its error includes a hint about
+// TLS settings.
 func (c *Client) Reach(ctx context.Context) error {
 	if err := c.db.Ping(ctx).Err(); err != nil {
 		return fmt.Errorf("redis: %s%w", c.hint(err), err)
@@ -89,17 +89,20 @@ func (c *Client) Reach(ctx context.Context) error {
 	return nil
 }
 
-// hint names the setting that an operator has to look at when TLS is what fails.
+// hint names the setting that an operator should check if err looks like a TLS problem.
 func (c *Client) hint(err error) string {
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return "the server's certificate is not trusted (check redis.ca_file): "
 	}
-	if alert, ok := errors.AsType[*net.OpError](err); ok && alert.Op == "remote error" { // as crypto/tls has it
+	if alert, ok := errors.AsType[*net.OpError](
+		err,
+	); ok &&
+		alert.Op == "remote error" { // how crypto/tls reports an alert
 		return "the server rejected the TLS handshake (check redis.cert_file): "
 	}
 	netErr, ok := errors.AsType[net.Error](err)
 	switch {
-	case c.config.TLS != nil && ok && netErr.Timeout(): // Redis waits for the end of a line
+	case c.config.TLS != nil && ok && netErr.Timeout(): // a plaintext server waits for the end of a line
 		return "the server is unavailable or does not use TLS at this address (check redis.tls): "
 	case c.config.TLS != nil && (errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) || errors.Is(err, io.EOF)):
 		// In TLS 1.3 the server rejects a certificate after the client's handshake, and its reset can overtake the alert.
@@ -110,7 +113,7 @@ func (c *Client) hint(err error) string {
 	return ""
 }
 
-// key is where a cached value is: PREFIXcache:KIND:TENANT:KNOWLEDGE-BASE:HASH.
+// key returns the Redis key of a cached value: PREFIX:cache:KIND:TENANT:KNOWLEDGE-BASE:HASH.
 func (c *Client) key(at storeapi.CacheKey) string {
 	return c.config.Prefix + ":cache:" + at.Kind + ":" + at.Tenant + ":" + at.KnowledgeBase + ":" + base64.RawURLEncoding.EncodeToString(
 		at.Key[:],
@@ -134,11 +137,11 @@ func (c *Client) Remember(ctx context.Context, at storeapi.CacheKey, value []byt
 	return c.call(ctx, "set", func(ctx context.Context) error { return c.db.Set(ctx, c.key(at), value, keep).Err() })
 }
 
-// page is how many keys the server looks at in one step of a search for them.
+// scanCount is the number of keys that the server examines in one SCAN call.
 const scanCount = 2000
 
-// Forget implements storeapi.SharedCache. It looks at all keys, in steps between which the
-// server answers others, and takes as long as ctx lets it.
+// Forget implements storeapi.SharedCache. It scans all keys incrementally, so the server keeps serving other
+// clients. Only ctx limits its duration.
 func (c *Client) Forget(ctx context.Context, p storeapi.CachePattern) error {
 	pattern := c.config.Prefix + ":cache:" + cmp.Or(
 		p.Kind,
@@ -176,7 +179,7 @@ func (c *Client) unlink(ctx context.Context, db *driver.Client, keys []string) e
 	if !c.config.Cluster {
 		return db.Unlink(ctx, keys...).Err()
 	}
-	// One by one: in a cluster a command has keys of one slot.
+	// Unlink keys one by one, because in a cluster all keys of a command must be in one slot.
 	_, err := db.Pipelined(ctx, func(pipe driver.Pipeliner) error {
 		for _, k := range keys {
 			pipe.Unlink(ctx, k)
@@ -186,7 +189,7 @@ func (c *Client) unlink(ctx context.Context, db *driver.Client, keys []string) e
 	return err
 }
 
-// eachServer calls f for each server that takes writes.
+// eachServer calls f for each primary.
 func (c *Client) eachServer(ctx context.Context, f func(context.Context, *driver.Client) error) error {
 	switch db := c.db.(type) {
 	case *driver.ClusterClient:
@@ -197,15 +200,15 @@ func (c *Client) eachServer(ctx context.Context, f func(context.Context, *driver
 	return errors.New("unknown client type")
 }
 
-// Stats tells how connections are used.
+// Stats holds the connection pool's statistics.
 type Stats struct {
-	Connections, Idle int64 // open; and free
-	Opened            int64 // times a connection had to be opened for a call
-	Reused            int64 // times one was free
-	Timeouts          int64 // times none came free in time
+	Connections, Idle int64 // open connections, and the idle ones among them
+	Opened            int64 // calls that had to open a connection
+	Reused            int64 // calls that found an idle connection
+	Timeouts          int64 // calls that timed out waiting for a connection
 }
 
-// Stats reads the counters. A nil client has none.
+// Stats returns the pool's statistics, or zeros for a nil client.
 func (c *Client) Stats() Stats {
 	if c == nil {
 		return Stats{}

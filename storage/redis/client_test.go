@@ -20,7 +20,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patient is for tests that are not about time: the machine may be busy.
+// longTimeout is for tests that are not about timing, and must pass on a busy machine.
 const longTimeout = 30 * time.Second
 
 func open(t *testing.T, c Config) *Client {
@@ -48,7 +48,7 @@ func at(kind, tenant, kb, key string) storeapi.CacheKey {
 	return storeapi.CacheKey{Kind: kind, Tenant: tenant, KnowledgeBase: kb, Key: sha256.Sum256([]byte(key))}
 }
 
-// there tells which of some places have a value.
+// cachedIndexes returns the indexes of the keys that have a value, as a string of digits.
 func cachedIndexes(t *testing.T, c *Client, cacheKeys []storeapi.CacheKey) string {
 	t.Helper()
 	var out strings.Builder
@@ -64,7 +64,7 @@ func cachedIndexes(t *testing.T, c *Client, cacheKeys []storeapi.CacheKey) strin
 	return out.String()
 }
 
-// A9: one server, Sentinels and a cluster do the same.
+// A9: a single server, Sentinel and Redis Cluster behave the same.
 func TestValuesAreKeptAndForgotten_A9_D2(t *testing.T) {
 	t.Parallel()
 	for name, config := range map[string]func(t *testing.T) Config{
@@ -132,7 +132,7 @@ func TestValuesAreKeptAndForgotten_A9_D2(t *testing.T) {
 						err,
 					)
 				}
-				for i, p := range cacheKeys { // what is the same in memory
+				for i, p := range cacheKeys { // in-memory matching must agree
 					if left := strings.Contains(drop.left, fmt.Sprint(i)); drop.p.Matches(p) == left {
 						t.Errorf("%+v names %+v: %t", drop.p, p, !left)
 					}
@@ -163,7 +163,7 @@ func TestValuesEndByThemselves_D1(t *testing.T) {
 	}
 }
 
-// A server that is killed is missed, not waited for, and used again when it is back.
+// Calls to a killed server fail without waiting, and succeed again after its restart.
 func TestAServerThatIsAwayFailsAtOnceAndComesBack(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t, redistest.Options{})
@@ -179,7 +179,7 @@ func TestAServerThatIsAwayFailsAtOnceAndComesBack(t *testing.T) {
 	if err := s.Restart(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	for c.Remember(t.Context(), p, []byte("y"), time.Hour) != nil { // until it is noticed
+	for c.Remember(t.Context(), p, []byte("y"), time.Hour) != nil { // until the client reconnects
 		time.Sleep(10 * time.Millisecond)
 	}
 	if v, err := c.Recall(t.Context(), p); err != nil || string(v) != "y" {
@@ -187,7 +187,7 @@ func TestAServerThatIsAwayFailsAtOnceAndComesBack(t *testing.T) {
 	}
 }
 
-// When its server is gone, a replica that Sentinels choose takes its place.
+// When the primary dies, the client follows Sentinel's failover to the replica.
 func TestASentinelsReplicaTakesOver(t *testing.T) {
 	t.Parallel()
 	first, second, sentinel := redistest.StartSentinel(t)
@@ -212,13 +212,13 @@ func TestASentinelsReplicaTakesOver(t *testing.T) {
 	}
 }
 
-// A call ends when its time is over, whatever the server does.
+// A call times out even if the server never responds.
 func TestASlowServerIsNotWaitedFor(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t, redistest.Options{})
 	slow := proxytest.NewLink(t, s.Addr())
 	c := open(t, Config{Addresses: []string{slow.Addr()}, Login: login(s), Timeout: 50 * time.Millisecond})
-	for c.Ping(t.Context()) != nil { // until a connection is there
+	for c.Ping(t.Context()) != nil { // until a connection is open
 	}
 	slow.Hold()
 	if _, err := c.Recall(t.Context(), at("questions", "acme", "", "how")); err == nil {

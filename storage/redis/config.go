@@ -14,26 +14,26 @@ import (
 	"github.com/redis/go-redis/v9/maintnotifications"
 )
 
-// Config says where Redis is. Addresses are of one server, of Sentinels, or of nodes of a
-// cluster; what is not needed may be left out.
+// Config configures a client of a single server, of Sentinel, or of a Redis Cluster. Only Addresses is
+// required.
 type Config struct {
-	Addresses []string // host:port; of a cluster or of Sentinels one that answers is enough
-	Master    string   // what Sentinels call the server; "": Addresses are none
+	Addresses []string // host:port; with Sentinel or a cluster, one reachable address is enough
+	Master    string   // Sentinel's name for the primary; "" if Addresses are not Sentinels
 	Cluster   bool     // Addresses are nodes of a Redis Cluster
-	Database  int      // none but 0 in a cluster
+	Database  int      // must be 0 in a cluster
 
-	// Login gives name and password, anew for each connection; nil: there is none. The name
-	// may be "".
+	// Login returns the user name, which may be "", and the password. It is called for each connection. Nil
+	// means no authentication.
 	Login func() (name, password string)
-	// SentinelLogin is the same for Sentinels, once.
+	// SentinelLogin returns the credentials for Sentinels. It is called once.
 	SentinelLogin func() (name, password string)
-	TLS           *tls.Config // nil: in plain
+	TLS           *tls.Config // nil for plaintext
 
-	PoolSize int    // most connections to each server, 10 for each processor if 0
-	Prefix   string // of all keys, DefaultPrefix if ""
+	PoolSize int    // maximum connections per server; 0 means 10 per processor
+	Prefix   string // the prefix of all keys; "" means DefaultPrefix
 	// Timeout is how long one call may take, DefaultTimeout if 0.
 	Timeout time.Duration
-	// Guard makes each call, or refuses to; nil: all are made. It is told what the call does.
+	// Guard, if set, wraps each call and may reject it, as a circuit breaker does. operation names the call.
 	Guard func(ctx context.Context, operation string, call func(context.Context) error) error
 }
 
@@ -42,18 +42,18 @@ const (
 	DefaultPrefix  = "granary"
 	DefaultTimeout = 20 * time.Millisecond
 
-	// dialTimeout is for opening a connection, for which no call waits longer than it may take.
+	// dialTimeout bounds opening a connection. A call waits for that only until its own timeout.
 	dialTimeout = 2 * time.Second
-	// ioTimeout ends what has no time of its own.
+	// ioTimeout bounds reads and writes without a deadline of their own.
 	ioTimeout = time.Second
-	// idle is how many connections are open before somebody needs them.
+	// minIdleConns is the number of connections that are opened in advance.
 	minIdleConns = 2
 )
 
-// plainPrefix has nothing that means something in a pattern of keys.
+// plainPrefix matches a prefix without characters that are special in key patterns.
 var plainPrefix = regexp.MustCompile(`^[A-Za-z0-9:._-]{1,64}$`)
 
-// Check tells what is wrong with c.
+// Check validates c.
 func (c Config) Check() error {
 	for _, a := range c.Addresses {
 		if host, port, err := net.SplitHostPort(a); err != nil || host == "" || port == "" {
@@ -77,7 +77,7 @@ func (c Config) Check() error {
 	return nil
 }
 
-// options are what the driver is told.
+// options converts c to the driver's options.
 func (c Config) options() *driver.UniversalOptions {
 	o := &driver.UniversalOptions{
 		Addrs:                    c.Addresses,
@@ -94,7 +94,7 @@ func (c Config) options() *driver.UniversalOptions {
 		ReadTimeout:              ioTimeout,
 		WriteTimeout:             ioTimeout,
 		ContextTimeoutEnabled:    true,
-		MaxRetries:               -1, // whoever asks can do without
+		MaxRetries:               -1, // no retries: callers treat a failure as a cache miss
 		DisableIdentity:          true,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 	}

@@ -1,16 +1,14 @@
-// Package redistest gives tests a private Redis: servers of their own in a temporary folder,
-// on free ports of the loopback interface, ended by their process ids when the tests end.
-// Nothing else of the machine is touched.
+// Package redistest gives tests private Redis servers. They run in a temporary folder on free loopback ports,
+// and are stopped by their process IDs when the tests end. Nothing else on the machine is touched.
 //
-//	s := redistest.Start(t)              // one server
-//	s := redistest.StartSentinel(t)      // a server, its replica, and a Sentinel that watches them
-//	s := redistest.StartCluster(t)       // a cluster of three
+//	s := redistest.Start(t, redistest.Options{})             // one server
+//	primary, replica, sentinel := redistest.StartSentinel(t) // with a Sentinel that watches them
+//	servers := redistest.StartCluster(t)                     // a cluster of three
 //
-// Where there is no redis-server and the tests run as root on a Debian-like system, the package
-// redis-tools is installed, which has the program and starts no service. Where that is not
-// possible the test is skipped, or fails if GRANARY_TEST_REQUIRE_REDIS is set: a build that
-// relies on these tests sets it.
+// If redis-server is missing and the tests run as root on a Debian-like system, the package redis-tools is
+// installed, which contains the program and starts no service. If that is not possible the test is skipped, or
+// fails if GRANARY_TEST_REQUIRE_REDIS is set. A build that relies on these tests should set it.
 //
-// On Linux a server dies with the process that started it, even when that one is killed; only
-// its folder then remains.
+// On Linux a server dies with the process that started it, even if that process is killed. Only its folder then
+// remains.
 package redistest

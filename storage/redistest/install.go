@@ -12,20 +12,20 @@ import (
 	"time"
 )
 
-// ErrNoServer says that there is no Redis here and none could be installed.
+// ErrNoServer means that Redis is not installed and could not be installed.
 var ErrNoServer = errors.New("redistest: no redis-server found")
 
-// EnvRequire names the environment variable that makes a missing server a failure.
+// EnvRequire names the environment variable that makes tests fail, instead of skip, without a server.
 const EnvRequire = "GRANARY_TEST_REQUIRE_REDIS"
 
 // installTimeout bounds an installation, which waits for other uses of apt.
 const installTimeout = 10 * time.Minute
 
-// inTools is the server in Debian's package redis-tools. It is the checker of dumps only
-// when it is called by that name.
+// toolsBinary is the server binary in Debian's package redis-tools. It acts as the dump checker only when it is
+// invoked under that name.
 const toolsBinary = "/usr/bin/redis-check-rdb"
 
-// program finds the server, after installing it if need be. It does so once.
+// program returns the server's path, and installs it on first use if needed.
 var program = sync.OnceValues(func() (string, error) {
 	if path := installed(); path != "" {
 		return path, nil
@@ -35,7 +35,7 @@ var program = sync.OnceValues(func() (string, error) {
 	}
 	if _, err := fmt.Fprintln(os.Stderr,
 		"redistest: no Redis here; installing the Debian package redis-tools with apt-get"); err != nil {
-		return "", err // nothing is installed in silence
+		return "", err // never install without saying so
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), installTimeout)
 	defer cancel()

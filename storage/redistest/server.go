@@ -22,7 +22,7 @@ import (
 	"granary.dev/granary/internal/testkit/porttest"
 )
 
-// startTimeout bounds each start, and what servers have to agree on.
+// startTimeout bounds each start, and each wait for servers to form a cluster or replica set.
 const startTimeout = time.Minute
 
 // Server is one process of Redis. Its methods are not for concurrent use.
@@ -32,23 +32,23 @@ type Server struct {
 	dir      string
 	reserved *porttest.Reservation // keeps the ports during a restart
 	port     int
-	tls      int // port; 0: none
+	tls      int // the TLS port; 0 if none
 	args     []string
 	process  *childproc.Process
 }
 
-// Options are what a server may be told. All may be left out.
+// Options configures a test server. All fields are optional.
 type Options struct {
-	Password string   // default: a new one
+	Password string   // default: a random one
 	Settings []string // "--name", "value"
 	// Sentinel makes it a Sentinel, with these lines of configuration.
 	Sentinel string
-	// Cert, Key and CA are files. With them it speaks TLS at a second address, with clients
-	// that have a certificate of CA.
+	// Cert, Key and CA are file names. If they are set, the server also listens with TLS on a second port, and
+	// requires client certificates from CA.
 	Cert, Key, CA string
 }
 
-// Begin starts a server with an empty memory. Stop it when done.
+// Begin starts an empty server outside a test. The caller must stop it.
 func Begin(ctx context.Context, o Options) (*Server, error) {
 	path, err := program()
 	if err != nil {
@@ -110,7 +110,7 @@ func (s *Server) arguments(path string, o Options) ([]string, error) {
 		}
 		return append(args, o.Settings...), nil
 	}
-	file := filepath.Join(s.dir, "sentinel.conf") // it writes there, too
+	file := filepath.Join(s.dir, "sentinel.conf") // Sentinel also writes to this file
 	text := fmt.Sprintf("port %s\nbind 127.0.0.1\ndir %s\nrequirepass %s\n%s", port, s.dir, s.Password, o.Sentinel)
 	return []string{path, file, "--sentinel"}, os.WriteFile(file, []byte(text), 0o600)
 }
@@ -141,7 +141,7 @@ func skipWithout(t testing.TB, err error) {
 	}
 }
 
-// run starts the process and waits until it answers.
+// run starts the process and waits until it responds.
 func (s *Server) run(ctx context.Context) (err error) {
 	cmd := &exec.Cmd{
 		Path: s.args[0],
@@ -157,13 +157,13 @@ func (s *Server) run(ctx context.Context) (err error) {
 	return s.process.Await(ctx, startTimeout, func(ctx context.Context) bool { return db.Ping(ctx).Err() == nil })
 }
 
-// Addr is where the server listens.
+// Addr returns the server's plaintext address.
 func (s *Server) Addr() string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(s.port)) }
 
-// TLSAddr is where it speaks TLS.
+// TLSAddr returns the server's TLS address.
 func (s *Server) TLSAddr() string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(s.tls)) }
 
-// Client is one for tests that look at what is there, or change it. Close it.
+// Client returns a driver client, for tests that inspect or modify the data. The caller must close it.
 func (s *Server) Client() *redis.Client {
 	return redis.NewClient(&redis.Options{
 		Addr:            s.Addr(),
@@ -174,7 +174,7 @@ func (s *Server) Client() *redis.Client {
 	})
 }
 
-// Kill ends the server as a crash does: its memory is lost.
+// Kill simulates a crash of the server, which loses its data.
 func (s *Server) Kill() { s.process.Kill() }
 
 // Restart starts a killed server at the same address.
@@ -187,12 +187,12 @@ func (s *Server) Stop() error {
 	return os.RemoveAll(s.dir)
 }
 
-// Dump is all that the server would write to a disk.
+// Dump returns the server's data as an RDB file.
 func (s *Server) Dump(t testing.TB) []byte {
 	t.Helper()
 	db := s.Client()
 	defer func() { _ = db.Close() }()
-	// Not compressed, so that texts can be looked for.
+	// Disable compression, so that tests can search the dump for text.
 	if err := errors.Join(
 		db.ConfigSet(t.Context(), "rdbcompression", "no").Err(),
 		db.Save(t.Context()).Err(),

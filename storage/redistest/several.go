@@ -17,11 +17,11 @@ import (
 	"granary.dev/granary/internal/testkit/porttest"
 )
 
-// MasterName is what the Sentinel calls the server that takes writes.
+// MasterName is the Sentinel's name for the primary.
 const MasterName = "granary"
 
-// StartSentinel starts a server, its replica, and a Sentinel that lets the one take the place
-// of the other. All have the same password.
+// StartSentinel starts a primary, its replica, and a Sentinel that fails over between them. All have the same
+// password.
 func StartSentinel(t testing.TB) (first, second, sentinel *Server) {
 	t.Helper()
 	first = Start(t, Options{})
@@ -93,7 +93,7 @@ func StartCluster(t testing.TB) []*Server {
 	return servers
 }
 
-// await polls until ok: what it waits for happens in other processes.
+// await polls until ok returns true. The servers are other processes, and give no signal.
 func await(t testing.TB, what string, ok func(context.Context) bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), startTimeout)

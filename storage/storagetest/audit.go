@@ -32,7 +32,7 @@ func auditTests() []testCase {
 	}
 }
 
-// accesses makes n chained records behind head of a stream.
+// accesses returns n chained records that follow a stream's head.
 func accesses(tenant, stream string, head int64, prev []byte, n int) []storeapi.Access {
 	out := make([]storeapi.Access, n)
 	for i := range out {
@@ -89,7 +89,7 @@ func (s *suite) wantStreams(t *testing.T, tenant string, want ...storeapi.Stream
 func accessesRoundTrip(t *testing.T, s *suite) {
 	must(t, s.Audit.PutAccesses(s.ctx, nil))
 	list := accesses("acme", "n1#a", 0, nil, 8)
-	list[3] = storeapi.Access{Tenant: "acme", Stream: "n1#a", Seq: 4, Time: at(0)} // all that may be empty
+	list[3] = storeapi.Access{Tenant: "acme", Stream: "n1#a", Seq: 4, Time: at(0)} // every optional field is empty
 	list[3].Hash = storeapi.LinkAccess(list[2].Hash, list[3])
 	list = append(list[:4], accesses("acme", "n1#a", 4, list[3].Hash, 4)...)
 	must(t, s.Audit.PutAccesses(s.ctx, list[:5]))
@@ -255,7 +255,7 @@ func checkpointsNumbered(t *testing.T, s *suite) {
 	}
 	s.wantCheckpoints(t, "acme", 5)
 	s.wantCheckpoints(t, "", 1)
-	s.wantStreams(t, "acme") // their chain is no stream of accesses
+	s.wantStreams(t, "acme") // the checkpoint chain is not listed as a stream
 }
 
 func auditIsDurable(t *testing.T, s *suite) {
@@ -303,7 +303,7 @@ func auditRetired(t *testing.T, s *suite) {
 	must(t, s.Audit.DropStream(s.ctx, "acme", "n1#a", 10))
 	s.wantStreams(t, "acme")
 	s.wantStream(t, "other", "n1#a", other)
-	// It goes on where it ended.
+	// The stream continues where it ended.
 	more := accesses("acme", "n1#a", 10, list[9].Hash, 2)
 	must(t, s.Audit.PutAccesses(s.ctx, more))
 	s.wantStreams(t, "acme", storeapi.StreamHead{Stream: "n1#a", Seq: 12, Hash: more[1].Hash})
@@ -319,7 +319,7 @@ func auditRetired(t *testing.T, s *suite) {
 			t.Fatalf("left is %v", left)
 		}
 	}
-	must(t, s.Audit.DropStream(s.ctx, "acme", "", 100)) // their chain is no stream
+	must(t, s.Audit.DropStream(s.ctx, "acme", "", 100)) // does not drop the checkpoint chain
 	page, err := s.Audit.Checkpoints(s.ctx, "acme", 0, 10)
 	must(t, err)
 	at, err := s.Audit.CheckpointHead(s.ctx, "acme")

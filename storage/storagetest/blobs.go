@@ -16,7 +16,7 @@ import (
 	"granary.dev/granary/internal/testkit/testsize"
 )
 
-// blobSizes are around every place where a store may change how it keeps one.
+// blobSizes returns sizes around each threshold at which a store may change how it stores a blob.
 func blobSizes() []int { return []int{0, 1, 1000, 64<<10 - 1, 64 << 10, 64<<10 + 1, 3<<20 + 5} }
 
 func blobTests() []testCase {
@@ -166,7 +166,7 @@ func blobClaims(t *testing.T, s *suite) {
 	b1, b2 := s.putBlob(t, "acme", noise(1, 10)), s.putBlob(t, "acme", noise(2, 100_000))
 	foreign := s.putBlob(t, "other", noise(3, 10))
 	must(t, s.claim(f, 0, b1.ID))
-	must(t, s.claim(f, 1, b1.ID)) // mine already: no harm
+	must(t, s.claim(f, 1, b1.ID)) // claiming twice is harmless
 	wantErr(t, "claim of another grain's blob", s.claim(g, 0, b1.ID), storeapi.ErrNotFound)
 	wantErr(t, "claim of another tenant's blob", s.claim(f, 2, foreign.ID), storeapi.ErrNotFound)
 	wantErr(t, "claim of no blob", s.claim(f, 2, b2.ID, "00000000-0000-4000-8000-000000000000"), storeapi.ErrNotFound)
@@ -176,7 +176,7 @@ func blobClaims(t *testing.T, s *suite) {
 	must(t, s.claim(g, 0, b2.ID)) // the failed batch above did not claim it
 }
 
-// listed pages through the blobs of a grain, or those that nobody has.
+// listed returns all blobs that a grain has claimed, or the unclaimed ones if id has only a tenant.
 func (s *suite) listed(t *testing.T, id storeapi.Identity) []string {
 	t.Helper()
 	return allPages(t, "", func(last string) ([]string, error) { return s.Blobs.ClaimedBlobs(s.ctx, id, last, 2) })
@@ -238,7 +238,7 @@ func blobsCollected(t *testing.T, s *suite) {
 		_, _, err := s.Blobs.OpenBlob(s.ctx, "acme", b)
 		wantErr(t, "unclaimed blob after a day", err, storeapi.ErrNotFound)
 	}
-	must(t, s.Journal.Erase(s.ctx, f)) // what an erased grain left behind goes too
+	must(t, s.Journal.Erase(s.ctx, f)) // an erased grain's blobs are collected too
 	s.CollectAt(t, now.Add(25*time.Hour))
 	for _, b := range kept {
 		_, _, err := s.Blobs.OpenBlob(s.ctx, "acme", b)

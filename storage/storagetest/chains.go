@@ -31,7 +31,7 @@ func ownerHasHash(t *testing.T, s *suite) {
 	list := events(0, 3)
 	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Events: list}))
 	s.wantOwner(t, id, 3, list[2].Hash, 0, nil)
-	// Nothing but an event moves it.
+	// Only an event changes the head's hash.
 	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Head: 3, SetWakeups: []storeapi.Wakeup{{Key: "w", Due: at(0)}}}))
 	f, _ = s.acquire(t, id)
 	must(t, s.Journal.Release(s.ctx, f))

@@ -168,7 +168,7 @@ func (s *suite) wantCount(t *testing.T, sc storeapi.Scope, attempt, model string
 func chunksCounted(t *testing.T, s *suite) {
 	sc := scope("acme", "u1")
 	chunks := chunksOf(6)
-	chunks[5].Hash = chunks[4].Hash // two chunks of one text share their vectors
+	chunks[5].Hash = chunks[4].Hash // chunks with the same text share their vectors
 	must(t, s.putChunks(t, attemptOf(sc, "d1", "a1"), chunks))
 	s.wantCount(t, sc, "a1", "m1", 6, 0)
 	must(t, s.putVectors(t, sc, "m1", vectorsOf(chunks[3:5], 4)))

@@ -22,16 +22,15 @@ func concurrencyTests() []testCase {
 	}
 }
 
-// acked is an event a writer was told is committed.
+// acked is an event whose commit was acknowledged.
 type acked struct {
 	id  storeapi.Identity
 	seq int64
 	tag string
 }
 
-// takeovers lets many writers fight for few grains. Each appends until it is
-// fenced and then takes over. Every acknowledged event must be in its journal
-// at its place, and no other.
+// takeovers lets many writers compete for a few grains. Each appends until it is fenced, and then takes over.
+// The journals must contain exactly the acknowledged events, at their positions.
 func takeovers(t *testing.T, s *suite) {
 	const grains = 4
 	results := make([][]acked, s.opts.Writers)
@@ -41,7 +40,7 @@ func takeovers(t *testing.T, s *suite) {
 		wg.Go(func() { results[w], errs[w] = s.contend(w, grain("acme", fmt.Sprint("k", w%grains))) })
 	}
 	wg.Wait()
-	for w := range results { // writers in step can fence each other every time: those try once more, alone
+	for w := range results { // writers in lockstep can fence each other every time, so retry those alone
 		if len(results[w]) == 0 && errs[w] == nil {
 			results[w], errs[w] = s.contend(w, grain("acme", fmt.Sprint("k", w%grains)))
 		}
@@ -67,8 +66,7 @@ func takeovers(t *testing.T, s *suite) {
 	}
 }
 
-// fight is one writer: it appends, takes over when fenced, and now and then
-// when nobody asked for it.
+// contend runs one writer. It appends, and acquires the grain again when it is fenced and at random times.
 func (s *suite) contend(w int, id storeapi.Identity) ([]acked, error) {
 	var out []acked
 	rng := rand.New(rand.NewPCG(uint64(w), 42))
@@ -142,8 +140,8 @@ func oneWinnerPerHead(t *testing.T, s *suite) {
 	checkGapless(s.ctx, t, s.Journal, id)
 }
 
-// fencedNeighbours sends good and fenced batches at once: a store that commits
-// them together must part them.
+// fencedNeighbours sends valid and fenced batches concurrently. A store that commits them as a group must fail
+// only the fenced ones.
 func fencedNeighbours(t *testing.T, s *suite) {
 	stale := make([]storeapi.Fence, s.opts.Writers)
 	live := make([]storeapi.Fence, s.opts.Writers)
@@ -179,7 +177,7 @@ func fencedNeighbours(t *testing.T, s *suite) {
 	}
 }
 
-// bulkBeside runs every kind of bulk write beside a stream of small commits.
+// commitsDuringBulkWrites runs every kind of bulk write concurrently with a stream of small commits.
 func commitsDuringBulkWrites(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	f, _ := s.acquire(t, id)

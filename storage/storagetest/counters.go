@@ -69,7 +69,7 @@ func countersAreAtomicWithCommit(t *testing.T, s *suite) {
 	} {
 		wantErr(t, what, s.Journal.Append(s.ctx, f, b), storeapi.ErrFenced)
 	}
-	// What fails behind the counters takes them with it.
+	// A failure in a later part of the batch rolls back the counters too.
 	wantErr(t, "with a blob that is not there", s.Journal.Append(s.ctx, f, storeapi.Batch{
 		Head:        1,
 		Events:      events(1, 1),

@@ -94,7 +94,7 @@ func deadLettersPaged(t *testing.T, s *suite) {
 		must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{SetDeadLetters: set}))
 	}
 	s.wantDead(t, want...)
-	for i := range want { // from any row on, whether it is still there or not
+	for i := range want { // every row works as a cursor
 		page, err := s.Journal.DeadLetters(s.ctx, want[i], 100)
 		must(t, err)
 		if len(page) != len(want)-i-1 {

@@ -19,10 +19,10 @@ func fencedBulkTests() []testCase {
 	}
 }
 
-// bulkSizes are written in one step and in several.
+// bulkSizes cover writes in one statement and in several.
 var bulkSizes = []int{1, 20, 3000}
 
-// ended gives two fences that hold no more: one taken over, one released.
+// invalidFences returns fences that are not current: taken over, released, and never acquired.
 func (s *suite) invalidFences(t *testing.T, tenant string) map[string]storeapi.Fence {
 	t.Helper()
 	stale, _ := s.acquire(t, grain(tenant, "k1"))
@@ -103,8 +103,8 @@ func foreignFenceWritesNothing(t *testing.T, s *suite) {
 	s.wantVectors(t, sc, "m1", hashesOf(v), nil)
 }
 
-// nothingAfterTheList lets writers of the old owner write beside a takeover.
-// What the new owner then lists, or removes, is all there will be of them.
+// noWritesAfterListing runs the old owner's writers concurrently with a takeover. None of their rows may appear
+// after the new owner has listed or deleted the scope.
 func noWritesAfterListing(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	for round := range 5 {
@@ -128,7 +128,7 @@ func noWritesAfterListing(t *testing.T, s *suite) {
 				}
 			})
 		}
-		for range errs { // so that writes are under way
+		for range errs { // wait until writes are in flight
 			<-begun
 		}
 		s.acquire(t, id)

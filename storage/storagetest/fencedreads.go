@@ -15,7 +15,7 @@ func fencedReadTests() []testCase {
 	}
 }
 
-// forgeries are fences that differ from f in one thing.
+// forgeries returns fences that each differ from f in one field.
 func forgeries(f storeapi.Fence) map[string]storeapi.Fence {
 	out := map[string]storeapi.Fence{}
 	for name, forge := range map[string]func(*storeapi.Fence){
@@ -40,11 +40,11 @@ func verifyAcceptsOnlyCurrent(t *testing.T, s *suite) {
 	wantErr(t, "stale fence", s.Journal.Verify(s.ctx, stale), storeapi.ErrFenced)
 	must(t, s.Journal.Verify(s.ctx, f))
 	head := s.append(t, f, 0, 2)
-	must(t, s.Journal.Verify(s.ctx, f)) // wherever the head is
+	must(t, s.Journal.Verify(s.ctx, f)) // regardless of the head
 	for name, forged := range forgeries(f) {
 		wantErr(t, "another "+name, s.Journal.Verify(s.ctx, forged), storeapi.ErrFenced)
 	}
-	s.append(t, f, head, 1) // none of it had an effect
+	s.append(t, f, head, 1) // the forged fences had no effect
 	must(t, s.Journal.Release(s.ctx, f))
 	wantErr(t, "released", s.Journal.Verify(s.ctx, f), storeapi.ErrFenced)
 }

@@ -20,7 +20,7 @@ func fileTests() []testCase {
 	}
 }
 
-// owner is the grain that keeps a tenant's files.
+// owner acquires the tenant's grain, which owns its files.
 func (s *suite) owner(t *testing.T, tenant string) storeapi.Fence {
 	t.Helper()
 	f, _ := s.acquire(t, storeapi.Identity{Kind: "tenant", Tenant: tenant, ID: tenant})
@@ -97,7 +97,7 @@ func filesAreListed(t *testing.T, s *suite) {
 	}{
 		{storeapi.FileQuery{Limit: 3}, all[:3]},
 		{storeapi.FileQuery{After: "f2", Limit: 3}, all[3:6]},
-		{storeapi.FileQuery{After: "f20", Limit: 3}, all[3:6]}, // one that is gone
+		{storeapi.FileQuery{After: "f20", Limit: 3}, all[3:6]}, // a cursor that no longer exists
 		{storeapi.FileQuery{After: "f8", Limit: 3}, all[9:]},
 		{storeapi.FileQuery{After: "f9", Limit: 3}, nil},
 		{storeapi.FileQuery{Backward: true, Limit: 2}, []storeapi.File{all[9], all[8]}},
@@ -138,13 +138,14 @@ func droppedFilesAreNotUsed(t *testing.T, s *suite) {
 	must(t, s.Files.EndFileUses(s.ctx, "acme", "a"))
 	users("a", "", 10)
 	users("b", "", 10, "k3")
-	// A knowledge base that is erased uses nothing.
+	// Erasing a knowledge base ends its uses.
 	k3, _ := s.acquire(t, grain("acme", "k3"))
 	must(t, s.Journal.Erase(s.ctx, k3))
 	users("b", "", 10)
 }
 
-// droppingMeetsUse: whoever got a file that is dropped in the same moment is found.
+// dropRacesWithUse drops files while knowledge bases use them. Every use that got a file must be listed
+// afterwards.
 func dropRacesWithUse(t *testing.T, s *suite) {
 	f := s.owner(t, "acme")
 	const files, users = 8, 4
@@ -201,7 +202,7 @@ func eraseRemovesFiles(t *testing.T, s *suite) {
 			t.Fatal(err)
 		}
 	}
-	k, _ := s.acquire(t, grain("acme", "acme")) // called as its tenant is
+	k, _ := s.acquire(t, grain("acme", "acme")) // a knowledge base with its tenant's name
 	must(t, s.Journal.Erase(s.ctx, k))
 	s.wantListed(t, "acme", a)
 	must(t, s.Journal.Erase(s.ctx, acme))

@@ -88,7 +88,7 @@ func chunkIsolation(t *testing.T, s *suite) {
 		mine := chunksOf(2)
 		mine[0].Text = "mine"
 		must(t, s.putChunks(t, attemptOf(b, "d", "a1"), mine))
-		s.wantCount(t, b, "a1", "m", 2, 0) // the same hashes, but embedded only over there
+		s.wantCount(t, b, "a1", "m", 2, 0) // same hashes, but the vectors are in the other scope
 		s.wantChunks(t, a, "a1", chunks)
 		if n, err := s.Chunks.DeleteAttempts(s.ctx, b, []string{"a1"}); err != nil || n != 2 {
 			t.Fatalf("removed %d, %v", n, err)
@@ -136,7 +136,7 @@ func survives(t *testing.T, s *suite, again func(*testing.T) Stores) {
 		!bytes.Equal(s.blob(t, "acme", large.ID), noise(2, 300_000)) {
 		t.Fatal("a blob came back different")
 	}
-	s.append(t, f, 51, 1) // the fence outlives the process: only an acquisition ends it
+	s.append(t, f, 51, 1) // the fence survives a restart; only an acquisition supersedes it
 	next, head := s.acquire(t, id)
 	if next.Epoch != f.Epoch+1 || head != 52 {
 		t.Fatalf("acquired epoch %d at head %d, want %d at 52", next.Epoch, head, f.Epoch+1)

@@ -156,7 +156,7 @@ func keyFound(t *testing.T, s *suite) {
 	s.wantNoKey(t, id, storeapi.IdempotencyKey{Principal: "bob", Method: "AddDocument", Key: "1"})
 	s.acquire(t, grain("acme", "k2"))
 	s.wantNoKey(t, grain("acme", "k2"), want[0].IdempotencyKey)
-	s.acquire(t, id) // the next holder finds them too
+	s.acquire(t, id) // the next owner finds them too
 	s.wantKey(t, id, want[0])
 }
 
@@ -223,7 +223,7 @@ func wakeupTests() []testCase {
 	}
 }
 
-// wantDue holds what is due at now against the keys wanted, in order.
+// wantDue checks the keys of the wake-ups that are due at now, in order.
 func (s *suite) wantDue(t *testing.T, now time.Time, limit int, want ...string) []storeapi.DueWakeup {
 	t.Helper()
 	due, err := s.Journal.DueWakeups(s.ctx, now, limit)
@@ -245,7 +245,7 @@ func wakeupsAreUpdated(t *testing.T, s *suite) {
 		{Key: "doc-1", Due: at(time.Minute)}, {Key: "doc-2", Due: at(2 * time.Minute)},
 	}}))
 	s.wantDue(t, at(0), 10)
-	due := s.wantDue(t, at(time.Minute), 10, "doc-1") // due at the very moment
+	due := s.wantDue(t, at(time.Minute), 10, "doc-1") // the due time is inclusive
 	if due[0].Identity != id || !due[0].Due.Equal(at(time.Minute)) {
 		t.Fatalf("due is %+v", due[0])
 	}

@@ -61,7 +61,7 @@ func keysRoundTrip(t *testing.T, s *suite) {
 	later := keysOf("acme", 2)
 	later.Created = at(5 * time.Hour)
 	must(t, s.Keys.PutKeys(s.ctx, later))
-	s.wantKeys(t, keysOf("acme", 2)) // created when it first was
+	s.wantKeys(t, keysOf("acme", 2)) // the original creation time is kept
 	must(t, s.Keys.PutKeys(s.ctx, keysOf(storeapi.StoreKeys, 1)))
 	for _, bad := range []storeapi.KeyRecord{{}, {Tenant: "a", Version: 1, Master: "m", Primary: "k"},
 		{Tenant: "a", Wrapped: []byte("x"), Master: "m", Primary: "k"}, {Tenant: "a\x00", Version: 1, Wrapped: []byte("x"), Master: "m", Primary: "k"}} {
@@ -126,7 +126,7 @@ func keysChanges(t *testing.T, s *suite) {
 	const each = 20
 	var wg sync.WaitGroup
 	stop, told := make(chan struct{}), make(chan []storeapi.KeyChange)
-	go func() { // reads along
+	go func() { // polls concurrently with the writers
 		var all []storeapi.KeyChange
 		for last, ended := start, false; ; {
 			select {

@@ -11,8 +11,7 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// Memory is a [storeapi.VectorStore] in memory, for tests of those who use one. It compares all
-// vectors.
+// Memory is an in-memory [storeapi.VectorStore] with brute-force search, for tests of code that uses one.
 type Memory struct {
 	mu     sync.Mutex
 	points map[memoryKey]memoryPoint
@@ -150,7 +149,7 @@ func (m *Memory) DeleteScopePoints(_ context.Context, s storeapi.Scope, but ...s
 	return m.deleteIf(func(k memoryKey, _ memoryPoint) bool { return k.Scope == s && !slices.Contains(but, k.model) })
 }
 
-// Outage implements [storeapi.VectorStore]: there never is one.
+// Outage implements [storeapi.VectorStore]. It never reports one.
 func (*Memory) Outage() storeapi.VectorOutage { return storeapi.VectorOutage{} }
 
 // DeleteTenantPoints implements [storeapi.VectorStore].

@@ -15,8 +15,8 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// RunVectors runs what holds for every [storeapi.VectorStore]. open is called once for each
-// test; what others left in the store is no matter.
+// RunVectors runs the conformance tests of [storeapi.VectorStore]. open is called once for each test, and may
+// return a store that holds other tests' data.
 func RunVectors(t *testing.T, open func(t *testing.T) storeapi.VectorStore) {
 	t.Helper()
 	for _, p := range []struct {
@@ -59,13 +59,13 @@ func (s *vectorSuite) attempt(document string) storeapi.Attempt {
 	return storeapi.Attempt{Scope: s.scope, Document: document, Version: 1, ID: uuid.NewString()}
 }
 
-// angle is a vector with this angle to that of 0 degrees.
+// angle returns a unit vector at the given angle.
 func angle(degrees float64) []float32 {
 	sin, cos := math.Sincos(degrees * math.Pi / 180)
 	return []float32{float32(cos), float32(sin), 0, 0}
 }
 
-// at makes a point for each list of angles.
+// pointsAt returns one point for each list of angles, with a window for each angle.
 func pointsAt(windows ...[]float64) []storeapi.Point {
 	out := make([]storeapi.Point, len(windows))
 	for i, list := range windows {
@@ -82,7 +82,7 @@ func (s *vectorSuite) put(t *testing.T, a storeapi.Attempt, p ...storeapi.Point)
 	must(t, s.PutPoints(s.ctx, a, s.model, p))
 }
 
-// nearest asks for what is near the angle 0.
+// nearest runs a query, by default for the vector at angle 0.
 func (s *vectorSuite) nearest(t *testing.T, q storeapi.NearestQuery) (near, scored []storeapi.NearPoint) {
 	t.Helper()
 	q.Model = cmp.Or(q.Model, s.model)
@@ -229,7 +229,12 @@ func scopesApart(t *testing.T, s *vectorSuite) {
 	mine := s.attempt("mine")
 	s.put(t, mine, pointsAt([]float64{40})...)
 	for _, other := range []storeapi.Scope{{Tenant: s.scope.Tenant, UID: uuid.NewString()}, {Tenant: "other", UID: s.scope.UID}} {
-		theirs := storeapi.Attempt{Scope: other, Document: "theirs", Version: 1, ID: mine.ID} // even that
+		theirs := storeapi.Attempt{
+			Scope:    other,
+			Document: "theirs",
+			Version:  1,
+			ID:       mine.ID,
+		} // even the same attempt ID
 		s.put(t, theirs, pointsAt([]float64{0})...)
 		near, scored := s.nearest(t, storeapi.NearestQuery{
 			Limit:    5,

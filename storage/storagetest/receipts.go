@@ -160,8 +160,7 @@ func fencedAddsNoReceipt(t *testing.T, s *suite) {
 	s.wantReceipts(t, storeapi.ReceiptQuery{Tenant: "acme"})
 }
 
-// attemptsAreCounted: what is counted before is what a deletion then removes, also
-// where attempts share texts.
+// attemptsAreCounted checks that the counts predict what a deletion removes, also when attempts share texts.
 func attemptsAreCounted(t *testing.T, s *suite) {
 	f, _ := s.acquire(t, grain("acme", "k1"))
 	sc := storeapi.Scope{Tenant: "acme", UID: "uid-1"}

@@ -9,9 +9,9 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// SharedCache is one in memory, for tests of what stands before it.
+// SharedCache is an in-memory storeapi.SharedCache, for tests of its callers and decorators.
 type SharedCache struct {
-	Fail func() error // decides over each call, if it is set
+	Fail func() error // if set, its error fails Recall and Remember
 
 	mu   sync.Mutex
 	kept map[storeapi.CacheKey]cached
@@ -65,7 +65,7 @@ func (c *SharedCache) Forget(_ context.Context, p storeapi.CachePattern) error {
 	return nil
 }
 
-// Values gives all that is there, for tests that look into it.
+// Values returns all entries, including expired ones, for tests to inspect.
 func (c *SharedCache) Values() map[storeapi.CacheKey][]byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -12,8 +12,8 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// RunShelf runs the promises of a shelf, which need not be part of a store. open is called
-// once for each test and gives an empty one.
+// RunShelf runs the conformance tests of storeapi.TTLStore, which need not be part of a store. open is called
+// once for each test, and must return an empty one.
 func RunShelf(t *testing.T, open func(t *testing.T) storeapi.TTLStore) {
 	t.Helper()
 	for _, p := range []struct {
@@ -129,7 +129,7 @@ func ttlEntriesAreCollected(t *testing.T, s *suite) {
 	must(t, s.Shelf.PutEntry(s.ctx, "acme", "an hour", []byte("v"), time.Hour))
 	must(t, s.Shelf.PutEntry(s.ctx, "acme", "a week", []byte("v"), 7*24*time.Hour))
 	s.CollectAt(t, time.Now().Add(2*time.Hour))
-	wantEntry(s.ctx, t, s.Shelf, "acme", "an hour", nil) // by the clock its time is not over: the row is gone
+	wantEntry(s.ctx, t, s.Shelf, "acme", "an hour", nil) // not expired by the real clock, so the row was deleted
 	wantEntry(s.ctx, t, s.Shelf, "acme", "a week", []byte("v"))
 }
 

@@ -13,8 +13,8 @@ import (
 
 const smallDiskEnv = "GRANARY_TEST_DISK"
 
-// OnSmallDisk runs a test again in a process that sees a file system of so many bytes at
-// the folder it is given. It is skipped where nobody may make one.
+// OnSmallDisk runs the test again in a child process, in which dir is a tmpfs of the given size. It skips the
+// test where user namespaces or mounts are not allowed.
 func OnSmallDisk(t *testing.T, bytes int64, test func(dir string)) {
 	t.Helper()
 	if dir := os.Getenv(smallDiskEnv); dir != "" {
@@ -50,7 +50,7 @@ func Fill(t testing.TB, dir, name string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = f.Close() }() // what is written counts, not whether it stays
+	defer func() { _ = f.Close() }() // only the space used matters
 	var disk syscall.Statfs_t
 	if err := syscall.Statfs(dir, &disk); err != nil {
 		t.Fatal(err)

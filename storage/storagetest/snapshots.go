@@ -43,7 +43,7 @@ func snapshotRoundTrip(t *testing.T, s *suite) {
 	} {
 		must(t, s.Journal.SaveSnapshot(s.ctx, f, want))
 		s.wantSnapshot(t, id, want)
-		if i%3 == 0 { // the next holder loads and replaces it
+		if i%3 == 0 { // the next owner loads and replaces it
 			f, _ = s.acquire(t, id)
 			s.wantSnapshot(t, id, want)
 		}
@@ -109,15 +109,15 @@ func indexRoundTrip(t *testing.T, s *suite) {
 		want := noise(uint64(i), n)
 		must(t, s.Journal.SaveIndex(s.ctx, f, want))
 		s.wantIndex(t, id, want)
-		if i%3 == 0 { // the next holder loads and replaces it
+		if i%3 == 0 { // the next owner loads and replaces it
 			f, _ = s.acquire(t, id)
 			s.wantIndex(t, id, want)
 		}
 	}
 }
 
-// largeIndexReplaced loads while another goroutine replaces: every load sees
-// one index whole, or fails.
+// largeIndexReplaced reads an index while another goroutine replaces it. Each read returns one complete
+// version, or fails.
 func largeIndexReplaced(t *testing.T, s *suite) {
 	id := grain("acme", "k1")
 	f, _ := s.acquire(t, id)
@@ -165,7 +165,7 @@ func eraseTests() []testCase {
 	}
 }
 
-// fill gives a grain one of everything; its snapshot is at its head.
+// fill writes one of each kind of data to a grain, with a snapshot at its head.
 func (s *suite) fill(t *testing.T, id storeapi.Identity, n int) (storeapi.Fence, storeapi.Idempotency) {
 	t.Helper()
 	f, head := s.acquire(t, id)
@@ -204,11 +204,11 @@ func eraseKeepsHead(t *testing.T, s *suite) {
 	if o.Head != 1301 || o.Epoch != f.Epoch || o.Activation != f.Activation {
 		t.Fatalf("owner row after erasure is %+v, want head 1301 and fence %+v", o, f)
 	}
-	// What was on its way when the grain was erased does not come back.
+	// A snapshot that was in flight during the erasure is ignored.
 	must(t, s.Journal.SaveSnapshot(s.ctx, f, storeapi.Snapshot{Seq: 1300, State: []byte("late")}))
 	_, err = s.Journal.LoadSnapshot(s.ctx, id)
 	wantErr(t, "snapshot of before the erasure", err, storeapi.ErrNotFound)
-	// Life goes on where it was: neither sequence numbers, epochs nor keys start over.
+	// The grain can be used again. Sequence numbers and epochs continue, and an erased idempotency key is free.
 	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{
 		Head:        1301,
 		Events:      events(1301, 2),

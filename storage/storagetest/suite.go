@@ -1,7 +1,6 @@
-// Package storagetest is the conformance suite of the ports in internal/domain/storeapi.
-// Every adapter below storage/ passes it against the real thing it adapts to:
-// no mocks. Each test is named by what it proves: INV1 and the like are invariants
-// (ARCHITECTURE.md), A4, C2 and the like are promises (PROMISES.md).
+// Package storagetest is the conformance suite of the interfaces in internal/domain/storeapi. Every store in
+// storage/ passes it against its real back end, without mocks. Test names cite what they prove: INV1 and the
+// like are invariants (ARCHITECTURE.md), and A4, C2 and the like are promises (PROMISES.md).
 package storagetest
 
 import (
@@ -29,7 +28,7 @@ type Stores struct {
 	// Counters reads what Journal's batches set.
 	Counters  storeapi.CounterStore
 	Receipts  storeapi.ReceiptStore
-	Keys      storeapi.KeyStore    // nil: keeps no keys itself
+	Keys      storeapi.KeyStore    // nil if the store leaves keys to an underlying one
 	Sealed    storeapi.SealedStore // set with Keys
 	Audit     storeapi.AuditStore
 	Usage     storeapi.UsageStore
@@ -39,11 +38,10 @@ type Stores struct {
 
 	// Reopen closes the store and opens it again over the same data.
 	Reopen func(t *testing.T) Stores
-	// Crash opens what a crash at this moment would leave behind, while the
-	// store itself stays open. nil when the adapter has no such thing.
+	// Crash opens a copy of what a crash at this moment would leave, while the store itself stays open. It is
+	// nil if the store cannot simulate that.
 	Crash func(t *testing.T) Stores
-	// CollectAt collects leftovers as if it were that time. nil when the
-	// adapter collects elsewhere.
+	// CollectAt runs garbage collection as if the time were now. It is nil if the store does not support that.
 	CollectAt func(t *testing.T, now time.Time)
 }
 
@@ -63,11 +61,11 @@ type testCase struct {
 	run  func(t *testing.T, s *suite)
 }
 
-// several are the groups in which several goroutines use a store at once.
+// concurrentGroups are the test groups in which several goroutines use a store at once.
 var concurrentGroups = []string{"Audit", "Concurrency", "FencedBulk", "Keys", "Snapshots"}
 
-// Run runs the whole suite; open is called once for each test. With the race detector it
-// runs what can have races: all of it takes five times as long there.
+// Run runs the whole suite, and calls open once for each test. With the race detector, under which the suite
+// takes five times as long, it runs only the concurrent groups.
 func Run(t *testing.T, open func(t *testing.T) Stores, opts Options) {
 	t.Helper()
 	opts.Writers = cmp.Or(opts.Writers, testsize.Of(64, 16))
@@ -164,7 +162,7 @@ func (s *suite) acquire(t *testing.T, id storeapi.Identity) (storeapi.Fence, int
 	return f, head
 }
 
-// current gives a fence that holds without acquiring the grain: the owner row's.
+// current returns a grain's current fence from its owner row, without acquiring the grain.
 func (s *suite) current(t *testing.T, id storeapi.Identity) storeapi.Fence {
 	t.Helper()
 	o, err := s.Journal.Owner(s.ctx, id)
@@ -172,7 +170,7 @@ func (s *suite) current(t *testing.T, id storeapi.Identity) storeapi.Fence {
 	return o.Fence
 }
 
-// putChunks writes under a fence that holds; so does putVectors.
+// putChunks writes chunks under a valid fence, as putVectors does for vectors.
 func (s *suite) putChunks(t *testing.T, a storeapi.Attempt, chunks []storeapi.Chunk) error {
 	t.Helper()
 	return s.Chunks.PutChunks(s.ctx, s.writer(t, a.Scope), a, chunks)
@@ -183,14 +181,14 @@ func (s *suite) putVectors(t *testing.T, sc storeapi.Scope, model string, v []st
 	return s.Chunks.PutVectors(s.ctx, s.writer(t, sc), sc, model, v)
 }
 
-// writer owns a grain that writes into the scope.
+// writer acquires a grain that can write to the scope.
 func (s *suite) writer(t *testing.T, sc storeapi.Scope) storeapi.Fence {
 	t.Helper()
 	f, _ := s.acquire(t, grain(cmp.Or(sc.Tenant, "nobody"), "of "+sc.UID))
 	return f
 }
 
-// events makes n events after head, each with data that tells it from others.
+// events returns n events that follow head, each with distinct data.
 func events(head int64, n int) []storeapi.Event {
 	out := make([]storeapi.Event, n)
 	for i := range out {
@@ -209,7 +207,7 @@ func events(head int64, n int) []storeapi.Event {
 	return out
 }
 
-// append commits n events after head and gives the new head.
+// append commits n events after head and returns the new head.
 func (s *suite) append(t *testing.T, f storeapi.Fence, head int64, n int) int64 {
 	t.Helper()
 	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Head: head, Events: events(head, n)}))
@@ -229,7 +227,8 @@ func readAll(ctx context.Context, t *testing.T, st storeapi.Store, id storeapi.I
 	})
 }
 
-// allPages reads a list until a page is empty. next gives the page behind an item, at first behind last.
+// allPages reads a list until a page is empty. next returns the page after an item, and is first called with
+// last.
 func allPages[T any](t *testing.T, last T, next func(last T) ([]T, error)) (all []T) {
 	t.Helper()
 	for {
@@ -242,7 +241,7 @@ func allPages[T any](t *testing.T, last T, next func(last T) ([]T, error)) (all 
 	}
 }
 
-// outlives runs check on what a crash would leave behind, and on the store when it is opened again.
+// checkDurable runs check on a simulated crash image, and on the reopened store.
 func (s *suite) checkDurable(t *testing.T, check func(*suite)) {
 	t.Helper()
 	if s.Crash != nil {
@@ -252,7 +251,7 @@ func (s *suite) checkDurable(t *testing.T, check func(*suite)) {
 	check(s)
 }
 
-// checkGapless holds a journal against INV3: head = max(seq) = count(events).
+// checkGapless verifies INV3, head = max(seq) = count(events), and returns the events.
 func checkGapless(ctx context.Context, t *testing.T, st storeapi.Store, id storeapi.Identity) []storeapi.Event {
 	t.Helper()
 	list := readAll(ctx, t, st, id)
@@ -307,7 +306,7 @@ func (s *suite) blob(t *testing.T, tenant, id string) []byte {
 	return data
 }
 
-// noise is n bytes that differ from seed to seed.
+// noise returns n pseudo-random bytes that depend on seed.
 func noise(seed uint64, n int) []byte {
 	b := make([]byte, n)
 	var key [32]byte

@@ -72,10 +72,10 @@ func usageIsAtomicWithCommit(t *testing.T, s *suite) {
 	s.wantUsage(t, "acme", 20_001, 30_000, twice)
 }
 
-// yesterday is its noon: who called long ago is forgotten.
+// yesterday returns noon of the previous day. It must be recent, because old user activity is forgotten.
 func yesterday() time.Time { return time.Now().UTC().Truncate(24 * time.Hour).Add(-12 * time.Hour) }
 
-// calls makes n answered searches of one user.
+// calls returns the access records of n successful searches by one user.
 func calls(tenant, stream, user string, from time.Time, n int) []storeapi.Access {
 	out := accesses(tenant, stream, 0, nil, n)
 	for i := range out {
@@ -92,9 +92,9 @@ func callsOnce(t *testing.T, s *suite) {
 	must(t, s.Audit.PutAccesses(s.ctx, list[:4]))
 	must(t, s.Audit.PutAccesses(s.ctx, list[:4]))
 	must(t, s.Audit.PutAccesses(s.ctx, list[2:]))
-	// the same user on another node
+	// The same user calls another node.
 	must(t, s.Audit.PutAccesses(s.ctx, calls("acme", "n2#b", "alice", noon.Add(time.Hour), 1)))
-	// a node that comes back
+	// A node that was down delivers an old record.
 	must(t, s.Audit.PutAccesses(s.ctx, calls("acme", "n3#c", "alice", noon.AddDate(0, 0, -2), 1)))
 	want := []storeapi.DayUsage{{Day: day - 2, Usage: storeapi.Usage{Calls: 1, Searches: 1, Users: 1, MonthUsers: 1}},
 		{Day: day - 1, Usage: storeapi.Usage{MonthUsers: 1}}, {
@@ -114,7 +114,7 @@ func callsOfMany(t *testing.T, s *suite) {
 	errs := make([]error, nodes)
 	for n := range nodes {
 		all.Go(func() {
-			for round := range 2 { // all of it twice
+			for round := range 2 { // every record is sent twice
 				for k := range tenants {
 					tenant := fmt.Sprint("t", (n+k)%tenants)
 					list := calls(tenant, fmt.Sprintf("n%d#a", n), "alice", noon, each)
@@ -170,7 +170,7 @@ func usageEnds(t *testing.T, s *suite) {
 	sum := storeapi.Usage{Calls: 4, Searches: 4, Users: 2, MonthUsers: 2, Documents: 1}
 	s.wantUsage(t, "", 0, day, storeapi.DayUsage{Day: day, Usage: sum})
 
-	// What a node still had of the former tenant is nobody's; the next one of the name begins anew.
+	// Late records of the erased tenant count as anonymous. A new tenant with the same name starts at zero.
 	must(t, s.Audit.PutAccesses(s.ctx, calls("acme", "n2#b", "bob", noon, 1)))
 	s.wantUsage(t, "acme", 0, day+40)
 	must(

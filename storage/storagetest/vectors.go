@@ -94,7 +94,7 @@ func modelsDoNotMix(t *testing.T, s *suite) {
 
 func listVectors(t *testing.T, s *suite) {
 	sc, v := scope("acme", "u1"), vectorsOf(chunksOf(30), 4)
-	for i := range 10 { // stores keep hashes in hex as bytes
+	for i := range 10 { // stores keep hex hashes as raw bytes
 		v[i].Hash = fmt.Sprintf("%064x", i)
 	}
 	must(t, s.putVectors(t, sc, "m", v[:24]))
@@ -187,7 +187,7 @@ func deleteAttempts(t *testing.T, s *suite) {
 func deleteManyChunks(t *testing.T, s *suite) {
 	sc := scope("acme", "u1")
 	chunks := chunksOf(1500)
-	for _, a := range []string{"a1", "a2", "a3"} { // all of one text: vectors go with the last
+	for _, a := range []string{"a1", "a2", "a3"} { // same texts: the vectors are deleted with the last attempt
 		must(t, s.putChunks(t, attemptOf(sc, "d1", a), chunks))
 	}
 	v := vectorsOf(chunks, 4)

@@ -1,6 +1,6 @@
-// Package codec is the stored form of states and vectors, the same in every
-// store: packed where that pays, with a checksum that is verified when read.
-// Damage is storeapi.ErrCorrupt.
+// Package codec implements the stored form of states and vectors, which is the same in every store. Values are
+// compressed where that saves space, and carry a checksum that is verified on read. A damaged value is
+// storeapi.ErrCorrupt.
 package codec
 
 import (
@@ -19,17 +19,17 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// packMin is the size from which packing a state is tried, in bytes.
+// packMin is the minimum size in bytes at which Pack tries compression.
 const packMin = 512
 
 const (
-	maxPackers = 4         // values that are compressed at a time
-	packWindow = 256 << 10 // how far a packer looks back; its memory follows this
+	maxPackers = 4         // concurrent compressions
+	packWindow = 256 << 10 // zstd's window size, which determines an encoder's memory
 	// shortValue is the size up to which a value has too few matches to pay for the cache misses in a large match table.
 	shortValue = 1 << 10
 )
 
-// Codec packs states and writes vectors; safe for concurrent use.
+// Codec compresses states and encodes vectors. It is safe for concurrent use.
 type Codec struct {
 	enc, short *zstd.Encoder
 	dec        *zstd.Decoder
@@ -57,25 +57,25 @@ func newEncoder(level zstd.EncoderLevel, window int) (*zstd.Encoder, error) {
 		zstd.WithEncoderConcurrency(min(runtime.GOMAXPROCS(0), maxPackers)),
 		zstd.WithEncoderLevel(level),
 		zstd.WithWindowSize(window),
-		zstd.WithAllLitEntropyCompression(true), // short texts repeat little
+		zstd.WithAllLitEntropyCompression(true), // short texts have few matches
 		zstd.WithEncoderCRC(false),
-	) // what is stored has a checksum or a seal
+	) // stored values already have a checksum or an authentication tag
 }
 
-// Sum is the CRC-32C of b.
+// Sum returns the CRC-32C of b.
 func (c *Codec) Sum(b []byte) uint32 { return crc32.Checksum(b, c.crc) }
 
-// SealedMark begins whatever was encrypted above the store; no UTF-8 text begins
-// with it, nor anything this package writes.
+// SealedMark is the first byte of every value that storage/sealed encrypted. Neither UTF-8 text nor anything
+// that this package writes starts with it.
 const SealedMark = 0xf5
 
-// Sealed tells whether b was encrypted above the store.
+// Sealed reports whether b was encrypted by storage/sealed.
 func Sealed(b []byte) bool { return len(b) > 0 && b[0] == SealedMark }
 
-// SumMore goes on with the sum of what came before b.
+// SumMore extends a running checksum with b.
 func (c *Codec) SumMore(sum uint32, b []byte) uint32 { return crc32.Update(sum, c.crc, b) }
 
-// Pack compresses b if that saves at least a tenth. What is encrypted is left as it is.
+// Pack compresses b if that saves at least a tenth. Encrypted data is returned unchanged.
 func (c *Codec) Pack(b []byte) (stored []byte, packed bool) {
 	if len(b) < packMin || Sealed(b) {
 		return b, false
@@ -95,7 +95,8 @@ func (c *Codec) Deflate(dst, b []byte) []byte {
 	return c.enc.EncodeAll(b, dst)
 }
 
-// InflateTo reverses Pack of what was compressed and is known to be whole. It appends to dst.
+// InflateTo decompresses packed and appends the result to dst. It verifies no checksum, so the data must
+// already be authenticated.
 func (c *Codec) InflateTo(dst, packed []byte) ([]byte, error) {
 	b, err := c.dec.DecodeAll(packed, dst)
 	if err != nil {
@@ -119,9 +120,9 @@ func (c *Codec) Unpack(stored []byte, packed bool, sum uint32) ([]byte, error) {
 	return b, nil
 }
 
-// Layout of stored vectors, little endian:
+// The layout of stored vectors, little endian:
 //
-//	u8 format (1) · u8 zero · u16 windows · u32 dims · windows×dims f32 · u32 crc32c of all before
+//	u8 format (1) · u8 zero · u16 windows · u32 dims · windows×dims f32 · u32 CRC-32C of the preceding bytes
 //
 // See also stepsFormat.
 const (
@@ -130,7 +131,7 @@ const (
 	vectorTail   = 4
 )
 
-// Vectors is the stored form of v: as it was encrypted, or packed here.
+// Vectors returns the stored form of v: its ciphertext if it is encrypted, and otherwise its encoded data.
 func (c *Codec) Vectors(v *storeapi.Vectors) ([]byte, error) {
 	if v.Sealed == nil {
 		return c.PackVectors(v.Data)
@@ -141,7 +142,7 @@ func (c *Codec) Vectors(v *storeapi.Vectors) ([]byte, error) {
 	return v.Sealed, nil
 }
 
-// ReadVectors sets v to what is stored; b may change after it returns.
+// ReadVectors decodes stored bytes into v. It does not retain b.
 func (c *Codec) ReadVectors(v *storeapi.Vectors, b []byte) (err error) {
 	if Sealed(b) {
 		v.Sealed = bytes.Clone(b)
@@ -151,7 +152,8 @@ func (c *Codec) ReadVectors(v *storeapi.Vectors, b []byte) (err error) {
 	return err
 }
 
-// VectorPage makes a page of storeapi.ChunkStore.ListVectors from the rows read, without the empty ones.
+// VectorPage builds a page of storeapi.ChunkStore.ListVectors from the rows read. It drops empty rows, which
+// were corrupt.
 func VectorPage(rows []storeapi.Vectors, limit int) (page []storeapi.Vectors, next string) {
 	if len(rows) > 0 && len(rows) == limit {
 		next = rows[limit-1].Hash
@@ -180,7 +182,7 @@ func (c *Codec) PackVectors(data [][]float32) ([]byte, error) {
 	return binary.LittleEndian.AppendUint32(b, c.Sum(b)), nil
 }
 
-// newVectors gives the head, with room for windows of so many bytes.
+// newVectors returns the header, with capacity for windows of size bytes each.
 func newVectors(format byte, windows, dims, size int) []byte {
 	b := make([]byte, vectorHead, vectorHead+size*windows+vectorTail)
 	b[0] = format
@@ -222,12 +224,12 @@ func (c *Codec) UnpackVectors(b []byte) ([][]float32, error) {
 	return out, nil
 }
 
-// PackHeadings is the stored form of a chunk's headings. NUL is escaped, so it fits a column of text.
+// PackHeadings returns the stored form of a chunk's headings. NUL is escaped, so it is valid in a text column.
 func PackHeadings(h []string) string {
 	if len(h) == 0 {
 		return ""
 	}
-	b, _ := json.Marshal(h) // of texts: never fails
+	b, _ := json.Marshal(h) // cannot fail for strings
 	return string(b)
 }
 

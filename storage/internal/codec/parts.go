@@ -7,19 +7,19 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// Parts is something that is stored in a row, or in numbered parts beside it.
+// Parts describes a value that is stored either inline in a row or in numbered parts.
 type Parts struct {
 	Name   string // for errors
 	Inline []byte
 	Count  int
 	Sum    uint32
-	// Fetch gives a part, for which it may use the room of buf. One that is not there is empty.
+	// Fetch returns part n, and may reuse the memory of buf. A missing part is empty.
 	Fetch func(n int, buf []byte) ([]byte, error)
 	// Release, if set, is called by Close. Inline is not read afterwards.
 	Release func()
 }
 
-// partsAhead is how many parts are being fetched while one is read.
+// prefetchParts is the number of parts that are fetched while one is being read.
 const prefetchParts = 2
 
 type fetched struct {
@@ -34,12 +34,12 @@ type partReader struct {
 	pending    []chan fetched
 	part, rest []byte
 	read       uint32 // checksum so far
-	sealed     bool   // the parts prove themselves to who unseals them
+	sealed     bool   // encrypted parts are authenticated on decryption, and need no checksum
 	err        error
 }
 
-// Open reads the parts in order. The reader fails with storeapi.ErrCorrupt where one is
-// missing, and at the end if the checksum is another and they are not sealed.
+// Open returns a reader of the parts, in order. It fails with ErrCorrupt at a missing part, and at the end if
+// the parts are not encrypted and their checksum does not match.
 func (c *Codec) Open(p Parts) io.ReadCloser {
 	r := &partReader{Parts: p, codec: c, rest: p.Inline, read: c.Sum(p.Inline)}
 	for range prefetchParts {
@@ -94,7 +94,7 @@ func (r *partReader) next() error {
 	return nil
 }
 
-// Close waits for what is being fetched.
+// Close waits for the fetches in flight.
 func (r *partReader) Close() error {
 	for _, done := range r.pending {
 		<-done

@@ -5,15 +5,15 @@ import (
 	"math"
 )
 
-// stepsFormat is the layout of vectors that storeapi.Quantize made. Head and checksum are those of
-// vectorFormat; a window is its step (f32) and an int8 for each dimension.
+// stepsFormat is the layout of int8-quantized vectors from storeapi.Quantize. Its header and checksum are those
+// of vectorFormat. Each window is its step (the scale, an f32) and an int8 for each dimension.
 const stepsFormat = 2
 
 // StepLen is the size of the step that precedes the values of a window.
 const StepLen = 4
 
-// PackSteps is PackVectors in a byte for each value, where that loses nothing. The first release
-// cannot read it.
+// PackSteps is like PackVectors, but uses one byte per value if that is lossless. The first release cannot read
+// this layout.
 func (c *Codec) PackSteps(data [][]float32) ([]byte, error) {
 	if len(data) == 0 || len(data) > math.MaxUint16 {
 		return c.PackVectors(data)
@@ -46,7 +46,7 @@ func UnpackBareSteps(b []byte) [][]float32 {
 }
 
 func appendSteps(b []byte, w []float32) (_ []byte, exact bool) {
-	var peak uint32 // without their sign, floats are in the order of their bits
+	var peak uint32 // without the sign bit, floats sort like their bit patterns
 	for _, x := range w {
 		peak = max(peak, math.Float32bits(x)&^(1<<31))
 	}

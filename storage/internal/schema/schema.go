@@ -1,6 +1,5 @@
-// Package schema knows the migrations of a store: what each is called and what is in
-// it, so that a database tells which of them it has, whatever their order, and that
-// none of them was changed after it had run there.
+// Package schema tracks a store's migrations by name and checksum. A database records which ones it has
+// applied, in any order, so that a migration that was modified afterwards is detected.
 package schema
 
 import (
@@ -17,8 +16,8 @@ import (
 	"github.com/pressly/goose/v3"
 )
 
-// ErrChanged says that a migration which a database has is another than the one of the
-// same number that this binary knows.
+// ErrChanged means that a database applied a migration that differs from this binary's migration of the same
+// number.
 var ErrChanged = errors.New("schema: a migration was modified after it was applied")
 
 // Migration is one file.
@@ -28,7 +27,7 @@ type Migration struct {
 	Sum     string // SHA-256 of the file, in hex
 }
 
-// Migrations are those a binary knows, by version.
+// Migrations lists the migrations that a binary knows, ordered by version.
 type Migrations []Migration
 
 // Table is where goose records the migrations that have run.
@@ -53,7 +52,7 @@ func Open(dialect goose.Dialect, db *sql.DB, files fs.FS) (*goose.Provider, Migr
 	return p, out, nil
 }
 
-// Target is the highest version.
+// Target returns the highest version.
 func (m Migrations) Target() int64 {
 	if len(m) == 0 {
 		return 0
@@ -61,8 +60,8 @@ func (m Migrations) Target() int64 {
 	return m[len(m)-1].Version
 }
 
-// Check compares with what a database has noted, by version: ErrChanged. What it has
-// run before it noted anything is taken as it is.
+// Check compares the migrations with the checksums that a database has recorded, and returns ErrChanged on a
+// mismatch. A migration without a recorded checksum is accepted.
 func (m Migrations) Check(noted map[int64]Migration) error {
 	for _, x := range m {
 		if n, ok := noted[x.Version]; ok && n.Sum != x.Sum {
@@ -89,7 +88,7 @@ func Ran(ctx context.Context, db *sql.DB) (map[int64]Migration, error) {
 	return read(ctx, db, `SELECT version_id, '', '' FROM `+Table+` WHERE is_applied AND version_id > 0`)
 }
 
-// Noted reads the checksums that a database has noted. The table schema_sums must exist.
+// Noted reads the checksums that a database has recorded. The table schema_sums must exist.
 func Noted(ctx context.Context, db *sql.DB) (map[int64]Migration, error) {
 	return read(ctx, db, `SELECT version, name, sum FROM schema_sums`)
 }
@@ -99,7 +98,7 @@ func read(ctx context.Context, db *sql.DB, query string) (map[int64]Migration, e
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = rows.Close() }() // rows.Err below tells what matters
+	defer func() { _ = rows.Close() }() // rows.Err reports failures
 	byVersion := make(map[int64]Migration)
 	for rows.Next() {
 		var x Migration

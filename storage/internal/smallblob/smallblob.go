@@ -1,4 +1,4 @@
-// Package smallblob has what the stores share to write and read many small blobs in one statement.
+// Package smallblob is the code that the stores share to write and read many small blobs in one statement.
 package smallblob
 
 import (
@@ -17,7 +17,7 @@ type Store interface {
 	CreateBlob(ctx context.Context, tenant string) (storeapi.BlobWriter, error)
 }
 
-// Encoder fills in the stored form of content. to has its id already.
+// Encoder writes the stored form of content into to, whose ID is already set.
 type Encoder func(to *Buffer, content []byte) (storeapi.BlobInfo, error)
 
 // Plain is the Encoder of a store without encryption.

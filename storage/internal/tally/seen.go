@@ -3,21 +3,22 @@ package tally
 import "granary.dev/granary/internal/domain/storeapi"
 
 const (
-	// month is for how many days somebody who called counts as active.
+	// month is the number of days for which a user counts as active after a call.
 	month = 30
-	// Kept is for how many days back it is known who called.
+	// Kept is the number of days for which a user's activity is remembered.
 	Kept = 64
 )
 
-// Seen is on which days somebody called: the last one, and those of the 63 before it.
+// Seen records on which days a user was active: the latest one, and a bitmap of the 63 days before it.
 type Seen struct {
 	Last storeapi.Day
-	Days uint64 // bit i: called i days before the last one; 0: never
+	Days uint64 // bit i: active i days before Last; 0 if never active
 }
 
-// Mark notes a day. If it is new, the user becomes one of the active users of the months that
-// end on the days from … to (of none when to is before from): those that no other day of theirs
-// is in. Days that come too late to tell are taken as known.
+// Mark records activity on a day, and reports whether that day is new. If so, the user newly counts as a
+// monthly active user on the days from … to: those whose 30-day window contains no other active day of the
+// user. The range is empty if to is before from. A day that is too old to check against the bitmap counts as
+// already known.
 func (s *Seen) Mark(day storeapi.Day) (from, to storeapi.Day, fresh bool) {
 	from, to = day, day+month-1
 	switch back := s.Last - day; {

@@ -1,5 +1,5 @@
-// Package tally counts what records of calls tell for reports (F2), alike in every store:
-// those that are new, in the transaction that takes them.
+// Package tally derives the usage counters for reports (F2) from access records, in the same way for every
+// store. A store counts new records in the transaction that inserts them.
 package tally
 
 import (
@@ -13,7 +13,7 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// columns are the sums of a day as tables have them, in the order of [Values].
+// columns are the names of the daily usage columns, in the order of [Values].
 var columns = [...]string{
 	"calls",
 	"failed",
@@ -30,7 +30,7 @@ var columns = [...]string{
 	"rating_sum",
 }
 
-// Values are the fields of a day's usage.
+// Values returns pointers to the counters of u, in column order.
 func Values(u *storeapi.Usage) []*int64 {
 	return []*int64{
 		&u.Calls,
@@ -58,7 +58,7 @@ func Fields(u *storeapi.DayUsage) []any {
 	return dest
 }
 
-// Columns writes each column's name into a format, such as "sum(%[1]s)", with commas between.
+// Columns applies a format, such as "sum(%[1]s)", to each column's name, and joins the results with commas.
 func Columns(format string) string {
 	out := make([]string, len(columns))
 	for i, c := range columns {
@@ -67,20 +67,20 @@ func Columns(format string) string {
 	return strings.Join(out, ", ")
 }
 
-// What records say; see gateway/audited.go.
+// Values of access record fields, as the gateway writes them.
 const (
 	searchMethod       = "granary.v1.SearchService/Search"
 	explainMethod      = "granary.v1.SearchService/ExplainSearch"
 	operatorCredential = "operator"
 )
 
-// Row is a day of a tenant.
+// Row is one tenant's usage on one day.
 type Row struct {
 	Tenant string
 	storeapi.DayUsage
 }
 
-// User is somebody of a tenant.
+// User identifies a tenant's user by a hash.
 type User struct{ Tenant, Hash string }
 
 type dayKey struct {
@@ -88,13 +88,13 @@ type dayKey struct {
 	day    storeapi.Day
 }
 
-// Counter sums records up.
+// Counter aggregates access records by tenant and day.
 type Counter struct {
 	days  map[dayKey]*storeapi.Usage
 	users map[User]map[storeapi.Day]bool
 }
 
-// Tenants names the tenants that records are of.
+// Tenants returns the distinct tenants of the records, sorted.
 func Tenants(list []storeapi.Access) []string {
 	seen := make(map[string]bool)
 	for i := range list {
@@ -105,9 +105,9 @@ func Tenants(list []storeapi.Access) []string {
 	return slices.Sorted(maps.Keys(seen))
 }
 
-// Count begins with records that are new. Those of before a tenant's end, if it has one, are
-// counted as nobody's. Those that come so late that nobody may know any more who called on their
-// day count no users.
+// Count aggregates new records. ended has the time at which each erased tenant ended; earlier records are
+// counted under the anonymous tenant "". A record that is too old to check against its user's history counts as
+// a call, but not as an active user.
 func Count(list []storeapi.Access, ended map[string]time.Time, now time.Time) *Counter {
 	oldestTracked := storeapi.DayOf(now) - (Kept - month)
 	c := &Counter{make(map[dayKey]*storeapi.Usage), make(map[User]map[storeapi.Day]bool)}
@@ -121,7 +121,7 @@ func Count(list []storeapi.Access, ended map[string]time.Time, now time.Time) *C
 		if erased {
 			tenant = ""
 		}
-		if a.Phase != storeapi.PhaseOpen { // its end will count
+		if a.Phase != storeapi.PhaseOpen { // a stream is counted by its end record
 			c.call(c.day(tenant, day), a)
 		}
 		if len(a.User) > 0 && !erased && day >= oldestTracked {
@@ -155,14 +155,14 @@ func (c *Counter) call(u *storeapi.Usage, a *storeapi.Access) {
 	}
 }
 
-// Users lists who called, in one order for all who lock their rows.
+// Users lists the active users, sorted so that concurrent transactions lock their rows in the same order.
 func (c *Counter) Users() []User {
 	return slices.SortedFunc(maps.Keys(c.users), func(a, b User) int {
 		return cmp.Or(cmp.Compare(a.Tenant, b.Tenant), cmp.Compare(a.Hash, b.Hash))
 	})
 }
 
-// Known tells whether the days of a user are all in what is known of them.
+// Known reports whether s already has all of the user's active days.
 func (c *Counter) Known(u User, s Seen) bool {
 	for day := range c.users[u] {
 		if _, _, fresh := s.Mark(day); fresh {
@@ -172,7 +172,7 @@ func (c *Counter) Known(u User, s Seen) bool {
 	return true
 }
 
-// Active counts the days of a user that are new, and notes them.
+// Active adds the user's new days to s and to the counts of active users.
 func (c *Counter) Active(u User, s *Seen) {
 	for _, day := range slices.Sorted(maps.Keys(c.users[u])) {
 		from, to, fresh := s.Mark(day)
@@ -186,7 +186,7 @@ func (c *Counter) Active(u User, s *Seen) {
 	}
 }
 
-// Rows lists what is to be added, in one order for all who lock those rows.
+// Rows lists the increments, sorted so that concurrent transactions lock their rows in the same order.
 func (c *Counter) Rows() []Row {
 	out := make([]Row, 0, len(c.days))
 	for p, u := range c.days {

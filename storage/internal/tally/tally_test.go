@@ -9,8 +9,8 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// F2: whatever order the days of users come in, and however often, each counts once in its day
-// and in each month that it is in.
+// F2: however often and in whatever order a user's days arrive, the user counts once per day and once per
+// 30-day window.
 func TestF2_ActiveUsersAreCountedOnce(t *testing.T) {
 	for seed := range uint64(300) {
 		r := rand.New(rand.NewPCG(seed, 1))
@@ -55,8 +55,8 @@ func TestF2_ActiveUsersAreCountedOnce(t *testing.T) {
 	}
 }
 
-// F2: calls of tenants count, by what they were answered; those of operators, of nobody and of
-// tenants that are gone are not the tenant's.
+// F2: tenants' calls are counted by their response code. Calls of operators, unauthenticated calls and calls of
+// erased tenants are not attributed to a tenant.
 func TestF2_CallsAreCountedByTheirAnswers(t *testing.T) {
 	noon := time.Date(2026, 3, 4, 12, 0, 0, 0, time.UTC)
 	call := func(tenant, credential, phase, method, code string, at time.Time) storeapi.Access {
@@ -124,8 +124,8 @@ func TestF2_CallsAreCountedByTheirAnswers(t *testing.T) {
 	}
 }
 
-// F2: who called on a day is forgotten at some time. A record that comes later counts no user,
-// rather than one twice.
+// F2: user activity is forgotten after a while. A record that arrives later counts no user, rather than risk
+// counting one twice.
 func TestF2_RecordsThatComeTooLateCountNoUser(t *testing.T) {
 	now := time.Date(2026, 3, 4, 12, 0, 0, 0, time.UTC)
 	for days, users := range map[int]int{0: 1, Kept - month: 1, Kept - month + 1: 0} {
@@ -142,7 +142,7 @@ func TestF2_RecordsThatComeTooLateCountNoUser(t *testing.T) {
 	}
 }
 
-// Each field of a day has its column.
+// Each field of storeapi.Usage has a column, in the same order.
 func TestColumnsAreTheFields(t *testing.T) {
 	var u storeapi.Usage
 	v := reflect.ValueOf(&u).Elem()
