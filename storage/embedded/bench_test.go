@@ -178,9 +178,9 @@ func BenchmarkPutVectors(b *testing.B) {
 	b.ReportMetric(float64(len(v)*b.N)/b.Elapsed().Seconds(), "rows/s")
 }
 
-// BenchmarkCommitBesideBulk measures the latency of small commits while another
+// BenchmarkCommitDuringBulkWrites measures the latency of small commits while another
 // goroutine writes chunks without pause.
-func BenchmarkCommitBesideBulk(b *testing.B) {
+func BenchmarkCommitDuringBulkWrites(b *testing.B) {
 	s := openAt(b, b.TempDir(), nil)
 	chunks := testChunks(2000)
 	for i := range chunks {

@@ -255,7 +255,7 @@ func childBlob(ctx context.Context, s *Store) (storeapi.BlobInfo, error) {
 	return w.Commit(ctx)
 }
 
-func TestINV4_FailingDiskIsAnsweredHonestlyAndReadsGoOn(t *testing.T) {
+func TestINV4_FailingDiskReturnsCorrectErrorsAndReadsStillWork(t *testing.T) {
 	if err := child(t, "limit", t.TempDir()).Run(); err != nil {
 		t.Fatal(err)
 	}

@@ -129,7 +129,7 @@ func TestSmallTenantsShareTransactions(t *testing.T) {
 
 // Thousands of tenants write at once when a node stops. They are served in arrival order, in transactions much
 // larger than sharedOps.
-func TestACrowdOfTenantsIsServedInTurnByFewTransactions_A5(t *testing.T) {
+func TestManyTenantsAreServedInOrderByFewTransactions_A5(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newQueue()
 		const n = 4000
@@ -158,7 +158,7 @@ func TestACrowdOfTenantsIsServedInTurnByFewTransactions_A5(t *testing.T) {
 }
 
 // P3: batchable operations wait briefly for each other, and never delay an urgent one.
-func TestUnhurriedOperationsShareATransaction(t *testing.T) {
+func TestBatchableOperationsShareATransaction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newQueue()
 		put := func(n int, due time.Time) {

@@ -213,7 +213,7 @@ func TestINV12_IndexOfBeforeAnErasureDoesNotComeBack(t *testing.T) {
 	}
 }
 
-func TestIndexPartsThatNothingNamesAreCollected(t *testing.T) {
+func TestUnreferencedIndexPartsAreCollected(t *testing.T) {
 	s := openAt(t, t.TempDir(), nil)
 	id := testGrain(0)
 	f, _, err := s.Acquire(t.Context(), id, storeapi.Claim{Node: "n"})

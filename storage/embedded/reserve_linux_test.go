@@ -72,7 +72,7 @@ func newFullDiskStore(t *testing.T, dir string, attempts int) *fullDiskStore {
 	return f
 }
 
-func TestAFullDiskIsReadAndDeletedFromAndGoesOnWhenThereIsRoom(t *testing.T) {
+func TestFullDiskAllowsReadsAndDeletionsAndRecovers(t *testing.T) {
 	storagetest.OnSmallDisk(t, 48<<20, func(dir string) {
 		f := newFullDiskStore(t, dir, 4)
 		for name, err := range map[string]error{
@@ -149,7 +149,7 @@ func TestAStoreOpensOnAFullDisk(t *testing.T) {
 }
 
 // Audit records may use the reserve, but not its last part.
-func TestTheLastRoomIsForDeletions(t *testing.T) {
+func TestEndOfTheReserveIsOnlyForDeletions(t *testing.T) {
 	testsize.Large(t)
 	storagetest.OnSmallDisk(t, 48<<20, func(dir string) {
 		f := newFullDiskStore(t, dir, 4)

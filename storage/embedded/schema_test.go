@@ -47,7 +47,7 @@ func migrationsWith(t *testing.T, more map[string]string) fstest.MapFS {
 
 // A4: a missing migration is applied even if higher numbers are present. A migration that changed after it was
 // applied is rejected. A folder without recorded checksums is accepted.
-func TestMigrationsAreASetNotANumber(t *testing.T) {
+func TestMigrationsApplyOutOfOrderAndAreChecksummed(t *testing.T) {
 	dir := t.TempDir()
 	if err := openAt(t, dir, nil).Close(); err != nil {
 		t.Fatal(err)

@@ -13,7 +13,7 @@ import (
 )
 
 // A4, INV13: rows from before the migration to short keys are found by their own tenant, and can be deleted.
-func TestRowsWithLongKeysAreBroughtForward(t *testing.T) {
+func TestRowsWithLongKeysAreMigrated(t *testing.T) {
 	ctx, dir, files := t.Context(), t.TempDir(), migrationsWith(t, nil)
 	maps.DeleteFunc(files, func(name string, _ *fstest.MapFile) bool { return name >= "00014" })
 	check(t, migrateWith(t, dir, files))
@@ -92,7 +92,7 @@ func TestSealedRowsWithShortKeysAreEachListedOnce(t *testing.T) {
 	}
 }
 
-func TestAStoreThatRestsGivesRoomBack(t *testing.T) {
+func TestIdleStoreReturnsFreeSpace(t *testing.T) {
 	s := openAt(t, t.TempDir(), nil)
 	s.collector() // its reads would prevent truncating the WAL
 	<-s.collected

@@ -131,7 +131,7 @@ func TestWaitingOperationsShareOneCommit(t *testing.T) {
 	}
 }
 
-func TestBulkWorkRidesOnePartToATransaction(t *testing.T) {
+func TestEachTransactionTakesOneBulkPart(t *testing.T) {
 	s := openWithoutCollector(t)
 	release := holdWriter(t, s)
 	before := s.Stats().Groups
@@ -240,12 +240,12 @@ func (s *Store) setPageLimit(pages int) error {
 
 // Checkpoints run concurrently with a writer that never pauses. The WAL must still restart, and no data may be
 // lost.
-func TestLogStaysBoundedWhileWritesGoOn(t *testing.T) {
+func TestWALStaysBoundedWhileWritesContinue(t *testing.T) {
 	dir := t.TempDir()
 	writeAndCheckWALSize(t, openAt(t, dir, nil), dir)
 }
 
-func TestLogStaysBoundedWhileTheCheckpointerGetsNoTurn(t *testing.T) {
+func TestWALStaysBoundedWhileTheCheckpointerStalls(t *testing.T) {
 	testsize.Long(t)
 	testsize.Large(t)
 	dir := t.TempDir()

@@ -130,7 +130,7 @@ func openTempDir(t *testing.T) string {
 	return dir
 }
 
-func TestHomeThatTheServerCannotEnterIsSaid(t *testing.T) {
+func TestUnreachableHomeIsReported(t *testing.T) {
 	dir := openTempDir(t)
 	if err := os.Chmod(dir, 0o700); err != nil {
 		t.Fatal(err)
@@ -227,7 +227,7 @@ func TestMissingServerIsInstalledWithoutACluster(t *testing.T) {
 	}
 }
 
-func TestMissingServerThatCannotBeInstalledIsToldApart(t *testing.T) {
+func TestFailedInstallationIsErrNoServer(t *testing.T) {
 	m := machine{glob: filepath.Join(t.TempDir(), "*"), stderr: &bytes.Buffer{}}
 	if _, err := m.binaries(t.Context()); !errors.Is(err, ErrNoServer) {
 		t.Fatal(err)

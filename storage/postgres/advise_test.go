@@ -12,7 +12,7 @@ import (
 )
 
 // D3: server statistics produce advice. Each item has a figure, and running its statement resolves it.
-func TestD3_AdviceFollowsFromWhatTheServerCounted(t *testing.T) {
+func TestD3_AdviceFollowsFromServerStatistics(t *testing.T) {
 	url := shared.Database(t)
 	s := openAt(t, url)
 	advice := func() []Advice {
@@ -78,7 +78,7 @@ func TestO3_CompactedAuditRowsAreBloatOnlyWithoutAutovacuum(t *testing.T) {
 	}
 }
 
-func TestD3_TablesThatAreReadAsAWholeAreTold(t *testing.T) {
+func TestD3_FrequentSequentialScansAreReported(t *testing.T) {
 	large := tableRow{name: "events", live: 100_000, scans: 5_000, scanned: 5_000 * 100_000, byIndex: 10_000}
 	if out := large.advise(); len(out) != 1 || out[0].Reason != AdviceScanned || !strings.Contains(out[0].Figure,
 		"5000 sequential scans of 100000 rows") {

@@ -20,7 +20,7 @@ import (
 
 // E1: while the server is stopped, the breaker rejects tenants' calls, but leases and fencing still try. A
 // probe detects when the server is back.
-func TestE1_AStoppedServerIsLeftAloneButForLeasesAndFences(t *testing.T) {
+func TestE1_OpenBreakerRejectsAllButLeasesAndFencing(t *testing.T) {
 	srv := dedicatedServer(t, pgtest.Options{})
 	set := breaker.New(breaker.Config{Logger: testLogger(t)})
 	defer set.Close()
@@ -72,7 +72,7 @@ func event(seq int) []storeapi.Event {
 }
 
 // E1: a failed statement does not count as a server failure.
-func TestE1_OnlyAServerThatCannotBeAskedIsDown(t *testing.T) {
+func TestE1_OnlyAnUnavailableServerCountsAsDown(t *testing.T) {
 	server := func(code string) error { return serverError(&pgconn.PgError{Code: code, Severity: "ERROR"}) }
 	for _, err := range []error{nil, storeapi.ErrNotFound, storeapi.ErrFenced, ErrInvalid, protocol.ErrConflict, server("57014"), server(codeLockWait),
 		server("53100"), server("22P05"), server("XX001"), server("42P01"), context.Canceled, serverError(pgx.ErrNoRows)} {

@@ -58,7 +58,7 @@ func TestC3_BlobIsStreamedInPartsAndNeverWholeInMemory(t *testing.T) {
 	}
 }
 
-func TestC3_BytesOfADeletedBlobGoWithTheLastReader(t *testing.T) {
+func TestC3_DeletedBlobIsRemovedAfterItsReadLease(t *testing.T) {
 	s := openAt(t, shared.Database(t))
 	data := bytes.Repeat([]byte("x"), 2*blobPart)
 	parts := func() int { return count(t, s, `SELECT count(*) FROM blob_parts`) }

@@ -73,7 +73,7 @@ func putTestVectors(ctx context.Context, s *Store, f storeapi.Fence, sc storeapi
 }
 
 // The vectors of a committed chunk survive the concurrent deletion of another attempt with the same text.
-func TestINV9_DeletionBesideWritingNeverTakesAVectorInUse(t *testing.T) {
+func TestINV9_ConcurrentDeletionKeepsVectorsInUse(t *testing.T) {
 	s := openAt(t, shared.Database(t))
 	sc := storeapi.Scope{Tenant: "acme", UID: "u"}
 	var wg sync.WaitGroup

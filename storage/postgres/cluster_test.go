@@ -59,7 +59,7 @@ func advanceTime(t testing.TB, s *Store, d time.Duration) {
 	}))
 }
 
-func TestE5_LeaseOfADeadNodeIsOverForGood(t *testing.T) {
+func TestE5_DeadNodeCannotRenewItsLease(t *testing.T) {
 	s := openWithLongTimeouts(t, shared.Database(t), longTimeout)
 	v := startCluster(t, s, "a", "b")
 	dead, err := v.MarkDead([]protocol.NodeID{nodeID("b")})
@@ -89,7 +89,7 @@ func TestE5_LeaseOfADeadNodeIsOverForGood(t *testing.T) {
 	}
 }
 
-func TestViewIsThereForWhoComesFirstAndForEveryStore(t *testing.T) {
+func TestViewStartsEmptyAndIsSharedByStores(t *testing.T) {
 	url := shared.Database(t)
 	s := openWithLongTimeouts(t, url, longTimeout)
 	if v, err := s.View(t.Context()); err != nil || !v.Equal(protocol.View{}) {
@@ -152,7 +152,7 @@ func fill(v reflect.Value) {
 	}
 }
 
-func TestSecretIsTheSameForAllWhoAskAtOnce(t *testing.T) {
+func TestConcurrentCallersGetTheSameSecret(t *testing.T) {
 	url := shared.Database(t)
 	stores := []*Store{openAt(t, url), openAt(t, url), openAt(t, url)}
 	got := make([]string, 12)

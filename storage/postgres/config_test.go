@@ -48,7 +48,7 @@ func TestPasswordIsInNoErrorAndNoLog(t *testing.T) {
 	}
 }
 
-func TestWrongPasswordIsNotTold(t *testing.T) {
+func TestWrongPasswordIsNotInTheError(t *testing.T) {
 	srv := shared.Server(t)
 	url := strings.Replace(srv.URL("postgres"), srv.Password(), "n0t-the-0ne", 1)
 	_, err := Open(t.Context(), Config{URL: Secret(url)})
@@ -65,7 +65,7 @@ func setting(t *testing.T, p *pool, name string) (value string) {
 	return value
 }
 
-func TestSessionSettingsAreOursWhateverTheAddressSays(t *testing.T) {
+func TestURLCannotOverrideSessionSettings(t *testing.T) {
 	// A server whose default would lose acknowledged commits.
 	srv := dedicatedServer(t, pgtest.Options{
 		TCP:      true,

@@ -61,7 +61,7 @@ func before(order string, i int) (n int) {
 	return n
 }
 
-func TestINV7_VerifyTellsTheTruthAndWaitsForNobody(t *testing.T) {
+func TestINV7_VerifyIsCorrectAndNeverBlocks(t *testing.T) {
 	s := openWithLongTimeouts(t, shared.Database(t), longTimeout)
 	for _, order := range orders(2, 3) {
 		h := newTakeoverFixture(t, s)
@@ -224,7 +224,7 @@ func bulkWrites() []bulkWrite {
 	}
 }
 
-func TestINV8_WhatTheNewOwnerListsIsAllThatTheOldOneEverWrites(t *testing.T) {
+func TestINV8_OldOwnerWritesNothingAfterTheNewOwnerLists(t *testing.T) {
 	s := openWithLongTimeouts(t, shared.Database(t), longTimeout)
 	for _, w := range bulkWrites() {
 		t.Run(w.name, func(t *testing.T) {
@@ -281,7 +281,7 @@ func TestINV8_WhatTheNewOwnerListsIsAllThatTheOldOneEverWrites(t *testing.T) {
 
 // A writer that waits for its scope's lock while its grain is taken over must check its fence after it gets the
 // lock.
-func TestINV8_WriterThatWaitedForTheLockLooksAtItsFenceAfterwards(t *testing.T) {
+func TestINV8_WriterChecksItsFenceAfterTakingTheLock(t *testing.T) {
 	s := openWithLongTimeouts(t, shared.Database(t), longTimeout)
 	for _, n := range []int{5, partRows + 5} {
 		for _, what := range []string{"chunks", "vectors"} {
@@ -319,7 +319,7 @@ func TestINV8_WriterThatWaitedForTheLockLooksAtItsFenceAfterwards(t *testing.T) 
 }
 
 // Bulk writes are slow, so neither appends nor takeovers may wait for them.
-func TestINV1_BulkWriteUnderWayHoldsUpNeitherAppendsNorTakeovers(t *testing.T) {
+func TestINV1_BulkWriteBlocksNeitherAppendsNorTakeovers(t *testing.T) {
 	s := openWithLongTimeouts(t, shared.Database(t), longTimeout)
 	for _, w := range bulkWrites()[:2] {
 		h := newTakeoverFixture(t, s)

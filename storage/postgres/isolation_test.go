@@ -363,7 +363,7 @@ func TestB1_StartWithoutTheRightToMakeRolesSaysWhatToRun(t *testing.T) {
 }
 
 // B1: every function that accesses several tenants is listed here.
-func TestB1_WhatLooksAtSeveralTenantsIsListed(t *testing.T) {
+func TestB1_CrossTenantAccessIsListed(t *testing.T) {
 	want := map[string][]string{
 		"Advise":              {"forHealth"},
 		"checkEncoding":       {"forHealth"},

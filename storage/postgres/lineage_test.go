@@ -14,7 +14,7 @@ import (
 	"granary.dev/granary/storage/pgtest"
 )
 
-func TestO2_CopiesAreToldFromFailoversAndMoves(t *testing.T) {
+func TestO2_CopiesAreDistinguishedFromFailoversAndMoves(t *testing.T) {
 	before := server{objects: "5/9", system: "1", timeline: 1, started: "100", address: "10.0.0.1 5432"}
 	changed := func(change func(*server)) server {
 		s := before

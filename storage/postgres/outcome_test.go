@@ -137,7 +137,7 @@ func TestClosedStoreIsUnavailable(t *testing.T) {
 	}
 }
 
-func TestServerErrorsSayWhatIsKnown(t *testing.T) {
+func TestWriteErrorsAreClassified(t *testing.T) {
 	pg := func(severity, code string) error {
 		return &pgconn.PgError{Severity: severity, SeverityUnlocalized: severity, Code: code}
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 // E5: a startup error that retrying cannot fix ends the start, and says what to do.
-func TestE5_ALoginThatMayNotMakeTablesIsToldWhatToRun(t *testing.T) {
+func TestE5_MissingCreatePrivilegeReportsTheGrantToRun(t *testing.T) {
 	srv := dedicatedServer(t, pgtest.Options{})
 	for _, statement := range []string{`CREATE ROLE app LOGIN CREATEROLE PASSWORD 'app'`, `CREATE DATABASE kb`} {
 		check(t, srv.Do(t.Context(), "postgres", statement))
@@ -66,7 +66,7 @@ func refuseSettings(c net.Conn) {
 	_ = b.Flush()
 }
 
-func TestE5_APoolerThatRefusesSettingsIsNotWaitedFor(t *testing.T) {
+func TestE5_PoolerThatRejectsSettingsIsAPermanentError(t *testing.T) {
 	_, err := Open(t.Context(), Config{URL: Secret("postgres://app:app@" + pooler(t) + "/kb?sslmode=disable")})
 	if !errors.Is(err, ErrPooler) || errors.Is(err, storeapi.ErrUnavailable) || !strings.Contains(err.Error(), "jit") {
 		t.Errorf("got %v, want %v", err, ErrPooler)

@@ -142,7 +142,7 @@ func TestINV13_EveryTableBeginsItsKeyWithTheTenant(t *testing.T) {
 // A4: a missing migration is applied even if higher numbers are present, by one of the nodes that start
 // together. A migration that changed after it was applied is rejected. A database without recorded checksums is
 // accepted.
-func TestMigrationsAreASetNotANumber(t *testing.T) {
+func TestMigrationsApplyOutOfOrderAndAreChecksummed(t *testing.T) {
 	url := shared.Database(t)
 	db, err := pgx.Connect(t.Context(), url)
 	check(t, err)
@@ -198,7 +198,7 @@ func TestMigrationsAreASetNotANumber(t *testing.T) {
 }
 
 // The migration that adds owner.former fills it in for the grains of tenants that were erased earlier.
-func TestI1_MigrationNotesWhatFormerTenantsHad(t *testing.T) {
+func TestI1_MigrationRecordsTheHeadsOfErasedTenants(t *testing.T) {
 	srv := dedicatedServer(t, pgtest.Options{}) // with the recommended kind of login, which sees no rows
 	check(
 		t,

@@ -51,7 +51,7 @@ func dependents() []dependent {
 	}
 }
 
-func TestINV6_NothingGoesByAViewAfterTheNextOneIsCommitted_E5(t *testing.T) {
+func TestINV6_NoStatementUsesASupersededView_E5(t *testing.T) {
 	testsize.Large(t)
 	for _, d := range dependents() {
 		all := orders(d.a, d.b)
@@ -240,7 +240,7 @@ func raceAcquisition(t *testing.T, s *Store, order string, known bool) (acquired
 }
 
 // A renewal that waits for a view change returns the old view if that change is rolled back.
-func TestRenewalBesideAChangeThatIsRolledBackTellsOfTheOldView(t *testing.T) {
+func TestRenewalDuringARolledBackChangeReturnsTheOldView(t *testing.T) {
 	s := openWithLongTimeouts(t, shared.Database(t), longTimeout)
 	v := twoNodes(t, s)
 	next, err := v.Relocate("acme", "a")

@@ -65,7 +65,7 @@ func cachedIndexes(t *testing.T, c *Client, cacheKeys []storeapi.CacheKey) strin
 }
 
 // A9: a single server, Sentinel and Redis Cluster behave the same.
-func TestValuesAreKeptAndForgotten_A9_D2(t *testing.T) {
+func TestValuesAreCachedAndInvalidated_A9_D2(t *testing.T) {
 	t.Parallel()
 	for name, config := range map[string]func(t *testing.T) Config{
 		"single": func(t *testing.T) Config {
@@ -145,7 +145,7 @@ func TestValuesAreKeptAndForgotten_A9_D2(t *testing.T) {
 	}
 }
 
-func TestValuesEndByThemselves_D1(t *testing.T) {
+func TestValuesExpire_D1(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t, redistest.Options{})
 	c := open(t, Config{Addresses: []string{s.Addr()}, Login: login(s), Prefix: "other"})
@@ -164,7 +164,7 @@ func TestValuesEndByThemselves_D1(t *testing.T) {
 }
 
 // Calls to a killed server fail without waiting, and succeed again after its restart.
-func TestAServerThatIsAwayFailsAtOnceAndComesBack(t *testing.T) {
+func TestUnavailableServerFailsFastAndRecovers(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t, redistest.Options{})
 	c := open(t, Config{Addresses: []string{s.Addr()}, Login: login(s)})
@@ -229,7 +229,7 @@ func TestASlowServerIsNotWaitedFor(t *testing.T) {
 	}
 }
 
-func TestAGuardDecidesOverEachCall_E1(t *testing.T) {
+func TestGuardCanRejectEachCall_E1(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t, redistest.Options{})
 	refused, asked := errors.New("refused"), ""

@@ -159,7 +159,7 @@ func TestOnlyScopesOfFormat3HaveShortKeys(t *testing.T) {
 	})
 }
 
-func TestSourcesAroundTheEdgesOfBlocksComeBackWhole(t *testing.T) {
+func TestBlobsRoundTripAtBlockBoundaries(t *testing.T) {
 	const block = 64 << 10
 	s := newEmbeddedEnv(t).open(t)
 	all := append(append(noise(block), bytes.Repeat([]byte("ferry "), block/4)...), noise(block)...)

@@ -86,7 +86,7 @@ func newTestKeyCache(t *testing.T, s *fakeKeyStore, lone bool) *keyCache {
 
 // I2: cached keys are used without a read only while polling shows that they were not destroyed. A single node
 // does not need to poll.
-func TestI2_KeysAreTrustedOnlyWhileTheStoreAnswers(t *testing.T) {
+func TestI2_CachedKeysExpireWhenPollingFails(t *testing.T) {
 	for _, lone := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			s := &fakeKeyStore{}
@@ -130,7 +130,7 @@ func TestI2_KeysAreTrustedOnlyWhileTheStoreAnswers(t *testing.T) {
 }
 
 // I2: a destroyed tenant gets new keys only when no node can still use the old ones.
-func TestI2_NewKeysWaitForTheOldOnesToBeForgotten(t *testing.T) {
+func TestI2_NewKeysWaitForCachedOnesToExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &fakeKeyStore{rec: storeapi.KeyRecord{Tenant: "acme", Version: 2}} // destroyed
 		r := newTestKeyCache(t, s, false)
@@ -149,7 +149,7 @@ func TestI2_NewKeysWaitForTheOldOnesToBeForgotten(t *testing.T) {
 }
 
 // I2: the key cache has a bounded size.
-func TestI2_HeldKeysAreBounded(t *testing.T) {
+func TestI2_KeyCacheIsBounded(t *testing.T) {
 	r := newTestKeyCache(t, &fakeKeyStore{}, true)
 	for i := range 5 {
 		k, err := newKeys(fmt.Sprint("t", i))
@@ -164,7 +164,7 @@ func TestI2_HeldKeysAreBounded(t *testing.T) {
 }
 
 // F4: each kind of failure is counted, and logged once a minute. No message contains a key.
-func TestF4_FailuresAreCountedAndToldOnceAMinute(t *testing.T) {
+func TestF4_FailuresAreCountedAndLoggedOnceAMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
 		f := &failures{log: slog.New(slog.NewTextHandler(&out, nil))}

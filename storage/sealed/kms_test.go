@@ -12,7 +12,7 @@ import (
 )
 
 // I2: the KMS helper receives secrets only on standard input, and its error output reaches the operator.
-func TestI2_HelperSpeaksToTheKeyService(t *testing.T) {
+func TestI2_KMSHelperGetsSecretsOnlyOnStdin(t *testing.T) {
 	dir := t.TempDir()
 	program := filepath.Join(dir, "kms")
 	script := `#!/bin/sh

@@ -285,8 +285,8 @@ var aadKinds = map[string]string{
 }
 
 // rowAAD rebuilds the associated data of a row's value from the row's columns.
-func rowAAD(tenant, kind string, aad []string) []byte {
-	return encodeAAD(aadKinds[kind], append([]string{tenant}, aad...)...)
+func rowAAD(tenant, kind string, columns []string) []byte {
+	return encodeAAD(aadKinds[kind], append([]string{tenant}, columns...)...)
 }
 
 func (s *Store) resealBlobs(ctx context.Context, k *keys, p *passCursor, out *Reencryption, page int) (int, error) {

@@ -121,7 +121,7 @@ func TestI2_ReencryptedTenantNeedsItsLastKeyOnly(t *testing.T) {
 }
 
 // I2: old keys are retained while writes in flight may still use them. An upload that takes longer is rejected.
-func TestI2_EarlierKeysStayUntilNothingCanComeUnderThem(t *testing.T) {
+func TestI2_OldKeysAreRetainedUntilWritesHaveSettled(t *testing.T) {
 	forEachBackend(t, func(t *testing.T, w *testEnv) {
 		s := w.openOver(t, w.inner(t), sealed.Config{Lone: w.url == "", Settle: time.Hour})
 		writeFixture(t, s, "acme", "handbook")
@@ -162,7 +162,7 @@ func TestI2_EarlierKeysStayUntilNothingCanComeUnderThem(t *testing.T) {
 }
 
 // I2: re-encryption leaves forged values unchanged and continues with the rest.
-func TestI2_ReencryptionGoesAroundForgedValues(t *testing.T) {
+func TestI2_ReencryptionSkipsForgedValues(t *testing.T) {
 	forEachBackend(t, func(t *testing.T, w *testEnv) {
 		s := w.openOver(t, w.inner(t), sealed.Config{Lone: w.url == "", Settle: time.Millisecond})
 		p, q := writeFixture(t, s, "acme", "handbook"), writeFixture(t, s, "acme", "second")

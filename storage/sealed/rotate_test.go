@@ -62,7 +62,7 @@ func wantReadable(t *testing.T, s *sealed.Store, all ...*fixture) {
 }
 
 // I2: after a rotation, writes use the new key, older data stays readable, and other tenants keep their keys.
-func TestI2_RotatedKeySealsWhatComesAfter(t *testing.T) {
+func TestI2_WritesAfterARotationUseTheNewKey(t *testing.T) {
 	forEachBackend(t, func(t *testing.T, w *testEnv) {
 		s := w.open(t)
 		p, other := writeFixture(t, s, "acme", "handbook"), writeFixture(t, s, "other", "k")

@@ -110,7 +110,7 @@ func Run(t *testing.T, open func(t *testing.T) Stores, opts Options) {
 		{"Files", fileTests()},
 	}
 	if !testsize.Race {
-		RunShelf(t, func(t *testing.T) storeapi.TTLStore { return open(t).Shelf })
+		RunTTL(t, func(t *testing.T) storeapi.TTLStore { return open(t).Shelf })
 	}
 	for _, g := range groups {
 		t.Run(g.name, func(t *testing.T) {

@@ -12,9 +12,9 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// RunShelf runs the conformance tests of storeapi.TTLStore, which need not be part of a store. open is called
+// RunTTL runs the conformance tests of storeapi.TTLStore, which need not be part of a store. open is called
 // once for each test, and must return an empty one.
-func RunShelf(t *testing.T, open func(t *testing.T) storeapi.TTLStore) {
+func RunTTL(t *testing.T, open func(t *testing.T) storeapi.TTLStore) {
 	t.Helper()
 	for _, p := range []struct {
 		name string

@@ -57,7 +57,7 @@ func TestF2_ActiveUsersAreCountedOnce(t *testing.T) {
 
 // F2: tenants' calls are counted by their response code. Calls of operators, unauthenticated calls and calls of
 // erased tenants are not attributed to a tenant.
-func TestF2_CallsAreCountedByTheirAnswers(t *testing.T) {
+func TestF2_CallsAreCountedByResponseCode(t *testing.T) {
 	noon := time.Date(2026, 3, 4, 12, 0, 0, 0, time.UTC)
 	call := func(tenant, credential, phase, method, code string, at time.Time) storeapi.Access {
 		return storeapi.Access{
