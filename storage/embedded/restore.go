@@ -95,7 +95,7 @@ func Restore(ctx context.Context, dir string, r *backup.Reader) (err error) {
 	return nil
 }
 
-// checkNoRestore refuses to create a new store beside an unfinished restore.
+// checkNoRestore rejects creating a new store in a folder with an unfinished restore.
 func checkNoRestore(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, restoreDir)); err != nil || Exists(dir) {
 		return nil
