@@ -11,8 +11,8 @@ import (
 // safeKey marks a context whose request is idempotent.
 type safeKey struct{}
 
-// WithSafe marks requests sent under ctx as idempotent: they only read, or carry an idempotency key. Only then does Ask
-// retry a call that a grain received and did not answer.
+// WithSafe marks requests sent under ctx as idempotent: repeating them does no harm. Only then does Ask retry a
+// call that a grain received and did not answer.
 func WithSafe(ctx context.Context) context.Context {
 	return context.WithValue(ctx, safeKey{}, true)
 }

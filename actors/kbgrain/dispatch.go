@@ -40,7 +40,7 @@ func (g *kbGrain) execute(op *operation, c grain.Call, m *nodev1.KnowledgeBaseCa
 	if !g.admit(c, m) {
 		return
 	}
-	if op.use {
+	if op.countsAsUse {
 		g.recordUse(m)
 	}
 	g.expire()

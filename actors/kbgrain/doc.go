@@ -7,7 +7,7 @@
 //
 // Where to start reading:
 //
-//	operations.go  every operation, with its kind and its handler
+//	operations.go  every operation, with its handler and its policy
 //	search.go      the steps of a search
 //	write.go       the steps of a write
 //	lifecycle.go   what follows a load, a commit, a wake-up and a drain

@@ -26,258 +26,38 @@ const (
 // handler carries out a call and replies to it, now or later.
 type handler func(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall)
 
-// operation describes one case of the oneof in [nodev1.KnowledgeBaseCall].
+// operation is the whole policy of one case of the oneof in [nodev1.KnowledgeBaseCall]. A field that is left out
+// denies: the call is not resent, and restricted and scoped callers are rejected.
 type operation struct {
 	kind   operationKind
-	use    bool // see countsAsUse
 	handle handler
+	resend grain.Resend
+
+	// countsAsUse postpones the expiry of an idle knowledge base. Listing and monitoring do not.
+	countsAsUse bool
+
+	// restricted checks a caller who may not see all documents, once access rules are in use. It runs as that
+	// caller. See restricted.go.
+	restricted callerCheck
+	// scoped checks a caller with a scoped token. See scoped.go.
+	scoped callerCheck
+	// document returns the name of the one document that the call is about, for ifVisible and ifSearchable.
+	document func(*nodev1.KnowledgeBaseCall) string
 }
 
-// Whether an operation postpones the expiry of an idle knowledge base. Listing and monitoring do not.
-const (
-	countsAsUse = true
-	noUse       = false
-)
+// callerCheck returns the error to reject a call with, or nil.
+type callerCheck func(*kbGrain, *nodev1.KnowledgeBaseCall) error
 
-// operations has an entry for every operation, keyed by the type of its oneof wrapper.
-var operations = map[reflect.Type]*operation{
-	// Knowledge base
-	key[nodev1.KnowledgeBaseCall_Get]():          {kindRead, noUse, withSettings(fromState((*kbGrain).get))},
-	key[nodev1.KnowledgeBaseCall_GetAssistant](): {kindRead, noUse, withSettings(fromState(getAssistant))},
-	key[nodev1.KnowledgeBaseCall_Create]():       {kindWrite, noUse, decided((*kbGrain).decideCreate)},
-	key[nodev1.KnowledgeBaseCall_Update]():       {kindWrite, noUse, decided((*kbGrain).decideUpdate)},
-	key[nodev1.KnowledgeBaseCall_Delete]():       {kindWrite, noUse, decided((*kbGrain).decideDelete)},
-	key[nodev1.KnowledgeBaseCall_Check]():        {kindRead, noUse, ifExists((*kbGrain).check)},
-	key[nodev1.KnowledgeBaseCall_GetUse]():       {kindRead, noUse, (*kbGrain).getUse},
-	key[nodev1.KnowledgeBaseCall_Erased]():       {kindRead, noUse, fromState((*kbGrain).checkErased)},
-
-	// Search
-	key[nodev1.KnowledgeBaseCall_Search]():     {kindSearch, countsAsUse, (*kbGrain).search},
-	key[nodev1.KnowledgeBaseCall_Suggest]():    {kindRead, countsAsUse, onceCreated(suggest)},
-	key[nodev1.KnowledgeBaseCall_ListFacets](): {kindRead, countsAsUse, onceCreated(listFacets)},
-
-	// Documents
-	key[nodev1.KnowledgeBaseCall_GetDocument]():     {kindRead, noUse, fromState((*kbGrain).getDocument)},
-	key[nodev1.KnowledgeBaseCall_ListDocuments]():   {kindRead, noUse, ifExists(listDocuments)},
-	key[nodev1.KnowledgeBaseCall_ListChunks]():      {kindRead, countsAsUse, (*kbGrain).listChunks},
-	key[nodev1.KnowledgeBaseCall_GetText]():         {kindRead, countsAsUse, (*kbGrain).getText},
-	key[nodev1.KnowledgeBaseCall_FindSource]():      {kindRead, countsAsUse, fromState((*kbGrain).findSource)},
-	key[nodev1.KnowledgeBaseCall_AddDocument]():     {kindWrite, countsAsUse, decided((*kbGrain).decideAddDocument)},
-	key[nodev1.KnowledgeBaseCall_AddDocuments]():    {kindWrite, countsAsUse, decided((*kbGrain).decideAddDocuments)},
-	key[nodev1.KnowledgeBaseCall_UpsertDocuments](): {kindWrite, countsAsUse, decided(decideUpsert)},
-	key[nodev1.KnowledgeBaseCall_BatchUpdate]():     {kindWrite, countsAsUse, decided(decideBatchUpdate)},
-	key[nodev1.KnowledgeBaseCall_UpdateDocument](): {
-		kindWrite,
-		countsAsUse,
-		decided((*kbGrain).decideUpdateDocument),
-	},
-	key[nodev1.KnowledgeBaseCall_ReprocessDocument](): {
-		kindWrite,
-		countsAsUse,
-		decided((*kbGrain).decideReprocessDocument),
-	},
-	key[nodev1.KnowledgeBaseCall_CancelDocument](): {kindWrite, noUse, decided((*kbGrain).decideCancelDocument)},
-	key[nodev1.KnowledgeBaseCall_DeleteDocument](): {
-		kindWrite,
-		countsAsUse,
-		decided((*kbGrain).decideDeleteDocument),
-	},
-	key[nodev1.KnowledgeBaseCall_BatchChange](): {kindWrite, countsAsUse, changeBatch},
-	key[nodev1.KnowledgeBaseCall_BatchCancel](): {kindWrite, noUse, decided((*kbGrain).decideBatchCancel)},
-	key[nodev1.KnowledgeBaseCall_BatchDelete](): {kindWrite, countsAsUse, decided((*kbGrain).decideBatchDelete)},
-	key[nodev1.KnowledgeBaseCall_DropFile]():    {kindWrite, noUse, decided((*kbGrain).decideDropFile)},
-
-	// Access rules
-	key[nodev1.KnowledgeBaseCall_SetAccessRule](): {
-		kindWrite,
-		noUse,
-		decided(decidedBy(accessRulesOf, accessRules.decideSet)),
-	},
-	key[nodev1.KnowledgeBaseCall_DeleteAccessRule](): {
-		kindWrite,
-		noUse,
-		decided(decidedBy(accessRulesOf, accessRules.decideDelete)),
-	},
-	key[nodev1.KnowledgeBaseCall_GetAccessRule](): {
-		kindRead,
-		noUse,
-		ifExists(fromState(readBy(accessRulesOf, accessRules.get))),
-	},
-	key[nodev1.KnowledgeBaseCall_ListAccessRules](): {
-		kindRead,
-		noUse,
-		ifExists(fromState(readBy(accessRulesOf, accessRules.list))),
-	},
-	key[nodev1.KnowledgeBaseCall_ExplainAccess](): {kindRead, noUse, handledBy(accessRulesOf, accessRules.explain)},
-	key[nodev1.KnowledgeBaseCall_CheckVisible](): {
-		kindRead,
-		noUse,
-		ifExists(fromState(readBy(accessRulesOf, accessRules.checkVisible))),
-	},
-
-	// History
-	key[nodev1.KnowledgeBaseCall_ReadEvents](): {kindRead, noUse, (*kbGrain).readEvents},
-	key[nodev1.KnowledgeBaseCall_ListDocumentEvents](): {
-		kindRead,
-		noUse,
-		handledBy(historyOf, history.listDocumentEvents),
-	},
-	key[nodev1.KnowledgeBaseCall_ListRevisions](): {
-		kindRead,
-		noUse,
-		onceCreated(handledBy(historyOf, history.listRevisions)),
-	},
-	key[nodev1.KnowledgeBaseCall_Restore](): {
-		kindWrite,
-		countsAsUse,
-		decided(decidedBy(historyOf, history.decideRestore)),
-	},
-
-	// Export and import
-	key[nodev1.KnowledgeBaseCall_ReadExport](): {
-		kindRead,
-		noUse,
-		withSettings(ifExists(fromState((*kbGrain).readExport))),
-	},
-	key[nodev1.KnowledgeBaseCall_BeginImport](): {kindWrite, noUse, decided((*kbGrain).decideBeginImport)},
-	key[nodev1.KnowledgeBaseCall_EndImport]():   {kindWrite, noUse, decided((*kbGrain).decideEndImport)},
-
-	// Generations
-	key[nodev1.KnowledgeBaseCall_Rebuild]():        {kindWrite, noUse, decided((*kbGrain).decideRebuild)},
-	key[nodev1.KnowledgeBaseCall_ControlRebuild](): {kindWrite, noUse, decided((*kbGrain).decideControlRebuild)},
-	key[nodev1.KnowledgeBaseCall_PromoteRebuild](): {kindWrite, noUse, decided((*kbGrain).decidePromoteRebuild)},
-	key[nodev1.KnowledgeBaseCall_RollBack]():       {kindWrite, noUse, decided((*kbGrain).decideRollBack)},
-
-	// Sites
-	key[nodev1.KnowledgeBaseCall_GetSite]():      {kindRead, noUse, ifExists(fromState((*kbGrain).getSite))},
-	key[nodev1.KnowledgeBaseCall_ListSites]():    {kindRead, noUse, ifExists(fromState((*kbGrain).listSites))},
-	key[nodev1.KnowledgeBaseCall_ListSiteRuns](): {kindRead, noUse, ifExists(fromState((*kbGrain).listSiteRuns))},
-	key[nodev1.KnowledgeBaseCall_PreviewSite]():  {kindRead, noUse, ifExists((*kbGrain).previewSite)},
-	key[nodev1.KnowledgeBaseCall_CreateSite]():   {kindWrite, noUse, decided((*kbGrain).decideCreateSite)},
-	key[nodev1.KnowledgeBaseCall_UpdateSite]():   {kindWrite, noUse, decided((*kbGrain).decideUpdateSite)},
-	key[nodev1.KnowledgeBaseCall_DeleteSite]():   {kindWrite, noUse, decided((*kbGrain).decideDeleteSite)},
-	key[nodev1.KnowledgeBaseCall_RunSite]():      {kindWrite, noUse, decided((*kbGrain).decideRunSite)},
-	key[nodev1.KnowledgeBaseCall_MoveDocument](): {kindWrite, noUse, decided((*kbGrain).decideMoveDocument)},
-
-	// Connectors
-	key[nodev1.KnowledgeBaseCall_GetConnector]():      {kindRead, noUse, fromState(getConnector)},
-	key[nodev1.KnowledgeBaseCall_ListConnectors]():    {kindRead, noUse, ifExists(fromState(listConnectors))},
-	key[nodev1.KnowledgeBaseCall_ListConnectorRuns](): {kindRead, noUse, fromState(listConnectorRuns)},
-	key[nodev1.KnowledgeBaseCall_CheckConnector]():    {kindRead, noUse, ifExists(checkConnector)},
-	key[nodev1.KnowledgeBaseCall_PreviewConnector]():  {kindRead, noUse, ifExists(previewConnector)},
-	key[nodev1.KnowledgeBaseCall_CreateConnector]():   {kindWrite, noUse, checkedChange(createConnector)},
-	key[nodev1.KnowledgeBaseCall_UpdateConnector]():   {kindWrite, noUse, checkedChange(updateConnector)},
-	key[nodev1.KnowledgeBaseCall_DeleteConnector]():   {kindWrite, noUse, decided(decideDeleteConnector)},
-	key[nodev1.KnowledgeBaseCall_RunConnector]():      {kindWrite, noUse, decided(decideRunConnector)},
-	key[nodev1.KnowledgeBaseCall_SyncItem]():          {kindWrite, noUse, decided(decideSyncItem)},
-
-	// Drafts
-	key[nodev1.KnowledgeBaseCall_GetDraft](): {
-		kindRead,
-		noUse,
-		draftAccess(handledBy(draftsOf, (*draftSessions).get)),
-	},
-	key[nodev1.KnowledgeBaseCall_ListDrafts](): {
-		kindRead,
-		noUse,
-		draftAccess(handledBy(draftsOf, (*draftSessions).list)),
-	},
-	key[nodev1.KnowledgeBaseCall_RemoveDraftSource](): {
-		kindRead,
-		noUse,
-		draftAccess(handledBy(draftsOf, (*draftSessions).removeSource)),
-	},
-	key[nodev1.KnowledgeBaseCall_DeleteDraft](): {
-		kindRead,
-		noUse,
-		draftAccess(handledBy(draftsOf, (*draftSessions).delete)),
-	},
-	key[nodev1.KnowledgeBaseCall_CreateDraft](): {
-		kindRead,
-		noUse,
-		draftWork(handledBy(draftsOf, (*draftSessions).create)),
-	},
-	key[nodev1.KnowledgeBaseCall_AddDraftSource](): {kindRead, noUse, draftWork((*kbGrain).addDraftSource)},
-	key[nodev1.KnowledgeBaseCall_PreviewDraft](): {
-		kindRead,
-		noUse,
-		draftWork(handledBy(draftsOf, (*draftSessions).preview)),
-	},
-	key[nodev1.KnowledgeBaseCall_EstimateDraft](): {
-		kindRead,
-		noUse,
-		draftWork(handledBy(draftsOf, (*draftSessions).estimate)),
-	},
-	key[nodev1.KnowledgeBaseCall_CommitDraft](): {kindWrite, countsAsUse, (*kbGrain).commitDraft},
-
-	// Search quality
-	key[nodev1.KnowledgeBaseCall_GetAnalytics]():     {kindRead, noUse, onceCreated((*kbGrain).getAnalytics)},
-	key[nodev1.KnowledgeBaseCall_ListUnanswered]():   {kindRead, noUse, onceCreated((*kbGrain).listUnanswered)},
-	key[nodev1.KnowledgeBaseCall_DeleteUnanswered](): {kindRead, noUse, onceCreated((*kbGrain).deleteUnanswered)},
-	key[nodev1.KnowledgeBaseCall_ListFrequent]():     {kindRead, noUse, onceCreated(listFrequent)},
-	key[nodev1.KnowledgeBaseCall_ListFeedback](): {
-		kindRead,
-		noUse,
-		ifExists(handledBy(evaluationOf, evaluation.listFeedback)),
-	},
-	key[nodev1.KnowledgeBaseCall_GiveFeedback](): {kindWrite, noUse, decided((*kbGrain).decideGiveFeedback)},
-	key[nodev1.KnowledgeBaseCall_FindFeedback](): {
-		kindRead,
-		noUse,
-		ifExists(handledBy(evaluationOf, evaluation.findFeedback)),
-	},
-	key[nodev1.KnowledgeBaseCall_EraseFeedback](): {kindWrite, noUse, decided(decideEraseFeedback)},
-	key[nodev1.KnowledgeBaseCall_ListTestQuestions](): {
-		kindRead,
-		noUse,
-		onceCreated(fromState(readBy(evaluationOf, evaluation.listQuestions))),
-	},
-	key[nodev1.KnowledgeBaseCall_SuggestTestQuestions](): {
-		kindRead,
-		noUse,
-		onceCreated(handledBy(evaluationOf, evaluation.suggestQuestions)),
-	},
-	key[nodev1.KnowledgeBaseCall_SetTestQuestions](): {
-		kindWrite,
-		noUse,
-		decided(decidedBy(evaluationOf, evaluation.decideSetQuestions)),
-	},
-	key[nodev1.KnowledgeBaseCall_DeleteTestQuestions](): {
-		kindWrite,
-		noUse,
-		decided(decidedBy(evaluationOf, evaluation.decideDeleteQuestions)),
-	},
-	key[nodev1.KnowledgeBaseCall_ListTestRuns](): {
-		kindRead,
-		noUse,
-		onceCreated(fromState(readBy(evaluationOf, evaluation.listRuns))),
-	},
-	key[nodev1.KnowledgeBaseCall_GetTestRun](): {
-		kindRead,
-		noUse,
-		onceCreated(handledBy(evaluationOf, evaluation.getRun)),
-	},
-	key[nodev1.KnowledgeBaseCall_RecordTestRun](): {
-		kindWrite,
-		noUse,
-		decided(decidedBy(evaluationOf, evaluation.decideRecordRun)),
-	},
-
-	// Restore from a backup. A reservation is proved by its commit.
-	key[nodev1.KnowledgeBaseCall_ReserveForRestore](): {kindWrite, noUse, (*kbGrain).reserveForRestore},
-
-	// Signals
-	key[nodev1.KnowledgeBaseCall_Wake]():          {kindSignal, noUse, (*kbGrain).handleWake},
-	key[nodev1.KnowledgeBaseCall_TenantChanged](): {kindSignal, noUse, (*kbGrain).handleTenantChanged},
-	key[nodev1.KnowledgeBaseCall_Storage]():       {kindSignal, noUse, (*kbGrain).handleStorage},
-}
+// operations has a row for every operation, keyed by the type of its oneof wrapper.
+var operations map[reflect.Type]*operation
 
 // unknownOperation stands for an operation of a later release, or for none. It is refused like a write.
-var unknownOperation = &operation{kindWrite, noUse, decided(refuseUnknown)}
+var unknownOperation *operation
 
-func refuseUnknown(*kbGrain, *nodev1.KnowledgeBaseCall) (decision, error) {
-	return decision{}, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation,
-		"this node does not know the operation")
+// Handlers look up their own rows, so initializers of these variables would form an initialization cycle.
+func init() {
+	operations = newOperations()
+	unknownOperation = &operation{kind: kindWrite, handle: decided(refuseUnknown)}
 }
 
 func key[Wrapper any]() reflect.Type { return reflect.TypeFor[*Wrapper]() }
@@ -288,4 +68,575 @@ func operationOf(m *nodev1.KnowledgeBaseCall) *operation {
 		return op
 	}
 	return unknownOperation
+}
+
+// ResendPolicy returns whether the cluster may resend a call.
+func ResendPolicy(m *nodev1.KnowledgeBaseCall) grain.Resend { return operationOf(m).resend }
+
+func refuseUnknown(*kbGrain, *nodev1.KnowledgeBaseCall) (decision, error) {
+	return decision{}, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation,
+		"this node does not know the operation")
+}
+
+func newOperations() map[reflect.Type]*operation {
+	return map[reflect.Type]*operation{
+		// Knowledge base
+		key[nodev1.KnowledgeBaseCall_Get](): {
+			kind:       kindRead,
+			handle:     withSettings(fromState((*kbGrain).get)),
+			resend:     grain.ResendRead,
+			restricted: filtersItself,
+			scoped:     checkedByGateway, // it only tests that the knowledge base exists
+		},
+		key[nodev1.KnowledgeBaseCall_GetAssistant](): {
+			kind:       kindRead,
+			handle:     withSettings(fromState(getAssistant)),
+			resend:     grain.ResendRead,
+			restricted: showsNoDocument,
+			scoped:     checkedByGateway, // it passes the instructions only to the LLM
+		},
+		key[nodev1.KnowledgeBaseCall_Create](): {
+			kind:       kindWrite,
+			handle:     decided((*kbGrain).decideCreate),
+			resend:     grain.ResendWithKey,
+			restricted: showsNoDocument,
+		},
+		key[nodev1.KnowledgeBaseCall_Update](): {
+			kind:   kindWrite,
+			handle: decided((*kbGrain).decideUpdate),
+			resend: grain.ResendWithKey,
+		},
+		key[nodev1.KnowledgeBaseCall_Delete](): {
+			kind:       kindWrite,
+			handle:     decided((*kbGrain).decideDelete),
+			resend:     grain.ResendWithKey,
+			restricted: showsNoDocument, // only to undo its own import
+		},
+		key[nodev1.KnowledgeBaseCall_Check](): {
+			kind:   kindRead,
+			handle: ifExists((*kbGrain).check),
+			resend: grain.ResendIdempotent, // a repair only makes the vector store match the journal
+		},
+		key[nodev1.KnowledgeBaseCall_GetUse](): {
+			kind:   kindRead,
+			handle: (*kbGrain).getUse,
+			resend: grain.ResendRead,
+		},
+		key[nodev1.KnowledgeBaseCall_Erased](): {
+			kind:   kindRead,
+			handle: fromState((*kbGrain).checkErased),
+			resend: grain.ResendRead,
+		},
+
+		// Search
+		key[nodev1.KnowledgeBaseCall_Search](): {
+			kind:        kindSearch,
+			handle:      (*kbGrain).search,
+			resend:      grain.ResendRead,
+			countsAsUse: true,
+			restricted:  filtersItself,
+			scoped:      checkScopedSearch,
+		},
+		key[nodev1.KnowledgeBaseCall_Suggest](): {
+			kind:        kindRead,
+			handle:      onceCreated(suggest),
+			resend:      grain.ResendRead,
+			countsAsUse: true,
+			restricted:  filtersItself,
+			scoped:      filtersItself,
+		},
+		key[nodev1.KnowledgeBaseCall_ListFacets](): {
+			kind:        kindRead,
+			handle:      onceCreated(listFacets),
+			resend:      grain.ResendRead,
+			countsAsUse: true,
+			restricted:  filtersItself,
+			scoped:      filtersItself,
+		},
+
+		// Documents
+		key[nodev1.KnowledgeBaseCall_GetDocument](): {
+			kind:       kindRead,
+			handle:     fromState((*kbGrain).getDocument),
+			resend:     grain.ResendRead,
+			document:   func(m *nodev1.KnowledgeBaseCall) string { return m.GetGetDocument().GetName() },
+			restricted: filtersItself,
+			scoped:     ifSearchable,
+		},
+		key[nodev1.KnowledgeBaseCall_ListDocuments](): {
+			kind:       kindRead,
+			handle:     ifExists(listDocuments),
+			resend:     grain.ResendRead,
+			restricted: filtersItself,
+		},
+		key[nodev1.KnowledgeBaseCall_ListChunks](): {
+			kind:        kindRead,
+			handle:      (*kbGrain).listChunks,
+			resend:      grain.ResendRead,
+			countsAsUse: true,
+			document:    func(m *nodev1.KnowledgeBaseCall) string { return m.GetListChunks().GetParent() },
+			restricted:  ifVisible,
+			scoped:      ifSearchable,
+		},
+		key[nodev1.KnowledgeBaseCall_GetText](): {
+			kind:        kindRead,
+			handle:      (*kbGrain).getText,
+			resend:      grain.ResendRead,
+			countsAsUse: true,
+			document:    func(m *nodev1.KnowledgeBaseCall) string { return m.GetGetText().GetName() },
+			restricted:  ifVisible,
+			scoped:      ifSearchable,
+		},
+		key[nodev1.KnowledgeBaseCall_FindSource](): {
+			kind:        kindRead,
+			handle:      fromState((*kbGrain).findSource),
+			resend:      grain.ResendRead,
+			countsAsUse: true,
+			document:    func(m *nodev1.KnowledgeBaseCall) string { return m.GetFindSource().GetName() },
+			restricted:  filtersItself,
+			scoped:      ifSearchable,
+		},
+		key[nodev1.KnowledgeBaseCall_AddDocument](): {
+			kind:        kindWrite,
+			handle:      decided((*kbGrain).decideAddDocument),
+			resend:      grain.ResendWithKey,
+			countsAsUse: true,
+			restricted:  filtersItself,
+		},
+		key[nodev1.KnowledgeBaseCall_AddDocuments](): {
+			kind:        kindWrite,
+			handle:      decided((*kbGrain).decideAddDocuments),
+			resend:      grain.ResendWithKey,
+			countsAsUse: true,
+			restricted:  filtersItself,
+		},
+		key[nodev1.KnowledgeBaseCall_UpsertDocuments](): {
+			kind:        kindWrite,
+			handle:      decided(decideUpsert),
+			resend:      grain.ResendWithKey,
+			countsAsUse: true,
+			restricted:  filtersItself,
+		},
+		key[nodev1.KnowledgeBaseCall_BatchUpdate](): {
+			kind:        kindWrite,
+			handle:      decided(decideBatchUpdate),
+			resend:      grain.ResendWithKey,
+			countsAsUse: true,
+			restricted:  filtersItself,
+		},
+		key[nodev1.KnowledgeBaseCall_UpdateDocument](): {
+			kind:        kindWrite,
+			handle:      decided((*kbGrain).decideUpdateDocument),
+			resend:      grain.ResendWithKey,
+			countsAsUse: true,
+			restricted:  filtersItself,
+		},
+		key[nodev1.KnowledgeBaseCall_ReprocessDocument](): {
+			kind:        kindWrite,
+			handle:      decided((*kbGrain).decideReprocessDocument),
+			resend:      grain.ResendWithKey,
+			countsAsUse: true,
+			restricted:  filtersItself,
+		},
+		key[nodev1.KnowledgeBaseCall_CancelDocument](): {
+			kind:       kindWrite,
+			handle:     decided((*kbGrain).decideCancelDocument),
+			resend:     grain.ResendWithKey,
+			restricted: filtersItself,
+		},
+		key[nodev1.KnowledgeBaseCall_DeleteDocument](): {
+			kind:        kindWrite,
+			handle:      decided((*kbGrain).decideDeleteDocument),
+			resend:      grain.ResendWithKey,
+			countsAsUse: true,
+			restricted:  filtersItself,
+		},
+		key[nodev1.KnowledgeBaseCall_BatchChange](): {
+			kind:        kindWrite,
+			handle:      changeBatch,
+			resend:      grain.ResendWithKey,
+			countsAsUse: true,
+			restricted:  filtersItself,
+		},
+		key[nodev1.KnowledgeBaseCall_BatchCancel](): {
+			kind:       kindWrite,
+			handle:     decided((*kbGrain).decideBatchCancel),
+			resend:     grain.ResendWithKey,
+			restricted: filtersItself,
+		},
+		key[nodev1.KnowledgeBaseCall_BatchDelete](): {
+			kind:        kindWrite,
+			handle:      decided((*kbGrain).decideBatchDelete),
+			resend:      grain.ResendWithKey,
+			countsAsUse: true,
+			restricted:  filtersItself,
+		},
+		key[nodev1.KnowledgeBaseCall_DropFile](): {
+			kind:   kindWrite,
+			handle: decided((*kbGrain).decideDropFile),
+			resend: grain.ResendIdempotent, // no document can be made of the file again
+		},
+
+		// Access rules
+		key[nodev1.KnowledgeBaseCall_SetAccessRule](): {
+			kind:   kindWrite,
+			handle: decided(decidedBy(accessRulesOf, accessRules.decideSet)),
+			resend: grain.ResendWithKey,
+		},
+		key[nodev1.KnowledgeBaseCall_DeleteAccessRule](): {
+			kind:   kindWrite,
+			handle: decided(decidedBy(accessRulesOf, accessRules.decideDelete)),
+			resend: grain.ResendWithKey,
+		},
+		key[nodev1.KnowledgeBaseCall_GetAccessRule](): {
+			kind:   kindRead,
+			handle: ifExists(fromState(readBy(accessRulesOf, accessRules.get))),
+			resend: grain.ResendRead,
+		},
+		key[nodev1.KnowledgeBaseCall_ListAccessRules](): {
+			kind:   kindRead,
+			handle: ifExists(fromState(readBy(accessRulesOf, accessRules.list))),
+			resend: grain.ResendRead,
+		},
+		key[nodev1.KnowledgeBaseCall_ExplainAccess](): {
+			kind:   kindRead,
+			handle: handledBy(accessRulesOf, accessRules.explain),
+			resend: grain.ResendRead,
+		},
+		key[nodev1.KnowledgeBaseCall_CheckVisible](): {
+			kind:       kindRead,
+			handle:     ifExists(fromState(readBy(accessRulesOf, accessRules.checkVisible))),
+			resend:     grain.ResendRead,
+			restricted: filtersItself,
+		},
+
+		// History
+		key[nodev1.KnowledgeBaseCall_ReadEvents](): {
+			kind:       kindRead,
+			handle:     (*kbGrain).readEvents,
+			resend:     grain.ResendRead,
+			restricted: filtersItself,
+		},
+		key[nodev1.KnowledgeBaseCall_ListDocumentEvents](): {
+			kind:       kindRead,
+			handle:     handledBy(historyOf, history.listDocumentEvents),
+			resend:     grain.ResendRead,
+			document:   func(m *nodev1.KnowledgeBaseCall) string { return m.GetListDocumentEvents().GetName() },
+			restricted: ifVisible,
+		},
+		key[nodev1.KnowledgeBaseCall_ListRevisions](): {
+			kind:       kindRead,
+			handle:     onceCreated(handledBy(historyOf, history.listRevisions)),
+			resend:     grain.ResendRead,
+			document:   func(m *nodev1.KnowledgeBaseCall) string { return m.GetListRevisions().GetDocumentId() },
+			restricted: ifVisible,
+		},
+		key[nodev1.KnowledgeBaseCall_Restore](): {
+			kind:        kindWrite,
+			handle:      decided(decidedBy(historyOf, history.decideRestore)),
+			resend:      grain.ResendWithKey,
+			countsAsUse: true,
+		},
+
+		// Export and import
+		key[nodev1.KnowledgeBaseCall_ReadExport](): {
+			kind:       kindRead,
+			handle:     withSettings(ifExists(fromState((*kbGrain).readExport))),
+			resend:     grain.ResendRead,
+			restricted: filtersItself,
+		},
+		key[nodev1.KnowledgeBaseCall_BeginImport](): {
+			kind:       kindWrite,
+			handle:     decided((*kbGrain).decideBeginImport),
+			resend:     grain.ResendWithKey,
+			restricted: showsNoDocument,
+		},
+		key[nodev1.KnowledgeBaseCall_EndImport](): {
+			kind:       kindWrite,
+			handle:     decided((*kbGrain).decideEndImport),
+			resend:     grain.ResendIdempotent, // it names the knowledge base's UID
+			restricted: filtersItself,
+		},
+
+		// Generations
+		key[nodev1.KnowledgeBaseCall_Rebuild](): {
+			kind:   kindWrite,
+			handle: decided((*kbGrain).decideRebuild),
+			resend: grain.ResendWithKey,
+		},
+		key[nodev1.KnowledgeBaseCall_ControlRebuild](): {
+			kind:   kindWrite,
+			handle: decided((*kbGrain).decideControlRebuild),
+			resend: grain.ResendWithKey,
+		},
+		key[nodev1.KnowledgeBaseCall_PromoteRebuild](): {
+			kind:   kindWrite,
+			handle: decided((*kbGrain).decidePromoteRebuild),
+			resend: grain.ResendWithKey,
+		},
+		key[nodev1.KnowledgeBaseCall_RollBack](): {
+			kind:   kindWrite,
+			handle: decided((*kbGrain).decideRollBack),
+			resend: grain.ResendWithKey,
+		},
+
+		// Sites
+		key[nodev1.KnowledgeBaseCall_GetSite](): {
+			kind:       kindRead,
+			handle:     ifExists(fromState((*kbGrain).getSite)),
+			resend:     grain.ResendRead,
+			restricted: filtersItself,
+		},
+		key[nodev1.KnowledgeBaseCall_ListSites](): {
+			kind:       kindRead,
+			handle:     ifExists(fromState((*kbGrain).listSites)),
+			resend:     grain.ResendRead,
+			restricted: filtersItself,
+		},
+		key[nodev1.KnowledgeBaseCall_ListSiteRuns](): {
+			kind:       kindRead,
+			handle:     ifExists(fromState((*kbGrain).listSiteRuns)),
+			resend:     grain.ResendRead,
+			restricted: filtersItself,
+		},
+		key[nodev1.KnowledgeBaseCall_PreviewSite](): {
+			kind:   kindRead,
+			handle: ifExists((*kbGrain).previewSite),
+			resend: grain.ResendRead,
+		},
+		key[nodev1.KnowledgeBaseCall_CreateSite](): {
+			kind:   kindWrite,
+			handle: decided((*kbGrain).decideCreateSite),
+			resend: grain.ResendWithKey,
+		},
+		key[nodev1.KnowledgeBaseCall_UpdateSite](): {
+			kind:   kindWrite,
+			handle: decided((*kbGrain).decideUpdateSite),
+			resend: grain.ResendWithKey,
+		},
+		key[nodev1.KnowledgeBaseCall_DeleteSite](): {
+			kind:   kindWrite,
+			handle: decided((*kbGrain).decideDeleteSite),
+			resend: grain.ResendWithKey,
+		},
+		key[nodev1.KnowledgeBaseCall_RunSite](): {
+			kind:   kindWrite,
+			handle: decided((*kbGrain).decideRunSite),
+			resend: grain.ResendWithKey,
+		},
+		key[nodev1.KnowledgeBaseCall_MoveDocument](): {
+			kind:   kindWrite,
+			handle: decided((*kbGrain).decideMoveDocument),
+			resend: grain.ResendWithKey,
+		},
+
+		// Connectors
+		key[nodev1.KnowledgeBaseCall_GetConnector](): {
+			kind:       kindRead,
+			handle:     fromState(getConnector),
+			resend:     grain.ResendRead,
+			restricted: filtersItself,
+		},
+		key[nodev1.KnowledgeBaseCall_ListConnectors](): {
+			kind:       kindRead,
+			handle:     ifExists(fromState(listConnectors)),
+			resend:     grain.ResendRead,
+			restricted: filtersItself,
+		},
+		key[nodev1.KnowledgeBaseCall_ListConnectorRuns](): {
+			kind:       kindRead,
+			handle:     fromState(listConnectorRuns),
+			resend:     grain.ResendRead,
+			restricted: filtersItself,
+		},
+		key[nodev1.KnowledgeBaseCall_CheckConnector](): {
+			kind:   kindRead,
+			handle: ifExists(checkConnector),
+			resend: grain.ResendRead,
+		},
+		key[nodev1.KnowledgeBaseCall_PreviewConnector](): {
+			kind:   kindRead,
+			handle: ifExists(previewConnector),
+			resend: grain.ResendRead,
+		},
+		key[nodev1.KnowledgeBaseCall_CreateConnector](): {
+			kind:   kindWrite,
+			handle: checkedChange(createConnector),
+			resend: grain.ResendWithKey,
+		},
+		key[nodev1.KnowledgeBaseCall_UpdateConnector](): {
+			kind:   kindWrite,
+			handle: checkedChange(updateConnector),
+			resend: grain.ResendWithKey,
+		},
+		key[nodev1.KnowledgeBaseCall_DeleteConnector](): {
+			kind:   kindWrite,
+			handle: decided(decideDeleteConnector),
+			resend: grain.ResendWithKey,
+		},
+		key[nodev1.KnowledgeBaseCall_RunConnector](): {
+			kind:   kindWrite,
+			handle: decided(decideRunConnector),
+			resend: grain.ResendWithKey,
+		},
+		key[nodev1.KnowledgeBaseCall_SyncItem](): {
+			kind:   kindWrite,
+			handle: decided(decideSyncItem),
+			resend: grain.ResendWithKey,
+		},
+
+		// Drafts
+		key[nodev1.KnowledgeBaseCall_GetDraft](): {
+			kind:   kindRead,
+			handle: draftAccess(handledBy(draftsOf, (*draftSessions).get)),
+			resend: grain.ResendRead,
+		},
+		key[nodev1.KnowledgeBaseCall_ListDrafts](): {
+			kind:   kindRead,
+			handle: draftAccess(handledBy(draftsOf, (*draftSessions).list)),
+			resend: grain.ResendRead,
+		},
+		key[nodev1.KnowledgeBaseCall_RemoveDraftSource](): {
+			kind:   kindRead,
+			handle: draftAccess(handledBy(draftsOf, (*draftSessions).removeSource)),
+			resend: grain.ResendNever, // it ignores the key, and a repetition fails
+		},
+		key[nodev1.KnowledgeBaseCall_DeleteDraft](): {
+			kind:   kindRead,
+			handle: draftAccess(handledBy(draftsOf, (*draftSessions).delete)),
+			resend: grain.ResendNever, // it ignores the key, and the name can be reused
+		},
+		key[nodev1.KnowledgeBaseCall_CreateDraft](): {
+			kind:   kindRead,
+			handle: draftWork(handledBy(draftsOf, (*draftSessions).create)),
+			resend: grain.ResendWithKey, // the draft stores the key
+		},
+		key[nodev1.KnowledgeBaseCall_AddDraftSource](): {
+			kind:   kindRead,
+			handle: draftWork((*kbGrain).addDraftSource),
+			resend: grain.ResendNever, // the source would replace itself, and its blob would be deleted
+		},
+		key[nodev1.KnowledgeBaseCall_PreviewDraft](): {
+			kind:   kindRead,
+			handle: draftWork(handledBy(draftsOf, (*draftSessions).preview)),
+			resend: grain.ResendRead,
+		},
+		key[nodev1.KnowledgeBaseCall_EstimateDraft](): {
+			kind:   kindRead,
+			handle: draftWork(handledBy(draftsOf, (*draftSessions).estimate)),
+			resend: grain.ResendRead,
+		},
+		key[nodev1.KnowledgeBaseCall_CommitDraft](): {
+			kind:        kindWrite,
+			handle:      (*kbGrain).commitDraft,
+			resend:      grain.ResendWithKey,
+			countsAsUse: true,
+		},
+
+		// Search quality
+		key[nodev1.KnowledgeBaseCall_GetAnalytics](): {
+			kind:       kindRead,
+			handle:     onceCreated((*kbGrain).getAnalytics),
+			resend:     grain.ResendRead,
+			restricted: filtersItself,
+		},
+		key[nodev1.KnowledgeBaseCall_ListUnanswered](): {
+			kind:   kindRead,
+			handle: onceCreated((*kbGrain).listUnanswered),
+			resend: grain.ResendRead,
+		},
+		key[nodev1.KnowledgeBaseCall_DeleteUnanswered](): {
+			kind:   kindRead,
+			handle: onceCreated((*kbGrain).deleteUnanswered),
+			resend: grain.ResendIdempotent, // at worst it also resets a count that began meanwhile
+		},
+		key[nodev1.KnowledgeBaseCall_ListFrequent](): {
+			kind:   kindRead,
+			handle: onceCreated(listFrequent),
+			resend: grain.ResendRead,
+		},
+		key[nodev1.KnowledgeBaseCall_ListFeedback](): {
+			kind:   kindRead,
+			handle: ifExists(handledBy(evaluationOf, evaluation.listFeedback)),
+			resend: grain.ResendRead,
+		},
+		key[nodev1.KnowledgeBaseCall_GiveFeedback](): {
+			kind:       kindWrite,
+			handle:     decided((*kbGrain).decideGiveFeedback),
+			resend:     grain.ResendWithKey,
+			restricted: filtersItself,
+			scoped:     checkScopedFeedback,
+		},
+		key[nodev1.KnowledgeBaseCall_FindFeedback](): {
+			kind:   kindRead,
+			handle: ifExists(handledBy(evaluationOf, evaluation.findFeedback)),
+			resend: grain.ResendRead,
+		},
+		key[nodev1.KnowledgeBaseCall_EraseFeedback](): {
+			kind:   kindWrite,
+			handle: decided(decideEraseFeedback),
+			resend: grain.ResendIdempotent, // it names events by revision
+		},
+		key[nodev1.KnowledgeBaseCall_ListTestQuestions](): {
+			kind:   kindRead,
+			handle: onceCreated(fromState(readBy(evaluationOf, evaluation.listQuestions))),
+			resend: grain.ResendRead,
+		},
+		key[nodev1.KnowledgeBaseCall_SuggestTestQuestions](): {
+			kind:   kindRead,
+			handle: onceCreated(handledBy(evaluationOf, evaluation.suggestQuestions)),
+			resend: grain.ResendRead,
+		},
+		key[nodev1.KnowledgeBaseCall_SetTestQuestions](): {
+			kind:       kindWrite,
+			handle:     decided(decidedBy(evaluationOf, evaluation.decideSetQuestions)),
+			resend:     grain.ResendWithKey,
+			restricted: onlyInImport,
+		},
+		key[nodev1.KnowledgeBaseCall_DeleteTestQuestions](): {
+			kind:   kindWrite,
+			handle: decided(decidedBy(evaluationOf, evaluation.decideDeleteQuestions)),
+			resend: grain.ResendIdempotent, // ids are never reused
+		},
+		key[nodev1.KnowledgeBaseCall_ListTestRuns](): {
+			kind:   kindRead,
+			handle: onceCreated(fromState(readBy(evaluationOf, evaluation.listRuns))),
+			resend: grain.ResendRead,
+		},
+		key[nodev1.KnowledgeBaseCall_GetTestRun](): {
+			kind:   kindRead,
+			handle: onceCreated(handledBy(evaluationOf, evaluation.getRun)),
+			resend: grain.ResendRead,
+		},
+		key[nodev1.KnowledgeBaseCall_RecordTestRun](): {
+			kind:   kindWrite,
+			handle: decided(decidedBy(evaluationOf, evaluation.decideRecordRun)),
+			resend: grain.ResendWithKey,
+		},
+
+		// Restore from a backup. A reservation is proved by its commit.
+		key[nodev1.KnowledgeBaseCall_ReserveForRestore](): {
+			kind:   kindWrite,
+			handle: (*kbGrain).reserveForRestore,
+			resend: grain.ResendIdempotent, // it names its reservation
+		},
+
+		// Signals
+		key[nodev1.KnowledgeBaseCall_Wake](): {
+			kind:   kindSignal,
+			handle: (*kbGrain).handleWake,
+			resend: grain.ResendIdempotent, // it only starts work that is due
+		},
+		key[nodev1.KnowledgeBaseCall_TenantChanged](): {
+			kind:   kindSignal,
+			handle: (*kbGrain).handleTenantChanged,
+			resend: grain.ResendIdempotent, // older settings are ignored
+		},
+		key[nodev1.KnowledgeBaseCall_Storage](): {
+			kind:       kindSignal,
+			handle:     (*kbGrain).handleStorage,
+			resend:     grain.ResendIdempotent, // it gives back only unused bytes
+			restricted: showsNoDocument,
+		},
+	}
 }

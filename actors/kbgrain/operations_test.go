@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
@@ -50,9 +51,28 @@ func TestEveryOperationHasAKindAndAHandler(t *testing.T) {
 	}
 }
 
+func TestChecksOfOneDocumentKnowItsName(t *testing.T) {
+	is := func(a, b callerCheck) bool { return reflect.ValueOf(a).Pointer() == reflect.ValueOf(b).Pointer() }
+	for wrapper, op := range operations {
+		needsName := is(op.restricted, ifVisible) || is(op.scoped, ifSearchable)
+		if hasName := op.document != nil; hasName != needsName {
+			t.Errorf("%v: needs a document's name: %t, has one: %t", wrapper, needsName, hasName)
+		}
+	}
+}
+
+func TestNoWriteIsResentAsARead_INV5(t *testing.T) {
+	for wrapper, op := range operations {
+		mayChangeState := op.kind == kindWrite || op.kind == kindSignal
+		if mayChangeState && op.resend == grain.ResendRead {
+			t.Errorf("%v is resent as a read", wrapper)
+		}
+	}
+}
+
 func TestUnknownOperationIsRefusedLikeAWrite(t *testing.T) {
 	m := new(nodev1.KnowledgeBaseCall)
-	if op := operationOf(m); op != unknownOperation || op.kind != kindWrite || op.use {
+	if op := operationOf(m); op != unknownOperation || op.kind != kindWrite || op.countsAsUse {
 		t.Errorf("a call without an operation maps to %+v", op)
 	}
 	if _, err := refuseUnknown(nil, m); !apierror.Is(err, apierror.ReasonUnknownOperation) {

@@ -1,8 +1,6 @@
 package kbgrain
 
 import (
-	"reflect"
-
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/actors/grain"
@@ -15,82 +13,24 @@ import (
 
 // A caller is restricted if it lacks the permission to see all documents. This file is where access rules are
 // enforced for every operation: once a knowledge base uses rules, restricted callers are refused unless the
-// operation has an entry in forRestricted.
+// operation's row has a check for them.
 
-// restriction declares how an operation treats a restricted caller. It returns the error to refuse the call with,
-// or nil. It runs as that caller, see [kb.Access.As].
-type restriction func(*kbGrain, *nodev1.KnowledgeBaseCall) error
+// filtersItself admits every caller, because the handler leaves out what the caller may not see. It reads or
+// decides as the caller, through fromState or decided, or it takes the caller's reader along off the mailbox.
+// Searches apply a scoped token's filter with [retrieval.Request.Restrict] or [retrieval.ParseDocumentFilter].
+func filtersItself(*kbGrain, *nodev1.KnowledgeBaseCall) error { return nil }
 
-// forRestricted lists the operations that restricted callers may use.
-var forRestricted = map[reflect.Type]restriction{
-	// These read or decide as the caller, through fromState and decided.
-	key[nodev1.KnowledgeBaseCall_Get]():               filtersItself,
-	key[nodev1.KnowledgeBaseCall_GetDocument]():       filtersItself,
-	key[nodev1.KnowledgeBaseCall_ListDocuments]():     filtersItself,
-	key[nodev1.KnowledgeBaseCall_FindSource]():        filtersItself,
-	key[nodev1.KnowledgeBaseCall_ReadExport]():        filtersItself,
-	key[nodev1.KnowledgeBaseCall_GetSite]():           filtersItself,
-	key[nodev1.KnowledgeBaseCall_ListSites]():         filtersItself,
-	key[nodev1.KnowledgeBaseCall_ListSiteRuns]():      filtersItself,
-	key[nodev1.KnowledgeBaseCall_GetConnector]():      filtersItself,
-	key[nodev1.KnowledgeBaseCall_ListConnectors]():    filtersItself,
-	key[nodev1.KnowledgeBaseCall_ListConnectorRuns](): filtersItself,
-	key[nodev1.KnowledgeBaseCall_CheckVisible]():      filtersItself,
-	key[nodev1.KnowledgeBaseCall_AddDocument]():       filtersItself,
-	key[nodev1.KnowledgeBaseCall_AddDocuments]():      filtersItself,
-	key[nodev1.KnowledgeBaseCall_UpsertDocuments]():   filtersItself,
-	key[nodev1.KnowledgeBaseCall_BatchUpdate]():       filtersItself,
-	key[nodev1.KnowledgeBaseCall_UpdateDocument]():    filtersItself,
-	key[nodev1.KnowledgeBaseCall_ReprocessDocument](): filtersItself,
-	key[nodev1.KnowledgeBaseCall_CancelDocument]():    filtersItself,
-	key[nodev1.KnowledgeBaseCall_DeleteDocument]():    filtersItself,
-	key[nodev1.KnowledgeBaseCall_BatchChange]():       filtersItself,
-	key[nodev1.KnowledgeBaseCall_BatchCancel]():       filtersItself,
-	key[nodev1.KnowledgeBaseCall_BatchDelete]():       filtersItself,
-	key[nodev1.KnowledgeBaseCall_GiveFeedback]():      filtersItself,
-	key[nodev1.KnowledgeBaseCall_EndImport]():         filtersItself,
-
-	// These take the caller's reader along off the mailbox.
-	key[nodev1.KnowledgeBaseCall_Search]():       filtersItself,
-	key[nodev1.KnowledgeBaseCall_Suggest]():      filtersItself,
-	key[nodev1.KnowledgeBaseCall_ListFacets]():   filtersItself,
-	key[nodev1.KnowledgeBaseCall_ReadEvents]():   filtersItself,
-	key[nodev1.KnowledgeBaseCall_GetAnalytics](): filtersItself,
-
-	// These are about one document.
-	key[nodev1.KnowledgeBaseCall_ListChunks](): about(
-		func(m *nodev1.KnowledgeBaseCall) string { return m.GetListChunks().GetParent() },
-	),
-	key[nodev1.KnowledgeBaseCall_GetText](): about(
-		func(m *nodev1.KnowledgeBaseCall) string { return m.GetGetText().GetName() },
-	),
-	key[nodev1.KnowledgeBaseCall_ListDocumentEvents](): about(
-		func(m *nodev1.KnowledgeBaseCall) string { return m.GetListDocumentEvents().GetName() },
-	),
-	key[nodev1.KnowledgeBaseCall_ListRevisions](): about(
-		func(m *nodev1.KnowledgeBaseCall) string { return m.GetListRevisions().GetDocumentId() },
-	),
-
-	// These show no document. A restricted caller deletes a knowledge base only to undo its own import.
-	key[nodev1.KnowledgeBaseCall_Create]():           showsNoDocument,
-	key[nodev1.KnowledgeBaseCall_BeginImport]():      showsNoDocument,
-	key[nodev1.KnowledgeBaseCall_Delete]():           showsNoDocument,
-	key[nodev1.KnowledgeBaseCall_Storage]():          showsNoDocument,
-	key[nodev1.KnowledgeBaseCall_GetAssistant]():     showsNoDocument,
-	key[nodev1.KnowledgeBaseCall_SetTestQuestions](): onlyInImport,
-}
-
-func filtersItself(*kbGrain, *nodev1.KnowledgeBaseCall) error   { return nil }
+// showsNoDocument admits every caller, because the reply says nothing about any document.
 func showsNoDocument(*kbGrain, *nodev1.KnowledgeBaseCall) error { return nil }
 
-// about answers an operation on a hidden document as one on a missing document.
-func about(name func(*nodev1.KnowledgeBaseCall) string) restriction {
-	return func(g *kbGrain, m *nodev1.KnowledgeBaseCall) (err error) {
-		if id := wire.ResourceID(name(m)); g.kb.Access.Hides(g.kb.Document(id)) {
-			_, err = g.kb.Find(id)
-		}
-		return err
+// ifVisible answers an operation on a hidden document as one on a missing document.
+func ifVisible(g *kbGrain, m *nodev1.KnowledgeBaseCall) error {
+	id := wire.ResourceID(operationOf(m).document(m))
+	if !g.kb.Access.Hides(g.kb.Document(id)) {
+		return nil
 	}
+	_, err := g.kb.Find(id)
+	return err
 }
 
 func onlyInImport(_ *kbGrain, m *nodev1.KnowledgeBaseCall) error {
@@ -135,11 +75,12 @@ func (g *kbGrain) checkRestricted(m *nodev1.KnowledgeBaseCall) (err error) {
 	case h.GetAsUser() != nil:
 		return kb.AllDocumentsError("you may not act as another user")
 	}
-	declared := forRestricted[reflect.TypeOf(m.GetOperation())]
-	if declared == nil {
+
+	check := operationOf(m).restricted
+	if check == nil {
 		return wholeKnowledgeBaseError()
 	}
-	g.asCaller(m, func() { err = declared(g, m) })
+	g.asCaller(m, func() { err = check(g, m) })
 	return err
 }
 

@@ -9,48 +9,49 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// authorizeScoped enforces the filter of a scoped token. It denies every operation that is not listed
-// here, so a method that the gateway opens to scoped tokens cannot forget the filter.
-func (b *base) authorizeScoped(m *nodev1.KnowledgeBaseCall) error {
-	caller := m.GetHeader().GetScopedCaller()
-	if caller == nil {
+// authorizeScoped enforces the filter of a scoped token. It denies every operation whose row has no check for
+// scoped tokens, so a method that the gateway opens to them cannot forget the filter.
+func (g *kbGrain) authorizeScoped(m *nodev1.KnowledgeBaseCall) error {
+	if m.GetHeader().GetScopedCaller() == nil {
 		return nil
 	}
-	var document string
-	switch op := m.GetOperation().(type) {
-	case *nodev1.KnowledgeBaseCall_Search:
-		return checkScopedSearch(op) // see [retrieval.Request.Restrict] for the filter
-	case *nodev1.KnowledgeBaseCall_Suggest, *nodev1.KnowledgeBaseCall_ListFacets:
-		return nil // see [retrieval.ParseDocumentFilter]
-	case *nodev1.KnowledgeBaseCall_Get:
-		return nil // the gateway only checks that the knowledge base exists
-	case *nodev1.KnowledgeBaseCall_GetAssistant:
-		return nil // the gateway passes the instructions only to the LLM
-	case *nodev1.KnowledgeBaseCall_GiveFeedback:
-		if document = op.GiveFeedback.GetFeedback().GetDocument(); document == "" {
-			return nil
-		}
-	case *nodev1.KnowledgeBaseCall_GetDocument:
-		document = op.GetDocument.GetName()
-	case *nodev1.KnowledgeBaseCall_ListChunks:
-		document = op.ListChunks.GetParent()
-	case *nodev1.KnowledgeBaseCall_GetText:
-		document = op.GetText.GetName()
-	case *nodev1.KnowledgeBaseCall_FindSource:
-		document = op.FindSource.GetName()
-	default:
+
+	check := operationOf(m).scoped
+	if check == nil {
 		return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonPermission,
 			"A scoped token cannot use this operation.")
 	}
-	var err error
-	b.asCaller(m, func() { err = b.checkSearchable(wire.ResourceID(document), caller.GetFilter()) })
+	return check(g, m)
+}
+
+// checkedByGateway admits every scoped token, because the gateway does not pass the reply on to the caller.
+func checkedByGateway(*kbGrain, *nodev1.KnowledgeBaseCall) error { return nil }
+
+// ifSearchable answers an operation on a document outside the token's filter as one on a missing document.
+func ifSearchable(g *kbGrain, m *nodev1.KnowledgeBaseCall) error {
+	return g.checkInScope(m, operationOf(m).document(m))
+}
+
+// checkScopedFeedback admits feedback on no document, or on one within the token's filter.
+func checkScopedFeedback(g *kbGrain, m *nodev1.KnowledgeBaseCall) error {
+	document := m.GetGiveFeedback().GetFeedback().GetDocument()
+	if document == "" {
+		return nil
+	}
+	return g.checkInScope(m, document)
+}
+
+// checkInScope is checkSearchable as the caller, with the filter of its token.
+func (b *base) checkInScope(m *nodev1.KnowledgeBaseCall, document string) (err error) {
+	filter := m.GetHeader().GetScopedCaller().GetFilter()
+	b.asCaller(m, func() { err = b.checkSearchable(wire.ResourceID(document), filter) })
 	return err
 }
 
 // checkScopedSearch denies the options that reveal more than the documents that match today: earlier
 // states had other metadata, and a query plan counts all documents.
-func checkScopedSearch(op *nodev1.KnowledgeBaseCall_Search) error {
-	if needsOverlay(op.Search) || op.Search.GetExplain() {
+func checkScopedSearch(_ *kbGrain, m *nodev1.KnowledgeBaseCall) error {
+	if r := m.GetSearch(); needsOverlay(r) || r.GetExplain() {
 		return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonPermission,
 			"A scoped token cannot set explain, as_of_revision or generation.")
 	}

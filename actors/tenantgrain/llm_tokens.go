@@ -44,6 +44,9 @@ func (b *base) llmQuota() *granaryv1.Quota {
 	}
 }
 
+// chargesNothing reports whether a call only asks for the quota.
+func chargesNothing(m *nodev1.TenantCall) bool { return m.GetChargeLlmTokens().GetTokens() == 0 }
+
 // chargeLLMTokens adds the tokens of an answer, and replies with the quota.
 func (g *tenantGrain) chargeLLMTokens(c grain.Call, _ *nodev1.Header, op *nodev1.TenantCall_ChargeLlmTokens) {
 	reply := func() {

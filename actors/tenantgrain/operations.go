@@ -27,10 +27,12 @@ const (
 	kindUnleased
 )
 
-// An operation is one member of the oneof of [nodev1.TenantCall].
+// An operation is the whole policy of one member of the oneof of [nodev1.TenantCall].
 type operation struct {
 	request      reflect.Type // the oneof's wrapper type
 	kind         operationKind
+	resend       grain.Resend
+	isRead       func(*nodev1.TenantCall) bool // optional, see readIf
 	operatorOnly bool
 	handle       func(*tenantGrain, grain.Call, *nodev1.TenantCall)
 }
@@ -39,84 +41,84 @@ type operation struct {
 // parameter selects the member of the oneof.
 var operations = []operation{
 	// Settings.
-	define(kindRead, query((*tenantGrain).getTenant)),
-	define(kindRead, query((*tenantGrain).getSettings)),
-	define(kindWrite, (*tenantGrain).updateConfig),
-	define(kindWrite, (*tenantGrain).importSettings),
+	define(kindRead, grain.ResendRead, query((*tenantGrain).getTenant)),
+	define(kindRead, grain.ResendRead, query((*tenantGrain).getSettings)),
+	define(kindWrite, grain.ResendWithKey, (*tenantGrain).updateConfig),
+	define(kindWrite, grain.ResendWithKey, (*tenantGrain).importSettings),
 
 	// The tenant's lifecycle.
-	define(kindRead, query((*tenantGrain).describeTenant)).forOperators(),
-	define(kindWrite, (*tenantGrain).createTenant).forOperators(),
-	define(kindWrite, (*tenantGrain).onboardTenant).forOperators(),
-	define(kindWrite, (*tenantGrain).updateTenant).forOperators(),
-	define(kindWrite, (*tenantGrain).suspendTenant).forOperators(),
-	define(kindWrite, (*tenantGrain).resumeTenant).forOperators(),
-	define(kindWrite, (*tenantGrain).deleteTenant).forOperators(),
-	define(kindWrite, (*tenantGrain).undeleteTenant).forOperators(),
-	define(kindWrite, (*tenantGrain).restoreTenant).forOperators(),
+	define(kindRead, grain.ResendRead, query((*tenantGrain).describeTenant)).forOperators(),
+	define(kindWrite, grain.ResendWithKey, (*tenantGrain).createTenant).forOperators(),
+	define(kindWrite, grain.ResendWithKey, (*tenantGrain).onboardTenant).forOperators(),
+	define(kindWrite, grain.ResendWithKey, (*tenantGrain).updateTenant).forOperators(),
+	define(kindWrite, grain.ResendWithKey, (*tenantGrain).suspendTenant).forOperators(),
+	define(kindWrite, grain.ResendWithKey, (*tenantGrain).resumeTenant).forOperators(),
+	define(kindWrite, grain.ResendWithKey, (*tenantGrain).deleteTenant).forOperators(),
+	define(kindWrite, grain.ResendWithKey, (*tenantGrain).undeleteTenant).forOperators(),
+	define(kindWrite, grain.ResendWithKey, (*tenantGrain).restoreTenant).forOperators(),
 
 	// API keys, role bindings and workspaces.
-	define(kindRead, query((*tenantGrain).getAccess)),
-	define(kindRead, query((*tenantGrain).getKey)),
-	define(kindRead, query((*tenantGrain).listKeys)),
-	define(kindWrite, (*tenantGrain).createKey),
-	define(kindWrite, (*tenantGrain).revokeKey),
-	define(kindWrite, (*tenantGrain).createPublicKey),
-	define(kindWrite, (*tenantGrain).updatePublicKey),
-	define(kindRead, query((*tenantGrain).listRoles)),
-	define(kindWrite, (*tenantGrain).bindRole),
-	define(kindWrite, (*tenantGrain).unbindRole),
-	define(kindRead, query((*tenantGrain).getWorkspace)),
-	define(kindRead, query((*tenantGrain).listWorkspaces)),
-	define(kindWrite, (*tenantGrain).createWorkspace),
-	define(kindWrite, (*tenantGrain).updateWorkspace),
-	define(kindWrite, (*tenantGrain).deleteWorkspace),
+	define(kindRead, grain.ResendRead, query((*tenantGrain).getAccess)),
+	define(kindRead, grain.ResendRead, query((*tenantGrain).getKey)),
+	define(kindRead, grain.ResendRead, query((*tenantGrain).listKeys)),
+	define(kindWrite, grain.ResendWithKey, (*tenantGrain).createKey),
+	define(kindWrite, grain.ResendIdempotent, (*tenantGrain).revokeKey), // ids are never reused
+	define(kindWrite, grain.ResendWithKey, (*tenantGrain).createPublicKey),
+	define(kindWrite, grain.ResendWithKey, (*tenantGrain).updatePublicKey),
+	define(kindRead, grain.ResendRead, query((*tenantGrain).listRoles)),
+	define(kindWrite, grain.ResendWithKey, (*tenantGrain).bindRole),
+	define(kindWrite, grain.ResendWithKey, (*tenantGrain).unbindRole),
+	define(kindRead, grain.ResendRead, query((*tenantGrain).getWorkspace)),
+	define(kindRead, grain.ResendRead, query((*tenantGrain).listWorkspaces)),
+	define(kindWrite, grain.ResendWithKey, (*tenantGrain).createWorkspace),
+	define(kindWrite, grain.ResendWithKey, (*tenantGrain).updateWorkspace),
+	define(kindWrite, grain.ResendWithKey, (*tenantGrain).deleteWorkspace),
 
 	// The group directory.
-	define(kindRead, query((*tenantGrain).listGroups)),
-	define(kindRead, query((*tenantGrain).listGroupMembers)),
-	define(kindWrite, (*tenantGrain).changeGroup),
-	define(kindWrite, (*tenantGrain).deleteGroup),
+	define(kindRead, grain.ResendRead, query((*tenantGrain).listGroups)),
+	define(kindRead, grain.ResendRead, query((*tenantGrain).listGroupMembers)),
+	define(kindWrite, grain.ResendWithKey, (*tenantGrain).changeGroup),
+	define(kindWrite, grain.ResendWithKey, (*tenantGrain).deleteGroup),
 
 	// Knowledge bases, drafts and files.
-	define(kindRead, query((*tenantGrain).listKnowledgeBases)),
-	define(kindLeasedWrite, (*tenantGrain).holdDraft),
-	define(kindWrite, (*tenantGrain).addFile),
-	define(kindWrite, (*tenantGrain).deleteFile),
-	define(kindLeasedWrite, (*tenantGrain).issueUserReceipt),
+	define(kindRead, grain.ResendRead, query((*tenantGrain).listKnowledgeBases)),
+	define(kindLeasedWrite, grain.ResendIdempotent, (*tenantGrain).holdDraft), // it sets an absolute time
+	define(kindWrite, grain.ResendWithKey, (*tenantGrain).addFile),
+	define(kindWrite, grain.ResendWithKey, (*tenantGrain).deleteFile),
+	define(kindLeasedWrite, grain.ResendIdempotent, (*tenantGrain).issueUserReceipt), // the request determines its name
 
-	// Quotas.
-	define(kindRead, (*tenantGrain).getUsage),
-	define(kindRead, onPart((*tenantGrain).ensureStorage, (*storageLedger).check)),
-	define(kindLeasedWrite, onPart((*tenantGrain).ensurePermits, (*permitLedger).lease)),
-	define(kindLeasedWrite, (*tenantGrain).chargeLLMTokens),
+	// Quotas. Requests for leases have a version, so a repetition is granted nothing more.
+	define(kindRead, grain.ResendRead, (*tenantGrain).getUsage),
+	define(kindRead, grain.ResendRead, onPart((*tenantGrain).ensureStorage, (*storageLedger).check)),
+	define(kindLeasedWrite, grain.ResendIdempotent, onPart((*tenantGrain).ensurePermits, (*permitLedger).lease)),
+	define(kindLeasedWrite, grain.ResendNever, (*tenantGrain).chargeLLMTokens).readIf(chargesNothing),
 
 	// Webhooks.
-	define(kindRead, query((*tenantGrain).getWebhook)),
-	define(kindRead, query((*tenantGrain).listWebhooks)),
-	define(kindWrite, (*tenantGrain).createWebhook),
-	define(kindWrite, (*tenantGrain).updateWebhook),
-	define(kindWrite, (*tenantGrain).rotateWebhookSecret),
-	define(kindWrite, (*tenantGrain).deleteWebhook),
-	define(kindRead, (*tenantGrain).testWebhook),
-	define(kindRead, (*tenantGrain).listDeliveries),
-	define(kindLeasedWrite, (*tenantGrain).resendDeliveries),
+	define(kindRead, grain.ResendRead, query((*tenantGrain).getWebhook)),
+	define(kindRead, grain.ResendRead, query((*tenantGrain).listWebhooks)),
+	define(kindWrite, grain.ResendWithKey, (*tenantGrain).createWebhook),
+	define(kindWrite, grain.ResendWithKey, (*tenantGrain).updateWebhook),
+	define(kindWrite, grain.ResendWithKey, (*tenantGrain).rotateWebhookSecret),
+	define(kindWrite, grain.ResendIdempotent, (*tenantGrain).deleteWebhook), // ids are never reused
+	define(kindRead, grain.ResendRead, (*tenantGrain).testWebhook),          // deliveries are at least once
+	define(kindRead, grain.ResendRead, (*tenantGrain).listDeliveries),
+	define(kindLeasedWrite, grain.ResendNever, (*tenantGrain).resendDeliveries), // it would deliver the events twice
 
 	// These commit, and take the read lease themselves if there is nothing to commit.
-	define(kindUnleased, (*tenantGrain).register),
-	define(kindUnleased, (*tenantGrain).unregister),
-	define(kindUnleased, (*tenantGrain).reportEvents),
+	define(kindUnleased, grain.ResendIdempotent, (*tenantGrain).register),
+	define(kindUnleased, grain.ResendIdempotent, (*tenantGrain).unregister),
+	define(kindUnleased, grain.ResendIdempotent, (*tenantGrain).reportEvents),
 
 	// Tokens come from a committed reservation, see rateLimits.
-	define(kindUnleased, (*tenantGrain).leaseTokens),
+	define(kindUnleased, grain.ResendIdempotent, (*tenantGrain).leaseTokens),
 
 	// Every new grant of storage is committed before the reply.
-	define(kindUnleased, onPart((*tenantGrain).ensureStorage, (*storageLedger).lease)),
+	define(kindUnleased, grain.ResendIdempotent, onPart((*tenantGrain).ensureStorage, (*storageLedger).lease)),
 
 	// A stale answer to these changes nothing: a hint, a statistic and a diagnostic report.
-	define(kindUnleased, (*tenantGrain).wake),
-	define(kindUnleased, (*tenantGrain).reportKeyUse),
-	define(kindUnleased, (*tenantGrain).recountUsage),
+	define(kindUnleased, grain.ResendIdempotent, (*tenantGrain).wake),
+	define(kindUnleased, grain.ResendIdempotent, (*tenantGrain).reportKeyUse),
+	define(kindUnleased, grain.ResendRead, (*tenantGrain).recountUsage),
 }
 
 // operationsByRequest indexes operations.
@@ -139,10 +141,15 @@ func unknownOperationReply() *nodev1.TenantReply {
 }
 
 // define returns the operation that handler serves.
-func define[Op any](kind operationKind, handler func(*tenantGrain, grain.Call, *nodev1.Header, Op)) operation {
+func define[Op any](
+	kind operationKind,
+	resend grain.Resend,
+	handler func(*tenantGrain, grain.Call, *nodev1.Header, Op),
+) operation {
 	return operation{
 		request: reflect.TypeFor[Op](),
 		kind:    kind,
+		resend:  resend,
 		handle: func(g *tenantGrain, c grain.Call, m *nodev1.TenantCall) {
 			handler(g, c, m.GetHeader(), m.GetOperation().(Op))
 		},
@@ -171,6 +178,12 @@ func (op operation) forOperators() operation {
 	return op
 }
 
+// readIf lets the cluster resend those calls of a write that change nothing.
+func (op operation) readIf(isRead func(*nodev1.TenantCall) bool) operation {
+	op.isRead = isRead
+	return op
+}
+
 func (op *operation) allows(h *nodev1.Header) bool { return !op.operatorOnly || h.GetInternal() }
 
 func (op *operation) needsLease() bool { return op.kind == kindRead || op.kind == kindLeasedWrite }
@@ -178,6 +191,15 @@ func (op *operation) needsLease() bool { return op.kind == kindRead || op.kind =
 // operationOf returns the operation of a call. It does not allocate.
 func operationOf(m *nodev1.TenantCall) *operation {
 	return cmp.Or(operationsByRequest[reflect.TypeOf(m.GetOperation())], unknownOperation)
+}
+
+// ResendPolicy returns whether the cluster may resend a call.
+func ResendPolicy(m *nodev1.TenantCall) grain.Resend {
+	op := operationOf(m)
+	if op.isRead != nil && op.isRead(m) {
+		return grain.ResendRead
+	}
+	return op.resend
 }
 
 // Handle implements [grain.Behavior]. It provides the guarantee of the operation's kind.

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"granary.dev/granary/actors/grain"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -83,6 +84,18 @@ func TestExceptionsAreTheReviewedOnes(t *testing.T) {
 	}
 	if !slices.Equal(operatorOnly, want) {
 		t.Errorf("for operators only: %v, want %v", operatorOnly, want)
+	}
+}
+
+// INV5: only kindWrite looks up idempotency keys.
+func TestResendPoliciesFitTheKinds(t *testing.T) {
+	for _, op := range operations {
+		if op.resend == grain.ResendWithKey && op.kind != kindWrite {
+			t.Errorf("%v is resent with a key that it ignores", op.request)
+		}
+		if op.resend == grain.ResendRead && (op.kind == kindWrite || op.kind == kindLeasedWrite) {
+			t.Errorf("%v is resent as a read", op.request)
+		}
 	}
 }
 

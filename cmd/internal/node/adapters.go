@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"granary.dev/granary/actors"
 	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/internal/domain/apierror"
@@ -21,7 +22,6 @@ import (
 	"granary.dev/granary/internal/pipeline/parse"
 	"granary.dev/granary/internal/pipeline/sandbox"
 	"granary.dev/granary/internal/pipeline/unpack"
-	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
 // asker turns the cluster's calls and errors into what gateway and grains know.
@@ -29,50 +29,9 @@ type asker struct {
 	node *cluster.Node
 }
 
-// repeatable tells whether a call may be carried out twice without harm: it
-// changes nothing, says the same again, or carries an idempotency key.
-func repeatable(m proto.Message) bool {
-	switch m := m.(type) {
-	case *nodev1.TenantCall:
-		switch m.GetOperation().(type) {
-		case *nodev1.TenantCall_ChargeLlmTokens:
-			return m.GetChargeLlmTokens().GetTokens() == 0
-		case *nodev1.TenantCall_UpdateConfig,
-			*nodev1.TenantCall_CreateWorkspace,
-			*nodev1.TenantCall_CreateTenant,
-			*nodev1.TenantCall_UpdateTenant,
-			*nodev1.TenantCall_SuspendTenant,
-			*nodev1.TenantCall_ResumeTenant,
-			*nodev1.TenantCall_DeleteTenant,
-			*nodev1.TenantCall_UndeleteTenant,
-			*nodev1.TenantCall_ImportSettings,
-			*nodev1.TenantCall_AddFile,
-			*nodev1.TenantCall_DeleteFile:
-			return m.GetHeader().GetIdempotencyKey() != ""
-		}
-		return true
-	case *nodev1.KnowledgeBaseCall:
-		switch m.GetOperation().(type) {
-		case *nodev1.KnowledgeBaseCall_Create, *nodev1.KnowledgeBaseCall_Update, *nodev1.KnowledgeBaseCall_Delete,
-			*nodev1.KnowledgeBaseCall_AddDocument, *nodev1.KnowledgeBaseCall_BeginImport, *nodev1.KnowledgeBaseCall_DeleteDocument,
-			*nodev1.KnowledgeBaseCall_CancelDocument, *nodev1.KnowledgeBaseCall_ReprocessDocument, *nodev1.KnowledgeBaseCall_UpdateDocument,
-			*nodev1.KnowledgeBaseCall_BatchChange, *nodev1.KnowledgeBaseCall_Restore, *nodev1.KnowledgeBaseCall_UpsertDocuments, *nodev1.KnowledgeBaseCall_BatchUpdate,
-			*nodev1.KnowledgeBaseCall_BatchDelete, *nodev1.KnowledgeBaseCall_AddDocuments, *nodev1.KnowledgeBaseCall_CreateSite, *nodev1.KnowledgeBaseCall_UpdateSite,
-			*nodev1.KnowledgeBaseCall_DeleteSite, *nodev1.KnowledgeBaseCall_RunSite, *nodev1.KnowledgeBaseCall_MoveDocument, *nodev1.KnowledgeBaseCall_GiveFeedback,
-			*nodev1.KnowledgeBaseCall_CreateConnector, *nodev1.KnowledgeBaseCall_UpdateConnector, *nodev1.KnowledgeBaseCall_DeleteConnector,
-			*nodev1.KnowledgeBaseCall_RunConnector, *nodev1.KnowledgeBaseCall_SyncItem,
-			*nodev1.KnowledgeBaseCall_SetTestQuestions, *nodev1.KnowledgeBaseCall_RecordTestRun,
-			*nodev1.KnowledgeBaseCall_Rebuild, *nodev1.KnowledgeBaseCall_ControlRebuild, *nodev1.KnowledgeBaseCall_PromoteRebuild, *nodev1.KnowledgeBaseCall_RollBack:
-			return m.GetHeader().GetIdempotencyKey() != ""
-		}
-		return true
-	}
-	return false
-}
-
 // Ask implements gateway.Grains and grain.Asker.
 func (a *asker) Ask(ctx context.Context, kind, tenant, id string, m proto.Message) (proto.Message, error) {
-	if repeatable(m) {
+	if actors.MayResend(m) {
 		ctx = cluster.WithSafe(ctx)
 	}
 	reply, err := a.node.Ask(ctx, cluster.Identity{Kind: kind, Tenant: tenant, ID: id}, m)
