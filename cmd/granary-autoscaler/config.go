@@ -74,6 +74,7 @@ func parse(args []string, getenv func(string) string, out io.Writer) (config, er
 			func(text string) error { return c.add(g.group, text) },
 		)
 	}
+
 	f.BoolFunc(
 		"dry-run",
 		"log scaling decisions without applying them (default outside Kubernetes)",
@@ -94,10 +95,12 @@ func parse(args []string, getenv func(string) string, out io.Writer) (config, er
 	case f.NArg() > 0:
 		return c, fmt.Errorf("unexpected argument %q; see --help", f.Arg(0))
 	}
+
 	u, err := url.Parse(c.server)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || u.User != nil {
 		return c, errors.New("--server must be an http:// or https:// URL without credentials")
 	}
+
 	c.server = strings.TrimRight(c.server, "/")
 	if c.tokenFile == "" {
 		return c, errors.New("--token-file is required; create a token with granary token issue --operator")

@@ -38,6 +38,7 @@ func newGranary(c config) (*granary, error) {
 			return nil, errors.New("--ca-file: no certificate found")
 		}
 	}
+
 	return &granary{server: c.server, tokenFile: c.tokenFile, client: &http.Client{
 		Transport: t,
 		Timeout:   callTime,

@@ -43,12 +43,14 @@ func connect(c config) (k *kubernetes, inside bool, err error) {
 	case err != nil:
 		return nil, false, fmt.Errorf("kubernetes: %w", err)
 	}
+
 	if c.namespace == "" {
 		text, err := os.ReadFile(podNamespace)
 		if c.namespace = strings.TrimSpace(string(text)); err != nil || c.namespace == "" {
 			return nil, inside, errors.New("--namespace is required")
 		}
 	}
+
 	conf.Timeout, conf.UserAgent = callTime, "granary-autoscaler"
 	client, err := dynamic.NewForConfig(conf)
 	if err != nil {
@@ -124,6 +126,7 @@ func (l *lease) hold(ctx context.Context, now time.Time) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("kubernetes: %w", err)
 	}
+
 	holder, _, _ := unstructured.NestedString(o.Object, "spec", "holderIdentity")
 	renewed, _, _ := unstructured.NestedString(o.Object, "spec", "renewTime")
 	if holder != l.id && holder != "" {
@@ -134,6 +137,7 @@ func (l *lease) hold(ctx context.Context, now time.Time) (bool, error) {
 			return false, nil
 		}
 	}
+
 	l.fill(o, now)
 	_, err = l.objects().Update(ctx, o, metav1.UpdateOptions{})
 	return l.won(err)

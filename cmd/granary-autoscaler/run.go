@@ -42,10 +42,12 @@ func (c config) run(ctx context.Context, p pace, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
+
 	k, inside, err := connect(c)
 	if err != nil {
 		return err
 	}
+
 	dry := !inside
 	if c.dry != nil {
 		dry = *c.dry
@@ -56,6 +58,7 @@ func (c config) run(ctx context.Context, p pace, log *slog.Logger) error {
 	if k != nil && len(c.workloads) == 0 {
 		return errors.New("no workload to scale: set --api, --processing or --vector-search")
 	}
+
 	s := &scaler{
 		cluster:   g,
 		dry:       dry,
@@ -74,15 +77,18 @@ func (c config) run(ctx context.Context, p pace, log *slog.Logger) error {
 		s.runner = k
 		l = &lease{k: k, name: c.lease, id: identity(), lasts: p.lease}
 	}
+
 	if dry {
 		log.Info("dry run: no changes are applied")
 		l = nil
 	}
+
 	stop, err := s.count.serve(ctx, c.listen, log)
 	if err != nil {
 		return err
 	}
 	defer stop()
+
 	s.loop(ctx, p, l)
 	return nil
 }
@@ -110,6 +116,7 @@ func (s *scaler) loop(ctx context.Context, p pace, l *lease) {
 		case <-ctx.Done():
 		}
 	}
+
 	if l != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTime)
 		defer cancel()
@@ -181,6 +188,7 @@ func newCounts() *counts {
 	for _, o := range []string{"ok", "failed"} {
 		c.looks.WithLabelValues(o)
 	}
+
 	return c
 }
 
@@ -216,6 +224,7 @@ func (c *counts) serve(ctx context.Context, address string, log *slog.Logger) (s
 	if err != nil {
 		return nil, fmt.Errorf("--listen: %w", err)
 	}
+
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /health", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok\n") })
 	mux.HandleFunc("GET /ready", func(w http.ResponseWriter, _ *http.Request) {
@@ -234,6 +243,7 @@ func (c *counts) serve(ctx context.Context, address string, log *slog.Logger) (s
 			log.Error("stopped serving probes", "error", err)
 		}
 	}()
+
 	log.Info("serving probes and metrics", "address", l.Addr().String())
 	return func() {
 		_ = server.Close()

@@ -48,10 +48,12 @@ func (s *scaler) look(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	plan, err := s.cluster.plan(ctx, s.sizes(replicas))
 	if err != nil {
 		return err
 	}
+
 	targets := s.targets(plan)
 	var errs []error
 	// Scale up first, because draining a node may take a while.
@@ -71,6 +73,7 @@ func (s *scaler) look(ctx context.Context) error {
 			}
 		}
 	}
+
 	return errors.Join(errs...)
 }
 
@@ -165,11 +168,13 @@ func (s *scaler) shrink(ctx context.Context, w workload, n, to int) error {
 		defer func() { s.changed[w] = time.Now() }()
 		return s.scale(ctx, w, n, to)
 	}
+
 	last := fmt.Sprintf("%s-%d", w.name, n-1)
 	nodes, err := s.cluster.nodes(ctx)
 	if err != nil {
 		return err
 	}
+
 	at, known := nodes[last]
 	parted := at.state == left && at.alive
 	switch {
@@ -187,6 +192,7 @@ func (s *scaler) shrink(ctx context.Context, w workload, n, to int) error {
 	case at.state == joining:
 		return nil
 	}
+
 	s.parted = nil
 	if err := s.scale(ctx, w, n, n-1); err != nil {
 		return err
@@ -208,6 +214,7 @@ func (s *scaler) drained(ctx context.Context, name string, at node) error {
 			return err
 		}
 	}
+
 	for end := time.Now().Add(s.patience); time.Now().Before(end); {
 		nodes, err := s.cluster.nodes(ctx)
 		if err != nil {
@@ -222,5 +229,6 @@ func (s *scaler) drained(ctx context.Context, name string, at node) error {
 			return ctx.Err()
 		}
 	}
+
 	return errDraining
 }

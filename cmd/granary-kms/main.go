@@ -46,6 +46,7 @@ func run(ctx context.Context, args []string, in io.Reader, out io.Writer) error 
 	if len(args) == 0 || args[0] != "wrap" && args[0] != "unwrap" {
 		return errors.New("usage: granary-kms wrap|unwrap --uri URI --bind TEXT")
 	}
+
 	flags := flag.NewFlagSet(args[0], flag.ContinueOnError)
 	flags.SetOutput(io.Discard)
 	uri := flags.String("uri", "", "KMS key URI: aws-kms://…, gcp-kms://… or hcvault://…")
@@ -53,10 +54,12 @@ func run(ctx context.Context, args []string, in io.Reader, out io.Writer) error 
 	if err := flags.Parse(args[1:]); err != nil {
 		return err
 	}
+
 	key, err := keyOf(ctx, *uri)
 	if err != nil {
 		return err
 	}
+
 	input, err := io.ReadAll(io.LimitReader(bufio.NewReader(in), maxInput+1))
 	if err != nil {
 		return err
@@ -64,14 +67,17 @@ func run(ctx context.Context, args []string, in io.Reader, out io.Writer) error 
 	if len(input) == 0 || len(input) > maxInput {
 		return fmt.Errorf("the input is %d bytes; it must be 1 to %d", len(input), maxInput)
 	}
+
 	do := key.Encrypt
 	if args[0] == "unwrap" {
 		do = key.Decrypt
 	}
+
 	result, err := do(input, []byte(*bind))
 	if err != nil {
 		return fmt.Errorf("%s with %s: %w", args[0], *uri, err)
 	}
+
 	_, err = out.Write(result)
 	return err
 }
@@ -98,6 +104,7 @@ func keyOf(ctx context.Context, uri string) (tink.AEAD, error) {
 	if err != nil {
 		return nil, fmt.Errorf("KMS: %w", err)
 	}
+
 	key, err := c.GetAEAD(uri)
 	if err != nil {
 		return nil, fmt.Errorf("key %s: %w", uri, err)

@@ -62,18 +62,22 @@ func parseAuthority(p pair) (*authority, error) {
 	if cert == nil || key == nil {
 		return nil, errAuthority
 	}
+
 	parsed, err := x509.ParseCertificate(cert)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errAuthority, err)
 	}
+
 	private, err := x509.ParsePKCS8PrivateKey(key)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errAuthority, err)
 	}
+
 	signer, ok := private.(crypto.Signer)
 	if !ok || !parsed.IsCA {
 		return nil, errAuthority
 	}
+
 	public, ok := signer.Public().(interface{ Equal(crypto.PublicKey) bool })
 	if !ok || !public.Equal(parsed.PublicKey) {
 		return nil, fmt.Errorf("%w: the key does not match the certificate", errAuthority)
@@ -107,13 +111,16 @@ func (a *authority) node(name string, hosts []string, until time.Time) (pair, er
 			template.DNSNames = append(template.DNSNames, h)
 		}
 	}
+
 	if until.After(a.parsed.NotAfter) {
 		until = a.parsed.NotAfter
 	}
+
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return pair{}, fmt.Errorf("generate the key of %s: %w", name, err)
 	}
+
 	made, err := sign(template, until, key, a.parsed, a.signer)
 	if err != nil {
 		return pair{}, fmt.Errorf("create the certificate of %s: %w", name, err)
@@ -133,16 +140,19 @@ func sign(
 	if err != nil {
 		return pair{}, err
 	}
+
 	template.SerialNumber = serial
 	template.NotBefore, template.NotAfter = time.Now().Add(-clockSkew), until
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, &key.PublicKey, signer)
 	if err != nil {
 		return pair{}, err
 	}
+
 	private, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
 		return pair{}, err
 	}
+
 	return pair{
 		cert: pem.EncodeToMemory(&pem.Block{Type: pemCertificate, Bytes: der}),
 		key:  pem.EncodeToMemory(&pem.Block{Type: pemKey, Bytes: private}),

@@ -91,6 +91,7 @@ func (r request) check(days int) error {
 	if len(r.nodes) == 0 {
 		return usagef("--nodes: specify at least one node")
 	}
+
 	taken := map[string]bool{caFile: true, caKeyFile: true, gossipFile: true}
 	for _, n := range r.nodes {
 		if !nodeNames.MatchString(n) {
@@ -106,11 +107,13 @@ func (r request) check(days int) error {
 			taken[name] = true
 		}
 	}
+
 	for _, h := range r.hosts {
 		if net.ParseIP(h) == nil && (!hostNames.MatchString(h) || len(h) > 253) {
 			return usagef("--host: %q is not a host name or IP address", h)
 		}
 	}
+
 	return nil
 }
 

@@ -55,10 +55,12 @@ func (r request) generate() ([]string, error) {
 			}
 		}
 	}
+
 	ca, files, err := r.authority()
 	if err != nil {
 		return nil, err
 	}
+
 	for _, n := range r.nodes {
 		made, err := ca.node(n, r.hosts, r.until)
 		if err != nil {
@@ -66,6 +68,7 @@ func (r request) generate() ([]string, error) {
 		}
 		files = append(files, file{certFile(n), made.cert, publicMode}, file{keyFile(n), made.key, secretMode})
 	}
+
 	gossip, err := r.gossipKey()
 	if err != nil {
 		return nil, err
@@ -79,10 +82,12 @@ func (r request) authority() (*authority, []file, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+
 	key, err := r.exists(caKeyFile)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	switch {
 	case r.force || !cert && !key:
 		ca, err := newAuthority(r.until)
@@ -94,6 +99,7 @@ func (r request) authority() (*authority, []file, error) {
 		return nil, nil, fmt.Errorf("%s has only one of %s and %s; use --force to regenerate all files",
 			r.dir, caFile, caKeyFile)
 	}
+
 	var p pair
 	if p.cert, err = os.ReadFile(filepath.Join(r.dir, caFile)); err != nil {
 		return nil, nil, err
@@ -101,11 +107,13 @@ func (r request) authority() (*authority, []file, error) {
 	if p.key, err = os.ReadFile(filepath.Join(r.dir, caKeyFile)); err != nil {
 		return nil, nil, err
 	}
+
 	ca, err := parseAuthority(p)
 	if err != nil {
 		return nil, nil, fmt.Errorf("%s and %s in %s: %w; use --force to regenerate all files",
 			caFile, caKeyFile, r.dir, err)
 	}
+
 	if left := time.Until(ca.parsed.NotAfter); left <= 0 {
 		return nil, nil, fmt.Errorf("%s has expired; use --force to regenerate all files", filepath.Join(r.dir, caFile))
 	}

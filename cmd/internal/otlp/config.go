@@ -53,6 +53,7 @@ func ParseAddress(text string, exact bool) (Address, error) {
 			"must be http(s)://HOST:PORT without credentials",
 		) // not quoted: it may have a password
 	}
+
 	a := Address{Host: u.Host, Path: u.Path, Secure: u.Scheme == "https"}
 	if u.Port() == "" {
 		port := "80"
@@ -61,6 +62,7 @@ func ParseAddress(text string, exact bool) (Address, error) {
 		}
 		a.Host = net.JoinHostPort(u.Hostname(), port)
 	}
+
 	if !exact && !strings.HasSuffix(a.Path, tracesPath) {
 		a.Path = strings.TrimRight(a.Path, "/") + tracesPath
 	}
@@ -148,6 +150,7 @@ func ParseSampling(name, arg string) (Sampling, error) {
 		}
 		return s, nil
 	}
+
 	return s, fmt.Errorf("%q must be always_on, always_off or traceidratio, optionally prefixed with parentbased_",
 		name)
 }

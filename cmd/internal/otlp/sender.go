@@ -49,6 +49,7 @@ func Start(ctx context.Context, c Config, log *slog.Logger) (*Sender, error) {
 	if err != nil {
 		return nil, fmt.Errorf("tracing: %w", err)
 	}
+
 	res, err := resource.New(
 		ctx,
 		resource.WithTelemetrySDK(),
@@ -62,6 +63,7 @@ func Start(ctx context.Context, c Config, log *slog.Logger) (*Sender, error) {
 	if err != nil {
 		log.Warn("ignoring entries of OTEL_RESOURCE_ATTRIBUTES that are not name=value")
 	}
+
 	out := &exporter{SpanExporter: to, log: log, secrets: c.Headers}
 	out.exportCtx, out.cancelExports = context.WithCancel(context.Background())
 	s := &Sender{out: out, closeIdle: closeIdle, share: c.Sampling.Share}
@@ -70,6 +72,7 @@ func Start(ctx context.Context, c Config, log *slog.Logger) (*Sender, error) {
 		// Sampling by trace id lets all services with the same ratio reach the same decision.
 		sampler, s.share = sdk.TraceIDRatioBased(c.Sampling.Share), 1
 	}
+
 	s.provider = sdk.NewTracerProvider(
 		sdk.WithSpanProcessor(&s.ended),
 		sdk.WithBatcher(out),
@@ -93,6 +96,7 @@ func (c Config) client() (client otlptrace.Client, closeIdle func()) {
 		}
 		return otlptracegrpc.NewClient(options...), func() {}
 	}
+
 	transport := &http.Transport{
 		Proxy:               http.ProxyFromEnvironment,
 		TLSClientConfig:     c.TLS,
@@ -100,6 +104,7 @@ func (c Config) client() (client otlptrace.Client, closeIdle func()) {
 		TLSHandshakeTimeout: requestTimeout,
 		IdleConnTimeout:     90 * time.Second,
 	}
+
 	// A redirect would carry the headers to an address that nobody configured.
 	noRedirects := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	options := []otlptracehttp.Option{
@@ -159,6 +164,7 @@ func (e *exporter) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) er
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(e.exportCtx, cancel)()
+
 	err := e.SpanExporter.ExportSpans(ctx, spans)
 	if err == nil {
 		e.sent.Add(int64(len(spans)))
@@ -168,10 +174,12 @@ func (e *exporter) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) er
 		}
 		return nil
 	}
+
 	if !e.failing || time.Since(e.lastWarning) > warnInterval {
 		e.failing, e.lastWarning = true, time.Now()
 		e.log.Warn("failed to export traces; spans are dropped", "error", e.redact(err))
 	}
+
 	return nil
 }
 

@@ -74,6 +74,7 @@ func promptToken(ctx context.Context, a *cmdutil.App, out *output.Printer, serve
 		}
 		return cmdutil.Token{Text: t, From: path}, nil
 	}
+
 	from, read := "standard input", func() (string, error) {
 		return cmdutil.Interruptible(ctx, func() (string, error) {
 			text, err := io.ReadAll(io.LimitReader(a.Env.Stdin, maxTokenBytes))
@@ -87,6 +88,7 @@ func promptToken(ctx context.Context, a *cmdutil.App, out *output.Printer, serve
 			return a.Env.ReadHidden(ctx)
 		}
 	}
+
 	text, err := read()
 	switch {
 	case ctx.Err() != nil:
@@ -94,6 +96,7 @@ func promptToken(ctx context.Context, a *cmdutil.App, out *output.Printer, serve
 	case err != nil:
 		return cmdutil.Token{}, &cmdutil.Failure{Message: "cannot read the token: " + err.Error(), Cause: err}
 	}
+
 	t, err := cmdutil.OneToken(text)
 	if err != nil {
 		return cmdutil.Token{}, &cmdutil.Failure{Message: from + " " + err.Error(), Cause: err}
@@ -113,10 +116,12 @@ func saveLogin(
 	if server.User != nil {
 		return cmdutil.Usagef("the server URL must not contain a user name or password; log in with a token")
 	}
+
 	kind := cmdutil.TenantCredential()
 	if operator {
 		kind = cmdutil.OperatorCredential()
 	}
+
 	path := a.LoginsFile()
 	if path == "" {
 		return &cmdutil.Failure{
@@ -124,11 +129,13 @@ func saveLogin(
 			Cause:   cmdutil.ErrNoConfig,
 		}
 	}
+
 	s, err := a.NewSession(server, token)
 	if err != nil {
 		return err
 	}
 	defer s.Transport.Close()
+
 	answer, who, err := checkToken(ctx, s, operator)
 	if err != nil {
 		err = s.Explain(ctx, err)
@@ -140,6 +147,7 @@ func saveLogin(
 		}
 		return err
 	}
+
 	address := cmdutil.AddressOf(server)
 	err = updateLogins(path, func(l *login.Logins) {
 		l.Server = address
@@ -150,11 +158,13 @@ func saveLogin(
 	if err != nil {
 		return err
 	}
+
 	for _, name := range []string{"GRANARY_SERVER", kind.EnvVar} {
 		if v := a.Env.Getenv(name); v != "" && v != address {
 			out.Notef("note: %s is set and overrides the saved login", name)
 		}
 	}
+
 	return out.Show(answer, nil, func() { out.Printf("logged in to %s as %s\n", s.Server, who) })
 }
 

@@ -92,15 +92,18 @@ func downloadBackup(
 		return nil, err
 	}
 	defer func() { _ = stream.Close() }()
+
 	bar := out.NewByteBar("backing up", 0, io.TeeReader(&messageReader{receive: func() ([]byte, error) {
 		msg, err := stream.Receive()
 		return msg.GetData(), err
 	}}, to))
 	defer bar.Close()
+
 	r, err := backup.NewReader(bar)
 	if err != nil {
 		return nil, err
 	}
+
 	bar.Total = r.Header.EstimatedBytes
 	return backup.Verify(ctx, r, nil)
 }
@@ -218,6 +221,7 @@ func backupFailure(err error) error {
 	default:
 		return err
 	}
+
 	return f
 }
 
@@ -226,10 +230,12 @@ func printBackupSummary(o *output.Printer, s *backup.Summary, verdict string) er
 	if o.JSON {
 		return o.JSONValue(s)
 	}
+
 	keys := strings.Join(s.MasterKeyIDs, ", ")
 	if s.KMS != "" {
 		keys += " (wrapped by " + s.KMS + ")"
 	}
+
 	o.Printf(
 		"created:     %s\nserver:      granary %s, %s store\nsize:        %s\nmaster keys: %s\ntenants:     %d\n\n",
 		s.Created.Format(
@@ -259,6 +265,7 @@ func printBackupSummary(o *output.Printer, s *backup.Summary, verdict string) er
 			),
 		)
 	}
+
 	if len(rows) > 0 {
 		o.Table(
 			[]string{"TENANT", "DOCUMENTS", "CHUNKS", "VECTORS", "SOURCES", "AUDIT", "RECEIPTS", "KNOWLEDGE BASES"},
@@ -266,9 +273,11 @@ func printBackupSummary(o *output.Printer, s *backup.Summary, verdict string) er
 		)
 		o.Printf("\n")
 	}
+
 	if s.Ledger {
 		verdict = strings.Replace(verdict, "backup", "ledger", 1) + "; it has no documents, and cannot be restored"
 	}
+
 	o.Printf("%s\n", verdict)
 	return nil
 }

@@ -33,6 +33,7 @@ func locateBackup(env cmdutil.Env, name string) (l backupLocation, err error) {
 	if l.name = name; !inBucket {
 		return l, nil
 	}
+
 	credentials := s3.Credentials{
 		AccessKeyID:     env.Getenv(s3.EnvAccessKeyID),
 		SecretAccessKey: env.Getenv(s3.EnvSecretAccessKey),
@@ -44,6 +45,7 @@ func locateBackup(env cmdutil.Env, name string) (l backupLocation, err error) {
 		return l, cmdutil.Usagef("a backup in a bucket requires %s, %s and %s",
 			s3.EnvURL, s3.EnvAccessKeyID, s3.EnvSecretAccessKey)
 	}
+
 	var prefix string
 	prefix, l.key = path.Split(key)
 	l.bucket, err = s3.New(s3.Config{
@@ -80,11 +82,13 @@ func (l backupLocation) read(
 		folder = backup.Bucket{Client: l.bucket}
 		defer l.bucket.Close()
 	}
+
 	body, size, err := l.open(ctx)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = body.Close() }() // read-only
+
 	bar := out.NewByteBar(label, size, body)
 	defer bar.Close()
 	r, err := backup.NewReader(bar)
@@ -92,6 +96,7 @@ func (l backupLocation) read(
 		return err
 	}
 	defer r.Close()
+
 	r.UseFolder(ctx, countedFolder{folder, bar})
 	if r.Header.Incremental {
 		bar.Total = r.Header.EstimatedBytes

@@ -40,10 +40,12 @@ func replay(ctx context.Context, s *cmdutil.Session, out *output.Printer, o *res
 	if err != nil {
 		return err
 	}
+
 	key, rewrap, err := oneTimeKey(ctx, o.keys)
 	if err != nil {
 		return err
 	}
+
 	first := &granaryv1.RestoreBackupRequest{Part: &granaryv1.RestoreBackupRequest_Replay{
 		Replay: &granaryv1.ReplayBackupSpec{MasterKey: key, BringBack: o.bringBack, ValidateOnly: dryRun}}}
 	var res *granaryv1.RestoreBackupResponse
@@ -72,5 +74,6 @@ func replay(ctx context.Context, s *cmdutil.Session, out *output.Printer, o *res
 			Notes:   res.GetWarnings(),
 		}
 	}
+
 	return err
 }

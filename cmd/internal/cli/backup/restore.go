@@ -52,6 +52,7 @@ func (k *keyFlags) keyring(env cmdutil.Env) (keys *sealed.BackupKeyring, err err
 	case len(k.text) == 0:
 		return nil, nil
 	}
+
 	master, err := sealed.FixedMaster(k.text)
 	return &sealed.BackupKeyring{Master: master}, err
 }
@@ -155,6 +156,7 @@ func restoreAll(ctx context.Context, a *cmdutil.App, out *output.Printer, o *res
 	if err != nil {
 		return err
 	}
+
 	database := postgres.Config{URL: postgres.Secret(o.store)}
 	if o.data != "" {
 		err = embedded.CheckEmpty(o.data)
@@ -164,10 +166,12 @@ func restoreAll(ctx context.Context, a *cmdutil.App, out *output.Printer, o *res
 	if err != nil {
 		return err
 	}
+
 	summary, err := verifyFile(ctx, out, o.file, o.keys)
 	if err != nil {
 		return err
 	}
+
 	err = o.file.read(ctx, out, "restoring", func(r *backup.Reader) error {
 		if summary.Ledger {
 			return backup.ErrLedger
@@ -200,6 +204,7 @@ func (o *restoreOptions) finish(out *output.Printer, summary *backup.Summary) er
 	default:
 		out.Notef("start the server with the same master key: set encryption.master_key_file or GRANARY_MASTER_KEY")
 	}
+
 	out.Notef(
 		"the backup does not know what was erased or revoked after it; before you admit clients, repeat that by hand, or from a newer backup or ledger with: granary backup replay FILE",
 	)
@@ -209,15 +214,18 @@ func (o *restoreOptions) finish(out *output.Printer, summary *backup.Summary) er
 	if summary.Incremental {
 		out.Notef("incremental backups have no search indexes; each knowledge base rebuilds its index on first use")
 	}
+
 	if summary.Bucket {
 		out.Notef(
 			"all source files are now in the database; to store them in a bucket again, run: granary cluster bucket move --to bucket",
 		)
 	}
+
 	if summary.Qdrant {
 		out.Notef(
 			"Qdrant is not part of the backup; after resuming, run for each knowledge base that uses it: granary kb check NAME --repair",
 		)
 	}
+
 	return err
 }

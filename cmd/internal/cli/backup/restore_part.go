@@ -23,18 +23,22 @@ func restorePart(ctx context.Context, s *cmdutil.Session, out *output.Printer, o
 	if o.store != "" {
 		return cmdutil.Usagef("--tenant and --kb restore into a running server; name it with --server, not --store")
 	}
+
 	summary, err := verifyFile(ctx, out, o.file, o.keys)
 	if err != nil {
 		return err
 	}
+
 	spec, err := o.spec(summary)
 	if err != nil {
 		return err
 	}
+
 	var rewrap backup.Rewrap
 	if spec.MasterKey, rewrap, err = oneTimeKey(ctx, o.keys); err != nil {
 		return err
 	}
+
 	var res *granaryv1.RestoreBackupResponse
 	err = o.file.read(ctx, out, "uploading", func(r *backup.Reader) (err error) {
 		r.Expect(summary)
@@ -58,6 +62,7 @@ func (o *restoreOptions) spec(summary *backup.Summary) (*granaryv1.RestoreBackup
 			found = append(found, t.ID)
 		}
 	}
+
 	hint := []string{"list its contents with: granary backup verify " + o.file.name}
 	switch {
 	case len(found) > 1:
@@ -76,6 +81,7 @@ func (o *restoreOptions) spec(summary *backup.Summary) (*granaryv1.RestoreBackup
 			Message: fmt.Sprintf("the backup has no knowledge base %q", strings.TrimPrefix(tenant+"/"+name, "/")),
 		}
 	}
+
 	spec := &granaryv1.RestoreBackupSpec{SourceTenant: found[0], SourceKnowledgeBase: name, BringBack: o.bringBack}
 	switch first, second, both := strings.Cut(o.as, "/"); {
 	case name == "":
@@ -85,6 +91,7 @@ func (o *restoreOptions) spec(summary *backup.Summary) (*granaryv1.RestoreBackup
 	default:
 		spec.KnowledgeBase = o.as
 	}
+
 	return spec, nil
 }
 
@@ -117,6 +124,7 @@ func upload(
 	if err != nil {
 		return nil, err
 	}
+
 	send := func(data []byte) error {
 		return stream.Send(&granaryv1.RestoreBackupRequest{Part: &granaryv1.RestoreBackupRequest_Data{Data: data}})
 	}
@@ -125,6 +133,7 @@ func upload(
 			return nil, err
 		}
 	}
+
 	return stream.CloseAndReceive()
 }
 

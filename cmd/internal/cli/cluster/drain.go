@@ -68,10 +68,12 @@ func (d *drain) runAndWait(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	d.id, d.self = node.GetId(), node.GetSelf()
 	if err := d.beginWhenSettled(ctx); err != nil {
 		return err
 	}
+
 	for {
 		node, left, err := d.fetchNode(ctx)
 		switch {
@@ -128,6 +130,7 @@ func (d *drain) fetchNode(ctx context.Context) (found *granaryv1.Node, left bool
 	if err != nil {
 		return nil, false, err
 	}
+
 	for _, n := range all.GetNodes() {
 		switch {
 		case d.id != "" && n.GetId() == d.id:
@@ -136,9 +139,11 @@ func (d *drain) fetchNode(ctx context.Context) (found *granaryv1.Node, left bool
 			found = n
 		}
 	}
+
 	if found == nil && d.id == "" {
 		return nil, false, &cmdutil.Failure{Reason: apierror.ReasonNodeNotFound, Message: "no such node: " + d.name}
 	}
+
 	// An incarnation that is no longer listed was replaced by a newer one with the same name.
 	return found, found == nil || hasLeft(found), nil
 }

@@ -112,6 +112,7 @@ func (a *App) Confirm(ctx context.Context, question string) error {
 	if !a.Env.IsTerminal(a.Env.Stdin) {
 		return Usagef("cannot ask for confirmation without a terminal: pass --yes")
 	}
+
 	_, _ = fmt.Fprintf(a.Env.Stderr, "%s [y/N] ", question)
 	answer, err := Interruptible(ctx, func() (string, error) {
 		line, err := bufio.NewReader(a.Env.Stdin).ReadString('\n')
@@ -123,10 +124,12 @@ func (a *App) Confirm(ctx context.Context, question string) error {
 	if err != nil {
 		return err
 	}
+
 	switch strings.ToLower(strings.TrimSpace(answer)) {
 	case "y", "yes":
 		return nil
 	}
+
 	return &Failure{Message: "not confirmed, nothing was deleted"}
 }
 
@@ -142,6 +145,7 @@ func (a *App) printer() (*output.Printer, error) {
 	if o.TTY {
 		o.Width = a.Env.Width()
 	}
+
 	switch a.Flags.color {
 	case "auto", "":
 		o.Color = o.TTY && a.Env.Getenv("NO_COLOR") == "" && a.Env.Getenv("TERM") != "dumb"
@@ -151,6 +155,7 @@ func (a *App) printer() (*output.Printer, error) {
 	default:
 		return nil, Usagef("--color must be auto, always or never")
 	}
+
 	return o, nil
 }
 

@@ -121,23 +121,28 @@ func (a *App) findToken(from Credential, server *url.URL) (Token, error) {
 		}
 		return Token{Text: t, From: path + " (--token-file)"}, nil
 	}
+
 	if t := strings.TrimSpace(a.Env.Getenv(from.EnvVar)); t != "" {
 		return Token{Text: login.Token(t), From: from.EnvVar}, nil
 	}
+
 	known, err := a.Logins()
 	if err != nil {
 		return Token{}, err
 	}
+
 	tokens := known.Servers[AddressOf(server)]
 	if t := *from.Slot(&tokens); t != "" {
 		return Token{Text: t, From: "granary login " + server.Redacted(), fromLogin: true}, nil
 	}
+
 	if known.Server == AddressOf(server) && !isLoopback(server) {
 		// The data directory belongs to a local server, whose token must not be sent to a remote one.
 		return Token{
 			From: from.EnvVar + " is not set and you are not logged in to " + server.Redacted() + "; log in: " + from.command,
 		}, nil
 	}
+
 	path := filepath.Join(a.Flags.DataDir, from.file)
 	t, err := ReadToken(path)
 	switch {

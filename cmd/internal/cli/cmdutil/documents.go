@@ -32,9 +32,11 @@ func WithDocument[Res any](
 		DetailsOf(rpc).Reason == apierror.ReasonKnowledgeBaseNotFound {
 		return res, err
 	}
+
 	const maxMatches = 5
 	page, listErr := Call(ctx, s, s.Docs.ListDocuments,
 		&granaryv1.ListDocumentsRequest{Parent: resource.KBName(base), DisplayName: arg, PageSize: maxMatches})
+
 	// Older servers ignore the display name filter and list all documents.
 	var ids []string
 	for _, d := range page.GetDocuments() {
@@ -42,12 +44,14 @@ func WithDocument[Res any](
 			ids = append(ids, resource.DocID(d.GetName()))
 		}
 	}
+
 	switch {
 	case listErr != nil || len(ids) == 0:
 		return res, err
 	case len(ids) == 1:
 		return do(resource.DocName(base, ids[0]))
 	}
+
 	return res, &Failure{
 		Reason: ReasonAmbiguous,
 		Cause:  err,

@@ -116,6 +116,7 @@ func DetailsOf(err *connect.Error) Details {
 			d.retry, d.retryAfter = true, max(0, m.GetRetryDelay().AsDuration())
 		}
 	}
+
 	return d
 }
 
@@ -130,6 +131,7 @@ func (d Details) notes(message string) []string {
 			lines = append(lines, "field: "+f.GetField())
 		}
 	}
+
 	for _, q := range d.quotas {
 		line := "quota " + q.GetSubject()
 		if !strings.Contains(message, q.GetDescription()) {
@@ -137,9 +139,11 @@ func (d Details) notes(message string) []string {
 		}
 		lines = append(lines, line)
 	}
+
 	for _, k := range slices.Sorted(maps.Keys(d.Metadata)) {
 		lines = append(lines, k+" = "+d.Metadata[k])
 	}
+
 	if d.retry {
 		lines = append(lines, "try again in "+d.retryAfter.Round(time.Millisecond).String())
 	}
@@ -164,6 +168,7 @@ func (s *Session) Explain(ctx context.Context, err error) error {
 	case IsDialError(err):
 		return &Failure{Message: s.unreachable(), Notes: []string{DialCause(err)}, Cause: err}
 	}
+
 	d := DetailsOf(rpc)
 	f = &Failure{Reason: d.Reason, Message: rpc.Message(), Notes: d.notes(rpc.Message()), Cause: err}
 	if f.Reason == "" {
@@ -172,6 +177,7 @@ func (s *Session) Explain(ctx context.Context, err error) error {
 	if f.Message == "" {
 		f.Message = "the server returned no error message"
 	}
+
 	switch {
 	case rpc.Code() == connect.CodeUnauthenticated:
 		f.Notes = append(f.Notes, s.Token.note())
@@ -179,6 +185,7 @@ func (s *Session) Explain(ctx context.Context, err error) error {
 		f.Reason, f.Message = apierror.ReasonDeadline, fmt.Sprintf("no response within %s", s.Timeout)
 		f.Notes = append(f.Notes, "use --timeout to wait longer")
 	}
+
 	return f
 }
 

@@ -43,6 +43,7 @@ func (s *Session) retryDelay(err error, n int) (time.Duration, bool) {
 	if err == nil || !errors.As(err, &rpc) {
 		return 0, false
 	}
+
 	d := DetailsOf(rpc)
 	switch rpc.Code() {
 	case connect.CodeUnavailable:
@@ -58,6 +59,7 @@ func (s *Session) retryDelay(err error, n int) (time.Duration, bool) {
 	default:
 		return 0, false
 	}
+
 	if d.retry && d.retryAfter > 0 {
 		return d.retryAfter, true
 	}

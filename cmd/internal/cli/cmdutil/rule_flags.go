@@ -44,10 +44,12 @@ func (r *RuleFlags) Rule() (*granaryv1.AccessRule, error) {
 	case !hasLists:
 		return nil, nil
 	}
+
 	out := &granaryv1.AccessRule{Deny: r.deny}
 	if len(r.allow) > 0 {
 		out.Allow = append(out.Allow, &granaryv1.AllowList{Principals: r.allow})
 	}
+
 	for _, text := range r.require {
 		reader := csv.NewReader(strings.NewReader(text))
 		reader.TrimLeadingSpace = true
@@ -60,15 +62,18 @@ func (r *RuleFlags) Rule() (*granaryv1.AccessRule, error) {
 		}
 		out.Allow = append(out.Allow, &granaryv1.AllowList{Principals: list})
 	}
+
 	if len(out.GetAllow()) == 0 {
 		out.Allow = []*granaryv1.AllowList{{Principals: []string{"everyone"}}}
 	}
+
 	// A comma-separated list would be one principal that matches nobody, so a deny list would fail open.
 	for _, p := range slices.Concat(r.allow, r.deny) {
 		if strings.Contains(p, ",user:") || strings.Contains(p, ",group:") || strings.Contains(p, ",key:") {
 			return nil, Usagef("%q looks like several principals; repeat the flag for each", p)
 		}
 	}
+
 	return out, nil
 }
 

@@ -153,6 +153,7 @@ func LocateSetting(
 			m = m.Get(field).Message()
 		}
 	}
+
 	return nil, nil, fmt.Errorf("the setting name is empty")
 }
 

@@ -98,10 +98,12 @@ func (f *EventFollower) stream(ctx context.Context) (got bool, err error) {
 			err = errNoHeartbeat
 		}
 	}()
+
 	stream, err := f.Session.events.WatchEvents(ctx, f.Request)
 	if err != nil {
 		return false, err
 	}
+
 	err = ReceiveAll(stream, func(msg *granaryv1.WatchEventsResponse) error {
 		got, f.responded = true, true
 		watchdog.Reset(limit)
@@ -126,6 +128,7 @@ func (f *EventFollower) resumable(err error) bool {
 	case !errors.As(err, &rpc):
 		return f.responded
 	}
+
 	switch rpc.Code() {
 	case connect.CodeUnavailable:
 		return f.responded || !IsDialError(err)
@@ -135,6 +138,7 @@ func (f *EventFollower) resumable(err error) bool {
 	case connect.CodeUnauthenticated, connect.CodePermissionDenied, connect.CodeNotFound, connect.CodeUnimplemented:
 		return false
 	}
+
 	return f.responded && !rpc.IsRemote()
 }
 
@@ -191,6 +195,7 @@ func Upload[M, R any, S ClientStream[M, R]](
 	if err != nil {
 		return res, err
 	}
+
 	err = stream.Send(first)
 	for part := make([]byte, size); err == nil; {
 		var n int
@@ -198,9 +203,11 @@ func Upload[M, R any, S ClientStream[M, R]](
 			err = cmp.Or(stream.Send(message(part[:n])), err)
 		}
 	}
+
 	if errors.Is(err, io.EOF) ||
 		errors.Is(err, io.ErrUnexpectedEOF) { // Send also returns EOF after an early response, which has the reason
 		return stream.CloseAndReceive()
 	}
+
 	return res, err
 }

@@ -28,10 +28,12 @@ func asTLSError(server *url.URL, err error) error {
 			Cause:   err,
 		}}
 	}
+
 	invalid, ok := errors.AsType[*tls.CertificateVerificationError](err)
 	if !ok {
 		return err
 	}
+
 	problem, remedy := "is not valid", "check the system clock, or ask the operator to renew the certificate"
 	switch {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
@@ -39,6 +41,7 @@ func asTLSError(server *url.URL, err error) error {
 	case errors.As(err, new(x509.HostnameError)):
 		problem, remedy = "is for another host", "use a host name that the certificate lists, or ask the operator to add this one"
 	}
+
 	return &TLSError{Failure{
 		Message: "the TLS certificate of " + server.Host + " " + problem,
 		Notes:   []string{invalid.Err.Error(), remedy},

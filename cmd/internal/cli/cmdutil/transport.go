@@ -71,17 +71,20 @@ func (t *Transport) choose(req *http.Request) (*http.Transport, error) {
 	if req.URL.Scheme != "http" {
 		return t.other, nil
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.chosen != nil {
 		return t.chosen, nil
 	}
+
 	ctx, cancel := context.WithTimeout(req.Context(), probeTimeout)
 	defer cancel()
 	probe, err := http.NewRequestWithContext(ctx, http.MethodHead, t.probeURL, http.NoBody)
 	if err != nil {
 		return nil, err
 	}
+
 	res, err := t.h2c.RoundTrip(probe)
 	switch {
 	case err == nil:
@@ -94,6 +97,7 @@ func (t *Transport) choose(req *http.Request) (*http.Transport, error) {
 	default:
 		t.chosen = t.other
 	}
+
 	return t.chosen, nil
 }
 

@@ -141,10 +141,12 @@ func (o *addOptions) spec(kb string) (*granaryv1.DocumentSpec, error) {
 	if o.concurrency < 1 || o.concurrency > 64 {
 		return nil, cmdutil.Usagef("--concurrency must be between 1 and 64")
 	}
+
 	onDuplicate, err := cmdutil.ParseEnumFlag[granaryv1.OnDuplicate]("--on-duplicate", o.onDuplicate)
 	if err != nil {
 		return nil, err
 	}
+
 	spec := &granaryv1.DocumentSpec{
 		KnowledgeBase: resource.KBName(kb),
 		MediaType:     o.mediaType,
@@ -173,6 +175,7 @@ func (o *addOptions) sources(ctx context.Context, a *cmdutil.App, args []string)
 	if o.origin != "" && len(args) > 1 {
 		return nil, cmdutil.Usagef("--origin requires a single source")
 	}
+
 	set := &sourceSet{origin: o.origin, missingIsEmpty: o.prune && o.force}
 	set.expand(args, func() ([]byte, error) {
 		return cmdutil.Interruptible(ctx, func() ([]byte, error) { return readStdin(a.Env.Stdin) })
@@ -183,12 +186,14 @@ func (o *addOptions) sources(ctx context.Context, a *cmdutil.App, args []string)
 	if len(set.list) == 0 && !o.prune {
 		return nil, &cmdutil.Failure{Message: "no supported files found in " + strings.Join(args, ", ")}
 	}
+
 	if o.id != "" || o.name != "" {
 		if len(set.list) != 1 {
 			return nil, cmdutil.Usagef("--id and --name require a single source, but %s has %d", args[0], len(set.list))
 		}
 		set.list[0].setIDAndName(o.id, o.name)
 	}
+
 	return set, nil
 }
 
@@ -210,5 +215,6 @@ func (o *addOptions) expire(spec *granaryv1.DocumentSpec) error {
 		}
 		spec.Expiration = &granaryv1.DocumentSpec_ExpireTime{ExpireTime: at}
 	}
+
 	return nil
 }

@@ -31,6 +31,7 @@ func (ad *adder) run(ctx context.Context, set *sourceSet) error {
 	if err := ad.session.CheckRuleSupport(ctx, ad.template.GetAccess()); err != nil {
 		return err
 	}
+
 	var waiting *waiter
 	if ad.options.wait {
 		waiting = newWaiter(ad.session, ad.kb, ad.show)
@@ -38,6 +39,7 @@ func (ad *adder) run(ctx context.Context, set *sourceSet) error {
 		waiting.start(ctx)
 		defer waiting.stop()
 	}
+
 	todo, err := ad.plan(ctx, set)
 	if err != nil {
 		return err
@@ -45,6 +47,7 @@ func (ad *adder) run(ctx context.Context, set *sourceSet) error {
 	if ad.options.dryRun {
 		return ad.dryRun(ctx, set, todo)
 	}
+
 	sources := len(todo.steps)
 	ad.show.total(sources, ad.options.wait)
 	ad.sendAll(ctx, todo.steps, waiting)
@@ -55,6 +58,7 @@ func (ad *adder) run(ctx context.Context, set *sourceSet) error {
 	if waiting != nil && ctx.Err() == nil && err == nil {
 		err = waiting.waitWithMembers(ctx)
 	}
+
 	ad.show.close()
 	if ctx.Err() != nil {
 		return ad.interrupted(sources, waiting, ctx.Err())
@@ -62,6 +66,7 @@ func (ad *adder) run(ctx context.Context, set *sourceSet) error {
 	if ad.fatal == nil || ad.done() > 0 {
 		ad.summary(waiting)
 	}
+
 	switch {
 	case err != nil:
 		return err
@@ -71,6 +76,7 @@ func (ad *adder) run(ctx context.Context, set *sourceSet) error {
 		return &cmdutil.Failure{Message: fmt.Sprintf("%d of %d documents were not processed",
 			waiting.failed, waiting.failed+waiting.ready)}
 	}
+
 	return nil
 }
 
@@ -89,6 +95,7 @@ func (ad *adder) sendAll(ctx context.Context, steps []step, waiting *waiter) {
 			}
 		})
 	}
+
 	for _, src := range steps {
 		select {
 		case work <- src:
@@ -97,6 +104,7 @@ func (ad *adder) sendAll(ctx context.Context, steps []step, waiting *waiter) {
 		}
 		break
 	}
+
 	close(work)
 	workers.Wait()
 }
@@ -118,6 +126,7 @@ func (ad *adder) send(ctx context.Context, s step, waiting *waiter) bool {
 		ad.show.failed(s.name, ad.session.Explain(ctx, err))
 		return true
 	}
+
 	switch verb {
 	case "unchanged":
 		ad.count(&ad.unchanged)
@@ -130,6 +139,7 @@ func (ad *adder) send(ctx context.Context, s step, waiting *waiter) bool {
 	default:
 		ad.count(&ad.added)
 	}
+
 	ad.show.accepted(verb, s.name, added)
 	if waiting != nil {
 		waiting.expect(s.name, added)
@@ -145,6 +155,7 @@ func (ad *adder) do(ctx context.Context, s step) (verb string, added addition, e
 			return verb, added, err
 		}
 	}
+
 	added, err = addSource(ctx, ad.session, s.spec(ad.template), s.source)
 	switch {
 	case added.updated:
@@ -156,6 +167,7 @@ func (ad *adder) do(ctx context.Context, s step) (verb string, added addition, e
 	default:
 		verb = "added"
 	}
+
 	return verb, added, err
 }
 
@@ -174,6 +186,7 @@ func (ad *adder) summary(waiting *waiter) {
 	if waiting != nil {
 		same = waiting.same
 	}
+
 	text := fmt.Sprintf("%d added, %d new versions, %d unchanged, %d failed",
 		ad.added, ad.changed-same, ad.unchanged+same, ad.failed)
 	for _, more := range []struct {
@@ -184,9 +197,11 @@ func (ad *adder) summary(waiting *waiter) {
 			text += fmt.Sprintf(", %d %s", more.n, more.what)
 		}
 	}
+
 	if waiting != nil {
 		text += fmt.Sprintf("; %d processed, %d not processed", waiting.ready, waiting.failed)
 	}
+
 	ad.show.out.Notef("%s", text)
 }
 
@@ -211,6 +226,7 @@ func (ad *adder) interrupted(sources int, waiting *waiter, cause error) error {
 	if waiting != nil {
 		inProgress = waiting.remaining()
 	}
+
 	if inProgress > 0 {
 		f.Notes = append(
 			f.Notes,
@@ -218,9 +234,11 @@ func (ad *adder) interrupted(sources int, waiting *waiter, cause error) error {
 				output.Plural(inProgress, "document"), resource.KBID(ad.kb)),
 		)
 	}
+
 	if remaining := sources - sent - ad.failed; remaining > 0 {
 		f.Notes = append(f.Notes, fmt.Sprintf("%s not added; run the same command again to resume",
 			output.Plural(remaining, "source")))
 	}
+
 	return f
 }

@@ -67,6 +67,7 @@ func deleteDocument(
 	if exclude && err != nil { // without --exclude, the lookup is only needed for the warning
 		return nil, err
 	}
+
 	res, err := cmdutil.Call(ctx, s, s.Docs.DeleteDocument, &granaryv1.DeleteDocumentRequest{
 		Name:      name,
 		RequestId: cmdutil.RequestID(),
@@ -88,6 +89,7 @@ func deleteDocument(
 			output.OneLine(literalPattern(d.GetDisplayName())),
 		)
 	}
+
 	return res, err
 }
 

@@ -49,6 +49,7 @@ func (d *display) accepted(verb, name string, added addition) {
 	if !d.awaiting {
 		d.done++
 	}
+
 	doc := added.document
 	if d.out.JSON {
 		_ = d.out.Message(added.response)
@@ -62,6 +63,7 @@ func (d *display) accepted(verb, name string, added addition) {
 			resource.DocID(doc.GetName()),
 		)
 	}
+
 	d.draw(true)
 }
 
@@ -98,20 +100,24 @@ func (d *display) ended(name string, e versionStatus) {
 		}
 		_, _ = fmt.Fprintf(d.out.Err, "failed       %s: %s\n", output.OneLine(name), output.OneLine(text))
 	}
+
 	word, colour := strings.ToLower(output.Enum(e.state)), output.Green
 	if e.unchanged {
 		word, colour = "unchanged", output.Dim
 	}
+
 	switch {
 	case d.out.JSON && e.msg != nil:
 		_ = d.out.Message(e.msg)
 	case !d.out.JSON && resource.Succeeded(e.state):
 		d.out.Printf("%s  %s\n", d.out.Paint(colour, fmt.Sprintf("%-11s", word)), output.OneLine(name))
 	}
+
 	for _, warning := range e.warnings {
 		_, _ = fmt.Fprintf(d.out.Err, "warning      %s: %s\n",
 			output.OneLine(name), output.OneLine(strings.TrimSpace(warning)))
 	}
+
 	d.draw(true)
 }
 
@@ -160,6 +166,7 @@ func (d *display) draw(force bool) {
 	if !d.bar || d.all == 0 || !force && now.Sub(d.last) < output.RedrawInterval {
 		return
 	}
+
 	d.last = now
 	full := output.BarColumns * min(d.done, d.all) / d.all
 	line := fmt.Sprintf("[%s%s] %d/%d",
@@ -176,6 +183,7 @@ func (d *display) draw(force bool) {
 	if d.out.Width > 1 {
 		line = output.Truncate(line, d.out.Width-1)
 	}
+
 	_, _ = fmt.Fprintf(d.out.Err, "\r\x1b[K%s", line)
 	d.drawn = true
 }

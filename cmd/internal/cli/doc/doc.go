@@ -130,6 +130,7 @@ func printDocuments(o *output.Printer, docs []*granaryv1.Document) {
 			{Text: output.ErrorText(d.GetError()), Style: output.Red},
 		})
 	}
+
 	o.List("no documents", []string{"ID", "VERSION", "STATE", "CHUNKS", "BYTES", "UPDATED", "NAME", "ERROR"}, rows)
 }
 
@@ -155,15 +156,18 @@ func printDocument(o *output.Printer, d *granaryv1.Document) {
 	if d.GetKeywordSearchable() {
 		searchable += ", latest version by keyword search only"
 	}
+
 	var metadata []string
 	for k, v := range d.GetMetadata() {
 		metadata = append(metadata, k+"="+v)
 	}
 	sort.Strings(metadata)
+
 	pages := ""
 	if d.GetPages() > 0 {
 		pages = fmt.Sprint(d.GetPages())
 	}
+
 	o.Pairs(map[string]output.Style{"state": output.StateStyle(d.GetState()), "error": output.Red}, [][2]string{
 		{"name", d.GetName()},
 		{"display name", d.GetDisplayName()},
@@ -343,6 +347,7 @@ func readText(
 	if markdown {
 		req.Format = granaryv1.TextFormat_TEXT_FORMAT_MARKDOWN
 	}
+
 	var text strings.Builder
 	for {
 		part, err := cmdutil.Call(ctx, s, s.Docs.GetDocumentText, req)

@@ -135,10 +135,12 @@ func printDraftSources(o *output.Printer, sources []*granaryv1.DraftSource, esti
 	if len(sources) == 0 {
 		return
 	}
+
 	header := []string{"SOURCE", "BYTES", "TYPE", "PAGES", "NAME", "ERROR"}
 	if estimated {
 		header = []string{"SOURCE", "BYTES", "TYPE", "PAGES", "CHUNKS", "EFFECT", "NAME", "ERROR"}
 	}
+
 	var rows [][]output.Cell
 	for _, s := range sources {
 		row := output.Cells(
@@ -164,6 +166,7 @@ func printDraftSources(o *output.Printer, sources []*granaryv1.DraftSource, esti
 			),
 		)
 	}
+
 	o.Table(header, rows)
 }
 
@@ -324,6 +327,7 @@ func printCommitted(o *output.Printer, res *granaryv1.CommitDraftResponse) {
 		o.Printf("%s  %s  %s\n", o.Paint(verbStyle(verb), fmt.Sprintf("%-11s", verb)),
 			output.OneLine(d.GetDocument().GetDisplayName()), resource.DocID(d.GetDocument().GetName()))
 	}
+
 	o.Notef("%d added, %d new versions, %d unchanged", added, changed, same)
 }
 

@@ -97,13 +97,16 @@ func uploadFile(
 		return nil, err
 	}
 	defer func() { _ = f.Close() }()
+
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err
 	}
+
 	// Canceling ctx on return aborts an unfinished stream, so the server never accepts a partial file.
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout+time.Duration(info.Size()/minUploadRate)*time.Second)
 	defer cancel()
+
 	return cmdutil.Upload(
 		ctx,
 		s.Files.UploadFile,

@@ -92,10 +92,12 @@ func (im *importer) prepare(ctx context.Context) (err error) {
 	case im.prune && (im.path == "-" || statErr == nil && !info.Mode().IsRegular()):
 		return cmdutil.Usagef("--prune reads the records twice; save them to a file")
 	}
+
 	im.name = filepath.Base(im.path)
 	if im.path == "-" {
 		im.name = "stdin"
 	}
+
 	const maxBatchID = 64
 	id := records.DocumentID(cmp.Or(im.batch, strings.TrimSpace(im.name+" "+im.sheet)))
 	im.Batch = strings.TrimLeft(id[max(0, len(id)-maxBatchID):], "-._")
@@ -109,6 +111,7 @@ func (im *importer) prepare(ctx context.Context) (err error) {
 		!settings.IsExternalModel(res.GetKnowledgeBase().GetEffectiveConfig().GetConfig().GetEmbedding().GetModel()) {
 		im.roles.Vector = []string{}
 	}
+
 	return err
 }
 
@@ -119,12 +122,14 @@ func (im *importer) scan(ctx context.Context, each func(records.Row) error) (err
 		return err
 	}
 	defer func() { _ = data.Close() }()
+
 	im.bar = im.out.NewByteBar(output.OneLine(im.name), size, data)
 	defer im.bar.Close()
 	file := &records.File{Name: im.name, Data: im.bar, Encoding: im.encoding, Sheet: im.sheet, Note: func(string) {}}
 	if im.Fields == nil {
 		file.Note = func(text string) { im.notef("note: %s", text) }
 	}
+
 	var buffered []records.Row
 	release := func() {
 		if im.Fields == nil {

@@ -57,6 +57,7 @@ func (im *importer) infer(file *records.File, sample []records.Row) error {
 	if err != nil {
 		return cmdutil.Usagef("%s: %v", im.name, err)
 	}
+
 	im.Fields, m.IDPrefix = m, im.idPrefix
 	show := func(role string, fields []string, otherwise string) {
 		if text := cmp.Or(strings.Join(fields, ", "), otherwise); text != "" && !im.out.JSON {
@@ -67,6 +68,7 @@ func (im *importer) infer(file *records.File, sample []records.Row) error {
 	for _, key := range slices.Sorted(maps.Keys(m.Types)) {
 		metadata = append(metadata, fmt.Sprintf("%s (%s)", key, m.Types[key]))
 	}
+
 	show("id", m.ID, "none: an edited record becomes a new document; name a field with --id")
 	show("title", m.Title, "")
 	show("text", m.Text, "all fields")
@@ -82,6 +84,7 @@ func (im *importer) infer(file *records.File, sample []records.Row) error {
 			break
 		}
 	}
+
 	return nil
 }
 
@@ -127,6 +130,7 @@ func (im *importer) finish(err error) error {
 	if im.Read+im.Deleted == 0 {
 		return cmp.Or[error](err, &cmdutil.Failure{Message: im.name + " has no records"})
 	}
+
 	im.showNotes()
 	switch read := output.Plural(im.Read, "record"); {
 	case im.out.JSON:
@@ -137,12 +141,14 @@ func (im *importer) finish(err error) error {
 		im.out.Printf("%s: %d created, %d updated, %d unchanged, %d deleted, %d failed\n",
 			read, im.Created, im.Updated, im.Unchanged, im.Deleted, im.Failed)
 	}
+
 	switch {
 	case err != nil && !im.dryRun:
 		im.notef("note: the import is incomplete; running it again skips what was imported")
 	case err == nil && im.Failed > 0:
 		return &cmdutil.Failure{Message: fmt.Sprintf("%d of %s failed", im.Failed, output.Plural(im.Read, "record"))}
 	}
+
 	return cmp.Or(err, im.out.WriteErr)
 }
 

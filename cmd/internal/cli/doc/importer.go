@@ -57,6 +57,7 @@ func (im *importer) run(ctx context.Context) (err error) {
 			return err
 		}
 	}
+
 	err = im.scan(ctx, func(row records.Row) error { return im.add(ctx, row) })
 	if err = cmp.Or(err, im.send(ctx)); err == nil {
 		err = im.remove(ctx, missing)
@@ -83,6 +84,7 @@ func (im *importer) add(ctx context.Context, row records.Row) error {
 		im.fail(recordFailure{Line: row.Line, ID: id, Message: err.Error()})
 		return nil
 	}
+
 	r.MediaType, r.Access = im.mediaType, cmp.Or(r.GetAccess(), im.access)
 	if im.unsent = append(im.unsent, r); im.size.Add(r) {
 		return im.send(ctx)
@@ -100,22 +102,27 @@ func (im *importer) send(ctx context.Context) error {
 	if im.unsent, im.size = nil, (client.CallSize{}); len(req.GetRecords()) == 0 || im.dryRun {
 		return nil
 	}
+
 	if im.pause > 0 {
 		if err := im.session.Sleep(ctx, im.pause); err != nil {
 			return err
 		}
 	}
+
 	res, err := cmdutil.CallWithRetry(ctx, im.session, im.session.Docs.BatchUpsertDocuments, req)
 	if err != nil {
 		return err
 	}
+
 	before := im.Created + im.Updated
 	for i, result := range res.GetResults() {
 		im.count(req.GetRecords()[i].GetDocumentId(), result)
 	}
+
 	if im.pause = 0; im.Created+im.Updated > before {
 		im.pause = min(maxImportPause, time.Duration(res.GetPendingCount()-freeBacklog)*pausePerPending)
 	}
+
 	im.showProgress(res.GetPendingCount())
 	return nil
 }
@@ -134,6 +141,7 @@ func (im *importer) findMissing(ctx context.Context) (missing []string, err erro
 	}); err != nil {
 		return nil, err
 	}
+
 	err = im.eachDocument(ctx, nil, func(id string, d *granaryv1.Document) {
 		if d.GetState() == granaryv1.DocumentState_DOCUMENT_STATE_DELETING {
 			return
@@ -156,6 +164,7 @@ func (im *importer) findMissing(ctx context.Context) (missing []string, err erro
 			output.Plural(len(missing), "document"))
 		return nil, nil
 	}
+
 	return missing, err
 }
 
@@ -182,6 +191,7 @@ func (im *importer) remove(ctx context.Context, missing []string) error {
 		im.Deleted = len(missing)
 		return nil
 	}
+
 	for ids := range slices.Chunk(missing, maxBatchDocuments) {
 		req := &granaryv1.BatchDeleteDocumentsRequest{Parent: im.kb, RequestId: cmdutil.RequestID()}
 		for _, id := range ids {
@@ -193,6 +203,7 @@ func (im *importer) remove(ctx context.Context, missing []string) error {
 		}
 		im.Deleted += len(ids) - len(res.GetMissing())
 	}
+
 	return nil
 }
 

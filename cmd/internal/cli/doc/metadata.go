@@ -48,6 +48,7 @@ func setMetadata(spec *granaryv1.DocumentSpec, texts []string) error {
 		}
 		spec.TypedMetadata[key] = v
 	}
+
 	return nil
 }
 
@@ -56,21 +57,25 @@ func typedValue(text string) (*granaryv1.MetadataValue, error) {
 	if strings.HasPrefix(text, "[") {
 		return typedmeta.ParseList(text)
 	}
+
 	switch text {
 	case "true", "false":
 		return &granaryv1.MetadataValue{Value: &granaryv1.MetadataValue_Boolean{Boolean: text == "true"}}, nil
 	}
+
 	for _, layout := range []string{time.RFC3339Nano, time.DateOnly} {
 		if t, err := time.Parse(layout, text); err == nil {
 			return &granaryv1.MetadataValue{Value: &granaryv1.MetadataValue_Time{Time: timestamppb.New(t)}}, nil
 		}
 	}
+
 	v, err := typedmeta.ParseNumber(text)
 	if errors.Is(err, kb.ErrNotNumber) {
 		if n, err := strconv.ParseFloat(text, 64); err == nil { // hexadecimal notation
 			return &granaryv1.MetadataValue{Value: &granaryv1.MetadataValue_Number{Number: n}}, nil
 		}
 	}
+
 	if v.GetDecimal() != "" {
 		v.Value = nil // so that an older server rejects the value instead of rounding it
 	}

@@ -29,11 +29,13 @@ func (p *planner) findMovedFolder(ctx context.Context, to sourceRoot) ([]*granar
 	if err != nil || previous == "" {
 		return nil, err
 	}
+
 	all, err := cmdutil.ListAll(ctx, p.session, p.session.Docs.ListDocuments,
 		&granaryv1.ListDocumentsRequest{Parent: p.kb, PageSize: cmdutil.PageSize, OriginPrefix: previous})
 	if err != nil {
 		return nil, err
 	}
+
 	var here []*granaryv1.Document
 	for _, d := range all.GetDocuments() {
 		rel, ok := strings.CutPrefix(d.GetOrigin(), previous)
@@ -44,6 +46,7 @@ func (p *planner) findMovedFolder(ctx context.Context, to sourceRoot) ([]*granar
 		d.Origin = to.base + rel
 		here = append(here, d)
 	}
+
 	if left := len(all.GetDocuments()) - len(here); left > 0 {
 		p.notes = append(
 			p.notes,
@@ -57,6 +60,7 @@ func (p *planner) findMovedFolder(ctx context.Context, to sourceRoot) ([]*granar
 			),
 		)
 	}
+
 	return here, nil
 }
 
@@ -80,9 +84,11 @@ func (p *planner) findPreviousOrigin(ctx context.Context, now sourceRoot) (strin
 		}
 		names[sum] = append(names[sum], rel)
 	}
+
 	if files == 0 {
 		return "", ctx.Err()
 	}
+
 	all, err := cmdutil.ListAll(ctx, p.session, p.session.Docs.ListDocuments, req)
 	votes := map[string]int{}
 	for _, d := range all.GetDocuments() {
@@ -92,11 +98,13 @@ func (p *planner) findPreviousOrigin(ctx context.Context, now sourceRoot) (strin
 			}
 		}
 	}
+
 	for root, n := range votes {
 		if 2*n > files && isMissing(localPath(root)) {
 			return root, err
 		}
 	}
+
 	return "", err
 }
 

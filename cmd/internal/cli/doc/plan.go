@@ -69,6 +69,7 @@ func (p *planner) compare(ctx context.Context, out *plan) error {
 	for _, src := range p.set.list {
 		p.wanted[src.from] = true
 	}
+
 	for _, root := range p.set.roots {
 		docs, err := p.listExisting(ctx, root)
 		if err == nil && len(docs) == 0 && root.whole {
@@ -91,6 +92,7 @@ func (p *planner) compare(ctx context.Context, out *plan) error {
 			}
 		}
 	}
+
 	return nil
 }
 
@@ -100,6 +102,7 @@ func (p *planner) listExisting(ctx context.Context, from sourceRoot) ([]*granary
 	if from.whole {
 		return p.list(ctx, from, nil)
 	}
+
 	var sums []string
 	for _, src := range p.set.list {
 		if src.file == "" || from.base+path.Base(src.from) != src.from {
@@ -109,6 +112,7 @@ func (p *planner) listExisting(ctx context.Context, from sourceRoot) ([]*granary
 			sums = append(sums, sum)
 		}
 	}
+
 	var all []*granaryv1.Document
 	for batch := range slices.Chunk(sums, cmdutil.PageSize) {
 		docs, err := p.list(ctx, from, batch)
@@ -117,6 +121,7 @@ func (p *planner) listExisting(ctx context.Context, from sourceRoot) ([]*granary
 		}
 		all = append(all, docs...)
 	}
+
 	return all, nil
 }
 
@@ -159,6 +164,7 @@ func (p *planner) hash(ctx context.Context) {
 			src.hash, _ = src.sum() // an unreadable file fails later, at its upload
 		})
 	}
+
 	all.Wait()
 }
 
@@ -174,6 +180,7 @@ func (p *planner) step(src source) step {
 		s.oldOrigin = d.GetOrigin()
 		renamed = path.Base(d.GetDisplayName()) == baseOf(s.oldOrigin)
 	}
+
 	// Adding a failed or cancelled document again is how users retry it.
 	ended := resource.IsTerminal(d.GetState()) && !resource.Succeeded(d.GetState())
 	s.send = p.forceUpload || ended || src.hash == "" || src.hash != d.GetSha256()

@@ -85,6 +85,7 @@ func fillDraft(
 	if err := s.CheckRuleSupport(ctx, template.GetAccess()); err != nil {
 		return err
 	}
+
 	failed := 0
 	for _, src := range set.list {
 		res, err := addToDraft(ctx, s, draft, src.spec(template), src)
@@ -114,6 +115,7 @@ func fillDraft(
 			return err
 		}
 	}
+
 	if failed > 0 {
 		return &cmdutil.Failure{Message: fmt.Sprintf("%d of %d sources were not added", failed, len(set.list))}
 	}
@@ -133,6 +135,7 @@ func addToDraft(
 	if src.err != nil {
 		return nil, src.err
 	}
+
 	req := &granaryv1.AddDraftSourceRequest{Parent: draft, Spec: spec}
 	if src.url != "" {
 		req.Source = &granaryv1.AddDraftSourceRequest_Url{Url: src.url}
@@ -157,6 +160,7 @@ func addToDraft(
 			req.Source = &granaryv1.AddDraftSourceRequest_UploadToken{UploadToken: token}
 		}
 	}
+
 	return cmdutil.CallWithRetry(ctx, s, s.Drafts.AddDraftSource, req)
 }
 
@@ -265,15 +269,18 @@ func printEstimate(o *output.Printer, e *granaryv1.EstimateDraftResponse) {
 			took += " (estimated from a small sample)"
 		}
 	}
+
 	fits := "yes"
 	if e.GetRefused() {
 		fits = "no: " + e.GetRefusalReason() + ": " + e.GetRefusalMessage()
 	}
+
 	documents := fmt.Sprintf("%d new, %d new versions, %d unchanged",
 		e.GetNewCount(), e.GetChangedCount(), e.GetUnchangedCount())
 	if e.GetFailedCount() > 0 {
 		documents += fmt.Sprintf(", %d unreadable", e.GetFailedCount())
 	}
+
 	o.Pairs(map[string]output.Style{"can be added": output.StateStyle(map[bool]granaryv1.DocumentState{
 		true:  granaryv1.DocumentState_DOCUMENT_STATE_FAILED,
 		false: granaryv1.DocumentState_DOCUMENT_STATE_READY,

@@ -103,6 +103,7 @@ func (set *sourceSet) addPath(arg string, recursive bool) {
 		set.addGlob(arg, recursive)
 		return
 	}
+
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && set.missingIsEmpty:
 		set.addRoot(arg, true)
@@ -140,6 +141,7 @@ func (set *sourceSet) addGlob(pattern string, recursive bool) {
 		set.list = append(set.list, source{name: filepath.ToSlash(pattern), err: err})
 		return
 	}
+
 	for _, match := range matches {
 		// As in a shell, * does not match a leading dot.
 		if isHidden(filepath.Base(match)) && !isHidden(filepath.Base(pattern)) ||

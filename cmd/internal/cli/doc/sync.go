@@ -60,6 +60,7 @@ func (ad *adder) plan(ctx context.Context, set *sourceSet) (*plan, error) {
 	if !ad.options.prune {
 		todo.missing = nil
 	}
+
 	if ad.options.prune && !ad.options.force {
 		for _, folder := range set.roots {
 			if err := p.checkLoss(folder, todo); err != nil {
@@ -67,6 +68,7 @@ func (ad *adder) plan(ctx context.Context, set *sourceSet) (*plan, error) {
 			}
 		}
 	}
+
 	for _, note := range todo.notes {
 		ad.show.note(note)
 	}
@@ -79,17 +81,20 @@ func (p *planner) checkLoss(folder sourceRoot, todo *plan) error {
 	if !folder.whole {
 		return nil
 	}
+
 	var all, deleted, blanked int
 	for origin := range p.known {
 		if strings.HasPrefix(origin, folder.base) {
 			all++
 		}
 	}
+
 	for _, d := range todo.missing {
 		if strings.HasPrefix(d.GetOrigin(), folder.base) {
 			deleted++
 		}
 	}
+
 	for _, s := range todo.steps {
 		if s.send && strings.HasPrefix(s.from, folder.base) && p.known[s.from].GetSizeBytes() > 0 {
 			if size, err := s.size(); err == nil && size == 0 {
@@ -97,10 +102,12 @@ func (p *planner) checkLoss(folder sourceRoot, todo *plan) error {
 			}
 		}
 	}
+
 	lost := deleted + blanked
 	if !kb.IsMassLoss(lost, all) {
 		return nil
 	}
+
 	action, share := "delete", fmt.Sprint(lost, " of")
 	if blanked > 0 {
 		action = "delete or blank"
@@ -108,6 +115,7 @@ func (p *planner) checkLoss(folder sourceRoot, todo *plan) error {
 	if lost == all {
 		share = "all"
 	}
+
 	return &cmdutil.Failure{
 		Message: fmt.Sprintf("nothing was changed: this would %s %s %d documents of the folder %s",
 			action, share, all, folder.dir),
@@ -127,6 +135,7 @@ func (ad *adder) dryRun(ctx context.Context, set *sourceSet, todo *plan) error {
 			return err
 		}
 	}
+
 	var sent, moved, kept int
 	for _, s := range todo.steps {
 		verb := ""
@@ -147,9 +156,11 @@ func (ad *adder) dryRun(ctx context.Context, set *sourceSet, todo *plan) error {
 		}
 		ad.show.printAction(verb, s.name, s.doc)
 	}
+
 	for _, d := range todo.missing {
 		ad.show.printAction("removed", d.GetDisplayName(), d)
 	}
+
 	ad.show.note(fmt.Sprintf("dry run: %d to upload, %d moved, %d to delete, %d unchanged",
 		sent, moved, len(todo.missing), kept))
 	if ad.failed > 0 {

@@ -31,6 +31,7 @@ func (ad *adder) updateExisting(ctx context.Context, s step) (verb string, added
 			verb = "updated"
 		}
 	}
+
 	return verb, addition{
 		document:  doc,
 		duplicate: true,
@@ -47,6 +48,7 @@ func (ad *adder) updateRequest(s step) *granaryv1.UpdateDocumentRequest {
 		d.Origin = s.from
 		mask.Paths = append(mask.Paths, "origin")
 	}
+
 	// A custom display name is kept when the file is moved.
 	followed := path.Base(s.doc.GetDisplayName()) == baseOf(s.oldOrigin)
 	if name := tail(
@@ -57,16 +59,19 @@ func (ad *adder) updateRequest(s step) *granaryv1.UpdateDocumentRequest {
 		d.DisplayName = name
 		mask.Paths = append(mask.Paths, "display_name")
 	}
+
 	if t := ad.template; len(t.GetMetadata())+len(t.GetTypedMetadata()) > 0 {
 		d.Metadata, d.TypedMetadata = t.GetMetadata(), t.GetTypedMetadata()
 		mask.Paths = append(mask.Paths, "metadata", "typed_metadata")
 	}
+
 	if d.DocumentTime = ad.template.GetDocumentTime(); d.GetDocumentTime() != nil {
 		mask.Paths = append(mask.Paths, "document_time")
 	}
 	if d.Access = ad.template.GetAccess(); d.GetAccess() != nil {
 		mask.Paths = append(mask.Paths, "access")
 	}
+
 	switch e := ad.template.GetExpiration().(type) {
 	case *granaryv1.DocumentSpec_ExpireTime:
 		d.ExpireTime = e.ExpireTime
@@ -75,6 +80,7 @@ func (ad *adder) updateRequest(s step) *granaryv1.UpdateDocumentRequest {
 		d.ExpireTime = timestamppb.New(time.Now().Add(e.Ttl.AsDuration()))
 		mask.Paths = append(mask.Paths, "expire_time")
 	}
+
 	return &granaryv1.UpdateDocumentRequest{Document: d, UpdateMask: mask, RequestId: cmdutil.RequestID()}
 }
 

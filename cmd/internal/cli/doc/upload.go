@@ -41,12 +41,14 @@ func addSource(ctx context.Context, s *cmdutil.Session, spec *granaryv1.Document
 	if src.err != nil {
 		return addition{}, src.err
 	}
+
 	if src.url != "" {
 		return createDocument(ctx, s, &granaryv1.CreateDocumentRequest{
 			Spec:   spec,
 			Source: &granaryv1.CreateDocumentRequest_Url{Url: src.url},
 		})
 	}
+
 	size, err := src.size()
 	if err != nil {
 		return addition{}, err
@@ -54,6 +56,7 @@ func addSource(ctx context.Context, s *cmdutil.Session, spec *granaryv1.Document
 	if size > maxUpload {
 		return addition{}, tooLarge(size)
 	}
+
 	if !s.CannotStream.Load() {
 		var added addition
 		err := s.Retry(ctx, func(ctx context.Context) (err error) {
@@ -65,6 +68,7 @@ func addSource(ctx context.Context, s *cmdutil.Session, spec *granaryv1.Document
 		}
 		s.CannotStream.Store(true)
 	}
+
 	return addInParts(ctx, s, spec, src)
 }
 
@@ -103,9 +107,11 @@ func streamSource(
 		return addition{}, err
 	}
 	defer func() { _ = body.Close() }()
+
 	// Canceling ctx on return aborts an unfinished stream, so the server never accepts a partial file.
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout+time.Duration(size/minUploadRate)*time.Second)
 	defer cancel()
+
 	ctx, _ = connect.NewClientContext(ctx)
 	res, err := cmdutil.Upload(
 		ctx,
@@ -123,6 +129,7 @@ func streamSource(
 		}
 		return addition{}, err
 	}
+
 	return addition{res.GetDocument(), res.GetDuplicate(), res.GetUpdated(), res}, nil
 }
 
@@ -136,10 +143,12 @@ func isStreamingRejected(ctx context.Context, err error) bool {
 	if rpc.Code() == connect.CodeUnimplemented {
 		return true
 	}
+
 	info, ok := connecthttp.ClientInfoForContext(ctx)
 	if !ok {
 		return false
 	}
+
 	switch info.ResponseStatus() {
 	case http.StatusLengthRequired,
 		http.StatusUnsupportedMediaType,
@@ -147,6 +156,7 @@ func isStreamingRejected(ctx context.Context, err error) bool {
 		http.StatusHTTPVersionNotSupported:
 		return true
 	}
+
 	return false
 }
 
@@ -169,6 +179,7 @@ func uploadParts(ctx context.Context, s *cmdutil.Session, src source) (token str
 		return "", err
 	}
 	defer func() { _ = body.Close() }()
+
 	part := make([]byte, uploadPart)
 	for last := false; !last; {
 		n, readErr := io.ReadFull(body, part)
@@ -190,6 +201,7 @@ func uploadParts(ctx context.Context, s *cmdutil.Session, src source) (token str
 		}
 		token = res.GetUploadToken()
 	}
+
 	return token, nil
 }
 

@@ -121,6 +121,7 @@ func (w *waiter) start(ctx context.Context) {
 		defer close(w.ended)
 		w.err = f.Run(ctx)
 	}()
+
 	timer := time.NewTimer(subscribeTimeout)
 	defer timer.Stop()
 	select {
@@ -159,20 +160,24 @@ func (w *waiter) handleEvent(msg *granaryv1.WatchEventsResponse) {
 	if p := msg.GetProgress(); p != nil {
 		w.show.progress(p)
 	}
+
 	e := msg.GetEvent()
 	if e == nil || e.GetDocument() == "" {
 		return
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !resource.IsTerminal(e.GetState()) {
 		w.reportRetry(e.GetError())
 		return
 	}
+
 	// An event may arrive before the response to the call that caused it.
 	if old := w.last[e.GetDocument()]; old.GetEvent().GetVersion() <= e.GetVersion() {
 		w.last[e.GetDocument()] = msg
 	}
+
 	w.settle(e.GetDocument(), statusFromEvent(msg))
 }
 
@@ -195,18 +200,22 @@ func (w *waiter) settle(doc string, e versionStatus) {
 	if !ok || e.version < want.version || !resource.IsTerminal(e.state) {
 		return
 	}
+
 	delete(w.pending, doc)
 	if e.state == granaryv1.DocumentState_DOCUMENT_STATE_READY_EMPTY {
 		w.empty = append(w.empty, doc)
 	}
+
 	if resource.Succeeded(e.state) {
 		w.ready++
 	} else {
 		w.failed++
 	}
+
 	if e.unchanged = e.unchanged && want.next; e.unchanged {
 		w.same++
 	}
+
 	w.show.ended(want.name, e)
 	select {
 	case w.changed <- struct{}{}:
@@ -259,6 +268,7 @@ func (w *waiter) readAll(ctx context.Context) error {
 		w.settle(name, statusFromDocument(res.GetDocument()))
 		w.mu.Unlock()
 	}
+
 	return nil
 }
 
@@ -275,6 +285,7 @@ func (w *waiter) waitWithMembers(ctx context.Context) error {
 	if err := w.wait(ctx); err != nil {
 		return err
 	}
+
 	w.mu.Lock()
 	empty := w.empty
 	w.mu.Unlock()
@@ -295,9 +306,11 @@ func (w *waiter) waitWithMembers(ctx context.Context) error {
 			}
 		}
 	}
+
 	w.show.extend(len(members))
 	for _, d := range members {
 		w.expect(d.GetDisplayName(), addition{document: d, duplicate: true})
 	}
+
 	return w.wait(ctx)
 }

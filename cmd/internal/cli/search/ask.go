@@ -82,10 +82,12 @@ func ask(
 	defer cancel(nil)
 	watchdog := time.AfterFunc(wait, func() { cancel(context.DeadlineExceeded) })
 	defer watchdog.Stop()
+
 	stream, err := s.Answers.Ask(ctx, req)
 	if err != nil {
 		return err
 	}
+
 	err = cmdutil.ReceiveAll(stream, func(m *granaryv1.AskResponse) error {
 		watchdog.Reset(wait)
 		return show(m)
@@ -128,6 +130,7 @@ func (r *answerPrinter) show(m *granaryv1.AskResponse) error {
 	case m.GetEnd() != nil:
 		r.end(m.GetEnd())
 	}
+
 	return r.WriteErr
 }
 
@@ -180,11 +183,13 @@ func (r *answerPrinter) end(e *granaryv1.AnswerEnd) {
 	if e.GetResearch() {
 		r.Notef("%s, %d tokens", output.Plural(int(e.GetStepCount()), "step"), e.GetInputTokens()+e.GetOutputTokens())
 	}
+
 	if e.GetOutcome() == granaryv1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND {
 		for i := range r.hits {
 			r.cite(int32(i + 1))
 		}
 	}
+
 	for i, hit := range r.cited {
 		if hit < 1 || int(hit) > len(r.hits) {
 			continue // an invalid citation from the server
