@@ -28,13 +28,8 @@ func Complete(set LLM, getenv func(string) string) LLM {
 	}
 	switch out.Provider {
 	case "ollama":
-		out.URL, out.Model = cmp.Or(
-			out.URL,
-			ollamaURL(getenv("OLLAMA_HOST")),
-		), cmp.Or(
-			out.Model,
-			getenv("OLLAMA_MODEL"),
-		)
+		out.URL = cmp.Or(out.URL, ollamaURL(getenv("OLLAMA_HOST")))
+		out.Model = cmp.Or(out.Model, getenv("OLLAMA_MODEL"))
 	case "openai":
 		if out.URL == "" {
 			out.URL, out.APIKey = getenv("OPENAI_BASE_URL"), getenv("OPENAI_API_KEY")

@@ -201,15 +201,11 @@ func backupFailure(err error) error {
 	f := &cmdutil.Failure{Cause: err}
 	switch {
 	case errors.Is(err, backup.ErrInvalid), errors.Is(err, backup.ErrNewer), errors.Is(err, storeapi.ErrCorrupt):
-		f.Reason, f.Message = apierror.ReasonBackupInvalid, strings.TrimPrefix(
-			err.Error(),
-			backup.ErrInvalid.Error()+": ",
-		)
+		f.Reason = apierror.ReasonBackupInvalid
+		f.Message = strings.TrimPrefix(err.Error(), backup.ErrInvalid.Error()+": ")
 	case errors.Is(err, sealed.ErrMasterKey):
-		f.Reason, f.Message = apierror.ReasonMasterKeyMissing, "wrong master key: "+strings.TrimPrefix(
-			err.Error(),
-			sealed.ErrMasterKey.Error()+": ",
-		)
+		f.Reason = apierror.ReasonMasterKeyMissing
+		f.Message = "wrong master key: " + strings.TrimPrefix(err.Error(), sealed.ErrMasterKey.Error()+": ")
 		f.Notes = []string{
 			"use the master key that the server had when the backup was taken; a key file can list several, one per line",
 		}

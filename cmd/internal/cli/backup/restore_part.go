@@ -106,9 +106,10 @@ func oneTimeKey(ctx context.Context, keys *sealed.BackupKeyring) (string, backup
 		return "", nil, err
 	}
 	oneTime, err := sealed.FixedMaster(text)
-	return string(
-		text,
-	), func(record storeapi.KeyRecord) (storeapi.KeyRecord, error) { return keys.Rewrap(ctx, record, oneTime) }, err
+	rewrap := func(record storeapi.KeyRecord) (storeapi.KeyRecord, error) {
+		return keys.Rewrap(ctx, record, oneTime)
+	}
+	return string(text), rewrap, err
 }
 
 // upload sends the first message, and then the part of a backup that extract writes.

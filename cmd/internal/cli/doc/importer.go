@@ -44,13 +44,11 @@ type importer struct {
 }
 
 func (im *importer) run(ctx context.Context) (err error) {
-	im.lines, im.moved, im.repeated, im.reported = make(
-		map[string]int,
-	), make(
-		map[string]int,
-	), make(
-		map[string]int,
-	), time.Now()
+	im.lines = make(map[string]int)
+	im.moved = make(map[string]int)
+	im.repeated = make(map[string]int)
+	im.reported = time.Now()
+
 	var missing []string
 	if im.prune {
 		if missing, err = im.findMissing(ctx); err != nil {

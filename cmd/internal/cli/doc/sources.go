@@ -207,10 +207,10 @@ func isHidden(name string) bool { return strings.HasPrefix(name, ".") }
 // spec returns the source's own copy of template, with a new request id.
 func (src source) spec(template *granaryv1.DocumentSpec) *granaryv1.DocumentSpec {
 	spec := proto.CloneOf(template)
-	spec.DocumentId, spec.DisplayName, spec.Origin, spec.RequestId = src.id, tail(
-		src.name,
-		maxDisplayName,
-	), src.from, cmdutil.RequestID()
+	spec.DocumentId = src.id
+	spec.DisplayName = tail(src.name, maxDisplayName)
+	spec.Origin = src.from
+	spec.RequestId = cmdutil.RequestID()
 	return spec
 }
 

@@ -81,13 +81,8 @@ func report(
 		counts[f.GetSeverity()]++
 	}
 	failed := counts[granaryv1.FindingSeverity_FINDING_SEVERITY_ERROR]
-	summary := output.Plural(
-		failed,
-		"error",
-	) + ", " + output.Plural(
-		counts[granaryv1.FindingSeverity_FINDING_SEVERITY_WARNING],
-		"warning",
-	)
+	warnings := counts[granaryv1.FindingSeverity_FINDING_SEVERITY_WARNING]
+	summary := output.Plural(failed, "error") + ", " + output.Plural(warnings, "warning")
 	if failed > 0 {
 		return &cmdutil.Failure{Message: summary}
 	}

@@ -107,15 +107,7 @@ func testAnswers(
 }
 
 func scoreTexts(a *granaryv1.AnswerScore) (phrases, documents, tokens string) {
-	return fmt.Sprintf(
-			"%d/%d",
-			a.GetPhrasesPresent(),
-			a.GetPhrasesExpected(),
-		), fmt.Sprintf(
-			"%d/%d",
-			a.GetDocumentsCited(),
-			a.GetDocumentsExpected(),
-		), fmt.Sprint(
-			a.GetTokens(),
-		)
+	phrases = fmt.Sprintf("%d/%d", a.GetPhrasesPresent(), a.GetPhrasesExpected())
+	documents = fmt.Sprintf("%d/%d", a.GetDocumentsCited(), a.GetDocumentsExpected())
+	return phrases, documents, fmt.Sprint(a.GetTokens())
 }
