@@ -26,61 +26,93 @@ import (
 	"granary.dev/granary/internal/tracing"
 )
 
-// Config holds the dependencies and settings of a node's grains.
+// Config holds the dependencies and settings of a node's grains, grouped by what they are for.
 type Config struct {
-	Node           string // display name of this node
-	Store          storeapi.Store
-	Blobs          storeapi.BlobStore
-	Chunks         storeapi.ChunkStore
-	Vectors        storeapi.VectorStore // external vector store; nil: none
-	Counters       storeapi.CounterStore
-	Directory      storeapi.Directory
-	TTLStore       storeapi.TTLStore
-	Files          storeapi.FileStore
-	Usage          storeapi.UsageStore  // nil: usage is not recorded
-	Shredder       tenantgrain.Shredder // nil: nothing is encrypted
-	Asker          grain.Asker
-	Owner          grain.Ownership // nil: single node
-	Parser         ingest.Parser
-	NewScratch     func() (unpack.Scratch, error) // temporary files for archives; nil: archives are refused
-	Fetcher        ingest.Fetcher
-	Sites          *site.Crawler
-	Sources        sourcesync.Sources // the other types of connectors
-	Embedder       models.Embedder    // default for new knowledge bases
-	LegacyEmbedder models.Embedder    // for knowledge bases of its model or of the first release; nil: all use Embedder
-	Cache          *cache.Cache       // nil: nothing is cached
-	Rescorer       models.Rescorer    // rescoring model for knowledge bases that use Embedder; nil: none
-	// LocalModels are offered in addition to Embedder, which must be the built-in model. It may be nil.
-	LocalModels *models.LocalConfig
-	// Indexes limits the memory of all search indexes. Nil means unlimited.
-	Indexes *search.Memory
-	// Outage reports whether Embedder is unavailable. Nil means that it never is.
-	Outage func() service.Outage
-	// Reranker reorders the results of a search. It may be nil.
-	Reranker retrieval.Reranker
-	Slots    *sched.Scheduler
-	// EmbedSlots schedules calls to a remote embedder, so that keyword indexing does not wait for them.
-	// Nil means Slots.
-	EmbedSlots    *sched.Scheduler
+	Node   string // display name of this node
+	Asker  grain.Asker
+	Logger *slog.Logger
+
+	Tier          settings.Tier  // default for tenants that no operator created
 	Meters        Meters         // nil: no rate limits
 	WebhookSender webhook.Sender // nil: webhooks are unavailable
-	Logger        *slog.Logger
-	Receipts      storeapi.ReceiptStore
 	// ReceiptKey signs erasure receipts. Nil generates a key, for tests.
 	ReceiptKey ed25519.PrivateKey
-	Tier       settings.Tier // default for tenants that no operator created
+	// Paused reports whether webhooks and scheduled syncs are on hold, see [storeapi.Pause]. It may be nil.
+	Paused func() bool
+
+	Storage
+	Ingestion
+	Models
+	Membership
+	Observers
+	Tuning
+}
+
+// Storage is where grains keep their state, and the caches in front of it.
+type Storage struct {
+	Store     storeapi.Store
+	Blobs     storeapi.BlobStore
+	Chunks    storeapi.ChunkStore
+	Counters  storeapi.CounterStore
+	Directory storeapi.Directory
+	TTLStore  storeapi.TTLStore
+	Files     storeapi.FileStore
+	Receipts  storeapi.ReceiptStore
+	Usage     storeapi.UsageStore  // nil: usage is not recorded
+	Shredder  tenantgrain.Shredder // nil: nothing is encrypted
+	// Full reports whether the store rejects writes because the disk is full. It may be nil.
+	Full func() bool
+
+	Vectors storeapi.VectorStore // external vector store; nil: none
 	// NewVectors is where new knowledge bases store their vectors, see [kb.Generation.Vectors].
 	NewVectors string
 
-	ChildrenPerKB int            // documents that a knowledge base processes concurrently; 0: CPUs plus 3, at most 9
-	LargeIndex    int            // chunks from which an index is saved while in use; 0: 16,384
-	CompactFrom   int64          // bytes from which an index snapshot omits its vectors; 0: 256 KiB in a cluster, never on a single node
-	LongJournal   int64          // events from which a search loads index and state concurrently; 0: 2,000, about 400 documents
-	OnLongLoad    func()         // called when such a load starts; may be nil
-	Retry         kb.RetryPolicy // zero means kb.DefaultRetry
-	Now           func() time.Time
-	Jitter        func() float64 // [0, 1)
+	Cache *cache.Cache // nil: nothing is cached
+	// Indexes limits the memory of all search indexes. Nil means unlimited.
+	Indexes *search.Memory
+}
 
+// Ingestion fetches and parses sources, and shares the CPU among tenants.
+type Ingestion struct {
+	Parser     ingest.Parser
+	NewScratch func() (unpack.Scratch, error) // temporary files for archives; nil: archives are refused
+	Fetcher    ingest.Fetcher
+	Sites      *site.Crawler
+	Sources    sourcesync.Sources // the other types of connectors
+	Slots      *sched.Scheduler
+}
+
+// Models embeds and reranks.
+type Models struct {
+	Embedder       models.Embedder // default for new knowledge bases
+	LegacyEmbedder models.Embedder // for knowledge bases of its model or of the first release; nil: all use Embedder
+	Rescorer       models.Rescorer // rescoring model for knowledge bases that use Embedder; nil: none
+	// Reranker reorders the results of a search. It may be nil.
+	Reranker retrieval.Reranker
+
+	// LocalModels are offered in addition to Embedder, which must be the built-in model. It may be nil.
+	LocalModels *models.LocalConfig
+	// Outage reports whether Embedder is unavailable. Nil means that it never is.
+	Outage func() service.Outage
+	// EmbedSlots schedules calls to a remote embedder, so that keyword indexing does not wait for them.
+	// Nil means Slots.
+	EmbedSlots *sched.Scheduler
+}
+
+// Membership is what grains know about the cluster. The zero value describes a single node.
+type Membership struct {
+	Owner grain.Ownership // nil: single node
+	// Gone reports whether an incarnation of a node (name#boot) can no longer run anything. It may be nil.
+	Gone func(node string) bool
+	// Format returns the stored format that may be written, see [kb.Fit]. Nodes of the previous release
+	// may share the store. Nil means the newest format.
+	Format func() int
+	// Diverged is when the database first failed over or was restored. Zero means never.
+	Diverged time.Time
+}
+
+// Observers receives traces and measurements.
+type Observers struct {
 	// Tracer continues the trace of a call in its background work. It may be nil.
 	Tracer *tracing.Tracer
 	// OnStep receives the duration of each processing step, and its trace ID if it is sampled. It may be
@@ -90,19 +122,19 @@ type Config struct {
 	// nil.
 	OnInitialLoad func(d time.Duration)
 	// OnSearch receives the statistics of each search. It must not block or retain them. It may be nil.
-	OnSearch func(*retrieval.SearchStats)
+	OnSearch   func(*retrieval.SearchStats)
+	OnLongLoad func() // called when such a load starts; may be nil
+}
 
-	// Full reports whether the store rejects writes because the disk is full. It may be nil.
-	Full func() bool
-	// Paused reports whether webhooks and scheduled syncs are on hold, see [storeapi.Pause]. It may be nil.
-	Paused func() bool
-	// Diverged is when the database first failed over or was restored. Zero means never.
-	Diverged time.Time
-	// Format returns the stored format that may be written, see [kb.Fit]. Nodes of the previous release
-	// may share the store. Nil means the newest format.
-	Format func() int
-	// Gone reports whether an incarnation of a node (name#boot) can no longer run anything. It may be nil.
-	Gone func(node string) bool
+// Tuning holds the thresholds and clocks that tests replace. A node uses the defaults.
+type Tuning struct {
+	ChildrenPerKB int            // documents that a knowledge base processes concurrently; 0: CPUs plus 3, at most 9
+	LargeIndex    int            // chunks from which an index is saved while in use; 0: 16,384
+	CompactFrom   int64          // bytes from which an index snapshot omits its vectors; 0: 256 KiB in a cluster, never on a single node
+	LongJournal   int64          // events from which a search loads index and state concurrently; 0: 2,000, about 400 documents
+	Retry         kb.RetryPolicy // zero means kb.DefaultRetry
+	Now           func() time.Time
+	Jitter        func() float64 // [0, 1)
 }
 
 func (c *Config) setDefaults() {

@@ -105,7 +105,12 @@ func withWaker(t *testing.T, s *wakeupStore, test func(t *testing.T, b *wakeCoun
 			}
 		}
 		w := actors.New(
-			actors.Config{Store: s, Asker: b, Owner: s.owner, Logger: slog.New(slog.DiscardHandler)},
+			actors.Config{
+				Asker:      b,
+				Logger:     slog.New(slog.DiscardHandler),
+				Storage:    actors.Storage{Store: s},
+				Membership: actors.Membership{Owner: s.owner},
+			},
 		).Waker()
 		s.kick = w.Kick
 		ctx, cancel := context.WithCancel(t.Context())

@@ -112,32 +112,38 @@ func (p *peer) boot() {
 	)
 	p.slots = sched.NewScheduler(4)
 	deps := actors.Config{
-		Vectors:    &faultyPoints{p.tc.points, f},
-		NewVectors: p.tc.newVectors,
 		ReceiptKey: receiptKey(),
-		Receipts:   p.tc.store,
 		Node:       p.id.Name,
-		Store:      &faultyStore{g, f, nil},
-		Blobs:      &faultyBlobs{p.tc.store, f},
-		Counters:   p.tc.store,
-		Directory:  p.tc.store,
-		TTLStore:   p.tc.store,
-		Files:      &faultyFiles{p.tc.store, f},
-		Chunks:     &faultyChunks{g, f},
 		Asker:      p,
-		Owner:      p,
-		Parser:     fakeParser{f},
-		Fetcher:    fakeFetcher{f},
-		Embedder:   fakeEmbedder{f: f},
-		Slots:      p.slots,
 		Logger:     log,
-		Jitter:     func() float64 { return 0 },
-		Format: func() int {
-			if p.tc.firstFormat.Load() {
-				return kb.FormatFirst
-			}
-			return kb.FormatNewest
+		Storage: actors.Storage{
+			Vectors:    &faultyPoints{p.tc.points, f},
+			NewVectors: p.tc.newVectors,
+			Receipts:   p.tc.store,
+			Store:      &faultyStore{g, f, nil},
+			Blobs:      &faultyBlobs{p.tc.store, f},
+			Counters:   p.tc.store,
+			Directory:  p.tc.store,
+			TTLStore:   p.tc.store,
+			Files:      &faultyFiles{p.tc.store, f},
+			Chunks:     &faultyChunks{g, f},
 		},
+		Membership: actors.Membership{
+			Owner: p,
+			Format: func() int {
+				if p.tc.firstFormat.Load() {
+					return kb.FormatFirst
+				}
+				return kb.FormatNewest
+			},
+		},
+		Ingestion: actors.Ingestion{
+			Parser:  fakeParser{f},
+			Fetcher: fakeFetcher{f},
+			Slots:   p.slots,
+		},
+		Models: actors.Models{Embedder: fakeEmbedder{f: f}},
+		Tuning: actors.Tuning{Jitter: func() float64 { return 0 }},
 	}
 	if p.tc.newModel {
 		deps.Embedder, deps.LegacyEmbedder = fakeEmbedder{f, "/next"}, fakeEmbedder{f: f}

@@ -56,7 +56,7 @@ func BenchmarkAudited(b *testing.B) {
 			Blobs:     newFakeBlobs(),
 			Verifier:  authority,
 			UploadKey: caller.Secret(strings.Repeat("k", 32)),
-			Audit:     a,
+			Observers: gateway.Observers{Audit: a},
 		})
 		if err != nil {
 			b.Fatal(err)

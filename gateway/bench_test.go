@@ -78,9 +78,9 @@ func benchUnary(b *testing.B, meters caller.Meters) {
 	door, err := gateway.New(gateway.Config{
 		Grains:    g,
 		Blobs:     newFakeBlobs(),
-		Meters:    meters,
 		Verifier:  authority,
 		UploadKey: caller.Secret(strings.Repeat("k", 32)),
+		Access:    gateway.Access{Meters: meters},
 	})
 	if err != nil {
 		b.Fatal(err)

@@ -33,45 +33,27 @@ const (
 	inlineMaxBytes   = 16 << 20
 )
 
-// Config configures a gateway. Grains, Blobs, Verifier and UploadKey are required.
+// Config holds the gateway's dependencies and settings. The first four are required. The others are grouped by
+// the part that uses them.
 type Config struct {
 	Grains   rpc.Grains
 	Blobs    service.Blobs
-	Files    service.Files // nil: tenants have no files
 	Verifier caller.Verifier
+	// UploadKey signs the tokens of multipart uploads: at least 32 random bytes, the same on all nodes.
+	UploadKey caller.Secret
 
+	Access
+	TenantAPI
+	OperatorAPI
+	HTTP
+	Status
+	Observers
+}
+
+// Access configures authentication and rate limits.
+type Access struct {
 	// Operators authenticates callers of the cluster API; nil: all are rejected.
 	Operators caller.OperatorVerifier
-	// Cluster backs that API; nil: this server is not in a cluster, and most of its methods answer CLUSTER_SINGLE_NODE.
-	Cluster operator.Cluster
-	// SingleNode reports on a node that is not part of a cluster. It is required without Cluster.
-	SingleNode operator.Overview
-	// Caches invalidates the nodes' caches; nil: they have none.
-	Caches operator.Caches
-	// Reads counts the revalidations of HTTP caches. It may be nil.
-	Reads *Reads
-	// Keys manages the encryption keys; nil: this server does not encrypt.
-	Keys operator.Keys
-	// Backups backs up and restores the store; nil: its service answers UNIMPLEMENTED.
-	Backups operator.Backups
-	// Bucket manages the bucket of source files; nil: its service answers UNIMPLEMENTED.
-	Bucket operator.Bucket
-	// Doctor diagnoses the cluster; nil: its service answers UNIMPLEMENTED.
-	Doctor operator.Doctor
-
-	// MultiSearcher runs paged searches and those in several knowledge bases; nil: they answer UNIMPLEMENTED.
-	MultiSearcher search.MultiSearcher
-
-	// Answers generates answers from search results; nil: no LLM is configured. AnswersAtOnce limits a tenant's
-	// concurrent answers; 0: no limit.
-	Answers       search.Answerer
-	AnswersAtOnce int
-	// Conversations is required with Answers.
-	Conversations service.Conversations
-
-	// ConnectorTypes are the types of connectors that the grains can run.
-	ConnectorTypes []*v1.ConnectorType
-
 	// Meters rate limits the calls of tenants. It may be nil.
 	Meters caller.Meters
 
@@ -81,71 +63,109 @@ type Config struct {
 	// CheckScopeFilter validates the filter of a new scoped token; the error is a *apierror.Error. Without
 	// it or KeyPepper, which signs them, no scoped token can be created.
 	CheckScopeFilter func(filter string) error
-	// Upgraded reports whether format 3 is in force, so that no node ignores the restrictions of a
-	// scoped token, an API key or an access rule, or rounds a large integer; nil: it is.
-	Upgraded func() bool
 	// AccessTimeout bounds the wait for a tenant's answer about a caller's permissions. Default 2 s.
 	AccessTimeout time.Duration
 	// RefuseUnknownTenants rejects the credentials of tenants that no operator created. Otherwise a tenant is created
 	// on first use.
 	RefuseUnknownTenants bool
 
-	// Tenants lists all tenants for operators.
-	Tenants operator.TenantDirectory
+	// Issuers are the URLs at which users sign in to get a token for this server, and Scopes the OAuth scopes that
+	// clients must request there. Both are public.
+	Issuers, Scopes []string
+}
+
+// TenantAPI backs the tenants' services, as far as grains do not.
+type TenantAPI struct {
+	Files service.Files // nil: tenants have no files
+	// MaxUpload caps a document's bytes; 0 means [MaxUpload], which is also the maximum.
+	MaxUpload int64
+	// ConnectorTypes are the types of connectors that the grains can run.
+	ConnectorTypes []*v1.ConnectorType
+
+	// MultiSearcher runs paged searches and those in several knowledge bases; nil: they answer UNIMPLEMENTED.
+	MultiSearcher search.MultiSearcher
+	// Answers generates answers from search results; nil: no LLM is configured.
+	Answers search.Answerer
+	// AnswersAtOnce limits a tenant's concurrent answers; 0: no limit.
+	AnswersAtOnce int
+	// Conversations is required with Answers.
+	Conversations service.Conversations
 
 	// Receipts reads erasure receipts, and may be nil. ReceiptKey verifies them.
 	Receipts   tenancy.Receipts
 	ReceiptKey ed25519.PublicKey
-
 	// WebhookSecrets derives the signing secrets of webhooks; nil: webhooks are disabled.
 	WebhookSecrets tenancy.WebhookSecrets
-
-	// UploadKey signs the tokens of multipart uploads: at least 32 random bytes, the same on all nodes.
-	UploadKey caller.Secret
-	// MaxUpload caps a document's bytes; 0 means [MaxUpload], which is also the maximum.
-	MaxUpload int64
-
-	// Audit records every call of both APIs; nil: nothing is recorded.
-	Audit Auditor
 	// Trail backs the audit services; nil: they answer UNIMPLEMENTED.
 	Trail tenancy.Trail
+}
+
+// OperatorAPI backs the operators' services.
+type OperatorAPI struct {
+	// Cluster backs that API; nil: this server is not in a cluster, and most of its methods answer CLUSTER_SINGLE_NODE.
+	Cluster operator.Cluster
+	// SingleNode reports on a node that is not part of a cluster. It is required without Cluster.
+	SingleNode operator.Overview
+	// Caches invalidates the nodes' caches; nil: they have none.
+	Caches operator.Caches
+	// Keys manages the encryption keys; nil: this server does not encrypt.
+	Keys operator.Keys
+	// Backups backs up and restores the store; nil: its service answers UNIMPLEMENTED.
+	Backups operator.Backups
+	// Bucket manages the bucket of source files; nil: its service answers UNIMPLEMENTED.
+	Bucket operator.Bucket
+	// Doctor diagnoses the cluster; nil: its service answers UNIMPLEMENTED.
+	Doctor operator.Doctor
+	// Tenants lists all tenants for operators.
+	Tenants operator.TenantDirectory
 	// Usage backs the operators' usage reports; nil: they answer UNIMPLEMENTED.
 	Usage operator.Usage
+}
+
+// HTTP configures the server below the APIs.
+type HTTP struct {
+	// PublicURL is the server's external URL without a trailing slash, such as https://kb.example.com. If it is empty,
+	// it is derived from each request.
+	PublicURL string
+	// AllowedOrigins are the CORS origins, see package origin. AllowLocalOrigins adds every loopback port, for
+	// development.
+	AllowedOrigins    []string
+	AllowLocalOrigins bool
 	// TrustedProxies are the addresses whose X-Forwarded-For is trusted.
 	TrustedProxies []netip.Prefix
+	// Pages are served without authentication, by patterns of [http.ServeMux]: the console.
+	Pages map[string]http.Handler
+	// Grace is how long requests may continue after Shutdown is called; 0 means 0.5 s.
+	Grace time.Duration
+}
 
-	// Tracer creates the spans of calls. It may be nil.
-	Tracer *tracing.Tracer
-	// Observer counts calls and rejected credentials. It may be nil.
-	Observer Observer
-
+// Status reports the state of the node.
+type Status struct {
+	// Version is shown by /health and /ready.
+	Version string
 	// Ready is the node's readiness check; nil: always ready.
 	Ready func(context.Context) error
 	// Writable returns why grains cannot be loaded or written, in a text that is safe to publish; nil: they always can.
 	Writable func() error
 	// Full reports that the disk is too full to add data; nil: it never is.
 	Full func() bool
+	// Upgraded reports whether format 3 is in force, so that no node ignores the restrictions of a
+	// scoped token, an API key or an access rule, or rounds a large integer; nil: it is.
+	Upgraded func() bool
+}
+
+// Observers receives a record of each call.
+type Observers struct {
 	// Logger receives the access log and errors; nil discards.
 	Logger *slog.Logger
-	// Version is shown by /health and /ready.
-	Version string
-
-	// PublicURL is the server's external URL without a trailing slash, such as https://kb.example.com. If it is empty,
-	// it is derived from each request.
-	PublicURL string
-	// Issuers are the URLs at which users sign in to get a token for this server, and Scopes the OAuth scopes that
-	// clients must request there. Both are public.
-	Issuers, Scopes []string
-	// AllowedOrigins are the CORS origins, see package origin. AllowLocalOrigins adds every loopback port, for
-	// development.
-	AllowedOrigins    []string
-	AllowLocalOrigins bool
-
-	// Pages are served without authentication, by patterns of [http.ServeMux]: the console.
-	Pages map[string]http.Handler
-
-	// Grace is how long requests may continue after Shutdown is called; 0 means 0.5 s.
-	Grace time.Duration
+	// Audit records every call of both APIs; nil: nothing is recorded.
+	Audit Auditor
+	// Tracer creates the spans of calls. It may be nil.
+	Tracer *tracing.Tracer
+	// Observer counts calls and rejected credentials. It may be nil.
+	Observer Observer
+	// Reads counts the revalidations of HTTP caches. It may be nil.
+	Reads *Reads
 }
 
 func (c *Config) complete() error {

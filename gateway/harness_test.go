@@ -318,18 +318,21 @@ func startOn(t *testing.T, addr string, turn func(*gateway.Gateway), change ...f
 	}
 	env.grains.fail(errors.New("no script"))
 	cfg := gateway.Config{
-		Grains:         env.grains,
-		Blobs:          env.blobs,
-		Verifier:       authority,
-		Operators:      authority,
-		Version:        "test",
-		UploadKey:      caller.Secret(strings.Repeat("k", 32)),
-		KeyPepper:      caller.Secret(strings.Repeat("p", 32)),
-		WebhookSecrets: hookSecrets{},
-		Grace:          20 * time.Millisecond,
-		Logger:         slog.New(slog.NewJSONHandler(env.log, &slog.HandlerOptions{Level: slog.LevelDebug})),
-
-		CheckScopeFilter: func(string) error { return nil },
+		Grains:    env.grains,
+		Blobs:     env.blobs,
+		Verifier:  authority,
+		UploadKey: caller.Secret(strings.Repeat("k", 32)),
+		Access: gateway.Access{
+			Operators:        authority,
+			KeyPepper:        caller.Secret(strings.Repeat("p", 32)),
+			CheckScopeFilter: func(string) error { return nil },
+		},
+		Status:    gateway.Status{Version: "test"},
+		TenantAPI: gateway.TenantAPI{WebhookSecrets: hookSecrets{}},
+		HTTP:      gateway.HTTP{Grace: 20 * time.Millisecond},
+		Observers: gateway.Observers{
+			Logger: slog.New(slog.NewJSONHandler(env.log, &slog.HandlerOptions{Level: slog.LevelDebug})),
+		},
 	}
 	for _, c := range change {
 		c(&cfg)

@@ -148,7 +148,7 @@ func TestServeEndsWithItsContext(t *testing.T) {
 		Blobs:     env.blobs,
 		Verifier:  env.auth,
 		UploadKey: caller.Secret(strings.Repeat("k", 32)),
-		Grace:     time.Millisecond,
+		HTTP:      gateway.HTTP{Grace: time.Millisecond},
 	})
 	if err != nil {
 		t.Fatal(err)

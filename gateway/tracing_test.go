@@ -55,7 +55,7 @@ func startTraced(
 		Blobs:     newFakeBlobs(),
 		Verifier:  authority,
 		UploadKey: caller.Secret(strings.Repeat("k", 32)),
-		Tracer:    tracer,
+		Observers: gateway.Observers{Tracer: tracer},
 	})
 	if err != nil {
 		t.Fatal(err)

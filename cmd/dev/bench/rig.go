@@ -91,20 +91,24 @@ func (r *rig) start(ctx context.Context, c rigConfig) error {
 	logger := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	ask := &asker{}
 	r.grains = actors.New(actors.Config{
-		Node:      "bench",
-		Store:     r.store,
-		Blobs:     r.store,
-		Chunks:    r.store,
-		Counters:  r.store,
-		Receipts:  r.store,
-		Directory: r.store,
-		TTLStore:  r.store,
-		Asker:     ask,
-		Parser:    &parser{pool: r.pool},
-		Embedder:  c.embedder,
-		Slots:     cmp.Or(c.slots, sched.NewScheduler(0)),
-		Logger:    logger,
-		Tier:      settings.TierEnterprise,
+		Node:   "bench",
+		Asker:  ask,
+		Logger: logger,
+		Tier:   settings.TierEnterprise,
+		Storage: actors.Storage{
+			Store:     r.store,
+			Blobs:     r.store,
+			Chunks:    r.store,
+			Counters:  r.store,
+			Receipts:  r.store,
+			Directory: r.store,
+			TTLStore:  r.store,
+		},
+		Ingestion: actors.Ingestion{
+			Parser: &parser{pool: r.pool},
+			Slots:  cmp.Or(c.slots, sched.NewScheduler(0)),
+		},
+		Models: actors.Models{Embedder: c.embedder},
 	})
 	var err error
 	r.node, err = cluster.New(cluster.Config{

@@ -76,8 +76,8 @@ func BenchmarkObserved_P2(b *testing.B) {
 			Grains:    instantBackend{},
 			Blobs:     instantBackend{},
 			Verifier:  authority,
-			Observer:  o,
 			UploadKey: caller.Secret(strings.Repeat("k", 32)),
+			Observers: gateway.Observers{Observer: o},
 		})
 		if err != nil {
 			b.Fatal(err)

@@ -10,6 +10,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/cluster"
+	"granary.dev/granary/cmd/internal/clusterops"
 	"granary.dev/granary/gateway/audit"
 	"granary.dev/granary/internal/domain/auditchain"
 	"granary.dev/granary/internal/domain/kb"
@@ -46,7 +47,7 @@ func (n *Node) openAudit(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	n.trail = &auditchain.Service{
+	n.auditChain = &auditchain.Service{
 		Store:      n.store,
 		Signer:     signer,
 		Logger:     n.log,
@@ -54,7 +55,7 @@ func (n *Node) openAudit(ctx context.Context) error {
 		Retention:  n.cfg.Audit.Keep,
 		MayCompact: func() bool { return n.mayWrite(kb.FormatThird) },
 	}
-	if !n.cfg.is(roleGateway) {
+	if !n.cfg.is(clusterops.RoleGateway) {
 		return n.countAudit()
 	}
 	users, err := n.randomSecret(ctx, "usage-users")
@@ -127,6 +128,9 @@ func (n *Node) signs(tenant string) bool {
 
 // startCheckpoints makes checkpoints at an interval, and compacts the records that they cover.
 func (n *Node) startCheckpoints() {
-	n.beside("checkpoints", func(ctx context.Context) { n.trail.Run(ctx, n.cfg.Audit.CheckpointEvery) })
-	n.beside("audit compaction", func(ctx context.Context) { n.trail.RunCompaction(ctx, n.cfg.Audit.CheckpointEvery) })
+	n.beside("checkpoints", func(ctx context.Context) { n.auditChain.Run(ctx, n.cfg.Audit.CheckpointEvery) })
+	n.beside(
+		"audit compaction",
+		func(ctx context.Context) { n.auditChain.RunCompaction(ctx, n.cfg.Audit.CheckpointEvery) },
+	)
 }

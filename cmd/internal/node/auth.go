@@ -58,7 +58,7 @@ func (n *Node) openAuthority(ctx context.Context) error {
 		return err
 	}
 	// All nodes that share the signing key share the key of upload tokens.
-	n.uploads, err = hkdf.Key(sha256.New, key, nil, "granary upload tokens 1", 32)
+	n.uploadKey, err = hkdf.Key(sha256.New, key, nil, "granary upload tokens 1", 32)
 	return err
 }
 

@@ -3,22 +3,17 @@ package node
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"time"
 
-	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/internal/domain/apierror"
+	"granary.dev/granary/cmd/internal/storeops"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/s3"
-	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/backup"
 	"granary.dev/granary/storage/embedded"
-	"granary.dev/granary/storage/postgres"
 	"granary.dev/granary/storage/sealed"
 )
 
@@ -52,102 +47,6 @@ func (c *Completed) checkBackup() error {
 	return nil
 }
 
-// backupSource is what both stores offer for backups.
-type backupSource interface {
-	BackupSize(ctx context.Context) (int64, error)
-	Backup(ctx context.Context, w *backup.Writer) error
-}
-
-// backups implements gateway.Backups.
-type backups struct{ n *Node }
-
-// auditShipWait is how long a backup waits for this node's audit records to reach the store.
-const auditShipWait = 2 * time.Second
-
-// Backup implements gateway.Backups.
-func (b backups) Backup(ctx context.Context, to io.Writer, ledger bool) error {
-	return b.write(ctx, func(h backup.Header) (*backup.Writer, error) {
-		h.Ledger = ledger
-		return backup.NewWriter(to, h)
-	})
-}
-
-// Run implements gateway.Backups.
-func (b backups) Run(ctx context.Context, full bool) (*v1.RunBackupResponse, error) {
-	switch {
-	case b.n.schedule.Load() == nil:
-		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonBackupNotScheduled,
-			"Node %s has no backup.directory. Set it, or use granary backup create.", b.n.cfg.Node)
-	case b.n.pause.isPaused():
-		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonBackupNotScheduled,
-			"A paused cluster writes no scheduled backups. Resume it, or use granary backup create.")
-	}
-	result, err := b.n.schedule.Load().RunNow(ctx, full)
-	switch _, explained := errors.AsType[*apierror.Error](err); {
-	case errors.Is(err, backup.ErrBusy):
-		err = apierror.Errorf(apierror.CodeAborted, apierror.ReasonBackupRunning,
-			"Another backup is being written. Retry when it has finished.")
-	case err != nil && !explained && ctx.Err() == nil:
-		err = apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "The backup failed: %v.", err)
-	}
-	return &v1.RunBackupResponse{Location: result.Path, SizeBytes: result.Bytes, WrittenBytes: result.Written}, err
-}
-
-func (b backups) write(ctx context.Context, start backup.StartFunc) error {
-	n := b.n
-	source, ok := n.bucket.store.Inner.(backupSource)
-	if !ok {
-		return fmt.Errorf("a store of type %T cannot be backed up", n.bucket.store.Inner)
-	}
-	e := n.cfg.Encryption
-	h := backup.Header{
-		Created:       time.Now().UTC(),
-		ServerVersion: version(),
-		DataFormat:    kb.FormatNewest,
-		Store:         "postgres",
-		Qdrant:        n.cfg.Qdrant.URL != "",
-	}
-	if !n.cfg.shared() {
-		h.Store, h.KeyInDataDirectory = "embedded", e.MasterKeyFile == "" && e.KMSURI == "" &&
-			len(n.cfg.masterKeys) == 0
-	}
-	b.awaitAuditShipping(ctx)
-	objects, err := n.bucket.store.Count(ctx)
-	if err == nil {
-		h.EstimatedBytes, err = source.BackupSize(ctx)
-	}
-	if err != nil {
-		return err
-	}
-	h.EstimatedBytes, h.Bucket = h.EstimatedBytes+objects.LiveBytes, objects.Live > 0
-	w, err := start(h)
-	if err == nil {
-		w.OpenPointer = func(part []byte) (io.ReadCloser, error) { return n.bucket.store.OpenPointer(ctx, part) }
-		err = source.Backup(ctx, w)
-	}
-	if errors.Is(err, postgres.ErrBackupNewerSchema) {
-		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonUpgradeUnfinished,
-			"A newer release has migrated the database. Take the backup through an upgraded node.")
-	}
-	if err != nil {
-		return err
-	}
-	return w.Close(n.sealed.SignBackup)
-}
-
-func (b backups) awaitAuditShipping(ctx context.Context) {
-	if b.n.audit == nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, auditShipWait)
-	defer cancel()
-	for recorded := b.n.audit.Stats().Records; b.n.audit.Stats().Shipped < recorded; {
-		if grain.Sleep(ctx, 10*time.Millisecond) != nil {
-			return
-		}
-	}
-}
-
 // startBackups starts the schedule. A paused copy writes no backups, because it may have the
 // original's directory and would evict its backups.
 func (n *Node) startBackups(context.Context) error {
@@ -171,9 +70,9 @@ func (n *Node) startBackups(context.Context) error {
 		Every:       c.Every,
 		Keep:        c.Keep,
 		Incremental: c.Incremental,
-		Write:       backups{n}.write,
+		Write:       n.backups().Write,
 		Keyring:     func() backup.Keyring { return n.sealed.BackupKeyring() },
-		Paused:      n.pause.isPaused,
+		Paused:      n.pause.IsPaused,
 		Logger:      n.log,
 	}
 	if n.database != nil {
@@ -213,4 +112,40 @@ func (n *Node) checkAbandonedStore(ctx context.Context, database storeapi.KeySto
 			"To start empty, use another data directory",
 		file,
 	)
+}
+
+// backups returns the service that writes and restores this node's backups.
+func (n *Node) backups() *storeops.Backups {
+	return &storeops.Backups{
+		Node:        n.cfg.Node,
+		Header:      n.cfg.backupHeader(),
+		StagingDir:  n.stagingDir(),
+		Schedule:    n.schedule.Load,
+		IsPaused:    n.pause.IsPaused,
+		Store:       n.store,
+		Sealed:      n.sealed,
+		Bucket:      n.bucket.Store,
+		Audit:       n.audit,
+		Asker:       n.asker,
+		TenantIDs:   tenantList{n.store}.TenantIDs,
+		KeyPepper:   n.pepper,
+		DefaultTier: settings.Tier(n.cfg.Tier),
+	}
+}
+
+// backupHeader returns what all backups of this node say about their origin.
+func (c *Completed) backupHeader() backup.Header {
+	h := backup.Header{
+		ServerVersion: version(),
+		DataFormat:    kb.FormatNewest,
+		Store:         "postgres",
+		Qdrant:        c.Qdrant.URL != "",
+	}
+
+	if !c.shared() {
+		e := c.Encryption
+		h.Store = "embedded"
+		h.KeyInDataDirectory = e.MasterKeyFile == "" && e.KMSURI == "" && len(c.masterKeys) == 0
+	}
+	return h
 }

@@ -7,12 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/types/known/timestamppb"
-
 	"granary.dev/granary/internal/breaker"
 	"granary.dev/granary/internal/pipeline/answer"
-	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
-	"granary.dev/granary/storage/postgres"
 	"granary.dev/granary/storage/sealed"
 )
 
@@ -55,56 +51,6 @@ func (n *Node) startBreakers(context.Context) error {
 	n.push("breakers", func(context.Context) error { n.breakers.Close(); return nil })
 	return n.metrics.Breakers(n.breakers.States)
 }
-
-// openBreakers is what this node calls in vain.
-func (n *Node) openBreakers() []*nodev1.NodeBreaker {
-	var out []*nodev1.NodeBreaker
-	for _, s := range n.breakers.States() {
-		if s.Phase == breaker.Closed {
-			continue
-		}
-		out = append(out, &nodev1.NodeBreaker{
-			Service:   s.Service,
-			Operation: s.Operation,
-			HalfOpen:  s.Phase == breaker.HalfOpen,
-			Since:     timestamppb.New(s.Since),
-			Again:     timestamppb.New(s.RetryAt),
-			Failure:   s.Kind,
-			Failed:    timestamppb.New(s.LastFailure),
-		})
-	}
-	return out
-}
-
-// describe tells other nodes what this one calls in vain, and what its advice is based on.
-func (n *Node) describe(d *nodev1.NodeDescription) {
-	d.Breakers, d.Work, d.Builds = n.openBreakers(), n.work.tell(n.grains.Stats()), n.grains.Builds(buildsTold)
-	d.FailingGrains, _ = n.failingGrains()
-	d.Problems = append(d.Problems, n.modelProblems()...)
-	d.Healthy = len(d.GetProblems()) == 0
-	stats := n.database.Stats()
-	for name, p := range map[string]postgres.PoolStats{"commits": stats.Commits, "bulk": stats.Bulk} {
-		d.Pools = append(d.Pools, &nodev1.NodePool{
-			Name:        name,
-			Max:         p.Max,
-			Acquired:    p.Acquired,
-			Waits:       p.Waited,
-			WaitSeconds: p.WaitTime.Seconds(),
-		})
-	}
-	for _, r := range n.grains.Rerankings(rerankingsTold) {
-		d.Rerankings = append(d.Rerankings, &nodev1.NodeReranking{
-			Tenant:   r.Tenant,
-			Grain:    r.KnowledgeBase,
-			Searches: r.Searches,
-			Changed:  r.Changed,
-			Seconds:  r.Took.Seconds(),
-		})
-	}
-}
-
-// rerankingsTold is how many knowledge bases a node tells others of.
-const rerankingsTold = 100
 
 // guardedKMS does not run the helper again and again for a key service that is away, while
 // calls ask for a master key that a node lacks.

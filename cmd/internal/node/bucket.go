@@ -3,19 +3,14 @@ package node
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
+	"granary.dev/granary/cmd/internal/storeops"
 	"granary.dev/granary/internal/breaker"
-	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
-	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/s3"
-	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/bucket"
 	"granary.dev/granary/storage/embedded"
 )
@@ -49,8 +44,6 @@ type BucketConfig struct {
 const (
 	uploadsToBucket    = "bucket"
 	defaultKeepDeleted = 7 * 24 * time.Hour
-	// bucketCheckTime bounds how long a silent bucket delays the start, or a status request.
-	bucketCheckTime = 10 * time.Second
 )
 
 func (c *Completed) checkBucket() error {
@@ -139,13 +132,6 @@ func (n *Node) openBucket(name, prefix, operation string) (*s3.Client, error) {
 	return client, err
 }
 
-// sourceBucket is the store's bucket. It implements gateway.Bucket.
-type sourceBucket struct {
-	n        *Node
-	store    *bucket.Store
-	location string // empty if no bucket is configured
-}
-
 // withBucket decorates the store even if no bucket is configured, because its rows may refer to one.
 func (n *Node) withBucket(inner bucket.Inner) (_ *bucket.Store, err error) {
 	b := n.cfg.Bucket
@@ -155,133 +141,41 @@ func (n *Node) withBucket(inner bucket.Inner) (_ *bucket.Store, err error) {
 		Logger:      n.log,
 		Uploads:     func() bool { return b.Uploads == uploadsToBucket && n.mayWrite(kb.FormatThird) },
 	}
-	n.bucket = sourceBucket{n: n}
+	n.bucket = storeops.Bucket{MayWrite: n.mayWrite}
 	if b.Name != "" {
 		if cfg.Client, err = n.openBucket(b.Name, b.Prefix, "sources"); err != nil {
 			return nil, err
 		}
-		n.bucket.location = cfg.Client.URL("")
+		n.bucket.Location = cfg.Client.URL("")
 	}
-	n.bucket.store = bucket.New(inner, cfg)
-	return n.bucket.store, nil
+	n.bucket.Store = bucket.New(inner, cfg)
+	return n.bucket.Store, nil
 }
 
 // startBucket checks the bucket. An outage does not prevent the start, because searches need no bucket.
 // Nor does anything in a paused copy, which may have a read-only access key.
 func (n *Node) startBucket(ctx context.Context) (err error) {
-	b, id := n.bucket, n.lineage.clusterID
-	if own, ok := b.store.Inner.(*embedded.Store); ok {
+	b, id := n.bucket, n.clusterID
+	if own, ok := b.Store.Inner.(*embedded.Store); ok {
 		if id, err = own.InstanceID(n.sealed.ID()); err != nil {
 			return err
 		}
 	}
-	b.store.Start(id)
-	warnings, err := b.check(ctx)
+	b.Store.Start(id)
+	warnings, err := b.Check(ctx)
 	switch {
-	case bucket.IsMisconfigured(err) && !n.pause.isPaused():
-		return configErrorf("bucket %s: %s", b.location, problemOf(err))
+	case bucket.IsMisconfigured(err) && !n.pause.IsPaused():
+		return configErrorf("bucket %s: %s", b.Location, storeops.BucketProblem(err))
 	case err != nil:
 		n.log.Warn("the bucket is unavailable; large source files cannot be uploaded or read until it is back",
-			"bucket", b.location, "error", problemOf(err))
+			"bucket", b.Location, "error", storeops.BucketProblem(err))
 	}
 	for _, warning := range warnings {
-		n.log.Warn("erasures in the bucket need attention", "bucket", b.location, "detail", warning)
+		n.log.Warn("erasures in the bucket need attention", "bucket", b.Location, "detail", warning)
 	}
-	if b.location == "" {
+	if b.Location == "" {
 		return nil
 	}
-	n.beside("bucket", b.store.Run)
-	return n.metrics.Bucket(b.store.Stats)
-}
-
-func (b sourceBucket) check(ctx context.Context) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, bucketCheckTime)
-	defer cancel()
-	warnings, err := b.store.Check(ctx)
-	if errors.Is(err, context.DeadlineExceeded) {
-		err = fmt.Errorf("no answer within %v", bucketCheckTime)
-	}
-	return warnings, err
-}
-
-// problemOf returns the cause of a bucket's failure, for operators.
-func problemOf(err error) string {
-	return strings.TrimPrefix(err.Error(), storeapi.ErrBucketUnavailable.Error()+": ")
-}
-
-// forOperator adds the cause that tenants do not get to see.
-func forOperator(err error) error {
-	switch {
-	case errors.Is(err, storeapi.ErrBucketUnavailable):
-		return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonBucketUnavailable,
-			"The bucket is unavailable: %s.", problemOf(err))
-	case errors.Is(err, storeapi.ErrBackupRunning):
-		return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable,
-			"A backup is reading the source files. Retry when it has finished.")
-	}
-	return err
-}
-
-// Describe implements gateway.Bucket.
-func (b sourceBucket) Describe(ctx context.Context) (*v1.GetBucketResponse, error) {
-	c, err := b.store.Count(ctx)
-	if err != nil {
-		return nil, err
-	}
-	out := &v1.GetBucketResponse{
-		Location:        b.location,
-		ReceivesUploads: b.store.ReceivesUploads(),
-		ObjectCount:     c.Live,
-		ObjectBytes:     c.LiveBytes,
-		DeletedCount:    c.Deleted,
-		UploadingCount:  c.Uploading,
-		InheritedCount:  c.Inherited,
-	}
-	if out.Warnings, err = b.check(ctx); err != nil {
-		out.Problem = problemOf(err)
-	}
-	return out, nil
-}
-
-// Move implements gateway.Bucket.
-func (b sourceBucket) Move(ctx context.Context, toBucket bool, report func(*v1.MoveSourcesResponse)) error {
-	switch {
-	case toBucket && b.location == "":
-		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonBucketNotConfigured,
-			"No bucket is configured. Set bucket.url and bucket.name on all nodes.")
-	case toBucket && !b.n.mayWrite(kb.FormatThird):
-		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonUpgradeUnfinished,
-			"The previous release cannot read a bucket. Finish the upgrade first: see granary cluster upgrade.")
-	}
-	return forOperator(b.store.Move(ctx, toBucket, func(p bucket.MoveProgress) {
-		report(&v1.MoveSourcesResponse{
-			TotalCount:   p.Total,
-			CheckedCount: p.Checked,
-			MovedCount:   p.Moved,
-			MovedBytes:   p.MovedBytes,
-			DamagedCount: p.Damaged,
-		})
-	}))
-}
-
-// Sweep implements gateway.Bucket. Without a bucket, it only checks that none is needed.
-func (b sourceBucket) Sweep(ctx context.Context, immediately bool, report func(*v1.SweepBucketResponse)) error {
-	if b.location == "" {
-		_, err := b.check(ctx)
-		return forOperator(err)
-	}
-	return forOperator(b.store.Sweep(ctx, immediately, func(p bucket.SweepProgress) {
-		report(&v1.SweepBucketResponse{
-			ListedCount:  p.Listed,
-			OrphanCount:  p.Orphans,
-			DeletedCount: p.Deleted,
-			AbortedCount: p.Aborted,
-		})
-	}))
-}
-
-// Adopt implements gateway.Bucket.
-func (b sourceBucket) Adopt(ctx context.Context) (int64, error) {
-	adopted, err := b.store.Adopt(ctx)
-	return adopted, forOperator(err)
+	n.beside("bucket", b.Store.Run)
+	return n.metrics.Bucket(b.Store.Stats)
 }

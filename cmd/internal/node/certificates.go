@@ -20,9 +20,9 @@ func (n *Node) serverTLS(protocols ...string) (*tls.Config, error) {
 	if t.CertFile == "" {
 		return nil, nil
 	}
-	if n.shown == nil {
+	if n.certificate == nil {
 		var err error
-		if n.shown, err = transport.ReadFiles(n.log, func() (*tls.Certificate, error) {
+		if n.certificate, err = transport.ReadFiles(n.log, func() (*tls.Certificate, error) {
 			cert, err := tls.LoadX509KeyPair(t.CertFile, t.KeyFile)
 			return &cert, err
 		}, t.CertFile, t.KeyFile); err != nil {
@@ -30,7 +30,7 @@ func (n *Node) serverTLS(protocols ...string) (*tls.Config, error) {
 		}
 	}
 	return &tls.Config{
-		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return n.shown.Current(), nil },
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return n.certificate.Current(), nil },
 		MinVersion:     tls.VersionTLS12,
 		NextProtos:     protocols,
 	}, nil

@@ -12,17 +12,12 @@ import (
 
 	"granary.dev/granary/cluster/protocol"
 	"granary.dev/granary/cluster/transport"
+	"granary.dev/granary/cmd/internal/clusterops"
 	"granary.dev/granary/storage/postgres"
 )
 
 // Secret is a string that prints as [redacted].
 type Secret = postgres.Secret
-
-// Roles of a node in a cluster.
-const (
-	roleGateway = "gateway" // serves clients
-	roleHost    = "host"    // owns tenants and knowledge bases
-)
 
 // ClusterConfig is how a node shares its work with others; it needs Config.Store.
 type ClusterConfig struct {
@@ -83,7 +78,7 @@ func (c *Completed) defaultCluster() {
 	setDefault(&c.Cluster.Gossip, "127.0.0.1:7946")
 	setDefault(&c.Cluster.Actors, "127.0.0.1:7947")
 	if len(c.Cluster.Roles) == 0 {
-		c.Cluster.Roles = []string{roleGateway, roleHost}
+		c.Cluster.Roles = []string{clusterops.RoleGateway, clusterops.RoleHost}
 	}
 	if c.Cluster.Lease == 0 {
 		c.Cluster.Lease = protocol.DefaultTiming().TTL
@@ -125,7 +120,7 @@ func (c *Completed) checkCluster() error {
 		return configErrorf("node: %q must be 1 to 128 characters from a-z, A-Z, 0-9, '.', '_' and '-'", c.Node)
 	}
 	for _, r := range k.Roles {
-		if r != roleGateway && r != roleHost {
+		if r != clusterops.RoleGateway && r != clusterops.RoleHost {
 			return configErrorf("cluster.roles: %q must be gateway or host", r)
 		}
 	}

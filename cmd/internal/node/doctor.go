@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/cmd/internal/clusterops"
 	"granary.dev/granary/cmd/internal/doctor"
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/internal/domain/apierror"
@@ -72,8 +73,8 @@ func (c *Completed) checks(loadModels bool) (out []doctor.Check) {
 	add(c.wantedModel() != "" && !modelIsOptional, doctor.LocalModel(c.modelCache(), c.wantedModel(), loadModels))
 	add(c.Rerank.Provider == localReranker, doctor.LocalModel(c.modelCache(), c.Rerank.Model, loadModels))
 	add(c.Rerank.Provider != localReranker && c.Rerank.Provider != "", doctor.Reranking(c.reranker()))
-	add(c.Answers.Provider != "" && c.is(roleGateway), doctor.LLM(c.answerer()))
-	add(c.OCR.Provider != ocrNone && c.is(roleHost), doctor.OCR(c.openOwnRecognizer))
+	add(c.Answers.Provider != "" && c.is(clusterops.RoleGateway), doctor.LLM(c.answerer()))
+	add(c.OCR.Provider != ocrNone && c.is(clusterops.RoleHost), doctor.OCR(c.openOwnRecognizer))
 	add(c.TLS.CertFile != "", doctor.Certificate(c.TLS.CertFile, c.TLS.KeyFile, ""))
 	add(c.Cluster.CertFile != "", doctor.Certificate(c.Cluster.CertFile, c.Cluster.KeyFile, c.Cluster.CAFile))
 	add(
@@ -89,7 +90,7 @@ func (c *Completed) checks(loadModels bool) (out []doctor.Check) {
 		),
 	)
 	for _, issuer := range c.Auth.Issuers {
-		add(c.is(roleGateway), doctor.Issuer(issuer))
+		add(c.is(clusterops.RoleGateway), doctor.Issuer(issuer))
 	}
 	return out
 }
@@ -99,7 +100,7 @@ func (c *Completed) checksBeforeStart() (out []doctor.Check) {
 	if c.Bucket.Name != "" {
 		out = append(out, c.bucketCheck("bucket", c.Bucket.Name, c.Bucket.Prefix))
 	}
-	if c.is(roleGateway) {
+	if c.is(clusterops.RoleGateway) {
 		out = append(out, doctor.Listen("listen", c.Listen))
 	}
 	if c.Metrics.Listen != noMetrics {
@@ -167,7 +168,7 @@ func (d diagnostics) service() *doctor.Service {
 	return &doctor.Service{
 		Self:     n.cfg.Node,
 		Shared:   n.cfg.shared(),
-		Cluster:  &operators{n},
+		Cluster:  n.clusterOps,
 		Tenants:  tenantList{n.store},
 		Redactor: n.cfg.redactor(),
 		Versions: d.versions,
@@ -192,14 +193,14 @@ func (d diagnostics) serve(ctx context.Context, req *nodev1.DiagnoseNode) *nodev
 
 func (d diagnostics) checks() []doctor.Check {
 	n := d.n
-	out := append(n.cfg.checks(false), doctor.BucketStatus(cmp.Or(n.bucket.location, "not configured"), n.bucket.check))
+	out := append(n.cfg.checks(false), doctor.BucketStatus(cmp.Or(n.bucket.Location, "not configured"), n.bucket.Check))
 	if schedule := n.schedule.Load(); schedule != nil {
 		out = append(out, doctor.BackupAge(schedule))
 	}
-	for _, peer := range (&operators{n}).known() {
-		if n.cfg.shared() && !peer.Self && peer.mayServe() {
-			out = append(out, doctor.Peer(peer.name, peer.GossipAddress, func(ctx context.Context) error {
-				_, err := n.cluster.Describe(ctx, peer.name)
+	for _, peer := range n.clusterOps.RunningPeers() {
+		if !peer.Self {
+			out = append(out, doctor.Peer(peer.Name, peer.GossipAddress, func(ctx context.Context) error {
+				_, err := n.cluster.Describe(ctx, peer.Name)
 				return err
 			}))
 		}
@@ -208,14 +209,9 @@ func (d diagnostics) checks() []doctor.Check {
 }
 
 func (d diagnostics) versions() map[string]string {
-	if !d.n.cfg.shared() {
-		return map[string]string{d.n.cfg.Node: version()}
-	}
 	out := make(map[string]string)
-	for _, p := range (&operators{d.n}).known() {
-		if p.Self || p.mayServe() {
-			out[p.name] = cmp.Or(p.Version, "unknown")
-		}
+	for _, peer := range d.n.clusterOps.RunningPeers() {
+		out[peer.Name] = cmp.Or(peer.Version, "unknown")
 	}
 	return out
 }

@@ -1,11 +1,14 @@
 package node
 
 import (
+	"cmp"
+	"context"
 	"os"
 	"slices"
 	"strings"
 	"time"
 
+	"granary.dev/granary/actors/models"
 	"granary.dev/granary/internal/pipeline/embed"
 	"granary.dev/granary/internal/pipeline/hub"
 	"granary.dev/granary/internal/pipeline/service"
@@ -125,4 +128,20 @@ func (c *Completed) remote() embed.RemoteConfig {
 		QueryTask:     e.QueryTask,
 		PassageTask:   e.PassageTask,
 	}
+}
+
+// newEmbedders returns the embedder of new knowledge bases, and that of those which were made
+// with the former built-in model.
+func (n *Node) newEmbedders() (embedder, former models.Embedder, err error) {
+	if n.cfg.Embedding.isService() {
+		config := n.cfg.remote()
+		config.Log, config.Breakers = n.log, n.breakers
+		remote, err := embed.NewRemote(config)
+		if err != nil {
+			return nil, nil, err
+		}
+		n.push("embedding service", func(context.Context) error { remote.Close(); return nil })
+		return remote, nil, nil
+	}
+	return cmp.Or(n.cfg.Doubles.Embedder, embed.NewBuiltin(0)), embed.NewLegacy(0), nil
 }

@@ -51,7 +51,7 @@ func (n *Node) leave(ctx context.Context) error {
 	}
 	enough := time.After(n.linger)
 	if n.cfg.shared() && n.database.Replaced().Err() == nil {
-		ctx, cancel := context.WithTimeout(ctx, leaveStop)
+		ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 		defer cancel()
 		if err := n.cluster.Leave(ctx); err != nil {
 			n.log.Warn("shutting down without leaving the cluster", "error", err)

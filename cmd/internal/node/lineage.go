@@ -7,24 +7,12 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
-	"time"
 
 	"granary.dev/granary/cmd/internal/rewind"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/postgres"
 )
-
-// lineage is the node's knowledge of which database it runs on. See docs/design/recovery.md.
-type lineage struct {
-	clusterID string
-	ledger    *rewind.Ledger
-	reports   atomic.Int64 // unacknowledged rewind reports, as of the last heartbeat
-
-	failingSince atomic.Pointer[time.Time] // nil: the last heartbeat succeeded
-	recoveredAt  atomic.Pointer[time.Time] // end of the last failure; nil: there was none
-}
 
 // membershipFile records in which cluster, and under which name, the node last ran.
 func (c *Completed) membershipFile() string { return filepath.Join(c.Data, "membership") }
@@ -55,27 +43,27 @@ func (n *Node) claimDatabase(ctx context.Context) error {
 		return err
 	}
 	err = n.whenReached(ctx, func() (err error) {
-		if n.lineage.clusterID, err = n.database.Claim(ctx, w); err == nil {
-			err = n.beat(ctx)
+		if n.clusterID, err = n.database.Claim(ctx, w); err == nil {
+			err = n.heartbeat.Beat(ctx, n.database)
 		}
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	if n.lineage.clusterID != w.ClusterID || w.Running {
+	if n.clusterID != w.ClusterID || w.Running {
 		err := errors.Join(
 			os.MkdirAll(n.cfg.Data, 0o700),
-			writeDurable(n.cfg.membershipFile(), []byte(n.lineage.clusterID+" "+n.cfg.Node+"\n")),
+			writeDurable(n.cfg.membershipFile(), []byte(n.clusterID+" "+n.cfg.Node+"\n")),
 		)
 		if err != nil {
 			n.log.Warn("failed to record the cluster id; a restart after a failover may pause the cluster",
 				"error", err)
 		}
 	}
-	n.lineage.ledger = rewind.NewLedger(n.database.Beats)
-	n.store = recordedStore{n.store, n.lineage.ledger}
-	n.beside("heartbeat", n.runHeartbeat)
+	n.ledger = rewind.NewLedger(n.database.Beats)
+	n.store = recordedStore{n.store, n.ledger}
+	n.beside("heartbeat", func(ctx context.Context) { n.heartbeat.Run(ctx, n.database, n.cfg.timing().RenewEvery) })
 	n.warnOfAsynchronousStandbys(ctx)
 	return nil
 }
@@ -88,37 +76,6 @@ func (n *Node) warnOfAsynchronousStandbys(ctx context.Context) {
 	for _, a := range advice {
 		n.log.Warn("PostgreSQL replication is asynchronous", "standbys", a.Figure, "advice", a.Message)
 	}
-}
-
-func (n *Node) runHeartbeat(ctx context.Context) {
-	t := time.NewTicker(n.cfg.timing().RenewEvery)
-	defer t.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			// After a failover, no node should wait for one that has stopped. Failing here costs them a lease.
-			last, cancel := context.WithTimeout(context.WithoutCancel(ctx), abandonStop)
-			defer cancel()
-			_ = n.database.Recovered(last, n.database.Handover())
-			return
-		case <-t.C:
-			_ = n.beat(ctx) // the lease renewal logs an unreachable database
-		}
-	}
-}
-
-func (n *Node) beat(ctx context.Context) error {
-	l, began := &n.lineage, time.Now()
-	reports, err := n.database.Heartbeat(ctx)
-	if err != nil {
-		l.failingSince.CompareAndSwap(nil, &began)
-		return err
-	}
-	l.reports.Store(reports)
-	if l.failingSince.Swap(nil) != nil {
-		l.recoveredAt.Store(new(time.Now()))
-	}
-	return nil
 }
 
 // recordedStore enters successful writes into a ledger.

@@ -99,11 +99,3 @@ func (n *Node) lazyLocal(m hub.Model) *embed.Local {
 		return loaded, err
 	})
 }
-
-// modelProblems describes the models that knowledge bases have needed on this node, and that it lacks.
-func (n *Node) modelProblems() (out []string) {
-	for _, id := range n.grains.MissingModels() {
-		out = append(out, "lacks the embedding model "+id)
-	}
-	return out
-}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"runtime/debug"
 
+	"granary.dev/granary/cmd/internal/clusterops"
 	"granary.dev/granary/cmd/internal/container"
 	"granary.dev/granary/cmd/internal/metrics"
 	"granary.dev/granary/internal/pipeline/sandbox"
@@ -28,7 +29,7 @@ type budget struct {
 // divide gives parsers a quarter of the memory, and one of them in any case. What an operator
 // has set stays. Nodes that own nothing parse nothing.
 func (c *Completed) divide(memory int64) budget {
-	if !c.is(roleHost) {
+	if !c.is(clusterops.RoleHost) {
 		return budget{server: memory / 10 * 9}
 	}
 	b := budget{each: cmp.Or(c.Parse.MemoryBytes, min(max(memory/4, leastParser), sandbox.DefaultMemory))}

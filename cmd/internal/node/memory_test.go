@@ -4,12 +4,18 @@ import (
 	"errors"
 	"runtime/debug"
 	"testing"
+
+	"granary.dev/granary/cmd/internal/clusterops"
 )
 
 // H1: a small container on a large machine is not filled by parsers.
 func TestTheMemoryOfAContainerIsDivided_H1(t *testing.T) {
 	const mib = 1 << 20
-	host, gateway := ClusterConfig{Roles: []string{roleHost}}, ClusterConfig{Roles: []string{roleGateway}}
+	host, gateway := ClusterConfig{
+		Roles: []string{clusterops.RoleHost},
+	}, ClusterConfig{
+		Roles: []string{clusterops.RoleGateway},
+	}
 	for name, c := range map[string]struct {
 		cfg     Config
 		memory  int64

@@ -4,7 +4,9 @@ import (
 	"context"
 
 	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/ratelimit"
 	"granary.dev/granary/cmd/internal/metrics"
+	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -71,4 +73,26 @@ func (l lessor) lease(
 		Charged:    a.GetCharged(),
 		RetryAfter: a.GetRetryAfter().AsDuration(),
 	}, a.GetLessor(), nil
+}
+
+// meters is what the node holds of limits, as the gateway asks for it.
+type meters struct{ holder *ratelimit.Holder }
+
+// Account implements caller.Meters.
+func (m meters) Account(tenant string, k tenant.Meter) caller.Account {
+	return m.holder.Account(tenant, k)
+}
+
+// startMeters renews this node's leases on the tenants' rate limits. When the node stops, it returns the
+// unused tokens while the grains still answer.
+func (n *Node) startMeters() {
+	// Parts stop in reverse order, so the renewals have ended when the tokens are returned.
+	n.push("rate limit leases", func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, metersStopTimeout)
+		defer cancel()
+
+		n.meters.Close(ctx)
+		return nil
+	})
+	n.beside("meters", n.meters.Run)
 }

@@ -8,8 +8,11 @@ import (
 	"net"
 	"time"
 
+	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/cluster/transport"
+	"granary.dev/granary/cmd/internal/clusterops"
 	"granary.dev/granary/cmd/internal/metrics"
+	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/tracing"
@@ -71,10 +74,10 @@ func (n *Node) startMetrics(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if n.shown != nil {
+	if n.certificate != nil {
 		if err := errors.Join(
-			watchFiles(n.metrics, "api", n.shown),
-			n.metrics.Certificate("api", func() time.Time { return n.shown.Current().Leaf.NotAfter }),
+			watchFiles(n.metrics, "api", n.certificate),
+			n.metrics.Certificate("api", func() time.Time { return n.certificate.Current().Leaf.NotAfter }),
 		); err != nil {
 			return err
 		}
@@ -119,7 +122,7 @@ func (n *Node) MetricsAddr() net.Addr { return n.metricsAddr }
 
 // countStore shows how the store is used, and puts a counter before it.
 func (n *Node) countStore() error {
-	err := errors.Join(n.metrics.Encryption(n.sealed.Stats), n.metrics.Disk(n.full))
+	err := errors.Join(n.metrics.Encryption(n.sealed.Stats), n.metrics.Disk(n.isDiskFull))
 	if n.database != nil {
 		err = errors.Join(err, n.metrics.Database(n.database.Stats), n.metrics.DatabaseWritable(n.isDatabaseWritable))
 	}
@@ -129,7 +132,7 @@ func (n *Node) countStore() error {
 
 // countAudit shows the audit.
 func (n *Node) countAudit() error {
-	err := n.metrics.Trail(n.trail.Stats)
+	err := n.metrics.Trail(n.auditChain.Stats)
 	if n.audit != nil {
 		err = errors.Join(err, n.metrics.Audit(n.audit, n.cfg.Audit.MaxBacklogBytes))
 	}
@@ -160,4 +163,27 @@ func (s countedStore) Append(ctx context.Context, f storeapi.Fence, b storeapi.B
 	s.appends.Ended(err, time.Since(start))
 	span.End(commitFailure(err))
 	return err
+}
+
+// observers are those of the gateway.
+type observers struct {
+	*metrics.Calls
+	load *clusterops.LoadMeter
+}
+
+// Called implements gateway.Observer.
+func (o observers) Called(c gateway.Outcome) {
+	o.Calls.Called(c)
+	if !c.Stream {
+		o.load.RecordCall(c.Took)
+	}
+}
+
+// searched counts a search on the node that has the knowledge base.
+func (n *Node) searched(t *retrieval.SearchStats) {
+	n.metrics.Searches.Searched(t)
+	n.usage.Searched(t.Relevance)
+	if t.Vectors > 0 {
+		n.load.RecordVectorSearch(t.Vectors)
+	}
 }

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"granary.dev/granary/internal/ctxtime"
@@ -35,21 +34,6 @@ func (n *Node) ready(ctx context.Context) error {
 	return err
 }
 
-// isDatabaseWritable reports whether the database has accepted a heartbeat within the last lease.
-func (n *Node) isDatabaseWritable() bool {
-	since := n.lineage.failingSince.Load()
-	return since == nil || time.Since(*since) < n.cfg.timing().TTL
-}
-
-// failingGrains lists the grains that this node cannot load or write; see [grain.Failures.List].
-func (n *Node) failingGrains() (ids []string, stuck bool) {
-	var since time.Time
-	if at := n.lineage.recoveredAt.Load(); at != nil {
-		since = *at
-	}
-	return n.grains.Failures().List(since, time.Now())
-}
-
 // writable returns why a member of a cluster cannot load or write grains. Anybody may see the error.
 func (n *Node) writable() error {
 	if !n.cfg.shared() {
@@ -58,25 +42,31 @@ func (n *Node) writable() error {
 	if !n.isDatabaseWritable() || n.database.Replaced().Err() != nil {
 		return errors.New("the database does not accept writes")
 	}
-	if _, stuck := n.failingGrains(); stuck {
+	if _, stuck := n.clusterOps.FailingGrains(); stuck {
 		return errors.New("the database rejects loads or commits")
 	}
 	return nil
 }
 
+// takeoverPoll is the interval at which awaitTakeover asks the nodes in the view.
+const takeoverPoll = 100 * time.Millisecond
+
 // awaitTakeover keeps the API of a copy closed while its view still lists the original's nodes, whose
 // leases have to expire first. It waits for three leases at most.
 func (n *Node) awaitTakeover(ctx context.Context) error {
-	if !n.cfg.shared() || !n.pause.isPaused() {
+	if !n.cfg.shared() || !n.pause.IsPaused() {
 		return nil
 	}
 	wait, cancel := context.WithTimeout(ctx, 3*n.cfg.timing().TTL)
 	defer cancel()
 	for wait.Err() == nil {
-		if !slices.ContainsFunc((&operators{n}).describeAll(wait), (*peer).unanswered) {
+		if n.clusterOps.AllNodesRespond(wait) {
 			break
 		}
-		_ = ctxtime.Sleep(wait, recoveryPoll) // the loop checks the context
+		_ = ctxtime.Sleep(wait, takeoverPoll) // the loop checks the context
 	}
 	return ctx.Err()
 }
+
+// isDatabaseWritable reports whether the database has accepted a heartbeat within the last lease.
+func (n *Node) isDatabaseWritable() bool { return n.heartbeat.IsWritable(n.cfg.timing().TTL) }

@@ -26,12 +26,12 @@ func (n *Node) openReceiptKey(ctx context.Context) error {
 		if err != nil {
 			return configErrorf("receipts.key_file: %w", err)
 		}
-		n.receipts, err = parseReceiptKey(text)
+		n.receiptKey, err = parseReceiptKey(text)
 		return err
 	}
 	text, err := n.ownSecret(ctx, "receipt-signing-key", auth.NewKeyPEM)
 	if err == nil {
-		n.receipts, err = parseReceiptKey(text)
+		n.receiptKey, err = parseReceiptKey(text)
 	}
 	return err
 }
@@ -54,6 +54,6 @@ func parseReceiptKey(text []byte) (ed25519.PrivateKey, error) {
 
 // receiptPublicKey is what receipts are checked with.
 func (n *Node) receiptPublicKey() ed25519.PublicKey {
-	public, _ := n.receipts.Public().(ed25519.PublicKey)
+	public, _ := n.receiptKey.Public().(ed25519.PublicKey)
 	return public
 }

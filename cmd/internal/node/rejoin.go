@@ -11,6 +11,7 @@ import (
 
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/cmd/internal/doctor"
+	"granary.dev/granary/cmd/internal/rewind"
 	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/storage/postgres"
 )
@@ -20,12 +21,12 @@ import (
 
 // inheritance is what a node passes to the one that replaces it.
 type inheritance struct {
-	errors     *doctor.ErrorLog
-	clusterID  string
-	handover   *postgres.Handover // nil: the process has just started
-	member     cluster.Successor
-	port       *os.File // keeps the API's port open, so that clients wait instead of being refused
-	recoveries []*recovery
+	errors    *doctor.ErrorLog
+	clusterID string
+	handover  *postgres.Handover // nil: the process has just started
+	member    cluster.Successor
+	port      *os.File // keeps the API's port open, so that clients wait instead of being refused
+	failovers []*rewind.Failover
 }
 
 // abandonStop is how long each part may take to stop when its database is gone.
@@ -88,8 +89,8 @@ func (n *Node) abandon(ctx context.Context) inheritance {
 		"cause", context.Cause(n.database.Replaced()))
 	next := n.inherited
 	next.handover, next.port = new(n.database.Handover()), nil
-	if n.lineage.clusterID != "" {
-		next.clusterID = n.lineage.clusterID
+	if n.clusterID != "" {
+		next.clusterID = n.clusterID
 	}
 	if n.port != nil {
 		next.port, _ = n.port.File() // without it, the port is opened again
@@ -102,17 +103,17 @@ func (n *Node) abandon(ctx context.Context) inheritance {
 		n.gateway.EndCalls()
 	}
 	n.stop.Do(func() {
-		for _, part := range slices.Backward(n.stack) {
+		for _, part := range slices.Backward(n.parts) {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abandonStop)
-			if err := part.end(ctx); err != nil {
+			if err := part.stop(ctx); err != nil {
 				n.log.Debug("a part did not stop cleanly", "part", part.name, "error", err)
 			}
 			cancel()
 		}
 	})
-	next.recoveries = slices.DeleteFunc(slices.Clone(next.recoveries), func(r *recovery) bool { return r.done })
-	if n.lineage.ledger != nil {
-		next.recoveries = append(next.recoveries, &recovery{handover: *next.handover, ledger: n.lineage.ledger})
+	next.failovers = slices.DeleteFunc(slices.Clone(next.failovers), (*rewind.Failover).IsDone)
+	if n.ledger != nil {
+		next.failovers = append(next.failovers, rewind.NewFailover(*next.handover, n.ledger))
 	}
 	return next
 }
@@ -126,4 +127,22 @@ func (n *Node) openPort(ctx context.Context) (l net.Listener, err error) {
 	}
 	n.port, _ = l.(*net.TCPListener)
 	return l, err
+}
+
+// startRecoveries runs the inherited recoveries. To keep revoked credentials out, it holds the
+// API back until all nodes have re-applied their revocations, but for one lease at most.
+func (n *Node) startRecoveries(ctx context.Context) error {
+	if len(n.inherited.failovers) == 0 {
+		return nil
+	}
+
+	env := rewind.Env{Store: n.store, Tenants: n.asker, Logger: n.log}
+	runner := rewind.NewRunner(env, n.cfg.Node, n.database, n.inherited.failovers)
+	n.beside("recovery", runner.Run)
+
+	wait, cancel := context.WithTimeout(ctx, n.cfg.timing().TTL)
+	defer cancel()
+	runner.AwaitRevocations(wait)
+
+	return ctx.Err()
 }

@@ -13,6 +13,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/cluster/protocol"
+	"granary.dev/granary/cmd/internal/clusterops"
 	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
@@ -72,7 +73,7 @@ func (n *Node) openInner(ctx context.Context) (bucket.Inner, error) {
 		if err != nil {
 			return nil, err
 		}
-		n.full, n.shrink, n.pause.store = own.Full, own.Shrink, own
+		n.isDiskFull, n.shrink, n.pause.Store = own.Full, own.Shrink, own
 		return own, nil
 	}
 	var err error
@@ -80,7 +81,7 @@ func (n *Node) openInner(ctx context.Context) (bucket.Inner, error) {
 	if err != nil {
 		return nil, err
 	}
-	n.pause.store = n.database
+	n.pause.Store = n.database
 	context.AfterFunc(n.database.Replaced(), n.cancelStart)
 	return n.database, nil
 }
@@ -179,10 +180,10 @@ func (n *Node) sharing(waker *grain.Waker) (*cluster.Shared, error) {
 		Zone:        k.Zone,
 		Version:     cmp.Or(n.cfg.Doubles.Version, version()),
 		Format:      kb.FormatNewest,
-		Routes:      !n.cfg.is(roleHost),
+		Routes:      !n.cfg.is(clusterops.RoleHost),
 		Timing:      n.cfg.timing(),
 		Changed:     waker.Kick,
-		Describe:    n.describe,
+		Describe:    func(d *nodev1.NodeDescription) { n.clusterOps.DescribeSelf(d) },
 		TenantKind:  grain.KindTenant,
 		Gossip:      cluster.GossipConfig{Bind: k.Gossip},
 		Clock:       n.cfg.Doubles.Clock,
@@ -191,7 +192,7 @@ func (n *Node) sharing(waker *grain.Waker) (*cluster.Shared, error) {
 	}
 	before := n.inherited.member
 	out.Database, out.Boot, out.Routes = peerDatabase{n.database, n}, before.Boot, out.Routes || before.Drained
-	out.Gossip.Cluster, out.Gossip.Join = n.lineage.clusterID, slices.Concat(k.Join, before.Seeds)
+	out.Gossip.Cluster, out.Gossip.Join = n.clusterID, slices.Concat(k.Join, before.Seeds)
 	if err := n.secureNodes(out); err != nil {
 		return nil, err
 	}

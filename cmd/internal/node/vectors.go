@@ -101,7 +101,7 @@ func (n *Node) newVectors(ctx context.Context) (store storeapi.VectorStore, ofNe
 		return nil, "", nil
 	}
 	config := n.cfg.qdrant
-	config.Breakers, config.Paused = n.breakers, n.pause.isPaused
+	config.Breakers, config.Paused = n.breakers, n.pause.IsPaused
 	q, err := qdrant.Open(config)
 	if err != nil {
 		return nil, "", err

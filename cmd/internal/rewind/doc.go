@@ -5,5 +5,8 @@
 // failover, a [Recovery] compares it with the new database. It re-applies lost revocations and suspensions,
 // ships lost audit records again, and lists lost revisions in a [Report].
 //
+// A [Heartbeat] dates the ledger's entries, and a [Runner] retries the recoveries of a node that has rejoined.
+// A [Pause] keeps a restored copy of the database from acting on the outside world.
+//
 // Invariant: a recovery never grants access, and never deletes a tenant's data.
 package rewind

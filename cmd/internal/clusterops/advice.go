@@ -1,4 +1,4 @@
-package node
+package clusterops
 
 import (
 	"context"
@@ -28,8 +28,8 @@ const (
 )
 
 // Advice implements operator.Cluster.
-func (o *operators) Advice(ctx context.Context) (*v1.GetAdviceResponse, error) {
-	found, room, err := o.n.database.Advise(ctx)
+func (s *Service) Advice(ctx context.Context) (*v1.GetAdviceResponse, error) {
+	found, room, err := s.cfg.Database.Advise(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -43,13 +43,13 @@ func (o *operators) Advice(ctx context.Context) (*v1.GetAdviceResponse, error) {
 			Command: a.Statement,
 		})
 	}
-	audit, err := o.auditAdvice(ctx)
+	audit, err := s.auditAdvice(ctx)
 	if err != nil {
 		return nil, err
 	}
 	out = append(out, audit...)
-	told, unreachable := o.descriptions(ctx)
-	out = append(out, adviseConnections(len(told)+len(unreachable), o.n.cfg.StoreConnections, room)...)
+	told, unreachable := s.descriptions(ctx)
+	out = append(out, adviseConnections(len(told)+len(unreachable), s.cfg.StoreConnections, room)...)
 	for _, d := range told {
 		name, _, _ := strings.Cut(d.GetNode(), "#")
 		for _, p := range d.GetPools() {
@@ -62,18 +62,18 @@ func (o *operators) Advice(ctx context.Context) (*v1.GetAdviceResponse, error) {
 	return &v1.GetAdviceResponse{Advice: out, UnreachableNodes: nodeNames(unreachable)}, ctx.Err()
 }
 
-func (o *operators) auditAdvice(ctx context.Context) ([]*v1.Advice, error) {
-	size, err := o.n.database.AuditBytes(ctx)
+func (s *Service) auditAdvice(ctx context.Context) ([]*v1.Advice, error) {
+	size, err := s.cfg.Database.AuditBytes(ctx)
 	if err != nil {
 		return nil, err
 	}
 	today := storeapi.DayOf(time.Now())
-	days, err := o.n.database.Usage(ctx, "", today-6, today)
+	days, err := s.cfg.Database.Usage(ctx, "", today-6, today)
 	var requests int64
 	for _, d := range days {
 		requests += d.Calls
 	}
-	return adviseAudit(o.n.cfg.Audit.Keep, size, requests), err
+	return adviseAudit(s.cfg.AuditRetention, size, requests), err
 }
 
 // adviseAudit warns of an audit log without retention that is large or grows quickly.
@@ -93,14 +93,14 @@ func adviseAudit(keep time.Duration, size, weeklyRequests int64) []*v1.Advice {
 }
 
 // descriptions asks all nodes that take part.
-func (o *operators) descriptions(ctx context.Context) (told []*nodev1.NodeDescription, unreachable []string) {
-	names := o.running()
+func (s *Service) descriptions(ctx context.Context) (told []*nodev1.NodeDescription, unreachable []string) {
+	names := s.running()
 	ctx, cancel := context.WithTimeout(ctx, describeTime)
 	defer cancel()
 	answers := make([]*nodev1.NodeDescription, len(names))
 	var all sync.WaitGroup
 	for i, name := range names {
-		all.Go(func() { answers[i], _ = o.n.cluster.Describe(ctx, name) })
+		all.Go(func() { answers[i], _ = s.cfg.Cluster.Describe(ctx, name) })
 	}
 	all.Wait()
 	for i, d := range answers {

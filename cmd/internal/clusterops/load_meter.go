@@ -1,4 +1,4 @@
-package node
+package clusterops
 
 import (
 	"context"
@@ -10,17 +10,15 @@ import (
 	"time"
 
 	"granary.dev/granary/actors"
-	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/cluster/scaling"
 	"granary.dev/granary/cmd/internal/metrics"
-	"granary.dev/granary/gateway"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// work measures how busy the node was in the last minutes, for whoever decides how many
+// LoadMeter measures how busy the node was in the last minutes, for whoever decides how many
 // nodes there should be.
-type work struct {
+type LoadMeter struct {
 	calls, searches timed
 	memory          float64 // that the process may use; 0: nobody knows
 
@@ -47,8 +45,9 @@ func (t *timed) add(d time.Duration) {
 
 func (t *timed) take() spent { return spent{t.n.Swap(0), time.Duration(t.nanos.Swap(0))} }
 
-func newWork() *work {
-	w := &work{used: cluster.CPUTime(), at: time.Now()}
+// NewLoadMeter returns a meter that starts measuring now.
+func NewLoadMeter() *LoadMeter {
+	w := &LoadMeter{used: cluster.CPUTime(), at: time.Now()}
 	w.memory, _ = metrics.MemoryLimit()
 	if limit := float64(debug.SetMemoryLimit(-1)); w.memory == 0 || limit < w.memory {
 		w.memory = limit
@@ -56,33 +55,10 @@ func newWork() *work {
 	return w
 }
 
-// observers are those of the gateway.
-type observers struct {
-	*metrics.Calls
-	work *work
-}
-
-// Called implements gateway.Observer.
-func (o observers) Called(c gateway.Outcome) {
-	o.Calls.Called(c)
-	if !c.Stream {
-		o.work.calls.add(c.Took)
-	}
-}
-
-// searched counts a search on the node that has the knowledge base.
-func (n *Node) searched(t *retrieval.SearchStats) {
-	n.metrics.Searches.Searched(t)
-	n.usage.Searched(t.Relevance)
-	if t.Vectors > 0 {
-		n.work.searches.add(t.Vectors)
-	}
-}
-
 const beatsAMinute = int(time.Minute / scaling.BeatEvery)
 
 // beat takes in what happened since the last one.
-func (w *work) beat(now time.Time) {
+func (w *LoadMeter) beat(now time.Time) {
 	used := cluster.CPUTime()
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -96,7 +72,7 @@ func (w *work) beat(now time.Time) {
 }
 
 // tell is what other nodes are told.
-func (w *work) tell(s actors.Stats) *nodev1.NodeWork {
+func (w *LoadMeter) tell(s actors.Stats) *nodev1.NodeWork {
 	out := &nodev1.NodeWork{Queue: s.Permits.Backlog + s.Slots.Waiting, Memory: liveHeap() / w.memory}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -122,22 +98,24 @@ func liveHeap() float64 {
 	return float64(sample[0].Value.Uint64())
 }
 
-// startWork keeps measuring, and in a cluster the history of its load.
-func (n *Node) startWork() {
-	if n.cfg.shared() {
-		n.loads = newLoads(n.database)
-	}
-	n.beside("work", func(ctx context.Context) {
-		t := time.NewTicker(scaling.BeatEvery)
-		defer t.Stop()
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case now := <-t.C:
-				n.work.beat(now)
-				n.keepHistory(ctx, now)
-			}
+// RecordCall adds the duration of a unary API call.
+func (w *LoadMeter) RecordCall(d time.Duration) { w.calls.add(d) }
+
+// RecordVectorSearch adds the time that a search spent on vectors.
+func (w *LoadMeter) RecordVectorSearch(d time.Duration) { w.searches.add(d) }
+
+// MeasureLoad samples the node's load until ctx ends. In a cluster, it also stores the load history.
+func (s *Service) MeasureLoad(ctx context.Context) {
+	ticker := time.NewTicker(scaling.BeatEvery)
+	defer ticker.Stop()
+
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case now := <-ticker.C:
+			s.cfg.Load.beat(now)
+			s.keepHistory(ctx, now)
 		}
-	})
+	}
 }

@@ -1,4 +1,4 @@
-package node
+package clusterops
 
 import (
 	"cmp"
@@ -26,15 +26,15 @@ type survey struct {
 }
 
 // survey asks all nodes how busy they are.
-func (o *operators) survey(ctx context.Context) survey {
-	told, unreachable := o.descriptions(ctx)
+func (s *Service) survey(ctx context.Context) survey {
+	told, unreachable := s.descriptions(ctx)
 	out := survey{
 		groups:      make(map[scaling.Group]scaling.Reading),
 		shared:      make(map[scaling.Group]scaling.Group),
 		unreachable: unreachable,
 	}
 	roles := make(map[string][]string)
-	for _, n := range o.known() {
+	for _, n := range s.known() {
 		roles[n.Id] = n.Roles
 	}
 	var api, hosts []*nodev1.NodeDescription
@@ -47,14 +47,14 @@ func (o *operators) survey(ctx context.Context) survey {
 			out.unsettled = fmt.Sprintf("%s is unhealthy", name)
 		}
 		r := roles[d.GetNode()]
-		if slices.Contains(r, roleGateway) {
+		if slices.Contains(r, RoleGateway) {
 			api = append(api, d)
 		}
-		if slices.Contains(r, roleHost) {
+		if slices.Contains(r, RoleHost) {
 			hosts = append(hosts, d)
 		}
 	}
-	switch v := o.n.cluster.View(); {
+	switch v := s.cfg.Cluster.View(); {
 	case len(unreachable) > 0:
 		out.unsettled = unreachable[0] + " is not responding"
 	case v.Moving(),
@@ -67,7 +67,7 @@ func (o *operators) survey(ctx context.Context) survey {
 	}
 	out.groups[scaling.Processing] = readingOf(hosts, nil, nil)
 	search := readingOf(hosts, (*nodev1.NodeWork).GetSearches, (*nodev1.NodeWork).GetSearchSeconds)
-	if o.n.cfg.Qdrant.URL != "" {
+	if s.cfg.UsesQdrant {
 		search = scaling.Reading{Latency: search.Latency} // nobody here knows how busy Qdrant is
 	} else {
 		out.shared[scaling.VectorSearch] = scaling.Processing
@@ -113,10 +113,10 @@ var scalingGroups = map[scaling.Group]v1.ScalingGroup{
 }
 
 // ScalingPlan implements operator.Cluster.
-func (o *operators) ScalingPlan(ctx context.Context, sizes []*v1.ScalingSize) (*v1.GetScalingPlanResponse, error) {
-	seen, now := o.survey(ctx), time.Now()
+func (s *Service) ScalingPlan(ctx context.Context, sizes []*v1.ScalingSize) (*v1.GetScalingPlanResponse, error) {
+	seen, now := s.survey(ctx), time.Now()
 	out := &v1.GetScalingPlanResponse{UnreachableNodes: nodeNames(seen.unreachable)}
-	err := o.n.loads.look(ctx, now, func(h scaling.History, models map[scaling.Group]*scaling.Model) {
+	err := s.history.look(ctx, now, func(h scaling.History, models map[scaling.Group]*scaling.Model) {
 		for _, g := range scaling.Groups() {
 			var size *v1.ScalingSize // what whoever runs the group knows of it
 			if i := slices.IndexFunc(
@@ -129,7 +129,7 @@ func (o *operators) ScalingPlan(ctx context.Context, sizes []*v1.ScalingSize) (*
 			if r.Instances == 0 {
 				r.Instances = int(size.GetInstances()) // of Qdrant, nobody else knows
 			}
-			s := scaling.State{
+			state := scaling.State{
 				Group:     g,
 				Instances: cmp.Or(int(size.GetInstances()), r.Instances),
 				Least:     int(size.GetMinInstances()),
@@ -139,10 +139,11 @@ func (o *operators) ScalingPlan(ctx context.Context, sizes []*v1.ScalingSize) (*
 				Forecast:  models[g].Forecast(now, r.Load),
 				Unsettled: seen.unsettled,
 			}
-			if s.Since = scaling.Unchanged(s.Recent, r.Instances); size.GetUnchangedFor() != nil {
-				s.Since = size.GetUnchangedFor().AsDuration()
+			state.Since = scaling.Unchanged(state.Recent, r.Instances)
+			if size.GetUnchangedFor() != nil {
+				state.Since = size.GetUnchangedFor().AsDuration()
 			}
-			d := planned(s, scaling.Decide(s))
+			d := planned(state, scaling.Decide(state))
 			if other, ok := seen.shared[g]; ok {
 				d.SharedWith = scalingGroups[other]
 			}
@@ -181,31 +182,31 @@ func planned(s scaling.State, d scaling.Decision) *v1.ScalingDecision {
 
 // keepHistory notes how the groups did in the last five minutes, when these are over. The
 // first member by name does it for all.
-func (n *Node) keepHistory(ctx context.Context, now time.Time) {
+func (s *Service) keepHistory(ctx context.Context, now time.Time) {
 	over := now.Truncate(scaling.SampleEvery)
-	if n.loads == nil || now.Sub(over) >= scaling.BeatEvery || !n.first() {
+	if s.history == nil || now.Sub(over) >= scaling.BeatEvery || !s.first() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeTime)
 	defer cancel()
 	samples := make(map[scaling.Group]scaling.Sample)
-	for g, r := range (&operators{n}).survey(ctx).groups {
+	for g, r := range s.survey(ctx).groups {
 		if r.Instances > 0 {
 			samples[g] = r.Sample()
 		}
 	}
-	if err := n.loads.put(ctx, over.Add(-scaling.SampleEvery), samples); err != nil && ctx.Err() == nil {
-		n.log.Warn("failed to write the cluster's load history", slog.Any("error", err))
+	if err := s.history.put(ctx, over.Add(-scaling.SampleEvery), samples); err != nil && ctx.Err() == nil {
+		s.cfg.Logger.Warn("failed to write the cluster's load history", slog.Any("error", err))
 	}
 }
 
 // first tells that this node's name is the first of the live members'.
-func (n *Node) first() bool {
-	v, first := n.cluster.View(), ""
+func (s *Service) first() bool {
+	v, first := s.cfg.Cluster.View(), ""
 	for i := range v.Members {
 		if m := &v.Members[i]; m.State == protocol.Live && (first == "" || m.Name < first) {
 			first = m.Name
 		}
 	}
-	return first == n.cfg.Node
+	return first == s.cfg.Node
 }

@@ -1,4 +1,4 @@
-package node
+package storeops
 
 import (
 	"cmp"
@@ -13,7 +13,6 @@ import (
 	"granary.dev/granary/gateway/apikey"
 	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/internal/domain/apierror"
-	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -22,15 +21,14 @@ import (
 	"granary.dev/granary/storage/sealed"
 )
 
-// Restore implements gateway.Backups. It first loads the backup into a temporary embedded store,
+// Restore implements operator.Backups. It first loads the backup into a temporary embedded store,
 // still encrypted, so that an invalid backup changes nothing.
-func (b backups) Restore(
+func (b *Backups) Restore(
 	ctx context.Context,
 	h *nodev1.Header,
 	spec *v1.RestoreBackupSpec,
 	from io.Reader,
 ) (*v1.RestoreBackupResponse, error) {
-	n := b.n
 	if h.GetTenant() != spec.GetSourceTenant() &&
 		spec.GetMasterKey() == "" { // an operator token alone must not reveal documents
 		return nil, apierror.Errorf(
@@ -49,14 +47,14 @@ func (b backups) Restore(
 	}
 	cfg := restore.Config{
 		From:         staged,
-		To:           n.store,
-		Asker:        n.asker,
+		To:           b.Store,
+		Asker:        b.Asker,
 		Header:       h,
 		SourceTenant: spec.GetSourceTenant(),
 		Models:       staged.models,
 		BringBack:    spec.GetBringBack(),
-		DefaultTier:  settings.Tier(n.cfg.Tier),
-		AcceptsKey:   func(id string) bool { return apikey.Key{Tenant: h.GetTenant(), ID: id}.Issued(n.pepper) },
+		DefaultTier:  b.DefaultTier,
+		AcceptsKey:   func(id string) bool { return apikey.Key{Tenant: h.GetTenant(), ID: id}.Issued(b.KeyPepper) },
 	}
 	var result *v1.RestoreBackupResponse
 	if source := spec.GetSourceKnowledgeBase(); source != "" {
@@ -67,14 +65,13 @@ func (b backups) Restore(
 	return result, restoreError(err)
 }
 
-// Replay implements gateway.Backups.
-func (b backups) Replay(
+// Replay implements operator.Backups.
+func (b *Backups) Replay(
 	ctx context.Context,
 	h *nodev1.Header,
 	spec *v1.ReplayBackupSpec,
 	from io.Reader,
 ) (*v1.RestoreBackupResponse, error) {
-	n := b.n
 	staged, err := b.stage(ctx, spec.GetMasterKey(), from)
 	defer staged.discard()
 	if err != nil {
@@ -82,14 +79,14 @@ func (b backups) Replay(
 	}
 	if !hmac.Equal(
 		staged.SignBackup(nil),
-		n.sealed.SignBackup(nil),
+		b.Sealed.SignBackup(nil),
 	) { // proves the same keys, which the public store ID does not
 		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonBackupInvalid,
 			"The file is from another store. Replay a newer backup of the store that was restored.")
 	}
 	all := &v1.RestoreBackupResponse{}
 	for {
-		tenants, err := tenantList{n.store}.TenantIDs(ctx, h.GetTenant(), 256)
+		tenants, err := b.TenantIDs(ctx, h.GetTenant(), 256)
 		if err != nil || len(tenants) == 0 {
 			all.Withheld = slices.Compact(slices.Sorted(slices.Values(all.GetWithheld())))
 			return all, err
@@ -98,16 +95,16 @@ func (b backups) Replay(
 			h.Tenant = id
 			result := restore.Replay(ctx, restore.ReplayConfig{
 				DryRun:             spec.GetValidateOnly(),
-				Conversations:      n.store,
+				Conversations:      b.Store,
 				ConversationPrefix: service.ConversationPrefixOf,
 				Config: restore.Config{
 					From:         staged,
-					To:           n.store,
-					Asker:        n.asker,
+					To:           b.Store,
+					Asker:        b.Asker,
 					Header:       h,
 					SourceTenant: id,
 					BringBack:    spec.GetBringBack(),
-					DefaultTier:  settings.Tier(n.cfg.Tier),
+					DefaultTier:  b.DefaultTier,
 				},
 			})
 			all.Withheld, all.Warnings = append(
@@ -136,18 +133,18 @@ func (s stagedBackup) discard() {
 }
 
 // stage loads and opens a backup. Discard the result even after an error.
-func (b backups) stage(ctx context.Context, masterKey string, from io.Reader) (s stagedBackup, err error) {
-	master := b.n.sealed.Master()
+func (b *Backups) stage(ctx context.Context, masterKey string, from io.Reader) (s stagedBackup, err error) {
+	master := b.Sealed.Master()
 	if masterKey != "" {
 		if master, err = sealed.FixedMaster(sealed.Secret(masterKey)); err != nil {
 			return s, err
 		}
 	}
 	r, err := backup.NewReader(from)
-	if err = cmp.Or(err, os.MkdirAll(b.n.stagingDir(), 0o700)); err != nil {
+	if err = cmp.Or(err, os.MkdirAll(b.StagingDir, 0o700)); err != nil {
 		return s, err
 	}
-	if s.dir, err = os.MkdirTemp(b.n.stagingDir(), ""); err == nil {
+	if s.dir, err = os.MkdirTemp(b.StagingDir, ""); err == nil {
 		s.isLedger, err = r.Header.Ledger, embedded.Restore(ctx, s.dir, r)
 	}
 	if err != nil {

@@ -1,4 +1,4 @@
-package node
+package clusterops
 
 import (
 	"cmp"
@@ -19,12 +19,12 @@ const (
 )
 
 // Map implements operator.Overview.
-func (o *operators) Map(ctx context.Context, tenant string) (out *v1.GetClusterMapResponse, err error) {
+func (s *Service) Map(ctx context.Context, tenant string) (out *v1.GetClusterMapResponse, err error) {
 	out = &v1.GetClusterMapResponse{}
-	if o.n.cfg.shared() {
-		out.View, err = o.View(ctx)
+	if s.isCluster() {
+		out.View, err = s.View(ctx)
 	}
-	peers := o.describeAll(ctx)
+	peers := s.describeAll(ctx)
 	if err := cmp.Or(err, ctx.Err()); err != nil {
 		return nil, err
 	}
@@ -33,19 +33,19 @@ func (o *operators) Map(ctx context.Context, tenant string) (out *v1.GetClusterM
 		// judge reads p meanwhile
 		node := &v1.MappedNode{Node: proto.CloneOf(p.Node), Builds: p.builds, QueueLength: p.queue}
 		if out.Nodes = append(out.Nodes, node); p.Activations > 0 {
-			all.Go(func() { o.mapGrains(ctx, p.name, node, tenant) })
+			all.Go(func() { s.mapGrains(ctx, p.name, node, tenant) })
 		}
 	}
-	out.Health = o.judge(ctx, peers)
+	out.Health = s.judge(ctx, peers)
 	all.Wait()
 	return out, ctx.Err()
 }
 
 // mapGrains asks a node for the first grains that it has.
-func (o *operators) mapGrains(ctx context.Context, name string, node *v1.MappedNode, tenant string) {
+func (s *Service) mapGrains(ctx context.Context, name string, node *v1.MappedNode, tenant string) {
 	ctx, cancel := context.WithTimeout(ctx, describeTime)
 	defer cancel()
-	page, err := o.Activations(ctx, operator.ActivationQuery{
+	page, err := s.Activations(ctx, operator.ActivationQuery{
 		Node:       name,
 		Tenant:     tenant,
 		Limit:      grainsMapped + 1,
@@ -61,15 +61,14 @@ func (o *operators) mapGrains(ctx context.Context, name string, node *v1.MappedN
 
 // lone is a node that is no member of a cluster. It has neither view nor gossip to learn of
 // itself from, and its description lacks what only other nodes ask for.
-func (o *operators) lone(ctx context.Context) *peer {
-	n := o.n
-	self := o.newPeer(protocol.NodeID{Name: n.cfg.Node, Boot: n.cluster.Self().Boot}, v1.NodeState_NODE_STATE_LIVE)
-	self.Version, self.Partitions = version(), int32(n.cluster.Partitions())
-	o.describe(ctx, self)
-	self.failingGrains, _ = n.failingGrains()
-	self.setProblems(append(self.Problems, n.modelProblems()...)...)
-	busy := n.work.tell(n.grains.Stats())
-	self.breakers, self.queue, self.builds = n.openBreakers(), busy.GetQueue(), n.grains.Builds(buildsTold)
+func (s *Service) lone(ctx context.Context) *peer {
+	self := s.newPeer(protocol.NodeID{Name: s.cfg.Node, Boot: s.cfg.Cluster.Self().Boot}, v1.NodeState_NODE_STATE_LIVE)
+	self.Version, self.Partitions = s.cfg.Version, int32(s.cfg.Cluster.Partitions())
+	s.describe(ctx, self)
+	self.failingGrains, _ = s.FailingGrains()
+	self.setProblems(append(self.Problems, s.modelProblems()...)...)
+	busy := s.cfg.Load.tell(s.cfg.Grains.Stats())
+	self.breakers, self.queue, self.builds = s.openBreakers(), busy.GetQueue(), s.cfg.Grains.Builds(buildsTold)
 	if used := busy.GetUsed(); len(used) > 0 {
 		self.Load = float64(used[0])
 	}

@@ -1,4 +1,4 @@
-package node
+package storeops
 
 import (
 	"context"
@@ -15,14 +15,14 @@ import (
 	"granary.dev/granary/storage/sealed"
 )
 
-// keys are the keys of tenants as operators see them.
-type keys struct{ store *sealed.Store }
+// Keys lists and rotates the tenants' encryption keys.
+type Keys struct{ Store *sealed.Store }
 
-var _ operator.Keys = keys{}
+var _ operator.Keys = Keys{}
 
 // List implements operator.Keys.
-func (k keys) List(ctx context.Context, after string, limit int) ([]*v1.TenantKeys, string, error) {
-	list, err := k.store.List(ctx, after, limit)
+func (k Keys) List(ctx context.Context, after string, limit int) ([]*v1.TenantKeys, string, error) {
+	list, err := k.Store.List(ctx, after, limit)
 	if err != nil || len(list) == 0 {
 		return nil, "", err
 	}
@@ -49,8 +49,8 @@ func tenantKeys(r sealed.KeyInfo) *v1.TenantKeys {
 }
 
 // Rotate implements operator.Keys.
-func (k keys) Rotate(ctx context.Context, tenant string) (*v1.TenantKeys, error) {
-	r, err := k.store.Rotate(ctx, tenant)
+func (k Keys) Rotate(ctx context.Context, tenant string) (*v1.TenantKeys, error) {
+	r, err := k.Store.Rotate(ctx, tenant)
 	return tenantKeys(r), keysError(err)
 }
 
@@ -58,8 +58,8 @@ func (k keys) Rotate(ctx context.Context, tenant string) (*v1.TenantKeys, error)
 const rewrapTime = 5 * time.Second
 
 // RotateMaster implements operator.Keys.
-func (k keys) RotateMaster(ctx context.Context) (*v1.RotateMasterKeyResponse, error) {
-	done, err := k.store.RotateMaster(ctx, rewrapTime)
+func (k Keys) RotateMaster(ctx context.Context) (*v1.RotateMasterKeyResponse, error) {
+	done, err := k.Store.RotateMaster(ctx, rewrapTime)
 	return &v1.RotateMasterKeyResponse{
 		MasterKeyId:  done.Master,
 		WrappedCount: int32(done.Wrapped),
@@ -70,8 +70,8 @@ func (k keys) RotateMaster(ctx context.Context) (*v1.RotateMasterKeyResponse, er
 }
 
 // Reencrypt implements operator.Keys.
-func (k keys) Reencrypt(ctx context.Context, tenant, from string) (*v1.ReencryptTenantResponse, error) {
-	r, err := k.store.Reencrypt(ctx, tenant, from, rewrapTime)
+func (k Keys) Reencrypt(ctx context.Context, tenant, from string) (*v1.ReencryptTenantResponse, error) {
+	r, err := k.Store.Reencrypt(ctx, tenant, from, rewrapTime)
 	return &v1.ReencryptTenantResponse{
 		SeenCount:      r.Seen,
 		SealedCount:    r.Sealed,

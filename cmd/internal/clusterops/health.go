@@ -1,4 +1,4 @@
-package node
+package clusterops
 
 import (
 	"context"
@@ -23,12 +23,12 @@ const deadLettersCounted = 1000
 const failingNamed = 5
 
 // Health implements operator.Cluster.
-func (o *operators) Health(ctx context.Context) (*v1.ClusterHealth, error) {
-	peers := o.describeAll(ctx)
+func (s *Service) Health(ctx context.Context) (*v1.ClusterHealth, error) {
+	peers := s.describeAll(ctx)
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	return o.judge(ctx, peers), nil
+	return s.judge(ctx, peers), nil
 }
 
 const (
@@ -52,18 +52,18 @@ func (h healthReport) add(reason string, state v1.HealthState, node string, coun
 }
 
 // judge says what is wrong with nodes and what they share.
-func (o *operators) judge(ctx context.Context, peers []*peer) *v1.ClusterHealth {
-	v := o.n.cluster.View()
+func (s *Service) judge(ctx context.Context, peers []*peer) *v1.ClusterHealth {
+	v := s.cfg.Cluster.View()
 	h := healthReport{&v1.ClusterHealth{State: v1.HealthState_HEALTH_STATE_OK, ViewVersion: v.Version}}
-	o.storeHealth(ctx, h)
-	o.rewindHealth(ctx, h)
-	if message := o.n.pause.message(); message != "" {
+	s.storeHealth(ctx, h)
+	s.rewindHealth(ctx, h)
+	if message := s.cfg.Pause.Message(); message != "" {
 		h.add(operator.HealthPaused, degraded, "", 0, "%s", message)
 	}
 	for _, p := range peers {
 		if p.State == v1.NodeState_NODE_STATE_JOINING || p.State == v1.NodeState_NODE_STATE_LIVE ||
 			p.State == v1.NodeState_NODE_STATE_DRAINING {
-			h.addMember(p, o.n.cfg.Cluster.Lease)
+			h.addMember(p, s.cfg.Lease)
 		}
 	}
 	if h.ActiveMembers == 0 {
@@ -127,14 +127,14 @@ func (p *peer) unanswered() bool { return len(p.Problems) == 1 && p.Problems[0] 
 // notAnswering is the problem of a node that could not be asked.
 const notAnswering = "not responding"
 
-func (o *operators) storeHealth(ctx context.Context, h healthReport) {
+func (s *Service) storeHealth(ctx context.Context, h healthReport) {
 	ctx, cancel := context.WithTimeout(ctx, storeTime)
 	defer cancel()
-	letters, err := o.n.store.DeadLetters(ctx, storeapi.DeadLetterRow{}, deadLettersCounted)
+	letters, err := s.cfg.Store.DeadLetters(ctx, storeapi.DeadLetterRow{}, deadLettersCounted)
 	switch {
 	case err != nil && !errors.Is(err, context.Canceled):
 		h.add(operator.HealthStoreUnavailable, unavailable, "", 0, "The store is not responding, so writes fail.")
-	case !o.n.isDatabaseWritable():
+	case !s.cfg.Heartbeat.IsWritable(s.cfg.Lease):
 		h.add(operator.HealthStoreUnavailable, unavailable, "", 0,
 			"The database answers reads but accepts no writes. Check its synchronous standbys and its disk.")
 	case len(letters) > 0:

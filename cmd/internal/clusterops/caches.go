@@ -1,0 +1,71 @@
+package clusterops
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/internal/domain/storeapi"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// forgetTime bounds how long Redis may take to drop something.
+const forgetTime = 10 * time.Second
+
+// Drop implements operator.Caches. After the first round no node puts anything into Redis that
+// it had before; then Redis drops it, and then the nodes what they took from there meanwhile.
+func (s *Service) Drop(ctx context.Context, p storeapi.CachePattern) (*v1.InvalidateCacheResponse, error) {
+	out := s.round(ctx, p)
+	if s.cfg.Redis == nil || s.cfg.Pause.IsPaused() {
+		return out, ctx.Err()
+	}
+	within, cancel := context.WithTimeout(ctx, forgetTime)
+	defer cancel()
+	err := s.cfg.Redis.Forget(within, p)
+	if err != nil {
+		s.cfg.Logger.Warn("failed to invalidate the Redis cache", "error", err)
+	}
+	again := s.round(ctx, p)
+	again.ValueCount += out.ValueCount
+	for _, node := range out.UnreachableNodes {
+		if !slices.Contains(again.UnreachableNodes, node) { // it may have put something into Redis meanwhile
+			again.UnreachableNodes = append(again.UnreachableNodes, node)
+		}
+	}
+	again.Nodes = slices.DeleteFunc(again.Nodes, func(node string) bool {
+		return slices.Contains(again.UnreachableNodes, node)
+	})
+	if again.SharedCache = v1.SharedCacheState_SHARED_CACHE_STATE_DROPPED; err != nil {
+		again.SharedCache = v1.SharedCacheState_SHARED_CACHE_STATE_UNREACHABLE
+	}
+	return again, ctx.Err()
+}
+
+// round has each node drop what a pattern names.
+func (s *Service) round(ctx context.Context, p storeapi.CachePattern) *v1.InvalidateCacheResponse {
+	out := &v1.InvalidateCacheResponse{}
+	what := &nodev1.DropCache{Kind: p.Kind, Tenant: p.Tenant, KnowledgeBase: p.KnowledgeBase}
+	var all sync.WaitGroup
+	var mu sync.Mutex
+	for _, node := range s.running() {
+		all.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, describeTime)
+			defer cancel()
+			dropped, err := s.cfg.Cluster.DropCacheOn(ctx, node, what)
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				out.UnreachableNodes = append(out.UnreachableNodes, rpc.NodesPrefix+node)
+				return
+			}
+			out.Nodes, out.ValueCount = append(out.Nodes, rpc.NodesPrefix+node), out.ValueCount+dropped.GetValues()
+		})
+	}
+	all.Wait()
+	slices.Sort(out.Nodes)
+	slices.Sort(out.UnreachableNodes)
+	return out
+}

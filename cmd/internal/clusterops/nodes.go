@@ -1,0 +1,198 @@
+package clusterops
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"granary.dev/granary/cluster/gossip"
+	"granary.dev/granary/cluster/protocol"
+	"granary.dev/granary/gateway/rpc"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// describeTime bounds how long one node may take to tell how it is.
+const describeTime = time.Second
+
+// peer is a node as the view and gossip know it, and as it describes itself once asked.
+type peer struct {
+	*v1.Node
+	name   string
+	format int // the newest format of journals that it knows
+
+	breakers      []*nodev1.NodeBreaker // that are not closed
+	queue         int64                 // documents that wait to be processed
+	builds        []*v1.GenerationBuild
+	failingGrains []string // kind/tenant/id of grains that recently failed to load or commit
+}
+
+func (s *Service) newPeer(id protocol.NodeID, state v1.NodeState) *peer {
+	return &peer{
+		name: id.Name,
+		Node: &v1.Node{
+			Name:    rpc.NodesPrefix + id.Name,
+			Id:      id.String(),
+			State:   state,
+			Healthy: true,
+			Self:    id.Name == s.cfg.Node,
+		},
+	}
+}
+
+func (p *peer) setProblems(problems ...string) { p.Problems, p.Healthy = problems, len(problems) == 0 }
+
+// mayServe tells whether a node still runs, as far as anybody knows.
+func (p *peer) mayServe() bool {
+	return p.State != v1.NodeState_NODE_STATE_DEAD && p.State != v1.NodeState_NODE_STATE_LEFT ||
+		p.Gossip == v1.GossipState_GOSSIP_STATE_ALIVE
+}
+
+var (
+	nodeStates = map[protocol.MemberState]v1.NodeState{
+		protocol.Joining:  v1.NodeState_NODE_STATE_JOINING,
+		protocol.Live:     v1.NodeState_NODE_STATE_LIVE,
+		protocol.Draining: v1.NodeState_NODE_STATE_DRAINING,
+		protocol.Left:     v1.NodeState_NODE_STATE_LEFT,
+		protocol.Dead:     v1.NodeState_NODE_STATE_DEAD,
+	}
+	gossipStates = map[gossip.State]v1.GossipState{
+		gossip.Alive: v1.GossipState_GOSSIP_STATE_ALIVE, gossip.Suspect: v1.GossipState_GOSSIP_STATE_SUSPECT,
+		gossip.Dead: v1.GossipState_GOSSIP_STATE_GONE, gossip.Left: v1.GossipState_GOSSIP_STATE_GONE,
+	}
+)
+
+// Nodes implements operator.Cluster.
+func (s *Service) Nodes(ctx context.Context) (nodes []*v1.Node, err error) {
+	for _, p := range s.describeAll(ctx) {
+		nodes = append(nodes, p.Node)
+	}
+	return nodes, ctx.Err()
+}
+
+// describeAll asks each node that may run how it is.
+func (s *Service) describeAll(ctx context.Context) []*peer {
+	if !s.isCluster() {
+		return []*peer{s.lone(ctx)}
+	}
+	peers := s.known()
+	var all sync.WaitGroup
+	for _, p := range peers {
+		if p.mayServe() {
+			all.Go(func() { s.describe(ctx, p) })
+		}
+	}
+	all.Wait()
+	return peers
+}
+
+// known merges the view and gossip, by name. A node that left may be back under the same
+// name as one that only sends calls on: gossip knows it then.
+func (s *Service) known() []*peer {
+	view, shares := s.cfg.Cluster.View(), s.cfg.Cluster.Shares()
+	byName := make(map[string]*peer)
+	for i := range view.Members {
+		m := &view.Members[i]
+		p := s.newPeer(m.NodeID, nodeStates[m.State])
+		p.ActorsAddress, p.Zone, p.Partitions = m.Addr, m.Zone, int32(shares[m.NodeID])
+		byName[m.Name] = p
+	}
+	for _, g := range s.cfg.Cluster.Gossip() {
+		id, err := protocol.ParseNodeID(g.ID)
+		if err != nil {
+			continue
+		}
+		p, there := byName[id.Name]
+		gone := g.State.Gone()
+		switch {
+		case !there && gone:
+			continue
+		case !there:
+			p = s.newPeer(id, v1.NodeState_NODE_STATE_ABSENT)
+			byName[id.Name] = p
+		case gone && (p.Id != id.String() || p.Gossip == v1.GossipState_GOSSIP_STATE_ALIVE):
+			continue // an earlier incarnation
+		}
+		p.Gossip, p.ApiAddress, p.GossipAddress = gossipStates[g.State], g.Meta.API, g.Addr
+		p.Roles, p.Version, p.Load, p.format = g.Meta.Roles, g.Meta.Version, g.Meta.Load, g.Meta.Format
+	}
+	return slices.SortedFunc(maps.Values(byName), func(a, b *peer) int { return strings.Compare(a.name, b.name) })
+}
+
+// running returns the names of the nodes that may run.
+func (s *Service) running() (names []string) {
+	if !s.isCluster() {
+		return []string{s.cfg.Node}
+	}
+	for _, p := range s.known() {
+		if p.mayServe() {
+			names = append(names, p.name)
+		}
+	}
+	return names
+}
+
+// describe asks a node how it is.
+func (s *Service) describe(ctx context.Context, p *peer) {
+	ctx, cancel := context.WithTimeout(ctx, describeTime)
+	defer cancel()
+	d, err := s.cfg.Cluster.Describe(ctx, p.name)
+	if err != nil {
+		p.setProblems(notAnswering)
+		return
+	}
+	p.setProblems(d.GetProblems()...)
+	p.Load, p.Activations, p.PendingHandovers = d.GetLoad(), d.GetActivations(), d.GetPending()
+	p.Version, p.StartTime = cmp.Or(d.GetVersion(), p.Version), rpc.Timestamp(d.GetStarted().AsTime())
+	p.breakers, p.queue, p.builds, p.failingGrains = d.GetBreakers(), d.GetWork().GetQueue(), d.GetBuilds(), d.GetFailingGrains()
+	if age := d.GetLeaseAgeMillis(); age != 0 {
+		p.LeaseAge = durationpb.New(time.Duration(age) * time.Millisecond)
+	}
+}
+
+// nodeNames returns the resource names of nodes.
+func nodeNames(nodes []string) (names []string) {
+	for _, node := range nodes {
+		names = append(names, rpc.NodesPrefix+node)
+	}
+	return names
+}
+
+// PeerInfo identifies a node that may be running.
+type PeerInfo struct {
+	Name          string
+	Version       string // empty if gossip has not reported it
+	GossipAddress string
+	Self          bool
+}
+
+// RunningPeers lists this node, and the other nodes of the cluster that may be running.
+func (s *Service) RunningPeers() []PeerInfo {
+	if !s.isCluster() {
+		return []PeerInfo{{Name: s.cfg.Node, Version: s.cfg.Version, Self: true}}
+	}
+
+	var peers []PeerInfo
+	for _, p := range s.known() {
+		if p.Self || p.mayServe() {
+			peers = append(peers, PeerInfo{
+				Name:          p.name,
+				Version:       p.Version,
+				GossipAddress: p.GossipAddress,
+				Self:          p.Self,
+			})
+		}
+	}
+	return peers
+}
+
+// AllNodesRespond reports whether every node that may be running answers a status request.
+func (s *Service) AllNodesRespond(ctx context.Context) bool {
+	return !slices.ContainsFunc(s.describeAll(ctx), (*peer).unanswered)
+}

@@ -1,0 +1,177 @@
+package node
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+
+	"granary.dev/granary/actors/sourcesync"
+	"granary.dev/granary/cmd/internal/clusterops"
+	"granary.dev/granary/cmd/internal/storeops"
+	"granary.dev/granary/gateway"
+	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/internal/connector/registry"
+	"granary.dev/granary/internal/domain/kb"
+)
+
+// startGateway starts to serve the API on the port that listen has opened.
+func (n *Node) startGateway(ctx context.Context) error {
+	if n.listener == nil {
+		return nil // the node has no gateway role
+	}
+
+	config, err := n.newGatewayConfig()
+	if err != nil {
+		return err
+	}
+	if n.gateway, err = gateway.New(config); err != nil {
+		return err
+	}
+
+	if err := n.metrics.Gateway(n.gateway.InFlight, n.gateway.Connections); err != nil {
+		return err
+	}
+	if n.cfg.Doubles.OnServe != nil {
+		n.cfg.Doubles.OnServe(n.gateway.Handler())
+	}
+
+	// ctx belongs to the start. Requests must outlive it, and end through Shutdown.
+	go func() { n.served <- n.gateway.Serve(context.WithoutCancel(ctx), n.listener) }()
+
+	n.push("gateway", func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, gatewayStopTimeout)
+		defer cancel()
+
+		return n.gateway.Shutdown(ctx)
+	})
+	return nil
+}
+
+func (n *Node) newGatewayConfig() (gateway.Config, error) {
+	answers, err := n.newAnswers()
+	if err != nil {
+		return gateway.Config{}, err
+	}
+	issuers, scopes := n.cfg.logins()
+
+	return gateway.Config{
+		Grains:    n.gatewayAsker(),
+		Blobs:     n.store,
+		Verifier:  n.tokens,
+		UploadKey: n.uploadKey,
+
+		Access: gateway.Access{
+			Operators:            n.tokens,
+			Meters:               meters{n.meters},
+			KeyPepper:            n.pepper,
+			CheckScopeFilter:     checkScopeFilter,
+			AccessTimeout:        n.cfg.Doubles.AccessTimeout,
+			RefuseUnknownTenants: n.cfg.Tenants.RefuseUnknown,
+			Issuers:              issuers,
+			Scopes:               scopes,
+		},
+		TenantAPI: gateway.TenantAPI{
+			Files:          n.store,
+			ConnectorTypes: (&sourcesync.Sources{Types: registry.Types()}).DescribeTypes(),
+			MultiSearcher:  n.grains.MultiSearcher(),
+			Answers:        answers,
+			AnswersAtOnce:  n.cfg.Answers.PerTenant,
+			Conversations:  n.store,
+			Receipts:       n.store,
+			ReceiptKey:     n.receiptPublicKey(),
+			WebhookSecrets: n.webhooks,
+			Trail:          n.auditChain,
+		},
+		OperatorAPI: n.newOperatorAPI(),
+		HTTP: gateway.HTTP{
+			PublicURL:         n.cfg.PublicURL,
+			AllowedOrigins:    n.cfg.AllowedOrigins,
+			AllowLocalOrigins: n.cfg.Dev,
+			TrustedProxies:    n.cfg.proxies,
+			Pages:             n.startConsole(),
+		},
+		Status: gateway.Status{
+			Version:  version(),
+			Ready:    n.ready,
+			Writable: n.writable,
+			Full:     n.isDiskFull,
+			Upgraded: func() bool { return n.mayWrite(kb.FormatThird) },
+		},
+		Observers: gateway.Observers{
+			Logger:   n.log,
+			Audit:    n.audit,
+			Tracer:   n.tracer,
+			Observer: observers{n.metrics.Calls, n.load},
+			Reads:    &n.reads,
+		},
+	}, nil
+}
+
+func (n *Node) newOperatorAPI() gateway.OperatorAPI {
+	api := gateway.OperatorAPI{
+		SingleNode: n.clusterOps,
+		Caches:     n.clusterOps,
+		Keys:       storeops.Keys{Store: n.sealed},
+		Backups:    n.backups(),
+		Bucket:     n.bucket,
+		Doctor:     diagnostics{n}.service(),
+		Tenants:    tenantList{n.store},
+		Usage:      n.usage,
+	}
+
+	// On a single node, Cluster stays nil, and the gateway answers CLUSTER_SINGLE_NODE.
+	if n.cfg.shared() {
+		api.Cluster = n.clusterOps
+	}
+	return api
+}
+
+// listen opens the clients' port, with TLS if a certificate is set. What connects waits
+// until the gateway serves.
+func (n *Node) listen(ctx context.Context) error {
+	if !n.cfg.is(clusterops.RoleGateway) {
+		return nil
+	}
+	conf, err := n.serverTLS("h2", "http/1.1")
+	if err != nil {
+		return err
+	}
+	l, err := n.openPort(ctx)
+	if err != nil {
+		return err
+	}
+	if conf != nil {
+		l = tls.NewListener(l, conf)
+	}
+	n.listener = l
+	n.push("port", func(context.Context) error {
+		if err := l.Close(); !errors.Is(err, net.ErrClosed) {
+			return err
+		}
+		return nil
+	})
+	return nil
+}
+
+// gatewayAsker returns the gateway's way to the grains.
+func (n *Node) gatewayAsker() rpc.Grains {
+	if n.cfg.shared() {
+		return n.grains.EmbeddingQueries(n.asker)
+	}
+	return n.asker
+}
+
+// Addr is the address the gateway listens on. Only for a node that serves clients.
+func (n *Node) Addr() net.Addr { return n.listener.Addr() }
+
+// Served ends when the gateway does, with its error if it failed.
+func (n *Node) Served() <-chan error { return n.served }
+
+// URL is where clients on this machine reach the API.
+func (n *Node) URL() string {
+	if n.cfg.TLS.CertFile != "" {
+		return "https://" + n.Addr().String()
+	}
+	return "http://" + n.Addr().String()
+}

@@ -1,0 +1,241 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"github.com/google/uuid"
+
+	"granary.dev/granary/actors"
+	"granary.dev/granary/actors/ratelimit"
+	"granary.dev/granary/actors/sched"
+	"granary.dev/granary/actors/sourcesync"
+	"granary.dev/granary/cluster"
+	"granary.dev/granary/cmd/internal/clusterops"
+	"granary.dev/granary/internal/connector/registry"
+	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/pipeline/embed"
+	"granary.dev/granary/internal/pipeline/site"
+)
+
+// startGrains builds the grains with everything that they use, joins the cluster, and starts the background
+// work that needs grains.
+func (n *Node) startGrains(ctx context.Context) error {
+	// Grains call each other through the cluster, which in turn creates grains. These two adapters break that
+	// cycle: they get the cluster once it exists, before the first grain is activated.
+	n.asker = &asker{}
+	owner := &ownership{}
+
+	n.load = clusterops.NewLoadMeter()
+	n.meters = ratelimit.New(n.cfg.Node+"#"+uuid.NewString(), lessor{n.asker, n.metrics.Leases})
+
+	config, err := n.newGrainsConfig(ctx, owner)
+	if err != nil {
+		return err
+	}
+	n.grains = actors.New(config)
+
+	if n.cluster, err = n.newCluster(); err != nil {
+		return err
+	}
+	n.asker.node = n.cluster
+	owner.node = n.cluster
+	n.clusterOps = n.newClusterOps()
+
+	if err := n.countGrains(); err != nil {
+		return err
+	}
+	if err := n.startCluster(ctx); err != nil {
+		return err
+	}
+
+	// The waker resumes unfinished work without waiting for a client's call.
+	n.beside("waker", n.grains.Waker().Run)
+	n.followUpgrade()
+	n.startCheckpoints()
+	n.startMeters()
+	n.beside("load meter", n.clusterOps.MeasureLoad)
+	return nil
+}
+
+func (n *Node) newGrainsConfig(ctx context.Context, owner *ownership) (config actors.Config, err error) {
+	config = actors.Config{
+		Node:       n.cfg.Node,
+		Asker:      n.asker,
+		Logger:     n.log,
+		Meters:     n.meters,
+		ReceiptKey: n.receiptKey,
+		Tier:       settings.Tier(n.cfg.Tier),
+		Paused:     n.pause.IsPaused,
+		Observers: actors.Observers{
+			Tracer:        n.tracer,
+			OnStep:        n.metrics.Steps.Took,
+			OnInitialLoad: n.metrics.Steps.Filled,
+			OnSearch:      n.searched,
+			OnLongLoad:    growing,
+		},
+	}
+
+	if config.Ingestion, err = n.newIngestion(); err != nil {
+		return config, err
+	}
+	if config.Models, err = n.newModels(); err != nil {
+		return config, err
+	}
+	if config.Storage, err = n.newStorage(ctx); err != nil {
+		return config, err
+	}
+
+	if err := n.openWebhookSender(ctx); err != nil {
+		return config, err
+	}
+	config.WebhookSender = n.webhooks
+
+	if n.cfg.shared() {
+		if err := n.loadFormat(ctx); err != nil {
+			return config, err
+		}
+		config.Membership = actors.Membership{
+			Owner:    owner,
+			Gone:     owner.Gone,
+			Format:   n.writableFormat,
+			Diverged: n.database.Diverged(),
+		}
+	}
+	return config, nil
+}
+
+func (n *Node) newIngestion() (actors.Ingestion, error) {
+	parser, err := n.newParser()
+	if err != nil {
+		return actors.Ingestion{}, err
+	}
+
+	// URL sources, websites and connectors share one fetcher, and so one address guard.
+	guarded := n.newFetcher()
+	return actors.Ingestion{
+		Parser:     parser,
+		NewScratch: parser.newScratch,
+		Fetcher:    fetcher{guarded},
+		Sites:      site.New(guarded),
+		Sources: sourcesync.Sources{
+			Types:     registry.Types(),
+			NewClient: guarded.Client,
+			MaxBytes:  guarded.MaxBytes(),
+		},
+		Slots: sched.NewScheduler(0),
+	}, nil
+}
+
+func (n *Node) newModels() (m actors.Models, err error) {
+	if m.Embedder, m.LegacyEmbedder, err = n.newEmbedders(); err != nil {
+		return m, err
+	}
+	if m.Reranker, err = n.newReranker(); err != nil {
+		return m, err
+	}
+	if m.LocalModels, err = n.newLocalModels(); err != nil {
+		return m, err
+	}
+
+	// Calls to an embedding service wait for the network, so they must not hold the slots of CPU work.
+	if remote, ok := m.Embedder.(*embed.Remote); ok {
+		m.EmbedSlots = sched.NewScheduler(0)
+		m.Outage = remote.Outage
+	}
+
+	if e := n.cfg.Embedding; !e.isService() && e.SecondModel == builtin {
+		m.Rescorer = embed.NewRescorer()
+	}
+	return m, nil
+}
+
+func (n *Node) newStorage(ctx context.Context) (s actors.Storage, err error) {
+	s = actors.Storage{
+		Store:     n.store,
+		Blobs:     n.store,
+		Chunks:    n.store,
+		Counters:  n.store,
+		Directory: n.store,
+		TTLStore:  n.store,
+		Files:     n.store,
+		Receipts:  n.store,
+		Usage:     n.store,
+		Shredder:  n.sealed,
+		Full:      n.isDiskFull,
+		Cache:     n.cache,
+	}
+
+	if s.Vectors, s.NewVectors, err = n.newVectors(ctx); err != nil {
+		return s, err
+	}
+
+	s.Indexes, err = n.capIndexes()
+	return s, err
+}
+
+func (n *Node) newCluster() (*cluster.Node, error) {
+	shared, err := n.sharing(n.grains.Waker())
+	if err != nil {
+		return nil, err
+	}
+
+	return cluster.New(cluster.Config{
+		Name:         n.cfg.Node,
+		Kinds:        n.kinds(),
+		Shared:       shared,
+		TrimAfter:    n.cfg.Memory.TrimAfter,
+		IdleTimeout:  n.cfg.Memory.PassivateAfter,
+		DrainTimeout: grainsStopTimeout,
+		DropCache:    n.dropCache,
+		Diagnose:     diagnostics{n}.serve,
+		Logger:       n.log,
+		Tracer:       n.tracer,
+	})
+}
+
+func (n *Node) startCluster(ctx context.Context) error {
+	// Both are registered before the start, because a start that fails halfway may have activated grains.
+	// The grains stop first, which cancels their runs, and then the node waits for the runs to end.
+	n.push("runs", n.grains.Wait)
+	n.push("grains", func(ctx context.Context) error {
+		// The extra second lets the cluster's own drain timeout expire first.
+		ctx, cancel := context.WithTimeout(ctx, grainsStopTimeout+time.Second)
+		defer cancel()
+
+		return n.cluster.Stop(ctx)
+	})
+
+	if err := n.cluster.Start(ctx); err != nil {
+		return err
+	}
+
+	n.probes.cluster.Store(n.cluster)
+	return nil
+}
+
+func (n *Node) newClusterOps() *clusterops.Service {
+	return clusterops.New(clusterops.Config{
+		Node:    n.cfg.Node,
+		Version: version(),
+		Logger:  n.log,
+
+		Cluster:  n.cluster,
+		Grains:   n.grains,
+		Breakers: n.breakers,
+		Load:     n.load,
+
+		Store:     n.store,
+		Database:  n.database,
+		Redis:     n.redis,
+		Heartbeat: &n.heartbeat,
+		Pause:     &n.pause,
+		Format:    &n.format,
+
+		Lease:            n.cfg.Cluster.Lease,
+		RollbackWindow:   n.cfg.Cluster.RollbackWindow,
+		AuditRetention:   n.cfg.Audit.Keep,
+		StoreConnections: n.cfg.StoreConnections,
+		UsesQdrant:       n.cfg.Qdrant.URL != "",
+	})
+}

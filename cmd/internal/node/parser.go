@@ -1,0 +1,150 @@
+package node
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"granary.dev/granary/actors/ingest"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/fetch"
+	"granary.dev/granary/internal/pipeline/parse"
+	"granary.dev/granary/internal/pipeline/sandbox"
+	"granary.dev/granary/internal/pipeline/unpack"
+)
+
+func (n *Node) newParser() (*parser, error) {
+	tmp := filepath.Join(n.cfg.Data, "parse")
+	if err := os.RemoveAll(tmp); err != nil { // left by a process that was killed
+		return nil, err
+	}
+	cache := filepath.Join(n.cfg.Data, "cache", "pdf")
+	for _, dir := range []string{tmp, cache} {
+		if err := os.MkdirAll(dir, 0o700); err != nil {
+			return nil, err
+		}
+	}
+	p := n.cfg.Parse
+	pool, err := sandbox.NewPool(sandbox.Config{
+		InlineText:  true,
+		Size:        p.Workers,
+		MemoryBytes: p.MemoryBytes,
+		CPUTime:     p.CPUTime,
+		WallTime:    p.WallTime,
+		OCRTime:     n.cfg.OCR.DocumentTime,
+		CacheDir:    cache,
+		Logger:      n.log,
+	})
+	if err != nil {
+		return nil, err
+	}
+	n.push("parsers", func(context.Context) error { return pool.Close() })
+	recognizer, closeOCR, err := n.cfg.openRecognizer(pool)
+	if err != nil {
+		return nil, err
+	}
+	n.push("OCR", func(context.Context) error { closeOCR(); return nil })
+	return &parser{pool: pool, ocr: recognizer, dir: tmp}, nil
+}
+
+func (n *Node) newFetcher() *fetch.Fetcher {
+	f := n.cfg.Fetch
+	if f.Proxy == "" &&
+		cmp.Or(
+			os.Getenv("HTTP_PROXY"),
+			os.Getenv("http_proxy"),
+			os.Getenv("HTTPS_PROXY"),
+			os.Getenv("https_proxy"),
+		) != "" {
+		n.log.Warn(
+			"URL sources, websites and webhooks ignore HTTP_PROXY and HTTPS_PROXY; set fetch.proxy to send them through a proxy",
+		)
+	}
+	return fetch.New(fetch.Config{
+		AllowedNetworks: n.cfg.networks,
+		NAT64:           n.cfg.nat64,
+		Ports:           f.Ports,
+		Timeout:         f.Timeout,
+		MaxBytes:        f.MaxBytes,
+		UserAgent:       f.userAgent(),
+		Proxy:           n.cfg.proxy,
+		ProxyResolves:   f.ProxyResolves,
+	})
+}
+
+// inMemory is up to which size a source is handed to a parser in memory.
+const inMemory = 1 << 20
+
+// parser runs parses in the pool of worker processes.
+type parser struct {
+	pool *sandbox.Pool
+	ocr  parse.Recognizer // nil: none
+	dir  string           // for sources that do not go through memory
+}
+
+// Parse implements ingest.Parser.
+func (p *parser) Parse(ctx context.Context, r ingest.ParseRequest) (*pipeline.Parsed, error) {
+	req := sandbox.Request{
+		Tenant:    r.Tenant,
+		Name:      r.Name,
+		MediaType: r.MediaType,
+		Size:      r.Size,
+		OCR:       p.ocr,
+		Yield:     r.Yield,
+	}
+	if r.Size <= inMemory {
+		data, err := io.ReadAll(io.LimitReader(r.Body, r.Size+1))
+		if err != nil {
+			return nil, err
+		}
+		req.Data, req.Size = bytes.NewReader(data), int64(len(data))
+		return p.pool.Parse(ctx, req)
+	}
+	f, err := sandbox.NewScratch(p.dir, "source-*")
+	if err != nil {
+		return nil, roomError(err)
+	}
+	defer func() { _ = f.Remove() }() // what remains goes at the next start
+	if req.Size, err = f.ReadFrom(io.LimitReader(r.Body, r.Size+1)); err != nil {
+		return nil, roomError(err)
+	}
+	req.Scratch = f
+	return p.pool.Parse(ctx, req)
+}
+
+// newScratch creates an encrypted temporary file for unpacking an archive.
+func (p *parser) newScratch() (unpack.Scratch, error) { return sandbox.NewScratch(p.dir, "source-*") }
+
+// roomError tells a full disk, which is no fault of the document's.
+func roomError(err error) error {
+	if errors.Is(err, syscall.ENOSPC) {
+		return fmt.Errorf("%w: %w", storeapi.ErrFull, err)
+	}
+	return err
+}
+
+// fetcher adapts package fetch.
+type fetcher struct{ f *fetch.Fetcher }
+
+// Fetch implements ingest.Fetcher.
+func (a fetcher) Fetch(ctx context.Context, from kb.Source, w io.Writer) (ingest.Fetched, error) {
+	m, err := a.f.FetchChanged(ctx, from.URL, fetch.Validators{ETag: from.ETag, LastModified: from.LastModified}, w)
+	if err != nil {
+		return ingest.Fetched{}, err
+	}
+	return ingest.Fetched{
+		MediaType:    m.MediaType,
+		FileName:     m.FileName,
+		ETag:         m.ETag,
+		LastModified: m.LastModified,
+		Unchanged:    m.Unchanged,
+	}, nil
+}
