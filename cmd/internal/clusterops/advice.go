@@ -29,7 +29,7 @@ const (
 
 // Advice implements operator.Cluster.
 func (s *Service) Advice(ctx context.Context) (*v1.GetAdviceResponse, error) {
-	found, room, err := s.cfg.Database.Advise(ctx)
+	found, maxConnections, err := s.cfg.Database.Advise(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -48,9 +48,9 @@ func (s *Service) Advice(ctx context.Context) (*v1.GetAdviceResponse, error) {
 		return nil, err
 	}
 	out = append(out, audit...)
-	told, unreachable := s.descriptions(ctx)
-	out = append(out, adviseConnections(len(told)+len(unreachable), s.cfg.StoreConnections, room)...)
-	for _, d := range told {
+	descriptions, unreachable := s.collectDescriptions(ctx)
+	out = append(out, adviseConnections(len(descriptions)+len(unreachable), s.cfg.StoreConnections, maxConnections)...)
+	for _, d := range descriptions {
 		name, _, _ := strings.Cut(d.GetNode(), "#")
 		for _, p := range d.GetPools() {
 			out = append(out, advisePool(name, p)...)
@@ -92,10 +92,10 @@ func adviseAudit(keep time.Duration, size, weeklyRequests int64) []*v1.Advice {
 	}
 }
 
-// descriptions asks all nodes that take part.
-func (s *Service) descriptions(ctx context.Context) (told []*nodev1.NodeDescription, unreachable []string) {
-	names := s.running()
-	ctx, cancel := context.WithTimeout(ctx, describeTime)
+// collectDescriptions asks all nodes that take part.
+func (s *Service) collectDescriptions(ctx context.Context) (descriptions []*nodev1.NodeDescription, unreachable []string) {
+	names := s.runningNames()
+	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
 	defer cancel()
 	answers := make([]*nodev1.NodeDescription, len(names))
 	var all sync.WaitGroup
@@ -112,19 +112,19 @@ func (s *Service) descriptions(ctx context.Context) (told []*nodev1.NodeDescript
 }
 
 // adviseConnections warns of a server that lets fewer connections in than the nodes may open.
-func adviseConnections(nodes, each, room int) []*v1.Advice {
+func adviseConnections(nodes, each, maxConnections int) []*v1.Advice {
 	if each == 0 {
 		each = postgres.DefaultConns
 	}
-	if nodes*each <= room {
+	if nodes*each <= maxConnections {
 		return nil
 	}
 	return []*v1.Advice{
 		{
 			Reason:  operator.AdviceConnections,
-			Figure:  fmt.Sprintf("%d nodes can open %d connections each, but PostgreSQL allows %d", nodes, each, room),
+			Figure:  fmt.Sprintf("%d nodes can open %d connections each, but PostgreSQL allows %d", nodes, each, maxConnections),
 			Message: "PostgreSQL will refuse connections under load. Raise max_connections, or reduce each node's connection pool.",
-			Command: fmt.Sprintf("store_connections: %d", max(room/nodes, postgres.MinConns)),
+			Command: fmt.Sprintf("store_connections: %d", max(maxConnections/nodes, postgres.MinConns)),
 		},
 	}
 }

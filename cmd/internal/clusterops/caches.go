@@ -12,23 +12,23 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// forgetTime bounds how long Redis may take to drop something.
-const forgetTime = 10 * time.Second
+// redisDropTimeout bounds how long Redis may take to drop something.
+const redisDropTimeout = 10 * time.Second
 
 // Drop implements operator.Caches. After the first round no node puts anything into Redis that
 // it had before; then Redis drops it, and then the nodes what they took from there meanwhile.
 func (s *Service) Drop(ctx context.Context, p storeapi.CachePattern) (*v1.InvalidateCacheResponse, error) {
-	out := s.round(ctx, p)
+	out := s.dropOnNodes(ctx, p)
 	if s.cfg.Redis == nil || s.cfg.Pause.IsPaused() {
 		return out, ctx.Err()
 	}
-	within, cancel := context.WithTimeout(ctx, forgetTime)
+	within, cancel := context.WithTimeout(ctx, redisDropTimeout)
 	defer cancel()
 	err := s.cfg.Redis.Forget(within, p)
 	if err != nil {
 		s.cfg.Logger.Warn("failed to invalidate the Redis cache", "error", err)
 	}
-	again := s.round(ctx, p)
+	again := s.dropOnNodes(ctx, p)
 	again.ValueCount += out.ValueCount
 	for _, node := range out.UnreachableNodes {
 		if !slices.Contains(again.UnreachableNodes, node) { // it may have put something into Redis meanwhile
@@ -44,15 +44,15 @@ func (s *Service) Drop(ctx context.Context, p storeapi.CachePattern) (*v1.Invali
 	return again, ctx.Err()
 }
 
-// round has each node drop what a pattern names.
-func (s *Service) round(ctx context.Context, p storeapi.CachePattern) *v1.InvalidateCacheResponse {
+// dropOnNodes has each node drop what a pattern names.
+func (s *Service) dropOnNodes(ctx context.Context, p storeapi.CachePattern) *v1.InvalidateCacheResponse {
 	out := &v1.InvalidateCacheResponse{}
 	what := &nodev1.DropCache{Kind: p.Kind, Tenant: p.Tenant, KnowledgeBase: p.KnowledgeBase}
 	var all sync.WaitGroup
 	var mu sync.Mutex
-	for _, node := range s.running() {
+	for _, node := range s.runningNames() {
 		all.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, describeTime)
+			ctx, cancel := context.WithTimeout(ctx, describeTimeout)
 			defer cancel()
 			dropped, err := s.cfg.Cluster.DropCacheOn(ctx, node, what)
 			mu.Lock()

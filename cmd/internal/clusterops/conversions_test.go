@@ -55,7 +55,7 @@ func TestHealthIsItsWorstProblem_A7(t *testing.T) {
 }
 
 func TestMovesAndScalingDecisionsReachOperators_A7_G1(t *testing.T) {
-	expectMessage(t, clusterMove(&nodev1.NodeMove{
+	expectMessage(t, moveToProto(&nodev1.NodeMove{
 		Tenant:  "acme",
 		From:    "n1",
 		To:      "n2",
@@ -76,7 +76,7 @@ func TestMovesAndScalingDecisionsReachOperators_A7_G1(t *testing.T) {
 		Now:       scaling.Reading{Instances: 3, Load: 2.5, Latency: time.Second, Queue: 7},
 		Forecast:  scaling.Forecast{Load: 3, By: scaling.ByCalendar},
 	}
-	expectMessage(t, planned(state, scaling.Decision{
+	expectMessage(t, decisionToProto(state, scaling.Decision{
 		Target:  8,
 		Reasons: []scaling.Reason{{Code: "CPU_HIGH", Message: "m"}},
 	}),
@@ -94,7 +94,7 @@ func TestMovesAndScalingDecisionsReachOperators_A7_G1(t *testing.T) {
 		})
 	expectMessage(
 		t,
-		planned(scaling.State{Group: scaling.VectorSearch}, scaling.Decision{}),
+		decisionToProto(scaling.State{Group: scaling.VectorSearch}, scaling.Decision{}),
 		&v1.ScalingDecision{Group: v1.ScalingGroup_SCALING_GROUP_VECTOR_SEARCH},
 	)
 }

@@ -12,14 +12,14 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// letterPosition is a place in the list of dead letters.
-type letterPosition struct{ T, K, I, D string }
+// deadLetterCursor is a place in the list of dead letters.
+type deadLetterCursor struct{ T, K, I, D string }
 
 // DeadLetters implements operator.Cluster.
 func (s *Service) DeadLetters(ctx context.Context, after string, limit int) ([]*v1.DeadLetter, string, error) {
 	var from storeapi.DeadLetterRow
 	if after != "" {
-		var p letterPosition
+		var p deadLetterCursor
 		raw, err := base64.RawURLEncoding.DecodeString(after)
 		if err != nil || json.Unmarshal(raw, &p) != nil {
 			return nil, "", apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonPageTokenInvalid,
@@ -48,7 +48,7 @@ func (s *Service) DeadLetters(ctx context.Context, after string, limit int) ([]*
 		return out, "", nil
 	}
 	last := rows[len(rows)-1]
-	raw, err := json.Marshal(letterPosition{last.Identity.Tenant, last.Identity.Kind, last.Identity.ID, last.Key})
+	raw, err := json.Marshal(deadLetterCursor{last.Identity.Tenant, last.Identity.Kind, last.Identity.ID, last.Key})
 	return out, base64.RawURLEncoding.EncodeToString(raw), err
 }
 

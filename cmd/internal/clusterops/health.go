@@ -13,14 +13,14 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// storeTime bounds how long the store may take to show that it is there.
-const storeTime = 2 * time.Second
+// storeTimeout bounds how long the store may take to show that it is there.
+const storeTimeout = 2 * time.Second
 
-// deadLettersCounted is how many dead letters are counted at most.
-const deadLettersCounted = 1000
+// maxDeadLettersCounted is how many dead letters are counted at most.
+const maxDeadLettersCounted = 1000
 
-// failingNamed is how many failing grains of a node are named.
-const failingNamed = 5
+// maxFailingNamed is how many failing grains of a node are named.
+const maxFailingNamed = 5
 
 // Health implements operator.Cluster.
 func (s *Service) Health(ctx context.Context) (*v1.ClusterHealth, error) {
@@ -28,7 +28,7 @@ func (s *Service) Health(ctx context.Context) (*v1.ClusterHealth, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	return s.judge(ctx, peers), nil
+	return s.assessHealth(ctx, peers), nil
 }
 
 const (
@@ -51,8 +51,8 @@ func (h healthReport) add(reason string, state v1.HealthState, node string, coun
 	})
 }
 
-// judge says what is wrong with nodes and what they share.
-func (s *Service) judge(ctx context.Context, peers []*peer) *v1.ClusterHealth {
+// assessHealth says what is wrong with nodes and what they share.
+func (s *Service) assessHealth(ctx context.Context, peers []*peer) *v1.ClusterHealth {
 	v := s.cfg.Cluster.View()
 	h := healthReport{&v1.ClusterHealth{State: v1.HealthState_HEALTH_STATE_OK, ViewVersion: v.Version}}
 	s.storeHealth(ctx, h)
@@ -78,7 +78,7 @@ func (s *Service) judge(ctx context.Context, peers []*peer) *v1.ClusterHealth {
 func (h healthReport) addMember(p *peer, lease time.Duration) {
 	h.ActiveMembers++
 	switch age := p.LeaseAge.AsDuration(); {
-	case p.Gossip == v1.GossipState_GOSSIP_STATE_SUSPECT || p.Gossip == v1.GossipState_GOSSIP_STATE_GONE || p.unanswered():
+	case p.Gossip == v1.GossipState_GOSSIP_STATE_SUSPECT || p.Gossip == v1.GossipState_GOSSIP_STATE_GONE || p.isUnreachable():
 		h.add(operator.HealthUnreachable, unavailable, p.name, int64(p.Partitions),
 			"Node %s is not responding; it owns %d partitions.", p.name, p.Partitions)
 	case len(p.Problems) > 0:
@@ -113,7 +113,7 @@ func (h healthReport) addMember(p *peer, lease time.Duration) {
 			int64(len(failing)),
 			"Node %s cannot load or write %s. Its log has the errors.",
 			p.name,
-			strings.Join(failing[:min(len(failing), failingNamed)], ", "),
+			strings.Join(failing[:min(len(failing), maxFailingNamed)], ", "),
 		)
 	}
 	if p.PendingHandovers > 0 {
@@ -122,15 +122,15 @@ func (h healthReport) addMember(p *peer, lease time.Duration) {
 	}
 }
 
-func (p *peer) unanswered() bool { return len(p.Problems) == 1 && p.Problems[0] == notAnswering }
+func (p *peer) isUnreachable() bool { return len(p.Problems) == 1 && p.Problems[0] == notResponding }
 
-// notAnswering is the problem of a node that could not be asked.
-const notAnswering = "not responding"
+// notResponding is the problem of a node that could not be asked.
+const notResponding = "not responding"
 
 func (s *Service) storeHealth(ctx context.Context, h healthReport) {
-	ctx, cancel := context.WithTimeout(ctx, storeTime)
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	letters, err := s.cfg.Store.DeadLetters(ctx, storeapi.DeadLetterRow{}, deadLettersCounted)
+	letters, err := s.cfg.Store.DeadLetters(ctx, storeapi.DeadLetterRow{}, maxDeadLettersCounted)
 	switch {
 	case err != nil && !errors.Is(err, context.Canceled):
 		h.add(operator.HealthStoreUnavailable, unavailable, "", 0, "The store is not responding, so writes fail.")

@@ -10,10 +10,10 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// loads is the history of the cluster's load, which all nodes read and one writes. It stands
+// loadHistory is the history of the cluster's load, which all nodes read and one writes. It stands
 // on the shelf, a value for each day: to lose some costs a forecast and nothing else.
-type loads struct {
-	shelf loadShelf
+type loadHistory struct {
+	entries historyStore
 
 	mu      sync.Mutex
 	history scaling.History
@@ -22,21 +22,21 @@ type loads struct {
 	learned time.Time
 }
 
-// loadShelf is what loads need of a [storeapi.TTLStore].
-type loadShelf interface {
+// historyStore is what loads need of a [storeapi.TTLStore].
+type historyStore interface {
 	PutEntry(ctx context.Context, tenant, key string, value []byte, ttl time.Duration) error
 	GetEntry(ctx context.Context, tenant, key string) ([]byte, error)
 }
 
 const (
-	// nobodys stands where a tenant's name does: no tenant can have it.
-	nobodys = ":cluster"
-	// loadsFresh is how old what was read of the last days may be.
-	loadsFresh = time.Minute
+	// clusterTenant stands where a tenant's name does: no tenant can have it.
+	clusterTenant = ":cluster"
+	// historyMaxAge is how old what was read of the last days may be.
+	historyMaxAge = time.Minute
 )
 
-func newLoads(shelf loadShelf) *loads {
-	return &loads{shelf: shelf, history: make(scaling.History), read: make(map[int]time.Time)}
+func newLoadHistory(entries historyStore) *loadHistory {
+	return &loadHistory{entries: entries, history: make(scaling.History), read: make(map[int]time.Time)}
 }
 
 func loadKey(day int) string {
@@ -44,12 +44,12 @@ func loadKey(day int) string {
 }
 
 // refresh reads a day unless it is known. Only the last two are still written.
-func (l *loads) refresh(ctx context.Context, day int, now time.Time) error {
+func (l *loadHistory) refresh(ctx context.Context, day int, now time.Time) error {
 	was, known := l.read[day]
-	if known && (day < scaling.DayOf(now)-1 || now.Sub(was) < loadsFresh) {
+	if known && (day < scaling.DayOf(now)-1 || now.Sub(was) < historyMaxAge) {
 		return nil
 	}
-	raw, err := l.shelf.GetEntry(ctx, nobodys, loadKey(day))
+	raw, err := l.entries.GetEntry(ctx, clusterTenant, loadKey(day))
 	switch {
 	case errors.Is(err, storeapi.ErrNotFound):
 		delete(l.history, day)
@@ -66,8 +66,8 @@ func (l *loads) refresh(ctx context.Context, day int, now time.Time) error {
 	return nil
 }
 
-// look calls f with the history and what was learned from it.
-func (l *loads) look(
+// withHistory calls f with the history and what was learned from it.
+func (l *loadHistory) withHistory(
 	ctx context.Context,
 	now time.Time,
 	f func(scaling.History, map[scaling.Group]*scaling.Model),
@@ -90,7 +90,7 @@ func (l *loads) look(
 }
 
 // put adds a sample of each group that has one.
-func (l *loads) put(ctx context.Context, at time.Time, samples map[scaling.Group]scaling.Sample) error {
+func (l *loadHistory) put(ctx context.Context, at time.Time, samples map[scaling.Group]scaling.Sample) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	day := scaling.DayOf(at)
@@ -104,5 +104,5 @@ func (l *loads) put(ctx context.Context, at time.Time, samples map[scaling.Group
 	if l.history[day] == nil {
 		return nil
 	}
-	return l.shelf.PutEntry(ctx, nobodys, loadKey(day), l.history[day].Encode(), scaling.DaysKept*24*time.Hour)
+	return l.entries.PutEntry(ctx, clusterTenant, loadKey(day), l.history[day].Encode(), scaling.DaysKept*24*time.Hour)
 }

@@ -11,34 +11,34 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// shelf keeps values in memory.
-type shelf struct {
+// memoryStore keeps values in memory.
+type memoryStore struct {
 	values map[string][]byte
 	reads  int
-	away   error
+	failure   error
 }
 
-func (s *shelf) PutEntry(_ context.Context, _, key string, value []byte, _ time.Duration) error {
+func (s *memoryStore) PutEntry(_ context.Context, _, key string, value []byte, _ time.Duration) error {
 	s.values[key] = value
-	return s.away
+	return s.failure
 }
 
-func (s *shelf) GetEntry(_ context.Context, _, key string) ([]byte, error) {
+func (s *memoryStore) GetEntry(_ context.Context, _, key string) ([]byte, error) {
 	s.reads++
 	v, ok := s.values[key]
 	if !ok {
-		return nil, errors.Join(s.away, storeapi.ErrNotFound)
+		return nil, errors.Join(s.failure, storeapi.ErrNotFound)
 	}
-	return v, s.away
+	return v, s.failure
 }
 
 // G2: what one node has written, others read, and the next one goes on with it.
 func TestHistoryOfTheLoadIsTheClusters_G2(t *testing.T) {
 	now := time.Date(2027, 6, 16, 0, 4, 0, 0, time.UTC)
-	s := &shelf{values: make(map[string][]byte)}
-	first, second := newLoads(s), newLoads(s)
+	s := &memoryStore{values: make(map[string][]byte)}
+	first, second := newLoadHistory(s), newLoadHistory(s)
 	at := func(m int) time.Time { return now.Add(time.Duration(m) * time.Minute) }
-	for i, l := range []*loads{first, second, first} {
+	for i, l := range []*loadHistory{first, second, first} {
 		if err := l.put(
 			t.Context(),
 			at(5*i-5),
@@ -48,27 +48,27 @@ func TestHistoryOfTheLoadIsTheClusters_G2(t *testing.T) {
 		}
 	}
 	var seen []scaling.Sample
-	look := func(l *loads, at time.Time) error {
-		return l.look(t.Context(), at, func(h scaling.History, m map[scaling.Group]*scaling.Model) {
+	withHistory := func(l *loadHistory, at time.Time) error {
+		return l.withHistory(t.Context(), at, func(h scaling.History, m map[scaling.Group]*scaling.Model) {
 			seen = h.Recent(at, scaling.API)
 			if len(m) != len(scaling.Groups()) {
 				t.Errorf("learned of %d groups", len(m))
 			}
 		})
 	}
-	if err := look(second, at(12)); err != nil || len(seen) != 3 || seen[2].Instances != 3 {
+	if err := withHistory(second, at(12)); err != nil || len(seen) != 3 || seen[2].Instances != 3 {
 		t.Errorf("%v, %v; stored: %v", seen, err, maps.Keys(s.values))
 	}
 	before := s.reads
-	if err := look(second, at(14)); err != nil || s.reads-before > 2 {
+	if err := withHistory(second, at(14)); err != nil || s.reads-before > 2 {
 		t.Errorf("%d days were read again, %v", s.reads-before, err)
 	}
 	s.values[loadKey(scaling.DayOf(now))] = []byte("of a later version")
-	if err := look(newLoads(s), at(12)); err != nil || len(seen) != 1 {
+	if err := withHistory(newLoadHistory(s), at(12)); err != nil || len(seen) != 1 {
 		t.Errorf("with a day that nobody can read: %v, %v", seen, err)
 	}
-	s.away = storeapi.ErrUnavailable
-	if err := look(newLoads(s), at(12)); !errors.Is(err, storeapi.ErrUnavailable) {
+	s.failure = storeapi.ErrUnavailable
+	if err := withHistory(newLoadHistory(s), at(12)); !errors.Is(err, storeapi.ErrUnavailable) {
 		t.Errorf("without the store: %v", err)
 	}
 }

@@ -19,31 +19,31 @@ import (
 // LoadMeter measures how busy the node was in the last minutes, for whoever decides how many
 // nodes there should be.
 type LoadMeter struct {
-	calls, searches timed
+	calls, searches latencyCounter
 	memory          float64 // that the process may use; 0: nobody knows
 
 	mu      sync.Mutex
 	pulse   scaling.Pulse
 	used    time.Duration // processor time at the last beat
 	at      time.Time     // of the last beat
-	minutes [2][]spent    // of calls and searches: what each beat of the last minute had
+	minutes [2][]latencySum    // of calls and searches: what each beat of the last minute had
 }
 
-// timed sums times up.
-type timed struct{ n, nanos atomic.Int64 }
+// latencyCounter sums times up.
+type latencyCounter struct{ n, nanos atomic.Int64 }
 
-// spent is what was summed up.
-type spent struct {
+// latencySum is what was summed up.
+type latencySum struct {
 	n    int64
 	time time.Duration
 }
 
-func (t *timed) add(d time.Duration) {
+func (t *latencyCounter) add(d time.Duration) {
 	t.n.Add(1)
 	t.nanos.Add(int64(d))
 }
 
-func (t *timed) take() spent { return spent{t.n.Swap(0), time.Duration(t.nanos.Swap(0))} }
+func (t *latencyCounter) take() latencySum { return latencySum{t.n.Swap(0), time.Duration(t.nanos.Swap(0))} }
 
 // NewLoadMeter returns a meter that starts measuring now.
 func NewLoadMeter() *LoadMeter {
@@ -55,10 +55,10 @@ func NewLoadMeter() *LoadMeter {
 	return w
 }
 
-const beatsAMinute = int(time.Minute / scaling.BeatEvery)
+const samplesPerMinute = int(time.Minute / scaling.BeatEvery)
 
-// beat takes in what happened since the last one.
-func (w *LoadMeter) beat(now time.Time) {
+// sample takes in what happened since the last one.
+func (w *LoadMeter) sample(now time.Time) {
 	used := cluster.CPUTime()
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -66,13 +66,13 @@ func (w *LoadMeter) beat(now time.Time) {
 		w.pulse = w.pulse.Beat(min(float64(used-w.used)/float64(took)/float64(runtime.GOMAXPROCS(0)), 1))
 	}
 	w.used, w.at = used, now
-	for i, t := range []*timed{&w.calls, &w.searches} {
-		w.minutes[i] = append([]spent{t.take()}, w.minutes[i][:min(len(w.minutes[i]), beatsAMinute-1)]...)
+	for i, t := range []*latencyCounter{&w.calls, &w.searches} {
+		w.minutes[i] = append([]latencySum{t.take()}, w.minutes[i][:min(len(w.minutes[i]), samplesPerMinute-1)]...)
 	}
 }
 
-// tell is what other nodes are told.
-func (w *LoadMeter) tell(s actors.Stats) *nodev1.NodeWork {
+// report is what other nodes are told.
+func (w *LoadMeter) report(s actors.Stats) *nodev1.NodeWork {
 	out := &nodev1.NodeWork{Queue: s.Permits.Backlog + s.Slots.Waiting, Memory: liveHeap() / w.memory}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -114,8 +114,8 @@ func (s *Service) MeasureLoad(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case now := <-ticker.C:
-			s.cfg.Load.beat(now)
-			s.keepHistory(ctx, now)
+			s.cfg.Load.sample(now)
+			s.recordHistory(ctx, now)
 		}
 	}
 }

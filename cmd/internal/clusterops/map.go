@@ -14,8 +14,8 @@ import (
 
 // How much of one node is on the map.
 const (
-	grainsMapped = 50
-	buildsTold   = 100
+	maxGrainsOnMap = 50
+	maxBuildsReported   = 100
 )
 
 // Map implements operator.Overview.
@@ -30,45 +30,45 @@ func (s *Service) Map(ctx context.Context, tenant string) (out *v1.GetClusterMap
 	}
 	var all sync.WaitGroup
 	for _, p := range peers {
-		// judge reads p meanwhile
+		// assessHealth reads p meanwhile
 		node := &v1.MappedNode{Node: proto.CloneOf(p.Node), Builds: p.builds, QueueLength: p.queue}
 		if out.Nodes = append(out.Nodes, node); p.Activations > 0 {
 			all.Go(func() { s.mapGrains(ctx, p.name, node, tenant) })
 		}
 	}
-	out.Health = s.judge(ctx, peers)
+	out.Health = s.assessHealth(ctx, peers)
 	all.Wait()
 	return out, ctx.Err()
 }
 
 // mapGrains asks a node for the first grains that it has.
 func (s *Service) mapGrains(ctx context.Context, name string, node *v1.MappedNode, tenant string) {
-	ctx, cancel := context.WithTimeout(ctx, describeTime)
+	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
 	defer cancel()
 	page, err := s.Activations(ctx, operator.ActivationQuery{
 		Node:       name,
 		Tenant:     tenant,
-		Limit:      grainsMapped + 1,
+		Limit:      maxGrainsOnMap + 1,
 		SkipVacant: true,
 	})
 	if err != nil {
-		node.Node.Problems, node.Node.Healthy, node.Builds = []string{notAnswering}, false, nil
+		node.Node.Problems, node.Node.Healthy, node.Builds = []string{notResponding}, false, nil
 		return
 	}
 	grains := page.GetActivations()
-	node.Activations, node.MoreActivations = grains[:min(len(grains), grainsMapped)], len(grains) > grainsMapped
+	node.Activations, node.MoreActivations = grains[:min(len(grains), maxGrainsOnMap)], len(grains) > maxGrainsOnMap
 }
 
-// lone is a node that is no member of a cluster. It has neither view nor gossip to learn of
+// describeSingleNode is a node that is no member of a cluster. It has neither view nor gossip to learn of
 // itself from, and its description lacks what only other nodes ask for.
-func (s *Service) lone(ctx context.Context) *peer {
+func (s *Service) describeSingleNode(ctx context.Context) *peer {
 	self := s.newPeer(protocol.NodeID{Name: s.cfg.Node, Boot: s.cfg.Cluster.Self().Boot}, v1.NodeState_NODE_STATE_LIVE)
 	self.Version, self.Partitions = s.cfg.Version, int32(s.cfg.Cluster.Partitions())
 	s.describe(ctx, self)
 	self.failingGrains, _ = s.FailingGrains()
 	self.setProblems(append(self.Problems, s.modelProblems()...)...)
-	busy := s.cfg.Load.tell(s.cfg.Grains.Stats())
-	self.breakers, self.queue, self.builds = s.openBreakers(), busy.GetQueue(), s.cfg.Grains.Builds(buildsTold)
+	busy := s.cfg.Load.report(s.cfg.Grains.Stats())
+	self.breakers, self.queue, self.builds = s.openBreakers(), busy.GetQueue(), s.cfg.Grains.Builds(maxBuildsReported)
 	if used := busy.GetUsed(); len(used) > 0 {
 		self.Load = float64(used[0])
 	}

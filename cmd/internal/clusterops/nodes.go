@@ -18,8 +18,8 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// describeTime bounds how long one node may take to tell how it is.
-const describeTime = time.Second
+// describeTimeout bounds how long one node may take to tell how it is.
+const describeTimeout = time.Second
 
 // peer is a node as the view and gossip know it, and as it describes itself once asked.
 type peer struct {
@@ -48,8 +48,8 @@ func (s *Service) newPeer(id protocol.NodeID, state v1.NodeState) *peer {
 
 func (p *peer) setProblems(problems ...string) { p.Problems, p.Healthy = problems, len(problems) == 0 }
 
-// mayServe tells whether a node still runs, as far as anybody knows.
-func (p *peer) mayServe() bool {
+// mayBeRunning tells whether a node still runs, as far as anybody knows.
+func (p *peer) mayBeRunning() bool {
 	return p.State != v1.NodeState_NODE_STATE_DEAD && p.State != v1.NodeState_NODE_STATE_LEFT ||
 		p.Gossip == v1.GossipState_GOSSIP_STATE_ALIVE
 }
@@ -79,12 +79,12 @@ func (s *Service) Nodes(ctx context.Context) (nodes []*v1.Node, err error) {
 // describeAll asks each node that may run how it is.
 func (s *Service) describeAll(ctx context.Context) []*peer {
 	if !s.isCluster() {
-		return []*peer{s.lone(ctx)}
+		return []*peer{s.describeSingleNode(ctx)}
 	}
-	peers := s.known()
+	peers := s.knownPeers()
 	var all sync.WaitGroup
 	for _, p := range peers {
-		if p.mayServe() {
+		if p.mayBeRunning() {
 			all.Go(func() { s.describe(ctx, p) })
 		}
 	}
@@ -92,9 +92,9 @@ func (s *Service) describeAll(ctx context.Context) []*peer {
 	return peers
 }
 
-// known merges the view and gossip, by name. A node that left may be back under the same
+// knownPeers merges the view and gossip, by name. A node that left may be back under the same
 // name as one that only sends calls on: gossip knows it then.
-func (s *Service) known() []*peer {
+func (s *Service) knownPeers() []*peer {
 	view, shares := s.cfg.Cluster.View(), s.cfg.Cluster.Shares()
 	byName := make(map[string]*peer)
 	for i := range view.Members {
@@ -125,13 +125,13 @@ func (s *Service) known() []*peer {
 	return slices.SortedFunc(maps.Values(byName), func(a, b *peer) int { return strings.Compare(a.name, b.name) })
 }
 
-// running returns the names of the nodes that may run.
-func (s *Service) running() (names []string) {
+// runningNames returns the names of the nodes that may run.
+func (s *Service) runningNames() (names []string) {
 	if !s.isCluster() {
 		return []string{s.cfg.Node}
 	}
-	for _, p := range s.known() {
-		if p.mayServe() {
+	for _, p := range s.knownPeers() {
+		if p.mayBeRunning() {
 			names = append(names, p.name)
 		}
 	}
@@ -140,11 +140,11 @@ func (s *Service) running() (names []string) {
 
 // describe asks a node how it is.
 func (s *Service) describe(ctx context.Context, p *peer) {
-	ctx, cancel := context.WithTimeout(ctx, describeTime)
+	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
 	defer cancel()
 	d, err := s.cfg.Cluster.Describe(ctx, p.name)
 	if err != nil {
-		p.setProblems(notAnswering)
+		p.setProblems(notResponding)
 		return
 	}
 	p.setProblems(d.GetProblems()...)
@@ -179,8 +179,8 @@ func (s *Service) RunningPeers() []PeerInfo {
 	}
 
 	var peers []PeerInfo
-	for _, p := range s.known() {
-		if p.Self || p.mayServe() {
+	for _, p := range s.knownPeers() {
+		if p.Self || p.mayBeRunning() {
 			peers = append(peers, PeerInfo{
 				Name:          p.name,
 				Version:       p.Version,
@@ -194,5 +194,5 @@ func (s *Service) RunningPeers() []PeerInfo {
 
 // AllNodesRespond reports whether every node that may be running answers a status request.
 func (s *Service) AllNodesRespond(ctx context.Context) bool {
-	return !slices.ContainsFunc(s.describeAll(ctx), (*peer).unanswered)
+	return !slices.ContainsFunc(s.describeAll(ctx), (*peer).isUnreachable)
 }

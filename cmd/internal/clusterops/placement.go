@@ -72,7 +72,7 @@ func (s *Service) Placement(ctx context.Context, tenant, name string) (*v1.Place
 		Node:           rpc.NodesPrefix + p.Owner,
 		TableNode:      rpc.Name(rpc.NodesPrefix, p.TableOwner),
 		Overridden:     p.Override,
-		Active:         s.active(ctx, p.Owner, id),
+		Active:         s.isActive(ctx, p.Owner, id),
 		ViewVersion:    p.View,
 		SinceVersion:   p.Tenure.Version,
 		SinceTime:      rpc.Timestamp(p.Tenure.CommittedAt),
@@ -90,9 +90,9 @@ func (s *Service) Placement(ctx context.Context, tenant, name string) (*v1.Place
 	return out, nil
 }
 
-// active tells whether a grain is in memory where it belongs; nil if nobody knows.
-func (s *Service) active(ctx context.Context, node string, id cluster.Identity) *bool {
-	ctx, cancel := context.WithTimeout(ctx, describeTime)
+// isActive tells whether a grain is in memory where it belongs; nil if nobody knows.
+func (s *Service) isActive(ctx context.Context, node string, id cluster.Identity) *bool {
+	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
 	defer cancel()
 	key := id.String()
 	r, err := s.cfg.Cluster.ActivationsOn(ctx, node, &nodev1.ListNodeActivations{
@@ -119,7 +119,7 @@ func activationKey(a *nodev1.NodeActivation) string {
 func (s *Service) Activations(ctx context.Context, q operator.ActivationQuery) (*v1.ListActivationsResponse, error) {
 	node, after, _ := strings.Cut(q.After, "|")
 	out := &v1.ListActivationsResponse{}
-	for _, name := range s.hosts(q.Node) {
+	for _, name := range s.hostNames(q.Node) {
 		if name < node {
 			continue
 		}
@@ -165,8 +165,8 @@ func (s *Service) Activations(ctx context.Context, q operator.ActivationQuery) (
 	return out, nil
 }
 
-// hosts are the names of the nodes that may have grains: one, or all active members.
-func (s *Service) hosts(only string) []string {
+// hostNames are the names of the nodes that may have grains: one, or all active members.
+func (s *Service) hostNames(only string) []string {
 	if only != "" {
 		return []string{only}
 	}

@@ -22,9 +22,9 @@ func (s *Service) Drain(ctx context.Context, node string) error {
 	case ok && (m.State == protocol.Left || m.State == protocol.Draining):
 		return nil
 	case ok && m.State != protocol.Live:
-		return nodeState("The node is %s. Only a live node can be drained.", m.State)
-	case ok && len(s.hosts("")) == 1:
-		return nodeState(
+		return nodeStateError("The node is %s. Only a live node can be drained.", m.State)
+	case ok && len(s.hostNames("")) == 1:
+		return nodeStateError(
 			"The last node cannot be drained, because no other node can take over its partitions. Stop it instead.",
 		)
 	case v.Moving():
@@ -47,12 +47,12 @@ func (s *Service) Rebalance(ctx context.Context, dryRun bool) ([]*v1.TenantMove,
 	}
 	out := make([]*v1.TenantMove, 0, len(moves))
 	for _, m := range moves {
-		out = append(out, clusterMove(m))
+		out = append(out, moveToProto(m))
 	}
 	return out, nil
 }
 
-func clusterMove(m *nodev1.NodeMove) *v1.TenantMove {
+func moveToProto(m *nodev1.NodeMove) *v1.TenantMove {
 	out := &v1.TenantMove{
 		Tenant: rpc.TenantsPrefix + m.GetTenant(),
 		From:   rpc.Name(rpc.NodesPrefix, m.GetFrom()),
@@ -86,24 +86,24 @@ func nodeError(err error, node string) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, cluster.ErrNoNode):
-		return noNode(node)
+		return nodeNotFoundError(node)
 	case errors.Is(err, cluster.ErrNodeState):
-		return nodeState("The node's state does not allow this operation. Check granary cluster nodes.")
+		return nodeStateError("The node's state does not allow this operation. Check granary cluster nodes.")
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		return err
 	}
-	return unreachable(node)
+	return nodeUnreachableError(node)
 }
 
-func noNode(name string) error {
+func nodeNotFoundError(name string) error {
 	return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonNodeNotFound, "Node %s does not exist.", name)
 }
 
-func nodeState(format string, args ...any) error {
+func nodeStateError(format string, args ...any) error {
 	return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonNodeState, format, args...)
 }
 
-func unreachable(node string) error {
+func nodeUnreachableError(node string) error {
 	return apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonNodeUnreachable, "Node %s is not responding.",
 		node).After(time.Second)
 }

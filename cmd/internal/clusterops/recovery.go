@@ -13,7 +13,7 @@ func (s *Service) rewindHealth(ctx context.Context, h healthReport) {
 	if !s.isCluster() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, storeTime)
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	stored, _ := s.cfg.Database.RewindReports(ctx) // storeHealth reports an unavailable store
 	for _, encoded := range stored {

@@ -27,18 +27,18 @@ type survey struct {
 
 // survey asks all nodes how busy they are.
 func (s *Service) survey(ctx context.Context) survey {
-	told, unreachable := s.descriptions(ctx)
+	descriptions, unreachable := s.collectDescriptions(ctx)
 	out := survey{
 		groups:      make(map[scaling.Group]scaling.Reading),
 		shared:      make(map[scaling.Group]scaling.Group),
 		unreachable: unreachable,
 	}
 	roles := make(map[string][]string)
-	for _, n := range s.known() {
+	for _, n := range s.knownPeers() {
 		roles[n.Id] = n.Roles
 	}
 	var api, hosts []*nodev1.NodeDescription
-	for _, d := range told {
+	for _, d := range descriptions {
 		if d.GetPhase() == "parting" || d.GetPhase() == "over" {
 			continue // it leaves: others have to do without it
 		}
@@ -61,12 +61,12 @@ func (s *Service) survey(ctx context.Context) survey {
 		slices.ContainsFunc(v.Members, func(m protocol.Member) bool { return m.State == protocol.Joining || m.State == protocol.Draining }):
 		out.unsettled = "partitions are rebalancing"
 	}
-	out.groups[scaling.API] = readingOf(api, (*nodev1.NodeWork).GetCalls, (*nodev1.NodeWork).GetCallSeconds)
+	out.groups[scaling.API] = sumReadings(api, (*nodev1.NodeWork).GetCalls, (*nodev1.NodeWork).GetCallSeconds)
 	if slices.Equal(api, hosts) {
 		out.shared[scaling.API] = scaling.Processing
 	}
-	out.groups[scaling.Processing] = readingOf(hosts, nil, nil)
-	search := readingOf(hosts, (*nodev1.NodeWork).GetSearches, (*nodev1.NodeWork).GetSearchSeconds)
+	out.groups[scaling.Processing] = sumReadings(hosts, nil, nil)
+	search := sumReadings(hosts, (*nodev1.NodeWork).GetSearches, (*nodev1.NodeWork).GetSearchSeconds)
 	if s.cfg.UsesQdrant {
 		search = scaling.Reading{Latency: search.Latency} // nobody here knows how busy Qdrant is
 	} else {
@@ -76,15 +76,15 @@ func (s *Service) survey(ctx context.Context) survey {
 	return out
 }
 
-// readingOf puts together what the nodes of a group tell; calls and their times make the latency.
-func readingOf(
+// sumReadings puts together what the nodes of a group tell; calls and their times make the latency.
+func sumReadings(
 	nodes []*nodev1.NodeDescription,
 	calls func(*nodev1.NodeWork) int64,
 	seconds func(*nodev1.NodeWork) float64,
 ) scaling.Reading {
 	r := scaling.Reading{Instances: len(nodes)}
 	pulses := make([]scaling.Pulse, 0, len(nodes))
-	count, time_ := int64(0), 0.
+	count, total := int64(0), 0.
 	for _, d := range nodes {
 		w := d.GetWork()
 		p := make(scaling.Pulse, len(w.GetUsed()))
@@ -97,10 +97,10 @@ func readingOf(
 			r.Queue += int(w.GetQueue())
 			continue
 		}
-		count, time_ = count+calls(w), time_+seconds(w)
+		count, total = count+calls(w), total+seconds(w)
 	}
 	if count > 0 {
-		r.Latency = time.Duration(time_ / float64(count) * float64(time.Second))
+		r.Latency = time.Duration(total / float64(count) * float64(time.Second))
 	}
 	r.Use(scaling.Sum(pulses))
 	return r
@@ -116,7 +116,7 @@ var scalingGroups = map[scaling.Group]v1.ScalingGroup{
 func (s *Service) ScalingPlan(ctx context.Context, sizes []*v1.ScalingSize) (*v1.GetScalingPlanResponse, error) {
 	seen, now := s.survey(ctx), time.Now()
 	out := &v1.GetScalingPlanResponse{UnreachableNodes: nodeNames(seen.unreachable)}
-	err := s.history.look(ctx, now, func(h scaling.History, models map[scaling.Group]*scaling.Model) {
+	err := s.history.withHistory(ctx, now, func(h scaling.History, models map[scaling.Group]*scaling.Model) {
 		for _, g := range scaling.Groups() {
 			var size *v1.ScalingSize // what whoever runs the group knows of it
 			if i := slices.IndexFunc(
@@ -143,7 +143,7 @@ func (s *Service) ScalingPlan(ctx context.Context, sizes []*v1.ScalingSize) (*v1
 			if size.GetUnchangedFor() != nil {
 				state.Since = size.GetUnchangedFor().AsDuration()
 			}
-			d := planned(state, scaling.Decide(state))
+			d := decisionToProto(state, scaling.Decide(state))
 			if other, ok := seen.shared[g]; ok {
 				d.SharedWith = scalingGroups[other]
 			}
@@ -153,8 +153,8 @@ func (s *Service) ScalingPlan(ctx context.Context, sizes []*v1.ScalingSize) (*v1
 	return out, err
 }
 
-// planned is a decision as operators see it.
-func planned(s scaling.State, d scaling.Decision) *v1.ScalingDecision {
+// decisionToProto is a decision as operators see it.
+func decisionToProto(s scaling.State, d scaling.Decision) *v1.ScalingDecision {
 	out := &v1.ScalingDecision{
 		Group:           scalingGroups[s.Group],
 		Instances:       int32(s.Instances),
@@ -180,14 +180,14 @@ func planned(s scaling.State, d scaling.Decision) *v1.ScalingDecision {
 	return out
 }
 
-// keepHistory notes how the groups did in the last five minutes, when these are over. The
-// first member by name does it for all.
-func (s *Service) keepHistory(ctx context.Context, now time.Time) {
+// recordHistory notes how the groups did in the last five minutes, when these are over. The
+// isHistoryWriter member by name does it for all.
+func (s *Service) recordHistory(ctx context.Context, now time.Time) {
 	over := now.Truncate(scaling.SampleEvery)
-	if s.history == nil || now.Sub(over) >= scaling.BeatEvery || !s.first() {
+	if s.history == nil || now.Sub(over) >= scaling.BeatEvery || !s.isHistoryWriter() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, storeTime)
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	samples := make(map[scaling.Group]scaling.Sample)
 	for g, r := range s.survey(ctx).groups {
@@ -200,8 +200,8 @@ func (s *Service) keepHistory(ctx context.Context, now time.Time) {
 	}
 }
 
-// first tells that this node's name is the first of the live members'.
-func (s *Service) first() bool {
+// isHistoryWriter tells that this node's name is the first of the live members'.
+func (s *Service) isHistoryWriter() bool {
 	v, first := s.cfg.Cluster.View(), ""
 	for i := range v.Members {
 		if m := &v.Members[i]; m.State == protocol.Live && (first == "" || m.Name < first) {

@@ -63,7 +63,7 @@ type Config struct {
 // Service answers the operators' requests on one node. It is safe for concurrent use.
 type Service struct {
 	cfg     Config
-	history *loads // nil on a single node
+	history *loadHistory // nil on a single node
 }
 
 var (
@@ -75,7 +75,7 @@ var (
 func New(cfg Config) *Service {
 	s := &Service{cfg: cfg}
 	if s.isCluster() {
-		s.history = newLoads(cfg.Database)
+		s.history = newLoadHistory(cfg.Database)
 	}
 	return s
 }

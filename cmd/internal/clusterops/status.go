@@ -12,10 +12,10 @@ import (
 
 // DescribeSelf tells other nodes what this one calls in vain, and what its advice is based on.
 func (s *Service) DescribeSelf(d *nodev1.NodeDescription) {
-	d.Breakers, d.Work, d.Builds = s.openBreakers(), s.cfg.Load.tell(
+	d.Breakers, d.Work, d.Builds = s.openBreakers(), s.cfg.Load.report(
 		s.cfg.Grains.Stats(),
 	), s.cfg.Grains.Builds(
-		buildsTold,
+		maxBuildsReported,
 	)
 	d.FailingGrains, _ = s.FailingGrains()
 	d.Problems = append(d.Problems, s.modelProblems()...)
@@ -30,7 +30,7 @@ func (s *Service) DescribeSelf(d *nodev1.NodeDescription) {
 			WaitSeconds: p.WaitTime.Seconds(),
 		})
 	}
-	for _, r := range s.cfg.Grains.Rerankings(rerankingsTold) {
+	for _, r := range s.cfg.Grains.Rerankings(maxRerankingsReported) {
 		d.Rerankings = append(d.Rerankings, &nodev1.NodeReranking{
 			Tenant:   r.Tenant,
 			Grain:    r.KnowledgeBase,
@@ -61,8 +61,8 @@ func (s *Service) openBreakers() []*nodev1.NodeBreaker {
 	return out
 }
 
-// rerankingsTold is how many knowledge bases a node tells others of.
-const rerankingsTold = 100
+// maxRerankingsReported is how many knowledge bases a node tells others of.
+const maxRerankingsReported = 100
 
 // FailingGrains lists the grains that this node cannot load or write. Failures during a database outage
 // that has ended do not count. See [grain.Failures.List] for stuck.

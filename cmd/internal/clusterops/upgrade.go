@@ -17,25 +17,25 @@ import (
 // time after it. Until that is over, all write what the earlier release can read. How far it is
 // stands in the database; see postgres.Format.
 
-// formatLook is how often a node looks at it while an upgrade is unfinished.
-const formatLook = 5 * time.Second
+// formatPollInterval is how often a node looks at it while an upgrade is unfinished.
+const formatPollInterval = 5 * time.Second
 
 // FollowUpgrade advances an unfinished upgrade, and returns when it has finished or ctx ends.
 func (s *Service) FollowUpgrade(ctx context.Context) {
 	for s.cfg.Format.Load() < kb.FormatNewest {
-		if ctxtime.Sleep(ctx, formatLook) != nil {
+		if ctxtime.Sleep(ctx, formatPollInterval) != nil {
 			return
 		}
 
-		if _, err := s.stepFormat(ctx, s.cfg.RollbackWindow); err != nil && ctx.Err() == nil {
+		if _, err := s.advanceFormat(ctx, s.cfg.RollbackWindow); err != nil && ctx.Err() == nil {
 			s.cfg.Logger.Debug("failed to read the database format", "error", err)
 		}
 	}
 }
 
-// stepFormat takes the next step that is due, and writes the format that is in force.
-func (s *Service) stepFormat(ctx context.Context, keep time.Duration) (postgres.Format, error) {
-	f, err := s.cfg.Database.StepFormat(ctx, kb.FormatNewest, len(s.older()) == 0, keep)
+// advanceFormat takes the next step that is due, and writes the format that is in force.
+func (s *Service) advanceFormat(ctx context.Context, keep time.Duration) (postgres.Format, error) {
+	f, err := s.cfg.Database.StepFormat(ctx, kb.FormatNewest, len(s.outdatedNodes()) == 0, keep)
 	if err == nil && s.cfg.Format.Swap(int64(f.Version)) < int64(f.Version) {
 		s.cfg.Logger.Info(
 			"upgrade finished: all features are enabled, and rollback to the previous release is no longer possible",
@@ -44,10 +44,10 @@ func (s *Service) stepFormat(ctx context.Context, keep time.Duration) (postgres.
 	return f, err
 }
 
-// older names the nodes that may run and do not know the newest format.
-func (s *Service) older() (names []string) {
-	for _, node := range s.known() {
-		if !node.Self && node.mayServe() && node.format < kb.FormatNewest {
+// outdatedNodes names the nodes that may run and do not know the newest format.
+func (s *Service) outdatedNodes() (names []string) {
+	for _, node := range s.knownPeers() {
+		if !node.Self && node.mayBeRunning() && node.format < kb.FormatNewest {
 			names = append(names, node.name)
 		}
 	}
@@ -60,19 +60,19 @@ func (s *Service) FinishUpgrade(ctx context.Context, dryRun bool) (*v1.FinishUpg
 		f, err := s.cfg.Database.Format(ctx)
 		out := &v1.FinishUpgradeResponse{Finished: f.Version >= kb.FormatNewest}
 		if !out.Finished {
-			if out.OlderNodes = nodeNames(s.older()); len(out.OlderNodes) == 0 && !f.Ready.IsZero() {
+			if out.OlderNodes = nodeNames(s.outdatedNodes()); len(out.OlderNodes) == 0 && !f.Ready.IsZero() {
 				out.FinishTime = timestamppb.New(f.Ready.Add(s.cfg.RollbackWindow))
 			}
 		}
 		return out, err
 	}
 	for {
-		f, err := s.stepFormat(ctx, 0)
+		f, err := s.advanceFormat(ctx, 0)
 		if err != nil || f.Version >= kb.FormatNewest {
 			return &v1.FinishUpgradeResponse{Finished: err == nil}, err
 		}
-		if older := s.older(); len(older) > 0 {
-			return nil, nodeState("Some nodes still run the previous release: %s. Upgrade them first.",
+		if older := s.outdatedNodes(); len(older) > 0 {
+			return nil, nodeStateError("Some nodes still run the previous release: %s. Upgrade them first.",
 				strings.Join(older, ", "))
 		}
 		if err := ctxtime.Sleep(ctx, time.Second); err != nil {

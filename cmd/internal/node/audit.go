@@ -16,9 +16,9 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// auditStop is the longest wait for the store to take what the audit still holds; the
+// auditStopTimeout is the longest wait for the store to take what the audit still holds; the
 // next start ships what is left.
-const auditStop = 5 * time.Second
+const auditStopTimeout = 5 * time.Second
 
 func (c *Completed) checkAudit() error {
 	for _, s := range c.TrustedProxies {
@@ -51,12 +51,12 @@ func (n *Node) openAudit(ctx context.Context) error {
 		Store:      n.store,
 		Signer:     signer,
 		Logger:     n.log,
-		Owns:       n.signs,
+		Owns:       n.signsCheckpoints,
 		Retention:  n.cfg.Audit.Keep,
 		MayCompact: func() bool { return n.mayWrite(kb.FormatThird) },
 	}
-	if !n.cfg.is(clusterops.RoleGateway) {
-		return n.countAudit()
+	if !n.cfg.hasRole(clusterops.RoleGateway) {
+		return n.instrumentAudit()
 	}
 	users, err := n.randomSecret(ctx, "usage-users")
 	if err != nil {
@@ -75,11 +75,11 @@ func (n *Node) openAudit(ctx context.Context) error {
 		return err
 	}
 	n.push("audit", func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, auditStop)
+		ctx, cancel := context.WithTimeout(ctx, auditStopTimeout)
 		defer cancel()
 		return n.audit.Close(ctx)
 	})
-	return n.countAudit()
+	return n.instrumentAudit()
 }
 
 // auditSigner reads the key that signs checkpoints: from its file or, where none is
@@ -87,11 +87,11 @@ func (n *Node) openAudit(ctx context.Context) error {
 func (n *Node) auditSigner(ctx context.Context) (*auditchain.Signer, error) {
 	path := n.cfg.Audit.KeyFile
 	if path == "" {
-		text, err := n.ownSecret(ctx, "audit-signing-key", auditchain.NewKeyPEM)
+		text, err := n.storedSecret(ctx, "audit-signing-key", auditchain.NewKeyPEM)
 		if err != nil {
 			return nil, err
 		}
-		if n.cfg.shared() && !n.cfg.Dev {
+		if n.cfg.isCluster() && !n.cfg.Dev {
 			n.log.Warn(
 				"audit log checkpoints are signed with a key stored in the database, so anyone with write access and the " +
 					"master key can forge them; set audit.key_file",
@@ -113,10 +113,10 @@ func (n *Node) auditSigner(ctx context.Context) (*auditchain.Signer, error) {
 // clusterAudit stands for the tenant "" where something must be placed.
 const clusterAudit = "granary"
 
-// signs tells whether this node makes a tenant's checkpoints: it is the one the tenant
-// is placed on.
-func (n *Node) signs(tenant string) bool {
-	if !n.cfg.shared() {
+// signsCheckpoints tells whether this node makes a tenant's checkpoints: it is the one the tenant
+// hasRole placed on.
+func (n *Node) signsCheckpoints(tenant string) bool {
+	if !n.cfg.isCluster() {
 		return true
 	}
 	if tenant == "" {
@@ -128,8 +128,8 @@ func (n *Node) signs(tenant string) bool {
 
 // startCheckpoints makes checkpoints at an interval, and compacts the records that they cover.
 func (n *Node) startCheckpoints() {
-	n.beside("checkpoints", func(ctx context.Context) { n.auditChain.Run(ctx, n.cfg.Audit.CheckpointEvery) })
-	n.beside(
+	n.spawn("checkpoints", func(ctx context.Context) { n.auditChain.Run(ctx, n.cfg.Audit.CheckpointEvery) })
+	n.spawn(
 		"audit compaction",
 		func(ctx context.Context) { n.auditChain.RunCompaction(ctx, n.cfg.Audit.CheckpointEvery) },
 	)

@@ -16,7 +16,7 @@ import (
 
 func (c *Completed) checkAuth() error {
 	var errs []error
-	if c.Auth.KeyFile == "" && !c.sharedKey() && len(c.Auth.Issuers) == 0 {
+	if c.Auth.KeyFile == "" && !c.storesSigningKey() && len(c.Auth.Issuers) == 0 {
 		errs = append(
 			errs,
 			configErrorf("auth: no authentication is configured; set auth.key_file or auth.issuers, or use --dev"),
@@ -62,9 +62,9 @@ func (n *Node) openAuthority(ctx context.Context) error {
 	return err
 }
 
-// logins are the issuers at which people of tenants can log in, and the scopes that programs
+// loginIssuers are the issuers at which people of tenants can log in, and the scopes that programs
 // have to ask them for.
-func (c *Completed) logins() (issuers, scopes []string) {
+func (c *Completed) loginIssuers() (issuers, scopes []string) {
 	for _, i := range c.Auth.Issuers {
 		if i.Operator || !strings.HasPrefix(i.Issuer, "https://") && !strings.HasPrefix(i.Issuer, "http://") {
 			continue
@@ -80,8 +80,8 @@ func (c *Completed) logins() (issuers, scopes []string) {
 // leaves tokens to issuers has none; it gives a secret for the rest.
 func (n *Node) openSigningKey(ctx context.Context) (key []byte, err error) {
 	switch {
-	case n.cfg.sharedKey():
-		if key, err = n.secret(ctx, "dev-signing-key", auth.NewKeyPEM); err == nil {
+	case n.cfg.storesSigningKey():
+		if key, err = n.devSecret(ctx, "dev-signing-key", auth.NewKeyPEM); err == nil {
 			n.auth, err = auth.FromPEM(key)
 		}
 	case n.cfg.Auth.KeyFile != "":

@@ -79,7 +79,7 @@ func (n *Node) startBackups(context.Context) error {
 		s.Lock = n.database.LockBackups
 	}
 	n.schedule.Store(s)
-	n.beside("backups", s.Run)
+	n.spawn("backups", s.Run)
 	return n.metrics.Backups(c.Every, s.Status)
 }
 
@@ -89,12 +89,12 @@ func (n *Node) stagingDir() string { return filepath.Join(n.cfg.Data, "restore-s
 // checkAbandonedStore refuses to start an empty database beside an embedded store, because its data
 // would seem lost. If the database is in use, the embedded store is only a leftover.
 func (n *Node) checkAbandonedStore(ctx context.Context, database storeapi.KeyStore) error {
-	if !n.cfg.shared() || !embedded.Exists(n.cfg.Data) {
+	if !n.cfg.isCluster() || !embedded.Exists(n.cfg.Data) {
 		return nil
 	}
 	file := filepath.Join(n.cfg.Data, "granary.db")
 	var used bool
-	err := n.whenReached(ctx, func() (err error) {
+	err := n.retryWhileUnreachable(ctx, func() (err error) {
 		used, err = sealed.Exists(ctx, database)
 		return err
 	})
@@ -142,7 +142,7 @@ func (c *Completed) backupHeader() backup.Header {
 		Qdrant:        c.Qdrant.URL != "",
 	}
 
-	if !c.shared() {
+	if !c.isCluster() {
 		e := c.Encryption
 		h.Store = "embedded"
 		h.KeyInDataDirectory = e.MasterKeyFile == "" && e.KMSURI == "" && len(c.masterKeys) == 0

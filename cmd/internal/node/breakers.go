@@ -46,7 +46,7 @@ func (n *Node) startBreakers(context.Context) error {
 		numbers[name] = breaker.Settings(b)
 	}
 	const answers = breaker.ExternalAPI + ":" + answer.Operation
-	numbers[answers] = n.cfg.Answers.numbers(numbers[answers])
+	numbers[answers] = n.cfg.Answers.breakerSettings(numbers[answers])
 	n.breakers = breaker.New(breaker.Config{Settings: numbers, Logger: n.log, Trace: traceCall})
 	n.push("breakers", func(context.Context) error { n.breakers.Close(); return nil })
 	return n.metrics.Breakers(n.breakers.States)

@@ -84,8 +84,8 @@ func (c *Completed) checkBucket() error {
 }
 
 func (b *BucketConfig) credentials() (c s3.Credentials, err error) {
-	if c.AccessKeyID, err = secretOf("bucket.access_key_id_file", b.AccessKeyIDFile, s3.EnvAccessKeyID); err == nil {
-		c.SecretAccessKey, err = secretOf("bucket.secret_access_key_file", b.SecretAccessKeyFile, s3.EnvSecretAccessKey)
+	if c.AccessKeyID, err = readSecret("bucket.access_key_id_file", b.AccessKeyIDFile, s3.EnvAccessKeyID); err == nil {
+		c.SecretAccessKey, err = readSecret("bucket.secret_access_key_file", b.SecretAccessKeyFile, s3.EnvSecretAccessKey)
 	}
 	if err == nil && (c.AccessKeyID == "" || c.SecretAccessKey == "") {
 		err = configErrorf(
@@ -176,6 +176,6 @@ func (n *Node) startBucket(ctx context.Context) (err error) {
 	if b.Location == "" {
 		return nil
 	}
-	n.beside("bucket", b.Store.Run)
+	n.spawn("bucket", b.Store.Run)
 	return n.metrics.Bucket(b.Store.Stats)
 }

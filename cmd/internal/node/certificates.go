@@ -36,8 +36,8 @@ func (n *Node) serverTLS(protocols ...string) (*tls.Config, error) {
 	}, nil
 }
 
-// secureNodes encrypts what nodes say to each other. The files may change while they run.
-func (n *Node) secureNodes(out *cluster.Shared) error {
+// configureClusterTLS encrypts what nodes say to each other. The files may change while they run.
+func (n *Node) configureClusterTLS(out *cluster.Shared) error {
 	k := &n.cfg.Cluster
 	if k.CertFile != "" {
 		own, err := transport.ReadCredential(k.CAFile, k.CertFile, k.KeyFile, n.log)
@@ -55,7 +55,7 @@ func (n *Node) secureNodes(out *cluster.Shared) error {
 	}
 	keys, err := transport.ReadFiles(
 		n.log,
-		func() ([][]byte, error) { return readKeys(k.GossipKeyFile) },
+		func() ([][]byte, error) { return readGossipKeys(k.GossipKeyFile) },
 		k.GossipKeyFile,
 	)
 	if err != nil {
@@ -87,9 +87,9 @@ func clientTLS(setting, caFile string) (*tls.Config, error) {
 	return out, nil
 }
 
-// presents has a client show a certificate to servers that ask for one. Its files are read again
+// setClientCertificate has a client show a certificate to servers that ask for one. Its files are read again
 // for each connection, so that it can be renewed.
-func presents(c *tls.Config, settings, certFile, keyFile string) error {
+func setClientCertificate(c *tls.Config, settings, certFile, keyFile string) error {
 	if certFile == "" && keyFile == "" {
 		return nil
 	}

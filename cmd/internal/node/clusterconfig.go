@@ -54,21 +54,21 @@ type ClusterConfig struct {
 	RollbackWindow time.Duration `yaml:"rollback_window"`
 }
 
-// mostConnections to the database are more than a server of it can use.
-const mostConnections = 1000
+// maxStoreConnections to the database are more than a server of it can use.
+const maxStoreConnections = 1000
 
-// shared tells whether this node has a database that others may share.
-func (c *Completed) shared() bool { return c.Store != "" }
+// isCluster tells whether this node has a database that others may share.
+func (c *Completed) isCluster() bool { return c.Store != "" }
 
-// sharedKey tells whether the signing key lives in the store.
-func (c *Completed) sharedKey() bool { return c.Dev && c.shared() && c.Auth.KeyFile == "" }
+// storesSigningKey tells whether the signing key lives in the store.
+func (c *Completed) storesSigningKey() bool { return c.Dev && c.isCluster() && c.Auth.KeyFile == "" }
 
-func (c *Completed) is(role string) bool {
-	return !c.shared() || slices.Contains(c.Cluster.Roles, role)
+func (c *Completed) hasRole(role string) bool {
+	return !c.isCluster() || slices.Contains(c.Cluster.Roles, role)
 }
 
 func (c *Completed) defaultCluster() {
-	if !c.shared() {
+	if !c.isCluster() {
 		setDefault(&c.Node, "local")
 		return
 	}
@@ -104,7 +104,7 @@ func (c *Completed) timing() protocol.Timing {
 
 func (c *Completed) checkCluster() error {
 	k := &c.Cluster
-	if !c.shared() {
+	if !c.isCluster() {
 		if c.StoreConnections != 0 {
 			return configErrorf("store_connections requires a PostgreSQL database; set --store")
 		}
@@ -113,8 +113,8 @@ func (c *Completed) checkCluster() error {
 		}
 		return nil
 	}
-	if n := c.StoreConnections; n != 0 && (n < postgres.MinConns || n > mostConnections) {
-		return configErrorf("store_connections: %d must be between %d and %d", n, postgres.MinConns, mostConnections)
+	if n := c.StoreConnections; n != 0 && (n < postgres.MinConns || n > maxStoreConnections) {
+		return configErrorf("store_connections: %d must be between %d and %d", n, postgres.MinConns, maxStoreConnections)
 	}
 	if _, err := protocol.NewTable(protocol.DefaultTableConfig(), []string{c.Node}); err != nil {
 		return configErrorf("node: %q must be 1 to 128 characters from a-z, A-Z, 0-9, '.', '_' and '-'", c.Node)
@@ -156,7 +156,7 @@ func (c *Completed) checkClusterSecrets() error {
 		return configErrorf("cluster: ca_file, cert_file and key_file must be set together")
 	}
 	if k.GossipKeyFile != "" {
-		keys, err := readKeys(k.GossipKeyFile)
+		keys, err := readGossipKeys(k.GossipKeyFile)
 		if err != nil {
 			return err
 		}
@@ -175,8 +175,8 @@ func (c *Completed) checkClusterSecrets() error {
 	return nil
 }
 
-// readKeys reads keys of gossip. Errors never show one.
-func readKeys(path string) ([][]byte, error) {
+// readGossipKeys reads keys of gossip. Errors never show one.
+func readGossipKeys(path string) ([][]byte, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return nil, configErrorf("cluster.gossip_key_file: %w", err)
@@ -200,8 +200,8 @@ func readKeys(path string) ([][]byte, error) {
 	return keys, nil
 }
 
-// advertised is where others reach what listens on addr.
-func (c *Completed) advertised(addr string) (string, error) {
+// advertisedAddress is where others reach what listens on addr.
+func (c *Completed) advertisedAddress(addr string) (string, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil || port == "0" {
 		return "", err // a free port is known when it is listened on
@@ -212,15 +212,15 @@ func (c *Completed) advertised(addr string) (string, error) {
 	if ip := net.ParseIP(host); host != "" && (ip == nil || !ip.IsUnspecified()) {
 		return addr, nil
 	}
-	own, err := ownAddress()
+	own, err := firstExternalAddress()
 	if err != nil {
 		return "", err
 	}
 	return net.JoinHostPort(own, port), nil
 }
 
-// ownAddress is the first address of this machine that is not a loopback one.
-func ownAddress() (string, error) {
+// firstExternalAddress is the first address of this machine that is not a loopback one.
+func firstExternalAddress() (string, error) {
 	all, err := net.InterfaceAddrs()
 	if err != nil {
 		return "", fmt.Errorf("list local addresses: %w", err)

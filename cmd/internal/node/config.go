@@ -244,7 +244,7 @@ type Doubles struct {
 	PeerTimeout   time.Duration        // after which a silent node is unreachable
 	AccessTimeout time.Duration        // instead of the gateway's wait for a caller's permissions
 	Table         protocol.TableConfig // instead of the default partition table
-	OnServe       func(http.Handler)   // is given the gateway, for requests without a socket
+	OnServe       func(http.Handler)   // hasRole given the gateway, for requests without a socket
 }
 
 // ReadFile reads a configuration file. Unknown names are errors.
@@ -285,7 +285,7 @@ func (c Config) Complete() (Completed, error) {
 	if c.Dev && out.Store == "" {
 		setDefault(&out.Auth.KeyFile, filepath.Join(out.Data, "dev-key"))
 	}
-	out.defaultBounds()
+	out.setDefaultLimits()
 	out.defaultRedis()
 	out.defaultCluster()
 	return out, errors.Join(
@@ -310,9 +310,9 @@ func (c Config) Complete() (Completed, error) {
 	)
 }
 
-// defaultBounds fills times and sizes. How many parser processes there are, and how large, is
+// setDefaultLimits fills times and sizes. How many parser processes there are, and how large, is
 // left to the parsers, who know the processors, and to the container's memory.
-func (c *Completed) defaultBounds() {
+func (c *Completed) setDefaultLimits() {
 	c.Audit.CheckpointEvery = cmp.Or(c.Audit.CheckpointEvery, 10*time.Minute)
 	c.Audit.MaxBacklogBytes = cmp.Or(c.Audit.MaxBacklogBytes, audit.DefaultMaxBytes)
 	if len(c.Fetch.Ports) == 0 {
@@ -381,8 +381,8 @@ func (c *Completed) checkBasics() error {
 		errs = append(errs, configErrorf("public_url: %q must be a URL such as https://kb.example.com", c.PublicURL))
 	}
 	c.PublicURL = strings.TrimSuffix(c.PublicURL, "/")
-	if w := c.StopWait; w != nil && (*w < 0 || *w > mostStopWait) {
-		errs = append(errs, configErrorf("stop_wait: %v must be between 0s and %v", *w, mostStopWait))
+	if w := c.StopWait; w != nil && (*w < 0 || *w > maxStopWait) {
+		errs = append(errs, configErrorf("stop_wait: %v must be between 0s and %v", *w, maxStopWait))
 	}
 	if c.Parse.Workers < 0 || c.Parse.MemoryBytes < 0 || c.Parse.CPUTime < 0 || c.Parse.WallTime < 0 ||
 		c.Memory.TrimAfter < 0 || c.Memory.PassivateAfter < 0 {

@@ -16,8 +16,8 @@ import (
 	"granary.dev/granary/gateway/console/signin"
 )
 
-// linkedTokenLife is how long a browser stays signed in by the link of a development server.
-const linkedTokenLife = 7 * 24 * time.Hour
+// consoleTokenTTL is how long a browser stays signed in by the link of a development server.
+const consoleTokenTTL = 7 * 24 * time.Hour
 
 // startConsole returns the pages of the console, and of signing in to it.
 func (n *Node) startConsole() map[string]http.Handler {
@@ -31,15 +31,15 @@ func (n *Node) startConsole() map[string]http.Handler {
 	return pages
 }
 
-// inviteToConsole says how to get into the console of a development server. Only a terminal
+// printConsoleLink says how to get into the console of a development server. Only a terminal
 // gets a link that signs in: files and pipes are logs, which others may read.
-func (n *Node) inviteToConsole(out io.Writer) error {
+func (n *Node) printConsoleLink(out io.Writer) error {
 	if file, ok := out.(*os.File); !ok || !term.IsTerminal(int(file.Fd())) {
 		_, err := fmt.Fprintf(out, "In a browser (sign in with the file %s):\n\n  %s/console\n\n",
 			n.devToken(), n.URL())
 		return err
 	}
-	tenant, operator, err := n.issueDevTokens(linkedTokenLife)
+	tenant, operator, err := n.issueDevTokens(consoleTokenTTL)
 	if err != nil {
 		return err
 	}

@@ -64,17 +64,17 @@ func (c *Completed) checks(loadModels bool) (out []doctor.Check) {
 	_, modelErr := c.modelCache().Find(c.wantedModel())
 	modelIsOptional := errors.Is(modelErr, hub.ErrNotFound) && (c.Embedding.Provider == autoProvider || c.PullModel)
 	add(true, doctor.Disk("disk", c.Data))
-	add(c.shared(), doctor.Database(c.Store))
+	add(c.isCluster(), doctor.Database(c.Store))
 	add(inBucket, c.bucketCheck("backups", backupBucket, backupPrefix))
 	add(!inBucket && c.Backup.Directory != "", doctor.Disk("backups", c.Backup.Directory))
-	add(len(c.Redis.Addresses) > 0, doctor.Redis(c.Redis.client))
+	add(len(c.Redis.Addresses) > 0, doctor.Redis(c.Redis.clientConfig))
 	add(c.Qdrant.URL != "", doctor.Qdrant(c.qdrant))
-	add(c.Embedding.isService(), doctor.Embedding(c.remote()))
+	add(c.Embedding.isService(), doctor.Embedding(c.embedderConfig()))
 	add(c.wantedModel() != "" && !modelIsOptional, doctor.LocalModel(c.modelCache(), c.wantedModel(), loadModels))
 	add(c.Rerank.Provider == localReranker, doctor.LocalModel(c.modelCache(), c.Rerank.Model, loadModels))
-	add(c.Rerank.Provider != localReranker && c.Rerank.Provider != "", doctor.Reranking(c.reranker()))
-	add(c.Answers.Provider != "" && c.is(clusterops.RoleGateway), doctor.LLM(c.answerer()))
-	add(c.OCR.Provider != ocrNone && c.is(clusterops.RoleHost), doctor.OCR(c.openOwnRecognizer))
+	add(c.Rerank.Provider != localReranker && c.Rerank.Provider != "", doctor.Reranking(c.rerankerConfig()))
+	add(c.Answers.Provider != "" && c.hasRole(clusterops.RoleGateway), doctor.LLM(c.llmConfig()))
+	add(c.OCR.Provider != ocrNone && c.hasRole(clusterops.RoleHost), doctor.OCR(c.openOwnRecognizer))
 	add(c.TLS.CertFile != "", doctor.Certificate(c.TLS.CertFile, c.TLS.KeyFile, ""))
 	add(c.Cluster.CertFile != "", doctor.Certificate(c.Cluster.CertFile, c.Cluster.KeyFile, c.Cluster.CAFile))
 	add(
@@ -90,7 +90,7 @@ func (c *Completed) checks(loadModels bool) (out []doctor.Check) {
 		),
 	)
 	for _, issuer := range c.Auth.Issuers {
-		add(c.is(clusterops.RoleGateway), doctor.Issuer(issuer))
+		add(c.hasRole(clusterops.RoleGateway), doctor.Issuer(issuer))
 	}
 	return out
 }
@@ -100,13 +100,13 @@ func (c *Completed) checksBeforeStart() (out []doctor.Check) {
 	if c.Bucket.Name != "" {
 		out = append(out, c.bucketCheck("bucket", c.Bucket.Name, c.Bucket.Prefix))
 	}
-	if c.is(clusterops.RoleGateway) {
+	if c.hasRole(clusterops.RoleGateway) {
 		out = append(out, doctor.Listen("listen", c.Listen))
 	}
 	if c.Metrics.Listen != noMetrics {
 		out = append(out, doctor.Listen("metrics.listen", c.Metrics.Listen))
 	}
-	if c.shared() {
+	if c.isCluster() {
 		out = append(
 			out,
 			doctor.Listen("cluster.actors", c.Cluster.Actors),
@@ -147,7 +147,7 @@ func (c *Completed) openOwnRecognizer() (parse.Recognizer, func(), error) {
 // redactor lists the secrets that a service could quote in an error.
 func (c *Completed) redactor() doctor.Redactor {
 	bucket, _ := c.Bucket.credentials()
-	redis, _ := secretOf("", c.Redis.PasswordFile, redisPasswordEnv)
+	redis, _ := readSecret("", c.Redis.PasswordFile, redisPasswordEnv)
 	return doctor.Redactor{
 		c.apiKey,
 		c.rerankKey,
@@ -167,7 +167,7 @@ func (d diagnostics) service() *doctor.Service {
 	n := d.n
 	return &doctor.Service{
 		Self:     n.cfg.Node,
-		Shared:   n.cfg.shared(),
+		Shared:   n.cfg.isCluster(),
 		Cluster:  n.clusterOps,
 		Tenants:  tenantList{n.store},
 		Redactor: n.cfg.redactor(),

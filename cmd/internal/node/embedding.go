@@ -76,23 +76,23 @@ func (c *Completed) checkEmbedding() (err error) {
 	}
 	if !slices.Contains(embed.Services(), embed.Service(e.Provider)) {
 		return configErrorf("embedding.provider: %q is not one of auto, builtin, local, %s",
-			e.Provider, namesOf(embed.Services()))
+			e.Provider, joinNames(embed.Services()))
 	}
 	if e.Model == "" || e.Dims <= 0 {
 		return configErrorf("embedding: %s requires model and dims", e.Provider)
 	}
-	if c.apiKey, err = secretOf("embedding.api_key_file", e.APIKeyFile, "GRANARY_EMBEDDING_API_KEY"); err != nil {
+	if c.apiKey, err = readSecret("embedding.api_key_file", e.APIKeyFile, "GRANARY_EMBEDDING_API_KEY"); err != nil {
 		return err
 	}
-	if err := c.remote().Check(); err != nil {
+	if err := c.embedderConfig().Check(); err != nil {
 		return configErrorf("embedding: %w", err)
 	}
 	return nil
 }
 
-// secretOf reads a key or password from the file that a setting names or, without one, from
+// readSecret reads a key or password from the file that a setting names or, without one, from
 // the environment.
-func secretOf(setting, file, variable string) (string, error) {
+func readSecret(setting, file, variable string) (string, error) {
 	if file == "" {
 		return os.Getenv(variable), nil
 	}
@@ -103,7 +103,7 @@ func secretOf(setting, file, variable string) (string, error) {
 	return strings.TrimSpace(string(data)), nil
 }
 
-func namesOf[T ~string](kinds []T) string {
+func joinNames[T ~string](kinds []T) string {
 	names := make([]string, len(kinds))
 	for i, k := range kinds {
 		names[i] = string(k)
@@ -111,8 +111,8 @@ func namesOf[T ~string](kinds []T) string {
 	return strings.Join(names, ", ")
 }
 
-// remote is the embedding service as the embedder wants to be told.
-func (c *Completed) remote() embed.RemoteConfig {
+// embedderConfig is the embedding service as the embedder wants to be told.
+func (c *Completed) embedderConfig() embed.RemoteConfig {
 	e := c.Embedding
 	return embed.RemoteConfig{
 		Service:       embed.Service(e.Provider),
@@ -134,7 +134,7 @@ func (c *Completed) remote() embed.RemoteConfig {
 // with the former built-in model.
 func (n *Node) newEmbedders() (embedder, former models.Embedder, err error) {
 	if n.cfg.Embedding.isService() {
-		config := n.cfg.remote()
+		config := n.cfg.embedderConfig()
 		config.Log, config.Breakers = n.log, n.breakers
 		remote, err := embed.NewRemote(config)
 		if err != nil {

@@ -26,15 +26,15 @@ type EncryptionConfig struct {
 	// the store: aws-kms://…, gcp-kms://…, hcvault://…
 	KMSURI string `yaml:"kms_uri"`
 	// KMSHelper is the program that speaks to key services. Default granary-kms,
-	// beside this program or in PATH.
+	// spawn this program or in PATH.
 	KMSHelper string `yaml:"kms_helper"`
 }
 
 // masterKeyEnv may hold the master keys.
 const masterKeyEnv = "GRANARY_MASTER_KEY"
 
-// ownMasterKey is the file of a node that is alone and was given no key.
-func (c *Completed) ownMasterKey() string { return filepath.Join(c.Data, "master-key") }
+// defaultMasterKeyFile is the file of a node that is alone and was given no key.
+func (c *Completed) defaultMasterKeyFile() string { return filepath.Join(c.Data, "master-key") }
 
 func (c *Completed) checkEncryption() error {
 	e := c.Encryption
@@ -48,7 +48,7 @@ func (c *Completed) checkEncryption() error {
 	switch {
 	case given > 1:
 		return configErrorf("encryption: master_key_file, kms_uri and %s are mutually exclusive", masterKeyEnv)
-	case given == 0 && c.shared() && !c.Dev:
+	case given == 0 && c.isCluster() && !c.Dev:
 		return configErrorf(
 			"encryption: all nodes of a cluster need the same master key; set encryption.master_key_file, "+
 				"encryption.kms_uri or %s (%q generates a key)",
@@ -59,11 +59,11 @@ func (c *Completed) checkEncryption() error {
 	return nil
 }
 
-// seal puts encryption before the store. The node refuses to start with a master key
+// openSealedStore puts encryption before the store. The node refuses to start with a master key
 // that is not the store's.
-func (n *Node) seal(ctx context.Context, inner sealed.Inner) (*sealed.Store, error) {
+func (n *Node) openSealedStore(ctx context.Context, inner sealed.Inner) (*sealed.Store, error) {
 	var out *sealed.Store
-	err := n.whenReached(ctx, func() error {
+	err := n.retryWhileUnreachable(ctx, func() error {
 		master, err := n.masterKey(ctx, inner)
 		if err != nil {
 			return fmt.Errorf("encryption: %w", err)
@@ -71,7 +71,7 @@ func (n *Node) seal(ctx context.Context, inner sealed.Inner) (*sealed.Store, err
 		out, err = sealed.Open(ctx, inner, sealed.Config{
 			Master: master,
 			Logger: n.log,
-			Lone:   !n.cfg.shared(),
+			Lone:   !n.cfg.isCluster(),
 			Idle:   n.cfg.Memory.TrimAfter,
 			Ended:  n.cache.Forget,
 			Newest: func() bool { return n.mayWrite(kb.FormatSecond) },
@@ -102,15 +102,15 @@ func (n *Node) masterKey(ctx context.Context, store storeapi.KeyStore) (*sealed.
 		)
 	case e.MasterKeyFile != "":
 		return sealed.OpenMaster(ctx, masterKeyFile(e.MasterKeyFile))
-	case n.cfg.shared(): // with Dev: all development servers on one database share one
-		text, err := n.secret(ctx, "dev-master-key", func() ([]byte, error) { return sealed.NewMasterKey() })
+	case n.cfg.isCluster(): // with Dev: all development servers on one database share one
+		text, err := n.devSecret(ctx, "dev-master-key", func() ([]byte, error) { return sealed.NewMasterKey() })
 		if err != nil {
 			return nil, err
 		}
 		return sealed.FixedMaster(text)
 	}
-	path := n.cfg.ownMasterKey()
-	if err := n.makeMasterKey(ctx, store, path); err != nil {
+	path := n.cfg.defaultMasterKeyFile()
+	if err := n.generateMasterKey(ctx, store, path); err != nil {
 		return nil, err
 	}
 	return sealed.OpenMaster(ctx, masterKeyFile(path))
@@ -126,9 +126,9 @@ func masterKeyFile(path string) func(context.Context) (sealed.Secret, error) {
 	}
 }
 
-// makeMasterKey makes the file of a new store. A store that has keys already needs the
+// generateMasterKey makes the file of a new store. A store that has keys already needs the
 // one they were made under.
-func (n *Node) makeMasterKey(ctx context.Context, store storeapi.KeyStore, path string) error {
+func (n *Node) generateMasterKey(ctx context.Context, store storeapi.KeyStore, path string) error {
 	switch _, err := os.Stat(path); {
 	case err == nil:
 		return nil

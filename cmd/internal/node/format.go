@@ -11,11 +11,11 @@ import (
 func (n *Node) writableFormat() int { return int(n.format.Load()) }
 
 // mayWrite reports whether every release that has to read the store knows this format.
-func (n *Node) mayWrite(format int) bool { return !n.cfg.shared() || n.writableFormat() >= format }
+func (n *Node) mayWrite(format int) bool { return !n.cfg.isCluster() || n.writableFormat() >= format }
 
 // loadFormat reads the format that is in force from the database.
 func (n *Node) loadFormat(ctx context.Context) error {
-	return n.whenReached(ctx, func() error {
+	return n.retryWhileUnreachable(ctx, func() error {
 		f, err := n.database.Format(ctx)
 		n.format.Store(int64(f.Version))
 		return err
@@ -30,5 +30,5 @@ func (n *Node) followUpgrade() {
 
 	n.log.Info("rollback to the previous release is still possible, so new features are disabled; " +
 		"run granary cluster upgrade to see the rollback window")
-	n.beside("format", n.clusterOps.FollowUpgrade)
+	n.spawn("format", n.clusterOps.FollowUpgrade)
 }

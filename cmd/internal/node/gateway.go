@@ -53,7 +53,7 @@ func (n *Node) newGatewayConfig() (gateway.Config, error) {
 	if err != nil {
 		return gateway.Config{}, err
 	}
-	issuers, scopes := n.cfg.logins()
+	issuers, scopes := n.cfg.loginIssuers()
 
 	return gateway.Config{
 		Grains:    n.gatewayAsker(),
@@ -63,7 +63,7 @@ func (n *Node) newGatewayConfig() (gateway.Config, error) {
 
 		Access: gateway.Access{
 			Operators:            n.tokens,
-			Meters:               meters{n.meters},
+			Meters:               meterAdapter{n.meters},
 			KeyPepper:            n.pepper,
 			CheckScopeFilter:     checkScopeFilter,
 			AccessTimeout:        n.cfg.Doubles.AccessTimeout,
@@ -121,7 +121,7 @@ func (n *Node) newOperatorAPI() gateway.OperatorAPI {
 	}
 
 	// On a single node, Cluster stays nil, and the gateway answers CLUSTER_SINGLE_NODE.
-	if n.cfg.shared() {
+	if n.cfg.isCluster() {
 		api.Cluster = n.clusterOps
 	}
 	return api
@@ -130,7 +130,7 @@ func (n *Node) newOperatorAPI() gateway.OperatorAPI {
 // listen opens the clients' port, with TLS if a certificate is set. What connects waits
 // until the gateway serves.
 func (n *Node) listen(ctx context.Context) error {
-	if !n.cfg.is(clusterops.RoleGateway) {
+	if !n.cfg.hasRole(clusterops.RoleGateway) {
 		return nil
 	}
 	conf, err := n.serverTLS("h2", "http/1.1")
@@ -156,7 +156,7 @@ func (n *Node) listen(ctx context.Context) error {
 
 // gatewayAsker returns the gateway's way to the grains.
 func (n *Node) gatewayAsker() rpc.Grains {
-	if n.cfg.shared() {
+	if n.cfg.isCluster() {
 		return n.grains.EmbeddingQueries(n.asker)
 	}
 	return n.asker

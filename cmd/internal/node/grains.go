@@ -27,7 +27,7 @@ func (n *Node) startGrains(ctx context.Context) error {
 	owner := &ownership{}
 
 	n.load = clusterops.NewLoadMeter()
-	n.meters = ratelimit.New(n.cfg.Node+"#"+uuid.NewString(), lessor{n.asker, n.metrics.Leases})
+	n.meters = ratelimit.New(n.cfg.Node+"#"+uuid.NewString(), leaseClient{n.asker, n.metrics.Leases})
 
 	config, err := n.newGrainsConfig(ctx, owner)
 	if err != nil {
@@ -42,7 +42,7 @@ func (n *Node) startGrains(ctx context.Context) error {
 	owner.node = n.cluster
 	n.clusterOps = n.newClusterOps()
 
-	if err := n.countGrains(); err != nil {
+	if err := n.instrumentGrains(); err != nil {
 		return err
 	}
 	if err := n.startCluster(ctx); err != nil {
@@ -50,11 +50,11 @@ func (n *Node) startGrains(ctx context.Context) error {
 	}
 
 	// The waker resumes unfinished work without waiting for a client's call.
-	n.beside("waker", n.grains.Waker().Run)
+	n.spawn("waker", n.grains.Waker().Run)
 	n.followUpgrade()
 	n.startCheckpoints()
 	n.startMeters()
-	n.beside("load meter", n.clusterOps.MeasureLoad)
+	n.spawn("load meter", n.clusterOps.MeasureLoad)
 	return nil
 }
 
@@ -71,8 +71,8 @@ func (n *Node) newGrainsConfig(ctx context.Context, owner *ownership) (config ac
 			Tracer:        n.tracer,
 			OnStep:        n.metrics.Steps.Took,
 			OnInitialLoad: n.metrics.Steps.Filled,
-			OnSearch:      n.searched,
-			OnLongLoad:    growing,
+			OnSearch:      n.recordSearch,
+			OnLongLoad:    pauseGCForLoad,
 		},
 	}
 
@@ -91,7 +91,7 @@ func (n *Node) newGrainsConfig(ctx context.Context, owner *ownership) (config ac
 	}
 	config.WebhookSender = n.webhooks
 
-	if n.cfg.shared() {
+	if n.cfg.isCluster() {
 		if err := n.loadFormat(ctx); err != nil {
 			return config, err
 		}
@@ -170,12 +170,12 @@ func (n *Node) newStorage(ctx context.Context) (s actors.Storage, err error) {
 		return s, err
 	}
 
-	s.Indexes, err = n.capIndexes()
+	s.Indexes, err = n.limitIndexMemory()
 	return s, err
 }
 
 func (n *Node) newCluster() (*cluster.Node, error) {
-	shared, err := n.sharing(n.grains.Waker())
+	shared, err := n.newSharedConfig(n.grains.Waker())
 	if err != nil {
 		return nil, err
 	}

@@ -16,7 +16,7 @@ var ErrInterrupted = errors.New("interrupted")
 
 const (
 	defaultStopWait = 5 * time.Second
-	mostStopWait    = time.Hour
+	maxStopWait    = time.Hour
 )
 
 // stopWait is for how long balancers may go on sending requests to a node that stops. In front
@@ -31,10 +31,10 @@ func (c *Completed) stopWait() time.Duration {
 	return defaultStopWait
 }
 
-// armLeave sees to it that leaving is the first thing when the node stops: clients are told to
+// registerLeave sees to it that leaving is the first thing when the node stops: clients are told to
 // go elsewhere, and the node's share is given away while everything behind the gateway still
 // works.
-func (n *Node) armLeave(context.Context) error {
+func (n *Node) registerLeave(context.Context) error {
 	n.push("membership", n.leave)
 	return nil
 }
@@ -50,7 +50,7 @@ func (n *Node) leave(ctx context.Context) error {
 		n.gateway.Quiesce()
 	}
 	enough := time.After(n.linger)
-	if n.cfg.shared() && n.database.Replaced().Err() == nil {
+	if n.cfg.isCluster() && n.database.Replaced().Err() == nil {
 		ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 		defer cancel()
 		if err := n.cluster.Leave(ctx); err != nil {

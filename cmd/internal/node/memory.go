@@ -16,8 +16,8 @@ import (
 	"granary.dev/granary/internal/search"
 )
 
-// leastParser is what a parser of PDFs needs.
-const leastParser = 384 << 20
+// minParserMemory is what a parser of PDFs needs.
+const minParserMemory = 384 << 20
 
 // budget is how the memory of a container is divided.
 type budget struct {
@@ -26,13 +26,13 @@ type budget struct {
 	server  int64 // bytes of the server itself, which Go's collector works harder to keep below
 }
 
-// divide gives parsers a quarter of the memory, and one of them in any case. What an operator
+// divideMemory gives parsers a quarter of the memory, and one of them in any case. What an operator
 // has set stays. Nodes that own nothing parse nothing.
-func (c *Completed) divide(memory int64) budget {
-	if !c.is(clusterops.RoleHost) {
+func (c *Completed) divideMemory(memory int64) budget {
+	if !c.hasRole(clusterops.RoleHost) {
 		return budget{server: memory / 10 * 9}
 	}
-	b := budget{each: cmp.Or(c.Parse.MemoryBytes, min(max(memory/4, leastParser), sandbox.DefaultMemory))}
+	b := budget{each: cmp.Or(c.Parse.MemoryBytes, min(max(memory/4, minParserMemory), sandbox.DefaultMemory))}
 	b.parsers = cmp.Or(c.Parse.Workers, min(max(int(memory/4/b.each), 1), sandbox.DefaultSize()))
 	b.server = max(memory-int64(b.parsers)*b.each, memory/2) / 10 * 9
 	return b
@@ -45,7 +45,7 @@ func (c *Completed) fitContainer(log *slog.Logger) {
 	if !ok {
 		return
 	}
-	b := c.divide(memory)
+	b := c.divideMemory(memory)
 	c.Parse.Workers, c.Parse.MemoryBytes = b.parsers, b.each
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(b.server)
@@ -55,15 +55,15 @@ func (c *Completed) fitContainer(log *slog.Logger) {
 }
 
 const (
-	// leastIndexes also catches a number that was meant as megabytes.
-	leastIndexes = 16 << 20
+	// minIndexMemory also catches a number that was meant as megabytes.
+	minIndexMemory = 16 << 20
 	// assumedMemory is that of a machine that does not tell.
 	assumedMemory = 8 << 30
 )
 
 func (c *Completed) checkMemory() error {
-	if n := c.Memory.Indexes; n != 0 && n < leastIndexes {
-		return configErrorf("memory.indexes: %d bytes is below the minimum of %d (16 MiB)", n, leastIndexes)
+	if n := c.Memory.Indexes; n != 0 && n < minIndexMemory {
+		return configErrorf("memory.indexes: %d bytes is below the minimum of %d (16 MiB)", n, minIndexMemory)
 	}
 	return nil
 }
@@ -81,15 +81,15 @@ func serverMemory() int64 {
 	return limit
 }
 
-// capIndexes keeps the indexes within memory.indexes until the node stops. The default leaves
+// limitIndexMemory keeps the indexes within memory.indexes until the node stops. The default leaves
 // a third to documents' states and the cache, and a third to Go's collector.
-func (n *Node) capIndexes() (*search.Memory, error) {
+func (n *Node) limitIndexMemory() (*search.Memory, error) {
 	dir := filepath.Join(n.cfg.Data, "cache", "vectors")
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	m := search.NewMemory(cmp.Or(n.cfg.Memory.Indexes, max(serverMemory()/3, leastIndexes)), dir, n.log)
-	n.beside("indexes", func(ctx context.Context) { m.Run(ctx, n.shrink) })
-	n.beside("garbage collection", paceCollector)
+	m := search.NewMemory(cmp.Or(n.cfg.Memory.Indexes, max(serverMemory()/3, minIndexMemory)), dir, n.log)
+	n.spawn("indexes", func(ctx context.Context) { m.Run(ctx, n.shrink) })
+	n.spawn("garbage collection", paceCollector)
 	return m, nil
 }

@@ -32,7 +32,7 @@ func TestTheMemoryOfAContainerIsDivided_H1(t *testing.T) {
 		"more than there is, is set": {Config{Parse: ParseConfig{Workers: 8}}, 2048 * mib, 8, 512 * mib, 921 * mib},
 	} {
 		cfg := Completed{Config: c.cfg}
-		b := cfg.divide(c.memory)
+		b := cfg.divideMemory(c.memory)
 		if b.parsers != c.parsers || b.each != c.each || b.server/mib != c.server/mib {
 			t.Errorf("%s: %d parsers of %d MiB, %d MiB for the server", name, b.parsers, b.each/mib, b.server/mib)
 		}
@@ -40,7 +40,7 @@ func TestTheMemoryOfAContainerIsDivided_H1(t *testing.T) {
 }
 
 func TestTheCapOnIndexesIsCheckedAndFollowsTheLimit_N2(t *testing.T) {
-	for bytes, good := range map[int64]bool{0: true, leastIndexes: true, 512: false, -1: false} {
+	for bytes, good := range map[int64]bool{0: true, minIndexMemory: true, 512: false, -1: false} {
 		if _, err := (Config{Dev: true, Memory: MemoryConfig{Indexes: bytes}}).Complete(); errors.Is(
 			err,
 			ErrConfig,

@@ -12,14 +12,14 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// lessor asks a tenant's grain for tokens.
-type lessor struct {
+// leaseClient asks a tenant's grain for tokens.
+type leaseClient struct {
 	ask    *asker
 	counts *metrics.Leases
 }
 
 // Lease implements tokens.Lessor.
-func (l lessor) Lease(
+func (l leaseClient) Lease(
 	ctx context.Context,
 	tenant string,
 	m tenant.Meter,
@@ -31,7 +31,7 @@ func (l lessor) Lease(
 	return a, by, err
 }
 
-func (l lessor) lease(
+func (l leaseClient) lease(
 	ctx context.Context,
 	tenantID string,
 	m tenant.Meter,
@@ -75,11 +75,11 @@ func (l lessor) lease(
 	}, a.GetLessor(), nil
 }
 
-// meters is what the node holds of limits, as the gateway asks for it.
-type meters struct{ holder *ratelimit.Holder }
+// meterAdapter is what the node holds of limits, as the gateway asks for it.
+type meterAdapter struct{ holder *ratelimit.Holder }
 
 // Account implements caller.Meters.
-func (m meters) Account(tenant string, k tenant.Meter) caller.Account {
+func (m meterAdapter) Account(tenant string, k tenant.Meter) caller.Account {
 	return m.holder.Account(tenant, k)
 }
 
@@ -94,5 +94,5 @@ func (n *Node) startMeters() {
 		n.meters.Close(ctx)
 		return nil
 	})
-	n.beside("meters", n.meters.Run)
+	n.spawn("meters", n.meters.Run)
 }

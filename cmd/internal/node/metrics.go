@@ -120,8 +120,8 @@ func (n *Node) listenMetrics(ctx context.Context) (net.Listener, error) {
 // MetricsAddr is where metrics are served; nil if nowhere.
 func (n *Node) MetricsAddr() net.Addr { return n.metricsAddr }
 
-// countStore shows how the store is used, and puts a counter before it.
-func (n *Node) countStore() error {
+// instrumentStore shows how the store is used, and puts a counter before it.
+func (n *Node) instrumentStore() error {
 	err := errors.Join(n.metrics.Encryption(n.sealed.Stats), n.metrics.Disk(n.isDiskFull))
 	if n.database != nil {
 		err = errors.Join(err, n.metrics.Database(n.database.Stats), n.metrics.DatabaseWritable(n.isDatabaseWritable))
@@ -130,8 +130,8 @@ func (n *Node) countStore() error {
 	return err
 }
 
-// countAudit shows the audit.
-func (n *Node) countAudit() error {
+// instrumentAudit shows the audit.
+func (n *Node) instrumentAudit() error {
 	err := n.metrics.Trail(n.auditChain.Stats)
 	if n.audit != nil {
 		err = errors.Join(err, n.metrics.Audit(n.audit, n.cfg.Audit.MaxBacklogBytes))
@@ -139,11 +139,11 @@ func (n *Node) countAudit() error {
 	return err
 }
 
-// countGrains shows what happens behind the gateway.
-func (n *Node) countGrains() error {
+// instrumentGrains shows what happens behind the gateway.
+func (n *Node) instrumentGrains() error {
 	return errors.Join(
 		n.metrics.Grains(n.grains.Stats),
-		n.metrics.Cluster(n.cluster.Stats, n.cfg.shared()),
+		n.metrics.Cluster(n.cluster.Stats, n.cfg.isCluster()),
 		n.metrics.Tokens(n.meters),
 	)
 }
@@ -179,8 +179,8 @@ func (o observers) Called(c gateway.Outcome) {
 	}
 }
 
-// searched counts a search on the node that has the knowledge base.
-func (n *Node) searched(t *retrieval.SearchStats) {
+// recordSearch counts a search on the node that has the knowledge base.
+func (n *Node) recordSearch(t *retrieval.SearchStats) {
 	n.metrics.Searches.Searched(t)
 	n.usage.Searched(t.Relevance)
 	if t.Vectors > 0 {

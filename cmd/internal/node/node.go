@@ -72,12 +72,12 @@ type Node struct {
 	reads gateway.Reads
 
 	// Credentials and signatures.
-	auth       *auth.Authority // signs tokens; nil: only external issuers do
+	auth       *auth.Authority // signsCheckpoints tokens; nil: only external issuers do
 	tokens     *auth.Tokens
-	link       *signin.Link // signs a browser in to the console; only with --dev
+	link       *signin.Link // signsCheckpoints a browser in to the console; only with --dev
 	uploadKey  caller.Secret
 	pepper     caller.Secret      // keys the MACs of API keys
-	receiptKey ed25519.PrivateKey // signs erasure receipts
+	receiptKey ed25519.PrivateKey // signsCheckpoints erasure receipts
 
 	// The audit log.
 	audit      *audit.Log // nil: the node does not serve the API
@@ -179,7 +179,7 @@ func (n *Node) startParts(ctx context.Context) error {
 		n.startUsage,
 
 		// Registered last, so that leaving the cluster is the first thing that Stop does.
-		n.armLeave,
+		n.registerLeave,
 	}
 
 	for _, step := range steps {
@@ -211,8 +211,8 @@ func (n *Node) push(name string, stop func(context.Context) error) {
 	n.parts = append(n.parts, part{name: name, stop: stop})
 }
 
-// beside starts a goroutine as a part of the node. Stop cancels its context and waits for it.
-func (n *Node) beside(name string, run func(context.Context)) {
+// spawn starts a goroutine as a part of the node. Stop cancels its context and waits for it.
+func (n *Node) spawn(name string, run func(context.Context)) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 

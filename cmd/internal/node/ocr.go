@@ -42,31 +42,31 @@ func (c *Completed) checkOCR() (err error) {
 	o, providers := c.OCR, []string{ocrAuto, ocrTesseract, ocrService, ocrNone}
 	switch {
 	case !slices.Contains(providers, o.Provider):
-		return configErrorf("ocr.provider: %q is not one of %s", o.Provider, namesOf(providers))
+		return configErrorf("ocr.provider: %q is not one of %s", o.Provider, joinNames(providers))
 	case o.PageTime < 0 || o.DocumentTime < 0:
 		return configErrorf("ocr: durations must not be negative")
 	case slices.ContainsFunc(o.Languages, func(l string) bool { return !ocrLanguage.MatchString(l) }):
 		return configErrorf("ocr.languages: %q must be a list of language codes such as [eng, deu]", o.Languages)
 	case o.Provider == ocrTesseract && o.URL != "":
 		return configErrorf("ocr.url cannot be set when ocr.provider is tesseract")
-	case !o.byService():
+	case !o.usesService():
 		return nil
 	}
 	if _, err := service.Address(o.URL); err != nil {
 		return configErrorf("ocr.url: %w", err)
 	}
-	c.ocrKey, err = secretOf("ocr.api_key_file", o.APIKeyFile, "GRANARY_OCR_API_KEY")
+	c.ocrKey, err = readSecret("ocr.api_key_file", o.APIKeyFile, "GRANARY_OCR_API_KEY")
 	return err
 }
 
-func (o OCRConfig) byService() bool {
+func (o OCRConfig) usesService() bool {
 	return o.Provider == ocrService || o.Provider == ocrAuto && o.URL != ""
 }
 
 // openRecognizer returns what reads pictures, or nil if nothing does, and a function that closes it.
 func (c *Completed) openRecognizer(pool *sandbox.Pool) (parse.Recognizer, func(), error) {
 	o := c.OCR
-	if o.byService() {
+	if o.usesService() {
 		s := ocr.NewService(o.URL, service.Secret(c.ocrKey), o.Languages, o.PageTime)
 		return s, s.Close, nil
 	}

@@ -93,7 +93,7 @@ func TestComposeFile_H2(t *testing.T) {
 		if got := value("node"); got != name {
 			t.Errorf("%s calls itself %q", name, got)
 		}
-		if _, err := merge(
+		if _, err := mergeConfig(
 			cmd,
 			file,
 			Config{Node: name, Cluster: ClusterConfig{CertFile: value("cluster-cert"), KeyFile: value("cluster-key")}},

@@ -80,8 +80,8 @@ func (n *Node) newFetcher() *fetch.Fetcher {
 	})
 }
 
-// inMemory is up to which size a source is handed to a parser in memory.
-const inMemory = 1 << 20
+// maxInMemorySource is up to which size a source is handed to a parser in memory.
+const maxInMemorySource = 1 << 20
 
 // parser runs parses in the pool of worker processes.
 type parser struct {
@@ -100,7 +100,7 @@ func (p *parser) Parse(ctx context.Context, r ingest.ParseRequest) (*pipeline.Pa
 		OCR:       p.ocr,
 		Yield:     r.Yield,
 	}
-	if r.Size <= inMemory {
+	if r.Size <= maxInMemorySource {
 		data, err := io.ReadAll(io.LimitReader(r.Body, r.Size+1))
 		if err != nil {
 			return nil, err
@@ -110,11 +110,11 @@ func (p *parser) Parse(ctx context.Context, r ingest.ParseRequest) (*pipeline.Pa
 	}
 	f, err := sandbox.NewScratch(p.dir, "source-*")
 	if err != nil {
-		return nil, roomError(err)
+		return nil, wrapDiskFull(err)
 	}
 	defer func() { _ = f.Remove() }() // what remains goes at the next start
 	if req.Size, err = f.ReadFrom(io.LimitReader(r.Body, r.Size+1)); err != nil {
-		return nil, roomError(err)
+		return nil, wrapDiskFull(err)
 	}
 	req.Scratch = f
 	return p.pool.Parse(ctx, req)
@@ -123,8 +123,8 @@ func (p *parser) Parse(ctx context.Context, r ingest.ParseRequest) (*pipeline.Pa
 // newScratch creates an encrypted temporary file for unpacking an archive.
 func (p *parser) newScratch() (unpack.Scratch, error) { return sandbox.NewScratch(p.dir, "source-*") }
 
-// roomError tells a full disk, which is no fault of the document's.
-func roomError(err error) error {
+// wrapDiskFull tells a full disk, which is no fault of the document's.
+func wrapDiskFull(err error) error {
 	if errors.Is(err, syscall.ENOSPC) {
 		return fmt.Errorf("%w: %w", storeapi.ErrFull, err)
 	}

@@ -10,12 +10,12 @@ import (
 
 // openPause reads the pause before anything that it holds back starts, and follows it to its end.
 func (n *Node) openPause(ctx context.Context) error {
-	if err := n.whenReached(ctx, func() error { return n.pause.Refresh(ctx) }); err != nil {
+	if err := n.retryWhileUnreachable(ctx, func() error { return n.pause.Refresh(ctx) }); err != nil {
 		return err
 	}
 	if n.pause.IsPaused() {
 		n.log.Warn("the cluster is paused", "detail", n.pause.Message())
-		n.beside("pause", func(ctx context.Context) { n.pause.AwaitResume(ctx, n.log) })
+		n.spawn("pause", func(ctx context.Context) { n.pause.AwaitResume(ctx, n.log) })
 	}
 	return n.metrics.Recovery(n.pause.IsPaused, n.heartbeat.RewindReports)
 }

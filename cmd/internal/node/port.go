@@ -14,7 +14,7 @@ import (
 // tryPorts opens and closes the ports between nodes, which are opened for good much later:
 // one that is taken is to be known before anything is written.
 func (n *Node) tryPorts(ctx context.Context) error {
-	if !n.cfg.shared() {
+	if !n.cfg.isCluster() {
 		return nil
 	}
 	// A child that is forked meanwhile would keep the port bound until it execs.
@@ -51,5 +51,5 @@ func (c *Completed) explainPort(err error) error {
 			how += fmt.Sprintf(", for example %s %s", flag, netip.AddrPortFrom(taken.Addr(), taken.Port()+1))
 		}
 	}
-	return fmt.Errorf("%s is in use by %s: stop it, or %s", taken, cmp.Or(listener(taken), "another process"), how)
+	return fmt.Errorf("%s is in use by %s: stop it, or %s", taken, cmp.Or(listeningProcess(taken), "another process"), how)
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // listener names the process that listens on an address, "" when the system does not tell.
-func listener(addr netip.AddrPort) string {
+func listeningProcess(addr netip.AddrPort) string {
 	for _, table := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
 		text, err := os.ReadFile(table)
 		if err != nil {
@@ -21,7 +21,7 @@ func listener(addr netip.AddrPort) string {
 			// 0: 0100007F:1F90 00000000:0000 0A … inode
 			f := strings.Fields(line)
 			if len(f) > 9 && f[3] == "0A" && listensOn(f[1], addr) {
-				return holder("socket:[" + f[9] + "]")
+				return processWithFile("socket:[" + f[9] + "]")
 			}
 		}
 	}
@@ -34,11 +34,11 @@ func listensOn(listed string, addr netip.AddrPort) bool {
 	if port != fmt.Sprintf("%04X", addr.Port()) {
 		return false
 	}
-	return addr.Addr().IsUnspecified() || strings.Trim(ip, "0") == "" || ip == listedAs(addr.Addr())
+	return addr.Addr().IsUnspecified() || strings.Trim(ip, "0") == "" || ip == procNetAddress(addr.Addr())
 }
 
-// listedAs writes an address as the kernel does: words of four bytes in the machine's order.
-func listedAs(a netip.Addr) string {
+// procNetAddress writes an address as the kernel does: words of four bytes in the machine's order.
+func procNetAddress(a netip.Addr) string {
 	var out strings.Builder
 	for word := range slices.Chunk(a.AsSlice(), 4) {
 		fmt.Fprintf(&out, "%08X", binary.NativeEndian.Uint32(word))
@@ -46,8 +46,8 @@ func listedAs(a netip.Addr) string {
 	return out.String()
 }
 
-// holder names the process that has a file open. Only the user's own can be looked into.
-func holder(file string) string {
+// processWithFile names the process that has a file open. Only the user's own can be looked into.
+func processWithFile(file string) string {
 	open, err := filepath.Glob("/proc/[0-9]*/fd/*")
 	if err != nil {
 		return ""

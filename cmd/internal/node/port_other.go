@@ -5,4 +5,4 @@ package node
 import "net/netip"
 
 // listener: this system is not asked who listens on an address.
-func listener(netip.AddrPort) string { return "" }
+func listeningProcess(netip.AddrPort) string { return "" }

@@ -24,7 +24,7 @@ func (n *Node) ready(ctx context.Context) error {
 				"the audit log cannot be written: all requests are rejected")
 		}
 	}
-	if n.cfg.shared() {
+	if n.cfg.isCluster() {
 		if n.cluster.View().Version == 0 {
 			return errors.New("waiting for the cluster view")
 		}
@@ -36,7 +36,7 @@ func (n *Node) ready(ctx context.Context) error {
 
 // writable returns why a member of a cluster cannot load or write grains. Anybody may see the error.
 func (n *Node) writable() error {
-	if !n.cfg.shared() {
+	if !n.cfg.isCluster() {
 		return nil
 	}
 	if !n.isDatabaseWritable() || n.database.Replaced().Err() != nil {
@@ -54,7 +54,7 @@ const takeoverPoll = 100 * time.Millisecond
 // awaitTakeover keeps the API of a copy closed while its view still lists the original's nodes, whose
 // leases have to expire first. It waits for three leases at most.
 func (n *Node) awaitTakeover(ctx context.Context) error {
-	if !n.cfg.shared() || !n.pause.IsPaused() {
+	if !n.cfg.isCluster() || !n.pause.IsPaused() {
 		return nil
 	}
 	wait, cancel := context.WithTimeout(ctx, 3*n.cfg.timing().TTL)

@@ -29,7 +29,7 @@ func (n *Node) openReceiptKey(ctx context.Context) error {
 		n.receiptKey, err = parseReceiptKey(text)
 		return err
 	}
-	text, err := n.ownSecret(ctx, "receipt-signing-key", auth.NewKeyPEM)
+	text, err := n.storedSecret(ctx, "receipt-signing-key", auth.NewKeyPEM)
 	if err == nil {
 		n.receiptKey, err = parseReceiptKey(text)
 	}

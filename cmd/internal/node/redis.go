@@ -77,7 +77,7 @@ func (c *Completed) checkRedis() error {
 	if !r.TLS && (r.CAFile != "" || r.CertFile != "" || r.KeyFile != "") {
 		return configErrorf("redis.ca_file, cert_file and key_file require tls: true")
 	}
-	config, err := r.client()
+	config, err := r.clientConfig()
 	if err != nil {
 		return err
 	}
@@ -87,8 +87,8 @@ func (c *Completed) checkRedis() error {
 	return nil
 }
 
-// client is Redis as its client wants to be told.
-func (r *RedisConfig) client() (redis.Config, error) {
+// clientConfig is Redis as its client wants to be told.
+func (r *RedisConfig) clientConfig() (redis.Config, error) {
 	out := redis.Config{
 		Addresses: r.Addresses,
 		Master:    r.Master,
@@ -98,14 +98,14 @@ func (r *RedisConfig) client() (redis.Config, error) {
 		Prefix:    r.Prefix,
 		Timeout:   r.Timeout,
 	}
-	password, err := secretOf("redis.password_file", r.PasswordFile, redisPasswordEnv)
+	password, err := readSecret("redis.password_file", r.PasswordFile, redisPasswordEnv)
 	if err != nil {
 		return out, err
 	}
 	if password != "" {
 		out.Login = func() (string, string) {
 			// It may have been changed. A file that is gone leaves the password that was there.
-			if now, err := secretOf("redis.password_file", r.PasswordFile, redisPasswordEnv); err == nil {
+			if now, err := readSecret("redis.password_file", r.PasswordFile, redisPasswordEnv); err == nil {
 				return r.User, now
 			}
 			return r.User, password
@@ -114,7 +114,7 @@ func (r *RedisConfig) client() (redis.Config, error) {
 		return out, configErrorf("redis.user requires redis.password_file or %s", redisPasswordEnv)
 	}
 	if r.SentinelPasswordFile != "" {
-		sentinel, err := secretOf("redis.sentinel_password_file", r.SentinelPasswordFile, redisPasswordEnv)
+		sentinel, err := readSecret("redis.sentinel_password_file", r.SentinelPasswordFile, redisPasswordEnv)
 		if err != nil {
 			return out, err
 		}
@@ -122,7 +122,7 @@ func (r *RedisConfig) client() (redis.Config, error) {
 	}
 	if r.TLS {
 		if out.TLS, err = clientTLS("redis.ca_file", r.CAFile); err == nil {
-			err = presents(out.TLS, "redis", r.CertFile, r.KeyFile)
+			err = setClientCertificate(out.TLS, "redis", r.CertFile, r.KeyFile)
 		}
 		if err != nil {
 			return out, err
@@ -134,7 +134,7 @@ func (r *RedisConfig) client() (redis.Config, error) {
 // startRedis gives the cache its second level. Redis may be away, now and at any time.
 func (n *Node) startRedis(ctx context.Context) error {
 	if len(n.cfg.Redis.Addresses) > 0 {
-		config, err := n.cfg.Redis.client()
+		config, err := n.cfg.Redis.clientConfig()
 		if err != nil {
 			return err
 		}
@@ -154,9 +154,9 @@ func (n *Node) startRedis(ctx context.Context) error {
 		end := n.cache.Share(cache.Shared{
 			Store: pausableCache{n.sealed.Cache(n.redis), &n.pause},
 			TTL:   n.cfg.Redis.Keep,
-			Basis: n.cfg.basis(),
+			Basis: n.cfg.cacheFingerprint(),
 		})
-		asked := n.askFirst(ctx, n.redis.Reach,
+		asked := n.pingInBackground(ctx, n.redis.Reach,
 			"Redis is unavailable; running without the shared cache until it recovers")
 		n.push("redis", func(context.Context) error {
 			asked()
@@ -167,9 +167,9 @@ func (n *Node) startRedis(ctx context.Context) error {
 	return errors.Join(n.metrics.Cache(n.cache.Stats, n.reads.Counts), n.metrics.Redis(n.redis.Stats))
 }
 
-// basis is what cached values depend on that their keys do not say. Nodes of another version,
+// cacheFingerprint is what cached values depend on that their keys do not say. Nodes of another version,
 // or that ask other services, share none.
-func (c *Completed) basis() string {
+func (c *Completed) cacheFingerprint() string {
 	e, r := c.Embedding, c.Rerank
 	prefix := "by the model"
 	if e.QueryPrefix != nil {

@@ -29,8 +29,8 @@ type inheritance struct {
 	failovers []*rewind.Failover
 }
 
-// abandonStop is how long each part may take to stop when its database is gone.
-const abandonStop = 250 * time.Millisecond
+// abandonTimeout is how long each part may take to stop when its database is gone.
+const abandonTimeout = 250 * time.Millisecond
 
 // Replaced is closed when the database has failed over or was restored. The node serves no writes
 // from then on; call [Node.Rejoin].
@@ -77,7 +77,7 @@ func start(ctx context.Context, cfg Completed, logs io.Writer, from inheritance)
 			return nil, err
 		}
 		n.log.Error("failed to rejoin the cluster; retrying", "error", err)
-		if err := ctxtime.Sleep(ctx, storeRetry); err != nil {
+		if err := ctxtime.Sleep(ctx, storeRetryInterval); err != nil {
 			return nil, err
 		}
 	}
@@ -104,7 +104,7 @@ func (n *Node) abandon(ctx context.Context) inheritance {
 	}
 	n.stop.Do(func() {
 		for _, part := range slices.Backward(n.parts) {
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abandonStop)
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abandonTimeout)
 			if err := part.stop(ctx); err != nil {
 				n.log.Debug("a part did not stop cleanly", "part", part.name, "error", err)
 			}
@@ -138,7 +138,7 @@ func (n *Node) startRecoveries(ctx context.Context) error {
 
 	env := rewind.Env{Store: n.store, Tenants: n.asker, Logger: n.log}
 	runner := rewind.NewRunner(env, n.cfg.Node, n.database, n.inherited.failovers)
-	n.beside("recovery", runner.Run)
+	n.spawn("recovery", runner.Run)
 
 	wait, cancel := context.WithTimeout(ctx, n.cfg.timing().TTL)
 	defer cancel()

@@ -27,7 +27,7 @@ type RerankConfig struct {
 func (c *Completed) checkRerank() (err error) {
 	if c.Rerank.Provider == "" {
 		if c.Rerank.URL != "" || c.Rerank.Model != "" {
-			return configErrorf("rerank.provider is required: use one of local, %s", namesOf(rerank.Providers()))
+			return configErrorf("rerank.provider is required: use one of local, %s", joinNames(rerank.Providers()))
 		}
 		return nil
 	}
@@ -36,19 +36,19 @@ func (c *Completed) checkRerank() (err error) {
 	}
 	if !slices.Contains(rerank.Providers(), rerank.Provider(c.Rerank.Provider)) {
 		return configErrorf("rerank.provider: %q is not one of local, %s",
-			c.Rerank.Provider, namesOf(rerank.Providers()))
+			c.Rerank.Provider, joinNames(rerank.Providers()))
 	}
-	if c.rerankKey, err = secretOf("rerank.api_key_file", c.Rerank.APIKeyFile, "GRANARY_RERANK_API_KEY"); err != nil {
+	if c.rerankKey, err = readSecret("rerank.api_key_file", c.Rerank.APIKeyFile, "GRANARY_RERANK_API_KEY"); err != nil {
 		return err
 	}
-	if err := c.reranker().Check(); err != nil {
+	if err := c.rerankerConfig().Check(); err != nil {
 		return configErrorf("rerank: %w", err)
 	}
 	return nil
 }
 
-// reranker is the service as its client wants to be told.
-func (c *Completed) reranker() rerank.Config {
+// rerankerConfig is the service as its client wants to be told.
+func (c *Completed) rerankerConfig() rerank.Config {
 	r := c.Rerank
 	return rerank.Config{
 		Provider: rerank.Provider(r.Provider),
@@ -67,7 +67,7 @@ func (n *Node) newReranker() (retrieval.Reranker, error) {
 	if n.cfg.Rerank.Provider == localReranker {
 		return n.newLocalReranker()
 	}
-	config := n.cfg.reranker()
+	config := n.cfg.rerankerConfig()
 	config.Log, config.Breakers = n.log, n.breakers
 	r, err := rerank.New(config)
 	if err != nil {

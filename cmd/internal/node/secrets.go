@@ -9,14 +9,14 @@ import (
 // Secrets that servers make for themselves are sealed in the store. Not so, and why:
 // what --dev makes (a signing key and tokens, which are for people to read, and of
 // servers that share a database the master key itself), and what is configured, which
-// is not ours to keep (signing keys, certificates, gossip keys, the master key).
+// hasRole not ours to keep (signing keys, certificates, gossip keys, the master key).
 
 // secretBytes is the length of secrets that are random bytes.
 const secretBytes = 32
 
-// randomSecret is ownSecret of random bytes.
+// randomSecret is storedSecret of random bytes.
 func (n *Node) randomSecret(ctx context.Context, name string) ([]byte, error) {
-	out, err := n.ownSecret(ctx, name, func() ([]byte, error) {
+	out, err := n.storedSecret(ctx, name, func() ([]byte, error) {
 		out := make([]byte, secretBytes)
 		_, err := rand.Read(out)
 		return out, err
@@ -27,11 +27,20 @@ func (n *Node) randomSecret(ctx context.Context, name string) ([]byte, error) {
 	return out, err
 }
 
-// ownSecret reads a secret that servers made for themselves once.
-func (n *Node) ownSecret(ctx context.Context, name string, made func() ([]byte, error)) (out []byte, err error) {
-	err = n.whenReached(ctx, func() error {
+// storedSecret reads a secret that servers made for themselves once.
+func (n *Node) storedSecret(ctx context.Context, name string, made func() ([]byte, error)) (out []byte, err error) {
+	err = n.retryWhileUnreachable(ctx, func() error {
 		out, err = n.sealed.Secret(ctx, name, made)
 		return err
 	})
 	return out, err
+}
+
+// devSecret reads what all nodes on the database share; the first one makes it.
+func (n *Node) devSecret(ctx context.Context, name string, first func() ([]byte, error)) (value []byte, err error) {
+	err = n.retryWhileUnreachable(ctx, func() error {
+		value, err = n.database.Secret(ctx, name, first)
+		return err
+	})
+	return value, err
 }

@@ -60,7 +60,7 @@ func (c *Completed) checkTracing() error {
 		}
 		return nil
 	}
-	out, err := t.receiver()
+	out, err := t.exporterConfig()
 	switch {
 	case err == nil:
 		out.Node, out.Version = c.Node, version()
@@ -73,8 +73,8 @@ func (c *Completed) checkTracing() error {
 	return nil
 }
 
-// receiver is what settings and environment say.
-func (t *TracingConfig) receiver() (c otlp.Config, err error) {
+// exporterConfig is what settings and environment say.
+func (t *TracingConfig) exporterConfig() (c otlp.Config, err error) {
 	var problems []error
 	note := func(setting, variable string, err error) {
 		if err != nil {

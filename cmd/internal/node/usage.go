@@ -21,7 +21,7 @@ func (n *Node) newUsage(context.Context) error {
 // startUsage begins to look, when all else works.
 func (n *Node) startUsage(context.Context) error {
 	n.serving.Store(n.gateway != nil)
-	n.beside("usage", func(ctx context.Context) {
+	n.spawn("usage", func(ctx context.Context) {
 		n.usage.Run(ctx)
 		n.serving.Store(false)
 	})

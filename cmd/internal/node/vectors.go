@@ -71,7 +71,7 @@ func (c *Completed) checkQdrant() (err error) {
 		OnDisk:       q.OnDisk,
 	}
 	if !slices.Contains(qdrant.Quantizations(), c.qdrant.Quantization) {
-		return configErrorf("qdrant.quantization: %q is not one of %s", q.Quantization, namesOf(qdrant.Quantizations()))
+		return configErrorf("qdrant.quantization: %q is not one of %s", q.Quantization, joinNames(qdrant.Quantizations()))
 	}
 	if !collectionPrefix.MatchString(q.CollectionPrefix) {
 		return configErrorf("qdrant.collection_prefix: %q must contain only letters, digits and hyphens",
@@ -80,7 +80,7 @@ func (c *Completed) checkQdrant() (err error) {
 	if q.Timeout < 0 {
 		return configErrorf("qdrant.timeout: %v must not be negative", q.Timeout)
 	}
-	if c.qdrant.APIKey, err = secretOf("qdrant.api_key_file", q.APIKeyFile, "GRANARY_QDRANT_API_KEY"); err != nil {
+	if c.qdrant.APIKey, err = readSecret("qdrant.api_key_file", q.APIKeyFile, "GRANARY_QDRANT_API_KEY"); err != nil {
 		return err
 	}
 	if u.Scheme == "https" {
@@ -96,7 +96,7 @@ func (c *Completed) checkQdrant() (err error) {
 // newVectors opens the store of vectors, nil when there is none, and tells where new knowledge
 // bases have theirs. The node starts without the server, too: searches are answered by words
 // until it is there.
-func (n *Node) newVectors(ctx context.Context) (store storeapi.VectorStore, ofNew string, err error) {
+func (n *Node) newVectors(ctx context.Context) (store storeapi.VectorStore, forNew string, err error) {
 	if n.cfg.Qdrant.URL == "" {
 		return nil, "", nil
 	}
@@ -106,21 +106,21 @@ func (n *Node) newVectors(ctx context.Context) (store storeapi.VectorStore, ofNe
 	if err != nil {
 		return nil, "", err
 	}
-	asked := n.askFirst(ctx, q.Ping,
+	asked := n.pingInBackground(ctx, q.Ping,
 		"the vector store is unavailable; ingestion is paused and searches fall back to keyword search")
 	n.push("vector store", func(context.Context) error {
 		asked()
 		return q.Close()
 	})
 	if n.cfg.Embedding.Vectors == kb.VectorsQdrant {
-		ofNew = kb.VectorsQdrant
+		forNew = kb.VectorsQdrant
 	}
-	return q, ofNew, nil
+	return q, forNew, nil
 }
 
-// askFirst asks a server beside the start of the node whether it is there, and logs why it is not.
+// pingInBackground asks a server beside the start of the node whether it is there, and logs why it is not.
 // The returned function ends that.
-func (n *Node) askFirst(ctx context.Context, ping func(context.Context) error, otherwise string) (end func()) {
+func (n *Node) pingInBackground(ctx context.Context, ping func(context.Context) error, otherwise string) (end func()) {
 	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	asked := make(chan struct{})
 	go func() {

@@ -13,11 +13,11 @@ func TestTheCollectorPausesOnceAndGoesOnAsItWasSet(t *testing.T) {
 		const set, paused = 80, -1
 		var percent atomic.Int64
 		percent.Store(set)
-		c := pausable{setPercent: func(p int) int { return int(percent.Swap(int64(p))) }}
+		c := pausableGC{setPercent: func(p int) int { return int(percent.Swap(int64(p))) }}
 		for i, load := range []struct {
 			after time.Duration
 			want  int64
-		}{{0, paused}, {collectorPause / 2, paused}, {collectorPause / 2, set}, {collectorRuns - 1, set}, {1, paused}, {collectorPause, set}} {
+		}{{0, paused}, {collectorPause / 2, paused}, {collectorPause / 2, set}, {minPauseInterval - 1, set}, {1, paused}, {collectorPause, set}} {
 			time.Sleep(load.after)
 			synctest.Wait()
 			if c.pause(); percent.Load() != load.want {

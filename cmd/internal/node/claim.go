@@ -17,8 +17,8 @@ import (
 // membershipFile records in which cluster, and under which name, the node last ran.
 func (c *Completed) membershipFile() string { return filepath.Join(c.Data, "membership") }
 
-// witness returns what the node knows about its past.
-func (n *Node) witness() (postgres.Witness, error) {
+// readWitness returns what the node knows about its past.
+func (n *Node) readWitness() (postgres.Witness, error) {
 	if n.inherited.clusterID != "" {
 		return postgres.Witness{ClusterID: n.inherited.clusterID, Running: true}, nil
 	}
@@ -35,14 +35,14 @@ func (n *Node) witness() (postgres.Witness, error) {
 
 // claimDatabase finds out whether the database is a copy, and starts to watch for rewinds.
 func (n *Node) claimDatabase(ctx context.Context) error {
-	if !n.cfg.shared() {
+	if !n.cfg.isCluster() {
 		return nil
 	}
-	w, err := n.witness()
+	w, err := n.readWitness()
 	if err != nil {
 		return err
 	}
-	err = n.whenReached(ctx, func() (err error) {
+	err = n.retryWhileUnreachable(ctx, func() (err error) {
 		if n.clusterID, err = n.database.Claim(ctx, w); err == nil {
 			err = n.heartbeat.Beat(ctx, n.database)
 		}
@@ -63,7 +63,7 @@ func (n *Node) claimDatabase(ctx context.Context) error {
 	}
 	n.ledger = rewind.NewLedger(n.database.Beats)
 	n.store = recordedStore{n.store, n.ledger}
-	n.beside("heartbeat", func(ctx context.Context) { n.heartbeat.Run(ctx, n.database, n.cfg.timing().RenewEvery) })
+	n.spawn("heartbeat", func(ctx context.Context) { n.heartbeat.Run(ctx, n.database, n.cfg.timing().RenewEvery) })
 	n.warnOfAsynchronousStandbys(ctx)
 	return nil
 }

@@ -13,34 +13,34 @@ import (
 )
 
 const (
-	youngHeap      = 128 << 20              // bytes
+	smallHeap      = 128 << 20              // bytes
 	collectorPause = 300 * time.Millisecond // no load makes more than some 300 MB in this time
-	collectorRuns  = 10 * time.Second       // at least, between two pauses
+	minPauseInterval  = 10 * time.Second       // at least, between two pauses
 )
 
 // collector is Go's, of which a process has one.
-var collector = pausable{setPercent: debug.SetGCPercent}
+var collector = pausableGC{setPercent: debug.SetGCPercent}
 
-type pausable struct {
+type pausableGC struct {
 	setPercent func(int) int
 	ended      atomic.Int64 // the last pause, in Unix nanoseconds; the far future while it lasts
 }
 
-// growing is for when a large knowledge base is loaded for somebody who waits. Go's collector
+// pauseGCForLoad is for when a large knowledge base is loaded for somebody who waits. Go's collector
 // would run each time that the heap of a young process doubles, find next to nothing, and take a
 // third of the time. A large heap does not double, and a pause would wait for its long cycle.
-func growing() {
+func pauseGCForLoad() {
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	metrics.Read(live)
-	if live[0].Value.Uint64() < youngHeap {
+	if live[0].Value.Uint64() < smallHeap {
 		collector.pause()
 	}
 }
 
 // pause stops collections for a moment, unless GOMEMLIMIT is reached.
-func (c *pausable) pause() {
+func (c *pausableGC) pause() {
 	ended := c.ended.Load()
-	if time.Now().UnixNano()-ended < int64(collectorRuns) || !c.ended.CompareAndSwap(ended, math.MaxInt64) {
+	if time.Now().UnixNano()-ended < int64(minPauseInterval) || !c.ended.CompareAndSwap(ended, math.MaxInt64) {
 		return
 	}
 	percent := c.setPercent(-1)

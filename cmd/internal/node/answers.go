@@ -79,24 +79,24 @@ func (c *Completed) checkAnswers() (err error) {
 	}
 	if a.Provider == "" {
 		if a.URL != "" || a.Model != "" {
-			return configErrorf("answers.provider is required: use one of %s", namesOf(answer.Providers()))
+			return configErrorf("answers.provider is required: use one of %s", joinNames(answer.Providers()))
 		}
 		return nil
 	}
 	if !slices.Contains(answer.Providers(), answer.Provider(a.Provider)) {
-		return configErrorf("answers.provider: %q is not one of %s", a.Provider, namesOf(answer.Providers()))
+		return configErrorf("answers.provider: %q is not one of %s", a.Provider, joinNames(answer.Providers()))
 	}
-	if c.answerKey, err = secretOf("answers.api_key_file", a.APIKeyFile, "GRANARY_ANSWERS_API_KEY"); err != nil {
+	if c.answerKey, err = readSecret("answers.api_key_file", a.APIKeyFile, "GRANARY_ANSWERS_API_KEY"); err != nil {
 		return err
 	}
-	if err := c.answerer().Check(); err != nil {
+	if err := c.llmConfig().Check(); err != nil {
 		return configErrorf("answers: %w", err)
 	}
 	return nil
 }
 
-// answerer is the model as its client wants to be told.
-func (c *Completed) answerer() answer.Config {
+// llmConfig is the model as its client wants to be told.
+func (c *Completed) llmConfig() answer.Config {
 	a := c.Answers
 	return answer.Config{
 		Provider:        answer.Provider(a.Provider),
@@ -115,8 +115,8 @@ func (c *Completed) answerer() answer.Config {
 	}
 }
 
-// numbers are those of the breaker for answers: what is set there wins.
-func (a AnswersConfig) numbers(set breaker.Settings) breaker.Settings {
+// breakerSettings are those of the breaker for answers: what is set there wins.
+func (a AnswersConfig) breakerSettings(set breaker.Settings) breaker.Settings {
 	set.AtOnce, set.Wait = cmp.Or(set.AtOnce, a.Concurrency), cmp.Or(set.Wait, answerWait)
 	return set
 }
@@ -126,7 +126,7 @@ func (n *Node) newAnswers() (search.Answerer, error) {
 	if n.cfg.Answers.Provider == "" {
 		return nil, nil
 	}
-	config := n.cfg.answerer()
+	config := n.cfg.llmConfig()
 	config.Breakers = n.breakers
 	w, err := answer.New(config)
 	if err != nil {

@@ -1,0 +1,117 @@
+package node
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/cluster"
+	"granary.dev/granary/cluster/protocol"
+	"granary.dev/granary/cmd/internal/clusterops"
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+)
+
+// kinds are the grains a node hosts.
+func (n *Node) kinds() []cluster.Kind {
+	return []cluster.Kind{
+		{
+			Name:    grain.KindTenant,
+			New:     n.grains.New,
+			Request: func() proto.Message { return &nodev1.TenantCall{} },
+			Reply:   func() proto.Message { return &nodev1.TenantReply{} },
+		},
+		{
+			Name:    grain.KindKB,
+			New:     n.grains.New,
+			Request: func() proto.Message { return &nodev1.KnowledgeBaseCall{} },
+			Reply:   func() proto.Message { return &nodev1.KnowledgeBaseReply{} },
+		},
+	}
+}
+
+// newSharedConfig is how the node takes part in a cluster; nil when it is alone.
+func (n *Node) newSharedConfig(waker *grain.Waker) (*cluster.Shared, error) {
+	if !n.cfg.isCluster() {
+		return nil, nil
+	}
+	k := &n.cfg.Cluster
+	out := &cluster.Shared{
+		Store:       n.database,
+		Errors:      grain.ErrorCodec{},
+		Listen:      k.Actors,
+		Zone:        k.Zone,
+		Version:     cmp.Or(n.cfg.Doubles.Version, version()),
+		Format:      kb.FormatNewest,
+		Routes:      !n.cfg.hasRole(clusterops.RoleHost),
+		Timing:      n.cfg.timing(),
+		Changed:     waker.Kick,
+		Describe:    func(d *nodev1.NodeDescription) { n.clusterOps.DescribeSelf(d) },
+		TenantKind:  grain.KindTenant,
+		Gossip:      cluster.GossipConfig{Bind: k.Gossip},
+		Clock:       n.cfg.Doubles.Clock,
+		PeerTimeout: n.cfg.Doubles.PeerTimeout,
+		Table:       n.cfg.Doubles.Table,
+	}
+	before := n.inherited.member
+	out.Database, out.Boot, out.Routes = peerDatabase{n.database, n}, before.Boot, out.Routes || before.Drained
+	out.Gossip.Cluster, out.Gossip.Join = n.clusterID, slices.Concat(k.Join, before.Seeds)
+	if err := n.configureClusterTLS(out); err != nil {
+		return nil, err
+	}
+	var errs [3]error
+	if out.Advertise = k.AdvertiseActors; out.Advertise == "" {
+		out.Advertise, errs[0] = n.cfg.advertisedAddress(k.Actors)
+	}
+	if out.Gossip.Advertise = k.AdvertiseGossip; out.Gossip.Advertise == "" {
+		out.Gossip.Advertise, errs[1] = n.cfg.advertisedAddress(k.Gossip)
+	}
+	if n.listener != nil {
+		out.API, errs[2] = n.cfg.advertisedAddress(n.listener.Addr().String())
+	}
+	return out, errors.Join(errs[:]...)
+}
+
+// ownership tells grains of the node's lease and placement.
+type ownership struct{ node *cluster.Node } // set before the first grain is made
+
+// Claim implements grain.Ownership.
+func (o *ownership) Claim(id storeapi.Identity) (storeapi.Claim, bool) {
+	r, ok := o.node.Right(cluster.Identity{Kind: id.Kind, Tenant: id.Tenant, ID: id.ID})
+	return storeapi.Claim{Node: r.Node, View: r.View, Since: r.Since, SinceTime: r.SinceTime}, ok
+}
+
+// Lease implements grain.Ownership.
+func (o *ownership) Lease() (uint64, bool) { return o.node.Lease() }
+
+// IsSingleNode implements grain.Ownership: a node that is alone has no ownership to ask.
+func (o *ownership) IsSingleNode() bool { return false }
+
+// RefreshView implements grain.Ownership.
+func (o *ownership) RefreshView() { o.node.RefreshView() }
+
+// Gone tells that a life of a node runs nothing any more.
+func (o *ownership) Gone(node string) bool {
+	id, err := protocol.ParseNodeID(node)
+	v := o.node.View()
+	return err == nil && v.Version > 0 && v.Gone(id)
+}
+
+// View is the view of the cluster this node acts on; the zero view when it is alone.
+func (n *Node) View() protocol.View { return n.cluster.View() }
+
+// Self names this life of the node in the cluster.
+func (n *Node) Self() protocol.NodeID { return n.cluster.Self() }
+
+// Owner is the name of the node that a knowledge base is placed on.
+func (n *Node) Owner(tenant, kb string) string {
+	p, err := n.cluster.Placement(cluster.Identity{Kind: grain.KindKB, Tenant: tenant, ID: kb})
+	if err != nil {
+		return ""
+	}
+	return p.Owner
+}

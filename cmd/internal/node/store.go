@@ -1,0 +1,132 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/internal/ctxtime"
+	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/storage/bucket"
+	"granary.dev/granary/storage/embedded"
+	"granary.dev/granary/storage/postgres"
+)
+
+// store is everything durable of a node.
+type store interface {
+	storeapi.Store
+	storeapi.BlobStore
+	storeapi.ChunkStore
+	storeapi.CounterStore
+	storeapi.ReceiptStore
+	storeapi.AuditStore
+	storeapi.UsageStore
+	storeapi.Directory
+	storeapi.TTLStore
+	storeapi.FileStore
+	Close() error
+}
+
+// openStore opens the database or, without one, the data folder, and the
+// authority that knows credentials.
+func (n *Node) openStore(ctx context.Context) error {
+	inner, err := n.openUnencryptedStore(ctx)
+	if err != nil {
+		return err
+	}
+	decorated, err := n.withBucket(inner)
+	if err == nil {
+		err = n.checkAbandonedStore(ctx, inner)
+	}
+	if err == nil {
+		n.sealed, err = n.openSealedStore(ctx, decorated)
+	}
+	if err != nil {
+		return errors.Join(err, inner.Close())
+	}
+	n.store = n.sealed
+	n.push("store", func(context.Context) error { return n.sealed.Close() })
+	if err := n.instrumentStore(); err != nil {
+		return err
+	}
+	if err := n.openReceiptKey(ctx); err != nil {
+		return err
+	}
+	return n.openAuthority(ctx)
+}
+
+// openUnencryptedStore opens what encryption stands before.
+func (n *Node) openUnencryptedStore(ctx context.Context) (bucket.Inner, error) {
+	if !n.cfg.isCluster() {
+		own, err := embedded.Open(ctx, embedded.Config{Dir: n.cfg.Data, Logger: n.log})
+		if err != nil {
+			return nil, err
+		}
+		n.isDiskFull, n.shrink, n.pause.Store = own.Full, own.Shrink, own
+		return own, nil
+	}
+	var err error
+	n.database, err = n.openDatabase(ctx)
+	if err != nil {
+		return nil, err
+	}
+	n.pause.Store = n.database
+	context.AfterFunc(n.database.Replaced(), n.cancelStart)
+	return n.database, nil
+}
+
+// storeRetryInterval is the time between two tries to reach a database that is away.
+const storeRetryInterval = time.Second
+
+// openDatabase waits for a database that cannot be reached: a node that starts
+// while it is away serves when it is back, without anybody's help.
+func (n *Node) openDatabase(ctx context.Context) (db *postgres.Store, err error) {
+	err = n.retryWhileUnreachable(ctx, func() error {
+		db, err = postgres.Open(ctx, postgres.Config{
+			URL:      n.cfg.Store,
+			Logger:   n.log,
+			LeaseTTL: n.cfg.Cluster.Lease,
+			MaxConns: n.cfg.StoreConnections,
+			Breakers: n.breakers,
+			After:    n.inherited.handover,
+		})
+		return err
+	})
+	return db, err
+}
+
+// retryWhileUnreachable repeats what failed because the database could not be reached.
+func (n *Node) retryWhileUnreachable(ctx context.Context, do func() error) error {
+	for told := false; ; told = true {
+		err := do()
+		away := errors.Is(err, storeapi.ErrUnavailable) || errors.Is(err, storeapi.ErrInDoubt)
+		if !away || postgres.Rejected(err) || ctx.Err() != nil {
+			return err
+		}
+		if !told {
+			n.log.Warn("the database is unreachable; retrying", "error", err)
+		}
+		if ctxtime.Sleep(ctx, storeRetryInterval) != nil {
+			return fmt.Errorf("%w: %w", ctx.Err(), err)
+		}
+	}
+}
+
+// tenantList lists tenants by their owner rows.
+type tenantList struct{ storeapi.Directory }
+
+// TenantIDs implements gateway.TenantDirectory.
+func (d tenantList) TenantIDs(ctx context.Context, after string, limit int) ([]string, error) {
+	q := storeapi.OwnerQuery{Kind: grain.KindTenant, Limit: limit}
+	if after != "" {
+		q.After = storeapi.Identity{Kind: grain.KindTenant, Tenant: after, ID: after}
+	}
+	owners, err := d.Owners(ctx, q)
+	ids := make([]string, len(owners))
+	for i, o := range owners {
+		ids[i] = o.Identity.Tenant
+	}
+	return ids, err
+}
