@@ -15,13 +15,13 @@ import (
 	"granary.dev/granary/storage/postgres"
 )
 
-// From which figures on something is worth a word.
+// The thresholds above which advice is given.
 const (
-	adviceAcquired = 1_000 // connections taken
-	adviceWaits    = .05   // of them after a wait
+	adviceAcquired = 1_000 // connections acquired
+	adviceWaits    = .05   // the share of them that waited
 	adviceWait     = 5 * time.Millisecond
 	adviceSearches = 100 // reranked
-	adviceChanged  = .05 // of them with another first hit
+	adviceChanged  = .05 // the share of them whose top hit changed
 
 	adviceAuditBytes    = 100 << 20
 	adviceAuditRequests = 100_000 // in the last seven days
@@ -92,7 +92,7 @@ func adviseAudit(keep time.Duration, size, weeklyRequests int64) []*v1.Advice {
 	}
 }
 
-// collectDescriptions asks all nodes that take part.
+// collectDescriptions requests the status of every running node, and lists those that did not respond.
 func (s *Service) collectDescriptions(ctx context.Context) (descriptions []*nodev1.NodeDescription, unreachable []string) {
 	names := s.runningNames()
 	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
@@ -111,7 +111,7 @@ func (s *Service) collectDescriptions(ctx context.Context) (descriptions []*node
 	return slices.DeleteFunc(answers, func(d *nodev1.NodeDescription) bool { return d == nil }), unreachable
 }
 
-// adviseConnections warns of a server that lets fewer connections in than the nodes may open.
+// adviseConnections warns if PostgreSQL accepts fewer connections than the nodes' pools can open.
 func adviseConnections(nodes, each, maxConnections int) []*v1.Advice {
 	if each == 0 {
 		each = postgres.DefaultConns

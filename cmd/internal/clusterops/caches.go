@@ -12,11 +12,12 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// redisDropTimeout bounds how long Redis may take to drop something.
+// redisDropTimeout bounds the invalidation in Redis.
 const redisDropTimeout = 10 * time.Second
 
-// Drop implements operator.Caches. After the first round no node puts anything into Redis that
-// it had before; then Redis drops it, and then the nodes what they took from there meanwhile.
+// Drop implements operator.Caches. It takes three steps, because nodes and Redis fill each other. The nodes
+// drop their entries, so that none writes an old value to Redis. Redis drops its own. The nodes then drop what
+// they have read from Redis in between.
 func (s *Service) Drop(ctx context.Context, p storeapi.CachePattern) (*v1.InvalidateCacheResponse, error) {
 	out := s.dropOnNodes(ctx, p)
 	if s.cfg.Redis == nil || s.cfg.Pause.IsPaused() {
@@ -31,7 +32,7 @@ func (s *Service) Drop(ctx context.Context, p storeapi.CachePattern) (*v1.Invali
 	again := s.dropOnNodes(ctx, p)
 	again.ValueCount += out.ValueCount
 	for _, node := range out.UnreachableNodes {
-		if !slices.Contains(again.UnreachableNodes, node) { // it may have put something into Redis meanwhile
+		if !slices.Contains(again.UnreachableNodes, node) { // it missed the first step, and may have refilled Redis
 			again.UnreachableNodes = append(again.UnreachableNodes, node)
 		}
 	}
@@ -44,7 +45,7 @@ func (s *Service) Drop(ctx context.Context, p storeapi.CachePattern) (*v1.Invali
 	return again, ctx.Err()
 }
 
-// dropOnNodes has each node drop what a pattern names.
+// dropOnNodes invalidates the matching entries on every running node.
 func (s *Service) dropOnNodes(ctx context.Context, p storeapi.CachePattern) *v1.InvalidateCacheResponse {
 	out := &v1.InvalidateCacheResponse{}
 	what := &nodev1.DropCache{Kind: p.Kind, Tenant: p.Tenant, KnowledgeBase: p.KnowledgeBase}

@@ -12,7 +12,7 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// deadLetterCursor is a place in the list of dead letters.
+// deadLetterCursor is the content of a page token of dead letters.
 type deadLetterCursor struct{ T, K, I, D string }
 
 // DeadLetters implements operator.Cluster.
@@ -52,8 +52,8 @@ func (s *Service) DeadLetters(ctx context.Context, after string, limit int) ([]*
 	return out, base64.RawURLEncoding.EncodeToString(raw), err
 }
 
-// DeadLetter implements operator.Cluster: an operator must not process a document
-// again that is well.
+// DeadLetter implements operator.Cluster. It verifies that a dead letter exists, so that an operator cannot
+// reprocess a tenant's healthy document.
 func (s *Service) DeadLetter(ctx context.Context, tenant, name, document string) error {
 	id := storeapi.Identity{Tenant: tenant, Kind: grain.KindKB, ID: name}
 	before := storeapi.DeadLetterRow{Identity: id, DeadLetter: storeapi.DeadLetter{Key: justBefore(document)}}

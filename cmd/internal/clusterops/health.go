@@ -13,13 +13,13 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// storeTimeout bounds how long the store may take to show that it is there.
+// storeTimeout bounds a query of a health check.
 const storeTimeout = 2 * time.Second
 
-// maxDeadLettersCounted is how many dead letters are counted at most.
+// maxDeadLettersCounted keeps the health check cheap.
 const maxDeadLettersCounted = 1000
 
-// maxFailingNamed is how many failing grains of a node are named.
+// maxFailingNamed limits the failing grains that a problem names.
 const maxFailingNamed = 5
 
 // Health implements operator.Cluster.
@@ -32,7 +32,7 @@ func (s *Service) Health(ctx context.Context) (*v1.ClusterHealth, error) {
 }
 
 const (
-	degraded    = v1.HealthState_HEALTH_STATE_DEGRADED    // all is served, with less than there should be
+	degraded    = v1.HealthState_HEALTH_STATE_DEGRADED    // everything is served, with reduced capacity or redundancy
 	unavailable = v1.HealthState_HEALTH_STATE_UNAVAILABLE // something is not served
 )
 
@@ -51,7 +51,7 @@ func (h healthReport) add(reason string, state v1.HealthState, node string, coun
 	})
 }
 
-// assessHealth says what is wrong with nodes and what they share.
+// assessHealth lists the problems of the nodes and of the store.
 func (s *Service) assessHealth(ctx context.Context, peers []*peer) *v1.ClusterHealth {
 	v := s.cfg.Cluster.View()
 	h := healthReport{&v1.ClusterHealth{State: v1.HealthState_HEALTH_STATE_OK, ViewVersion: v.Version}}
@@ -124,7 +124,7 @@ func (h healthReport) addMember(p *peer, lease time.Duration) {
 
 func (p *peer) isUnreachable() bool { return len(p.Problems) == 1 && p.Problems[0] == notResponding }
 
-// notResponding is the problem of a node that could not be asked.
+// notResponding is the problem of a node whose status request failed.
 const notResponding = "not responding"
 
 func (s *Service) storeHealth(ctx context.Context, h healthReport) {

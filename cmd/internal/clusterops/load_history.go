@@ -10,28 +10,28 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// loadHistory is the history of the cluster's load, which all nodes read and one writes. It stands
-// on the shelf, a value for each day: to lose some costs a forecast and nothing else.
+// loadHistory is the history of the cluster's load, which all nodes read and one writes. It is kept in the TTL
+// store, one entry for each day. Losing an entry only weakens a forecast.
 type loadHistory struct {
 	entries historyStore
 
 	mu      sync.Mutex
 	history scaling.History
-	read    map[int]time.Time // when each day was
+	read    map[int]time.Time // when each day was last read
 	models  map[scaling.Group]*scaling.Model
 	learned time.Time
 }
 
-// historyStore is what loads need of a [storeapi.TTLStore].
+// historyStore is the part of a [storeapi.TTLStore] that the history uses.
 type historyStore interface {
 	PutEntry(ctx context.Context, tenant, key string, value []byte, ttl time.Duration) error
 	GetEntry(ctx context.Context, tenant, key string) ([]byte, error)
 }
 
 const (
-	// clusterTenant stands where a tenant's name does: no tenant can have it.
+	// clusterTenant owns the history's entries. It is not a valid tenant name.
 	clusterTenant = ":cluster"
-	// historyMaxAge is how old what was read of the last days may be.
+	// historyMaxAge is how long the last two days are cached.
 	historyMaxAge = time.Minute
 )
 
@@ -43,7 +43,7 @@ func loadKey(day int) string {
 	return "load/" + time.Unix(int64(day)*24*3600, 0).UTC().Format(time.DateOnly)
 }
 
-// refresh reads a day unless it is known. Only the last two are still written.
+// refresh reads a day unless it is cached. Only the last two days can still change.
 func (l *loadHistory) refresh(ctx context.Context, day int, now time.Time) error {
 	was, known := l.read[day]
 	if known && (day < scaling.DayOf(now)-1 || now.Sub(was) < historyMaxAge) {
@@ -58,7 +58,7 @@ func (l *loadHistory) refresh(ctx context.Context, day int, now time.Time) error
 	default:
 		d, err := scaling.DecodeDay(raw)
 		if err != nil {
-			d = nil // of another version: as good as none
+			d = nil // written by another version: treat it as missing
 		}
 		l.history[day] = d
 	}
@@ -66,7 +66,7 @@ func (l *loadHistory) refresh(ctx context.Context, day int, now time.Time) error
 	return nil
 }
 
-// withHistory calls f with the history and what was learned from it.
+// withHistory calls f with the history, and the forecast models that were fitted to it.
 func (l *loadHistory) withHistory(
 	ctx context.Context,
 	now time.Time,
@@ -89,7 +89,7 @@ func (l *loadHistory) withHistory(
 	return nil
 }
 
-// put adds a sample of each group that has one.
+// put stores one sample for each group.
 func (l *loadHistory) put(ctx context.Context, at time.Time, samples map[scaling.Group]scaling.Sample) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

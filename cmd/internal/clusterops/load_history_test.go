@@ -13,9 +13,9 @@ import (
 
 // memoryStore keeps values in memory.
 type memoryStore struct {
-	values map[string][]byte
-	reads  int
-	failure   error
+	values  map[string][]byte
+	reads   int
+	failure error
 }
 
 func (s *memoryStore) PutEntry(_ context.Context, _, key string, value []byte, _ time.Duration) error {

@@ -16,23 +16,22 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// LoadMeter measures how busy the node was in the last minutes, for whoever decides how many
-// nodes there should be.
+// LoadMeter measures the node's load over the last minutes, for the autoscaler.
 type LoadMeter struct {
 	calls, searches latencyCounter
-	memory          float64 // that the process may use; 0: nobody knows
+	memory          float64 // bytes that the process may use
 
 	mu      sync.Mutex
 	pulse   scaling.Pulse
-	used    time.Duration // processor time at the last beat
-	at      time.Time     // of the last beat
-	minutes [2][]latencySum    // of calls and searches: what each beat of the last minute had
+	used    time.Duration   // CPU time at the last sample
+	at      time.Time       // of the last sample
+	minutes [2][]latencySum // the last minute's samples, of calls and of searches
 }
 
-// latencyCounter sums times up.
+// latencyCounter accumulates durations without a lock.
 type latencyCounter struct{ n, nanos atomic.Int64 }
 
-// latencySum is what was summed up.
+// latencySum is the count and total duration of some operations.
 type latencySum struct {
 	n    int64
 	time time.Duration
@@ -43,7 +42,9 @@ func (t *latencyCounter) add(d time.Duration) {
 	t.nanos.Add(int64(d))
 }
 
-func (t *latencyCounter) take() latencySum { return latencySum{t.n.Swap(0), time.Duration(t.nanos.Swap(0))} }
+func (t *latencyCounter) take() latencySum {
+	return latencySum{t.n.Swap(0), time.Duration(t.nanos.Swap(0))}
+}
 
 // NewLoadMeter returns a meter that starts measuring now.
 func NewLoadMeter() *LoadMeter {
@@ -57,7 +58,7 @@ func NewLoadMeter() *LoadMeter {
 
 const samplesPerMinute = int(time.Minute / scaling.BeatEvery)
 
-// sample takes in what happened since the last one.
+// sample closes the current measuring interval.
 func (w *LoadMeter) sample(now time.Time) {
 	used := cluster.CPUTime()
 	w.mu.Lock()
@@ -71,7 +72,7 @@ func (w *LoadMeter) sample(now time.Time) {
 	}
 }
 
-// report is what other nodes are told.
+// report returns the node's load for its status.
 func (w *LoadMeter) report(s actors.Stats) *nodev1.NodeWork {
 	out := &nodev1.NodeWork{Queue: s.Permits.Backlog + s.Slots.Waiting, Memory: liveHeap() / w.memory}
 	w.mu.Lock()
@@ -88,7 +89,7 @@ func (w *LoadMeter) report(s actors.Stats) *nodev1.NodeWork {
 	return out
 }
 
-// liveHeap is what the last collection left: what lies about since then is no need.
+// liveHeap returns the heap size after the last garbage collection, which excludes garbage.
 func liveHeap() float64 {
 	sample := []rtm.Sample{{Name: "/gc/heap/live:bytes"}}
 	rtm.Read(sample)

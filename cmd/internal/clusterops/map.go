@@ -12,10 +12,10 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// How much of one node is on the map.
+// Limits on what the map shows of one node.
 const (
-	maxGrainsOnMap = 50
-	maxBuildsReported   = 100
+	maxGrainsOnMap    = 50
+	maxBuildsReported = 100
 )
 
 // Map implements operator.Overview.
@@ -41,7 +41,7 @@ func (s *Service) Map(ctx context.Context, tenant string) (out *v1.GetClusterMap
 	return out, ctx.Err()
 }
 
-// mapGrains asks a node for the first grains that it has.
+// mapGrains adds a node's first activations to the map.
 func (s *Service) mapGrains(ctx context.Context, name string, node *v1.MappedNode, tenant string) {
 	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
 	defer cancel()
@@ -59,8 +59,8 @@ func (s *Service) mapGrains(ctx context.Context, name string, node *v1.MappedNod
 	node.Activations, node.MoreActivations = grains[:min(len(grains), maxGrainsOnMap)], len(grains) > maxGrainsOnMap
 }
 
-// describeSingleNode is a node that is no member of a cluster. It has neither view nor gossip to learn of
-// itself from, and its description lacks what only other nodes ask for.
+// describeSingleNode returns the status of a standalone node. It has no view or gossip, and its description
+// lacks what DescribeSelf adds in a cluster.
 func (s *Service) describeSingleNode(ctx context.Context) *peer {
 	self := s.newPeer(protocol.NodeID{Name: s.cfg.Node, Boot: s.cfg.Cluster.Self().Boot}, v1.NodeState_NODE_STATE_LIVE)
 	self.Version, self.Partitions = s.cfg.Version, int32(s.cfg.Cluster.Partitions())

@@ -18,16 +18,16 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// describeTimeout bounds how long one node may take to tell how it is.
+// describeTimeout bounds the wait for one node's status.
 const describeTimeout = time.Second
 
-// peer is a node as the view and gossip know it, and as it describes itself once asked.
+// peer combines what the view and gossip know about a node with the status that it reports.
 type peer struct {
 	*v1.Node
 	name   string
 	format int // the newest format of journals that it knows
 
-	breakers      []*nodev1.NodeBreaker // that are not closed
+	breakers      []*nodev1.NodeBreaker // circuit breakers that are not closed
 	queue         int64                 // documents that wait to be processed
 	builds        []*v1.GenerationBuild
 	failingGrains []string // kind/tenant/id of grains that recently failed to load or commit
@@ -48,7 +48,7 @@ func (s *Service) newPeer(id protocol.NodeID, state v1.NodeState) *peer {
 
 func (p *peer) setProblems(problems ...string) { p.Problems, p.Healthy = problems, len(problems) == 0 }
 
-// mayBeRunning tells whether a node still runs, as far as anybody knows.
+// mayBeRunning reports whether the view or gossip considers the node alive.
 func (p *peer) mayBeRunning() bool {
 	return p.State != v1.NodeState_NODE_STATE_DEAD && p.State != v1.NodeState_NODE_STATE_LEFT ||
 		p.Gossip == v1.GossipState_GOSSIP_STATE_ALIVE
@@ -76,7 +76,7 @@ func (s *Service) Nodes(ctx context.Context) (nodes []*v1.Node, err error) {
 	return nodes, ctx.Err()
 }
 
-// describeAll asks each node that may run how it is.
+// describeAll requests the status of every node that may be running, concurrently.
 func (s *Service) describeAll(ctx context.Context) []*peer {
 	if !s.isCluster() {
 		return []*peer{s.describeSingleNode(ctx)}
@@ -92,8 +92,8 @@ func (s *Service) describeAll(ctx context.Context) []*peer {
 	return peers
 }
 
-// knownPeers merges the view and gossip, by name. A node that left may be back under the same
-// name as one that only sends calls on: gossip knows it then.
+// knownPeers merges the view and gossip by node name. A node that left the view may be back under the same
+// name as a gateway without partitions, which only gossip knows.
 func (s *Service) knownPeers() []*peer {
 	view, shares := s.cfg.Cluster.View(), s.cfg.Cluster.Shares()
 	byName := make(map[string]*peer)
@@ -125,7 +125,7 @@ func (s *Service) knownPeers() []*peer {
 	return slices.SortedFunc(maps.Values(byName), func(a, b *peer) int { return strings.Compare(a.name, b.name) })
 }
 
-// runningNames returns the names of the nodes that may run.
+// runningNames returns the names of the nodes that may be running.
 func (s *Service) runningNames() (names []string) {
 	if !s.isCluster() {
 		return []string{s.cfg.Node}
@@ -138,7 +138,7 @@ func (s *Service) runningNames() (names []string) {
 	return names
 }
 
-// describe asks a node how it is.
+// describe fills in a peer's status, or marks it as not responding.
 func (s *Service) describe(ctx context.Context, p *peer) {
 	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
 	defer cancel()

@@ -90,7 +90,7 @@ func (s *Service) Placement(ctx context.Context, tenant, name string) (*v1.Place
 	return out, nil
 }
 
-// isActive tells whether a grain is in memory where it belongs; nil if nobody knows.
+// isActive reports whether a grain is activated on a node, or returns nil if the node does not respond.
 func (s *Service) isActive(ctx context.Context, node string, id cluster.Identity) *bool {
 	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
 	defer cancel()
@@ -107,15 +107,16 @@ func (s *Service) isActive(ctx context.Context, node string, id cluster.Identity
 	return &is
 }
 
-// justBefore gives a text that sorts before key and after everything shorter.
+// justBefore returns an exclusive cursor whose next entry is key: it sorts before key, and after any other
+// valid key below it.
 func justBefore(key string) string { return key[:len(key)-1] + string(key[len(key)-1]-1) + "\x7f" }
 
 func activationKey(a *nodev1.NodeActivation) string {
 	return a.GetKind() + "/" + a.GetTenant() + "/" + a.GetGrain()
 }
 
-// Activations implements operator.Cluster. A position is a node and a key on it;
-// nodes come in the order of their names.
+// Activations implements operator.Cluster. A page token is a node and a key on it, and nodes are listed by
+// name.
 func (s *Service) Activations(ctx context.Context, q operator.ActivationQuery) (*v1.ListActivationsResponse, error) {
 	node, after, _ := strings.Cut(q.After, "|")
 	out := &v1.ListActivationsResponse{}
@@ -165,7 +166,7 @@ func (s *Service) Activations(ctx context.Context, q operator.ActivationQuery) (
 	return out, nil
 }
 
-// hostNames are the names of the nodes that may have grains: one, or all active members.
+// hostNames returns only, if it is set, and otherwise the names of all active members.
 func (s *Service) hostNames(only string) []string {
 	if only != "" {
 		return []string{only}

@@ -17,15 +17,15 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// survey is how the groups of the cluster are doing.
+// survey is the current load of the cluster's scaling groups.
 type survey struct {
 	groups      map[scaling.Group]scaling.Reading
-	shared      map[scaling.Group]scaling.Group // whose nodes a group's are, too
+	shared      map[scaling.Group]scaling.Group // the other group that runs on the same nodes
 	unreachable []string
-	unsettled   string // why no node should leave now; "" when one may
+	unsettled   string // why the cluster must not scale in now; "" if it may
 }
 
-// survey asks all nodes how busy they are.
+// survey collects the load of all nodes.
 func (s *Service) survey(ctx context.Context) survey {
 	descriptions, unreachable := s.collectDescriptions(ctx)
 	out := survey{
@@ -40,7 +40,7 @@ func (s *Service) survey(ctx context.Context) survey {
 	var api, hosts []*nodev1.NodeDescription
 	for _, d := range descriptions {
 		if d.GetPhase() == "parting" || d.GetPhase() == "over" {
-			continue // it leaves: others have to do without it
+			continue // a leaving node no longer counts as capacity
 		}
 		if len(d.GetProblems()) > 0 {
 			name, _, _ := strings.Cut(d.GetNode(), "#")
@@ -68,7 +68,7 @@ func (s *Service) survey(ctx context.Context) survey {
 	out.groups[scaling.Processing] = sumReadings(hosts, nil, nil)
 	search := sumReadings(hosts, (*nodev1.NodeWork).GetSearches, (*nodev1.NodeWork).GetSearchSeconds)
 	if s.cfg.UsesQdrant {
-		search = scaling.Reading{Latency: search.Latency} // nobody here knows how busy Qdrant is
+		search = scaling.Reading{Latency: search.Latency} // Qdrant's load is unknown
 	} else {
 		out.shared[scaling.VectorSearch] = scaling.Processing
 	}
@@ -76,7 +76,8 @@ func (s *Service) survey(ctx context.Context) survey {
 	return out
 }
 
-// sumReadings puts together what the nodes of a group tell; calls and their times make the latency.
+// sumReadings aggregates the load of a group's nodes. If calls and seconds are set, it computes their mean
+// latency, and otherwise the queue length.
 func sumReadings(
 	nodes []*nodev1.NodeDescription,
 	calls func(*nodev1.NodeWork) int64,
@@ -118,7 +119,7 @@ func (s *Service) ScalingPlan(ctx context.Context, sizes []*v1.ScalingSize) (*v1
 	out := &v1.GetScalingPlanResponse{UnreachableNodes: nodeNames(seen.unreachable)}
 	err := s.history.withHistory(ctx, now, func(h scaling.History, models map[scaling.Group]*scaling.Model) {
 		for _, g := range scaling.Groups() {
-			var size *v1.ScalingSize // what whoever runs the group knows of it
+			var size *v1.ScalingSize // what the autoscaler reports about the group
 			if i := slices.IndexFunc(
 				sizes,
 				func(z *v1.ScalingSize) bool { return z.GetGroup() == scalingGroups[g] },
@@ -127,7 +128,7 @@ func (s *Service) ScalingPlan(ctx context.Context, sizes []*v1.ScalingSize) (*v1
 			}
 			r := seen.groups[g]
 			if r.Instances == 0 {
-				r.Instances = int(size.GetInstances()) // of Qdrant, nobody else knows
+				r.Instances = int(size.GetInstances()) // only the autoscaler knows Qdrant's size
 			}
 			state := scaling.State{
 				Group:     g,
@@ -153,7 +154,6 @@ func (s *Service) ScalingPlan(ctx context.Context, sizes []*v1.ScalingSize) (*v1
 	return out, err
 }
 
-// decisionToProto is a decision as operators see it.
 func decisionToProto(s scaling.State, d scaling.Decision) *v1.ScalingDecision {
 	out := &v1.ScalingDecision{
 		Group:           scalingGroups[s.Group],
@@ -180,8 +180,8 @@ func decisionToProto(s scaling.State, d scaling.Decision) *v1.ScalingDecision {
 	return out
 }
 
-// recordHistory notes how the groups did in the last five minutes, when these are over. The
-// isHistoryWriter member by name does it for all.
+// recordHistory stores a sample of each group's load at the end of each five-minute interval. One node does
+// that for the cluster.
 func (s *Service) recordHistory(ctx context.Context, now time.Time) {
 	over := now.Truncate(scaling.SampleEvery)
 	if s.history == nil || now.Sub(over) >= scaling.BeatEvery || !s.isHistoryWriter() {
@@ -200,7 +200,7 @@ func (s *Service) recordHistory(ctx context.Context, now time.Time) {
 	}
 }
 
-// isHistoryWriter tells that this node's name is the first of the live members'.
+// isHistoryWriter reports whether this node has the lowest name among the live members.
 func (s *Service) isHistoryWriter() bool {
 	v, first := s.cfg.Cluster.View(), ""
 	for i := range v.Members {

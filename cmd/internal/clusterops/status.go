@@ -10,7 +10,7 @@ import (
 	"granary.dev/granary/storage/postgres"
 )
 
-// DescribeSelf tells other nodes what this one calls in vain, and what its advice is based on.
+// DescribeSelf adds this node's open circuit breakers, load, problems and pool statistics to its status.
 func (s *Service) DescribeSelf(d *nodev1.NodeDescription) {
 	d.Breakers, d.Work, d.Builds = s.openBreakers(), s.cfg.Load.report(
 		s.cfg.Grains.Stats(),
@@ -41,7 +41,7 @@ func (s *Service) DescribeSelf(d *nodev1.NodeDescription) {
 	}
 }
 
-// openBreakers is what this node calls in vain.
+// openBreakers lists the circuit breakers circuit breakers that are not closed.
 func (s *Service) openBreakers() []*nodev1.NodeBreaker {
 	var out []*nodev1.NodeBreaker
 	for _, b := range s.cfg.Breakers.States() {
@@ -61,7 +61,7 @@ func (s *Service) openBreakers() []*nodev1.NodeBreaker {
 	return out
 }
 
-// maxRerankingsReported is how many knowledge bases a node tells others of.
+// maxRerankingsReported limits the knowledge bases whose reranking statistics a status includes.
 const maxRerankingsReported = 100
 
 // FailingGrains lists the grains that this node cannot load or write. Failures during a database outage

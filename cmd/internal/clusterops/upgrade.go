@@ -13,11 +13,11 @@ import (
 	"granary.dev/granary/storage/postgres"
 )
 
-// Nodes of two releases work side by side during an upgrade, and there is a way back for some
-// time after it. Until that is over, all write what the earlier release can read. How far it is
-// stands in the database; see postgres.Format.
+// Nodes of two releases run side by side during an upgrade, and a rollback stays possible for some time
+// afterwards. Until then, all nodes write the previous release's format. The database records the progress,
+// see postgres.Format.
 
-// formatPollInterval is how often a node looks at it while an upgrade is unfinished.
+// formatPollInterval is how often a node checks an unfinished upgrade.
 const formatPollInterval = 5 * time.Second
 
 // FollowUpgrade advances an unfinished upgrade, and returns when it has finished or ctx ends.
@@ -33,7 +33,7 @@ func (s *Service) FollowUpgrade(ctx context.Context) {
 	}
 }
 
-// advanceFormat takes the next step that is due, and writes the format that is in force.
+// advanceFormat takes the upgrade's next step if it is due, and adopts the format that is then in force.
 func (s *Service) advanceFormat(ctx context.Context, keep time.Duration) (postgres.Format, error) {
 	f, err := s.cfg.Database.StepFormat(ctx, kb.FormatNewest, len(s.outdatedNodes()) == 0, keep)
 	if err == nil && s.cfg.Format.Swap(int64(f.Version)) < int64(f.Version) {
@@ -44,7 +44,7 @@ func (s *Service) advanceFormat(ctx context.Context, keep time.Duration) (postgr
 	return f, err
 }
 
-// outdatedNodes names the nodes that may run and do not know the newest format.
+// outdatedNodes names the running nodes that do not know the newest format.
 func (s *Service) outdatedNodes() (names []string) {
 	for _, node := range s.knownPeers() {
 		if !node.Self && node.mayBeRunning() && node.format < kb.FormatNewest {

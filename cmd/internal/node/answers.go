@@ -13,23 +13,23 @@ import (
 	"granary.dev/granary/internal/pipeline/service"
 )
 
-// AnswersConfig names the language model that writes answers.
+// AnswersConfig configures the LLM that writes answers.
 type AnswersConfig struct {
 	// Provider: openai (and what is compatible with it) or ollama. Default: none.
 	Provider string `yaml:"provider"`
 	// URL of the service, up to and without /chat/completions. Default: the provider's usual one.
 	URL string `yaml:"url"`
-	// Model is needed.
+	// Model is required.
 	Model string `yaml:"model"`
 	// APIKeyFile holds the key; else the environment variable GRANARY_ANSWERS_API_KEY.
 	APIKeyFile string `yaml:"api_key_file"`
-	// Timeout is the longest time for an answer, IdleTimeout the longest pause of the model, also
-	// before its first word. Defaults 5m and 1m.
+	// Timeout bounds a whole answer, and IdleTimeout a pause in the stream, including the wait for the first
+	// token. Defaults 5m and 1m.
 	Timeout     time.Duration `yaml:"timeout"`
 	IdleTimeout time.Duration `yaml:"idle_timeout"`
 	// MaxTokens is the longest answer. Default 2048.
 	MaxTokens int `yaml:"max_tokens"`
-	// MaxPromptBytes is how much of passages and conversation the model reads. Default 24 KiB, for Ollama 8 KiB.
+	// MaxPromptBytes limits the passages and history in a prompt. Default 24 KiB, for Ollama 8 KiB.
 	MaxPromptBytes int `yaml:"max_prompt_bytes"`
 	// Rewrite says what turns follow-ups into standalone queries: model (the default) or rules.
 	Rewrite string `yaml:"rewrite"`
@@ -39,8 +39,8 @@ type AnswersConfig struct {
 	ResearchSteps   int           `yaml:"research_steps"`
 	ResearchTokens  int           `yaml:"research_tokens"`
 	ResearchTimeout time.Duration `yaml:"research_timeout"`
-	// Concurrency is how many answers this node has written at a time, PerTenant how many of them one
-	// tenant may have. Defaults 16 and 4.
+	// Concurrency limits the answers in flight on this node, and PerTenant those of one tenant. Defaults 16
+	// and 4.
 	Concurrency int `yaml:"concurrency"`
 	PerTenant   int `yaml:"per_tenant"`
 }
@@ -51,7 +51,7 @@ const (
 	rewriteByRules = "rules"
 )
 
-// answerWait is how long a question waits for its turn.
+// answerWait is how long a question waits for a free slot.
 const answerWait = 10 * time.Second
 
 func (c *Completed) defaultAnswers() {
@@ -95,7 +95,7 @@ func (c *Completed) checkAnswers() (err error) {
 	return nil
 }
 
-// llmConfig is the model as its client wants to be told.
+// llmConfig returns the configuration of the LLM client.
 func (c *Completed) llmConfig() answer.Config {
 	a := c.Answers
 	return answer.Config{
@@ -115,13 +115,13 @@ func (c *Completed) llmConfig() answer.Config {
 	}
 }
 
-// breakerSettings are those of the breaker for answers: what is set there wins.
+// breakerSettings fills in the concurrency limit of the LLM's circuit breaker, unless breakers sets one.
 func (a AnswersConfig) breakerSettings(set breaker.Settings) breaker.Settings {
 	set.AtOnce, set.Wait = cmp.Or(set.AtOnce, a.Concurrency), cmp.Or(set.Wait, answerWait)
 	return set
 }
 
-// newAnswers returns what writes answers; nil if nothing does.
+// newAnswers returns the answer generator, or nil if no LLM is configured.
 func (n *Node) newAnswers() (search.Answerer, error) {
 	if n.cfg.Answers.Provider == "" {
 		return nil, nil

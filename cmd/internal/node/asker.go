@@ -12,7 +12,7 @@ import (
 	"granary.dev/granary/internal/domain/apierror"
 )
 
-// asker turns the cluster's calls and errors into what gateway and grains know.
+// asker sends calls to grains through the cluster, and converts the cluster's errors to API errors.
 type asker struct {
 	node *cluster.Node
 }

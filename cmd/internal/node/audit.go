@@ -16,8 +16,8 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// auditStopTimeout is the longest wait for the store to take what the audit still holds; the
-// next start ships what is left.
+// auditStopTimeout bounds the wait for the store to take the remaining audit records. The next start ships
+// what is left.
 const auditStopTimeout = 5 * time.Second
 
 func (c *Completed) checkAudit() error {
@@ -40,8 +40,8 @@ func (c *Completed) checkAudit() error {
 	return nil
 }
 
-// openAudit opens the node's log of accesses. It ends after the gateway, which writes
-// to it, and before the store, which it is shipped to.
+// openAudit opens the node's audit log. It stops after the gateway, which writes to it, and before the store,
+// which receives its records.
 func (n *Node) openAudit(ctx context.Context) error {
 	signer, err := n.auditSigner(ctx)
 	if err != nil {
@@ -82,8 +82,7 @@ func (n *Node) openAudit(ctx context.Context) error {
 	return n.instrumentAudit()
 }
 
-// auditSigner reads the key that signs checkpoints: from its file or, where none is
-// named, sealed in the store.
+// auditSigner loads the key that signs checkpoints, from audit.key_file or else from the encrypted store.
 func (n *Node) auditSigner(ctx context.Context) (*auditchain.Signer, error) {
 	path := n.cfg.Audit.KeyFile
 	if path == "" {
@@ -110,11 +109,11 @@ func (n *Node) auditSigner(ctx context.Context) (*auditchain.Signer, error) {
 	return signer, nil
 }
 
-// clusterAudit stands for the tenant "" where something must be placed.
+// clusterAudit places the checkpoints of the cluster's own audit chain, whose tenant is "".
 const clusterAudit = "granary"
 
-// signsCheckpoints tells whether this node makes a tenant's checkpoints: it is the one the tenant
-// hasRole placed on.
+// signsCheckpoints reports whether this node writes a tenant's checkpoints. The node that owns the tenant
+// does.
 func (n *Node) signsCheckpoints(tenant string) bool {
 	if !n.cfg.isCluster() {
 		return true

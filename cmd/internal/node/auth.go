@@ -36,7 +36,7 @@ var (
 	_ caller.OperatorVerifier = (*auth.Tokens)(nil)
 )
 
-// openAuthority finds out whose tokens are good, and makes the key of upload tokens.
+// openAuthority sets up token verification, and derives the keys of API keys and upload tokens.
 func (n *Node) openAuthority(ctx context.Context) error {
 	key, err := n.openSigningKey(ctx)
 	if err != nil {
@@ -53,7 +53,7 @@ func (n *Node) openAuthority(ctx context.Context) error {
 	if err := n.tokens.Warm(ctx); err != nil {
 		return err
 	}
-	// What the MACs of API keys are made with outlives every signing key.
+	// The pepper of API keys is independent of the signing key, so that they survive its rotation.
 	if n.pepper, err = n.randomSecret(ctx, "api-key-pepper"); err != nil {
 		return err
 	}
@@ -62,8 +62,8 @@ func (n *Node) openAuthority(ctx context.Context) error {
 	return err
 }
 
-// loginIssuers are the issuers at which people of tenants can log in, and the scopes that programs
-// have to ask them for.
+// loginIssuers returns the OIDC issuers at which the users of tenants sign in, and the scopes that clients
+// must request.
 func (c *Completed) loginIssuers() (issuers, scopes []string) {
 	for _, i := range c.Auth.Issuers {
 		if i.Operator || !strings.HasPrefix(i.Issuer, "https://") && !strings.HasPrefix(i.Issuer, "http://") {
@@ -75,9 +75,9 @@ func (c *Completed) loginIssuers() (issuers, scopes []string) {
 	return issuers, slices.Compact(scopes)
 }
 
-// openSigningKey reads the signing key from its file, or from the store: all
-// development servers on one database know each other's tokens. A server that
-// leaves tokens to issuers has none; it gives a secret for the rest.
+// openSigningKey loads the key that signs tokens, and returns the key material for upload tokens. Development
+// servers on one database share a key through it, and so accept each other's tokens. A server that relies on
+// external issuers has no signing key, and returns a stored random secret.
 func (n *Node) openSigningKey(ctx context.Context) (key []byte, err error) {
 	switch {
 	case n.cfg.storesSigningKey():

@@ -12,14 +12,13 @@ import (
 	"granary.dev/granary/storage/sealed"
 )
 
-// BreakerConfig says when a service that fails is left alone, and how many calls it gets.
+// BreakerConfig configures the circuit breaker and the concurrency limit of a service.
 type BreakerConfig struct {
-	// Failures in a row after which no call is made for Pause; Successes in a row after
-	// which all are made again.
+	// Failures in a row open the breaker for Pause. Successes in a row close it again.
 	Failures  int           `yaml:"failures"`
 	Pause     time.Duration `yaml:"pause"`
 	Successes int           `yaml:"successes"`
-	// AtOnce is the most calls of an operation under way; others wait for up to Wait.
+	// AtOnce limits the concurrent calls of an operation; others wait for up to Wait.
 	// Default: no limit.
 	AtOnce int           `yaml:"concurrency"`
 	Wait   time.Duration `yaml:"wait"`
@@ -39,7 +38,7 @@ func (c *Completed) checkBreakers() error {
 	return nil
 }
 
-// startBreakers makes what all who call other services share.
+// startBreakers creates the circuit breakers for all external services.
 func (n *Node) startBreakers(context.Context) error {
 	numbers := make(map[string]breaker.Settings, len(n.cfg.Breakers)+1)
 	for name, b := range n.cfg.Breakers {
@@ -52,8 +51,8 @@ func (n *Node) startBreakers(context.Context) error {
 	return n.metrics.Breakers(n.breakers.States)
 }
 
-// guardedKMS does not run the helper again and again for a key service that is away, while
-// calls ask for a master key that a node lacks.
+// guardedKMS puts a circuit breaker before the key service. Without it, every call that needs a missing master
+// key would start the helper program during an outage.
 type guardedKMS struct {
 	sealed.KMS
 	breaker *breaker.Breaker

@@ -9,11 +9,11 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// CacheConfig bounds what a node keeps in memory because it may be asked for again.
+// CacheConfig limits a node's in-memory cache.
 type CacheConfig struct {
-	// MaxBytes of all of it; -1: nothing is kept. Default 256 MiB.
+	// MaxBytes is the cache's size; -1 disables it. Default 256 MiB.
 	MaxBytes int64 `yaml:"max_bytes"`
-	// Keep is for how long. Default 5m.
+	// Keep is the TTL of an entry. Default 5m.
 	Keep time.Duration `yaml:"keep"`
 }
 
@@ -32,7 +32,7 @@ func (c *Completed) checkCache() error {
 	return nil
 }
 
-// startCache makes the cache, unless there is to be none.
+// startCache creates the cache, unless it is disabled.
 func (n *Node) startCache(context.Context) error {
 	if n.cfg.Cache.MaxBytes == noCache {
 		return nil
@@ -49,7 +49,7 @@ func (n *Node) startCache(context.Context) error {
 	return nil
 }
 
-// dropCache drops what this node has cached.
+// dropCache invalidates the entries of this node's cache that match the request.
 func (n *Node) dropCache(r *nodev1.DropCache) *nodev1.CacheDropped {
 	p := storeapi.CachePattern{Kind: r.GetKind(), Tenant: r.GetTenant(), KnowledgeBase: r.GetKnowledgeBase()}
 	return &nodev1.CacheDropped{Values: int64(n.cache.Drop(p))}

@@ -13,8 +13,8 @@ import (
 	"granary.dev/granary/cmd/internal/metrics"
 )
 
-// serverTLS is how this node's certificate is shown; nil when it has none. Connections that
-// begin after its files have changed get the new one.
+// serverTLS returns the TLS configuration of the API and metrics ports, or nil without a certificate. The
+// certificate is reloaded when its files change.
 func (n *Node) serverTLS(protocols ...string) (*tls.Config, error) {
 	t := n.cfg.TLS
 	if t.CertFile == "" {
@@ -36,7 +36,8 @@ func (n *Node) serverTLS(protocols ...string) (*tls.Config, error) {
 	}, nil
 }
 
-// configureClusterTLS encrypts what nodes say to each other. The files may change while they run.
+// configureClusterTLS sets up mutual TLS between nodes, and gossip encryption. The files are reloaded when
+// they change.
 func (n *Node) configureClusterTLS(out *cluster.Shared) error {
 	k := &n.cfg.Cluster
 	if k.CertFile != "" {
@@ -65,13 +66,13 @@ func (n *Node) configureClusterTLS(out *cluster.Shared) error {
 	return watchFiles(n.metrics, "gossip", keys)
 }
 
-// watchFiles shows whether changed files could be used.
+// watchFiles exports a metric that shows when changed files were rejected.
 func watchFiles[T any](m *metrics.Registry, name string, f *transport.Files[T]) error {
 	return m.Files(name, f.Refused)
 }
 
-// clientTLS encrypts connections to a server. The file that a setting names has the authority
-// of its certificate; without one it is one that the machine trusts.
+// clientTLS returns the TLS configuration for connecting to a service. Without caFile, the system's roots
+// apply. setting names the file in errors.
 func clientTLS(setting, caFile string) (*tls.Config, error) {
 	out := &tls.Config{MinVersion: tls.VersionTLS12}
 	if caFile == "" {
@@ -87,8 +88,8 @@ func clientTLS(setting, caFile string) (*tls.Config, error) {
 	return out, nil
 }
 
-// setClientCertificate has a client show a certificate to servers that ask for one. Its files are read again
-// for each connection, so that it can be renewed.
+// setClientCertificate adds a client certificate to c. Its files are read for each connection, so that it can
+// be renewed.
 func setClientCertificate(c *tls.Config, settings, certFile, keyFile string) error {
 	if certFile == "" && keyFile == "" {
 		return nil

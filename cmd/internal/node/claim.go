@@ -17,7 +17,7 @@ import (
 // membershipFile records in which cluster, and under which name, the node last ran.
 func (c *Completed) membershipFile() string { return filepath.Join(c.Data, "membership") }
 
-// readWitness returns what the node knows about its past.
+// readWitness returns the node's evidence of which cluster it last ran in.
 func (n *Node) readWitness() (postgres.Witness, error) {
 	if n.inherited.clusterID != "" {
 		return postgres.Witness{ClusterID: n.inherited.clusterID, Running: true}, nil
@@ -33,7 +33,8 @@ func (n *Node) readWitness() (postgres.Witness, error) {
 	return postgres.Witness{}, err
 }
 
-// claimDatabase finds out whether the database is a copy, and starts to watch for rewinds.
+// claimDatabase detects whether the database is a copy, and starts the heartbeat and ledger that detect a
+// rewind.
 func (n *Node) claimDatabase(ctx context.Context) error {
 	if !n.cfg.isCluster() {
 		return nil
@@ -78,7 +79,7 @@ func (n *Node) warnOfAsynchronousStandbys(ctx context.Context) {
 	}
 }
 
-// recordedStore enters successful writes into a ledger.
+// recordedStore records successful writes in a ledger.
 type recordedStore struct {
 	store
 	ledger *rewind.Ledger

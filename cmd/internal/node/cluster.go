@@ -16,7 +16,7 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// kinds are the grains a node hosts.
+// kinds returns the kinds of grains that a node hosts.
 func (n *Node) kinds() []cluster.Kind {
 	return []cluster.Kind{
 		{
@@ -34,7 +34,7 @@ func (n *Node) kinds() []cluster.Kind {
 	}
 }
 
-// newSharedConfig is how the node takes part in a cluster; nil when it is alone.
+// newSharedConfig returns how the node takes part in a cluster, or nil for a single node.
 func (n *Node) newSharedConfig(waker *grain.Waker) (*cluster.Shared, error) {
 	if !n.cfg.isCluster() {
 		return nil, nil
@@ -76,7 +76,7 @@ func (n *Node) newSharedConfig(waker *grain.Waker) (*cluster.Shared, error) {
 	return out, errors.Join(errs[:]...)
 }
 
-// ownership tells grains of the node's lease and placement.
+// ownership gives grains access to the node's lease and to placement.
 type ownership struct{ node *cluster.Node } // set before the first grain is made
 
 // Claim implements grain.Ownership.
@@ -88,26 +88,26 @@ func (o *ownership) Claim(id storeapi.Identity) (storeapi.Claim, bool) {
 // Lease implements grain.Ownership.
 func (o *ownership) Lease() (uint64, bool) { return o.node.Lease() }
 
-// IsSingleNode implements grain.Ownership: a node that is alone has no ownership to ask.
+// IsSingleNode implements grain.Ownership. A single node does not use this type.
 func (o *ownership) IsSingleNode() bool { return false }
 
 // RefreshView implements grain.Ownership.
 func (o *ownership) RefreshView() { o.node.RefreshView() }
 
-// Gone tells that a life of a node runs nothing any more.
+// Gone reports whether an incarnation of a node (name#boot) can no longer run anything.
 func (o *ownership) Gone(node string) bool {
 	id, err := protocol.ParseNodeID(node)
 	v := o.node.View()
 	return err == nil && v.Version > 0 && v.Gone(id)
 }
 
-// View is the view of the cluster this node acts on; the zero view when it is alone.
+// View returns the node's current view of the cluster, or the zero view on a single node.
 func (n *Node) View() protocol.View { return n.cluster.View() }
 
-// Self names this life of the node in the cluster.
+// Self identifies this incarnation of the node.
 func (n *Node) Self() protocol.NodeID { return n.cluster.Self() }
 
-// Owner is the name of the node that a knowledge base is placed on.
+// Owner returns the name of the node that a knowledge base is placed on.
 func (n *Node) Owner(tenant, kb string) string {
 	p, err := n.cluster.Placement(cluster.Identity{Kind: grain.KindKB, Tenant: tenant, ID: kb})
 	if err != nil {

@@ -19,11 +19,11 @@ import (
 // Secret is a string that prints as [redacted].
 type Secret = postgres.Secret
 
-// ClusterConfig is how a node shares its work with others; it needs Config.Store.
+// ClusterConfig configures how a node joins a cluster. It requires Config.Store.
 type ClusterConfig struct {
-	// Gossip is where nodes hear of each other. Default 127.0.0.1:7946.
+	// Gossip is the listen address for membership gossip. Default 127.0.0.1:7946.
 	Gossip string `yaml:"gossip"`
-	// Actors is where other nodes' calls come in. Default 127.0.0.1:7947.
+	// Actors is the listen address for RPCs from other nodes. Default 127.0.0.1:7947.
 	Actors string `yaml:"actors"`
 	// Join are gossip addresses of other nodes; one that answers is enough.
 	Join []string `yaml:"join"`
@@ -38,29 +38,29 @@ type ClusterConfig struct {
 	Roles []string `yaml:"roles"`
 	// Zone is the failure domain, shown to operators.
 	Zone string `yaml:"zone"`
-	// CAFile, CertFile and KeyFile (PEM) are for TLS between nodes, both sides
-	// checked. Needed unless all addresses are loopback ones.
+	// CAFile, CertFile and KeyFile (PEM) are for mutual TLS between nodes. They are required unless all
+	// addresses are loopback.
 	CAFile   string `yaml:"ca_file"`
 	CertFile string `yaml:"cert_file"`
 	KeyFile  string `yaml:"key_file"`
-	// GossipKeyFile holds the keys of gossip, one of 16, 24 or 32 bytes a line in
-	// base64: the first encrypts, all decrypt. Needed off loopback.
+	// GossipKeyFile holds the gossip keys, one per line, each 16, 24 or 32 bytes in Base64. The first
+	// encrypts, and all decrypt. It is required unless all addresses are loopback.
 	GossipKeyFile string `yaml:"gossip_key_file"`
-	// Lease is how long a node that is silent keeps its share. The same on all
-	// nodes. Default 3s.
+	// Lease is how long an unresponsive node keeps its partitions. It must be the same on all nodes. Default
+	// 3s.
 	Lease time.Duration `yaml:"lease"`
-	// RollbackWindow is how long after an upgrade of all nodes those of the release before can
-	// start again; what is new works after that. Default 24h.
+	// RollbackWindow is how long the previous release can still start after all nodes were upgraded. New
+	// features are enabled when it ends. Default 24h.
 	RollbackWindow time.Duration `yaml:"rollback_window"`
 }
 
-// maxStoreConnections to the database are more than a server of it can use.
+// maxStoreConnections is more than a PostgreSQL server can use from one node.
 const maxStoreConnections = 1000
 
-// isCluster tells whether this node has a database that others may share.
+// isCluster reports whether the node uses PostgreSQL, which other nodes may share.
 func (c *Completed) isCluster() bool { return c.Store != "" }
 
-// storesSigningKey tells whether the signing key lives in the store.
+// storesSigningKey reports whether the key that signs tokens is kept in the database.
 func (c *Completed) storesSigningKey() bool { return c.Dev && c.isCluster() && c.Auth.KeyFile == "" }
 
 func (c *Completed) hasRole(role string) bool {
@@ -88,7 +88,7 @@ func (c *Completed) defaultCluster() {
 	}
 }
 
-// timing derives the clocks of membership from the length of a lease.
+// timing scales the membership protocol's intervals to the configured lease.
 func (c *Completed) timing() protocol.Timing {
 	t := protocol.DefaultTiming()
 	if c.Cluster.Lease != t.TTL {
@@ -143,7 +143,7 @@ func (c *Completed) checkCluster() error {
 	return c.checkClusterSecrets()
 }
 
-// checkClusterSecrets refuses plain text off loopback.
+// checkClusterSecrets requires TLS and a gossip key on addresses other than loopback.
 func (c *Completed) checkClusterSecrets() error {
 	k := &c.Cluster
 	files := 0
@@ -175,7 +175,7 @@ func (c *Completed) checkClusterSecrets() error {
 	return nil
 }
 
-// readGossipKeys reads keys of gossip. Errors never show one.
+// readGossipKeys reads the gossip encryption keys. Its errors never contain a key.
 func readGossipKeys(path string) ([][]byte, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -200,11 +200,11 @@ func readGossipKeys(path string) ([][]byte, error) {
 	return keys, nil
 }
 
-// advertisedAddress is where others reach what listens on addr.
+// advertisedAddress returns the address at which other nodes reach a listener on addr.
 func (c *Completed) advertisedAddress(addr string) (string, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil || port == "0" {
-		return "", err // a free port is known when it is listened on
+		return "", err // the port is not known until it is bound
 	}
 	if c.Cluster.Advertise != "" {
 		return net.JoinHostPort(c.Cluster.Advertise, port), nil
@@ -219,7 +219,7 @@ func (c *Completed) advertisedAddress(addr string) (string, error) {
 	return net.JoinHostPort(own, port), nil
 }
 
-// firstExternalAddress is the first address of this machine that is not a loopback one.
+// firstExternalAddress returns the machine's first address that is not loopback, or 127.0.0.1 if it has none.
 func firstExternalAddress() (string, error) {
 	all, err := net.InterfaceAddrs()
 	if err != nil {

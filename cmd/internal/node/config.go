@@ -34,23 +34,23 @@ import (
 	"granary.dev/granary/storage/sealed"
 )
 
-// Config is what an operator may set: by flags, or in the file of --config
-// (YAML, the same names). Zero values take the defaults of Complete.
+// Config holds an operator's settings, from flags or from the YAML file of --config. Zero values take the
+// defaults of Complete.
 type Config struct {
 	// Dev: one node, a local signing key, tenant "dev", a token in Data/dev-token
 	// and an operator's in Data/dev-operator-token.
 	Dev bool `yaml:"dev"`
-	// Node is the stable name of this node, which decides its share of a cluster.
+	// Node is the stable name of this node, which determines its partitions.
 	// Default: the host's name; "local" without Store.
 	Node string `yaml:"node"`
 	// Store is the address of the PostgreSQL database that the nodes of a cluster
 	// share, postgres://user:password@host/name; also in the environment variable
-	// GRANARY_STORE. Without it the node is alone, with an embedded store in Data.
+	// GRANARY_STORE. Without it, the node runs standalone, with an embedded store in Data.
 	Store Secret `yaml:"store"`
-	// StoreConnections is the most that this node has to that database, 9 to 1000. Default 20.
+	// StoreConnections is the size of this node's connection pool, 9 to 1000. Default 20.
 	StoreConnections int `yaml:"store_connections"`
-	// Data is the folder of the embedded store, of accesses that are not in the store yet
-	// (audit/), and of what a node may lose. Default ./data.
+	// Data is the directory of the embedded store, of audit records that are not shipped yet (audit/), and of
+	// caches. Default ./data.
 	Data string `yaml:"data"`
 	// ModelsDir is the cache of downloaded models. `granary serve` defaults to [hub.DefaultDir]; "": none.
 	ModelsDir string `yaml:"models_dir"`
@@ -58,8 +58,8 @@ type Config struct {
 	PullModel bool `yaml:"pull_model"`
 	// Listen is the address of the gateway. Default 127.0.0.1:8080.
 	Listen string `yaml:"listen"`
-	// StopWait is how long a node that is told to stop goes on serving after it has begun to say
-	// so at /ready, for balancers to notice. Default 5s, none if Listen is a loopback address.
+	// StopWait is how long a stopping node keeps serving after /ready starts to fail, so that load balancers
+	// notice. Default 5s, none if Listen is a loopback address.
 	StopWait *time.Duration `yaml:"stop_wait"`
 	// Tier of tenants: starter, professional, enterprise or unlimited. Default starter, with Dev enterprise.
 	Tier string `yaml:"tier"`
@@ -68,12 +68,12 @@ type Config struct {
 	// LogFormat: text or json. Default text.
 	LogFormat string `yaml:"log_format"`
 	// PublicURL is where clients reach the API, such as https://kb.example.com. Links in answers
-	// begin with it. Default: what the client's request says.
+	// begin with it. Default: the host of each request.
 	PublicURL string `yaml:"public_url"`
 	// AllowedOrigins are web origins whose pages may call the API.
 	AllowedOrigins []string `yaml:"allowed_origins"`
-	// TrustedProxies are address ranges (CIDR) of proxies whose X-Forwarded-For tells
-	// who the client is, for the audit. Default: none.
+	// TrustedProxies are address ranges (CIDR) of proxies whose X-Forwarded-For header is trusted to name the
+	// client. Default: none.
 	TrustedProxies []string       `yaml:"trusted_proxies"`
 	Auth           AuthConfig     `yaml:"auth"`
 	Tenants        TenantsConfig  `yaml:"tenants"`
@@ -101,65 +101,64 @@ type Config struct {
 	Encryption EncryptionConfig `yaml:"encryption"`
 }
 
-// AuthConfig says who may call.
+// AuthConfig configures authentication.
 type AuthConfig struct {
 	// KeyFile holds the Ed25519 key that signs tokens. With Dev: Data/dev-key.
 	KeyFile string `yaml:"key_file"`
-	// OldKeyFiles hold keys whose tokens are good too, for a rotation: they sign nothing.
+	// OldKeyFiles hold previous keys during a rotation. They verify tokens, but sign none.
 	OldKeyFiles []string `yaml:"old_key_files"`
-	// Issuers are others whose tokens are good.
+	// Issuers are external issuers whose tokens are accepted.
 	Issuers []auth.IssuerConfig `yaml:"issuers"`
 }
 
-// TenantsConfig says who is a tenant.
+// TenantsConfig configures how tenants are created.
 type TenantsConfig struct {
-	// RefuseUnknown refuses tenants that no operator created; else a tenant comes to
-	// be by the first use of a good token.
+	// RefuseUnknown rejects tenants that no operator created. Otherwise the first valid token creates its
+	// tenant.
 	RefuseUnknown bool `yaml:"refuse_unknown"`
 }
 
-// ReceiptConfig says what receipts of erasures are signed with.
+// ReceiptConfig configures the signing of erasure receipts.
 type ReceiptConfig struct {
-	// KeyFile holds an Ed25519 key (PEM, PKCS #8), the same on all nodes. Default: one
-	// made at the first start, sealed in the store.
+	// KeyFile holds an Ed25519 key (PEM, PKCS #8), the same on all nodes. Default: a key generated at the
+	// first start and kept in the encrypted store.
 	KeyFile string `yaml:"key_file"`
 }
 
-// AuditConfig says how the audit is proved.
+// AuditConfig configures the audit log.
 type AuditConfig struct {
-	// KeyFile holds the Ed25519 key that signs checkpoints (PEM); public keys behind it
-	// are of earlier ones. Default: one made at the first start, sealed in the store; it
-	// proves nothing against who can write that and has the master key.
+	// KeyFile holds the Ed25519 key that signs checkpoints (PEM); public keys after it verify older
+	// checkpoints. Default: a key generated at the first start and kept in the encrypted store, with which
+	// anyone who has the database and the master key can forge checkpoints.
 	KeyFile string `yaml:"key_file"`
-	// CheckpointEvery is the time between two checkpoints of a tenant in which anything
-	// happened. Default 10m.
+	// CheckpointEvery is the interval between the checkpoints of an active tenant. Default 10m.
 	CheckpointEvery time.Duration `yaml:"checkpoint_every"`
-	// MaxBacklogBytes bounds what waits on this machine's disk while the store does not take
-	// it; then calls are refused. At least 16 MiB. Default 1 GiB.
+	// MaxBacklogBytes limits the records that wait on the local disk during a store outage. Beyond it,
+	// requests are rejected. At least 16 MiB. Default 1 GiB.
 	MaxBacklogBytes int64 `yaml:"max_backlog_bytes"`
 	// Keep is how long calls and checkpoints are kept, at least 24h; the same on all nodes.
-	// Default 0, for ever: what was retired cannot be brought back, and how long it has to
-	// be kept only the operator knows.
+	// Default 0, forever: deleted records cannot be restored, and only the operator knows the required
+	// retention.
 	Keep time.Duration `yaml:"keep"`
 }
 
-// TLSConfig says how the API is encrypted on the wire.
+// TLSConfig configures TLS for the API.
 type TLSConfig struct {
 	// CertFile and KeyFile are the certificate chain and its key (PEM).
 	CertFile string `yaml:"cert_file"`
 	KeyFile  string `yaml:"key_file"`
-	// Upstream: something in front of this server does TLS. Without it and without
+	// Upstream declares that a proxy terminates TLS. Without it and without
 	// a certificate the server listens on loopback addresses only.
 	Upstream bool `yaml:"upstream"`
 }
 
-// FetchConfig bounds URL sources.
+// FetchConfig limits what the server fetches from URLs.
 type FetchConfig struct {
 	// AllowNetworks are address ranges (CIDR) that may be fetched from although
 	// they are private, loopback or otherwise special.
 	AllowNetworks []string `yaml:"allow_networks"`
-	// NAT64Prefixes are public ranges that lead to IPv4 in the network of the server
-	// (RFC 6052): an address in them is judged as the IPv4 address in it.
+	// NAT64Prefixes are the network's NAT64 prefixes (RFC 6052). The address guard checks the IPv4 address
+	// that an address in them embeds.
 	NAT64Prefixes []string `yaml:"nat64_prefixes"`
 	// Ports a URL may name. Default 80, 443, 8080, 8443.
 	Ports []uint16 `yaml:"ports"`
@@ -175,7 +174,7 @@ type FetchConfig struct {
 	ProxyResolves bool `yaml:"proxy_resolves"`
 }
 
-// userAgent is how sites see this server: granary/1.2.3 (+https://example.com/bot).
+// userAgent returns the User-Agent header, such as granary/1.2.3 (+https://example.com/bot).
 func (f FetchConfig) userAgent() string {
 	agent := "granary/" + strings.Trim(version(), "()")
 	if f.Contact != "" {
@@ -184,9 +183,9 @@ func (f FetchConfig) userAgent() string {
 	return agent
 }
 
-// ParseConfig bounds the parser processes.
+// ParseConfig limits the parser processes.
 type ParseConfig struct {
-	// Workers is how many run at most. Default: one less than the processors, 2 to 8, and fewer in
+	// Workers is the maximum number of processes. Default: one less than the CPUs, 2 to 8, and fewer in
 	// a container with little memory.
 	Workers int `yaml:"workers"`
 	// MemoryBytes caps each. Default 512 MiB, less in a container with little memory.
@@ -201,17 +200,16 @@ type MemoryConfig struct {
 	// Indexes caps all search indexes of the node, in bytes, at least 16 MiB. Default: a third
 	// of the server's memory.
 	Indexes int64 `yaml:"indexes"`
-	// TrimAfter: an idle one gives its index back. Default 5m.
+	// TrimAfter is the idle time after which a knowledge base unloads its index. Default 5m.
 	TrimAfter time.Duration `yaml:"trim_after"`
-	// PassivateAfter: an idle one leaves memory. Default 30m.
+	// PassivateAfter is the idle time after which it is unloaded entirely. Default 30m.
 	PassivateAfter time.Duration `yaml:"passivate_after"`
 }
 
-// ErrConfig is the cause of every error of Complete and ReadFile: a wrong
-// setting, not a failure.
+// ErrConfig is wrapped by every error of Complete and ReadFile, and marks an invalid setting.
 var ErrConfig = errors.New("configuration")
 
-// Completed is a configuration that was checked and filled. Only one can run.
+// Completed is a validated configuration with its defaults filled in. A node starts only from one.
 type Completed struct {
 	Config
 	Doubles Doubles
@@ -227,12 +225,12 @@ type Completed struct {
 	qdrant    qdrant.Config
 	gossip    [][]byte // keys
 
-	metricsByDefault bool // nobody named an address for them
+	metricsByDefault bool // metrics.listen was not set
 
 	tracing   *otlp.Config // nil: there are no traces
-	noTracing error        // why not, although the environment asks for them
+	noTracing error        // why tracing is off although the environment configures it
 
-	masterKeys sealed.Secret // of the environment
+	masterKeys sealed.Secret // from GRANARY_MASTER_KEY
 }
 
 // Doubles replace parts of a node in tests. No setting reaches them; zero values mean the real part.
@@ -255,7 +253,7 @@ func ReadFile(path string) (Config, error) {
 	}
 	var c Config
 	if err := decodeConfig(data, &c); err != nil {
-		// Without the lines around the mistake: a password may be in one.
+		// Omit the source excerpt, because it may contain a password.
 		return Config{}, fmt.Errorf("%w: %s: %s", ErrConfig, path, yaml.FormatError(err, false, false))
 	}
 	return c, nil
@@ -310,8 +308,8 @@ func (c Config) Complete() (Completed, error) {
 	)
 }
 
-// setDefaultLimits fills times and sizes. How many parser processes there are, and how large, is
-// left to the parsers, who know the processors, and to the container's memory.
+// setDefaultLimits fills in default durations and sizes. The number and size of parser processes stay unset,
+// because they depend on the CPUs and on the container's memory.
 func (c *Completed) setDefaultLimits() {
 	c.Audit.CheckpointEvery = cmp.Or(c.Audit.CheckpointEvery, 10*time.Minute)
 	c.Audit.MaxBacklogBytes = cmp.Or(c.Audit.MaxBacklogBytes, audit.DefaultMaxBytes)
@@ -400,8 +398,8 @@ func validPublicURL(s string) bool {
 		!strings.ContainsAny(s, "?# ")
 }
 
-// encrypted reports whether what leaves this machine is; a development server
-// gives everybody the same token and is for this machine only.
+// encrypted reports whether the API may listen beyond loopback, which requires TLS. A development server never
+// may, because its tokens are long-lived files.
 func (c *Completed) encrypted() bool {
 	return !c.Dev && (c.TLS.Upstream || c.TLS.CertFile != "")
 }

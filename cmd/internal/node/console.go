@@ -16,10 +16,10 @@ import (
 	"granary.dev/granary/gateway/console/signin"
 )
 
-// consoleTokenTTL is how long a browser stays signed in by the link of a development server.
+// consoleTokenTTL is how long the console link of a development server keeps a browser signed in.
 const consoleTokenTTL = 7 * 24 * time.Hour
 
-// startConsole returns the pages of the console, and of signing in to it.
+// startConsole returns the handlers of the console and its sign-in.
 func (n *Node) startConsole() map[string]http.Handler {
 	issuers := signin.StartIssuers(n.cfg.Auth.Issuers, auth.DiscoverEndpoints, n.log)
 	n.push("sign-in", func(context.Context) error { issuers.Stop(); return nil })
@@ -31,8 +31,8 @@ func (n *Node) startConsole() map[string]http.Handler {
 	return pages
 }
 
-// printConsoleLink says how to get into the console of a development server. Only a terminal
-// gets a link that signs in: files and pipes are logs, which others may read.
+// printConsoleLink prints the console's address. Only a terminal gets a link that signs in, because files and
+// pipes are logs, which others may read.
 func (n *Node) printConsoleLink(out io.Writer) error {
 	if file, ok := out.(*os.File); !ok || !term.IsTerminal(int(file.Fd())) {
 		_, err := fmt.Fprintf(out, "In a browser (sign in with the file %s):\n\n  %s/console\n\n",

@@ -18,11 +18,11 @@ import (
 
 const devTokenTTL = 365 * 24 * time.Hour
 
-// devToken is where a development server's token for the tenant dev is.
+// devToken returns the file with the token of the tenant dev.
 func (n *Node) devToken() string { return filepath.Join(n.cfg.Data, "dev-token") }
 
-// writeDevTokens writes the tokens of a development server, before it serves anybody: for
-// the operator, and for the tenant dev. The latter comes last: who waits for it finds both.
+// writeDevTokens writes the tokens of a development server before it serves. The tenant's token comes last, so
+// that a script that waits for it finds both.
 func (n *Node) writeDevTokens(context.Context) error {
 	if !n.cfg.Dev || n.listener == nil {
 		return nil
@@ -37,7 +37,7 @@ func (n *Node) writeDevTokens(context.Context) error {
 	return n.writeDevToken(n.devToken(), tenant)
 }
 
-// issueDevTokens makes tokens for the admin of the tenant dev, and for the operator.
+// issueDevTokens returns tokens for the admin of the tenant dev, and for the operator.
 func (n *Node) issueDevTokens(life time.Duration) (tenant, operator auth.Token, err error) {
 	if operator, err = n.auth.IssueOperator(auth.OperatorGrant{Subject: "dev", Life: life}); err != nil {
 		return "", "", err
@@ -46,8 +46,7 @@ func (n *Node) issueDevTokens(life time.Duration) (tenant, operator auth.Token, 
 	return tenant, operator, err
 }
 
-// writeDevToken writes a token. On a full disk that of the last start does: it is signed with
-// the same key.
+// writeDevToken writes a token. On a full disk it keeps the previous one, which is signed with the same key.
 func (n *Node) writeDevToken(path string, token auth.Token) error {
 	err := writeSecret(path, token.Reveal()+"\n")
 	if !errors.Is(err, syscall.ENOSPC) {
@@ -60,7 +59,7 @@ func (n *Node) writeDevToken(path string, token auth.Token) error {
 	return nil
 }
 
-// Welcome says how to go on.
+// Welcome prints the server's address and, for a development server, the first commands to try.
 func (n *Node) Welcome(out io.Writer) error {
 	if n.listener == nil {
 		_, err := fmt.Fprintf(out, "granary is running as node %s; it hosts partitions and does not serve the API\n",
@@ -102,7 +101,7 @@ Over HTTP:
 	return n.printConsoleLink(out)
 }
 
-// loggedInElsewhere tells whether commands of this user go to another server unless told.
+// loggedInElsewhere reports whether the user's CLI defaults to another server.
 func loggedInElsewhere(server string) bool {
 	dir, err := os.UserConfigDir()
 	if err != nil {
@@ -112,11 +111,11 @@ func loggedInElsewhere(server string) bool {
 	return err == nil && known.Server != "" && known.Server != server
 }
 
-// writeSecret replaces a file that only its owner may read.
+// writeSecret replaces a file, with mode 0600.
 func writeSecret(path, text string) error {
 	tmp := path + ".new"
 	if err := os.WriteFile(tmp, []byte(text), 0o600); err != nil {
-		_ = os.Remove(tmp) // half of it is of no use
+		_ = os.Remove(tmp) // a partial file is useless
 		return err
 	}
 	return os.Rename(tmp, path)

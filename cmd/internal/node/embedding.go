@@ -14,18 +14,17 @@ import (
 	"granary.dev/granary/internal/pipeline/service"
 )
 
-// EmbedderConfig names the embedding model.
+// EmbedderConfig configures the embedding model.
 type EmbedderConfig struct {
 	// Provider: auto (default), builtin, local, or the kind of an embedding service; openai is any that is
 	// compatible with it.
 	Provider string `yaml:"provider"`
-	// RescoringModel scores the best candidates of searches in English anew: builtin (default), or
-	// none. With a service there is none.
+	// SecondModel is the rescoring model for the best candidates of English searches: builtin (default) or
+	// none. It does not apply with an embedding service.
 	SecondModel string `yaml:"second_model"`
-	// Vectors is where new knowledge bases have their vectors: embedded (default), with all
-	// else that they have, or qdrant.
+	// Vectors is where new knowledge bases store their vectors: embedded (default) or qdrant.
 	Vectors string `yaml:"vectors"`
-	// URL of the service. Needed unless the provider has one place or a usual one.
+	// URL of the service. It is required unless the provider has a default.
 	URL string `yaml:"url"`
 	// Model and Dims are needed for every service. With local, Model is a name on the hub or a folder.
 	Model string `yaml:"model"`
@@ -34,20 +33,20 @@ type EmbedderConfig struct {
 	APIKeyFile string `yaml:"api_key_file"`
 	// APIVersion of Azure.
 	APIVersion string `yaml:"api_version"`
-	// QueryPrefix and PassagePrefix stand in front of texts. Default: what the model is known
-	// to want, with openai nothing.
+	// QueryPrefix and PassagePrefix are prepended to texts. Default: the model's known prefixes, or none with
+	// openai.
 	QueryPrefix   *string `yaml:"query_prefix"`
 	PassagePrefix *string `yaml:"passage_prefix"`
 	// QueryTask and PassageTask are Jina's task parameter. Default: the model's retrieval task.
 	QueryTask   string `yaml:"query_task"`
 	PassageTask string `yaml:"passage_task"`
-	// Batch is the most texts in a request. Default: what the service takes.
+	// Batch is the maximum number of texts in a request. Default: the service's limit.
 	Batch int `yaml:"batch"`
 	// Timeout is the longest time for a request. Default 10m.
 	Timeout time.Duration `yaml:"timeout"`
 }
 
-// builtin is the provider that is no service.
+// builtin is the provider of the model that is compiled into the program.
 const builtin = "builtin"
 
 // The providers that run a downloaded model in this process.
@@ -60,7 +59,7 @@ func (e EmbedderConfig) isService() bool {
 	return e.Provider != builtin && e.Provider != localProvider && e.Provider != autoProvider
 }
 
-// noModel is for those who want no second model.
+// noModel disables the rescoring model.
 const noModel = "none"
 
 func (c *Completed) checkEmbedding() (err error) {
@@ -90,8 +89,8 @@ func (c *Completed) checkEmbedding() (err error) {
 	return nil
 }
 
-// readSecret reads a key or password from the file that a setting names or, without one, from
-// the environment.
+// readSecret reads a key or password from a file or, if file is empty, from an environment variable. setting
+// names the file in errors.
 func readSecret(setting, file, variable string) (string, error) {
 	if file == "" {
 		return os.Getenv(variable), nil
@@ -111,7 +110,7 @@ func joinNames[T ~string](kinds []T) string {
 	return strings.Join(names, ", ")
 }
 
-// embedderConfig is the embedding service as the embedder wants to be told.
+// embedderConfig returns the configuration of the embedding service's client.
 func (c *Completed) embedderConfig() embed.RemoteConfig {
 	e := c.Embedding
 	return embed.RemoteConfig{
@@ -130,8 +129,8 @@ func (c *Completed) embedderConfig() embed.RemoteConfig {
 	}
 }
 
-// newEmbedders returns the embedder of new knowledge bases, and that of those which were made
-// with the former built-in model.
+// newEmbedders returns the embedder for new knowledge bases, and the one for knowledge bases that use the
+// previous built-in model.
 func (n *Node) newEmbedders() (embedder, former models.Embedder, err error) {
 	if n.cfg.Embedding.isService() {
 		config := n.cfg.embedderConfig()

@@ -15,17 +15,17 @@ import (
 	"granary.dev/granary/storage/sealed"
 )
 
-// EncryptionConfig says what wraps the tenants' keys. One of the settings, or the
-// environment variable GRANARY_MASTER_KEY, which holds what the file would.
+// EncryptionConfig selects the master key, which wraps the tenants' keys. Use one of its settings, or the
+// environment variable GRANARY_MASTER_KEY, which has the format of the file.
 type EncryptionConfig struct {
-	// MasterKeyFile holds master keys, one of 32 bytes a line in base64: the first
-	// wraps, all unwrap. It is read again when a key is missing. Default, for a node
-	// that is alone: Data/master-key, made at the first start.
+	// MasterKeyFile holds master keys, one per line, each 32 bytes in Base64. The first wraps, and all unwrap.
+	// The file is reloaded when a key is missing. Default on a single node: Data/master-key, generated at the
+	// first start.
 	MasterKeyFile string `yaml:"master_key_file"`
 	// KMSURI names a key of a key service that wraps the master key, which is kept in
 	// the store: aws-kms://…, gcp-kms://…, hcvault://…
 	KMSURI string `yaml:"kms_uri"`
-	// KMSHelper is the program that speaks to key services. Default granary-kms,
+	// KMSHelper is the program that calls the key service. Default granary-kms,
 	// spawn this program or in PATH.
 	KMSHelper string `yaml:"kms_helper"`
 }
@@ -33,7 +33,7 @@ type EncryptionConfig struct {
 // masterKeyEnv may hold the master keys.
 const masterKeyEnv = "GRANARY_MASTER_KEY"
 
-// defaultMasterKeyFile is the file of a node that is alone and was given no key.
+// defaultMasterKeyFile returns where a single node keeps the master key that it generated.
 func (c *Completed) defaultMasterKeyFile() string { return filepath.Join(c.Data, "master-key") }
 
 func (c *Completed) checkEncryption() error {
@@ -59,8 +59,7 @@ func (c *Completed) checkEncryption() error {
 	return nil
 }
 
-// openSealedStore puts encryption before the store. The node refuses to start with a master key
-// that is not the store's.
+// openSealedStore wraps a store with encryption. It fails if the master key is not the one of the stored data.
 func (n *Node) openSealedStore(ctx context.Context, inner sealed.Inner) (*sealed.Store, error) {
 	var out *sealed.Store
 	err := n.retryWhileUnreachable(ctx, func() error {
@@ -84,7 +83,7 @@ func (n *Node) openSealedStore(ctx context.Context, inner sealed.Inner) (*sealed
 	return out, err
 }
 
-// masterKey finds what wraps the tenants' keys.
+// masterKey loads the master key from its configured source.
 func (n *Node) masterKey(ctx context.Context, store storeapi.KeyStore) (*sealed.Master, error) {
 	e := n.cfg.Encryption
 	switch {
@@ -126,8 +125,8 @@ func masterKeyFile(path string) func(context.Context) (sealed.Secret, error) {
 	}
 }
 
-// generateMasterKey makes the file of a new store. A store that has keys already needs the
-// one they were made under.
+// generateMasterKey creates the key file of a new store. It fails for a store that already has keys, since a
+// new master key could not unwrap them.
 func (n *Node) generateMasterKey(ctx context.Context, store storeapi.KeyStore, path string) error {
 	switch _, err := os.Stat(path); {
 	case err == nil:
@@ -163,8 +162,8 @@ func (n *Node) generateMasterKey(ctx context.Context, store storeapi.KeyStore, p
 	return nil
 }
 
-// writeDurable writes a new file that only its owner may read, and makes sure that
-// it is there before anything depends on it.
+// writeDurable writes a file with mode 0600 atomically, and syncs it, so that it exists before anything
+// depends on it.
 func writeDurable(path string, data []byte) error {
 	tmp := path + ".new"
 	f, err := os.OpenFile(tmp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)

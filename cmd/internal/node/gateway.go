@@ -127,8 +127,8 @@ func (n *Node) newOperatorAPI() gateway.OperatorAPI {
 	return api
 }
 
-// listen opens the clients' port, with TLS if a certificate is set. What connects waits
-// until the gateway serves.
+// listen opens the API's port, with TLS if a certificate is set. Connections wait in the backlog until the
+// gateway serves.
 func (n *Node) listen(ctx context.Context) error {
 	if !n.cfg.hasRole(clusterops.RoleGateway) {
 		return nil
@@ -154,7 +154,8 @@ func (n *Node) listen(ctx context.Context) error {
 	return nil
 }
 
-// gatewayAsker returns the gateway's way to the grains.
+// gatewayAsker returns the gateway's route to the grains. In a cluster, it embeds queries before it forwards
+// them.
 func (n *Node) gatewayAsker() rpc.Grains {
 	if n.cfg.isCluster() {
 		return n.grains.EmbeddingQueries(n.asker)
@@ -162,13 +163,13 @@ func (n *Node) gatewayAsker() rpc.Grains {
 	return n.asker
 }
 
-// Addr is the address the gateway listens on. Only for a node that serves clients.
+// Addr returns the address of the API. Call it only on a node with the gateway role.
 func (n *Node) Addr() net.Addr { return n.listener.Addr() }
 
-// Served ends when the gateway does, with its error if it failed.
+// Served receives the gateway's error, or nil, when it stops serving.
 func (n *Node) Served() <-chan error { return n.served }
 
-// URL is where clients on this machine reach the API.
+// URL returns where clients on this machine reach the API.
 func (n *Node) URL() string {
 	if n.cfg.TLS.CertFile != "" {
 		return "https://" + n.Addr().String()

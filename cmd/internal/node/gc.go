@@ -13,12 +13,12 @@ import (
 )
 
 const (
-	smallHeap      = 128 << 20              // bytes
-	collectorPause = 300 * time.Millisecond // no load makes more than some 300 MB in this time
-	minPauseInterval  = 10 * time.Second       // at least, between two pauses
+	smallHeap        = 128 << 20              // bytes
+	collectorPause   = 300 * time.Millisecond // a load allocates at most about 300 MB in this time
+	minPauseInterval = 10 * time.Second       // at least, between two pauses
 )
 
-// collector is Go's, of which a process has one.
+// collector controls the process's garbage collector.
 var collector = pausableGC{setPercent: debug.SetGCPercent}
 
 type pausableGC struct {
@@ -26,9 +26,9 @@ type pausableGC struct {
 	ended      atomic.Int64 // the last pause, in Unix nanoseconds; the far future while it lasts
 }
 
-// pauseGCForLoad is for when a large knowledge base is loaded for somebody who waits. Go's collector
-// would run each time that the heap of a young process doubles, find next to nothing, and take a
-// third of the time. A large heap does not double, and a pause would wait for its long cycle.
+// pauseGCForLoad suspends garbage collection while a large knowledge base is loaded for a waiting request. The
+// collector would run each time that a small heap doubles, free almost nothing, and take a third of the time.
+// A large heap does not double, and suspending it would wait for its long cycle.
 func pauseGCForLoad() {
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	metrics.Read(live)

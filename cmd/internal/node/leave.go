@@ -11,16 +11,17 @@ import (
 	"granary.dev/granary/cluster/transport"
 )
 
-// ErrInterrupted as the cause of a context's end says that somebody pressed ^C and waits.
+// ErrInterrupted is the cause of a cancelled context after ^C. Somebody is waiting, so the node skips
+// stop_wait.
 var ErrInterrupted = errors.New("interrupted")
 
 const (
 	defaultStopWait = 5 * time.Second
-	maxStopWait    = time.Hour
+	maxStopWait     = time.Hour
 )
 
-// stopWait is for how long balancers may go on sending requests to a node that stops. In front
-// of a loopback address there are none that have to notice.
+// stopWait returns how long load balancers may keep sending requests to a stopping node. A loopback address
+// has no load balancer.
 func (c *Completed) stopWait() time.Duration {
 	switch {
 	case c.StopWait != nil:
@@ -31,17 +32,16 @@ func (c *Completed) stopWait() time.Duration {
 	return defaultStopWait
 }
 
-// registerLeave sees to it that leaving is the first thing when the node stops: clients are told to
-// go elsewhere, and the node's share is given away while everything behind the gateway still
-// works.
+// registerLeave makes leaving the cluster the first step of Stop, so that the node hands off its partitions
+// while everything behind the gateway still works.
 func (n *Node) registerLeave(context.Context) error {
 	n.push("membership", n.leave)
 	return nil
 }
 
-// leave gives the node's share to the others, and goes on serving until balancers have noticed.
-// A node that cannot leave (the store is away, say) stops all the same: its share is given up
-// for it.
+// leave hands the node's partitions to the others, and keeps serving until load balancers have noticed. A node
+// that cannot leave, for example during a database outage, still stops: the others take over when its lease
+// expires.
 func (n *Node) leave(ctx context.Context) error {
 	n.probes.stopping.Store(true)
 	if n.gateway == nil {
@@ -61,15 +61,15 @@ func (n *Node) leave(ctx context.Context) error {
 	return nil
 }
 
-// probes tell, at the port of the metrics, whether the node has its place. It is there before
-// the node is, and after.
+// probes backs the readiness endpoint on the metrics port, which is served before the node has started and
+// while it stops.
 type probes struct {
 	cluster  atomic.Pointer[cluster.Node] // nil until it has started
 	stopping atomic.Bool
 }
 
-// ready is nil when another node may be stopped: this one has its share, and none changes hands.
-// Its errors are for anybody.
+// ready returns nil when a rolling restart may stop the next node: this one owns its partitions, and none is
+// moving. Its errors are safe to publish.
 func (p *probes) ready() error {
 	c := p.cluster.Load()
 	switch {

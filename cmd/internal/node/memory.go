@@ -16,18 +16,18 @@ import (
 	"granary.dev/granary/internal/search"
 )
 
-// minParserMemory is what a parser of PDFs needs.
+// minParserMemory is what a parser needs for PDFs.
 const minParserMemory = 384 << 20
 
-// budget is how the memory of a container is divided.
+// budget divides the memory of a container.
 type budget struct {
 	parsers int   // parser processes at a time
 	each    int64 // bytes of each
-	server  int64 // bytes of the server itself, which Go's collector works harder to keep below
+	server  int64 // the soft memory limit of the server process
 }
 
-// divideMemory gives parsers a quarter of the memory, and one of them in any case. What an operator
-// has set stays. Nodes that own nothing parse nothing.
+// divideMemory gives the parsers a quarter of the memory, and enough for at least one. Explicit settings win.
+// A node without the host role parses nothing.
 func (c *Completed) divideMemory(memory int64) budget {
 	if !c.hasRole(clusterops.RoleHost) {
 		return budget{server: memory / 10 * 9}
@@ -38,8 +38,8 @@ func (c *Completed) divideMemory(memory int64) budget {
 	return b
 }
 
-// fitContainer keeps the process and its parsers within the memory of the container, if there is
-// one. GOMEMLIMIT wins, as in any program of Go.
+// fitContainer keeps the server and its parsers within the container's memory limit, if there is one.
+// GOMEMLIMIT wins, as in any Go program.
 func (c *Completed) fitContainer(log *slog.Logger) {
 	memory, ok := container.Memory()
 	if !ok {
@@ -57,7 +57,7 @@ func (c *Completed) fitContainer(log *slog.Logger) {
 const (
 	// minIndexMemory also catches a number that was meant as megabytes.
 	minIndexMemory = 16 << 20
-	// assumedMemory is that of a machine that does not tell.
+	// assumedMemory applies if the machine's memory is unknown.
 	assumedMemory = 8 << 30
 )
 
@@ -68,8 +68,8 @@ func (c *Completed) checkMemory() error {
 	return nil
 }
 
-// serverMemory is what the server itself may use: GOMEMLIMIT, which follows the container
-// unless somebody has set it, or the machine's.
+// serverMemory returns the memory available to the server process: the lower of Go's memory limit and the
+// machine's.
 func serverMemory() int64 {
 	limit := debug.SetMemoryLimit(-1)
 	if all, known := metrics.MemoryLimit(); known {
@@ -81,8 +81,8 @@ func serverMemory() int64 {
 	return limit
 }
 
-// limitIndexMemory keeps the indexes within memory.indexes until the node stops. The default leaves
-// a third to documents' states and the cache, and a third to Go's collector.
+// limitIndexMemory keeps the search indexes within memory.indexes until the node stops. The default is a third
+// of the memory, which leaves a third for document state and the cache, and a third for the garbage collector.
 func (n *Node) limitIndexMemory() (*search.Memory, error) {
 	dir := filepath.Join(n.cfg.Data, "cache", "vectors")
 	if err := os.MkdirAll(dir, 0o700); err != nil {

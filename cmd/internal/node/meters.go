@@ -12,7 +12,7 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// leaseClient asks a tenant's grain for tokens.
+// leaseClient leases rate limit tokens from a tenant's grain.
 type leaseClient struct {
 	ask    *asker
 	counts *metrics.Leases
@@ -75,7 +75,7 @@ func (l leaseClient) lease(
 	}, a.GetLessor(), nil
 }
 
-// meterAdapter is what the node holds of limits, as the gateway asks for it.
+// meterAdapter lets the gateway use the node's rate limit leases.
 type meterAdapter struct{ holder *ratelimit.Holder }
 
 // Account implements caller.Meters.

@@ -18,13 +18,13 @@ import (
 	"granary.dev/granary/internal/tracing"
 )
 
-// MetricsConfig says where a node shows what it counts.
+// MetricsConfig configures the Prometheus endpoint.
 type MetricsConfig struct {
 	// Listen is the address of GET /metrics: for Prometheus, without credentials, with
 	// the API's certificate if there is one. Default 127.0.0.1:9464; "none": nowhere.
 	Listen string `yaml:"listen"`
-	// Tenants have series of their own: at most 100, whose names whoever reads the
-	// metrics sees. Default: none.
+	// Tenants lists up to 100 tenants that get their own series. Their names are visible to anyone who reads
+	// the metrics. Default: none.
 	Tenants []string `yaml:"tenants"`
 }
 
@@ -63,8 +63,7 @@ func (c *Completed) checkMetrics() error {
 	return nil
 }
 
-// startMetrics makes the registry and serves it: first of all and until all else has
-// ended, so that a node that waits for its store, or stops, can be seen.
+// startMetrics creates the registry and serves it.
 func (n *Node) startMetrics(ctx context.Context) error {
 	var err error
 	if n.metrics, err = metrics.New(version(), n.cfg.Node, n.cfg.Metrics.Tenants); err != nil {
@@ -92,8 +91,8 @@ func (n *Node) startMetrics(ctx context.Context) error {
 	return nil
 }
 
-// listenMetrics opens the port; nil when there is none. The default one may be another
-// node's on this machine, which must not keep this one from serving.
+// listenMetrics opens the metrics port, or returns nil if metrics are off. Another node on this machine may
+// have the default port, which must not keep this one from starting.
 func (n *Node) listenMetrics(ctx context.Context) (net.Listener, error) {
 	addr := n.cfg.Metrics.Listen
 	if addr == noMetrics {
@@ -117,10 +116,10 @@ func (n *Node) listenMetrics(ctx context.Context) (net.Listener, error) {
 	return l, nil
 }
 
-// MetricsAddr is where metrics are served; nil if nowhere.
+// MetricsAddr returns the address of the metrics endpoint, or nil if there is none.
 func (n *Node) MetricsAddr() net.Addr { return n.metricsAddr }
 
-// instrumentStore shows how the store is used, and puts a counter before it.
+// instrumentStore registers the store's metrics, and wraps it to count commits.
 func (n *Node) instrumentStore() error {
 	err := errors.Join(n.metrics.Encryption(n.sealed.Stats), n.metrics.Disk(n.isDiskFull))
 	if n.database != nil {
@@ -130,7 +129,6 @@ func (n *Node) instrumentStore() error {
 	return err
 }
 
-// instrumentAudit shows the audit.
 func (n *Node) instrumentAudit() error {
 	err := n.metrics.Trail(n.auditChain.Stats)
 	if n.audit != nil {
@@ -139,7 +137,6 @@ func (n *Node) instrumentAudit() error {
 	return err
 }
 
-// instrumentGrains shows what happens behind the gateway.
 func (n *Node) instrumentGrains() error {
 	return errors.Join(
 		n.metrics.Grains(n.grains.Stats),
@@ -148,7 +145,7 @@ func (n *Node) instrumentGrains() error {
 	)
 }
 
-// countedStore is the store, with its commits counted.
+// countedStore counts and traces the commits of a store.
 type countedStore struct {
 	store
 	appends *metrics.Appends
@@ -165,7 +162,7 @@ func (s countedStore) Append(ctx context.Context, f storeapi.Fence, b storeapi.B
 	return err
 }
 
-// observers are those of the gateway.
+// observers reports each API call to the metrics and the load meter.
 type observers struct {
 	*metrics.Calls
 	load *clusterops.LoadMeter
@@ -179,7 +176,7 @@ func (o observers) Called(c gateway.Outcome) {
 	}
 }
 
-// recordSearch counts a search on the node that has the knowledge base.
+// recordSearch counts a search on the node that owns the knowledge base.
 func (n *Node) recordSearch(t *retrieval.SearchStats) {
 	n.metrics.Searches.Searched(t)
 	n.usage.Searched(t.Relevance)

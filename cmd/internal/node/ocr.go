@@ -13,7 +13,7 @@ import (
 	"granary.dev/granary/internal/pipeline/service"
 )
 
-// OCRConfig says what reads the text of pictures and scanned pages.
+// OCRConfig configures OCR for images and scanned pages.
 type OCRConfig struct {
 	// Provider: tesseract, service or none. Default auto: the service if there is a URL, else
 	// tesseract if it is installed.
@@ -63,7 +63,7 @@ func (o OCRConfig) usesService() bool {
 	return o.Provider == ocrService || o.Provider == ocrAuto && o.URL != ""
 }
 
-// openRecognizer returns what reads pictures, or nil if nothing does, and a function that closes it.
+// openRecognizer returns the OCR engine, or nil if there is none, and a function that closes it.
 func (c *Completed) openRecognizer(pool *sandbox.Pool) (parse.Recognizer, func(), error) {
 	o := c.OCR
 	if o.usesService() {

@@ -80,14 +80,14 @@ func (n *Node) newFetcher() *fetch.Fetcher {
 	})
 }
 
-// maxInMemorySource is up to which size a source is handed to a parser in memory.
+// maxInMemorySource is the largest source that goes to a parser through memory instead of a temporary file.
 const maxInMemorySource = 1 << 20
 
-// parser runs parses in the pool of worker processes.
+// parser parses documents in the pool of sandbox processes.
 type parser struct {
 	pool *sandbox.Pool
 	ocr  parse.Recognizer // nil: none
-	dir  string           // for sources that do not go through memory
+	dir  string           // for the temporary files of large sources
 }
 
 // Parse implements ingest.Parser.
@@ -112,7 +112,7 @@ func (p *parser) Parse(ctx context.Context, r ingest.ParseRequest) (*pipeline.Pa
 	if err != nil {
 		return nil, wrapDiskFull(err)
 	}
-	defer func() { _ = f.Remove() }() // what remains goes at the next start
+	defer func() { _ = f.Remove() }() // the next start removes leftovers
 	if req.Size, err = f.ReadFrom(io.LimitReader(r.Body, r.Size+1)); err != nil {
 		return nil, wrapDiskFull(err)
 	}
@@ -123,7 +123,7 @@ func (p *parser) Parse(ctx context.Context, r ingest.ParseRequest) (*pipeline.Pa
 // newScratch creates an encrypted temporary file for unpacking an archive.
 func (p *parser) newScratch() (unpack.Scratch, error) { return sandbox.NewScratch(p.dir, "source-*") }
 
-// wrapDiskFull tells a full disk, which is no fault of the document's.
+// wrapDiskFull marks the error of a full disk, so that the document is retried instead of failed.
 func wrapDiskFull(err error) error {
 	if errors.Is(err, syscall.ENOSPC) {
 		return fmt.Errorf("%w: %w", storeapi.ErrFull, err)

@@ -11,8 +11,8 @@ import (
 	"syscall"
 )
 
-// tryPorts opens and closes the ports between nodes, which are opened for good much later:
-// one that is taken is to be known before anything is written.
+// tryPorts opens and closes the ports between nodes. They are bound much later, and a conflict should be found
+// before anything is written.
 func (n *Node) tryPorts(ctx context.Context) error {
 	if !n.cfg.isCluster() {
 		return nil
@@ -34,7 +34,8 @@ func (n *Node) tryPorts(ctx context.Context) error {
 	return nil
 }
 
-// explainPort says who has a port that is taken, and how to choose another one.
+// explainPort rewrites an "address in use" error to name the process that has the port, and the flag that
+// selects another.
 func (c *Completed) explainPort(err error) error {
 	op, ok := errors.AsType[*net.OpError](err)
 	if !ok || op.Addr == nil || !errors.Is(err, syscall.EADDRINUSE) {

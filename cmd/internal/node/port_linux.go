@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// listener names the process that listens on an address, "" when the system does not tell.
+// listeningProcess names the process that listens on an address, or returns "" if it is not visible.
 func listeningProcess(addr netip.AddrPort) string {
 	for _, table := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
 		text, err := os.ReadFile(table)
@@ -28,7 +28,7 @@ func listeningProcess(addr netip.AddrPort) string {
 	return ""
 }
 
-// listensOn tells whether an address as the kernel lists it keeps others from addr.
+// listensOn reports whether an address from /proc/net/tcp conflicts with addr.
 func listensOn(listed string, addr netip.AddrPort) bool {
 	ip, port, _ := strings.Cut(listed, ":")
 	if port != fmt.Sprintf("%04X", addr.Port()) {
@@ -37,7 +37,7 @@ func listensOn(listed string, addr netip.AddrPort) bool {
 	return addr.Addr().IsUnspecified() || strings.Trim(ip, "0") == "" || ip == procNetAddress(addr.Addr())
 }
 
-// procNetAddress writes an address as the kernel does: words of four bytes in the machine's order.
+// procNetAddress formats an address as /proc/net/tcp does: in 32-bit words of native byte order.
 func procNetAddress(a netip.Addr) string {
 	var out strings.Builder
 	for word := range slices.Chunk(a.AsSlice(), 4) {
@@ -46,7 +46,7 @@ func procNetAddress(a netip.Addr) string {
 	return out.String()
 }
 
-// processWithFile names the process that has a file open. Only the user's own can be looked into.
+// processWithFile names the process that has a file open. Only the user's own processes are visible.
 func processWithFile(file string) string {
 	open, err := filepath.Glob("/proc/[0-9]*/fd/*")
 	if err != nil {

@@ -4,5 +4,5 @@ package node
 
 import "net/netip"
 
-// listener: this system is not asked who listens on an address.
+// listeningProcess is only implemented on Linux.
 func listeningProcess(netip.AddrPort) string { return "" }

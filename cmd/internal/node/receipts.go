@@ -12,9 +12,8 @@ import (
 	"granary.dev/granary/gateway/auth"
 )
 
-// openReceiptKey reads the key that signs receipts of erasures. It is of its own, so
-// that receipts go on being good when the keys of tokens change: in the file that is
-// configured, else sealed in the store.
+// openReceiptKey loads the key that signs erasure receipts, from receipts.key_file or else from the encrypted
+// store. It is a separate key, so that receipts stay valid when the token keys are rotated.
 func (n *Node) openReceiptKey(ctx context.Context) error {
 	if path := n.cfg.Receipts.KeyFile; path != "" {
 		text, err := os.ReadFile(path)
@@ -52,7 +51,7 @@ func parseReceiptKey(text []byte) (ed25519.PrivateKey, error) {
 	return key, nil
 }
 
-// receiptPublicKey is what receipts are checked with.
+// receiptPublicKey returns the key that verifies receipts.
 func (n *Node) receiptPublicKey() ed25519.PublicKey {
 	public, _ := n.receiptKey.Public().(ed25519.PublicKey)
 	return public

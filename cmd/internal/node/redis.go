@@ -12,11 +12,11 @@ import (
 	"granary.dev/granary/storage/redis"
 )
 
-// RedisConfig says where nodes share what they cache. Without Addresses they do not.
+// RedisConfig configures the cache that nodes share. It is off without Addresses.
 type RedisConfig struct {
 	// Addresses (host:port) of the server, of Sentinels, or of nodes of a cluster.
 	Addresses []string `yaml:"addresses"`
-	// Master is what Sentinels call the server.
+	// Master is the master's name in Sentinel.
 	Master string `yaml:"master"`
 	// Cluster: the addresses are of a Redis Cluster.
 	Cluster bool `yaml:"cluster"`
@@ -32,11 +32,11 @@ type RedisConfig struct {
 	// system does not know it.
 	TLS    bool   `yaml:"tls"`
 	CAFile string `yaml:"ca_file"`
-	// CertFile and KeyFile (PEM) are shown to a server that asks for a certificate. They are read
+	// CertFile and KeyFile (PEM) are the client certificate. They are read
 	// again for each connection.
 	CertFile string `yaml:"cert_file"`
 	KeyFile  string `yaml:"key_file"`
-	// PoolSize is the most connections to each server. Default: 10 for each processor.
+	// PoolSize limits the connections to each server. Default: 10 for each CPU.
 	PoolSize int `yaml:"pool_size"`
 	// Prefix of all keys. Default granary.
 	Prefix string `yaml:"prefix"`
@@ -87,7 +87,7 @@ func (c *Completed) checkRedis() error {
 	return nil
 }
 
-// clientConfig is Redis as its client wants to be told.
+// clientConfig returns the configuration of the Redis client.
 func (r *RedisConfig) clientConfig() (redis.Config, error) {
 	out := redis.Config{
 		Addresses: r.Addresses,
@@ -104,7 +104,7 @@ func (r *RedisConfig) clientConfig() (redis.Config, error) {
 	}
 	if password != "" {
 		out.Login = func() (string, string) {
-			// It may have been changed. A file that is gone leaves the password that was there.
+			// The password may have been rotated. If the file is unreadable, use the first one.
 			if now, err := readSecret("redis.password_file", r.PasswordFile, redisPasswordEnv); err == nil {
 				return r.User, now
 			}
@@ -131,7 +131,8 @@ func (r *RedisConfig) clientConfig() (redis.Config, error) {
 	return out, nil
 }
 
-// startRedis gives the cache its second level. Redis may be away, now and at any time.
+// startRedis adds Redis as the cache's second level. The node works while Redis is unavailable, also at
+// startup.
 func (n *Node) startRedis(ctx context.Context) error {
 	if len(n.cfg.Redis.Addresses) > 0 {
 		config, err := n.cfg.Redis.clientConfig()
@@ -167,8 +168,8 @@ func (n *Node) startRedis(ctx context.Context) error {
 	return errors.Join(n.metrics.Cache(n.cache.Stats, n.reads.Counts), n.metrics.Redis(n.redis.Stats))
 }
 
-// cacheFingerprint is what cached values depend on that their keys do not say. Nodes of another version,
-// or that ask other services, share none.
+// cacheFingerprint identifies what cached values depend on besides their keys, so that nodes of another
+// version or with other services do not share them.
 func (c *Completed) cacheFingerprint() string {
 	e, r := c.Embedding, c.Rerank
 	prefix := "by the model"

@@ -16,8 +16,8 @@ import (
 	"granary.dev/granary/storage/postgres"
 )
 
-// A node whose database was replaced stops all its parts and builds new ones, in the same process.
-// Nothing that it had read survives, whichever part held it, except for an inheritance.
+// A node whose database was replaced stops all its parts and builds new ones in the same process, so that no
+// part can keep state that the database has lost. Only an inheritance is carried over.
 
 // inheritance is what a node passes to the one that replaces it.
 type inheritance struct {
@@ -29,7 +29,7 @@ type inheritance struct {
 	failovers []*rewind.Failover
 }
 
-// abandonTimeout is how long each part may take to stop when its database is gone.
+// abandonTimeout is how long each part may take to stop after its database was replaced.
 const abandonTimeout = 250 * time.Millisecond
 
 // Replaced is closed when the database has failed over or was restored. The node serves no writes

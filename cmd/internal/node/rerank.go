@@ -14,13 +14,13 @@ import (
 type RerankConfig struct {
 	// Provider: local, cohere, jina (and what is compatible with it), voyage or tei. Default: none.
 	Provider string `yaml:"provider"`
-	// URL of the service, up to and without /rerank. Needed unless the provider has one place.
+	// URL of the service, up to and without /rerank. It is required unless the provider has a default.
 	URL string `yaml:"url"`
 	// Model is needed for every service but tei. With local, it is a name on the hub or a folder.
 	Model string `yaml:"model"`
 	// APIKeyFile holds the key; else the environment variable GRANARY_RERANK_API_KEY.
 	APIKeyFile string `yaml:"api_key_file"`
-	// Timeout is how long a search waits for the order. Default 2s.
+	// Timeout is how long a search waits for the reranker. Default 2s.
 	Timeout time.Duration `yaml:"timeout"`
 }
 
@@ -47,7 +47,7 @@ func (c *Completed) checkRerank() (err error) {
 	return nil
 }
 
-// rerankerConfig is the service as its client wants to be told.
+// rerankerConfig returns the configuration of the reranking service's client.
 func (c *Completed) rerankerConfig() rerank.Config {
 	r := c.Rerank
 	return rerank.Config{
@@ -59,7 +59,7 @@ func (c *Completed) rerankerConfig() rerank.Config {
 	}
 }
 
-// newReranker returns what puts hits in their last order; nil if nothing does.
+// newReranker returns the reranker, or nil if none is configured.
 func (n *Node) newReranker() (retrieval.Reranker, error) {
 	if n.cfg.Rerank.Provider == "" {
 		return nil, nil

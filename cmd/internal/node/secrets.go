@@ -11,10 +11,10 @@ import (
 // servers that share a database the master key itself), and what is configured, which
 // hasRole not ours to keep (signing keys, certificates, gossip keys, the master key).
 
-// secretBytes is the length of secrets that are random bytes.
+// secretBytes is the length of random secrets.
 const secretBytes = 32
 
-// randomSecret is storedSecret of random bytes.
+// randomSecret returns a stored secret of random bytes, see storedSecret.
 func (n *Node) randomSecret(ctx context.Context, name string) ([]byte, error) {
 	out, err := n.storedSecret(ctx, name, func() ([]byte, error) {
 		out := make([]byte, secretBytes)
@@ -27,7 +27,7 @@ func (n *Node) randomSecret(ctx context.Context, name string) ([]byte, error) {
 	return out, err
 }
 
-// storedSecret reads a secret that servers made for themselves once.
+// storedSecret reads a secret from the encrypted store. The first node that needs it creates it.
 func (n *Node) storedSecret(ctx context.Context, name string, made func() ([]byte, error)) (out []byte, err error) {
 	err = n.retryWhileUnreachable(ctx, func() error {
 		out, err = n.sealed.Secret(ctx, name, made)
@@ -36,7 +36,8 @@ func (n *Node) storedSecret(ctx context.Context, name string, made func() ([]byt
 	return out, err
 }
 
-// devSecret reads what all nodes on the database share; the first one makes it.
+// devSecret reads an unencrypted secret that the development servers on one database share. The first one
+// creates it.
 func (n *Node) devSecret(ctx context.Context, name string, first func() ([]byte, error)) (value []byte, err error) {
 	err = n.retryWhileUnreachable(ctx, func() error {
 		value, err = n.database.Secret(ctx, name, first)

@@ -81,7 +81,7 @@ OLLAMA_MODEL.`,
 	return cmd
 }
 
-// mergeConfig lays flags over the file and completes the result.
+// mergeConfig applies the flags on top of the configuration file, and completes the result.
 func mergeConfig(cmd *cobra.Command, file string, flags Config) (Completed, error) {
 	var cfg Config
 	if file != "" {
@@ -131,7 +131,7 @@ func mergeConfig(cmd *cobra.Command, file string, flags Config) (Completed, erro
 // usageError is an error in how the command was called.
 type usageError struct{ error }
 
-// ExitCode implements what the command line asks of errors.
+// ExitCode returns the exit code for wrong usage.
 func (usageError) ExitCode() int { return 2 }
 
 func usage(err error) error { return usageError{err} }
@@ -142,7 +142,7 @@ func serve(ctx context.Context, cfg Completed, stdout, stderr io.Writer) error {
 	cfg.fitContainer(newLogger(stderr, cfg.LogFormat, level, false))
 	n, err := Start(ctx, cfg, stderr)
 	if err != nil && ctx.Err() != nil && errors.Is(err, ctx.Err()) {
-		return nil // asked to stop before it was ready: all that had begun is ended
+		return nil // stopped during the start, which has cleaned up
 	}
 	if err != nil {
 		return err
@@ -150,7 +150,7 @@ func serve(ctx context.Context, cfg Completed, stdout, stderr io.Writer) error {
 	if err = n.Welcome(stdout); err == nil {
 		n.notifySystemd(daemon.SdNotifyReady)
 		if n, err = n.run(ctx); n == nil {
-			return nil // asked to stop while it rejoined: all that had begun is ended
+			return nil // stopped while rejoining, which has cleaned up
 		}
 	}
 	n.log.Info("stopping")
@@ -182,15 +182,15 @@ func (n *Node) run(ctx context.Context) (*Node, error) {
 	}
 }
 
-// notifySystemd tells a service manager that started this process, if there is one, how far it is.
+// notifySystemd reports a state to the service manager, if one started this process.
 func (n *Node) notifySystemd(state string) {
 	if _, err := daemon.SdNotify(false, state); err != nil {
 		n.log.Warn("failed to notify the service manager", "state", state, "error", err)
 	}
 }
 
-// ParseWorkerCommand is `granary parse-worker`: the server runs it to parse
-// untrusted sources where it can be stopped.
+// ParseWorkerCommand is `granary parse-worker`. The server runs it to parse untrusted sources in a process
+// that it can kill.
 func ParseWorkerCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:    "parse-worker",

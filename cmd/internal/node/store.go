@@ -14,7 +14,7 @@ import (
 	"granary.dev/granary/storage/postgres"
 )
 
-// store is everything durable of a node.
+// store combines the storage interfaces that a node uses.
 type store interface {
 	storeapi.Store
 	storeapi.BlobStore
@@ -29,8 +29,8 @@ type store interface {
 	Close() error
 }
 
-// openStore opens the database or, without one, the data folder, and the
-// authority that knows credentials.
+// openStore opens PostgreSQL or the embedded store, adds the bucket and encryption, and loads the keys that
+// the store holds.
 func (n *Node) openStore(ctx context.Context) error {
 	inner, err := n.openUnencryptedStore(ctx)
 	if err != nil {
@@ -57,7 +57,7 @@ func (n *Node) openStore(ctx context.Context) error {
 	return n.openAuthority(ctx)
 }
 
-// openUnencryptedStore opens what encryption stands before.
+// openUnencryptedStore opens the lowest layer of the store.
 func (n *Node) openUnencryptedStore(ctx context.Context) (bucket.Inner, error) {
 	if !n.cfg.isCluster() {
 		own, err := embedded.Open(ctx, embedded.Config{Dir: n.cfg.Data, Logger: n.log})
@@ -77,11 +77,11 @@ func (n *Node) openUnencryptedStore(ctx context.Context) (bucket.Inner, error) {
 	return n.database, nil
 }
 
-// storeRetryInterval is the time between two tries to reach a database that is away.
+// storeRetryInterval is the delay between attempts to reach the database.
 const storeRetryInterval = time.Second
 
-// openDatabase waits for a database that cannot be reached: a node that starts
-// while it is away serves when it is back, without anybody's help.
+// openDatabase waits for an unreachable database, so that a node that starts during an outage serves as soon
+// as it ends.
 func (n *Node) openDatabase(ctx context.Context) (db *postgres.Store, err error) {
 	err = n.retryWhileUnreachable(ctx, func() error {
 		db, err = postgres.Open(ctx, postgres.Config{
@@ -97,7 +97,8 @@ func (n *Node) openDatabase(ctx context.Context) (db *postgres.Store, err error)
 	return db, err
 }
 
-// retryWhileUnreachable repeats what failed because the database could not be reached.
+// retryWhileUnreachable calls do until it succeeds, fails for another reason than an unreachable database, or
+// ctx ends.
 func (n *Node) retryWhileUnreachable(ctx context.Context, do func() error) error {
 	for told := false; ; told = true {
 		err := do()

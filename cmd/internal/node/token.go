@@ -12,7 +12,7 @@ import (
 	"granary.dev/granary/gateway/rpc"
 )
 
-// TokenCommand is `granary token`: credentials made with a signing key at hand.
+// TokenCommand is `granary token`, which issues tokens with a local signing key.
 func TokenCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "token",

@@ -14,15 +14,15 @@ import (
 	"granary.dev/granary/internal/tracing"
 )
 
-// TracingConfig says where traces are sent. Without Endpoint, and without the standard variables
-// of OpenTelemetry that name one, there are none.
+// TracingConfig configures trace export. Tracing is off unless Endpoint or OpenTelemetry's standard
+// environment variables name a receiver.
 type TracingConfig struct {
 	// Endpoint is the address of the receiver, http(s)://HOST:PORT; "none": nowhere, whatever the
 	// environment says.
 	Endpoint string `yaml:"endpoint"`
 	// Protocol: grpc or http/protobuf. Default: grpc with port 4317.
 	Protocol string `yaml:"protocol"`
-	// Sample is the share of traces that is recorded, 0 to 1, of those that no client began.
+	// Sample is the sampling ratio, 0 to 1, of traces that no client started.
 	// Default 0.1.
 	Sample *float64 `yaml:"sample"`
 	// HeadersFile has headers for the receiver, name=value on a line each, such as a key.
@@ -34,19 +34,19 @@ type TracingConfig struct {
 	KeyFile  string `yaml:"key_file"`
 }
 
-// noTracing is the endpoint of who wants no traces.
+// noTracing is the endpoint that turns tracing off.
 const noTracing = "none"
 
-// defaultSample is the share of traces that is recorded unless somebody says otherwise.
+// defaultSample is the default sampling ratio.
 const defaultSample = .1
 
-// otelValue gives a standard variable of OpenTelemetry; the one for traces alone wins.
+// otelValue reads an OTLP exporter variable. The variant for traces wins over the general one.
 func otelValue(name string) string {
 	return cmp.Or(os.Getenv("OTEL_EXPORTER_OTLP_TRACES_"+name), os.Getenv("OTEL_EXPORTER_OTLP_"+name))
 }
 
-// checkTracing finds out where traces go. What is wrong with the environment does not keep the
-// server from starting: its variables may be there for other programs.
+// checkTracing resolves the trace exporter. Invalid environment variables do not prevent the start, because
+// they may be meant for other programs.
 func (c *Completed) checkTracing() error {
 	t := &c.Tracing
 	if t.Endpoint == noTracing {
@@ -73,7 +73,7 @@ func (c *Completed) checkTracing() error {
 	return nil
 }
 
-// exporterConfig is what settings and environment say.
+// exporterConfig combines the settings with the environment.
 func (t *TracingConfig) exporterConfig() (c otlp.Config, err error) {
 	var problems []error
 	note := func(setting, variable string, err error) {
@@ -120,7 +120,7 @@ func (t *TracingConfig) sampling() (otlp.Sampling, error) {
 	return otlp.Sampling{Share: defaultSample}, nil
 }
 
-// startTracing begins to send traces. It ends after all that has some.
+// startTracing starts the trace exporter. It stops after all parts that create spans.
 func (n *Node) startTracing(ctx context.Context) error {
 	if n.cfg.noTracing != nil {
 		n.log.Warn("tracing is disabled: invalid OpenTelemetry environment variables", "error", n.cfg.noTracing)
@@ -145,7 +145,7 @@ func (n *Node) startTracing(ctx context.Context) error {
 	return n.metrics.Tracing(n.spans.Stats)
 }
 
-// traceCall makes a span of a call of another service.
+// traceCall starts a span for a call to an external service.
 func traceCall(ctx context.Context, service, operation string) (context.Context, func(string)) {
 	if !tracing.FromContext(ctx).Recorded() {
 		return ctx, func(string) {}
@@ -154,7 +154,7 @@ func traceCall(ctx context.Context, service, operation string) (context.Context,
 	return ctx, span.End
 }
 
-// commitFailure is what a span says of a commit.
+// commitFailure returns the status of a commit's span.
 func commitFailure(err error) string {
 	switch {
 	case err == nil:

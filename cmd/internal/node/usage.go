@@ -8,7 +8,7 @@ import (
 	"granary.dev/granary/gateway/report"
 )
 
-// newUsage makes what tells the usage of the service.
+// newUsage creates the usage report.
 func (n *Node) newUsage(context.Context) error {
 	cfg := report.Config{Store: n.store, Life: n.cfg.Node + "#" + uuid.NewString(), Logger: n.log}
 	if n.audit != nil {
@@ -18,7 +18,7 @@ func (n *Node) newUsage(context.Context) error {
 	return n.metrics.Usage(n.usage.Recent)
 }
 
-// startUsage begins to look, when all else works.
+// startUsage starts to sample availability, once the node serves.
 func (n *Node) startUsage(context.Context) error {
 	n.serving.Store(n.gateway != nil)
 	n.spawn("usage", func(ctx context.Context) {

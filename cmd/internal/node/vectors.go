@@ -13,8 +13,8 @@ import (
 	"granary.dev/granary/storage/qdrant"
 )
 
-// QdrantConfig names a Qdrant server, which has the vectors of knowledge bases that were made
-// for it, see [EmbedderConfig.Vectors].
+// QdrantConfig configures Qdrant, which stores the vectors of the knowledge bases that were created for it.
+// See [EmbedderConfig.Vectors].
 type QdrantConfig struct {
 	// URL leads to its gRPC port: https://host:6334, or http:// without TLS.
 	URL string `yaml:"url"`
@@ -26,13 +26,13 @@ type QdrantConfig struct {
 	Timeout time.Duration `yaml:"timeout"`
 	// Quantization of vectors in its memory: none (default), scalar or binary.
 	Quantization string `yaml:"quantization"`
-	// OnDisk: whole vectors are read from its disk.
+	// OnDisk keeps the original vectors on Qdrant's disk instead of in memory.
 	OnDisk bool `yaml:"on_disk"`
 	// CollectionPrefix begins the names of its collections. Default granary.
 	CollectionPrefix string `yaml:"collection_prefix"`
 }
 
-// embeddedVectors is the EmbedderConfig.Vectors of who needs no server for them.
+// embeddedVectors is the value of embedding.vectors that keeps vectors in Granary's own store.
 const embeddedVectors = "embedded"
 
 const qdrantPort = "6334"
@@ -93,9 +93,8 @@ func (c *Completed) checkQdrant() (err error) {
 	return nil
 }
 
-// newVectors opens the store of vectors, nil when there is none, and tells where new knowledge
-// bases have theirs. The node starts without the server, too: searches are answered by words
-// until it is there.
+// newVectors opens the external vector store, if there is one, and returns where new knowledge bases keep
+// their vectors. The node starts without Qdrant too: searches fall back to keywords until it is back.
 func (n *Node) newVectors(ctx context.Context) (store storeapi.VectorStore, forNew string, err error) {
 	if n.cfg.Qdrant.URL == "" {
 		return nil, "", nil
@@ -118,8 +117,8 @@ func (n *Node) newVectors(ctx context.Context) (store storeapi.VectorStore, forN
 	return q, forNew, nil
 }
 
-// pingInBackground asks a server beside the start of the node whether it is there, and logs why it is not.
-// The returned function ends that.
+// pingInBackground checks a service without delaying the start, and logs a warning if it is unavailable. The
+// returned function cancels the check and waits for it.
 func (n *Node) pingInBackground(ctx context.Context, ping func(context.Context) error, otherwise string) (end func()) {
 	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	asked := make(chan struct{})

@@ -54,19 +54,19 @@ func (k Keys) Rotate(ctx context.Context, tenant string) (*v1.TenantKeys, error)
 	return tenantKeys(r), keysError(err)
 }
 
-// rewrapTime is how long one call wraps keys, or writes values again: within the deadline of calls.
+// rewrapTime bounds the work of one rotation or re-encryption call, so that it ends within the RPC's deadline.
 const rewrapTime = 5 * time.Second
 
 // RotateMaster implements operator.Keys.
 func (k Keys) RotateMaster(ctx context.Context) (*v1.RotateMasterKeyResponse, error) {
 	done, err := k.Store.RotateMaster(ctx, rewrapTime)
 	return &v1.RotateMasterKeyResponse{
-		MasterKeyId:  done.Master,
-		WrappedCount: int32(done.Wrapped),
-		Complete:     done.Complete,
-	}, keysError(
-		err,
-	)
+			MasterKeyId:  done.Master,
+			WrappedCount: int32(done.Wrapped),
+			Complete:     done.Complete,
+		}, keysError(
+			err,
+		)
 }
 
 // Reencrypt implements operator.Keys.
