@@ -93,7 +93,9 @@ func adviseAudit(keep time.Duration, size, weeklyRequests int64) []*v1.Advice {
 }
 
 // collectDescriptions requests the status of every running node, and lists those that did not respond.
-func (s *Service) collectDescriptions(ctx context.Context) (descriptions []*nodev1.NodeDescription, unreachable []string) {
+func (s *Service) collectDescriptions(
+	ctx context.Context,
+) (descriptions []*nodev1.NodeDescription, unreachable []string) {
 	names := s.runningNames()
 	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
 	defer cancel()
@@ -121,8 +123,13 @@ func adviseConnections(nodes, each, maxConnections int) []*v1.Advice {
 	}
 	return []*v1.Advice{
 		{
-			Reason:  operator.AdviceConnections,
-			Figure:  fmt.Sprintf("%d nodes can open %d connections each, but PostgreSQL allows %d", nodes, each, maxConnections),
+			Reason: operator.AdviceConnections,
+			Figure: fmt.Sprintf(
+				"%d nodes can open %d connections each, but PostgreSQL allows %d",
+				nodes,
+				each,
+				maxConnections,
+			),
 			Message: "PostgreSQL will refuse connections under load. Raise max_connections, or reduce each node's connection pool.",
 			Command: fmt.Sprintf("store_connections: %d", max(maxConnections/nodes, postgres.MinConns)),
 		},

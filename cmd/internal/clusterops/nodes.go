@@ -147,10 +147,18 @@ func (s *Service) describe(ctx context.Context, p *peer) {
 		p.setProblems(notResponding)
 		return
 	}
+
 	p.setProblems(d.GetProblems()...)
-	p.Load, p.Activations, p.PendingHandovers = d.GetLoad(), d.GetActivations(), d.GetPending()
-	p.Version, p.StartTime = cmp.Or(d.GetVersion(), p.Version), rpc.Timestamp(d.GetStarted().AsTime())
-	p.breakers, p.queue, p.builds, p.failingGrains = d.GetBreakers(), d.GetWork().GetQueue(), d.GetBuilds(), d.GetFailingGrains()
+	p.Version = cmp.Or(d.GetVersion(), p.Version)
+	p.StartTime = rpc.Timestamp(d.GetStarted().AsTime())
+	p.Load = d.GetLoad()
+	p.Activations = d.GetActivations()
+	p.PendingHandovers = d.GetPending()
+	p.breakers = d.GetBreakers()
+	p.queue = d.GetWork().GetQueue()
+	p.builds = d.GetBuilds()
+	p.failingGrains = d.GetFailingGrains()
+
 	if age := d.GetLeaseAgeMillis(); age != 0 {
 		p.LeaseAge = durationpb.New(time.Duration(age) * time.Millisecond)
 	}

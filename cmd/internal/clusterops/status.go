@@ -12,14 +12,13 @@ import (
 
 // DescribeSelf adds this node's open circuit breakers, load, problems and pool statistics to its status.
 func (s *Service) DescribeSelf(d *nodev1.NodeDescription) {
-	d.Breakers, d.Work, d.Builds = s.openBreakers(), s.cfg.Load.report(
-		s.cfg.Grains.Stats(),
-	), s.cfg.Grains.Builds(
-		maxBuildsReported,
-	)
+	d.Breakers = s.openBreakers()
+	d.Work = s.cfg.Load.report(s.cfg.Grains.Stats())
+	d.Builds = s.cfg.Grains.Builds(maxBuildsReported)
 	d.FailingGrains, _ = s.FailingGrains()
 	d.Problems = append(d.Problems, s.modelProblems()...)
 	d.Healthy = len(d.GetProblems()) == 0
+
 	stats := s.cfg.Database.Stats()
 	for name, p := range map[string]postgres.PoolStats{"commits": stats.Commits, "bulk": stats.Bulk} {
 		d.Pools = append(d.Pools, &nodev1.NodePool{
@@ -30,6 +29,7 @@ func (s *Service) DescribeSelf(d *nodev1.NodeDescription) {
 			WaitSeconds: p.WaitTime.Seconds(),
 		})
 	}
+
 	for _, r := range s.cfg.Grains.Rerankings(maxRerankingsReported) {
 		d.Rerankings = append(d.Rerankings, &nodev1.NodeReranking{
 			Tenant:   r.Tenant,

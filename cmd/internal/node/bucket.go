@@ -48,18 +48,14 @@ const (
 
 func (c *Completed) checkBucket() error {
 	b := &c.Bucket
-	b.URL, b.Name, b.Region = cmp.Or(
-		b.URL,
-		os.Getenv(s3.EnvURL),
-	), cmp.Or(
-		b.Name,
-		os.Getenv("GRANARY_BUCKET_NAME"),
-	), cmp.Or(
-		b.Region,
-		os.Getenv(s3.EnvRegion),
-	)
-	b.Addressing, b.Uploads = cmp.Or(b.Addressing, "auto"), cmp.Or(b.Uploads, uploadsToBucket)
-	b.MinBytes, b.KeepDeleted = cmp.Or(b.MinBytes, bucket.DefaultMinBytes), cmp.Or(b.KeepDeleted, defaultKeepDeleted)
+	b.URL = cmp.Or(b.URL, os.Getenv(s3.EnvURL))
+	b.Name = cmp.Or(b.Name, os.Getenv("GRANARY_BUCKET_NAME"))
+	b.Region = cmp.Or(b.Region, os.Getenv(s3.EnvRegion))
+	b.Addressing = cmp.Or(b.Addressing, "auto")
+	b.Uploads = cmp.Or(b.Uploads, uploadsToBucket)
+	b.MinBytes = cmp.Or(b.MinBytes, bucket.DefaultMinBytes)
+	b.KeepDeleted = cmp.Or(b.KeepDeleted, defaultKeepDeleted)
+
 	backupBucket, backupPrefix, backsUp := s3.ParseURL(c.Backup.Directory)
 	switch {
 	case b.Uploads != uploadsToBucket && b.Uploads != "database":
@@ -85,7 +81,11 @@ func (c *Completed) checkBucket() error {
 
 func (b *BucketConfig) credentials() (c s3.Credentials, err error) {
 	if c.AccessKeyID, err = readSecret("bucket.access_key_id_file", b.AccessKeyIDFile, s3.EnvAccessKeyID); err == nil {
-		c.SecretAccessKey, err = readSecret("bucket.secret_access_key_file", b.SecretAccessKeyFile, s3.EnvSecretAccessKey)
+		c.SecretAccessKey, err = readSecret(
+			"bucket.secret_access_key_file",
+			b.SecretAccessKeyFile,
+			s3.EnvSecretAccessKey,
+		)
 	}
 	if err == nil && (c.AccessKeyID == "" || c.SecretAccessKey == "") {
 		err = configErrorf(

@@ -39,10 +39,12 @@ func (n *Node) claimDatabase(ctx context.Context) error {
 	if !n.cfg.isCluster() {
 		return nil
 	}
+
 	w, err := n.readWitness()
 	if err != nil {
 		return err
 	}
+
 	err = n.retryWhileUnreachable(ctx, func() (err error) {
 		if n.clusterID, err = n.database.Claim(ctx, w); err == nil {
 			err = n.heartbeat.Beat(ctx, n.database)
@@ -52,6 +54,8 @@ func (n *Node) claimDatabase(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
+	// The file lets the next start tell its own database from a copy.
 	if n.clusterID != w.ClusterID || w.Running {
 		err := errors.Join(
 			os.MkdirAll(n.cfg.Data, 0o700),
@@ -62,9 +66,11 @@ func (n *Node) claimDatabase(ctx context.Context) error {
 				"error", err)
 		}
 	}
+
 	n.ledger = rewind.NewLedger(n.database.Beats)
 	n.store = recordedStore{n.store, n.ledger}
 	n.spawn("heartbeat", func(ctx context.Context) { n.heartbeat.Run(ctx, n.database, n.cfg.timing().RenewEvery) })
+
 	n.warnOfAsynchronousStandbys(ctx)
 	return nil
 }

@@ -57,12 +57,19 @@ func (n *Node) newSharedConfig(waker *grain.Waker) (*cluster.Shared, error) {
 		PeerTimeout: n.cfg.Doubles.PeerTimeout,
 		Table:       n.cfg.Doubles.Table,
 	}
-	before := n.inherited.member
-	out.Database, out.Boot, out.Routes = peerDatabase{n.database, n}, before.Boot, out.Routes || before.Drained
-	out.Gossip.Cluster, out.Gossip.Join = n.clusterID, slices.Concat(k.Join, before.Seeds)
+	out.Database = peerDatabase{n.database, n}
+	out.Gossip.Cluster = n.clusterID
+
+	// A node that rejoins after a failover knows more seeds than its configuration, and stays drained if it was.
+	predecessor := n.inherited.member
+	out.Boot = predecessor.Boot
+	out.Routes = out.Routes || predecessor.Drained
+	out.Gossip.Join = slices.Concat(k.Join, predecessor.Seeds)
+
 	if err := n.configureClusterTLS(out); err != nil {
 		return nil, err
 	}
+
 	var errs [3]error
 	if out.Advertise = k.AdvertiseActors; out.Advertise == "" {
 		out.Advertise, errs[0] = n.cfg.advertisedAddress(k.Actors)

@@ -114,7 +114,12 @@ func (c *Completed) checkCluster() error {
 		return nil
 	}
 	if n := c.StoreConnections; n != 0 && (n < postgres.MinConns || n > maxStoreConnections) {
-		return configErrorf("store_connections: %d must be between %d and %d", n, postgres.MinConns, maxStoreConnections)
+		return configErrorf(
+			"store_connections: %d must be between %d and %d",
+			n,
+			postgres.MinConns,
+			maxStoreConnections,
+		)
 	}
 	if _, err := protocol.NewTable(protocol.DefaultTableConfig(), []string{c.Node}); err != nil {
 		return configErrorf("node: %q must be 1 to 128 characters from a-z, A-Z, 0-9, '.', '_' and '-'", c.Node)

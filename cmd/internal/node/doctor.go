@@ -42,13 +42,8 @@ func CheckConfig(ctx context.Context, file string) ([]*v1.Finding, map[string][]
 		}
 	}}}
 	if err == nil { // an invalid configuration may have a secret in the wrong setting
-		checks, files["config.yaml"] = slices.Concat(
-			checks,
-			c.checks(true),
-			c.checksBeforeStart(),
-		), c.redactor().YAML(
-			c.Config,
-		)
+		checks = slices.Concat(checks, c.checks(true), c.checksBeforeStart())
+		files["config.yaml"] = c.redactor().YAML(c.Config)
 	}
 	return doctor.Run(ctx, checks, c.redactor()), files
 }
@@ -179,16 +174,14 @@ func (d diagnostics) service() *doctor.Service {
 
 func (d diagnostics) serve(ctx context.Context, req *nodev1.DiagnoseNode) *nodev1.NodeDiagnosis {
 	n := d.n
-	return doctor.Node{
+	node := doctor.Node{
 		Checks:   d.checks,
 		Config:   n.cfg.Config,
 		Redactor: n.cfg.redactor(),
 		Errors:   n.inherited.errors,
 		Metrics:  n.metrics.WriteText,
-	}.Serve(
-		ctx,
-		req,
-	)
+	}
+	return node.Serve(ctx, req)
 }
 
 func (d diagnostics) checks() []doctor.Check {

@@ -43,21 +43,25 @@ func (n *Node) registerLeave(context.Context) error {
 // that cannot leave, for example during a database outage, still stops: the others take over when its lease
 // expires.
 func (n *Node) leave(ctx context.Context) error {
+	// Fail the readiness checks first, so that load balancers notice while the partitions move.
 	n.probes.stopping.Store(true)
 	if n.gateway == nil {
 		n.linger = 0
 	} else {
 		n.gateway.Quiesce()
 	}
-	enough := time.After(n.linger)
+	lingered := time.After(n.linger)
+
 	if n.cfg.isCluster() && n.database.Replaced().Err() == nil {
 		ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 		defer cancel()
+
 		if err := n.cluster.Leave(ctx); err != nil {
 			n.log.Warn("shutting down without leaving the cluster", "error", err)
 		}
 	}
-	<-enough
+
+	<-lingered
 	return nil
 }
 
@@ -78,10 +82,14 @@ func (p *probes) ready() error {
 	case c == nil:
 		return errors.New("the node is starting")
 	}
-	v := c.View()
-	if me, member := v.Find(c.Self()); member && me.State != protocol.Live || v.Moving() {
+
+	view := c.View()
+	self, isMember := view.Find(c.Self())
+	joiningOrLeaving := isMember && self.State != protocol.Live
+	if joiningOrLeaving || view.Moving() {
 		return errors.New("partitions are rebalancing")
 	}
+
 	if _, ok := c.Lease(); !ok {
 		return errors.New("the node's lease has expired")
 	}

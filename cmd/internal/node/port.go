@@ -52,5 +52,10 @@ func (c *Completed) explainPort(err error) error {
 			how += fmt.Sprintf(", for example %s %s", flag, netip.AddrPortFrom(taken.Addr(), taken.Port()+1))
 		}
 	}
-	return fmt.Errorf("%s is in use by %s: stop it, or %s", taken, cmp.Or(listeningProcess(taken), "another process"), how)
+	return fmt.Errorf(
+		"%s is in use by %s: stop it, or %s",
+		taken,
+		cmp.Or(listeningProcess(taken), "another process"),
+		how,
+	)
 }

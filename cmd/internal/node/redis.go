@@ -51,16 +51,9 @@ const redisPasswordEnv = "GRANARY_REDIS_PASSWORD"
 
 func (c *Completed) defaultRedis() {
 	r := &c.Redis
-	r.Prefix, r.Timeout, r.Keep = cmp.Or(
-		r.Prefix,
-		redis.DefaultPrefix,
-	), cmp.Or(
-		r.Timeout,
-		redis.DefaultTimeout,
-	), cmp.Or(
-		r.Keep,
-		30*time.Minute,
-	)
+	r.Prefix = cmp.Or(r.Prefix, redis.DefaultPrefix)
+	r.Timeout = cmp.Or(r.Timeout, redis.DefaultTimeout)
+	r.Keep = cmp.Or(r.Keep, 30*time.Minute)
 }
 
 func (c *Completed) checkRedis() error {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -46,36 +47,39 @@ func (n *Node) Rejoin(ctx context.Context) (*Node, error) {
 	return start(ctx, n.cfg, n.logs, n.abandon(ctx))
 }
 
-// start starts a node. It tries again if the database is replaced meanwhile, and a node that rejoins does
-// so after any error: exiting would lose the revocations that it remembers.
+// start starts a node. It tries again if the database is replaced meanwhile. A node that rejoins also tries
+// again after any other error, because exiting would lose the revocations that it remembers.
 func start(ctx context.Context, cfg Completed, logs io.Writer, from inheritance) (*Node, error) {
-	defer func() { _ = from.port.Close() }() // nil, or a duplicate
+	// The inherited port is nil or a duplicate, so closing it does not affect the listener.
+	defer func() { _ = from.port.Close() }()
+
 	if from.errors == nil {
 		from.errors = &doctor.ErrorLog{}
 	}
+
 	for {
-		level, _ := logLevel(cfg.LogLevel)
-		n := &Node{
-			cfg:       cfg,
-			logs:      logs,
-			log:       from.errors.Watch(newLogger(logs, cfg.LogFormat, level, cfg.tracing != nil)),
-			served:    make(chan error, 1),
-			inherited: from,
-		}
+		n := newNode(cfg, logs, from)
 		err := n.startParts(ctx)
-		switch {
-		case err == nil:
+		if err == nil {
 			return n, nil
-		case ctx.Err() == nil && n.database != nil && n.database.Replaced().Err() != nil:
+		}
+
+		replacedMeanwhile := n.database != nil && n.database.Replaced().Err() != nil
+		if replacedMeanwhile && ctx.Err() == nil {
 			next := n.abandon(ctx)
 			_ = from.port.Close()
 			from = next
 			continue
 		}
+
+		// The parts that did start must stop even if ctx has ended.
 		err = errors.Join(cfg.explainPort(err), n.Stop(context.WithoutCancel(ctx)))
-		if from.handover == nil || ctx.Err() != nil {
+
+		isFirstStart := from.handover == nil
+		if isFirstStart || ctx.Err() != nil {
 			return nil, err
 		}
+
 		n.log.Error("failed to rejoin the cluster; retrying", "error", err)
 		if err := ctxtime.Sleep(ctx, storeRetryInterval); err != nil {
 			return nil, err
@@ -83,18 +87,37 @@ func start(ctx context.Context, cfg Completed, logs io.Writer, from inheritance)
 	}
 }
 
+// newNode returns a node none of whose parts has started.
+func newNode(cfg Completed, logs io.Writer, from inheritance) *Node {
+	level, _ := logLevel(cfg.LogLevel) // Complete has validated it
+	log := newLogger(logs, cfg.LogFormat, level, cfg.tracing != nil)
+
+	return &Node{
+		cfg:       cfg,
+		logs:      logs,
+		log:       from.errors.Watch(log),
+		served:    make(chan error, 1),
+		inherited: from,
+	}
+}
+
 // abandon stops the node without waiting for its database, and returns its inheritance.
 func (n *Node) abandon(ctx context.Context) inheritance {
 	n.log.Warn("the database was replaced; dropping all state and rejoining",
 		"cause", context.Cause(n.database.Replaced()))
+
+	// The node may have been interrupted while it started, so each part may be missing. What it never
+	// learned itself passes on unchanged from its predecessor.
 	next := n.inherited
-	next.handover, next.port = new(n.database.Handover()), nil
-	if n.clusterID != "" {
-		next.clusterID = n.clusterID
-	}
+	next.handover = new(n.database.Handover())
+	next.clusterID = cmp.Or(n.clusterID, next.clusterID)
+
+	// Duplicate the port before the listener closes. If that fails, the successor opens it again.
+	next.port = nil
 	if n.port != nil {
-		next.port, _ = n.port.File() // without it, the port is opened again
+		next.port, _ = n.port.File()
 	}
+
 	if n.probes.cluster.Load() != nil {
 		next.member = n.cluster.Abandon()
 		next.member.Drained = next.member.Drained || n.inherited.member.Drained
@@ -102,6 +125,18 @@ func (n *Node) abandon(ctx context.Context) inheritance {
 	if n.gateway != nil {
 		n.gateway.EndCalls()
 	}
+	n.stopWithoutDatabase(ctx)
+
+	// Recoveries have stopped too, so their state is safe to read now.
+	next.failovers = slices.DeleteFunc(slices.Clone(next.failovers), (*rewind.Failover).IsDone)
+	if n.ledger != nil {
+		next.failovers = append(next.failovers, rewind.NewFailover(*next.handover, n.ledger))
+	}
+	return next
+}
+
+// stopWithoutDatabase is Stop with a short timeout for each part, since none can save its state anymore.
+func (n *Node) stopWithoutDatabase(ctx context.Context) {
 	n.stop.Do(func() {
 		for _, part := range slices.Backward(n.parts) {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abandonTimeout)
@@ -111,11 +146,6 @@ func (n *Node) abandon(ctx context.Context) inheritance {
 			cancel()
 		}
 	})
-	next.failovers = slices.DeleteFunc(slices.Clone(next.failovers), (*rewind.Failover).IsDone)
-	if n.ledger != nil {
-		next.failovers = append(next.failovers, rewind.NewFailover(*next.handover, n.ledger))
-	}
-	return next
 }
 
 // openPort opens the API's port, or takes it over from the previous node.

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -90,6 +91,7 @@ func mergeConfig(cmd *cobra.Command, file string, flags Config) (Completed, erro
 			return Completed{}, err
 		}
 	}
+
 	if cmd.Flags().Changed("dev") {
 		cfg.Dev = flags.Dev
 	}
@@ -97,35 +99,49 @@ func mergeConfig(cmd *cobra.Command, file string, flags Config) (Completed, erro
 		cfg.PullModel = flags.PullModel
 	}
 	setDefault(&cfg.ModelsDir, hub.DefaultDir(os.Getenv))
-	c, k := &cfg.Cluster, &flags.Cluster
-	for _, s := range []struct {
-		from string
-		to   *string
-	}{
-		{flags.Data, &cfg.Data}, {flags.Listen, &cfg.Listen}, {flags.Tier, &cfg.Tier}, {flags.LogLevel, &cfg.LogLevel}, {flags.LogFormat, &cfg.LogFormat},
-		{flags.Node, &cfg.Node}, {string(flags.Store), (*string)(&cfg.Store)}, {k.Gossip, &c.Gossip}, {k.Actors, &c.Actors},
-		{k.Advertise, &c.Advertise}, {k.Zone, &c.Zone}, {k.CAFile, &c.CAFile}, {k.CertFile, &c.CertFile}, {k.KeyFile, &c.KeyFile},
-		{k.GossipKeyFile, &c.GossipKeyFile}, {flags.Metrics.Listen, &cfg.Metrics.Listen},
-		{flags.Answers.Provider, &cfg.Answers.Provider}, {flags.Answers.Model, &cfg.Answers.Model}, {flags.Answers.URL, &cfg.Answers.URL},
-	} {
-		if s.from != "" {
-			*s.to = s.from
-		}
-	}
-	if len(k.Join) > 0 {
-		c.Join = k.Join
-	}
-	if len(k.Roles) > 0 {
-		c.Roles = k.Roles
-	}
+	overrideWithFlags(&cfg, &flags)
+
 	var llm devllm.LLM
 	if a := &cfg.Answers; cfg.Dev {
 		llm = devllm.Complete(devllm.LLM{Provider: a.Provider, URL: a.URL, Model: a.Model}, os.Getenv)
 		a.Provider, a.URL, a.Model = llm.Provider, llm.URL, llm.Model
 	}
+
 	out, err := cfg.Complete()
 	setDefault(&out.answerKey, llm.APIKey)
 	return out, err
+}
+
+// overrideWithFlags copies the text and list flags that are set.
+func overrideWithFlags(cfg, flags *Config) {
+	cfg.Data = cmp.Or(flags.Data, cfg.Data)
+	cfg.Listen = cmp.Or(flags.Listen, cfg.Listen)
+	cfg.Tier = cmp.Or(flags.Tier, cfg.Tier)
+	cfg.LogLevel = cmp.Or(flags.LogLevel, cfg.LogLevel)
+	cfg.LogFormat = cmp.Or(flags.LogFormat, cfg.LogFormat)
+	cfg.Node = cmp.Or(flags.Node, cfg.Node)
+	cfg.Store = cmp.Or(flags.Store, cfg.Store)
+	cfg.Metrics.Listen = cmp.Or(flags.Metrics.Listen, cfg.Metrics.Listen)
+
+	cfg.Cluster.Gossip = cmp.Or(flags.Cluster.Gossip, cfg.Cluster.Gossip)
+	cfg.Cluster.Actors = cmp.Or(flags.Cluster.Actors, cfg.Cluster.Actors)
+	cfg.Cluster.Advertise = cmp.Or(flags.Cluster.Advertise, cfg.Cluster.Advertise)
+	cfg.Cluster.Zone = cmp.Or(flags.Cluster.Zone, cfg.Cluster.Zone)
+	cfg.Cluster.CAFile = cmp.Or(flags.Cluster.CAFile, cfg.Cluster.CAFile)
+	cfg.Cluster.CertFile = cmp.Or(flags.Cluster.CertFile, cfg.Cluster.CertFile)
+	cfg.Cluster.KeyFile = cmp.Or(flags.Cluster.KeyFile, cfg.Cluster.KeyFile)
+	cfg.Cluster.GossipKeyFile = cmp.Or(flags.Cluster.GossipKeyFile, cfg.Cluster.GossipKeyFile)
+
+	cfg.Answers.Provider = cmp.Or(flags.Answers.Provider, cfg.Answers.Provider)
+	cfg.Answers.Model = cmp.Or(flags.Answers.Model, cfg.Answers.Model)
+	cfg.Answers.URL = cmp.Or(flags.Answers.URL, cfg.Answers.URL)
+
+	if len(flags.Cluster.Join) > 0 {
+		cfg.Cluster.Join = flags.Cluster.Join
+	}
+	if len(flags.Cluster.Roles) > 0 {
+		cfg.Cluster.Roles = flags.Cluster.Roles
+	}
 }
 
 // usageError is an error in how the command was called.
@@ -140,6 +156,7 @@ func usage(err error) error { return usageError{err} }
 func serve(ctx context.Context, cfg Completed, stdout, stderr io.Writer) error {
 	level, _ := logLevel(cfg.LogLevel)
 	cfg.fitContainer(newLogger(stderr, cfg.LogFormat, level, false))
+
 	n, err := Start(ctx, cfg, stderr)
 	if err != nil && ctx.Err() != nil && errors.Is(err, ctx.Err()) {
 		return nil // stopped during the start, which has cleaned up
@@ -147,12 +164,15 @@ func serve(ctx context.Context, cfg Completed, stdout, stderr io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	if err = n.Welcome(stdout); err == nil {
 		n.notifySystemd(daemon.SdNotifyReady)
 		if n, err = n.run(ctx); n == nil {
 			return nil // stopped while rejoining, which has cleaned up
 		}
 	}
+
+	// ctx has usually ended by now, and the parts have their own timeouts.
 	n.log.Info("stopping")
 	n.notifySystemd(daemon.SdNotifyStopping)
 	if stopErr := n.Stop(context.WithoutCancel(ctx)); err == nil {

@@ -36,6 +36,8 @@ func (n *Node) openStore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
+	// The bucket lies below encryption, so that it only ever receives ciphertext.
 	decorated, err := n.withBucket(inner)
 	if err == nil {
 		err = n.checkAbandonedStore(ctx, inner)
@@ -46,8 +48,11 @@ func (n *Node) openStore(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(err, inner.Close())
 	}
+
+	// From here on, closing the top layer closes all of them.
 	n.store = n.sealed
 	n.push("store", func(context.Context) error { return n.sealed.Close() })
+
 	if err := n.instrumentStore(); err != nil {
 		return err
 	}
@@ -64,15 +69,21 @@ func (n *Node) openUnencryptedStore(ctx context.Context) (bucket.Inner, error) {
 		if err != nil {
 			return nil, err
 		}
-		n.isDiskFull, n.shrink, n.pause.Store = own.Full, own.Shrink, own
+
+		n.isDiskFull = own.Full
+		n.shrink = own.Shrink
+		n.pause.Store = own
 		return own, nil
 	}
+
 	var err error
 	n.database, err = n.openDatabase(ctx)
 	if err != nil {
 		return nil, err
 	}
 	n.pause.Store = n.database
+
+	// Later steps retry while the database is unreachable, which a replaced one stays for good.
 	context.AfterFunc(n.database.Replaced(), n.cancelStart)
 	return n.database, nil
 }
@@ -100,13 +111,14 @@ func (n *Node) openDatabase(ctx context.Context) (db *postgres.Store, err error)
 // retryWhileUnreachable calls do until it succeeds, fails for another reason than an unreachable database, or
 // ctx ends.
 func (n *Node) retryWhileUnreachable(ctx context.Context, do func() error) error {
-	for told := false; ; told = true {
+	for logged := false; ; logged = true {
 		err := do()
-		away := errors.Is(err, storeapi.ErrUnavailable) || errors.Is(err, storeapi.ErrInDoubt)
-		if !away || postgres.Rejected(err) || ctx.Err() != nil {
+		unreachable := errors.Is(err, storeapi.ErrUnavailable) || errors.Is(err, storeapi.ErrInDoubt)
+		if !unreachable || postgres.Rejected(err) || ctx.Err() != nil {
 			return err
 		}
-		if !told {
+
+		if !logged {
 			n.log.Warn("the database is unreachable; retrying", "error", err)
 		}
 		if ctxtime.Sleep(ctx, storeRetryInterval) != nil {

@@ -71,7 +71,11 @@ func (c *Completed) checkQdrant() (err error) {
 		OnDisk:       q.OnDisk,
 	}
 	if !slices.Contains(qdrant.Quantizations(), c.qdrant.Quantization) {
-		return configErrorf("qdrant.quantization: %q is not one of %s", q.Quantization, joinNames(qdrant.Quantizations()))
+		return configErrorf(
+			"qdrant.quantization: %q is not one of %s",
+			q.Quantization,
+			joinNames(qdrant.Quantizations()),
+		)
 	}
 	if !collectionPrefix.MatchString(q.CollectionPrefix) {
 		return configErrorf("qdrant.collection_prefix: %q must contain only letters, digits and hyphens",

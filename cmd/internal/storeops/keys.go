@@ -61,12 +61,12 @@ const rewrapTime = 5 * time.Second
 func (k Keys) RotateMaster(ctx context.Context) (*v1.RotateMasterKeyResponse, error) {
 	done, err := k.Store.RotateMaster(ctx, rewrapTime)
 	return &v1.RotateMasterKeyResponse{
-			MasterKeyId:  done.Master,
-			WrappedCount: int32(done.Wrapped),
-			Complete:     done.Complete,
-		}, keysError(
-			err,
-		)
+		MasterKeyId:  done.Master,
+		WrappedCount: int32(done.Wrapped),
+		Complete:     done.Complete,
+	}, keysError(
+		err,
+	)
 }
 
 // Reencrypt implements operator.Keys.

@@ -29,14 +29,15 @@ func (b *Backups) Restore(
 	spec *v1.RestoreBackupSpec,
 	from io.Reader,
 ) (*v1.RestoreBackupResponse, error) {
-	if h.GetTenant() != spec.GetSourceTenant() &&
-		spec.GetMasterKey() == "" { // an operator token alone must not reveal documents
+	// An operator token alone must not reveal documents.
+	if h.GetTenant() != spec.GetSourceTenant() && spec.GetMasterKey() == "" {
 		return nil, apierror.Errorf(
 			apierror.CodeFailedPrecondition,
 			apierror.ReasonMasterKeyMissing,
 			"Restoring into another tenant gives it access to the data, so it requires the master key. Pass --master-key-file or --kms-uri.",
 		)
 	}
+
 	staged, err := b.stage(ctx, spec.GetMasterKey(), from)
 	if err == nil && staged.isLedger {
 		err = backup.ErrLedger
@@ -45,6 +46,7 @@ func (b *Backups) Restore(
 	if err != nil {
 		return nil, restoreError(err)
 	}
+
 	cfg := restore.Config{
 		From:         staged,
 		To:           b.Store,
@@ -56,6 +58,7 @@ func (b *Backups) Restore(
 		DefaultTier:  b.DefaultTier,
 		AcceptsKey:   func(id string) bool { return apikey.Key{Tenant: h.GetTenant(), ID: id}.Issued(b.KeyPepper) },
 	}
+
 	var result *v1.RestoreBackupResponse
 	if source := spec.GetSourceKnowledgeBase(); source != "" {
 		result, err = restore.KnowledgeBase(ctx, cfg, source, cmp.Or(spec.GetKnowledgeBase(), source))
@@ -77,13 +80,13 @@ func (b *Backups) Replay(
 	if err != nil {
 		return nil, restoreError(err)
 	}
-	if !hmac.Equal(
-		staged.SignBackup(nil),
-		b.Sealed.SignBackup(nil),
-	) { // proves the same keys, which the public store ID does not
+
+	// Equal signatures prove the same keys, which the public store ID does not.
+	if !hmac.Equal(staged.SignBackup(nil), b.Sealed.SignBackup(nil)) {
 		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonBackupInvalid,
 			"The file is from another store. Replay a newer backup of the store that was restored.")
 	}
+
 	all := &v1.RestoreBackupResponse{}
 	for {
 		tenants, err := b.TenantIDs(ctx, h.GetTenant(), 256)
@@ -107,11 +110,8 @@ func (b *Backups) Replay(
 					DefaultTier:  b.DefaultTier,
 				},
 			})
-			all.Withheld, all.Warnings = append(
-				all.Withheld,
-				result.GetWithheld()...), append(
-				all.Warnings,
-				result.GetWarnings()...)
+			all.Withheld = append(all.Withheld, result.GetWithheld()...)
+			all.Warnings = append(all.Warnings, result.GetWarnings()...)
 		}
 	}
 }
@@ -140,6 +140,7 @@ func (b *Backups) stage(ctx context.Context, masterKey string, from io.Reader) (
 			return s, err
 		}
 	}
+
 	r, err := backup.NewReader(from)
 	if err = cmp.Or(err, os.MkdirAll(b.StagingDir, 0o700)); err != nil {
 		return s, err
@@ -150,6 +151,7 @@ func (b *Backups) stage(ctx context.Context, masterKey string, from io.Reader) (
 	if err != nil {
 		return s, err
 	}
+
 	inner, err := embedded.Open(ctx, embedded.Config{Dir: s.dir})
 	if err != nil {
 		return s, err
