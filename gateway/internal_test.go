@@ -51,7 +51,7 @@ func TestEveryRPCHasAPermissionAndAHandler_B1_A7(t *testing.T) {
 }
 
 func TestConfigIsCheckedWhole(t *testing.T) {
-	_, err := New(Config{MaxUpload: MaxUpload + 1, Grace: -1})
+	_, err := New(Config{TenantAPI: TenantAPI{MaxUpload: MaxUpload + 1}, HTTP: HTTP{Grace: -1}})
 	for _, want := range []string{"Grains", "Blobs", "Verifier", "UploadKey", "MaxUpload", "Grace"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s is not complained of: %v", want, err)

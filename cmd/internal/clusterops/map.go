@@ -30,7 +30,7 @@ func (s *Service) Map(ctx context.Context, tenant string) (out *v1.GetClusterMap
 	}
 	var all sync.WaitGroup
 	for _, p := range peers {
-		// assessHealth reads p meanwhile
+		// Clone the node, because assessHealth reads it concurrently.
 		node := &v1.MappedNode{Node: proto.CloneOf(p.Node), Builds: p.builds, QueueLength: p.queue}
 		if out.Nodes = append(out.Nodes, node); p.Activations > 0 {
 			all.Go(func() { s.mapGrains(ctx, p.name, node, tenant) })

@@ -26,7 +26,7 @@ type EncryptionConfig struct {
 	// the store: aws-kms://…, gcp-kms://…, hcvault://…
 	KMSURI string `yaml:"kms_uri"`
 	// KMSHelper is the program that calls the key service. Default granary-kms,
-	// spawn this program or in PATH.
+	// beside this program or in PATH.
 	KMSHelper string `yaml:"kms_helper"`
 }
 

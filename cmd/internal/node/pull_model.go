@@ -10,7 +10,7 @@ import (
 )
 
 // pullModel downloads the model for new knowledge bases if --pull-model is set and the cache lacks it. A failure
-// hasRole only logged: startGrains decides whether the node can do without the model.
+// is only logged: startGrains decides whether the node can do without the model.
 func (n *Node) pullModel(ctx context.Context) error {
 	name, cache := n.cfg.wantedModel(), n.cfg.modelCache()
 	if offline, _ := strconv.ParseBool(os.Getenv("HF_HUB_OFFLINE")); !n.cfg.PullModel || offline || name == "" {

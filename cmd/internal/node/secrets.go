@@ -6,10 +6,9 @@ import (
 	"fmt"
 )
 
-// Secrets that servers make for themselves are sealed in the store. Not so, and why:
-// what --dev makes (a signing key and tokens, which are for people to read, and of
-// servers that share a database the master key itself), and what is configured, which
-// hasRole not ours to keep (signing keys, certificates, gossip keys, the master key).
+// Secrets that a server generates are encrypted in the store, except those of --dev: people need to read its
+// signing key and tokens, and development servers on one database share the master key itself. Configured
+// secrets, such as signing keys, certificates and gossip keys, are never copied to the store.
 
 // secretBytes is the length of random secrets.
 const secretBytes = 32

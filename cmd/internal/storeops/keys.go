@@ -60,13 +60,12 @@ const rewrapTime = 5 * time.Second
 // RotateMaster implements operator.Keys.
 func (k Keys) RotateMaster(ctx context.Context) (*v1.RotateMasterKeyResponse, error) {
 	done, err := k.Store.RotateMaster(ctx, rewrapTime)
-	return &v1.RotateMasterKeyResponse{
+	out := &v1.RotateMasterKeyResponse{
 		MasterKeyId:  done.Master,
 		WrappedCount: int32(done.Wrapped),
 		Complete:     done.Complete,
-	}, keysError(
-		err,
-	)
+	}
+	return out, keysError(err)
 }
 
 // Reencrypt implements operator.Keys.
