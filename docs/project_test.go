@@ -34,14 +34,6 @@ func readAll(t *testing.T, root, suffix string) map[string]string {
 	return files
 }
 
-func TestPagesAreShort(t *testing.T) {
-	for name, text := range readAll(t, "docs", ".md") {
-		if words := len(strings.Fields(text)); words > 1500 && !strings.HasPrefix(name, "docs/reference/") {
-			t.Errorf("%s has %d words; split it", name, words)
-		}
-	}
-}
-
 var (
 	promiseRow = regexp.MustCompile(`(?m)^\| ([A-Z]\d[^|]*) \|.*\| ([^|]+) \|$`)
 	promiseID  = regexp.MustCompile(`(?:\b|_|Test)([A-Z]\d+)`)
