@@ -1,2 +1,2 @@
-// Package pdf reads PDFs and images, and has their scanned pages recognized.
+// Package pdf extracts the text of PDFs and images. It runs OCR on scanned pages.
 package pdf

@@ -13,15 +13,16 @@ import (
 
 const needsOCR = "OCR is required: ask an operator to install tesseract (Debian: tesseract-ocr) or set ocr.url, then reprocess the document"
 
-// scans has the pictures of a source recognised, and keeps the numbers of their pages by the outcome.
+// scans runs OCR on the images of a source, and records their page numbers by outcome.
 type scans struct {
 	job                                 *core.Job
 	done, doubtful, empty, failed, late []int
 	partial                             []int // with ruled rows that were not read
-	cause                               error // of the first that failed
+	cause                               error // the error of the first page that failed
 }
 
-// read gives the lines of count pages from first on; none, if they are left out.
+// read runs OCR on an image with count pages, numbered from first, and returns the lines of each. It returns
+// none if the pages are skipped.
 func (s *scans) read(first, count int, picture func() (scan, error)) ([][]pdfLine, error) {
 	numbers := make([]int, count)
 	for i := range numbers {
@@ -57,8 +58,8 @@ func (s *scans) read(first, count int, picture func() (scan, error)) ([][]pdfLin
 	return pages, nil
 }
 
-// readBeside gives the lines of a picture beside text. Most are photos, in which OCR finds nothing
-// or nonsense, so neither is reported.
+// readBeside runs OCR on an image on a page that also has text. Most such images are photos, in which OCR finds
+// nothing or nonsense, so neither outcome causes a warning.
 func (s *scans) readBeside(number int, picture func() (scan, error)) ([]pdfLine, error) {
 	done, doubtful, empty := len(s.done), len(s.doubtful), len(s.empty)
 	pages, err := s.read(number, 1, picture)
@@ -72,7 +73,8 @@ func (s *scans) readBeside(number int, picture func() (scan, error)) ([]pdfLine,
 	return pages[0], nil
 }
 
-// leaveOut notes pages that were not recognised, or returns what fails the source.
+// leaveOut records pages as skipped after an OCR error. It returns an error if the whole parse must fail
+// instead.
 func (s *scans) leaveOut(numbers []int, err error) error {
 	e, ok := errors.AsType[*pipeline.Error](err)
 	switch {
@@ -97,7 +99,7 @@ func (s *scans) leaveOut(numbers []int, err error) error {
 	return nil
 }
 
-// tell says which pages were recognised, and which were not.
+// tell adds the recognized pages to the metadata, and the others to the warnings.
 func (s *scans) tell(out *pipeline.Parsed) {
 	if len(s.done) > 0 {
 		out.Metadata["ocr"] = pageNumbers(s.done)

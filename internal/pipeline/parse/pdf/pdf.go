@@ -15,22 +15,21 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// maxBadPages is how many pages in a row may fail before the rest is given up:
-// a module that has trapped fails on every page.
+// maxBadPages is the number of consecutive failed pages after which parsing stops. Once the WebAssembly module
+// has trapped, every page fails.
 const maxBadPages = 10
 
 // maxPDFParts bounds the lines and cells of a document, which take more memory than their text.
 const maxPDFParts = 2_000_000
 
-// Parse extracts the text of every page. Lines are put together to
-// paragraphs, and told from headings, by their place and size.
+// Parse extracts the text of every page. Layout analysis joins lines into paragraphs and detects headings, from
+// their positions and font sizes.
 func (e *Engine) Parse(j *core.Job) (*pipeline.Parsed, error) {
 	inst, err := e.instance(j.Ctx, j.Limits.PDFMemoryPages)
 	if err != nil {
 		return nil, fmt.Errorf("parse: start PDF module: %w", err)
 	}
-	// Close reports what a trapped module has left open, which is all thrown
-	// away with it.
+	// Close fails only for what a trapped module has left open, and that is discarded with the module.
 	defer func() { _ = inst.Close() }()
 	d := &pdfDoc{
 		job:    j,
@@ -67,7 +66,7 @@ func pdfOpenError(err error) error {
 	return core.Fail(core.ReasonMalformed, "the PDF is corrupt", err)
 }
 
-// pieces is a source that is read here and there; what is read is counted.
+// pieces is a random-access source that counts the bytes read from it.
 type pieces struct {
 	*io.SectionReader
 	read int64
@@ -90,11 +89,12 @@ type pdfDoc struct {
 	pages  [][]pdfLine
 	scans  scans
 
-	// Numbers of the pages whose text is missing, by the cause.
+	// Page numbers with missing text, by cause.
 	damaged, pictures, mostlyPictures, unreadPictures, drawings, garbled, crowded []int
 }
 
-// open opens the document. pdfium copies a source that it is given as bytes, and is faster with it.
+// open opens the document. pdfium is faster with a byte slice but copies it, so only small sources are passed
+// that way.
 func (d *pdfDoc) open() error {
 	from := &requests.OpenDocument{FileReader: d.source, FileReaderSize: d.source.Size()}
 	if d.source.Size() <= d.job.Limits.WholeBytes/4 {
@@ -113,8 +113,8 @@ func (d *pdfDoc) open() error {
 	return nil
 }
 
-// forget opens the document again when much of it has been read: pdfium keeps the pictures
-// of all pages until then.
+// forget reopens the document once much of it has been read, because pdfium caches the images of all pages
+// until it is closed.
 func (d *pdfDoc) forget() error {
 	if d.source.read <= d.job.Limits.WholeBytes {
 		return nil
@@ -175,8 +175,8 @@ func (d *pdfDoc) readPages() error {
 	return nil
 }
 
-// metadata reads the information dictionary. pdfium reports a missing entry as
-// an error, which it is not.
+// metadata reads the document information dictionary. It ignores errors, because pdfium reports a missing entry
+// as one.
 func (d *pdfDoc) metadata() map[string]string {
 	meta := map[string]string{}
 	for tag, key := range map[string]string{
@@ -194,7 +194,7 @@ func (d *pdfDoc) metadata() map[string]string {
 	return meta
 }
 
-// pageWarnings tells of the pages whose text is missing.
+// pageWarnings returns the warnings about pages with missing text.
 func (d *pdfDoc) pageWarnings(noText bool) []string {
 	var out []string
 	say := func(pages []int, format, more string) {
@@ -218,7 +218,7 @@ func (d *pdfDoc) pageWarnings(noText bool) []string {
 	return out
 }
 
-// leftOut tells of what a document has beside its pages.
+// leftOut returns the warnings about content outside of the pages: XFA forms and attachments.
 func (d *pdfDoc) leftOut() []string {
 	var out []string
 	if t, err := d.inst.FPDF_GetFormType(

@@ -22,7 +22,7 @@ var (
 	labeledValue = regexp.MustCompile(`\pL: \S`)
 )
 
-// column is fragments from the top down, by their indexes.
+// column lists the indexes of a column's fragments, from top to bottom.
 type column []int
 
 // sideBySideBlocks returns the blocks of text that were mistaken for a table, or nil for a real table.

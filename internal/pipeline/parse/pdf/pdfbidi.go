@@ -12,8 +12,8 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// A PDF tells where letters stand and not in which order they are read, and pdfium turns only
-// single words round. So lines with Hebrew or Arabic are rebuilt from the positions.
+// A PDF stores the positions of letters but not their reading order, and pdfium reverses only single words.
+// Lines with Hebrew or Arabic are therefore rebuilt from the positions.
 
 // pdfGlyph is a letter with its marks, a ligature, or a space.
 type pdfGlyph struct {
@@ -52,7 +52,7 @@ func countDirections(text []rune) (right, left int) {
 	return right, left
 }
 
-// glyphs are the characters [from, to) as they stand from left to right.
+// glyphs returns the characters [from, to) in visual order, from left to right.
 func (p *pdfPage) glyphs(from, to int, turn pdfTurn) []pdfGlyph {
 	var out, marks []pdfGlyph
 	for i := from; i < to; i++ {
@@ -61,7 +61,7 @@ func (p *pdfPage) glyphs(from, to int, turn pdfTurn) []pdfGlyph {
 			unicode.IsSpace(r) && p.isGenerated(i) {
 			continue
 		}
-		// Programs that shape text give a word to one glyph, and no letter to its others.
+		// Text shapers may map a whole word to one glyph, and leave its other glyphs unmapped.
 		if !unicode.IsSpace(r) && (r >= utf8.RuneSelf || unicode.IsControl(r)) && !isRightToLeft(r) && p.isUnmapped(i) {
 			p.lost = true
 			continue
@@ -70,7 +70,7 @@ func (p *pdfPage) glyphs(from, to int, turn pdfTurn) []pdfGlyph {
 		g := pdfGlyph{[]rune{r}, box.left, box.right}
 		switch n := len(out); {
 		case unicode.IsSpace(r):
-			if g.right-g.left > 0.1 { // pdfium gives some no width, and a wrong place
+			if g.right-g.left > 0.1 { // pdfium reports some spaces with no width and a wrong position
 				out = append(out, g)
 			}
 		case unicode.Is(unicode.Mn, r):
@@ -106,8 +106,8 @@ func (p *pdfPage) isGenerated(i int) bool {
 	return err == nil && g.IsGenerated
 }
 
-// orderLigature undoes that pdfium turns the letters of one glyph round with their word. It does
-// not with the ligatures that Unicode has itself, of which "Allah" and those that open with lam are in use.
+// orderLigature restores the letter order of a ligature, which pdfium reverses along with its word. pdfium does
+// not do that for Unicode's own ligatures, of which "Allah" and those that begin with lam are in use.
 func orderLigature(letters []rune) {
 	if len(letters) < 2 || bidiClass(letters[0]) != bidi.R {
 		return
@@ -118,7 +118,8 @@ func orderLigature(letters []rune) {
 	}
 }
 
-// cellsOfGlyphs parts glyphs that stand from left to right at wide gaps, and puts all in reading order.
+// cellsOfGlyphs splits glyphs in visual order into cells at wide gaps, and puts cells and words into reading
+// order.
 func cellsOfGlyphs(glyphs []pdfGlyph, size float32, rtl bool) []pdfCell {
 	var cells []pdfCell
 	var cell []pdfGlyph
@@ -144,7 +145,7 @@ func cellsOfGlyphs(glyphs []pdfGlyph, size float32, rtl bool) []pdfCell {
 	return withMarker(cells)
 }
 
-// readingOrder makes words of glyphs that stand from left to right.
+// readingOrder converts glyphs in visual order into words in reading order.
 func readingOrder(line []pdfGlyph, rtl bool) []pdfCell {
 	if rtl {
 		fromTheRight(line)
@@ -165,7 +166,7 @@ func readingOrder(line []pdfGlyph, rtl bool) []pdfCell {
 	return words
 }
 
-// fromTheRight turns a line round, but for its numbers and what is written from the left in it.
+// fromTheRight reverses a right-to-left line, except for the numbers and left-to-right runs in it.
 func fromTheRight(line []pdfGlyph) {
 	for i := 0; i < len(line); i++ {
 		end := i
@@ -192,7 +193,7 @@ func eachRun(line []pdfGlyph, class bidi.Class, do func([]pdfGlyph)) {
 	}
 }
 
-// runEnd is the last glyph of the run of one direction that starts at i. Numbers belong to the
+// runEnd returns the index of the last glyph of the directional run that starts at i. Numbers belong to the
 // Latin words before them.
 func runEnd(line []pdfGlyph, i int, class bidi.Class) int {
 	end := i
@@ -207,7 +208,7 @@ func runEnd(line []pdfGlyph, i int, class bidi.Class) int {
 	return end
 }
 
-// numeralEnd is the last glyph of a number such as 12.5%, 08:30 or 3D.
+// numeralEnd returns the index of the last glyph of a number such as 12.5%, 08:30 or 3D.
 func numeralEnd(line []pdfGlyph, i int) int {
 	digit := func(i int) bool { return i < len(line) && unicode.IsDigit(line[i].text[0]) }
 	for ; i+1 < len(line); i++ {
@@ -223,8 +224,8 @@ func numeralEnd(line []pdfGlyph, i int) int {
 	return i
 }
 
-// wordOfGlyphs gives letters for their shapes, and brackets the side that their place in the
-// word asks for: files and pdfium each mirror them or not.
+// wordOfGlyphs builds a word, and normalizes presentation forms to letters. It makes leading brackets open and
+// trailing ones close, because both the file and pdfium may or may not have mirrored them.
 func wordOfGlyphs(glyphs []pdfGlyph) pdfCell {
 	w := pdfCell{left: glyphs[0].left, right: glyphs[0].right}
 	var text []rune

@@ -13,12 +13,12 @@ import (
 	"github.com/tetratelabs/wazero/experimental"
 )
 
-// Engine holds the compiled PDF module. It is made by the first PDF: the
-// compilation takes seconds, or a tenth of one from the disk cache.
+// Engine holds the compiled pdfium module. The first PDF triggers the compilation, which takes seconds, or a
+// tenth of a second from the disk cache.
 //
-// The module is not compiled to look at the context, which would cost 2.5 times
-// the processor time of every page: the context is looked at between pages, and
-// a page that never ends is the watchdog's of package sandbox.
+// The module is compiled without cancellation checks, which would make every page cost 2.5 times the CPU time.
+// The context is checked between pages instead, and the watchdog of package sandbox ends a page that never
+// finishes.
 type Engine struct {
 	cacheDir string
 
@@ -31,12 +31,11 @@ type Engine struct {
 // NewEngine returns an engine that keeps the compiled module in cacheDir, unless that is "".
 func NewEngine(cacheDir string) *Engine { return &Engine{cacheDir: cacheDir} }
 
-// maxPDFInstances bounds parallel PDFs of one Parser; a worker runs one.
+// maxPDFInstances limits the PDFs that one Parser reads concurrently. A sandbox worker reads one at a time.
 const maxPDFInstances = 8
 
-// instance returns a fresh instance of the module, with memory of its own, so
-// that no document meets what another has left. The linear memory is that of
-// the first caller.
+// instance returns a new instance of the module with its own memory, so that no document sees data of another.
+// The first caller's memoryPages sets the memory limit of all instances.
 func (e *Engine) instance(ctx context.Context, memoryPages uint32) (pdfium.Pdfium, error) {
 	pool, err := e.start(memoryPages)
 	if err != nil {

@@ -16,14 +16,14 @@ import (
 // maxAnnotations bounds the fields, notes and links of one page.
 const maxAnnotations = 5000
 
-// Boxes of a form. Those that are not ticked are shown too, or "yes no" would say nothing.
+// Checkbox symbols. Unchecked boxes are written too, because "yes no" alone would be meaningless.
 const (
 	pdfTicked   = "☒"
 	pdfUnticked = "☐"
 )
 
-// openForm makes the fields of a form known, whose values may stand elsewhere than on their page.
-// pdfium wants to be told how to draw them, and is never asked to.
+// openForm initializes the form environment, which is needed because a field's value may be stored outside of
+// its page. pdfium requires the drawing callbacks, although nothing is drawn.
 func (d *pdfDoc) openForm() {
 	if t, err := d.inst.FPDF_GetFormType(
 		&requests.FPDF_GetFormType{Document: d.ref},
@@ -56,7 +56,7 @@ func (d *pdfDoc) closeForm() {
 	}
 }
 
-// annotated puts what is filled in where it stands on the page, and notes behind its text.
+// annotated inserts the values of form fields at their positions among the lines, and appends notes after them.
 func (d *pdfDoc) annotated(p *pdfPage, number int, lines []pdfLine) ([]pdfLine, error) {
 	n, err := d.inst.FPDFPage_GetAnnotCount(&requests.FPDFPage_GetAnnotCount{Page: p.page})
 	if err != nil {
@@ -92,7 +92,7 @@ func (d *pdfDoc) annotated(p *pdfPage, number int, lines []pdfLine) ([]pdfLine, 
 	return append(lines, notes...), nil
 }
 
-// annotation gives the text of a field or note, and whether the page shows it.
+// annotation returns the text of a field or note, and whether it is displayed on the page.
 func (d *pdfDoc) annotation(a references.FPDF_ANNOTATION) (text string, shown bool) {
 	kind, err := d.inst.FPDFAnnot_GetSubtype(&requests.FPDFAnnot_GetSubtype{Annotation: a})
 	if err != nil || kind.Subtype == enums.FPDF_ANNOT_SUBTYPE_LINK || kind.Subtype == enums.FPDF_ANNOT_SUBTYPE_POPUP {
@@ -113,7 +113,7 @@ func (d *pdfDoc) annotation(a references.FPDF_ANNOTATION) (text string, shown bo
 	return text, kind.Subtype == enums.FPDF_ANNOT_SUBTYPE_FREETEXT
 }
 
-// noteText is the text of the few elements that a note may be written in.
+// noteText strips the tags from the rich text of a note.
 func noteText(rich string) string {
 	var b strings.Builder
 	for part := range strings.SplitSeq(rich, "<") {
@@ -176,7 +176,7 @@ func (d *pdfDoc) fieldValue(a references.FPDF_ANNOTATION) string {
 // passwordField is the flag of a field whose value no viewer shows.
 const passwordField = 1 << 13
 
-// strayValue reads a field that the form does not list, as after pages were joined.
+// strayValue reads a field that the form does not list, which happens when PDFs are merged.
 func (d *pdfDoc) strayValue(a references.FPDF_ANNOTATION) string {
 	if f, err := d.inst.FPDFAnnot_GetNumberValue(
 		&requests.FPDFAnnot_GetNumberValue{Annotation: a, Key: "Ff"},
@@ -197,7 +197,7 @@ func boxOfState(state string) string {
 	return pdfTicked
 }
 
-// chosen gives what a list shows of its chosen options; their values may be codes.
+// chosen returns the labels of a list's selected options. Their values may be just codes.
 func (d *pdfDoc) chosen(a references.FPDF_ANNOTATION) string {
 	n, err := d.inst.FPDFAnnot_GetOptionCount(&requests.FPDFAnnot_GetOptionCount{FormHandle: d.form, Annotation: a})
 	if err != nil {
@@ -220,7 +220,7 @@ func (d *pdfDoc) chosen(a references.FPDF_ANNOTATION) string {
 	return strings.Join(labels, ", ")
 }
 
-// placeValue puts a value into the nearest line at its height, or else behind the nearest above it.
+// placeValue inserts a value into the nearest line at its height, or else after the nearest line above it.
 func placeValue(lines []pdfLine, text string, box pdfBox) []pdfLine {
 	value := pdfCell{text: text, left: box.left, right: box.right}
 	beside, above := -1, -1
@@ -237,7 +237,7 @@ func placeValue(lines []pdfLine, text string, box pdfBox) []pdfLine {
 			}
 		case middle >= box.bottom:
 			if text != pdfTicked && text != pdfUnticked && (l.left >= box.right-l.size) != l.rtl {
-				across += 10 * l.size // what asks for a value stands before it
+				across += 10 * l.size // a label usually precedes its value
 			}
 			if far := across + box.top - middle; beside < 0 || far < nearestBeside {
 				beside, nearestBeside = i, far
@@ -254,13 +254,13 @@ func placeValue(lines []pdfLine, text string, box pdfBox) []pdfLine {
 	if above < 0 && len(lines) > 0 && lines[0].size <= 0 {
 		above = len(lines) - 1
 	}
-	size := min(box.top-box.bottom, 8) // small, so that it is no heading
+	size := min(box.top-box.bottom, 8) // small, so that it is not taken for a heading
 	l := pdfLine{text: text, left: box.left, right: box.right, base: box.top - size, low: box.top - size, size: size}
 	return slices.Insert(lines, above+1, l)
 }
 
-// insert puts a value between the cells of a line: a box with the words behind it, if they are
-// near, and all else with the words before it.
+// insert inserts a value among the cells of a line. A checkbox joins the text after it if that is close, and
+// other values join the label before them.
 func (l *pdfLine) insert(value pdfCell) {
 	cells := l.parts()
 	at := slices.IndexFunc(cells, func(c pdfCell) bool { return (c.left > value.left) != l.rtl })

@@ -134,7 +134,7 @@ func sectionDepth(text string) int {
 	return depth
 }
 
-// readTags finds the content that the tags of the page call headings.
+// readTags records the marked content that the page's structure tree tags as headings.
 func (p *pdfPage) readTags() {
 	tree, err := p.inst.FPDF_StructTree_GetForPage(&requests.FPDF_StructTree_GetForPage{Page: p.page})
 	if err != nil {
@@ -202,7 +202,7 @@ func (p *pdfPage) taggedLevel(i int) int8 {
 	return int8(p.tags[id.MarkedContentID])
 }
 
-// markBookmarks makes headings of the lines that bookmarks name.
+// markBookmarks marks the lines that match the titles of bookmarks as headings.
 func (d *pdfDoc) markBookmarks() {
 	if left := maxBookmarks; !d.bookmarksEnd(nil, 0, &left) {
 		return
@@ -220,8 +220,9 @@ func (d *pdfDoc) markBookmarks() {
 	}
 }
 
-// bookmarksEnd tells whether the bookmarks below parent can be asked for at once: the library
-// would follow a circle for ever, and its call for the page of a single one does not work.
+// bookmarksEnd reports whether the outline below parent is finite, so that GetBookmarks can load all of it.
+// That call would follow a cycle forever, and the library's call for the page of a single bookmark does not
+// work.
 func (d *pdfDoc) bookmarksEnd(parent *references.FPDF_BOOKMARK, depth int, left *int) bool {
 	first, err := d.inst.FPDFBookmark_GetFirstChild(&requests.FPDFBookmark_GetFirstChild{
 		Document: d.ref,
@@ -247,7 +248,7 @@ func (d *pdfDoc) bookmarksEnd(parent *references.FPDF_BOOKMARK, depth int, left 
 	return true
 }
 
-// noteBookmarks notes the levels of bookmarks by page and title.
+// noteBookmarks records the levels of bookmarks by page and title.
 func noteBookmarks(marks []responses.GetBookmarksBookmark, level int8, titles map[int]map[string]int8) {
 	for _, b := range marks {
 		dest := b.DestInfo
@@ -287,7 +288,7 @@ func markTitles(lines []pdfLine, levels map[string]int8) {
 	}
 }
 
-// onlyLetters makes titles comparable, of which one may have a number.
+// onlyLetters reduces a title to its lowercase letters, so that it matches with or without a section number.
 func onlyLetters(s string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsLetter(r) {

@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	ruleWidth   = 3    // in points; what is wider is a shape
+	ruleWidth   = 3    // in points; anything thicker is a shape
 	maxUprights = 2000 // a page with more is a drawing
-	maxObjects  = 8000 // objects and path segments that are looked at
+	maxObjects  = 8000 // objects and path segments inspected on a page
 	maxSegments = 400  // of a path that may be a grid
 
 	// Smaller pictures are logos and icons. In points.
@@ -21,11 +21,11 @@ const (
 	minPictureArea = 15_000
 )
 
-// objectWalk is a place among the objects of a page.
+// objectWalk is the state of a walk over a page's objects.
 type objectWalk struct {
 	*pdfPage
-	left  *int                     // of maxObjects
-	forms []structs.FPDF_FS_MATRIX // of the forms around it, outermost first
+	left  *int                     // what remains of maxObjects
+	forms []structs.FPDF_FS_MATRIX // matrices of the enclosing form XObjects, outermost first
 }
 
 // readObjects finds the rules and pictures of the page.
@@ -157,7 +157,7 @@ func (p *pdfPage) turnedRules() []pdfBox {
 	return p.rules
 }
 
-// crossing returns where vertical rules cross a line.
+// crossing returns the x positions at which vertical rules cross a line.
 func (p *pdfPage) crossing(l pdfLine, turn pdfTurn) []float32 {
 	if turn != 0 {
 		return nil

@@ -14,20 +14,21 @@ import (
 )
 
 const (
-	stampChars   = 200 // a scanned page may have so many of its own: a stamp, a number
-	letterShapes = 20  // so many drawings may be a text
+	stampChars   = 200 // maximum characters in the text layer of a scan, such as a stamp or page number
+	letterShapes = 20  // minimum number of paths that may be outlined text
 	scanDPI      = 300
 	scanPixels   = 18_000_000 // A3 at that resolution; larger pages get less
 )
 
-// Shares of a page's characters that are not what it shows.
+// Thresholds for the share of a page's characters that are garbled.
 const (
-	someGarbage   = 0.05 // is told
-	muchGarbage   = 0.2  // the page is recognised as a picture
-	mostlyGarbage = 0.5  // with more, its text is of no use
+	someGarbage   = 0.05 // causes a warning
+	muchGarbage   = 0.2  // the page is sent to OCR
+	mostlyGarbage = 0.5  // above this, the text layer is discarded
 )
 
-// completed has a page recognised whose text is not all in lines, or notes that it is missing.
+// completed runs OCR on a page whose text layer is missing or garbled, and returns the resulting lines. Without
+// OCR, it records the page for a warning.
 func (d *pdfDoc) completed(p *pdfPage, number int, lines []pdfLine) ([]pdfLine, error) {
 	missing, garbage := &d.garbled, p.garbage()
 	if garbage > mostlyGarbage {
@@ -50,7 +51,7 @@ func (d *pdfDoc) completed(p *pdfPage, number int, lines []pdfLine) ([]pdfLine, 
 			return d.withPictures(p, number, lines)
 		}
 	}
-	// Where a few signs are unknown, the rest is better than what recognition would make of it.
+	// If only a few characters are garbled, the text layer is still better than the result of OCR.
 	if d.job.In.OCR == nil || garbage >= someGarbage && garbage < muchGarbage {
 		*missing = append(*missing, number)
 		return lines, nil
@@ -79,7 +80,8 @@ func withoutKnown(recognized, lines []pdfLine) []pdfLine {
 	})
 }
 
-// withPictures adds the text of the pictures beside a page's text, or notes that it is missing.
+// withPictures adds the OCR text of the images on a page that has a text layer. Without OCR, it records the
+// page for a warning.
 func (d *pdfDoc) withPictures(p *pdfPage, number int, lines []pdfLine) ([]pdfLine, error) {
 	const most = 8 // for each page
 	for _, area := range p.images[:min(len(p.images), most)] {
@@ -115,7 +117,7 @@ func (d *pdfDoc) withPictures(p *pdfPage, number int, lines []pdfLine) ([]pdfLin
 	return lines, nil
 }
 
-// garbage is the share of the page's characters that are not what it shows.
+// garbage estimates the share of the page's characters whose Unicode value does not match their glyph.
 func (p *pdfPage) garbage() float64 {
 	var all, unknown, accented, signs float64
 	for i, r := range p.chars {
@@ -130,9 +132,9 @@ func (p *pdfPage) garbage() float64 {
 				unknown++
 			}
 		case r >= 0xA1 && r <= 0xFF && r != '·':
-			accented++ // another alphabet under the codes of the Latin one
+			accented++ // another alphabet that is mapped to Latin-1 codes
 		case strings.ContainsRune(`!"#$%&'`, r):
-			signs++ // the first codes, given to glyphs as they came
+			signs++ // a subset font that numbers its glyphs in order of appearance
 		}
 	}
 	const enough = 20
@@ -149,14 +151,15 @@ func (p *pdfPage) garbage() float64 {
 	return share
 }
 
-// looksLikeWord tells whether codes that a font does not explain are those of ASCII after all.
+// looksLikeWord reports whether character codes without a Unicode mapping read as an ASCII word or number
+// anyway.
 func looksLikeWord(w string) bool {
 	w = strings.Trim(w, `.,;:!?()"'-`+string(pdfDivided))
 	return w != "" && (strings.Trim(w, "0123456789.,") == "" ||
 		strings.ContainsAny(w, "aeiouy") && strings.Trim(w[1:], "abcdefghijklmnopqrstuvwxyz") == "")
 }
 
-// pdfContent is what a page has beside text.
+// pdfContent summarizes the content of a page other than text.
 type pdfContent struct {
 	pictures, drawings, seen int
 	covered                  float32 // share of the page under pictures
@@ -212,7 +215,7 @@ func (p *pdfPage) countObject(o references.FPDF_PAGEOBJECT, c *pdfContent, depth
 	}
 }
 
-// size is that of the page in points, at least 1.
+// size returns the page size in points, at least 1 by 1.
 func (p *pdfPage) size() (width, height float64) {
 	s, err := p.inst.GetPageSize(&requests.GetPageSize{Page: p.page})
 	if err != nil || !(s.Width >= 1 && s.Height >= 1) {
@@ -221,7 +224,7 @@ func (p *pdfPage) size() (width, height float64) {
 	return s.Width, s.Height
 }
 
-// pixels returns the part of the page, drawn in a size, that shows an area.
+// pixels converts an area to pixel coordinates of the page rendered at the given size.
 func (p *pdfPage) pixels(area *pdfBox, size image.Rectangle) (image.Rectangle, error) {
 	if area == nil {
 		return size, nil
@@ -243,9 +246,9 @@ func (p *pdfPage) pixels(area *pdfBox, size image.Rectangle) (image.Rectangle, e
 	return image.Rectangle{Min: at[0], Max: at[1]}.Canon().Intersect(size), nil
 }
 
-// picture draws an area of the page in grey, or all of it for nil.
+// picture renders an area of the page in grayscale for OCR, or the whole page if area is nil.
 func (p *pdfPage) picture(area *pdfBox) (out scan, err error) {
-	const longest = 30_000 // pixels that tesseract takes
+	const longest = 30_000 // the longest side, in pixels, that Tesseract accepts
 	w, h := p.size()
 	scale := min(scanDPI/72.0, math.Sqrt(scanPixels/(w*h)), longest/max(w, h))
 	page := image.Rect(0, 0, max(int(w*scale), 1), max(int(h*scale), 1))

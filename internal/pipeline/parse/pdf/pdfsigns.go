@@ -10,8 +10,8 @@ import (
 
 func isDigit(r rune) bool { return r >= '0' && r <= '9' }
 
-// restoreMinus looks at the shape of unknown glyphs before numbers. A flat one is a minus sign.
-// Any other that touches the number becomes U+FFFD, so that it does not vanish unseen.
+// restoreMinus inspects the shape of unmapped glyphs before numbers. A flat one is a minus sign. Any other that
+// touches the number becomes U+FFFD, so that it is not dropped silently.
 func (p *pdfPage) restoreMinus() {
 	for i, r := range p.chars {
 		if r >= ' ' && r < 0x7F || r == 0 || unicode.IsSpace(r) ||
@@ -60,7 +60,8 @@ func (p *pdfPage) markRaised() {
 	}
 }
 
-// markNumber compares a number with the character before it, and its digits with one another.
+// markNumber marks the superscripts in a number, by comparing it with the adjacent characters and its digits
+// with each other.
 func (p *pdfPage) markNumber(first, last int, turn pdfTurn) {
 	start := first
 	if first > 0 && strings.ContainsRune("-−–+", p.chars[first-1]) && !p.isAbove(first, first-1, turn) {
@@ -99,7 +100,7 @@ func (p *pdfPage) isUnitPower(before, first, last int) bool {
 		(before < 2 || !unicode.IsLetter(p.chars[before-1]) || !unicode.IsLetter(p.chars[before-2]) && strings.ContainsRune("kcdm", p.chars[before-1]))
 }
 
-// isAbove reports whether character i is a superscript that touches character of.
+// isAbove reports whether character i is a superscript next to the character at index of.
 func (p *pdfPage) isAbove(i, of int, turn pdfTurn) bool {
 	a, b := p.box(i, turn), p.box(of, turn)
 	height := b.top - b.bottom
@@ -112,7 +113,7 @@ func (p *pdfPage) isAbove(i, of int, turn pdfTurn) bool {
 	return raised.base-normal.base > 0.15*normal.size && raised.size < 1.01*normal.size
 }
 
-// textOf returns the characters [from, to) with their signs.
+// textOf returns the characters [from, to), with their superscript and strikethrough marks.
 func (p *pdfPage) textOf(from, to int) string {
 	var b strings.Builder
 	b.Grow(to - from)

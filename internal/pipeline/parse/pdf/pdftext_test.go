@@ -63,7 +63,7 @@ func pdfAt(font string, x, y int, text string) string {
 	return fmt.Sprintf("BT /%s 10 Tf %d %d Td (%s) Tj ET\n", font, x, y, text)
 }
 
-// pdfLines sets lines below one another; those that open with * are bold.
+// pdfLines draws lines below one another. Those that begin with * are bold.
 func pdfLines(y int, lines ...string) (out string) {
 	for i, l := range lines {
 		if text, bold := strings.CutPrefix(l, "*"); bold {
@@ -87,7 +87,7 @@ func wantPDF(t *testing.T, s pdfSample, want string) {
 }
 
 func TestPDFLinesFromTheRightAreInReadingOrder_K4(t *testing.T) {
-	// The words of each line as they stand from left to right; those with > are written from the left.
+	// The words of each line in visual order. Those marked with > are left-to-right text.
 	for want, shown := range map[string]string{
 		"הקמח נטחן בבוקר":                 "בבוקר נטחן הקמח",
 		"המחיר 12.5% עבור mill 10 בלבד":   "בלבד >mill >10 עבור >12.5% המחיר",
@@ -252,7 +252,7 @@ func TestPDFSaysWhichPagesLackTheirTextAndWhy_K4(t *testing.T) {
 	}
 }
 
-// Programs that shape text may leave glyphs without letters, whose codes are not to be taken for any.
+// Text shapers may leave glyphs without a Unicode mapping. Their codes must not be read as letters.
 func TestPDFGlyphsWithoutLettersInLinesFromTheRightAreTold_K4(t *testing.T) {
 	const codes = "begincmap 1 begincodespacerange <0000> <FFFF> endcodespacerange 3 beginbfchar <03F2> <> <03A3> <05D7> <03A4> <05DE> endbfchar endcmap"
 	s := pdfSample{

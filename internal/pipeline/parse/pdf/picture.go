@@ -10,7 +10,7 @@ import (
 
 const notCleaned = "the image is too large, or has an unusual encoding, so text in ruled tables or on shading may be missing; convert it to PDF"
 
-// ParsePicture runs OCR on an image. Those in other files are mostly logos, and are skipped.
+// ParsePicture runs OCR on an image. Images embedded in other files are mostly logos, so they are skipped.
 func ParsePicture(j *core.Job) (*pipeline.Parsed, error) {
 	switch {
 	case j.Depth > 0:
@@ -57,12 +57,12 @@ type imageFile struct {
 	mediaType   string
 	directories []uint32 // of a TIFF
 	scans       scans
-	undecoded   bool // OCR got the file as it is
+	undecoded   bool // OCR received the original file, without cleanup
 }
 
 func (f *imageFile) pages() int { return max(len(f.directories), 1) }
 
-// decode returns a page, or nil, and the file if it has only that page.
+// decode decodes a page, or returns nil. It also returns the file's bytes if that is its only page.
 func (f *imageFile) decode(page int) (decoded image.Image, file []byte) {
 	switch len(f.directories) {
 	case 0:

@@ -17,8 +17,8 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// maxDecoded is the most memory for the pixels of an image file: a page at 600 dpi in grey, or a photo
-// of 24 megapixels.
+// maxDecoded is the maximum memory for a decoded image: enough for a grayscale page at 600 dpi, or a
+// 24-megapixel photo.
 const maxDecoded = 96 << 20
 
 // fits reports whether an image is small enough to decode.
@@ -42,7 +42,8 @@ func decodeFile(data []byte) image.Image {
 	return decoded
 }
 
-// tiffPage shows a TIFF as if one of its directories were the first: the decoder reads no other.
+// tiffPage presents a TIFF with a patched header that points to one image file directory (IFD), because the
+// decoder reads only the first.
 type tiffPage struct {
 	*bytes.Reader
 	header [8]byte
@@ -78,7 +79,8 @@ func tiffOrder(data []byte) binary.ByteOrder {
 	return binary.LittleEndian
 }
 
-// tiffDirectories returns the offsets of the pages of a TIFF, of which each names the next.
+// tiffDirectories follows the linked list of a TIFF's image file directories, one for each page, and returns
+// their offsets.
 func tiffDirectories(data []byte, lim core.Limits) (offsets []uint32, err error) {
 	const entryBytes = 12
 	order, size, seen := tiffOrder(data), int64(len(data)), map[int64]bool{}
@@ -98,7 +100,8 @@ func tiffDirectories(data []byte, lim core.Limits) (offsets []uint32, err error)
 	return offsets, nil
 }
 
-// scanOfImage prepares an image for OCR. Its file, if it has one of its own, is used if nothing changes.
+// scanOfImage prepares an image for OCR. If cleanup changes nothing and file is not nil, it uses file instead
+// of encoding the image again.
 func scanOfImage(decoded image.Image, file []byte) (scan, error) {
 	const pageInches = 11
 	grey, ok := decoded.(*image.Gray)

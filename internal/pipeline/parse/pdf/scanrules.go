@@ -20,7 +20,7 @@ type scan struct {
 // darkBelow is the shade of grey below which a pixel may be part of a rule or a background.
 const darkBelow = 170
 
-// clean removes what keeps OCR from reading a picture, and returns its rules.
+// clean removes the shading and rules that keep OCR from reading an image, and returns the rules.
 func clean(grey *image.Gray, dpi int) []image.Rectangle {
 	if 2*clearShading(grey, dpi) > len(grey.Pix) { // a negative, which may have shading of its own
 		clearShading(grey, dpi)
@@ -34,18 +34,19 @@ func encodeGrey(grey *image.Gray) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// raster reads a picture by rows or by columns.
+// raster is a view of an image by rows or by columns.
 type raster struct {
 	pix           []byte
 	lines, length int // number of rows or columns, and pixels in each
-	across, along int // distances in pix
+	across, along int // strides in pix between lines, and between the pixels of a line
 }
 
 func (r raster) dark(line, at int) bool {
 	return line >= 0 && line < r.lines && r.pix[line*r.across+at*r.along] < darkBelow
 }
 
-// endsWithin reports whether the ink at a point ends within a width in a direction. A double rule has more ink after that.
+// endsWithin reports whether the ink at a point ends within width pixels in the given direction. It ignores ink
+// beyond a gap, as in a double rule.
 func (r raster) endsWithin(line, at, direction, width int) bool {
 	for n := 1; n <= width; n++ {
 		if !r.dark(line+n*direction, at) {
@@ -58,7 +59,7 @@ func (r raster) endsWithin(line, at, direction, width int) bool {
 // stroke is a run of dark pixels in a row or column.
 type stroke struct{ line, from, to int }
 
-// strokes finds the runs of at least a length that are mostly no thicker than a width.
+// strokes finds the dark runs of at least length pixels that are mostly no thicker than width.
 func (r raster) strokes(length, width int) (out []stroke) {
 	const step, most = 4, 20_000
 	for line := range r.lines {
@@ -101,7 +102,7 @@ func eraseRules(grey *image.Gray, dpi int) (rules []image.Rectangle) {
 	width, height := grey.Rect.Dx(), grey.Rect.Dy()
 	rows, columns := raster{grey.Pix, height, width, grey.Stride, 1}, raster{grey.Pix, width, height, 1, grey.Stride}
 	across, down := rows.strokes(dpi/3, dpi/35), columns.strokes(dpi/3, dpi/35)
-	// Without a long rule nearby, an upright stroke is part of a large letter.
+	// Without a long rule nearby, a vertical stroke is part of a large letter.
 	down = slices.DeleteFunc(down, func(s stroke) bool {
 		i, _ := slices.BinarySearchFunc(across, s.from-dpi/10, func(a stroke, line int) int { return a.line - line })
 		return s.to-s.from < dpi && (i == len(across) || across[i].line > s.to+dpi/10)

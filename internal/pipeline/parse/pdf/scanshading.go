@@ -8,8 +8,8 @@ type run struct{ y, from, to, parent int32 }
 // extent is the part of a row between the outermost runs of a shape.
 type extent struct{ from, to, runs int }
 
-// shadedRuns returns the runs of a picture from the top down. It skips short ones, so that upright
-// rules connect nothing.
+// shadedRuns returns the runs of a picture from the top down. It skips short ones, so that vertical rules do
+// not connect shapes.
 func shadedRuns(grey *image.Gray, shortest int) (runs []run) {
 	above := 0 // the first run of the row above that may touch
 	for y := range grey.Rect.Dy() {
@@ -134,8 +134,9 @@ func (s shape) isEdge(i, x int) bool {
 	return i < blur || i >= len(s.rows)-blur || outside(s.rows[i]) || outside(s.rows[i-blur]) || outside(s.rows[i+blur])
 }
 
-// hasText tells a background from a large letter, a bar or a photo: it has a plain margin at the
-// top and the bottom, and several strokes side by side that cover a small part of it.
+// hasText reports whether the shape is a background with text, rather than a large letter, a bar or a photo. A
+// background has a plain margin at the top and bottom, and several adjacent strokes that cover a small part of
+// it.
 func (s shape) hasText(background int) bool {
 	const margin, strokes, contrast = 3, 4, 60
 	inked, size, most := 0, 0, 0

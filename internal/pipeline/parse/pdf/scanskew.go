@@ -8,7 +8,7 @@ import (
 	"golang.org/x/image/math/f64"
 )
 
-// Slopes of a scan's lines. Below minSkew, about a degree, rules are found as they are.
+// Slopes of a scan's lines. Below minSkew, about a degree, rules are detected without deskewing.
 const (
 	skewStep = 0.004
 	minSkew  = 0.018
@@ -18,7 +18,7 @@ const (
 // deskew returns a scan with level lines. The rules of a tilted table are not erased, and OCR may then skip all of it.
 func deskew(grey *image.Gray) *image.Gray {
 	width, height := float64(grey.Rect.Dx()), float64(grey.Rect.Dy())
-	if max(width, height) > 4*min(width, height) { // turning a strip would multiply its pixels
+	if max(width, height) > 4*min(width, height) { // rotating a long strip would multiply its pixels
 		return grey
 	}
 	slope := skewOf(grey)

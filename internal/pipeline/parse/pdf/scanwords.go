@@ -12,7 +12,8 @@ import (
 // scanSize is the font size that the body text of a scan is scaled to.
 const scanSize = 10
 
-// recognizedLines arranges a scanned page like any other if its words have positions.
+// recognizedLines converts an OCR result to lines. If its words have positions, they get the same layout
+// analysis as a text layer.
 func recognizedLines(page core.Recognized, rules []image.Rectangle) []pdfLine {
 	lines := placedLines(page.Words, rules)
 	if lines == nil {
@@ -41,7 +42,7 @@ func (s scanSpace) box(r image.Rectangle) pdfBox {
 	}
 }
 
-// typeOfWord estimates the font size of a word, and how far it reaches below its baseline.
+// typeOfWord estimates a word's font size and its descent below the baseline, from its height and letters.
 func typeOfWord(w core.Word) (size, descent float32) {
 	above, below := float32(0.53), float32(0)
 	if strings.ContainsFunc(w.Text, func(r rune) bool { return !strings.ContainsRune("acemnorsuvwxzgpqy.,:;-", r) }) {
@@ -68,8 +69,8 @@ func hasAlphanumeric(s string) bool {
 	return strings.ContainsFunc(s, func(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) })
 }
 
-// placedLines returns nil unless the words run horizontally from the left. OCR reports those of a
-// rotated page where they are in the picture.
+// placedLines builds positioned lines from OCR words. It returns nil unless they run horizontally from left to
+// right, because OCR reports the words of a rotated page in the image's coordinates.
 func placedLines(words []core.Word, rules []image.Rectangle) []pdfLine {
 	var groups [][]core.Word
 	var sizes, slopes []float32
@@ -116,7 +117,7 @@ func placedLines(words []core.Word, rules []image.Rectangle) []pdfLine {
 	return lines
 }
 
-// line makes a line of words. One that is clearly larger than the body is a heading.
+// line builds a line from OCR words. A line that is clearly larger than the body text becomes a heading.
 func (s scanSpace) line(words []core.Word, rules []pdfBox) pdfLine {
 	var cells []pdfCell
 	var sizes, bases []float32

@@ -67,8 +67,8 @@ func (g *grid) findColumns() bool {
 	return len(g.columns) > 1
 }
 
-// overlap returns the first and last column that a stretch overlaps. If there is none, these are
-// its right and left neighbor.
+// overlap returns the first and last column that the interval from left to right overlaps. If there is none,
+// from is its right neighbor and to its left neighbor.
 func (g *grid) overlap(left, right float32) (from, to int) {
 	from = count(g.columns, func(c column) bool { return c.right <= left })
 	return from, count(g.columns, func(c column) bool { return c.left < right }) - 1
@@ -98,7 +98,7 @@ func (g *grid) partsWords(f *piece, k int) bool {
 		(f.words() < 8 || kindOf(b.Text) != kindText)
 }
 
-// assign gives each piece its columns.
+// assign sets the first and last column of each piece.
 func (g *grid) assign() {
 	for _, r := range g.rows {
 		for _, f := range r {
@@ -164,7 +164,7 @@ func (g *grid) column(c int) (out []*piece) {
 	return out
 }
 
-// table writes the cells.
+// table builds the result: the header rows, and the body with wrapped lines merged.
 func (g *grid) table() Table {
 	t := Table{Box: boxOf(slices.Concat(g.rows...))}
 	for _, c := range g.columns {

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// maxHeaderLines bounds the lines of a header, with those of wrapped names.
+// maxHeaderLines limits the lines of a header, including wrapped ones.
 const maxHeaderLines = 12
 
 // headerLines returns how many of the first lines name the columns.
@@ -169,7 +169,8 @@ func (g *grid) span(lines []row, i, k int) (from, to int) {
 	return g.centered(r, k)
 }
 
-// enclosure returns the stretch between the vertical rules beside f, or else that of its underline.
+// enclosure returns the interval between the vertical rules on both sides of f, or else the extent of its
+// underline.
 func (g *grid) enclosure(f *piece) (left, right float32, ok bool) {
 	if g.framed {
 		box := g.rules.box()
@@ -201,7 +202,7 @@ func repeats(names row, size int) bool {
 	return slices.EqualFunc(names[size:], names[:len(names)-size], func(a, b *piece) bool { return a.Text == b.Text })
 }
 
-// centered returns the widest range of columns over whose middle piece k stands.
+// centered returns the widest range of columns over which piece k is centered.
 func (g *grid) centered(r row, k int) (from, to int) {
 	f := r[k]
 	a, b := g.overlap(f.Left, f.Right)

@@ -22,7 +22,7 @@ type piece struct {
 	Fragment
 	kind     kind
 	ids      []int     // the fragments that its text comes from
-	family   *[]*piece // pieces that share a fragment, and so a table
+	family   *[]*piece // pieces that share a fragment, and so must be in the same table
 	flow     int       // increases where drawing goes back up the page
 	prose    bool      // a line in a column of running text
 	taken    bool
@@ -108,7 +108,7 @@ func isBullet(s string) bool {
 	return n == len(s) && (strings.ContainsRune("•▪●◦‣·○■➢", r) || unicode.Is(unicode.Co, r))
 }
 
-// piecesOf splits numbers that stand close, and attaches signs to their numbers.
+// piecesOf converts fragments to pieces. It splits closely spaced numbers, and attaches signs to their numbers.
 func piecesOf(fragments []Fragment) []*piece {
 	var all []*piece
 	flow := 0

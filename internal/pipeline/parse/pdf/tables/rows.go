@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// maxRepeated is the longest text of a merged cell that is repeated for each row or column.
+// maxRepeated is the maximum length of a merged cell's text that is repeated for each row or column.
 const maxRepeated = 120
 
 // gridRow is a row of the table, which may have several lines.
@@ -222,8 +222,8 @@ func (g *grid) fillSpans(rows []gridRow) {
 	}
 }
 
-// repeatCell makes one cell of column c of the rows, unless each has a text there. With boxed, those
-// are the lines of one text.
+// repeatCell merges column c of the rows into one cell, and repeats it in each row. It does nothing if every
+// row has its own text there, unless boxed says that these are the lines of one framed cell.
 func repeatCell(rows []gridRow, c int, boxed bool) {
 	var cell []*piece
 	filled := 0

@@ -33,7 +33,7 @@ func newRules(lines []Box) (r rules) {
 
 func (b Box) flipped() Box { return Box{b.Bottom, b.Left, b.Top, b.Right} }
 
-// joined makes one rule of horizontal segments that continue each other.
+// joined merges horizontal segments that continue each other into rules.
 func joined(segments []Box) (out []Box) {
 	y := func(b Box) float32 { return (b.Bottom + b.Top) / 2 }
 	slices.SortFunc(segments, func(a, b Box) int { return cmp.Compare(y(a), y(b)) })
@@ -99,7 +99,7 @@ func (r rules) box() Box {
 	return b
 }
 
-// inner returns the vertical rules of a frame but for its borders.
+// inner returns the vertical rules of a frame, without its borders.
 func (r rules) inner() []Box {
 	b := r.box()
 	return slices.DeleteFunc(slices.Clone(r.down), func(v Box) bool {

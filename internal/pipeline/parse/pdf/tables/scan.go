@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// Distances between baselines, in font sizes.
+// Maximum distances between baselines, in font sizes.
 const (
-	wrapPitch = 1.45 // up to which a line may continue the cell above
-	rowPitch  = 3.8  // up to which a line may be the next row
-	farPitch  = 6.5  // the same for a row of numbers
+	wrapPitch = 1.45 // for a line that continues the cell above
+	rowPitch  = 3.8  // for the next row
+	farPitch  = 6.5  // for the next row, if it has numbers
 )
 
-// candidates returns the runs of lines whose gaps lie below one another.
+// candidates returns the runs of lines whose gaps are vertically aligned.
 func (p *page) candidates(pieces []*piece) (out [][]row) {
 	if p.attempts > maxAttempts {
 		return nil
@@ -29,8 +29,8 @@ func (p *page) candidates(pieces []*piece) (out [][]row) {
 	return out
 }
 
-// takeStrip takes the table of which seed is a part, with rows that were drawn at another time. It
-// leaves one that begins with a column of numbers, if its labels may lie to the left of the seed.
+// takeStrip extracts the table that seed is part of, including rows that were drawn out of order. It skips a
+// table whose first column has numbers, if its labels may lie to the left of the seed.
 func (p *page) takeStrip(seed []row) {
 	p.attempts++
 	if seed[0][0].taken || p.attempts > maxAttempts {
@@ -47,7 +47,7 @@ func (p *page) takeStrip(seed []row) {
 	}
 }
 
-// takeOpen makes a table without a frame of some lines and the header above them.
+// takeOpen extracts a borderless table from body and the header above it.
 func (p *page) takeOpen(body []row) {
 	p.attempts++
 	if p.attempts > maxAttempts {
@@ -131,7 +131,7 @@ func isTail(last, r, widest row) bool {
 		) && (r[0].startsLower() || r[0].Left > widest[0].Right || last.base()-r.base() < 0.8*r.size())
 }
 
-// startsAnother reports whether row k is the header of a table below one with numbers.
+// startsAnother reports whether row k is the header of a new table, below a table of numbers.
 func startsAnother(rows []row, k, lastValues int) bool {
 	r, values := rows[k], rows[lastValues]
 	periods := func(r row) int { return count(r[1:], func(f *piece) bool { return f.kind == kindPeriod }) }
@@ -212,7 +212,8 @@ func (g *grid) isTitle(f *piece) bool {
 		f.words() > 1
 }
 
-// isOpenTable tells a table from a list, columns of text, and the labels of a chart.
+// isOpenTable reports whether a borderless grid is a table, rather than a list, columns of text, or chart
+// labels.
 func (g *grid) isOpenTable() bool {
 	all := slices.Concat(g.rows...)
 	full := slices.DeleteFunc(slices.Clone(g.rows), func(r row) bool { return r[0].from == r[len(r)-1].from })
@@ -267,7 +268,8 @@ func (g *grid) isChart(filled int) bool {
 		!slices.ContainsFunc(slices.Concat(g.rows...), func(f *piece) bool { return f.kind == kindText })
 }
 
-// isFramedTable tells a table from a chart, and from columns of text with rules between them.
+// isFramedTable reports whether a ruled grid is a table, rather than a chart or text columns with rules between
+// them.
 func (g *grid) isFramedTable() bool {
 	all, rows := slices.Concat(g.rows...), g.merge(g.rows)
 	filled := 0

@@ -81,8 +81,8 @@ func Find(fragments []Fragment, lines []Box) []Table {
 	return p.tables
 }
 
-// skipDisplayType keeps initials and the lettering of figures out of tables. They are as tall as
-// several lines, and would join these.
+// skipDisplayType keeps drop caps and large lettering in figures out of tables. They are as tall as several
+// lines, and would merge those lines into one row.
 func (p *page) skipDisplayType() {
 	sizes := make([]float32, len(p.pieces))
 	for i, f := range p.pieces {
@@ -104,7 +104,7 @@ func (p *page) inside(b Box) (out []*piece) {
 	return out
 }
 
-// whole adds the other pieces of the fragments that pieces were cut from.
+// whole returns pieces together with the other pieces of their fragments.
 func whole(pieces []*piece) []*piece {
 	seen := make(map[*piece]bool, len(pieces))
 	var out []*piece
@@ -118,7 +118,7 @@ func whole(pieces []*piece) []*piece {
 	return out
 }
 
-// take records the table of a grid.
+// take adds the table of a grid to the result, and marks its pieces as taken.
 func (p *page) take(g *grid, pieces []*piece) {
 	t := g.table()
 	for _, f := range pieces {

@@ -25,7 +25,7 @@ func drawn(page string) (fragments []Fragment) {
 	return fragments
 }
 
-// written shows tables with their header rows in brackets.
+// written renders tables as text, with their header rows in brackets.
 func written(found []Table) string {
 	var rows []string
 	for _, t := range found {
