@@ -13,23 +13,23 @@ import (
 
 const needsOCR = "OCR is required: ask an operator to install tesseract (Debian: tesseract-ocr) or set ocr.url, then reprocess the document"
 
-// scans runs OCR on the images of a source, and records their page numbers by outcome.
-type scans struct {
-	job                                 *core.Job
-	done, doubtful, empty, failed, late []int
-	partial                             []int // with ruled rows that were not read
-	cause                               error // the error of the first page that failed
+// ocrPages runs OCR on the images of a source, and records their page numbers by outcome.
+type ocrPages struct {
+	job                                     *core.Job
+	done, doubtful, empty, failed, timedOut []int
+	partial                                 []int // with ruled rows that were not read
+	cause                                   error // the error of the first page that failed
 }
 
 // read runs OCR on an image with count pages, numbered from first, and returns the lines of each. It returns
 // none if the pages are skipped.
-func (s *scans) read(first, count int, picture func() (scan, error)) ([][]pdfLine, error) {
+func (s *ocrPages) read(first, count int, picture func() (scan, error)) ([][]pdfLine, error) {
 	numbers := make([]int, count)
 	for i := range numbers {
 		numbers[i] = first + i
 	}
-	if len(s.late) > 0 {
-		s.late = append(s.late, numbers...)
+	if len(s.timedOut) > 0 {
+		s.timedOut = append(s.timedOut, numbers...)
 		return nil, nil
 	}
 	drawn, err := picture()
@@ -38,7 +38,7 @@ func (s *scans) read(first, count int, picture func() (scan, error)) ([][]pdfLin
 	}
 	texts, err := s.job.In.OCR.Recognize(s.job.Ctx, core.Picture{Data: drawn.data, Pages: count})
 	if err != nil {
-		return nil, s.leaveOut(numbers, err)
+		return nil, s.skipPages(numbers, err)
 	}
 	pages := make([][]pdfLine, min(len(texts), count))
 	for i := range pages {
@@ -58,9 +58,9 @@ func (s *scans) read(first, count int, picture func() (scan, error)) ([][]pdfLin
 	return pages, nil
 }
 
-// readBeside runs OCR on an image on a page that also has text. Most such images are photos, in which OCR finds
+// readInlineImage runs OCR on an image on a page that also has text. Most such images are photos, in which OCR finds
 // nothing or nonsense, so neither outcome causes a warning.
-func (s *scans) readBeside(number int, picture func() (scan, error)) ([]pdfLine, error) {
+func (s *ocrPages) readInlineImage(number int, picture func() (scan, error)) ([]pdfLine, error) {
 	done, doubtful, empty := len(s.done), len(s.doubtful), len(s.empty)
 	pages, err := s.read(number, 1, picture)
 	if err != nil || len(pages) == 0 {
@@ -73,9 +73,9 @@ func (s *scans) readBeside(number int, picture func() (scan, error)) ([]pdfLine,
 	return pages[0], nil
 }
 
-// leaveOut records pages as skipped after an OCR error. It returns an error if the whole parse must fail
+// skipPages records pages as skipped after an OCR error. It returns an error if the whole parse must fail
 // instead.
-func (s *scans) leaveOut(numbers []int, err error) error {
+func (s *ocrPages) skipPages(numbers []int, err error) error {
 	e, ok := errors.AsType[*pipeline.Error](err)
 	switch {
 	case !ok:
@@ -89,7 +89,7 @@ func (s *scans) leaveOut(numbers []int, err error) error {
 	case e.Retryable:
 		return err
 	case e.Reason == core.OCRTimeUsedUp:
-		s.late = append(s.late, numbers...)
+		s.timedOut = append(s.timedOut, numbers...)
 	default:
 		s.failed = append(s.failed, numbers...)
 	}
@@ -99,8 +99,8 @@ func (s *scans) leaveOut(numbers []int, err error) error {
 	return nil
 }
 
-// tell adds the recognized pages to the metadata, and the others to the warnings.
-func (s *scans) tell(out *pipeline.Parsed) {
+// report adds the recognized pages to the metadata, and the others to the warnings.
+func (s *ocrPages) report(out *pipeline.Parsed) {
 	if len(s.done) > 0 {
 		out.Metadata["ocr"] = pageNumbers(s.done)
 	}
@@ -108,16 +108,20 @@ func (s *scans) tell(out *pipeline.Parsed) {
 	if e, ok := errors.AsType[*pipeline.Error](s.cause); ok && e.Reason != core.OCRTimeUsedUp {
 		why = ": " + e.Message
 	}
-	say := func(pages []int, before, after string) {
+	warn := func(pages []int, before, after string) {
 		if len(pages) > 0 {
 			out.Warnings = append(out.Warnings, before+pageNumbers(pages)+after)
 		}
 	}
-	say(s.doubtful, "OCR confidence is low on ", ": the image quality is poor, or its language is not in ocr.languages")
-	say(s.partial, "OCR found no text in rows of a ruled table or chart on ", "")
-	say(s.empty, "OCR found no text on ", "")
-	say(s.failed, "OCR failed on ", why)
-	say(s.late, "the OCR time limit (ocr.document_time) was reached before ", "; split the file")
+	warn(
+		s.doubtful,
+		"OCR confidence is low on ",
+		": the image quality is poor, or its language is not in ocr.languages",
+	)
+	warn(s.partial, "OCR found no text in rows of a ruled table or chart on ", "")
+	warn(s.empty, "OCR found no text on ", "")
+	warn(s.failed, "OCR failed on ", why)
+	warn(s.timedOut, "the OCR time limit (ocr.document_time) was reached before ", "; split the file")
 }
 
 // pageNumbers writes ascending numbers as "page 3" or "pages 1-4, 7".
@@ -125,10 +129,10 @@ func pageNumbers(pages []int) string {
 	if pages = slices.Compact(slices.Clone(pages)); len(pages) == 1 {
 		return "page " + strconv.Itoa(pages[0])
 	}
-	const most = 30
+	const maxRanges = 30
 	var runs []string
 	for i := 0; i < len(pages); i++ {
-		if len(runs) == most {
+		if len(runs) == maxRanges {
 			return fmt.Sprintf("pages %s and %d more", strings.Join(runs, ", "), len(pages)-i)
 		}
 		from := i

@@ -32,10 +32,10 @@ func (e *Engine) Parse(j *core.Job) (*pipeline.Parsed, error) {
 	// Close fails only for what a trapped module has left open, and that is discarded with the module.
 	defer func() { _ = inst.Close() }()
 	d := &pdfDoc{
-		job:    j,
-		inst:   inst,
-		scans:  scans{job: j},
-		source: &pieces{SectionReader: io.NewSectionReader(j.In.Data, 0, j.In.Size)},
+		job:      j,
+		inst:     inst,
+		ocrPages: ocrPages{job: j},
+		source:   &countingReader{SectionReader: io.NewSectionReader(j.In.Data, 0, j.In.Size)},
 	}
 	if err := d.open(); err != nil {
 		return nil, err
@@ -53,8 +53,8 @@ func (e *Engine) Parse(j *core.Job) (*pipeline.Parsed, error) {
 	out := b.Done(core.TypePDF)
 	out.Metadata = d.metadata()
 	out.Title = out.Metadata["title"]
-	out.Warnings = append(d.pageWarnings(len(out.Blocks) == 0), d.leftOut()...)
-	d.scans.tell(out)
+	out.Warnings = append(d.pageWarnings(len(out.Blocks) == 0), d.skippedContentWarnings()...)
+	d.ocrPages.report(out)
 	return out, nil
 }
 
@@ -66,14 +66,14 @@ func pdfOpenError(err error) error {
 	return core.Fail(core.ReasonMalformed, "the PDF is corrupt", err)
 }
 
-// pieces is a random-access source that counts the bytes read from it.
-type pieces struct {
+// countingReader is a random-access source that counts the bytes read from it.
+type countingReader struct {
 	*io.SectionReader
 	read int64
 }
 
 // Read implements io.Reader.
-func (p *pieces) Read(b []byte) (int, error) {
+func (p *countingReader) Read(b []byte) (int, error) {
 	n, err := p.SectionReader.Read(b)
 	p.read += int64(n)
 	return n, err
@@ -81,16 +81,16 @@ func (p *pieces) Read(b []byte) (int, error) {
 
 // pdfDoc is an open document.
 type pdfDoc struct {
-	job    *core.Job
-	inst   pdfium.Pdfium
-	source *pieces
-	ref    references.FPDF_DOCUMENT
-	form   references.FPDF_FORMHANDLE // "" without a form
-	pages  [][]pdfLine
-	scans  scans
+	job      *core.Job
+	inst     pdfium.Pdfium
+	source   *countingReader
+	ref      references.FPDF_DOCUMENT
+	form     references.FPDF_FORMHANDLE // "" without a form
+	pages    [][]pdfLine
+	ocrPages ocrPages
 
 	// Page numbers with missing text, by cause.
-	damaged, pictures, mostlyPictures, unreadPictures, drawings, garbled, crowded []int
+	damaged, pictures, mostlyPictures, unreadPictures, drawings, garbled, tooManyAnnotations []int
 }
 
 // open opens the document. pdfium is faster with a byte slice but copies it, so only small sources are passed
@@ -113,9 +113,9 @@ func (d *pdfDoc) open() error {
 	return nil
 }
 
-// forget reopens the document once much of it has been read, because pdfium caches the images of all pages
+// reopenIfLarge reopens the document once much of it has been read, because pdfium caches the images of all pages
 // until it is closed.
-func (d *pdfDoc) forget() error {
+func (d *pdfDoc) reopenIfLarge() error {
 	if d.source.read <= d.job.Limits.WholeBytes {
 		return nil
 	}
@@ -135,7 +135,7 @@ func (d *pdfDoc) readPages() error {
 	if count.PageCount > d.job.Limits.Pages {
 		return core.TooManyPages(d.job.Limits)
 	}
-	total, parts, row := 0, 0, 0
+	total, parts, consecutiveFailures := 0, 0, 0
 	for i := range count.PageCount {
 		if err := d.job.CheckContext(); err != nil {
 			return err
@@ -146,14 +146,14 @@ func (d *pdfDoc) readPages() error {
 		}
 		if err != nil {
 			d.damaged = append(d.damaged, i+1)
-			row++
-			if row == maxBadPages {
+			consecutiveFailures++
+			if consecutiveFailures == maxBadPages {
 				break
 			}
 			lines = nil
 		} else {
-			row = 0
-			if err := d.forget(); err != nil {
+			consecutiveFailures = 0
+			if err := d.reopenIfLarge(); err != nil {
 				return err
 			}
 		}
@@ -168,7 +168,7 @@ func (d *pdfDoc) readPages() error {
 	if len(d.damaged) > 0 && total == 0 {
 		return core.Failf(core.ReasonMalformed, "none of the pages could be read")
 	}
-	if row == maxBadPages {
+	if consecutiveFailures == maxBadPages {
 		return core.Failf(core.ReasonMalformed, "the PDF is corrupt from page %d onwards",
 			len(d.pages)+1-(maxBadPages-1))
 	}
@@ -197,7 +197,7 @@ func (d *pdfDoc) metadata() map[string]string {
 // pageWarnings returns the warnings about pages with missing text.
 func (d *pdfDoc) pageWarnings(noText bool) []string {
 	var out []string
-	say := func(pages []int, format, more string) {
+	warn := func(pages []int, format, more string) {
 		if len(pages) > 0 {
 			out = append(out, fmt.Sprintf(format, pageNumbers(pages))+more)
 		}
@@ -206,20 +206,20 @@ func (d *pdfDoc) pageWarnings(noText bool) []string {
 	if d.job.In.OCR == nil {
 		advice = "; " + needsOCR
 	}
-	say(d.damaged, "%s could not be read", "")
-	say(d.pictures, "no text layer: only images on %s", advice)
-	say(d.mostlyPictures, "an image covers %s, and its text was not extracted", advice)
-	say(d.unreadPictures, "text in the images on %s, if any, was not extracted", advice)
-	say(d.garbled, "the fonts on %s have no Unicode mapping, so text is missing or garbled", advice)
-	say(d.crowded, "some annotations and form fields on %s were skipped: there are too many", "")
+	warn(d.damaged, "%s could not be read", "")
+	warn(d.pictures, "no text layer: only images on %s", advice)
+	warn(d.mostlyPictures, "an image covers %s, and its text was not extracted", advice)
+	warn(d.unreadPictures, "text in the images on %s, if any, was not extracted", advice)
+	warn(d.garbled, "the fonts on %s have no Unicode mapping, so text is missing or garbled", advice)
+	warn(d.tooManyAnnotations, "some annotations and form fields on %s were skipped: there are too many", "")
 	if noText || d.job.In.OCR == nil {
-		say(d.drawings, "no text layer: only vector graphics on %s, which may be outlined text", advice)
+		warn(d.drawings, "no text layer: only vector graphics on %s, which may be outlined text", advice)
 	}
 	return out
 }
 
-// leftOut returns the warnings about content outside of the pages: XFA forms and attachments.
-func (d *pdfDoc) leftOut() []string {
+// skippedContentWarnings returns the warnings about content outside of the pages: XFA forms and attachments.
+func (d *pdfDoc) skippedContentWarnings() []string {
 	var out []string
 	if t, err := d.inst.FPDF_GetFormType(
 		&requests.FPDF_GetFormType{Document: d.ref},

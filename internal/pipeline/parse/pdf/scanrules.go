@@ -61,9 +61,9 @@ type stroke struct{ line, from, to int }
 
 // strokes finds the dark runs of at least length pixels that are mostly no thicker than width.
 func (r raster) strokes(length, width int) (out []stroke) {
-	const step, most = 4, 20_000
+	const step, maxStrokes = 4, 20_000
 	for line := range r.lines {
-		for at := 0; at < r.length && len(out) < most; at += length / 2 {
+		for at := 0; at < r.length && len(out) < maxStrokes; at += length / 2 {
 			if !r.dark(line, at) {
 				continue
 			}

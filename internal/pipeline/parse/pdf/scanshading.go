@@ -139,7 +139,7 @@ func (s shape) isEdge(i, x int) bool {
 // it.
 func (s shape) hasText(background int) bool {
 	const margin, strokes, contrast = 3, 4, 60
-	inked, size, most := 0, 0, 0
+	inked, size, mostStrokes := 0, 0, 0
 	for i, e := range s.rows {
 		n, before := 0, false
 		for _, v := range s.row(i) {
@@ -155,7 +155,7 @@ func (s shape) hasText(background int) bool {
 		if (i == margin || i == len(s.rows)-1-margin) && e.runs > 1 && e.to-e.from < 3*len(s.rows) {
 			return false
 		}
-		size, most = size+e.to-e.from, max(most, n)
+		size, mostStrokes = size+e.to-e.from, max(mostStrokes, n)
 	}
-	return most >= strokes && 3*inked < size
+	return mostStrokes >= strokes && 3*inked < size
 }

@@ -27,8 +27,8 @@ func deskew(grey *image.Gray) *image.Gray {
 	}
 	sin, cos := math.Sincos(math.Atan(slope))
 	level := whitePage(image.Pt(int(width*cos+height*math.Abs(sin)), int(height*cos+width*math.Abs(sin))))
-	turn := f64.Aff3{cos, sin, max(0, -height*sin), -sin, cos, max(0, width*sin)}
-	draw.ApproxBiLinear.Transform(level, turn, grey, grey.Rect, draw.Src, nil)
+	rot := f64.Aff3{cos, sin, max(0, -height*sin), -sin, cos, max(0, width*sin)}
+	draw.ApproxBiLinear.Transform(level, rot, grey, grey.Rect, draw.Src, nil)
 	return level
 }
 

@@ -17,12 +17,12 @@ const scanSize = 10
 func recognizedLines(page core.Recognized, rules []image.Rectangle) []pdfLine {
 	lines := placedLines(page.Words, rules)
 	if lines == nil {
-		apart := true
+		startsParagraph := true
 		for line := range strings.Lines(page.Text) {
 			if line = core.Collapse(line); line != "" {
-				lines = append(lines, pdfLine{text: line, apart: apart})
+				lines = append(lines, pdfLine{text: line, startsParagraph: startsParagraph})
 			}
-			apart = line == ""
+			startsParagraph = line == ""
 		}
 	}
 	return lines
@@ -42,8 +42,8 @@ func (s scanSpace) box(r image.Rectangle) pdfBox {
 	}
 }
 
-// typeOfWord estimates a word's font size and its descent below the baseline, from its height and letters.
-func typeOfWord(w core.Word) (size, descent float32) {
+// wordMetrics estimates a word's font size and its descent below the baseline, from its height and letters.
+func wordMetrics(w core.Word) (size, descent float32) {
 	above, below := float32(0.53), float32(0)
 	if strings.ContainsFunc(w.Text, func(r rune) bool { return !strings.ContainsRune("acemnorsuvwxzgpqy.,:;-", r) }) {
 		above = 0.73
@@ -85,7 +85,7 @@ func placedLines(words []core.Word, rules []image.Rectangle) []pdfLine {
 			backwards++
 		}
 		groups[len(groups)-1] = append(groups[len(groups)-1], w)
-		if size, _ := typeOfWord(w); hasAlphanumeric(w.Text) {
+		if size, _ := wordMetrics(w); hasAlphanumeric(w.Text) {
 			sizes = append(sizes, size)
 		}
 	}
@@ -95,8 +95,8 @@ func placedLines(words []core.Word, rules []image.Rectangle) []pdfLine {
 	}
 	for _, g := range groups {
 		a, b := g[0], g[len(g)-1]
-		_, da := typeOfWord(a)
-		_, db := typeOfWord(b)
+		_, da := wordMetrics(a)
+		_, db := wordMetrics(b)
 		if run := float32(b.Box.Min.X+b.Box.Max.X-a.Box.Min.X-a.Box.Max.X) / 2; run > 10*size {
 			slopes = append(slopes, (float32(b.Box.Max.Y-a.Box.Max.Y)-db+da)/run)
 		}
@@ -112,7 +112,7 @@ func placedLines(words []core.Word, rules []image.Rectangle) []pdfLine {
 	}
 	lines = arrange(lines, boxes)
 	for i := range lines {
-		lines[i].aside = true // its positions are not those of the PDF's page
+		lines[i].offAxis = true // its positions are not those of the PDF's page
 	}
 	return lines
 }
@@ -123,10 +123,10 @@ func (s scanSpace) line(words []core.Word, rules []pdfBox) pdfLine {
 	var sizes, bases []float32
 	for _, w := range words {
 		box := s.box(w.Box)
-		if size, descent := typeOfWord(w); hasAlphanumeric(w.Text) {
+		if size, descent := wordMetrics(w); hasAlphanumeric(w.Text) {
 			sizes, bases = append(sizes, size*s.scale), append(bases, box.bottom+descent*s.scale)
 		}
-		if n := len(cells) - 1; n >= 0 && withoutSpaces(cells[n].text, w.Text) && box.left-cells[n].right < scanSize {
+		if n := len(cells) - 1; n >= 0 && isCJKBreak(cells[n].text, w.Text) && box.left-cells[n].right < scanSize {
 			cells[n].text, cells[n].right = cells[n].text+w.Text, box.right
 			continue
 		}
@@ -137,7 +137,7 @@ func (s scanSpace) line(words []core.Word, rules []pdfBox) pdfLine {
 		l.base = s.box(words[0].Box).bottom - 0.25*scanSize
 	}
 	size := median(sizes)
-	if l.low = l.base; size > 1.35*scanSize && len(words) > 1 {
+	if l.lastBase = l.base; size > 1.35*scanSize && len(words) > 1 {
 		l.size = size
 	}
 	l.setWords(cells, crossing(rules, l))

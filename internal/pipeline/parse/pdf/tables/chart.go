@@ -32,20 +32,20 @@ func (p *page) skipCharts() {
 			continue // a column of a table that is drawn column by column
 		}
 		area := p.plotOf(axis)
-		for _, f := range whole(p.inside(area)) {
+		for _, f := range withSiblings(p.inside(area)) {
 			f.taken = f.taken || f.Left >= area.Left && f.Right <= area.Right
 		}
 		within := func(b Box) bool { return area.with(b) == area }
-		p.rules = rules{slices.DeleteFunc(p.rules.across, within), slices.DeleteFunc(p.rules.down, within)}
+		p.rules = rules{slices.DeleteFunc(p.rules.horizontals, within), slices.DeleteFunc(p.rules.verticals, within)}
 	}
 }
 
 // ticks returns how many of the first pieces are numbers above one another, evenly spaced, and
 // growing upwards in equal steps.
 func ticks(pieces []*piece) int {
-	const most = 50
+	const maxTicks = 50
 	var last, step float64
-	for i, f := range pieces[:min(len(pieces), most)] {
+	for i, f := range pieces[:min(len(pieces), maxTicks)] {
 		if f.kind != kindNumber {
 			return i
 		}
@@ -63,7 +63,7 @@ func ticks(pieces []*piece) int {
 		}
 		last = value
 	}
-	return min(len(pieces), most)
+	return min(len(pieces), maxTicks)
 }
 
 // valueOf reads a label without its unit. A comma before three digits groups thousands.

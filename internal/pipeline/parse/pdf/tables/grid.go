@@ -27,7 +27,7 @@ func newGrid(pieces []*piece, r rules, framed bool) *grid {
 	for i, r := range g.rows {
 		g.rows[i] = nil
 		for _, f := range r {
-			g.rows[i] = append(g.rows[i], f.split(func(k int) bool { return g.partsWords(f, k) })...)
+			g.rows[i] = append(g.rows[i], f.split(func(k int) bool { return g.splitsColumns(f, k) })...)
 		}
 	}
 	g.assign()
@@ -86,8 +86,8 @@ func (g *grid) isVacant(c int, f *piece, r row) bool {
 		!slices.ContainsFunc(r, func(o *piece) bool { return o.Left < col.right && col.left < o.Right })
 }
 
-// partsWords reports whether the gap before word k of f separates two columns.
-func (g *grid) partsWords(f *piece, k int) bool {
+// splitsColumns reports whether the gap before word k of f separates two columns.
+func (g *grid) splitsColumns(f *piece, k int) bool {
 	a, b := f.Words[k-1], f.Words[k]
 	if b.Left-a.Right < 0.45*f.Size && (kindOf(a.Text) == kindText || kindOf(b.Text) == kindText) {
 		return false

@@ -175,7 +175,7 @@ func (g *grid) enclosure(f *piece) (left, right float32, ok bool) {
 	if g.framed {
 		box := g.rules.box()
 		left, right = box.Left, box.Right
-		for _, v := range g.rules.down {
+		for _, v := range g.rules.verticals {
 			switch {
 			case v.Bottom > f.y() || v.Top < f.y():
 			case v.Left < f.middle():

@@ -22,7 +22,7 @@ type piece struct {
 	Fragment
 	kind     kind
 	ids      []int     // the fragments that its text comes from
-	family   *[]*piece // pieces that share a fragment, and so must be in the same table
+	siblings *[]*piece // pieces that share a fragment, and so must be in the same table
 	flow     int       // increases where drawing goes back up the page
 	prose    bool      // a line in a column of running text
 	taken    bool
@@ -41,8 +41,8 @@ func (f *piece) isUnderlinedBy(h Box) bool {
 	return abs(h.Left-f.Left) < 1 && abs(h.Right-f.Right) < 1 && h.Top < f.Base && h.Top > f.Base-0.3*f.Size
 }
 
-// isOpen reports whether a text ends in the middle of a phrase.
-func (f *piece) isOpen() bool {
+// endsMidPhrase reports whether a text ends in the middle of a phrase.
+func (f *piece) endsMidPhrase() bool {
 	last := f.Text[strings.LastIndexByte(f.Text, ' ')+1:]
 	return len(f.Text) > 8 && strings.ContainsAny(f.Text[len(f.Text)-1:], ",-&/") ||
 		slices.Contains([]string{"and", "or", "of", "the", "to", "in", "for", "from", "by", "on", "with"}, last)
@@ -118,11 +118,11 @@ func piecesOf(fragments []Fragment) []*piece {
 			flow++
 		}
 		first := &piece{Fragment: f, ids: []int{i}, flow: flow, kind: kindOf(f.Text)}
-		family := first.split(func(k int) bool { return partsNumbers(f.Words, k, f.Size) })
-		for _, member := range family {
-			member.family = &family
+		siblings := first.split(func(k int) bool { return splitsNumbers(f.Words, k, f.Size) })
+		for _, member := range siblings {
+			member.siblings = &siblings
 		}
-		all = append(all, family...)
+		all = append(all, siblings...)
 	}
 	markProse(all)
 	for _, r := range rowsOf(all) {
@@ -154,8 +154,8 @@ func (f *piece) split(at func(k int) bool) (out []*piece) {
 	return out
 }
 
-// partsNumbers reports whether word k begins another cell in a fragment that ends with numbers.
-func partsNumbers(words []Word, k int, size float32) bool {
+// splitsNumbers reports whether word k begins another cell in a fragment that ends with numbers.
+func splitsNumbers(words []Word, k int, size float32) bool {
 	a, b := words[k-1], words[k]
 	gap := b.Left - a.Right
 	if k == len(words)-1 && k > 3 && isCurrency(b.Text) ||
@@ -191,10 +191,10 @@ func attachSigns(r row) {
 		default:
 			continue
 		}
-		if host.family != f.family {
-			*host.family = append(*host.family, *f.family...)
-			for _, member := range *f.family {
-				member.family = host.family
+		if host.siblings != f.siblings {
+			*host.siblings = append(*host.siblings, *f.siblings...)
+			for _, member := range *f.siblings {
+				member.siblings = host.siblings
 			}
 		}
 		host.ids, host.Words, f.Text = slices.Concat(host.ids, f.ids), nil, ""
@@ -204,8 +204,8 @@ func attachSigns(r row) {
 // markProse finds runs of lines that fill a column of running text.
 func markProse(all []*piece) {
 	follows := func(a, b *piece) bool {
-		down := a.Base - b.Base
-		return down > 0.5*b.Size && down < 2.6*b.Size && a.Left < b.Right && b.Left < a.Right
+		drop := a.Base - b.Base
+		return drop > 0.5*b.Size && drop < 2.6*b.Size && a.Left < b.Right && b.Left < a.Right
 	}
 	for from, i := 0, 1; i <= len(all); i++ {
 		if i < len(all) && follows(all[i-1], all[i]) {

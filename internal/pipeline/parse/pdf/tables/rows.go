@@ -60,7 +60,7 @@ func (g *grid) merge(lines []row) (rows []gridRow) {
 		for i, line := range band {
 			n, opens := len(rows)-1, false
 			if i >= end && n >= 0 && !oneRow {
-				end = i + opensRow(rows[n].end, band[i:])
+				end = i + bottomAlignedLines(rows[n].end, band[i:])
 				opens = end > i
 			}
 			if i == 0 || opens || i >= end && !oneRow && !g.continues(&rows[n], line, loose) {
@@ -115,11 +115,11 @@ func (g *grid) stacksValues(band []row) bool {
 	return false
 }
 
-// opensRow returns how many of the first lines are one row whose cells are aligned at the bottom, or
+// bottomAlignedLines returns how many of the first lines are one row whose cells are aligned at the bottom, or
 // 0. Such cells are drawn after the first cell of the last line, and before its last cell.
-func opensRow(above row, lines []row) int {
-	const most = 8
-	last := slices.IndexFunc(lines[:min(len(lines), most)], func(r row) bool { return r[0].from == 0 })
+func bottomAlignedLines(above row, lines []row) int {
+	const maxLines = 8
+	last := slices.IndexFunc(lines[:min(len(lines), maxLines)], func(r row) bool { return r[0].from == 0 })
 	if last < 1 {
 		return 0
 	}
@@ -153,8 +153,8 @@ func loosePitch(lines []row) float32 {
 
 // continues reports whether a line belongs to the row above it.
 func (g *grid) continues(r *gridRow, line row, loose float32) bool {
-	down, size := r.end.base()-line.base(), line.size()
-	if down > wrapPitch*size || slices.ContainsFunc(line, func(f *piece) bool {
+	drop, size := r.end.base()-line.base(), line.size()
+	if drop > wrapPitch*size || slices.ContainsFunc(line, func(f *piece) bool {
 		return f.from > 0 && f.kind != kindText && slices.ContainsFunc(r.cells[f.from], func(o *piece) bool {
 			return o.kind != kindText
 		})
@@ -164,22 +164,22 @@ func (g *grid) continues(r *gridRow, line row, loose float32) bool {
 	f, label := line[0], r.cells[0]
 	values := slices.ContainsFunc(line, func(f *piece) bool { return f.from > 0 && f.isValue() })
 	switch {
-	case down < 0.8*size: // cells that are centered vertically
+	case drop < 0.8*size: // cells that are centered vertically
 		return true
 	case r.onlyLabel():
 		return f.from > 0 && !strings.HasSuffix(label[len(label)-1].Text, ":") ||
-			f.from == 0 && g.wraps(label[len(label)-1], f, down < loose)
+			f.from == 0 && g.wraps(label[len(label)-1], f, drop < loose)
 	case values:
 		return f.from == 0 && f.startsLower() && !r.end.hasValue() && label != nil && !label[0].startsLower()
 	case f.from > 0:
-		return count(line, (*piece).startsLower) > 0 || down < loose || len(line) < len(g.columns)-1 ||
+		return count(line, (*piece).startsLower) > 0 || drop < loose || len(line) < len(g.columns)-1 ||
 			len(g.columns) == 2
 	case label == nil:
 		return false
 	}
-	return len(line) == 1 && label[len(label)-1].isOpen() ||
+	return len(line) == 1 && label[len(label)-1].endsMidPhrase() ||
 		(f.startsLower() || f.Text[0] == '(') && !label[0].startsLower() ||
-		down < loose && f.Bold == label[0].Bold && !strings.HasSuffix(f.Text, ":") && !r.end.hasValue()
+		drop < loose && f.Bold == label[0].Bold && !strings.HasSuffix(f.Text, ":") && !r.end.hasValue()
 }
 
 // wraps reports whether label b continues label a, which has no values beside it.
@@ -189,7 +189,7 @@ func (g *grid) wraps(a, b *piece, tight bool) bool {
 	}
 	next, _, _ := strings.Cut(b.Text, " ")
 	full := a.Right+float32(len(next)+1)*a.Size/2 > g.columns[0].right
-	return a.isOpen() || b.startsLower() && !a.startsLower() || b.Text[0] == '(' && b.kind == kindText ||
+	return a.endsMidPhrase() || b.startsLower() && !a.startsLower() || b.Text[0] == '(' && b.kind == kindText ||
 		full && (tight || a.words() > 4)
 }
 

@@ -6,26 +6,26 @@ import (
 )
 
 const (
-	touch    = 3   // points between rules that count as connected
-	maxRules = 600 // in each direction, after joining; a page with more is a drawing
+	touchDistance = 3   // points between rules that count as connected
+	maxRules      = 600 // in each direction, after joining; a page with more is a drawing
 )
 
 // rules are the horizontal and vertical lines of a page, without thickness.
-type rules struct{ across, down []Box }
+type rules struct{ horizontals, verticals []Box }
 
 func newRules(lines []Box) (r rules) {
 	for _, b := range lines {
 		if b.Right-b.Left > b.Top-b.Bottom {
-			r.across = append(r.across, b)
+			r.horizontals = append(r.horizontals, b)
 		} else {
-			r.down = append(r.down, b.flipped())
+			r.verticals = append(r.verticals, b.flipped())
 		}
 	}
-	r.across, r.down = joined(r.across), joined(r.down)
-	for i, b := range r.down {
-		r.down[i] = b.flipped()
+	r.horizontals, r.verticals = joinSegments(r.horizontals), joinSegments(r.verticals)
+	for i, b := range r.verticals {
+		r.verticals[i] = b.flipped()
 	}
-	if len(r.across) > maxRules || len(r.down) > maxRules {
+	if len(r.horizontals) > maxRules || len(r.verticals) > maxRules {
 		return rules{}
 	}
 	return r
@@ -33,8 +33,8 @@ func newRules(lines []Box) (r rules) {
 
 func (b Box) flipped() Box { return Box{b.Bottom, b.Left, b.Top, b.Right} }
 
-// joined merges horizontal segments that continue each other into rules.
-func joined(segments []Box) (out []Box) {
+// joinSegments merges horizontal segments that continue each other into rules.
+func joinSegments(segments []Box) (out []Box) {
 	y := func(b Box) float32 { return (b.Bottom + b.Top) / 2 }
 	slices.SortFunc(segments, func(a, b Box) int { return cmp.Compare(y(a), y(b)) })
 	for from, i := 0, 1; i <= len(segments); i++ {
@@ -52,16 +52,17 @@ func joined(segments []Box) (out []Box) {
 		}
 		from = i
 	}
-	return slices.DeleteFunc(out, func(b Box) bool { return b.Right-b.Left < 2*touch })
+	return slices.DeleteFunc(out, func(b Box) bool { return b.Right-b.Left < 2*touchDistance })
 }
 
 func (b Box) touches(c Box) bool {
-	return b.Left <= c.Right+touch && c.Left <= b.Right+touch && b.Bottom <= c.Top+touch && c.Bottom <= b.Top+touch
+	return b.Left <= c.Right+touchDistance && c.Left <= b.Right+touchDistance && b.Bottom <= c.Top+touchDistance &&
+		c.Bottom <= b.Top+touchDistance
 }
 
 // frames returns the sets of connected rules that divide an area in both directions, smallest first.
 func (r rules) frames() (out []rules) {
-	across, down := slices.Clone(r.across), slices.Clone(r.down)
+	horizontals, verticals := slices.Clone(r.horizontals), slices.Clone(r.verticals)
 	pull := func(from, to *[]Box, by Box) {
 		*from = slices.DeleteFunc(*from, func(b Box) bool {
 			if b.touches(by) {
@@ -70,19 +71,19 @@ func (r rules) frames() (out []rules) {
 			return b.touches(by)
 		})
 	}
-	for len(down) > 0 {
-		frame := rules{down: []Box{down[0]}}
-		down = down[1:]
-		for a, d := 0, 0; a < len(frame.across) || d < len(frame.down); {
-			if d < len(frame.down) {
-				pull(&across, &frame.across, frame.down[d])
+	for len(verticals) > 0 {
+		frame := rules{verticals: []Box{verticals[0]}}
+		verticals = verticals[1:]
+		for a, d := 0, 0; a < len(frame.horizontals) || d < len(frame.verticals); {
+			if d < len(frame.verticals) {
+				pull(&horizontals, &frame.horizontals, frame.verticals[d])
 				d++
 			} else {
-				pull(&down, &frame.down, frame.across[a])
+				pull(&verticals, &frame.verticals, frame.horizontals[a])
 				a++
 			}
 		}
-		if len(frame.across) > 1 && len(frame.inner()) > 0 {
+		if len(frame.horizontals) > 1 && len(frame.inner()) > 0 {
 			out = append(out, frame)
 		}
 	}
@@ -92,8 +93,8 @@ func (r rules) frames() (out []rules) {
 }
 
 func (r rules) box() Box {
-	b := r.down[0]
-	for _, c := range slices.Concat(r.across, r.down) {
+	b := r.verticals[0]
+	for _, c := range slices.Concat(r.horizontals, r.verticals) {
 		b = b.with(c)
 	}
 	return b
@@ -102,20 +103,20 @@ func (r rules) box() Box {
 // inner returns the vertical rules of a frame, without its borders.
 func (r rules) inner() []Box {
 	b := r.box()
-	return slices.DeleteFunc(slices.Clone(r.down), func(v Box) bool {
-		return v.Left < b.Left+2*touch || v.Left > b.Right-2*touch
+	return slices.DeleteFunc(slices.Clone(r.verticals), func(v Box) bool {
+		return v.Left < b.Left+2*touchDistance || v.Left > b.Right-2*touchDistance
 	})
 }
 
 // near returns the rules that touch a box.
 func (r rules) near(b Box) rules {
 	far := func(c Box) bool { return !c.touches(b) }
-	return rules{slices.DeleteFunc(slices.Clone(r.across), far), slices.DeleteFunc(slices.Clone(r.down), far)}
+	return rules{slices.DeleteFunc(slices.Clone(r.horizontals), far), slices.DeleteFunc(slices.Clone(r.verticals), far)}
 }
 
 // between returns the horizontal rules between two heights.
 func (r rules) between(upper, lower float32) (out []Box) {
-	for _, h := range r.across {
+	for _, h := range r.horizontals {
 		if h.Top < upper && h.Top >= lower {
 			out = append(out, h)
 		}
@@ -125,7 +126,7 @@ func (r rules) between(upper, lower float32) (out []Box) {
 
 // divides reports whether a vertical rule lies between two positions.
 func (r rules) divides(left, right float32) bool {
-	return slices.ContainsFunc(r.down, func(v Box) bool { return left < v.Left && v.Left < right })
+	return slices.ContainsFunc(r.verticals, func(v Box) bool { return left < v.Left && v.Left < right })
 }
 
 func cross(horizontal []Box, x float32) bool {

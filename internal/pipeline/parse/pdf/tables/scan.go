@@ -42,25 +42,25 @@ func (p *page) takeStrip(seed []row) {
 		leftmost := len(seed[0]) > 2 && p.inside(Box{-math.MaxFloat32, bottom, box.Left - size, top + size}) == nil
 		if top >= box.Bottom && bottom <= box.Top &&
 			(leftmost || 2*count(body, func(r row) bool { return r[0].kind == kindNumber }) <= len(body)) {
-			p.takeOpen(body)
+			p.takeBorderless(body)
 		}
 	}
 }
 
-// takeOpen extracts a borderless table from body and the header above it.
-func (p *page) takeOpen(body []row) {
+// takeBorderless extracts a borderless table from body and the header above it.
+func (p *page) takeBorderless(body []row) {
 	p.attempts++
 	if p.attempts > maxAttempts {
 		return
 	}
 	box, size := boxOf(slices.Concat(body...)), body[0].size()
 	box.Top += 0.6 * size
-	found := whole(slices.DeleteFunc(p.inside(box), func(f *piece) bool { return f.prose }))
+	found := withSiblings(slices.DeleteFunc(p.inside(box), func(f *piece) bool { return f.prose }))
 	g := newGrid(found, rules{}, false)
-	if g == nil || !g.isOpenTable() {
+	if g == nil || !g.isBorderlessTable() {
 		return
 	}
-	found = whole(append(found, p.headerAbove(g)...))
+	found = withSiblings(append(found, p.headerAbove(g)...))
 	box = boxOf(found)
 	box.Top += size
 	if g = newGrid(found, p.rules.near(box), false); g != nil {
@@ -76,9 +76,9 @@ func extent(rows []row) int {
 	widest, last, lastValues := rows[0], 0, -1
 	far := false // a wide gap lies after the last row
 	for k, r := range rows {
-		down := (rows[max(k-1, 0)].base() - r.base()) / r.size()
-		far = far || down > rowPitch
-		if down > farPitch || caption.MatchString(r[0].Text) ||
+		drop := (rows[max(k-1, 0)].base() - r.base()) / r.size()
+		far = far || drop > rowPitch
+		if drop > farPitch || caption.MatchString(r[0].Text) ||
 			far && len(r) > 1 && (!r.hasValue() || len(r)+1 < len(widest) || r[0].isValue()) {
 			break
 		}
@@ -92,11 +92,11 @@ func extent(rows []row) int {
 		if !shareGaps(widest, r) && !shareGaps(rows[last], r) || lastValues >= 0 && isFootnote(r, widest) {
 			break
 		}
-		if (k > last+1 || down > wrapPitch) &&
+		if (k > last+1 || drop > wrapPitch) &&
 			(lastValues >= 0 && r.isProse() || !r.isProse() && last > 0 && count(rows[:last+1], row.isProse) == last+1) {
 			break // columns of text below or above the table
 		}
-		if lastValues > 0 && startsAnother(rows, k, lastValues) {
+		if lastValues > 0 && startsNewTable(rows, k, lastValues) {
 			last = lastValues
 			break
 		}
@@ -131,8 +131,8 @@ func isTail(last, r, widest row) bool {
 		) && (r[0].startsLower() || r[0].Left > widest[0].Right || last.base()-r.base() < 0.8*r.size())
 }
 
-// startsAnother reports whether row k is the header of a new table, below a table of numbers.
-func startsAnother(rows []row, k, lastValues int) bool {
+// startsNewTable reports whether row k is the header of a new table, below a table of numbers.
+func startsNewTable(rows []row, k, lastValues int) bool {
 	r, values := rows[k], rows[lastValues]
 	periods := func(r row) int { return count(r[1:], func(f *piece) bool { return f.kind == kindPeriod }) }
 	if r.hasValue() ||
@@ -212,9 +212,9 @@ func (g *grid) isTitle(f *piece) bool {
 		f.words() > 1
 }
 
-// isOpenTable reports whether a borderless grid is a table, rather than a list, columns of text, or chart
+// isBorderlessTable reports whether a borderless grid is a table, rather than a list, columns of text, or chart
 // labels.
-func (g *grid) isOpenTable() bool {
+func (g *grid) isBorderlessTable() bool {
 	all := slices.Concat(g.rows...)
 	full := slices.DeleteFunc(slices.Clone(g.rows), func(r row) bool { return r[0].from == r[len(r)-1].from })
 	numbers, long := 0, 0
@@ -278,5 +278,5 @@ func (g *grid) isFramedTable() bool {
 	}
 	full := count(rows, func(r gridRow) bool { return r.filled() > 1 })
 	return full > 1 && !g.isChart(filled) && 3*filled >= len(rows)*len(g.columns) &&
-		(len(g.rules.across) > 4 || 2*count(all, func(f *piece) bool { return f.prose }) < len(all))
+		(len(g.rules.horizontals) > 4 || 2*count(all, func(f *piece) bool { return f.prose }) < len(all))
 }

@@ -76,7 +76,7 @@ func Find(fragments []Fragment, lines []Box) []Table {
 		}
 	}
 	for _, body := range p.candidates(p.pieces) {
-		p.takeOpen(body)
+		p.takeBorderless(body)
 	}
 	return p.tables
 }
@@ -90,7 +90,7 @@ func (p *page) skipDisplayType() {
 	}
 	slices.Sort(sizes)
 	for _, f := range p.pieces {
-		f.taken = f.Size > 3*sizes[len(sizes)/2] && len(*f.family) == 1
+		f.taken = f.Size > 3*sizes[len(sizes)/2] && len(*f.siblings) == 1
 	}
 }
 
@@ -104,12 +104,12 @@ func (p *page) inside(b Box) (out []*piece) {
 	return out
 }
 
-// whole returns pieces together with the other pieces of their fragments.
-func whole(pieces []*piece) []*piece {
+// withSiblings returns pieces together with the other pieces of their fragments.
+func withSiblings(pieces []*piece) []*piece {
 	seen := make(map[*piece]bool, len(pieces))
 	var out []*piece
 	for _, f := range pieces {
-		for _, sibling := range *f.family {
+		for _, sibling := range *f.siblings {
 			if !seen[sibling] && sibling.Text != "" {
 				seen[sibling], out = true, append(out, sibling)
 			}
@@ -137,7 +137,7 @@ func (p *page) takeFrame(frame rules) {
 	}
 	inside := p.inside(frame.box())
 	rows := rowsOf(inside)
-	frame.across = slices.DeleteFunc(frame.across, func(h Box) bool {
+	frame.horizontals = slices.DeleteFunc(frame.horizontals, func(h Box) bool {
 		return slices.ContainsFunc(inside, func(f *piece) bool { return f.isUnderlinedBy(h) })
 	})
 	isBanner := func(r row) bool { // a title or a note across all columns
@@ -151,7 +151,7 @@ func (p *page) takeFrame(frame rules) {
 	for len(rows) > 0 && isBanner(rows[len(rows)-1]) {
 		rows = rows[:len(rows)-1]
 	}
-	pieces := whole(slices.Concat(rows...))
+	pieces := withSiblings(slices.Concat(rows...))
 	if g := newGrid(
 		pieces,
 		frame,

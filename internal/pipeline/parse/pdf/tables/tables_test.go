@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// drawn lays out a page from lines of text, in which two spaces separate fragments.
-func drawn(page string) (fragments []Fragment) {
+// drawPage lays out a page from lines of text, in which two spaces separate fragments.
+func drawPage(page string) (fragments []Fragment) {
 	for i, line := range strings.Split(page, "\n") {
 		for _, at := range regexp.MustCompile(`\S+( \S+)*`).FindAllStringIndex(line, -1) {
 			fragments = append(fragments, Fragment{
@@ -25,8 +25,8 @@ func drawn(page string) (fragments []Fragment) {
 	return fragments
 }
 
-// written renders tables as text, with their header rows in brackets.
-func written(found []Table) string {
+// renderTables renders tables as text, with their header rows in brackets.
+func renderTables(found []Table) string {
 	var rows []string
 	for _, t := range found {
 		for i, cells := range t.Rows {
@@ -69,16 +69,16 @@ The wheel is fed by a race that     from there the water falls on it
 leaves the river above the weir     and turns the upper of two stones
 and runs along the meadow, and      through a pair of wooden gears.`: "",
 	} {
-		if got := written(Find(drawn(page), nil)); got != want {
+		if got := renderTables(Find(drawPage(page), nil)); got != want {
 			t.Errorf("%s\ngives %s\nwant  %s", page, got, want)
 		}
 	}
 }
 
 func TestAHeaderThatIsDrawnLastStaysWithItsTable_K4(t *testing.T) {
-	page := drawn("        First    Second\n        2025     2024\n" + strings.Repeat("Rye        1        2\n", 15))
+	page := drawPage("        First    Second\n        2025     2024\n" + strings.Repeat("Rye        1        2\n", 15))
 	found := Find(slices.Concat(page[4:], page[:4]), nil)
-	if got := written(found); len(found) != 1 || !strings.HasPrefix(got, "[|First 2025|Second 2024] / Rye|1|2") {
+	if got := renderTables(found); len(found) != 1 || !strings.HasPrefix(got, "[|First 2025|Second 2024] / Rye|1|2") {
 		t.Error(got)
 	}
 }

@@ -19,9 +19,9 @@ func (b pdfBox) middle() float32 { return (b.bottom + b.top) / 2 }
 // markStruck finds the characters [from, to) of a line that are struck through, and writes them as
 // "~~90~~ 70". Such a rule begins and ends with its characters, unlike that of a table or chart.
 func (p *pdfPage) markStruck(from, to int, l pdfLine) {
-	const most = 20 // strokes
+	const maxStrokes = 20 // strokes
 	strokes := p.strokesThrough(l)
-	for _, s := range strokes[:min(len(strokes), most)] {
+	for _, s := range strokes[:min(len(strokes), maxStrokes)] {
 		first, last := -1, -1
 		for i := from; i < to; i++ {
 			if unicode.IsGraphic(p.chars[i]) && !unicode.IsSpace(p.chars[i]) {
@@ -35,7 +35,7 @@ func (p *pdfPage) markStruck(from, to int, l pdfLine) {
 		if first < 0 || p.box(first, 0).left-s.left > 0.4*l.size || s.right-p.box(last, 0).right > 0.4*l.size {
 			continue
 		}
-		if own, _ := p.typeOf(first); max(own.base-l.base, l.base-own.base) > 0.1*l.size {
+		if own, _ := p.charMetrics(first); max(own.base-l.base, l.base-own.base) > 0.1*l.size {
 			continue // the bar of a fraction
 		}
 		for i := first; i <= last; i++ {

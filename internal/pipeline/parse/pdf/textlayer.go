@@ -14,28 +14,28 @@ import (
 )
 
 const (
-	stampChars   = 200 // maximum characters in the text layer of a scan, such as a stamp or page number
-	letterShapes = 20  // minimum number of paths that may be outlined text
-	scanDPI      = 300
-	scanPixels   = 18_000_000 // A3 at that resolution; larger pages get less
+	maxStampChars        = 200 // maximum characters in the text layer of a scan, such as a stamp or page number
+	minOutlinedTextPaths = 20  // minimum number of paths that may be outlined text
+	scanDPI              = 300
+	scanPixels           = 18_000_000 // A3 at that resolution; larger pages get less
 )
 
 // Thresholds for the share of a page's characters that are garbled.
 const (
-	someGarbage   = 0.05 // causes a warning
-	muchGarbage   = 0.2  // the page is sent to OCR
-	mostlyGarbage = 0.5  // above this, the text layer is discarded
+	warnGarbledShare    = 0.05 // causes a warning
+	ocrGarbledShare     = 0.2  // the page is sent to OCR
+	discardGarbledShare = 0.5  // above this, the text layer is discarded
 )
 
-// completed runs OCR on a page whose text layer is missing or garbled, and returns the resulting lines. Without
+// withOCRText runs OCR on a page whose text layer is missing or garbled, and returns the resulting lines. Without
 // OCR, it records the page for a warning.
-func (d *pdfDoc) completed(p *pdfPage, number int, lines []pdfLine) ([]pdfLine, error) {
-	missing, garbage := &d.garbled, p.garbage()
-	if garbage > mostlyGarbage {
+func (d *pdfDoc) withOCRText(p *pdfPage, number int, lines []pdfLine) ([]pdfLine, error) {
+	missing, share := &d.garbled, p.garbledShare()
+	if share > discardGarbledShare {
 		lines = nil
 	}
-	if garbage < someGarbage {
-		if len(p.chars) > stampChars {
+	if share < warnGarbledShare {
+		if len(p.chars) > maxStampChars {
 			return d.withPictures(p, number, lines)
 		}
 		switch c := p.content(); {
@@ -44,7 +44,7 @@ func (d *pdfDoc) completed(p *pdfPage, number int, lines []pdfLine) ([]pdfLine, 
 		case c.covered > 0.5:
 			missing = &d.mostlyPictures
 		case len(lines) == 0 && c.drawings > 0:
-			if missing = &d.drawings; c.drawings < letterShapes && number > 1 {
+			if missing = &d.drawings; c.drawings < minOutlinedTextPaths && number > 1 {
 				return nil, nil // an empty page with a rule or a background
 			}
 		default:
@@ -52,15 +52,15 @@ func (d *pdfDoc) completed(p *pdfPage, number int, lines []pdfLine) ([]pdfLine, 
 		}
 	}
 	// If only a few characters are garbled, the text layer is still better than the result of OCR.
-	if d.job.In.OCR == nil || garbage >= someGarbage && garbage < muchGarbage {
+	if d.job.In.OCR == nil || share >= warnGarbledShare && share < ocrGarbledShare {
 		*missing = append(*missing, number)
 		return lines, nil
 	}
-	pages, err := d.scans.read(number, 1, func() (scan, error) { return p.picture(nil) })
+	pages, err := d.ocrPages.read(number, 1, func() (scan, error) { return p.picture(nil) })
 	if err != nil || len(pages) == 0 {
 		return lines, err
 	}
-	if garbage >= muchGarbage {
+	if share >= ocrGarbledShare {
 		if len(pages[0]) > 0 {
 			return pages[0], nil
 		}
@@ -83,9 +83,9 @@ func withoutKnown(recognized, lines []pdfLine) []pdfLine {
 // withPictures adds the OCR text of the images on a page that has a text layer. Without OCR, it records the
 // page for a warning.
 func (d *pdfDoc) withPictures(p *pdfPage, number int, lines []pdfLine) ([]pdfLine, error) {
-	const most = 8 // for each page
-	for _, area := range p.images[:min(len(p.images), most)] {
-		box := p.turn.box(area)
+	const maxImages = 8 // for each page
+	for _, area := range p.images[:min(len(p.images), maxImages)] {
+		box := p.rot.box(area)
 		under := func(l pdfLine) bool {
 			return l.base > box.bottom && l.base < box.top && l.left < box.right && l.right > box.left
 		}
@@ -96,7 +96,7 @@ func (d *pdfDoc) withPictures(p *pdfPage, number int, lines []pdfLine) ([]pdfLin
 			d.unreadPictures = append(d.unreadPictures, number)
 			return lines, nil
 		}
-		found, err := d.scans.readBeside(number, func() (scan, error) { return p.picture(&area) })
+		found, err := d.ocrPages.readInlineImage(number, func() (scan, error) { return p.picture(&area) })
 		if err != nil {
 			return nil, err
 		}
@@ -107,19 +107,19 @@ func (d *pdfDoc) withPictures(p *pdfPage, number int, lines []pdfLine) ([]pdfLin
 			at = len(lines)
 		}
 		for i := range found {
-			found[i].plain = true
+			found[i].notHeading = true
 		}
 		lines = slices.Insert(lines, at, withoutKnown(found, lines)...)
 	}
-	if len(p.images) > most {
+	if len(p.images) > maxImages {
 		d.unreadPictures = append(d.unreadPictures, number)
 	}
 	return lines, nil
 }
 
-// garbage estimates the share of the page's characters whose Unicode value does not match their glyph.
-func (p *pdfPage) garbage() float64 {
-	var all, unknown, accented, signs float64
+// garbledShare estimates the share of the page's characters whose Unicode value does not match their glyph.
+func (p *pdfPage) garbledShare() float64 {
+	var all, unknown, accented, lowCodes float64
 	for i, r := range p.chars {
 		if unicode.IsSpace(r) || r == 0 && i > 0 && p.chars[i-1] > 0xFFFF {
 			continue
@@ -134,19 +134,19 @@ func (p *pdfPage) garbage() float64 {
 		case r >= 0xA1 && r <= 0xFF && r != '·':
 			accented++ // another alphabet that is mapped to Latin-1 codes
 		case strings.ContainsRune(`!"#$%&'`, r):
-			signs++ // a subset font that numbers its glyphs in order of appearance
+			lowCodes++ // a subset font that numbers its glyphs in order of appearance
 		}
 	}
 	const enough = 20
 	share := unknown / max(all, 1)
-	if p.odd*2 > p.unmapped && p.odd > 1 {
+	if p.implausible*2 > p.unmapped && p.implausible > 1 {
 		share = max(share, float64(p.unmapped)/float64(p.words))
 	}
 	switch {
-	case all >= 2*enough && (accented > all*0.6 || signs > all*0.3):
-		return max(share, mostlyGarbage)
-	case p.lost || unknown >= enough || p.odd >= enough && p.odd*2 > p.unmapped:
-		return max(share, someGarbage)
+	case all >= 2*enough && (accented > all*0.6 || lowCodes > all*0.3):
+		return max(share, discardGarbledShare)
+	case p.droppedGlyphs || unknown >= enough || p.implausible >= enough && p.implausible*2 > p.unmapped:
+		return max(share, warnGarbledShare)
 	}
 	return share
 }
@@ -154,7 +154,7 @@ func (p *pdfPage) garbage() float64 {
 // looksLikeWord reports whether character codes without a Unicode mapping read as an ASCII word or number
 // anyway.
 func looksLikeWord(w string) bool {
-	w = strings.Trim(w, `.,;:!?()"'-`+string(pdfDivided))
+	w = strings.Trim(w, `.,;:!?()"'-`+string(softHyphen))
 	return w != "" && (strings.Trim(w, "0123456789.,") == "" ||
 		strings.ContainsAny(w, "aeiouy") && strings.Trim(w[1:], "abcdefghijklmnopqrstuvwxyz") == "")
 }
@@ -191,11 +191,11 @@ func (p *pdfPage) content() (c pdfContent) {
 }
 
 func (p *pdfPage) countObject(o references.FPDF_PAGEOBJECT, c *pdfContent, depth int) {
-	const deepest = 16
+	const maxDepth = 16
 	c.seen++
 	t, err := p.inst.FPDFPageObj_GetType(&requests.FPDFPageObj_GetType{PageObject: o})
 	switch {
-	case err != nil || depth > deepest:
+	case err != nil || depth > maxDepth:
 	case t.Type == enums.FPDF_PAGEOBJ_IMAGE:
 		c.pictures++
 	case t.Type == enums.FPDF_PAGEOBJ_PATH:
@@ -248,9 +248,9 @@ func (p *pdfPage) pixels(area *pdfBox, size image.Rectangle) (image.Rectangle, e
 
 // picture renders an area of the page in grayscale for OCR, or the whole page if area is nil.
 func (p *pdfPage) picture(area *pdfBox) (out scan, err error) {
-	const longest = 30_000 // the longest side, in pixels, that Tesseract accepts
+	const maxSide = 30_000 // the longest side, in pixels, that Tesseract accepts
 	w, h := p.size()
-	scale := min(scanDPI/72.0, math.Sqrt(scanPixels/(w*h)), longest/max(w, h))
+	scale := min(scanDPI/72.0, math.Sqrt(scanPixels/(w*h)), maxSide/max(w, h))
 	page := image.Rect(0, 0, max(int(w*scale), 1), max(int(h*scale), 1))
 	part, err := p.pixels(area, page)
 	if err != nil {

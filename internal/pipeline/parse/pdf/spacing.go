@@ -15,14 +15,14 @@ const (
 
 // splitTightWords splits the words of a line at the gaps that pdfium has missed. It measures every
 // character, so it does that only if the line has a narrow space or an unusually long word.
-func (p *pdfPage) splitTightWords(spans [][2]int, turn pdfTurn, size float32) [][2]int {
-	if size <= 0 || !p.looksTight(spans, turn, size) {
+func (p *pdfPage) splitTightWords(spans [][2]int, rot rotation, size float32) [][2]int {
+	if size <= 0 || !p.looksTight(spans, rot, size) {
 		return spans
 	}
 	out := make([][2]int, 0, len(spans))
 	for _, w := range spans {
 		from := w[0]
-		for _, at := range p.missedSpaces(w, turn, size) {
+		for _, at := range p.missedSpaces(w, rot, size) {
 			out, from = append(out, [2]int{from, at}), at
 		}
 		out = append(out, [2]int{from, w[1]})
@@ -30,17 +30,17 @@ func (p *pdfPage) splitTightWords(spans [][2]int, turn pdfTurn, size float32) []
 	return out
 }
 
-func (p *pdfPage) looksTight(spans [][2]int, turn pdfTurn, size float32) bool {
+func (p *pdfPage) looksTight(spans [][2]int, rot rotation, size float32) bool {
 	const longWord = 18
 	narrow := 0
 	for i, w := range spans {
-		if w[1]-w[0] >= longWord && len(p.missedSpaces(w, turn, size)) > 1 {
+		if w[1]-w[0] >= longWord && len(p.missedSpaces(w, rot, size)) > 1 {
 			return true
 		}
 		if i == 0 {
 			continue
 		}
-		if gap := p.box(w[0], turn).left - p.box(spans[i-1][1]-1, turn).right; gap > 0 && gap < tightSpace*size {
+		if gap := p.box(w[0], rot).left - p.box(spans[i-1][1]-1, rot).right; gap > 0 && gap < tightSpace*size {
 			narrow++
 		}
 	}
@@ -48,7 +48,7 @@ func (p *pdfPage) looksTight(spans [][2]int, turn pdfTurn, size float32) bool {
 }
 
 // missedSpaces returns the characters of a word that have the gap of a space before them.
-func (p *pdfPage) missedSpaces(w [2]int, turn pdfTurn, size float32) (starts []int) {
+func (p *pdfPage) missedSpaces(w [2]int, rot rotation, size float32) (starts []int) {
 	chars := p.chars[w[0]:w[1]]
 	if slices.ContainsFunc(chars, func(r rune) bool {
 		return r == '/' || unicode.IsLetter(r) && !unicode.In(r, unicode.Latin, unicode.Cyrillic, unicode.Greek)
@@ -59,7 +59,7 @@ func (p *pdfPage) missedSpaces(w [2]int, turn pdfTurn, size float32) (starts []i
 		before, after := p.chars[i-1], p.chars[i]
 		wordsMeet := unicode.IsLetter(after) &&
 			(unicode.IsLower(before) || before == ',' || before == '.' || before == ';' || before == ':')
-		if wordsMeet && p.box(i, turn).left-p.box(i-1, turn).right > minSpace*size {
+		if wordsMeet && p.box(i, rot).left-p.box(i-1, rot).right > minSpace*size {
 			starts = append(starts, i)
 		}
 	}

@@ -18,8 +18,8 @@ const maxAnnotations = 5000
 
 // Checkbox symbols. Unchecked boxes are written too, because "yes no" alone would be meaningless.
 const (
-	pdfTicked   = "☒"
-	pdfUnticked = "☐"
+	checkedBox   = "☒"
+	uncheckedBox = "☐"
 )
 
 // openForm initializes the form environment, which is needed because a field's value may be stored outside of
@@ -56,14 +56,14 @@ func (d *pdfDoc) closeForm() {
 	}
 }
 
-// annotated inserts the values of form fields at their positions among the lines, and appends notes after them.
-func (d *pdfDoc) annotated(p *pdfPage, number int, lines []pdfLine) ([]pdfLine, error) {
+// withAnnotations inserts the values of form fields at their positions among the lines, and appends notes after them.
+func (d *pdfDoc) withAnnotations(p *pdfPage, number int, lines []pdfLine) ([]pdfLine, error) {
 	n, err := d.inst.FPDFPage_GetAnnotCount(&requests.FPDFPage_GetAnnotCount{Page: p.page})
 	if err != nil {
 		return nil, err
 	}
 	if n.Count > maxAnnotations {
-		d.crowded = append(d.crowded, number)
+		d.tooManyAnnotations = append(d.tooManyAnnotations, number)
 	}
 	var notes []pdfLine
 	total := 0
@@ -77,9 +77,9 @@ func (d *pdfDoc) annotated(p *pdfPage, number int, lines []pdfLine) ([]pdfLine, 
 		switch text = core.Collapse(text); {
 		case text == "":
 		case shown && err == nil:
-			lines = placeValue(lines, text, p.turn.box(pdfBox{r.Rect.Left, r.Rect.Bottom, r.Rect.Right, r.Rect.Top}))
+			lines = placeValue(lines, text, p.rot.box(pdfBox{r.Rect.Left, r.Rect.Bottom, r.Rect.Right, r.Rect.Top}))
 		default:
-			notes = append(notes, pdfLine{text: text, apart: true})
+			notes = append(notes, pdfLine{text: text, startsParagraph: true})
 		}
 		if _, err := d.inst.FPDFPage_CloseAnnot(&requests.FPDFPage_CloseAnnot{Annotation: a.Annotation}); err != nil {
 			return nil, err
@@ -139,7 +139,7 @@ func (d *pdfDoc) entry(a references.FPDF_ANNOTATION, key string) string {
 func (d *pdfDoc) fieldValue(a references.FPDF_ANNOTATION) string {
 	t, err := d.inst.FPDFAnnot_GetFormFieldType(&requests.FPDFAnnot_GetFormFieldType{FormHandle: d.form, Annotation: a})
 	if err != nil || t.FormFieldType <= enums.FPDF_FORMFIELD_TYPE_UNKNOWN {
-		return d.strayValue(a)
+		return d.orphanFieldValue(a)
 	}
 	switch t.FormFieldType {
 	case enums.FPDF_FORMFIELD_TYPE_PUSHBUTTON, enums.FPDF_FORMFIELD_TYPE_SIGNATURE:
@@ -151,8 +151,8 @@ func (d *pdfDoc) fieldValue(a references.FPDF_ANNOTATION) string {
 		}
 		return boxOfState(state)
 	case enums.FPDF_FORMFIELD_TYPE_COMBOBOX, enums.FPDF_FORMFIELD_TYPE_LISTBOX:
-		if chosen := d.chosen(a); chosen != "" {
-			return chosen
+		if labels := d.selectedLabels(a); labels != "" {
+			return labels
 		}
 	default:
 		f, err := d.inst.FPDFAnnot_GetFormFieldFlags(&requests.FPDFAnnot_GetFormFieldFlags{
@@ -176,8 +176,8 @@ func (d *pdfDoc) fieldValue(a references.FPDF_ANNOTATION) string {
 // passwordField is the flag of a field whose value no viewer shows.
 const passwordField = 1 << 13
 
-// strayValue reads a field that the form does not list, which happens when PDFs are merged.
-func (d *pdfDoc) strayValue(a references.FPDF_ANNOTATION) string {
+// orphanFieldValue reads a field that the form does not list, which happens when PDFs are merged.
+func (d *pdfDoc) orphanFieldValue(a references.FPDF_ANNOTATION) string {
 	if f, err := d.inst.FPDFAnnot_GetNumberValue(
 		&requests.FPDFAnnot_GetNumberValue{Annotation: a, Key: "Ff"},
 	); err == nil &&
@@ -192,13 +192,13 @@ func (d *pdfDoc) strayValue(a references.FPDF_ANNOTATION) string {
 
 func boxOfState(state string) string {
 	if state == "" || state == "Off" {
-		return pdfUnticked
+		return uncheckedBox
 	}
-	return pdfTicked
+	return checkedBox
 }
 
-// chosen returns the labels of a list's selected options. Their values may be just codes.
-func (d *pdfDoc) chosen(a references.FPDF_ANNOTATION) string {
+// selectedLabels returns the labels of a list's selected options. Their values may be just codes.
+func (d *pdfDoc) selectedLabels(a references.FPDF_ANNOTATION) string {
 	n, err := d.inst.FPDFAnnot_GetOptionCount(&requests.FPDFAnnot_GetOptionCount{FormHandle: d.form, Annotation: a})
 	if err != nil {
 		return ""
@@ -232,22 +232,22 @@ func placeValue(lines []pdfLine, text string, box pdfBox) []pdfLine {
 		across := max(gapBetween(pdfCell{left: l.left, right: l.right}, value), 0)
 		switch middle := l.base + l.size/3; {
 		case middle > box.top:
-			if far := middle - box.top + across/4; above < 0 || far < nearestAbove {
-				above, nearestAbove = i, far
+			if distance := middle - box.top + across/4; above < 0 || distance < nearestAbove {
+				above, nearestAbove = i, distance
 			}
 		case middle >= box.bottom:
-			if text != pdfTicked && text != pdfUnticked && (l.left >= box.right-l.size) != l.rtl {
+			if text != checkedBox && text != uncheckedBox && (l.left >= box.right-l.size) != l.rtl {
 				across += 10 * l.size // a label usually precedes its value
 			}
-			if far := across + box.top - middle; beside < 0 || far < nearestBeside {
-				beside, nearestBeside = i, far
+			if distance := across + box.top - middle; beside < 0 || distance < nearestBeside {
+				beside, nearestBeside = i, distance
 			}
 		}
 	}
 	if beside >= 0 {
 		lines[beside].insert(value)
 		if beside+1 < len(lines) && !startsLower(lines[beside+1].text) {
-			lines[beside+1].apart = true
+			lines[beside+1].startsParagraph = true
 		}
 		return lines
 	}
@@ -255,27 +255,34 @@ func placeValue(lines []pdfLine, text string, box pdfBox) []pdfLine {
 		above = len(lines) - 1
 	}
 	size := min(box.top-box.bottom, 8) // small, so that it is not taken for a heading
-	l := pdfLine{text: text, left: box.left, right: box.right, base: box.top - size, low: box.top - size, size: size}
+	l := pdfLine{
+		text:     text,
+		left:     box.left,
+		right:    box.right,
+		base:     box.top - size,
+		lastBase: box.top - size,
+		size:     size,
+	}
 	return slices.Insert(lines, above+1, l)
 }
 
 // insert inserts a value among the cells of a line. A checkbox joins the text after it if that is close, and
 // other values join the label before them.
 func (l *pdfLine) insert(value pdfCell) {
-	cells := l.parts()
+	cells := l.allCells()
 	at := slices.IndexFunc(cells, func(c pdfCell) bool { return (c.left > value.left) != l.rtl })
 	if at < 0 {
 		at = len(cells)
 	}
-	box := value.text == pdfTicked || value.text == pdfUnticked
+	box := value.text == checkedBox || value.text == uncheckedBox
 	switch {
 	case box && at < len(cells) && gapBetween(value, cells[at]) < 2*l.size:
-		cells[at] = asOneCell([]pdfCell{value, cells[at]})
+		cells[at] = mergeCells([]pdfCell{value, cells[at]})
 	case at > 0 && (strings.HasSuffix(cells[at-1].text, ":") || gapBetween(cells[at-1], value) < 0):
-		cells[at-1] = asOneCell([]pdfCell{cells[at-1], value})
+		cells[at-1] = mergeCells([]pdfCell{cells[at-1], value})
 	default:
 		cells = slices.Insert(cells, at, value)
 	}
 	l.setCells(cells)
-	l.bold, l.apart = false, l.apart || !startsLower(l.text)
+	l.bold, l.startsParagraph = false, l.startsParagraph || !startsLower(l.text)
 }

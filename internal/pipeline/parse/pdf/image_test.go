@@ -69,7 +69,7 @@ func TestPagesOfAPictureAreRecognised_K4(t *testing.T) {
 	parsetest.WantOutline(t, p, "p@1 Grain is delivered dry.\np@1 Rye 7⏎Oats 3\np@2 Blurred")
 	if p.MediaType != core.TypeTIFF || p.Metadata["ocr"] != "pages 1-2" || len(p.Warnings) != 2 ||
 		!strings.Contains(p.Warnings[0], "confidence is low on page 2") ||
-		p.Warnings[1] != notCleaned {
+		p.Warnings[1] != warnNotCleaned {
 		t.Errorf("%+v", p)
 	}
 }

@@ -14,9 +14,9 @@ var (
 )
 
 // finishSentence moves the rest of a sentence that footnotes interrupt from the next page to where it began.
-func (w pdfWords) finishSentence(page, next []pdfLine) {
+func (w spellingCounts) finishSentence(page, next []pdfLine) {
 	const maxLines = 8
-	start := slices.IndexFunc(next, func(l pdfLine) bool { return !l.plain && l.text != "" })
+	start := slices.IndexFunc(next, func(l pdfLine) bool { return !l.notHeading && l.text != "" })
 	if start < 0 {
 		return
 	}
@@ -27,7 +27,7 @@ func (w pdfWords) finishSentence(page, next []pdfLine) {
 	}
 	texts := []string{last.text}
 	for i, l := range rest {
-		if !isRunningText(l, last.size) || i > 0 && !rest[i-1].leadsTo(l) {
+		if !isRunningText(l, last.size) || i > 0 && !rest[i-1].continuesBlock(l) {
 			return
 		}
 		end := sentenceEnd.FindStringIndex(l.text)
@@ -45,21 +45,21 @@ func (w pdfWords) finishSentence(page, next []pdfLine) {
 }
 
 func isRunningText(l pdfLine, size float32) bool {
-	return l.isPlaced() && l.table == nil && l.cells == nil && !l.bold && l.level == 0 &&
+	return l.hasPosition() && l.table == nil && l.cells == nil && !l.bold && l.level == 0 &&
 		roundSize(l.size) == roundSize(size)
 }
 
 // interruptedLine returns the last line above the footnotes of a page, if its sentence continues with the line next.
 func interruptedLine(page []pdfLine, next pdfLine) *pdfLine {
 	notes := len(page)
-	for notes > 0 && page[notes-1].table == nil && (page[notes-1].plain || page[notes-1].size < 0.93*next.size) {
+	for notes > 0 && page[notes-1].table == nil && (page[notes-1].notHeading || page[notes-1].size < 0.93*next.size) {
 		notes--
 	}
-	if notes == 0 || notes == len(page) || !page[notes].plain && !footnoteStart.MatchString(page[notes].text) {
+	if notes == 0 || notes == len(page) || !page[notes].notHeading && !footnoteStart.MatchString(page[notes].text) {
 		return nil
 	}
 	last := &page[notes-1]
-	if !isRunningText(*last, next.size) || page[notes].base > last.low ||
+	if !isRunningText(*last, next.size) || page[notes].base > last.lastBase ||
 		endsSentence(footnoteMark.ReplaceAllString(last.text, "")) ||
 		isBullet(next.text) {
 		return nil

@@ -61,20 +61,20 @@ func keysOf(l *pdfLine, page int) []marginKey {
 func margins(lines []pdfLine) (sides [2][]*pdfLine) {
 	var all []*pdfLine
 	for i := range lines {
-		if lines[i].isPlaced() || lines[i].scanned && !lines[i].plain {
+		if lines[i].hasPosition() || lines[i].scanned && !lines[i].notHeading {
 			all = append(all, &lines[i])
 		}
 	}
 	slices.SortStableFunc(all, func(a, b *pdfLine) int { return cmp.Compare(b.base, a.base) })
 	sides[0] = slices.Clone(all[:min(len(all), marginLines+1)])
-	slices.SortStableFunc(all, func(a, b *pdfLine) int { return cmp.Compare(a.low, b.low) })
+	slices.SortStableFunc(all, func(a, b *pdfLine) int { return cmp.Compare(a.lastBase, b.lastBase) })
 	sides[1] = all[:min(len(all), marginLines+1)]
 	return sides
 }
 
-// dropRunningLines removes page numbers, and running headers and footers after their first
+// dropRunningHeaders removes page numbers, and running headers and footers after their first
 // occurrence. They repeat at the same height on several pages, and are set off from the body.
-func dropRunningLines(pages [][]pdfLine) {
+func dropRunningHeaders(pages [][]pdfLine) {
 	counts, sides := map[marginKey]int{}, make([][2][]*pdfLine, len(pages))
 	for i, lines := range pages {
 		sides[i] = margins(lines)
@@ -89,11 +89,11 @@ func dropRunningLines(pages [][]pdfLine) {
 	keyOf := func(l *pdfLine, page int) marginKey {
 		return slices.MaxFunc(keysOf(l, page), func(a, b marginKey) int { return counts[a] - counts[b] })
 	}
-	body, seen := sizeClasses(pages).body, map[marginKey]bool{}
+	body, seen := rankFontSizes(pages).body, map[marginKey]bool{}
 	for i := range pages {
 		var running []*pdfLine
 		for _, side := range sides[i] {
-			running = append(running, setOff(side, func(l *pdfLine) bool {
+			running = append(running, separatedFromBody(side, func(l *pdfLine) bool {
 				large := !l.scanned && l.size > 1.3*body // a title that several pages share
 				return l.table == nil && !large && !unitWords.MatchString(l.text) &&
 					counts[keyOf(l, i)] >= max(minRunning, min(len(pages)/4, 6))
@@ -101,7 +101,7 @@ func dropRunningLines(pages [][]pdfLine) {
 		}
 		for _, l := range running {
 			key := keyOf(l, i)
-			if l.plain = true; seen[key] || pageNumber.MatchString(l.text) {
+			if l.notHeading = true; seen[key] || pageNumber.MatchString(l.text) {
 				l.text, l.cells = "", nil
 			}
 			seen[key] = true
@@ -110,19 +110,19 @@ func dropRunningLines(pages [][]pdfLine) {
 	}
 }
 
-// setOff returns the first lines of a margin that repeat, and have a gap between them and the rest.
-func setOff(side []*pdfLine, repeats func(*pdfLine) bool) (out []*pdfLine) {
+// separatedFromBody returns the first lines of a margin that repeat, and have a gap between them and the rest.
+func separatedFromBody(side []*pdfLine, repeats func(*pdfLine) bool) (out []*pdfLine) {
 	for i := 0; i+1 < len(side) && repeats(side[i]); i++ {
-		if l, next := side[i], side[i+1]; max(l.low-next.base, next.low-l.base) > 1.7*l.size {
+		if l, next := side[i], side[i+1]; max(l.lastBase-next.base, next.lastBase-l.base) > 1.7*l.size {
 			out = side[:i+1]
 		}
 	}
 	return out
 }
 
-// dropContents removes the entries of a table of contents whose titles are elsewhere in the
+// dropTableOfContents removes the entries of a table of contents whose titles are elsewhere in the
 // document. They would match a search for a section as well as the section does.
-func dropContents(pages [][]pdfLine) {
+func dropTableOfContents(pages [][]pdfLine) {
 	isContents := func(l pdfLine) bool { return l.leader && (l.table == nil || len(l.table.edges) <= 3) }
 	if !slices.ContainsFunc(pages, func(lines []pdfLine) bool { return slices.ContainsFunc(lines, isContents) }) {
 		return

@@ -53,20 +53,20 @@ func countDirections(text []rune) (right, left int) {
 }
 
 // glyphs returns the characters [from, to) in visual order, from left to right.
-func (p *pdfPage) glyphs(from, to int, turn pdfTurn) []pdfGlyph {
+func (p *pdfPage) glyphs(from, to int, rot rotation) []pdfGlyph {
 	var out, marks []pdfGlyph
 	for i := from; i < to; i++ {
 		r := p.chars[i]
-		if r == 0 || unicode.Is(unicode.Cf, r) && r != pdfDivided && r != '\u200C' ||
+		if r == 0 || unicode.Is(unicode.Cf, r) && r != softHyphen && r != '\u200C' ||
 			unicode.IsSpace(r) && p.isGenerated(i) {
 			continue
 		}
 		// Text shapers may map a whole word to one glyph, and leave its other glyphs unmapped.
 		if !unicode.IsSpace(r) && (r >= utf8.RuneSelf || unicode.IsControl(r)) && !isRightToLeft(r) && p.isUnmapped(i) {
-			p.lost = true
+			p.droppedGlyphs = true
 			continue
 		}
-		box := p.box(i, turn)
+		box := p.box(i, rot)
 		g := pdfGlyph{[]rune{r}, box.left, box.right}
 		switch n := len(out); {
 		case unicode.IsSpace(r):
@@ -132,25 +132,25 @@ func cellsOfGlyphs(glyphs []pdfGlyph, size float32, rtl bool) []pdfCell {
 		if n := len(cell); n > 0 {
 			switch gap := g.left - cell[n-1].right; {
 			case gap > size*cellGap:
-				cells, cell = append(cells, asOneCell(readingOrder(cell, rtl))), nil
+				cells, cell = append(cells, mergeCells(readingOrder(cell, rtl))), nil
 			case space || gap > size*0.12:
 				cell = append(cell, pdfGlyph{text: []rune{' '}})
 			}
 		}
 		cell, space = append(cell, g), false
 	}
-	if cells = append(cells, asOneCell(readingOrder(cell, rtl))); rtl {
+	if cells = append(cells, mergeCells(readingOrder(cell, rtl))); rtl {
 		slices.Reverse(cells)
 	}
-	return withMarker(cells)
+	return joinMarker(cells)
 }
 
 // readingOrder converts glyphs in visual order into words in reading order.
 func readingOrder(line []pdfGlyph, rtl bool) []pdfCell {
 	if rtl {
-		fromTheRight(line)
+		reverseRTL(line)
 	} else {
-		eachRun(line, bidi.R, fromTheRight)
+		eachRun(line, bidi.R, reverseRTL)
 	}
 	var words []pdfCell
 	for len(line) > 0 {
@@ -166,8 +166,8 @@ func readingOrder(line []pdfGlyph, rtl bool) []pdfCell {
 	return words
 }
 
-// fromTheRight reverses a right-to-left line, except for the numbers and left-to-right runs in it.
-func fromTheRight(line []pdfGlyph) {
+// reverseRTL reverses a right-to-left line, except for the numbers and left-to-right runs in it.
+func reverseRTL(line []pdfGlyph) {
 	for i := 0; i < len(line); i++ {
 		end := i
 		switch line[i].class() {

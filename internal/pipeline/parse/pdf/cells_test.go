@@ -23,7 +23,7 @@ func TestDotsAreALeaderOrABlankToFillIn_K4(t *testing.T) {
 		l := pdfLine{size: 10}
 		l.setWords(words, nil)
 		var cells []string
-		for _, c := range l.parts() {
+		for _, c := range l.allCells() {
 			cells = append(cells, c.text)
 		}
 		if got := strings.Join(cells, "|"); got != want {

@@ -8,7 +8,7 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-const notCleaned = "the image is too large, or has an unusual encoding, so text in ruled tables or on shading may be missing; convert it to PDF"
+const warnNotCleaned = "the image is too large, or has an unusual encoding, so text in ruled tables or on shading may be missing; convert it to PDF"
 
 // ParsePicture runs OCR on an image. Images embedded in other files are mostly logos, so they are skipped.
 func ParsePicture(j *core.Job) (*pipeline.Parsed, error) {
@@ -22,7 +22,7 @@ func ParsePicture(j *core.Job) (*pipeline.Parsed, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &imageFile{data: data, mediaType: core.PictureType(data), scans: scans{job: j}}
+	f := &imageFile{data: data, mediaType: core.PictureType(data), ocrPages: ocrPages{job: j}}
 	if f.mediaType == core.TypeTIFF {
 		if f.directories, err = tiffDirectories(data, j.Limits); err != nil {
 			return nil, err
@@ -32,7 +32,7 @@ func ParsePicture(j *core.Job) (*pipeline.Parsed, error) {
 	if err != nil {
 		return nil, err
 	}
-	if e, ok := errors.AsType[*pipeline.Error](f.scans.cause); ok && len(f.scans.done) == 0 {
+	if e, ok := errors.AsType[*pipeline.Error](f.ocrPages.cause); ok && len(f.ocrPages.done) == 0 {
 		if e.Reason == core.OCRTimeUsedUp {
 			return nil, core.Fail(core.ReasonTimeout, e.Message, e)
 		}
@@ -44,9 +44,9 @@ func ParsePicture(j *core.Job) (*pipeline.Parsed, error) {
 	}
 	b.Page = f.pages()
 	out := b.Done(f.mediaType)
-	f.scans.tell(out)
+	f.ocrPages.report(out)
 	if f.undecoded {
-		out.Warnings = append(out.Warnings, notCleaned)
+		out.Warnings = append(out.Warnings, warnNotCleaned)
 	}
 	return out, nil
 }
@@ -56,7 +56,7 @@ type imageFile struct {
 	data        []byte
 	mediaType   string
 	directories []uint32 // of a TIFF
-	scans       scans
+	ocrPages    ocrPages
 	undecoded   bool // OCR received the original file, without cleanup
 }
 
@@ -79,18 +79,18 @@ func (f *imageFile) read() ([][]pdfLine, error) {
 	errUndecoded := errors.New("the page cannot be decoded")
 	pages := make([][]pdfLine, f.pages())
 	for i := range pages {
-		if err := f.scans.job.CheckContext(); err != nil {
+		if err := f.ocrPages.job.CheckContext(); err != nil {
 			return nil, err
 		}
-		found, err := f.scans.read(i+1, 1, func() (scan, error) {
+		found, err := f.ocrPages.read(i+1, 1, func() (scan, error) {
 			if decoded, file := f.decode(i); decoded != nil {
 				return scanOfImage(decoded, file)
 			}
 			return scan{}, errUndecoded
 		})
 		if errors.Is(err, errUndecoded) {
-			f.scans, f.undecoded = scans{job: f.scans.job}, true
-			return f.scans.read(1, len(pages), func() (scan, error) { return scan{data: f.data}, nil })
+			f.ocrPages, f.undecoded = ocrPages{job: f.ocrPages.job}, true
+			return f.ocrPages.read(1, len(pages), func() (scan, error) { return scan{data: f.data}, nil })
 		}
 		if err != nil {
 			return nil, err

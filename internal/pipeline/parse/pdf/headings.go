@@ -18,16 +18,16 @@ const (
 	maxBookmarks  = 20_000 // bookmarks of a document and tags of a page, which may run in a circle
 )
 
-// pdfSizes are the sizes of text of a document.
-type pdfSizes struct {
+// fontSizes are the sizes of text of a document.
+type fontSizes struct {
 	body     float32
 	bodyBold bool
 	headings []float32 // descending, larger than body
 }
 
-// sizeClasses takes the size of most characters as that of the body, and ranks
+// rankFontSizes takes the size of most characters as that of the body, and ranks
 // the larger ones.
-func sizeClasses(pages [][]pdfLine) pdfSizes {
+func rankFontSizes(pages [][]pdfLine) fontSizes {
 	weight, bold := map[float32]int{}, map[float32]int{}
 	for _, lines := range pages {
 		for _, l := range lines {
@@ -40,7 +40,7 @@ func sizeClasses(pages [][]pdfLine) pdfSizes {
 			}
 		}
 	}
-	var s pdfSizes
+	var s fontSizes
 	for size, w := range weight {
 		if w > weight[s.body] || w == weight[s.body] && size < s.body {
 			s.body = size
@@ -61,10 +61,10 @@ func sizeClasses(pages [][]pdfLine) pdfSizes {
 func roundSize(v float32) float32 { return float32(math.Round(float64(v)*2) / 2) }
 
 // level is the heading level that a line has by what the file says, or by its size; 0 for the body.
-func (s pdfSizes) level(l pdfLine) int {
+func (s fontSizes) level(l pdfLine) int {
 	size := roundSize(l.size)
 	switch {
-	case l.plain || l.leader:
+	case l.notHeading || l.leader:
 		return 0
 	case l.level > 0:
 		return int(l.level)
@@ -79,9 +79,9 @@ func (s pdfSizes) level(l pdfLine) int {
 
 // levelOf is the heading level of lines that stand by themselves. In the size of the body they
 // are a heading if they are bold, or have the number of a section, and are no sentence.
-func (s pdfSizes) levelOf(lines []pdfLine, text string) int {
+func (s fontSizes) levelOf(lines []pdfLine, text string) int {
 	first := lines[0]
-	if first.plain || lines[len(lines)-1].leader || !hasLetter(text) || runeCount(text) > maxHeading ||
+	if first.notHeading || lines[len(lines)-1].leader || !hasLetter(text) || runeCount(text) > maxHeading ||
 		first.level == 0 && (isUnitLine(text) || pageNumber.MatchString(text)) {
 		return 0
 	}
@@ -159,10 +159,10 @@ func (p *pdfPage) readTags() {
 }
 
 func (p *pdfPage) readTag(e references.FPDF_STRUCTELEMENT, level, depth int, left *int) {
-	const deepest = 32
+	const maxDepth = 32
 	t, err := p.inst.FPDF_StructElement_GetType(&requests.FPDF_StructElement_GetType{StructElement: e})
 	switch {
-	case err != nil || depth > deepest || t.Type == "Table" || t.Type == "TOC" || level == 0 && t.Type == "P":
+	case err != nil || depth > maxDepth || t.Type == "Table" || t.Type == "TOC" || level == 0 && t.Type == "P":
 		return
 	case len(t.Type) == 2 && t.Type[0] == 'H' && t.Type[1] >= '1' && t.Type[1] <= '6':
 		level = int(t.Type[1] - '0')
@@ -204,7 +204,7 @@ func (p *pdfPage) taggedLevel(i int) int8 {
 
 // markBookmarks marks the lines that match the titles of bookmarks as headings.
 func (d *pdfDoc) markBookmarks() {
-	if left := maxBookmarks; !d.bookmarksEnd(nil, 0, &left) {
+	if left := maxBookmarks; !d.isOutlineFinite(nil, 0, &left) {
 		return
 	}
 	all, err := d.inst.GetBookmarks(&requests.GetBookmarks{Document: d.ref})
@@ -212,7 +212,7 @@ func (d *pdfDoc) markBookmarks() {
 		return
 	}
 	titles := map[int]map[string]int8{}
-	noteBookmarks(all.Bookmarks, 1, titles)
+	collectBookmarks(all.Bookmarks, 1, titles)
 	for page, levels := range titles {
 		if page >= 0 && page < len(d.pages) {
 			markTitles(d.pages[page], levels)
@@ -220,10 +220,10 @@ func (d *pdfDoc) markBookmarks() {
 	}
 }
 
-// bookmarksEnd reports whether the outline below parent is finite, so that GetBookmarks can load all of it.
+// isOutlineFinite reports whether the outline below parent is finite, so that GetBookmarks can load all of it.
 // That call would follow a cycle forever, and the library's call for the page of a single bookmark does not
 // work.
-func (d *pdfDoc) bookmarksEnd(parent *references.FPDF_BOOKMARK, depth int, left *int) bool {
+func (d *pdfDoc) isOutlineFinite(parent *references.FPDF_BOOKMARK, depth int, left *int) bool {
 	first, err := d.inst.FPDFBookmark_GetFirstChild(&requests.FPDFBookmark_GetFirstChild{
 		Document: d.ref,
 		Bookmark: parent,
@@ -233,7 +233,7 @@ func (d *pdfDoc) bookmarksEnd(parent *references.FPDF_BOOKMARK, depth int, left 
 	}
 	for b := first.Bookmark; b != nil; {
 		*left--
-		if *left < 0 || !d.bookmarksEnd(b, depth+1, left) {
+		if *left < 0 || !d.isOutlineFinite(b, depth+1, left) {
 			return false
 		}
 		next, err := d.inst.FPDFBookmark_GetNextSibling(&requests.FPDFBookmark_GetNextSibling{
@@ -248,8 +248,8 @@ func (d *pdfDoc) bookmarksEnd(parent *references.FPDF_BOOKMARK, depth int, left 
 	return true
 }
 
-// noteBookmarks records the levels of bookmarks by page and title.
-func noteBookmarks(marks []responses.GetBookmarksBookmark, level int8, titles map[int]map[string]int8) {
+// collectBookmarks records the levels of bookmarks by page and title.
+func collectBookmarks(marks []responses.GetBookmarksBookmark, level int8, titles map[int]map[string]int8) {
 	for _, b := range marks {
 		dest := b.DestInfo
 		if dest == nil && b.ActionInfo != nil {
@@ -261,7 +261,7 @@ func noteBookmarks(marks []responses.GetBookmarksBookmark, level int8, titles ma
 			}
 			titles[dest.PageIndex][title] = cmp.Or(titles[dest.PageIndex][title], level)
 		}
-		noteBookmarks(b.Children, min(level+1, 6), titles)
+		collectBookmarks(b.Children, min(level+1, 6), titles)
 	}
 }
 
@@ -284,7 +284,7 @@ func markTitles(lines []pdfLine, levels map[string]int8) {
 				lines[i].level = levels[title]
 			}
 		}
-		lines[0].apart = true
+		lines[0].startsParagraph = true
 	}
 }
 

@@ -6,14 +6,14 @@ import (
 	"unicode/utf8"
 )
 
-// pdfWords tells how often a document has, inside of a line, each spelling of the words that
+// spellingCounts tells how often a document has, inside of a line, each spelling of the words that
 // it divides at the end of one: "cooperate" and "co-operate".
-type pdfWords map[string]int
+type spellingCounts map[string]int
 
-func isHyphen(r rune) bool { return r == '-' || r == '\u2010' || r == pdfDivided }
+func isHyphen(r rune) bool { return r == '-' || r == '\u2010' || r == softHyphen }
 
-// cutDivided takes the hyphen from a line that ends with one behind a letter.
-func cutDivided(line string) (string, bool) {
+// cutHyphen takes the hyphen from a line that ends with one behind a letter.
+func cutHyphen(line string) (string, bool) {
 	r, n := utf8.DecodeLastRuneInString(line)
 	if before, _ := utf8.DecodeLastRuneInString(
 		line[:len(line)-n],
@@ -24,18 +24,18 @@ func cutDivided(line string) (string, bool) {
 	return line, false
 }
 
-// halves are the letters before and behind a division.
-func halves(line, next string) (head, tail string) {
+// wordHalves are the letters before and behind a division.
+func wordHalves(line, next string) (head, tail string) {
 	return line[len(strings.TrimRightFunc(line, unicode.IsLetter)):], next[:len(next)-len(strings.TrimLeftFunc(next, unicode.IsLetter))]
 }
 
-func countDividedWords(pages [][]pdfLine) pdfWords {
-	words := pdfWords{}
+func countSpellings(pages [][]pdfLine) spellingCounts {
+	words := spellingCounts{}
 	before := ""
 	for _, lines := range pages {
 		for _, l := range lines {
-			if cut, ok := cutDivided(before); ok {
-				head, tail := halves(cut, l.text)
+			if cut, ok := cutHyphen(before); ok {
+				head, tail := wordHalves(cut, l.text)
 				words[strings.ToLower(head+tail)], words[strings.ToLower(head+"-"+tail)] = 0, 0
 			}
 			before = l.text
@@ -58,13 +58,13 @@ func countDividedWords(pages [][]pdfLine) pdfWords {
 	return words
 }
 
-// joint is what stands in the place of the hyphen between line and next.
-func (w pdfWords) joint(line, next string) string {
-	head, tail := halves(line, next)
-	whole, apart := w[strings.ToLower(head+tail)], w[strings.ToLower(head+"-"+tail)]
+// hyphenReplacement is what stands in the place of the hyphen between line and next.
+func (w spellingCounts) hyphenReplacement(line, next string) string {
+	head, tail := wordHalves(line, next)
+	whole, hyphenatedCount := w[strings.ToLower(head+tail)], w[strings.ToLower(head+"-"+tail)]
 	word := line[strings.LastIndexByte(line, ' ')+1:]
 	switch {
-	case head == "" || tail == "" || apart > whole:
+	case head == "" || tail == "" || hyphenatedCount > whole:
 		return "-"
 	case whole > 0:
 		return ""
@@ -80,26 +80,26 @@ func (w pdfWords) joint(line, next string) string {
 }
 
 // join puts lines together with between, and their divided words without.
-func (w pdfWords) join(lines []string, between string) string {
+func (w spellingCounts) join(lines []string, between string) string {
 	var b strings.Builder
 	for i, line := range lines {
-		cut, divided := cutDivided(line)
+		cut, hyphenated := cutHyphen(line)
 		switch {
 		case i == len(lines)-1:
 			b.WriteString(line)
-		case divided:
-			b.WriteString(cut + w.joint(cut, lines[i+1]))
-		case between == " " && withoutSpaces(line, lines[i+1]):
+		case hyphenated:
+			b.WriteString(cut + w.hyphenReplacement(cut, lines[i+1]))
+		case between == " " && isCJKBreak(line, lines[i+1]):
 			b.WriteString(line)
 		default:
 			b.WriteString(line + between)
 		}
 	}
-	return lettersOfLigatures(b.String())
+	return expandLigatures(b.String())
 }
 
-// lettersOfLigatures also shows a hyphen that divided nothing.
-func lettersOfLigatures(s string) string {
+// expandLigatures also shows a hyphen that divided nothing.
+func expandLigatures(s string) string {
 	if !strings.ContainsAny(s, "\u00ADﬀﬁﬂﬃﬄﬅﬆ") {
 		return s
 	}
@@ -125,8 +125,8 @@ func lettersOfLigatures(s string) string {
 	)
 }
 
-// withoutSpaces tells a break in Chinese or Japanese, which may fall inside of a word.
-func withoutSpaces(line, next string) bool {
+// isCJKBreak tells a break in Chinese or Japanese, which may fall inside of a word.
+func isCJKBreak(line, next string) bool {
 	a, _ := utf8.DecodeLastRuneInString(line)
 	b, _ := utf8.DecodeRuneInString(next)
 	dense := func(r rune) bool {
@@ -135,14 +135,14 @@ func withoutSpaces(line, next string) bool {
 	return dense(a) && dense(b)
 }
 
-// joinOverPages moves the rest of a word that is divided at the end of a page to its start.
+// dehyphenateAcrossPages moves the rest of a word that is divided at the end of a page to its start.
 // A number or a running title may stand between the two.
-func (w pdfWords) joinOverPages(page, next []pdfLine) {
+func (w spellingCounts) dehyphenateAcrossPages(page, next []pdfLine) {
 	const between = 2
 	for i := len(page) - 1; i >= max(0, len(page)-1-between); i-- {
-		if _, divided := cutDivided(
+		if _, hyphenated := cutHyphen(
 			page[i].text,
-		); !divided || page[i].table != nil || page[i].cells != nil ||
+		); !hyphenated || page[i].table != nil || page[i].cells != nil ||
 			i+1 < len(page) && startsLower(page[i+1].text) {
 			continue
 		}

@@ -11,7 +11,7 @@ const maxOrdered = 400
 // arrange finds the tables of a page, and puts it in reading order.
 func arrange(lines []pdfLine, rules []pdfBox) []pdfLine {
 	lines = slices.DeleteFunc(lines, func(l pdfLine) bool { // a typist's rule
-		typed := l.isPlaced() && len(l.text) >= 20 && strings.Trim(l.text, "-=_ ") == ""
+		typed := l.hasPosition() && len(l.text) >= 20 && strings.Trim(l.text, "-=_ ") == ""
 		if typed {
 			rules = append(rules, pdfBox{l.left, l.base, l.right, l.base})
 		}
@@ -43,8 +43,8 @@ type textBlock struct {
 func blocksOf(lines []pdfLine) (blocks []textBlock) {
 	from := 0
 	for i, l := range lines {
-		box := pdfBox{l.left, l.low, l.right, l.base + 0.6*l.size}
-		if i > 0 && lines[i-1].leadsTo(l) {
+		box := pdfBox{l.left, l.lastBase, l.right, l.base + 0.6*l.size}
+		if i > 0 && lines[i-1].continuesBlock(l) {
 			b := &blocks[len(blocks)-1]
 			b.lines, b.box = lines[from:i+1], pdfBox{
 				min(b.box.left, box.left),
@@ -59,11 +59,11 @@ func blocksOf(lines []pdfLine) (blocks []textBlock) {
 	return blocks
 }
 
-// leadsTo reports whether next is in the same block.
-func (l pdfLine) leadsTo(next pdfLine) bool {
-	down := l.low - next.base
-	return !next.isPlaced() && !l.isPlaced() ||
-		l.isPlaced() && next.isPlaced() && down > 0 && down < 2.2*min(l.size, next.size) && l.left < next.right &&
+// continuesBlock reports whether next is in the same block.
+func (l pdfLine) continuesBlock(next pdfLine) bool {
+	down := l.lastBase - next.base
+	return !next.hasPosition() && !l.hasPosition() ||
+		l.hasPosition() && next.hasPosition() && down > 0 && down < 2.2*min(l.size, next.size) && l.left < next.right &&
 			next.left < l.right
 }
 
@@ -76,8 +76,8 @@ func (b textBlock) isColumn() bool {
 // side, unless both are columns of text.
 func precedes(a, b textBlock, drawnFirst, rtl bool) bool {
 	switch {
-	case !a.lines[0].isPlaced() || !b.lines[0].isPlaced():
-		return drawnFirst && !b.lines[0].isPlaced()
+	case !a.lines[0].hasPosition() || !b.lines[0].hasPosition():
+		return drawnFirst && !b.lines[0].hasPosition()
 	case a.box.left < b.box.right && b.box.left < a.box.right:
 		return a.box.bottom >= b.box.top || drawnFirst && b.box.bottom < a.box.top
 	case a.box.bottom > b.box.top || b.box.bottom > a.box.top:

@@ -18,22 +18,22 @@ const gapFactor = 1.4
 // pdfLayout makes blocks of lines.
 type pdfLayout struct {
 	b     *core.Builder
-	sizes pdfSizes
-	words pdfWords
+	sizes fontSizes
+	words spellingCounts
 	pitch float32 // of the page's lines
 }
 
 // layoutPages makes blocks of the lines of all pages.
 func layoutPages(b *core.Builder, pages [][]pdfLine) error {
-	dropRunningLines(pages)
-	dropContents(pages)
+	dropRunningHeaders(pages)
+	dropTableOfContents(pages)
 	continueTables(pages)
-	y := &pdfLayout{b: b, sizes: sizeClasses(pages), words: countDividedWords(pages)}
+	y := &pdfLayout{b: b, sizes: rankFontSizes(pages), words: countSpellings(pages)}
 	for i, lines := range pages {
 		b.Page = i + 1
 		if i+1 < len(pages) {
 			y.words.finishSentence(lines, pages[i+1])
-			y.words.joinOverPages(lines, pages[i+1])
+			y.words.dehyphenateAcrossPages(lines, pages[i+1])
 		}
 		if err := y.page(slices.DeleteFunc(lines, func(l pdfLine) bool { return l.text == "" })); err != nil {
 			return err
@@ -50,7 +50,7 @@ func (y *pdfLayout) page(lines []pdfLine) error {
 		if l.table == nil {
 			continue
 		}
-		if err := y.running(lines[done:i]); err != nil {
+		if err := y.addText(lines[done:i]); err != nil {
 			return err
 		}
 		if err := y.table(l.table); err != nil {
@@ -58,14 +58,14 @@ func (y *pdfLayout) page(lines []pdfLine) error {
 		}
 		done = i + 1
 	}
-	return y.running(lines[done:])
+	return y.addText(lines[done:])
 }
 
-// running makes paragraphs, headings and items of lists.
-func (y *pdfLayout) running(lines []pdfLine) error {
+// addText makes paragraphs, headings and items of lists.
+func (y *pdfLayout) addText(lines []pdfLine) error {
 	for len(lines) > 0 {
 		texts := []string{lines[0].text}
-		for n := 1; n < len(lines) && y.joins(lines[n-1], lines[n], n == 1); n++ {
+		for n := 1; n < len(lines) && y.continuesParagraph(lines[n-1], lines[n], n == 1); n++ {
 			texts = append(texts, lines[n].text)
 		}
 		between := " "
@@ -94,7 +94,7 @@ func (y *pdfLayout) running(lines []pdfLine) error {
 func typicalPitch(lines []pdfLine) float32 {
 	var d []float32
 	for i := 1; i < len(lines); i++ {
-		if p := lines[i-1].low - lines[i].base; p > 0.1 {
+		if p := lines[i-1].lastBase - lines[i].base; p > 0.1 {
 			d = append(d, p)
 		}
 	}
@@ -105,14 +105,14 @@ func typicalPitch(lines []pdfLine) float32 {
 	return d[len(d)/2]
 }
 
-// joins tells whether line b goes on with the paragraph of line a, which may be its first.
-func (y *pdfLayout) joins(a, b pdfLine, first bool) bool {
-	level, gap := y.sizes.level(a), a.low-b.base
-	_, divided := cutDivided(a.text)
+// continuesParagraph tells whether line b goes on with the paragraph of line a, which may be its first.
+func (y *pdfLayout) continuesParagraph(a, b pdfLine, first bool) bool {
+	level, gap := y.sizes.level(a), a.lastBase-b.base
+	_, hyphenated := cutHyphen(a.text)
 	switch {
-	case divided && startsLower(b.text):
+	case hyphenated && startsLower(b.text):
 		return true
-	case b.apart || a.leader || y.sizes.level(b) != level || isBullet(b.text):
+	case b.startsParagraph || a.leader || y.sizes.level(b) != level || isBullet(b.text):
 		return false
 	case isUnitLine(b.text) && unitWords.MatchString(b.text) && (a.bold || level > 0 || !startsLower(a.text) && runeCount(a.text) < 80):
 		return false // the title of a table stays a heading
@@ -120,9 +120,9 @@ func (y *pdfLayout) joins(a, b pdfLine, first bool) bool {
 		return a.size == b.size
 	case level > 0:
 		wrapped := !endsSentence(a.text) &&
-			(startsLower(b.text) || withoutSpaces(a.text, b.text) && a.right-a.left > 20*a.size)
+			(startsLower(b.text) || isCJKBreak(a.text, b.text) && a.right-a.left > 20*a.size)
 		return gap > -b.size/2 && (gap <= 1.6*b.size || wrapped && gap <= 2.8*b.size) && sectionDepth(b.text) < 2
-	case !startsLower(b.text) && (partsHeading(a, b, first) || endsEarly(a, b)):
+	case !startsLower(b.text) && (isHeadingBoundary(a, b, first) || isHardBreak(a, b)):
 		return false
 	case gap <= 0: // the next column, or a line set beside
 		return !endsSentence(a.text)
@@ -137,14 +137,14 @@ func (y *pdfLayout) joins(a, b pdfLine, first bool) bool {
 	return !endsSentence(a.text) || indent <= b.size*0.8
 }
 
-// endsEarly tells lines that no wrapping has made: a short one above a long one, or the row of a form.
-func endsEarly(a, b pdfLine) bool {
-	return a.low > b.base && a.right-a.left < 0.5*(b.right-b.left) || len(a.cells) > 2 || len(b.cells) > 2 ||
+// isHardBreak tells lines that no wrapping has made: a short one above a long one, or the row of a form.
+func isHardBreak(a, b pdfLine) bool {
+	return a.lastBase > b.base && a.right-a.left < 0.5*(b.right-b.left) || len(a.cells) > 2 || len(b.cells) > 2 ||
 		a.cells != nil && b.cells != nil
 }
 
-// partsHeading tells the borders of a heading that has no more space around it than other lines.
-func partsHeading(a, b pdfLine, first bool) bool {
+// isHeadingBoundary tells the borders of a heading that has no more space around it than other lines.
+func isHeadingBoundary(a, b pdfLine, first bool) bool {
 	short := a.right-a.left < 0.8*(b.right-b.left)
 	return a.bold && !b.bold || first && short && sectionDepth(a.text) > 1 ||
 		endsSentence(a.text) && (b.bold && !a.bold || sectionDepth(b.text) > 1)

@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	ruleWidth   = 3    // in points; anything thicker is a shape
-	maxUprights = 2000 // a page with more is a drawing
-	maxObjects  = 8000 // objects and path segments inspected on a page
-	maxSegments = 400  // of a path that may be a grid
+	ruleWidth        = 3    // in points; anything thicker is a shape
+	maxVerticalRules = 2000 // a page with more is a drawing
+	maxObjects       = 8000 // objects and path segments inspected on a page
+	maxSegments      = 400  // of a path that may be a grid
 
 	// Smaller pictures are logos and icons. In points.
 	minPictureSide = 36
@@ -42,14 +42,14 @@ func (p *pdfPage) readObjects() {
 	}
 	for _, r := range p.rules {
 		if r.top-r.bottom > 2*ruleWidth {
-			p.uprights = append(p.uprights, r)
+			p.verticalRules = append(p.verticalRules, r)
 		} else if r.right-r.left > ruleWidth {
 			p.strokes = append(p.strokes, r)
 		}
 	}
 	slices.SortFunc(p.strokes, func(a, b pdfBox) int { return cmp.Compare(a.middle(), b.middle()) })
-	if len(p.uprights) > maxUprights {
-		p.uprights = nil
+	if len(p.verticalRules) > maxVerticalRules {
+		p.verticalRules = nil
 	}
 }
 
@@ -78,9 +78,9 @@ func (w objectWalk) read(o references.FPDF_PAGEOBJECT) {
 }
 
 func (w objectWalk) readForm(o references.FPDF_PAGEOBJECT) {
-	const deepest = 4
+	const maxDepth = 4
 	n, err := w.inst.FPDFFormObj_CountObjects(&requests.FPDFFormObj_CountObjects{PageObject: o})
-	if err != nil || n.Count > *w.left || len(w.forms) == deepest {
+	if err != nil || n.Count > *w.left || len(w.forms) == maxDepth {
 		return
 	}
 	*w.left -= n.Count
@@ -112,7 +112,7 @@ func (w objectWalk) onPage(b pdfBox) pdfBox {
 			m.B*b.right + m.D*b.top + m.F,
 		}
 	}
-	return pdfTurn(0).box(b)
+	return rotation(0).box(b)
 }
 
 // readPath takes the straight lines of a path as rules. A filled rectangle is a background.
@@ -149,20 +149,20 @@ func (w objectWalk) readPath(o references.FPDF_PAGEOBJECT) {
 	}
 }
 
-// turnedRules returns the rules in the coordinates of the page's lines.
-func (p *pdfPage) turnedRules() []pdfBox {
+// rotatedRules returns the rules in the coordinates of the page's lines.
+func (p *pdfPage) rotatedRules() []pdfBox {
 	for i, r := range p.rules {
-		p.rules[i] = p.turn.box(r)
+		p.rules[i] = p.rot.box(r)
 	}
 	return p.rules
 }
 
 // crossing returns the x positions at which vertical rules cross a line.
-func (p *pdfPage) crossing(l pdfLine, turn pdfTurn) []float32 {
-	if turn != 0 {
+func (p *pdfPage) crossing(l pdfLine, rot rotation) []float32 {
+	if rot != 0 {
 		return nil
 	}
-	return crossing(p.uprights, l)
+	return crossing(p.verticalRules, l)
 }
 
 func crossing(rules []pdfBox, l pdfLine) (at []float32) {

@@ -96,24 +96,24 @@ func blockLine(block column, fragments []tables.Fragment) pdfLine {
 		)
 	})
 	l := pdfLine{
-		left:  first.Left,
-		right: first.Right,
-		base:  fragments[block[0]].Base,
-		low:   fragments[block[0]].Base,
-		size:  first.Size,
-		apart: true,
-		plain: true,
+		left:            first.Left,
+		right:           first.Right,
+		base:            fragments[block[0]].Base,
+		lastBase:        fragments[block[0]].Base,
+		size:            first.Size,
+		startsParagraph: true,
+		notHeading:      true,
 	}
 	var text strings.Builder
 	for k, i := range block {
 		f := fragments[i]
-		if l.low-f.Base > f.Size/2 {
+		if l.lastBase-f.Base > f.Size/2 {
 			text.WriteByte('\n')
 		} else if k > 0 {
 			text.WriteByte(' ')
 		}
 		text.WriteString(f.Text)
-		l.left, l.right, l.low = min(l.left, f.Left), max(l.right, f.Right), f.Base
+		l.left, l.right, l.lastBase = min(l.left, f.Left), max(l.right, f.Right), f.Base
 	}
 	l.text = text.String()
 	return l

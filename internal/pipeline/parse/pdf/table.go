@@ -24,8 +24,8 @@ func (t *pdfTable) cells() int {
 	return len(t.rows) * len(t.edges)
 }
 
-// isPlaced reports whether the position of a line can be compared with those of the others.
-func (l pdfLine) isPlaced() bool { return l.size > 0 && !l.aside }
+// hasPosition reports whether the position of a line can be compared with those of the others.
+func (l pdfLine) hasPosition() bool { return l.size > 0 && !l.offAxis }
 
 // withTables replaces the cells that form a table by one line for it.
 func withTables(lines []pdfLine, rules []pdfBox, rtl bool) []pdfLine {
@@ -64,7 +64,7 @@ func withTables(lines []pdfLine, rules []pdfBox, rtl bool) []pdfLine {
 		out = append(out, placed[i]...)
 		if mine := taken[starts[i]:starts[i+1]]; slices.Contains(mine, true) {
 			var rest []pdfCell
-			for k, c := range l.parts() {
+			for k, c := range l.allCells() {
 				if !mine[k] {
 					rest = append(rest, c)
 				}
@@ -91,13 +91,13 @@ func linesOfTable(t tables.Table, fragments []tables.Fragment, taken []bool) (li
 		texts[k] = fragments[i].Text
 	}
 	return []pdfLine{{
-		text:  strings.Join(texts, " "),
-		table: &pdfTable{t.Rows, t.Header, t.Named, t.Edges},
-		left:  t.Box.Left,
-		right: t.Box.Right,
-		base:  t.Box.Top,
-		low:   t.Box.Bottom,
-		size:  fragments[t.Fragments[len(t.Fragments)/2]].Size,
+		text:     strings.Join(texts, " "),
+		table:    &pdfTable{t.Rows, t.Header, t.Named, t.Edges},
+		left:     t.Box.Left,
+		right:    t.Box.Right,
+		base:     t.Box.Top,
+		lastBase: t.Box.Bottom,
+		size:     fragments[t.Fragments[len(t.Fragments)/2]].Size,
 	}}
 }
 
@@ -107,10 +107,10 @@ func fragmentsOf(
 	mirror func(left, right float32) (float32, float32),
 ) (out []tables.Fragment, starts []int) {
 	for i, l := range lines {
-		if starts = append(starts, len(out)); !l.isPlaced() || l.level > 0 && len(l.cells) < 3 || l.text == "" {
+		if starts = append(starts, len(out)); !l.hasPosition() || l.level > 0 && len(l.cells) < 3 || l.text == "" {
 			continue
 		}
-		for _, c := range l.parts() {
+		for _, c := range l.allCells() {
 			f := tables.Fragment{Text: c.text, Base: l.base + c.rise, Size: l.size, Bold: l.bold, Line: i}
 			f.Left, f.Right = mirror(c.left, c.right)
 			if f.Left == c.left && !l.rtl && len(c.words) > 0 {
@@ -144,7 +144,7 @@ func joinTables(lines []pdfLine) (out []pdfLine) {
 // absorb appends subheadings and the rows of next to the table of l, or reports false.
 func (l *pdfLine) absorb(between []pdfLine, next pdfLine) bool {
 	const maxSubheadings = 8
-	a, b, gap := l.table, next.table, l.low-next.base
+	a, b, gap := l.table, next.table, l.lastBase-next.base
 	if a.header == 0 || b.header > 0 || len(between) > maxSubheadings || gap < 0 ||
 		gap > (5+3*float32(len(between)))*l.size {
 		return false
@@ -159,7 +159,7 @@ func (l *pdfLine) absorb(between []pdfLine, next pdfLine) bool {
 		}
 	}
 	if slices.ContainsFunc(between, func(s pdfLine) bool {
-		return !s.isPlaced() || s.right > a.edges[1] || s.size > 1.3*l.size || strings.HasSuffix(s.text, ".")
+		return !s.hasPosition() || s.right > a.edges[1] || s.size > 1.3*l.size || strings.HasSuffix(s.text, ".")
 	}) {
 		return false
 	}
@@ -173,7 +173,7 @@ func (l *pdfLine) absorb(between []pdfLine, next pdfLine) bool {
 		}
 		a.rows = append(a.rows, cells)
 	}
-	l.text, l.low = l.text+" "+next.text, next.low
+	l.text, l.lastBase = l.text+" "+next.text, next.lastBase
 	return true
 }
 
@@ -188,7 +188,7 @@ func continueTables(pages [][]pdfLine) {
 		slices.Reverse(before)
 		end, start := slices.IndexFunc(before, isTable), slices.IndexFunc(after, isTable)
 		if end < 0 || start < 0 || slices.ContainsFunc(after[:start], func(l pdfLine) bool {
-			return !l.plain && l.text != "" && (l.bold || l.level > 0 || l.size > 1.1*after[start].size)
+			return !l.notHeading && l.text != "" && (l.bold || l.level > 0 || l.size > 1.1*after[start].size)
 		}) {
 			continue
 		}

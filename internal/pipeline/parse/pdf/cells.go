@@ -16,7 +16,7 @@ func gapBetween(a, b pdfCell) float32 { return max(b.left-a.right, a.left-b.righ
 func cellsOfWords(words []pdfCell, size float32) []pdfCell {
 	wide := size * cellGap
 	if size <= 0 || isJustified(words, size) {
-		return []pdfCell{asOneCell(words)}
+		return []pdfCell{mergeCells(words)}
 	}
 	var cells []pdfCell
 	from := 0
@@ -24,20 +24,20 @@ func cellsOfWords(words []pdfCell, size float32) []pdfCell {
 		gap := gapBetween(words[i-1], words[i])
 		if gap > wide &&
 			(gap > 1.5*size || !endsSentence(words[i-1].text) || !hasLetter(words[i].text)) { // typists set two spaces there
-			cells, from = append(cells, asOneCell(words[from:i])), i
+			cells, from = append(cells, mergeCells(words[from:i])), i
 		}
 	}
 	if len(words) > 0 {
-		cells = append(cells, asOneCell(words[from:]))
+		cells = append(cells, mergeCells(words[from:]))
 	}
-	return withMarker(cells)
+	return joinMarker(cells)
 }
 
-// withMarker makes one cell of a bullet or the number of a section and the text behind it.
-func withMarker(cells []pdfCell) []pdfCell {
+// joinMarker makes one cell of a bullet or the number of a section and the text behind it.
+func joinMarker(cells []pdfCell) []pdfCell {
 	if len(cells) == 2 &&
 		(isBullet(cells[0].text+" ") && !strings.Contains(cells[0].text, " ") || sectionDepth(cells[0].text+" ") > 1 && hasLetter(cells[1].text)) {
-		return []pdfCell{asOneCell(cells)}
+		return []pdfCell{mergeCells(cells)}
 	}
 	return cells
 }
@@ -59,7 +59,7 @@ func isJustified(words []pdfCell, size float32) bool {
 	return lower*2 >= len(words)-1
 }
 
-func asOneCell(cells []pdfCell) pdfCell {
+func mergeCells(cells []pdfCell) pdfCell {
 	if len(cells) == 0 {
 		return pdfCell{}
 	}
@@ -76,15 +76,15 @@ func asOneCell(cells []pdfCell) pdfCell {
 
 // setCells gives a line its content.
 func (l *pdfLine) setCells(cells []pdfCell) {
-	all := asOneCell(cells)
+	all := mergeCells(cells)
 	l.text, l.left, l.right, l.cells, l.words = all.text, all.left, all.right, nil, all.words
 	if len(cells) > 1 {
 		l.cells, l.words = cells, nil
 	}
 }
 
-// parts are the cells of a line; it has one at least.
-func (l pdfLine) parts() []pdfCell {
+// allCells are the cells of a line; it has one at least.
+func (l pdfLine) allCells() []pdfCell {
 	if l.cells != nil {
 		return l.cells
 	}

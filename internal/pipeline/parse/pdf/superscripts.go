@@ -25,8 +25,8 @@ func (p *pdfPage) restoreMinus() {
 		if err != nil {
 			continue
 		}
-		l, turn := p.typeOf(i)
-		shape := turn.box(pdfBox{float32(b.Left), float32(b.Bottom), float32(b.Right), float32(b.Top)})
+		l, rot := p.charMetrics(i)
+		shape := rot.box(pdfBox{float32(b.Left), float32(b.Bottom), float32(b.Right), float32(b.Top)})
 		switch height := shape.top - shape.bottom; {
 		case height > 0 && shape.right-shape.left > 3*height && shape.bottom > l.base:
 			p.chars[i] = '−'
@@ -36,14 +36,14 @@ func (p *pdfPage) restoreMinus() {
 	}
 }
 
-// markRaised finds exponents and footnote numbers, which would otherwise become digits of the
+// markSuperscripts finds exponents and footnote numbers, which would otherwise become digits of the
 // number before them. They are written as "2^47": search folds "2⁴⁷" to "247".
-func (p *pdfPage) markRaised() {
+func (p *pdfPage) markSuperscripts() {
 	if len(p.chars) == 0 || p.rtl {
 		return
 	}
-	_, turn := p.typeOf(len(p.chars) / 2)
-	p.signs = map[int]string{}
+	_, rot := p.charMetrics(len(p.chars) / 2)
+	p.prefixes = map[int]string{}
 	for i := 0; i < len(p.chars); i++ {
 		if !isDigit(p.chars[i]) {
 			continue
@@ -56,40 +56,41 @@ func (p *pdfPage) markRaised() {
 		for !isDigit(p.chars[last]) {
 			last--
 		}
-		p.markNumber(first, last, turn)
+		p.markNumber(first, last, rot)
 	}
 }
 
 // markNumber marks the superscripts in a number, by comparing it with the adjacent characters and its digits
 // with each other.
-func (p *pdfPage) markNumber(first, last int, turn pdfTurn) {
+func (p *pdfPage) markNumber(first, last int, rot rotation) {
 	start := first
-	if first > 0 && strings.ContainsRune("-−–+", p.chars[first-1]) && !p.isAbove(first, first-1, turn) {
+	if first > 0 && strings.ContainsRune("-−–+", p.chars[first-1]) && !p.isSuperscriptOf(first, first-1, rot) {
 		start--
 	}
 	before := start - 1
 	for before >= 0 && start-before < 4 && unicode.IsSpace(p.chars[before]) {
 		before--
 	}
-	if before >= 0 && !unicode.IsSpace(p.chars[before]) && p.chars[before] != 0 && p.isAbove(start, before, turn) {
+	if before >= 0 && !unicode.IsSpace(p.chars[before]) && p.chars[before] != 0 &&
+		p.isSuperscriptOf(start, before, rot) {
 		clear(p.chars[before+1 : start]) // pdfium may see a space or a new line there
-		p.signs[start] = "^"
+		p.prefixes[start] = "^"
 		if p.isUnitPower(before, first, last) && start == first {
-			p.chars[first], p.signs[start] = []rune("²³")[p.chars[first]-'2'], ""
+			p.chars[first], p.prefixes[start] = []rune("²³")[p.chars[first]-'2'], ""
 		}
 	}
-	if last+1 < len(p.chars) && unicode.IsLetter(p.chars[last+1]) && p.isAbove(last, last+1, turn) {
-		p.signs[last+1] = " " // the number of a footnote, before its text
+	if last+1 < len(p.chars) && unicode.IsLetter(p.chars[last+1]) && p.isSuperscriptOf(last, last+1, rot) {
+		p.prefixes[last+1] = " " // the number of a footnote, before its text
 	}
-	if p.box(first, turn).bottom == p.box(last, turn).bottom {
+	if p.box(first, rot).bottom == p.box(last, rot).bottom {
 		return
 	}
 	for i := first + 1; i <= last; i++ {
 		switch {
-		case p.isAbove(i, i-1, turn):
-			p.signs[i] = "^"
-		case isDigit(p.chars[i]) && p.isAbove(i-1, i, turn):
-			p.signs[i] = " "
+		case p.isSuperscriptOf(i, i-1, rot):
+			p.prefixes[i] = "^"
+		case isDigit(p.chars[i]) && p.isSuperscriptOf(i-1, i, rot):
+			p.prefixes[i] = " "
 		}
 	}
 }
@@ -100,16 +101,16 @@ func (p *pdfPage) isUnitPower(before, first, last int) bool {
 		(before < 2 || !unicode.IsLetter(p.chars[before-1]) || !unicode.IsLetter(p.chars[before-2]) && strings.ContainsRune("kcdm", p.chars[before-1]))
 }
 
-// isAbove reports whether character i is a superscript next to the character at index of.
-func (p *pdfPage) isAbove(i, of int, turn pdfTurn) bool {
-	a, b := p.box(i, turn), p.box(of, turn)
+// isSuperscriptOf reports whether character i is a superscript next to the character at index of.
+func (p *pdfPage) isSuperscriptOf(i, of int, rot rotation) bool {
+	a, b := p.box(i, rot), p.box(of, rot)
 	height := b.top - b.bottom
 	if rise := a.bottom - b.bottom; rise < 0.12*height || rise > 0.8*height ||
 		max(a.left-b.right, b.left-a.right) > 0.25*height {
 		return false
 	}
-	raised, _ := p.typeOf(i)
-	normal, _ := p.typeOf(of)
+	raised, _ := p.charMetrics(i)
+	normal, _ := p.charMetrics(of)
 	return raised.base-normal.base > 0.15*normal.size && raised.size < 1.01*normal.size
 }
 
@@ -118,8 +119,8 @@ func (p *pdfPage) textOf(from, to int) string {
 	var b strings.Builder
 	b.Grow(to - from)
 	for i := from; i < to; i++ {
-		if len(p.signs) > 0 && i > from {
-			b.WriteString(p.signs[i])
+		if len(p.prefixes) > 0 && i > from {
+			b.WriteString(p.prefixes[i])
 		}
 		before, after := p.strikeMarks(i)
 		b.WriteString(before)
