@@ -7,24 +7,30 @@ import (
 	"unicode"
 )
 
-// cellGap is the gap between cells, in font sizes. A space has 0.25 to 0.6.
-const cellGap = 0.9
+// Gaps between the words of a line, in ems.
+const (
+	// cellGap is the gap above which words are in different cells. A space is 0.25 to 0.6 em wide.
+	cellGap = 0.9
+	// sentenceGap replaces cellGap after the end of a sentence, where typists put two spaces.
+	sentenceGap = 1.5
+	// maxJustifiedGap is the widest space in justified text.
+	maxJustifiedGap = 3
+)
 
 func gapBetween(a, b pdfCell) float32 { return max(b.left-a.right, a.left-b.right) }
 
-// cellsOfWords puts the words of a line together where no wide gap parts them.
+// cellsOfWords groups the words of a line into cells, which wide gaps separate.
 func cellsOfWords(words []pdfCell, size float32) []pdfCell {
-	wide := size * cellGap
 	if size <= 0 || isJustified(words, size) {
 		return []pdfCell{mergeCells(words)}
 	}
+
 	var cells []pdfCell
 	from := 0
 	for i := 1; i < len(words); i++ {
-		gap := gapBetween(words[i-1], words[i])
-		if gap > wide &&
-			(gap > 1.5*size || !endsSentence(words[i-1].text) || !hasLetter(words[i].text)) { // typists set two spaces there
-			cells, from = append(cells, mergeCells(words[from:i])), i
+		if separatesCells(words[i-1], words[i], size) {
+			cells = append(cells, mergeCells(words[from:i]))
+			from = i
 		}
 	}
 	if len(words) > 0 {
@@ -33,57 +39,88 @@ func cellsOfWords(words []pdfCell, size float32) []pdfCell {
 	return joinMarker(cells)
 }
 
-// joinMarker makes one cell of a bullet or the number of a section and the text behind it.
+// separatesCells reports whether the gap between two adjacent words is too wide for a space.
+func separatesCells(a, b pdfCell, size float32) bool {
+	gap := gapBetween(a, b)
+	if gap > sentenceGap*size {
+		return true
+	}
+	return gap > cellGap*size && (!endsSentence(a.text) || !hasLetter(b.text))
+}
+
+// joinMarker merges a bullet or section number with the text after it, so that a list does not look like a
+// table of two columns.
 func joinMarker(cells []pdfCell) []pdfCell {
-	if len(cells) == 2 &&
-		(isBullet(cells[0].text+" ") && !strings.Contains(cells[0].text, " ") || sectionDepth(cells[0].text+" ") > 1 && hasLetter(cells[1].text)) {
+	if len(cells) != 2 {
+		return cells
+	}
+
+	marker, text := cells[0].text, cells[1].text
+	isListMarker := isBullet(marker+" ") && !strings.Contains(marker, " ")
+	isSectionNumber := sectionDepth(marker+" ") > 1 && hasLetter(text)
+	if isListMarker || isSectionNumber {
 		return []pdfCell{mergeCells(cells)}
 	}
 	return cells
 }
 
-// isJustified tells running text whose spaces are all stretched alike.
+// isJustified reports whether words are justified prose rather than cells: their spaces are stretched equally,
+// and at least half of them begin in lower case.
 func isJustified(words []pdfCell, size float32) bool {
 	if len(words) < 3 {
 		return false
 	}
-	first, lower := gapBetween(words[0], words[1]), 0
+
+	firstGap := gapBetween(words[0], words[1])
+	tolerance := size / 5
+	lowercase := 0
 	for i := 1; i < len(words); i++ {
-		if gap := gapBetween(words[i-1], words[i]); gap > 3*size || max(gap-first, first-gap) > size/5 {
+		gap := gapBetween(words[i-1], words[i])
+		if gap > maxJustifiedGap*size || distance(gap, firstGap) > tolerance {
 			return false
 		}
 		if startsLower(words[i].text) {
-			lower++
+			lowercase++
 		}
 	}
-	return lower*2 >= len(words)-1
+	return lowercase*2 >= len(words)-1
 }
 
+// mergeCells joins cells with spaces. The result keeps them as its words, so that a table can split it again.
 func mergeCells(cells []pdfCell) pdfCell {
 	if len(cells) == 0 {
 		return pdfCell{}
 	}
+
 	c := cells[0]
 	texts := make([]string, len(cells))
 	for i, w := range cells {
-		texts[i], c.left, c.right = w.text, min(c.left, w.left), max(c.right, w.right)
+		texts[i] = w.text
+		c.left = min(c.left, w.left)
+		c.right = max(c.right, w.right)
 	}
-	if c.text = strings.Join(texts, " "); len(cells) > 1 {
+
+	c.text = strings.Join(texts, " ")
+	if len(cells) > 1 {
 		c.words = cells
 	}
 	return c
 }
 
-// setCells gives a line its content.
+// setCells replaces the content of a line, and updates its text and extent.
 func (l *pdfLine) setCells(cells []pdfCell) {
 	all := mergeCells(cells)
-	l.text, l.left, l.right, l.cells, l.words = all.text, all.left, all.right, nil, all.words
+	l.text = all.text
+	l.left, l.right = all.left, all.right
+
 	if len(cells) > 1 {
 		l.cells, l.words = cells, nil
+	} else {
+		l.cells, l.words = nil, all.words
 	}
 }
 
-// allCells are the cells of a line; it has one at least.
+// allCells returns the cells of a line. A line without wide gaps is one cell.
 func (l pdfLine) allCells() []pdfCell {
 	if l.cells != nil {
 		return l.cells
@@ -93,18 +130,23 @@ func (l pdfLine) allCells() []pdfCell {
 
 func startsLower(s string) bool { return strings.IndexFunc(s, unicode.IsLower) == 0 }
 
-// setWords gives a line its words, in cells. Besides wide gaps, dot leaders and vertical rules
-// separate these. A single rule is the bar of a quotation, or lies between columns of text.
+// setWords replaces the content of a line with words, grouped into cells. Wide gaps, dot leaders and the
+// vertical rules at the given x positions separate the cells.
 func (l *pdfLine) setWords(words []pdfCell, rules []float32) {
+	// A single rule is no table border: it is the bar of a quotation, or divides columns of text.
+	if len(rules) < 2 {
+		rules = nil
+	}
+
 	var cells []pdfCell
 	for i, part := range cutAtLeaders(words, l.size) {
 		l.leader = i > 0
+
 		from := 0
-		for k := 1; k < len(part) && len(rules) > 1; k++ {
-			if slices.ContainsFunc(rules, func(x float32) bool {
-				return part[k-1].right-1 <= x && x <= part[k].left+1
-			}) {
-				cells, from = append(cells, cellsOfWords(part[from:k], l.size)...), k
+		for k := 1; k < len(part); k++ {
+			if hasRuleBetween(part[k-1], part[k], rules) {
+				cells = append(cells, cellsOfWords(part[from:k], l.size)...)
+				from = k
 			}
 		}
 		if len(part) > 0 {
@@ -114,60 +156,114 @@ func (l *pdfLine) setWords(words []pdfCell, rules []float32) {
 	l.setCells(cells)
 }
 
-// minLeader is the least number of dots that is no ellipsis.
-const minLeader = 5
+// hasRuleBetween reports whether one of the vertical rules runs between two adjacent words.
+func hasRuleBetween(a, b pdfCell, rules []float32) bool {
+	const tolerance = 1 // points by which a word's box may overlap the rule
+	return slices.ContainsFunc(rules, func(x float32) bool { return a.right-tolerance <= x && x <= b.left+tolerance })
+}
+
+// Thresholds for dot leaders, such as the one in "Sales ........ 12".
+const (
+	// minLeader is the minimum number of dots in a leader. Fewer are usually an ellipsis.
+	minLeader = 5
+	// minSparseLeaderWidth is the width in ems above which even three dots are a leader.
+	minSparseLeaderWidth = 2
+	// maxLeaderGap is the widest gap between the dots of a leader, in ems.
+	maxLeaderGap = 1.8
+)
 
 var leader = regexp.MustCompile(`[.…]{5,}|…{2,}\.*`)
 
-// cutAtLeaders removes dot leaders, and returns the words between them.
+// cutAtLeaders removes dot leaders, and returns the groups of words between them.
 func cutAtLeaders(words []pdfCell, size float32) (parts [][]pdfCell) {
-	const widest = 1.8 // gap between the dots of a leader, in font sizes
-	if !slices.ContainsFunc(words, func(w pdfCell) bool { return w.text == "." || dotsIn(w.text) >= minLeader }) {
+	mayBeLeader := func(w pdfCell) bool { return w.text == "." || dotsIn(w.text) >= minLeader }
+	if !slices.ContainsFunc(words, mayBeLeader) {
 		return [][]pdfCell{words}
 	}
+
 	var part []pdfCell
 	for i := 0; i < len(words); i++ {
-		w, end, dots := words[i], i, 0
-		for ; end < len(words) && strings.Trim(words[end].text, ".…·") == "" && (end == i || words[end].left-words[end-1].right < widest*size); end++ {
-			dots += dotsIn(words[end].text)
+		if n := leaderLength(words[i:], size); n > 0 {
+			parts = append(parts, part)
+			part = nil
+			i += n - 1
+			continue
 		}
-		at := leader.FindStringIndex(w.text)
-		switch {
-		case dots >= minLeader, dots > 2 && words[end-1].right-w.left > 2*size:
-			parts, part, i = append(parts, part), nil, end-1
-		case at != nil: // its dots touch a word; the widths of these are estimates
-			before, after := w.text[:at[0]], w.text[at[1]:]
-			head, tail := w, w
-			head.text, head.right = before, min(w.left+float32(runeCount(before))*size/2, w.right)
-			tail.text, tail.left = after, max(w.right-float32(runeCount(after))*size/2, w.left)
-			if before != "" {
-				part = append(part, head)
-			}
-			if parts, part = append(parts, part), nil; after != "" {
-				part = append(part, tail)
-			}
-		default:
-			part = append(part, w)
+
+		before, after, found := cutWordAtLeader(words[i], size)
+		if !found {
+			part = append(part, words[i])
+			continue
+		}
+
+		if before.text != "" {
+			part = append(part, before)
+		}
+		parts = append(parts, part)
+		part = nil
+		if after.text != "" {
+			part = append(part, after)
 		}
 	}
 	return joinAtBlanks(append(parts, part))
 }
 
-// joinAtBlanks joins the parts of a sentence in a form, whose dots are a blank to fill in.
+// leaderLength returns how many of the first words consist of dots and form a leader, or 0.
+func leaderLength(words []pdfCell, size float32) int {
+	n, dots := 0, 0
+	for ; n < len(words); n++ {
+		onlyDots := strings.Trim(words[n].text, ".…·") == ""
+		adjacent := n == 0 || words[n].left-words[n-1].right < maxLeaderGap*size
+		if !onlyDots || !adjacent {
+			break
+		}
+		dots += dotsIn(words[n].text)
+	}
+
+	if dots >= minLeader || dots > 2 && words[n-1].right-words[0].left > minSparseLeaderWidth*size {
+		return n
+	}
+	return 0
+}
+
+// cutWordAtLeader splits a word around a leader that touches it, as in "Sales.......12". The widths of the two
+// parts are estimated at half an em for each character.
+func cutWordAtLeader(w pdfCell, size float32) (before, after pdfCell, found bool) {
+	at := leader.FindStringIndex(w.text)
+	if at == nil {
+		return before, after, false
+	}
+
+	before, after = w, w
+	before.text = w.text[:at[0]]
+	before.right = min(w.left+float32(runeCount(before.text))*size/2, w.right)
+	after.text = w.text[at[1]:]
+	after.left = max(w.right-float32(runeCount(after.text))*size/2, w.left)
+	return before, after, true
+}
+
+// joinAtBlanks rejoins a sentence in a form whose dots are blanks to fill in, not leaders: "Born in … on …".
 func joinAtBlanks(parts [][]pdfCell) [][]pdfCell {
 	out := parts[:1]
 	for _, part := range parts[1:] {
-		n := len(out) - 1
-		if len(part) == 0 || len(out[n]) == 0 ||
-			!startsLower(part[0].text) && !strings.ContainsAny(part[0].text[:1], ",;^") ||
-			len(part) == 1 && len(parts) == 2 {
+		last := len(out) - 1
+
+		// A single word after the only leader is a value, even in lower case, such as the page number "iv".
+		isValue := len(part) == 1 && len(parts) == 2
+		if len(out[last]) == 0 || !continuesSentence(part) || isValue {
 			out = append(out, part)
 			continue
 		}
-		blank := pdfCell{text: "…", left: out[n][len(out[n])-1].right, right: part[0].left}
-		out[n] = append(append(out[n], blank), part...)
+
+		blank := pdfCell{text: "…", left: out[last][len(out[last])-1].right, right: part[0].left}
+		out[last] = append(append(out[last], blank), part...)
 	}
 	return out
+}
+
+// continuesSentence reports whether words begin in lower case, with punctuation, or with a footnote mark.
+func continuesSentence(words []pdfCell) bool {
+	return len(words) > 0 && (startsLower(words[0].text) || strings.ContainsAny(words[0].text[:1], ",;^"))
 }
 
 func dotsIn(s string) int {

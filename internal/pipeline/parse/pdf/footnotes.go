@@ -8,23 +8,29 @@ import (
 
 var (
 	footnoteStart = regexp.MustCompile(`^(\^?\(?\d{1,3}\)?[ .\pL]|[*†‡¹²³⁴⁵⁶⁷⁸⁹])`)
-	// sentenceEnd matches the last word of a sentence with the number of its footnote. An abbreviation is too short to match.
+	// sentenceEnd matches the last word of a sentence, with its footnote mark. Abbreviations are too short to
+	// match.
 	sentenceEnd  = regexp.MustCompile(`(([\pL\d]{3}|\))[.!?]["'”’)]*(\^\d+|\d{1,2})?( |$))|[.!?:]["'”’)]*$|[。！？]`)
 	footnoteMark = regexp.MustCompile(`[\^ ]?\d{1,3}$`)
 )
 
-// finishSentence moves the rest of a sentence that footnotes interrupt from the next page to where it began.
+// finishSentence completes a sentence that the footnotes of page interrupt, by moving its end from the next page.
 func (w spellingCounts) finishSentence(page, next []pdfLine) {
-	const maxLines = 8
-	start := slices.IndexFunc(next, func(l pdfLine) bool { return !l.notHeading && l.text != "" })
+	const maxLines = 8 // searched for the end of the sentence
+
+	// Skip a running header that was kept.
+	start := slices.IndexFunc(next, func(l pdfLine) bool { return !l.notHeading && !l.isEmpty() })
 	if start < 0 {
 		return
 	}
 	rest := next[start:min(len(next), start+maxLines)]
+
 	last := interruptedLine(page, rest[0])
 	if last == nil {
 		return
 	}
+
+	// Nothing is moved unless the sentence ends within the same block of running text.
 	texts := []string{last.text}
 	for i, l := range rest {
 		if !isRunningText(l, last.size) || i > 0 && !rest[i-1].continuesBlock(l) {
@@ -35,6 +41,7 @@ func (w spellingCounts) finishSentence(page, next []pdfLine) {
 			texts = append(texts, l.text)
 			continue
 		}
+
 		last.text = w.join(append(texts, strings.TrimSpace(l.text[:end[1]])), " ")
 		for k := range i {
 			rest[k].text = ""
@@ -44,27 +51,46 @@ func (w spellingCounts) finishSentence(page, next []pdfLine) {
 	}
 }
 
+// isRunningText reports whether l is a line of an ordinary paragraph in the given font size.
 func isRunningText(l pdfLine, size float32) bool {
-	return l.hasPosition() && l.table == nil && l.cells == nil && !l.bold && l.level == 0 &&
-		roundSize(l.size) == roundSize(size)
+	emphasized := l.bold || l.level != 0
+	return l.hasPosition() && !l.isTabular() && !emphasized && roundSize(l.size) == roundSize(size)
 }
 
-// interruptedLine returns the last line above the footnotes of a page, if its sentence continues with the line next.
+// interruptedLine returns the last line above the footnotes of a page, if its sentence continues with the line
+// next. Otherwise it returns nil.
 func interruptedLine(page []pdfLine, next pdfLine) *pdfLine {
+	const (
+		maxFootnoteSize = 0.93 // relative to the body's font
+		// A line that was wrapped at the margin is about as wide as the next, and wider than a label.
+		minFullWidthRatio = 0.9
+		minFullWidth      = 25 // ems
+	)
+
+	// Find the small print at the end of the page. A running footer that was kept counts too.
+	isNote := func(l pdfLine) bool { return l.table == nil && (l.notHeading || l.size < maxFootnoteSize*next.size) }
 	notes := len(page)
-	for notes > 0 && page[notes-1].table == nil && (page[notes-1].notHeading || page[notes-1].size < 0.93*next.size) {
+	for notes > 0 && isNote(page[notes-1]) {
 		notes--
 	}
-	if notes == 0 || notes == len(page) || !page[notes].notHeading && !footnoteStart.MatchString(page[notes].text) {
+	if notes == 0 || notes == len(page) {
 		return nil
 	}
-	last := &page[notes-1]
-	if !isRunningText(*last, next.size) || page[notes].base > last.lastBase ||
-		endsSentence(footnoteMark.ReplaceAllString(last.text, "")) ||
-		isBullet(next.text) {
+
+	firstNote, last := page[notes], &page[notes-1]
+	if !firstNote.notHeading && !footnoteStart.MatchString(firstNote.text) {
 		return nil
 	}
-	if full := last.right-last.left > max(0.9*(next.right-next.left), 25*last.size); !full && !startsLower(next.text) {
+	if !isRunningText(*last, next.size) || firstNote.base > last.lastBase {
+		return nil
+	}
+	if endsSentence(footnoteMark.ReplaceAllString(last.text, "")) || isBullet(next.text) {
+		return nil
+	}
+
+	// A capital letter may continue the sentence too, but only after a full line.
+	full := last.width() > max(minFullWidthRatio*next.width(), minFullWidth*last.size)
+	if !full && !startsLower(next.text) {
 		return nil
 	}
 	return last

@@ -232,15 +232,15 @@ func placeValue(lines []pdfLine, text string, box pdfBox) []pdfLine {
 		across := max(gapBetween(pdfCell{left: l.left, right: l.right}, value), 0)
 		switch middle := l.base + l.size/3; {
 		case middle > box.top:
-			if distance := middle - box.top + across/4; above < 0 || distance < nearestAbove {
-				above, nearestAbove = i, distance
+			if score := middle - box.top + across/4; above < 0 || score < nearestAbove {
+				above, nearestAbove = i, score
 			}
 		case middle >= box.bottom:
 			if text != checkedBox && text != uncheckedBox && (l.left >= box.right-l.size) != l.rtl {
 				across += 10 * l.size // a label usually precedes its value
 			}
-			if distance := across + box.top - middle; beside < 0 || distance < nearestBeside {
-				beside, nearestBeside = i, distance
+			if score := across + box.top - middle; beside < 0 || score < nearestBeside {
+				beside, nearestBeside = i, score
 			}
 		}
 	}

@@ -13,54 +13,72 @@ import (
 )
 
 const (
-	headingFactor = 1.15   // headings are at least so much larger than the body
-	maxHeading    = 200    // characters; longer large text is a poster, not a heading
-	maxBookmarks  = 20_000 // bookmarks of a document and tags of a page, which may run in a circle
+	// headingFactor is the minimum ratio of a heading's font size to the body's.
+	headingFactor = 1.15
+	// sentenceHeadingFactor replaces headingFactor for text that reads like a sentence, because the values
+	// in a form are often somewhat larger than the form's own text.
+	sentenceHeadingFactor = 1.4
+
+	// maxHeading is the maximum length of a heading, in characters. Longer text in a large font is a poster.
+	maxHeading = 200
+	// maxBodySizeHeading is the maximum length of a heading that is no larger than the body.
+	maxBodySizeHeading = 100
+	// maxHeadingLevel is the deepest level of a heading block.
+	maxHeadingLevel = 6
+
+	// maxBookmarks limits the bookmarks of a document and the tags of a page, either of which may form a cycle.
+	maxBookmarks = 20_000
 )
 
-// fontSizes are the sizes of text of a document.
+// fontSizes describes the font sizes of a document, from which heading levels are derived.
 type fontSizes struct {
 	body     float32
-	bodyBold bool
-	headings []float32 // descending, larger than body
+	bodyBold bool      // the body is mostly bold, so bold does not indicate a heading
+	headings []float32 // sizes of levels 1, 2 and so on
 }
 
-// rankFontSizes takes the size of most characters as that of the body, and ranks
-// the larger ones.
+// rankFontSizes takes the size with the most text as the body size, and ranks the larger ones as headings.
 func rankFontSizes(pages [][]pdfLine) fontSizes {
-	weight, bold := map[float32]int{}, map[float32]int{}
+	textBytes, boldBytes := map[float32]int{}, map[float32]int{}
 	for _, lines := range pages {
 		for _, l := range lines {
 			if l.size <= 0 || l.scanned || !hasLetter(l.text) {
 				continue
 			}
-			weight[roundSize(l.size)] += len(l.text)
+			size := roundSize(l.size)
+			textBytes[size] += len(l.text)
 			if l.bold {
-				bold[roundSize(l.size)] += len(l.text)
+				boldBytes[size] += len(l.text)
 			}
 		}
 	}
+
+	// The smaller size wins a tie, so that the result does not depend on map order.
 	var s fontSizes
-	for size, w := range weight {
-		if w > weight[s.body] || w == weight[s.body] && size < s.body {
+	for size, n := range textBytes {
+		if n > textBytes[s.body] || n == textBytes[s.body] && size < s.body {
 			s.body = size
 		}
 	}
-	s.bodyBold = bold[s.body]*2 > weight[s.body]
-	for size := range weight {
+	s.bodyBold = boldBytes[s.body]*2 > textBytes[s.body]
+
+	for size := range textBytes {
 		if s.body > 0 && size >= s.body*headingFactor {
 			s.headings = append(s.headings, size)
 		}
 	}
 	slices.Sort(s.headings)
 	slices.Reverse(s.headings)
-	s.headings = s.headings[:min(len(s.headings), 5)]
+
+	// All remaining sizes share the deepest level.
+	s.headings = s.headings[:min(len(s.headings), maxHeadingLevel-1)]
 	return s
 }
 
+// roundSize rounds a font size to half points, so that nearly equal sizes compare as equal.
 func roundSize(v float32) float32 { return float32(math.Round(float64(v)*2) / 2) }
 
-// level is the heading level that a line has by what the file says, or by its size; 0 for the body.
+// level returns the heading level of a line from tags and bookmarks, or else from its size. Body text has 0.
 func (s fontSizes) level(l pdfLine) int {
 	size := roundSize(l.size)
 	switch {
@@ -71,46 +89,77 @@ func (s fontSizes) level(l pdfLine) int {
 	case l.scanned || s.body <= 0 || size < s.body*headingFactor:
 		return 0
 	}
+
 	if i := slices.Index(s.headings, size); i >= 0 {
 		return i + 1
 	}
-	return 6
+	return maxHeadingLevel
 }
 
-// levelOf is the heading level of lines that stand by themselves. In the size of the body they
-// are a heading if they are bold, or have the number of a section, and are no sentence.
+// levelOf returns the heading level of a whole paragraph with the given lines and text, or 0 if it is not a
+// heading. Unlike [fontSizes.level], it also checks that the text reads like one.
 func (s fontSizes) levelOf(lines []pdfLine, text string) int {
-	first := lines[0]
-	if first.notHeading || lines[len(lines)-1].leader || !hasLetter(text) || runeCount(text) > maxHeading ||
-		first.level == 0 && (isUnitLine(text) || pageNumber.MatchString(text)) {
+	first, last := lines[0], lines[len(lines)-1]
+	if first.notHeading || last.leader || !hasLetter(text) || runeCount(text) > maxHeading {
 		return 0
 	}
-	if level := s.level(first); level > 0 {
-		// What is filled into a form is often somewhat larger than the form.
-		sentence := startsLower(text) ||
-			(strings.HasSuffix(text, ".") || strings.HasSuffix(text, "。")) && sectionDepth(text) == 0
-		if first.level == 0 && (len(first.cells) > 2 || sentence && first.size < 1.4*s.body) {
-			return 0
-		}
-		return level
-	}
-	const short = 100
-	if len(lines) > 2 || runeCount(text) > short || first.size <= 0 || roundSize(first.size) < s.body ||
-		startsLower(text) ||
-		strings.TrimRight(text, ".,;。") != text ||
-		strings.Contains(text, "...") ||
-		strings.Contains(text, ". . .") {
+
+	// Tags and bookmarks are trusted over the heuristics below.
+	declared := first.level != 0
+	if !declared && (isUnitLine(text) || pageNumber.MatchString(text)) {
 		return 0
 	}
+
+	level := s.level(first)
+	if level <= 0 {
+		return s.bodySizeLevel(lines, text)
+	}
+
+	isRow := len(first.cells) > 2
+	isFormValue := readsLikeSentence(text) && first.size < sentenceHeadingFactor*s.body
+	if !declared && (isRow || isFormValue) {
+		return 0
+	}
+	return level
+}
+
+// readsLikeSentence reports whether text begins in lower case, or ends in a period and has no section number.
+func readsLikeSentence(text string) bool {
+	endsInPeriod := strings.HasSuffix(text, ".") || strings.HasSuffix(text, "。")
+	return startsLower(text) || endsInPeriod && sectionDepth(text) == 0
+}
+
+// bodySizeLevel returns the heading level of a paragraph in the body's font size, or 0. Such a heading is
+// short, and is bold or has a section number. It ranks below all headings in larger fonts.
+func (s fontSizes) bodySizeLevel(lines []pdfLine, text string) int {
+	first, last := lines[0], lines[len(lines)-1]
+	tooLong := len(lines) > 2 || runeCount(text) > maxBodySizeHeading
+	tooSmall := first.size <= 0 || roundSize(first.size) < s.body
+	isProse := startsLower(text) || strings.TrimRight(text, ".,;。") != text
+	hasLeader := strings.Contains(text, "...") || strings.Contains(text, ". . .")
+	if tooLong || tooSmall || isProse || hasLeader {
+		return 0
+	}
+
 	depth := sectionDepth(text)
+	oneCell := first.cells == nil
+
+	// Without bold, the number needs two parts, because "3 Title" may be a list item. A digit at the end
+	// suggests a table row or an entry in the table of contents.
 	_, title, _ := strings.Cut(text, " ")
-	numbered := depth > 1 && len(lines) == 1 && strings.IndexFunc(title, unicode.IsUpper) == 0 &&
-		!unicode.IsDigit(rune(text[len(text)-1]))
-	bold := first.bold && lines[len(lines)-1].bold && !s.bodyBold && (depth > 0 || !isBullet(text))
-	if numbered && first.cells == nil || bold && (first.cells == nil || depth > 0 && len(first.cells) == 2) {
-		return min(len(s.headings)+max(depth, 1), 6)
+	isTitle := strings.IndexFunc(title, unicode.IsUpper) == 0 && !unicode.IsDigit(rune(text[len(text)-1]))
+	numberedHeading := depth > 1 && isTitle && len(lines) == 1 && oneCell
+
+	// A bold heading may have its number in a cell of its own.
+	standsOut := first.bold && last.bold && !s.bodyBold
+	isListItem := depth == 0 && isBullet(text)
+	numberAndTitle := depth > 0 && len(first.cells) == 2
+	boldHeading := standsOut && !isListItem && (oneCell || numberAndTitle)
+
+	if !numberedHeading && !boldHeading {
+		return 0
 	}
-	return 0
+	return min(len(s.headings)+max(depth, 1), maxHeadingLevel)
 }
 
 // isUnitLine reports whether a line is in parentheses, like "(in millions)" below the title of a table.
@@ -118,15 +167,20 @@ func isUnitLine(text string) bool {
 	return strings.HasPrefix(text, "(") && strings.IndexByte(text, ')') == len(text)-1
 }
 
-// sectionDepth is 2 for a text that opens with "3.1 ", and 0 for one without such a number.
+// sectionDepth returns the number of parts in the section number that text begins with: 2 for "3.1 Scope", and
+// 0 if there is none.
 func sectionDepth(text string) int {
 	number, _, found := strings.Cut(text, " ")
 	if !found {
 		return 0
 	}
+
+	// Longer parts and leading zeros belong to amounts and dates, such as "1.250" and "3.05".
 	depth := 0
 	for part := range strings.SplitSeq(strings.TrimSuffix(number, "."), ".") {
-		if part == "" || len(part) > 2 || strings.Trim(part, "0123456789") != "" || len(part) == 2 && part[0] == '0' {
+		isNumber := part != "" && strings.Trim(part, "0123456789") == ""
+		leadingZero := len(part) == 2 && part[0] == '0'
+		if !isNumber || len(part) > 2 || leadingZero {
 			return 0
 		}
 		depth++
@@ -261,23 +315,31 @@ func collectBookmarks(marks []responses.GetBookmarksBookmark, level int8, titles
 			}
 			titles[dest.PageIndex][title] = cmp.Or(titles[dest.PageIndex][title], level)
 		}
-		collectBookmarks(b.Children, min(level+1, 6), titles)
+		collectBookmarks(b.Children, min(level+1, maxHeadingLevel), titles)
 	}
 }
 
-// markTitles looks for each title in up to three lines in a row. Of several places, the one in
-// the largest type is the heading, and the others are running titles.
+// markTitles sets the heading levels of the lines that match a page's bookmarks. levels is keyed by the
+// [onlyLetters] of their titles.
 func markTitles(lines []pdfLine, levels map[string]int8) {
+	const maxTitleLines = 3
+
+	// If a title occurs several times, the largest is the heading, and the others are running headers.
 	found := map[string][]pdfLine{}
 	for i := range lines {
 		title := ""
-		for end := i + 1; end <= min(i+3, len(lines)) && lines[end-1].table == nil && hasLetter(lines[end-1].text); end++ {
-			title += onlyLetters(lines[end-1].text)
+		for k := i; k < min(i+maxTitleLines, len(lines)); k++ {
+			if lines[k].table != nil || !hasLetter(lines[k].text) {
+				break
+			}
+
+			title += onlyLetters(lines[k].text)
 			if levels[title] > 0 && (found[title] == nil || lines[i].size > found[title][0].size) {
-				found[title] = lines[i:end]
+				found[title] = lines[i : k+1]
 			}
 		}
 	}
+
 	for title, lines := range found {
 		for i := range lines {
 			if lines[i].level == 0 || lines[i].level > levels[title] {

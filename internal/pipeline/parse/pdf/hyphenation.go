@@ -6,49 +6,57 @@ import (
 	"unicode/utf8"
 )
 
-// spellingCounts tells how often a document has, inside of a line, each spelling of the words that
-// it divides at the end of one: "cooperate" and "co-operate".
+// spellingCounts counts both spellings of each word that is hyphenated at a line end, such as "cooperate" and
+// "co-operate", elsewhere in the document. The more frequent one shows whether the hyphen belongs to the word.
 type spellingCounts map[string]int
+
+// maxPageBreakLines is the number of lines, such as a page number and a running header, that may lie on each side
+// of a page break between the two parts of a word or table.
+const maxPageBreakLines = 2
 
 func isHyphen(r rune) bool { return r == '-' || r == '\u2010' || r == softHyphen }
 
-// cutHyphen takes the hyphen from a line that ends with one behind a letter.
+// cutHyphen removes a trailing hyphen that follows a letter or digit, and reports whether there was one.
 func cutHyphen(line string) (string, bool) {
-	r, n := utf8.DecodeLastRuneInString(line)
-	if before, _ := utf8.DecodeLastRuneInString(
-		line[:len(line)-n],
-	); isHyphen(r) &&
-		(unicode.IsLetter(before) || unicode.IsDigit(before)) {
-		return line[:len(line)-n], true
+	last, n := utf8.DecodeLastRuneInString(line)
+	rest := line[:len(line)-n]
+	before, _ := utf8.DecodeLastRuneInString(rest)
+
+	if isHyphen(last) && (unicode.IsLetter(before) || unicode.IsDigit(before)) {
+		return rest, true
 	}
 	return line, false
 }
 
-// wordHalves are the letters before and behind a division.
+// wordHalves returns the letters at the end of line and those at the start of next.
 func wordHalves(line, next string) (head, tail string) {
-	return line[len(strings.TrimRightFunc(line, unicode.IsLetter)):], next[:len(next)-len(strings.TrimLeftFunc(next, unicode.IsLetter))]
+	head = line[len(strings.TrimRightFunc(line, unicode.IsLetter)):]
+	tail = next[:len(next)-len(strings.TrimLeftFunc(next, unicode.IsLetter))]
+	return head, tail
 }
 
 func countSpellings(pages [][]pdfLine) spellingCounts {
+	// Collect the spellings in question first, so that the map does not hold the whole vocabulary.
 	words := spellingCounts{}
-	before := ""
+	previous := ""
 	for _, lines := range pages {
 		for _, l := range lines {
-			if cut, ok := cutHyphen(before); ok {
+			if cut, ok := cutHyphen(previous); ok {
 				head, tail := wordHalves(cut, l.text)
-				words[strings.ToLower(head+tail)], words[strings.ToLower(head+"-"+tail)] = 0, 0
+				words[strings.ToLower(head+tail)] = 0
+				words[strings.ToLower(head+"-"+tail)] = 0
 			}
-			before = l.text
+			previous = l.text
 		}
 	}
 	if len(words) == 0 {
 		return words
 	}
+
+	isSeparator := func(r rune) bool { return r != '-' && !unicode.IsLetter(r) }
 	for _, lines := range pages {
 		for _, l := range lines {
-			for w := range strings.FieldsFuncSeq(strings.ToLower(l.text), func(r rune) bool {
-				return r != '-' && !unicode.IsLetter(r)
-			}) {
+			for w := range strings.FieldsFuncSeq(strings.ToLower(l.text), isSeparator) {
 				if n, ok := words[w]; ok {
 					words[w] = n + 1
 				}
@@ -58,29 +66,53 @@ func countSpellings(pages [][]pdfLine) spellingCounts {
 	return words
 }
 
-// hyphenReplacement is what stands in the place of the hyphen between line and next.
+// hyphenReplacement returns the text that replaces the hyphen between line, from which it was cut, and next.
 func (w spellingCounts) hyphenReplacement(line, next string) string {
 	head, tail := wordHalves(line, next)
-	whole, hyphenatedCount := w[strings.ToLower(head+tail)], w[strings.ToLower(head+"-"+tail)]
-	word := line[strings.LastIndexByte(line, ' ')+1:]
+	if head == "" || tail == "" {
+		return "-" // a digit is next to the hyphen, as in "COVID-19"
+	}
+
+	// The document's own spelling is the best evidence.
+	solid := w[strings.ToLower(head+tail)]
+	hyphenated := w[strings.ToLower(head+"-"+tail)]
 	switch {
-	case head == "" || tail == "" || hyphenatedCount > whole:
+	case hyphenated > solid:
 		return "-"
-	case whole > 0:
+	case solid > 0:
 		return ""
-	case tail == "und" || tail == "oder" || tail == "bzw": // Ein- und Ausgang
-		return "- "
-	case startsLower(tail) && strings.ToUpper(head) == head && runeCount(head) > 1, // PDF-file
-		!startsLower(tail) && (strings.ToUpper(head) != head || strings.ToUpper(tail) != tail), // Baden-Baden
-		runeCount(head) == 1, strings.ContainsAny(word, "/@"), strings.HasPrefix(next[len(tail):], "-") && strings.Contains(word, "-"),
-		strings.EqualFold(head, "self"), strings.EqualFold(head, "well"):
+	case tail == "und" || tail == "oder" || tail == "bzw":
+		return "- " // a German suspended hyphen, as in "Ein- und Ausgang"
+	case isCompound(line, next):
 		return "-"
 	}
 	return ""
 }
 
-// join puts lines together with between, and their divided words without.
-func (w spellingCounts) join(lines []string, between string) string {
+// isCompound guesses whether the word that is split between line and next has a hyphen of its own.
+func isCompound(line, next string) bool {
+	head, tail := wordHalves(line, next)
+	word := line[strings.LastIndexByte(line, ' ')+1:]
+	upperHead := strings.ToUpper(head) == head
+	allUpper := upperHead && strings.ToUpper(tail) == tail
+
+	switch {
+	case runeCount(head) == 1: // "e-mail"
+		return true
+	case startsLower(tail) && upperHead: // "PDF-file"
+		return true
+	case !startsLower(tail) && !allUpper: // "Baden-Baden"
+		return true
+	case strings.ContainsAny(word, "/@"): // a URL or an email address
+		return true
+	case strings.Contains(word, "-") && strings.HasPrefix(next[len(tail):], "-"): // "state-of-the-art"
+		return true
+	}
+	return strings.EqualFold(head, "self") || strings.EqualFold(head, "well")
+}
+
+// join joins lines with a separator, rejoins hyphenated words, and expands ligatures.
+func (w spellingCounts) join(lines []string, separator string) string {
 	var b strings.Builder
 	for i, line := range lines {
 		cut, hyphenated := cutHyphen(line)
@@ -89,71 +121,70 @@ func (w spellingCounts) join(lines []string, between string) string {
 			b.WriteString(line)
 		case hyphenated:
 			b.WriteString(cut + w.hyphenReplacement(cut, lines[i+1]))
-		case between == " " && isCJKBreak(line, lines[i+1]):
+		case separator == " " && isCJKBreak(line, lines[i+1]):
 			b.WriteString(line)
 		default:
-			b.WriteString(line + between)
+			b.WriteString(line + separator)
 		}
 	}
 	return expandLigatures(b.String())
 }
 
-// expandLigatures also shows a hyphen that divided nothing.
+var ligatures = strings.NewReplacer(
+	"\u00AD", "-",
+	"ﬀ", "ff",
+	"ﬁ", "fi",
+	"ﬂ", "fl",
+	"ﬃ", "ffi",
+	"ﬄ", "ffl",
+	"ﬅ", "st",
+	"ﬆ", "st",
+)
+
+// expandLigatures replaces ligatures with their letters. It also restores each remaining [softHyphen], which
+// turned out not to split a word, to the hyphen that the page shows.
 func expandLigatures(s string) string {
 	if !strings.ContainsAny(s, "\u00ADﬀﬁﬂﬃﬄﬅﬆ") {
 		return s
 	}
-	return strings.NewReplacer(
-		"\u00AD",
-		"-",
-		"ﬀ",
-		"ff",
-		"ﬁ",
-		"fi",
-		"ﬂ",
-		"fl",
-		"ﬃ",
-		"ffi",
-		"ﬄ",
-		"ffl",
-		"ﬅ",
-		"st",
-		"ﬆ",
-		"st",
-	).Replace(
-		s,
-	)
+	return ligatures.Replace(s)
 }
 
-// isCJKBreak tells a break in Chinese or Japanese, which may fall inside of a word.
+// isCJKBreak reports whether a line break is within Chinese or Japanese text. It may then fall inside a word,
+// and must not become a space.
 func isCJKBreak(line, next string) bool {
-	a, _ := utf8.DecodeLastRuneInString(line)
-	b, _ := utf8.DecodeRuneInString(next)
-	dense := func(r rune) bool {
+	isCJK := func(r rune) bool {
 		return unicode.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana) || strings.ContainsRune("、。，ー", r)
 	}
-	return dense(a) && dense(b)
+	last, _ := utf8.DecodeLastRuneInString(line)
+	first, _ := utf8.DecodeRuneInString(next)
+	return isCJK(last) && isCJK(first)
 }
 
-// dehyphenateAcrossPages moves the rest of a word that is divided at the end of a page to its start.
-// A number or a running title may stand between the two.
+// dehyphenateAcrossPages completes a word that is hyphenated at the end of page, by moving its second half from
+// the next page.
 func (w spellingCounts) dehyphenateAcrossPages(page, next []pdfLine) {
-	const between = 2
-	for i := len(page) - 1; i >= max(0, len(page)-1-between); i-- {
-		if _, hyphenated := cutHyphen(
-			page[i].text,
-		); !hyphenated || page[i].table != nil || page[i].cells != nil ||
-			i+1 < len(page) && startsLower(page[i+1].text) {
+	for i := len(page) - 1; i >= max(0, len(page)-1-maxPageBreakLines); i-- {
+		last := &page[i]
+		_, hyphenated := cutHyphen(last.text)
+		continuesOnPage := i+1 < len(page) && startsLower(page[i+1].text)
+		if !hyphenated || continuesOnPage || last.isTabular() {
 			continue
 		}
-		for k := range min(len(next), 1+between) {
-			if l := &next[k]; startsLower(l.text) && l.cells == nil && l.table == nil &&
-				roundSize(l.size) == roundSize(page[i].size) {
-				var rest string
-				rest, l.text, _ = strings.Cut(l.text, " ")
-				page[i].text = w.join([]string{page[i].text, rest}, " ")
-				return
+
+		for k := range min(len(next), 1+maxPageBreakLines) {
+			l := &next[k]
+			if !startsLower(l.text) || l.isTabular() || roundSize(l.size) != roundSize(last.size) {
+				continue
 			}
+
+			tail, rest, _ := strings.Cut(l.text, " ")
+			last.text = w.join([]string{last.text, tail}, " ")
+			l.text = rest
+			return
 		}
 	}
 }
+
+// isTabular reports whether a line is a table or has several cells.
+func (l pdfLine) isTabular() bool { return l.table != nil || l.cells != nil }

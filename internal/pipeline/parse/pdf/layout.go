@@ -12,22 +12,42 @@ import (
 
 func runeCount(s string) int { return utf8.RuneCountInString(s) }
 
-// gapFactor is by how much paragraphs stand further apart than their lines, at least.
-const gapFactor = 1.4
+// Thresholds for joining lines into paragraphs. Pitch is the distance between baselines.
+const (
+	// paragraphPitchFactor is the multiple of the page's typical pitch above which a paragraph ends.
+	paragraphPitchFactor = 1.4
+	// maxParagraphPitch is the largest pitch within any paragraph, in ems. It allows for double spacing.
+	maxParagraphPitch = 2.8
+	// maxHeadingPitch is the largest pitch within a heading, in ems, unless its text is clearly wrapped.
+	maxHeadingPitch = 1.6
+	// minIndent is the indentation in ems above which a line may be the first of a paragraph.
+	minIndent = 0.8
+	// minWrappedCJKWidth is the width in ems above which a Chinese or Japanese heading counts as wrapped.
+	// These scripts have no lower case to show that.
+	minWrappedCJKWidth = 20
+	// maxTableTitle is the length in characters below which a line in the body font may be a table's title.
+	maxTableTitle = 80
 
-// pdfLayout makes blocks of lines.
+	// Widths relative to the next line. Below them, a line may be a numbered heading, or has a hard break.
+	maxHeadingWidthRatio   = 0.8
+	maxHardBreakWidthRatio = 0.5
+)
+
+// pdfLayout converts lines into blocks: paragraphs, headings, list items and tables.
 type pdfLayout struct {
 	b     *core.Builder
 	sizes fontSizes
 	words spellingCounts
-	pitch float32 // of the page's lines
+	pitch float32 // typical distance between baselines on the current page
 }
 
-// layoutPages makes blocks of the lines of all pages.
+// layoutPages adds the blocks of all pages to b. It modifies the lines.
 func layoutPages(b *core.Builder, pages [][]pdfLine) error {
+	// Running headers go first, because they interrupt the tables and sentences that are joined below.
 	dropRunningHeaders(pages)
 	dropTableOfContents(pages)
 	continueTables(pages)
+
 	y := &pdfLayout{b: b, sizes: rankFontSizes(pages), words: countSpellings(pages)}
 	for i, lines := range pages {
 		b.Page = i + 1
@@ -35,119 +55,180 @@ func layoutPages(b *core.Builder, pages [][]pdfLine) error {
 			y.words.finishSentence(lines, pages[i+1])
 			y.words.dehyphenateAcrossPages(lines, pages[i+1])
 		}
-		if err := y.page(slices.DeleteFunc(lines, func(l pdfLine) bool { return l.text == "" })); err != nil {
+
+		// The steps above remove a line by clearing its text.
+		if err := y.page(slices.DeleteFunc(lines, pdfLine.isEmpty)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// page parts the tables of a page from its running text.
+func (l pdfLine) isEmpty() bool { return l.text == "" }
+
+// page adds the blocks of one page: its tables, and the text between them.
 func (y *pdfLayout) page(lines []pdfLine) error {
 	y.pitch = typicalPitch(lines)
-	done := 0
+
+	from := 0
 	for i, l := range lines {
 		if l.table == nil {
 			continue
 		}
-		if err := y.addText(lines[done:i]); err != nil {
+		if err := y.addText(lines[from:i]); err != nil {
 			return err
 		}
 		if err := y.table(l.table); err != nil {
 			return err
 		}
-		done = i + 1
+		from = i + 1
 	}
-	return y.addText(lines[done:])
+	return y.addText(lines[from:])
 }
 
-// addText makes paragraphs, headings and items of lists.
+// addText groups lines into paragraphs, and adds a block for each.
 func (y *pdfLayout) addText(lines []pdfLine) error {
 	for len(lines) > 0 {
-		texts := []string{lines[0].text}
-		for n := 1; n < len(lines) && y.continuesParagraph(lines[n-1], lines[n], n == 1); n++ {
-			texts = append(texts, lines[n].text)
+		n := 1
+		for n < len(lines) && y.continuesParagraph(lines[n-1], lines[n], n == 1) {
+			n++
 		}
-		between := " "
-		if lines[0].size <= 0 {
-			between = "\n" // without places, rows cannot be told from running text
-		}
-		text := y.words.join(texts, between)
-		var err error
-		switch level := y.sizes.levelOf(lines[:len(texts)], text); {
-		case level > 0:
-			err = y.b.Heading(level, text)
-		case isBullet(text):
-			err = y.b.Add(pipeline.BlockListItem, 0, text)
-		default:
-			err = y.b.Paragraph(text)
-		}
-		if err != nil {
+
+		if err := y.addBlock(lines[:n]); err != nil {
 			return err
 		}
-		lines = lines[len(texts):]
+		lines = lines[n:]
 	}
 	return nil
 }
 
-// typicalPitch is the median distance of consecutive lines.
-func typicalPitch(lines []pdfLine) float32 {
-	var d []float32
-	for i := 1; i < len(lines); i++ {
-		if p := lines[i-1].lastBase - lines[i].base; p > 0.1 {
-			d = append(d, p)
-		}
+// addBlock adds the lines of one paragraph as a heading, a list item or a plain paragraph.
+func (y *pdfLayout) addBlock(lines []pdfLine) error {
+	texts := make([]string, len(lines))
+	for i, l := range lines {
+		texts[i] = l.text
 	}
-	if len(d) == 0 {
-		return 0
+
+	// Without positions, table rows look like wrapped text, so their line breaks are kept.
+	separator := " "
+	if lines[0].size <= 0 {
+		separator = "\n"
 	}
-	slices.Sort(d)
-	return d[len(d)/2]
+	text := y.words.join(texts, separator)
+
+	if level := y.sizes.levelOf(lines, text); level > 0 {
+		return y.b.Heading(level, text)
+	}
+	if isBullet(text) {
+		return y.b.Add(pipeline.BlockListItem, 0, text)
+	}
+	return y.b.Paragraph(text)
 }
 
-// continuesParagraph tells whether line b goes on with the paragraph of line a, which may be its first.
-func (y *pdfLayout) continuesParagraph(a, b pdfLine, first bool) bool {
-	level, gap := y.sizes.level(a), a.lastBase-b.base
-	_, hyphenated := cutHyphen(a.text)
-	switch {
-	case hyphenated && startsLower(b.text):
+// typicalPitch returns the median distance between the baselines of consecutive lines, or 0.
+func typicalPitch(lines []pdfLine) float32 {
+	const minPitch = 0.1 // points; excludes lines side by side, and jumps to the next column
+
+	var pitches []float32
+	for i := 1; i < len(lines); i++ {
+		if pitch := lines[i-1].lastBase - lines[i].base; pitch > minPitch {
+			pitches = append(pitches, pitch)
+		}
+	}
+	return median(pitches)
+}
+
+// continuesParagraph reports whether line b belongs to the same paragraph as line a, which precedes it.
+// isFirst says that a is the first line of its paragraph. The first rule that applies decides.
+func (y *pdfLayout) continuesParagraph(a, b pdfLine, isFirst bool) bool {
+	// A hyphenated word outweighs any evidence from the layout.
+	if _, hyphenated := cutHyphen(a.text); hyphenated && startsLower(b.text) {
 		return true
-	case b.startsParagraph || a.leader || y.sizes.level(b) != level || isBullet(b.text):
+	}
+
+	level := y.sizes.level(a)
+	pitch := a.lastBase - b.base
+	switch {
+	case b.startsParagraph, a.leader, y.sizes.level(b) != level, isBullet(b.text):
 		return false
-	case isUnitLine(b.text) && unitWords.MatchString(b.text) && (a.bold || level > 0 || !startsLower(a.text) && runeCount(a.text) < 80):
-		return false // the title of a table stays a heading
+
+	case isUnitLine(b.text) && unitWords.MatchString(b.text) && mayBeTableTitle(a, level):
+		// "(in millions)" is kept apart, so that the title above it remains a heading.
+		return false
+
 	case a.size <= 0 || b.size <= 0:
+		// Lines without positions are separated only by startsParagraph.
 		return a.size == b.size
+
 	case level > 0:
-		wrapped := !endsSentence(a.text) &&
-			(startsLower(b.text) || isCJKBreak(a.text, b.text) && a.right-a.left > 20*a.size)
-		return gap > -b.size/2 && (gap <= 1.6*b.size || wrapped && gap <= 2.8*b.size) && sectionDepth(b.text) < 2
-	case !startsLower(b.text) && (isHeadingBoundary(a, b, first) || isHardBreak(a, b)):
+		return continuesHeading(a, b)
+
+	case !startsLower(b.text) && (isHeadingBoundary(a, b, isFirst) || isHardBreak(a, b)):
 		return false
-	case gap <= 0: // the next column, or a line set beside
+
+	case pitch <= 0:
+		// b is in the next column or beside a, so only the text can decide.
 		return !endsSentence(a.text)
-	case gap > gapFactor*max(y.pitch, b.size) || gap > 2.8*b.size:
+
+	case pitch > paragraphPitchFactor*max(y.pitch, b.size), pitch > maxParagraphPitch*b.size:
 		return false
 	}
-	// An indented first line opens a paragraph if the one before could end.
+
+	// An indented line starts a paragraph, but only if the previous one can end here.
 	indent := b.left - a.left
 	if b.rtl {
 		indent = a.right - b.right
 	}
-	return !endsSentence(a.text) || indent <= b.size*0.8
+	return !endsSentence(a.text) || indent <= b.size*minIndent
 }
 
-// isHardBreak tells lines that no wrapping has made: a short one above a long one, or the row of a form.
+// mayBeTableTitle reports whether a line with the given heading level is emphasized, or short like a title.
+func mayBeTableTitle(l pdfLine, level int) bool {
+	short := !startsLower(l.text) && runeCount(l.text) < maxTableTitle
+	return l.bold || level > 0 || short
+}
+
+// continuesHeading reports whether two consecutive lines of the same heading level are one heading.
+func continuesHeading(a, b pdfLine) bool {
+	if sectionDepth(b.text) > 1 {
+		return false // b has its own number, such as "3.1"
+	}
+
+	wrappedCJK := isCJKBreak(a.text, b.text) && a.width() > minWrappedCJKWidth*a.size
+	wrapped := !endsSentence(a.text) && (startsLower(b.text) || wrappedCJK)
+	maxPitch := maxHeadingPitch * b.size
+	if wrapped {
+		maxPitch = maxParagraphPitch * b.size
+	}
+
+	// b may be beside a, but not above it.
+	pitch := a.lastBase - b.base
+	return pitch > -b.size/2 && pitch <= maxPitch
+}
+
+func (l pdfLine) width() float32 { return l.right - l.left }
+
+// isHardBreak reports whether the break between two lines cannot come from wrapping: a short line is above a
+// much longer one, or the lines are rows of a form.
 func isHardBreak(a, b pdfLine) bool {
-	return a.lastBase > b.base && a.right-a.left < 0.5*(b.right-b.left) || len(a.cells) > 2 || len(b.cells) > 2 ||
-		a.cells != nil && b.cells != nil
+	endsEarly := a.lastBase > b.base && a.width() < maxHardBreakWidthRatio*b.width()
+	manyCells := len(a.cells) > 2 || len(b.cells) > 2
+	bothHaveCells := a.cells != nil && b.cells != nil
+	return endsEarly || manyCells || bothHaveCells
 }
 
-// isHeadingBoundary tells the borders of a heading that has no more space around it than other lines.
-func isHeadingBoundary(a, b pdfLine, first bool) bool {
-	short := a.right-a.left < 0.8*(b.right-b.left)
-	return a.bold && !b.bold || first && short && sectionDepth(a.text) > 1 ||
-		endsSentence(a.text) && (b.bold && !a.bold || sectionDepth(b.text) > 1)
+// isHeadingBoundary reports whether a heading in the body's font size ends with line a or starts with line b.
+// Such headings may have no extra space around them, and show only by bold type or a section number.
+func isHeadingBoundary(a, b pdfLine, isFirst bool) bool {
+	short := a.width() < maxHeadingWidthRatio*b.width()
+	endsBoldHeading := a.bold && !b.bold
+	endsNumberedHeading := isFirst && short && sectionDepth(a.text) > 1
+	if endsBoldHeading || endsNumberedHeading {
+		return true
+	}
+
+	startsHeading := b.bold && !a.bold || sectionDepth(b.text) > 1
+	return startsHeading && endsSentence(a.text)
 }
 
 func endsSentence(s string) bool {
@@ -157,13 +238,20 @@ func endsSentence(s string) bool {
 
 func hasLetter(s string) bool { return strings.ContainsFunc(s, unicode.IsLetter) }
 
-// isBullet tells a line that opens an item of a list.
+// isBullet reports whether s begins with a list marker and a space: a bullet, or a number such as "1." or "1)".
 func isBullet(s string) bool {
+	// U+F0B7 and U+F0A7 are the bullets of the Symbol and Wingdings fonts.
 	r, n := utf8.DecodeRuneInString(s)
 	switch r {
 	case '•', '▪', '●', '◦', '‣', '–', '-', '*', '·', '\uF0B7', '\uF0A7', '○', '■', '➢':
 		return n < len(s) && s[n] == ' '
 	}
-	num := strings.TrimLeft(s, "0123456789")
-	return len(num) < len(s) && len(s)-len(num) <= 3 && (strings.HasPrefix(num, ". ") || strings.HasPrefix(num, ") "))
+
+	const maxDigits = 3 // so that a year at the end of a sentence is not a marker
+	rest := strings.TrimLeft(s, "0123456789")
+	digits := len(s) - len(rest)
+	if digits == 0 || digits > maxDigits {
+		return false
+	}
+	return strings.HasPrefix(rest, ". ") || strings.HasPrefix(rest, ") ")
 }

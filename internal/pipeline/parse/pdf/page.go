@@ -16,58 +16,85 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// pdfPage is an open page.
+// pdfPage is an open page. Characters are identified by their index in pdfium's text page.
 type pdfPage struct {
-	inst                 pdfium.Pdfium
-	page                 requests.Page
-	text                 references.FPDF_TEXTPAGE
-	chars                []rune       // by pdfium's index; 0 for none
-	tags                 map[int]int  // levels of headings by the id of their marked content
-	rtl                  bool         // most of its letters are written from right to left
-	rot                  rotation     // of its longest line
-	rules, verticalRules []pdfBox     // all lines that are drawn, and the vertical ones
-	strokes              []pdfBox     // the thin horizontal ones, from the bottom up
-	struck               map[int]bool // by the index of a character
-	images               []pdfBox
-	boxes                []pdfBox       // of the characters that were asked for
-	prefixes             map[int]string // written before a character, by its index
+	inst pdfium.Pdfium
+	page requests.Page
+	text references.FPDF_TEXTPAGE
 
-	// All words, those whose font does not say what they are, and those of these that look like none.
-	words, unmapped, implausible int
-	droppedGlyphs                bool // such glyphs were left out of lines from the right
+	chars    []rune         // 0 where an index has no character of its own
+	boxes    []pdfBox       // cache of [pdfPage.box]
+	struck   map[int]bool   // the characters that are struck through
+	prefixes map[int]string // text to insert before a character, such as "^" before a superscript
+	tags     map[int]int    // heading levels by marked-content id
+	rtl      bool           // most letters are in a right-to-left script
+	rot      rotation       // direction of the longest line
+
+	rules         []pdfBox // all drawn lines
+	verticalRules []pdfBox
+	strokes       []pdfBox // thin horizontal rules, from the bottom up, which may strike through text
+	images        []pdfBox
+
+	// Statistics for [pdfPage.garbledShare].
+	words         int
+	unmapped      int  // words in a font without a Unicode mapping
+	implausible   int  // unmapped words whose character codes do not read as a word
+	droppedGlyphs bool // unmapped glyphs were dropped from right-to-left lines
 }
 
 // pdfLine is one line of a page, or a whole table.
-// Places are in points, turned so that the text runs to the right; upwards is more.
 type pdfLine struct {
-	text            string
-	cells           []pdfCell // in reading order; nil for a line without wide gaps
-	words           []pdfCell // of a line without cells, until the page is arranged
-	table           *pdfTable
-	left, right     float32
-	base, lastBase  float32 // baseline of its first and last line
-	size            float32 // of the type; 0 when places are not known
-	level           int8    // of the heading that tags or bookmarks make of it
+	text  string
+	cells []pdfCell // in reading order; nil for a line without wide gaps
+	words []pdfCell // only for a line without cells, and only until the page is arranged
+	table *pdfTable
+
+	left, right    float32
+	base, lastBase float32 // first and last baseline, which differ for a table or an address block
+	size           float32 // font size; 0 if the position is unknown
+
+	level           int8 // heading level from tags or bookmarks; 0 for none
 	bold, rtl       bool
-	startsParagraph bool // it opens a paragraph
-	offAxis         bool // it runs in another direction than the page
-	leader          bool // dots led from its text to a number
-	scanned         bool // its size is an estimate
-	notHeading      bool // it is no heading, whatever its type
+	startsParagraph bool
+	offAxis         bool // the line is rotated against the page, or has other coordinates
+	leader          bool // the line had a dot leader, as in a table of contents
+	scanned         bool // the line is from OCR, so its size is an estimate
+	notHeading      bool // the line is never a heading, whatever its font
 }
 
-// pdfCell is a word, or words that stand close to one another.
+// pdfCell is a word, or a run of words without a wide gap.
 type pdfCell struct {
 	text        string
 	left, right float32
-	rise        float32   // of its baseline over that of the line
+	rise        float32   // offset of its baseline above the line's
 	words       []pdfCell // nil for a single word
 }
 
-// softHyphen ends a line in the place of a hyphen that may divide a word.
+// softHyphen marks a hyphen at the end of a line that may split a word. [spellingCounts.join] resolves it.
 const softHyphen = '\u00AD'
 
-// page reads the lines of page i, counted from 0.
+// Thresholds for building lines from characters, in ems.
+const (
+	// minLineJump is the baseline shift that starts a new line. Superscripts and subscripts shift less.
+	minLineJump = 0.8
+	// maxFragmentShift is the largest baseline shift between the fragments of one line.
+	maxFragmentShift = 0.6
+	// maxScriptSize is the size below which a fragment is a superscript or subscript of its neighbor.
+	maxScriptSize = 0.9
+	// minFragmentSpace is the gap between two fragments above which they are separate words.
+	minFragmentSpace = 0.15
+	// minRise is the smallest offset of a word from its line that counts. Fonts differ in their descent.
+	minRise = 0.3
+	// maxCharWidth is the average character width above which a word may hide a gap between cells.
+	maxCharWidth = 0.7
+	// maxVerticalWidth is the width below which a line of several ideographs must run downwards.
+	maxVerticalWidth = 1.5
+)
+
+// distance returns the absolute difference of two coordinates.
+func distance(a, b float32) float32 { return max(a-b, b-a) }
+
+// page returns the lines of the page with the zero-based index i, in reading order.
 func (d *pdfDoc) page(i int) (lines []pdfLine, err error) {
 	loaded, err := d.inst.FPDF_LoadPage(&requests.FPDF_LoadPage{Document: d.ref, Index: i})
 	if err != nil {
@@ -78,6 +105,7 @@ func (d *pdfDoc) page(i int) (lines []pdfLine, err error) {
 		err = errors.Join(err, cerr)
 	}()
 	p := &pdfPage{inst: d.inst, page: requests.Page{ByReference: &loaded.Page}, struck: map[int]bool{}}
+
 	t, err := d.inst.FPDFText_LoadPage(&requests.FPDFText_LoadPage{Page: p.page})
 	if err != nil {
 		return nil, err
@@ -87,24 +115,33 @@ func (d *pdfDoc) page(i int) (lines []pdfLine, err error) {
 		err = errors.Join(err, cerr)
 	}()
 	p.text = t.TextPage
+
+	// Tags, rules and superscripts all affect how characters become lines, so they are read first.
 	if err := p.readChars(d.job.Limits); err != nil {
 		return nil, err
 	}
 	p.readTags()
 	p.readObjects()
 	p.markSuperscripts()
-	if lines, err = d.withOCRText(p, i+1, p.lines()); err != nil {
+	lines = p.lines()
+
+	// Add what the text layer lacks before the page is arranged, so that form values can be table cells.
+	if lines, err = d.withOCRText(p, i+1, lines); err != nil {
 		return nil, err
 	}
 	if lines, err = d.withAnnotations(p, i+1, lines); err != nil {
 		return nil, err
 	}
+
 	return arrange(lines, p.rotatedRules()), nil
 }
 
-// readChars asks for the characters one by one: the text that pdfium gives as a whole
-// lacks some, and then places belong to other characters.
+// readChars reads the page's characters one at a time. pdfium's call for the whole text omits some, which
+// would shift the indexes that positions are looked up by.
 func (p *pdfPage) readChars(lim core.Limits) error {
+	// pdfium reports a hyphen at the end of a line as one of these.
+	const hyphenControl, hyphenNoncharacter = 2, 0xFFFE
+
 	n, err := p.inst.FPDFText_CountChars(&requests.FPDFText_CountChars{TextPage: p.text})
 	if err != nil || n.Count <= 0 {
 		return err
@@ -112,28 +149,33 @@ func (p *pdfPage) readChars(lim core.Limits) error {
 	if n.Count > lim.TextBytes {
 		return core.TextTooLarge(lim)
 	}
-	p.chars, p.boxes = make([]rune, n.Count), make([]pdfBox, min(n.Count, maxCachedBoxes))
-	ask := &requests.FPDFText_GetUnicode{TextPage: p.text}
+
+	p.chars = make([]rune, n.Count)
+	p.boxes = make([]pdfBox, min(n.Count, maxCachedBoxes))
+	request := &requests.FPDFText_GetUnicode{TextPage: p.text}
 	for i := range p.chars {
-		ask.Index = i
-		c, err := p.inst.FPDFText_GetUnicode(ask)
+		request.Index = i
+		c, err := p.inst.FPDFText_GetUnicode(request)
 		if err != nil {
 			return err
 		}
+
 		r := rune(min(c.Unicode, unicode.MaxRune))
 		switch {
-		case r == 2 && p.isHyphen(i), r == 0xFFFE:
+		case r == hyphenControl && p.isHyphen(i), r == hyphenNoncharacter:
 			r = softHyphen
 		case r == softHyphen:
-			r = '-' // some fonts call their hyphen so; what is on the page is seen
+			r = '-' // some fonts map their visible hyphen to U+00AD
 		case utf16.IsSurrogate(r) && i > 0 && utf16.IsSurrogate(p.chars[i-1]):
-			p.chars[i-1], r = utf16.DecodeRune(p.chars[i-1], r), 0
+			p.chars[i-1] = utf16.DecodeRune(p.chars[i-1], r)
+			r = 0
 		}
 		p.chars[i] = r
 	}
 	p.restoreMinus()
-	right, left := countDirections(p.chars)
-	p.rtl = right > left
+
+	rtlLetters, ltrLetters := countDirections(p.chars)
+	p.rtl = rtlLetters > ltrLetters
 	return nil
 }
 
@@ -142,113 +184,162 @@ func (p *pdfPage) isHyphen(i int) bool {
 	return err == nil && h.IsHyphen
 }
 
-// lines splits the characters. pdfium puts no line feed behind a divided word.
+// lines splits the page's characters into lines, in drawing order. It also sets the page's rotation to that of
+// the longest line.
 func (p *pdfPage) lines() []pdfLine {
-	var out []pdfLine
-	var rots []rotation
-	from, longest := 0, 0
+	var (
+		out           []pdfLine
+		rotations     []rotation // of the lines in out
+		from, longest int
+	)
 	for i, r := range p.chars {
-		if r != '\n' && r != softHyphen && i < len(p.chars)-1 {
+		// pdfium puts no newline after a hyphenated word.
+		endsLine := r == '\n' || r == softHyphen || i == len(p.chars)-1
+		if !endsLine {
 			continue
 		}
+
 		for _, to := range p.lineEnds(from, i+1) {
 			l, rot := p.line(from, to)
-			if n := len(out); l.text != "" && (n == 0 || !out[n-1].appendFragment(l)) {
-				out, rots = append(out, l), append(rots, rot)
+			from = to
+			if l.text == "" {
+				continue
 			}
-			if from = to; len(l.text) > longest {
-				longest, p.rot = len(l.text), rot
+
+			if len(l.text) > longest {
+				longest = len(l.text)
+				p.rot = rot
 			}
+			if len(out) > 0 && out[len(out)-1].appendFragment(l) {
+				continue
+			}
+			out = append(out, l)
+			rotations = append(rotations, rot)
 		}
 	}
+
 	for i, l := range out {
-		downwards := l.right-l.left < 1.5*l.size && len(l.text) > 2*utf8.UTFMax && runeCount(l.text)*2 < len(l.text)
-		out[i].offAxis = rots[i] != p.rot || downwards
+		out[i].offAxis = rotations[i] != p.rot || l.isVerticalCJK()
 	}
 	return out
 }
 
-// lineEnds parts the characters [from, to) where they jump to another height: pdfium takes single
-// digits below one another for a line that runs downwards, which only Chinese and Japanese do.
+// isVerticalCJK reports whether a line runs downwards: it has several characters of three or more bytes, but is
+// only about as wide as one.
+func (l pdfLine) isVerticalCJK() bool {
+	narrow := l.right-l.left < maxVerticalWidth*l.size
+	return narrow && len(l.text) > 2*utf8.UTFMax && runeCount(l.text)*2 < len(l.text)
+}
+
+// lineEnds splits the characters [from, to) where the baseline jumps, and returns the end of each part. pdfium
+// takes single digits below one another for a vertical line, but only Chinese and Japanese are written so.
 func (p *pdfPage) lineEnds(from, to int) []int {
 	const firstIdeograph = 0x2E80
 	words, _ := p.wordsIn(from, to)
 	if len(words) == 0 || slices.Max(p.chars[from:to]) >= firstIdeograph {
 		return []int{to}
 	}
-	jumps := func(a, b pdfLine) bool { return max(a.base-b.base, b.base-a.base) > 0.8*max(a.size, b.size) }
-	before, _ := p.charMetrics(words[0][0])
-	if last, _ := p.charMetrics(words[len(words)-1][1] - 1); !jumps(before, last) {
+
+	jumps := func(a, b pdfLine) bool { return distance(a.base, b.base) > minLineJump*max(a.size, b.size) }
+
+	// Measuring every character is slow, and most lines end on the baseline that they start on.
+	previous, _ := p.charMetrics(words[0][0])
+	last, _ := p.charMetrics(words[len(words)-1][1] - 1)
+	if !jumps(previous, last) {
 		return []int{to}
 	}
+
 	var ends []int
 	for _, w := range words {
 		for i := w[0]; i < w[1]; i++ {
-			at, _ := p.charMetrics(i)
-			if jumps(before, at) {
+			current, _ := p.charMetrics(i)
+			if jumps(previous, current) {
 				ends = append(ends, i)
 			}
-			before = at
+			previous = current
 		}
 	}
 	return append(ends, to)
 }
 
-// appendFragment adds next to the line if it is more of it: pdfium ends a line at raised or lowered signs.
+// appendFragment appends next to l if both are parts of one visual line, and reports whether it did. pdfium
+// starts a new line at each superscript and subscript.
 func (l *pdfLine) appendFragment(next pdfLine) bool {
-	const longest = 2000 // bytes; each addition copies the line
-	size, gap := max(l.size, next.size), next.left-l.right
-	if l.rtl || next.rtl || gap < -size/3 || gap > size*cellGap ||
-		max(l.base-next.base, next.base-l.base) >= size*0.6 ||
-		len(l.text) > longest {
+	const maxLineBytes = 2000 // each append copies the line, so an endless one would take quadratic time
+	if l.rtl || next.rtl || len(l.text) > maxLineBytes {
 		return false
 	}
+
+	size := max(l.size, next.size)
+	gap := next.left - l.right
+	shift := distance(l.base, next.base)
+	overlaps := gap < -size/3
+	if overlaps || gap > size*cellGap || shift >= size*maxFragmentShift {
+		return false
+	}
+
 	cells, more := l.allCells(), next.allCells()
 	last := &cells[len(cells)-1]
-	sameWord := min(l.size, next.size) < size*0.9 || max(l.base-next.base, next.base-l.base) < size/10
-	if gap > size*0.15 || !sameWord ||
-		!hasLetter(last.text[strings.LastIndexByte(last.text, ' ')+1:]) && unicode.IsDigit(rune(more[0].text[0])) {
-		last.text += " " // the number of a footnote is no digit of the number before it
+	isScript := min(l.size, next.size) < size*maxScriptSize
+	sameBaseline := shift < size/10
+	sameWord := isScript || sameBaseline
+
+	// A footnote mark must not become another digit of the number before it.
+	lastWord := last.text[strings.LastIndexByte(last.text, ' ')+1:]
+	if gap > size*minFragmentSpace || !sameWord || !hasLetter(lastWord) && unicode.IsDigit(rune(more[0].text[0])) {
+		last.text += " "
 	}
-	last.text, last.right, last.words = last.text+more[0].text, more[0].right, nil
-	l.leader = l.leader || next.leader
+	last.text += more[0].text
+	last.right = more[0].right
+	last.words = nil
+
+	// The longer fragment is the main text, and determines the line's font and baseline.
 	if len(next.text) > len(l.text) {
-		l.size, l.base, l.lastBase, l.bold = next.size, next.base, next.lastBase, l.bold && next.bold
+		l.size = next.size
+		l.base, l.lastBase = next.base, next.lastBase
+		l.bold = l.bold && next.bold
 	}
+	l.leader = l.leader || next.leader
 	l.setCells(append(cells, more[1:]...))
 	return true
 }
 
-// wordsIn finds the words among the characters [from, to), and the longest of them.
+// wordsIn returns the index ranges of the words among the characters [from, to), and the longest of them.
 func (p *pdfPage) wordsIn(from, to int) (words [][2]int, longest [2]int) {
 	for i := from; i < to; i++ {
 		if p.chars[i] == 0 || unicode.IsSpace(p.chars[i]) {
 			continue
 		}
+
 		w := [2]int{i, i}
 		for ; i < to && !unicode.IsSpace(p.chars[i]); i++ {
 			if p.chars[i] != 0 {
 				w[1] = i + 1
 			}
 		}
-		if words = append(words, w); w[1]-w[0] > longest[1]-longest[0] {
+
+		words = append(words, w)
+		if w[1]-w[0] > longest[1]-longest[0] {
 			longest = w
 		}
 	}
 	return words, longest
 }
 
-// line reads the characters [from, to). Its type is that of its longest word, since the first
-// may be a bullet or an initial.
+// line builds a line from the characters [from, to).
 func (p *pdfPage) line(from, to int) (pdfLine, rotation) {
 	spans, longest := p.wordsIn(from, to)
 	if len(spans) == 0 {
 		return pdfLine{}, 0
 	}
+
+	// Take the font from the longest word, because the first may be a bullet or a drop cap.
 	typical := (longest[0] + longest[1] - 1) / 2
 	l, rot := p.charMetrics(typical)
 	l.bold = p.isBold(typical) && p.isBold(spans[0][0]) && p.isBold(spans[len(spans)-1][0])
 	l.level = p.taggedLevel(typical)
+
+	// Strikethrough becomes part of the words' text, so it is marked before they are built.
 	if rot == 0 {
 		p.markStruck(from, to, l)
 	}
@@ -257,14 +348,21 @@ func (p *pdfPage) line(from, to int) (pdfLine, rotation) {
 		words = p.appendWord(words, w[0], w[1], rot, l.size)
 		p.countMapped((w[0]+w[1])/2, words[len(words)-1].text)
 	}
-	for i, bottom := 0, p.box(typical, rot).bottom; i < len(words); i++ {
+
+	// appendWord has set each rise to the word's bottom edge. Make it relative to the line.
+	bottom := p.box(typical, rot).bottom
+	for i := range words {
 		words[i].rise -= bottom
-		if max(words[i].rise, -words[i].rise) < 0.3*l.size {
-			words[i].rise = 0 // fonts differ in their descent
+		if distance(words[i].rise, 0) < minRise*l.size {
+			words[i].rise = 0
 		}
 	}
-	right, left := countDirections(p.chars[from:to])
-	if l.rtl = right > left || p.rtl && (right > 0 || left == 0); right > 0 {
+
+	// On a right-to-left page, a line is left-to-right only if all its letters are.
+	rtlLetters, ltrLetters := countDirections(p.chars[from:to])
+	onlyLTR := rtlLetters == 0 && ltrLetters > 0
+	l.rtl = rtlLetters > ltrLetters || p.rtl && !onlyLTR
+	if rtlLetters > 0 {
 		l.setCells(cellsOfGlyphs(p.glyphs(from, to, rot), l.size, l.rtl))
 	} else {
 		l.setWords(words, p.crossing(l, rot))
@@ -272,8 +370,8 @@ func (p *pdfPage) line(from, to int) (pdfLine, rotation) {
 	return l, rot
 }
 
-// appendWord adds the characters [from, to). Where they are too wide for one word, pdfium has
-// overlooked a gap, as it does between cells of one digit.
+// appendWord appends the characters [from, to) as a word. If they are too wide for one word, it splits them at
+// the gaps that pdfium has missed, such as those between cells of one digit.
 func (p *pdfPage) appendWord(words []pdfCell, from, to int, rot rotation, size float32) []pdfCell {
 	word := func(from, to int) pdfCell {
 		first, last := p.box(from, rot), p.box(to-1, rot)
@@ -284,24 +382,28 @@ func (p *pdfPage) appendWord(words []pdfCell, from, to int, rot rotation, size f
 			rise:  min(first.bottom, last.bottom),
 		}
 	}
+
 	whole := word(from, to)
-	if whole.right-whole.left <= size*0.7*float32(to-from) || size <= 0 {
+	if whole.right-whole.left <= size*maxCharWidth*float32(to-from) || size <= 0 {
 		return append(words, whole)
 	}
-	before := p.box(from, rot)
+
+	previous := p.box(from, rot)
 	for i := from + 1; i < to; i++ {
 		if p.chars[i] == 0 {
 			continue
 		}
-		at := p.box(i, rot)
-		if at.left-before.right > size*cellGap {
-			words, from = append(words, word(from, i)), i
+		current := p.box(i, rot)
+		if current.left-previous.right > size*cellGap {
+			words = append(words, word(from, i))
+			from = i
 		}
-		before = at
+		previous = current
 	}
 	return append(words, word(from, to))
 }
 
+// countMapped updates the statistics on unmapped fonts for a word, of which i is a character.
 func (p *pdfPage) countMapped(i int, word string) {
 	p.words++
 	if p.isUnmapped(i) {
@@ -312,62 +414,80 @@ func (p *pdfPage) countMapped(i int, word string) {
 	}
 }
 
-// isUnmapped tells that the font does not say what a character is: pdfium gives its code.
+// isUnmapped reports whether the font has no Unicode mapping for character i. pdfium then returns its raw code.
 func (p *pdfPage) isUnmapped(i int) bool {
 	e, err := p.inst.FPDFText_HasUnicodeMapError(&requests.FPDFText_HasUnicodeMapError{TextPage: p.text, Index: i})
 	return err == nil && e.HasUnicodeMapError
 }
 
-// charMetrics tells the baseline, size and direction of a character.
+// charMetrics returns an empty line with the baseline and font size of character i, and its rotation.
 func (p *pdfPage) charMetrics(i int) (l pdfLine, rot rotation) {
+	const (
+		maxSizeMismatch = 4 // factor between the font size and the height of the character's box
+		maxFontSize     = 1e6
+	)
+
 	m, err1 := p.inst.FPDFText_GetMatrix(&requests.FPDFText_GetMatrix{TextPage: p.text, Index: i})
 	font, err2 := p.inst.FPDFText_GetFontSize(&requests.FPDFText_GetFontSize{TextPage: p.text, Index: i})
-	at, err3 := p.inst.FPDFText_GetCharOrigin(&requests.FPDFText_GetCharOrigin{TextPage: p.text, Index: i})
+	origin, err3 := p.inst.FPDFText_GetCharOrigin(&requests.FPDFText_GetCharOrigin{TextPage: p.text, Index: i})
 	if errors.Join(err1, err2, err3) != nil {
 		return l, 0
 	}
+
+	// The text matrix rotates and scales the font. A negative font size turns it upside down.
 	angle := math.Atan2(float64(m.Matrix.B)*font.FontSize, float64(m.Matrix.A)*font.FontSize)
 	rot = rotation(int(math.Round(angle/(math.Pi/2))) & 3)
-	_, l.base = rot.point(float32(at.X), float32(at.Y))
+	_, l.base = rot.point(float32(origin.X), float32(origin.Y))
 	l.lastBase = l.base
 	l.size = float32(math.Abs(font.FontSize) * math.Hypot(float64(m.Matrix.C), float64(m.Matrix.D)))
-	// Fonts that are drawn by the file itself have units of their own.
-	if box := p.box(i, rot); box.top-box.bottom > 4*l.size || box.top-box.bottom < l.size/4 && box.top > box.bottom {
-		l.size = box.top - box.bottom
+
+	// Type 3 fonts, whose glyphs the file draws itself, have their own units. Use the box's height for them.
+	box := p.box(i, rot)
+	height := box.top - box.bottom
+	if height > maxSizeMismatch*l.size || height < l.size/maxSizeMismatch && box.top > box.bottom {
+		l.size = height
 	}
-	if !(l.size < 1e6) { // also when it is no number
+
+	if !(l.size < maxFontSize) { // negated to catch NaN too
 		l.size = 0
 	}
 	return l, rot
 }
 
+// isBold reports whether character i is in a bold font, judging by the font's name and flags.
 func (p *pdfPage) isBold(i int) bool {
 	f, err := p.inst.FPDFText_GetFontInfo(&requests.FPDFText_GetFontInfo{TextPage: p.text, Index: i})
 	if err != nil {
 		return false
 	}
-	const forceBold = 1 << 18
+
+	// "-Medi" is the bold face of the Nimbus fonts, unlike "-Medium". "cmbx" and "sfbx" are bold TeX fonts.
 	name := strings.ToLower(f.FontName)
-	for _, sign := range []string{"bold", "black", "heavy", "demi", "-medi", "cmbx", "sfbx"} {
-		if strings.Contains(name, sign) && !strings.Contains(name, "-medium") {
+	for _, marker := range []string{"bold", "black", "heavy", "demi", "-medi", "cmbx", "sfbx"} {
+		if strings.Contains(name, marker) && !strings.Contains(name, "-medium") {
 			return true
 		}
 	}
+
+	const forceBold = 1 << 18 // ForceBold in the font descriptor's flags
 	return f.Flags&forceBold != 0
 }
 
 // pdfBox is a rectangle.
 type pdfBox struct{ left, bottom, right, top float32 }
 
-// box is where a character stands, by its font and not by its shape.
+// box returns the loose bounding box of character i, which follows the font's metrics and not the glyph's
+// outline. It is empty if pdfium has none.
 func (p *pdfPage) box(i int, rot rotation) pdfBox {
 	if i < len(p.boxes) && p.boxes[i] != (pdfBox{}) {
 		return rot.box(p.boxes[i])
 	}
+
 	b, err := p.inst.FPDFText_GetLooseCharBox(&requests.FPDFText_GetLooseCharBox{TextPage: p.text, Index: i})
 	if err != nil {
 		return pdfBox{}
 	}
+
 	box := pdfBox{b.Rect.Left, b.Rect.Bottom, b.Rect.Right, b.Rect.Top}
 	if i < len(p.boxes) {
 		p.boxes[i] = box
@@ -375,9 +495,10 @@ func (p *pdfPage) box(i int, rot rotation) pdfBox {
 	return rot.box(box)
 }
 
+// maxCachedBoxes limits the memory of a page's box cache.
 const maxCachedBoxes = 100_000
 
-// rotation is by how many quarters text is turned to the left.
+// rotation is the number of counterclockwise quarter turns of text. Its methods undo that rotation.
 type rotation int
 
 func (t rotation) point(x, y float32) (float32, float32) {

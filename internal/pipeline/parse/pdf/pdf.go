@@ -31,6 +31,7 @@ func (e *Engine) Parse(j *core.Job) (*pipeline.Parsed, error) {
 	}
 	// Close fails only for what a trapped module has left open, and that is discarded with the module.
 	defer func() { _ = inst.Close() }()
+
 	d := &pdfDoc{
 		job:      j,
 		inst:     inst,
@@ -41,15 +42,19 @@ func (e *Engine) Parse(j *core.Job) (*pipeline.Parsed, error) {
 		return nil, err
 	}
 	defer d.closeForm()
+
+	// Read all pages before the layout, which compares them to find running headers and heading sizes.
 	if err := d.readPages(); err != nil {
 		return nil, err
 	}
 	d.markBookmarks()
+
 	b := j.NewBuilder()
 	if err := layoutPages(b, d.pages); err != nil {
 		return nil, err
 	}
 	b.Page = len(d.pages)
+
 	out := b.Done(core.TypePDF)
 	out.Metadata = d.metadata()
 	out.Title = out.Metadata["title"]
@@ -126,7 +131,8 @@ func (d *pdfDoc) reopenIfLarge() error {
 	return d.open()
 }
 
-// readPages reads the lines of all pages.
+// readPages reads the lines of all pages. A page that pdfium cannot read causes only a warning, unless the
+// document has no text at all or maxBadPages fail in a row.
 func (d *pdfDoc) readPages() error {
 	count, err := d.inst.FPDF_GetPageCount(&requests.FPDF_GetPageCount{Document: d.ref})
 	if err != nil {
@@ -135,14 +141,16 @@ func (d *pdfDoc) readPages() error {
 	if count.PageCount > d.job.Limits.Pages {
 		return core.TooManyPages(d.job.Limits)
 	}
-	total, parts, consecutiveFailures := 0, 0, 0
+
+	var textBytes, parts, consecutiveFailures int
 	for i := range count.PageCount {
 		if err := d.job.CheckContext(); err != nil {
 			return err
 		}
+
 		lines, err := d.page(i)
 		if _, ok := errors.AsType[*pipeline.Error](err); ok {
-			return err
+			return err // an exceeded limit or an OCR failure, not a damaged page
 		}
 		if err != nil {
 			d.damaged = append(d.damaged, i+1)
@@ -157,20 +165,23 @@ func (d *pdfDoc) readPages() error {
 				return err
 			}
 		}
+
 		for _, l := range lines {
-			total, parts = total+len(l.text), parts+1+len(l.cells)+l.table.cells()
+			textBytes += len(l.text)
+			parts += 1 + len(l.cells) + l.table.cells()
 		}
-		if total > d.job.Limits.TextBytes || parts > maxPDFParts {
+		if textBytes > d.job.Limits.TextBytes || parts > maxPDFParts {
 			return core.TextTooLarge(d.job.Limits)
 		}
 		d.pages = append(d.pages, lines)
 	}
-	if len(d.damaged) > 0 && total == 0 {
+
+	if len(d.damaged) > 0 && textBytes == 0 {
 		return core.Failf(core.ReasonMalformed, "none of the pages could be read")
 	}
 	if consecutiveFailures == maxBadPages {
-		return core.Failf(core.ReasonMalformed, "the PDF is corrupt from page %d onwards",
-			len(d.pages)+1-(maxBadPages-1))
+		firstBadPage := len(d.pages) + 1 - (maxBadPages - 1)
+		return core.Failf(core.ReasonMalformed, "the PDF is corrupt from page %d onwards", firstBadPage)
 	}
 	return nil
 }
@@ -221,16 +232,14 @@ func (d *pdfDoc) pageWarnings(noText bool) []string {
 // skippedContentWarnings returns the warnings about content outside of the pages: XFA forms and attachments.
 func (d *pdfDoc) skippedContentWarnings() []string {
 	var out []string
-	if t, err := d.inst.FPDF_GetFormType(
-		&requests.FPDF_GetFormType{Document: d.ref},
-	); err == nil &&
-		t.FormType == enums.FPDF_FORMTYPE_XFA_FULL {
+
+	form, err := d.inst.FPDF_GetFormType(&requests.FPDF_GetFormType{Document: d.ref})
+	if err == nil && form.FormType == enums.FPDF_FORMTYPE_XFA_FULL {
 		out = append(out, "XFA form content is not supported; print the form to a new PDF")
 	}
-	if n, err := d.inst.FPDFDoc_GetAttachmentCount(
-		&requests.FPDFDoc_GetAttachmentCount{Document: d.ref},
-	); err == nil &&
-		n.AttachmentCount > 0 {
+
+	n, err := d.inst.FPDFDoc_GetAttachmentCount(&requests.FPDFDoc_GetAttachmentCount{Document: d.ref})
+	if err == nil && n.AttachmentCount > 0 {
 		out = append(out, fmt.Sprintf("the PDF's attachments (%d) were skipped; add them as separate files",
 			n.AttachmentCount))
 	}

@@ -9,8 +9,18 @@ import (
 )
 
 const (
-	marginLines = 3 // looked at, at the top and at the bottom of a page
-	minRunning  = 3 // pages that a running header is on
+	// marginLines is the number of lines at the top and at the bottom of a page that may be running headers.
+	marginLines = 3
+	// A running header must repeat on a quarter of the pages, clamped to this range. The upper end admits
+	// headers that change with each chapter of a long document.
+	minRepeats, maxRequiredRepeats = 3, 6
+	// heightBucket is the step in points to which heights are rounded, so that small shifts still match.
+	heightBucket = 8
+	// minMarginGap is the distance between baselines, in ems, that sets a running header off from the body.
+	minMarginGap = 1.7
+	// maxRunningSize is the largest font of a running header, relative to the body. A larger line that
+	// repeats is a title that several pages share.
+	maxRunningSize = 1.3
 )
 
 var (
@@ -23,138 +33,212 @@ var (
 	unitWords = regexp.MustCompile(`(?i)thousands|millions|billions`)
 )
 
-// marginKey is the same for the occurrences of a running header.
+// marginKey identifies a running header across pages.
 type marginKey struct {
 	text   string
-	height int
+	height int // in units of heightBucket
 }
 
-// keysOf returns the keys under which a line may repeat: its text, and its text with each possible page
-// number replaced by its offset from the page's position in the file.
+// keysOf returns the keys under which a line may repeat. The first is its text. In each of the others, a possible
+// page number is replaced by its offset from the page's index, which is the same on every page.
 func keysOf(l *pdfLine, page int) []marginKey {
-	const maxOffset, maxNumerals = 40, 16
-	text, height := l.text, int(l.base/8)
+	const (
+		maxOffset     = 40   // front matter shifts the printed numbers against the index
+		maxPageNumber = 1000 // exclusive; for a line that has only a page number, any offset is accepted
+		maxNumerals   = 16
+	)
+
+	height := int(l.base / heightBucket)
 	if l.scanned {
-		height = 0 // no two sheets lie alike
+		height = 0 // each sheet lies differently on the scanner
 	}
-	keys := []marginKey{{text, height}}
-	for i, at := range numerals.FindAllStringIndex(text, maxNumerals) {
-		before, number, after := text[:at[0]], text[at[0]:at[1]], text[at[1]:]
-		n, err := strconv.Atoi(number)
-		if err != nil || max(n-page, page-n) > maxOffset && (n >= 1000 || !pageNumber.MatchString(text)) {
+
+	keys := []marginKey{{l.text, height}}
+	for i, at := range numerals.FindAllStringIndex(l.text, maxNumerals) {
+		n, err := strconv.Atoi(l.text[at[0]:at[1]])
+		if err != nil {
 			continue
 		}
-		outer := before == "" || after == "" && (len(l.cells) > 1 || strings.ContainsAny(text, "|·•")) ||
-			i == 0 && pageNumber.MatchString(text)
-		isCell := slices.ContainsFunc(l.cells, func(c pdfCell) bool {
-			return strings.Contains(c.text, number) && pageNumber.MatchString(c.text)
-		})
-		if outer || isCell || pageLabel.MatchString(before[max(0, len(before)-12):]) ||
-			pageTotal.MatchString(after) && strings.HasSuffix(before, " ") {
-			keys = append(keys, marginKey{before + "#" + strconv.Itoa(n-page) + after, height})
+
+		offset := n - page
+		plausible := max(offset, -offset) <= maxOffset || n < maxPageNumber && pageNumber.MatchString(l.text)
+		if plausible && mayBePageNumber(l, at[0], at[1], i == 0) {
+			keys = append(keys, marginKey{l.text[:at[0]] + "#" + strconv.Itoa(offset) + l.text[at[1]:], height})
 		}
 	}
 	return keys
 }
 
-// margins returns the outermost lines of a page, from the top and from the bottom.
-func margins(lines []pdfLine) (sides [2][]*pdfLine) {
+// mayBePageNumber reports whether the number l.text[from:to] is placed or labeled like a page number. Other
+// numbers count up from page to page too, as in "Exercise 3". isFirst says that it is the line's first number.
+func mayBePageNumber(l *pdfLine, from, to int, isFirst bool) bool {
+	const maxLabelBytes = 12 // enough for any match of pageLabel
+	before, number, after := l.text[:from], l.text[from:to], l.text[to:]
+
+	hasFields := len(l.cells) > 1 || strings.ContainsAny(l.text, "|·•")
+	atEdge := before == "" || after == "" && hasFields
+	if atEdge || isFirst && pageNumber.MatchString(l.text) {
+		return true
+	}
+
+	inOwnCell := slices.ContainsFunc(l.cells, func(c pdfCell) bool {
+		return strings.Contains(c.text, number) && pageNumber.MatchString(c.text)
+	})
+	followsLabel := pageLabel.MatchString(before[max(0, len(before)-maxLabelBytes):]) // "Page 3"
+	precedesTotal := strings.HasSuffix(before, " ") && pageTotal.MatchString(after)   // "3 of 12"
+	return inOwnCell || followsLabel || precedesTotal
+}
+
+// pageMargins holds the outermost lines of a page, each list ordered from the edge inwards.
+type pageMargins struct{ top, bottom []*pdfLine }
+
+// margins returns the lines that may be running headers and footers. Each list has one more line, to measure
+// the gap to the body. On a short page, the lists overlap.
+func margins(lines []pdfLine) (m pageMargins) {
 	var all []*pdfLine
 	for i := range lines {
+		// The lines of a scanned page count, but not those of an image on a page, which are notHeading.
 		if lines[i].hasPosition() || lines[i].scanned && !lines[i].notHeading {
 			all = append(all, &lines[i])
 		}
 	}
+	n := min(len(all), marginLines+1)
+
 	slices.SortStableFunc(all, func(a, b *pdfLine) int { return cmp.Compare(b.base, a.base) })
-	sides[0] = slices.Clone(all[:min(len(all), marginLines+1)])
+	m.top = slices.Clone(all[:n])
+
 	slices.SortStableFunc(all, func(a, b *pdfLine) int { return cmp.Compare(a.lastBase, b.lastBase) })
-	sides[1] = all[:min(len(all), marginLines+1)]
-	return sides
+	m.bottom = all[:n]
+	return m
 }
 
-// dropRunningHeaders removes page numbers, and running headers and footers after their first
-// occurrence. They repeat at the same height on several pages, and are set off from the body.
+// marginCounts counts the occurrences of each key in the margins of a document.
+type marginCounts map[marginKey]int
+
+// add counts the margin lines of one page.
+func (c marginCounts) add(m pageMargins, page int) {
+	for i, l := range slices.Concat(m.top, m.bottom) {
+		counted := i >= len(m.top) && slices.Contains(m.top, l)
+		if counted || l.table != nil {
+			continue
+		}
+		for _, key := range keysOf(l, page) {
+			c[key]++
+		}
+	}
+}
+
+// bestKey returns the key under which a line repeats most often.
+func (c marginCounts) bestKey(l *pdfLine, page int) marginKey {
+	return slices.MaxFunc(keysOf(l, page), func(a, b marginKey) int { return c[a] - c[b] })
+}
+
+// dropRunningHeaders removes page numbers, and running headers and footers. These are lines that repeat at the
+// same height on several pages, and are set off from the body. The first occurrence of a header stays, because
+// its text may appear nowhere else.
 func dropRunningHeaders(pages [][]pdfLine) {
-	counts, sides := map[marginKey]int{}, make([][2][]*pdfLine, len(pages))
+	counts := marginCounts{}
+	allMargins := make([]pageMargins, len(pages))
 	for i, lines := range pages {
-		sides[i] = margins(lines)
-		for k, l := range slices.Concat(sides[i][0], sides[i][1]) {
-			if l.table == nil && (k < len(sides[i][0]) || !slices.Contains(sides[i][0], l)) {
-				for _, key := range keysOf(l, i) {
-					counts[key]++
-				}
+		allMargins[i] = margins(lines)
+		counts.add(allMargins[i], i)
+	}
+
+	bodySize := rankFontSizes(pages).body
+	requiredRepeats := max(minRepeats, min(len(pages)/4, maxRequiredRepeats))
+	seen := map[marginKey]bool{}
+	for i, m := range allMargins {
+		repeats := func(l *pdfLine) bool {
+			// Each table needs its own "in millions", however often that repeats.
+			isTitle := !l.scanned && l.size > maxRunningSize*bodySize
+			if isTitle || l.table != nil || unitWords.MatchString(l.text) {
+				return false
 			}
+			return counts[counts.bestKey(l, i)] >= requiredRepeats
 		}
-	}
-	keyOf := func(l *pdfLine, page int) marginKey {
-		return slices.MaxFunc(keysOf(l, page), func(a, b marginKey) int { return counts[a] - counts[b] })
-	}
-	body, seen := rankFontSizes(pages).body, map[marginKey]bool{}
-	for i := range pages {
-		var running []*pdfLine
-		for _, side := range sides[i] {
-			running = append(running, separatedFromBody(side, func(l *pdfLine) bool {
-				large := !l.scanned && l.size > 1.3*body // a title that several pages share
-				return l.table == nil && !large && !unitWords.MatchString(l.text) &&
-					counts[keyOf(l, i)] >= max(minRunning, min(len(pages)/4, 6))
-			})...)
-		}
-		for _, l := range running {
-			key := keyOf(l, i)
-			if l.notHeading = true; seen[key] || pageNumber.MatchString(l.text) {
+
+		for _, l := range slices.Concat(separatedFromBody(m.top, repeats), separatedFromBody(m.bottom, repeats)) {
+			key := counts.bestKey(l, i)
+			l.notHeading = true
+			if seen[key] || pageNumber.MatchString(l.text) {
 				l.text, l.cells = "", nil
 			}
 			seen[key] = true
 		}
-		pages[i] = slices.DeleteFunc(pages[i], func(l pdfLine) bool { return l.text == "" })
+		pages[i] = slices.DeleteFunc(pages[i], pdfLine.isEmpty)
 	}
 }
 
-// separatedFromBody returns the first lines of a margin that repeat, and have a gap between them and the rest.
-func separatedFromBody(side []*pdfLine, repeats func(*pdfLine) bool) (out []*pdfLine) {
-	for i := 0; i+1 < len(side) && repeats(side[i]); i++ {
-		if l, next := side[i], side[i+1]; max(l.lastBase-next.base, next.lastBase-l.base) > 1.7*l.size {
-			out = side[:i+1]
+// separatedFromBody returns the longest run of a margin's outermost lines that all repeat, and that a gap
+// separates from the next line.
+func separatedFromBody(margin []*pdfLine, repeats func(*pdfLine) bool) (out []*pdfLine) {
+	for i := 0; i+1 < len(margin) && repeats(margin[i]); i++ {
+		l, next := margin[i], margin[i+1]
+		gap := max(l.lastBase-next.base, next.lastBase-l.base) // next is below a header, and above a footer
+		if gap > minMarginGap*l.size {
+			out = margin[:i+1]
 		}
 	}
 	return out
 }
 
-// dropTableOfContents removes the entries of a table of contents whose titles are elsewhere in the
-// document. They would match a search for a section as well as the section does.
+// dropTableOfContents removes the entries of a table of contents whose titles occur elsewhere in the document.
+// They would match a search for a section as well as the section does.
 func dropTableOfContents(pages [][]pdfLine) {
-	isContents := func(l pdfLine) bool { return l.leader && (l.table == nil || len(l.table.edges) <= 3) }
+	const maxColumns = 3 // section number, title, page number
+	isContents := func(l pdfLine) bool { return l.leader && l.table != nil && len(l.table.edges) <= maxColumns }
 	if !slices.ContainsFunc(pages, func(lines []pdfLine) bool { return slices.ContainsFunc(lines, isContents) }) {
 		return
 	}
-	titles := map[string]bool{}
-	for _, lines := range pages {
-		for i, l := range lines {
-			if !l.leader && l.table == nil && len(l.text) < maxHeading {
-				titles[onlyLetters(l.text)] = true
-				titles[onlyLetters(l.text+lines[min(i+1, len(lines)-1)].text)] = true
-			}
-		}
-	}
+
+	titles := possibleTitles(pages)
 	isEntry := func(cells []string) bool {
 		fields := strings.Fields(strings.Join(cells, " "))
 		if len(fields) < 2 {
 			return false
 		}
 		page, err := strconv.Atoi(fields[len(fields)-1])
+		if err != nil || page > len(pages) {
+			return false
+		}
 		title := onlyLetters(strings.Join(fields, ""))
-		return err == nil && page <= len(pages) && title != "" && titles[title]
+		return title != "" && titles[title]
 	}
+
 	for _, lines := range pages {
 		for i, l := range lines {
-			if !isContents(l) || l.table == nil {
+			if !isContents(l) {
 				continue
 			}
-			if rest := slices.DeleteFunc(slices.Clone(l.table.rows), isEntry); len(rest) <= len(l.table.rows)/2 {
-				if l.table.rows, l.table.header = rest, 0; len(rest) == 0 {
-					lines[i].text = ""
-				}
+
+			// Other tables have dot leaders too, so at least half of the rows must be entries.
+			rest := slices.DeleteFunc(slices.Clone(l.table.rows), isEntry)
+			if len(rest) > len(l.table.rows)/2 {
+				continue
+			}
+
+			l.table.rows = rest
+			l.table.header = 0
+			if len(rest) == 0 {
+				lines[i].text = ""
 			}
 		}
 	}
+}
+
+// possibleTitles returns the [onlyLetters] of each short line, both alone and joined with the next line, because
+// a title may wrap.
+func possibleTitles(pages [][]pdfLine) map[string]bool {
+	titles := map[string]bool{}
+	for _, lines := range pages {
+		for i, l := range lines {
+			if l.leader || l.table != nil || len(l.text) >= maxHeading {
+				continue
+			}
+			next := lines[min(i+1, len(lines)-1)]
+			titles[onlyLetters(l.text)] = true
+			titles[onlyLetters(l.text+next.text)] = true
+		}
+	}
+	return titles
 }

@@ -13,8 +13,8 @@ import (
 type pdfTable struct {
 	rows   [][]string
 	header int       // number of header rows
-	named  bool      // the header stands out, and is more than the first row
-	edges  []float32 // where its columns end
+	named  bool      // the header is bold or is above numbers, and not merely the first row
+	edges  []float32 // the x position at which each column ends
 }
 
 func (t *pdfTable) cells() int {
@@ -27,8 +27,9 @@ func (t *pdfTable) cells() int {
 // hasPosition reports whether the position of a line can be compared with those of the others.
 func (l pdfLine) hasPosition() bool { return l.size > 0 && !l.offAxis }
 
-// withTables replaces the cells that form a table by one line for it.
+// withTables detects the tables of a page, and replaces the cells of each with one line that holds the table.
 func withTables(lines []pdfLine, rules []pdfBox, rtl bool) []pdfLine {
+	// Package tables expects the first column on the left, so a right-to-left page is mirrored for it.
 	mirror := func(left, right float32) (float32, float32) {
 		if rtl {
 			return -right, -left
@@ -41,44 +42,61 @@ func withTables(lines []pdfLine, rules []pdfBox, rtl bool) []pdfLine {
 		boxes[i] = tables.Box{Left: left, Bottom: r.bottom, Right: right, Top: r.top}
 	}
 	fragments, starts := fragmentsOf(lines, mirror)
+
 	found := tables.Find(fragments, boxes)
 	if len(found) == 0 {
 		return lines
 	}
-	taken, placed := make([]bool, len(fragments)), map[int][]pdfLine{}
+
+	// Mark the fragments of all tables first, because linesOfTable may claim free ones for an address.
+	taken := make([]bool, len(fragments))
 	for _, t := range found {
 		for _, i := range t.Fragments {
 			taken[i] = true
 		}
 	}
+
+	// Each table takes the place of its first line in drawing order.
+	insertBefore := map[int][]pdfLine{}
 	for _, t := range found {
-		at := fragments[t.Fragments[0]].Line
+		first := fragments[t.Fragments[0]].Line
+		middle := fragments[t.Fragments[len(t.Fragments)/2]].Line
 		for _, l := range linesOfTable(t, fragments, taken) {
 			l.left, l.right = mirror(l.left, l.right)
-			l.scanned, l.leader = lines[at].scanned, lines[fragments[t.Fragments[len(t.Fragments)/2]].Line].leader
-			placed[at] = append(placed[at], l)
+			l.scanned = lines[first].scanned
+			l.leader = lines[middle].leader // the first line may be a header, which has none
+			insertBefore[first] = append(insertBefore[first], l)
 		}
 	}
+
 	var out []pdfLine
 	for i, l := range lines {
-		out = append(out, placed[i]...)
-		if mine := taken[starts[i]:starts[i+1]]; slices.Contains(mine, true) {
-			var rest []pdfCell
-			for k, c := range l.allCells() {
-				if !mine[k] {
-					rest = append(rest, c)
-				}
-			}
-			l.setCells(rest)
-		}
-		if l.text != "" {
+		out = append(out, insertBefore[i]...)
+		l.removeCells(taken[starts[i]:starts[i+1]])
+		if !l.isEmpty() {
 			out = append(out, l)
 		}
 	}
 	return out
 }
 
-// linesOfTable returns one line for a table, or one for each block if it is only blocks side by side.
+// removeCells removes the cells that belong to a table. The line keeps any text beside the table.
+func (l *pdfLine) removeCells(taken []bool) {
+	if !slices.Contains(taken, true) {
+		return
+	}
+
+	var rest []pdfCell
+	for i, c := range l.allCells() {
+		if !taken[i] {
+			rest = append(rest, c)
+		}
+	}
+	l.setCells(rest)
+}
+
+// linesOfTable returns one line for a table. If the table is really blocks of text side by side, such as two
+// addresses, it returns one line for each block.
 func linesOfTable(t tables.Table, fragments []tables.Fragment, taken []bool) (lines []pdfLine) {
 	for _, block := range sideBySideBlocks(t, fragments, taken) {
 		lines = append(lines, blockLine(block, fragments))
@@ -86,13 +104,14 @@ func linesOfTable(t tables.Table, fragments []tables.Fragment, taken []bool) (li
 	if lines != nil {
 		return lines
 	}
+
 	texts := make([]string, len(t.Fragments))
 	for k, i := range t.Fragments {
 		texts[k] = fragments[i].Text
 	}
 	return []pdfLine{{
 		text:     strings.Join(texts, " "),
-		table:    &pdfTable{t.Rows, t.Header, t.Named, t.Edges},
+		table:    &pdfTable{rows: t.Rows, header: t.Header, named: t.Named, edges: t.Edges},
 		left:     t.Box.Left,
 		right:    t.Box.Right,
 		base:     t.Box.Top,
@@ -101,19 +120,28 @@ func linesOfTable(t tables.Table, fragments []tables.Fragment, taken []bool) (li
 	}}
 }
 
-// fragmentsOf lists the cells of all lines. Those of line i are from starts[i] to starts[i+1].
+// fragmentsOf converts the cells of all lines into the input of [tables.Find]. The fragments of line i are
+// out[starts[i]:starts[i+1]].
 func fragmentsOf(
 	lines []pdfLine,
 	mirror func(left, right float32) (float32, float32),
 ) (out []tables.Fragment, starts []int) {
 	for i, l := range lines {
-		if starts = append(starts, len(out)); !l.hasPosition() || l.level > 0 && len(l.cells) < 3 || l.text == "" {
+		starts = append(starts, len(out))
+
+		// A declared heading stays out of tables, unless it has more cells than a number and a title.
+		isHeading := l.level > 0 && len(l.cells) < 3
+		if isHeading || !l.hasPosition() || l.isEmpty() {
 			continue
 		}
+
 		for _, c := range l.allCells() {
 			f := tables.Fragment{Text: c.text, Base: l.base + c.rise, Size: l.size, Bold: l.bold, Line: i}
 			f.Left, f.Right = mirror(c.left, c.right)
-			if f.Left == c.left && !l.rtl && len(c.words) > 0 {
+
+			// A fragment can be split between its words only if they run from left to right.
+			leftToRight := f.Left == c.left && !l.rtl
+			if leftToRight && len(c.words) > 0 {
 				f.Words = make([]tables.Word, len(c.words))
 				for k, w := range c.words {
 					f.Words[k] = tables.Word{Text: w.text, Left: w.left, Right: w.right}
@@ -125,46 +153,63 @@ func fragmentsOf(
 	return out, append(starts, len(out))
 }
 
-// joinTables joins a table without a header to the one above it, if they have the same columns and
-// only subheadings lie between them.
+// Thresholds for joining the parts of a table on one page, such as the sections of a financial statement.
+const (
+	maxSubheadings    = 8   // lines between two parts
+	maxSubheadingSize = 1.3 // relative to the table's font
+	maxPartGap        = 5   // distance between two parts, in ems
+	gapPerSubheading  = 3   // added to maxPartGap for each line between them
+	maxPartEdgeShift  = 2   // offset between the edges of matching columns, in ems
+)
+
+// joinTables appends a table without a header to the one above it, if their columns match and only subheadings
+// lie between them.
 func joinTables(lines []pdfLine) (out []pdfLine) {
 	last := -1 // index in out of the last table
 	for _, l := range lines {
 		if l.table != nil && last >= 0 && out[last].absorb(out[last+1:], l) {
-			out = out[:last+1]
+			out = out[:last+1] // the subheadings are now rows
 			continue
 		}
-		if out = append(out, l); l.table != nil {
+
+		out = append(out, l)
+		if l.table != nil {
 			last = len(out) - 1
 		}
 	}
 	return out
 }
 
-// absorb appends subheadings and the rows of next to the table of l, or reports false.
+// absorb appends the lines in between and the rows of next to the table of l, if next continues that table. It
+// reports whether it did.
 func (l *pdfLine) absorb(between []pdfLine, next pdfLine) bool {
-	const maxSubheadings = 8
-	a, b, gap := l.table, next.table, l.lastBase-next.base
-	if a.header == 0 || b.header > 0 || len(between) > maxSubheadings || gap < 0 ||
-		gap > (5+3*float32(len(between)))*l.size {
+	a, b := l.table, next.table
+	if a.header == 0 || b.header > 0 || len(between) > maxSubheadings {
 		return false
 	}
-	columns := make([]int, len(b.edges)) // of a, for those of b
-	for i := 1; i < len(columns); i++ {
-		columns[i] = slices.IndexFunc(a.edges, func(x float32) bool {
-			return max(x-b.edges[i], b.edges[i]-x) < 2*l.size
-		})
-		if columns[i] <= columns[i-1] {
-			return false
+
+	gap := l.lastBase - next.base
+	maxGap := (maxPartGap + gapPerSubheading*float32(len(between))) * l.size
+	if gap < 0 || gap > maxGap {
+		return false
+	}
+
+	columns, ok := matchColumns(a, b, maxPartEdgeShift*l.size)
+	if !ok {
+		return false
+	}
+
+	for _, s := range between {
+		tooLarge := s.right > a.edges[1] || s.size > maxSubheadingSize*l.size
+		isSentence := strings.HasSuffix(s.text, ".")
+		if !s.hasPosition() || tooLarge || isSentence {
+			return false // not a subheading
 		}
 	}
-	if slices.ContainsFunc(between, func(s pdfLine) bool {
-		return !s.hasPosition() || s.right > a.edges[1] || s.size > 1.3*l.size || strings.HasSuffix(s.text, ".")
-	}) {
-		return false
-	}
+
 	for _, s := range between {
-		a.rows, l.text = append(a.rows, []string{s.text}), l.text+" "+s.text
+		a.rows = append(a.rows, []string{s.text})
+		l.text += " " + s.text
 	}
 	for _, row := range b.rows {
 		cells := make([]string, len(a.edges))
@@ -173,56 +218,121 @@ func (l *pdfLine) absorb(between []pdfLine, next pdfLine) bool {
 		}
 		a.rows = append(a.rows, cells)
 	}
-	l.text, l.lastBase = l.text+" "+next.text, next.lastBase
+	l.text += " " + next.text
+	l.lastBase = next.lastBase
 	return true
 }
 
-// continueTables repeats the header of a table where it continues on the next page without one.
+// matchColumns returns for each column of b the column of a that ends at the same position, in the same order.
+// The first columns always match, because their width depends on their longest label.
+func matchColumns(a, b *pdfTable, tolerance float32) (columns []int, ok bool) {
+	columns = make([]int, len(b.edges))
+	for i := 1; i < len(columns); i++ {
+		columns[i] = slices.IndexFunc(a.edges, func(x float32) bool { return distance(x, b.edges[i]) < tolerance })
+		if columns[i] <= columns[i-1] {
+			return nil, false
+		}
+	}
+	return columns, true
+}
+
+// continueTables copies the header of a table to its continuation on the next page, if that has none.
 func continueTables(pages [][]pdfLine) {
-	const between = 2 // lines such as page numbers
-	isTable := func(l pdfLine) bool { return l.table != nil }
+	const maxEdgeShift = 4 // offset between the edges of matching columns, in ems
+
 	for i := 1; i < len(pages); i++ {
-		before, after := slices.Clone(
-			pages[i-1][max(len(pages[i-1])-1-between, 0):],
-		), pages[i][:min(len(pages[i]), 1+between)]
-		slices.Reverse(before)
-		end, start := slices.IndexFunc(before, isTable), slices.IndexFunc(after, isTable)
-		if end < 0 || start < 0 || slices.ContainsFunc(after[:start], func(l pdfLine) bool {
-			return !l.notHeading && l.text != "" && (l.bold || l.level > 0 || l.size > 1.1*after[start].size)
-		}) {
+		a := trailingTable(pages[i-1])
+		if a == nil || a.header == 0 {
 			continue
 		}
-		a, b := before[end].table, after[start].table
+		start := leadingTable(pages[i])
+		if start < 0 {
+			continue
+		}
+		b, size := pages[i][start].table, pages[i][start].size
+
+		// The first column is skipped, because its width depends on its longest label.
 		aligned := slices.EqualFunc(a.edges[1:], b.edges[1:], func(x, y float32) bool {
-			return max(x-y, y-x) < 4*after[start].size
+			return distance(x, y) < maxEdgeShift*size
 		})
-		if aligned && a.header > 0 &&
-			(b.header == 0 || b.header == 1 && start == 0 && !b.named && !slices.Equal(a.rows[0], b.rows[0])) {
-			b.rows, b.header, b.named = slices.Concat(a.rows[:a.header], b.rows), a.header, a.named
+		if !aligned {
+			continue
+		}
+
+		// A table of text gets its first row as a header by default. At the very top of a page, that row is
+		// more likely data, unless it repeats the real header.
+		assumedHeader := b.header == 1 && !b.named && start == 0
+		if b.header == 0 || assumedHeader && !slices.Equal(a.rows[0], b.rows[0]) {
+			b.rows = slices.Concat(a.rows[:a.header], b.rows)
+			b.header = a.header
+			b.named = a.named
 		}
 	}
 }
 
-// table adds rows, a line each. An empty cell keeps its place.
+// trailingTable returns the table at the end of a page, or nil.
+func trailingTable(lines []pdfLine) *pdfTable {
+	for _, l := range slices.Backward(lines[max(len(lines)-1-maxPageBreakLines, 0):]) {
+		if l.table != nil {
+			return l.table
+		}
+	}
+	return nil
+}
+
+// leadingTable returns the index of the table at the start of a page. It returns -1 if there is none, or if the
+// table has a title and is therefore a new one.
+func leadingTable(lines []pdfLine) int {
+	const minTitleSize = 1.1 // relative to the table's font
+
+	lines = lines[:min(len(lines), 1+maxPageBreakLines)]
+	start := slices.IndexFunc(lines, func(l pdfLine) bool { return l.table != nil })
+	if start < 0 {
+		return -1
+	}
+
+	for _, l := range lines[:start] {
+		emphasized := l.bold || l.level > 0 || l.size > minTitleSize*lines[start].size
+		if emphasized && !l.notHeading && !l.isEmpty() {
+			return -1
+		}
+	}
+	return start
+}
+
+// table adds a table as one block, with a line for each row and pipes between the cells.
 func (y *pdfLayout) table(t *pdfTable) error {
 	lines := make([]string, len(t.rows))
 	for i, row := range t.rows {
-		texts := make([]string, len(row))
-		for k, cell := range row {
-			texts[k] = core.WithoutSeparators(y.words.join(strings.Split(cell, "\n"), " "))
-		}
-		for len(texts) > 0 && texts[len(texts)-1] == "" {
-			texts = texts[:len(texts)-1]
-		}
-		lines[i] = core.Collapse(core.StripControl(strings.ToValidUTF8(strings.Join(texts, " | "), "\uFFFD")))
+		lines[i] = y.rowText(row)
 	}
+
+	// A unit such as "(in millions)" below the header joins it, so that every chunk repeats it.
 	if h := t.header; h > 0 && h+1 < len(lines) && isUnitLine(lines[h]) && !strings.Contains(lines[h], "|") {
 		t.header++
 	}
+
 	n := len(y.b.Blocks)
 	err := y.b.Add(pipeline.BlockTable, 0, strings.Join(lines, "\n"))
-	if header := strings.TrimSpace(strings.Join(lines[:t.header], "\n")); len(y.b.Blocks) > n && header != "" {
+
+	header := strings.TrimSpace(strings.Join(lines[:t.header], "\n"))
+	if added := len(y.b.Blocks) > n; added && header != "" {
 		y.b.Blocks[n].Header = y.b.Blocks[n].Start + len(header)
 	}
 	return err
+}
+
+// rowText renders a row on one line. Empty cells keep their positions, except at the end.
+func (y *pdfLayout) rowText(row []string) string {
+	texts := make([]string, len(row))
+	for i, cell := range row {
+		texts[i] = core.WithoutSeparators(y.words.join(strings.Split(cell, "\n"), " "))
+	}
+	for len(texts) > 0 && texts[len(texts)-1] == "" {
+		texts = texts[:len(texts)-1]
+	}
+
+	// Clean the text here as the builder would, so that the header's length matches the stored text.
+	text := strings.ToValidUTF8(strings.Join(texts, " | "), "\uFFFD")
+	return core.Collapse(core.StripControl(text))
 }

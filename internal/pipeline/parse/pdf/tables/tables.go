@@ -54,27 +54,40 @@ type page struct {
 	attempts int
 }
 
-// Find returns the tables among fragments, which are in drawing order.
+// Find returns the tables among fragments, which are in drawing order. lines are the rules drawn on the page.
+//
+// It makes several passes, from the strongest evidence to the weakest. Each pass sees only the text that the
+// earlier ones have not taken.
 func Find(fragments []Fragment, lines []Box) []Table {
-	if len(fragments) < 4 || len(fragments) > maxFragments {
+	const minFragments = 4 // two rows of two cells
+	if len(fragments) < minFragments || len(fragments) > maxFragments {
 		return nil
 	}
+
 	p := &page{pieces: piecesOf(fragments), rules: newRules(lines)}
 	p.skipDisplayType()
 	p.skipCharts()
+
+	// First, tables with a grid of rules.
 	for _, frame := range p.rules.frames() {
 		p.takeFrame(frame)
 	}
-	// Drawing order keeps the columns of a page apart, so each flow is scanned by itself first.
+
+	// Second, borderless tables within one flow. Drawing order keeps the columns of a page apart, so this
+	// does not merge a table with the text beside it.
 	flows := map[int][]*piece{}
 	for _, f := range p.pieces {
 		flows[f.flow] = append(flows[f.flow], f)
 	}
-	for i := 0; len(flows) > 1 && i < len(fragments); i++ {
-		for _, seed := range p.candidates(flows[i]) {
-			p.takeStrip(seed)
+	if len(flows) > 1 {
+		for i := range fragments { // flows are numbered in order, and there is at most one for each fragment
+			for _, seed := range p.candidates(flows[i]) {
+				p.takeStrip(seed)
+			}
 		}
 	}
+
+	// Last, borderless tables across the whole page, such as those drawn column by column.
 	for _, body := range p.candidates(p.pieces) {
 		p.takeBorderless(body)
 	}
@@ -84,13 +97,16 @@ func Find(fragments []Fragment, lines []Box) []Table {
 // skipDisplayType keeps drop caps and large lettering in figures out of tables. They are as tall as several
 // lines, and would merge those lines into one row.
 func (p *page) skipDisplayType() {
+	const displayFactor = 3 // relative to the page's median font size
+
 	sizes := make([]float32, len(p.pieces))
 	for i, f := range p.pieces {
 		sizes[i] = f.Size
 	}
 	slices.Sort(sizes)
+
 	for _, f := range p.pieces {
-		f.taken = f.Size > 3*sizes[len(sizes)/2] && len(*f.siblings) == 1
+		f.taken = f.Size > displayFactor*sizes[len(sizes)/2] && len(*f.siblings) == 1
 	}
 }
 
@@ -129,37 +145,44 @@ func (p *page) take(g *grid, pieces []*piece) {
 	p.tables = append(p.tables, t)
 }
 
-// takeFrame makes a table of the text within connected rules, unless they are a chart or a border.
+// takeFrame extracts a table from the text within connected rules, unless they are a chart or a mere border.
 func (p *page) takeFrame(frame rules) {
 	p.attempts++
 	if p.attempts > maxAttempts || p.takePanels(frame) {
 		return
 	}
+
+	// Underlines do not separate rows.
 	inside := p.inside(frame.box())
-	rows := rowsOf(inside)
 	frame.horizontals = slices.DeleteFunc(frame.horizontals, func(h Box) bool {
 		return slices.ContainsFunc(inside, func(f *piece) bool { return f.isUnderlinedBy(h) })
 	})
-	isBanner := func(r row) bool { // a title or a note across all columns
+
+	// A title or note across all columns, at the top or bottom of the frame, is not a row.
+	isBanner := func(r row) bool {
 		return len(r) == 1 && !slices.ContainsFunc(frame.inner(), func(v Box) bool {
 			return v.Bottom < r[0].y() && r[0].y() < v.Top
 		})
 	}
+	rows := rowsOf(inside)
 	for len(rows) > 0 && isBanner(rows[0]) {
 		rows = rows[1:]
 	}
 	for len(rows) > 0 && isBanner(rows[len(rows)-1]) {
 		rows = rows[:len(rows)-1]
 	}
+
 	pieces := withSiblings(slices.Concat(rows...))
-	if g := newGrid(
-		pieces,
-		frame,
-		true,
-	); g != nil && g.isFramedTable() && !p.isPartOfTable(g) &&
-		!p.isHeaderOfTable(g) {
-		p.take(g, pieces)
+	g := newGrid(pieces, frame, true)
+	if g == nil || !g.isFramedTable() {
+		return
 	}
+
+	// Leave a box around only a part of a table to the later passes, which see all of it.
+	if p.isPartOfTable(g) || p.isHeaderOfTable(g) {
+		return
+	}
+	p.take(g, pieces)
 }
 
 // isPartOfTable reports whether a frame has no header, and surrounds only some rows of a table.
@@ -193,13 +216,18 @@ func (r row) hasValue() bool { return slices.ContainsFunc(r[1:], (*piece).isValu
 
 // rowsOf groups pieces by baseline, from the top down.
 func rowsOf(pieces []*piece) (rows []row) {
+	const maxBaselineShift = 0.4 // within a row, in font sizes
+
 	sorted := slices.Clone(pieces)
 	slices.SortStableFunc(sorted, func(a, b *piece) int { return cmp.Compare(b.Base, a.Base) })
+
+	startsRow := func(first, f *piece) bool { return first.Base-f.Base > maxBaselineShift*max(first.Size, f.Size) }
 	for from, i := 0, 1; i <= len(sorted); i++ {
-		if i == len(sorted) || sorted[from].Base-sorted[i].Base > 0.4*max(sorted[from].Size, sorted[i].Size) {
+		if i == len(sorted) || startsRow(sorted[from], sorted[i]) {
 			r := sorted[from:i:i]
 			slices.SortStableFunc(r, func(a, b *piece) int { return cmp.Compare(a.Left, b.Left) })
-			rows, from = append(rows, r), i
+			rows = append(rows, r)
+			from = i
 		}
 	}
 	return rows
