@@ -11,15 +11,15 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// chartSeries is a row of values, and the category of each, by the number of the point.
+// chartSeries is one data series: its values and their categories, keyed by point index.
 type chartSeries struct {
 	name       string
 	categories map[int]string
 	values     map[int]string
 }
 
-// chart adds the titles of a chart and the values that it shows, which the file keeps beside the
-// workbook that they come from.
+// chart adds a chart's titles, values and labels. It uses the values cached in the chart part, not the source
+// workbook.
 func (o *officeReader) chart(b *core.Builder, space *core.XMLNode, part string) error {
 	for _, title := range space.All("title") {
 		if err := b.Paragraph(cmp.Or(drawingText(title.At("tx")), chartName(title.At("tx")))); err != nil {
@@ -39,7 +39,7 @@ func (o *officeReader) chart(b *core.Builder, space *core.XMLNode, part string) 
 	}
 	for _, label := range space.All("dLbl") {
 		if len(label.All("fld")) > 0 {
-			continue // stands for a value
+			continue // a field that displays a value of the series
 		}
 		if err := b.Paragraph(drawingText(label.At("tx"))); err != nil {
 			return err
@@ -76,7 +76,7 @@ func chartSeriesOf(space *core.XMLNode) []chartSeries {
 			}
 		}
 	}
-	// The kinds that came with Office 2016 keep their data apart from the series.
+	// The chart types added in Office 2016 store their data separately from the series.
 	data := map[string]*core.XMLNode{}
 	for _, d := range space.At("chartData").All("data") {
 		data[d.Attribute("id")] = d
@@ -97,8 +97,8 @@ func chartSeriesOf(space *core.XMLNode) []chartSeries {
 	return series
 }
 
-// chartPoints reads cached cells. Categories may have levels, the innermost first; an outer one
-// names only the first point of each group.
+// chartPoints reads cached cell values by point index. Categories may have several levels, innermost first. An
+// outer level labels only the first point of each group.
 func chartPoints(source *core.XMLNode, from1904 bool) map[int]string {
 	const mostLevels, longest = 8, 200
 	levels := source.All("lvl")
@@ -172,7 +172,7 @@ func chartTable(b *core.Builder, series []chartSeries) error {
 	return b.Add(pipeline.BlockTable, 0, strings.Join(lines, "\n"))
 }
 
-// chartValue writes a number as a sheet would. Texts have no format.
+// chartValue formats a number as a spreadsheet would. Text is returned unchanged.
 func chartValue(value, format string, from1904 bool) string {
 	number, err := strconv.ParseFloat(value, 64)
 	if err != nil || format == "" {

@@ -1,2 +1,2 @@
-// Package office reads Word, Excel, PowerPoint, OpenDocument and RTF files, old and new.
+// Package office reads Word, Excel and PowerPoint files in their XML and binary formats, OpenDocument, and RTF.
 package office

@@ -15,18 +15,18 @@ type docxReader struct {
 	styles    docxStyles
 	numbering docxNumbering
 	title     officeTitle
-	rels      map[string]core.Relation // of the part that is being read
+	rels      map[string]core.Relation // relationships of the current part
 
-	marks   map[string]string // of the notes that the text refers to, by kind and id
-	counts  map[string]int    // of these, by kind
+	marks   map[string]string // reference marks of the notes, by kind and id
+	counts  map[string]int    // number of referenced notes, by kind
 	margins []docxMargin
-	section map[string]docxMargin // those that the next section inherits
+	section map[string]docxMargin // headers and footers that the next section inherits
 
 	fields    []docxField
-	carried   string // text whose paragraph goes on in the next one
+	carried   string // text that continues in the next paragraph
 	stress    officeStress
-	cellProps *core.XMLNode // of the open cell
-	inside    int           // how many boxes, notes and margins are open
+	cellProps *core.XMLNode // properties of the current cell
+	inside    int           // number of open text boxes, notes, headers and footers
 }
 
 // docxMargin is a header or footer of a section.
@@ -95,7 +95,7 @@ func (d *docxReader) document(b *core.Builder) error {
 	return d.addMargins(b, settings.At("evenAndOddHeaders").On())
 }
 
-// part reads a part, if there is one, with its relations at hand.
+// part loads a part's relationships, and walks the part. An empty name is ignored.
 func (d *docxReader) part(name string, root func(*core.XMLWalk, xml.StartElement) error) (err error) {
 	if name == "" {
 		return nil
@@ -106,7 +106,7 @@ func (d *docxReader) part(name string, root func(*core.XMLWalk, xml.StartElement
 	return d.job.Zip.WalkPart(name, root)
 }
 
-// story reads a body, cell, text box, note or margin: a text that no paragraph runs out of.
+// story reads a self-contained run of blocks: the body, a cell, a text box, a note, a header or a footer.
 func (d *docxReader) story(w *core.XMLWalk, b *core.Builder) error {
 	if err := d.blocks(w, b); err != nil {
 		return err
@@ -116,7 +116,7 @@ func (d *docxReader) story(w *core.XMLWalk, b *core.Builder) error {
 	return b.Paragraph(rest)
 }
 
-// aside reads a story that has fields of its own.
+// aside reads a story that is independent of the surrounding paragraph and its open fields.
 func (d *docxReader) aside(w *core.XMLWalk, b *core.Builder) error {
 	fields, carried := d.fields, d.carried
 	d.fields, d.carried = nil, ""
@@ -162,7 +162,7 @@ func (d *docxReader) blocks(w *core.XMLWalk, b *core.Builder) error {
 	})
 }
 
-// alternatives reads the first form of something that gives text.
+// alternatives reads the branches of an AlternateContent element until one of them yields text.
 func (d *docxReader) alternatives(w *core.XMLWalk, read func() error) error {
 	before := d.spent
 	return w.Children(func(xml.StartElement) error {
@@ -173,7 +173,7 @@ func (d *docxReader) alternatives(w *core.XMLWalk, read func() error) error {
 	})
 }
 
-// chunk adds a body in another format, which Word converts when it opens the document.
+// chunk adds an altChunk: content in another format, which Word converts when it opens the document.
 func (d *docxReader) chunk(b *core.Builder, id string) error {
 	part := d.rels[id].Target
 	mediaType, err := d.job.Zip.ContentType(part)
@@ -187,7 +187,7 @@ func (d *docxReader) chunk(b *core.Builder, id string) error {
 	return b.Include(p, 0)
 }
 
-// mark numbers a foot- or endnote where the text refers to it.
+// mark returns the reference mark of a footnote or endnote. Notes are numbered in order of first reference.
 func (d *docxReader) mark(kind, id string) string {
 	key := kind + id
 	if d.marks[key] == "" {
@@ -205,7 +205,7 @@ func (d *docxReader) mark(kind, id string) string {
 func (d *docxReader) notes(w *core.XMLWalk, b *core.Builder) error {
 	return w.Children(func(e xml.StartElement) error {
 		if kind := core.Attr(e, "type"); kind != "" && kind != "normal" {
-			return nil // the line above the notes
+			return nil // a separator line, not a note
 		}
 		body := d.job.NewBuilder()
 		if err := d.aside(w, body); err != nil {
@@ -218,7 +218,7 @@ func (d *docxReader) notes(w *core.XMLWalk, b *core.Builder) error {
 	})
 }
 
-// endSection notes the headers and footers that a section shows. Word keeps others, too.
+// endSection records the headers and footers that a section displays. The file may also contain unused ones.
 func (d *docxReader) endSection(section *core.XMLNode) {
 	for _, kind := range []string{"headerReference", "footerReference"} {
 		for _, ref := range section.Children() {
@@ -235,7 +235,7 @@ func (d *docxReader) endSection(section *core.XMLNode) {
 	}
 }
 
-// addMargins adds each text of a header or footer once.
+// addMargins adds the text of the headers and footers, without duplicates.
 func (d *docxReader) addMargins(b *core.Builder, even bool) error {
 	for _, m := range d.margins {
 		if m.pages == "even" && !even {

@@ -12,7 +12,7 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/parsetest"
 )
 
-// opcRels is a part of relations, of pairs of a kind and a target. The ids are the targets.
+// opcRels builds a relationships part from pairs of a kind and a target. The targets are also the ids.
 func opcRels(name string, pairs ...string) parsetest.Entry {
 	var all strings.Builder
 	for pair := range slices.Chunk(pairs, 2) {
@@ -264,8 +264,8 @@ func TestFileThatWasDroppedIntoADocumentIsUnpacked_K4(t *testing.T) {
 	}
 }
 
-// docxGrid makes a table of rows whose cells stand between bars. "*" before a text makes it bold,
-// ">" takes two columns, "^" goes on with the cell above; "-" before a row leaves a column free.
+// docxGrid builds a table from rows whose cells are separated by "|". A "*" prefix makes a cell bold, ">" spans
+// two columns, and "^" merges with the cell above. A row that starts with "-" skips a column.
 func docxGrid(rows ...string) string {
 	var all strings.Builder
 	for _, row := range rows {

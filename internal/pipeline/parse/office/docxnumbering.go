@@ -8,21 +8,21 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// docxNumbering works out the numbers of list items and sections, which Word does not store.
+// docxNumbering computes the numbers of list items and headings, which Word does not store.
 type docxNumbering struct {
 	styles      docxStyles
 	definitions map[string]*docxListDefinition
 	lists       map[string]*docxList
 }
 
-// docxListDefinition is an abstract numbering. All lists that use it count on together.
+// docxListDefinition is an abstractNum element. All lists that use it share one counter.
 type docxListDefinition struct {
 	levels  [core.ListLevels]*docxLevel
-	link    string // the style whose numbering stands for this one
+	link    string // numStyleLink: the style whose numbering replaces this one
 	counter core.ListCounter
 }
 
-// docxList is what paragraphs name: a definition, and what is changed of it.
+// docxList is a num element, which paragraphs refer to: a definition with overrides.
 type docxList struct {
 	definition string
 	levels     [core.ListLevels]*docxLevel
@@ -34,13 +34,13 @@ type docxLevel struct {
 	start   int
 	format  string
 	pattern string // such as "%1.%2)"
-	style   string // of the paragraphs that are on this level
-	restart int    // only items of so many upper levels let this one begin again
-	legal   bool   // all numbers in digits
+	style   string // paragraph style that is linked to this level
+	restart int    // lvlRestart: only items of the first restart levels restart this one
+	legal   bool   // isLgl: all levels are shown as decimal numbers
 }
 
 func (n *docxNumbering) read(w *core.XMLWalk, _ xml.StartElement) error {
-	const most = 50_000 // Word itself gives up far earlier
+	const most = 50_000 // Word's own limit is far lower
 	return w.Children(func(e xml.StartElement) error {
 		if len(n.definitions)+len(n.lists) > most {
 			return core.Failf(core.ReasonTooLarge, "the document has more than %d list definitions", most)
@@ -75,7 +75,7 @@ func docxLevels(parent *core.XMLNode) (levels [core.ListLevels]*docxLevel) {
 			restart: core.XMLInt(l.At("lvlRestart").Val(), core.ListLevels),
 			legal:   l.At("isLgl").On(),
 		}
-		if formats := l.All("numFmt"); len(formats) > 0 { // there may be a choice
+		if formats := l.All("numFmt"); len(formats) > 0 { // AlternateContent may offer several
 			if level.format = formats[0].Val(); level.format == "custom" {
 				level.format = core.ListFormatOf(formats[0].Attribute("format"))
 			}
@@ -99,7 +99,7 @@ func (n *docxNumbering) definitionOf(list *docxList) *docxListDefinition {
 	return d
 }
 
-// next counts a paragraph and gives its number, "" for a bullet.
+// next advances the list of a paragraph and returns its label, or "" for a bullet.
 func (n *docxNumbering) next(f docxFormat, style string) string {
 	list := n.lists[f.list]
 	if list == nil || f.list == "0" {

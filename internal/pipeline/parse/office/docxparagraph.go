@@ -9,20 +9,21 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// docxParagraph is a paragraph while it is read.
+// docxParagraph is the state of the paragraph that is being read.
 type docxParagraph struct {
 	text   core.Line
 	props  *core.XMLNode
 	format docxFormat
 	run    docxFormat    // of the open run
 	font   string        // of the open run
-	after  *core.Builder // boxes, charts and objects that are anchored in it
+	after  *core.Builder // text boxes, charts and objects anchored in it, which follow it
 }
 
-// docxField is an open field. Its instruction comes first and is no text; its result is.
+// docxField is an open complex field. Its instruction comes first and is skipped; its result is the visible
+// text.
 type docxField struct {
-	result bool // it is being read
-	mute   bool // the field lies in the instruction of another
+	result bool // the result is being read
+	mute   bool // the field is nested in the instruction of another
 }
 
 func (d *docxReader) muted() bool {
@@ -44,7 +45,7 @@ func (d *docxReader) endParagraph(p *docxParagraph, b *core.Builder) error {
 	if section := p.props.At("sectPr"); section != nil {
 		d.endSection(section)
 	}
-	if n := len(d.fields); n > 0 { // a field that is never ended must not take the rest of the text
+	if n := len(d.fields); n > 0 { // an unterminated field must not hide the rest of the document
 		d.fields[n-1] = docxField{result: true}
 	}
 	const longest = 16 << 10 // a longer text is not copied from paragraph to paragraph
@@ -71,7 +72,8 @@ func (d *docxReader) endParagraph(p *docxParagraph, b *core.Builder) error {
 	return b.Include(gathered(p.after), 0)
 }
 
-// runsOn tells a paragraph whose end is deleted, and the large first letter of the next one.
+// runsOn reports whether the paragraph continues in the next one: its paragraph mark is deleted or hidden, or
+// it is a drop cap.
 func (p *docxParagraph) runsOn() bool {
 	mark, drop := p.props.At("rPr"), p.props.At("framePr").Attribute("dropCap")
 	hidden := p.text.Len() == 0 && mark.At("vanish").On()
@@ -123,7 +125,7 @@ func (d *docxReader) inline(w *core.XMLWalk, e xml.StartElement, p *docxParagrap
 	case "del", "moveFrom":
 		d.warn(warnOfficeChanges)
 		return nil
-	case "rt": // tells how a word is spoken, and would cut it in two
+	case "rt": // ruby text, which would split the word that it annotates
 		d.warn(warnOfficeRuby)
 		return nil
 	case "sdtPr", "sdtEndPr":
@@ -147,7 +149,7 @@ func (d *docxReader) inline(w *core.XMLWalk, e xml.StartElement, p *docxParagrap
 	return d.inlines(w, p)
 }
 
-// sign is the text of an element that stands for one.
+// sign returns the text of an element that represents a character or mark, such as a tab or a note reference.
 func (d *docxReader) sign(e xml.StartElement, p *docxParagraph) string {
 	switch e.Name.Local {
 	case "tab", "ptab":
@@ -174,7 +176,7 @@ func (d *docxReader) sign(e xml.StartElement, p *docxParagraph) string {
 	return ""
 }
 
-// detail reads what is needed as a whole.
+// detail handles an element that was loaded as a tree: properties, a formula or a field character.
 func (d *docxReader) detail(n *core.XMLNode, p *docxParagraph) error {
 	switch n.LocalName() {
 	case "pPr":
@@ -209,7 +211,7 @@ func (d *docxReader) field(n *core.XMLNode, p *docxParagraph) error {
 	return nil
 }
 
-// docxFormValue is what a check box or a list to choose from shows: these fields have no result.
+// docxFormValue returns the displayed value of a checkbox or drop-down field. These fields have no result.
 func docxFormValue(form *core.XMLNode) string {
 	if box := form.At("checkBox"); box != nil {
 		if cmp.Or(box.At("checked"), box.At("default")).On() {
@@ -225,7 +227,7 @@ func docxFormValue(form *core.XMLNode) string {
 	return ""
 }
 
-// drawing looks for text in shapes of either generation, and in what they refer to.
+// drawing extracts the text of DrawingML and VML shapes, and of the charts and objects that they refer to.
 func (d *docxReader) drawing(w *core.XMLWalk, p *docxParagraph) error {
 	return w.Children(func(e xml.StartElement) error {
 		text := ""
@@ -237,7 +239,7 @@ func (d *docxReader) drawing(w *core.XMLWalk, p *docxParagraph) error {
 		case "chart", "relIds", "OLEObject", "objectEmbed":
 			before := d.spent
 			err := d.graphic(p.after, d.rels, e)
-			d.spent = max(d.spent, before+1) // read, even if it is empty: its other form is a notice
+			d.spent = max(d.spent, before+1) // even if empty, or the fallback notice would be read
 			return err
 		case "docPr":
 			return p.after.Paragraph(officeAltText(core.Attr(e, "descr")))

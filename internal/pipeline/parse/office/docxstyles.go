@@ -9,19 +9,19 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// docxFormat is what matters of the properties of a paragraph or style. What these leave open is
-// empty, and comes from the style that they are based on.
+// docxFormat holds the paragraph or style properties that affect the text. An empty field is inherited from the
+// base style.
 type docxFormat struct {
 	name      string // of the style, in lower case
 	basedOn   string
 	outline   string
-	list      string // id of the numbering; "0" takes an inherited one away
+	list      string // numbering id; "0" removes inherited numbering
 	listLevel string
 	bold      string
 	hidden    string
 	position  string
 	struck    string
-	headed    bool // a style of tables that sets the first row apart
+	headed    bool // a table style that highlights the first row
 }
 
 func docxFormatOf(paragraph, run *core.XMLNode) docxFormat {
@@ -73,7 +73,7 @@ func (s docxStyles) read(w *core.XMLWalk, _ xml.StartElement) error {
 		f := docxFormatOf(n.At("pPr"), n.At("rPr"))
 		f.name, f.basedOn = strings.ToLower(n.At("name").Val()), n.At("basedOn").Val()
 		if len(f.name) > 255 {
-			f.name = "" // longer than Word allows, and looked at for every paragraph
+			f.name = "" // longer than Word allows, and the name is scanned for every paragraph
 		}
 		if level := headingName(f.name); level > 0 {
 			f.outline = strconv.Itoa(level - 1)
@@ -87,7 +87,7 @@ func (s docxStyles) read(w *core.XMLWalk, _ xml.StartElement) error {
 	})
 }
 
-// resolve fills what f leaves open from a style and its ancestors; chains are short, and rings end.
+// resolve fills the unset fields of f from a style and its ancestors. The hop limit ends cycles.
 func (s docxStyles) resolve(f docxFormat, id string) docxFormat {
 	for hop := 0; id != "" && hop < 16; hop++ {
 		base, known := s[id]
@@ -104,8 +104,8 @@ func (s docxStyles) resolve(f docxFormat, id string) docxFormat {
 	return f
 }
 
-// headingName reads the level of a built-in style name; these names are the
-// same in the files of every language version.
+// headingName returns the heading level of a built-in style name, or 0. Files store these names in English,
+// whatever the language of Word.
 func headingName(name string) int {
 	if name == "title" {
 		return 1

@@ -8,9 +8,9 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// docxRow is what the properties of a row say.
+// docxRow holds the properties of a table row.
 type docxRow struct {
-	before          int // columns that it leaves free
+	before          int // gridBefore: empty columns before its first cell
 	header, deleted bool
 }
 
@@ -22,7 +22,8 @@ func (d *docxReader) table(w *core.XMLWalk, b *core.Builder) error {
 	return t.addTo(b)
 }
 
-// rows looks into all elements, since content controls may stand around rows and cells.
+// rows reads the rows of a table. It descends into all elements, because content controls may wrap rows and
+// cells.
 func (d *docxReader) rows(w *core.XMLWalk, t *officeTable) error {
 	return w.Children(func(e xml.StartElement) error {
 		if e.Name.Local == "tblPr" {
@@ -93,9 +94,9 @@ func docxShaded(cell *core.XMLNode) bool {
 	return fill != "" && fill != "auto" && fill != "ffffff"
 }
 
-// docxShowsFirstRow tells whether a table uses what its style has for the first row.
+// docxShowsFirstRow reports whether a table enables its style's formatting of the first row.
 func docxShowsFirstRow(look *core.XMLNode) bool {
 	const firstRow = 0x20
-	bits, _ := strconv.ParseUint(look.Val(), 16, 16) // none, where only the attribute tells
+	bits, _ := strconv.ParseUint(look.Val(), 16, 16) // 0 if the file has only the firstRow attribute
 	return bits&firstRow != 0 || core.XMLTrue(look.Attribute("firstRow"))
 }

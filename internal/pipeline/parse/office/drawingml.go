@@ -69,7 +69,7 @@ func (o *officeReader) graphic(b *core.Builder, rels map[string]core.Relation, e
 	return o.spend(b.Text.Len() - before)
 }
 
-// diagram adds the texts of a SmartArt graphic, each followed by those that hang on it.
+// diagram adds the texts of a SmartArt graphic, each followed by those of its child nodes.
 func (o *officeReader) diagram(b *core.Builder, model *core.XMLNode, _ string) error {
 	links := model.At("cxnLst").All("cxn")
 	slices.SortStableFunc(links, func(x, y *core.XMLNode) int {

@@ -8,19 +8,19 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// flow makes blocks of the paragraphs of RTF and of Word's binary format. In these a table is no
-// element: paragraphs say how deep in tables they lie, and marks end cells and rows.
+// flow converts the paragraphs of RTF and binary Word files into blocks. These formats have no table element:
+// each paragraph has a table nesting depth, and marks end cells and rows.
 type flow struct {
 	b      *core.Builder
-	boxes  *core.Builder // text boxes that wait for the end of the paragraph or table that holds them
-	nested int           // bytes of tables that lie in cells
+	boxes  *core.Builder // text boxes, buffered until their paragraph or table ends
+	nested int           // total bytes of nested tables
 	tables []*flowTable
-	aside  bool   // not the body: its headings open no sections
-	intro  string // stands before the first text
+	aside  bool   // not the body, so its headings become paragraphs
+	intro  string // prefix for the first text, such as "Comment:"
 	title  officeTitle
 }
 
-// flowCellCost is what a cell, or an entry of a table of styles or fonts, counts against the limit of text.
+// flowCellCost is the number of bytes that a cell, a style or a font counts against the text limit.
 const flowCellCost = 32
 
 type flowPara struct {
@@ -28,7 +28,7 @@ type flowPara struct {
 	label  string // number or bullet
 	style  string // name, in lower case
 	level  int    // of a heading
-	depth  int    // in tables
+	depth  int    // table nesting depth
 	stress officeStress
 }
 
@@ -38,7 +38,7 @@ type flowTable struct {
 	open  officeCell
 }
 
-// flowRow is a row with the edges of its cells, which alone tell which are wider than one column.
+// flowRow is a row with the positions of its cell edges, which are the only sign that a cell spans columns.
 type flowRow struct {
 	left  int
 	cells []flowCell
@@ -48,8 +48,8 @@ type flowRow struct {
 type flowCell struct {
 	officeCell
 	right  int
-	beside bool // goes on with the cell to its left
-	under  bool // goes on with the cell above it
+	beside bool // merged with the cell to its left
+	under  bool // merged with the cell above
 }
 
 func (f *flow) paragraph(p flowPara) error {
@@ -66,14 +66,14 @@ func (f *flow) paragraph(p flowPara) error {
 	if f.aside {
 		out.level = 0
 		if mark, rest, ok := strings.Cut(out.text, "]"); ok && len(mark) < 8 && strings.HasPrefix(mark, "[") {
-			out.text = mark + "] " + strings.TrimLeft(rest, " \t") // a tab follows the mark of a note, or nothing
+			out.text = mark + "] " + strings.TrimLeft(rest, " \t") // a note's mark is followed by a tab or by nothing
 		}
 	}
 	if p.depth > 0 {
 		cell := &f.tables[p.depth-1].open
 		cell.stress.add(p.stress)
 		if !core.HasText(out.text) {
-			out.text, out.label = out.label, "" // a column of numbers
+			out.text, out.label = out.label, "" // the cell has only its list number
 		}
 		return out.addTo(f.bodyOf(cell))
 	}
@@ -112,10 +112,10 @@ func (f *flow) takeBoxes() error {
 	return f.b.Include(gathered(boxes), 0)
 }
 
-// end writes what is still open.
+// end closes open tables, and adds buffered text boxes.
 func (f *flow) end() error { return f.paragraph(flowPara{}) }
 
-// reach opens or closes tables until so many are open.
+// reach opens or closes tables until the nesting depth is depth.
 func (f *flow) reach(depth int) error {
 	if depth > f.b.Job.Limits.Depth {
 		return core.TooDeep(f.b.Job.Limits)
@@ -193,8 +193,9 @@ func (f *flow) closeTable() error {
 	return err
 }
 
-// layOut takes the columns from the row with most cells, and gives each cell of another row those
-// that lie between its edges. Edges that people dragged differ a little from row to row.
+// layOut maps the cells to a grid. The row with the most cells defines the columns, and a cell of another row
+// spans those between its edges. The match is approximate, because edges that were dragged by hand differ
+// slightly from row to row.
 func (f *flow) layOut(t *flowTable) *officeTable {
 	var widest flowRow
 	for _, row := range t.rows {
@@ -203,10 +204,13 @@ func (f *flow) layOut(t *flowTable) *officeTable {
 		}
 	}
 	g := &officeTable{}
-	allHeads := !slices.ContainsFunc(t.rows, func(row flowRow) bool { return !row.head }) // taken over from the first
+	allHeads := !slices.ContainsFunc(
+		t.rows,
+		func(row flowRow) bool { return !row.head },
+	) // then the flag was only inherited from the first row
 	for _, row := range t.rows {
 		spare, at := min(len(widest.cells)-len(row.cells), core.MaxColumnSpan), 0
-		// covers tells whether an edge lies beyond the middle of the next column.
+		// covers reports whether an edge lies beyond the middle of the next column.
 		covers := func(edge int) bool {
 			left := widest.left
 			if at > 0 {
@@ -234,7 +238,7 @@ func (f *flow) layOut(t *flowTable) *officeTable {
 	return g
 }
 
-// passedOver is what a reader of an old office format met and made no text of.
+// passedOver records what a reader of RTF or a binary format skipped, for its warnings.
 type passedOver struct {
 	pictures, hidden, deleted, cut bool
 }

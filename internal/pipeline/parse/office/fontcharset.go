@@ -16,7 +16,7 @@ import (
 
 const pageWestern = 1252
 
-// pageEncoding is the encoding that Windows knows by this number, nil if there is none here.
+// pageEncoding returns the encoding of a Windows code page, or nil if it is not supported.
 func pageEncoding(page int) encoding.Encoding {
 	label := "windows-" + strconv.Itoa(page)
 	switch page {
@@ -51,7 +51,7 @@ func pageEncoding(page int) encoding.Encoding {
 	return nil
 }
 
-// pageOfFont is the code page of a font's character set; 0 where the document's holds.
+// pageOfFont returns the code page of a font's character set, or 0 if the document's code page applies.
 func pageOfFont(charset int) int {
 	return map[int]int{
 		0:   pageWestern,
@@ -86,14 +86,14 @@ func pageOfFont(charset int) int {
 	}[charset]
 }
 
-// pageOfFontName knows the names that told the script before fonts had character sets, and the
-// font of bullets that OpenOffice calls Japanese.
+// pageOfFontName returns the code page that a font's name implies, or 0. Suffixes such as "Cyr" predate
+// character sets in fonts. OpenSymbol is a bullet font that OpenOffice wrongly declares as Japanese.
 func pageOfFontName(name string) int {
 	last := strings.ToLower(name[strings.LastIndexByte(name, ' ')+1:])
 	return map[string]int{"ce": 1250, "cyr": 1251, "greek": 1253, "tur": 1254, "baltic": 1257, "opensymbol": pageWestern}[last]
 }
 
-// pageOfLanguage is the code page in which Windows writes a language.
+// pageOfLanguage returns the Windows code page of a language id (LCID).
 func pageOfLanguage(id int) int {
 	switch id {
 	case 0x404, 0xC04, 0x1404:
@@ -108,7 +108,7 @@ func pageOfLanguage(id int) int {
 	}[id&0x3FF], pageWestern)
 }
 
-// pageDecoder decodes short runs of bytes, and remembers whether any was lost.
+// pageDecoder decodes short runs of bytes in Windows code pages, and records failures for warnings.
 type pageDecoder struct {
 	decoders map[int]*encoding.Decoder
 	doubt    bool // the code page was a guess, and the text does not look like it
@@ -152,7 +152,8 @@ func (p *pageDecoder) warnings() (out []string) {
 	return out
 }
 
-// guessed notes that bytes are read in a page that the file does not name. No Western word is all accents.
+// guessed records that raw is decoded in a guessed code page. The guess is doubtful if it gives more than three
+// accented letters in a row, which no Western word has.
 func (p *pageDecoder) guessed(page int, raw []byte) {
 	if page == pageWestern && highRun(raw) > 3 {
 		run := 0
@@ -179,7 +180,7 @@ func highRun(raw []byte) int {
 	return longest
 }
 
-// glyphs tells fonts that show something else than the letters that are typed in them.
+// glyphs identifies a symbol font, which displays other characters than the letters typed in it.
 type glyphs uint8
 
 const (
@@ -204,10 +205,10 @@ func glyphsOfFont(name string) glyphs {
 	return glyphsLetters
 }
 
-// isGlyphCode tells the private characters by which Windows names the 256 glyphs of such a font.
+// isGlyphCode reports whether r is in the private-use range to which Windows maps the glyphs of symbol fonts.
 func isGlyphCode(r rune) bool { return r >= 0xF020 && r <= 0xF0FF }
 
-// show gives the character that the font shows for r; an ornament gives a space.
+// show returns the character that the font displays for r, or a space for an ornament.
 func (g glyphs) show(r rune) rune {
 	if isGlyphCode(r) {
 		g = cmp.Or(g, glyphsSymbol)

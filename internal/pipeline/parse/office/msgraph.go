@@ -12,7 +12,8 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// parseWorkbookObject parses a sheet, or a chart of Microsoft Graph, whose stream has the same name.
+// parseWorkbookObject parses an embedded workbook or Microsoft Graph chart. Both use the stream name
+// "Workbook".
 func parseWorkbookObject(j *core.Job) (*pipeline.Parsed, error) {
 	const graphVersion = 0x0680
 	var head [6]byte
@@ -24,7 +25,7 @@ func parseWorkbookObject(j *core.Job) (*pipeline.Parsed, error) {
 	return j.Run(core.KindXLS)
 }
 
-// parseGraph gives the titles of a chart and the table that it is drawn from, see [MS-OGRAPH].
+// parseGraph extracts the titles and the datasheet of a Microsoft Graph chart. See [MS-OGRAPH].
 func parseGraph(j *core.Job) (*pipeline.Parsed, error) {
 	const number, label, longLabel, caption, most = 0x3, 0x4, 0x204, 0x100D, 4000
 	data, err := j.OLE.Read("workbook")
@@ -75,6 +76,6 @@ func graphText(o core.Octets) string {
 	if o.U8(1)&1 != 0 {
 		return o.Part(2, 2*o.U8(0)).Wide()
 	}
-	text, _ := charmap.ISO8859_1.NewDecoder().Bytes(o.Part(2, o.U8(0))) // every byte is a character
+	text, _ := charmap.ISO8859_1.NewDecoder().Bytes(o.Part(2, o.U8(0))) // cannot fail: every byte is valid
 	return string(text)
 }

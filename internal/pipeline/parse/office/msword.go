@@ -11,7 +11,8 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// The parts of a Word file, by their place in its header.
+// Structures of the table stream, by the index of their offset and size in the File Information Block
+// (FibRgFcLcb97).
 const (
 	docStyles, docFootnoteMarks, docFootnotes, docComments, docSections = 1, 2, 3, 5, 6
 	docMargins, docCharacterPages, docParagraphPages, docFonts          = 11, 12, 13, 15
@@ -19,10 +20,10 @@ const (
 	docDrawings, docBoxes, docMarginBoxes, docLists, docListUses        = 50, 56, 58, 73, 74
 )
 
-// docTwoBytes is the flag of a file that has two bytes for each character.
+// docTwoBytes is the FIB flag of a file that has two bytes for each character.
 const docTwoBytes = 0x1000
 
-// The stories, which follow one another in the text.
+// The stories (document parts), in the order in which they follow one another in the text.
 const (
 	storyBody = iota
 	storyFootnotes
@@ -35,30 +36,31 @@ const (
 	stories
 )
 
-// docReader reads Word's binary format, as [MS-DOC] describes it, and that of Word 6 and 95.
+// docReader reads Word's binary format as specified in [MS-DOC], and that of Word 6 and 95. A CP is a character
+// position in the text, and an FC is a byte offset in the WordDocument stream.
 type docReader struct {
 	*officeReader
 	main, table, data core.Octets
 	old               bool        // Word 6 or 95
-	places            core.Octets // offset and size of each part
+	places            core.Octets // the FIB's offset and size of each structure
 	starts            [stories + 1]int
 
 	pieces  core.Ranges
-	changes []core.Octets // of properties, that pieces refer to
+	changes []core.Octets // the CLX's property lists, which pieces refer to
 	styles  []docStyle
 	fonts   []docFont
-	ownFont int // of the normal style
+	ownFont int // font of the Normal style
 	uses    []*wordListUse
 
-	page                int // of old files
+	page                int // code page of a Word 6 file
 	oldList, oldOutline wordList
 
-	marks   map[int]string                    // of notes, by their place in the text
-	anchors map[int]int                       // shapes by their place in the text
-	boxes   map[int][2]int                    // the text of shapes that has not been given yet
+	marks   map[int]string                    // reference marks of notes, by CP
+	anchors map[int]int                       // shape ids, by the CP of their anchor
+	boxes   map[int][2]int                    // CP ranges of the text boxes not read yet, by shape id
 	objects map[string]map[string]*mscfb.File // streams of embedded objects
 
-	work int // steps that may still be taken
+	work int // remaining work budget
 
 	pages  pageDecoder
 	passed passedOver
@@ -100,7 +102,7 @@ func damagedDOC() error {
 	return core.Failf(core.ReasonMalformed, "the Word file is corrupt; open it in Word and save it again")
 }
 
-// open reads the header of the file.
+// open reads the streams, the File Information Block (FIB) and the piece table.
 func (d *docReader) open() (err error) {
 	const encrypted, secondTable = 0x100, 0x200
 	c := d.job.OLE
@@ -138,7 +140,7 @@ func (d *docReader) open() (err error) {
 	for i := range stories {
 		d.starts[i+1] = d.starts[i] + max(lengths.I32(4*i), 0)
 	}
-	// Pieces, notes and boxes may all claim the same bytes.
+	// Pieces, notes and text boxes may all refer to the same bytes, so the total work is limited.
 	d.work = 32*(len(d.main)+len(d.table)) + 1<<16
 	return d.readPieces()
 }
@@ -147,10 +149,10 @@ func (d *docReader) part(n int) core.Octets {
 	return d.table.Part(d.places.I32(8*n), d.places.I32(8*n+4))
 }
 
-// readPieces finds where the pieces of the text lie in the file.
+// readPieces reads the CLX, whose piece table (PlcPcd) maps ranges of CPs to offsets in the file.
 func (d *docReader) readPieces() error {
 	o := d.part(docPieces)
-	if d.old && d.main.U16(10)&4 == 0 { // saved whole: one piece
+	if d.old && d.main.U16(10)&4 == 0 { // fComplex is not set, so the text is one piece
 		end := d.starts[stories]
 		whole := append(
 			core.Octets{0, 0, 0, 0, byte(end), byte(end >> 8), byte(end >> 16), byte(end >> 24), 0, 0},
@@ -167,7 +169,7 @@ func (d *docReader) readPieces() error {
 	return nil
 }
 
-// findMarks notes the places in the text that stand for notes and text boxes.
+// findMarks records the CPs of note references and text box anchors.
 func (d *docReader) findMarks() {
 	for part, format := range map[int]int{docFootnoteMarks: 0, docEndnoteMarks: nfcLowerRoman} {
 		marks := d.part(part).Ranges(2)
@@ -182,7 +184,7 @@ func (d *docReader) findMarks() {
 	d.eachBox(docBoxes, storyBoxes, func(shape, from, to int) { d.boxes[shape] = [2]int{from, to} })
 }
 
-// eachBox visits the text boxes that are in use; the last of the list never is.
+// eachBox visits the text boxes that are in use. The last entry of the list is always a placeholder.
 func (d *docReader) eachBox(part, story int, visit func(shape, from, to int)) {
 	boxes, base := d.part(part).Ranges(22), d.starts[story]
 	for i := range boxes.N - 1 {
@@ -192,7 +194,7 @@ func (d *docReader) eachBox(part, story int, visit func(shape, from, to int)) {
 	}
 }
 
-// body reads the main text, and then the boxes that have no anchor of their own, as those in groups.
+// body reads the main text, and then the text boxes without an anchor of their own, such as those in groups.
 func (d *docReader) body(f *flow) (err error) {
 	if err = d.story(f, "", 0, d.starts[1]); err != nil {
 		return err
@@ -240,7 +242,7 @@ func (d *docReader) notes(f *flow) error {
 	return nil
 }
 
-// margins reads headers, footers and WordArt, of which most is a watermark.
+// margins reads headers, footers and WordArt, which is mostly used for watermarks.
 func (d *docReader) margins(f *flow) (err error) {
 	b := d.job.NewBuilder()
 	read := func(_, from, to int) {
@@ -252,7 +254,8 @@ func (d *docReader) margins(f *flow) (err error) {
 		read(0, d.starts[storyMargins], d.starts[storyMargins+1])
 		read(0, d.starts[storyMarginBoxes], d.starts[stories])
 	} else {
-		// After six separators each section has: even and odd header, even and odd footer, those of the first page.
+		// PlcfHdd has six note separators, and then six stories for each section: even and odd header, even and
+		// odd footer, and the first page's header and footer.
 		even, first := d.part(docSettings).U8(0)&1 != 0, d.hasTitlePage()
 		texts, base := d.part(docMargins).Ranges(0), d.starts[storyMargins]
 		for i := 6; i < texts.N; i++ {
@@ -263,7 +266,7 @@ func (d *docReader) margins(f *flow) (err error) {
 		d.eachBox(docMarginBoxes, storyMarginBoxes, read)
 	}
 	drawings := d.part(docDrawings)
-	for at := 0; at < len(drawings); at += 9 + len(artRecordAt(drawings, at).body) { // a byte stands between them
+	for at := 0; at < len(drawings); at += 9 + len(artRecordAt(drawings, at).body) { // one byte separates the drawings
 		artRecordAt(drawings, at).below(16, func(r artRecord) {
 			if r.kind == artShape && err == nil {
 				err = b.Paragraph(r.wordArt())

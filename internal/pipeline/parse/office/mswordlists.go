@@ -6,7 +6,8 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// readLists reads the lists, whose levels follow them all, and the uses that paragraphs refer to.
+// readLists reads the list definitions (PlfLst), which are followed by all their levels, and the list format
+// overrides (PlfLfo) that paragraphs refer to.
 func (d *docReader) readLists() {
 	const listSize, useSize, simple = 28, 16, 1
 	if len(d.part(docLists)) == 0 {
@@ -52,7 +53,7 @@ func docChangeLevels(use *wordListUse, o core.Octets, n int) core.Octets {
 	return o
 }
 
-// docLevel reads a level, and returns what is behind it.
+// docLevel reads a list level (LVL), and also returns the bytes after it.
 func docLevel(o core.Octets, level int) (wordLevel, core.Octets) {
 	const legal, ownRestart = 4, 8
 	text := o.From(28 + o.U8(24) + o.U8(25))
@@ -68,7 +69,7 @@ func docLevel(o core.Octets, level int) (wordLevel, core.Octets) {
 	return l, text.From(2 + 2*text.U16(0))
 }
 
-// label counts a paragraph in its list.
+// label advances the list of a paragraph and returns its label.
 func (d *docReader) label(p docPara) string {
 	if d.old {
 		return d.oldLabel(p)
@@ -79,8 +80,8 @@ func (d *docReader) label(p docPara) string {
 	return d.uses[p.list-1].next(p.listItem)
 }
 
-// oldLabel numbers a paragraph of Word 6, which describes its own number: levels 1 to 9 are those of
-// headings, and a plain list ends at the first paragraph that is not of it.
+// oldLabel returns the label of a Word 6 paragraph, which carries its own number format (ANLD). Levels 1 to 9
+// number headings. A plain list ends at the first paragraph that is not part of it.
 func (d *docReader) oldLabel(p docPara) string {
 	const numbered, bulleted, withHigher = 10, 11, 4
 	v, list, level := p.oldNumber, &d.oldOutline, p.oldLevel-1

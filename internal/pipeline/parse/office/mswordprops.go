@@ -8,7 +8,7 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// Codes of the properties that matter for the text.
+// The property modifiers (Sprm) that affect the text.
 const (
 	sprmStyle, sprmListLevel, sprmList, sprmOutline, sprmDropCap = 0x4600, 0x260A, 0x460B, 0x2640, 0x442C
 	sprmInTable, sprmRowEnd, sprmDepth, sprmDeeper               = 0x2416, 0x2417, 0x6649, 0x664A
@@ -49,7 +49,8 @@ type docFont struct {
 	page   int
 }
 
-// properties visits a list of properties: each a code, which tells the size of the value behind it.
+// properties iterates over a property list (grpprl), and yields each Sprm with its operand. The Sprm encodes
+// the operand's size.
 func (d *docReader) properties(o core.Octets) iter.Seq2[int, core.Octets] {
 	return func(yield func(int, core.Octets) bool) {
 		for len(o) > 1 && d.work > 0 {
@@ -77,7 +78,8 @@ func (d *docReader) properties(o core.Octets) iter.Seq2[int, core.Octets] {
 	}
 }
 
-// oldProperty gives the later code of a property of Word 6, and its size: -1 or -2 where so many bytes tell it.
+// oldProperty converts a Word 6 Sprm to its Word 97 code, and returns the size of its operand. A size of -1 or
+// -2 means that the operand has a length prefix of one or two bytes.
 func oldProperty(code int) (later, size int) {
 	const sizes = "002v11111111v11v2222422v11222122222221222222122222110vvvvvvvvvvv" + // from 0
 		"v111v24123v1vvvv2vv0v111111112132212121v1vv2v2222vvvv111v2222" // from 64
@@ -99,7 +101,8 @@ func oldProperty(code int) (later, size int) {
 	return cmp.Or(shortProperty(code), code), size
 }
 
-// shortProperty is the code of a property that Word 6, and pieces of later files, name by one byte.
+// shortProperty converts a one-byte Sprm, as used by Word 6 and by Prm0 in later files, to its two-byte code.
+// It returns 0 for those that are not needed.
 func shortProperty(code int) int {
 	switch code {
 	case 2:
@@ -128,7 +131,8 @@ func shortProperty(code int) int {
 	return 0
 }
 
-// formatAt finds the properties of the characters or the paragraph at an offset in the file, and where they end.
+// formatAt returns the character (CHPX) or paragraph (PAPX) properties at a file offset, and the offset at
+// which they end. They are stored in 512-byte formatted disk pages (FKP), which the given bin table indexes.
 func (d *docReader) formatAt(part, offset int) (properties core.Octets, end int) {
 	const pageSize = 512
 	numberSize, entrySize := 4, 13
@@ -167,7 +171,8 @@ func (d *docReader) formatAt(part, offset int) (properties core.Octets, end int)
 	return properties, runs.Start(i + 1)
 }
 
-// unlistedPage looks behind the last page that is listed: Word 6 may list only the first ones.
+// unlistedPage searches the FKPs from number on for the one that covers offset. The bin table of Word 6 may
+// list only the first ones.
 func (d *docReader) unlistedPage(number, offset int) int {
 	for ; d.work > 0; number++ {
 		page := d.main.Part(number*512, 512)
@@ -179,7 +184,7 @@ func (d *docReader) unlistedPage(number, offset int) int {
 	return number
 }
 
-// changesOf are the properties that a quick save has put on a whole piece.
+// changesOf returns the properties that a fast save has applied to a whole piece, from the piece's Prm.
 func (d *docReader) changesOf(piece core.Octets) core.Octets {
 	ref := piece.U16(6)
 	code := ref & 0xFF >> 1
@@ -232,7 +237,8 @@ func (d *docReader) font(i int) docFont {
 	return d.fonts[i]
 }
 
-// paraOf gives the properties of a paragraph: those of its style, its own, and those of its piece.
+// paraOf returns the properties of a paragraph. It applies its style, then its PAPX, then the properties of its
+// piece.
 func (d *docReader) paraOf(own, changes core.Octets) (p docPara) {
 	style := own.U16(0)
 	for code, v := range d.properties(changes) {
@@ -322,7 +328,8 @@ func (d *docReader) applyToRow(row *flowRow, code int, v core.Octets) {
 	}
 }
 
-// readStyles tells headings by the numbers of the built-in styles, whose names differ by language.
+// readStyles reads the style sheet (STSH). It detects headings by built-in style id (sti), because the names
+// are localized.
 func (d *docReader) readStyles() {
 	const titleStyle, paragraphStyle = 62, 1
 	o := d.part(docStyles)

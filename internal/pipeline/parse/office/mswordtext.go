@@ -11,7 +11,7 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// Characters that are marks in Word's text.
+// Control characters in Word's text.
 const (
 	docPicture, docNoteMark, docCellEnd, docShape             = 1, 2, 7, 8
 	docLineEnd, docPageEnd, docParaEnd, docColumnEnd          = 11, 12, 13, 14
@@ -22,17 +22,17 @@ const (
 type docStory struct {
 	*docReader
 	flow   *flow
-	mark   string // of the note that this is
+	mark   string // reference mark, if the story is a note
 	text   core.Line
 	stress officeStress
-	raw    []byte // of an old file, not yet decoded
-	half   rune   // the first of two surrogates
+	raw    []byte // Word 6 text that is not decoded yet
+	half   rune   // pending high surrogate
 	fields []*docField
-	coding int // fields whose code is being read
+	coding int // number of open fields whose instruction is being read
 
 	run        docRun
-	changes    core.Octets // of the piece
-	at, offset int         // of the character, in the text and in the file
+	changes    core.Octets // properties of the current piece
+	at, offset int         // CP and FC of the current character
 	width      int
 }
 
@@ -42,7 +42,7 @@ type docField struct {
 	result, shown bool
 }
 
-// story reads the text between two places.
+// story reads the text between two CPs.
 func (d *docReader) story(f *flow, mark string, from, to int) error {
 	s := &docStory{docReader: d, flow: f, mark: mark, at: from}
 	for s.at < to {
@@ -183,7 +183,8 @@ func (s *docStory) control(c rune) error {
 	return nil
 }
 
-// picture meets a picture, which may be WordArt, or in the code of a field the data of a form.
+// picture handles a picture character. It may refer to WordArt or, within a field instruction, to the data of a
+// form field (FFData).
 func (s *docStory) picture() {
 	o := s.data.From(s.run.place)
 	o = o.Part(0, min(o.I32(0), 1<<14)).From(o.U16(4))
@@ -202,9 +203,9 @@ func (s *docStory) picture() {
 
 func docForm(o core.Octets) formField {
 	form := formField{chosen: o.U16(4) >> 2 & 31}
-	o = o.From(14 + 2*o.U16(10)) // behind the name
+	o = o.From(14 + 2*o.U16(10)) // after the name
 	form.preset, o = o.U16(0), o.From(2)
-	for range 5 { // format, two helps, two macros
+	for range 5 { // format, help text, status text, entry macro and exit macro
 		o = o.From(4 + 2*o.U16(0))
 	}
 	count := min(o.U16(2), formUnset)
@@ -262,7 +263,7 @@ func (s *docStory) field(c rune) error {
 	return nil
 }
 
-// object reads the embedded object whose number the mark before a field's result has.
+// object reads the embedded object of an EMBED field. The field separator's properties hold its id.
 func (s *docStory) object() error {
 	name := "_" + strconv.Itoa(s.run.place)
 	if !s.first(name) {
@@ -274,7 +275,7 @@ func (s *docStory) object() error {
 
 func (s *docStory) endParagraph(c rune) error {
 	own, end := s.formatAt(docParagraphPages, s.offset)
-	if c == docPageEnd && (end != s.offset+s.width || s.text.Len() == 0) { // else it ends a section
+	if c == docPageEnd && (end != s.offset+s.width || s.text.Len() == 0) { // otherwise it is a section break
 		s.write("\n")
 		return nil
 	}
@@ -284,7 +285,7 @@ func (s *docStory) endParagraph(c rune) error {
 	}
 	cellEnd := c == docCellEnd || p.cellEnd && p.depth > 1
 	if !cellEnd && (s.run.deleted || s.coding > 0 || p.dropCap || s.run.hidden && s.text.Len() == 0) {
-		return nil // the text goes on in the next paragraph
+		return nil // the text continues in the next paragraph
 	}
 	out := flowPara{text: s.text.String(), style: p.style, level: p.level, depth: p.depth, stress: s.stress}
 	if !s.run.deleted {

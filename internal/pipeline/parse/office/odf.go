@@ -17,22 +17,22 @@ const typeODG = "application/vnd.oasis.opendocument.graphics"
 type odfReader struct {
 	*officeReader
 	b         *core.Builder
-	dir       string // of an embedded document, within the archive
-	nesting   int    // of embedded documents
+	dir       string // directory of an embedded document within the archive
+	nesting   int    // embedding depth
 	mediaType string
 	meta      map[string]string
 	title     officeTitle
 	styles    odfStyles
 	lists     odfLists
 
-	notes    *core.Builder // foot- and endnotes and comments, which follow the text, sheet or slide
+	notes    *core.Builder // footnotes, endnotes and comments, which follow the text, sheet or slide
 	margins  *core.Builder // headers and footers
 	stress   officeStress
-	inside   int                      // how many boxes, notes and margins are open
-	formulas int                      // how many were read
-	controls map[string]string        // what those of forms show, by id
+	inside   int                      // number of open text boxes, notes, headers and footers
+	formulas int                      // number of formulas read
+	controls map[string]string        // displayed values of form controls, by id
 	masters  map[string]*core.Builder // the text of master slides, by name
-	footers  map[string]string        // that slides refer to, by name
+	footers  map[string]string        // header and footer declarations, by name
 }
 
 func (o *officeReader) newODFReader(dir string, nesting int) *odfReader {
@@ -65,7 +65,7 @@ func ParseODF(j *core.Job) (*pipeline.Parsed, error) {
 	return r.result()
 }
 
-// ParseFlatODF reads an OpenDocument file that is one XML text, whose root is office:document.
+// ParseFlatODF reads a flat OpenDocument file: one XML document with the root office:document.
 func ParseFlatODF(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	r := newOfficeReader(j).newODFReader("", 0)
 	r.warnings = t.Warnings
@@ -81,7 +81,7 @@ func ParseFlatODF(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	return out, err
 }
 
-// odfEncrypted looks at the manifest, which is never encrypted itself.
+// odfEncrypted reports whether the manifest, which is never encrypted itself, lists an encrypted entry.
 func odfEncrypted(a *core.Archive) bool {
 	manifest, err := a.PartTree("META-INF/manifest.xml")
 	return err == nil && len(manifest.All("encryption-data")) > 0
@@ -152,7 +152,8 @@ func (r *odfReader) readMeta(w *core.XMLWalk, e xml.StartElement) error {
 	return err
 }
 
-// masterPage keeps the headers and footers of a text, and what slides show of their master.
+// masterPage stores the headers and footers of a text document, or the text that slides inherit from their
+// master.
 func (r *odfReader) masterPage(w *core.XMLWalk, name string) error {
 	backdrop := r.job.NewBuilder()
 	err := w.Children(func(e xml.StartElement) error {
@@ -217,7 +218,7 @@ func (r *odfReader) pages(w *core.XMLWalk) error {
 	})
 }
 
-// page adds the title of a slide first, wherever it lies among the shapes.
+// page adds a slide. Its title comes first, wherever it is among the shapes.
 func (r *odfReader) page(w *core.XMLWalk, page xml.StartElement) error {
 	if err := r.b.NextPage(); err != nil {
 		return err
@@ -250,7 +251,7 @@ func (r *odfReader) page(w *core.XMLWalk, page xml.StartElement) error {
 	return r.addNotes()
 }
 
-// pageMargins adds what repeats on many slides to the first of them.
+// pageMargins adds the master's text, header and footer to the first slide that uses them.
 func (r *odfReader) pageMargins(page xml.StartElement, b *core.Builder) error {
 	name := core.Attr(page, "master-page-name")
 	texts := cmp.Or(r.masters[name], r.job.NewBuilder())
@@ -264,8 +265,8 @@ func (r *odfReader) pageMargins(page xml.StartElement, b *core.Builder) error {
 	return r.margin(b, texts)
 }
 
-// embedded adds a chart, formula or other file. It lies in the archive as a directory or as an
-// entry, and in a flat file in the element itself.
+// embedded adds an embedded chart, formula or other file. In an archive, that is a directory or an entry. In a
+// flat file, it is the content of the element.
 func (r *odfReader) embedded(w *core.XMLWalk, e xml.StartElement, b *core.Builder) error {
 	const what = "an embedded object"
 	inner := r.newODFReader(path.Join(r.dir, strings.TrimPrefix(core.Attr(e, "href"), "#")), r.nesting+1)

@@ -7,14 +7,14 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// odfLists keeps the counts that a later list may go on with.
+// odfLists holds the counters that a later list may continue.
 type odfLists struct {
 	byID     map[string]*core.ListCounter
 	byStyle  map[string]*core.ListCounter // of the last list of each style
 	headings core.ListCounter
 }
 
-// odfPlace is where in a list a paragraph stands; the zero value is outside of any.
+// odfPlace is a paragraph's position in a list. The zero value is outside of any list.
 type odfPlace struct {
 	depth   int
 	style   string
@@ -61,7 +61,7 @@ func (l *odfLists) counterOf(list xml.StartElement, style string, most int) *cor
 	return c
 }
 
-// numbered reads a paragraph that names its list instead of standing in it.
+// numbered reads a numbered-paragraph element, which refers to its list by id instead of being nested in it.
 func (r *odfReader) numbered(w *core.XMLWalk, e xml.StartElement, b *core.Builder) error {
 	id := core.Attr(e, "list-id")
 	c := r.lists.byID[id]
@@ -82,7 +82,7 @@ func (r *odfReader) numbered(w *core.XMLWalk, e xml.StartElement, b *core.Builde
 	)
 }
 
-// label counts a paragraph or heading and gives its number, if it has one.
+// label advances the numbering of a paragraph or heading, and returns its label, if any.
 func (r *odfReader) label(e xml.StartElement, style odfStyle, at odfPlace) string {
 	switch {
 	case core.Attr(e, "is-list-header") == "true":

@@ -9,12 +9,12 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// odfStyle is what matters of a style. What it leaves open is empty, and comes from its parent.
+// odfStyle holds the style properties that affect the text. An empty field is inherited from the parent.
 type odfStyle struct {
 	name    string // in lower case; automatic styles take that of their parent
 	parent  string
 	font    string
-	list    string // name of the list style; odfNoList takes an inherited one away
+	list    string // name of the list style; odfNoList removes an inherited one
 	weight  string
 	display string
 	raised  bool
@@ -33,9 +33,9 @@ type odfStyles struct {
 type odfListStyle [core.ListLevels]odfListLevel
 
 type odfListLevel struct {
-	format         string // as [listNumeral] takes it
+	format         string // as for [core.ListNumeral]
 	prefix, suffix string
-	pattern        string // such as "%1%.%2%)"; if it is there, it stands for the rest
+	pattern        string // such as "%1%.%2%)"; if set, it overrides prefix, suffix and shown
 	shown          int    // how many levels the number has
 	start          int
 }
@@ -111,10 +111,10 @@ func odfListStyleOf(n *core.XMLNode) *odfListStyle {
 	return &style
 }
 
-// odfLevelIndex reads a level that counts from 1.
+// odfLevelIndex converts a one-based level to an index, clamped to the valid range.
 func odfLevelIndex(value string) int { return min(max(core.XMLInt(value, 1), 1), core.ListLevels) - 1 }
 
-// resolve follows the parents of a style; chains are short, and rings end.
+// resolve merges a style with its ancestors. The hop limit ends cycles.
 func (s *odfStyles) resolve(family, name string) (out odfStyle) {
 	for hop := 0; name != "" && hop < 16; hop++ {
 		base := s.byName[family+" "+name]
@@ -126,7 +126,7 @@ func (s *odfStyles) resolve(family, name string) (out odfStyle) {
 	return out
 }
 
-// over fills what s leaves open from the style that lies under it.
+// over returns s with its unset fields taken from base.
 func (s odfStyle) over(base odfStyle) odfStyle {
 	s.list, s.font, s.raised = cmp.Or(s.list, base.list), cmp.Or(s.font, base.font), s.raised || base.raised
 	s.strike = cmp.Or(s.strike, base.strike)
@@ -134,7 +134,8 @@ func (s odfStyle) over(base odfStyle) odfStyle {
 	return s
 }
 
-// next counts an item and gives its number, "" for a bullet. It may be told what to count on from.
+// next advances the counter and returns the item's label, or "" for a bullet. If from is set, the item gets
+// that number.
 func (s *odfListStyle) next(c *core.ListCounter, at int, from string) string {
 	if s == nil {
 		return ""

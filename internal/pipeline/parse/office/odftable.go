@@ -23,7 +23,7 @@ func (r *odfReader) table(w *core.XMLWalk, e xml.StartElement, b *core.Builder) 
 	return t.addTo(b)
 }
 
-// odfRows calls row for each row of a table, in whichever groups they stand.
+// odfRows calls row for each row of a table, including those in row groups.
 func odfRows(w *core.XMLWalk, header bool, row func(e xml.StartElement, header bool) error) error {
 	return w.Children(func(e xml.StartElement) error {
 		switch e.Name.Local {
@@ -68,5 +68,5 @@ func (r *odfReader) tableRow(w *core.XMLWalk, t *officeTable) error {
 	})
 }
 
-// odfCount reads how often something is repeated, or how far it goes.
+// odfCount returns a repeat count or span attribute, at least 1.
 func odfCount(e xml.StartElement, name string) int { return max(core.XMLInt(core.Attr(e, name), 1), 1) }

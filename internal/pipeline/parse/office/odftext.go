@@ -12,7 +12,7 @@ func (r *odfReader) blocks(w *core.XMLWalk, b *core.Builder, at odfPlace) error 
 	return w.Children(func(e xml.StartElement) error { return r.block(w, e, b, at) })
 }
 
-// aside reads a box, note or margin.
+// aside reads a text box, note, header or footer.
 func (r *odfReader) aside(w *core.XMLWalk, b *core.Builder) error {
 	r.inside++
 	err := r.blocks(w, b, odfPlace{})
@@ -72,7 +72,7 @@ func (r *odfReader) block(w *core.XMLWalk, e xml.StartElement, b *core.Builder, 
 	return r.blocks(w, b, at)
 }
 
-// forms notes what the controls of forms show; the text refers to them by id.
+// forms records the displayed values of form controls, which the text refers to by id.
 func (r *odfReader) forms(w *core.XMLWalk) error {
 	return w.Children(func(e xml.StartElement) error {
 		text := core.Attr(e, "current-value")
@@ -93,11 +93,11 @@ func (r *odfReader) forms(w *core.XMLWalk) error {
 	})
 }
 
-// odfParagraph is a paragraph while it is read.
+// odfParagraph is the state of the paragraph that is being read.
 type odfParagraph struct {
 	text  core.Line
-	space bool          // the text ends in white space of the XML, of which a run counts once
-	label string        // its number, where the file stores it
+	space bool          // the text ends in XML white space, of which runs are collapsed
+	label string        // its list number, if the file stores it
 	after *core.Builder // frames that are anchored in it
 }
 
@@ -211,7 +211,7 @@ func (r *odfReader) inline(w *core.XMLWalk, e xml.StartElement, p *odfParagraph,
 	return r.inlines(w, p, style)
 }
 
-// odfFormValue is what a check box or a list to choose from shows, of a form that came from Word.
+// odfFormValue returns the displayed value of a checkbox or drop-down field that was imported from Word.
 func odfFormValue(field *core.XMLNode) string {
 	var entries []string
 	params := map[string]string{}
@@ -231,8 +231,7 @@ func odfFormValue(field *core.XMLNode) string {
 	return ""
 }
 
-// frame reads a shape in a paragraph. A formula stays in its sentence, all else follows the
-// paragraph.
+// frame reads a shape within a paragraph. A formula stays inline, and other content follows the paragraph.
 func (r *odfReader) frame(w *core.XMLWalk, e xml.StartElement, p *odfParagraph, style odfStyle) error {
 	body, formulas := r.job.NewBuilder(), r.formulas
 	r.inside++
@@ -247,7 +246,7 @@ func (r *odfReader) frame(w *core.XMLWalk, e xml.StartElement, p *odfParagraph, 
 	return p.after.Include(gathered(body), 0)
 }
 
-// note leaves the mark of a foot- or endnote in the text.
+// note writes the mark of a footnote or endnote, and buffers its text.
 func (r *odfReader) note(w *core.XMLWalk, p *odfParagraph, style odfStyle) error {
 	mark, body := "", r.job.NewBuilder()
 	err := w.Children(func(e xml.StartElement) (err error) {
@@ -267,7 +266,7 @@ func (r *odfReader) note(w *core.XMLWalk, p *odfParagraph, style odfStyle) error
 	return r.write(p, style, mark)
 }
 
-// comment keeps a comment for the end.
+// comment buffers a comment, which is added with the notes.
 func (r *odfReader) comment(w *core.XMLWalk, label string) error {
 	author, body, stress := "", r.job.NewBuilder(), r.stress
 	r.inside++

@@ -12,11 +12,11 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// A few bytes repeat a row or cell any number of times, and programs do so up to the edge of the
-// sheet. Empty ones cost nothing; of others, more than odsRepeats are filler.
+// An attribute can repeat a row or cell any number of times, and programs use it to pad up to the edge of the
+// sheet. Empty repeats cost nothing. Content that is repeated more than odsRepeats times is filler.
 const (
 	odsRepeats = 1000
-	odsEdge    = 1 << 29 // keeps the numbers of rows and columns from running over
+	odsEdge    = 1 << 29 // keeps row and column numbers from overflowing
 )
 
 // sheets writes every visible sheet as a heading and a table. A sheet is a page.
@@ -40,7 +40,7 @@ func (r *odfReader) sheets(w *core.XMLWalk) error {
 	})
 }
 
-// odsSheet is a sheet while it is read.
+// odsSheet is the state of the sheet that is being read.
 type odsSheet struct {
 	*odfReader
 	book        *workbook
@@ -79,7 +79,7 @@ func (s *odsSheet) repeats(times int) int {
 	return 1
 }
 
-// shape keeps a chart or box for the end of its sheet.
+// shape buffers a chart or text box, which is added after its sheet.
 func (s *odsSheet) shape(w *core.XMLWalk, e xml.StartElement) error {
 	body := s.job.NewBuilder()
 	if err := s.block(w, e, body, odfPlace{}); err != nil {
@@ -135,8 +135,8 @@ func (s *odsSheet) cell(w *core.XMLWalk, cell xml.StartElement) error {
 	)
 }
 
-// odsValue is the text of a cell: what it shows, but dates as ISO 8601 has them, and the value of
-// a number whose format hides digits before the point.
+// odsValue returns the text of a cell. That is the displayed text, except that dates are in ISO 8601, and a
+// number whose format hides integer digits is written in full.
 func odsValue(cell xml.StartElement, shown string) string {
 	switch core.Attr(cell, "value-type") {
 	case "date":
@@ -146,7 +146,11 @@ func odsValue(cell xml.StartElement, shown string) string {
 			value,
 		); err == nil &&
 			len(value) > len("2006-01-02T15:04:05.000") {
-			value = at.Round(time.Second).Format("2006-01-02T15:04:05") // the rest is noise of counting in days
+			value = at.Round(
+				time.Second,
+			).Format(
+				"2006-01-02T15:04:05",
+			) // the fraction is a rounding error of storing days
 		}
 		return cmp.Or(isoCell(value), shown)
 	case "time":
@@ -188,7 +192,8 @@ func odsNumber(value, shown string) string {
 	}
 	whole, _, _ := strings.Cut(strings.TrimLeft(value, "-0"), ".")
 	scientific := strings.Contains(shown, "E+") || strings.Contains(shown, "E-") || strings.Contains(shown, "e+")
-	grouped := len(whole) > 9 && strings.Trim(shown, "0123456789,.'\u00a0\u202f ") == "" // looked for by its digits
+	grouped := len(whole) > 9 &&
+		strings.Trim(shown, "0123456789,.'\u00a0\u202f ") == "" // an id, which is searched for without separators
 	if shown == "" || strings.HasPrefix(shown, "##") || scientific || digits > 0 && digits < len(whole) ||
 		len(whole) > 15 ||
 		grouped && !strings.HasPrefix(shown, "0") {

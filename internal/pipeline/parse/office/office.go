@@ -11,11 +11,11 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// officeReader is what the readers of Office Open XML and OpenDocument have in common.
+// officeReader is the state that all readers of this package share: warnings and the text budget.
 type officeReader struct {
 	job      *core.Job
 	warnings []string
-	spent    int             // bytes of text so far, also of what waits in cells, boxes and notes
+	spent    int             // bytes of text so far, including text buffered for cells, boxes and notes
 	visited  map[string]bool // parts and repeating texts that were read
 }
 
@@ -41,7 +41,8 @@ func (o *officeReader) warn(warning string) {
 	}
 }
 
-// spend counts text against the limit when it is made, long before it may reach the result.
+// spend counts text against the limit as soon as it is produced, because it may be buffered long before it
+// reaches the builder.
 func (o *officeReader) spend(bytes int) error {
 	o.spent += bytes
 	if o.spent > o.job.Limits.TextBytes {
@@ -50,15 +51,15 @@ func (o *officeReader) spend(bytes int) error {
 	return nil
 }
 
-// first tells whether key is met for the first time.
+// first records key, and reports whether it is new.
 func (o *officeReader) first(key string) bool {
 	was := o.visited[key]
 	o.visited[key] = true
 	return !was
 }
 
-// excuse makes a warning of the failure of something that the document can do without. Limits
-// that hold for the whole source stay errors.
+// excuse turns the failure of an optional part into a warning. It returns errors that affect the whole source,
+// such as a timeout or an exceeded limit.
 func (o *officeReader) excuse(what string, err error) error {
 	e, ok := errors.AsType[*pipeline.Error](err)
 	if !ok ||
@@ -69,7 +70,8 @@ func (o *officeReader) excuse(what string, err error) error {
 	return nil
 }
 
-// includeAside adds blocks whose headings are not those of the text that follows them.
+// includeAside adds the blocks of p with its headings turned into paragraphs, so that they do not start a
+// section of the surrounding text.
 func includeAside(b *core.Builder, p *pipeline.Parsed) error {
 	for i := range p.Blocks {
 		if block := &p.Blocks[i]; block.Kind == pipeline.BlockHeading {
@@ -79,12 +81,12 @@ func includeAside(b *core.Builder, p *pipeline.Parsed) error {
 	return b.Include(p, 0)
 }
 
-// gathered is what a builder has, for a cell, box or note that another builder takes in.
+// gathered returns the content of a temporary builder, so that another builder can include it.
 func gathered(b *core.Builder) *pipeline.Parsed {
 	return &pipeline.Parsed{Text: b.Text.String(), Blocks: b.Blocks}
 }
 
-// note adds what was gathered of a note or comment as one paragraph.
+// note adds the body of a note or comment as one labeled paragraph.
 func note(b *core.Builder, label string, body *core.Builder) error {
 	if len(body.Blocks) == 0 {
 		return nil
@@ -99,8 +101,7 @@ func officeCommentLabel(label, author string) string {
 	return label + " (" + author + "):"
 }
 
-// officeAltText is the description of a picture, unless a program made it up or put the name of
-// the file there.
+// officeAltText returns an image's alternative text, or "" if that is machine-generated or only a file name.
 func officeAltText(text string) string {
 	text = core.Collapse(text)
 	lower := strings.ToLower(text)
@@ -116,7 +117,7 @@ func officeAltText(text string) string {
 	return text
 }
 
-// officeBlockKind tells quotations and code by the name of their style, in lower case.
+// officeBlockKind detects quotations and code by their lowercase style name.
 func officeBlockKind(style string) pipeline.BlockKind {
 	for word := range strings.FieldsSeq(style) {
 		switch word {
@@ -129,7 +130,7 @@ func officeBlockKind(style string) pipeline.BlockKind {
 	return pipeline.BlockParagraph
 }
 
-// officeParagraph is a paragraph of a text document, with what its styles say.
+// officeParagraph is a paragraph of a text document, with its styles resolved.
 type officeParagraph struct {
 	text  string
 	label string // its number, as in "2.1"
@@ -138,7 +139,8 @@ type officeParagraph struct {
 	list  bool
 }
 
-// officeTitle is the best title that the paragraphs of a document offer.
+// officeTitle holds the candidates for a document's title: the first paragraph in the Title style, and the
+// first top-level heading.
 type officeTitle struct{ styled, heading string }
 
 func (t *officeTitle) offer(p officeParagraph) {
@@ -170,7 +172,7 @@ func (p officeParagraph) addTo(b *core.Builder) error {
 	return b.Add(kind, 0, text)
 }
 
-// margin adds what is new in a header or footer. The number of a page alone says nothing.
+// margin adds the paragraphs of a header or footer that have not been added before. It skips bare page numbers.
 func (o *officeReader) margin(b, body *core.Builder) error {
 	p := gathered(body)
 	p.Blocks = slices.DeleteFunc(p.Blocks, func(block pipeline.Block) bool {

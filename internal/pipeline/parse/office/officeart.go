@@ -6,7 +6,7 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// artRecord is a record of Office's drawings, or of PowerPoint, whose records have the same form.
+// artRecord is an OfficeArt record ([MS-ODRAW]) or a PowerPoint record. Both have the same header.
 type artRecord struct {
 	kind, instance int
 	container      bool
@@ -42,7 +42,8 @@ func (r artRecord) children() iter.Seq[artRecord] {
 	}
 }
 
-// child follows the first records of these kinds; it is empty where there is none.
+// child follows a path of record types, taking the first match at each step. It returns the zero record if
+// there is none.
 func (r artRecord) child(kinds ...int) artRecord {
 	if len(kinds) == 0 {
 		return r
@@ -55,7 +56,7 @@ func (r artRecord) child(kinds ...int) artRecord {
 	return artRecord{}
 }
 
-// below visits the records in containers of any kind, down to a depth.
+// below visits the descendants of r, down to the given depth.
 func (r artRecord) below(depth int, visit func(artRecord)) {
 	for c := range r.children() {
 		visit(c)
@@ -65,7 +66,8 @@ func (r artRecord) below(depth int, visit func(artRecord)) {
 	}
 }
 
-// option reads from a table of options: a number, and the bytes of one that has more than a number.
+// option reads a property from a property table (OfficeArtFOPT). It returns its value and, for a complex
+// property, its data.
 func (r artRecord) option(id int) (int, core.Octets) {
 	const complexOption = 0x8000
 	more := r.body.From(6 * r.instance)
@@ -82,7 +84,7 @@ func (r artRecord) option(id int) (int, core.Octets) {
 	return 0, nil
 }
 
-// wordArt is the text that a shape is drawn from.
+// wordArt returns the text of a WordArt shape.
 func (r artRecord) wordArt() string {
 	_, text := r.child(artOptions).option(artWordArt)
 	return core.CutAtNUL(text.Wide())

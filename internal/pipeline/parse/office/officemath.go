@@ -7,7 +7,7 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// ommlText writes a formula of Office on one line, the way one would type it.
+// ommlText renders an Office Math (OMML) formula in linear notation, such as "(a+b)/2".
 func ommlText(n *core.XMLNode) string {
 	part := func(name string) string { return ommlText(n.At(name)) }
 	sign := func(name, usual string) string {
@@ -54,7 +54,7 @@ func ommlText(n *core.XMLNode) string {
 	return mathJoin(n.Children(), ommlText, "")
 }
 
-// mathMLText does the same for a formula of OpenDocument.
+// mathMLText renders a MathML formula in the linear notation of [ommlText].
 func mathMLText(n *core.XMLNode) string {
 	kids := n.Children()
 	part := func(i int) string {
@@ -99,7 +99,7 @@ func mathJoin(nodes []*core.XMLNode, text func(*core.XMLNode) string, between st
 	return strings.Join(parts, between)
 }
 
-// mathGroup puts all but a number or a single sign in brackets.
+// mathGroup puts s in parentheses, unless it is a number or a single character.
 func mathGroup(s string) string {
 	s = strings.TrimSpace(s)
 	if len(s) <= 4 && len([]rune(s)) == 1 || strings.TrimFunc(s, unicode.IsDigit) == "" {

@@ -11,7 +11,8 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// inner parses a file that lies in the archive, once. It is nil where a warning tells why.
+// inner parses a file that is embedded in the archive. It returns nil if the file was parsed before, or was
+// skipped with a warning.
 func (o *officeReader) inner(what, part, mediaType string) (*pipeline.Parsed, error) {
 	if !o.job.Zip.Has(part) {
 		o.warn(what + " was skipped: it is not embedded in the file")
@@ -52,8 +53,8 @@ func (o *officeReader) object(b *core.Builder, part, program string) error {
 	return includeAside(b, p)
 }
 
-// unwrapObject takes a file out of the compound file that Office puts around those of other
-// programs. Anything else is returned as it is.
+// unwrapObject extracts a file from the OLE wrapper that Office puts around the files of other programs. Other
+// data is returned unchanged.
 func unwrapObject(j *core.Job, name string, data []byte) (string, []byte) {
 	if !bytes.HasPrefix(data, []byte("\xD0\xCF\x11\xE0")) {
 		return name, data
@@ -79,8 +80,9 @@ func unwrapObject(j *core.Job, name string, data []byte) (string, []byte) {
 	return name, data
 }
 
-// packagedFile reads what Windows makes of a file that is dropped into a document: a size and a
-// kind, its label and its path, a kind again, and, each behind its size, another path and the file.
+// packagedFile reads an Ole10Native stream, which Windows creates for a file that is dropped into a document.
+// Its fields are a size, a type, the label, the path, another type, and then a second path and the file, each
+// with a length prefix.
 func packagedFile(native []byte) (name string, file []byte, ok bool) {
 	fields := bytes.SplitN(native[min(6, len(native)):], []byte{0}, 3)
 	if len(fields) < 3 || len(fields[2]) < 4 {

@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// symbolArea is where Office keeps the characters of fonts that have no Unicode of their own.
+// symbolArea is the start of the private-use range to which Office maps the characters of symbol fonts.
 const symbolArea = 0xF000
 
-// officeSymbolsIn gives the real characters of a text in such a font.
+// officeSymbolsIn converts text in the Symbol or Wingdings fonts to Unicode.
 func officeSymbolsIn(text, font string) string {
 	if font != "Symbol" && !strings.HasPrefix(font, "Wingdings") {
 		return text
@@ -24,7 +24,7 @@ func officeSymbolsIn(text, font string) string {
 	return out.String()
 }
 
-// officeSymbol is what a code shows in a font. Ornaments give a space.
+// officeSymbol returns the character that a symbol font displays for a code, or a space for an ornament.
 func officeSymbol(font string, code rune) string {
 	low := code &^ symbolArea
 	switch {

@@ -8,7 +8,7 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// officeStress counts the pieces of text that are bold and that are not.
+// officeStress counts the bold and the plain runs of text, which is evidence for a table's header.
 type officeStress struct{ bold, plain int }
 
 func (s *officeStress) count(text string, bold bool) {
@@ -32,32 +32,33 @@ func (s officeStress) allBold() bool { return s.bold > 0 && s.plain == 0 }
 // officeCell is a cell of a table in a document or on a slide.
 type officeCell struct {
 	body         *core.Builder
-	column       int // where it stands at the earliest
+	column       int // its minimum column
 	across, down int
 	stress       officeStress
 }
 
-// officeTable lays out a table, and looks at what its type shows of a header.
+// officeTable lays out a table, and detects its header from markup and bold text.
 type officeTable struct {
 	core.Grid
 	heads  int      // leading rows that the file marks as a header
-	styled bool     // its style sets the first row apart
-	above  []string // the row before the open one
+	styled bool     // its style highlights the first row
+	above  []string // the previous row
 
-	cells int                // with text of their own in the open row
-	wide  bool               // some row has several of them, or one that is not its first
-	frame []*pipeline.Parsed // the cells, while the table is not wide
+	cells int                // cells with their own text in the current row
+	wide  bool               // some row has text beyond its first cell
+	frame []*pipeline.Parsed // content of the cells, as long as the table has one column
 
-	lead, rest officeStress // of the open row: its first cell and the others
-	seen       int          // rows that have several cells
-	topRow     int          // the first of them
-	top        officeStress // its cells but the first
+	lead, rest officeStress // of the current row: its first cell, and the others
+	seen       int          // number of rows with several cells
+	topRow     int          // index of the first such row
+	top        officeStress // the cells of topRow, except its first (corner)
 	corner     officeStress
-	body       officeStress // the rows below it, but for their first cells
-	keys       int          // of these rows, those whose first cell has bold text
+	body       officeStress // the rows below topRow, except their first cells
+	keys       int          // number of those rows with bold text in the first cell
 }
 
-// officeCellCost is what a cell or row counts as text, so that empty ones cannot fill the memory.
+// officeCellCost is the number of bytes that a cell or row counts against the text limit, so that empty ones
+// cannot exhaust memory.
 const officeCellCost = 4
 
 func (t *officeTable) add(c officeCell) {
@@ -77,7 +78,7 @@ func (t *officeTable) add(c officeCell) {
 	t.Cell(text, max(c.across, 1), c.down)
 }
 
-// goOn adds a cell that is one with that above it.
+// goOn adds a cell that is merged with the one above it.
 func (t *officeTable) goOn(across int) {
 	text := ""
 	if len(t.Row) < len(t.above) {
@@ -109,7 +110,7 @@ func (t *officeTable) finishRow(header bool) {
 	t.cells, t.lead, t.rest = 0, officeStress{}, officeStress{}
 }
 
-// header is the number of rows that name the columns, as [builder.table] takes it.
+// header returns the number of header rows, as [core.Builder.Table] expects it.
 func (t *officeTable) header() int {
 	if t.heads > 0 || t.seen < 2 {
 		return t.heads
@@ -118,15 +119,15 @@ func (t *officeTable) header() int {
 	switch {
 	case !stressed && !t.styled && t.corner.allBold() && 2*t.keys >= t.seen && t.top.bold == 0 && len(core.UsedColumns(t.Rows)) == 2:
 		return core.RowHeaders
-	case slices.Contains(t.Rows[t.topRow], core.Spanned): // the header may go on in the next row
+	case slices.Contains(t.Rows[t.topRow], core.Spanned): // the header may continue in the next row
 	case stressed, t.styled && t.topRow == 0:
 		return t.topRow + 1
 	}
 	return 0
 }
 
-// addTo writes the table. One of a single column is a frame around text, which keeps its headings
-// and lists.
+// addTo adds the table to b. A table with one column is only a frame, so its content keeps its headings and
+// lists.
 func (t *officeTable) addTo(b *core.Builder) error {
 	if t.wide {
 		return b.LaidOutTable(t.Rows, t.header())

@@ -15,7 +15,7 @@ const (
 	oleObject = "an embedded object"
 )
 
-// storages sorts the streams below a storage by the storages in it.
+// storages groups the streams whose names begin with prefix by the storage that they are in.
 func storages(c *core.Compound, prefix string) map[string]map[string]*mscfb.File {
 	out := map[string]map[string]*mscfb.File{}
 	for name, f := range c.Streams {
@@ -30,7 +30,7 @@ func storages(c *core.Compound, prefix string) map[string]map[string]*mscfb.File
 	return out
 }
 
-// addObject adds the text of an object that lies in an old office file, or warns that it has none.
+// addObject adds the text of a parsed OLE object, or turns its parse error into a warning.
 func (o *officeReader) addObject(b *core.Builder, p *pipeline.Parsed, err error) error {
 	if err != nil {
 		return o.excuse(oleObject, err)
@@ -54,7 +54,8 @@ func parseObjectFile(j *core.Job, data []byte) (*pipeline.Parsed, error) {
 	return parseObject(&inner, inner.OLE.Streams)
 }
 
-// parseObject parses an object by its streams: it is an old office file, or wraps a file of any kind.
+// parseObject parses an OLE object from its streams. It is a binary Office file, or a wrapper around a file of
+// any type.
 func parseObject(j *core.Job, streams map[string]*mscfb.File) (*pipeline.Parsed, error) {
 	if j.Depth >= core.MaxEmbeddingDepth {
 		return nil, core.EmbeddedTooDeep()
@@ -98,11 +99,11 @@ func unknownObject() error {
 	return core.Failf(core.ReasonUnsupported, "it is an image, a drawing or an unsupported object type")
 }
 
-// parsePackaged parses a file that was dropped into a document and shows as an icon.
+// parsePackaged parses a file that was dropped into a document and is displayed as an icon.
 func parsePackaged(j *core.Job, o core.Octets) (*pipeline.Parsed, error) {
 	const embedded = 3
 	label, rest, _ := bytes.Cut(o.From(2), []byte{0})
-	_, rest, _ = bytes.Cut(rest, []byte{0}) // where it came from
+	_, rest, _ = bytes.Cut(rest, []byte{0}) // the original path
 	if o.U16(0) != 2 || core.Octets(rest).U16(2) != embedded {
 		return nil, unknownObject()
 	}

@@ -33,7 +33,8 @@ func wideString(s string) string {
 
 func zeroPadded(s string, size int) string { return s + strings.Repeat("\x00", max(size-len(s), 0)) }
 
-// makeOLE makes a compound file of less than 64 KB. Streams are filled up, so that none is a small one.
+// makeOLE builds a compound file of less than 64 KB. Streams are padded, so that none is stored in the mini
+// stream.
 func makeOLE(streams ...parsetest.Entry) []byte {
 	const sector, none, end = 512, -1, -2
 	chain, data := []int{-3}, ""

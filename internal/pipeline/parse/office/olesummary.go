@@ -7,8 +7,8 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// summary reads what an office file of before 2007 says of itself. The text does without it, so
-// damage here is no failure.
+// summary returns the metadata of a binary Office file, from its SummaryInformation stream. Metadata is
+// optional, so errors are ignored.
 func summary(c *core.Compound) map[string]string {
 	const (
 		typeBytes, typeWide, typeTime = 0x1E, 0x1F, 0x40

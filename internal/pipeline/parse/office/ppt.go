@@ -12,7 +12,7 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// Kinds of PowerPoint's records.
+// Record types, named as in the RecordType enumeration of [MS-PPT].
 const (
 	pptDocument, pptSlide, pptSlideAtom, pptNotes, pptEnvironment, pptSlideEntry = 1000, 1006, 1007, 1008, 1010, 1011
 	pptObjects, pptDrawing, pptInfoList, pptFonts, pptObjectRef, pptPlaceholder  = 1033, 1036, 2000, 2005, 3009, 3011
@@ -27,18 +27,18 @@ type pptReader struct {
 	*officeReader
 	b        *core.Builder
 	stream   core.Octets
-	places   map[int]int // of the objects that are current, by their number
+	places   map[int]int // stream offsets of the current objects, by persist id
 	document artRecord
 	fonts    []glyphs
-	numbers  map[[2]int]core.Octets // of the texts in the lists of slides, by slide and place
-	objects  map[int]int            // numbers in places of embedded objects, by their own
+	numbers  map[[2]int]core.Octets // numbering of the texts in slide lists, by slide id and index
+	objects  map[int]int            // persist ids of embedded objects, by their exObjId
 
 	title  string
-	work   int // bytes that may still be read: all slides may claim the same ones
+	work   int // remaining read budget, because all slides may refer to the same bytes
 	passed passedOver
 }
 
-// pptPage is a slide, master or page of notes, with its texts that the outline shows.
+// pptPage is a slide, master or notes page, with the texts that the outline view shows.
 type pptPage struct {
 	id, object int
 	texts      []pptText
@@ -68,7 +68,7 @@ func ParsePPT(j *core.Job) (*pipeline.Parsed, error) {
 		p.warnings,
 		p.passed.warnings(out.Text != ""),
 	)
-	// These are what the program writes when nobody did.
+	// PowerPoint writes these titles by default.
 	if t := out.Metadata["title"]; t != "" && !strings.Contains(t, "PowerPoint") && t != "Slide 1" &&
 		t != "No Slide Title" {
 		out.Title = t
@@ -112,7 +112,8 @@ func damagedPPT() error {
 	return core.Failf(core.ReasonMalformed, "the presentation is corrupt; open it in PowerPoint and save it again")
 }
 
-// lastEdit is where the last save ended; it is looked for if the file does not tell.
+// lastEdit returns the offset of the last UserEditAtom. It scans the stream if the Current User stream does not
+// point to one.
 func (p *pptReader) lastEdit(prefix string) int {
 	if user, err := p.job.OLE.Read(prefix + "current user"); err == nil {
 		if at := core.Octets(user).I32(16); artRecordAt(p.stream, at).kind == pptEdit {
@@ -152,7 +153,7 @@ func (p *pptReader) object(number int) artRecord {
 	return r
 }
 
-// readShared reads what the document holds for all slides.
+// readShared reads the fonts, numbering and embedded objects that all slides share.
 func (p *pptReader) readShared() {
 	for font := range p.document.child(pptEnvironment, pptFonts).children() {
 		if font.instance == len(p.fonts) {
@@ -170,13 +171,14 @@ func (p *pptReader) readShared() {
 		}
 	})
 	p.document.child(pptObjects).below(2, func(r artRecord) {
-		if r.kind == pptObjectAtom && r.body.I32(4) == 0 { // embedded, and no link or control
+		if r.kind == pptObjectAtom && r.body.I32(4) == 0 { // embedded, not linked or a control
 			p.objects[r.body.I32(8)] = r.body.I32(16)
 		}
 	})
 }
 
-// pptTagged visits what later versions keep in tags, where the first cannot stumble over it.
+// pptTagged visits the records in programmable tags, where later versions store what PowerPoint 97 does not
+// know.
 func pptTagged(holder artRecord, visit func(artRecord)) {
 	for tag := range holder.child(pptTags).children() {
 		tag.child(pptTagData).below(2, visit)
@@ -191,7 +193,7 @@ func (p *pptReader) pages(which int) (pages []pptPage) {
 		for r := range list.children() {
 			n := len(pages)
 			switch {
-			case n > p.job.Limits.Pages: // enough to be refused
+			case n > p.job.Limits.Pages: // enough to exceed the limit later
 				return pages
 			case r.kind == pptSlideEntry:
 				pages = append(pages, pptPage{id: r.body.I32(12), object: r.body.I32(0)})
@@ -247,7 +249,7 @@ func (p *pptReader) slide(page pptPage, others map[int]pptPage) error {
 	return p.comments(slide)
 }
 
-// footers gives a header and a footer where they are met first.
+// footers adds the visible header and footer of r, unless they were added before.
 func (p *pptReader) footers(r artRecord) error {
 	const header, footer = 1, 2
 	for _, which := range []int{header, footer} {
@@ -260,7 +262,8 @@ func (p *pptReader) footers(r artRecord) error {
 	return nil
 }
 
-// sharedFooters gives those of all slides and of the handouts, on the first slide.
+// sharedFooters adds the document-wide headers and footers of slides and handouts. It is called for the first
+// slide.
 func (p *pptReader) sharedFooters() error {
 	for r := range p.document.children() {
 		if r.kind == pptFooters {
@@ -288,7 +291,7 @@ func pptStringOf(holder artRecord, instance int) string {
 	return ""
 }
 
-// embedded adds the text of an object, which is a compound file and mostly deflated.
+// embedded adds the text of an embedded object, which is a compound file and is usually compressed.
 func (p *pptReader) embedded(id int) error {
 	number, ok := p.objects[id]
 	if !ok || !p.first("object "+strconv.Itoa(number)) {
@@ -301,7 +304,8 @@ func (p *pptReader) embedded(id int) error {
 		if err != nil {
 			return p.addObject(p.b, nil, core.Failf(core.ReasonMalformed, "it is corrupt"))
 		}
-		// PowerPoint does not always end the stream; damage shows when the file in it is opened.
+		// PowerPoint does not always terminate the zlib stream, so the error is ignored. Real damage shows when
+		// the compound file is opened.
 		data, _ = io.ReadAll(io.LimitReader(z, min(int64(r.body.I32(0)), p.job.Limits.ArchiveEntryBytes)))
 		if err := p.job.CountEmbedded(int64(len(data))); err != nil {
 			return err

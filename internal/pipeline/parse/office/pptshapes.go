@@ -10,7 +10,7 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// What a text is for.
+// The roles of a text (TextTypeEnum).
 const pptTitle, pptBody, pptNote, pptOther, pptSubtitle, pptCentredTitle = 0, 1, 2, 4, 5, 6
 
 // pptSheet is the state of a walk over the shapes of one slide, master or page of notes.
@@ -18,7 +18,7 @@ type pptSheet struct {
 	*pptReader
 	texts         []pptText
 	master, notes bool
-	titles        bool // this pass gives the titles, which come first wherever they are drawn
+	titles        bool // this pass adds only titles, which come first wherever they are drawn
 }
 
 func (s *pptSheet) read(page artRecord) error {
@@ -76,7 +76,7 @@ func (s *pptSheet) shape(shape artRecord) error {
 	case holder == date, holder == number:
 		return nil
 	case s.master && (holder != 0 || t.role != pptOther):
-		return nil // it asks to be clicked
+		return nil // placeholder text such as "Click to edit"
 	case s.master, holder == footer, holder == header:
 		return s.once(s.plain(t))
 	case head.instance == picture:
@@ -93,7 +93,7 @@ func (s *pptSheet) shape(shape artRecord) error {
 	return s.b.Paragraph(shape.wordArt())
 }
 
-// textOf finds the text of a shape: in it, or in the list of slides.
+// textOf returns the text of a shape, which is stored in the shape or in the slide list.
 func (s *pptSheet) textOf(shape artRecord) pptText {
 	t := pptText{role: pptOther}
 	for r := range shape.child(artTextBox).children() {
@@ -149,14 +149,14 @@ func (s *pptSheet) emit(t pptText) error {
 	return nil
 }
 
-// pptCell is a cell with the columns and rows that it begins at and ends before.
+// pptCell is a table cell with its range of columns and rows. right and bottom are exclusive.
 type pptCell struct {
 	shape               artRecord
 	x, y, right, bottom int
 }
 
-// pptCells finds the cells of a table, which is a group of shapes and of lines between them, in
-// the order of reading. It is nil for a group that is no grid.
+// pptCells returns the cells of a table in reading order. A table is a group of shapes with lines between them.
+// It returns nil if the group is not a grid.
 func pptCells(g artRecord) (cells []pptCell) {
 	const line = 20
 	var lefts, tops []int
@@ -193,7 +193,7 @@ func (s *pptSheet) table(cells []pptCell) error {
 			}
 		}
 		t.Pad(c.x)
-		if len(t.Row) == c.x || len(cell.body.Blocks) > 0 { // else it lies under a merged one
+		if len(t.Row) == c.x || len(cell.body.Blocks) > 0 { // otherwise a merged cell covers it
 			t.add(cell)
 		}
 		if i+1 == len(cells) || cells[i+1].y != c.y {
@@ -203,7 +203,7 @@ func (s *pptSheet) table(cells []pptCell) error {
 	return t.addTo(s.b)
 }
 
-// pptSlack is by how much edges that are meant as one may differ, in 576ths of an inch.
+// pptSlack is the tolerance within which edges count as equal, in master units (1/576 inch).
 const pptSlack = 4
 
 func pptEdges(all []int) (edges []int) {
@@ -216,7 +216,7 @@ func pptEdges(all []int) (edges []int) {
 	return edges
 }
 
-// pptSpan tells which columns or rows lie between two edges.
+// pptSpan returns the range of columns or rows between two positions.
 func pptSpan(edges []int, from, to int) (first, end int) {
 	first, _ = slices.BinarySearch(edges, from-pptSlack)
 	end, _ = slices.BinarySearch(edges, to-pptSlack)

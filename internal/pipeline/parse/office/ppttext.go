@@ -16,7 +16,7 @@ type pptText struct {
 	role                  int
 	text, styles, numbers core.Octets
 	wide, placed          bool
-	fields                map[int]bool // places of stars that stand for something else; true for the slide's number
+	fields                map[int]bool // positions of the "*" that stand for fields; true for the slide number
 }
 
 func (t *pptText) take(r artRecord) {
@@ -39,16 +39,16 @@ type pptPara struct {
 	bullet, bold bool
 }
 
-// pptRuns reads on in the formats of paragraphs or of characters.
+// pptRuns is a cursor over the paragraph runs or the character runs of a StyleTextPropAtom.
 type pptRuns struct {
 	rest core.Octets
-	end  int // of the format that was read last
+	end  int // end of the current run
 
-	level, bullet    int // bullet: 1 has one, -1 has none, 0 as the master says
+	level, bullet    int // bullet is 1 for on, -1 for off, and 0 to inherit from the master
 	font, symbolFont int
 	bold             bool
 	style            core.RunStyle
-	numbering        int // which of the text's numberings holds
+	numbering        int // index of the numbering that applies
 }
 
 func (r *pptRuns) paragraphAt(at int) {
@@ -98,7 +98,7 @@ func (p *pptReader) glyphs(font int) glyphs {
 	return p.fonts[font]
 }
 
-// paragraphs gives the paragraphs of a text, each with its number if it has one.
+// paragraphs yields the paragraphs of a text, with their list numbers.
 func (p *pptReader) paragraphs(t pptText) iter.Seq[pptPara] {
 	return func(yield func(pptPara) bool) {
 		p.work -= len(t.text) + len(t.styles)
@@ -144,7 +144,7 @@ func (t pptText) units() []uint16 {
 	return units
 }
 
-// shown is the text from a place on as it is seen.
+// shown returns the displayed text of units[from:], with fields and symbols resolved.
 func (p *pptReader) shown(t pptText, units []uint16, from int, chars *pptRuns) string {
 	var line core.Line
 	var out strings.Builder // the current run
@@ -160,7 +160,7 @@ func (p *pptReader) shown(t pptText, units []uint16, from int, chars *pptRuns) s
 		switch number, field := t.fields[i]; {
 		case number:
 			out.WriteString(strconv.Itoa(p.b.Page))
-		case field, c == '\u00AD': // or where a word may be divided
+		case field, c == '\u00AD': // other fields and soft hyphens are dropped
 		case c == '\v':
 			out.WriteByte('\n')
 		case utf16.IsSurrogate(c) && i+1 < len(units):
@@ -176,7 +176,8 @@ func (p *pptReader) shown(t pptText, units []uint16, from int, chars *pptRuns) s
 	return line.String()
 }
 
-// pptNumberingAt reads the nth of the formats that PowerPoint 2000 added. The scheme is -1 without numbers.
+// pptNumberingAt returns the numbering of entry n of a StyleTextProp9Atom, which PowerPoint 2000 added. The
+// scheme is -1 if there is none.
 func pptNumberingAt(o core.Octets, n int) (scheme, start int) {
 	const picture, hasScheme, hasSwitch, arabic = 1 << 23, 1 << 24, 1 << 25, 3
 	for ; len(o) > 0; n-- {
@@ -192,8 +193,8 @@ func pptNumberingAt(o core.Octets, n int) (scheme, start int) {
 		} else if n == 0 {
 			break
 		}
-		o = o.From(4 + 4*(o.I32(0)>>20&1)) // of characters
-		mask = o.I32(0)                    // of languages and spelling
+		o = o.From(4 + 4*(o.I32(0)>>20&1)) // skip the character properties
+		mask = o.I32(0)                    // skip the language and spelling properties
 		if o = o.From(4 + 2*bits.OnesCount(uint(mask&0x47)) + 4*(mask>>5&1)); mask&0x200 != 0 {
 			o = o.From(4 + 4*o.U16(0))
 		}
@@ -201,7 +202,7 @@ func pptNumberingAt(o core.Octets, n int) (scheme, start int) {
 	return -1, 0
 }
 
-// pptCount numbers the paragraphs of a text. A level counts on while its scheme and start stay.
+// pptCount numbers the paragraphs of a text. A level restarts when its scheme or start value changes.
 type pptCount [wordListLevels]struct{ scheme, start, seen int }
 
 func (c *pptCount) next(level, scheme, start int) string {

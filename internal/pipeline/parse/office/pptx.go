@@ -42,7 +42,7 @@ func ParsePPTX(j *core.Job) (*pipeline.Parsed, error) {
 	}
 	out := p.b.Done(core.TypePPTX)
 	out.Metadata, out.Warnings, out.Title = meta, p.warnings, p.title
-	// "PowerPoint Presentation" is what the program writes when nobody did.
+	// PowerPoint writes the title "PowerPoint Presentation" by default.
 	if t := meta["title"]; t != "" && !strings.Contains(t, "PowerPoint") && t != "Slide 1" {
 		out.Title = t
 	}
@@ -85,7 +85,7 @@ func (p *pptxReader) show() error {
 	return nil
 }
 
-// slides lists the slide parts in order; one that is missing has no name.
+// slides lists the slide parts in order. A missing part has an empty name.
 func (p *pptxReader) slides(rels map[string]core.Relation) ([]string, error) {
 	a := p.job.Zip
 	root, err := a.PartTree(a.Main)
@@ -132,7 +132,7 @@ func (p *pptxReader) slide(part string) error {
 	return nil
 }
 
-// page adds a slide or its notes. The title comes first, wherever it lies among the shapes.
+// page adds a slide or its notes. The title comes first, wherever it is among the shapes.
 func (p *pptxReader) page(part string) (err error) {
 	if p.rels, err = p.job.Zip.Relations(part); err != nil {
 		return err
@@ -160,7 +160,7 @@ func (p *pptxReader) page(part string) (err error) {
 	return p.excuse("the text of a layout", p.backdrop(root, p.rels, "slideLayout"))
 }
 
-// backdrop adds, once, the text that a slide shows of its layout, and that of its master.
+// backdrop adds the text that a slide inherits from its layout and master, the first time that each is used.
 func (p *pptxReader) backdrop(front *core.XMLNode, rels map[string]core.Relation, kind string) error {
 	a := p.job.Zip
 	part := a.RelatedOr(rels, kind, "")
@@ -188,8 +188,8 @@ func (p *pptxReader) backdrop(front *core.XMLNode, rels map[string]core.Relation
 	return p.backdrop(root, rels, "slideMaster")
 }
 
-// onSlide takes away the shapes that lie beside the slide, where templates keep their palettes and
-// advice.
+// onSlide removes the shapes that are outside of the slide's area, where templates keep color palettes and
+// instructions.
 func (p *pptxReader) onSlide(tree *core.XMLNode) *core.XMLNode {
 	return &core.XMLNode{Kids: slices.DeleteFunc(tree.Children(), func(shape *core.XMLNode) bool {
 		place := cmp.Or(shape.At("spPr", "xfrm"), shape.At("grpSpPr", "xfrm"))
@@ -283,7 +283,7 @@ func (p *pptxReader) table(table *core.XMLNode) error {
 	return t.addTo(p.b)
 }
 
-// comments adds those of either generation, with their replies.
+// comments adds legacy and modern comments, with their replies.
 func (p *pptxReader) comments(list *core.XMLNode) error {
 	for _, comment := range list.All("cm") {
 		for _, c := range append([]*core.XMLNode{comment}, comment.All("reply")...) {

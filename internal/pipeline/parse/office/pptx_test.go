@@ -6,7 +6,7 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/parsetest"
 )
 
-// pptxWith makes a show of one slide. Parts are related to the slide as in [docxWith].
+// pptxWith builds a presentation with one slide. Parts are related to the slide as in [docxWith].
 func pptxWith(t testing.TB, shapes string, parts ...parsetest.Entry) []byte {
 	entries := []parsetest.Entry{
 		opcRels("_rels/.rels", "officeDocument", "show.xml"), opcRels("_rels/show.xml.rels", "slide", "s.xml"),

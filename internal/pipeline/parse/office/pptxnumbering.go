@@ -9,9 +9,9 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// pptxBullet is how a paragraph is marked. Without a scheme it has no number.
+// pptxBullet is the list marker of a paragraph. It is numbered if it has a scheme.
 type pptxBullet struct {
-	said   bool // else it is inherited
+	said   bool // false if the marker is inherited
 	sign   bool
 	scheme string // such as "arabicPeriod"
 	start  int
@@ -49,7 +49,7 @@ func (b pptxBullet) label(n int) string {
 // pptxNumbers are the bullets that a shape gives its paragraphs on each level.
 type pptxNumbers [core.ListLevels]pptxBullet
 
-// under takes what a list style says, and keeps the rest.
+// under returns n, overridden by the bullets that a list style defines.
 func (n pptxNumbers) under(style *core.XMLNode) pptxNumbers {
 	for level := range n {
 		if len(style.Children()) > 0 {
@@ -87,8 +87,8 @@ func (p *pptxReader) layoutOf(rels map[string]core.Relation) (pptxLayout, error)
 	return layout, p.excuse("list numbering from a slide layout", err)
 }
 
-// pptxParagraphs adds the text of a shape or cell. A count goes on as long as the paragraphs of a
-// level are marked alike.
+// pptxParagraphs adds the text of a shape or cell. The numbering of a level continues as long as its paragraphs
+// have the same marker.
 func pptxParagraphs(b *core.Builder, body *core.XMLNode, usual pipeline.BlockKind, inherited pptxNumbers) error {
 	var counter core.ListCounter
 	var last pptxNumbers

@@ -24,42 +24,42 @@ type rtfReader struct {
 	body      *rtfStory
 	notes     [3]*core.Builder // footnotes, endnotes, comments
 	margins   *core.Builder
-	noted     [2]int           // foot- and endnotes so far
-	noteMark  string           // of the last of them
-	wrapped   *strings.Builder // the HTML or plain text of a mail that Outlook wrapped
+	noted     [2]int           // numbers of footnotes and endnotes so far
+	noteMark  string           // mark of the last note
+	wrapped   *strings.Builder // the HTML or plain text that Outlook encapsulated in RTF
 	commenter string
 	wrapsHTML bool
 
 	raw       []byte // text in the code page of the font
-	fallback  int    // characters still to come that stand in for a \u
+	fallback  int    // fallback characters that remain to be skipped after \u
 	surrogate rune
 	optional  bool // the next word follows \*
 	pages     pageDecoder
 	passed    passedOver
 }
 
-// rtfState is what a group inherits, and what its end restores.
+// rtfState is the state that a group inherits, and that its closing brace restores.
 type rtfState struct {
 	story *rtfStory
-	sink  *strings.Builder // takes the text instead of the story
-	table rtfTable         // the table of the header that is being read
+	sink  *strings.Builder // if set, receives the text instead of the story
+	table rtfTable         // the header table that is being read
 	field *rtfField
-	atEnd func() error // of this group only
+	atEnd func() error // called at the end of this group; not inherited
 
 	font, wideFont, language, standIns int
-	wide                               bool // characters of two bytes, which have a font of their own
+	wide                               bool // \dbch: double-byte characters, which have their own font
 	bold, deleted, hidden, notWrapped  bool
 	run                                core.RunStyle
 	para                               rtfPara
 }
 
-// rtfPara is what a paragraph or its style says. level is one more than the outline level.
+// rtfPara holds paragraph properties. level is the outline level plus one.
 type rtfPara struct {
 	style, level, list, listLevel, depth int
 	inTable                              bool
 }
 
-// rtfStory is a text of its own: the body, a note, a header, a text box.
+// rtfStory is a self-contained text: the body, a note, a header or a text box.
 type rtfStory struct {
 	*flow
 	text     core.Line
@@ -67,7 +67,7 @@ type rtfStory struct {
 	stress   officeStress
 	labelled bool
 	rows     [2]flowRow // layouts of the outermost table and of one inside of it
-	nested   int        // which of them is being given
+	nested   int        // index of the layout that is being defined
 	cell     flowCell
 }
 
@@ -113,7 +113,8 @@ func (r *rtfReader) result() (*pipeline.Parsed, error) {
 	return r.body.b.Done(core.TypeRTF), nil
 }
 
-// unwrapped reads all of the mail's body: what looks like the navigation of a page is text in a mail.
+// unwrapped parses the email body that the RTF encapsulates. It keeps all HTML content, because an email has no
+// site navigation.
 func (r *rtfReader) unwrapped() (*pipeline.Parsed, error) {
 	text := core.StripControl(r.wrapped.String())
 	if !r.wrapsHTML {
@@ -201,7 +202,7 @@ func (r *rtfReader) addByte(c byte) {
 	r.spent++
 }
 
-// flush decodes the bytes that were met since the font could last change.
+// flush decodes and writes the pending bytes. It must be called before the font changes.
 func (r *rtfReader) flush() {
 	if len(r.raw) == 0 {
 		return
@@ -227,8 +228,8 @@ func (r *rtfReader) currentFont() rtfFont {
 	return r.fonts[r.font]
 }
 
-// pageOf chooses the code page. Programs that write RTF by hand call every font Western and
-// write UTF-8, or words of the document's script, which no Western language has in a row.
+// pageOf chooses the code page for raw. Simple RTF generators declare every font as Western, but write UTF-8 or
+// the document's code page. The latter shows as a run of non-ASCII bytes that no Western language has.
 func (r *rtfReader) pageOf(font rtfFont, raw []byte) int {
 	page, run := cmp.Or(font.page, r.page), highRun(raw)
 	switch {
@@ -247,7 +248,7 @@ func (r *rtfReader) pageOf(font rtfFont, raw []byte) int {
 	return cmp.Or(page, pageWestern)
 }
 
-// unicode writes the character of a \u, which is half of one beyond the basic plane.
+// unicode writes the character of a \u control word, which may be half of a surrogate pair.
 func (r *rtfReader) unicode(n int) {
 	c := rune(n)
 	if n < 0 {
@@ -267,7 +268,7 @@ func (r *rtfReader) unicode(n int) {
 	r.write(string(c))
 }
 
-// write sends text to where the open group's text goes.
+// write writes text to the destination of the current group.
 func (r *rtfReader) write(text string) {
 	to := r.sink
 	switch {
@@ -296,7 +297,7 @@ func (r *rtfReader) write(text string) {
 	}
 }
 
-// takeParagraph ends the open paragraph.
+// takeParagraph returns the current paragraph, and starts a new one.
 func (r *rtfReader) takeParagraph() flowPara {
 	s, own := r.story, r.para
 	style := r.styleOf(own.style)

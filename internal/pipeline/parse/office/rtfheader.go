@@ -29,7 +29,7 @@ type rtfStyle struct {
 	level, basedOn int
 }
 
-// rtfTables is what the header says, with the entries that are being read.
+// rtfTables holds the tables of the document's header, and the entry that is being read.
 type rtfTables struct {
 	page, defaultFont, defaultLanguage int
 
@@ -58,7 +58,7 @@ func newRTFTables() rtfTables {
 	}
 }
 
-// styleOf follows what a style is based on; chains are short, and rings end.
+// styleOf returns a style, with its outline level inherited from its base styles. The hop limit ends cycles.
 func (t *rtfTables) styleOf(id int) rtfStyle {
 	own := t.styles[id]
 	for s, hop := own, 0; own.level == 0 && s.basedOn != 0 && hop < 16; hop++ {
@@ -131,7 +131,7 @@ func (r *rtfReader) fontWord(w rtfWord) bool {
 	return true
 }
 
-// fontName takes a piece of a font's name.
+// fontName appends text to the name of the current font.
 func (r *rtfReader) fontName(text string) {
 	if len(r.entryName) > 64 {
 		return
@@ -150,7 +150,7 @@ func (r *rtfReader) styleWord(w rtfWord) bool {
 		r.para, r.basedOn = rtfPara{style: w.n}, 0
 		r.collect(func(name string) {
 			name, _, _ = strings.Cut(strings.ToLower(name), ";")
-			name, _, _ = strings.Cut(strings.TrimSpace(name), ",") // other names of it follow
+			name, _, _ = strings.Cut(strings.TrimSpace(name), ",") // aliases follow the comma
 			r.styles[w.n] = rtfStyle{name: name, level: cmp.Or(headingName(name), r.para.level), basedOn: r.basedOn}
 			r.spent += flowCellCost
 		})
@@ -162,7 +162,8 @@ func (r *rtfReader) styleWord(w rtfWord) bool {
 	return true
 }
 
-// listWord reads the lists, for programs that do not write each paragraph's number beside it.
+// listWord handles a control word of the list tables, which are needed if the file does not store each
+// paragraph's number.
 func (r *rtfReader) listWord(w rtfWord) bool {
 	level := &r.list.levels[min(max(r.entry, 0), wordListLevels-1)]
 	switch w.name {

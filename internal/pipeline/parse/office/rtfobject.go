@@ -8,7 +8,7 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// hexData reads up to so many bytes of the data in the open group, which has two digits for each.
+// hexData decodes up to limit bytes of the hexadecimal data in the current group.
 func (s *rtfScanner) hexData(limit int) (data core.Octets) {
 	for high := -1; len(data) < limit && s.more(1) && !strings.ContainsRune(`\{}`, rune(s.buf[0])); {
 		c := s.take()
@@ -23,7 +23,7 @@ func (s *rtfScanner) hexData(limit int) (data core.Octets) {
 	return data
 }
 
-// object reads an embedded object: its class, two more names, and the data of its program.
+// object reads an embedded OLE 1.0 object: its class, topic and item names, and then its native data.
 func (r *rtfReader) object() error {
 	const longestHead = 1024
 	defer r.skipGroup()

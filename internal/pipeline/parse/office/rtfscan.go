@@ -13,9 +13,9 @@ import (
 // rtfScanner reads RTF through a window, so that pictures of any size cost no memory.
 type rtfScanner struct {
 	source *core.Job
-	buf    []byte // what is unread of the window
+	buf    []byte // the unread part of window
 	window []byte
-	next   int64 // where the source goes on behind buf
+	next   int64 // offset in the source after buf
 	err    error
 }
 
@@ -26,10 +26,10 @@ type rtfWord struct {
 	numbered bool
 }
 
-// on tells whether the word switches its property on.
+// on reports whether a toggle word turns its property on.
 func (w rtfWord) on() bool { return !w.numbered || w.n != 0 }
 
-// more makes sure that buf holds the next n bytes, or all that are left, and tells whether there are any.
+// more fills buf with the next n bytes, or all that are left, and reports whether there are any.
 func (s *rtfScanner) more(n int) bool {
 	if len(s.buf) < n && s.next < s.source.In.Size && s.err == nil {
 		kept := copy(s.window, s.buf)
@@ -52,7 +52,7 @@ func (s *rtfScanner) take() byte {
 	return c
 }
 
-// word reads what follows a backslash. The bytes that \bin announces are passed over.
+// word reads the control word or symbol after a backslash. It skips the binary data of \bin.
 func (s *rtfScanner) word() rtfWord {
 	const longest = 64
 	s.more(longest)
@@ -71,7 +71,7 @@ func (s *rtfScanner) word() rtfWord {
 		i++
 	}
 	if i > from {
-		n, _ := strconv.ParseInt(string(b[from:i]), 10, 32) // too large a number is the largest
+		n, _ := strconv.ParseInt(string(b[from:i]), 10, 32) // clamped on overflow
 		w.n, w.numbered = int(n), true
 	}
 	if i < len(b) && b[i] == ' ' {
@@ -95,7 +95,7 @@ func (s *rtfScanner) symbol() rtfWord {
 	return rtfWord{name: string(rune(c))}
 }
 
-// skipGroup goes to the brace that closes the open group, and leaves it unread.
+// skipGroup skips to the closing brace of the current group, and leaves that unread.
 func (s *rtfScanner) skipGroup() {
 	for depth := 0; s.more(1); {
 		i := bytes.IndexAny(s.buf, `\{}`)
@@ -117,7 +117,7 @@ func (s *rtfScanner) skipGroup() {
 	}
 }
 
-// goesOn tells whether more RTF follows, where one brace too many has closed the document.
+// goesOn reports whether more RTF follows, after an extra brace has closed the document early.
 func (s *rtfScanner) goesOn() bool {
 	const ahead = 2048
 	return s.more(ahead) && bytes.IndexByte(s.buf[:min(len(s.buf), ahead)], '\\') >= 0

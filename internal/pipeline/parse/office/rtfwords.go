@@ -16,7 +16,7 @@ type rtfField struct {
 
 func (r *rtfReader) inFieldCode() bool { return r.field != nil && r.sink == &r.field.code }
 
-// control acts on a control word. One that is unknown changes nothing, but after \* its group is left out.
+// control handles a control word. An unknown word is ignored, but after \* its whole group is skipped.
 func (r *rtfReader) control(w rtfWord) error {
 	switch w.name {
 	case "'":
@@ -80,7 +80,7 @@ func rtfCharacter(name string) string {
 	return ""
 }
 
-// destination acts on the words that say what their group is.
+// destination handles the control words that set a group's destination, and reports whether name is one.
 func (r *rtfReader) destination(name string) bool {
 	switch name {
 	case "pict":
@@ -112,7 +112,7 @@ func (r *rtfReader) destination(name string) bool {
 		"private",
 		"generator":
 		r.skipGroup()
-	case "shpinst", "do", "shppict", "ud", "moMath", "moMathPara", "formfield": // optional, and read
+	case "shpinst", "do", "shppict", "ud", "moMath", "moMathPara", "formfield": // marked with \*, but read
 	case "upr": // the same text twice: in a code page, then in Unicode
 		for r.more(1) && r.take() != '{' {
 			continue
@@ -144,8 +144,8 @@ func (r *rtfReader) destination(name string) bool {
 	return true
 }
 
-// noteKind is 1 at the mark or the start of an endnote, and 0 for a footnote. The word that tells them
-// apart comes only after both.
+// noteKind returns 1 at the mark or start of an endnote, and 0 for a footnote. It looks ahead, because \ftnalt
+// comes after both.
 func (r *rtfReader) noteKind() int {
 	const ahead = 64
 	r.more(ahead)
@@ -156,7 +156,7 @@ func (r *rtfReader) noteKind() int {
 	return 0
 }
 
-// shapeProperty reads on only in the text of WordArt.
+// shapeProperty reads a shape property if it is the text of WordArt, and skips it otherwise.
 func (r *rtfReader) shapeProperty() {
 	const wordArt = `{\sn gtextUNICODE}`
 	r.more(len(wordArt))
@@ -176,7 +176,7 @@ func (r *rtfReader) openStory(f *flow) {
 	r.story, r.sink, r.field, r.para, r.hidden, r.atEnd = &rtfStory{flow: f}, nil, nil, rtfPara{}, false, r.endStory
 }
 
-// collect gives the text of the open group to use.
+// collect collects the text of the current group, and passes it to use at the group's end.
 func (r *rtfReader) collect(use func(string)) {
 	text := &strings.Builder{}
 	r.sink, r.spent = text, r.spent+1
@@ -315,7 +315,7 @@ func (r *rtfReader) rowWord(w rtfWord) bool {
 	return true
 }
 
-// mark acts on the words that end paragraphs, cells and rows.
+// mark handles the control words that end paragraphs, cells and rows.
 func (r *rtfReader) mark(name string) error {
 	s := r.story
 	switch name {

@@ -14,17 +14,17 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/textdoc"
 )
 
-// workbook is what the readers of Excel's formats have in common. Every visible sheet
-// is a page: its name as a heading, its cells as a table, then what is written beside them.
+// workbook is the state that the spreadsheet readers share. Each visible sheet becomes a page: its name as a
+// heading, its cells as a table, and then its comments and text boxes.
 type workbook struct {
 	*officeReader
 	b        *core.Builder
 	date1904 bool
-	shared   []richText     // texts that cells have by number
+	shared   []richText     // the shared string table
 	codes    map[int]string // number formats by their id
 	styles   []cellStyle
 	fonts    []core.RunStyle
-	formats  map[int]numberFormat // those in use
+	formats  map[int]numberFormat // cache of parsed formats
 	slots    int                  // cells laid out so far, empty ones too
 	margins  *regexp.Regexp
 
@@ -33,7 +33,7 @@ type workbook struct {
 	asides []string // notes, text boxes
 	listed bool     // the sheet has a filter, so it has a header
 
-	sink func(row, column int, text string) error // if set, takes the values of the cells instead
+	sink func(row, column int, text string) error // if set, receives the cell values instead of cells
 }
 
 type sheetCell struct {
@@ -45,7 +45,7 @@ type sheetCell struct {
 type cellRange struct{ top, left, bottom, right int32 }
 
 const (
-	maxSlots     = 1 << 26 // a few cells that lie far apart make many empty ones
+	maxSlots     = 1 << 26 // a few cells that are far apart imply many empty ones
 	maxSheetList = 1 << 22 // shared texts, styles, merged ranges, notes
 	maxCodes     = 1 << 16
 )
@@ -64,8 +64,8 @@ func damagedWorkbook(what string) error {
 		"the workbook is corrupt (%s); open it in Excel or LibreOffice and save it again", what)
 }
 
-// appendBounded keeps the lists of a workbook, whose entries take few bytes in a file, from
-// taking all memory.
+// appendBounded appends to one of a workbook's lists, up to maxSheetList entries. Entries take only a few bytes
+// in a file, so an unbounded list could exhaust memory.
 func appendBounded[T any](list *[]T, entry T) error {
 	if len(*list) >= maxSheetList {
 		return core.Failf(core.ReasonTooLarge,
@@ -103,8 +103,7 @@ func (w *workbook) number(v float64, style int) string {
 	return w.styled(plainText(w.format(style).show(v, plainNumber(v), w.date1904)), style)
 }
 
-// writtenNumber is for a number that the file has as text, which may have more digits than
-// a float.
+// writtenNumber formats a number that the file stores as text, which may have more digits than a float64.
 func (w *workbook) writtenNumber(text string, f numberFormat) string {
 	text = strings.TrimSpace(text)
 	v, err := strconv.ParseFloat(text, 64)
@@ -127,7 +126,7 @@ func (w *workbook) sharedText(i int) richText {
 
 func truthCell(v bool) string { return strings.ToUpper(strconv.FormatBool(v)) }
 
-// errorCell names an error by its number in the binary formats.
+// errorCell returns the text of an error code of the binary formats.
 func errorCell(code byte) string {
 	return cmp.Or(
 		map[byte]string{0: "#NULL!", 7: "#DIV/0!", 15: "#VALUE!", 23: "#REF!", 29: "#NAME?", 36: "#NUM!"}[code],
@@ -147,7 +146,7 @@ func (w *workbook) put(row, column int, text string) error {
 	return w.spend(len(text) + len(" | "))
 }
 
-// aside keeps a text for below the table.
+// aside buffers text that is added after the sheet's table.
 func (w *workbook) aside(text string) error {
 	if !core.HasText(text) {
 		return nil
@@ -158,7 +157,7 @@ func (w *workbook) aside(text string) error {
 	return w.spend(len(text))
 }
 
-// comment keeps the note on a cell.
+// comment buffers the comment on a cell.
 func (w *workbook) comment(row, column int, author, text string) error {
 	if text = strings.TrimSpace(text); text == "" {
 		return nil
@@ -170,7 +169,7 @@ func (w *workbook) comment(row, column int, author, text string) error {
 	return w.aside(label + ": " + text)
 }
 
-// printed keeps a header or footer of printed pages, without its codes for fonts and fields.
+// printed buffers a page header or footer, without its codes for fonts and fields.
 func (w *workbook) printed(code string) error {
 	if w.margins == nil {
 		w.margins = regexp.MustCompile(`&("[^"]*"|K[0-9A-Fa-f+-]{6}|[0-9]+|[A-Za-z&+])`)
@@ -192,7 +191,7 @@ func cellName(row, column int) string {
 	return name
 }
 
-// sheet adds a sheet, whose cells read puts.
+// sheet adds one sheet. read must supply its cells with [workbook.put].
 func (w *workbook) sheet(name string, hidden bool, read func() error) error {
 	defer func() { w.cells, w.merges, w.asides, w.listed = w.cells[:0], nil, nil, false }()
 	if hidden {
@@ -219,7 +218,7 @@ func (w *workbook) sheet(name string, hidden bool, read func() error) error {
 	return nil
 }
 
-// table lays out the cells of the open sheet, in those columns that have any.
+// table adds the cells of the current sheet as a table, without its empty columns.
 func (w *workbook) table() error {
 	slices.SortStableFunc(w.cells, func(a, b sheetCell) int { return cmp.Compare(a.row, b.row) })
 	slices.SortStableFunc(w.merges, func(a, b cellRange) int { return cmp.Compare(a.top, b.top) })
@@ -260,9 +259,9 @@ func (w *workbook) table() error {
 	return err
 }
 
-// sheetLayout makes rows of cells, from the top down.
+// sheetLayout converts sparse cells into dense rows, from the top down.
 type sheetLayout struct {
-	columns []int32     // that have cells, in order
+	columns []int32     // the non-empty columns, in order
 	waiting []cellRange // merged ranges that begin further down
 	open    []openRange
 	slots   int
@@ -280,7 +279,8 @@ func (l *sheetLayout) place(column int32) int {
 	return i
 }
 
-// row lays out the cells of one row. A short text of cells merged downwards stands in each row.
+// row lays out the cells of one row. The text of a vertically merged cell is repeated in each row if it is
+// short.
 func (l *sheetLayout) row(cells []sheetCell) []string {
 	var row []string
 	reach := func(n int) { row = append(row, make([]string, max(0, n-len(row)))...) }

@@ -56,7 +56,7 @@ func sheetRelations(kindsAndTargets ...string) string {
 	return "<Relationships>" + all + "</Relationships>"
 }
 
-// strictXLSX has no part of a usual name, and counts days from 1904.
+// strictXLSX builds a workbook whose parts have unconventional names, and that uses the 1904 date system.
 func strictXLSX(t testing.TB, sheet string) []byte {
 	const ns = ` xmlns="http://purl.oclc.org/ooxml/spreadsheetml/main" xmlns:r="http://purl.oclc.org/ooxml/officeDocument/relationships"`
 	return parsetest.MakeZip(
@@ -216,7 +216,7 @@ func biff5Sample() []byte {
 	)
 }
 
-// biff8Sample has a text that goes on in another record, with wider characters.
+// biff8Sample has a string that switches to two-byte characters in a Continue record.
 func biff8Sample() []byte {
 	return biffBook(
 		0x600,

@@ -9,11 +9,11 @@ import (
 
 const (
 	dayMillis = 24 * 60 * 60 * 1000
-	lastDay   = 2_958_466 // the first of the year 10000
+	lastDay   = 2_958_466 // the serial number of 1 January 10000
 )
 
-// showTime writes a number of days as ISO 8601 does, as exactly as the section asks for: the
-// order of day and month in a format says nothing to a reader. It is "" for what is no date.
+// showTime formats a serial date in ISO 8601, with the precision of the section's format. It ignores the
+// format's order of day and month, which would be ambiguous. It returns "" if days is not a valid date.
 func (s *formatSection) showTime(days float64, date1904 bool) string {
 	has := func(letters string) bool { return strings.ContainsAny(s.dated, letters) }
 	clock := has("hsH")
@@ -51,7 +51,7 @@ func (s *formatSection) showTime(days float64, date1904 bool) string {
 	return at.Format(dateLayout(s.dated))
 }
 
-// dateLayout is that of package time for the letters of a format without a time of day.
+// dateLayout returns the layout of package time for the letters of a date format without a time of day.
 func dateLayout(letters string) string {
 	y, m, d := strings.Count(letters, "y"), strings.Count(letters, "m"), strings.Count(letters, "d")
 	switch {
@@ -78,8 +78,8 @@ func (s *formatSection) showClock(millis int64) string {
 	return text
 }
 
-// isoCell shortens a date that a file has in ISO 8601 to what was typed: no midnight, and no
-// day for a mere time.
+// isoCell shortens an ISO 8601 timestamp to what the user typed: a date without midnight, or a time without the
+// epoch's date.
 func isoCell(value string) string {
 	day, clock, _ := strings.Cut(strings.TrimSuffix(strings.TrimSpace(value), "Z"), "T")
 	if strings.Contains(clock, ".") {

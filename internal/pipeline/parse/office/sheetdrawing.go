@@ -6,7 +6,7 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// drawings adds what lies on a sheet of an archive: text boxes, charts, diagrams and embedded files.
+// drawings adds the text boxes, charts, diagrams and embedded files of an XLSX or XLSB sheet.
 func (w *workbook) drawings(rels map[string]core.Relation) error {
 	a := w.job.Zip
 	for _, part := range a.Related(rels, "drawing") {

@@ -10,7 +10,8 @@ import (
 // cellStyle is the ids of a number format and a font.
 type cellStyle struct{ format, font uint16 }
 
-// richText is the text of a cell with its runs marked. Its first bytes have the font of the cell.
+// richText is the text of a cell with its formatted runs marked. The first inherited bytes use the cell's own
+// font.
 type richText struct {
 	text      string
 	inherited int
@@ -18,7 +19,8 @@ type richText struct {
 
 func plainText(text string) richText { return richText{text, len(text)} }
 
-// defineFont reads the record of a font in XLS or XLSB. They differ in what precedes its script.
+// defineFont reads a font record of XLS or XLSB. These differ in the number of bytes before the superscript
+// field.
 func (w *workbook) defineFont(r *sheetRecord, beforeScript int) error {
 	const struck, raised, lowered = 8, 1, 2
 	r.take(2)
@@ -39,7 +41,7 @@ func (w *workbook) font(id int) core.RunStyle {
 	return w.fonts[id]
 }
 
-// withRuns marks a text by the runs of a binary workbook, each an offset in UTF-16 and a font.
+// withRuns applies the formatting runs of a binary workbook to text. Each run is a UTF-16 offset and a font id.
 func (w *workbook) withRuns(text string, runs core.Octets) richText {
 	if len(runs) < 4 {
 		return plainText(text)
@@ -60,14 +62,17 @@ func (w *workbook) withRuns(text string, runs core.Octets) richText {
 	return richText{line.String(), inherited}
 }
 
-// styled returns the text of a cell in a style.
+// styled returns the text of a cell, marked as struck through if the font of its style is.
 func (w *workbook) styled(t richText, style int) string {
 	if style < 0 || style >= len(w.styles) || !w.font(int(w.styles[style].font)).Struck {
 		return t.text
 	}
 	first, rest := t.text[:t.inherited], t.text[t.inherited:]
 	if marked, ok := strings.CutPrefix(strings.TrimLeft(rest, " "), "~~"); ok && core.HasText(first) {
-		return "~~" + first + strings.Repeat(" ", len(rest)-len(marked)-2) + marked // one struck stretch
+		return "~~" + first + strings.Repeat(
+			" ",
+			len(rest)-len(marked)-2,
+		) + marked // merge with the struck run that follows
 	}
 	var line core.Line
 	line.Add(first, core.RunStyle{Struck: true})

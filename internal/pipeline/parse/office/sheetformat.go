@@ -8,12 +8,12 @@ import (
 	"unicode/utf8"
 )
 
-// numberFormat is a number format of Excel, as far as it gives a number its meaning: a date, a
-// percentage, a currency, leading zeros. What would lose digits of a long number (exponents,
-// fractions, thousands left off) is not followed.
+// numberFormat is an Excel number format, reduced to what gives a number its meaning: dates, percentages,
+// currencies and leading zeros. Formats that would lose digits, such as exponents, fractions and scaling by
+// thousands, are ignored.
 type numberFormat []formatSection
 
-// formatSection is what stands between the semicolons of a format.
+// formatSection is one of the semicolon-separated sections of a number format.
 type formatSection struct {
 	condition string // such as "<=9999"
 	parts     []formatPart
@@ -24,17 +24,18 @@ type formatSection struct {
 	percents  int
 }
 
-// formatPart is a literal, or else one of the signs 0 # ? . and G for the number as it is.
+// formatPart is a literal, or one of the placeholders 0 # ? and the decimal point. G stands for the unformatted
+// number.
 type formatPart struct {
 	sign    byte
 	literal string
 }
 
-// maxFormatBytes is the most that the 255 characters which Excel allows can take.
+// maxFormatBytes is enough for the 255 characters that Excel allows in a format.
 const maxFormatBytes = 1024
 
-// builtinFormat stands for the formats that files only give the number of. Currencies among
-// them depend on the country of the reader, so they have no sign.
+// builtinFormat returns the code of a built-in format, which files refer to only by id. The currency formats
+// have no symbol, because that depends on the viewer's locale.
 func builtinFormat(id int) string {
 	switch id {
 	case 1, 59:
@@ -98,7 +99,7 @@ func (s *formatSection) take(code string) string {
 		inner = s.bracket(inner)
 	case c == '\\':
 		inner, rest = rest[:next], rest[next:]
-	case c == '_', c == '*': // room, for alignment
+	case c == '_', c == '*': // padding for alignment
 		rest = rest[next:]
 	case starts("General"), c == '@':
 		s.plain, s.parts = true, append(s.parts, formatPart{sign: 'G'})
@@ -130,7 +131,7 @@ func (s *formatSection) take(code string) string {
 	return rest
 }
 
-// bracket reads a condition, a unit of a duration, a colour or a currency, and returns what shows of it.
+// bracket reads a condition, a unit of a duration, a colour or a currency, and returns its visible text.
 func (s *formatSection) bracket(inner string) string {
 	switch lower := strings.ToLower(inner); {
 	case inner == "":
@@ -157,7 +158,7 @@ func countSigns(parts []formatPart, signs string) int {
 	return n
 }
 
-// holds tells whether v meets the condition of the section.
+// holds reports whether v meets the condition of the section.
 func (s *formatSection) holds(v float64) bool {
 	number := strings.TrimLeft(s.condition, "<>=")
 	op := s.condition[:len(s.condition)-len(number)]
@@ -166,7 +167,7 @@ func (s *formatSection) holds(v float64) bool {
 		(v < bound && strings.Contains(op, "<") || v > bound && strings.Contains(op, ">") || v == bound && strings.Contains(op, "="))
 }
 
-// section picks the one for v, and tells whether it is that for negative numbers.
+// section returns the section that applies to v, and whether it is the one for negative numbers.
 func (f numberFormat) section(v float64) (s *formatSection, negative bool) {
 	if f[0].condition != "" {
 		for i := range f {
@@ -185,7 +186,7 @@ func (f numberFormat) section(v float64) (s *formatSection, negative bool) {
 	return &f[0], false
 }
 
-// show writes v, whose digits are those that [plainNumber] gives, or more exact ones.
+// show formats v. digits is its decimal form, from [plainNumber] or more precise.
 func (f numberFormat) show(v float64, digits string, date1904 bool) string {
 	if len(f) == 0 || math.IsNaN(v) || math.Abs(v) >= 1e30 || strings.Contains(digits, "e") {
 		return digits
@@ -202,13 +203,13 @@ func (f numberFormat) show(v float64, digits string, date1904 bool) string {
 	switch {
 	case strings.Trim(text, "-–— .$€£") == "", number && !strings.ContainsAny(text, "0123456789"):
 		return digits // hidden, or a dash for zero
-	case v < 0 && number && (!negative || !strings.ContainsAny(text, "-−(")): // a colour is no sign here
+	case v < 0 && number && (!negative || !strings.ContainsAny(text, "-−(")): // the format shows the sign only by color
 		return "-" + text
 	}
 	return text
 }
 
-// fill puts digits in the places of the section.
+// fill substitutes digits for the placeholders of the section.
 func (s *formatSection) fill(digits string) string {
 	point := len(s.parts)
 	for i, p := range s.parts {
@@ -221,7 +222,7 @@ func (s *formatSection) fill(digits string) string {
 	whole = strings.Repeat("0", max(0, countSigns(s.parts[:point], "0")-len(whole))) + whole
 	fraction = fraction[:max(len(strings.TrimRight(fraction, "0")), countSigns(s.parts[point:], "0"))]
 	left := countSigns(s.parts[:point], "0#?") // places still to fill before the point
-	if s.grouped && len(whole) < 10 {          // longer ones are looked for by their digits
+	if s.grouped && len(whole) < 10 {          // longer ones are ids, searched for without separators
 		for i := len(whole) - 3; i > 0; i -= 3 {
 			whole = whole[:i] + "," + whole[i:]
 		}
@@ -251,8 +252,8 @@ func (s *formatSection) fill(digits string) string {
 	return out.String()
 }
 
-// roundDecimal moves the point of a number to the right and rounds it to so many places, halves
-// upwards. It works on the digits, since 1.005 is a little less than that in binary.
+// roundDecimal shifts the decimal point to the right, and rounds half up to the given places. It works on
+// decimal digits, because 1.005 is slightly less than that as a float.
 func roundDecimal(digits string, shift, places int) (whole, fraction string) {
 	whole, fraction, _ = strings.Cut(digits, ".")
 	fraction += strings.Repeat("0", shift+places+1)
@@ -267,8 +268,8 @@ func roundDecimal(digits string, shift, places int) (whole, fraction string) {
 	return strings.TrimLeft(string(kept[:len(kept)-places]), "0"), string(kept[len(kept)-places:])
 }
 
-// plainNumber writes a number without an exponent, unless it is out of all human measure. A
-// whole one keeps every digit, others the 15 that are not noise of binary arithmetic.
+// plainNumber formats a number without an exponent, unless it is extremely large or small. An integer keeps all
+// digits. Other numbers keep 15 significant digits, which hides floating-point error.
 func plainNumber(v float64) string {
 	size := math.Abs(v)
 	switch {

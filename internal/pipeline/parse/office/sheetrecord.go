@@ -6,16 +6,16 @@ import (
 	"unicode/utf16"
 )
 
-// sheetRecord is a record of Excel's binary formats, read from its front. Beyond its end it
-// gives zeros, and notes that it was short.
+// sheetRecord is a cursor over a record of Excel's binary formats. Reading past its end returns zeros and sets
+// short.
 type sheetRecord struct {
 	kind  int
 	data  []byte
-	more  [][]byte // records that continue it
+	more  [][]byte // its Continue records
 	short bool
 }
 
-// atBorder moves on to the next record that continues this one, if this one is used up.
+// atBorder advances to the next Continue record if the current data is used up, and reports whether it did.
 func (r *sheetRecord) atBorder() bool {
 	if len(r.data) > 0 || len(r.more) == 0 {
 		return false
@@ -26,7 +26,7 @@ func (r *sheetRecord) atBorder() bool {
 
 func (r *sheetRecord) empty() bool { return len(r.data) == 0 && len(r.more) == 0 }
 
-// take gives the next n bytes, or as many as there are.
+// take returns the next n bytes, or as many as are left.
 func (r *sheetRecord) take(n int) []byte {
 	if n >= 0 && n <= len(r.data) {
 		out := r.data[:n]
@@ -54,7 +54,8 @@ func (r *sheetRecord) u16() int       { return int(r.unsigned(2)) }
 func (r *sheetRecord) i32() int       { return int(int32(r.unsigned(4))) }
 func (r *sheetRecord) float() float64 { return math.Float64frombits(r.unsigned(8)) }
 
-// rk reads a number that was packed into 30 bits: whole or the top of a float, perhaps times 100.
+// rk reads an RkNumber: 30 bits that are an integer or the high bits of a float64, optionally multiplied by
+// 100.
 func (r *sheetRecord) rk() float64 {
 	bits := r.unsigned(4)
 	v := math.Float64frombits(bits &^ 3 << 32)
@@ -67,7 +68,7 @@ func (r *sheetRecord) rk() float64 {
 	return v
 }
 
-// wide reads a text of XLSB: a count, -1 for none, and UTF-16.
+// wide reads an XLSB string: a character count, or -1 for null, and UTF-16 text.
 func (r *sheetRecord) wide() string {
 	return string(utf16.Decode(appendUnits(nil, r.take(2*max(r.i32(), 0)))))
 }
@@ -79,8 +80,7 @@ func appendUnits(units []uint16, data []byte) []uint16 {
 	return units
 }
 
-// chars reads n characters of BIFF8, which have one byte or two. Each record that
-// continues them says again which.
+// chars reads n BIFF8 characters of one or two bytes. Each Continue record specifies the width again.
 func (r *sheetRecord) chars(n int, wide bool) string {
 	var units []uint16
 	for len(units) < n {
@@ -103,7 +103,7 @@ func (r *sheetRecord) chars(n int, wide bool) string {
 	return string(utf16.Decode(units))
 }
 
-// unicode reads a text of BIFF8 from behind its count, and returns it with the fonts of its runs.
+// unicode reads the BIFF8 string after its character count n, and returns it with its formatting runs.
 func (r *sheetRecord) unicode(n int) (text string, runs []byte) {
 	if n == 0 && r.empty() {
 		return "", nil

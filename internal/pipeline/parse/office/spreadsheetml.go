@@ -78,8 +78,8 @@ func (s *sheetML) style(e xml.StartElement) error {
 	})
 }
 
-// namedNumberFormat gives the code of a format that has a name in place of one. Cells with
-// dates need none, they say so themselves.
+// namedNumberFormat returns the format code of a named format such as "Percent". Date cells need no format,
+// because their type identifies them.
 func namedNumberFormat(name string) string {
 	switch name {
 	case "Percent":
@@ -102,7 +102,7 @@ func namedNumberFormat(name string) string {
 	return name
 }
 
-// worksheet reads all of a sheet before it adds it, since only its end tells whether it is hidden.
+// worksheet reads a whole sheet before adding it, because its visibility is specified at its end.
 func (s *sheetML) worksheet(sheet xml.StartElement) error {
 	hidden := false
 	err := s.walk.Children(func(e xml.StartElement) error {

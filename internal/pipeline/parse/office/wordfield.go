@@ -5,19 +5,20 @@ import (
 	"strings"
 )
 
-// maxFieldCode is how much of a field's code is kept.
+// maxFieldCode is the number of bytes that are kept of a field's instruction.
 const maxFieldCode = 1024
 
-// formField is a check box or a list to choose from.
+// formField is a checkbox or a drop-down list.
 type formField struct {
 	chosen, preset int
 	choices        []string
 }
 
-// formUnset is what a form field holds until somebody changes it.
+// formUnset is the value of a form field that still has its default.
 const formUnset = 25
 
-// fieldShows is the text of a field that has no result in the file, because Word draws it from the code.
+// fieldShows returns the text of a field that has no stored result, because Word renders it from its
+// instruction.
 func fieldShows(code string, form formField) string {
 	name, rest, _ := strings.Cut(strings.TrimSpace(code), " ")
 	first, after, _ := strings.Cut(strings.TrimSpace(rest), " ")
@@ -48,7 +49,7 @@ func fieldShows(code string, form formField) string {
 	return ""
 }
 
-// equationShows gives the arguments of an EQ field. Of a word with its reading above it, the word.
+// equationShows returns the arguments of an EQ field. For a word with ruby text, it returns only the word.
 func equationShows(code string) string {
 	open := strings.IndexByte(code, '(')
 	if open < 0 {

@@ -8,7 +8,7 @@ import (
 
 const wordListLevels = 9
 
-// Numbers of formats, which RTF and the binary format share.
+// Number format codes (nfc), which RTF and the binary format share.
 const (
 	nfcUpperRoman, nfcLowerRoman, nfcUpperLetter, nfcLowerLetter = 1, 2, 3, 4
 	nfcZero, nfcBullet, nfcNone                                  = 22, 23, 255
@@ -19,7 +19,7 @@ type wordLevel struct {
 	start, format int
 	pattern       string // the characters 0 to 8 stand for the numbers of these levels
 	legal         bool   // all numbers are in digits
-	goesOn        int    // it is not restarted by so many of the levels right above it
+	goesOn        int    // number of levels directly above that do not restart this one
 }
 
 // wordList counts the paragraphs of a list.
@@ -29,7 +29,8 @@ type wordList struct {
 	begun  [wordListLevels]bool
 }
 
-// wordListUse is what paragraphs refer to: a list, with some of its levels changed or restarted.
+// wordListUse is a list format override (LFO), which paragraphs refer to: a list with some levels changed or
+// restarted.
 type wordListUse struct {
 	list    *wordList
 	levels  map[int]wordLevel
@@ -43,7 +44,7 @@ func (u *wordListUse) level(i int) wordLevel {
 	return u.list.levels[i]
 }
 
-// next counts a paragraph and returns its label.
+// next advances the list and returns the paragraph's label.
 func (u *wordListUse) next(level int) string {
 	if u == nil || u.list == nil || level < 0 || level >= wordListLevels {
 		return ""
@@ -85,7 +86,7 @@ func (u *wordListUse) count(level int) {
 	}
 }
 
-// wordNumber writes n in the format of that number.
+// wordNumber formats n by a number format code (nfc).
 func wordNumber(n, format int) string {
 	if format == 0 {
 		return core.ListNumeral(n, "decimal")

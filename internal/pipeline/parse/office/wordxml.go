@@ -16,8 +16,8 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/textdoc"
 )
 
-// flatPackage packs the parts of an office file that was saved as one XML file, so that the reader of
-// packages reads it.
+// flatPackage builds a ZIP package from the parts of an Office file that was saved as one XML file, so that the
+// normal reader can parse it.
 type flatPackage struct {
 	data  bytes.Buffer
 	zip   *zip.Writer
@@ -98,7 +98,7 @@ func ParseFlatOPC(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	return p.parse(j, t)
 }
 
-// ParseWordML reads the XML of Word 2003, of which that of docx is a later version.
+// ParseWordML reads Word 2003 XML, the predecessor of the XML in DOCX.
 func ParseWordML(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	walk, err := j.WalkXMLText(t.Text)
 	if err != nil {
@@ -132,12 +132,12 @@ func ParseWordML(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	return out, nil
 }
 
-// wordML writes a document of Word 2003 again in the words of docx.
+// wordML translates Word 2003 XML into the elements of DOCX.
 type wordML struct {
 	walk                *core.XMLWalk
 	body, notes, styles strings.Builder
 	meta                map[string]string
-	label               string // the number of the paragraph, until its properties end
+	label               string // the paragraph's list number, pending until its properties end
 }
 
 func (w *wordML) token(tok xml.Token) error {
@@ -194,7 +194,7 @@ func (w *wordML) start(to *strings.Builder, e xml.StartElement) error {
 		err := w.copy(&note)
 		w.notes.WriteString(note.String())
 		return err
-	case name == "t" && to != &w.styles && strings.ContainsAny(core.Attr(e, "val"), "0123456789.)"): // the number as Word has shown it
+	case name == "t" && to != &w.styles && strings.ContainsAny(core.Attr(e, "val"), "0123456789.)"): // the list number that Word displayed
 		w.label = core.Attr(e, "val")
 	}
 	if name := wordMLName(e.Name); name != "" {
@@ -209,7 +209,7 @@ func (w *wordML) start(to *strings.Builder, e xml.StartElement) error {
 	return nil
 }
 
-// wordMLName is what docx calls an element, "" for one of another vocabulary.
+// wordMLName returns the DOCX name of an element, or "" if it is from another namespace.
 func wordMLName(name xml.Name) string {
 	if !strings.HasSuffix(name.Space, "/wordml") {
 		return ""

@@ -12,7 +12,7 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// Records of [MS-XLS].
+// Record types, named as in [MS-XLS].
 const (
 	biffFormula    = 0x06
 	biffEOF        = 0x0A
@@ -49,14 +49,14 @@ const (
 type xlsReader struct {
 	*workbook
 	stream   []byte
-	left     int // bytes that may still be read: sheets may claim to begin at one place
+	left     int // remaining read budget, because all sheets may start at the same offset
 	old      bool
-	opened   bool // deciphered
+	opened   bool // the stream was decrypted
 	codePage int
 	pages    pageDecoder
 	sheets   []xlsSheet
 
-	resultAt sheetCell      // the formula whose text follows
+	resultAt sheetCell      // the formula cell whose String record follows
 	noteID   int            // of the comment whose text follows, -1 for other objects
 	notes    map[int]string // texts of comments by id
 }
@@ -109,7 +109,7 @@ func readBIFF(j *core.Job, stream []byte) (*workbook, error) {
 	return x.workbook, nil
 }
 
-// next reads the record at a place with those that continue it, and tells where they end.
+// next reads the record at an offset together with its Continue records, and returns the offset after them.
 func (x *xlsReader) next(at int) (r sheetRecord, end int, ok bool) {
 	for at >= 0 && at+4 <= len(x.stream) {
 		kind, size := int(binary.LittleEndian.Uint16(x.stream[at:])), int(binary.LittleEndian.Uint16(x.stream[at+2:]))
@@ -127,8 +127,8 @@ func (x *xlsReader) next(at int) (r sheetRecord, end int, ok bool) {
 	return r, at, ok
 }
 
-// substream calls f for the records of the workbook's own part or of a sheet. Of the charts
-// that lie in it, only titles and names count: their numbers are copies of cells.
+// substream calls f for each record of the globals substream or of a sheet. From embedded charts it passes only
+// titles and names, because their numbers are copies of cells.
 func (x *xlsReader) substream(at int, f func(*sheetRecord) error) error {
 	depth, chart := 0, false
 	for n := 1; ; n++ {
@@ -165,7 +165,7 @@ func (x *xlsReader) substream(at int, f func(*sheetRecord) error) error {
 	}
 }
 
-// text reads a text from behind its count.
+// text reads the string after its character count n.
 func (x *xlsReader) text(r *sheetRecord, n int) string {
 	if !x.old {
 		text, _ := r.unicode(n)
@@ -255,7 +255,7 @@ func (x *xlsReader) inSheet(r *sheetRecord) error {
 	return nil
 }
 
-// cell reads a cell from behind its address.
+// cell reads the part of a cell record after its row and column.
 func (x *xlsReader) cell(r *sheetRecord) string {
 	style := r.u16()
 	switch r.kind {
@@ -274,7 +274,7 @@ func (x *xlsReader) cell(r *sheetRecord) string {
 		}
 		return truthCell(value != 0)
 	}
-	// The result of a formula is a float, or else a kind and a value where no float can be.
+	// A formula's result is a float64, or a type and a value encoded in a NaN.
 	switch result := r.unsigned(8); {
 	case result>>48 != 0xFFFF:
 		return x.number(math.Float64frombits(result), style)
@@ -286,7 +286,7 @@ func (x *xlsReader) cell(r *sheetRecord) string {
 	return ""
 }
 
-// besideCells reads comments, text boxes, the words of charts, and headers and footers.
+// besideCells reads comments, text boxes, chart text, headers and footers.
 func (x *xlsReader) besideCells(r *sheetRecord) error {
 	switch {
 	case r.empty():
@@ -311,7 +311,7 @@ func (x *xlsReader) besideCells(r *sheetRecord) error {
 	case r.kind == biffObjectText:
 		r.take(10)
 		n := r.u16()
-		r.data = nil // the text begins a record of its own
+		r.data = nil // the text is in the next Continue record
 		text := r.chars(n, false)
 		if x.noteID < 0 {
 			return x.aside(text)
@@ -339,7 +339,7 @@ func (x *xlsReader) oldObject(r *sheetRecord) error {
 		macro, named, n := field(26), field(30) > 0, field(44)
 		r.take(fixedBytes)
 		if named {
-			r.take(r.u8() | 1) // up to an even place
+			r.take(r.u8() | 1) // padded to an even offset
 		}
 		r.take(macro + macro%2)
 		return x.aside(x.text(r, n))

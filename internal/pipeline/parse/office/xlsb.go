@@ -11,7 +11,7 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// Records of [MS-XLSB].
+// Record types, named as in [MS-XLSB].
 const (
 	brtRow           = 0
 	brtBlank         = 1
@@ -25,7 +25,7 @@ const (
 	brtFormulaNumber = 9
 	brtFormulaBool   = 10
 	brtFormulaError  = 11
-	brtShortBlank    = 12 // to 18: as 1 to 7, in the next column
+	brtShortBlank    = 12 // 12 to 18 are like 1 to 7, for the next column
 	brtSharedItem    = 19
 	brtFont          = 43
 	brtFormat        = 44
@@ -43,7 +43,8 @@ const (
 	brtCommentText   = 637
 )
 
-// xlsbReader reads Excel's binary workbook, which has the parts of an XLSX file in records.
+// xlsbReader reads Excel's binary workbook, which has the parts of an XLSX file as binary records instead of
+// XML.
 type xlsbReader struct{ *workbook }
 
 // ParseXLSB reads a binary Excel workbook.
@@ -178,7 +179,7 @@ func (x xlsbReader) sheetCells(part string) error {
 	})
 }
 
-// cell reads a cell from behind its column.
+// cell reads the part of a cell record after its column.
 func (x xlsbReader) cell(r *sheetRecord, kind int) string {
 	style := r.i32() & 0xFFFFFF
 	switch kind {

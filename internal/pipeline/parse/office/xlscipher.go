@@ -9,14 +9,15 @@ import (
 	"slices"
 )
 
-// xlsOpenPassword is what [MS-XLS] prescribes for workbooks that are only guarded against
-// changes. Excel opens them without asking, so their owners know of no password.
+// xlsOpenPassword is the password that [MS-XLS] prescribes for workbooks that are only write-protected. Excel
+// opens these without a prompt, so their owners know of no password.
 const xlsOpenPassword = "VelvetSweatshop"
 
-// xlsKeys gives the RC4 key for each block of 1,024 bytes, see [MS-OFFCRYPTO] 2.3.5 and 2.3.6.
+// xlsKeys returns the RC4 key for each block of 1,024 bytes, see [MS-OFFCRYPTO] 2.3.5 and 2.3.6.
 type xlsKeys func(block uint32) []byte
 
-// openKeys reads the record that announces the cipher. It is nil if a real password is needed.
+// openKeys derives the keys from a FilePass record and the default password. It returns nil if another password
+// is needed.
 func openKeys(r *sheetRecord) xlsKeys {
 	var password []byte
 	for _, c := range []byte(xlsOpenPassword) {
@@ -68,7 +69,7 @@ func (k xlsKeys) decipher(data []byte, block uint32) bool {
 	return err == nil
 }
 
-// open deciphers a stream in place, but for the heads of records and what else is left readable.
+// open decrypts a stream in place. It leaves the parts that are stored unencrypted, such as record headers.
 func (k xlsKeys) open(stream []byte) {
 	const blockBytes = 1024
 	plain := slices.Clone(stream)

@@ -20,7 +20,7 @@ type packedSheet struct {
 	hidden   bool
 }
 
-// packedParts read the parts that XLSX has in XML and XLSB in records.
+// packedParts holds the functions that read the parts of a workbook, which are XML in XLSX and records in XLSB.
 type packedParts struct {
 	book                            func(part string) ([]packedSheet, error)
 	styles, shared, cells, comments func(part string) error
@@ -32,7 +32,7 @@ func ParseXLSX(j *core.Job) (*pipeline.Parsed, error) {
 	return x.readPacked(core.TypeXLSX, packedParts{x.book, x.cellStyles, x.sharedTexts, x.sheetCells, x.comments})
 }
 
-// readPacked reads a workbook that is an archive.
+// readPacked reads an XLSX or XLSB workbook.
 func (w *workbook) readPacked(mediaType string, read packedParts) (*pipeline.Parsed, error) {
 	a := w.job.Zip
 	sheets, err := read.book(a.Main)
@@ -93,7 +93,7 @@ func (w *workbook) packedSheet(s packedSheet, to core.Relation, read packedParts
 	return w.drawings(rels)
 }
 
-// xlsxReader goes by local names alone, which strict files share with the others.
+// xlsxReader reads XLSX. It ignores namespaces, so that it also reads Strict OOXML.
 type xlsxReader struct{ *workbook }
 
 func (x xlsxReader) book(part string) (sheets []packedSheet, err error) {
@@ -156,7 +156,7 @@ func (x xlsxReader) sharedTexts(part string) error {
 	})
 }
 
-// cellRuns reads a text of runs, without the hints at how it is spoken.
+// cellRuns reads a rich text string, without its phonetic runs.
 func cellRuns(w *core.XMLWalk) (richText, error) {
 	var all core.Line
 	var style core.RunStyle
@@ -196,7 +196,7 @@ func setRunStyle(style *core.RunStyle, e xml.StartElement) {
 	}
 }
 
-// unescapeCell reads _x000D_, which is how a character is written that XML cannot hold.
+// unescapeCell decodes escapes such as _x000D_, which stand for characters that XML cannot contain.
 func unescapeCell(text string) string {
 	if !strings.Contains(text, "_x") {
 		return text
@@ -289,7 +289,7 @@ func (x xlsxReader) cell(w *core.XMLWalk, c xml.StartElement) (string, error) {
 
 const warnNoResults = "formulas without cached results were skipped; open the file in Excel or LibreOffice and save it again"
 
-// cellAddress reads "B7".
+// cellAddress converts a reference such as "B7" to a zero-based row and column.
 func cellAddress(ref string) (row, column int, ok bool) {
 	i := 0
 	for ; i < min(len(ref), 4) && ref[i]|0x20 >= 'a' && ref[i]|0x20 <= 'z'; i++ {
@@ -320,8 +320,8 @@ func (x xlsxReader) comments(part string) error {
 	})
 }
 
-// listedComment keeps a comment whose author is one of a list. A thread of comments has a
-// copy among these, by an author that is an id, behind a notice to older versions of Excel.
+// listedComment buffers a comment whose author is an index into authors. Threaded comments have a legacy copy
+// here, with an id as its author and a notice for older Excel versions, and both are removed.
 func (w *workbook) listedComment(row, column int, authors []string, by int, text string) error {
 	author := ""
 	if by >= 0 && by < len(authors) {
