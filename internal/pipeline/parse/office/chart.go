@@ -100,7 +100,7 @@ func chartSeriesOf(space *core.XMLNode) []chartSeries {
 // chartPoints reads cached cell values by point index. Categories may have several levels, innermost first. An
 // outer level labels only the first point of each group.
 func chartPoints(source *core.XMLNode, from1904 bool) map[int]string {
-	const mostLevels, longest = 8, 200
+	const maxLevels, maxGroupBytes = 8, 200
 	levels := source.All("lvl")
 	if len(levels) == 0 {
 		levels = []*core.XMLNode{source}
@@ -109,7 +109,7 @@ func chartPoints(source *core.XMLNode, from1904 bool) map[int]string {
 	if source.LocalName() == "numDim" || source.At("numRef") != nil || source.At("numLit") != nil {
 		plain = "General"
 	}
-	for i, level := range levels[:min(len(levels), mostLevels)] {
+	for i, level := range levels[:min(len(levels), maxLevels)] {
 		format := level.Attribute("formatCode")
 		for _, code := range level.All("formatCode") {
 			format = code.Content()
@@ -128,7 +128,7 @@ func chartPoints(source *core.XMLNode, from1904 bool) map[int]string {
 		}
 		group := ""
 		for _, at := range slices.Sorted(maps.Keys(points)) {
-			if len(group) > longest {
+			if len(group) > maxGroupBytes {
 				group = ""
 			}
 			group = cmp.Or(own[at], group)

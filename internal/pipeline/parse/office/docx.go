@@ -19,18 +19,18 @@ type docxReader struct {
 
 	marks   map[string]string // reference marks of the notes, by kind and id
 	counts  map[string]int    // number of referenced notes, by kind
-	margins []docxMargin
-	section map[string]docxMargin // headers and footers that the next section inherits
+	margins []docxHeaderFooter
+	section map[string]docxHeaderFooter // headers and footers that the next section inherits
 
 	fields    []docxField
 	carried   string // text that continues in the next paragraph
-	stress    officeStress
+	emphasis  boldCount
 	cellProps *core.XMLNode // properties of the current cell
 	inside    int           // number of open text boxes, notes, headers and footers
 }
 
-// docxMargin is a header or footer of a section.
-type docxMargin struct{ part, pages string }
+// docxHeaderFooter is a header or footer of a section.
+type docxHeaderFooter struct{ part, pages string }
 
 // ParseDOCX extracts the body of a Word document, then its notes, comments, headers and footers.
 func ParseDOCX(j *core.Job) (*pipeline.Parsed, error) {
@@ -39,7 +39,7 @@ func ParseDOCX(j *core.Job) (*pipeline.Parsed, error) {
 		styles:       docxStyles{},
 		marks:        map[string]string{},
 		counts:       map[string]int{},
-		section:      map[string]docxMargin{},
+		section:      map[string]docxHeaderFooter{},
 	}
 	d.numbering = docxNumbering{
 		styles:      d.styles,
@@ -51,7 +51,7 @@ func ParseDOCX(j *core.Job) (*pipeline.Parsed, error) {
 		return nil, err
 	}
 	meta, err := j.Zip.Properties()
-	if err := d.excuse("document metadata", err); err != nil {
+	if err := d.skipOnError("document metadata", err); err != nil {
 		return nil, err
 	}
 	out := b.Done(core.TypeDOCX)
@@ -67,7 +67,7 @@ func (d *docxReader) document(b *core.Builder) error {
 		return err
 	}
 	side := func(kind, what string, root func(*core.XMLWalk, xml.StartElement) error) error {
-		return d.excuse(what, d.part(a.RelatedOr(rels, kind, core.Resolve(a.Main, kind+".xml")), root))
+		return d.skipOnError(what, d.part(a.RelatedOr(rels, kind, core.Resolve(a.Main, kind+".xml")), root))
 	}
 	if err := side("styles", "style information for headings and lists", d.styles.read); err != nil {
 		return err
@@ -89,10 +89,10 @@ func (d *docxReader) document(b *core.Builder) error {
 		}
 	}
 	settings, err := a.PartTree(a.RelatedOr(rels, "settings", ""))
-	if err := d.excuse("the even-page header, if any,", err); err != nil {
+	if err := d.skipOnError("the even-page header, if any,", err); err != nil {
 		return err
 	}
-	return d.addMargins(b, settings.At("evenAndOddHeaders").On())
+	return d.addHeadersAndFooters(b, settings.At("evenAndOddHeaders").On())
 }
 
 // part loads a part's relationships, and walks the part. An empty name is ignored.
@@ -164,9 +164,9 @@ func (d *docxReader) blocks(w *core.XMLWalk, b *core.Builder) error {
 
 // alternatives reads the branches of an AlternateContent element until one of them yields text.
 func (d *docxReader) alternatives(w *core.XMLWalk, read func() error) error {
-	before := d.spent
+	before := d.textBytes
 	return w.Children(func(xml.StartElement) error {
-		if d.spent > before {
+		if d.textBytes > before {
 			return nil
 		}
 		return read()
@@ -177,7 +177,7 @@ func (d *docxReader) alternatives(w *core.XMLWalk, read func() error) error {
 func (d *docxReader) chunk(b *core.Builder, id string) error {
 	part := d.rels[id].Target
 	mediaType, err := d.job.Zip.ContentType(part)
-	if err := d.excuse("the type of an embedded body", err); err != nil {
+	if err := d.skipOnError("the type of an embedded body", err); err != nil {
 		return err
 	}
 	p, err := d.inner("an embedded body", part, mediaType)
@@ -223,30 +223,31 @@ func (d *docxReader) endSection(section *core.XMLNode) {
 	for _, kind := range []string{"headerReference", "footerReference"} {
 		for _, ref := range section.Children() {
 			if pages := cmp.Or(ref.Attribute("type"), "default"); ref.LocalName() == kind {
-				d.section[kind+pages] = docxMargin{d.rels[ref.Attribute("id")].Target, pages}
+				d.section[kind+pages] = docxHeaderFooter{d.rels[ref.Attribute("id")].Target, pages}
 			}
 		}
 		for _, pages := range []string{"first", "default", "odd", "even"} {
 			m := d.section[kind+pages]
-			if d.job.Zip.Has(m.part) && (pages != "first" || section.At("titlePg").On()) && d.first(pages+" "+m.part) {
+			if d.job.Zip.Has(m.part) && (pages != "first" || section.At("titlePg").On()) &&
+				d.firstVisit(pages+" "+m.part) {
 				d.margins = append(d.margins, m)
 			}
 		}
 	}
 }
 
-// addMargins adds the text of the headers and footers, without duplicates.
-func (d *docxReader) addMargins(b *core.Builder, even bool) error {
+// addHeadersAndFooters adds the text of the headers and footers, without duplicates.
+func (d *docxReader) addHeadersAndFooters(b *core.Builder, even bool) error {
 	for _, m := range d.margins {
 		if m.pages == "even" && !even {
 			continue
 		}
 		body := d.job.NewBuilder()
 		err := d.part(m.part, func(w *core.XMLWalk, _ xml.StartElement) error { return d.aside(w, body) })
-		if err := d.excuse("a header or footer", err); err != nil {
+		if err := d.skipOnError("a header or footer", err); err != nil {
 			return err
 		}
-		if err := d.margin(b, body); err != nil {
+		if err := d.addMargin(b, body); err != nil {
 			return err
 		}
 	}

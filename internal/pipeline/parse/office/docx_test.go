@@ -208,7 +208,7 @@ func TestDOCXGivesTheTextThatWordShows_K4(t *testing.T) {
 	}
 }
 
-func TestDOCXNotesCommentsAndMarginsFollowTheText_K4(t *testing.T) {
+func TestDOCXNotesCommentsHeadersAndFootersFollowTheText_K4(t *testing.T) {
 	body := `<w:p>` + docxRun(
 		"",
 		"Dry",

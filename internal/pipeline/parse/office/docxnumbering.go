@@ -40,10 +40,10 @@ type docxLevel struct {
 }
 
 func (n *docxNumbering) read(w *core.XMLWalk, _ xml.StartElement) error {
-	const most = 50_000 // Word's own limit is far lower
+	const maxDefinitions = 50_000 // Word's own limit is far lower
 	return w.Children(func(e xml.StartElement) error {
-		if len(n.definitions)+len(n.lists) > most {
-			return core.Failf(core.ReasonTooLarge, "the document has more than %d list definitions", most)
+		if len(n.definitions)+len(n.lists) > maxDefinitions {
+			return core.Failf(core.ReasonTooLarge, "the document has more than %d list definitions", maxDefinitions)
 		}
 		node, err := w.Tree(e)
 		if err != nil {

@@ -48,10 +48,10 @@ func (d *docxReader) endParagraph(p *docxParagraph, b *core.Builder) error {
 	if n := len(d.fields); n > 0 { // an unterminated field must not hide the rest of the document
 		d.fields[n-1] = docxField{result: true}
 	}
-	const longest = 16 << 10 // a longer text is not copied from paragraph to paragraph
-	if p.runsOn() && p.text.Len() < longest {
+	const maxCarried = 16 << 10 // a longer text is not copied from paragraph to paragraph
+	if p.continuesInNext() && p.text.Len() < maxCarried {
 		d.carried = p.text.String()
-		return b.Include(gathered(p.after), 0)
+		return b.Include(contentOf(p.after), 0)
 	}
 	out := officeParagraph{
 		text:  p.text.String(),
@@ -60,21 +60,21 @@ func (d *docxReader) endParagraph(p *docxParagraph, b *core.Builder) error {
 		level: p.format.headingLevel(),
 		list:  p.format.list != "" && p.format.list != "0",
 	}
-	if err := d.spend(len(out.label)); err != nil {
+	if err := d.countText(len(out.label)); err != nil {
 		return err
 	}
 	if d.inside == 0 {
-		d.title.offer(out)
+		d.title.consider(out)
 	}
 	if err := out.addTo(b); err != nil {
 		return err
 	}
-	return b.Include(gathered(p.after), 0)
+	return b.Include(contentOf(p.after), 0)
 }
 
-// runsOn reports whether the paragraph continues in the next one: its paragraph mark is deleted or hidden, or
+// continuesInNext reports whether the paragraph continues in the next one: its paragraph mark is deleted or hidden, or
 // it is a drop cap.
-func (p *docxParagraph) runsOn() bool {
+func (p *docxParagraph) continuesInNext() bool {
 	mark, drop := p.props.At("rPr"), p.props.At("framePr").Attribute("dropCap")
 	hidden := p.text.Len() == 0 && mark.At("vanish").On()
 	return mark.At("del") != nil || mark.At("moveFrom") != nil || hidden || drop == "drop" || drop == "margin"
@@ -90,13 +90,13 @@ func (d *docxReader) write(p *docxParagraph, text string) error {
 		}
 		return nil
 	}
-	d.stress.count(text, p.run.bold == "true")
+	d.emphasis.count(text, p.run.bold == "true")
 	p.text.Add(text, core.RunStyle{
 		Raised:  p.run.position == "superscript",
 		Lowered: p.run.position == "subscript",
 		Struck:  p.run.struck == "true",
 	})
-	return d.spend(len(text))
+	return d.countText(len(text))
 }
 
 func (d *docxReader) inlines(w *core.XMLWalk, p *docxParagraph) error {
@@ -143,14 +143,14 @@ func (d *docxReader) inline(w *core.XMLWalk, e xml.StartElement, p *docxParagrap
 	case "subDoc":
 		d.warn("a subdocument was skipped: it is not embedded in the file")
 	}
-	if text := d.sign(e, p); text != "" {
+	if text := d.specialText(e, p); text != "" {
 		return d.write(p, text)
 	}
 	return d.inlines(w, p)
 }
 
-// sign returns the text of an element that represents a character or mark, such as a tab or a note reference.
-func (d *docxReader) sign(e xml.StartElement, p *docxParagraph) string {
+// specialText returns the text of an element that represents a character or mark, such as a tab or a note reference.
+func (d *docxReader) specialText(e xml.StartElement, p *docxParagraph) string {
 	switch e.Name.Local {
 	case "tab", "ptab":
 		if code := strings.Contains(
@@ -237,9 +237,9 @@ func (d *docxReader) drawing(w *core.XMLWalk, p *docxParagraph) error {
 		case "AlternateContent":
 			return d.alternatives(w, func() error { return d.drawing(w, p) })
 		case "chart", "relIds", "OLEObject", "objectEmbed":
-			before := d.spent
+			before := d.textBytes
 			err := d.graphic(p.after, d.rels, e)
-			d.spent = max(d.spent, before+1) // even if empty, or the fallback notice would be read
+			d.textBytes = max(d.textBytes, before+1) // even if empty, or the fallback notice would be read
 			return err
 		case "docPr":
 			return p.after.Paragraph(officeAltText(core.Attr(e, "descr")))
@@ -254,7 +254,7 @@ func (d *docxReader) drawing(w *core.XMLWalk, p *docxParagraph) error {
 		default:
 			return d.drawing(w, p)
 		}
-		if err := d.spend(len(text)); err != nil {
+		if err := d.countText(len(text)); err != nil {
 			return err
 		}
 		return p.after.Paragraph(text)

@@ -40,7 +40,7 @@ func (d *docxReader) rows(w *core.XMLWalk, t *officeTable) error {
 			return err
 		}
 		t.finishRow(row.header)
-		return d.spend(officeCellCost * (2 + row.before))
+		return d.countText(officeCellCost * (2 + row.before))
 	})
 }
 
@@ -63,30 +63,30 @@ func (d *docxReader) cells(w *core.XMLWalk, t *officeTable, row *docxRow) error 
 }
 
 func (d *docxReader) cell(w *core.XMLWalk, t *officeTable, column int) error {
-	body, before, outer := d.job.NewBuilder(), d.stress, d.cellProps
+	body, before, outer := d.job.NewBuilder(), d.emphasis, d.cellProps
 	d.cellProps = nil
 	err := d.story(w, body)
 	props := d.cellProps
 	if d.cellProps = outer; err != nil {
 		return err
 	}
-	goesOn := func(merge string) bool {
+	continuesMerge := func(merge string) bool {
 		return props.At(merge) != nil && props.At(merge).Val() != "restart" && len(body.Blocks) == 0
 	}
 	across := core.XMLInt(props.At("gridSpan").Val(), 1)
 	switch t.Pad(column); {
-	case goesOn("hMerge") && len(t.Row) > 0:
+	case continuesMerge("hMerge") && len(t.Row) > 0:
 		t.Row = append(t.Row, core.Spanned)
-	case goesOn("vMerge"):
-		t.goOn(across)
+	case continuesMerge("vMerge"):
+		t.addMergedDown(across)
 	default:
-		stress := d.stress.since(before)
+		emphasis := d.emphasis.since(before)
 		if docxShaded(props) {
-			stress = officeStress{bold: stress.bold + stress.plain}
+			emphasis = boldCount{bold: emphasis.bold + emphasis.plain}
 		}
-		t.add(officeCell{body: body, across: across, stress: stress})
+		t.add(officeCell{body: body, across: across, emphasis: emphasis})
 	}
-	return d.spend(officeCellCost)
+	return d.countText(officeCellCost)
 }
 
 func docxShaded(cell *core.XMLNode) bool {

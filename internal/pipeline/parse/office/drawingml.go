@@ -60,13 +60,13 @@ func (o *officeReader) graphic(b *core.Builder, rels map[string]core.Relation, e
 	}
 	root, err := o.job.Zip.PartTree(part)
 	if err != nil {
-		return o.excuse(what, err)
+		return o.skipOnError(what, err)
 	}
 	before := b.Text.Len()
 	if err := add(b, root, part); err != nil {
-		return o.excuse(what, err)
+		return o.skipOnError(what, err)
 	}
-	return o.spend(b.Text.Len() - before)
+	return o.countText(b.Text.Len() - before)
 }
 
 // diagram adds the texts of a SmartArt graphic, each followed by those of its child nodes.

@@ -24,12 +24,12 @@ type flow struct {
 const flowCellCost = 32
 
 type flowPara struct {
-	text   string
-	label  string // number or bullet
-	style  string // name, in lower case
-	level  int    // of a heading
-	depth  int    // table nesting depth
-	stress officeStress
+	text     string
+	label    string // number or bullet
+	style    string // name, in lower case
+	level    int    // of a heading
+	depth    int    // table nesting depth
+	emphasis boldCount
 }
 
 type flowTable struct {
@@ -47,13 +47,13 @@ type flowRow struct {
 
 type flowCell struct {
 	officeCell
-	right  int
-	beside bool // merged with the cell to its left
-	under  bool // merged with the cell above
+	right      int
+	mergedLeft bool // merged with the cell to its left
+	mergedUp   bool // merged with the cell above
 }
 
 func (f *flow) paragraph(p flowPara) error {
-	if err := f.reach(p.depth); err != nil {
+	if err := f.setTableDepth(p.depth); err != nil {
 		return err
 	}
 	out := officeParagraph{text: p.text, style: p.style, level: p.level, list: p.label != ""}
@@ -71,13 +71,13 @@ func (f *flow) paragraph(p flowPara) error {
 	}
 	if p.depth > 0 {
 		cell := &f.tables[p.depth-1].open
-		cell.stress.add(p.stress)
+		cell.emphasis.add(p.emphasis)
 		if !core.HasText(out.text) {
 			out.text, out.label = out.label, "" // the cell has only its list number
 		}
 		return out.addTo(f.bodyOf(cell))
 	}
-	f.title.offer(out)
+	f.title.consider(out)
 	if err := out.addTo(f.b); err != nil {
 		return err
 	}
@@ -109,14 +109,14 @@ func (f *flow) takeBoxes() error {
 	if f.boxes = nil; boxes == nil {
 		return nil
 	}
-	return f.b.Include(gathered(boxes), 0)
+	return f.b.Include(contentOf(boxes), 0)
 }
 
 // end closes open tables, and adds buffered text boxes.
 func (f *flow) end() error { return f.paragraph(flowPara{}) }
 
-// reach opens or closes tables until the nesting depth is depth.
-func (f *flow) reach(depth int) error {
+// setTableDepth opens or closes tables until the nesting depth is depth.
+func (f *flow) setTableDepth(depth int) error {
 	if depth > f.b.Job.Limits.Depth {
 		return core.TooDeep(f.b.Job.Limits)
 	}
@@ -146,7 +146,7 @@ func (t *flowTable) endCell() { t.cells, t.open = append(t.cells, t.open), offic
 func (c flowCell) empty() bool { return c.body == nil || len(c.body.Blocks) == 0 }
 
 func (f *flow) endRow(depth int, layout flowRow) error {
-	if err := f.reach(max(depth, 1)); err != nil {
+	if err := f.setTableDepth(max(depth, 1)); err != nil {
 		return err
 	}
 	f.tables[len(f.tables)-1].endRow(layout)
@@ -164,7 +164,7 @@ func (t *flowTable) endRow(layout flowRow) {
 			c = layout.cells[i]
 		}
 		c.officeCell, right = cell, c.right
-		if n := len(row.cells); c.beside && n > 0 && c.empty() {
+		if n := len(row.cells); c.mergedLeft && n > 0 && c.empty() {
 			row.cells[n-1].right = c.right
 			continue
 		}
@@ -227,10 +227,10 @@ func (f *flow) layOut(t *flowTable) *officeTable {
 			for at++; covers(c.right); at++ {
 				spare--
 			}
-			if c.under && c.empty() {
-				g.goOn(at - from)
+			if c.mergedUp && c.empty() {
+				g.addMergedDown(at - from)
 			} else {
-				g.add(officeCell{body: f.bodyOf(&c.officeCell), across: at - from, stress: c.stress})
+				g.add(officeCell{body: f.bodyOf(&c.officeCell), across: at - from, emphasis: c.emphasis})
 			}
 		}
 		g.finishRow(row.head && !allHeads)
@@ -238,12 +238,12 @@ func (f *flow) layOut(t *flowTable) *officeTable {
 	return g
 }
 
-// passedOver records what a reader of RTF or a binary format skipped, for its warnings.
-type passedOver struct {
+// skippedContent records what a reader of RTF or a binary format skipped, for its warnings.
+type skippedContent struct {
 	pictures, hidden, deleted, cut bool
 }
 
-func (p passedOver) warnings(anyText bool) []string {
+func (p skippedContent) warnings(anyText bool) []string {
 	var out []string
 	if p.cut {
 		out = append(out, "the file is corrupt or truncated; some text may be missing")

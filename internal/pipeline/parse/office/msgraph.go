@@ -27,7 +27,7 @@ func parseWorkbookObject(j *core.Job) (*pipeline.Parsed, error) {
 
 // parseGraph extracts the titles and the datasheet of a Microsoft Graph chart. See [MS-OGRAPH].
 func parseGraph(j *core.Job) (*pipeline.Parsed, error) {
-	const number, label, longLabel, caption, most = 0x3, 0x4, 0x204, 0x100D, 4000
+	const number, label, longLabel, caption, maxRows = 0x3, 0x4, 0x204, 0x100D, 4000
 	data, err := j.OLE.Read("workbook")
 	if err != nil {
 		return nil, err
@@ -46,9 +46,9 @@ func parseGraph(j *core.Job) (*pipeline.Parsed, error) {
 			captions = append(captions, graphText(r.From(2)))
 		}
 		y, x := r.U16(0), r.U16(2)
-		if len(captions) > most || text != "" && (y >= most || x >= core.MaxColumnSpan) {
+		if len(captions) > maxRows || text != "" && (y >= maxRows || x >= core.MaxColumnSpan) {
 			return nil, core.Failf(core.ReasonTooLarge, "the chart has more than %d rows or %d columns",
-				most, core.MaxColumnSpan)
+				maxRows, core.MaxColumnSpan)
 		}
 		if text != "" {
 			rows[y] = append(rows[y], make([]string, max(x+1-len(rows[y]), 0))...)
@@ -69,7 +69,7 @@ func parseGraph(j *core.Job) (*pipeline.Parsed, error) {
 		table = append(table, rows[y])
 	}
 	err = b.Table(table, min(len(rows[0]), 1))
-	return gathered(b), err
+	return contentOf(b), err
 }
 
 func graphText(o core.Octets) string {

@@ -14,26 +14,26 @@ import (
 // Structures of the table stream, by the index of their offset and size in the File Information Block
 // (FibRgFcLcb97).
 const (
-	docStyles, docFootnoteMarks, docFootnotes, docComments, docSections = 1, 2, 3, 5, 6
-	docMargins, docCharacterPages, docParagraphPages, docFonts          = 11, 12, 13, 15
-	docSettings, docPieces, docAnchors, docEndnoteMarks, docEndnotes    = 31, 33, 40, 46, 47
-	docDrawings, docBoxes, docMarginBoxes, docLists, docListUses        = 50, 56, 58, 73, 74
+	fibStshf, fibPlcffndRef, fibPlcffndTxt, fibPlcfandTxt, fibPlcfSed   = 1, 2, 3, 5, 6
+	fibPlcfHdd, fibPlcfBteChpx, fibPlcfBtePapx, fibSttbfFfn             = 11, 12, 13, 15
+	fibDop, fibClx, fibPlcSpaMom, fibPlcfendRef, fibPlcfendTxt          = 31, 33, 40, 46, 47
+	fibDggInfo, fibPlcftxbxTxt, fibPlcfHdrtxbxTxt, fibPlfLst, fibPlfLfo = 50, 56, 58, 73, 74
 )
 
-// docTwoBytes is the FIB flag of a file that has two bytes for each character.
-const docTwoBytes = 0x1000
+// fExtChar is the FIB flag of a file that has two bytes for each character.
+const fExtChar = 0x1000
 
 // The stories (document parts), in the order in which they follow one another in the text.
 const (
 	storyBody = iota
 	storyFootnotes
-	storyMargins
+	storyHeaders
 	_
 	storyComments
 	storyEndnotes
 	storyBoxes
-	storyMarginBoxes
-	stories
+	storyHeaderBoxes
+	numStories
 )
 
 // docReader reads Word's binary format as specified in [MS-DOC], and that of Word 6 and 95. A CP is a character
@@ -41,29 +41,29 @@ const (
 type docReader struct {
 	*officeReader
 	main, table, data core.Octets
-	old               bool        // Word 6 or 95
-	places            core.Octets // the FIB's offset and size of each structure
-	starts            [stories + 1]int
+	word6             bool        // Word 6 or 95
+	fcLcb             core.Octets // the FIB's offset and size of each structure
+	starts            [numStories + 1]int
 
-	pieces  core.Ranges
-	changes []core.Octets // the CLX's property lists, which pieces refer to
-	styles  []docStyle
-	fonts   []docFont
-	ownFont int // font of the Normal style
-	uses    []*wordListUse
+	pieces      core.Ranges
+	changes     []core.Octets // the CLX's property lists, which pieces refer to
+	styles      []docStyle
+	fonts       []docFont
+	defaultFont int // font of the Normal style
+	overrides   []*wordListOverride
 
-	page                int // code page of a Word 6 file
-	oldList, oldOutline wordList
+	page                    int // code page of a Word 6 file
+	word6List, word6Outline wordList
 
 	marks   map[int]string                    // reference marks of notes, by CP
 	anchors map[int]int                       // shape ids, by the CP of their anchor
 	boxes   map[int][2]int                    // CP ranges of the text boxes not read yet, by shape id
 	objects map[string]map[string]*mscfb.File // streams of embedded objects
 
-	work int // remaining work budget
+	budget int // remaining work budget
 
-	pages  pageDecoder
-	passed passedOver
+	pages   codePageDecoder
+	skipped skippedContent
 }
 
 // ParseDOC extracts the body of a Word file, then its notes, comments, headers and footers.
@@ -83,18 +83,18 @@ func ParseDOC(j *core.Job) (*pipeline.Parsed, error) {
 	d.findMarks()
 	d.objects = storages(j.OLE, "objectpool/")
 	body := &flow{b: j.NewBuilder()}
-	for _, step := range []func(*flow) error{d.body, d.notes, d.margins} {
+	for _, step := range []func(*flow) error{d.body, d.notes, d.headersAndFooters} {
 		if err := step(body); err != nil {
 			return nil, err
 		}
 	}
-	if d.work <= 0 {
+	if d.budget <= 0 {
 		return nil, damagedDOC()
 	}
 	out := body.b.Done(core.TypeDOC)
 	out.Metadata = summary(j.OLE)
 	out.Title = cmp.Or(out.Metadata["title"], body.title.styled, body.title.heading)
-	out.Warnings = slices.Concat(d.warnings, d.pages.warnings(), d.passed.warnings(out.Text != ""))
+	out.Warnings = slices.Concat(d.warnings, d.pages.warnings(), d.skipped.warnings(out.Text != ""))
 	return out, nil
 }
 
@@ -104,29 +104,29 @@ func damagedDOC() error {
 
 // open reads the streams, the File Information Block (FIB) and the piece table.
 func (d *docReader) open() (err error) {
-	const encrypted, secondTable = 0x100, 0x200
+	const fEncrypted, fWhichTblStm = 0x100, 0x200
 	c := d.job.OLE
 	if d.main, err = c.Read("worddocument"); err != nil {
 		return err
 	}
 	version, flags, lengths := d.main.U16(2), d.main.U16(10), d.main.From(0x4C)
-	d.old = version <= 105
+	d.word6 = version <= 105
 	switch {
 	case d.main.U8(1) != 0xA5 && d.main.U8(1) != 0xA6 && d.main.U8(1) != 0x80 || version < 101:
 		return damagedDOC()
-	case flags&encrypted != 0:
+	case flags&fEncrypted != 0:
 		return core.PasswordNeeded()
-	case d.old:
-		d.table, d.places, lengths = d.main, d.main.Part(0x58, 8*(docPieces+1)), d.main.From(0x34)
-		if d.page = pageOfLanguage(d.main.U16(6)); d.main.U16(0x14) == 0x100 {
+	case d.word6:
+		d.table, d.fcLcb, lengths = d.main, d.main.Part(0x58, 8*(fibClx+1)), d.main.From(0x34)
+		if d.page = codePageOfLanguage(d.main.U16(6)); d.main.U16(0x14) == 0x100 {
 			d.page = 10000
 		}
-		if flags&docTwoBytes != 0 {
+		if flags&fExtChar != 0 {
 			d.warn("this is an East Asian Word 6 or 95 file, so characters may be wrong; save it as .docx")
 		}
 	default:
-		d.places = d.main.Part(0x9A, 8*d.main.U16(0x98))
-		if d.table, err = c.Read(strconv.Itoa(flags/secondTable&1) + "table"); err != nil {
+		d.fcLcb = d.main.Part(0x9A, 8*d.main.U16(0x98))
+		if d.table, err = c.Read(strconv.Itoa(flags/fWhichTblStm&1) + "table"); err != nil {
 			return err
 		}
 	}
@@ -137,23 +137,23 @@ func (d *docReader) open() (err error) {
 			return err
 		}
 	}
-	for i := range stories {
+	for i := range numStories {
 		d.starts[i+1] = d.starts[i] + max(lengths.I32(4*i), 0)
 	}
 	// Pieces, notes and text boxes may all refer to the same bytes, so the total work is limited.
-	d.work = 32*(len(d.main)+len(d.table)) + 1<<16
+	d.budget = 32*(len(d.main)+len(d.table)) + 1<<16
 	return d.readPieces()
 }
 
 func (d *docReader) part(n int) core.Octets {
-	return d.table.Part(d.places.I32(8*n), d.places.I32(8*n+4))
+	return d.table.Part(d.fcLcb.I32(8*n), d.fcLcb.I32(8*n+4))
 }
 
 // readPieces reads the CLX, whose piece table (PlcPcd) maps ranges of CPs to offsets in the file.
 func (d *docReader) readPieces() error {
-	o := d.part(docPieces)
-	if d.old && d.main.U16(10)&4 == 0 { // fComplex is not set, so the text is one piece
-		end := d.starts[stories]
+	o := d.part(fibClx)
+	if d.word6 && d.main.U16(10)&4 == 0 { // fComplex is not set, so the text is one piece
+		end := d.starts[numStories]
 		whole := append(
 			core.Octets{0, 0, 0, 0, byte(end), byte(end >> 8), byte(end >> 16), byte(end >> 24), 0, 0},
 			d.main.Part(0x18, 4)...)
@@ -171,17 +171,17 @@ func (d *docReader) readPieces() error {
 
 // findMarks records the CPs of note references and text box anchors.
 func (d *docReader) findMarks() {
-	for part, format := range map[int]int{docFootnoteMarks: 0, docEndnoteMarks: nfcLowerRoman} {
+	for part, format := range map[int]int{fibPlcffndRef: 0, fibPlcfendRef: nfcLowerRoman} {
 		marks := d.part(part).Ranges(2)
 		for i := range min(marks.N, d.job.Limits.Blocks) {
 			d.marks[marks.Start(i)] = "[" + wordNumber(i+1, format) + "]"
 		}
 	}
-	anchors := d.part(docAnchors).Ranges(26)
+	anchors := d.part(fibPlcSpaMom).Ranges(26)
 	for i := range anchors.N {
 		d.anchors[anchors.Start(i)] = anchors.Record(i).I32(0)
 	}
-	d.eachBox(docBoxes, storyBoxes, func(shape, from, to int) { d.boxes[shape] = [2]int{from, to} })
+	d.eachBox(fibPlcftxbxTxt, storyBoxes, func(shape, from, to int) { d.boxes[shape] = [2]int{from, to} })
 }
 
 // eachBox visits the text boxes that are in use. The last entry of the list is always a placeholder.
@@ -199,28 +199,28 @@ func (d *docReader) body(f *flow) (err error) {
 	if err = d.story(f, "", 0, d.starts[1]); err != nil {
 		return err
 	}
-	if d.old {
-		return d.whole(f.b, storyBoxes)
+	if d.word6 {
+		return d.wholeStory(f.b, storyBoxes)
 	}
-	d.eachBox(docBoxes, storyBoxes, func(shape, from, to int) {
-		if _, waits := d.boxes[shape]; waits && err == nil {
+	d.eachBox(fibPlcftxbxTxt, storyBoxes, func(shape, from, to int) {
+		if _, unread := d.boxes[shape]; unread && err == nil {
 			err = d.story(&flow{b: f.b, aside: true}, "", from, to)
 		}
 	})
 	return err
 }
 
-func (d *docReader) whole(b *core.Builder, story int) error {
+func (d *docReader) wholeStory(b *core.Builder, story int) error {
 	return d.story(&flow{b: b, aside: true}, "", d.starts[story], d.starts[story+1])
 }
 
 func (d *docReader) notes(f *flow) error {
 	for _, kind := range []struct{ story, texts, marks int }{
-		{storyFootnotes, docFootnotes, docFootnoteMarks}, {storyEndnotes, docEndnotes, docEndnoteMarks}, {storyComments, docComments, -1},
+		{storyFootnotes, fibPlcffndTxt, fibPlcffndRef}, {storyEndnotes, fibPlcfendTxt, fibPlcfendRef}, {storyComments, fibPlcfandTxt, -1},
 	} {
 		texts, marks, base := d.part(kind.texts).Ranges(0), d.part(kind.marks).Ranges(2), d.starts[kind.story]
 		if texts.N < 2 {
-			if err := d.whole(f.b, kind.story); err != nil {
+			if err := d.wholeStory(f.b, kind.story); err != nil {
 				return err
 			}
 		}
@@ -242,33 +242,33 @@ func (d *docReader) notes(f *flow) error {
 	return nil
 }
 
-// margins reads headers, footers and WordArt, which is mostly used for watermarks.
-func (d *docReader) margins(f *flow) (err error) {
+// headersAndFooters reads headers, footers and WordArt, which is mostly used for watermarks.
+func (d *docReader) headersAndFooters(f *flow) (err error) {
 	b := d.job.NewBuilder()
 	read := func(_, from, to int) {
 		if err == nil {
 			err = d.story(&flow{b: b, aside: true}, "", from, to)
 		}
 	}
-	if d.old {
-		read(0, d.starts[storyMargins], d.starts[storyMargins+1])
-		read(0, d.starts[storyMarginBoxes], d.starts[stories])
+	if d.word6 {
+		read(0, d.starts[storyHeaders], d.starts[storyHeaders+1])
+		read(0, d.starts[storyHeaderBoxes], d.starts[numStories])
 	} else {
 		// PlcfHdd has six note separators, and then six stories for each section: even and odd header, even and
 		// odd footer, and the first page's header and footer.
-		even, first := d.part(docSettings).U8(0)&1 != 0, d.hasTitlePage()
-		texts, base := d.part(docMargins).Ranges(0), d.starts[storyMargins]
+		even, first := d.part(fibDop).U8(0)&1 != 0, d.hasTitlePage()
+		texts, base := d.part(fibPlcfHdd).Ranges(0), d.starts[storyHeaders]
 		for i := 6; i < texts.N; i++ {
 			if [6]bool{even, true, even, true, first, first}[i%6] {
-				read(0, base+texts.Start(i), min(base+texts.Start(i+1), d.starts[storyMargins+1]))
+				read(0, base+texts.Start(i), min(base+texts.Start(i+1), d.starts[storyHeaders+1]))
 			}
 		}
-		d.eachBox(docMarginBoxes, storyMarginBoxes, read)
+		d.eachBox(fibPlcfHdrtxbxTxt, storyHeaderBoxes, read)
 	}
-	drawings := d.part(docDrawings)
+	drawings := d.part(fibDggInfo)
 	for at := 0; at < len(drawings); at += 9 + len(artRecordAt(drawings, at).body) { // one byte separates the drawings
 		artRecordAt(drawings, at).below(16, func(r artRecord) {
-			if r.kind == artShape && err == nil {
+			if r.kind == artSpContainer && err == nil {
 				err = b.Paragraph(r.wordArt())
 			}
 		})
@@ -276,15 +276,15 @@ func (d *docReader) margins(f *flow) (err error) {
 	if err != nil {
 		return err
 	}
-	return d.margin(f.b, b)
+	return d.addMargin(f.b, b)
 }
 
 func (d *docReader) hasTitlePage() bool {
-	sections := d.part(docSections).Ranges(12)
+	sections := d.part(fibPlcfSed).Ranges(12)
 	for i := range sections.N {
 		o := d.main.From(sections.Record(i).I32(2))
 		for code, value := range d.properties(o.Part(2, o.U16(0))) {
-			if code == sprmTitlePage && value.U8(0) != 0 {
+			if code == sprmSFTitlePage && value.U8(0) != 0 {
 				return true
 			}
 		}

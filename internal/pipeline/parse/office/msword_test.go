@@ -75,7 +75,7 @@ func makeWord97(flags int, text string, pieces ...[2]int) []byte {
 	return makeOLE(
 		parsetest.Entry{
 			"WordDocument",
-			zeroPadded(zeroPadded(head, 0x9A+8*docPieces)+le32s(0, len(table)), 0x400) + text,
+			zeroPadded(zeroPadded(head, 0x9A+8*fibClx)+le32s(0, len(table)), 0x400) + text,
 		},
 		parsetest.Entry{"0Table", table},
 	)
@@ -83,7 +83,7 @@ func makeWord97(flags int, text string, pieces ...[2]int) []byte {
 
 func narrowPiece(at, length int) [2]int { return [2]int{length, 1<<30 | 2*(0x400+at)} }
 
-func TestDOCThatWasSavedQuicklyGivesItsCurrentText_K4(t *testing.T) {
+func TestFastSavedDOCGivesItsCurrentText_K4(t *testing.T) {
 	data := makeWord97(
 		4,
 		"Costs 10 \x80\r\x00"+wideString("½ or 12"),

@@ -10,10 +10,10 @@ import (
 // overrides (PlfLfo) that paragraphs refer to.
 func (d *docReader) readLists() {
 	const listSize, useSize, simple = 28, 16, 1
-	if len(d.part(docLists)) == 0 {
+	if len(d.part(fibPlfLst)) == 0 {
 		return
 	}
-	o := d.table.From(d.places.I32(8 * docLists))
+	o := d.table.From(d.fcLcb.I32(8 * fibPlfLst))
 	count := min(o.U16(0), len(o)/listSize)
 	lists, levels := map[int]*wordList{}, o.From(2+count*listSize)
 	for i := range count {
@@ -25,18 +25,18 @@ func (d *docReader) readLists() {
 		}
 		lists[head.I32(0)] = list
 	}
-	o = d.part(docListUses)
+	o = d.part(fibPlfLfo)
 	count = max(min(o.I32(0), len(o)/useSize, 1<<15), 0)
 	changes := o.From(4 + count*useSize)
 	for i := range count {
 		head := o.Part(4+i*useSize, useSize)
-		use := &wordListUse{list: lists[head.I32(0)]}
-		changes = docChangeLevels(use, changes.From(4), head.U8(12))
-		d.uses = append(d.uses, use)
+		use := &wordListOverride{list: lists[head.I32(0)]}
+		changes = readLevelOverrides(use, changes.From(4), head.U8(12))
+		d.overrides = append(d.overrides, use)
 	}
 }
 
-func docChangeLevels(use *wordListUse, o core.Octets, n int) core.Octets {
+func readLevelOverrides(use *wordListOverride, o core.Octets, n int) core.Octets {
 	const restarts, reformats = 0x10, 0x20
 	use.levels, use.restart = map[int]wordLevel{}, map[int]int{}
 	for ; n > 0 && len(o) > 0; n-- {
@@ -64,36 +64,36 @@ func docLevel(o core.Octets, level int) (wordLevel, core.Octets) {
 		pattern: text.Part(2, 2*min(text.U16(0), 64)).Wide(),
 	}
 	if o.U8(5)&ownRestart != 0 {
-		l.goesOn = max(level-o.U8(26), 0)
+		l.noRestartLevels = max(level-o.U8(26), 0)
 	}
 	return l, text.From(2 + 2*text.U16(0))
 }
 
 // label advances the list of a paragraph and returns its label.
 func (d *docReader) label(p docPara) string {
-	if d.old {
-		return d.oldLabel(p)
+	if d.word6 {
+		return d.word6Label(p)
 	}
-	if p.list < 1 || p.list > len(d.uses) {
+	if p.list < 1 || p.list > len(d.overrides) {
 		return ""
 	}
-	return d.uses[p.list-1].next(p.listItem)
+	return d.overrides[p.list-1].next(p.listItem)
 }
 
-// oldLabel returns the label of a Word 6 paragraph, which carries its own number format (ANLD). Levels 1 to 9
+// word6Label returns the label of a Word 6 paragraph, which carries its own number format (ANLD). Levels 1 to 9
 // number headings. A plain list ends at the first paragraph that is not part of it.
-func (d *docReader) oldLabel(p docPara) string {
+func (d *docReader) word6Label(p docPara) string {
 	const numbered, bulleted, withHigher = 10, 11, 4
-	v, list, level := p.oldNumber, &d.oldOutline, p.oldLevel-1
+	v, list, level := p.anld, &d.word6Outline, p.anldLevel-1
 	switch {
-	case p.oldLevel == bulleted:
+	case p.anldLevel == bulleted:
 		return "•"
-	case p.oldLevel > bulleted: // a paragraph without number, inside of a list
+	case p.anldLevel > bulleted: // a paragraph without number, inside of a list
 		return ""
-	case p.oldLevel == numbered:
-		list, level = &d.oldList, 0
+	case p.anldLevel == numbered:
+		list, level = &d.word6List, 0
 	default:
-		d.oldList.begun[0] = false
+		d.word6List.begun[0] = false
 	}
 	if level < 0 || len(v) == 0 {
 		return ""
@@ -116,5 +116,5 @@ func (d *docReader) oldLabel(p docPara) string {
 		format:  v.U8(0),
 		pattern: before + string(rune(level)) + core.StripControl(after),
 	}
-	return (&wordListUse{list: list}).next(level)
+	return (&wordListOverride{list: list}).next(level)
 }

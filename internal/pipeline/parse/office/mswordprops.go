@@ -10,14 +10,14 @@ import (
 
 // The property modifiers (Sprm) that affect the text.
 const (
-	sprmStyle, sprmListLevel, sprmList, sprmOutline, sprmDropCap = 0x4600, 0x260A, 0x460B, 0x2640, 0x442C
-	sprmInTable, sprmRowEnd, sprmDepth, sprmDeeper               = 0x2416, 0x2417, 0x6649, 0x664A
-	sprmInnerCellEnd, sprmInnerRowEnd, sprmElsewhere             = 0x244B, 0x244C, 0x6646
-	sprmCells, sprmHeadRow, sprmMergeDown, sprmMergeAcross       = 0xD608, 0x3404, 0xD62B, 0x5624
-	sprmStrike, sprmDoubleStrike, sprmScript                     = 0x0837, 0x2A53, 0x2A48
-	sprmDeleted, sprmHidden, sprmSymbol, sprmFont                = 0x0800, 0x083C, 0x6A09, 0x4A4F
-	sprmPlace, sprmTitlePage, sprmTabs, sprmBold                 = 0x6A03, 0x300A, 0xC615, 0x0835
-	sprmOldNumber, sprmOldLevel, sprmOldSymbol                   = 12, 13, 74
+	sprmPIstd, sprmPIlvl, sprmPIlfo, sprmPOutLvl, sprmPDcs      = 0x4600, 0x260A, 0x460B, 0x2640, 0x442C
+	sprmPFInTable, sprmPFTtp, sprmPItap, sprmPDtap              = 0x2416, 0x2417, 0x6649, 0x664A
+	sprmPFInnerTableCell, sprmPFInnerTtp, sprmPHugePapx         = 0x244B, 0x244C, 0x6646
+	sprmTDefTable, sprmTTableHeader, sprmTVertMerge, sprmTMerge = 0xD608, 0x3404, 0xD62B, 0x5624
+	sprmCFStrike, sprmCFDStrike, sprmCIss                       = 0x0837, 0x2A53, 0x2A48
+	sprmCFRMarkDel, sprmCFVanish, sprmCSymbol, sprmCRgFtc0      = 0x0800, 0x083C, 0x6A09, 0x4A4F
+	sprmCPicLocation, sprmSFTitlePage, sprmPChgTabs, sprmCFBold = 0x6A03, 0x300A, 0xC615, 0x0835
+	sprm6PAnld, sprm6PNLvlAnm, sprm6CSymbol                     = 12, 13, 74
 )
 
 type docPara struct {
@@ -27,14 +27,14 @@ type docPara struct {
 	inTable, dropCap      bool
 	cellEnd, rowEnd       bool
 	row                   flowRow
-	oldNumber             core.Octets
-	oldLevel              int
+	anld                  core.Octets
+	anldLevel             int
 }
 
 type docRun struct {
 	bold, deleted, hidden bool
 	style                 core.RunStyle
-	font, place           int
+	font, picLocation     int
 	symbol                rune
 }
 
@@ -53,18 +53,18 @@ type docFont struct {
 // the operand's size.
 func (d *docReader) properties(o core.Octets) iter.Seq2[int, core.Octets] {
 	return func(yield func(int, core.Octets) bool) {
-		for len(o) > 1 && d.work > 0 {
-			d.work--
+		for len(o) > 1 && d.budget > 0 {
+			d.budget--
 			code, at := o.U16(0), 2
 			size := [8]int{1, 1, 2, 4, 2, 2, -1, 3}[code>>13]
-			if d.old {
-				code, size = oldProperty(o.U8(0))
+			if d.word6 {
+				code, size = word6Sprm(o.U8(0))
 				at = 1
 			}
 			switch {
-			case code == sprmCells || size == -2:
+			case code == sprmTDefTable || size == -2:
 				size, at = max(o.U16(at)-1, 0), at+2
-			case code == sprmTabs && o.U8(at) == 255:
+			case code == sprmPChgTabs && o.U8(at) == 255:
 				size = 2 + 4*o.U8(at+1)
 				size += 1 + 3*o.U8(at+size)
 			case size < 0:
@@ -78,19 +78,19 @@ func (d *docReader) properties(o core.Octets) iter.Seq2[int, core.Octets] {
 	}
 }
 
-// oldProperty converts a Word 6 Sprm to its Word 97 code, and returns the size of its operand. A size of -1 or
+// word6Sprm converts a Word 6 Sprm to its Word 97 code, and returns the size of its operand. A size of -1 or
 // -2 means that the operand has a length prefix of one or two bytes.
-func oldProperty(code int) (later, size int) {
+func word6Sprm(code int) (later, size int) {
 	const sizes = "002v11111111v11v2222422v11222122222221222222122222110vvvvvvvvvvv" + // from 0
 		"v111v24123v1vvvv2vv0v111111112132212121v1vv2v2222vvvv111v2222" // from 64
 	const tableSizes = "22211cw2wv454242254" // from 182
-	sign := byte('v')
+	sizeCode := byte('v')
 	if code < len(sizes) {
-		sign = sizes[code]
+		sizeCode = sizes[code]
 	} else if code >= 182 && code-182 < len(tableSizes) {
-		sign = tableSizes[code-182]
+		sizeCode = tableSizes[code-182]
 	}
-	switch size = int(sign - '0'); sign {
+	switch size = int(sizeCode - '0'); sizeCode {
 	case 'v':
 		size = -1
 	case 'w':
@@ -98,35 +98,35 @@ func oldProperty(code int) (later, size int) {
 	case 'c':
 		size = 12
 	}
-	return cmp.Or(shortProperty(code), code), size
+	return cmp.Or(expandShortSprm(code), code), size
 }
 
-// shortProperty converts a one-byte Sprm, as used by Word 6 and by Prm0 in later files, to its two-byte code.
+// expandShortSprm converts a one-byte Sprm, as used by Word 6 and by Prm0 in later files, to its two-byte code.
 // It returns 0 for those that are not needed.
-func shortProperty(code int) int {
+func expandShortSprm(code int) int {
 	switch code {
 	case 2:
-		return sprmStyle
+		return sprmPIstd
 	case 24:
-		return sprmInTable
+		return sprmPFInTable
 	case 25:
-		return sprmRowEnd
+		return sprmPFTtp
 	case 46:
-		return sprmDropCap
+		return sprmPDcs
 	case 65:
-		return sprmDeleted
+		return sprmCFRMarkDel
 	case 85:
-		return sprmBold
+		return sprmCFBold
 	case 92:
-		return sprmHidden
+		return sprmCFVanish
 	case 93:
-		return sprmFont
+		return sprmCRgFtc0
 	case 68:
-		return sprmPlace
+		return sprmCPicLocation
 	case 186:
-		return sprmHeadRow
+		return sprmTTableHeader
 	case 190:
-		return sprmCells
+		return sprmTDefTable
 	}
 	return 0
 }
@@ -136,19 +136,19 @@ func shortProperty(code int) int {
 func (d *docReader) formatAt(part, offset int) (properties core.Octets, end int) {
 	const pageSize = 512
 	numberSize, entrySize := 4, 13
-	if d.old {
+	if d.word6 {
 		numberSize, entrySize = 2, 7
 	}
-	if part == docCharacterPages {
+	if part == fibPlcfBteChpx {
 		entrySize = 1
 	}
 	pages := d.part(part).Ranges(numberSize)
 	number := pages.Record(pages.Find(offset)).I32(0) & 0x3FFFFF
 	if pages.Find(offset) < 0 {
-		if !d.old || pages.N == 0 {
+		if !d.word6 || pages.N == 0 {
 			return nil, offset + 1
 		}
-		number = d.unlistedPage(pages.Record(pages.N-1).U16(0), offset)
+		number = d.findUnlistedFKP(pages.Record(pages.N-1).U16(0), offset)
 	}
 	page := d.main.Part(number*pageSize, pageSize)
 	runs := core.Ranges{Data: page, N: page.U8(pageSize - 1), Size: entrySize}
@@ -159,9 +159,9 @@ func (d *docReader) formatAt(part, offset int) (properties core.Octets, end int)
 	at := 2 * runs.Record(i).U8(0)
 	switch size := page.U8(at); {
 	case at == 0:
-	case part == docCharacterPages:
+	case part == fibPlcfBteChpx:
 		properties = page.Part(at+1, size)
-	case d.old:
+	case d.word6:
 		properties = page.Part(at+1, 2*size)
 	case size == 0:
 		properties = page.Part(at+2, 2*page.U8(at+1))
@@ -171,12 +171,12 @@ func (d *docReader) formatAt(part, offset int) (properties core.Octets, end int)
 	return properties, runs.Start(i + 1)
 }
 
-// unlistedPage searches the FKPs from number on for the one that covers offset. The bin table of Word 6 may
+// findUnlistedFKP searches the FKPs from number on for the one that covers offset. The bin table of Word 6 may
 // list only the first ones.
-func (d *docReader) unlistedPage(number, offset int) int {
-	for ; d.work > 0; number++ {
+func (d *docReader) findUnlistedFKP(number, offset int) int {
+	for ; d.budget > 0; number++ {
 		page := d.main.Part(number*512, 512)
-		d.work--
+		d.budget--
 		if page.U8(511) == 0 || page.I32(4*page.U8(511)) > offset {
 			break
 		}
@@ -184,8 +184,8 @@ func (d *docReader) unlistedPage(number, offset int) int {
 	return number
 }
 
-// changesOf returns the properties that a fast save has applied to a whole piece, from the piece's Prm.
-func (d *docReader) changesOf(piece core.Octets) core.Octets {
+// pieceProperties returns the properties that a fast save has applied to a whole piece, from the piece's Prm.
+func (d *docReader) pieceProperties(piece core.Octets) core.Octets {
 	ref := piece.U16(6)
 	code := ref & 0xFF >> 1
 	switch {
@@ -193,36 +193,36 @@ func (d *docReader) changesOf(piece core.Octets) core.Octets {
 		return d.changes[ref>>1]
 	case ref&1 != 0 || ref == 0:
 		return nil
-	case d.old:
+	case d.word6:
 		return core.Octets{byte(code), byte(ref >> 8)}
 	case code == 12:
-		code = sprmListLevel
+		code = sprmPIlvl
 	default:
-		code = shortProperty(code)
+		code = expandShortSprm(code)
 	}
 	return core.Octets{byte(code), byte(code >> 8), byte(ref >> 8)}
 }
 
 func (d *docReader) runOf(lists ...core.Octets) docRun {
-	r := docRun{font: d.ownFont}
+	r := docRun{font: d.defaultFont}
 	for _, list := range lists {
 		for code, v := range d.properties(list) {
 			switch on := v.U8(0)&1 != 0; code {
-			case sprmDeleted:
+			case sprmCFRMarkDel:
 				r.deleted = on
-			case sprmBold:
+			case sprmCFBold:
 				r.bold = on
-			case sprmHidden:
+			case sprmCFVanish:
 				r.hidden = on
-			case sprmStrike, sprmDoubleStrike:
+			case sprmCFStrike, sprmCFDStrike:
 				r.style.Struck = r.style.Struck || on
-			case sprmScript:
+			case sprmCIss:
 				r.style.Raised, r.style.Lowered = v.U8(0) == 1, v.U8(0) == 2
-			case sprmFont:
+			case sprmCRgFtc0:
 				r.font = v.U16(0)
-			case sprmPlace:
-				r.place = v.I32(0)
-			case sprmSymbol, sprmOldSymbol:
+			case sprmCPicLocation:
+				r.picLocation = v.I32(0)
+			case sprmCSymbol, sprm6CSymbol:
 				r.symbol = d.font(v.U16(0)).glyphs.show(rune(v.U16(2)))
 			}
 		}
@@ -242,12 +242,12 @@ func (d *docReader) font(i int) docFont {
 func (d *docReader) paraOf(own, changes core.Octets) (p docPara) {
 	style := own.U16(0)
 	for code, v := range d.properties(changes) {
-		if code == sprmStyle {
+		if code == sprmPIstd {
 			style = v.U16(0)
 		}
 	}
 	d.applyStyle(&p, style, 16)
-	if own = own.From(2); !d.old && (own.U16(0) == sprmElsewhere || own.U16(0) == sprmElsewhere-1) {
+	if own = own.From(2); !d.word6 && (own.U16(0) == sprmPHugePapx || own.U16(0) == sprmPHugePapx-1) {
 		o := d.data.From(own.I32(2))
 		own = o.Part(2, o.U16(0))
 	}
@@ -272,30 +272,30 @@ func (d *docReader) applyStyle(p *docPara, i, hops int) {
 func (d *docReader) apply(p *docPara, list core.Octets) {
 	for code, v := range d.properties(list) {
 		switch on := v.U8(0) != 0; code {
-		case sprmListLevel:
+		case sprmPIlvl:
 			p.listItem = v.U8(0)
-		case sprmList:
+		case sprmPIlfo:
 			p.list = max(v.I16(0), -v.I16(0))
-		case sprmOutline:
+		case sprmPOutLvl:
 			if p.level = min(v.U8(0)+1, 6); v.U8(0) >= wordListLevels {
 				p.level = 0
 			}
-		case sprmDropCap:
+		case sprmPDcs:
 			p.dropCap = v.U8(0)&7 != 0
-		case sprmInTable:
+		case sprmPFInTable:
 			p.inTable = on
-		case sprmRowEnd, sprmInnerRowEnd:
+		case sprmPFTtp, sprmPFInnerTtp:
 			p.rowEnd = on
-		case sprmInnerCellEnd:
+		case sprmPFInnerTableCell:
 			p.cellEnd = on
-		case sprmDepth:
+		case sprmPItap:
 			p.depth = v.I32(0)
-		case sprmDeeper:
+		case sprmPDtap:
 			p.depth += v.I32(0)
-		case sprmOldNumber:
-			p.oldNumber = v
-		case sprmOldLevel:
-			p.oldLevel = v.U8(0)
+		case sprm6PAnld:
+			p.anld = v
+		case sprm6PNLvlAnm:
+			p.anldLevel = v.U8(0)
 		default:
 			d.applyToRow(&p.row, code, v)
 		}
@@ -304,26 +304,30 @@ func (d *docReader) apply(p *docPara, list core.Octets) {
 
 func (d *docReader) applyToRow(row *flowRow, code int, v core.Octets) {
 	switch code {
-	case sprmHeadRow:
+	case sprmTTableHeader:
 		row.head = v.U8(0) != 0
-	case sprmCells:
+	case sprmTDefTable:
 		n, size := min(v.U8(0), len(v)/2), 20
-		if d.old {
+		if d.word6 {
 			size = 10
 		}
-		d.work -= n
+		d.budget -= n
 		row.left, row.cells = v.I16(1), make([]flowCell, n)
 		for i := range n {
 			flags := v.U16(3 + 2*n + size*i)
-			row.cells[i] = flowCell{right: v.I16(3 + 2*i), beside: flags&2 != 0, under: !d.old && flags>>5&3 == 1}
+			row.cells[i] = flowCell{
+				right:      v.I16(3 + 2*i),
+				mergedLeft: flags&2 != 0,
+				mergedUp:   !d.word6 && flags>>5&3 == 1,
+			}
 		}
-	case sprmMergeDown:
+	case sprmTVertMerge:
 		if i := v.U8(0); i < len(row.cells) {
-			row.cells[i].under = v.U8(1) == 1
+			row.cells[i].mergedUp = v.U8(1) == 1
 		}
-	case sprmMergeAcross:
+	case sprmTMerge:
 		for i := v.U8(0) + 1; i < min(v.U8(1), len(row.cells)); i++ {
-			row.cells[i].beside = true
+			row.cells[i].mergedLeft = true
 		}
 	}
 }
@@ -332,12 +336,12 @@ func (d *docReader) applyToRow(row *flowRow, code int, v core.Octets) {
 // are localized.
 func (d *docReader) readStyles() {
 	const titleStyle, paragraphStyle = 62, 1
-	o := d.part(docStyles)
+	o := d.part(fibStshf)
 	count, fixed := o.U16(2), o.U16(4)
 	for o = o.From(2 + o.U16(0)); len(d.styles) < count && len(o) >= 2; o = o.From(2 + o.U16(0)) {
 		entry := o.Part(2, o.U16(0))
 		name, end := entry.Part(fixed+2, min(2*entry.U16(fixed), 256)).Wide(), fixed+4+2*entry.U16(fixed)
-		if d.old {
+		if d.word6 {
 			name, end = string(entry.Part(fixed+1, entry.U8(fixed))), (fixed+3+entry.U8(fixed))&^1
 		}
 		name, _, _ = strings.Cut(strings.ToLower(name), ",")
@@ -351,7 +355,7 @@ func (d *docReader) readStyles() {
 			s.properties = entry.Part(end+4, entry.U16(end)-2)
 			end += (3 + entry.U16(end)) &^ 1
 			if len(d.styles) == 0 {
-				d.ownFont = d.runOf(entry.Part(end+2, entry.U16(end))).font
+				d.defaultFont = d.runOf(entry.Part(end+2, entry.U16(end))).font
 			}
 		} else {
 			s = docStyle{basedOn: count}
@@ -361,19 +365,19 @@ func (d *docReader) readStyles() {
 }
 
 func (d *docReader) readFonts() {
-	o := d.part(docFonts).From(4)
-	if d.old {
-		o = d.part(docFonts).From(2)
+	o := d.part(fibSttbfFfn).From(4)
+	if d.word6 {
+		o = d.part(fibSttbfFfn).From(2)
 	}
 	for ; len(o) > 0 && len(d.fonts) < 1<<16; o = o.From(1 + o.U8(0)) {
 		entry := o.Part(0, 1+o.U8(0))
 		name := entry.From(40).Wide()
-		if d.old {
+		if d.word6 {
 			name = string(entry.From(6))
 		}
-		font := docFont{glyphs: glyphsOfFont(core.CutAtNUL(name)), page: pageOfFontName(core.CutAtNUL(name))}
+		font := docFont{glyphs: glyphsOfFont(core.CutAtNUL(name)), page: codePageOfFontName(core.CutAtNUL(name))}
 		if charset := entry.U8(4); charset != 0 {
-			font.page = pageOfFont(charset)
+			font.page = codePageOfFont(charset)
 		}
 		d.fonts = append(d.fonts, font)
 	}

@@ -21,14 +21,14 @@ const (
 // docStory is the state of a walk over one text: the body, a note, a header, a text box.
 type docStory struct {
 	*docReader
-	flow   *flow
-	mark   string // reference mark, if the story is a note
-	text   core.Line
-	stress officeStress
-	raw    []byte // Word 6 text that is not decoded yet
-	half   rune   // pending high surrogate
-	fields []*docField
-	coding int // number of open fields whose instruction is being read
+	flow             *flow
+	mark             string // reference mark, if the story is a note
+	text             core.Line
+	emphasis         boldCount
+	raw              []byte // Word 6 text that is not decoded yet
+	highSurrogate    rune   // pending high surrogate
+	fields           []*docField
+	openInstructions int // number of open fields whose instruction is being read
 
 	run        docRun
 	changes    core.Octets // properties of the current piece
@@ -48,14 +48,14 @@ func (d *docReader) story(f *flow, mark string, from, to int) error {
 	for s.at < to {
 		i := d.pieces.Find(s.at)
 		if i < 0 {
-			d.passed.cut = true
+			d.skipped.cut = true
 			break
 		}
 		if err := s.piece(i, min(to, d.pieces.Start(i+1))); err != nil {
 			return err
 		}
 	}
-	d.passed.cut = d.passed.cut || s.coding > 0
+	d.skipped.cut = d.skipped.cut || s.openInstructions > 0
 	if err := f.paragraph(flowPara{text: s.text.String()}); err != nil {
 		return err
 	}
@@ -63,28 +63,28 @@ func (d *docReader) story(f *flow, mark string, from, to int) error {
 }
 
 func (s *docStory) piece(i, to int) error {
-	const narrow = 1 << 30
+	const fCompressed = 1 << 30
 	piece := s.pieces.Record(i)
-	s.offset, s.width, s.changes = piece.I32(2), 2, s.changesOf(piece)
-	if s.old && s.main.U16(10)&docTwoBytes == 0 {
+	s.offset, s.width, s.changes = piece.I32(2), 2, s.pieceProperties(piece)
+	if s.word6 && s.main.U16(10)&fExtChar == 0 {
 		s.width = 1
-	} else if s.offset&narrow != 0 {
-		s.offset, s.width = s.offset&^narrow/2, 1
+	} else if s.offset&fCompressed != 0 {
+		s.offset, s.width = s.offset&^fCompressed/2, 1
 	}
 	s.offset += (s.at - s.pieces.Start(i)) * s.width
 	defer s.flush()
 	for runEnd := 0; s.at < to; s.at, s.offset = s.at+1, s.offset+s.width {
-		s.work--
-		if s.work <= 0 {
+		s.budget--
+		if s.budget <= 0 {
 			return damagedDOC()
 		}
 		if s.offset < 0 || s.offset+s.width > len(s.main) {
-			s.passed.cut, s.at = true, to
+			s.skipped.cut, s.at = true, to
 			break
 		}
 		if s.offset >= runEnd {
 			var own core.Octets
-			own, runEnd = s.formatAt(docCharacterPages, s.offset)
+			own, runEnd = s.formatAt(fibPlcfBteChpx, s.offset)
 			if run := s.runOf(own, s.changes); run != s.run {
 				s.flush()
 				s.run = run
@@ -113,12 +113,12 @@ func (s *docStory) character(c rune) error {
 	switch glyphs := s.font(s.run.font).glyphs; {
 	case s.run.symbol != 0 && c == '(':
 		s.write(string(s.run.symbol))
-	case isGlyphCode(c) || glyphs != glyphsLetters && s.coding == 0:
+	case isGlyphCode(c) || glyphs != glyphsLetters && s.openInstructions == 0:
 		s.write(string(glyphs.show(c)))
-	case s.old && c > 0xFF && c < 0x3000: // a Western character in an East Asian file
+	case s.word6 && c > 0xFF && c < 0x3000: // a Western character in an East Asian file
 		s.flush()
 		s.write(string(charmap.Windows1252.DecodeByte(byte(c))))
-	case s.old: // one byte, or the two of an East Asian code page
+	case s.word6: // one byte, or the two of an East Asian code page
 		if c >= 0x3000 {
 			s.raw = append(s.raw, byte(c>>8))
 		}
@@ -126,9 +126,9 @@ func (s *docStory) character(c rune) error {
 	case s.width == 1:
 		s.write(string(charmap.Windows1252.DecodeByte(byte(c))))
 	case c >= 0xD800 && c < 0xDC00:
-		s.half = c
+		s.highSurrogate = c
 	case utf16.IsSurrogate(c):
-		s.write(string(utf16.DecodeRune(s.half, c)))
+		s.write(string(utf16.DecodeRune(s.highSurrogate, c)))
 	default:
 		s.write(string(c))
 	}
@@ -147,15 +147,15 @@ func (s *docStory) flush() {
 func (s *docStory) write(text string) {
 	switch {
 	case s.run.deleted:
-		s.passed.deleted = true
-	case s.coding > 0:
+		s.skipped.deleted = true
+	case s.openInstructions > 0:
 		if f := s.fields[len(s.fields)-1]; !f.result && f.code.Len() < maxFieldCode {
 			f.code.WriteString(text)
 		}
 	case s.run.hidden:
-		s.passed.hidden = s.passed.hidden || strings.ContainsFunc(text, isWordRune)
+		s.skipped.hidden = s.skipped.hidden || strings.ContainsFunc(text, isWordRune)
 	default:
-		s.stress.count(text, s.run.bold)
+		s.emphasis.count(text, s.run.bold)
 		s.text.Add(text, s.run.style)
 		if len(s.fields) > 0 {
 			s.fields[len(s.fields)-1].shown = true
@@ -186,17 +186,17 @@ func (s *docStory) control(c rune) error {
 // picture handles a picture character. It may refer to WordArt or, within a field instruction, to the data of a
 // form field (FFData).
 func (s *docStory) picture() {
-	o := s.data.From(s.run.place)
+	o := s.data.From(s.run.picLocation)
 	o = o.Part(0, min(o.I32(0), 1<<14)).From(o.U16(4))
 	if n := len(s.fields); n > 0 && !s.fields[n-1].result {
-		if f := s.fields[n-1]; !s.old && strings.Contains(f.code.String(), "FORM") {
-			f.form, s.work = docForm(o), s.work-len(o)
+		if f := s.fields[n-1]; !s.word6 && strings.Contains(f.code.String(), "FORM") {
+			f.form, s.budget = docForm(o), s.budget-len(o)
 		}
 		return
 	}
-	s.passed.pictures = true
-	if shape := artRecordAt(o, 0); shape.kind == artShape {
-		s.work -= len(shape.body) / 8
+	s.skipped.pictures = true
+	if shape := artRecordAt(o, 0); shape.kind == artSpContainer {
+		s.budget -= len(shape.body) / 8
 		s.write(shape.wordArt())
 	}
 }
@@ -218,7 +218,7 @@ func docForm(o core.Octets) formField {
 }
 
 func (s *docStory) shape() error {
-	s.passed.pictures = true
+	s.skipped.pictures = true
 	shape, anchored := s.anchors[s.at]
 	box, ok := s.boxes[shape]
 	if !anchored || !ok || s.flow.aside {
@@ -237,7 +237,7 @@ func (s *docStory) field(c rune) error {
 		if n >= 100*s.job.Limits.Depth {
 			return core.TooDeep(s.job.Limits)
 		}
-		s.fields, s.coding = append(s.fields, &docField{}), s.coding+1
+		s.fields, s.openInstructions = append(s.fields, &docField{}), s.openInstructions+1
 		return nil
 	}
 	if n == 0 {
@@ -245,7 +245,7 @@ func (s *docStory) field(c rune) error {
 	}
 	f := s.fields[n-1]
 	if !f.result {
-		f.result, s.coding = true, s.coding-1
+		f.result, s.openInstructions = true, s.openInstructions-1
 		if !s.run.deleted && strings.HasPrefix(strings.TrimSpace(f.code.String()), "EMBED") {
 			if err := s.object(); err != nil {
 				return err
@@ -256,7 +256,7 @@ func (s *docStory) field(c rune) error {
 		if s.fields = s.fields[:n-1]; n > 1 && f.shown {
 			s.fields[n-2].shown = true
 		}
-		if text := fieldShows(f.code.String(), f.form); !f.shown && text != "" {
+		if text := renderField(f.code.String(), f.form); !f.shown && text != "" {
 			s.write(text)
 		}
 	}
@@ -265,8 +265,8 @@ func (s *docStory) field(c rune) error {
 
 // object reads the embedded object of an EMBED field. The field separator's properties hold its id.
 func (s *docStory) object() error {
-	name := "_" + strconv.Itoa(s.run.place)
-	if !s.first(name) {
+	name := "_" + strconv.Itoa(s.run.picLocation)
+	if !s.firstVisit(name) {
 		return nil
 	}
 	p, err := parseObject(s.job, s.objects[name])
@@ -274,7 +274,7 @@ func (s *docStory) object() error {
 }
 
 func (s *docStory) endParagraph(c rune) error {
-	own, end := s.formatAt(docParagraphPages, s.offset)
+	own, end := s.formatAt(fibPlcfBtePapx, s.offset)
 	if c == docPageEnd && (end != s.offset+s.width || s.text.Len() == 0) { // otherwise it is a section break
 		s.write("\n")
 		return nil
@@ -284,21 +284,21 @@ func (s *docStory) endParagraph(c rune) error {
 		return s.flow.endRow(p.depth, p.row)
 	}
 	cellEnd := c == docCellEnd || p.cellEnd && p.depth > 1
-	if !cellEnd && (s.run.deleted || s.coding > 0 || p.dropCap || s.run.hidden && s.text.Len() == 0) {
+	if !cellEnd && (s.run.deleted || s.openInstructions > 0 || p.dropCap || s.run.hidden && s.text.Len() == 0) {
 		return nil // the text continues in the next paragraph
 	}
-	out := flowPara{text: s.text.String(), style: p.style, level: p.level, depth: p.depth, stress: s.stress}
+	out := flowPara{text: s.text.String(), style: p.style, level: p.level, depth: p.depth, emphasis: s.emphasis}
 	if !s.run.deleted {
 		out.label = s.label(p)
 	}
 	s.text.Reset()
-	s.stress = officeStress{}
-	s.spent += len(out.text) + len(out.label) + 1
-	if s.spent > s.job.Limits.TextBytes {
+	s.emphasis = boldCount{}
+	s.textBytes += len(out.text) + len(out.label) + 1
+	if s.textBytes > s.job.Limits.TextBytes {
 		return core.TextTooLarge(s.job.Limits)
 	}
 	if cellEnd {
-		s.spent += flowCellCost
+		s.textBytes += flowCellCost
 		return s.flow.endCell(out)
 	}
 	return s.flow.paragraph(out)

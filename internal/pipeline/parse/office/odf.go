@@ -27,7 +27,7 @@ type odfReader struct {
 
 	notes    *core.Builder // footnotes, endnotes and comments, which follow the text, sheet or slide
 	margins  *core.Builder // headers and footers
-	stress   officeStress
+	emphasis boldCount
 	inside   int                      // number of open text boxes, notes, headers and footers
 	formulas int                      // number of formulas read
 	controls map[string]string        // displayed values of form controls, by id
@@ -91,7 +91,7 @@ func (r *odfReader) parts() error {
 	a := r.job.Zip
 	for _, side := range [][2]string{{"meta.xml", "document metadata"}, {"styles.xml", "style information for headings, lists and margins"}} {
 		if name := path.Join(r.dir, side[0]); a.Has(name) {
-			if err := r.excuse(side[1], a.WalkPart(name, r.document)); err != nil {
+			if err := r.skipOnError(side[1], a.WalkPart(name, r.document)); err != nil {
 				return err
 			}
 		}
@@ -176,13 +176,13 @@ func (r *odfReader) body(w *core.XMLWalk, kind string) error {
 	switch kind {
 	case "text", "text-global":
 		r.mediaType = core.TypeODT
-		if err := r.blocks(w, r.b, odfPlace{}); err != nil {
+		if err := r.blocks(w, r.b, odfListPosition{}); err != nil {
 			return err
 		}
 		if err := r.addNotes(); err != nil {
 			return err
 		}
-		return r.margin(r.b, r.margins)
+		return r.addMargin(r.b, r.margins)
 	case "spreadsheet":
 		r.mediaType = core.TypeODS
 		return r.sheets(w)
@@ -194,15 +194,15 @@ func (r *odfReader) body(w *core.XMLWalk, kind string) error {
 		return r.pages(w)
 	case "chart":
 		r.mediaType = typeODG
-		return r.blocks(w, r.b, odfPlace{})
+		return r.blocks(w, r.b, odfListPosition{})
 	}
 	return nil
 }
 
 func (r *odfReader) addNotes() error {
-	notes := gathered(r.notes)
+	notes := contentOf(r.notes)
 	r.notes = r.job.NewBuilder()
-	return includeAside(r.b, notes)
+	return includeWithoutHeadings(r.b, notes)
 }
 
 // pages reads the slides of a presentation or the pages of a drawing.
@@ -227,7 +227,7 @@ func (r *odfReader) page(w *core.XMLWalk, page xml.StartElement) error {
 	err := w.Children(func(e xml.StartElement) error {
 		class := core.Attr(e, "class")
 		if class != "title" && class != "subtitle" {
-			return r.block(w, e, rest, odfPlace{})
+			return r.block(w, e, rest, odfListPosition{})
 		}
 		words := r.job.NewBuilder()
 		if err := r.aside(w, words); err != nil {
@@ -236,7 +236,7 @@ func (r *odfReader) page(w *core.XMLWalk, page xml.StartElement) error {
 		if class == "subtitle" {
 			return rest.Heading(2, words.Text.String())
 		}
-		r.title.offer(officeParagraph{text: words.Text.String(), level: 1})
+		r.title.consider(officeParagraph{text: words.Text.String(), level: 1})
 		return r.b.Heading(1, words.Text.String())
 	})
 	if err != nil {
@@ -245,7 +245,7 @@ func (r *odfReader) page(w *core.XMLWalk, page xml.StartElement) error {
 	if err := r.pageMargins(page, rest); err != nil {
 		return err
 	}
-	if err := r.b.Include(gathered(rest), 0); err != nil {
+	if err := r.b.Include(contentOf(rest), 0); err != nil {
 		return err
 	}
 	return r.addNotes()
@@ -262,7 +262,7 @@ func (r *odfReader) pageMargins(page xml.StartElement, b *core.Builder) error {
 		}
 		delete(r.footers, core.Attr(page, use))
 	}
-	return r.margin(b, texts)
+	return r.addMargin(b, texts)
 }
 
 // embedded adds an embedded chart, formula or other file. In an archive, that is a directory or an entry. In a
@@ -285,12 +285,12 @@ func (r *odfReader) embedded(w *core.XMLWalk, e xml.StartElement, b *core.Builde
 		r.warn(what + " was skipped: it is not embedded in the file")
 	case !a.Has(path.Join(inner.dir, "content.xml")):
 		return r.object(b, inner.dir, "")
-	case r.first(inner.dir):
+	case r.firstVisit(inner.dir):
 		err = inner.parts()
 	}
 	if err != nil {
-		return r.excuse(what, err)
+		return r.skipOnError(what, err)
 	}
 	r.formulas += inner.formulas
-	return includeAside(b, gathered(inner.b))
+	return includeWithoutHeadings(b, contentOf(inner.b))
 }

@@ -14,8 +14,8 @@ type odfLists struct {
 	headings core.ListCounter
 }
 
-// odfPlace is a paragraph's position in a list. The zero value is outside of any list.
-type odfPlace struct {
+// odfListPosition is a paragraph's position in a list. The zero value is outside of any list.
+type odfListPosition struct {
 	depth   int
 	style   string
 	counter *core.ListCounter
@@ -28,7 +28,7 @@ type odfItem struct {
 	from    string
 }
 
-func (r *odfReader) list(w *core.XMLWalk, e xml.StartElement, b *core.Builder, at odfPlace) error {
+func (r *odfReader) list(w *core.XMLWalk, e xml.StartElement, b *core.Builder, at odfListPosition) error {
 	at.style = cmp.Or(core.Attr(e, "style-name"), at.style)
 	at.depth++
 	if at.depth == 1 {
@@ -44,7 +44,7 @@ func (r *odfReader) list(w *core.XMLWalk, e xml.StartElement, b *core.Builder, a
 	})
 }
 
-func (l *odfLists) counterOf(list xml.StartElement, style string, most int) *core.ListCounter {
+func (l *odfLists) counterOf(list xml.StartElement, style string, maxCounters int) *core.ListCounter {
 	c := l.byID[core.Attr(list, "continue-list")]
 	if c == nil && core.Attr(list, "continue-numbering") == "true" {
 		c = l.byStyle[style]
@@ -52,7 +52,7 @@ func (l *odfLists) counterOf(list xml.StartElement, style string, most int) *cor
 	if c == nil {
 		c = &core.ListCounter{}
 	}
-	if len(l.byID)+len(l.byStyle) < most {
+	if len(l.byID)+len(l.byStyle) < maxCounters {
 		if id := core.Attr(list, "id"); id != "" {
 			l.byID[id] = c
 		}
@@ -73,7 +73,7 @@ func (r *odfReader) numbered(w *core.XMLWalk, e xml.StartElement, b *core.Builde
 	return r.blocks(
 		w,
 		b,
-		odfPlace{
+		odfListPosition{
 			odfLevelIndex(core.Attr(e, "level")) + 1,
 			core.Attr(e, "style-name"),
 			c,
@@ -83,7 +83,7 @@ func (r *odfReader) numbered(w *core.XMLWalk, e xml.StartElement, b *core.Builde
 }
 
 // label advances the numbering of a paragraph or heading, and returns its label, if any.
-func (r *odfReader) label(e xml.StartElement, style odfStyle, at odfPlace) string {
+func (r *odfReader) label(e xml.StartElement, style odfStyle, at odfListPosition) string {
 	switch {
 	case core.Attr(e, "is-list-header") == "true":
 	case at.item != nil && !at.item.counted:

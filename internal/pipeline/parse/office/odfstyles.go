@@ -41,13 +41,13 @@ type odfListLevel struct {
 }
 
 func (s *odfStyles) read(w *core.XMLWalk) error {
-	const mostLists = 50_000
+	const maxLists = 50_000
 	return w.Children(func(e xml.StartElement) error {
 		n, err := w.Tree(e)
 		switch {
 		case err != nil:
 			return err
-		case len(s.byName) > w.Job.Limits.Blocks || len(s.lists) > mostLists:
+		case len(s.byName) > w.Job.Limits.Blocks || len(s.lists) > maxLists:
 			return core.Failf(core.ReasonTooLarge, "the file has too many styles; copy its text into a new file")
 		case n.LocalName() == "style":
 			s.byName[n.Attribute("family")+" "+n.Attribute("name")] = odfStyleOf(n)

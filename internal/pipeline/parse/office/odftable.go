@@ -15,7 +15,7 @@ func (r *odfReader) table(w *core.XMLWalk, e xml.StartElement, b *core.Builder) 
 			return err
 		}
 		t.finishRow(header)
-		return r.spend(2 * officeCellCost)
+		return r.countText(2 * officeCellCost)
 	})
 	if err != nil {
 		return err
@@ -48,15 +48,15 @@ func (r *odfReader) tableRow(w *core.XMLWalk, t *officeTable) error {
 			across: odfCount(e, "number-columns-spanned"),
 			down:   odfCount(e, "number-rows-spanned"),
 		}
-		if before := r.stress; e.Name.Local == "table-cell" {
-			if err := r.blocks(w, c.body, odfPlace{}); err != nil {
+		if before := r.emphasis; e.Name.Local == "table-cell" {
+			if err := r.blocks(w, c.body, odfListPosition{}); err != nil {
 				return err
 			}
-			c.stress = r.stress.since(before)
+			c.emphasis = r.emphasis.since(before)
 			if strings.EqualFold(core.Attr(e, "value"), "nan") { // a gap in the data of a chart
 				c.body = r.job.NewBuilder()
 			}
-			if err := r.spend((times - 1) * c.body.Text.Len()); err != nil {
+			if err := r.countText((times - 1) * c.body.Text.Len()); err != nil {
 				return err
 			}
 			for c.column = column; c.column < column+times; c.column++ {
@@ -64,7 +64,7 @@ func (r *odfReader) tableRow(w *core.XMLWalk, t *officeTable) error {
 			}
 		}
 		column += times
-		return r.spend(times * officeCellCost)
+		return r.countText(times * officeCellCost)
 	})
 }
 

@@ -8,19 +8,19 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-func (r *odfReader) blocks(w *core.XMLWalk, b *core.Builder, at odfPlace) error {
+func (r *odfReader) blocks(w *core.XMLWalk, b *core.Builder, at odfListPosition) error {
 	return w.Children(func(e xml.StartElement) error { return r.block(w, e, b, at) })
 }
 
 // aside reads a text box, note, header or footer.
 func (r *odfReader) aside(w *core.XMLWalk, b *core.Builder) error {
 	r.inside++
-	err := r.blocks(w, b, odfPlace{})
+	err := r.blocks(w, b, odfListPosition{})
 	r.inside--
 	return err
 }
 
-func (r *odfReader) block(w *core.XMLWalk, e xml.StartElement, b *core.Builder, at odfPlace) error {
+func (r *odfReader) block(w *core.XMLWalk, e xml.StartElement, b *core.Builder, at odfListPosition) error {
 	switch e.Name.Local {
 	case "p", "h":
 		return r.paragraph(w, e, b, at)
@@ -62,7 +62,7 @@ func (r *odfReader) block(w *core.XMLWalk, e xml.StartElement, b *core.Builder, 
 		return r.forms(w)
 	case "control":
 		text := r.controls[core.Attr(e, "control")]
-		if err := r.spend(len(text)); err != nil {
+		if err := r.countText(len(text)); err != nil {
 			return err
 		}
 		return b.Paragraph(text)
@@ -89,7 +89,7 @@ func (r *odfReader) forms(w *core.XMLWalk) error {
 		}
 		id := core.Attr(e, "id")
 		r.controls[id] = strings.TrimSpace(text + " " + core.Attr(e, "label"))
-		return r.spend(len(r.controls[id]) + officeCellCost)
+		return r.countText(len(r.controls[id]) + officeCellCost)
 	})
 }
 
@@ -101,7 +101,7 @@ type odfParagraph struct {
 	after *core.Builder // frames that are anchored in it
 }
 
-func (r *odfReader) paragraph(w *core.XMLWalk, e xml.StartElement, b *core.Builder, at odfPlace) error {
+func (r *odfReader) paragraph(w *core.XMLWalk, e xml.StartElement, b *core.Builder, at odfListPosition) error {
 	style := r.styles.resolve("paragraph", core.Attr(e, "style-name"))
 	label := r.label(e, style, at)
 	p := &odfParagraph{after: r.job.NewBuilder(), space: true}
@@ -117,16 +117,16 @@ func (r *odfReader) paragraph(w *core.XMLWalk, e xml.StartElement, b *core.Build
 	} else {
 		out.level = headingName(style.name)
 	}
-	if err := r.spend(len(label)); err != nil {
+	if err := r.countText(len(label)); err != nil {
 		return err
 	}
 	if r.inside == 0 {
-		r.title.offer(out)
+		r.title.consider(out)
 	}
 	if err := out.addTo(b); err != nil {
 		return err
 	}
-	return b.Include(gathered(p.after), 0)
+	return b.Include(contentOf(p.after), 0)
 }
 
 func (r *odfReader) write(p *odfParagraph, style odfStyle, text string) error {
@@ -136,13 +136,13 @@ func (r *odfReader) write(p *odfParagraph, style odfStyle, text string) error {
 		}
 		return nil
 	}
-	r.stress.count(text, style.weight == "bold" || core.XMLInt(style.weight, 0) >= 600)
+	r.emphasis.count(text, style.weight == "bold" || core.XMLInt(style.weight, 0) >= 600)
 	p.text.Add(officeSymbolsIn(text, style.font), core.RunStyle{
 		Raised: style.raised,
 		Struck: style.strike != "" && style.strike != "none",
 	})
 	p.space = false
-	return r.spend(len(text))
+	return r.countText(len(text))
 }
 
 func (r *odfReader) inlines(w *core.XMLWalk, p *odfParagraph, style odfStyle) error {
@@ -162,10 +162,10 @@ func (r *odfReader) inlines(w *core.XMLWalk, p *odfParagraph, style odfStyle) er
 }
 
 func (r *odfReader) inline(w *core.XMLWalk, e xml.StartElement, p *odfParagraph, style odfStyle) (err error) {
-	const mostSpaces = 200
+	const maxSpaces = 200
 	switch e.Name.Local {
 	case "s":
-		return r.write(p, style, strings.Repeat(" ", min(max(core.XMLInt(core.Attr(e, "c"), 1), 1), mostSpaces)))
+		return r.write(p, style, strings.Repeat(" ", min(max(core.XMLInt(core.Attr(e, "c"), 1), 1), maxSpaces)))
 	case "tab", "tab-stop":
 		return r.write(p, style, "\t")
 	case "line-break":
@@ -235,7 +235,7 @@ func odfFormValue(field *core.XMLNode) string {
 func (r *odfReader) frame(w *core.XMLWalk, e xml.StartElement, p *odfParagraph, style odfStyle) error {
 	body, formulas := r.job.NewBuilder(), r.formulas
 	r.inside++
-	err := r.block(w, e, body, odfPlace{})
+	err := r.block(w, e, body, odfListPosition{})
 	r.inside--
 	if err != nil {
 		return err
@@ -243,7 +243,7 @@ func (r *odfReader) frame(w *core.XMLWalk, e xml.StartElement, p *odfParagraph, 
 	if r.formulas > formulas && len(body.Blocks) == 1 {
 		return r.write(p, style, body.Text.String())
 	}
-	return p.after.Include(gathered(body), 0)
+	return p.after.Include(contentOf(body), 0)
 }
 
 // note writes the mark of a footnote or endnote, and buffers its text.
@@ -268,16 +268,16 @@ func (r *odfReader) note(w *core.XMLWalk, p *odfParagraph, style odfStyle) error
 
 // comment buffers a comment, which is added with the notes.
 func (r *odfReader) comment(w *core.XMLWalk, label string) error {
-	author, body, stress := "", r.job.NewBuilder(), r.stress
+	author, body, emphasis := "", r.job.NewBuilder(), r.emphasis
 	r.inside++
 	err := w.Children(func(e xml.StartElement) (err error) {
 		if e.Name.Local == "creator" {
 			author, err = w.InnerText()
 			return err
 		}
-		return r.block(w, e, body, odfPlace{})
+		return r.block(w, e, body, odfListPosition{})
 	})
-	if r.inside, r.stress = r.inside-1, stress; err != nil {
+	if r.inside, r.emphasis = r.inside-1, emphasis; err != nil {
 		return err
 	}
 	return note(r.notes, officeCommentLabel(label, author), body)

@@ -52,7 +52,7 @@ func (s *odsSheet) readRow(w *core.XMLWalk) func(xml.StartElement, bool) error {
 		if row.Name.Local == "shapes" {
 			return s.shape(w, row)
 		}
-		s.book.listed = s.book.listed || header
+		s.book.hasHeader = s.book.hasHeader || header
 		s.column = 0
 		first := len(s.book.cells)
 		if err := w.Children(func(e xml.StartElement) error { return s.cell(w, e) }); err != nil {
@@ -82,10 +82,10 @@ func (s *odsSheet) repeats(times int) int {
 // shape buffers a chart or text box, which is added after its sheet.
 func (s *odsSheet) shape(w *core.XMLWalk, e xml.StartElement) error {
 	body := s.job.NewBuilder()
-	if err := s.block(w, e, body, odfPlace{}); err != nil {
+	if err := s.block(w, e, body, odfListPosition{}); err != nil {
 		return err
 	}
-	return s.notes.Include(gathered(body), 0)
+	return s.notes.Include(contentOf(body), 0)
 }
 
 func (s *odsSheet) cell(w *core.XMLWalk, cell xml.StartElement) error {
@@ -101,7 +101,7 @@ func (s *odsSheet) cell(w *core.XMLWalk, cell xml.StartElement) error {
 			p := &odfParagraph{after: s.notes}
 			err := s.inlines(w, p, style)
 			shown = append(shown, p.text.String())
-			s.spent -= p.text.Len() // counted when the cell is put
+			s.textBytes -= p.text.Len() // counted when the cell is put
 			return err
 		}
 		return s.shape(w, e)

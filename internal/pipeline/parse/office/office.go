@@ -13,10 +13,10 @@ import (
 
 // officeReader is the state that all readers of this package share: warnings and the text budget.
 type officeReader struct {
-	job      *core.Job
-	warnings []string
-	spent    int             // bytes of text so far, including text buffered for cells, boxes and notes
-	visited  map[string]bool // parts and repeating texts that were read
+	job       *core.Job
+	warnings  []string
+	textBytes int             // bytes of text so far, including text buffered for cells, boxes and notes
+	visited   map[string]bool // parts and repeating texts that were read
 }
 
 func newOfficeReader(j *core.Job) *officeReader {
@@ -41,26 +41,26 @@ func (o *officeReader) warn(warning string) {
 	}
 }
 
-// spend counts text against the limit as soon as it is produced, because it may be buffered long before it
+// countText counts text against the limit as soon as it is produced, because it may be buffered long before it
 // reaches the builder.
-func (o *officeReader) spend(bytes int) error {
-	o.spent += bytes
-	if o.spent > o.job.Limits.TextBytes {
+func (o *officeReader) countText(bytes int) error {
+	o.textBytes += bytes
+	if o.textBytes > o.job.Limits.TextBytes {
 		return core.TextTooLarge(o.job.Limits)
 	}
 	return nil
 }
 
-// first records key, and reports whether it is new.
-func (o *officeReader) first(key string) bool {
+// firstVisit records key, and reports whether it is new.
+func (o *officeReader) firstVisit(key string) bool {
 	was := o.visited[key]
 	o.visited[key] = true
 	return !was
 }
 
-// excuse turns the failure of an optional part into a warning. It returns errors that affect the whole source,
+// skipOnError turns the failure of an optional part into a warning. It returns errors that affect the whole source,
 // such as a timeout or an exceeded limit.
-func (o *officeReader) excuse(what string, err error) error {
+func (o *officeReader) skipOnError(what string, err error) error {
 	e, ok := errors.AsType[*pipeline.Error](err)
 	if !ok ||
 		slices.Contains([]string{core.ReasonTimeout, core.ReasonTextTooLarge, core.ReasonArchiveTooLarge}, e.Reason) {
@@ -70,9 +70,9 @@ func (o *officeReader) excuse(what string, err error) error {
 	return nil
 }
 
-// includeAside adds the blocks of p with its headings turned into paragraphs, so that they do not start a
+// includeWithoutHeadings adds the blocks of p with its headings turned into paragraphs, so that they do not start a
 // section of the surrounding text.
-func includeAside(b *core.Builder, p *pipeline.Parsed) error {
+func includeWithoutHeadings(b *core.Builder, p *pipeline.Parsed) error {
 	for i := range p.Blocks {
 		if block := &p.Blocks[i]; block.Kind == pipeline.BlockHeading {
 			block.Kind, block.Level = pipeline.BlockParagraph, 0
@@ -81,8 +81,8 @@ func includeAside(b *core.Builder, p *pipeline.Parsed) error {
 	return b.Include(p, 0)
 }
 
-// gathered returns the content of a temporary builder, so that another builder can include it.
-func gathered(b *core.Builder) *pipeline.Parsed {
+// contentOf returns the content of a temporary builder, so that another builder can include it.
+func contentOf(b *core.Builder) *pipeline.Parsed {
 	return &pipeline.Parsed{Text: b.Text.String(), Blocks: b.Blocks}
 }
 
@@ -143,7 +143,7 @@ type officeParagraph struct {
 // first top-level heading.
 type officeTitle struct{ styled, heading string }
 
-func (t *officeTitle) offer(p officeParagraph) {
+func (t *officeTitle) consider(p officeParagraph) {
 	switch {
 	case p.style == "title" && t.styled == "":
 		t.styled = core.Collapse(core.StripControl(p.text))
@@ -172,13 +172,13 @@ func (p officeParagraph) addTo(b *core.Builder) error {
 	return b.Add(kind, 0, text)
 }
 
-// margin adds the paragraphs of a header or footer that have not been added before. It skips bare page numbers.
-func (o *officeReader) margin(b, body *core.Builder) error {
-	p := gathered(body)
+// addMargin adds the paragraphs of a header or footer that have not been added before. It skips bare page numbers.
+func (o *officeReader) addMargin(b, body *core.Builder) error {
+	p := contentOf(body)
 	p.Blocks = slices.DeleteFunc(p.Blocks, func(block pipeline.Block) bool {
 		text := p.Text[block.Start:block.End]
 		number := strings.Trim(text, " \t-–—/|.")
-		return len(number) <= 3 && strings.Trim(number, "0123456789") == "" || !o.first("margin "+text)
+		return len(number) <= 3 && strings.Trim(number, "0123456789") == "" || !o.firstVisit("margin "+text)
 	})
-	return includeAside(b, p)
+	return includeWithoutHeadings(b, p)
 }

@@ -14,10 +14,10 @@ type artRecord struct {
 }
 
 const (
-	artGroup, artShape, artShapeHead, artOptions       = 0xF003, 0xF004, 0xF00A, 0xF00B
-	artTextBox, artChildAnchor, artClient, artOptions3 = 0xF00D, 0xF00F, 0xF011, 0xF122
+	artSpgrContainer, artSpContainer, artFSP, artFOPT                = 0xF003, 0xF004, 0xF00A, 0xF00B
+	artClientTextbox, artChildAnchor, artClientData, artTertiaryFOPT = 0xF00D, 0xF00F, 0xF011, 0xF122
 
-	artWordArt, artTable = 0xC0, 0x39F // options
+	propGtextUnicode, propTableProperties = 0xC0, 0x39F // options
 )
 
 func artRecordAt(o core.Octets, at int) artRecord {
@@ -86,6 +86,6 @@ func (r artRecord) option(id int) (int, core.Octets) {
 
 // wordArt returns the text of a WordArt shape.
 func (r artRecord) wordArt() string {
-	_, text := r.child(artOptions).option(artWordArt)
+	_, text := r.child(artFOPT).option(propGtextUnicode)
 	return core.CutAtNUL(text.Wide())
 }

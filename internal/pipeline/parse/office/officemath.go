@@ -10,7 +10,7 @@ import (
 // ommlText renders an Office Math (OMML) formula in linear notation, such as "(a+b)/2".
 func ommlText(n *core.XMLNode) string {
 	part := func(name string) string { return ommlText(n.At(name)) }
-	sign := func(name, usual string) string {
+	symbol := func(name, usual string) string {
 		if s := n.At(n.LocalName()+"Pr", name); s != nil && len(s.Val()) <= 4 {
 			return s.Val()
 		}
@@ -37,13 +37,13 @@ func ommlText(n *core.XMLNode) string {
 	case "rad":
 		return mathRoot(part("deg"), part("e"))
 	case "nary":
-		return sign("chr", "∫") + mathScripts(part("sub"), part("sup")) + " " + part("e")
+		return symbol("chr", "∫") + mathScripts(part("sub"), part("sup")) + " " + part("e")
 	case "func":
 		return part("fName") + " " + part("e")
 	case "acc":
-		return part("e") + sign("chr", "\u0302")
+		return part("e") + symbol("chr", "\u0302")
 	case "d":
-		return sign("begChr", "(") + mathJoin(n.All("e"), ommlText, sign("sepChr", "|")) + sign("endChr", ")")
+		return symbol("begChr", "(") + mathJoin(n.All("e"), ommlText, symbol("sepChr", "|")) + symbol("endChr", ")")
 	case "m":
 		return mathJoin(n.All("mr"), ommlText, "; ")
 	case "mr":

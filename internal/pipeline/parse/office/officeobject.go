@@ -18,12 +18,12 @@ func (o *officeReader) inner(what, part, mediaType string) (*pipeline.Parsed, er
 		o.warn(what + " was skipped: it is not embedded in the file")
 		return nil, nil
 	}
-	if !o.first(part) {
+	if !o.firstVisit(part) {
 		return nil, nil
 	}
 	data, err := o.job.Zip.Read(part)
 	if err != nil {
-		return nil, o.excuse(what, err)
+		return nil, o.skipOnError(what, err)
 	}
 	name, data := unwrapObject(o.job, path.Base(part), data)
 	p, err := o.job.ParseEmbedded(name, mediaType, data)
@@ -32,12 +32,12 @@ func (o *officeReader) inner(what, part, mediaType string) (*pipeline.Parsed, er
 		return nil, nil
 	}
 	if err != nil {
-		return nil, o.excuse(what, err)
+		return nil, o.skipOnError(what, err)
 	}
 	for _, warning := range p.Warnings {
 		o.warn(what + ": " + warning)
 	}
-	return p, o.spend(len(p.Text))
+	return p, o.countText(len(p.Text))
 }
 
 // object adds the text of an embedded file.
@@ -50,7 +50,7 @@ func (o *officeReader) object(b *core.Builder, part, program string) error {
 	if p == nil || err != nil {
 		return err
 	}
-	return includeAside(b, p)
+	return includeWithoutHeadings(b, p)
 }
 
 // unwrapObject extracts a file from the OLE wrapper that Office puts around the files of other programs. Other

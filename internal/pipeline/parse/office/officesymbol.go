@@ -33,12 +33,12 @@ func officeSymbol(font string, code rune) string {
 	case font == "Symbol":
 		const from0x20 = " !∀#∃%&∋()∗+,−./0123456789:;<=>?≅ΑΒΧΔΕΦΓΗΙϑΚΛΜΝΟΠΘΡΣΤΥςΩΞΨΖ[∴]⊥_‾αβχδεφγηιϕκλμνοπθρστυϖωξψζ{|}∼"
 		const from0xA0 = "€ϒ′≤⁄∞ƒ♣♦♥♠↔←↑→↓°±″≥×∝∂•÷≠≡≈…|—↵ℵℑℜ℘⊗⊕∅∩∪⊃⊇⊄⊂⊆∈∉∠∇®©™∏√⋅¬∧∨⇔⇐⇑⇒⇓◊〈®©™∑"
-		signs, at := []rune(from0x20), int(low)-0x20
+		symbols, at := []rune(from0x20), int(low)-0x20
 		if low >= 0xA0 {
-			signs, at = []rune(from0xA0), int(low)-0xA0
+			symbols, at = []rune(from0xA0), int(low)-0xA0
 		}
-		if at >= 0 && at < len(signs) {
-			return string(signs[at])
+		if at >= 0 && at < len(symbols) {
+			return string(symbols[at])
 		}
 	case font == "Wingdings":
 		return cmp.Or(map[rune]string{

@@ -8,10 +8,10 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// officeStress counts the bold and the plain runs of text, which is evidence for a table's header.
-type officeStress struct{ bold, plain int }
+// boldCount counts the bold and the plain runs of text, which is evidence for a table's header.
+type boldCount struct{ bold, plain int }
 
-func (s *officeStress) count(text string, bold bool) {
+func (s *boldCount) count(text string, bold bool) {
 	switch {
 	case strings.Trim(text, " \t\n\u00a0:*") == "":
 	case bold:
@@ -21,20 +21,20 @@ func (s *officeStress) count(text string, bold bool) {
 	}
 }
 
-func (s *officeStress) add(o officeStress) { s.bold, s.plain = s.bold+o.bold, s.plain+o.plain }
+func (s *boldCount) add(o boldCount) { s.bold, s.plain = s.bold+o.bold, s.plain+o.plain }
 
-func (s officeStress) since(o officeStress) officeStress {
-	return officeStress{s.bold - o.bold, s.plain - o.plain}
+func (s boldCount) since(o boldCount) boldCount {
+	return boldCount{s.bold - o.bold, s.plain - o.plain}
 }
 
-func (s officeStress) allBold() bool { return s.bold > 0 && s.plain == 0 }
+func (s boldCount) allBold() bool { return s.bold > 0 && s.plain == 0 }
 
 // officeCell is a cell of a table in a document or on a slide.
 type officeCell struct {
 	body         *core.Builder
 	column       int // its minimum column
 	across, down int
-	stress       officeStress
+	emphasis     boldCount
 }
 
 // officeTable lays out a table, and detects its header from markup and bold text.
@@ -48,13 +48,13 @@ type officeTable struct {
 	wide  bool               // some row has text beyond its first cell
 	frame []*pipeline.Parsed // content of the cells, as long as the table has one column
 
-	lead, rest officeStress // of the current row: its first cell, and the others
-	seen       int          // number of rows with several cells
-	topRow     int          // index of the first such row
-	top        officeStress // the cells of topRow, except its first (corner)
-	corner     officeStress
-	body       officeStress // the rows below topRow, except their first cells
-	keys       int          // number of those rows with bold text in the first cell
+	lead, rest boldCount // of the current row: its first cell, and the others
+	seen       int       // number of rows with several cells
+	topRow     int       // index of the first such row
+	top        boldCount // the cells of topRow, except its first (corner)
+	corner     boldCount
+	body       boldCount // the rows below topRow, except their first cells
+	keys       int       // number of those rows with bold text in the first cell
 }
 
 // officeCellCost is the number of bytes that a cell or row counts against the text limit, so that empty ones
@@ -67,19 +67,19 @@ func (t *officeTable) add(c officeCell) {
 	if text != "" {
 		t.cells++
 		if t.wide = t.wide || t.cells > 1 || len(t.Row) > 0; !t.wide {
-			t.frame = append(t.frame, gathered(c.body))
+			t.frame = append(t.frame, contentOf(c.body))
 		}
 	}
 	if len(t.Row) == 0 {
-		t.lead = c.stress
+		t.lead = c.emphasis
 	} else {
-		t.rest.add(c.stress)
+		t.rest.add(c.emphasis)
 	}
 	t.Cell(text, max(c.across, 1), c.down)
 }
 
-// goOn adds a cell that is merged with the one above it.
-func (t *officeTable) goOn(across int) {
+// addMergedDown adds a cell that is merged with the one above it.
+func (t *officeTable) addMergedDown(across int) {
 	text := ""
 	if len(t.Row) < len(t.above) {
 		text = t.above[len(t.Row)]
@@ -107,7 +107,7 @@ func (t *officeTable) finishRow(header bool) {
 			t.body.add(t.rest)
 		}
 	}
-	t.cells, t.lead, t.rest = 0, officeStress{}, officeStress{}
+	t.cells, t.lead, t.rest = 0, boldCount{}, boldCount{}
 }
 
 // header returns the number of header rows, as [core.Builder.Table] expects it.

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	oleSign   = "\xD0\xCF\x11\xE0\xA1\xB1\x1A\xE1"
-	oleObject = "an embedded object"
+	oleSignature = "\xD0\xCF\x11\xE0\xA1\xB1\x1A\xE1"
+	oleObject    = "an embedded object"
 )
 
 // storages groups the streams whose names begin with prefix by the storage that they are in.
@@ -33,15 +33,15 @@ func storages(c *core.Compound, prefix string) map[string]map[string]*mscfb.File
 // addObject adds the text of a parsed OLE object, or turns its parse error into a warning.
 func (o *officeReader) addObject(b *core.Builder, p *pipeline.Parsed, err error) error {
 	if err != nil {
-		return o.excuse(oleObject, err)
+		return o.skipOnError(oleObject, err)
 	}
 	for _, warning := range p.Warnings {
 		o.warn(oleObject + ": " + warning)
 	}
-	if err := o.spend(len(p.Text)); err != nil {
+	if err := o.countText(len(p.Text)); err != nil {
 		return err
 	}
-	return includeAside(b, p)
+	return includeWithoutHeadings(b, p)
 }
 
 // parseObjectFile parses an object that is a compound file of its own.

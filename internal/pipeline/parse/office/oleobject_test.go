@@ -65,7 +65,7 @@ func makeOLE(streams ...parsetest.Entry) []byte {
 		directory += node(s.Name, 2, next, none, add(content), len(content))
 	}
 	head := zeroPadded(
-		oleSign,
+		oleSignature,
 		24,
 	) + le16s(
 		0x3E,

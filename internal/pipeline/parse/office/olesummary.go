@@ -24,8 +24,8 @@ func summary(c *core.Compound) map[string]string {
 	for i := range min(set.I32(4), 256) {
 		values[set.I32(8+8*i)] = set.From(set.I32(12 + 8*i))
 	}
-	page := cmp.Or(values[1].U16(4), pageWestern)
-	var pages pageDecoder
+	page := cmp.Or(values[1].U16(4), codePageWestern)
+	var pages codePageDecoder
 	for id, key := range map[int]string{2: "title", 3: "subject", 4: "author", 5: "keywords", 6: "description", 12: "created", 13: "modified"} {
 		v := values[id]
 		switch n := min(v.I32(4), 4*core.MaxMetadataValue); {

@@ -14,28 +14,28 @@ import (
 
 // Record types, named as in the RecordType enumeration of [MS-PPT].
 const (
-	pptDocument, pptSlide, pptSlideAtom, pptNotes, pptEnvironment, pptSlideEntry = 1000, 1006, 1007, 1008, 1010, 1011
-	pptObjects, pptDrawing, pptInfoList, pptFonts, pptObjectRef, pptPlaceholder  = 1033, 1036, 2000, 2005, 3009, 3011
-	pptTextRef, pptTextHead, pptTextWide, pptTextStyles, pptTextBytes            = 3998, 3999, 4000, 4001, 4008
-	pptNumbering, pptNumberingOf, pptString, pptFooters, pptFootersAtom          = 4012, 4015, 4026, 4057, 4058
-	pptSlideList, pptEdit, pptObjectAtom, pptTags, pptTagData                    = 4080, 4085, 4035, 5000, 5003
-	pptDirectory, pptComment, pptDrawn                                           = 6002, 12000, 0xF002
+	rtDocument, rtSlide, rtSlideAtom, rtNotes, rtEnvironment, rtSlidePersistAtom                           = 1000, 1006, 1007, 1008, 1010, 1011
+	rtExternalObjectList, rtDrawing, rtList, rtFontCollection, rtExternalObjectRefAtom, rtPlaceholderAtom  = 1033, 1036, 2000, 2005, 3009, 3011
+	rtOutlineTextRefAtom, rtTextHeaderAtom, rtTextCharsAtom, rtStyleTextPropAtom, rtTextBytesAtom          = 3998, 3999, 4000, 4001, 4008
+	rtStyleTextProp9Atom, rtOutlineTextPropsHeader9Atom, rtCString, rtHeadersFooters, rtHeadersFootersAtom = 4012, 4015, 4026, 4057, 4058
+	rtSlideListWithText, rtUserEditAtom, rtExternalOleObjectAtom, rtProgTags, rtBinaryTagDataBlob          = 4080, 4085, 4035, 5000, 5003
+	rtPersistDirectoryAtom, rtComment10, artDgContainer                                                    = 6002, 12000, 0xF002
 )
 
 // pptReader reads PowerPoint's binary format, as [MS-PPT] describes it.
 type pptReader struct {
 	*officeReader
-	b        *core.Builder
-	stream   core.Octets
-	places   map[int]int // stream offsets of the current objects, by persist id
-	document artRecord
-	fonts    []glyphs
-	numbers  map[[2]int]core.Octets // numbering of the texts in slide lists, by slide id and index
-	objects  map[int]int            // persist ids of embedded objects, by their exObjId
+	b              *core.Builder
+	stream         core.Octets
+	persistOffsets map[int]int // stream offsets of the current objects, by persist id
+	document       artRecord
+	fonts          []glyphs
+	numbers        map[[2]int]core.Octets // numbering of the texts in slide lists, by slide id and index
+	objects        map[int]int            // persist ids of embedded objects, by their exObjId
 
-	title  string
-	work   int // remaining read budget, because all slides may refer to the same bytes
-	passed passedOver
+	title   string
+	budget  int // remaining read budget, because all slides may refer to the same bytes
+	skipped skippedContent
 }
 
 // pptPage is a slide, master or notes page, with the texts that the outline view shows.
@@ -46,7 +46,7 @@ type pptPage struct {
 
 // ParsePPT extracts the slides in the order of the show, each followed by its notes. A slide is a page.
 func ParsePPT(j *core.Job) (*pipeline.Parsed, error) {
-	p := &pptReader{officeReader: newOfficeReader(j), b: j.NewBuilder(), places: map[int]int{}}
+	p := &pptReader{officeReader: newOfficeReader(j), b: j.NewBuilder(), persistOffsets: map[int]int{}}
 	if err := p.open(); err != nil {
 		return nil, err
 	}
@@ -66,7 +66,7 @@ func ParsePPT(j *core.Job) (*pipeline.Parsed, error) {
 		j.OLE,
 	), p.title, slices.Concat(
 		p.warnings,
-		p.passed.warnings(out.Text != ""),
+		p.skipped.warnings(out.Text != ""),
 	)
 	// PowerPoint writes these titles by default.
 	if t := out.Metadata["title"]; t != "" && !strings.Contains(t, "PowerPoint") && t != "Slide 1" &&
@@ -88,13 +88,13 @@ func (p *pptReader) open() (err error) {
 	if p.stream, err = c.Read(prefix + "powerpoint document"); err != nil {
 		return err
 	}
-	p.work = 16*len(p.stream) + 1<<16
+	p.budget = 16*len(p.stream) + 1<<16
 	at := p.lastEdit(prefix)
 	last := artRecordAt(p.stream, at)
-	if last.kind == pptEdit && last.body.I32(28) != 0 || c.Has("encryptedsummary") {
+	if last.kind == rtUserEditAtom && last.body.I32(28) != 0 || c.Has("encryptedsummary") {
 		return core.PasswordNeeded()
 	}
-	for edit := last; edit.kind == pptEdit && p.work > 0; edit = artRecordAt(p.stream, at) {
+	for edit := last; edit.kind == rtUserEditAtom && p.budget > 0; edit = artRecordAt(p.stream, at) {
 		p.readDirectory(artRecordAt(p.stream, edit.body.I32(12)))
 		before := edit.body.I32(8)
 		if before == 0 || before >= at {
@@ -102,7 +102,7 @@ func (p *pptReader) open() (err error) {
 		}
 		at = before
 	}
-	if p.document = p.object(last.body.I32(16)); p.document.kind != pptDocument {
+	if p.document = p.object(last.body.I32(16)); p.document.kind != rtDocument {
 		return damagedPPT()
 	}
 	return nil
@@ -116,13 +116,13 @@ func damagedPPT() error {
 // point to one.
 func (p *pptReader) lastEdit(prefix string) int {
 	if user, err := p.job.OLE.Read(prefix + "current user"); err == nil {
-		if at := core.Octets(user).I32(16); artRecordAt(p.stream, at).kind == pptEdit {
+		if at := core.Octets(user).I32(16); artRecordAt(p.stream, at).kind == rtUserEditAtom {
 			return at
 		}
 	}
 	last, at := 0, 0
 	for r := range (artRecord{body: p.stream}).children() {
-		if r.kind == pptEdit {
+		if r.kind == rtUserEditAtom {
 			last = at
 		}
 		at += 8 + len(r.body)
@@ -131,63 +131,63 @@ func (p *pptReader) lastEdit(prefix string) int {
 }
 
 func (p *pptReader) readDirectory(r artRecord) {
-	p.work -= len(r.body)
-	for o := r.body; r.kind == pptDirectory && len(o) >= 4; o = o.From(4 + 4*(o.U16(2)>>4)) {
+	p.budget -= len(r.body)
+	for o := r.body; r.kind == rtPersistDirectoryAtom && len(o) >= 4; o = o.From(4 + 4*(o.U16(2)>>4)) {
 		for i := range min(o.U16(2)>>4, len(o)/4-1) {
 			number := o.I32(0)&0xFFFFF + i
-			if _, newer := p.places[number]; !newer {
-				p.places[number] = o.I32(4 + 4*i)
+			if _, newer := p.persistOffsets[number]; !newer {
+				p.persistOffsets[number] = o.I32(4 + 4*i)
 			}
 		}
 	}
 }
 
 func (p *pptReader) object(number int) artRecord {
-	at, ok := p.places[number]
+	at, ok := p.persistOffsets[number]
 	if !ok {
 		return artRecord{}
 	}
 	r := artRecordAt(p.stream, at)
-	p.work -= len(r.body)
-	p.passed.cut = p.passed.cut || len(r.body) != p.stream.I32(at+4)
+	p.budget -= len(r.body)
+	p.skipped.cut = p.skipped.cut || len(r.body) != p.stream.I32(at+4)
 	return r
 }
 
 // readShared reads the fonts, numbering and embedded objects that all slides share.
 func (p *pptReader) readShared() {
-	for font := range p.document.child(pptEnvironment, pptFonts).children() {
+	for font := range p.document.child(rtEnvironment, rtFontCollection).children() {
 		if font.instance == len(p.fonts) {
 			p.fonts = append(p.fonts, glyphsOfFont(core.CutAtNUL(font.body.Part(0, 64).Wide())))
 		}
 	}
 	p.numbers, p.objects = map[[2]int]core.Octets{}, map[int]int{}
 	var text [2]int
-	pptTagged(p.document.child(pptInfoList), func(r artRecord) {
+	eachTagRecord(p.document.child(rtList), func(r artRecord) {
 		switch r.kind {
-		case pptNumberingOf:
+		case rtOutlineTextPropsHeader9Atom:
 			text = [2]int{r.body.I32(0), r.instance}
-		case pptNumbering:
+		case rtStyleTextProp9Atom:
 			p.numbers[text] = r.body
 		}
 	})
-	p.document.child(pptObjects).below(2, func(r artRecord) {
-		if r.kind == pptObjectAtom && r.body.I32(4) == 0 { // embedded, not linked or a control
+	p.document.child(rtExternalObjectList).below(2, func(r artRecord) {
+		if r.kind == rtExternalOleObjectAtom && r.body.I32(4) == 0 { // embedded, not linked or a control
 			p.objects[r.body.I32(8)] = r.body.I32(16)
 		}
 	})
 }
 
-// pptTagged visits the records in programmable tags, where later versions store what PowerPoint 97 does not
+// eachTagRecord visits the records in programmable tags, where later versions store what PowerPoint 97 does not
 // know.
-func pptTagged(holder artRecord, visit func(artRecord)) {
-	for tag := range holder.child(pptTags).children() {
-		tag.child(pptTagData).below(2, visit)
+func eachTagRecord(holder artRecord, visit func(artRecord)) {
+	for tag := range holder.child(rtProgTags).children() {
+		tag.child(rtBinaryTagDataBlob).below(2, visit)
 	}
 }
 
 func (p *pptReader) pages(which int) (pages []pptPage) {
 	for list := range p.document.children() {
-		if list.kind != pptSlideList || list.instance != which {
+		if list.kind != rtSlideListWithText || list.instance != which {
 			continue
 		}
 		for r := range list.children() {
@@ -195,12 +195,12 @@ func (p *pptReader) pages(which int) (pages []pptPage) {
 			switch {
 			case n > p.job.Limits.Pages: // enough to exceed the limit later
 				return pages
-			case r.kind == pptSlideEntry:
+			case r.kind == rtSlidePersistAtom:
 				pages = append(pages, pptPage{id: r.body.I32(12), object: r.body.I32(0)})
-			case n > 0 && r.kind == pptTextHead:
+			case n > 0 && r.kind == rtTextHeaderAtom:
 				page := &pages[n-1]
-				p.work -= 64
-				if p.work > 0 {
+				p.budget -= 64
+				if p.budget > 0 {
 					page.texts = append(page.texts, pptText{
 						role:    r.body.I32(0),
 						numbers: p.numbers[[2]int{page.id, len(page.texts)}],
@@ -219,18 +219,18 @@ func (p *pptReader) slide(page pptPage, others map[int]pptPage) error {
 		return err
 	}
 	slide := p.object(page.object)
-	p.passed.cut = p.passed.cut || slide.kind != pptSlide
-	if err := (&pptSheet{pptReader: p, texts: page.texts}).read(slide); err != nil {
+	p.skipped.cut = p.skipped.cut || slide.kind != rtSlide
+	if err := (&pptShapeWalk{pptReader: p, texts: page.texts}).read(slide); err != nil {
 		return err
 	}
-	atom := slide.child(pptSlideAtom).body
+	atom := slide.child(rtSlideAtom).body
 	if master, ok := others[atom.I32(12)]; ok && atom.U8(20)&1 != 0 { // the slide shows the master's shapes
 		delete(others, master.id)
-		if err := (&pptSheet{pptReader: p, master: true}).read(p.object(master.object)); err != nil {
+		if err := (&pptShapeWalk{pptReader: p, master: true}).read(p.object(master.object)); err != nil {
 			return err
 		}
 	}
-	if err := p.footers(slide.child(pptFooters)); err != nil {
+	if err := p.footers(slide.child(rtHeadersFooters)); err != nil {
 		return err
 	}
 	if p.b.Page == 1 {
@@ -239,11 +239,13 @@ func (p *pptReader) slide(page pptPage, others map[int]pptPage) error {
 		}
 	}
 	if notes, ok := others[atom.I32(16)]; ok && notes.id != 0 {
-		if err := (&pptSheet{pptReader: p, texts: notes.texts, notes: true}).read(p.object(notes.object)); err != nil {
+		if err := (&pptShapeWalk{pptReader: p, texts: notes.texts, notes: true}).read(
+			p.object(notes.object),
+		); err != nil {
 			return err
 		}
 	}
-	if p.work <= 0 {
+	if p.budget <= 0 {
 		return damagedPPT()
 	}
 	return p.comments(slide)
@@ -253,8 +255,8 @@ func (p *pptReader) slide(page pptPage, others map[int]pptPage) error {
 func (p *pptReader) footers(r artRecord) error {
 	const header, footer = 1, 2
 	for _, which := range []int{header, footer} {
-		if r.child(pptFootersAtom).body.U16(2)>>(3+which)&1 != 0 { // it is shown
-			if err := p.once(pptStringOf(r, which)); err != nil {
+		if r.child(rtHeadersFootersAtom).body.U16(2)>>(3+which)&1 != 0 { // it is shown
+			if err := p.addOnce(pptStringOf(r, which)); err != nil {
 				return err
 			}
 		}
@@ -266,7 +268,7 @@ func (p *pptReader) footers(r artRecord) error {
 // slide.
 func (p *pptReader) sharedFooters() error {
 	for r := range p.document.children() {
-		if r.kind == pptFooters {
+		if r.kind == rtHeadersFooters {
 			if err := p.footers(r); err != nil {
 				return err
 			}
@@ -275,8 +277,8 @@ func (p *pptReader) sharedFooters() error {
 	return nil
 }
 
-func (p *pptReader) once(text string) error {
-	if text = strings.TrimSpace(text); text == "" || !p.first("margin "+text) {
+func (p *pptReader) addOnce(text string) error {
+	if text = strings.TrimSpace(text); text == "" || !p.firstVisit("margin "+text) {
 		return nil
 	}
 	return p.b.Paragraph(text)
@@ -284,7 +286,7 @@ func (p *pptReader) once(text string) error {
 
 func pptStringOf(holder artRecord, instance int) string {
 	for r := range holder.children() {
-		if r.kind == pptString && r.instance == instance {
+		if r.kind == rtCString && r.instance == instance {
 			return strings.ReplaceAll(r.body.Wide(), "\r", "\n")
 		}
 	}
@@ -294,7 +296,7 @@ func pptStringOf(holder artRecord, instance int) string {
 // embedded adds the text of an embedded object, which is a compound file and is usually compressed.
 func (p *pptReader) embedded(id int) error {
 	number, ok := p.objects[id]
-	if !ok || !p.first("object "+strconv.Itoa(number)) {
+	if !ok || !p.firstVisit("object "+strconv.Itoa(number)) {
 		return nil
 	}
 	r := p.object(number)
@@ -316,8 +318,8 @@ func (p *pptReader) embedded(id int) error {
 }
 
 func (p *pptReader) comments(slide artRecord) (err error) {
-	pptTagged(slide, func(r artRecord) {
-		if r.kind == pptComment && err == nil && pptStringOf(r, 1) != "" {
+	eachTagRecord(slide, func(r artRecord) {
+		if r.kind == rtComment10 && err == nil && pptStringOf(r, 1) != "" {
 			err = p.b.Paragraph(officeCommentLabel("Comment", pptStringOf(r, 0)) + " " + pptStringOf(r, 1))
 		}
 	})

@@ -18,16 +18,16 @@ func pptBox(kind, instance int, children ...string) string {
 }
 
 func pptWords(role int, text string) string {
-	return pptAtom(pptTextHead, 0, le32s(role)) + pptAtom(pptTextWide, 0, wideString(text))
+	return pptAtom(rtTextHeaderAtom, 0, le32s(role)) + pptAtom(rtTextCharsAtom, 0, wideString(text))
 }
 
 func pptShapeOf(text string, more ...string) string {
 	return pptBox(
-		artShape,
+		artSpContainer,
 		0,
-		pptAtom(artShapeHead, 1, le32s(0, 0)),
+		pptAtom(artFSP, 1, le32s(0, 0)),
 		strings.Join(more, ""),
-		pptBox(artTextBox, 0, text),
+		pptBox(artClientTextbox, 0, text),
 	)
 }
 
@@ -35,8 +35,8 @@ func pptPageOf(kind, notes int, shapes ...string) string {
 	return pptBox(
 		kind,
 		0,
-		pptAtom(pptSlideAtom, 0, le32s(0, 0, 0, 0, notes, 0)),
-		pptBox(pptDrawing, 0, pptBox(pptDrawn, 0, pptBox(artGroup, 0, shapes...))),
+		pptAtom(rtSlideAtom, 0, le32s(0, 0, 0, 0, notes, 0)),
+		pptBox(rtDrawing, 0, pptBox(artDgContainer, 0, pptBox(artSpgrContainer, 0, shapes...))),
 	)
 }
 
@@ -48,19 +48,19 @@ func pptSave(stream string, before, key int, objects map[int]string) (out string
 			directory, stream = directory+le32s(1<<20|number, len(stream)), stream+o
 		}
 	}
-	out = stream + pptAtom(pptDirectory, 0, directory)
-	return out + pptAtom(pptEdit, 0, le32s(0, 0, before, len(stream), 1, 0, 0, key)), len(out)
+	out = stream + pptAtom(rtPersistDirectoryAtom, 0, directory)
+	return out + pptAtom(rtUserEditAtom, 0, le32s(0, 0, before, len(stream), 1, 0, 0, key)), len(out)
 }
 
 func pptSample() string {
-	entry := func(object, id int) string { return pptAtom(pptSlideEntry, 0, le32s(object, 0, 0, id, 0)) }
+	entry := func(object, id int) string { return pptAtom(rtSlidePersistAtom, 0, le32s(object, 0, 0, id, 0)) }
 	cell := func(text string, box ...int) string {
 		return pptShapeOf(pptWords(pptOther, text), pptAtom(artChildAnchor, 0, le32s(box...)))
 	}
 	table := pptBox(
-		artGroup,
+		artSpgrContainer,
 		0,
-		pptBox(artShape, 0, pptAtom(artOptions3, 1, le16s(artTable), le32s(1))),
+		pptBox(artSpContainer, 0, pptAtom(artTertiaryFOPT, 1, le16s(propTableProperties), le32s(1))),
 		cell(
 			"5",
 			200,
@@ -83,49 +83,53 @@ func pptSample() string {
 		cell("Kind", 0, 0, 100, 100),
 	)
 	numbered := pptBox(
-		artClient,
+		artClientData,
 		0,
 		pptBox(
-			pptTags,
+			rtProgTags,
 			0,
-			pptBox(5002, 0, pptAtom(pptTagData, 0, pptAtom(pptNumbering, 0, le32s(3<<24), le16s(1, 9, 2)))),
+			pptBox(
+				5002,
+				0,
+				pptAtom(rtBinaryTagDataBlob, 0, pptAtom(rtStyleTextProp9Atom, 0, le32s(3<<24), le16s(1, 9, 2))),
+			),
 		),
 	)
 	symbol := pptWords(pptOther,
-		"5 mg") + pptAtom(pptTextStyles, 0, le32s(5), le16s(0), le32s(0, 2, 0, 1, 1<<16), le16s(0), le32s(2, 0))
+		"5 mg") + pptAtom(rtStyleTextPropAtom, 0, le32s(5), le16s(0), le32s(0, 2, 0, 1, 1<<16), le16s(0), le32s(2, 0))
 	first, edit := pptSave("", 0, 0, map[int]string{
-		1: pptBox(pptDocument, 0, pptBox(pptSlideList, 0, entry(2, 256), entry(3, 257), entry(4, 258))),
-		2: pptPageOf(pptSlide, 0, pptShapeOf(pptWords(pptTitle, "Rewritten"))),
-		3: pptPageOf(pptSlide, 0, pptShapeOf(pptWords(pptTitle, "Deleted"))),
+		1: pptBox(rtDocument, 0, pptBox(rtSlideListWithText, 0, entry(2, 256), entry(3, 257), entry(4, 258))),
+		2: pptPageOf(rtSlide, 0, pptShapeOf(pptWords(pptTitle, "Rewritten"))),
+		3: pptPageOf(rtSlide, 0, pptShapeOf(pptWords(pptTitle, "Deleted"))),
 		4: pptPageOf(
-			pptSlide,
+			rtSlide,
 			300,
 			pptShapeOf(pptWords(pptBody, "Fill\rStart"), numbered),
-			pptShapeOf(pptAtom(pptTextRef, 0, le32s(0))),
+			pptShapeOf(pptAtom(rtOutlineTextRefAtom, 0, le32s(0))),
 		),
-		5: pptPageOf(pptNotes, 0, pptShapeOf(pptWords(pptNote, "Say hello."))),
+		5: pptPageOf(rtNotes, 0, pptShapeOf(pptWords(pptNote, "Say hello."))),
 	})
 	second, _ := pptSave(first, edit, 0, map[int]string{
 		1: pptBox(
-			pptDocument,
+			rtDocument,
 			0,
-			pptBox(pptEnvironment, 0, pptBox(pptFonts, 0, pptAtom(4023, 0, wideString("Symbol")))),
+			pptBox(rtEnvironment, 0, pptBox(rtFontCollection, 0, pptAtom(4023, 0, wideString("Symbol")))),
 			pptBox(
-				pptFooters,
+				rtHeadersFooters,
 				3,
-				pptAtom(pptFootersAtom, 0, le16s(0, 0x20)),
-				pptAtom(pptString, 2, wideString("Mill Ltd")),
+				pptAtom(rtHeadersFootersAtom, 0, le16s(0, 0x20)),
+				pptAtom(rtCString, 2, wideString("Mill Ltd")),
 			),
 			pptBox(
-				pptSlideList,
+				rtSlideListWithText,
 				0,
 				entry(4, 258),
 				pptWords(pptTitle, "Шаги"),
 				entry(2, 256),
 			),
-			pptBox(pptSlideList, 2, entry(5, 300)),
+			pptBox(rtSlideListWithText, 2, entry(5, 300)),
 		),
-		2: pptPageOf(pptSlide, 0, pptShapeOf(pptWords(pptTitle, "Stock")), table, pptShapeOf(symbol)),
+		2: pptPageOf(rtSlide, 0, pptShapeOf(pptWords(pptTitle, "Stock")), table, pptShapeOf(symbol)),
 	})
 	return second
 }

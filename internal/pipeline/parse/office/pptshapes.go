@@ -13,17 +13,17 @@ import (
 // The roles of a text (TextTypeEnum).
 const pptTitle, pptBody, pptNote, pptOther, pptSubtitle, pptCentredTitle = 0, 1, 2, 4, 5, 6
 
-// pptSheet is the state of a walk over the shapes of one slide, master or page of notes.
-type pptSheet struct {
+// pptShapeWalk is the state of a walk over the shapes of one slide, master or page of notes.
+type pptShapeWalk struct {
 	*pptReader
 	texts         []pptText
 	master, notes bool
 	titles        bool // this pass adds only titles, which come first wherever they are drawn
 }
 
-func (s *pptSheet) read(page artRecord) error {
+func (s *pptShapeWalk) read(page artRecord) error {
 	for _, s.titles = range []bool{true, false} {
-		if err := s.group(page.child(pptDrawing, pptDrawn), 0); err != nil {
+		if err := s.group(page.child(rtDrawing, artDgContainer), 0); err != nil {
 			return err
 		}
 		for _, t := range s.texts {
@@ -37,11 +37,17 @@ func (s *pptSheet) read(page artRecord) error {
 	return nil
 }
 
-func (s *pptSheet) group(g artRecord, depth int) error {
+func (s *pptShapeWalk) group(g artRecord, depth int) error {
 	if depth > s.job.Limits.Depth {
 		return core.TooDeep(s.job.Limits)
 	}
-	if flags, _ := g.child(artShape, artOptions3).option(artTable); g.kind == artGroup && flags&1 != 0 {
+	if flags, _ := g.child(
+		artSpContainer,
+		artTertiaryFOPT,
+	).option(
+		propTableProperties,
+	); g.kind == artSpgrContainer &&
+		flags&1 != 0 {
 		if s.titles {
 			return nil
 		}
@@ -52,9 +58,9 @@ func (s *pptSheet) group(g artRecord, depth int) error {
 	for r := range g.children() {
 		var err error
 		switch r.kind {
-		case artGroup:
+		case artSpgrContainer:
 			err = s.group(r, depth+1)
-		case artShape:
+		case artSpContainer:
 			err = s.shape(r)
 		}
 		if err != nil {
@@ -64,11 +70,11 @@ func (s *pptSheet) group(g artRecord, depth int) error {
 	return nil
 }
 
-func (s *pptSheet) shape(shape artRecord) error {
+func (s *pptShapeWalk) shape(shape artRecord) error {
 	const deleted, picture = 8, 75
 	const date, number, footer, header = 7, 8, 9, 10
-	head, client := shape.child(artShapeHead), shape.child(artClient)
-	holder := client.child(pptPlaceholder).body.U8(4)
+	head, client := shape.child(artFSP), shape.child(artClientData)
+	holder := client.child(rtPlaceholderAtom).body.U8(4)
 	t := s.textOf(shape)
 	switch {
 	case head.body.U8(4)&deleted != 0, s.titles != (t.role == pptTitle || t.role == pptCentredTitle):
@@ -78,14 +84,14 @@ func (s *pptSheet) shape(shape artRecord) error {
 	case s.master && (holder != 0 || t.role != pptOther):
 		return nil // placeholder text such as "Click to edit"
 	case s.master, holder == footer, holder == header:
-		return s.once(s.plain(t))
+		return s.addOnce(s.plain(t))
 	case head.instance == picture:
-		s.passed.pictures = true
+		s.skipped.pictures = true
 	}
 	if err := s.emit(t); err != nil {
 		return err
 	}
-	if ref := client.child(pptObjectRef); ref.kind != 0 {
+	if ref := client.child(rtExternalObjectRefAtom); ref.kind != 0 {
 		if err := s.embedded(ref.body.I32(0)); err != nil {
 			return err
 		}
@@ -94,28 +100,28 @@ func (s *pptSheet) shape(shape artRecord) error {
 }
 
 // textOf returns the text of a shape, which is stored in the shape or in the slide list.
-func (s *pptSheet) textOf(shape artRecord) pptText {
+func (s *pptShapeWalk) textOf(shape artRecord) pptText {
 	t := pptText{role: pptOther}
-	for r := range shape.child(artTextBox).children() {
+	for r := range shape.child(artClientTextbox).children() {
 		switch i := r.body.I32(0); {
-		case r.kind == pptTextRef && i >= 0 && i < len(s.texts):
+		case r.kind == rtOutlineTextRefAtom && i >= 0 && i < len(s.texts):
 			s.texts[i].placed = true
 			t = s.texts[i]
-		case r.kind == pptTextHead:
+		case r.kind == rtTextHeaderAtom:
 			t.role = i
 		default:
 			t.take(r)
 		}
 	}
-	pptTagged(shape.child(artClient), func(r artRecord) {
-		if r.kind == pptNumbering {
+	eachTagRecord(shape.child(artClientData), func(r artRecord) {
+		if r.kind == rtStyleTextProp9Atom {
 			t.numbers = r.body
 		}
 	})
 	return t
 }
 
-func (s *pptSheet) plain(t pptText) string {
+func (s *pptShapeWalk) plain(t pptText) string {
 	var lines []string
 	for p := range s.paragraphs(t) {
 		lines = append(lines, p.text)
@@ -123,7 +129,7 @@ func (s *pptSheet) plain(t pptText) string {
 	return strings.Join(lines, "\n")
 }
 
-func (s *pptSheet) emit(t pptText) error {
+func (s *pptShapeWalk) emit(t pptText) error {
 	if !s.notes && (t.role == pptTitle || t.role == pptCentredTitle) {
 		text := core.Collapse(core.StripControl(s.plain(t)))
 		s.title = cmp.Or(s.title, text)
@@ -163,9 +169,9 @@ func pptCells(g artRecord) (cells []pptCell) {
 	for r := range g.children() {
 		box := r.child(artChildAnchor).body
 		c := pptCell{r, box.I32(0), box.I32(4), box.I32(8), box.I32(12)}
-		if r.kind == artShape && r.child(artShapeHead).instance != line && c.right > c.x && c.bottom > c.y {
+		if r.kind == artSpContainer && r.child(artFSP).instance != line && c.right > c.x && c.bottom > c.y {
 			cells, lefts, tops = append(cells, c), append(lefts, c.x), append(tops, c.y)
-		} else if r.kind == artGroup || len(r.child(artTextBox, pptTextWide).body)+len(r.child(artTextBox, pptTextBytes).body) > 0 {
+		} else if r.kind == artSpgrContainer || len(r.child(artClientTextbox, rtTextCharsAtom).body)+len(r.child(artClientTextbox, rtTextBytesAtom).body) > 0 {
 			return nil
 		}
 	}
@@ -182,13 +188,13 @@ func pptCells(g artRecord) (cells []pptCell) {
 	return cells
 }
 
-func (s *pptSheet) table(cells []pptCell) error {
+func (s *pptShapeWalk) table(cells []pptCell) error {
 	var t officeTable
 	for i, c := range cells {
 		cell := officeCell{body: s.job.NewBuilder(), column: c.x, across: c.right - c.x, down: c.bottom - c.y}
 		for p := range s.paragraphs(s.textOf(c.shape)) {
-			cell.stress.count(p.text, p.bold)
-			if err := cmp.Or(s.spend(len(p.text)+flowCellCost), cell.body.Paragraph(p.text)); err != nil {
+			cell.emphasis.count(p.text, p.bold)
+			if err := cmp.Or(s.countText(len(p.text)+flowCellCost), cell.body.Paragraph(p.text)); err != nil {
 				return err
 			}
 		}
@@ -203,13 +209,13 @@ func (s *pptSheet) table(cells []pptCell) error {
 	return t.addTo(s.b)
 }
 
-// pptSlack is the tolerance within which edges count as equal, in master units (1/576 inch).
-const pptSlack = 4
+// pptEdgeTolerance is the tolerance within which edges count as equal, in master units (1/576 inch).
+const pptEdgeTolerance = 4
 
 func pptEdges(all []int) (edges []int) {
 	slices.Sort(all)
 	for _, e := range all {
-		if len(edges) == 0 || e > edges[len(edges)-1]+pptSlack {
+		if len(edges) == 0 || e > edges[len(edges)-1]+pptEdgeTolerance {
 			edges = append(edges, e)
 		}
 	}
@@ -218,7 +224,7 @@ func pptEdges(all []int) (edges []int) {
 
 // pptSpan returns the range of columns or rows between two positions.
 func pptSpan(edges []int, from, to int) (first, end int) {
-	first, _ = slices.BinarySearch(edges, from-pptSlack)
-	end, _ = slices.BinarySearch(edges, to-pptSlack)
+	first, _ = slices.BinarySearch(edges, from-pptEdgeTolerance)
+	end, _ = slices.BinarySearch(edges, to-pptEdgeTolerance)
 	return first, max(end, first+1)
 }

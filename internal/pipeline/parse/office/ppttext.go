@@ -22,9 +22,9 @@ type pptText struct {
 func (t *pptText) take(r artRecord) {
 	const slideNumber, date, anyDate, header, footer, ownDate = 4056, 4087, 4088, 4089, 4090, 4117
 	switch r.kind {
-	case pptTextWide, pptTextBytes:
-		t.text, t.wide = r.body, r.kind == pptTextWide
-	case pptTextStyles:
+	case rtTextCharsAtom, rtTextBytesAtom:
+		t.text, t.wide = r.body, r.kind == rtTextCharsAtom
+	case rtStyleTextPropAtom:
 		t.styles = r.body
 	case slideNumber, date, anyDate, header, footer, ownDate:
 		if t.fields == nil {
@@ -101,15 +101,15 @@ func (p *pptReader) glyphs(font int) glyphs {
 // paragraphs yields the paragraphs of a text, with their list numbers.
 func (p *pptReader) paragraphs(t pptText) iter.Seq[pptPara] {
 	return func(yield func(pptPara) bool) {
-		p.work -= len(t.text) + len(t.styles)
-		if p.work <= 0 {
+		p.budget -= len(t.text) + len(t.styles)
+		if p.budget <= 0 {
 			return
 		}
 		units := t.units()
 		paras, chars := pptRuns{rest: t.styles}, pptRuns{rest: t.styles, font: -1, symbolFont: -1}
 		chars.paragraphAt(len(units)) // the formats of characters follow those of the paragraphs
 		chars.end = 0
-		var count pptCount
+		var count pptCounter
 		for from, to := 0, 0; from < len(units); from = to + 1 {
 			paras.paragraphAt(from)
 			chars.characterAt(from)
@@ -118,7 +118,7 @@ func (p *pptReader) paragraphs(t pptText) iter.Seq[pptPara] {
 				to++
 			}
 			out := pptPara{bold: chars.bold}
-			out.text = p.shown(t, units[:to], from, &chars)
+			out.text = p.displayedText(t, units[:to], from, &chars)
 			out.bullet = paras.bullet > 0 || paras.bullet == 0 && t.role != pptOther && t.role != pptNote
 			if !core.HasText(out.text) {
 				continue
@@ -144,8 +144,8 @@ func (t pptText) units() []uint16 {
 	return units
 }
 
-// shown returns the displayed text of units[from:], with fields and symbols resolved.
-func (p *pptReader) shown(t pptText, units []uint16, from int, chars *pptRuns) string {
+// displayedText returns the displayed text of units[from:], with fields and symbols resolved.
+func (p *pptReader) displayedText(t pptText, units []uint16, from int, chars *pptRuns) string {
 	var line core.Line
 	var out strings.Builder // the current run
 	style := chars.style
@@ -202,10 +202,10 @@ func pptNumberingAt(o core.Octets, n int) (scheme, start int) {
 	return -1, 0
 }
 
-// pptCount numbers the paragraphs of a text. A level restarts when its scheme or start value changes.
-type pptCount [wordListLevels]struct{ scheme, start, seen int }
+// pptCounter numbers the paragraphs of a text. A level restarts when its scheme or start value changes.
+type pptCounter [wordListLevels]struct{ scheme, start, seen int }
 
-func (c *pptCount) next(level, scheme, start int) string {
+func (c *pptCounter) next(level, scheme, start int) string {
 	clear(c[level+1:])
 	l := &c[level]
 	if l.scheme != scheme || l.start != start {

@@ -37,7 +37,7 @@ func ParsePPTX(j *core.Job) (*pipeline.Parsed, error) {
 		return nil, err
 	}
 	meta, err := j.Zip.Properties()
-	if err := p.excuse("document metadata", err); err != nil {
+	if err := p.skipOnError("document metadata", err); err != nil {
 		return nil, err
 	}
 	out := p.b.Done(core.TypePPTX)
@@ -61,7 +61,7 @@ func (p *pptxReader) show() error {
 	}
 	for _, kind := range []string{"commentAuthors", "authors"} {
 		list, err := a.PartTree(a.RelatedOr(rels, kind, ""))
-		if err := p.excuse("the list of comment authors", err); err != nil {
+		if err := p.skipOnError("the list of comment authors", err); err != nil {
 			return err
 		}
 		for _, author := range list.Children() {
@@ -74,7 +74,7 @@ func (p *pptxReader) show() error {
 			return err
 		}
 		err := p.slide(part)
-		if err := p.excuse(fmt.Sprintf("slide %d, or a part of it,", i+1), err); err != nil {
+		if err := p.skipOnError(fmt.Sprintf("slide %d, or a part of it,", i+1), err); err != nil {
 			return err
 		}
 		failed = cmp.Or(failed, err)
@@ -145,7 +145,7 @@ func (p *pptxReader) page(part string) (err error) {
 		return err
 	}
 	for _, shape := range root.All("sp") {
-		if holder := pptxHolder(shape); !p.notes && (holder == "title" || holder == "ctrTitle") {
+		if holder := pptxPlaceholderType(shape); !p.notes && (holder == "title" || holder == "ctrTitle") {
 			if text := drawingText(shape.At("txBody")); text != "" {
 				shape.Kids, p.title = nil, cmp.Or(p.title, core.StripControl(text))
 				if err := p.b.Heading(1, text); err != nil {
@@ -157,14 +157,14 @@ func (p *pptxReader) page(part string) (err error) {
 	if err := p.shapes(root); err != nil || p.notes {
 		return err
 	}
-	return p.excuse("the text of a layout", p.backdrop(root, p.rels, "slideLayout"))
+	return p.skipOnError("the text of a layout", p.addInheritedText(root, p.rels, "slideLayout"))
 }
 
-// backdrop adds the text that a slide inherits from its layout and master, the first time that each is used.
-func (p *pptxReader) backdrop(front *core.XMLNode, rels map[string]core.Relation, kind string) error {
+// addInheritedText adds the text that a slide inherits from its layout and master, the first time that each is used.
+func (p *pptxReader) addInheritedText(front *core.XMLNode, rels map[string]core.Relation, kind string) error {
 	a := p.job.Zip
 	part := a.RelatedOr(rels, kind, "")
-	if show := front.Attribute("showMasterSp"); part == "" || show != "" && !core.XMLTrue(show) || !p.first(part) {
+	if show := front.Attribute("showMasterSp"); part == "" || show != "" && !core.XMLTrue(show) || !p.firstVisit(part) {
 		return nil
 	}
 	root, err := a.PartTree(part)
@@ -173,19 +173,19 @@ func (p *pptxReader) backdrop(front *core.XMLNode, rels map[string]core.Relation
 	}
 	texts := p.job.NewBuilder()
 	for _, shape := range p.onSlide(root.At("cSld", "spTree")).All("sp") {
-		if pptxHolder(shape) == "" && len(shape.All("fld")) == 0 {
+		if pptxPlaceholderType(shape) == "" && len(shape.All("fld")) == 0 {
 			if err := texts.Paragraph(drawingText(shape)); err != nil {
 				return err
 			}
 		}
 	}
-	if err := p.margin(p.b, texts); err != nil || kind == "slideMaster" {
+	if err := p.addMargin(p.b, texts); err != nil || kind == "slideMaster" {
 		return err
 	}
 	if rels, err = a.Relations(part); err != nil {
 		return err
 	}
-	return p.backdrop(root, rels, "slideMaster")
+	return p.addInheritedText(root, rels, "slideMaster")
 }
 
 // onSlide removes the shapes that are outside of the slide's area, where templates keep color palettes and
@@ -207,8 +207,8 @@ func (p *pptxReader) onSlide(tree *core.XMLNode) *core.XMLNode {
 	})}
 }
 
-// pptxHolder is the type of the placeholder that a shape fills, "" if it fills none.
-func pptxHolder(shape *core.XMLNode) string {
+// pptxPlaceholderType is the type of the placeholder that a shape fills, "" if it fills none.
+func pptxPlaceholderType(shape *core.XMLNode) string {
 	if ph := shape.At("nvSpPr", "nvPr", "ph"); ph != nil {
 		return cmp.Or(ph.Attribute("type"), "obj")
 	}
@@ -241,11 +241,11 @@ func (p *pptxReader) shapes(parent *core.XMLNode) error {
 
 func (p *pptxReader) shape(shape *core.XMLNode) error {
 	body, kind := shape.At("txBody"), pipeline.BlockListItem
-	switch holder := pptxHolder(shape); {
+	switch holder := pptxPlaceholderType(shape); {
 	case holder == "sldNum" || holder == "dt" || holder == "sldImg":
 		return nil
 	case holder == "ftr" || holder == "hdr": // the same on every slide
-		if text := drawingText(body); p.first("margin " + text) {
+		if text := drawingText(body); p.firstVisit("margin " + text) {
 			return p.b.Paragraph(text)
 		}
 		return nil
@@ -271,7 +271,7 @@ func (p *pptxReader) table(table *core.XMLNode) error {
 				down:   core.XMLInt(cell.Attribute("rowSpan"), 1),
 			}
 			for _, run := range cell.All("r") {
-				c.stress.count(run.At("t").Content(), core.XMLTrue(run.At("rPr").Attribute("b")))
+				c.emphasis.count(run.At("t").Content(), core.XMLTrue(run.At("rPr").Attribute("b")))
 			}
 			if err := pptxParagraphs(c.body, cell.At("txBody"), pipeline.BlockParagraph, pptxNumbers{}); err != nil {
 				return err

@@ -119,7 +119,7 @@ func TestPPTXTablesKeepValuesUnderTheirColumns_K4(t *testing.T) {
 	)
 }
 
-func TestPPTXTellsOfADamagedChart_K4(t *testing.T) {
+func TestPPTXWarnsOfADamagedChart_K4(t *testing.T) {
 	p := parsetest.MustParse(
 		t,
 		"a.pptx",

@@ -11,22 +11,22 @@ import (
 
 // pptxBullet is the list marker of a paragraph. It is numbered if it has a scheme.
 type pptxBullet struct {
-	said   bool // false if the marker is inherited
-	sign   bool
-	scheme string // such as "arabicPeriod"
-	start  int
+	explicit bool // false if the marker is inherited
+	bulleted bool
+	scheme   string // such as "arabicPeriod"
+	start    int
 }
 
 func pptxBulletOf(props *core.XMLNode) pptxBullet {
 	if auto := props.At("buAutoNum"); auto != nil {
 		return pptxBullet{
-			said:   true,
-			scheme: cmp.Or(auto.Attribute("type"), "arabicPeriod"),
-			start:  core.XMLInt(auto.Attribute("startAt"), 1),
+			explicit: true,
+			scheme:   cmp.Or(auto.Attribute("type"), "arabicPeriod"),
+			start:    core.XMLInt(auto.Attribute("startAt"), 1),
 		}
 	}
-	sign := props.At("buChar") != nil || props.At("buBlip") != nil
-	return pptxBullet{said: sign || props.At("buNone") != nil, sign: sign}
+	bulleted := props.At("buChar") != nil || props.At("buBlip") != nil
+	return pptxBullet{explicit: bulleted || props.At("buNone") != nil, bulleted: bulleted}
 }
 
 func (b pptxBullet) label(n int) string {
@@ -49,8 +49,8 @@ func (b pptxBullet) label(n int) string {
 // pptxNumbers are the bullets that a shape gives its paragraphs on each level.
 type pptxNumbers [core.ListLevels]pptxBullet
 
-// under returns n, overridden by the bullets that a list style defines.
-func (n pptxNumbers) under(style *core.XMLNode) pptxNumbers {
+// withStyle returns n, overridden by the bullets that a list style defines.
+func (n pptxNumbers) withStyle(style *core.XMLNode) pptxNumbers {
 	for level := range n {
 		if len(style.Children()) > 0 {
 			n[level] = cmp.Or(pptxBulletOf(style.At("lvl"+strconv.Itoa(level+1)+"pPr")), n[level])
@@ -67,11 +67,11 @@ func (l pptxLayout) numbersOf(shape *core.XMLNode) pptxNumbers {
 	if ph := shape.At("nvSpPr", "nvPr", "ph"); ph != nil {
 		inherited = l[ph.Attribute("idx")]
 	}
-	return inherited.under(shape.At("txBody", "lstStyle"))
+	return inherited.withStyle(shape.At("txBody", "lstStyle"))
 }
 
 func (p *pptxReader) layoutOf(rels map[string]core.Relation) (pptxLayout, error) {
-	const mostPlaceholders = 100
+	const maxPlaceholders = 100
 	part := p.job.Zip.RelatedOr(rels, "slideLayout", "")
 	if layout, ok := p.layouts[part]; ok {
 		return layout, nil
@@ -80,11 +80,11 @@ func (p *pptxReader) layoutOf(rels map[string]core.Relation) (pptxLayout, error)
 	p.layouts[part] = layout
 	root, err := p.job.Zip.PartTree(part)
 	for _, shape := range root.All("sp") {
-		if ph := shape.At("nvSpPr", "nvPr", "ph"); ph != nil && len(layout) < mostPlaceholders {
-			layout[ph.Attribute("idx")] = pptxNumbers{}.under(shape.At("txBody", "lstStyle"))
+		if ph := shape.At("nvSpPr", "nvPr", "ph"); ph != nil && len(layout) < maxPlaceholders {
+			layout[ph.Attribute("idx")] = pptxNumbers{}.withStyle(shape.At("txBody", "lstStyle"))
 		}
 	}
-	return layout, p.excuse("list numbering from a slide layout", err)
+	return layout, p.skipOnError("list numbering from a slide layout", err)
 }
 
 // pptxParagraphs adds the text of a shape or cell. The numbering of a level continues as long as its paragraphs
@@ -108,7 +108,7 @@ func pptxParagraphs(b *core.Builder, body *core.XMLNode, usual pipeline.BlockKin
 		if bullet.scheme != "" {
 			text = bullet.label(counter.Value[level]) + " " + text
 		}
-		if bullet.sign || bullet.scheme != "" {
+		if bullet.bulleted || bullet.scheme != "" {
 			kind = pipeline.BlockListItem
 		}
 		if err := b.Add(kind, 0, text); err != nil {

@@ -34,8 +34,8 @@ type rtfReader struct {
 	fallback  int    // fallback characters that remain to be skipped after \u
 	surrogate rune
 	optional  bool // the next word follows \*
-	pages     pageDecoder
-	passed    passedOver
+	pages     codePageDecoder
+	skipped   skippedContent
 }
 
 // rtfState is the state that a group inherits, and that its closing brace restores.
@@ -46,11 +46,11 @@ type rtfState struct {
 	field *rtfField
 	atEnd func() error // called at the end of this group; not inherited
 
-	font, wideFont, language, standIns int
-	wide                               bool // \dbch: double-byte characters, which have their own font
-	bold, deleted, hidden, notWrapped  bool
-	run                                core.RunStyle
-	para                               rtfPara
+	font, wideFont, language, fallbackLength int
+	wide                                     bool // \dbch: double-byte characters, which have their own font
+	bold, deleted, hidden, notWrapped        bool
+	run                                      core.RunStyle
+	para                                     rtfPara
 }
 
 // rtfPara holds paragraph properties. level is the outline level plus one.
@@ -64,7 +64,7 @@ type rtfStory struct {
 	*flow
 	text     core.Line
 	label    strings.Builder
-	stress   officeStress
+	emphasis boldCount
 	labelled bool
 	rows     [2]flowRow // layouts of the outermost table and of one inside of it
 	nested   int        // index of the layout that is being defined
@@ -81,7 +81,7 @@ func ParseRTF(j *core.Job) (*pipeline.Parsed, error) {
 		notes:        [3]*core.Builder{j.NewBuilder(), j.NewBuilder(), j.NewBuilder()},
 		margins:      j.NewBuilder(),
 	}
-	r.rtfState = rtfState{story: r.body, font: -1, wideFont: -1, standIns: 1}
+	r.rtfState = rtfState{story: r.body, font: -1, wideFont: -1, fallbackLength: 1}
 	if err := r.walk(); err != nil {
 		return nil, err
 	}
@@ -91,7 +91,7 @@ func ParseRTF(j *core.Job) (*pipeline.Parsed, error) {
 	}
 	out.MediaType, out.Charset, out.Metadata = core.TypeRTF, "", r.meta
 	out.Title = cmp.Or(r.meta["title"], r.body.title.styled, r.body.title.heading)
-	out.Warnings = slices.Concat(out.Warnings, r.warnings, r.pages.warnings(), r.passed.warnings(out.Text != ""))
+	out.Warnings = slices.Concat(out.Warnings, r.warnings, r.pages.warnings(), r.skipped.warnings(out.Text != ""))
 	return out, nil
 }
 
@@ -103,11 +103,11 @@ func (r *rtfReader) result() (*pipeline.Parsed, error) {
 		return nil, err
 	}
 	for _, notes := range r.notes {
-		if err := r.body.b.Include(gathered(notes), 0); err != nil {
+		if err := r.body.b.Include(contentOf(notes), 0); err != nil {
 			return nil, err
 		}
 	}
-	if err := r.margin(r.body.b, r.margins); err != nil {
+	if err := r.addMargin(r.body.b, r.margins); err != nil {
 		return nil, err
 	}
 	return r.body.b.Done(core.TypeRTF), nil
@@ -136,18 +136,18 @@ func (r *rtfReader) walk() error {
 		if err := r.token(c); err != nil {
 			return err
 		}
-		if r.spent > r.job.Limits.TextBytes {
+		if r.textBytes > r.job.Limits.TextBytes {
 			return core.TextTooLarge(r.job.Limits)
 		}
 		if len(r.outer) == 0 {
-			if !r.goesOn() {
+			if !r.hasMoreRTF() {
 				break
 			}
 			r.outer = append(r.outer, r.rtfState)
 		}
 	}
 	for len(r.outer) > 0 {
-		r.passed.cut = true
+		r.skipped.cut = true
 		if err := r.closeGroup(); err != nil {
 			return err
 		}
@@ -199,7 +199,7 @@ func (r *rtfReader) addByte(c byte) {
 		return
 	}
 	r.raw = append(r.raw, c)
-	r.spent++
+	r.textBytes++
 }
 
 // flush decodes and writes the pending bytes. It must be called before the font changes.
@@ -208,9 +208,9 @@ func (r *rtfReader) flush() {
 		return
 	}
 	raw, font := r.raw, r.currentFont()
-	r.raw, r.spent = r.raw[:0], r.spent-len(raw)
+	r.raw, r.textBytes = r.raw[:0], r.textBytes-len(raw)
 	if font.glyphs == glyphsLetters || r.table != rtfNoTable || r.wrapped != nil || r.inFieldCode() {
-		r.write(r.pages.decode(r.pageOf(font, raw), raw))
+		r.write(r.pages.decode(r.codePageOf(font, raw), raw))
 		return
 	}
 	for _, c := range raw {
@@ -219,7 +219,7 @@ func (r *rtfReader) flush() {
 }
 
 func (r *rtfReader) currentFont() rtfFont {
-	if f, ok := r.fonts[r.wideFont]; ok && r.wide && f.page != pageWestern {
+	if f, ok := r.fonts[r.wideFont]; ok && r.wide && f.page != codePageWestern {
 		return f
 	}
 	if r.font < 0 {
@@ -228,24 +228,24 @@ func (r *rtfReader) currentFont() rtfFont {
 	return r.fonts[r.font]
 }
 
-// pageOf chooses the code page for raw. Simple RTF generators declare every font as Western, but write UTF-8 or
+// codePageOf chooses the code page for raw. Simple RTF generators declare every font as Western, but write UTF-8 or
 // the document's code page. The latter shows as a run of non-ASCII bytes that no Western language has.
-func (r *rtfReader) pageOf(font rtfFont, raw []byte) int {
+func (r *rtfReader) codePageOf(font rtfFont, raw []byte) int {
 	page, run := cmp.Or(font.page, r.page), highRun(raw)
 	switch {
 	case run == 0:
 	case r.table != rtfNoTable || r.wrapped != nil && r.sink != nil:
 		page = r.page
-	case page != pageWestern && page != 0:
+	case page != codePageWestern && page != 0:
 	case utf8.Valid(raw):
 		page = 65001
 	case r.page != 0 && run > 2:
 		page = r.page
 	case page == 0:
-		page = pageOfLanguage(cmp.Or(r.language, r.defaultLanguage))
+		page = codePageOfLanguage(cmp.Or(r.language, r.defaultLanguage))
 		r.pages.guessed(page, raw)
 	}
-	return cmp.Or(page, pageWestern)
+	return cmp.Or(page, codePageWestern)
 }
 
 // unicode writes the character of a \u control word, which may be half of a surrogate pair.
@@ -254,7 +254,7 @@ func (r *rtfReader) unicode(n int) {
 	if n < 0 {
 		c = rune(uint16(n))
 	}
-	r.fallback = r.standIns
+	r.fallback = r.fallbackLength
 	switch {
 	case c >= 0xD800 && c < 0xDC00:
 		r.surrogate = c
@@ -280,20 +280,20 @@ func (r *rtfReader) write(text string) {
 	case r.wrapped != nil:
 		to = r.wrapped
 	case r.deleted:
-		r.passed.deleted = true
+		r.skipped.deleted = true
 	case r.hidden:
-		r.passed.hidden = r.passed.hidden || strings.ContainsFunc(text, isWordRune)
+		r.skipped.hidden = r.skipped.hidden || strings.ContainsFunc(text, isWordRune)
 	default:
 		r.story.text.Add(text, r.run)
-		r.spent += len(text)
-		r.story.stress.count(text, r.bold)
+		r.textBytes += len(text)
+		r.story.emphasis.count(text, r.bold)
 		if r.field != nil && text != "" {
 			r.field.shown = true
 		}
 	}
 	if to != nil {
 		to.WriteString(text)
-		r.spent += len(text)
+		r.textBytes += len(text)
 	}
 }
 
@@ -302,11 +302,11 @@ func (r *rtfReader) takeParagraph() flowPara {
 	s, own := r.story, r.para
 	style := r.styleOf(own.style)
 	p := flowPara{
-		text:   s.text.String(),
-		label:  s.label.String(),
-		style:  style.name,
-		depth:  max(own.depth, 0),
-		stress: s.stress,
+		text:     s.text.String(),
+		label:    s.label.String(),
+		style:    style.name,
+		depth:    max(own.depth, 0),
+		emphasis: s.emphasis,
 	}
 	if level := cmp.Or(own.level, style.level); level > 0 && level <= wordListLevels {
 		p.level = min(level, 6)
@@ -316,13 +316,13 @@ func (r *rtfReader) takeParagraph() flowPara {
 	}
 	if counted := r.uses[own.list].next(own.listLevel); !s.labelled {
 		p.label = counted
-		r.spent += len(counted)
+		r.textBytes += len(counted)
 	} else if strings.TrimSpace(p.label) == "o" && !strings.ContainsFunc(counted, isWordRune) {
 		p.label = "•" // Word's hollow bullet is a letter
 	}
 	s.text.Reset()
 	s.label.Reset()
-	s.labelled, s.stress = false, officeStress{}
+	s.labelled, s.emphasis = false, boldCount{}
 	return p
 }
 

@@ -67,7 +67,7 @@ func TestRTFGivesItsText_K4(t *testing.T) {
 	}
 }
 
-func TestRTFTellsTitleAndAuthor_K4(t *testing.T) {
+func TestRTFReportsTitleAndAuthor_K4(t *testing.T) {
 	out := parsetest.MustParse(
 		t,
 		"a.doc",

@@ -36,7 +36,7 @@ type rtfTables struct {
 	fonts  map[int]rtfFont
 	styles map[int]rtfStyle
 	lists  map[int]*wordList
-	uses   map[int]*wordListUse
+	uses   map[int]*wordListOverride
 	meta   map[string]string
 
 	entry     int // number of the font, or of the list's level
@@ -51,7 +51,7 @@ func newRTFTables() rtfTables {
 		fonts:  map[int]rtfFont{},
 		styles: map[int]rtfStyle{},
 		lists:  map[int]*wordList{},
-		uses:   map[int]*wordListUse{},
+		uses:   map[int]*wordListOverride{},
 		meta:   map[string]string{},
 		list:   &wordList{},
 		date:   map[string]int{},
@@ -83,7 +83,7 @@ func (r *rtfReader) header(w rtfWord) bool {
 	case "deflang":
 		r.defaultLanguage = w.n
 	case "fromhtml", "fromtext":
-		if len(r.outer) == 1 && r.spent == 0 && w.on() {
+		if len(r.outer) == 1 && r.textBytes == 0 && w.on() {
 			r.wrapped, r.wrapsHTML = &strings.Builder{}, w.name == "fromhtml"
 		}
 	case "fonttbl":
@@ -119,9 +119,9 @@ func (r *rtfReader) fontWord(w rtfWord) bool {
 	switch w.name {
 	case "f":
 		r.entry, r.entryName, font = w.n, "", rtfFont{}
-		r.spent += flowCellCost
+		r.textBytes += flowCellCost
 	case "fcharset":
-		font.page = pageOfFont(w.n)
+		font.page = codePageOfFont(w.n)
 	case "cpg":
 		font.page = cmp.Or(font.page, w.n)
 	default:
@@ -140,7 +140,7 @@ func (r *rtfReader) fontName(text string) {
 	name, _, _ := strings.Cut(r.entryName, ";")
 	font := r.fonts[r.entry]
 	font.glyphs = glyphsOfFont(name)
-	font.page = cmp.Or(pageOfFontName(name), font.page)
+	font.page = cmp.Or(codePageOfFontName(name), font.page)
 	r.fonts[r.entry] = font
 }
 
@@ -152,7 +152,7 @@ func (r *rtfReader) styleWord(w rtfWord) bool {
 			name, _, _ = strings.Cut(strings.ToLower(name), ";")
 			name, _, _ = strings.Cut(strings.TrimSpace(name), ",") // aliases follow the comma
 			r.styles[w.n] = rtfStyle{name: name, level: cmp.Or(headingName(name), r.para.level), basedOn: r.basedOn}
-			r.spent += flowCellCost
+			r.textBytes += flowCellCost
 		})
 	case "sbasedon":
 		r.basedOn = w.n
@@ -169,7 +169,7 @@ func (r *rtfReader) listWord(w rtfWord) bool {
 	switch w.name {
 	case "list", "listoverride":
 		r.list, r.entry = &wordList{}, -1
-		r.spent += 64 * flowCellCost
+		r.textBytes += 64 * flowCellCost
 	case "listlevel":
 		r.entry++
 	case "levelnfc":
@@ -185,12 +185,12 @@ func (r *rtfReader) listWord(w rtfWord) bool {
 	case "listid":
 		if r.lists[w.n] == nil {
 			r.lists[w.n] = r.list
-			r.spent += flowCellCost
+			r.textBytes += flowCellCost
 		}
 		r.basedOn = w.n
 	case "ls":
-		r.uses[w.n] = &wordListUse{list: r.lists[r.basedOn]}
-		r.spent += flowCellCost
+		r.uses[w.n] = &wordListOverride{list: r.lists[r.basedOn]}
+		r.textBytes += flowCellCost
 	default:
 		return false
 	}

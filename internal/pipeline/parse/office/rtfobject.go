@@ -36,7 +36,7 @@ func (r *rtfReader) object() error {
 		o = o.From(4 + o.I32(0))
 	}
 	size, data, b := o.I32(0), o.From(4), r.story.box().b
-	compound := bytes.HasPrefix(data, []byte(oleSign))
+	compound := bytes.HasPrefix(data, []byte(oleSignature))
 	switch {
 	case !compound && !strings.EqualFold(class, "Package"):
 		return r.addObject(b, nil, unknownObject())

@@ -54,9 +54,9 @@ func (s *rtfScanner) take() byte {
 
 // word reads the control word or symbol after a backslash. It skips the binary data of \bin.
 func (s *rtfScanner) word() rtfWord {
-	const longest = 64
-	s.more(longest)
-	b, i := s.buf[:min(len(s.buf), longest)], 0
+	const maxWordBytes = 64
+	s.more(maxWordBytes)
+	b, i := s.buf[:min(len(s.buf), maxWordBytes)], 0
 	for i < len(b) && b[i]|0x20 >= 'a' && b[i]|0x20 <= 'z' {
 		i++
 	}
@@ -117,8 +117,8 @@ func (s *rtfScanner) skipGroup() {
 	}
 }
 
-// goesOn reports whether more RTF follows, after an extra brace has closed the document early.
-func (s *rtfScanner) goesOn() bool {
+// hasMoreRTF reports whether more RTF follows, after an extra brace has closed the document early.
+func (s *rtfScanner) hasMoreRTF() bool {
 	const ahead = 2048
 	return s.more(ahead) && bytes.IndexByte(s.buf[:min(len(s.buf), ahead)], '\\') >= 0
 }

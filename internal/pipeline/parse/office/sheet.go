@@ -28,10 +28,10 @@ type workbook struct {
 	slots    int                  // cells laid out so far, empty ones too
 	margins  *regexp.Regexp
 
-	cells  []sheetCell // of the open sheet
-	merges []cellRange
-	asides []string // notes, text boxes
-	listed bool     // the sheet has a filter, so it has a header
+	cells     []sheetCell // of the open sheet
+	merges    []cellRange
+	asides    []string // notes, text boxes
+	hasHeader bool     // the sheet has a filter, so it has a header
 
 	sink func(row, column int, text string) error // if set, receives the cell values instead of cells
 }
@@ -89,7 +89,7 @@ func (w *workbook) format(style int) numberFormat {
 	f, known := w.formats[id]
 	if !known {
 		f = parseNumberFormat(cmp.Or(w.codes[id], builtinFormat(id)))
-		if w.sink != nil && len(f) > 0 && f[0].dated == "" && !strings.HasPrefix(w.codes[id], "00") {
+		if w.sink != nil && len(f) > 0 && f[0].dateLetters == "" && !strings.HasPrefix(w.codes[id], "00") {
 			f = nil
 		}
 		if len(w.formats) < 1024 {
@@ -124,7 +124,7 @@ func (w *workbook) sharedText(i int) richText {
 	return w.shared[i]
 }
 
-func truthCell(v bool) string { return strings.ToUpper(strconv.FormatBool(v)) }
+func boolCell(v bool) string { return strings.ToUpper(strconv.FormatBool(v)) }
 
 // errorCell returns the text of an error code of the binary formats.
 func errorCell(code byte) string {
@@ -143,7 +143,7 @@ func (w *workbook) put(row, column int, text string) error {
 		return w.sink(row, column, text)
 	}
 	w.cells = append(w.cells, sheetCell{int32(row), int32(column), text})
-	return w.spend(len(text) + len(" | "))
+	return w.countText(len(text) + len(" | "))
 }
 
 // aside buffers text that is added after the sheet's table.
@@ -154,7 +154,7 @@ func (w *workbook) aside(text string) error {
 	if w.asides = append(w.asides, text); len(w.asides) > w.job.Limits.Blocks {
 		return core.TextTooLarge(w.job.Limits)
 	}
-	return w.spend(len(text))
+	return w.countText(len(text))
 }
 
 // comment buffers the comment on a cell.
@@ -169,15 +169,15 @@ func (w *workbook) comment(row, column int, author, text string) error {
 	return w.aside(label + ": " + text)
 }
 
-// printed buffers a page header or footer, without its codes for fonts and fields.
-func (w *workbook) printed(code string) error {
+// addHeaderFooter buffers a page header or footer, without its codes for fonts and fields.
+func (w *workbook) addHeaderFooter(code string) error {
 	if w.margins == nil {
 		w.margins = regexp.MustCompile(`&("[^"]*"|K[0-9A-Fa-f+-]{6}|[0-9]+|[A-Za-z&+])`)
 	}
 	text := core.Collapse(w.margins.ReplaceAllStringFunc(code, func(c string) string {
 		return map[string]string{"&&": "&", "&L": " ", "&C": " ", "&R": " "}[c]
 	}))
-	if strings.Contains(code, "&P") && len(text) < 16 || !w.first("margin "+text) {
+	if strings.Contains(code, "&P") && len(text) < 16 || !w.firstVisit("margin "+text) {
 		return nil // "Page of"
 	}
 	return w.aside(text)
@@ -193,7 +193,7 @@ func cellName(row, column int) string {
 
 // sheet adds one sheet. read must supply its cells with [workbook.put].
 func (w *workbook) sheet(name string, hidden bool, read func() error) error {
-	defer func() { w.cells, w.merges, w.asides, w.listed = w.cells[:0], nil, nil, false }()
+	defer func() { w.cells, w.merges, w.asides, w.hasHeader = w.cells[:0], nil, nil, false }()
 	if hidden {
 		w.warn(fmt.Sprintf("the hidden sheet %.40q was skipped", name))
 		return nil
@@ -253,7 +253,7 @@ func (w *workbook) table() error {
 	}
 	w.slots += l.slots
 	err := w.b.AddTableText(&t)
-	if t.Guessed && !w.listed {
+	if t.Guessed && !w.hasHeader {
 		w.warn(textdoc.GuessedHeader)
 	}
 	return err

@@ -163,7 +163,7 @@ func biffBook(version int, name, globals, cells string) []byte {
 			version,
 			5,
 		) + globals + biffRecord(
-			biffSheet,
+			biffBoundSheet,
 			int32(at),
 			0,
 			name,
@@ -189,7 +189,7 @@ func biff5Sample() []byte {
 			170,
 			"\x05d.m.y",
 		)+biffRecord(
-			biffStyle,
+			biffXF,
 			0,
 			170,
 		),
@@ -221,15 +221,15 @@ func biff8Sample() []byte {
 	return biffBook(
 		0x600,
 		"\x01\x00S",
-		biffRecord(biffShared, int32(1), int32(1), 4, "\x00\xC4h")+biffRecord(biffContinue, "\x01", 0x159, int('e')),
+		biffRecord(biffSST, int32(1), int32(1), 4, "\x00\xC4h")+biffRecord(biffContinue, "\x01", 0x159, int('e')),
 		biffRecord(
-			biffSharedCell,
+			biffLabelSst,
 			0,
 			0,
 			0,
 			int32(0),
 		)+biffRecord(
-			biffRks,
+			biffMulRk,
 			0,
 			1,
 			0,
@@ -238,7 +238,7 @@ func biff8Sample() []byte {
 			uint32(math.Float64bits(2)>>32),
 			2,
 		)+biffRecord(
-			biffBoolError,
+			biffBoolErr,
 			0,
 			3,
 			0,
@@ -255,11 +255,11 @@ func readTestBIFF(t *testing.T, stream []byte) (*pipeline.Parsed, error) {
 	return w.done(core.TypeXLS, nil), nil
 }
 
-func TestXLSOfBothAgesIsReadOrRefusedWithItsReason_K4(t *testing.T) {
+func TestBIFF5AndBIFF8AreReadOrRejectedWithAReason_K4(t *testing.T) {
 	for want, stream := range map[string][]byte{
 		"S\n\nРожь | 2024-02-01\n\nComment on B1: soon": biff5Sample(),
 		"S\n\nÄhře | -12.5 | 2 | #DIV/0!":               biff8Sample(),
-		core.ReasonEncrypted:                            biffBook(0x600, "", biffRecord(biffPassword, 1), ""),
+		core.ReasonEncrypted:                            biffBook(0x600, "", biffRecord(biffFilePass, 1), ""),
 		core.ReasonMalformed:                            biff8Sample()[:80],
 	} {
 		if p, err := readTestBIFF(
@@ -272,9 +272,9 @@ func TestXLSOfBothAgesIsReadOrRefusedWithItsReason_K4(t *testing.T) {
 	}
 }
 
-func TestXLSThatIsOnlyGuardedAgainstChangesIsRead_K4(t *testing.T) {
+func TestWriteProtectedXLSIsRead_K4(t *testing.T) {
 	salt, verifier := strings.Repeat("s", 16), []byte(strings.Repeat("v", 16))
-	first := md5.Sum(sheetFields(utf16.Encode([]rune(xlsOpenPassword))))
+	first := md5.Sum(sheetFields(utf16.Encode([]rune(xlsDefaultPassword))))
 	secret := md5.Sum([]byte(strings.Repeat(string(first[:5])+salt, 16)))
 	keys := xlsKeys(func(block uint32) []byte {
 		key := md5.Sum(sheetFields(secret[:5], block))
@@ -286,7 +286,7 @@ func TestXLSThatIsOnlyGuardedAgainstChangesIsRead_K4(t *testing.T) {
 	stream := biffBook(
 		0x600,
 		"\x01\x00S",
-		biffRecord(biffPassword, 1, 1, 1, salt, verifier),
+		biffRecord(biffFilePass, 1, 1, 1, salt, verifier),
 		biffRecord(biffLabel, 0, 0, 0, len(long), "\x00"+long),
 	)
 	keys.open(stream) // the cipher is its own inverse
@@ -309,39 +309,39 @@ func xlsbRecord(kind int, fields ...any) string {
 func xlsbWith(t testing.TB, sheet string) []byte {
 	return parsetest.MakeZip(
 		t,
-		parsetest.Entry{"xl/workbook.bin", xlsbRecord(brtSheet, int64(0), "worksheet", "Stock")},
+		parsetest.Entry{"xl/workbook.bin", xlsbRecord(brtBundleSh, int64(0), "worksheet", "Stock")},
 		parsetest.Entry{"xl/_rels/workbook.bin.rels", sheetRelations("worksheet", "one.bin")},
 		parsetest.Entry{
 			"xl/styles.bin",
-			xlsbRecord(brtFormat, 170, "d/m/y") + xlsbRecord(brtCellStyles) + xlsbRecord(brtStyle, 0, 170, 0),
+			xlsbRecord(brtFmt, 170, "d/m/y") + xlsbRecord(brtBeginCellXFs) + xlsbRecord(brtXF, 0, 170, 0),
 		},
-		parsetest.Entry{"xl/sharedStrings.bin", xlsbRecord(brtSharedItem, byte(0), "Item")},
+		parsetest.Entry{"xl/sharedStrings.bin", xlsbRecord(brtSSTItem, byte(0), "Item")},
 		parsetest.Entry{"xl/one.bin", sheet},
 	)
 }
 
 func xlsbSheet() string {
 	return xlsbRecord(
-		brtRow,
+		brtRowHdr,
 		int32(0),
 	) + xlsbRecord(
-		brtSharedText,
+		brtCellIsst,
 		int64(0),
 		int32(0),
 	) + xlsbRecord(
-		brtText,
+		brtCellSt,
 		int64(1),
 		"Due",
 	) +
 		xlsbRecord(
-			brtRow,
+			brtRowHdr,
 			int32(1),
 		) + xlsbRecord(
-		brtFormulaText,
+		brtFmlaString,
 		int64(0),
 		"Żyto",
 	) + xlsbRecord(
-		brtReal,
+		brtCellReal,
 		int64(1),
 		45323.0,
 	)
@@ -357,7 +357,7 @@ func TestXLSBMarksStruckTextAndExponents_K4(t *testing.T) {
 	font := func(flags, script int) string { return xlsbRecord(brtFont, 220, flags, 400, script) }
 	book := parsetest.MakeZip(
 		t,
-		parsetest.Entry{"xl/workbook.bin", xlsbRecord(brtSheet, int64(0), "worksheet", "Stock")},
+		parsetest.Entry{"xl/workbook.bin", xlsbRecord(brtBundleSh, int64(0), "worksheet", "Stock")},
 		parsetest.Entry{"xl/_rels/workbook.bin.rels", sheetRelations("worksheet", "one.bin")},
 		parsetest.Entry{
 			"xl/styles.bin",
@@ -371,32 +371,32 @@ func TestXLSBMarksStruckTextAndExponents_K4(t *testing.T) {
 				0,
 				1,
 			) + xlsbRecord(
-				brtCellStyles,
+				brtBeginCellXFs,
 			) + xlsbRecord(
-				brtStyle,
+				brtXF,
 				0,
 				0,
 				0,
 			) + xlsbRecord(
-				brtStyle,
+				brtXF,
 				0,
 				0,
 				1,
 			),
 		},
-		parsetest.Entry{"xl/sharedStrings.bin", xlsbRecord(brtSharedItem, byte(1), "9070", int32(1), 2, 0)},
+		parsetest.Entry{"xl/sharedStrings.bin", xlsbRecord(brtSSTItem, byte(1), "9070", int32(1), 2, 0)},
 		parsetest.Entry{
 			"xl/one.bin",
-			xlsbRecord(brtRow, int32(0)) + xlsbRecord(brtSharedText, int32(0), int32(1), int32(0)) +
+			xlsbRecord(brtRowHdr, int32(0)) + xlsbRecord(brtCellIsst, int32(0), int32(1), int32(0)) +
 				xlsbRecord(
-					brtRichText,
+					brtCellRString,
 					int64(1),
 					byte(1),
 					"106",
 					int32(1),
 					2,
 					2,
-				) + xlsbRecord(brtReal, int32(2), int32(1), 5.0),
+				) + xlsbRecord(brtCellReal, int32(2), int32(1), 5.0),
 		},
 	)
 	parsetest.WantOutline(t, parsetest.MustParse(t, "a.xlsb", "", book), "h1@1 Stock\ntable@1 ~~90~~ 70 | 10^6 | ~~5~~")

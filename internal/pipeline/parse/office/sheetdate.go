@@ -12,10 +12,10 @@ const (
 	lastDay   = 2_958_466 // the serial number of 1 January 10000
 )
 
-// showTime formats a serial date in ISO 8601, with the precision of the section's format. It ignores the
+// formatTime formats a serial date in ISO 8601, with the precision of the section's format. It ignores the
 // format's order of day and month, which would be ambiguous. It returns "" if days is not a valid date.
-func (s *formatSection) showTime(days float64, date1904 bool) string {
-	has := func(letters string) bool { return strings.ContainsAny(s.dated, letters) }
+func (s *formatSection) formatTime(days float64, date1904 bool) string {
+	has := func(letters string) bool { return strings.ContainsAny(s.dateLetters, letters) }
 	clock := has("hsH")
 	if math.Abs(days) >= lastDay {
 		return ""
@@ -26,13 +26,13 @@ func (s *formatSection) showTime(days float64, date1904 bool) string {
 	}
 	switch {
 	case days < 0 && clock && !has("yd"):
-		return "-" + s.showClock(millis)
+		return "-" + s.formatClock(millis)
 	case days < 0 && (!clock && days != math.Trunc(days) || days < -690_000):
 		return ""
 	case has("H"):
-		return s.showClock(millis)
+		return s.formatClock(millis)
 	case clock && !has("yd"), days > 0 && days < 1 && !date1904:
-		return s.showClock(millis % dayMillis)
+		return s.formatClock(millis % dayMillis)
 	case days == 0 && !date1904:
 		return ""
 	case days < 0: // as LibreOffice writes the days before 1900
@@ -46,9 +46,9 @@ func (s *formatSection) showTime(days float64, date1904 bool) string {
 	}
 	at := time.UnixMilli(first.UnixMilli() + millis).UTC()
 	if clock {
-		return at.Format(time.DateOnly) + " " + s.showClock((millis%dayMillis+dayMillis)%dayMillis)
+		return at.Format(time.DateOnly) + " " + s.formatClock((millis%dayMillis+dayMillis)%dayMillis)
 	}
-	return at.Format(dateLayout(s.dated))
+	return at.Format(dateLayout(s.dateLetters))
 }
 
 // dateLayout returns the layout of package time for the letters of a date format without a time of day.
@@ -67,9 +67,9 @@ func dateLayout(letters string) string {
 	return "2006-01"
 }
 
-func (s *formatSection) showClock(millis int64) string {
+func (s *formatSection) formatClock(millis int64) string {
 	text := fmt.Sprintf("%02d:%02d", millis/3_600_000, millis/60_000%60)
-	if strings.Contains(s.dated, "s") || strings.Contains(s.dated, "Hm") {
+	if strings.Contains(s.dateLetters, "s") || strings.Contains(s.dateLetters, "Hm") {
 		text += fmt.Sprintf(":%02d", millis/1000%60)
 	}
 	if millis%1000 > 0 {

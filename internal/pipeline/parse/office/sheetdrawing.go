@@ -10,10 +10,10 @@ import (
 func (w *workbook) drawings(rels map[string]core.Relation) error {
 	a := w.job.Zip
 	for _, part := range a.Related(rels, "drawing") {
-		if !w.first(part) {
+		if !w.firstVisit(part) {
 			continue
 		}
-		if err := w.excuse("a drawing", w.drawing(part)); err != nil {
+		if err := w.skipOnError("a drawing", w.drawing(part)); err != nil {
 			return err
 		}
 	}

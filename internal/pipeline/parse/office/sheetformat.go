@@ -15,20 +15,20 @@ type numberFormat []formatSection
 
 // formatSection is one of the semicolon-separated sections of a number format.
 type formatSection struct {
-	condition string // such as "<=9999"
-	parts     []formatPart
-	dated     string // the letters of a date or time in it, and "H" for a duration
-	plain     bool   // the number is written as it is, between the literals
-	lossy     bool
-	grouped   bool
-	percents  int
+	condition   string // such as "<=9999"
+	parts       []formatPart
+	dateLetters string // the letters of a date or time in it, and "H" for a duration
+	plain       bool   // the number is written as it is, between the literals
+	lossy       bool
+	grouped     bool
+	percents    int
 }
 
 // formatPart is a literal, or one of the placeholders 0 # ? and the decimal point. G stands for the unformatted
 // number.
 type formatPart struct {
-	sign    byte
-	literal string
+	placeholder byte
+	literal     string
 }
 
 // maxFormatBytes is enough for the 255 characters that Excel allows in a format.
@@ -102,7 +102,7 @@ func (s *formatSection) take(code string) string {
 	case c == '_', c == '*': // padding for alignment
 		rest = rest[next:]
 	case starts("General"), c == '@':
-		s.plain, s.parts = true, append(s.parts, formatPart{sign: 'G'})
+		s.plain, s.parts = true, append(s.parts, formatPart{placeholder: 'G'})
 		if c != '@' {
 			rest = code[len("General"):]
 		}
@@ -117,9 +117,9 @@ func (s *formatSection) take(code string) string {
 			s.lossy = true
 		}
 	case strings.IndexByte("0#?", c) >= 0, c == '.' && s.count(".") == 0:
-		s.parts = append(s.parts, formatPart{sign: c})
+		s.parts = append(s.parts, formatPart{placeholder: c})
 	case strings.IndexByte("ymdhsYMDHS", c) >= 0:
-		s.dated += strings.ToLower(code[:1])
+		s.dateLetters += strings.ToLower(code[:1])
 	default:
 		if inner = code[:size]; c == '%' {
 			s.percents++
@@ -141,25 +141,27 @@ func (s *formatSection) bracket(inner string) string {
 	case strings.ContainsAny(inner[:1], "<>="):
 		s.condition = inner
 	case strings.ContainsAny(lower[:1], "hms") && strings.Trim(lower, lower[:1]) == "":
-		s.dated += "H" + lower[:1]
+		s.dateLetters += "H" + lower[:1]
 	}
 	return ""
 }
 
-func (s *formatSection) count(signs string) int { return countSigns(s.parts, signs) }
+func (s *formatSection) count(placeholders string) int {
+	return countPlaceholders(s.parts, placeholders)
+}
 
-func countSigns(parts []formatPart, signs string) int {
+func countPlaceholders(parts []formatPart, placeholders string) int {
 	n := 0
 	for _, p := range parts {
-		if strings.IndexByte(signs, p.sign) >= 0 {
+		if strings.IndexByte(placeholders, p.placeholder) >= 0 {
 			n++
 		}
 	}
 	return n
 }
 
-// holds reports whether v meets the condition of the section.
-func (s *formatSection) holds(v float64) bool {
+// matches reports whether v meets the condition of the section.
+func (s *formatSection) matches(v float64) bool {
 	number := strings.TrimLeft(s.condition, "<>=")
 	op := s.condition[:len(s.condition)-len(number)]
 	bound, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
@@ -171,7 +173,7 @@ func (s *formatSection) holds(v float64) bool {
 func (f numberFormat) section(v float64) (s *formatSection, negative bool) {
 	if f[0].condition != "" {
 		for i := range f {
-			if f[i].condition == "" || f[i].holds(v) {
+			if f[i].condition == "" || f[i].matches(v) {
 				return &f[i], v < 0
 			}
 		}
@@ -193,8 +195,8 @@ func (f numberFormat) show(v float64, digits string, date1904 bool) string {
 	}
 	s, negative := f.section(v)
 	switch {
-	case s.dated != "":
-		return cmp.Or(s.showTime(v, date1904), digits)
+	case s.dateLetters != "":
+		return cmp.Or(s.formatTime(v, date1904), digits)
 	case s.lossy:
 		return digits
 	}
@@ -213,16 +215,16 @@ func (f numberFormat) show(v float64, digits string, date1904 bool) string {
 func (s *formatSection) fill(digits string) string {
 	point := len(s.parts)
 	for i, p := range s.parts {
-		if p.sign == '.' {
+		if p.placeholder == '.' {
 			point = i
 		}
 	}
-	places := countSigns(s.parts[point:], "0#?")
+	places := countPlaceholders(s.parts[point:], "0#?")
 	whole, fraction := roundDecimal(digits, 2*s.percents, places)
-	whole = strings.Repeat("0", max(0, countSigns(s.parts[:point], "0")-len(whole))) + whole
-	fraction = fraction[:max(len(strings.TrimRight(fraction, "0")), countSigns(s.parts[point:], "0"))]
-	left := countSigns(s.parts[:point], "0#?") // places still to fill before the point
-	if s.grouped && len(whole) < 10 {          // longer ones are ids, searched for without separators
+	whole = strings.Repeat("0", max(0, countPlaceholders(s.parts[:point], "0")-len(whole))) + whole
+	fraction = fraction[:max(len(strings.TrimRight(fraction, "0")), countPlaceholders(s.parts[point:], "0"))]
+	left := countPlaceholders(s.parts[:point], "0#?") // places still to fill before the point
+	if s.grouped && len(whole) < 10 {                 // longer ones are ids, searched for without separators
 		for i := len(whole) - 3; i > 0; i -= 3 {
 			whole = whole[:i] + "," + whole[i:]
 		}
@@ -230,11 +232,11 @@ func (s *formatSection) fill(digits string) string {
 	var out strings.Builder
 	for i, p := range s.parts {
 		switch {
-		case p.sign == 0:
+		case p.placeholder == 0:
 			out.WriteString(p.literal)
-		case p.sign == 'G':
+		case p.placeholder == 'G':
 			out.WriteString(digits)
-		case p.sign == '.':
+		case p.placeholder == '.':
 			out.WriteString(whole)
 			if fraction != "" || places == 0 && i+1 < len(s.parts) {
 				out.WriteByte('.')

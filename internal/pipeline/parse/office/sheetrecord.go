@@ -15,8 +15,8 @@ type sheetRecord struct {
 	short bool
 }
 
-// atBorder advances to the next Continue record if the current data is used up, and reports whether it did.
-func (r *sheetRecord) atBorder() bool {
+// nextContinue advances to the next Continue record if the current data is used up, and reports whether it did.
+func (r *sheetRecord) nextContinue() bool {
 	if len(r.data) > 0 || len(r.more) == 0 {
 		return false
 	}
@@ -35,7 +35,7 @@ func (r *sheetRecord) take(n int) []byte {
 	}
 	var out []byte
 	for len(out) < n && !r.empty() {
-		r.atBorder()
+		r.nextContinue()
 		part := min(n-len(out), len(r.data))
 		out, r.data = append(out, r.data[:part]...), r.data[part:]
 	}
@@ -84,7 +84,7 @@ func appendUnits(units []uint16, data []byte) []uint16 {
 func (r *sheetRecord) chars(n int, wide bool) string {
 	var units []uint16
 	for len(units) < n {
-		if r.atBorder() {
+		if r.nextContinue() {
 			wide = r.u8()&1 != 0
 		}
 		before := len(units)

@@ -110,7 +110,7 @@ func (s *sheetML) worksheet(sheet xml.StartElement) error {
 		case "Table":
 			return s.rows()
 		case "AutoFilter":
-			s.listed = true
+			s.hasHeader = true
 		case "WorksheetOptions":
 			return s.walk.Children(func(e xml.StartElement) error {
 				text, err := s.walk.InnerText()
@@ -166,7 +166,7 @@ func (s *sheetML) cell(c xml.StartElement, row, column int, style string) error 
 		case kind == "DateTime":
 			text = isoCell(text)
 		case kind == "Boolean":
-			text = truthCell(core.XMLTrue(text))
+			text = boolCell(core.XMLTrue(text))
 		}
 		valued = true
 		return errors.Join(err, s.put(row, column, text))

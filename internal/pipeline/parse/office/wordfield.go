@@ -17,9 +17,9 @@ type formField struct {
 // formUnset is the value of a form field that still has its default.
 const formUnset = 25
 
-// fieldShows returns the text of a field that has no stored result, because Word renders it from its
+// renderField returns the text of a field that has no stored result, because Word renders it from its
 // instruction.
-func fieldShows(code string, form formField) string {
+func renderField(code string, form formField) string {
 	name, rest, _ := strings.Cut(strings.TrimSpace(code), " ")
 	first, after, _ := strings.Cut(strings.TrimSpace(rest), " ")
 	if form.chosen == formUnset {
@@ -44,13 +44,13 @@ func fieldShows(code string, form formField) string {
 	case "MACROBUTTON", "GOTOBUTTON":
 		return after
 	case "EQ":
-		return equationShows(rest)
+		return renderEquation(rest)
 	}
 	return ""
 }
 
-// equationShows returns the arguments of an EQ field. For a word with ruby text, it returns only the word.
-func equationShows(code string) string {
+// renderEquation returns the arguments of an EQ field. For a word with ruby text, it returns only the word.
+func renderEquation(code string) string {
 	open := strings.IndexByte(code, '(')
 	if open < 0 {
 		return ""

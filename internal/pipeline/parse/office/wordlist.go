@@ -16,10 +16,10 @@ const (
 
 // wordLevel is how one level of a list is numbered.
 type wordLevel struct {
-	start, format int
-	pattern       string // the characters 0 to 8 stand for the numbers of these levels
-	legal         bool   // all numbers are in digits
-	goesOn        int    // number of levels directly above that do not restart this one
+	start, format   int
+	pattern         string // the characters 0 to 8 stand for the numbers of these levels
+	legal           bool   // all numbers are in digits
+	noRestartLevels int    // number of levels directly above that do not restart this one
 }
 
 // wordList counts the paragraphs of a list.
@@ -29,15 +29,15 @@ type wordList struct {
 	begun  [wordListLevels]bool
 }
 
-// wordListUse is a list format override (LFO), which paragraphs refer to: a list with some levels changed or
+// wordListOverride is a list format override (LFO), which paragraphs refer to: a list with some levels changed or
 // restarted.
-type wordListUse struct {
+type wordListOverride struct {
 	list    *wordList
 	levels  map[int]wordLevel
 	restart map[int]int
 }
 
-func (u *wordListUse) level(i int) wordLevel {
+func (u *wordListOverride) level(i int) wordLevel {
 	if l, ok := u.levels[i]; ok {
 		return l
 	}
@@ -45,7 +45,7 @@ func (u *wordListUse) level(i int) wordLevel {
 }
 
 // next advances the list and returns the paragraph's label.
-func (u *wordListUse) next(level int) string {
+func (u *wordListOverride) next(level int) string {
 	if u == nil || u.list == nil || level < 0 || level >= wordListLevels {
 		return ""
 	}
@@ -69,14 +69,14 @@ func (u *wordListUse) next(level int) string {
 	return label.String()
 }
 
-func (u *wordListUse) count(level int) {
+func (u *wordListOverride) count(level int) {
 	l := u.list
 	l.number[level]++
 	for i := range wordListLevels {
 		switch {
 		case i <= level && !l.begun[i]:
 			l.number[i], l.begun[i] = u.level(i).start, true
-		case i-u.level(i).goesOn > level:
+		case i-u.level(i).noRestartLevels > level:
 			l.begun[i] = false
 		}
 	}

@@ -14,47 +14,47 @@ import (
 
 // Record types, named as in [MS-XLS].
 const (
-	biffFormula    = 0x06
-	biffEOF        = 0x0A
-	biffHeader     = 0x14
-	biffFooter     = 0x15
-	biffNote       = 0x1C
-	biffDate1904   = 0x22
-	biffPassword   = 0x2F
-	biffFont       = 0x31
-	biffContinue   = 0x3C
-	biffCodePage   = 0x42
-	biffObject     = 0x5D
-	biffSheet      = 0x85
-	biffFilter     = 0x9D
-	biffRks        = 0xBD
-	biffRichLabel  = 0xD6
-	biffStyle      = 0xE0
-	biffMerges     = 0xE5
-	biffShared     = 0xFC
-	biffSharedCell = 0xFD
-	biffObjectText = 0x1B6
-	biffNumber     = 0x203
-	biffLabel      = 0x204
-	biffBoolError  = 0x205
-	biffResult     = 0x207
-	biffRk         = 0x27E
-	biffOldFormula = 0x406
-	biffFormat     = 0x41E
-	biffBOF        = 0x809
-	biffChartText  = 0x100D
+	biffFormula        = 0x06
+	biffEOF            = 0x0A
+	biffHeader         = 0x14
+	biffFooter         = 0x15
+	biffNote           = 0x1C
+	biffDate1904       = 0x22
+	biffFilePass       = 0x2F
+	biffFont           = 0x31
+	biffContinue       = 0x3C
+	biffCodePage       = 0x42
+	biffObj            = 0x5D
+	biffBoundSheet     = 0x85
+	biffAutoFilterInfo = 0x9D
+	biffMulRk          = 0xBD
+	biffRString        = 0xD6
+	biffXF             = 0xE0
+	biffMergeCells     = 0xE5
+	biffSST            = 0xFC
+	biffLabelSst       = 0xFD
+	biffTxO            = 0x1B6
+	biffNumber         = 0x203
+	biffLabel          = 0x204
+	biffBoolErr        = 0x205
+	biffString         = 0x207
+	biffRk             = 0x27E
+	biff4Formula       = 0x406
+	biffFormat         = 0x41E
+	biffBOF            = 0x809
+	biffSeriesText     = 0x100D
 )
 
 // xlsReader reads the workbooks of Excel 97 to 2003 (BIFF8), and of Excel 5 and 95 (BIFF5).
 type xlsReader struct {
 	*workbook
-	stream   []byte
-	left     int // remaining read budget, because all sheets may start at the same offset
-	old      bool
-	opened   bool // the stream was decrypted
-	codePage int
-	pages    pageDecoder
-	sheets   []xlsSheet
+	stream    []byte
+	left      int // remaining read budget, because all sheets may start at the same offset
+	biff5     bool
+	decrypted bool // the stream was decrypted
+	codePage  int
+	pages     codePageDecoder
+	sheets    []xlsSheet
 
 	resultAt sheetCell      // the formula cell whose String record follows
 	noteID   int            // of the comment whose text follows, -1 for other objects
@@ -92,7 +92,7 @@ func ParseXLS(j *core.Job) (*pipeline.Parsed, error) {
 }
 
 func readBIFF(j *core.Job, stream []byte) (*workbook, error) {
-	x := &xlsReader{workbook: newWorkbook(j), stream: stream, left: 2 * len(stream), codePage: pageWestern}
+	x := &xlsReader{workbook: newWorkbook(j), stream: stream, left: 2 * len(stream), codePage: codePageWestern}
 	if err := x.substream(0, x.global); err != nil {
 		return nil, err
 	}
@@ -142,7 +142,7 @@ func (x *xlsReader) substream(at int, f func(*sheetRecord) error) error {
 		case r.kind == biffBOF:
 			version, kind := r.u16(), r.u16()
 			if at == 0 {
-				x.old = version < 0x600
+				x.biff5 = version < 0x600
 			}
 			chart = chart || depth == 0 && kind == 0x20
 			depth++
@@ -151,7 +151,7 @@ func (x *xlsReader) substream(at int, f func(*sheetRecord) error) error {
 			if depth == 0 {
 				return nil
 			}
-		case depth == 1 && !chart, r.kind == biffChartText, r.kind == biffObjectText:
+		case depth == 1 && !chart, r.kind == biffSeriesText, r.kind == biffTxO:
 			if err = f(&r); r.short {
 				x.warn("parts of the workbook are corrupt, so text may be missing")
 			}
@@ -167,7 +167,7 @@ func (x *xlsReader) substream(at int, f func(*sheetRecord) error) error {
 
 // text reads the string after its character count n.
 func (x *xlsReader) text(r *sheetRecord, n int) string {
-	if !x.old {
+	if !x.biff5 {
 		text, _ := r.unicode(n)
 		return text
 	}
@@ -176,23 +176,23 @@ func (x *xlsReader) text(r *sheetRecord, n int) string {
 
 func (x *xlsReader) global(r *sheetRecord) error {
 	switch r.kind {
-	case biffPassword:
-		keys := openKeys(r)
-		if keys == nil || x.opened {
+	case biffFilePass:
+		keys := defaultPasswordKeys(r)
+		if keys == nil || x.decrypted {
 			return core.PasswordNeeded()
 		}
 		keys.open(x.stream)
-		x.opened = true
+		x.decrypted = true
 	case biffCodePage:
 		page := r.u16()
 		x.codePage = cmp.Or(
-			map[int]int{0x8000: 10000, 0x8001: pageWestern, 367: pageWestern, 1200: pageWestern}[page],
+			map[int]int{0x8000: 10000, 0x8001: codePageWestern, 367: codePageWestern, 1200: codePageWestern}[page],
 			page,
 		)
 	case biffDate1904:
 		x.date1904 = r.u16() != 0
 	case biffFormat:
-		if id := r.u16(); x.old {
+		if id := r.u16(); x.biff5 {
 			x.defineFormat(id, x.text(r, r.u8()))
 		} else {
 			x.defineFormat(id, x.text(r, r.u16()))
@@ -203,9 +203,9 @@ func (x *xlsReader) global(r *sheetRecord) error {
 			x.fonts = append(x.fonts, core.RunStyle{})
 		}
 		return x.defineFont(r, 4)
-	case biffStyle:
+	case biffXF:
 		return appendBounded(&x.styles, cellStyle{font: uint16(r.u16()), format: uint16(r.u16())})
-	case biffSheet:
+	case biffBoundSheet:
 		const macros = 6
 		if at, state, kind := r.i32(), r.u8(), r.u8(); kind != macros {
 			x.sheets = append(x.sheets, xlsSheet{x.text(r, r.u8()), at, state&3 != 0})
@@ -213,7 +213,7 @@ func (x *xlsReader) global(r *sheetRecord) error {
 		if len(x.sheets) > maxCodes {
 			return core.TooManyPages(x.job.Limits)
 		}
-	case biffShared:
+	case biffSST:
 		for r.take(8); !r.empty() && !r.short; { // some programs write wrong counts
 			if err := appendBounded(&x.shared, x.withRuns(r.unicode(r.u16()))); err != nil {
 				return err
@@ -225,20 +225,20 @@ func (x *xlsReader) global(r *sheetRecord) error {
 
 func (x *xlsReader) inSheet(r *sheetRecord) error {
 	switch r.kind {
-	case biffSharedCell, biffLabel, biffRichLabel, biffNumber, biffRk, biffBoolError, biffFormula, biffOldFormula:
+	case biffLabelSst, biffLabel, biffRString, biffNumber, biffRk, biffBoolErr, biffFormula, biff4Formula:
 		row, column := r.u16(), r.u16()
 		x.resultAt = sheetCell{row: int32(row), column: int32(column)}
 		return x.put(row, column, x.cell(r))
-	case biffResult:
+	case biffString:
 		return x.put(int(x.resultAt.row), int(x.resultAt.column), x.text(r, r.u16()))
-	case biffRks:
+	case biffMulRk:
 		for row, column := r.u16(), r.u16(); len(r.data) >= 6; column++ {
 			style := r.u16()
 			if err := x.put(row, column, x.number(r.rk(), style)); err != nil {
 				return err
 			}
 		}
-	case biffMerges:
+	case biffMergeCells:
 		for r.take(2); len(r.data) >= 8; {
 			if err := appendBounded(
 				&x.merges,
@@ -247,10 +247,10 @@ func (x *xlsReader) inSheet(r *sheetRecord) error {
 				return err
 			}
 		}
-	case biffFilter:
-		x.listed = true
+	case biffAutoFilterInfo:
+		x.hasHeader = true
 	default:
-		return x.besideCells(r)
+		return x.nonCellRecord(r)
 	}
 	return nil
 }
@@ -259,56 +259,56 @@ func (x *xlsReader) inSheet(r *sheetRecord) error {
 func (x *xlsReader) cell(r *sheetRecord) string {
 	style := r.u16()
 	switch r.kind {
-	case biffSharedCell:
+	case biffLabelSst:
 		return x.styled(x.sharedText(r.i32()), style)
-	case biffLabel, biffRichLabel:
+	case biffLabel, biffRString:
 		return x.styled(plainText(x.text(r, r.u16())), style)
 	case biffNumber:
 		return x.number(r.float(), style)
 	case biffRk:
 		return x.number(r.rk(), style)
-	case biffBoolError:
+	case biffBoolErr:
 		value := r.u8()
 		if r.u8() != 0 {
 			return errorCell(byte(value))
 		}
-		return truthCell(value != 0)
+		return boolCell(value != 0)
 	}
 	// A formula's result is a float64, or a type and a value encoded in a NaN.
 	switch result := r.unsigned(8); {
 	case result>>48 != 0xFFFF:
 		return x.number(math.Float64frombits(result), style)
 	case byte(result) == 1:
-		return truthCell(byte(result>>16) != 0)
+		return boolCell(byte(result>>16) != 0)
 	case byte(result) == 2:
 		return errorCell(byte(result >> 16))
 	}
 	return ""
 }
 
-// besideCells reads comments, text boxes, chart text, headers and footers.
-func (x *xlsReader) besideCells(r *sheetRecord) error {
+// nonCellRecord reads comments, text boxes, chart text, headers and footers.
+func (x *xlsReader) nonCellRecord(r *sheetRecord) error {
 	switch {
 	case r.empty():
 	case r.kind == biffHeader, r.kind == biffFooter:
-		if x.old {
-			return x.printed(x.text(r, r.u8()))
+		if x.biff5 {
+			return x.addHeaderFooter(x.text(r, r.u8()))
 		}
-		return x.printed(x.text(r, r.u16()))
-	case r.kind == biffChartText:
+		return x.addHeaderFooter(x.text(r, r.u16()))
+	case r.kind == biffSeriesText:
 		r.take(2)
-		if text := x.text(r, r.u8()); x.first(fmt.Sprint("chart ", x.b.Page, " ", text)) {
+		if text := x.text(r, r.u8()); x.firstVisit(fmt.Sprint("chart ", x.b.Page, " ", text)) {
 			return x.aside(text)
 		}
-	case x.old:
-		return x.oldObject(r)
-	case r.kind == biffObject:
+	case x.biff5:
+		return x.biff5Object(r)
+	case r.kind == biffObj:
 		const comment = 0x19
 		r.take(4)
 		if x.noteID = -1; r.u16() == comment {
 			x.noteID = r.u16()
 		}
-	case r.kind == biffObjectText:
+	case r.kind == biffTxO:
 		r.take(10)
 		n := r.u16()
 		r.data = nil // the text is in the next Continue record
@@ -324,8 +324,8 @@ func (x *xlsReader) besideCells(r *sheetRecord) error {
 	return nil
 }
 
-// oldObject reads the comments and text boxes of BIFF5, which hold their text themselves.
-func (x *xlsReader) oldObject(r *sheetRecord) error {
+// biff5Object reads the comments and text boxes of BIFF5, which hold their text themselves.
+func (x *xlsReader) biff5Object(r *sheetRecord) error {
 	const textBox, continued, fixedBytes = 6, 0xFFFF, 70
 	field := func(at int) int { return int(binary.LittleEndian.Uint16(r.data[at:])) }
 	switch {
@@ -335,7 +335,7 @@ func (x *xlsReader) oldObject(r *sheetRecord) error {
 			return x.aside(x.text(r, len(r.data)))
 		}
 		return x.comment(row, column, "", x.text(r, len(r.data)))
-	case r.kind == biffObject && len(r.data) > fixedBytes && field(4) == textBox:
+	case r.kind == biffObj && len(r.data) > fixedBytes && field(4) == textBox:
 		macro, named, n := field(26), field(30) > 0, field(44)
 		r.take(fixedBytes)
 		if named {

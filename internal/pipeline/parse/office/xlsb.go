@@ -13,34 +13,34 @@ import (
 
 // Record types, named as in [MS-XLSB].
 const (
-	brtRow           = 0
-	brtBlank         = 1
-	brtRk            = 2
-	brtError         = 3
-	brtBool          = 4
-	brtReal          = 5
-	brtText          = 6
-	brtSharedText    = 7
-	brtFormulaText   = 8
-	brtFormulaNumber = 9
-	brtFormulaBool   = 10
-	brtFormulaError  = 11
-	brtShortBlank    = 12 // 12 to 18 are like 1 to 7, for the next column
-	brtSharedItem    = 19
-	brtFont          = 43
-	brtFormat        = 44
-	brtStyle         = 47
-	brtRichText      = 62
-	brtBookFlags     = 153
-	brtSheet         = 156
-	brtFilter        = 161
-	brtMerge         = 176
-	brtHeaderFooter  = 479
-	brtCellStyles    = 617
-	brtCellStylesEnd = 618
-	brtAuthor        = 632
-	brtComment       = 635
-	brtCommentText   = 637
+	brtRowHdr            = 0
+	brtCellBlank         = 1
+	brtCellRk            = 2
+	brtCellError         = 3
+	brtCellBool          = 4
+	brtCellReal          = 5
+	brtCellSt            = 6
+	brtCellIsst          = 7
+	brtFmlaString        = 8
+	brtFmlaNum           = 9
+	brtFmlaBool          = 10
+	brtFmlaError         = 11
+	brtShortBlank        = 12 // 12 to 18 are like 1 to 7, for the next column
+	brtSSTItem           = 19
+	brtFont              = 43
+	brtFmt               = 44
+	brtXF                = 47
+	brtCellRString       = 62
+	brtWbProp            = 153
+	brtBundleSh          = 156
+	brtBeginAFilter      = 161
+	brtMergeCell         = 176
+	brtBeginHeaderFooter = 479
+	brtBeginCellXFs      = 617
+	brtEndCellXFs        = 618
+	brtCommentAuthor     = 632
+	brtBeginComment      = 635
+	brtCommentText       = 637
 )
 
 // xlsbReader reads Excel's binary workbook, which has the parts of an XLSX file as binary records instead of
@@ -94,9 +94,9 @@ func (x xlsbReader) records(part string, f func(*sheetRecord) error) (err error)
 func (x xlsbReader) book(part string) (sheets []packedSheet, err error) {
 	err = x.records(part, func(r *sheetRecord) error {
 		switch r.kind {
-		case brtBookFlags:
+		case brtWbProp:
 			x.date1904 = r.u8()&1 != 0
-		case brtSheet:
+		case brtBundleSh:
 			if len(sheets) > x.job.Limits.ArchiveEntries {
 				return core.TooManyPages(x.job.Limits)
 			}
@@ -114,13 +114,13 @@ func (x xlsbReader) cellStyles(part string) error {
 	ofCells := false
 	return x.records(part, func(r *sheetRecord) error {
 		switch {
-		case r.kind == brtFormat:
+		case r.kind == brtFmt:
 			x.defineFormat(r.u16(), r.wide())
 		case r.kind == brtFont:
 			return x.defineFont(r, 2)
-		case r.kind == brtCellStyles, r.kind == brtCellStylesEnd:
-			ofCells = r.kind == brtCellStyles
-		case r.kind == brtStyle && ofCells:
+		case r.kind == brtBeginCellXFs, r.kind == brtEndCellXFs:
+			ofCells = r.kind == brtBeginCellXFs
+		case r.kind == brtXF && ofCells:
 			r.take(2)
 			return appendBounded(&x.styles, cellStyle{format: uint16(r.u16()), font: uint16(r.u16())})
 		}
@@ -130,7 +130,7 @@ func (x xlsbReader) cellStyles(part string) error {
 
 func (x xlsbReader) sharedTexts(part string) error {
 	return x.records(part, func(r *sheetRecord) error {
-		if r.kind != brtSharedItem {
+		if r.kind != brtSSTItem {
 			return nil
 		}
 		return appendBounded(&x.shared, x.richText(r))
@@ -151,26 +151,26 @@ func (x xlsbReader) sheetCells(part string) error {
 	row, column := 0, -1
 	return x.records(part, func(r *sheetRecord) error {
 		switch {
-		case r.kind == brtRow:
+		case r.kind == brtRowHdr:
 			row, column = r.i32(), -1
-		case r.kind <= brtFormulaError, r.kind == brtRichText:
+		case r.kind <= brtFmlaError, r.kind == brtCellRString:
 			column = r.i32()
 			return x.put(row, column, x.cell(r, r.kind))
-		case r.kind < brtSharedItem:
+		case r.kind < brtSSTItem:
 			column++
-			return x.put(row, column, x.cell(r, r.kind-brtShortBlank+brtBlank))
-		case r.kind == brtMerge:
+			return x.put(row, column, x.cell(r, r.kind-brtShortBlank+brtCellBlank))
+		case r.kind == brtMergeCell:
 			return appendBounded(&x.merges, cellRange{
 				top:    int32(r.i32()),
 				bottom: int32(r.i32()),
 				left:   int32(r.i32()),
 				right:  int32(r.i32()),
 			})
-		case r.kind == brtFilter:
-			x.listed = true
-		case r.kind == brtHeaderFooter:
+		case r.kind == brtBeginAFilter:
+			x.hasHeader = true
+		case r.kind == brtBeginHeaderFooter:
 			for r.take(2); len(r.data) >= 4; {
-				if err := x.printed(r.wide()); err != nil {
+				if err := x.addHeaderFooter(r.wide()); err != nil {
 					return err
 				}
 			}
@@ -183,19 +183,19 @@ func (x xlsbReader) sheetCells(part string) error {
 func (x xlsbReader) cell(r *sheetRecord, kind int) string {
 	style := r.i32() & 0xFFFFFF
 	switch kind {
-	case brtRk:
+	case brtCellRk:
 		return x.number(r.rk(), style)
-	case brtReal, brtFormulaNumber:
+	case brtCellReal, brtFmlaNum:
 		return x.number(r.float(), style)
-	case brtError, brtFormulaError:
+	case brtCellError, brtFmlaError:
 		return errorCell(byte(r.u8()))
-	case brtBool, brtFormulaBool:
-		return truthCell(r.u8() != 0)
-	case brtText, brtFormulaText:
+	case brtCellBool, brtFmlaBool:
+		return boolCell(r.u8() != 0)
+	case brtCellSt, brtFmlaString:
 		return x.styled(plainText(r.wide()), style)
-	case brtRichText:
+	case brtCellRString:
 		return x.styled(x.richText(r), style)
-	case brtSharedText:
+	case brtCellIsst:
 		return x.styled(x.sharedText(r.i32()), style)
 	}
 	return ""
@@ -206,9 +206,9 @@ func (x xlsbReader) comments(part string) error {
 	var by, row, column int
 	return x.records(part, func(r *sheetRecord) error {
 		switch r.kind {
-		case brtAuthor:
+		case brtCommentAuthor:
 			return appendBounded(&authors, r.wide())
-		case brtComment:
+		case brtBeginComment:
 			by, row = r.i32(), r.i32()
 			r.take(4)
 			column = r.i32()

@@ -9,18 +9,18 @@ import (
 	"slices"
 )
 
-// xlsOpenPassword is the password that [MS-XLS] prescribes for workbooks that are only write-protected. Excel
+// xlsDefaultPassword is the password that [MS-XLS] prescribes for workbooks that are only write-protected. Excel
 // opens these without a prompt, so their owners know of no password.
-const xlsOpenPassword = "VelvetSweatshop"
+const xlsDefaultPassword = "VelvetSweatshop"
 
 // xlsKeys returns the RC4 key for each block of 1,024 bytes, see [MS-OFFCRYPTO] 2.3.5 and 2.3.6.
 type xlsKeys func(block uint32) []byte
 
-// openKeys derives the keys from a FilePass record and the default password. It returns nil if another password
+// defaultPasswordKeys derives the keys from a FilePass record and the default password. It returns nil if another password
 // is needed.
-func openKeys(r *sheetRecord) xlsKeys {
+func defaultPasswordKeys(r *sheetRecord) xlsKeys {
 	var password []byte
-	for _, c := range []byte(xlsOpenPassword) {
+	for _, c := range []byte(xlsDefaultPassword) {
 		password = append(password, c, 0)
 	}
 	if r.u16() != 1 {
@@ -79,10 +79,10 @@ func (k xlsKeys) open(stream []byte) {
 	for at := 0; at+4 <= len(stream); {
 		kind, from := binary.LittleEndian.Uint16(stream[at:]), at+4
 		at = min(from+int(binary.LittleEndian.Uint16(stream[at+2:])), len(stream))
-		if kind == biffSheet {
+		if kind == biffBoundSheet {
 			from = min(from+4, at)
 		}
-		if kind != biffBOF && kind != biffPassword {
+		if kind != biffBOF && kind != biffFilePass {
 			copy(stream[from:at], plain[from:at])
 		}
 	}

@@ -59,7 +59,7 @@ func (w *workbook) readPacked(mediaType string, read packedParts) (*pipeline.Par
 		}
 	}
 	meta, err := a.Properties()
-	if err := w.excuse("the title", err); err != nil {
+	if err := w.skipOnError("the title", err); err != nil {
 		return nil, err
 	}
 	return w.done(mediaType, meta), nil
@@ -67,7 +67,7 @@ func (w *workbook) readPacked(mediaType string, read packedParts) (*pipeline.Par
 
 func (w *workbook) packedSheet(s packedSheet, to core.Relation, read packedParts) error {
 	a := w.job.Zip
-	if !s.hidden && (!a.Has(to.Target) || !w.first(to.Target)) {
+	if !s.hidden && (!a.Has(to.Target) || !w.firstVisit(to.Target)) {
 		w.warn(fmt.Sprintf("the sheet %.40q was skipped: it is missing from the file", s.name))
 		return nil
 	}
@@ -79,9 +79,9 @@ func (w *workbook) packedSheet(s packedSheet, to core.Relation, read packedParts
 		if err := read.cells(to.Target); err != nil {
 			return err
 		}
-		w.listed = w.listed || len(a.Related(rels, "table")) > 0
+		w.hasHeader = w.hasHeader || len(a.Related(rels, "table")) > 0
 		for _, part := range a.Related(rels, "comments") {
-			if err := w.excuse("a list of comments", read.comments(part)); err != nil {
+			if err := w.skipOnError("a list of comments", read.comments(part)); err != nil {
 				return err
 			}
 		}
@@ -240,10 +240,10 @@ func (x xlsxReader) sheetCells(part string) error {
 				return appendBounded(&x.merges, cellRange{int32(top), int32(left), int32(bottom), int32(right)})
 			}
 		case "autoFilter":
-			x.listed = true
+			x.hasHeader = true
 		case "oddHeader", "oddFooter", "evenHeader", "evenFooter", "firstHeader", "firstFooter":
 			code, err := w.InnerText()
-			return errors.Join(err, x.printed(unescapeCell(code)))
+			return errors.Join(err, x.addHeaderFooter(unescapeCell(code)))
 		case "extLst", "AlternateContent": // their anchors have elements named row
 			return w.Skip()
 		}
@@ -278,7 +278,7 @@ func (x xlsxReader) cell(w *core.XMLWalk, c xml.StartElement) (string, error) {
 	case kind == "s":
 		return x.styled(x.sharedText(core.XMLInt(value, -1)), style), nil
 	case kind == "b":
-		return truthCell(core.XMLTrue(value)), nil
+		return boolCell(core.XMLTrue(value)), nil
 	case kind == "d":
 		return isoCell(value), nil
 	case kind == "" || kind == "n":

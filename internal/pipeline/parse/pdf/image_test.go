@@ -34,7 +34,7 @@ func withOCR(t *testing.T, data []byte, f recognizerFunc) (*pipeline.Parsed, err
 	return out, err
 }
 
-func TestPicturesAreToldByTheirContentAndSayThatTheyNeedOCR_K4(t *testing.T) {
+func TestImagesAreDetectedByContentAndNeedOCR_K4(t *testing.T) {
 	rest := strings.Repeat("\x00", 20)
 	for head, want := range map[string]string{
 		"\x89PNG\r\n\x1A\n":  "image/png",

@@ -86,7 +86,7 @@ func wantPDF(t *testing.T, s pdfSample, want string) {
 	}
 }
 
-func TestPDFLinesFromTheRightAreInReadingOrder_K4(t *testing.T) {
+func TestPDFRightToLeftLinesAreInReadingOrder_K4(t *testing.T) {
 	// The words of each line in visual order. Those marked with > are left-to-right text.
 	for want, shown := range map[string]string{
 		"הקמח נטחן בבוקר":                 "בבוקר נטחן הקמח",
@@ -117,7 +117,7 @@ func TestPDFLinesFromTheRightAreInReadingOrder_K4(t *testing.T) {
 	}
 }
 
-func TestPDFWordsDividedAtLineEndsAreJoined_K4(t *testing.T) {
+func TestPDFHyphenatedWordsAreJoined_K4(t *testing.T) {
 	wantPDF(t, pdfSample{pages: []string{
 		pdfLines(300, "The miller sends a written confir-",
 			"mation to the co-op and to Baden-", "Baden, and each year the co-", "op pays him for all of the deliv-") +
@@ -253,7 +253,7 @@ func TestPDFSaysWhichPagesLackTheirTextAndWhy_K4(t *testing.T) {
 }
 
 // Text shapers may leave glyphs without a Unicode mapping. Their codes must not be read as letters.
-func TestPDFGlyphsWithoutLettersInLinesFromTheRightAreTold_K4(t *testing.T) {
+func TestPDFUnmappedGlyphsInRightToLeftLinesCauseAWarning_K4(t *testing.T) {
 	const codes = "begincmap 1 begincodespacerange <0000> <FFFF> endcodespacerange 3 beginbfchar <03F2> <> <03A3> <05D7> <03A4> <05DE> endbfchar endcmap"
 	s := pdfSample{
 		pages: []string{pdfLines(300, "Grain is dry.") + "BT /FS 10 Tf 20 200 Td <03F203A303A4> Tj ET"},
@@ -279,7 +279,7 @@ func FuzzPDFContent(f *testing.F) {
 	})
 }
 
-func TestPDFRulesPartCellsThatStandClose_K4(t *testing.T) {
+func TestPDFRulesSeparateAdjacentCells_K4(t *testing.T) {
 	page := pdfAt("F1", 20, 300, "Boat") + pdfAt("F1", 45, 300, "Feet") + pdfAt("F1", 70, 300, "Fee") +
 		pdfAt("F1", 20, 286, "Yawl") + pdfAt("F1", 45, 286, "3000") + pdfAt("F1", 70, 286, "free")
 	for _, x := range []float64{18, 43, 68.5, 92} {

@@ -14,13 +14,13 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-const pageWestern = 1252
+const codePageWestern = 1252
 
-// pageEncoding returns the encoding of a Windows code page, or nil if it is not supported.
-func pageEncoding(page int) encoding.Encoding {
+// codePageEncoding returns the encoding of a Windows code page, or nil if it is not supported.
+func codePageEncoding(page int) encoding.Encoding {
 	label := "windows-" + strconv.Itoa(page)
 	switch page {
-	case pageWestern:
+	case codePageWestern:
 		return charmap.Windows1252
 	case 932, 10001:
 		label = "shift_jis"
@@ -51,10 +51,10 @@ func pageEncoding(page int) encoding.Encoding {
 	return nil
 }
 
-// pageOfFont returns the code page of a font's character set, or 0 if the document's code page applies.
-func pageOfFont(charset int) int {
+// codePageOfFont returns the code page of a font's character set, or 0 if the document's code page applies.
+func codePageOfFont(charset int) int {
 	return map[int]int{
-		0:   pageWestern,
+		0:   codePageWestern,
 		77:  10000,
 		78:  10001,
 		79:  10003,
@@ -86,15 +86,15 @@ func pageOfFont(charset int) int {
 	}[charset]
 }
 
-// pageOfFontName returns the code page that a font's name implies, or 0. Suffixes such as "Cyr" predate
+// codePageOfFontName returns the code page that a font's name implies, or 0. Suffixes such as "Cyr" predate
 // character sets in fonts. OpenSymbol is a bullet font that OpenOffice wrongly declares as Japanese.
-func pageOfFontName(name string) int {
+func codePageOfFontName(name string) int {
 	last := strings.ToLower(name[strings.LastIndexByte(name, ' ')+1:])
-	return map[string]int{"ce": 1250, "cyr": 1251, "greek": 1253, "tur": 1254, "baltic": 1257, "opensymbol": pageWestern}[last]
+	return map[string]int{"ce": 1250, "cyr": 1251, "greek": 1253, "tur": 1254, "baltic": 1257, "opensymbol": codePageWestern}[last]
 }
 
-// pageOfLanguage returns the Windows code page of a language id (LCID).
-func pageOfLanguage(id int) int {
+// codePageOfLanguage returns the Windows code page of a language id (LCID).
+func codePageOfLanguage(id int) int {
 	switch id {
 	case 0x404, 0xC04, 0x1404:
 		return 950
@@ -105,23 +105,23 @@ func pageOfLanguage(id int) int {
 		0x01: 1256, 0x02: 1251, 0x04: 936, 0x05: 1250, 0x08: 1253, 0x0D: 1255, 0x0E: 1250, 0x11: 932, 0x12: 949,
 		0x15: 1250, 0x18: 1250, 0x19: 1251, 0x1A: 1250, 0x1B: 1250, 0x1C: 1250, 0x1E: 874, 0x1F: 1254, 0x20: 1256,
 		0x22: 1251, 0x23: 1251, 0x24: 1250, 0x25: 1257, 0x26: 1257, 0x27: 1257, 0x29: 1256, 0x2A: 1258, 0x2F: 1251,
-	}[id&0x3FF], pageWestern)
+	}[id&0x3FF], codePageWestern)
 }
 
-// pageDecoder decodes short runs of bytes in Windows code pages, and records failures for warnings.
-type pageDecoder struct {
-	decoders map[int]*encoding.Decoder
-	doubt    bool // the code page was a guess, and the text does not look like it
-	lost     int  // a code page in which bytes could not be read
+// codePageDecoder decodes short runs of bytes in Windows code pages, and records failures for warnings.
+type codePageDecoder struct {
+	decoders  map[int]*encoding.Decoder
+	uncertain bool // the code page was a guess, and the text does not look like it
+	lost      int  // a code page in which bytes could not be read
 }
 
-func (p *pageDecoder) decode(page int, raw []byte) string {
+func (p *codePageDecoder) decode(page int, raw []byte) string {
 	if highRun(raw) == 0 {
 		return string(raw)
 	}
 	d, known := p.decoders[page]
 	if !known {
-		if enc := pageEncoding(page); enc != nil {
+		if enc := codePageEncoding(page); enc != nil {
 			d = enc.NewDecoder()
 		}
 		if p.decoders == nil || len(p.decoders) > 64 {
@@ -141,11 +141,11 @@ func (p *pageDecoder) decode(page int, raw []byte) string {
 	return text
 }
 
-func (p *pageDecoder) warnings() (out []string) {
+func (p *codePageDecoder) warnings() (out []string) {
 	if p.lost != 0 {
 		out = append(out, "characters that could not be read in code page "+strconv.Itoa(p.lost)+" were replaced")
 	}
-	if p.doubt {
+	if p.uncertain {
 		out = append(out,
 			"the file declares no code page, so characters may be wrong; save it again in a word processor")
 	}
@@ -154,15 +154,15 @@ func (p *pageDecoder) warnings() (out []string) {
 
 // guessed records that raw is decoded in a guessed code page. The guess is doubtful if it gives more than three
 // accented letters in a row, which no Western word has.
-func (p *pageDecoder) guessed(page int, raw []byte) {
-	if page == pageWestern && highRun(raw) > 3 {
+func (p *codePageDecoder) guessed(page int, raw []byte) {
+	if page == codePageWestern && highRun(raw) > 3 {
 		run := 0
 		for _, c := range raw {
 			run++
 			if c < 0xC0 {
 				run = 0
 			}
-			p.doubt = p.doubt || run > 3
+			p.uncertain = p.uncertain || run > 3
 		}
 	}
 }

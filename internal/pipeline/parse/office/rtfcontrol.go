@@ -84,7 +84,7 @@ func rtfCharacter(name string) string {
 func (r *rtfReader) destination(name string) bool {
 	switch name {
 	case "pict":
-		r.passed.pictures = true
+		r.skipped.pictures = true
 		r.skipGroup()
 	case "colortbl",
 		"nonshppict",
@@ -179,7 +179,7 @@ func (r *rtfReader) openStory(f *flow) {
 // collect collects the text of the current group, and passes it to use at the group's end.
 func (r *rtfReader) collect(use func(string)) {
 	text := &strings.Builder{}
-	r.sink, r.spent = text, r.spent+1
+	r.sink, r.textBytes = text, r.textBytes+1
 	r.atEnd = func() error {
 		use(text.String())
 		return nil
@@ -214,7 +214,7 @@ func (r *rtfReader) openField() {
 	}
 	r.atEnd = func() error {
 		if code := f.code.String(); !f.shown && r.wrapped == nil {
-			r.write(fieldShows(code[:min(len(code), maxFieldCode)], f.form))
+			r.write(renderField(code[:min(len(code), maxFieldCode)], f.form))
 		}
 		if outer != nil {
 			outer.shown = outer.shown || f.shown
@@ -228,7 +228,7 @@ func (r *rtfReader) characterWord(w rtfWord) bool {
 	case "u":
 		r.unicode(w.n)
 	case "uc":
-		r.standIns = w.n
+		r.fallbackLength = w.n
 	case "f", "af":
 		if r.wide {
 			r.wideFont = w.n
@@ -301,9 +301,9 @@ func (r *rtfReader) rowWord(w rtfWord) bool {
 	case "trhdr":
 		row.head = w.on()
 	case "clmrg":
-		s.cell.beside = true
+		s.cell.mergedLeft = true
 	case "clvmrg":
-		s.cell.under = true
+		s.cell.mergedUp = true
 	case "cellx":
 		if s.cell.right = w.n; len(row.cells) < core.MaxColumnSpan {
 			row.cells = append(row.cells, s.cell)
@@ -328,7 +328,7 @@ func (r *rtfReader) mark(name string) error {
 		return nil
 	}
 	if strings.HasSuffix(name, "row") {
-		r.spent += flowCellCost
+		r.textBytes += flowCellCost
 	}
 	switch name {
 	case "cell", "nestcell":
@@ -336,7 +336,7 @@ func (r *rtfReader) mark(name string) error {
 		if p.depth = max(p.depth, 2); name == "cell" {
 			p.depth = 1
 		}
-		r.spent += flowCellCost
+		r.textBytes += flowCellCost
 		return s.endCell(p)
 	case "row":
 		return s.endRow(1, s.rows[0])
