@@ -7,21 +7,21 @@ import (
 
 // The types that callers share with the readers.
 type (
-	// Input is one source.
+	// Input is a source file to parse, with its limits.
 	Input = core.Input
 	// Limits bound one parse.
 	Limits = core.Limits
-	// Recognizer reads the text of pictures (OCR).
+	// Recognizer extracts text from images (OCR).
 	Recognizer = core.Recognizer
-	// Picture is what a Recognizer gets.
+	// Picture is the image that a Recognizer receives.
 	Picture = core.Picture
-	// Recognized is what a Recognizer found on one page.
+	// Recognized is the OCR result of one page.
 	Recognized = core.Recognized
 	// Word is a recognized word with its position.
 	Word = core.Word
 )
 
-// Reasons of failures, which package core explains.
+// Reasons for parse failures. Package core documents them.
 const (
 	ReasonTooLarge     = core.ReasonTooLarge
 	ReasonTextTooLarge = core.ReasonTextTooLarge
@@ -40,7 +40,7 @@ func FromBytes(name, mediaType string, data []byte) Input {
 // DefaultLimits returns the limits used where an Input leaves a field zero.
 func DefaultLimits() Limits { return core.DefaultLimits() }
 
-// PictureType is the media type of a picture by its first bytes, "" for anything else.
+// PictureType detects an image's media type by its magic bytes. It returns "" for other files.
 func PictureType(head []byte) string { return core.PictureType(head) }
 
 // Check verifies the invariants of a result.

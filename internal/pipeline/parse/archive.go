@@ -11,8 +11,8 @@ import (
 	"granary.dev/granary/internal/pipeline/unpack"
 )
 
-// parseArchive returns the type of an archive, and no text: ingestion makes a document of each of its files.
-// The files of an attached archive are part of their email instead.
+// parseArchive returns an archive's media type and no text, because ingestion turns each of its files into a
+// document. The files of an attached archive become part of their email instead.
 func parseArchive(j *core.Job) (*pipeline.Parsed, error) {
 	if j.Depth > 0 {
 		return parseAttachedArchive(j)
@@ -24,7 +24,8 @@ func parseArchive(j *core.Job) (*pipeline.Parsed, error) {
 	}, nil
 }
 
-// parseAttachedArchive returns the text of each file below its name. An unreadable file is a warning.
+// parseAttachedArchive returns the text of each file, with its name as a heading. An unreadable file causes a
+// warning.
 func parseAttachedArchive(j *core.Job) (*pipeline.Parsed, error) {
 	limits := unpack.DefaultLimits()
 	limits.Files, limits.TotalBytes = min(

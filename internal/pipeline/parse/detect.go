@@ -19,9 +19,8 @@ import (
 // fixedText is the media type of a source that is plain text, whatever its name and content suggest.
 const fixedText = "text/plain; format=fixed"
 
-// detect tells what the source is. The content decides between the binary
-// formats and against a declared type that it contradicts; among the text
-// formats, which look alike, a specific declared type wins over the extension.
+// detect determines the format of the source. Binary formats are detected by content, which overrides the
+// declared type. Text formats look alike, so a specific declared type decides, and then the extension.
 func detect(j *core.Job) (core.Kind, error) {
 	head := make([]byte, min(j.In.Size, core.SniffBytes))
 	n, err := j.In.Data.ReadAt(head, 0)
@@ -48,7 +47,7 @@ func detect(j *core.Job) (core.Kind, error) {
 		return core.KindPicture, nil
 	case mail.IsTNEF(head),
 		j.DeclaredKind() != core.KindMarkdown && j.DeclaredKind() != core.KindCode && mail.LooksLikeMail(head):
-		return core.KindMail, nil // whatever it is called, and even with attachments that are not encoded
+		return core.KindMail, nil // whatever its name, even if it has unencoded binary attachments
 	}
 	if err := refuseBinary(j); err != nil {
 		return core.KindUnknown, err
@@ -72,7 +71,7 @@ func IsShortText(ctx context.Context, in Input) bool {
 		0,
 	); n < len(text) || !utf8.Valid(text) ||
 		slices.ContainsFunc(text, func(b byte) bool { return b < '\t' }) {
-		return false // first, because detecting a binary format opens it
+		return false // checked first, because detecting a binary format already parses it
 	}
 	k, err := detect(&core.Job{
 		Ctx:           ctx,
@@ -84,8 +83,8 @@ func IsShortText(ctx context.Context, in Input) bool {
 	return err == nil && k == kind
 }
 
-// isPDF allows for what stands before the header of some PDFs, as viewers do. A text that only
-// speaks of the header has no objects behind it.
+// isPDF reports whether the source is a PDF. Like viewers, it accepts junk before the "%PDF-" header. A text
+// that only mentions the header has no objects after it.
 func isPDF(j *core.Job) bool {
 	before, after, found := bytes.Cut(j.Head, []byte("%PDF-"))
 	if !found || len(before) > 1024 {
@@ -99,12 +98,12 @@ func isPDF(j *core.Job) bool {
 		bytes.Contains(after, []byte("obj"))
 }
 
-// detectText tells the formats of text apart.
+// detectText determines the format of a text source.
 func detectText(j *core.Job) core.Kind {
 	k, text := j.DeclaredKind(), core.FoldHead(j.Head)
 	if k != core.KindUnknown && !j.FormatOf(k).Binary {
 		if (k == core.KindJSON || k == core.KindCSV) && core.LooksLikeHTML(text) {
-			return core.KindHTML // typically an error page saved under the name of the data
+			return core.KindHTML // typically an error page that was saved in place of the data
 		}
 		return k
 	}
@@ -117,8 +116,7 @@ func detectText(j *core.Job) core.Kind {
 	return core.KindCSV
 }
 
-// sniffText tells text formats apart by how they start; only signs that plain
-// prose does not show count.
+// sniffText detects a text format by its first bytes. It uses only signatures that prose does not have.
 func sniffText(text string) core.Kind {
 	switch {
 	case core.LooksLikeHTML(text):

@@ -9,8 +9,8 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/textdoc"
 )
 
-// formats is the table of all formats. It lacks text/plain and application/octet-stream: servers
-// send these when they do not know, so the extension decides.
+// formats is the table of all formats. It omits text/plain and application/octet-stream, which servers send for
+// unknown types, so that the extension decides for these.
 func formats(engine *pdf.Engine) []core.Format {
 	return []core.Format{
 		{Extensions: ".txt .text .log", ReadText: textdoc.ParsePlain},

@@ -8,8 +8,8 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/parsetest"
 )
 
-// fuzzKind fuzzes the parser of one type from its sample and further seeds.
-// Every answer must keep the invariants, or be a clear error.
+// fuzzKind fuzzes the parser of one type from its sample and further seeds. Every parse must keep the
+// invariants, or return a clear error.
 func fuzzKind(f *testing.F, name string, seeds ...string) {
 	f.Add(samples(f)[name])
 	for _, s := range seeds {

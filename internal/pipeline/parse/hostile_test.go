@@ -185,8 +185,8 @@ func samples(t testing.TB) map[string][]byte {
 	}
 }
 
-// TestDamagedFilesFailClearly cuts every type short and overwrites bytes of it:
-// the answer is a good result or a pipeline.Error, and never a crash.
+// TestDamagedFilesFailClearly cuts every type short and overwrites bytes of it: the outcome is a valid result
+// or a pipeline.Error, and never a crash.
 func TestDamagedFilesFailClearly(t *testing.T) {
 	for name, good := range samples(t) {
 		t.Run(name, func(t *testing.T) {

@@ -1,28 +1,26 @@
 // Package parse turns a source file into text with structure.
 //
-// Authority: none. A parse is a pure function of the bytes, the declared names
-// and the limits; it opens no file, no socket and runs no program. Sources are
-// written by strangers, so every parser counts what it reads, what it unpacks
-// and what it emits, and refuses with a [pipeline.Error] of a stable reason.
+// Authority: none. A parse is a pure function of the bytes, the declared names and the limits; it opens no file
+// or socket, and runs no program. Sources are untrusted, so every parser counts what it reads, decompresses and
+// emits, and rejects excess with a [pipeline.Error] that has a stable reason.
 //
 // Invariants, kept for every type (see [Check]):
-//   - Parsed.Text is valid UTF-8 without control characters but tab, line feed,
+//   - Parsed.Text is valid UTF-8 without control characters except tab, line feed,
 //     carriage return and form feed;
-//   - blocks lie inside the text, in order, without overlap, on rune borders,
+//   - blocks lie inside the text, in order, without overlap, on rune boundaries,
 //     and only white space lies outside of them;
 //   - for plain text, Markdown and source code Text is the source itself: when
 //     the source is clean UTF-8, offsets into Text are offsets into the source
 //     (after a byte order mark, if there is one; a lone carriage return becomes
-//     a line feed). Front matter is rewritten in its place; Base64 data, anchors
-//     and the syntax of MDX are removed, which shifts offsets. In Markdown a block includes its markers
-//     ("## ", "- ", "> ", the fences of code).
+//     a line feed). Front matter is rewritten in place; Base64 data, anchors
+//     and MDX syntax are removed, which shifts offsets. In Markdown, a block
+//     includes its markers ("## ", "- ", "> ", code fences).
 //
-// This package detects the format and calls its reader, by the table in formats.go. The readers
-// are in packages by family, over package core. A new format is a reader and a row of that table.
+// This package detects the format and calls its reader, using the table in formats.go. The readers are grouped
+// into packages by family, and share package core. To add a format, write a reader and add a row to that table.
 //
-// A goroutine cannot be killed and memory of a goroutine cannot be capped, so
-// servers do not call this package: they go through package sandbox, which
-// runs it in a child process. [IsShortText] names the one exception.
+// A goroutine cannot be killed and its memory cannot be limited, so servers do not call this package directly.
+// They use package sandbox, which runs it in a child process. [IsShortText] identifies the one exception.
 package parse
 
 import (
@@ -37,19 +35,18 @@ import (
 
 // Options configures a [Parser].
 type Options struct {
-	// CacheDir keeps the compiled PDF module between processes (about 40 MB).
-	// Empty: the module is compiled again by the first PDF of every Parser.
+	// CacheDir caches the compiled PDF module (about 40 MB) across processes. If it is empty, each Parser
+	// compiles the module when it reads its first PDF.
 	CacheDir string
 }
 
-// Parser parses sources one at a time or in parallel. It holds the compiled PDF
-// module, made by the first PDF, and must be closed.
+// Parser parses sources, and is safe for concurrent use. It holds the PDF module, which is compiled for the
+// first PDF, and must be closed.
 type Parser struct {
 	pdf *pdf.Engine
 }
 
-// New makes a Parser. It does no work: a process that never sees a PDF never
-// pays for one.
+// New returns a Parser. It is cheap: the PDF module is loaded only when a PDF is parsed.
 func New(o Options) *Parser {
 	return &Parser{pdf: pdf.NewEngine(o.CacheDir)}
 }
@@ -57,18 +54,17 @@ func New(o Options) *Parser {
 // Close releases the PDF module. No parse may be running.
 func (p *Parser) Close() error { return p.pdf.Close() }
 
-// Parse is [Parser.Parse] of a Parser made for this one source.
+// Parse parses one source with a temporary [Parser].
 func Parse(ctx context.Context, in Input) (*pipeline.Parsed, error) {
 	p := New(Options{})
 	out, err := p.Parse(ctx, in)
 	return out, errors.Join(err, p.Close())
 }
 
-// Parse finds out what the source is and extracts its text and structure.
+// Parse detects the format of a source, and extracts its text and structure.
 //
-// Failures are *pipeline.Error with Stage "parse" and one of the Reason
-// constants, or wrap ctx.Err() when the caller gave up. A bug in a parser
-// library that panics is reported as CRASHED, not passed on.
+// Errors are *pipeline.Error with Stage "parse" and one of the Reason constants, or wrap ctx.Err() if the
+// caller canceled. A panic in a parser library is recovered and reported as CRASHED.
 func (p *Parser) Parse(ctx context.Context, in Input) (out *pipeline.Parsed, err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -99,12 +95,12 @@ func (p *Parser) Parse(ctx context.Context, in Input) (out *pipeline.Parsed, err
 	out, err = j.Run(k)
 	if isSheet(k) && err != nil && pipeline.ReasonOf(err) == core.ReasonTextTooLarge {
 		j.CompactTables, *j.EmbeddedBytes = true, 0
-		if _, err = detect(j); err == nil { // opens an archive again, which resets what it has counted
+		if _, err = detect(j); err == nil { // reopens an archive, which resets its byte count
 			out, err = j.Run(k)
 		}
 	}
 	if err != nil {
-		// A parser that was cut short by the context tells of its symptom.
+		// A parser that the context interrupted may report only a symptom of that.
 		if alive := j.CheckContext(); alive != nil {
 			return nil, alive
 		}

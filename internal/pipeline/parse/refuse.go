@@ -8,12 +8,12 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// foreign is a kind of file without a parser.
+// foreign is a file format that has no parser.
 type foreign struct {
 	name, advice string
-	at           int      // where its sign stands
-	signs        []string // first bytes
-	extensions   string   // for those without a sign of their own
+	at           int      // offset of its signature
+	signs        []string // magic bytes
+	extensions   string   // for files without a signature
 }
 
 func foreignKinds() []foreign {
@@ -91,11 +91,11 @@ func foreignKinds() []foreign {
 	}
 }
 
-// refuseBinary gives the error for a source that is no text, and nil for one that is.
+// refuseBinary returns the error for a binary source of an unsupported format, and nil for text.
 func refuseBinary(j *core.Job) error {
 	binary := core.IsBinary(j.Head)
 	for _, f := range foreignKinds() {
-		// Two bytes may also be a letter at the beginning of a text.
+		// A two-byte signature could also be a character at the start of a text.
 		if slices.ContainsFunc(f.signs, func(sign string) bool {
 			return (binary || len(sign) > 2) && len(j.Head) > f.at && bytes.HasPrefix(j.Head[f.at:], []byte(sign))
 		}) {

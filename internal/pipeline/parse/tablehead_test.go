@@ -8,8 +8,8 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/parsetest"
 )
 
-// tableFrom writes a table as a document has it, from rows between slashes and cells
-// between commas. "<" is merged with the cell to its left.
+// tableFrom renders a document's table. Slashes separate its rows, and commas its cells. "<" is merged with the
+// cell to its left.
 func tableFrom(t *testing.T, rows string, heads int) string {
 	t.Helper()
 	var cells [][]string

@@ -14,7 +14,7 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/textdoc"
 )
 
-// parseXML hands a document to the reader of its vocabulary, which its outermost element tells.
+// parseXML dispatches an XML document to a reader by its root element.
 func parseXML(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	if core.LooksLikeHTML(core.FoldHead([]byte(t.Text[:min(len(t.Text), core.SniffBytes)]))) {
 		return htmldoc.Parse(j, t)
@@ -52,8 +52,8 @@ func xmlReader(text string) func(*core.Job, core.Decoded) (*pipeline.Parsed, err
 	return textdoc.ParseAnyXML
 }
 
-// withoutXMLDeclaration drops the declaration, and keeps its lines. The text is decoded, and a decoder
-// that saw the charset's name would decode it again.
+// withoutXMLDeclaration removes the XML declaration, but keeps its newlines so that line numbers stay valid.
+// The text is already decoded, and a decoder that saw the charset's name would decode it again.
 func withoutXMLDeclaration(text string) string {
 	at := strings.Index(text[:min(len(text), core.SniffBytes)], "<?xml")
 	if at < 0 || len(text) <= at+5 || !core.IsSpaceByte(text[at+5]) || strings.Contains(text[:at], "<![CDATA[") {
@@ -66,7 +66,7 @@ func withoutXMLDeclaration(text string) string {
 	return text[:at] + strings.Repeat("\n", strings.Count(declaration, "\n")) + rest
 }
 
-// xmlRoot is the name of the outermost element, empty if none is found.
+// xmlRoot returns the name of the root element, or the zero name.
 func xmlRoot(text string) xml.Name {
 	dec := xml.NewDecoder(io.LimitReader(strings.NewReader(text), 1<<20))
 	dec.Strict = false

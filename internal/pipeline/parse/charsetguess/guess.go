@@ -1,8 +1,8 @@
-// Package charsetguess tells which of the charsets before Unicode a text is in.
+// Package charsetguess detects the legacy (pre-Unicode) charset of a text.
 //
-// Authority: none. The words that hold bytes beyond ASCII are read in every charset, and priced in bits
-// by how letters follow one another in each language that was written in it. The cheapest reading wins.
-// Since all readings price the same bytes, the distance to the next one says how sure that is.
+// Authority: none. The words that contain non-ASCII bytes are decoded in every candidate charset. Each decoding
+// gets a cost in bits, from letter bigram models of the languages that use the charset, and the lowest cost
+// wins. All decodings cover the same bytes, so the margin over the runner-up measures the confidence.
 //
 // Invariants: a guess is a pure function of the bytes, and takes one pass over them besides a bounded
 // amount of work.
@@ -22,29 +22,29 @@ import (
 	"golang.org/x/text/encoding/traditionalchinese"
 )
 
-// Result is a guess. Names are WHATWG's, and IANA's for the code pages of DOS.
+// Result is a detected charset. Names are those of WHATWG, or of IANA for DOS code pages.
 type Result struct {
 	Charset string
-	Next    string // the likeliest charset that gives another text
-	Sure    bool   // Next is far behind, and the text reads like a language
+	Next    string // the most likely charset that decodes to a different text
+	Sure    bool   // Next is far less likely, and the text fits a language
 }
 
-// bits is the unit of costs, which are counted in quarters of a bit.
+// bits is the cost of one bit. Costs are integers, in quarters of a bit.
 const bits = 4
 
 const (
-	sureLead    = 14 * bits     // the next reading is 16,000 times less likely
-	sureFit     = 13 * bits / 2 // a byte; prose costs four to five
-	hopeless    = 100 * bits    // behind the best, a reading is priced no further
-	foreignWord = 8 * bits      // a name or a quotation from another language of the same charset
-	maxContext  = 16 * bits     // what words in ASCII can say against a language
+	sureLead    = 14 * bits     // margin for Sure: the runner-up is 16,000 times less likely
+	sureFit     = 13 * bits / 2 // maximum cost of a byte for Sure; prose costs four to five bits
+	hopeless    = 100 * bits    // scoring stops for a decoding this far behind the best
+	foreignWord = 8 * bits      // penalty for a name or quotation from another language of the charset
+	maxContext  = 16 * bits     // maximum penalty that ASCII words can give a language
 )
 
 // candidate is a charset with the languages that were written in it.
 type candidate struct {
 	name      string
 	encoding  encoding.Encoding
-	rarity    int // in bits, next to windows-1252
+	rarity    int // prior cost in bits, relative to windows-1252
 	languages string
 }
 
@@ -87,7 +87,7 @@ func candidates() []candidate {
 	}
 }
 
-// reading is the sample as one charset has it.
+// reading is the sample decoded in one charset.
 type reading struct {
 	charset string
 	words   [][]rune
@@ -95,11 +95,11 @@ type reading struct {
 	fits    bool
 }
 
-// Guess tells the charset of raw, which is not UTF-8 or another form of Unicode.
+// Guess detects the charset of raw, which must not be UTF-8 or another Unicode encoding.
 func Guess(raw []byte) Result { return guessAmong(raw, candidates()) }
 
-// GuessCodePage returns the encoding of file names in a ZIP archive. Windows writes them in a code page
-// of DOS, and a few programs in one of Windows.
+// GuessCodePage detects the encoding of file names in a ZIP archive. Windows writes them in a DOS code page,
+// and a few programs use a Windows code page.
 func GuessCodePage(names []byte) encoding.Encoding {
 	rarity := map[string]int{
 		"ibm437":       0,
@@ -147,8 +147,8 @@ func guessAmong(raw []byte, charsets []candidate) Result {
 	return Result{Charset: best.charset, Sure: true}
 }
 
-// contextCosts tells how much the words in ASCII speak against each language. English words, which
-// stand in markup and in texts of any language, speak against none.
+// contextCosts returns a penalty for each language, from how poorly the ASCII words fit it. English words
+// penalize no language, because they occur in markup and in texts of any language.
 func (m model) contextCosts(words [][]rune) map[string]int {
 	english := make([]int, len(words))
 	for i, w := range words {
@@ -170,7 +170,7 @@ func (m model) contextCosts(words [][]rune) map[string]int {
 	return costs
 }
 
-// price gives r the cost that it has in the best of the languages, or one above limit.
+// price sets the cost of r to that in the best-fitting language. It stops early once the cost exceeds limit.
 func (m model) price(r *reading, s sample, languages []string, context map[string]int, limit int) {
 	totals, costs := make([]int, len(languages)), make([]int, len(languages))
 	spent, size := 0, 0
@@ -182,7 +182,8 @@ func (m model) price(r *reading, s sample, languages []string, context map[strin
 		for k, cost := range costs {
 			totals[k] += min(cost, least+foreignWord)
 		}
-		// A dash or a pound sign is dear, and right all the same. A word of few letters pays for its end, too.
+		// Short words without letters, such as a dash or a pound sign, are costly even when correct, so they do
+		// not count toward the fit. The end of any other short word counts as one more byte.
 		if n := len(s.words[i]); n > 3 {
 			spent, size = spent+least, size+n
 		} else if slices.ContainsFunc(w, isLetter) {

@@ -8,18 +8,18 @@ import (
 	"unicode/utf8"
 )
 
-// letters is made by tools/charsets/count.py, which describes it.
+// letters holds the language models. tools/charsets/count.py generates it and documents its format.
 //
 //go:embed letters.bin
 var letters string
 
-// Costs that are estimated, not counted.
+// Costs that are estimates, not derived from counts.
 const (
-	costInvalid      = 40 * bits // no character of the charset
+	costInvalid      = 40 * bits // a byte sequence that is invalid in the charset
 	costRareSign     = 21 * bits // Chinese, Japanese or Korean, and not in common use
-	costOtherLetter  = 5 * bits  // which of the letters that the language lacks
-	costOtherScript  = 12 * bits // a word goes on in another script
-	costBesideSign   = 4 * bits  // a Latin letter next to a sign of a script without spaces
+	costOtherLetter  = 5 * bits  // a letter that the language does not have
+	costOtherScript  = 12 * bits // a word continues in another script
+	costBesideSign   = 4 * bits  // a Latin letter next to a CJK character
 	costInsideOfWord = 9 * bits  // a symbol between letters
 	costASCIISymbol  = 8 * bits
 )
@@ -29,12 +29,12 @@ type model struct {
 	english   *language
 }
 
-// language is a view of its part of letters.
+// language is the model of one language. Its strings are slices of letters.
 type language struct {
 	characters string // two bytes each
 	costs      string
 	n          int
-	signs      bool // single characters are counted, not pairs
+	signs      bool // a CJK language, modeled by single characters instead of bigrams
 	latin      bool
 }
 
@@ -59,7 +59,7 @@ func (l *language) character(i int) rune {
 	return rune(l.characters[2*i])<<8 | rune(l.characters[2*i+1])
 }
 
-// class is the place of r among the characters, n if it is none of them.
+// class returns the index of r in the language's alphabet, or n if it is not in it.
 func (l *language) class(r rune) int {
 	if l.latin && r >= 'a' && r <= 'z' {
 		return int(r - 'a')
@@ -71,7 +71,8 @@ func (l *language) class(r rune) int {
 	return l.n
 }
 
-// wordCost prices a word run by run. Languages of other scripts leave Latin letters to English.
+// wordCost returns the cost of a word, as the sum over its runs of letters and symbols. Non-Latin languages use
+// the English model for Latin letters.
 func (l *language) wordCost(word []rune, english *language) int {
 	cost := 0
 	for i := 0; i < len(word); {
@@ -101,7 +102,7 @@ func (l *language) wordCost(word []rune, english *language) int {
 	return cost
 }
 
-// lettersCost prices a run of letters, with their case and its end.
+// lettersCost returns the cost of a run of letters, including its capitalization and its end.
 func (l *language) lettersCost(run []rune) int {
 	cost, side, before := 0, l.n+2, l.n+1
 	capitals := 0 // in a row
@@ -130,7 +131,7 @@ func (l *language) lettersCost(run []rune) int {
 	return cost + int(l.costs[before*side+l.n+1])
 }
 
-// signCost prices a character of Chinese, Japanese or Korean.
+// signCost returns the cost of a Chinese, Japanese or Korean character.
 func (l *language) signCost(word []rune, i int) int {
 	before, after := neighbours(word, i)
 	cost := costRareSign
@@ -155,7 +156,7 @@ func (l *language) signCost(word []rune, i int) int {
 	return cost
 }
 
-// symbolCost prices what is no letter, by how common it is and where it stands.
+// symbolCost returns the cost of a character that is not a letter, from its frequency and its neighbors.
 func symbolCost(word []rune, i int) int {
 	r := word[i]
 	before, after := neighbours(word, i)
@@ -183,7 +184,7 @@ func symbolCost(word []rune, i int) int {
 	return cost + placeCost(r, isLetter(before), isLetter(after))
 }
 
-// placeCost is what it costs a symbol to touch letters.
+// placeCost returns the penalty for a symbol that is adjacent to letters.
 func placeCost(r rune, before, after bool) int {
 	switch {
 	case before && after:
@@ -209,7 +210,8 @@ func isNarrowKana(r rune) bool  { return r >= 0xFF61 && r <= 0xFF9F }
 func isFrame(r rune) bool       { return r >= 0x2500 && r <= 0x259F }
 func isRule(r rune) bool        { return r == '─' || r == '═' }
 
-// isLetter counts vowel marks as letters, and not what only Unicode calls one (ª, µ, ˇ).
+// isLetter reports whether r is a letter or a vowel mark. It excludes symbols that Unicode classes as letters,
+// such as ª, µ and ˇ.
 func isLetter(r rune) bool {
 	if r < 0xC0 {
 		return isASCIILetter(r)

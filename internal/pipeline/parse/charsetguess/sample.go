@@ -9,25 +9,26 @@ import (
 )
 
 const (
-	sampleBytes = 1200    // of words that are taken as they come
-	sampleTries = 1 << 14 // words looked at for that: the rows of a table repeat theirs
-	wordBytes   = 96      // Chinese and Thai have no spaces
-	wordLead    = 16      // bytes in ASCII that a word may start with
+	sampleBytes = 1200    // bytes of words that are sampled unconditionally
+	sampleTries = 1 << 14 // words inspected to fill sampleBytes, because table rows repeat theirs
+	wordBytes   = 96      // maximum word length, because Chinese and Thai have no spaces
+	wordLead    = 16      // maximum ASCII prefix of a sampled word
 	plainWords  = 48
-	timesSeen   = 2 // a later word is taken if it has a byte that was seen less often
+	timesSeen   = 2 // a later word is sampled if one of its bytes was seen less often
 )
 
-// sample is what is priced of a text. Each word is in it once, since a repetition proves nothing.
+// sample is the part of a text that is scored. It has each word only once, because repeats add no evidence.
 type sample struct {
-	words [][]byte // with bytes beyond ASCII
-	plain [][]rune // without, from next to those
+	words [][]byte // words with non-ASCII bytes
+	plain [][]rune // ASCII words next to those
 }
 
-// parts tells the bytes that are a character of their own in every candidate, and no letter.
+// parts reports whether c separates words: in every candidate charset, it is a whole character and not a
+// letter.
 func parts(c byte) bool { return c < '0' || c > '9' && c < '@' }
 
-// sampleOf takes the first words, and any later one that brings a new byte: charsets that differ in
-// two letters are told apart wherever these stand.
+// sampleOf samples the first words, and any later word with a new byte. Charsets that differ in only two
+// letters are thus distinguished wherever those occur.
 func sampleOf(raw []byte) sample {
 	var s sample
 	var seen [256]int
@@ -89,7 +90,7 @@ func (s sample) decode(enc encoding.Encoding) [][]rune {
 		if err != nil {
 			text = []byte("\uFFFD")
 		}
-		if len(word) == wordBytes { // it may be cut inside of a character
+		if len(word) == wordBytes { // it may end in the middle of a character
 			text = bytes.TrimSuffix(text, []byte("\uFFFD"))
 		}
 		words[i] = bytes.Runes(text)

@@ -14,7 +14,8 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/textdoc"
 )
 
-// maxMailWarnings is what a document keeps of them, less one for pictures and one that counts the others.
+// maxMailWarnings is the number of warnings that a document keeps, minus one for inline images and one that
+// counts the omitted ones.
 const maxMailWarnings = 18
 
 // mailFile is an attachment.
@@ -22,36 +23,36 @@ type mailFile struct {
 	name, mediaType string
 	data            []byte
 	load            func() ([]byte, error)           // instead of data, so that one at a time is in memory
-	parse           func() (*pipeline.Parsed, error) // instead of both, for a mail that is no file of its own
+	parse           func() (*pipeline.Parsed, error) // instead of both, for an embedded message that has no bytes of its own
 }
 
-// mailContent is what a mail has below its header, whichever format it is kept in.
+// mailContent holds the bodies and attachments of an email, in any of the supported formats.
 type mailContent struct {
 	bodies   []*pipeline.Parsed
 	files    []mailFile
-	pictures []string // names of those that are shown in the body
+	pictures []string // names of inline images
 }
 
-// mailWriter writes one mail, or those of a mailbox.
+// mailWriter builds the text of one email, or of all emails in a mailbox.
 type mailWriter struct {
 	job      *core.Job
 	b        *core.Builder
 	warnings []string
-	omitted  int // warnings beyond those
+	omitted  int // number of warnings beyond maxMailWarnings
 	pictures []string
-	charset  string // of the last body that named one
+	charset  string // charset of the last body that declared one
 
-	// Bytes of text and blocks that attachments may still take: the mails themselves come first.
+	// The remaining budget of text and blocks for attachments. The emails' own text has priority.
 	roomBytes, roomBlocks int
 
-	parts, held int // of the present mail: its parts, and the bytes of text in its bodies
+	parts, held int // number of parts and bytes of body text in the current email
 }
 
 func newMailWriter(j *core.Job) *mailWriter {
 	return &mailWriter{job: j, b: j.NewBuilder(), roomBytes: j.Limits.TextBytes, roomBlocks: j.Limits.Blocks}
 }
 
-// Parse reads a mail, a mailbox, or a page that was saved as a mail.
+// Parse reads an email, an mbox mailbox, a winmail.dat or an MHTML page.
 func Parse(j *core.Job) (*pipeline.Parsed, error) {
 	if IsTNEF(j.Head) {
 		return parseTNEF(j)
@@ -84,7 +85,8 @@ func Parse(j *core.Job) (*pipeline.Parsed, error) {
 	return w.done(core.TypeMail, head), nil
 }
 
-// plainMail undoes what saving did to a mail: UTF-16, the line ends of old Macs, the wrapping of Apple Mail.
+// plainMail normalizes a saved email: it converts UTF-16 and classic Mac line endings, and removes the wrappers
+// of Apple Mail and mbox.
 func plainMail(data []byte) []byte {
 	if core.WideCharset(data) != "" {
 		data = []byte(core.DecodeText(data, "").Text)
@@ -108,7 +110,7 @@ func (p mimePart) isMail() bool {
 	return false
 }
 
-// parseHeadless reads what is only called a mail.
+// parseHeadless reads a file that is declared as an email but has no header, as HTML or plain text.
 func parseHeadless(j *core.Job, data []byte) (*pipeline.Parsed, error) {
 	t := core.DecodeText(data, j.DeclaredCharset(core.KindHTML, data))
 	if core.LooksLikeHTML(core.FoldHead(data)) {
@@ -123,7 +125,7 @@ func parseHeadless(j *core.Job, data []byte) (*pipeline.Parsed, error) {
 	return textdoc.ParsePlain(j, t)
 }
 
-// mime adds a mail in the Internet's format.
+// mime adds an email in Internet Message Format (RFC 5322), and returns its header.
 func (w *mailWriter) mime(root mimePart) (mailHead, error) {
 	w.parts, w.held, w.charset = 0, 0, ""
 	var c mailContent
@@ -133,17 +135,17 @@ func (w *mailWriter) mime(root mimePart) (mailHead, error) {
 	if raw := root.fields["subject"] + " " + root.fields["from"] + " " + root.fields["to"]; !core.IsSevenBit(
 		[]byte(raw),
 	) {
-		w.decode([]byte(raw), w.charset) // settles the charset for all fields, and says if that is a guess
+		w.decode([]byte(raw), w.charset) // picks one charset for all fields, and warns if it is a guess
 	}
 	head := root.head(w.charset)
 	return head, w.write(head, c)
 }
 
-// write adds a mail: its subject as a heading, its header, its body, and each attachment below its name.
+// write adds an email: its subject as a heading, its header, its body, and each attachment under its name.
 func (w *mailWriter) write(head mailHead, c mailContent) error {
 	subject := head.subject
 	if len(w.b.Blocks) > 0 {
-		subject = cmp.Or(subject, "(no subject)") // or it would stand in the section of the mail before it
+		subject = cmp.Or(subject, "(no subject)") // otherwise it would be in the previous email's section
 	}
 	if err := w.b.Heading(1, subject); err != nil {
 		return err
@@ -165,7 +167,7 @@ func (w *mailWriter) write(head mailHead, c mailContent) error {
 	return w.job.CheckContext()
 }
 
-// attach adds an attachment. Whatever is wrong with it is a warning.
+// attach adds an attachment. If that cannot be parsed, it adds a warning instead of failing.
 func (w *mailWriter) attach(f mailFile) error {
 	p, err := w.parseAttachment(f)
 	if alive := w.job.CheckContext(); alive != nil {
@@ -199,7 +201,8 @@ func (w *mailWriter) attach(f mailFile) error {
 	return w.b.Include(p, 2)
 }
 
-// takeRoom leaves a sixteenth of the limits to the names of further attachments.
+// takeRoom reserves budget for an attachment's text, and reports whether it fits. A sixteenth of the limits
+// stays free for the names of further attachments.
 func (w *mailWriter) takeRoom(p *pipeline.Parsed) bool {
 	size, lim := len(p.Text)+2*len(p.Blocks), w.job.Limits
 	if size > min(w.roomBytes, lim.TextBytes-lim.TextBytes/16-w.b.Text.Len()) ||
@@ -232,7 +235,8 @@ func (w *mailWriter) parseAttachment(f mailFile) (p *pipeline.Parsed, err error)
 	return attachment.ParseEmbedded(f.name, f.mediaType, f.data)
 }
 
-// mailFileName is without the folders that some senders leave in it, and fit for a message.
+// mailFileName sanitizes an attachment's name for use in messages, and removes the directories that some
+// senders leave in it.
 func mailFileName(name string) string {
 	name = core.Collapse(core.StripControl(strings.ToValidUTF8(name[strings.LastIndexByte(name, '\\')+1:], "\uFFFD")))
 	return strings.ToValidUTF8(name[:min(len(name), 255)], "")

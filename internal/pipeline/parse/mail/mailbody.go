@@ -13,7 +13,7 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/textdoc"
 )
 
-// body adds a part that is text of the mail itself.
+// body adds a MIME part that is body text, not an attachment.
 func (w *mailWriter) body(c *mailContent, p mimePart) error {
 	data, whole := p.content()
 	if !whole {
@@ -62,7 +62,7 @@ func (w *mailWriter) body(c *mailContent, p mimePart) error {
 	return w.plainBody(c, t)
 }
 
-// htmlCharset is the charset that a page names itself.
+// htmlCharset returns the charset that an HTML page declares.
 func htmlCharset(data []byte) string { return (&core.Job{}).DeclaredCharset(core.KindHTML, data) }
 
 func (w *mailWriter) decode(data []byte, charset string) string {
@@ -78,10 +78,10 @@ func (w *mailWriter) decode(data []byte, charset string) string {
 	return t.Text
 }
 
-// unflow joins the lines that the sender's program has broken (RFC 3676).
+// unflow joins the soft line breaks of format=flowed text (RFC 3676).
 func unflow(text string, dropSpace bool) string {
 	var out strings.Builder
-	open := -1 // depth of quotation of a line that goes on
+	open := -1 // quote depth of the line that is being continued, or -1
 	for line := range strings.Lines(text) {
 		line = strings.TrimRight(line, "\r\n")
 		words := strings.TrimLeft(line, ">")
@@ -125,7 +125,7 @@ func (w *mailWriter) plainBody(c *mailContent, text string) error {
 	return w.keepBody(c, b)
 }
 
-// cutArmour takes blocks of PGP of one kind out of a text.
+// cutArmour removes the ASCII-armored PGP blocks of one kind from text, and reports whether there were any.
 func cutArmour(text, kind string) (_ string, found bool) {
 	var out strings.Builder
 	for text = "\n" + text; ; found = true {
@@ -142,7 +142,7 @@ func cutArmour(text, kind string) (_ string, found bool) {
 func (w *mailWriter) htmlBody(c *mailContent, src string) error {
 	b := w.job.NewBuilder()
 	_, err := htmldoc.Page(b, src, false)
-	if pipeline.ReasonOf(err) == core.ReasonTooDeep { // as a long thread gets, with each answer around the last
+	if pipeline.ReasonOf(err) == core.ReasonTooDeep { // in a long thread, each reply wraps the previous one
 		return w.plainBody(c, withoutTags(src))
 	}
 	if err != nil {
@@ -151,7 +151,7 @@ func (w *mailWriter) htmlBody(c *mailContent, src string) error {
 	return w.keepBody(c, b)
 }
 
-// withoutTags is the text of HTML that is too deep to be made a tree of.
+// withoutTags extracts the text of HTML that is nested too deeply to parse as a tree.
 func withoutTags(src string) string {
 	var out strings.Builder
 	z, skip := html.NewTokenizer(strings.NewReader(htmldoc.FromXHTML(src))), false
@@ -172,7 +172,7 @@ func withoutTags(src string) string {
 	return out.String()
 }
 
-// keepBody holds a body until it is known whether it is the best one.
+// keepBody buffers a body until the best of its alternatives is chosen.
 func (w *mailWriter) keepBody(c *mailContent, b *core.Builder) error {
 	w.held += b.Text.Len()
 	if w.held > 2*w.job.Limits.TextBytes {

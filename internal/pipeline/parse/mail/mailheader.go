@@ -13,12 +13,12 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// maxMailFieldBytes holds some thousand recipients.
+// maxMailFieldBytes limits a header field. It is enough for several thousand recipients.
 const maxMailFieldBytes = 256 << 10
 
-// LooksLikeMail tells whether a text begins with the header of a mail. A memo, a form or YAML may
-// have "From:" and "Subject:" too, so it takes a field that only programs write, or an address and
-// no field that a mail has not.
+// LooksLikeMail reports whether a text begins with an email header. A memo, a form or YAML may also have
+// "From:" and "Subject:". It therefore requires a field that only mail software writes, or an address and no
+// field that is unknown in email.
 func LooksLikeMail(head []byte) bool {
 	head = unwrapEMLX(trimMailStart(head))
 	envelope := isMboxLine(head)
@@ -107,7 +107,8 @@ func trimMailStart(data []byte) []byte {
 	return bytes.TrimLeft(bytes.TrimPrefix(data, []byte("\xEF\xBB\xBF")), " \t\r\n")
 }
 
-// unwrapEMLX gives the mail in a file of Apple Mail, which has its length before it and a list of properties behind.
+// unwrapEMLX returns the email in an Apple Mail file, which has a length before it and a property list after
+// it.
 func unwrapEMLX(data []byte) []byte {
 	line, rest := cutMailLine(data)
 	if len(line) > 20 {
@@ -124,8 +125,8 @@ func unwrapEMLX(data []byte) []byte {
 	return rest
 }
 
-// mimeValue reads a value with parameters, as Content-Type is. Quotes and semicolons may be missing,
-// and a parameter may come in numbered pieces and with a charset (RFC 2231).
+// mimeValue parses a field value with parameters, such as Content-Type. It tolerates missing quotes and
+// semicolons, and decodes parameter continuations and charsets (RFC 2231).
 func mimeValue(field string) (value string, params map[string]string) {
 	field = field[:min(len(field), 16<<10)]
 	value, rest, _ := strings.Cut(field, ";")
@@ -195,15 +196,15 @@ func joinMIMEParam(params map[string]string, name string) string {
 	}
 }
 
-// mailField decodes the encoded words of a field (RFC 2047). What stands there unencoded and is no
-// UTF-8 is taken to be in the charset of the body.
+// mailField decodes the encoded words of a header field (RFC 2047). Unencoded text that is not UTF-8 is assumed
+// to be in charset, which is that of the body.
 func mailField(field, charset string) string {
-	return decodeMailWords(decodeMailWords(field, charset), charset) // some programs encode what is encoded already
+	return decodeMailWords(decodeMailWords(field, charset), charset) // some programs encode twice
 }
 
 func decodeMailWords(field, charset string) string {
 	var out strings.Builder
-	var held []byte // a character may be divided between two words
+	var held []byte // a character may be split between two encoded words
 	heldCharset := ""
 	flush := func() {
 		if len(held) > 0 {
@@ -238,7 +239,7 @@ func decodeMailWords(field, charset string) string {
 	return core.Collapse(core.StripControl(out.String()))
 }
 
-// cutEncodedWord reads what follows "=?".
+// cutEncodedWord decodes the encoded word that follows "=?".
 func cutEncodedWord(s string) (charset string, data []byte, rest string, ok bool) {
 	f := strings.SplitN(s[:min(len(s), 64)], "?", 3)
 	if len(f) < 3 || len(strings.TrimSpace(f[1])) != 1 {
@@ -257,13 +258,13 @@ func cutEncodedWord(s string) (charset string, data []byte, rest string, ok bool
 	return charset, data, rest, true
 }
 
-// decodeMailText is decodeText with the names and charsets that only mail has.
+// decodeMailText is [core.DecodeText], extended by the labels and charsets that only email uses.
 func decodeMailText(raw []byte, charset string) core.Decoded {
 	switch charset = strings.ToLower(strings.Trim(charset, `"' `)); charset {
 	case "utf-7", "unicode-1-1-utf-7":
 		raw, charset = fromUTF7(raw), core.CharsetUTF8
 	case "us-ascii", "ascii":
-		charset = "" // said by default, whatever the text is
+		charset = "" // often declared by default, whatever the real charset is
 	case "utf-16le", "utf-16be":
 		if out, err := core.EncodingOf(charset).NewDecoder().Bytes(raw); err == nil {
 			raw, charset = out, core.CharsetUTF8
@@ -275,7 +276,7 @@ func decodeMailText(raw []byte, charset string) core.Decoded {
 	return core.DecodeText(raw, charset)
 }
 
-// fromUTF7 decodes what Exchange writes its reports in (RFC 2152).
+// fromUTF7 decodes UTF-7 (RFC 2152), which Exchange uses for delivery reports.
 func fromUTF7(raw []byte) (out []byte) {
 	for {
 		plain, rest, ok := bytes.Cut(raw, []byte("+"))
@@ -298,10 +299,10 @@ func fromUTF7(raw []byte) (out []byte) {
 	}
 }
 
-// mailHead is what a reader is shown of a mail's header.
+// mailHead holds the header fields that are shown with an email.
 type mailHead struct {
 	subject, from, to, cc, bcc string
-	date                       string // as it stands, if it is no date
+	date                       string // the raw Date field, used if it cannot be parsed
 	sent                       time.Time
 	more                       []string // lines of an appointment or a contact
 }
@@ -316,7 +317,7 @@ func (p mimePart) head(charset string) mailHead {
 		bcc:     field("bcc"),
 		date:    cmp.Or(field("date"), field("sent")),
 	}
-	// A zone that is given by name would be read as the machine's own or as UTC.
+	// A named time zone would be parsed as the machine's own or as UTC.
 	if t, err := mail.ParseDate(h.date); err == nil && hasNumericZone(h.date) {
 		h.sent = t
 	}
@@ -329,7 +330,7 @@ func hasNumericZone(date string) bool {
 	})
 }
 
-// lines is the header as it stands above the body.
+// lines renders the header as the text above the body.
 func (h mailHead) lines() string {
 	date := h.date
 	if !h.sent.IsZero() {

@@ -9,21 +9,21 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// MIME is read here and not by package mime and its kin, which stop at the first of the faults that
-// mail programs make and others put up with. Parts are slices of the mail, not copies.
+// This file has its own MIME parser, because the standard library stops at errors that mail programs commonly
+// make and tolerate. Parts are slices of the email, not copies.
 
-// maxMailFields is far more than the servers on a mail's way add.
+// maxMailFields limits the fields of a header. It is far more than relays add.
 const maxMailFields = 1000
 
 // mimePart is a mail or a part of one.
 type mimePart struct {
-	fields    map[string]string // by name in lower case; unfolded, else as they stand
+	fields    map[string]string // by lowercase name; unfolded, but not decoded
 	body      []byte
 	mediaType string // lower case; "" when none is named
 	params    map[string]string
 }
 
-// readMIME divides a part into its header and its body. An empty line between them may be missing.
+// readMIME splits a part into its header and body. It tolerates a missing blank line between them.
 func readMIME(data []byte) mimePart {
 	p := mimePart{fields: map[string]string{}}
 	for n := 0; len(data) > 0 && n < maxMailFields; n++ {
@@ -54,8 +54,8 @@ func readMIME(data []byte) mimePart {
 	return p
 }
 
-// unfoldMailField adds the lines that go on with a field. Some programs do not indent them: such
-// lines belong to it if a known field follows soon, or if they are a parameter.
+// unfoldMailField appends a field's continuation lines to its value. Some programs do not indent them, so with
+// lenient, an unindented line counts if it is a parameter or a known field follows soon.
 func unfoldMailField(value, rest []byte, lenient bool) (_, after []byte) {
 	value = bytes.Clone(value)
 	for len(rest) > 0 {
@@ -69,7 +69,7 @@ func unfoldMailField(value, rest []byte, lenient bool) (_, after []byte) {
 			}
 			value = append(value, ' ')
 		} else if len(bytes.TrimSpace(line)) == 0 && !fieldFollows(next) {
-			break // meant as the empty line
+			break // a line of only white space ends the header
 		}
 		value, rest = append(value, line...), next
 	}
@@ -81,7 +81,7 @@ func isStrayFieldLine(value, line, rest []byte) bool {
 		!bytes.HasPrefix(line, []byte("--")) && fieldFollows(rest)
 }
 
-// fieldFollows tells whether the header goes on within a few lines.
+// fieldFollows reports whether a known header field follows within a few lines.
 func fieldFollows(rest []byte) bool {
 	for range 8 {
 		var line []byte
@@ -100,7 +100,7 @@ func cutMailLine(data []byte) (line, rest []byte) {
 	return bytes.TrimRight(line, "\r"), rest
 }
 
-// mailFieldName gives the name of the field that a line begins, in lower case.
+// mailFieldName returns the lowercase name of the field that a line begins.
 func mailFieldName(line []byte) (string, bool) {
 	name, _, ok := bytes.Cut(line[:min(len(line), 100)], []byte(":"))
 	name = bytes.TrimRight(name, " \t")
@@ -111,7 +111,7 @@ func mailFieldName(line []byte) (string, bool) {
 	return strings.ToLower(string(name)), true
 }
 
-// parts divides a multipart body, and tells whether its end was marked.
+// parts splits a multipart body, and reports whether it has a closing boundary.
 func (p mimePart) parts(most int) (parts [][]byte, closed bool) {
 	mark := []byte("--" + p.params["boundary"])
 	if len(mark) == 2 || !bytes.Contains(p.body, mark) {
@@ -131,7 +131,7 @@ func (p mimePart) parts(most int) (parts [][]byte, closed bool) {
 		}
 		start, closed = len(p.body)-len(rest), len(tail) > 0
 		if closed {
-			start = -1 // some go on with more parts
+			start = -1 // some emails have more parts after the closing boundary
 		}
 	}
 	if start >= 0 {
@@ -143,7 +143,7 @@ func (p mimePart) parts(most int) (parts [][]byte, closed bool) {
 	return parts, closed
 }
 
-// guessBoundary finds the first line that begins a part, where the header names none or a wrong one.
+// guessBoundary returns the first line that looks like a boundary, for emails that declare none or a wrong one.
 func guessBoundary(body []byte) []byte {
 	for rest := body[:min(len(body), core.SniffBytes)]; len(rest) > 0; {
 		var line []byte
@@ -155,7 +155,7 @@ func guessBoundary(body []byte) []byte {
 	return nil
 }
 
-// content is the body without its transfer encoding, and whether all of it could be decoded.
+// content decodes the body's transfer encoding, and reports whether all of it was valid.
 func (p mimePart) content() (data []byte, whole bool) {
 	encoding, _ := mimeValue(p.fields["content-transfer-encoding"])
 	switch strings.NewReplacer("-", "", "_", "", " ", "").Replace(encoding) {
@@ -171,8 +171,8 @@ func (p mimePart) content() (data []byte, whole bool) {
 	return p.body, true
 }
 
-// decodeMailBase64 skips stray characters, and restarts after padding. Text below the encoded
-// lines, as lists append it, is kept; a body that is not encoded at all stays as it is.
+// decodeMailBase64 skips stray characters, and restarts after padding. It keeps text after the encoded lines,
+// such as a mailing list's footer, and returns an unencoded body unchanged.
 func decodeMailBase64(body []byte) (data []byte, whole bool) {
 	data, whole = make([]byte, 0, len(body)*3/4), true
 	var held []byte
@@ -183,7 +183,7 @@ func decodeMailBase64(body []byte) (data []byte, whole bool) {
 				n, whole = n-1, false
 			}
 		}
-		data, _ = base64.RawStdEncoding.AppendDecode(data, held[:n]) // of its alphabet, and of a length that it has
+		data, _ = base64.RawStdEncoding.AppendDecode(data, held[:n]) // cannot fail: alphabet and length are valid
 		if held = held[:copy(held, held[n:])]; all {
 			held = held[:0]
 		}
@@ -222,7 +222,7 @@ func isNoBase64(line []byte) bool {
 	return stray > 1 && stray*12 > len(line)
 }
 
-// decodeQuotedPrintable keeps an equals sign that begins no code.
+// decodeQuotedPrintable decodes quoted-printable text. It keeps an "=" that does not begin a valid escape.
 func decodeQuotedPrintable(body []byte) []byte {
 	out := make([]byte, 0, len(body))
 	for line := range bytes.Lines(body) {
@@ -234,7 +234,7 @@ func decodeQuotedPrintable(body []byte) []byte {
 	return out
 }
 
-// appendUnescaped decodes bytes that are written as a sign and two hexadecimal digits.
+// appendUnescaped appends text with its escapes decoded. An escape is a marker byte and two hexadecimal digits.
 func appendUnescaped(out, text []byte, sign byte) []byte {
 	for i := 0; i < len(text); i++ {
 		c := text[i]
@@ -248,7 +248,7 @@ func appendUnescaped(out, text []byte, sign byte) []byte {
 	return out
 }
 
-// cutUUEncoded takes out of a text the files that were put into it as mail did before MIME.
+// cutUUEncoded extracts uuencoded files from a body, which is how files were attached before MIME.
 func cutUUEncoded(body []byte) (text []byte, files []mailFile) {
 	if !bytes.Contains(body, []byte("begin ")) {
 		return body, nil
@@ -276,7 +276,7 @@ func decodeUU(rest []byte) (data, after []byte, ok bool) {
 		if bytes.ContainsFunc(line, func(r rune) bool { return r < ' ' || r > '`' }) {
 			return nil, nil, false
 		}
-		at := func(i int) byte { // spaces at the end of a line get lost on the way
+		at := func(i int) byte { // trailing spaces are often stripped in transit
 			if i >= len(line) {
 				return 0
 			}

@@ -9,18 +9,19 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// maxMIMEDepth bounds how often the bytes of a mail are searched for boundaries. Real ones have five levels.
+// maxMIMEDepth limits the nesting of parts, and so how often the same bytes are searched for boundaries. Real
+// emails have about five levels.
 const maxMIMEDepth = 32
 
-// mimePlace is where a part lies.
+// mimePlace describes a part's position in the MIME tree.
 type mimePlace struct {
 	depth    int
-	resource bool // of a body in HTML, such as a picture
-	digest   bool // parts are mails unless they say otherwise
-	open     bool // its end is not marked
+	resource bool // it is a resource of an HTML body, such as an image
+	digest   bool // it is in a multipart/digest, whose parts are emails by default
+	open     bool // it has no closing boundary
 }
 
-// collect sorts a part and those in it into bodies and attachments.
+// collect classifies a part and its descendants as bodies and attachments.
 func (w *mailWriter) collect(c *mailContent, p mimePart, at mimePlace) error {
 	if at.depth > min(w.job.Limits.Depth, maxMIMEDepth) {
 		return core.Failf(core.ReasonTooDeep, "the email's MIME parts are nested too deeply")
@@ -84,7 +85,7 @@ func (w *mailWriter) mimeFile(p mimePart, name string, at mimePlace) mailFile {
 		}
 		return f
 	}
-	// Mail programs name types carelessly: Windows calls a CSV file a workbook.
+	// Prefer a known extension, because declared types are unreliable: Windows labels CSV files as workbooks.
 	if _, ok := w.job.KindOfExtension(
 		(&core.Job{In: core.Input{Name: name}}).Extension(),
 	); ok &&
@@ -131,7 +132,7 @@ func (w *mailWriter) multipart(c *mailContent, p mimePart, at mimePlace) error {
 		}
 		part := readMIME(data)
 		if !part.isMail() && !bytes.HasPrefix(bytes.TrimPrefix(data, []byte("\r")), []byte("\n")) {
-			part = mimePart{body: data} // text without a header, even if it begins as "Note:" does
+			part = mimePart{body: data} // no header, even if it begins with something like "Note:"
 		}
 		if err := w.collect(&inner, part, place); err != nil {
 			return err
@@ -140,14 +141,15 @@ func (w *mailWriter) multipart(c *mailContent, p mimePart, at mimePlace) error {
 		if p.mediaType != "multipart/alternative" {
 			best = append(best, inner.bodies...)
 		} else if n := countMailWords(inner.bodies); n > 0 && n*3 >= countMailWords(best)*2 {
-			best = inner.bodies // later ones are richer, unless they say much less, as one made of pictures does
+			best = inner.bodies // later alternatives are richer, unless they have much less text
 		}
 	}
 	c.bodies = append(c.bodies, best...)
 	return w.job.CheckContext()
 }
 
-// multipartBody decodes a multipart body that is encoded as a whole, which it must not be. More often it only says so.
+// multipartBody returns the body of a multipart. It decodes a transfer encoding, which MIME forbids there, only
+// if the boundary is not found: more often the declaration is just wrong.
 func (p mimePart) multipartBody() []byte {
 	if bytes.Contains(p.body, []byte("--"+p.params["boundary"])) {
 		return p.body
@@ -156,7 +158,8 @@ func (p mimePart) multipartBody() []byte {
 	return data
 }
 
-// countMailWords counts their bytes, but for addresses and rules, which only the plain form of a body spells out.
+// countMailWords returns the total length of the words in bodies. It skips URLs and separator lines, which only
+// the plain-text alternative spells out.
 func countMailWords(bodies []*pipeline.Parsed) (n int) {
 	for _, body := range bodies {
 		for word := range strings.FieldsSeq(body.Text) {

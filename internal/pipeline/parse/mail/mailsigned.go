@@ -2,15 +2,16 @@ package mail
 
 import "bytes"
 
-// smime reads a mail that is wrapped in PKCS #7 (RFC 5652): a signed one has its text in the clear. The signature is not checked.
+// smime reads an S/MIME part (PKCS #7, RFC 5652). A signed one contains its text unencrypted. The signature is
+// not verified.
 func (w *mailWriter) smime(c *mailContent, data []byte, at mimePlace) error {
-	const pkcs7 = "\x06\x09\x2A\x86\x48\x86\xF7\x0D\x01\x07" // the identifiers of its types but for their last byte
+	const pkcs7 = "\x06\x09\x2A\x86\x48\x86\xF7\x0D\x01\x07" // OID prefix of its content types
 	first := data[:min(len(data), 32)]
 	if !bytes.Contains(first, []byte(pkcs7+"\x02")) {
 		w.warnEncrypted()
 		return nil
 	}
-	// Behind the identifier of plain data, only wrappers stand before the pieces of the content.
+	// After the OID of the data type, only wrappers precede the content's octet strings.
 	_, rest, _ := bytes.Cut(data, []byte(pkcs7+"\x01"))
 	content := berOctets(rest)
 	if len(content) == 0 {
@@ -20,8 +21,8 @@ func (w *mailWriter) smime(c *mailContent, data []byte, at mimePlace) error {
 	return w.collect(c, readMIME(content), mimePlace{depth: at.depth + 1})
 }
 
-// berOctets joins the strings of octets that data begins with. Package asn1 does not read the
-// indefinite lengths that mail programs write.
+// berOctets concatenates the BER octet strings at the start of data. Package asn1 cannot read the indefinite
+// lengths that mail programs write.
 func berOctets(data []byte) (out []byte) {
 	for len(data) >= 2 {
 		tag, size := data[0], int(data[1])

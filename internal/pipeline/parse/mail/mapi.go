@@ -13,7 +13,7 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// Types and ids of the properties of Outlook's messages ([MS-OXPROPS]).
+// MAPI property types, and property ids named as in [MS-OXPROPS].
 const (
 	mapiInt32   = 0x03
 	mapiBool    = 0x0B
@@ -54,7 +54,7 @@ const (
 	mapiSenderSMTP       = 0x5D01
 	mapiRepresentedSMTP  = 0x5D02
 
-	mapiNamed = 1 << 31 // with the number of a property whose id each file chooses
+	mapiNamed = 1 << 31 // flags a named property, whose id differs from file to file
 )
 
 // maxBodyPictures bounds how often a body is searched for the name of an attachment.
@@ -67,7 +67,7 @@ type mapiValue struct {
 
 type mapiProperties map[uint32]mapiValue
 
-// mapiMessage is a message of Outlook, from a file of its own or from winmail.dat.
+// mapiMessage is an Outlook message, from an MSG file or from winmail.dat.
 type mapiMessage struct {
 	props       mapiProperties
 	recipients  []mapiProperties
@@ -88,7 +88,8 @@ func (p mapiProperties) number(id uint32) int {
 	return 0
 }
 
-// time reads tenths of microseconds since 1601. Outlook writes the year 4501 for none.
+// time returns a FILETIME property, which counts 100-nanosecond intervals since 1601. Outlook writes the year
+// 4501 for a missing time.
 func (p mapiProperties) time(id uint32) time.Time {
 	if v := p[id]; v.kind == mapiTime && len(v.data) >= 8 {
 		if t := time.Unix(
@@ -102,7 +103,7 @@ func (p mapiProperties) time(id uint32) time.Time {
 	return time.Time{}
 }
 
-// text is the first of the properties that has one, on one line.
+// text returns the first non-empty text among the given properties, on one line.
 func (m *mapiMessage) text(p mapiProperties, ids ...uint32) string {
 	for _, id := range ids {
 		if text := core.Collapse(m.decode(p[id]).Text); text != "" {
@@ -116,7 +117,7 @@ func (m *mapiMessage) decode(v mapiValue) core.Decoded {
 	switch {
 	case len(v.data) == 0:
 	case v.kind == mapiUnicode:
-		// replaces what it cannot read
+		// The decoder replaces invalid input instead of failing.
 		text, _ := core.EncodingOf("utf-16le").NewDecoder().Bytes(v.data[:len(v.data)&^1])
 		return core.Decoded{Text: core.StripControl(string(text))}
 	case v.kind == mapiString, v.kind == mapiBinary:
@@ -125,7 +126,7 @@ func (m *mapiMessage) decode(v mapiValue) core.Decoded {
 	return core.Decoded{}
 }
 
-// mapiCharset names a code page of Windows; "" if it is unknown.
+// mapiCharset returns the charset name of a Windows code page, or "" if it is unknown.
 func mapiCharset(page int) string {
 	switch {
 	case page == 874 || page >= 1250 && page <= 1258:
@@ -154,8 +155,8 @@ func mapiCharset(page int) string {
 	}[page]
 }
 
-// ownCharset is that of the message's strings. Where it is not named, it is the one that Windows has
-// for the script of the charset that the mail was sent in, or for its language.
+// ownCharset returns the charset of the message's 8-bit strings. If none is declared, it uses the Windows code
+// page for the script of the message's Internet charset, or else for its locale.
 func (m *mapiMessage) ownCharset() string {
 	if name := mapiCharset(m.props.number(mapiCodePage)); name != "" {
 		return name
@@ -254,7 +255,8 @@ func parseMAPI(j *core.Job, m *mapiMessage, mediaType string) (*pipeline.Parsed,
 	return w.done(mediaType, head), nil
 }
 
-// mapiBody adds the richest body that can be read, and gives the source of it, in which pictures are named.
+// mapiBody adds the richest readable body. It returns that body's source, in which the caller looks for
+// references to inline images.
 func (w *mailWriter) mapiBody(c *mailContent, m *mapiMessage) (source []byte, err error) {
 	var rich, plain mailContent
 	t := m.decode(m.props[mapiBody])
@@ -339,7 +341,7 @@ func (w *mailWriter) mapiAttachment(c *mailContent, m *mapiMessage, a mapiAttach
 	return nil
 }
 
-// mapiSigned reads a signed or encrypted mail, which Outlook keeps whole, as its one attachment.
+// mapiSigned reads a signed or encrypted email, which Outlook stores whole as the message's only attachment.
 func (w *mailWriter) mapiSigned(c *mailContent, a mapiAttachment) error {
 	data, err := a.load()
 	if err != nil {

@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// head prefers the properties, which Outlook shows, to the header that the mail arrived with.
+// head returns the message's header. It prefers the properties, which Outlook displays, to the original
+// transport header.
 func (m *mapiMessage) head() mailHead {
 	arrived := readMIME([]byte(strings.TrimPrefix(m.decode(m.props[mapiHeaders]).Text,
 		"Microsoft Mail Internet Headers Version 2.0\r\n"))).head(m.charset)
@@ -16,7 +17,7 @@ func (m *mapiMessage) head() mailHead {
 	}
 	h.from = m.person(m.props, mapiRepresented, mapiRepresentedSMTP, mapiRepresentedMail)
 	if sender := m.person(m.props, mapiSender, mapiSenderSMTP, mapiSenderMail); strings.HasPrefix(sender, h.from) {
-		h.from = sender // the same one, of whom more may be known
+		h.from = sender // the same person, possibly with an address
 	}
 	if !strings.Contains(h.from, "@") {
 		h.from = cmp.Or(arrived.from, h.from)
@@ -37,7 +38,7 @@ func (m *mapiMessage) head() mailHead {
 	return h
 }
 
-// person is a name with its address, unless that is a path in the directory of Exchange.
+// person formats a name with its email address. It omits addresses that are Exchange directory paths.
 func (m *mapiMessage) person(p mapiProperties, nameID uint32, addressIDs ...uint32) string {
 	name := strings.Trim(m.text(p, nameID), "'")
 	for _, id := range addressIDs {
@@ -52,7 +53,7 @@ func (m *mapiMessage) person(p mapiProperties, nameID uint32, addressIDs ...uint
 	return name
 }
 
-// details are the lines that an appointment, a task or a contact has in place of a body.
+// details returns the fields of an appointment, task or contact as lines of text.
 func (m *mapiMessage) details() (out []string) {
 	type field struct {
 		label string

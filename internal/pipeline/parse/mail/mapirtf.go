@@ -6,11 +6,11 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// packedRTFStart is what the window of compressed RTF holds at first ([MS-OXRTFCP]).
+// packedRTFStart is the initial dictionary of compressed RTF ([MS-OXRTFCP]).
 const packedRTFStart = `{\rtf1\ansi\mac\deff0\deftab720{\fonttbl;}{\f0\fnil \froman \fswiss \fmodern \fscript \fdecor MS Sans SerifSymbolArialTimes New RomanCourier{\colortbl\red0\green0\blue0` +
 	"\r\n" + `\par \pard\plain\f0\fs20\b\i\u\tab\tx`
 
-// unpackRTF unpacks the body of a message of Outlook.
+// unpackRTF decompresses the RTF body of an Outlook message.
 func unpackRTF(packed []byte, most int64) ([]byte, error) {
 	damaged := core.Failf(core.ReasonMalformed, "it is corrupt")
 	if len(packed) < 16 {

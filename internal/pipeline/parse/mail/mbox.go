@@ -12,7 +12,8 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// isMboxLine tells whether data begins with the line that a mailbox has before each mail. "From :" is a field.
+// isMboxLine reports whether data begins with the "From " line that separates emails in an mbox file. "From :"
+// is a header field instead.
 func isMboxLine(data []byte) bool {
 	rest, ok := bytes.CutPrefix(data, []byte("From "))
 	return ok && !bytes.HasPrefix(bytes.TrimLeft(rest, " "), []byte(":"))
@@ -59,8 +60,8 @@ func parseMbox(j *core.Job) (*pipeline.Parsed, error) {
 	return out, nil
 }
 
-// mboxStarts gives where each mail begins, and where the last one ends. Not all programs quote a
-// line of a body that begins with "From ", so a header must follow it.
+// mboxStarts returns the offset of each email, and the end of the last. Not all programs escape body lines that
+// begin with "From ", so a separator counts only if a header follows.
 func mboxStarts(j *core.Job) ([]int64, error) {
 	r := bufio.NewReaderSize(io.NewSectionReader(j.In.Data, 0, j.In.Size), core.SniffBytes)
 	starts, lineStart, blank := []int64{0}, true, true
@@ -72,7 +73,7 @@ func mboxStarts(j *core.Job) ([]int64, error) {
 		wasBlank := blank
 		blank = len(bytes.TrimRight(line, "\r\n")) == 0
 		if isFrom {
-			next, _ := r.Peek(2048) // less at the end
+			next, _ := r.Peek(2048) // shorter at the end of the file
 			if p := readMIME(
 				next,
 			); dated && (p.isMail() || wasBlank && len(p.fields) > 1) ||
@@ -95,13 +96,13 @@ func mboxStarts(j *core.Job) ([]int64, error) {
 	}
 }
 
-// hasTimeOfDay tells a line whose last colon stands between digits.
+// hasTimeOfDay reports whether the last colon of a line is between digits.
 func hasTimeOfDay(line []byte) bool {
 	at := bytes.LastIndexByte(line, ':')
 	return at > 0 && at+2 < len(line) && len(bytes.Trim(line[at-1:at+3], "0123456789")) == 1
 }
 
-// unquoteMbox takes away, in place, the ">" that a mailbox puts before "From ".
+// unquoteMbox removes the ">" that mbox puts before "From " in a body. It modifies data in place.
 func unquoteMbox(data []byte) []byte {
 	out := data[:0]
 	for line := range bytes.Lines(data) {

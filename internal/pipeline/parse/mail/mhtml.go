@@ -9,7 +9,7 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/htmldoc"
 )
 
-// isSavedPage tells a page or a document that was saved in the form of a mail from a mail with pictures.
+// isSavedPage reports whether root is a page or document saved as MHTML, rather than an email with images.
 func isSavedPage(j *core.Job, root mimePart) bool {
 	f := root.fields
 	if f["to"] != "" || f["received"] != "" || strings.Contains(f["from"], "@") {
@@ -21,7 +21,7 @@ func isSavedPage(j *core.Job, root mimePart) bool {
 	return root.mediaType == core.TypeHTML && (f["content-location"] != "" || strings.HasPrefix(j.Extension(), ".mht"))
 }
 
-// savedPage reads the page, and after it its frames, which are the sheets of a workbook that Excel has saved.
+// savedPage reads an MHTML page and then its frames. In a workbook saved by Excel, the frames are the sheets.
 func (w *mailWriter) savedPage(root mimePart) (*pipeline.Parsed, error) {
 	pages, err := w.savedParts(root, 0)
 	if err != nil {
@@ -57,7 +57,7 @@ func (w *mailWriter) savedPage(root mimePart) (*pipeline.Parsed, error) {
 	return out, nil
 }
 
-// savedParts lists the parts that are HTML, the one that the file names as its start first.
+// savedParts lists the HTML parts, beginning with the one that the "start" parameter names.
 func (w *mailWriter) savedParts(p mimePart, depth int) (pages []mimePart, err error) {
 	if p.mediaType == core.TypeHTML || p.mediaType == "application/xhtml+xml" {
 		return []mimePart{p}, nil

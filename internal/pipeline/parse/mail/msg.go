@@ -13,8 +13,8 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// Outlook keeps a message as a compound file ([MS-OXMSG]): a stream for each property of variable
-// length, one for all others, and a folder for each recipient and attachment.
+// Outlook stores a message as a compound file ([MS-OXMSG]): a stream for each property of variable length, one
+// for all others, and a folder for each recipient and attachment.
 const (
 	msgValuePrefix      = "__substg1.0_"
 	msgFixedStream      = "__properties_version1.0"
@@ -25,7 +25,7 @@ const (
 
 // msgFolder is a folder of the compound file.
 type msgFolder struct {
-	streams map[string]string // whole paths by name
+	streams map[string]string // full paths, by name
 	folders map[string]*msgFolder
 }
 
@@ -64,7 +64,8 @@ type msgReader struct {
 	named map[uint16]uint32 // ids of the named properties that are read
 }
 
-// readNames reads which ids this file gives the properties of appointments and contacts.
+// readNames reads the ids that this file assigns to named properties, such as those of appointments and
+// contacts.
 func (r *msgReader) readNames(f *msgFolder) error {
 	r.named = map[uint16]uint32{}
 	if f == nil || f.streams[msgValuePrefix+"00030102"] == "" {
@@ -79,7 +80,7 @@ func (r *msgReader) readNames(f *msgFolder) error {
 	return err
 }
 
-// message reads a message whose stream of fixed properties has a header of so many bytes.
+// message reads a message. header is the size of the header in its stream of fixed-length properties.
 func (r *msgReader) message(f *msgFolder, header, depth int) (*mapiMessage, error) {
 	if depth > core.MaxEmbeddingDepth {
 		return nil, core.EmbeddedTooDeep()
@@ -126,7 +127,7 @@ func (r *msgReader) attachment(f *msgFolder, props mapiProperties, depth int) ma
 	return a
 }
 
-// properties reads those of a folder but for the content of an attachment.
+// properties reads the properties of a folder, except for attachment data.
 func (r *msgReader) properties(f *msgFolder, header int) (mapiProperties, error) {
 	props := mapiProperties{}
 	set := func(id, kind uint16, data []byte) {

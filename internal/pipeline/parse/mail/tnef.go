@@ -11,7 +11,7 @@ import (
 // typeTNEF is winmail.dat, in which Outlook sends a body and attachments as properties ([MS-OXTNEF]).
 const typeTNEF = "application/vnd.ms-tnef"
 
-// Ids of its attributes.
+// TNEF attribute ids.
 const (
 	tnefSubject         = 0x8004
 	tnefBody            = 0x800C
@@ -39,7 +39,7 @@ func parseTNEF(j *core.Job) (*pipeline.Parsed, error) {
 	return out, err
 }
 
-// tnefReader gives nothing more once it was asked for more than it has.
+// tnefReader is a cursor over TNEF data. A read past the end sets short, and all later reads return nothing.
 type tnefReader struct {
 	data  []byte
 	short bool
@@ -62,7 +62,7 @@ func (r *tnefReader) number() int {
 	return 0
 }
 
-// sized reads a length, so many bytes, and what pads them.
+// sized reads a length-prefixed value, and skips its padding.
 func (r *tnefReader) sized() []byte {
 	out := r.take(r.number())
 	r.take(min(-len(out)&3, len(r.data)))
@@ -102,14 +102,14 @@ func readTNEF(data []byte, most int) (m *mapiMessage, whole bool) {
 	for i, a := range m.attachments {
 		v := a.props[mapiAttachData]
 		if v.kind == mapiObject {
-			v.data = v.data[min(16, len(v.data)):] // behind the id of its interface
+			v.data = v.data[min(16, len(v.data)):] // after the interface id
 		}
 		m.attachments[i].load = func() ([]byte, error) { return v.data, nil }
 	}
 	return m, whole && !r.short
 }
 
-// readTNEFProperties keeps the first value of each, and tells whether it could read all.
+// readTNEFProperties stores the first value of each property, and reports whether the list was complete.
 func readTNEFProperties(props mapiProperties, data []byte) bool {
 	r := tnefReader{data: data}
 	for n := r.number(); n > 0 && !r.short; n-- {
@@ -142,7 +142,7 @@ func readTNEFProperties(props mapiProperties, data []byte) bool {
 	return !r.short
 }
 
-// tnefSize is the room that a value of a type takes, 0 where it is given with each.
+// tnefSize returns the size of a value of a property type, or 0 if its length is variable.
 func tnefSize(kind uint16) int {
 	switch kind {
 	case mapiString, mapiUnicode, mapiBinary, mapiObject:

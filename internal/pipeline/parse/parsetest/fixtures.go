@@ -231,7 +231,7 @@ func MakePDF(trailer string, extra []string, contents ...string) []byte {
 	return p.Finish(trailer)
 }
 
-// pdfText sets lines of a size from a height downwards, 1.2 apart.
+// pdfText draws lines in a font size from height y downwards, 1.2 em apart.
 func pdfText(size, y float64, lines ...string) string {
 	var b strings.Builder
 	for i, l := range lines {
@@ -250,7 +250,7 @@ func SamplePDF() []byte {
 	)
 }
 
-// EncryptedPDF names a key that no empty password opens.
+// EncryptedPDF returns a PDF that the empty password does not open.
 func EncryptedPDF() []byte {
 	key := strings.Repeat("ab", 32)
 	return MakePDF(

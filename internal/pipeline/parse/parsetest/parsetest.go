@@ -11,7 +11,7 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// WantReason parses data and wants it refused for reason.
+// WantReason fails the test unless parsing in fails with the given reason.
 func WantReason(t *testing.T, in core.Input, reason string) {
 	t.Helper()
 	out, err := Parser.Parse(t.Context(), in)
@@ -24,7 +24,7 @@ func WantReason(t *testing.T, in core.Input, reason string) {
 	}
 }
 
-// CheckAnyAnswer wants a good result or a clear error.
+// CheckAnyAnswer fails the test unless parsing data returns a valid result or a clear error.
 func CheckAnyAnswer(t *testing.T, name string, data []byte) {
 	t.Helper()
 	out, err := Parser.Parse(t.Context(), core.FromBytes(name, "", data))

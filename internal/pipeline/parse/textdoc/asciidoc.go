@@ -12,7 +12,7 @@ import (
 // asciiDocReader reads AsciiDoc.
 type asciiDocReader struct {
 	*markupReader
-	source bool // the line before said that code follows
+	source bool // the previous line declared a source block
 }
 
 func (r *asciiDocReader) read(line string) {
@@ -76,8 +76,8 @@ func (r *asciiDocReader) delimited(line string) bool {
 	return true
 }
 
-// cells reads a table. Its cells run on from line to line, and the first line tells how many make a row.
-// One that joins cells, or where that does not come out even, stays as it is written.
+// cells reads a table. Cells may continue across lines, and the first line determines the number of columns. A
+// table with spans, or whose cells do not fill whole rows, is kept as written.
 func (r *asciiDocReader) cells(text string) {
 	if len(text) > maxMarkupTable {
 		r.asWritten(text)
@@ -86,7 +86,7 @@ func (r *asciiDocReader) cells(text string) {
 	text = strings.ReplaceAll(strings.TrimSpace(text), `\|`, "¦")
 	first, after, _ := strings.Cut(text, "\n")
 	width, cells := strings.Count(first, "|"), strings.Split(text, "|")
-	joins := func(cell string) bool { // "2+" or "3*" stands before the next bar
+	joins := func(cell string) bool { // "2+" or "3*" precedes the next pipe
 		n := len(cell)
 		return n > 1 && strings.ContainsAny(cell[n-1:], "+*") && cell[n-2] >= '0' && cell[n-2] <= '9'
 	}
@@ -104,7 +104,7 @@ func (r *asciiDocReader) cells(text string) {
 	r.table(slices.Collect(slices.Chunk(cells[1:], width)), heads)
 }
 
-// blockStart reads what can stand only before a block: a heading, an attribute, a caption.
+// blockStart reads a line that can only precede a block: a heading, an attribute or a caption.
 func (r *asciiDocReader) blockStart(line string) bool {
 	run, next := markupRun(line), r.peek(0)
 	first, _ := utf8.DecodeRuneInString(line)
@@ -116,7 +116,7 @@ func (r *asciiDocReader) blockStart(line string) bool {
 			line == "[literal]"
 		if strings.HasPrefix(line, "[quote,") || strings.HasPrefix(line, "[verse,") ||
 			line == strings.ToUpper(line) && line[1] != '[' {
-			r.text(line) // who said it, or NOTE and WARNING
+			r.text(line) // an attribution, or an admonition such as NOTE
 			r.flush()
 		}
 	case first == '.' && run == 1 && len(line) > 1 && line[1] != ' ':
@@ -134,7 +134,7 @@ func (r *asciiDocReader) blockStart(line string) bool {
 		}
 	case (unicode.IsLetter(first) || unicode.IsDigit(first)) && len(next) > 1 && markupRun(next) == len(next) &&
 		strings.ContainsAny(next[:1], "=-~^+") && max(len(next)-utf8.RuneCountInString(line), utf8.RuneCountInString(line)-len(next)) < 2:
-		r.heading(strings.Index("=-~^+", r.next()[:1])+1, line) // the older form, underlined
+		r.heading(strings.Index("=-~^+", r.next()[:1])+1, line) // the legacy underlined form
 	default:
 		return false
 	}

@@ -27,7 +27,7 @@ func (z *zoneCache) load(name string) *time.Location {
 	return zone
 }
 
-// eventTime is a date, or a time as the clocks of a zone show it.
+// eventTime is a date, or a wall-clock time in a zone.
 type eventTime struct {
 	time.Time
 	zone   string // "" for a date or a floating time

@@ -21,7 +21,7 @@ type property struct {
 	value  string            // with backslash escapes
 }
 
-// component is what stands between BEGIN and END, without nested components.
+// component holds the properties between BEGIN and END, without nested components.
 type component struct {
 	kind       string
 	properties []property
@@ -46,7 +46,7 @@ func ParseCards(j *core.Job) (*pipeline.Parsed, error) {
 		return nil, err
 	}
 	unfolded := raw
-	if core.WideCharset(raw) == "" { // writers fold lines inside of characters
+	if core.WideCharset(raw) == "" { // lines may be folded in the middle of a character
 		unfolded = foldedLine.ReplaceAll(raw, nil)
 	}
 	charset := j.DeclaredCharset(core.KindText, raw)
@@ -76,7 +76,8 @@ func LooksLikeCards(head string) bool {
 	return strings.HasPrefix(head, "begin:vcalendar") || strings.HasPrefix(head, "begin:vcard")
 }
 
-// eachComponent visits each component at its end, together with the outermost one. It reports whether all have an end.
+// eachComponent visits each component at its end, together with the outermost one. It reports whether all were
+// terminated.
 func eachComponent(j *core.Job, text string, visit func(c, outermost *component) error) (complete bool, err error) {
 	const maxProperties = 10_000 // of one component; they take more memory than their text
 	var open []*component
@@ -150,7 +151,7 @@ func readQuotedPrintable(first, text, charset string) (value, rest string) {
 		line, text, _ = strings.Cut(text, "\n")
 		line, more = strings.CutSuffix(strings.TrimRight(line, "\r"), "=")
 	}
-	raw, _ := io.ReadAll(quotedprintable.NewReader(&encoded)) // the reader passes malformed escapes on
+	raw, _ := io.ReadAll(quotedprintable.NewReader(&encoded)) // the reader passes malformed escapes through
 	return strings.ReplaceAll(core.DecodeText(raw, charset).Text, "\r\n", "\n"), text
 }
 

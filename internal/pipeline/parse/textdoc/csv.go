@@ -9,10 +9,10 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// maxFields is four times what a sheet of Excel has. Each field costs memory, however empty.
+// maxFields limits a row to four times the columns of an Excel sheet. Even an empty field costs memory.
 const maxFields = 1 << 16
 
-// GuessedHeader is the warning for [tableText.guessed].
+// GuessedHeader is the warning for [core.TableText.Guessed].
 const GuessedHeader = "the first row of a table was used as the header, but it looks like data; if it is data, add a header row"
 
 // ParseCSV makes one table of delimited text. When its first rows look like a
@@ -72,7 +72,7 @@ func ParseCSV(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	return out, nil
 }
 
-// declaredSeparator takes off the line "sep=;" with which a file tells Excel its separator.
+// declaredSeparator removes a leading line such as "sep=;", which declares the separator for Excel.
 func declaredSeparator(text string) (rest, sep string) {
 	end := strings.IndexAny(text, "\r\n")
 	if end < 0 {
@@ -89,8 +89,8 @@ func declaredSeparator(text string) (rest, sep string) {
 	return text[end+1:], sep
 }
 
-// sniffSeparator takes the separator that gives most of the first rows the same number of
-// fields. Where several do, the rarest in prose and numbers wins: "a;1,5" has a decimal comma.
+// sniffSeparator picks the separator that gives most of the first rows the same number of fields. In a tie, the
+// one that is rarest in prose and numbers wins: "a;1,5" has a decimal comma.
 func sniffSeparator(text, usual string) string {
 	best, bestScore := usual, 0
 	for _, sep := range []string{"\t", ";", ",", "|"} {
@@ -118,8 +118,8 @@ func sniffSeparator(text, usual string) string {
 	return best
 }
 
-// csvReader splits delimited text. Unlike encoding/csv it takes every kind of line end, gives
-// empty rows, which part tables, and lets no stray quotation mark swallow the rows after it.
+// csvReader splits delimited text. Unlike encoding/csv, it accepts every kind of line ending, returns empty
+// rows, which separate tables, and does not let a stray quotation mark swallow the following rows.
 type csvReader struct {
 	rest, sep string
 	rows      int // read so far
@@ -138,7 +138,7 @@ func (r *csvReader) row() []string {
 			break
 		}
 	}
-	for _, end := range []string{"\r\r\n", "\r\n", "\n", "\r"} { // the first is what Windows makes of the second
+	for _, end := range []string{"\r\r\n", "\r\n", "\n", "\r"} { // the first is CRLF converted twice
 		if rest, ok := strings.CutPrefix(r.rest, end); ok {
 			r.rest = rest
 			break
@@ -177,7 +177,8 @@ func (r *csvReader) field() string {
 	return text
 }
 
-// quoted reads a field from behind its first quotation mark, if another one ends it.
+// quoted reads a quoted field, starting after its opening quotation mark. It returns false if the field is not
+// properly closed.
 func (r *csvReader) quoted(s string) (string, bool) {
 	escapes := `""`
 	for i := 0; ; i++ {
@@ -195,7 +196,7 @@ func (r *csvReader) quoted(s string) (string, bool) {
 		case after == "" || after[0] == '\r' || after[0] == '\n' || strings.HasPrefix(after, r.sep):
 			r.rest = after
 			return strings.ReplaceAll(s[:i], escapes, `"`), true
-		case escaped && (escapes == `\"` || s[i+1] != '"'): // as databases write it
+		case escaped && (escapes == `\"` || s[i+1] != '"'): // backslash escapes, as in database exports
 			escapes = `\"`
 		case s[i+1] == '"':
 			i++
@@ -205,7 +206,7 @@ func (r *csvReader) quoted(s string) (string, bool) {
 	}
 }
 
-// unformula makes 007 of ="007".
+// unformula unwraps a formula that is only a string: ="007" becomes 007.
 func unformula(field string) string {
 	if len(field) > 2 && strings.HasPrefix(field, `="`) && strings.IndexByte(field[2:], '"') == len(field)-3 {
 		return field[2 : len(field)-1]

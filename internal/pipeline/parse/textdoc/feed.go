@@ -15,7 +15,7 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// feedEntry is an item of a feed, or what the feed says of itself.
+// feedEntry is an item of a feed, or the feed's own metadata.
 type feedEntry struct {
 	title, date, link, language string
 	authors, tags               []string
@@ -58,7 +58,7 @@ func ParseFeed(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	if err != nil {
 		return nil, err
 	}
-	w.Dec.Strict = false // readers of feeds forgive bare ampersands and unclosed tags, so feeds have them
+	w.Dec.Strict = false // real feeds have bare ampersands and unclosed tags, which readers tolerate
 	f := &feedWriter{b: j.NewBuilder()}
 	var entry *feedEntry
 	err = w.Each(func(tok xml.Token) error {
@@ -87,12 +87,12 @@ func ParseFeed(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	}
 	out, err := f.done(core.TypeXML, t)
 	if err == nil && len(out.Blocks) == 0 {
-		return ParseAnyXML(j, t) // another vocabulary with the same outermost name
+		return ParseAnyXML(j, t) // another XML format with the same root element
 	}
 	return out, err
 }
 
-// read takes in one field. Of those that only group others it leaves the content to the caller's walk.
+// read reads one field of an entry. It leaves the children of grouping elements to the caller's walk.
 func (f *feedEntry) read(w *core.XMLWalk, e xml.StartElement) error {
 	name := e.Name.Local
 	switch name {
@@ -101,7 +101,7 @@ func (f *feedEntry) read(w *core.XMLWalk, e xml.StartElement) error {
 	case "image", "textinput", "textInput", "source", "generator", "postmeta":
 		return w.Skip()
 	case "content":
-		if core.Attr(e, "url") != "" { // a picture or a film, with its description inside
+		if core.Attr(e, "url") != "" { // an image or video, with its description inside
 			return nil
 		}
 	}
@@ -146,8 +146,8 @@ func appendFeedValue(values []string, v string) []string {
 	return append(values, v)
 }
 
-// FeedValue reads the rest of an element. HTML stands in feeds escaped or as elements; RSS does not say
-// whether text is HTML, and readers take it to be.
+// FeedValue reads the rest of an element as a field value. Feeds contain HTML either escaped or as elements.
+// RSS does not declare whether text is HTML, and feed readers assume that it is.
 func FeedValue(w *core.XMLWalk, e xml.StartElement) (feedText, error) {
 	kind := core.Attr(e, "type")
 	inline := strings.Contains(kind, "xhtml") && core.Attr(e, "mode") != "escaped" || e.Name.Local == "body"
@@ -187,7 +187,7 @@ func FeedValue(w *core.XMLWalk, e xml.StartElement) (feedText, error) {
 	return feedDecoded(e, feedText{text.String(), isHTML || inline}), nil
 }
 
-// feedDecoded undoes base64, in which Atom allows content to be. What is no text then is left out.
+// feedDecoded decodes Base64 content, which Atom allows. It drops content that is not text.
 func feedDecoded(e xml.StartElement, value feedText) feedText {
 	kind := core.Attr(e, "type")
 	if core.Attr(e, "mode") != "base64" &&
@@ -204,7 +204,7 @@ func feedDecoded(e xml.StartElement, value feedText) feedText {
 	return feedText{string(data), value.isHTML}
 }
 
-// feedTag writes a tag again, with the attributes that bear on the text.
+// feedTag serializes a start tag, with only the attributes that affect the text.
 func feedTag(e xml.StartElement) string {
 	tag := "<" + e.Name.Local
 	for _, name := range []string{"alt", "colspan", "rowspan", "start"} {
@@ -215,7 +215,8 @@ func feedTag(e xml.StartElement) string {
 	return tag + ">"
 }
 
-// withoutHTMLTags is the text of one line of HTML. What only looks like a tag, as in "List<T>", stays.
+// withoutHTMLTags returns the text of an HTML snippet on one line. It keeps text that only looks like a tag,
+// such as "List<T>".
 func withoutHTMLTags(s string) string {
 	if !strings.ContainsAny(s, "<&") {
 		return core.Collapse(s)
@@ -240,7 +241,7 @@ func withoutHTMLTags(s string) string {
 	}
 }
 
-// start writes what the feed says of itself, once.
+// start writes the feed's own title and description, on its first call.
 func (f *feedWriter) start() error {
 	if f.started {
 		return nil
@@ -255,7 +256,7 @@ func (f *feedWriter) entry(e *feedEntry) error {
 	if err := f.start(); err != nil {
 		return err
 	}
-	if e.title == "" && len(e.bodies) > 0 { // else its text would stand under the title of the one before
+	if e.title == "" && len(e.bodies) > 0 { // otherwise it would be in the previous section
 		e.title, e.date = cmp.Or(e.date, "Untitled"), ""
 	}
 	return f.write(2, e)
@@ -280,7 +281,7 @@ func (f *feedWriter) write(level int, e *feedEntry) error {
 	return f.b.Paragraph(strings.Join(about, "; "))
 }
 
-// distinctFeedTexts leaves out a summary that is the start of the content, and what stands twice.
+// distinctFeedTexts removes duplicate bodies, and summaries that are a prefix of the content.
 func distinctFeedTexts(bodies []feedText) []feedText {
 	if len(bodies) < 2 {
 		return bodies
@@ -318,7 +319,7 @@ func (f *feedWriter) body(level int, body feedText) error {
 	return nil
 }
 
-// includeHTML adds a piece of HTML, its headings so many levels lower.
+// includeHTML adds an HTML fragment, and demotes its headings by the given number of levels.
 func includeHTML(b *core.Builder, markup string, lower int) error {
 	p, err := b.Job.ParseEmbedded(
 		"",
@@ -335,7 +336,7 @@ func (f *feedWriter) done(mediaType string, t core.Decoded) (*pipeline.Parsed, e
 	if err := f.start(); err != nil {
 		return nil, err
 	}
-	if err := f.write(1, &feedEntry{bodies: f.head.bodies}); err != nil { // what stood behind the entries
+	if err := f.write(1, &feedEntry{bodies: f.head.bodies}); err != nil { // text after the entries
 		return nil, err
 	}
 	out := f.b.DoneText(mediaType, t, f.head.title)

@@ -26,7 +26,8 @@ func isJSONFeed(text string) bool {
 	return strings.Contains(text, "jsonfeed.org/version/") || strings.Contains(text, `jsonfeed.org\/version\/`)
 }
 
-// parseJSONFeed reads a JSON Feed. What only speaks of one, or strays from the format, is read as any JSON.
+// parseJSONFeed reads a JSON Feed. A document that only mentions the format, or violates it, is read as generic
+// JSON.
 func parseJSONFeed(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	var feed jsonFeedItem
 	if json.Unmarshal([]byte(t.Text), &feed) != nil || !isJSONFeed(feed.Version) {
@@ -44,7 +45,7 @@ func parseJSONFeed(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 		})
 	}
 	if err != nil {
-		return flattenJSON(j, t) // which meets the same limits
+		return flattenJSON(j, t) // which reports an exceeded limit again
 	}
 	return f.done(core.TypeJSON, t)
 }

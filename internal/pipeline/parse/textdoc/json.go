@@ -57,7 +57,7 @@ func flattenJSON(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	return w.b.DoneText(mediaType, t, w.title), nil
 }
 
-// invalid says where the decoder stands.
+// invalid returns a syntax error with the decoder's current line.
 func (w *jsonWalk) invalid(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return jsonError(w.src, int64(len(strings.TrimRightFunc(w.src, unicode.IsSpace))), io.ErrUnexpectedEOF)
@@ -82,8 +82,8 @@ func jsonError(src string, offset int64, err error) error {
 	)
 }
 
-// eachJSON decodes the elements of an array one by one: a slice of all could be many times the size of
-// the file. What is missing or null has none.
+// eachJSON decodes the elements of an array one by one: a slice of all could be many times the size of the
+// file. A missing or null array has no elements.
 func eachJSON[T any](j *core.Job, array json.RawMessage, f func(T) error) error {
 	if len(array) == 0 || string(array) == "null" {
 		return nil
@@ -131,7 +131,7 @@ func (w *jsonWalk) value(tok json.Token, depth int, path string) error {
 		if depth >= w.job.Limits.Depth {
 			return core.TooDeep(w.job.Limits)
 		}
-		// At the top, what follows a container is another record.
+		// Each container at the top level is a record of its own.
 		if depth == 1 {
 			if err := w.flush(); err != nil {
 				return err
@@ -157,7 +157,7 @@ func (w *jsonWalk) value(tok json.Token, depth int, path string) error {
 	case bool:
 		return w.line(path, strconv.FormatBool(t))
 	}
-	return nil // null says nothing
+	return nil // null is omitted
 }
 
 func (w *jsonWalk) object(depth int, path string) error {

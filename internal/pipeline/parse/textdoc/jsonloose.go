@@ -6,8 +6,8 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// strictJSON makes JSON of what editors' settings and Python write in its name: it drops comments and
-// commas before a closing bracket, and puts NaN and Infinity in quotes. Every line keeps its number.
+// strictJSON converts the JSON dialects of editor settings and Python to strict JSON. It removes comments and
+// trailing commas, and quotes NaN and Infinity. Line numbers do not change.
 func strictJSON(t core.Decoded) core.Decoded {
 	var out strings.Builder
 	src, copied, comments := t.Text, 0, false
@@ -24,7 +24,7 @@ func strictJSON(t core.Decoded) core.Decoded {
 		case '/', '#':
 			if size := jsonCommentLen(rest); size > 0 {
 				if n = size; rest[0] == '/' && rest[1] == '*' && !strings.HasSuffix(rest[2:n], "*/") {
-					break // stays, for the decoder to refuse
+					break // unterminated, so leave it for the decoder to reject
 				}
 				comments = true
 				replace(i, i+n, " "+strings.Repeat("\n", strings.Count(rest[:n], "\n")))
@@ -65,8 +65,8 @@ func jsonStringLen(s string) int {
 	return len(s)
 }
 
-// jsonCommentLen is the length of the comment that s starts with, 0 if there is none. One that is not
-// closed takes the rest, so that it is looked through once.
+// jsonCommentLen returns the length of the comment at the start of s, or 0. An unterminated comment extends to
+// the end, so that the text is scanned only once.
 func jsonCommentLen(s string) int {
 	switch {
 	case strings.HasPrefix(s, "//"), strings.HasPrefix(s, "#"):
@@ -79,7 +79,7 @@ func jsonCommentLen(s string) int {
 	return 0
 }
 
-// jsonCloses tells whether a closing bracket comes next.
+// jsonCloses reports whether a closing bracket is next, after any white space and comments.
 func jsonCloses(s string) bool {
 	for s != "" {
 		n := jsonCommentLen(s)

@@ -18,10 +18,9 @@ import (
 // ParseMarkdown finds the blocks of Markdown in their source. The text is the source, except that
 // front matter becomes plain lines, and Base64 data, anchors and the syntax of MDX are removed.
 //
-// Only goldmark's block parsers run: inline markup stays in the text, so that
-// offsets hold, and the inline parsers are where hostile input costs quadratic
-// time (unclosed brackets, runs of emphasis). Nesting of quotations and lists,
-// which costs lines × depth, is capped before the parser sees it.
+// Only goldmark's block parsers run: inline markup stays in the text, so that offsets stay valid, and the
+// inline parsers are where hostile input costs quadratic time (unclosed brackets, runs of emphasis). Nesting of
+// quotations and lists, which costs lines × depth, is capped before the parser sees it.
 func ParseMarkdown(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	if t.Text = withoutEmbeddedData(t.Text); len(t.Text) > j.Limits.TextBytes {
 		return nil, core.TextTooLarge(j.Limits)
@@ -91,10 +90,10 @@ type markdown struct {
 	blocks []pipeline.Block
 	end    int // end of the last block
 	title  string
-	titled bool // by a heading of level 1
+	titled bool // the title comes from a level 1 heading
 }
 
-// visit handles the nodes that hold lines of text; containers only pass on.
+// visit handles the nodes that hold lines of text; containers are only descended into.
 func (m *markdown) visit(n ast.Node, entering bool) (ast.WalkStatus, error) {
 	if !entering || n.Type() == ast.TypeInline {
 		return ast.WalkContinue, nil
@@ -103,7 +102,7 @@ func (m *markdown) visit(n ast.Node, entering bool) (ast.WalkStatus, error) {
 	case *ast.Heading:
 		start, end := m.span(n)
 		if n.Parent().Kind() != ast.KindDocument {
-			m.add(leafKind(n), 0, start, end) // opens no section of the document
+			m.add(leafKind(n), 0, start, end) // a nested heading does not start a section
 			break
 		}
 		if after := nextLine(
@@ -129,7 +128,7 @@ func (m *markdown) visit(n ast.Node, entering bool) (ast.WalkStatus, error) {
 	case *extast.Table:
 		start, end := m.span(n)
 		if after := nextLine(m.src, end); isDelimiterRow(after) {
-			end += 1 + len(after) // a table of nothing but its header
+			end += 1 + len(after) // a table with only a header
 		}
 		m.add(pipeline.BlockTable, 0, start, end)
 		if last := &m.blocks[len(m.blocks)-1]; last.Kind == pipeline.BlockTable {
@@ -143,7 +142,7 @@ func (m *markdown) visit(n ast.Node, entering bool) (ast.WalkStatus, error) {
 	return ast.WalkContinue, nil
 }
 
-// leafKind is the kind of a run of text by what contains it.
+// leafKind returns the block kind of a run of text, which depends on its container.
 func leafKind(n ast.Node) pipeline.BlockKind {
 	switch p := n.Parent(); {
 	case p.Kind() == ast.KindListItem && n.PreviousSibling() == nil:
@@ -154,7 +153,7 @@ func leafKind(n ast.Node) pipeline.BlockKind {
 	return pipeline.BlockParagraph
 }
 
-// span is the range of the lines of n and of what is below it.
+// span returns the source range of n and its descendants.
 func (m *markdown) span(n ast.Node) (start, end int) {
 	start, end = len(m.src), 0
 	if p := n.Pos(); p >= 0 {
@@ -184,9 +183,8 @@ func (m *markdown) span(n ast.Node) (start, end int) {
 	return start, max(start, end)
 }
 
-// add appends a block grown to whole lines, so that it includes its markers.
-// What stands between it and the block before becomes a paragraph of its own:
-// nothing of the source lies outside of blocks.
+// add appends a block, extended to whole lines so that it includes its markers. Any text between it and the
+// previous block becomes a paragraph, so that blocks cover the whole source.
 func (m *markdown) add(kind pipeline.BlockKind, level, start, end int) {
 	start = max(m.lineStart(start), m.end)
 	if i := strings.IndexByte(m.src[min(end, len(m.src)):], '\n'); i >= 0 {
@@ -196,7 +194,7 @@ func (m *markdown) add(kind pipeline.BlockKind, level, start, end int) {
 	}
 	m.leftover(start)
 	if end <= m.end {
-		return // on the line of the block before, which has taken it
+		return // the previous block already covers this line
 	}
 	before := len(m.blocks)
 	m.blocks = appendBlock(m.blocks, kind, m.src, start, end)
@@ -206,7 +204,7 @@ func (m *markdown) add(kind pipeline.BlockKind, level, start, end int) {
 	m.end = end
 }
 
-// leftover covers what no node covers: thematic breaks, empty list items.
+// leftover adds a paragraph for source that no node covers, such as thematic breaks and empty list items.
 func (m *markdown) leftover(upTo int) {
 	if upTo > m.end {
 		m.blocks = appendBlock(m.blocks, pipeline.BlockParagraph, m.src, m.end, upTo)
@@ -262,9 +260,8 @@ func plainMarkdown(s string) string {
 	return core.Collapse(s)
 }
 
-// markdownDepth tells whether a line opens more containers than limit: each
-// ">" and list marker is one, and so are each two columns of indentation
-// before a marker, which nested lists need.
+// markdownDepth reports whether any line is nested deeper than limit. Each ">" and list marker counts as one
+// level, and so does every two columns of indentation before a marker.
 func markdownDepth(src string, limit int) bool {
 	for _, line := range Lines(src) {
 		depth, indent := 0, 0

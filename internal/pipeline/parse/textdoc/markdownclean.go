@@ -29,7 +29,7 @@ var (
 	mdxModule = regexp.MustCompile(`^(import .*(['"];?|\{)|export (const|let|var|function|default|\{).*)\s*$`)
 )
 
-// withoutEmbeddedData removes Base64 data URLs. A picture leaves its description.
+// withoutEmbeddedData removes Base64 data URLs. An embedded image is replaced by its alt text.
 func withoutEmbeddedData(src string) string {
 	const sign, alphabet = ";base64,", "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/="
 	var out strings.Builder

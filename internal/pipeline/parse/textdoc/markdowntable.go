@@ -7,9 +7,9 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// headerEnd is where the lines that name the columns of a Markdown table end.
-// Markdown allows one such line. What was converted from other formats often
-// leaves it empty and goes on with the names, or has a second one in bold.
+// headerEnd returns the offset at which the header of a Markdown table ends, or 0 if it has none. Markdown
+// allows one header row, but converted documents often leave it empty and put the names in the next row, or add
+// a second one in bold.
 func headerEnd(src string, table pipeline.Block) int {
 	names, _, _ := strings.Cut(src[table.Start:table.End], "\n")
 	rule := nextLine(src, table.Start+len(names))
@@ -28,7 +28,7 @@ func headerEnd(src string, table pipeline.Block) int {
 	return end
 }
 
-// startsWithHeader tells whether the first of the lines of a Markdown table may name its columns.
+// startsWithHeader reports whether the first row of a Markdown table's body looks like a header.
 func startsWithHeader(body string) bool {
 	var rows [][]string
 	for line := range strings.Lines(body) {
@@ -44,7 +44,7 @@ func startsWithHeader(body string) bool {
 	return h.From == 0 && h.To > 0 && !h.Doubtful
 }
 
-// isBoldRow tells whether every cell that has text is bold.
+// isBoldRow reports whether every cell that has text is bold.
 func isBoldRow(row string) bool {
 	filled := 0
 	for cell := range strings.SplitSeq(row, "|") {

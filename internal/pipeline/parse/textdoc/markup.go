@@ -9,8 +9,8 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// ParseMarkup reads Org, reStructuredText, AsciiDoc and LaTeX for their headings, lists and code. What
-// is not known stays in the text as it is written.
+// ParseMarkup reads Org, reStructuredText, AsciiDoc and LaTeX for their headings, lists and code. Unknown
+// markup stays in the text as written.
 func ParseMarkup(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	m := &markupReader{b: j.NewBuilder(), rest: t.Text, meta: map[string]string{}}
 	mediaType := markupType(j)
@@ -57,8 +57,8 @@ func markupType(j *core.Job) string {
 	)
 }
 
-// markupReader is what the readers of these languages share: the lines to come, and the block that is
-// open. Its first error stays, and nothing is written after it.
+// markupReader is the state that the markup readers share: the remaining lines and the open block. Its first
+// error is sticky, and nothing is written after it.
 type markupReader struct {
 	b    *core.Builder
 	rest string
@@ -67,21 +67,21 @@ type markupReader struct {
 	open   strings.Builder
 	kind   pipeline.BlockKind // of the open block
 	quoted bool
-	inline func(string) string // makes text of a block's markup; may be nil
+	inline func(string) string // converts inline markup to text; may be nil
 
 	meta         map[string]string
 	firstHeading string
 	comments     bool
 }
 
-// next takes a line, without the white space at its end.
+// next consumes a line, and returns it without trailing white space.
 func (m *markupReader) next() string {
 	line, rest, _ := strings.Cut(m.rest, "\n")
 	m.rest = rest
 	return strings.TrimRightFunc(line, unicode.IsSpace)
 }
 
-// peek is the line that comes after n others.
+// peek returns the line n lines ahead, without consuming anything.
 func (m *markupReader) peek(n int) string {
 	rest := m.rest
 	defer func() { m.rest = rest }()
@@ -91,7 +91,7 @@ func (m *markupReader) peek(n int) string {
 	return m.next()
 }
 
-// while takes the lines for which ok holds.
+// while consumes lines as long as ok is true, and returns them.
 func (m *markupReader) while(ok func(line string) bool) string {
 	from := m.rest
 	for m.rest != "" && ok(m.peek(0)) {
@@ -100,7 +100,7 @@ func (m *markupReader) while(ok func(line string) bool) string {
 	return strings.ReplaceAll(from[:len(from)-len(m.rest)], "\r", "")
 }
 
-// until takes the lines up to one that ends them, and that one.
+// until consumes lines up to and including a terminator, and returns those before it.
 func (m *markupReader) until(ends func(line string) bool) string {
 	text := m.while(func(line string) bool { return !ends(line) })
 	m.next()
@@ -163,17 +163,18 @@ func (m *markupReader) code(text string) {
 	}
 }
 
-// maxMarkupTable is the size of a table that is taken apart: empty cells need many times their room.
+// maxMarkupTable is the size of the largest table that is split into cells. An empty cell takes many times its
+// size in memory.
 const maxMarkupTable = 1 << 20
 
-// asWritten adds a paragraph.
+// asWritten adds text as a paragraph of its own, for a table that is not parsed.
 func (m *markupReader) asWritten(text string) {
 	m.flush()
 	m.text(text)
 	m.flush()
 }
 
-// table writes rows; heads is as for [builder.table].
+// table adds a table. heads is as for [core.Builder.Table].
 func (m *markupReader) table(rows [][]string, heads int) {
 	for _, row := range rows {
 		for i := range row {
@@ -186,14 +187,15 @@ func (m *markupReader) table(rows [][]string, heads int) {
 	}
 }
 
-// property keeps what a document says of itself.
+// property stores a metadata value, unless its key is already set.
 func (m *markupReader) property(key, value string) {
 	if key = strings.ToLower(key); len(m.meta) < core.MaxMetadata && m.meta[key] == "" {
 		core.SetMeta(m.meta, key, m.plain(value))
 	}
 }
 
-// markupItem is the text of a line that begins with one of the bullets, or with a number, which stays.
+// markupItem returns the text of a list item that begins with one of the bullets or with a number. A number is
+// kept.
 func markupItem(line, bullets string) (string, bool) {
 	mark, text, ok := strings.Cut(strings.TrimSpace(line), " ")
 	switch number := strings.TrimRight(mark, ".)"); {
@@ -212,7 +214,7 @@ func markupIndent(line string) int {
 	return len(space) + 7*strings.Count(space, "\t")
 }
 
-// markupRun is how often a line's first byte stands at its start.
+// markupRun returns how many times a line's first byte is repeated at its start.
 func markupRun(line string) int {
 	n := 0
 	for n < len(line) && line[n] == line[0] {

@@ -55,7 +55,7 @@ type notebookWriter struct {
 	encoded, placeholder *regexp.Regexp
 }
 
-// isNotebook tells one that is called JSON.
+// isNotebook detects a Jupyter notebook that is labeled as JSON.
 func isNotebook(text string) bool {
 	const near = 4096
 	ends := text[:min(len(text), near)] + text[max(0, len(text)-near):]
@@ -74,7 +74,7 @@ func ParseNotebook(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
 		return nil, jsonError(t.Text, syntax.Offset, err)
 	}
-	if file.Cells == nil && file.Worksheets == nil { // odd metadata are no reason to give up
+	if file.Cells == nil && file.Worksheets == nil { // type errors in the metadata are ignored
 		t.Warnings = append(t.Warnings, "the notebook has no cells and was read as plain JSON")
 		return flattenJSON(j, t)
 	}
@@ -173,7 +173,7 @@ func (w *notebookWriter) markdown(source string) error {
 	return nil
 }
 
-// markdownHeadingText is a heading without the marks that make it one.
+// markdownHeadingText returns a heading without its "#" markers or underline.
 func markdownHeadingText(block string) string {
 	if at := strings.LastIndexByte(block, '\n'); at >= 0 {
 		return core.Collapse(block[:at])
@@ -185,7 +185,7 @@ func markdownHeadingText(block string) string {
 	return core.Collapse(text)
 }
 
-// output writes one of the forms that an output is kept in.
+// output adds the most useful representation of a cell's output.
 func (w *notebookWriter) output(o notebookOutput) error {
 	if o.Ename != "" { // the traceback repeats the code
 		return w.b.Add(pipeline.BlockCode, 0, core.StripANSI(o.Ename+": "+o.Evalue))
@@ -208,13 +208,14 @@ func (w *notebookWriter) output(o notebookOutput) error {
 	switch {
 	case markdown != "":
 		return w.markdown(markdown)
-	case page != "" && (plain == "" || strings.Contains(page, "<table")): // the plain form of a table is cut to a width
+	case page != "" && (plain == "" || strings.Contains(page, "<table")): // the plain form of a table is truncated
 		return includeHTML(w.b, page, 2)
 	}
 	return w.b.Add(pipeline.BlockCode, 0, cmp.Or(notebookShown(plain), forms[3], string(d.JSON)))
 }
 
-// notebookShown keeps what a terminal shows at last of lines that were written over, as progress bars are.
+// notebookShown returns output as a terminal would finally show it. Progress bars overwrite their line after a
+// carriage return.
 func notebookShown(output string) string {
 	var shown strings.Builder
 	for _, line := range Lines(output) {

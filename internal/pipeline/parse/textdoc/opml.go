@@ -9,13 +9,13 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// ParseOPML makes a list of an outline, whose text is in attributes.
+// ParseOPML converts an OPML outline, whose text is in attributes, into a list.
 func ParseOPML(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	w, err := j.WalkXMLText(t.Text)
 	if err != nil {
 		return nil, err
 	}
-	w.Dec.Strict = false // lists of feeds are known for their bare ampersands
+	w.Dec.Strict = false // feed lists often have bare ampersands
 	b, head := j.NewBuilder(), map[string]string{}
 	err = w.Each(func(tok xml.Token) error {
 		e, ok := tok.(xml.StartElement)

@@ -2,7 +2,7 @@ package textdoc
 
 import "strings"
 
-// org reads a line of Org, and those that belong to it.
+// org reads a line of Org, and any following lines of the same construct.
 func (m *markupReader) org(line string) {
 	trimmed := strings.TrimSpace(line)
 	item, isItem := markupItem(line, "-+*")
@@ -68,7 +68,7 @@ func (m *markupReader) orgKeyword(line string) {
 	m.flush()
 }
 
-// orgTable takes the rows above the first rule for the header.
+// orgTable adds a table. A single row above the first horizontal rule is its header.
 func (m *markupReader) orgTable(text string) {
 	if len(text) > maxMarkupTable {
 		m.asWritten(text)

@@ -49,9 +49,8 @@ func ParsePlain(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	return sourceResult(j, t, core.TypePlain, blocks)
 }
 
-// ParseCode splits source code into its top-level pieces: a piece ends at a
-// blank line before a line that starts in the first column and does not close
-// something.
+// ParseCode splits source code into top-level blocks. A block ends at a blank line if the next line is not
+// indented and does not begin with a closing bracket.
 func ParseCode(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	var blocks []pipeline.Block
 	start, end, blank := -1, 0, true

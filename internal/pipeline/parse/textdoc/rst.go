@@ -12,7 +12,7 @@ import (
 // rstReader reads reStructuredText.
 type rstReader struct {
 	*markupReader
-	styles []string // of headings; the order in which they first appear gives their levels
+	styles []string // heading adornments, whose order of first use gives their levels
 }
 
 func newRSTReader(m *markupReader) *rstReader {
@@ -49,7 +49,7 @@ func (r *rstReader) read(line string) {
 	case r.open.Len() == 0 && strings.HasPrefix(trimmed, ">>> "):
 		r.code(line + "\n" + r.while(func(l string) bool { return l != "" }))
 		return
-	case isDirective && strings.HasPrefix(directive, "_") && strings.HasSuffix(directive, ":"): // the name of a place
+	case isDirective && strings.HasPrefix(directive, "_") && strings.HasSuffix(directive, ":"): // a link target
 		r.flush()
 		return
 	case r.open.Len() == 0 && len(line) > 3 && isRSTAdornment(line): // a transition
@@ -65,7 +65,7 @@ func (r *rstReader) read(line string) {
 	}
 }
 
-// literal takes the lines that are indented further.
+// literal adds the following lines that are indented more than indent as code.
 func (r *rstReader) literal(indent int) {
 	r.code(r.while(func(l string) bool { return l == "" || markupIndent(l) > indent }))
 }

@@ -15,21 +15,21 @@ import (
 )
 
 const (
-	subtitlePause     = 2 * time.Second        // ends a paragraph after a sentence
-	subtitleSeam      = 500 * time.Millisecond // captions that roll follow one another without a gap
-	subtitleParagraph = 600                    // bytes, after which the end of a sentence is that of a paragraph
-	subtitleRows      = 4                      // that captions roll over, at most
+	subtitlePause     = 2 * time.Second        // a longer pause after a sentence ends a paragraph
+	subtitleSeam      = 500 * time.Millisecond // maximum gap between roll-up captions
+	subtitleParagraph = 600                    // bytes after which a sentence ends the paragraph
+	subtitleRows      = 4                      // maximum lines of a roll-up caption
 )
 
-// subtitleCue is what is on the screen for a time.
+// subtitleCue is the text that is displayed during one time range.
 type subtitleCue struct {
 	start, end time.Duration
 	lines      []string
 	voice      string
 }
 
-// subtitleReader reads WebVTT and SubRip. It goes by the lines with times: numbers and empty lines are
-// often missing or too many.
+// subtitleReader reads WebVTT and SubRip. It splits cues at their timing lines, because cue numbers and blank
+// lines are often missing or extra.
 type subtitleReader struct {
 	job         *core.Job
 	vtt         bool
@@ -38,7 +38,7 @@ type subtitleReader struct {
 	notes       bool
 }
 
-// ParseSubtitles gives what is spoken, in paragraphs that end at pauses and when the speaker changes.
+// ParseSubtitles extracts the spoken text, in paragraphs that end at pauses and when the speaker changes.
 func ParseSubtitles(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	const clock = `(-?\d+(?:[:.,] ?\d+){1,3})`
 	r := &subtitleReader{
@@ -70,7 +70,7 @@ func ParseSubtitles(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 }
 
 func (r *subtitleReader) read(text string) error {
-	r.cues = []subtitleCue{{}} // for what stands before the first
+	r.cues = []subtitleCue{{}} // holds any text before the first cue
 	skipping, styled, first, count := false, false, true, 0
 	for pos, raw := range Lines(text) {
 		count++
@@ -79,7 +79,7 @@ func (r *subtitleReader) read(text string) error {
 				return err
 			}
 		}
-		line := strings.TrimSpace(strings.TrimPrefix(raw, "\uFEFF")) // of files that were joined
+		line := strings.TrimSpace(strings.TrimPrefix(raw, "\uFEFF")) // BOMs remain in concatenated files
 		word, _, _ := strings.Cut(strings.ReplaceAll(line, "\t", " "), " ")
 		switch times := r.times(line); {
 		case line == "":
@@ -93,7 +93,7 @@ func (r *subtitleReader) read(text string) error {
 		case skipping, styled && len(r.cues) == 1 && word != "NOTE": // a style may have empty lines
 		case r.vtt && first && slices.Contains([]string{"WEBVTT", "NOTE", "STYLE", "REGION", "Region:"}, word):
 			skipping, styled, r.notes = true, styled || word == "STYLE", r.notes || word == "NOTE"
-		case r.vtt && strings.Contains(line, " --> ") && strings.ContainsAny(line[:1], "0123456789") && strings.Count(line, ":") > 1: // times that cannot be read
+		case r.vtt && strings.Contains(line, " --> ") && strings.ContainsAny(line[:1], "0123456789") && strings.Count(line, ":") > 1: // a malformed timing line
 		case (r.vtt && first || strings.Trim(line, "0123456789") == "") && r.namesCue(text[pos+len(raw):], first):
 		default:
 			r.say(line)
@@ -112,8 +112,8 @@ func (r *subtitleReader) times(line string) []string {
 	return r.timing.FindStringSubmatch(line)
 }
 
-// namesCue tells whether times come after the line that ends before rest. A number that is the text of a
-// cue has an empty line behind it, and none before it.
+// namesCue reports whether the line before rest is a cue identifier, which a timing line follows. A number that
+// is a cue's text differs by having a blank line after it, and none before it.
 func (r *subtitleReader) namesCue(rest string, first bool) bool {
 	if rest = strings.TrimPrefix(rest, "\n"); first && !r.vtt {
 		rest = strings.TrimLeftFunc(rest, unicode.IsSpace)
@@ -122,7 +122,7 @@ func (r *subtitleReader) namesCue(rest string, first bool) bool {
 	return r.times(strings.TrimSpace(next)) != nil
 }
 
-// say adds a line to the last cue, without its tags. Another voice begins a cue of its own.
+// say adds a line to the last cue, without its tags. A new speaker starts a new cue.
 func (r *subtitleReader) say(line string) {
 	said := 0
 	var text strings.Builder
@@ -171,8 +171,8 @@ func subtitleTime(s string) time.Duration {
 	return time.Duration(seconds * float64(time.Second))
 }
 
-// unrolledCues takes from captions that roll up, or grow word by word, what the cue before has shown.
-// Where few cues repeat anything, it is the speaker who does.
+// unrolledCues removes the text that roll-up and word-by-word captions repeat from the previous cue. If only a
+// few cues repeat text, the speaker really repeated it, and nothing is removed.
 func unrolledCues(cues []subtitleCue) []subtitleCue {
 	cues = slices.DeleteFunc(cues, func(c subtitleCue) bool { return len(c.lines) == 0 })
 	fresh, rolled := slices.Clone(cues), 0
@@ -197,7 +197,7 @@ func unrolledCues(cues []subtitleCue) []subtitleCue {
 	return fresh
 }
 
-// spoken joins cues to paragraphs.
+// spoken joins cues into paragraphs, and adds them to b.
 func spoken(b *core.Builder, cues []subtitleCue) error {
 	var para strings.Builder
 	var before subtitleCue

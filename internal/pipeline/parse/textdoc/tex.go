@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// maxTeXArgument is how far the closing brace of a command is looked for.
+// maxTeXArgument limits the search for a command's closing brace.
 const maxTeXArgument = 2048
 
-// texReader reads LaTeX. It runs no macro: commands that it does not know, and formulas, stay as written.
+// texReader reads LaTeX. It does not expand macros: unknown commands and formulas stay as written.
 type texReader struct {
 	*markupReader
-	sections []string // the commands, from the highest that the document uses
+	sections []string // sectioning commands, from the highest level that the document uses
 	preamble bool
 	symbols  map[string]string
 	accents  map[string]string
@@ -101,7 +101,7 @@ func (r *texReader) read(raw string) {
 	}
 }
 
-// command reads what a line begins with, and returns what is left of the line.
+// command handles the command or text at the start of a line, and returns the rest.
 func (r *texReader) command(line string) string {
 	name, rest := texCommand(line)
 	switch level := slices.Index(r.sections, name) + 1; {
@@ -133,13 +133,15 @@ func (r *texReader) command(line string) string {
 	return ""
 }
 
-// isTeXProse tells an abstract or an address in the preamble from its settings.
+// isTeXProse reports whether a line of the preamble is prose, such as an abstract or an address, rather than a
+// setting.
 func isTeXProse(line string) bool {
 	return strings.Count(line, " ") > 1+2*strings.Count(line, `\`) && !strings.ContainsAny(line, "=#") &&
 		!strings.HasPrefix(line, `\usepackage`)
 }
 
-// environment reads the begin or end of one that gives structure. after is the rest of its line.
+// environment handles the \begin or \end of a structural environment, and reports whether env is one. after is
+// the rest of the line.
 func (r *texReader) environment(begins bool, env string, after *string) bool {
 	switch env {
 	case "document":
@@ -182,7 +184,7 @@ func (r *texReader) environment(begins bool, env string, after *string) bool {
 	return true
 }
 
-// argument reads the argument that rest begins with, which may go on in the next lines.
+// argument reads the argument that rest begins with, which may continue in the next lines.
 func (r *texReader) argument(rest string) (text, after string, ok bool) {
 	saved := r.rest
 	for range 12 {
@@ -199,7 +201,7 @@ func (r *texReader) argument(rest string) (text, after string, ok bool) {
 	return "", "", false
 }
 
-// uncommented cuts a line at its comment. A per cent sign in an address or in code is none.
+// uncommented removes the comment from a line. A "%" in a URL or in \verb does not start one.
 func (r *texReader) uncommented(line string) string {
 	for i := 0; i < len(line); i++ {
 		switch rest := line[i:]; {
@@ -236,7 +238,7 @@ func (r *texReader) tabular(env, rest string) string {
 	for body.WriteString(line); !closed && r.rest != ""; body.WriteString(" " + line) {
 		line, after, closed = strings.Cut(r.uncommented(r.next()), end)
 	}
-	_, text, _ := texGroup(texWithoutOption(body.String()), '{', '}') // how the columns are set
+	_, text, _ := texGroup(texWithoutOption(body.String()), '{', '}') // skip the column specification
 	if env == "tabular*" || env == "tabularx" {
 		_, text, _ = texGroup(texWithoutOption(text), '{', '}')
 	}

@@ -6,7 +6,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// words makes letters of accents, and takes text out of the commands that only set its type.
+// words converts inline LaTeX to text. It composes accents, and unwraps formatting commands.
 func (r *texReader) words(s string, depth int) string {
 	var out strings.Builder
 	for {
@@ -44,7 +44,7 @@ func (r *texReader) word(s string, depth int) (text, rest string) {
 	}
 	name, rest := texCommand(s)
 	if symbol, ok := r.symbols[name]; ok {
-		if len(symbol) == 2 { // a letter, whose word goes on behind the space that ends its command
+		if len(symbol) == 2 { // a letter: the space that ends the command is not a word break
 			rest = strings.TrimPrefix(rest, " ")
 		}
 		return symbol, strings.TrimPrefix(rest, "{}")
@@ -72,7 +72,8 @@ func (r *texReader) word(s string, depth int) (text, rest string) {
 	return s[:len(s)-len(rest)], rest
 }
 
-// texFormat is how the argument of a command is written: where the star is, or not at all.
+// texFormat returns the template for a command's argument. "*" stands for the argument, "-" drops it, and ""
+// means that the command is unknown.
 func texFormat(name string) string {
 	switch name {
 	case "emph",
@@ -97,7 +98,7 @@ func texFormat(name string) string {
 	return ""
 }
 
-// texAccented reads the letter behind an accent: e, {e}, \i or {\i}.
+// texAccented reads the letter after an accent: e, {e}, \i or {\i}.
 func texAccented(s string) (letter, rest string) {
 	s = strings.TrimPrefix(s, " ")
 	rest, braced := strings.CutPrefix(s, "{")

@@ -13,7 +13,7 @@ func contactName(c *component) string {
 		joinFilled(c.get("ORG").fields(), ", "), "Unnamed contact")
 }
 
-// contactLines lists what a vCard says of a person, without photos, keys and identifiers.
+// contactLines lists the details of a contact, without photos, keys and identifiers.
 func contactLines(c *component) (lines labeledLines) {
 	labels := map[string]string{
 		"NICKNAME":    "Nickname",

@@ -10,7 +10,7 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/parsetest"
 )
 
-// wantTextError wants a source refused with a message that says something.
+// wantTextError fails the test unless src is rejected with the given reason, and a message that contains says.
 func wantTextError(t *testing.T, name, src, reason, says string) {
 	t.Helper()
 	_, err := parsetest.Parser.Parse(t.Context(), core.FromBytes(name, "", []byte(src)))

@@ -8,15 +8,15 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// ParseAnyXML reads XML of no known vocabulary: every element that holds text of its own becomes a
-// paragraph together with the elements inside of that text. Attributes that say something follow the
-// text of their element, or are a paragraph.
+// ParseAnyXML reads XML of an unknown format. Each element that directly contains text becomes a paragraph,
+// together with its children. Meaningful attributes follow their element's text, or form a paragraph of their
+// own.
 func ParseAnyXML(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	walk, err := j.WalkXMLText(t.Text)
 	if err != nil {
 		return nil, err
 	}
-	// A document whose definition lies in another file uses entities that are not known here.
+	// A document with an external DTD may use entities that are not known here.
 	walk.Dec.Strict = !strings.Contains(t.Text[:min(len(t.Text), core.SniffBytes)], "<!DOCTYPE")
 	w := &xmlText{b: j.NewBuilder(), walk: walk}
 	if err := walk.Each(w.token); err != nil {
@@ -37,8 +37,8 @@ type xmlText struct {
 	walk    *core.XMLWalk
 	para    strings.Builder
 	owner   int    // depth of the element whose text the paragraph is, 0 between paragraphs
-	element string // the last one that began between paragraphs
-	attrs   string // what its attributes say, until that is written
+	element string // the last element that started between paragraphs
+	attrs   string // its attributes as text, until they are written
 	drawing bool   // SVG, whose attributes are geometry
 	encoded bool
 	title   string
@@ -73,7 +73,7 @@ func (w *xmlText) start(e xml.StartElement) error {
 		if !isInlineXML(name) {
 			w.para.WriteByte(' ')
 		}
-		if said := w.attributes(e); strings.Count(said, " ") > 2*strings.Count(said, ": ") { // words, not settings
+		if said := w.attributes(e); strings.Count(said, " ") > 2*strings.Count(said, ": ") { // prose, not settings
 			w.para.WriteString(" (" + said + ") ")
 		}
 		return nil
@@ -104,7 +104,7 @@ func (w *xmlText) text(s string) error {
 	return nil
 }
 
-// attributes gives "name: value; …" of those that are not there for programs.
+// attributes renders an element's attributes as "name: value; …", without technical ones such as namespaces.
 func (w *xmlText) attributes(e xml.StartElement) string {
 	var said []string
 	for _, a := range e.Attr {
@@ -140,7 +140,7 @@ func isXMLMachinery(space string) bool {
 	return space == "http://www.w3.org/XML/1998/namespace" || strings.HasSuffix(space, "/XMLSchema-instance")
 }
 
-// isInlineXML tells the elements that mark words in the common vocabularies.
+// isInlineXML reports whether name is an inline formatting element in common XML formats.
 func isInlineXML(name string) bool {
 	switch name {
 	case "em",
@@ -162,7 +162,7 @@ func isInlineXML(name string) bool {
 	return name == "b" || name == "i" || name == "u"
 }
 
-// isBase64Text tells encoded data: long lines of its alphabet, with digits and both cases.
+// isBase64Text reports whether s is Base64 data: long lines in that alphabet, with digits and both cases.
 func isBase64Text(s string) bool {
 	const minBytes, minLine = 200, 40
 	if len(s) < minBytes {
