@@ -9,7 +9,7 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/parsetest"
 )
 
-func TestCharsetsOfShortTextsAreToldApart_K4(t *testing.T) {
+func TestCharsetsOfShortTextsAreDetected_K4(t *testing.T) {
 	for _, c := range [][2]string{
 		{"windows-1250", "Młyn stoi nad rzeką, mąka jest świeża."},
 		{"windows-1250", "Mlynář veze žito přes řeku."},
@@ -85,7 +85,7 @@ func TestCharsetsGoByTheirCommonNames_K4(t *testing.T) {
 	}
 }
 
-func TestCharsetIsToldByLettersFarIntoTheFile_K4(t *testing.T) {
+func TestCharsetIsDetectedFromLettersFarIntoTheFile_K4(t *testing.T) {
 	for _, before := range []string{strings.Repeat("only ASCII here\n",
 		70_000), strings.Repeat("Kraków Łódka\n", 20_000)} {
 		want := before + "Mąka jest świeża, a młyn śpi."
@@ -129,7 +129,7 @@ func FuzzCharset(f *testing.F) {
 	})
 }
 
-func TestTextThatWasSavedAgainInAWrongCharsetIsTurnedBackOrTold_K4(t *testing.T) {
+func TestMojibakeIsRepairedOrReported_K4(t *testing.T) {
 	twice := func(charset, text string) []byte {
 		out, err := core.EncodingOf(core.CharsetWindows1252).NewDecoder().Bytes(parsetest.InCharset(t, charset, text))
 		if err != nil {

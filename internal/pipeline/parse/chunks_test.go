@@ -43,5 +43,5 @@ func TestAnInvalidChunkListNamesTheFault_L5(t *testing.T) {
 
 func FuzzChunkList(f *testing.F) {
 	f.Add([]byte(chunkList))
-	f.Fuzz(func(t *testing.T, data []byte) { parsetest.CheckAnyAnswer(t, "a.chunks", data) })
+	f.Fuzz(func(t *testing.T, data []byte) { parsetest.WantResultOrClearError(t, "a.chunks", data) })
 }

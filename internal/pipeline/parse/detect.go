@@ -49,7 +49,7 @@ func detect(j *core.Job) (core.Kind, error) {
 		j.DeclaredKind() != core.KindMarkdown && j.DeclaredKind() != core.KindCode && mail.LooksLikeMail(head):
 		return core.KindMail, nil // whatever its name, even if it has unencoded binary attachments
 	}
-	if err := refuseBinary(j); err != nil {
+	if err := rejectBinary(j); err != nil {
 		return core.KindUnknown, err
 	}
 	return detectText(j), nil

@@ -19,7 +19,7 @@ func fuzzKind(f *testing.F, name string, seeds ...string) {
 		if len(data) > 1<<20 {
 			t.Skip("larger inputs find nothing that smaller ones do not")
 		}
-		parsetest.CheckAnyAnswer(t, name, data)
+		parsetest.WantResultOrClearError(t, name, data)
 	})
 }
 
@@ -68,7 +68,9 @@ func FuzzEPUB(f *testing.F) { fuzzKind(f, "a.epub") }
 func FuzzDOCXBody(f *testing.F) {
 	f.Add(parsetest.DOCXBody)
 	f.Add("<w:tc><w:tr></w:tbl><w:p><w:p><w:tbl></w:p>")
-	f.Fuzz(func(t *testing.T, body string) { parsetest.CheckAnyAnswer(t, "a.docx", parsetest.MakeDOCX(t, body)) })
+	f.Fuzz(func(t *testing.T, body string) {
+		parsetest.WantResultOrClearError(t, "a.docx", parsetest.MakeDOCX(t, body))
+	})
 }
 
 func FuzzCSV(f *testing.F) {

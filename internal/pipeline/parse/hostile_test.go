@@ -143,12 +143,12 @@ func shrinkClaims(data []byte) []byte {
 func encryptedZip(t *testing.T) []byte {
 	data := bytes.Clone(parsetest.MakeDOCX(t, parsetest.Para("", "x")))
 	for _, m := range []struct {
-		sign string
-		at   int
+		signature string
+		at        int
 	}{{"PK\x03\x04", 6}, {"PK\x01\x02", 8}} {
-		for i := bytes.Index(data, []byte(m.sign)); i >= 0; {
+		for i := bytes.Index(data, []byte(m.signature)); i >= 0; {
 			data[i+m.at] |= 1
-			n := bytes.Index(data[i+4:], []byte(m.sign))
+			n := bytes.Index(data[i+4:], []byte(m.signature))
 			if n < 0 {
 				break
 			}
@@ -205,7 +205,7 @@ func TestDamagedFilesFailClearly(t *testing.T) {
 				cases = append(cases, bad)
 			}
 			for _, data := range cases {
-				parsetest.CheckAnyAnswer(t, name, data)
+				parsetest.WantResultOrClearError(t, name, data)
 			}
 		})
 	}

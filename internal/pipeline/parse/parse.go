@@ -101,8 +101,8 @@ func (p *Parser) Parse(ctx context.Context, in Input) (out *pipeline.Parsed, err
 	}
 	if err != nil {
 		// A parser that the context interrupted may report only a symptom of that.
-		if alive := j.CheckContext(); alive != nil {
-			return nil, alive
+		if ctxErr := j.CheckContext(); ctxErr != nil {
+			return nil, ctxErr
 		}
 		return nil, err
 	}

@@ -118,7 +118,7 @@ p See the appendix.`)
 	}
 }
 
-func TestDOCXStyleRingEnds(t *testing.T) {
+func TestDOCXStyleCycleEnds(t *testing.T) {
 	p := parsetest.MustParse(t, "a.docx", "", parsetest.MakeDOCX(t, parsetest.Para("Loop", "text")))
 	parsetest.WantOutline(t, p, "p text\np See the appendix.")
 }

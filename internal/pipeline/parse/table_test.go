@@ -79,7 +79,7 @@ func TestC4_AHeaderOfTwoRowsInXLSX(t *testing.T) {
 		"h1@1 Sheet1\ntable@1 Sales report⏎Region: North; Plan Q1: 1; Plan Q2: 2⏎Region: South; Plan Q1: 3; Plan Q2: 4")
 }
 
-func TestC4_MarkdownTablesTellTheirHeader(t *testing.T) {
+func TestC4_MarkdownTablesReportTheirHeader(t *testing.T) {
 	for src, want := range map[string]string{
 		"| a | b |\n|---|---|\n| 1 | 2 |\n":                               "| a | b |\n|---|---|",
 		"Text\n\na | b\n-|-\n1 | 2\n":                                     "a | b\n-|-",

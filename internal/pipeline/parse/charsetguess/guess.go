@@ -33,11 +33,11 @@ type Result struct {
 const bits = 4
 
 const (
-	sureLead    = 14 * bits     // margin for Sure: the runner-up is 16,000 times less likely
-	sureFit     = 13 * bits / 2 // maximum cost of a byte for Sure; prose costs four to five bits
-	hopeless    = 100 * bits    // scoring stops for a decoding this far behind the best
-	foreignWord = 8 * bits      // penalty for a name or quotation from another language of the charset
-	maxContext  = 16 * bits     // maximum penalty that ASCII words can give a language
+	sureMargin    = 14 * bits     // margin for Sure: the runner-up is 16,000 times less likely
+	sureFit       = 13 * bits / 2 // maximum cost of a byte for Sure; prose costs four to five bits
+	abandonMargin = 100 * bits    // scoring stops for a decoding this far behind the best
+	foreignWord   = 8 * bits      // penalty for a name or quotation from another language of the charset
+	maxContext    = 16 * bits     // maximum penalty that ASCII words can give a language
 )
 
 // candidate is a charset with the languages that were written in it.
@@ -87,8 +87,8 @@ func candidates() []candidate {
 	}
 }
 
-// reading is the sample decoded in one charset.
-type reading struct {
+// decoding is the sample decoded in one charset.
+type decoding struct {
 	charset string
 	words   [][]rune
 	cost    int
@@ -128,20 +128,20 @@ func GuessCodePage(names []byte) encoding.Encoding {
 func guessAmong(raw []byte, charsets []candidate) Result {
 	s, m := sampleOf(raw), loadModel()
 	context := m.contextCosts(s.plain)
-	var readings []reading
+	var decodings []decoding
 	limit := math.MaxInt
 	for _, c := range charsets {
-		r := reading{charset: c.name, words: s.decode(c.encoding)}
-		m.price(&r, s, strings.Fields(c.languages), context, limit)
+		r := decoding{charset: c.name, words: s.decode(c.encoding)}
+		m.score(&r, s, strings.Fields(c.languages), context, limit)
 		r.cost += c.rarity * bits
-		limit = min(limit, r.cost+hopeless)
-		readings = append(readings, r)
+		limit = min(limit, r.cost+abandonMargin)
+		decodings = append(decodings, r)
 	}
-	slices.SortStableFunc(readings, func(a, b reading) int { return cmp.Compare(a.cost, b.cost) })
-	best := readings[0]
-	for _, r := range readings[1:] {
+	slices.SortStableFunc(decodings, func(a, b decoding) int { return cmp.Compare(a.cost, b.cost) })
+	best := decodings[0]
+	for _, r := range decodings[1:] {
 		if !slices.EqualFunc(r.words, best.words, slices.Equal) {
-			return Result{Charset: best.charset, Next: r.charset, Sure: best.fits && r.cost-best.cost >= sureLead}
+			return Result{Charset: best.charset, Next: r.charset, Sure: best.fits && r.cost-best.cost >= sureMargin}
 		}
 	}
 	return Result{Charset: best.charset, Sure: true}
@@ -154,7 +154,7 @@ func (m model) contextCosts(words [][]rune) map[string]int {
 	for i, w := range words {
 		english[i] = m.english.wordCost(w, m.english)
 	}
-	costs, least := map[string]int{}, 0
+	costs, lowest := map[string]int{}, 0
 	for name, l := range m.languages {
 		sum := 0
 		if l.latin {
@@ -162,32 +162,32 @@ func (m model) contextCosts(words [][]rune) map[string]int {
 				sum += min(0, l.wordCost(w, m.english)+bits-english[i])
 			}
 		}
-		costs[name], least = sum, min(least, sum)
+		costs[name], lowest = sum, min(lowest, sum)
 	}
 	for name, sum := range costs {
-		costs[name] = min((sum-least)/2, maxContext)
+		costs[name] = min((sum-lowest)/2, maxContext)
 	}
 	return costs
 }
 
-// price sets the cost of r to that in the best-fitting language. It stops early once the cost exceeds limit.
-func (m model) price(r *reading, s sample, languages []string, context map[string]int, limit int) {
+// score sets the cost of r to that in the best-fitting language. It stops early once the cost exceeds limit.
+func (m model) score(r *decoding, s sample, languages []string, context map[string]int, limit int) {
 	totals, costs := make([]int, len(languages)), make([]int, len(languages))
 	spent, size := 0, 0
 	for i, w := range r.words {
 		for k, name := range languages {
 			costs[k] = m.languages[name].wordCost(w, m.english)
 		}
-		least := slices.Min(costs)
+		lowest := slices.Min(costs)
 		for k, cost := range costs {
-			totals[k] += min(cost, least+foreignWord)
+			totals[k] += min(cost, lowest+foreignWord)
 		}
 		// Short words without letters, such as a dash or a pound sign, are costly even when correct, so they do
 		// not count toward the fit. The end of any other short word counts as one more byte.
 		if n := len(s.words[i]); n > 3 {
-			spent, size = spent+least, size+n
+			spent, size = spent+lowest, size+n
 		} else if slices.ContainsFunc(w, isLetter) {
-			spent, size = spent+least, size+n+1
+			spent, size = spent+lowest, size+n+1
 		}
 		if slices.Min(totals) > limit {
 			break

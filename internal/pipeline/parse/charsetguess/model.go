@@ -16,10 +16,10 @@ var letters string
 // Costs that are estimates, not derived from counts.
 const (
 	costInvalid      = 40 * bits // a byte sequence that is invalid in the charset
-	costRareSign     = 21 * bits // Chinese, Japanese or Korean, and not in common use
+	costRareCJK      = 21 * bits // Chinese, Japanese or Korean, and not in common use
 	costOtherLetter  = 5 * bits  // a letter that the language does not have
 	costOtherScript  = 12 * bits // a word continues in another script
-	costBesideSign   = 4 * bits  // a Latin letter next to a CJK character
+	costNextToCJK    = 4 * bits  // a Latin letter next to a CJK character
 	costInsideOfWord = 9 * bits  // a symbol between letters
 	costASCIISymbol  = 8 * bits
 )
@@ -34,17 +34,17 @@ type language struct {
 	characters string // two bytes each
 	costs      string
 	n          int
-	signs      bool // a CJK language, modeled by single characters instead of bigrams
+	cjk        bool // a CJK language, modeled by single characters instead of bigrams
 	latin      bool
 }
 
 func loadModel() model {
 	m := model{languages: map[string]*language{}}
 	for rest := letters; rest != ""; {
-		l := &language{signs: rest[2] == 'S', n: int(rest[3])<<8 | int(rest[4])}
+		l := &language{cjk: rest[2] == 'S', n: int(rest[3])<<8 | int(rest[4])}
 		m.languages[rest[:2]] = l
 		size := (l.n + 2) * (l.n + 2)
-		if l.signs {
+		if l.cjk {
 			size = l.n
 		}
 		l.characters, rest = rest[5:5+2*l.n], rest[5+2*l.n:]
@@ -78,8 +78,8 @@ func (l *language) wordCost(word []rune, english *language) int {
 	for i := 0; i < len(word); {
 		r, reader := word[i], l
 		switch {
-		case l.signs && r >= utf8.RuneSelf:
-			cost += l.signCost(word, i)
+		case l.cjk && r >= utf8.RuneSelf:
+			cost += l.cjkCost(word, i)
 			i++
 			continue
 		case !isLetter(r):
@@ -94,7 +94,7 @@ func (l *language) wordCost(word []rune, english *language) int {
 			end++
 		}
 		cost += reader.lettersCost(word[i:end])
-		if !l.signs && end < len(word) && isLetter(word[end]) {
+		if !l.cjk && end < len(word) && isLetter(word[end]) {
 			cost += costOtherScript
 		}
 		i = end
@@ -131,16 +131,16 @@ func (l *language) lettersCost(run []rune) int {
 	return cost + int(l.costs[before*side+l.n+1])
 }
 
-// signCost returns the cost of a Chinese, Japanese or Korean character.
-func (l *language) signCost(word []rune, i int) int {
+// cjkCost returns the cost of a Chinese, Japanese or Korean character.
+func (l *language) cjkCost(word []rune, i int) int {
 	before, after := neighbours(word, i)
-	cost := costRareSign
+	cost := costRareCJK
 	switch r, class := word[i], l.class(word[i]); {
 	case r == utf8.RuneError || r < 0xA0:
 		return costInvalid
-	case isNarrowKana(r) && isNarrowKana(before):
+	case isHalfwidthKana(r) && isHalfwidthKana(before):
 		cost = 6 * bits
-	case isNarrowKana(r):
+	case isHalfwidthKana(r):
 		cost = 16 * bits
 	case r == before:
 		cost = 6 * bits
@@ -148,10 +148,10 @@ func (l *language) signCost(word []rune, i int) int {
 		cost = int(l.costs[class])
 	}
 	if isASCIILetter(before) {
-		cost += costBesideSign
+		cost += costNextToCJK
 	}
 	if isASCIILetter(after) {
-		cost += costBesideSign
+		cost += costNextToCJK
 	}
 	return cost
 }
@@ -168,7 +168,7 @@ func symbolCost(word []rune, i int) int {
 		cost = costASCIISymbol
 	case r == utf8.RuneError || r < 0xA0:
 		return costInvalid
-	case r == before, isFrame(r) && isFrame(before) && (isRule(r) || isRule(before)):
+	case r == before, isBoxDrawing(r) && isBoxDrawing(before) && (isRule(r) || isRule(before)):
 		return 3 * bits
 	case strings.ContainsRune("£€§", r) && after >= '0' && after <= '9' && !isLetter(before):
 		return 3 * bits
@@ -181,11 +181,11 @@ func symbolCost(word []rune, i int) int {
 	case strings.ContainsRune("±²³µ½¼¾×™¥¢ºª№‰‹›÷₪฿־│║", r):
 		cost = 13 * bits
 	}
-	return cost + placeCost(r, isLetter(before), isLetter(after))
+	return cost + adjacencyCost(r, isLetter(before), isLetter(after))
 }
 
-// placeCost returns the penalty for a symbol that is adjacent to letters.
-func placeCost(r rune, before, after bool) int {
+// adjacencyCost returns the penalty for a symbol that is adjacent to letters.
+func adjacencyCost(r rune, before, after bool) int {
 	switch {
 	case before && after:
 		return costInsideOfWord
@@ -205,10 +205,10 @@ func neighbours(word []rune, i int) (before, after rune) {
 	return before, after
 }
 
-func isASCIILetter(r rune) bool { return r|0x20 >= 'a' && r|0x20 <= 'z' }
-func isNarrowKana(r rune) bool  { return r >= 0xFF61 && r <= 0xFF9F }
-func isFrame(r rune) bool       { return r >= 0x2500 && r <= 0x259F }
-func isRule(r rune) bool        { return r == '─' || r == '═' }
+func isASCIILetter(r rune) bool   { return r|0x20 >= 'a' && r|0x20 <= 'z' }
+func isHalfwidthKana(r rune) bool { return r >= 0xFF61 && r <= 0xFF9F }
+func isBoxDrawing(r rune) bool    { return r >= 0x2500 && r <= 0x259F }
+func isRule(r rune) bool          { return r == '─' || r == '═' }
 
 // isLetter reports whether r is a letter or a vowel mark. It excludes symbols that Unicode classes as letters,
 // such as ª, µ and ˇ.

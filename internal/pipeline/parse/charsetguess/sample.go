@@ -23,9 +23,9 @@ type sample struct {
 	plain [][]rune // ASCII words next to those
 }
 
-// parts reports whether c separates words: in every candidate charset, it is a whole character and not a
+// isSeparator reports whether c separates words: in every candidate charset, it is a whole character and not a
 // letter.
-func parts(c byte) bool { return c < '0' || c > '9' && c < '@' }
+func isSeparator(c byte) bool { return c < '0' || c > '9' && c < '@' }
 
 // sampleOf samples the first words, and any later word with a new byte. Charsets that differ in only two
 // letters are thus distinguished wherever those occur.
@@ -38,11 +38,11 @@ func sampleOf(raw []byte) sample {
 			continue
 		}
 		start := at
-		for start > end && at-start < wordLead && !parts(raw[start-1]) {
+		for start > end && at-start < wordLead && !isSeparator(raw[start-1]) {
 			start--
 		}
 		wanted := size < sampleBytes && tries < sampleTries
-		for end = at; end < len(raw) && !parts(raw[end]); end++ {
+		for end = at; end < len(raw) && !isSeparator(raw[end]); end++ {
 			wanted = wanted || raw[end] >= utf8.RuneSelf && seen[raw[end]] < timesSeen && end-start < wordBytes
 		}
 		word := raw[start:min(end, start+wordBytes)]

@@ -151,7 +151,7 @@ func TestTheFilesOfAnAttachedArchiveArePartOfTheEmail_K4(t *testing.T) {
 
 func fuzzFile(f *testing.F, name string) {
 	f.Add(read(f, name))
-	f.Fuzz(func(t *testing.T, data []byte) { parsetest.CheckAnyAnswer(t, name, data) })
+	f.Fuzz(func(t *testing.T, data []byte) { parsetest.WantResultOrClearError(t, name, data) })
 }
 
 func FuzzEvernote(f *testing.F)      { fuzzFile(f, "notes.enex") }

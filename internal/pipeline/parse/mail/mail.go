@@ -43,13 +43,13 @@ type mailWriter struct {
 	charset  string // charset of the last body that declared one
 
 	// The remaining budget of text and blocks for attachments. The emails' own text has priority.
-	roomBytes, roomBlocks int
+	budgetBytes, budgetBlocks int
 
-	parts, held int // number of parts and bytes of body text in the current email
+	parts, bodyBytes int // number of parts and bytes of body text in the current email
 }
 
 func newMailWriter(j *core.Job) *mailWriter {
-	return &mailWriter{job: j, b: j.NewBuilder(), roomBytes: j.Limits.TextBytes, roomBlocks: j.Limits.Blocks}
+	return &mailWriter{job: j, b: j.NewBuilder(), budgetBytes: j.Limits.TextBytes, budgetBlocks: j.Limits.Blocks}
 }
 
 // Parse reads an email, an mbox mailbox, a winmail.dat or an MHTML page.
@@ -69,11 +69,11 @@ func Parse(j *core.Job) (*pipeline.Parsed, error) {
 	}
 	w := newMailWriter(j)
 	if j.In.Size > j.Limits.WholeBytes {
-		w.warnCut()
+		w.warnTruncated()
 	}
-	root := readMIME(plainMail(data))
+	root := readMIME(normalizeMail(data))
 	if !root.isMail() {
-		return parseHeadless(j, data)
+		return parseWithoutHeader(j, data)
 	}
 	if isSavedPage(j, root) {
 		return w.savedPage(root)
@@ -85,9 +85,9 @@ func Parse(j *core.Job) (*pipeline.Parsed, error) {
 	return w.done(core.TypeMail, head), nil
 }
 
-// plainMail normalizes a saved email: it converts UTF-16 and classic Mac line endings, and removes the wrappers
+// normalizeMail normalizes a saved email: it converts UTF-16 and classic Mac line endings, and removes the wrappers
 // of Apple Mail and mbox.
-func plainMail(data []byte) []byte {
+func normalizeMail(data []byte) []byte {
 	if core.WideCharset(data) != "" {
 		data = []byte(core.DecodeText(data, "").Text)
 	}
@@ -110,8 +110,8 @@ func (p mimePart) isMail() bool {
 	return false
 }
 
-// parseHeadless reads a file that is declared as an email but has no header, as HTML or plain text.
-func parseHeadless(j *core.Job, data []byte) (*pipeline.Parsed, error) {
+// parseWithoutHeader reads a file that is declared as an email but has no header, as HTML or plain text.
+func parseWithoutHeader(j *core.Job, data []byte) (*pipeline.Parsed, error) {
 	t := core.DecodeText(data, j.DeclaredCharset(core.KindHTML, data))
 	if core.LooksLikeHTML(core.FoldHead(data)) {
 		return htmldoc.Parse(j, t)
@@ -126,11 +126,11 @@ func parseHeadless(j *core.Job, data []byte) (*pipeline.Parsed, error) {
 }
 
 // mime adds an email in Internet Message Format (RFC 5322), and returns its header.
-func (w *mailWriter) mime(root mimePart) (mailHead, error) {
-	w.parts, w.held, w.charset = 0, 0, ""
+func (w *mailWriter) mime(root mimePart) (mailHeader, error) {
+	w.parts, w.bodyBytes, w.charset = 0, 0, ""
 	var c mailContent
-	if err := w.collect(&c, root, mimePlace{}); err != nil {
-		return mailHead{}, err
+	if err := w.collect(&c, root, mimePosition{}); err != nil {
+		return mailHeader{}, err
 	}
 	if raw := root.fields["subject"] + " " + root.fields["from"] + " " + root.fields["to"]; !core.IsSevenBit(
 		[]byte(raw),
@@ -142,7 +142,7 @@ func (w *mailWriter) mime(root mimePart) (mailHead, error) {
 }
 
 // write adds an email: its subject as a heading, its header, its body, and each attachment under its name.
-func (w *mailWriter) write(head mailHead, c mailContent) error {
+func (w *mailWriter) write(head mailHeader, c mailContent) error {
 	subject := head.subject
 	if len(w.b.Blocks) > 0 {
 		subject = cmp.Or(subject, "(no subject)") // otherwise it would be in the previous email's section
@@ -170,8 +170,8 @@ func (w *mailWriter) write(head mailHead, c mailContent) error {
 // attach adds an attachment. If that cannot be parsed, it adds a warning instead of failing.
 func (w *mailWriter) attach(f mailFile) error {
 	p, err := w.parseAttachment(f)
-	if alive := w.job.CheckContext(); alive != nil {
-		return alive
+	if ctxErr := w.job.CheckContext(); ctxErr != nil {
+		return ctxErr
 	}
 	name := mailFileName(f.name)
 	if name == "" {
@@ -184,7 +184,7 @@ func (w *mailWriter) attach(f mailFile) error {
 	if err := w.b.Heading(2, name); err != nil {
 		return err
 	}
-	if err == nil && !w.takeRoom(p) {
+	if err == nil && !w.reserve(p) {
 		err = core.Failf(core.ReasonTextTooLarge,
 			"its text is too long to index with the email; add it as a separate file")
 	}
@@ -201,15 +201,15 @@ func (w *mailWriter) attach(f mailFile) error {
 	return w.b.Include(p, 2)
 }
 
-// takeRoom reserves budget for an attachment's text, and reports whether it fits. A sixteenth of the limits
+// reserve reserves budget for an attachment's text, and reports whether it fits. A sixteenth of the limits
 // stays free for the names of further attachments.
-func (w *mailWriter) takeRoom(p *pipeline.Parsed) bool {
+func (w *mailWriter) reserve(p *pipeline.Parsed) bool {
 	size, lim := len(p.Text)+2*len(p.Blocks), w.job.Limits
-	if size > min(w.roomBytes, lim.TextBytes-lim.TextBytes/16-w.b.Text.Len()) ||
-		len(p.Blocks) > min(w.roomBlocks, lim.Blocks-lim.Blocks/16-len(w.b.Blocks)) {
+	if size > min(w.budgetBytes, lim.TextBytes-lim.TextBytes/16-w.b.Text.Len()) ||
+		len(p.Blocks) > min(w.budgetBlocks, lim.Blocks-lim.Blocks/16-len(w.b.Blocks)) {
 		return false
 	}
-	w.roomBytes, w.roomBlocks = w.roomBytes-size, w.roomBlocks-len(p.Blocks)
+	w.budgetBytes, w.budgetBlocks = w.budgetBytes-size, w.budgetBlocks-len(p.Blocks)
 	return true
 }
 
@@ -259,7 +259,7 @@ func (w *mailWriter) warn(format string, args ...any) {
 	}
 }
 
-func (w *mailWriter) warnCut() {
+func (w *mailWriter) warnTruncated() {
 	w.warn("only the first %d bytes of an email were read; add its large attachments as separate files",
 		w.job.Limits.WholeBytes)
 }
@@ -268,7 +268,7 @@ func (w *mailWriter) warnEncrypted() {
 	w.warn("the email is encrypted, so only its header was read; save a decrypted copy from your email client")
 }
 
-func (w *mailWriter) done(mediaType string, head mailHead) *pipeline.Parsed {
+func (w *mailWriter) done(mediaType string, head mailHeader) *pipeline.Parsed {
 	out := w.b.Done(mediaType)
 	out.Title, out.Metadata, out.Warnings = head.subject, head.metadata(), w.warnings
 	out.Title = strings.ToValidUTF8(out.Title[:min(len(out.Title), core.MaxMetadataValue)], "")

@@ -129,7 +129,7 @@ func TestSignedMailsAreReadAndEncryptedOnesSaySo_K4(t *testing.T) {
 	}
 }
 
-func TestALargeAttachmentDoesNotCostTheMail_K4(t *testing.T) {
+func TestALargeAttachmentDoesNotFailTheMail_K4(t *testing.T) {
 	src := mailTop + mailParts("mixed", "\nSee these.", mailAttached("long.txt", core.TypePlain, strings.Repeat("rye ",
 		490)), mailAttached("short.txt", core.TypePlain, "oats"))
 	for word, lim := range map[string]core.Limits{"long.txt": {TextBytes: 2000}, "only the first 900 bytes": {WholeBytes: 900}, "more than 100 bytes": {ArchiveTotalBytes: 100}} {
@@ -158,7 +158,7 @@ func TestLimitsHoldForMails_K4(t *testing.T) {
 	wantMailWarnings(t, parsetest.MustParse(t, "a.eml", "", []byte(forwarded)), "deep")
 }
 
-func TestMailsAreToldWhateverTheyAreCalled_K4(t *testing.T) {
+func TestMailsAreDetectedByContent_K4(t *testing.T) {
 	mail := mailTop + "\nIt is in.\n"
 	for name, src := range map[string]string{
 		"1709627400.M1P2.host:2,S": mail,
@@ -223,5 +223,5 @@ func FuzzMail(f *testing.F) {
 		"Content-Type: text/plain; format=flowed\n\n> a \nbegin 644 a\n#4GEE\nend",
 		mailAttached("a.p7m", "application/pkcs7-mime", "\x30"))))
 	f.Add(sampleTNEF())
-	f.Fuzz(func(t *testing.T, data []byte) { parsetest.CheckAnyAnswer(t, "a.eml", data) })
+	f.Fuzz(func(t *testing.T, data []byte) { parsetest.WantResultOrClearError(t, "a.eml", data) })
 }

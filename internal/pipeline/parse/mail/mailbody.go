@@ -15,8 +15,8 @@ import (
 
 // body adds a MIME part that is body text, not an attachment.
 func (w *mailWriter) body(c *mailContent, p mimePart) error {
-	data, whole := p.content()
-	if !whole {
+	data, complete := p.content()
+	if !complete {
 		w.warn("the email body is truncated or corrupt")
 	}
 	isHTML := p.mediaType == core.TypeHTML || p.mediaType != core.TypePlain && core.LooksLikeHTML(core.FoldHead(data))
@@ -102,8 +102,8 @@ func unflow(text string, dropSpace bool) string {
 
 func (w *mailWriter) plainBody(c *mailContent, text string) error {
 	text = strings.ReplaceAll(strings.ReplaceAll(text, "\r\n", "\n"), "\r", "\n")
-	text, _ = cutArmour(text, "SIGNATURE")
-	text, encrypted := cutArmour(text, "MESSAGE")
+	text, _ = cutPGPBlocks(text, "SIGNATURE")
+	text, encrypted := cutPGPBlocks(text, "MESSAGE")
 	if encrypted {
 		w.warn("encrypted text in the email was skipped; save a decrypted copy from your email client")
 	}
@@ -125,8 +125,8 @@ func (w *mailWriter) plainBody(c *mailContent, text string) error {
 	return w.keepBody(c, b)
 }
 
-// cutArmour removes the ASCII-armored PGP blocks of one kind from text, and reports whether there were any.
-func cutArmour(text, kind string) (_ string, found bool) {
+// cutPGPBlocks removes the ASCII-armored PGP blocks of one kind from text, and reports whether there were any.
+func cutPGPBlocks(text, kind string) (_ string, found bool) {
 	var out strings.Builder
 	for text = "\n" + text; ; found = true {
 		before, rest, _ := strings.Cut(text, "\n-----BEGIN PGP "+kind+"-----")
@@ -174,8 +174,8 @@ func withoutTags(src string) string {
 
 // keepBody buffers a body until the best of its alternatives is chosen.
 func (w *mailWriter) keepBody(c *mailContent, b *core.Builder) error {
-	w.held += b.Text.Len()
-	if w.held > 2*w.job.Limits.TextBytes {
+	w.bodyBytes += b.Text.Len()
+	if w.bodyBytes > 2*w.job.Limits.TextBytes {
 		return core.TextTooLarge(w.job.Limits)
 	}
 	if len(b.Blocks) > 0 {

@@ -204,13 +204,13 @@ func mailField(field, charset string) string {
 
 func decodeMailWords(field, charset string) string {
 	var out strings.Builder
-	var held []byte // a character may be split between two encoded words
-	heldCharset := ""
+	var pending []byte // a character may be split between two encoded words
+	pendingCharset := ""
 	flush := func() {
-		if len(held) > 0 {
-			out.WriteString(decodeMailText(held, heldCharset).Text)
+		if len(pending) > 0 {
+			out.WriteString(decodeMailText(pending, pendingCharset).Text)
 		}
-		held = nil
+		pending = nil
 	}
 	field = field[:min(len(field), maxMailFieldBytes)]
 	if !core.IsSevenBit([]byte(field)) || strings.Contains(field, "\x1B$") {
@@ -219,16 +219,16 @@ func decodeMailWords(field, charset string) string {
 	for field != "" {
 		before, after, found := strings.Cut(field, "=?")
 		wordCharset, data, rest, ok := cutEncodedWord(after)
-		if !ok || held == nil || strings.TrimSpace(before) != "" {
+		if !ok || pending == nil || strings.TrimSpace(before) != "" {
 			flush()
 			out.WriteString(before)
 		}
 		switch {
 		case ok:
-			if wordCharset != heldCharset || strings.HasPrefix(wordCharset, "iso-2022") || wordCharset == "utf-7" {
+			if wordCharset != pendingCharset || strings.HasPrefix(wordCharset, "iso-2022") || wordCharset == "utf-7" {
 				flush()
 			}
-			held, heldCharset, field = append(held, data...), wordCharset, rest
+			pending, pendingCharset, field = append(pending, data...), wordCharset, rest
 			continue
 		case found:
 			out.WriteString("=?")
@@ -299,17 +299,17 @@ func fromUTF7(raw []byte) (out []byte) {
 	}
 }
 
-// mailHead holds the header fields that are shown with an email.
-type mailHead struct {
+// mailHeader holds the header fields that are shown with an email.
+type mailHeader struct {
 	subject, from, to, cc, bcc string
 	date                       string // the raw Date field, used if it cannot be parsed
 	sent                       time.Time
 	more                       []string // lines of an appointment or a contact
 }
 
-func (p mimePart) head(charset string) mailHead {
+func (p mimePart) head(charset string) mailHeader {
 	field := func(name string) string { return mailField(p.fields[name], charset) }
-	h := mailHead{
+	h := mailHeader{
 		subject: field("subject"),
 		from:    cmp.Or(field("from"), field("sender")),
 		to:      field("to"),
@@ -331,7 +331,7 @@ func hasNumericZone(date string) bool {
 }
 
 // lines renders the header as the text above the body.
-func (h mailHead) lines() string {
+func (h mailHeader) lines() string {
 	date := h.date
 	if !h.sent.IsZero() {
 		date = h.sent.Format("2006-01-02 15:04 -07:00")
@@ -345,7 +345,7 @@ func (h mailHead) lines() string {
 	return strings.Join(append(out, h.more...), "\n")
 }
 
-func (h mailHead) metadata() map[string]string {
+func (h mailHeader) metadata() map[string]string {
 	meta := map[string]string{}
 	core.SetMeta(meta, "author", h.from)
 	core.SetMeta(meta, "to", h.to)

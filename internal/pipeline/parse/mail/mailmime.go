@@ -112,13 +112,13 @@ func mailFieldName(line []byte) (string, bool) {
 }
 
 // parts splits a multipart body, and reports whether it has a closing boundary.
-func (p mimePart) parts(most int) (parts [][]byte, closed bool) {
+func (p mimePart) parts(limit int) (parts [][]byte, closed bool) {
 	mark := []byte("--" + p.params["boundary"])
 	if len(mark) == 2 || !bytes.Contains(p.body, mark) {
 		mark = guessBoundary(p.body)
 	}
 	start := -1
-	for rest := p.body; len(rest) > 0 && len(mark) > 2 && len(parts) <= most; {
+	for rest := p.body; len(rest) > 0 && len(mark) > 2 && len(parts) <= limit; {
 		at := len(p.body) - len(rest)
 		var line []byte
 		line, rest = cutMailLine(rest)
@@ -156,7 +156,7 @@ func guessBoundary(body []byte) []byte {
 }
 
 // content decodes the body's transfer encoding, and reports whether all of it was valid.
-func (p mimePart) content() (data []byte, whole bool) {
+func (p mimePart) content() (data []byte, complete bool) {
 	encoding, _ := mimeValue(p.fields["content-transfer-encoding"])
 	switch strings.NewReplacer("-", "", "_", "", " ", "").Replace(encoding) {
 	case "base64":
@@ -173,46 +173,46 @@ func (p mimePart) content() (data []byte, whole bool) {
 
 // decodeMailBase64 skips stray characters, and restarts after padding. It keeps text after the encoded lines,
 // such as a mailing list's footer, and returns an unencoded body unchanged.
-func decodeMailBase64(body []byte) (data []byte, whole bool) {
-	data, whole = make([]byte, 0, len(body)*3/4), true
-	var held []byte
+func decodeMailBase64(body []byte) (data []byte, complete bool) {
+	data, complete = make([]byte, 0, len(body)*3/4), true
+	var pending []byte
 	flush := func(all bool) {
-		n := len(held) &^ 3
+		n := len(pending) &^ 3
 		if all {
-			if n = len(held); n%4 == 1 {
-				n, whole = n-1, false
+			if n = len(pending); n%4 == 1 {
+				n, complete = n-1, false
 			}
 		}
-		data, _ = base64.RawStdEncoding.AppendDecode(data, held[:n]) // cannot fail: alphabet and length are valid
-		if held = held[:copy(held, held[n:])]; all {
-			held = held[:0]
+		data, _ = base64.RawStdEncoding.AppendDecode(data, pending[:n]) // cannot fail: alphabet and length are valid
+		if pending = pending[:copy(pending, pending[n:])]; all {
+			pending = pending[:0]
 		}
 	}
 	for rest := body; len(rest) > 0; {
 		line, next := cutMailLine(rest)
-		if line = bytes.TrimSpace(line); isNoBase64(line) {
+		if line = bytes.TrimSpace(line); isNotBase64(line) {
 			flush(true)
-			return append(append(data, '\n'), rest...), whole
+			return append(append(data, '\n'), rest...), complete
 		}
 		for _, c := range line {
 			if c == '=' {
 				flush(true)
 			} else if isBase64Byte(c) {
-				held = append(held, c)
+				pending = append(pending, c)
 			}
 		}
 		flush(false)
 		rest = next
 	}
 	flush(true)
-	return data, whole
+	return data, complete
 }
 
 func isBase64Byte(c byte) bool {
 	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '+' || c == '/'
 }
 
-func isNoBase64(line []byte) bool {
+func isNotBase64(line []byte) bool {
 	stray := 0
 	for _, c := range line {
 		if !isBase64Byte(c) && c != '=' {
@@ -235,10 +235,10 @@ func decodeQuotedPrintable(body []byte) []byte {
 }
 
 // appendUnescaped appends text with its escapes decoded. An escape is a marker byte and two hexadecimal digits.
-func appendUnescaped(out, text []byte, sign byte) []byte {
+func appendUnescaped(out, text []byte, marker byte) []byte {
 	for i := 0; i < len(text); i++ {
 		c := text[i]
-		if c == sign && i+2 < len(text) {
+		if c == marker && i+2 < len(text) {
 			if n, err := strconv.ParseUint(string(text[i+1:i+3]), 16, 8); err == nil {
 				c, i = byte(n), i+2
 			}

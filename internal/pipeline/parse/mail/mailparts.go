@@ -13,8 +13,8 @@ import (
 // emails have about five levels.
 const maxMIMEDepth = 32
 
-// mimePlace describes a part's position in the MIME tree.
-type mimePlace struct {
+// mimePosition describes a part's position in the MIME tree.
+type mimePosition struct {
 	depth    int
 	resource bool // it is a resource of an HTML body, such as an image
 	digest   bool // it is in a multipart/digest, whose parts are emails by default
@@ -22,7 +22,7 @@ type mimePlace struct {
 }
 
 // collect classifies a part and its descendants as bodies and attachments.
-func (w *mailWriter) collect(c *mailContent, p mimePart, at mimePlace) error {
+func (w *mailWriter) collect(c *mailContent, p mimePart, at mimePosition) error {
 	if at.depth > min(w.job.Limits.Depth, maxMIMEDepth) {
 		return core.Failf(core.ReasonTooDeep, "the email's MIME parts are nested too deeply")
 	}
@@ -72,7 +72,7 @@ func isMailBodyType(t string) bool {
 	return !strings.Contains(t, "/")
 }
 
-func (w *mailWriter) mimeFile(p mimePart, name string, at mimePlace) mailFile {
+func (w *mailWriter) mimeFile(p mimePart, name string, at mimePosition) mailFile {
 	f := mailFile{name: name, mediaType: p.mediaType}
 	switch p.mediaType {
 	case "message/global", "message/news":
@@ -99,8 +99,8 @@ func (w *mailWriter) mimeFile(p mimePart, name string, at mimePlace) mailFile {
 		f.mediaType += "; charset=" + charset
 	}
 	f.load = func() ([]byte, error) {
-		data, whole := p.content()
-		if !whole || at.open {
+		data, complete := p.content()
+		if !complete || at.open {
 			w.warn("attachment “%s” may be truncated or corrupt", mailFileName(cmp.Or(name, p.mediaType)))
 		}
 		return data, nil
@@ -108,7 +108,7 @@ func (w *mailWriter) mimeFile(p mimePart, name string, at mimePlace) mailFile {
 	return f
 }
 
-func (w *mailWriter) multipart(c *mailContent, p mimePart, at mimePlace) error {
+func (w *mailWriter) multipart(c *mailContent, p mimePart, at mimePosition) error {
 	p.body = p.multipartBody()
 	parts, closed := p.parts(w.job.Limits.ArchiveEntries)
 	if len(parts) == 0 {
@@ -124,7 +124,7 @@ func (w *mailWriter) multipart(c *mailContent, p mimePart, at mimePlace) error {
 	var best []*pipeline.Parsed
 	for i, data := range parts {
 		var inner mailContent
-		place := mimePlace{
+		place := mimePosition{
 			depth:    at.depth + 1,
 			resource: p.mediaType == core.TypeMHTML,
 			digest:   p.mediaType == "multipart/digest",

@@ -23,36 +23,36 @@ const (
 	mapiTime    = 0x40
 	mapiBinary  = 0x102
 
-	mapiClass            = 0x001A
-	mapiSubject          = 0x0037
-	mapiSubmitted        = 0x0039
-	mapiRepresented      = 0x0042
-	mapiRepresentedMail  = 0x0065
-	mapiTopic            = 0x0070
-	mapiHeaders          = 0x007D
-	mapiRecipientType    = 0x0C15
-	mapiSender           = 0x0C1A
-	mapiSenderMail       = 0x0C1F
-	mapiDisplayBcc       = 0x0E02
-	mapiDisplayCc        = 0x0E03
-	mapiDisplayTo        = 0x0E04
-	mapiDelivered        = 0x0E06
-	mapiBody             = 0x1000
-	mapiRTF              = 0x1009
-	mapiHTML             = 0x1013
-	mapiDisplayName      = 0x3001
-	mapiAddress          = 0x3003
-	mapiAttachData       = 0x3701
-	mapiShortFileName    = 0x3704
-	mapiFileName         = 0x3707
-	mapiMediaType        = 0x370E
-	mapiContentID        = 0x3712
-	mapiSMTPAddress      = 0x39FE
-	mapiInternetCodePage = 0x3FDE
-	mapiLocale           = 0x3FF1
-	mapiCodePage         = 0x3FFD
-	mapiSenderSMTP       = 0x5D01
-	mapiRepresentedSMTP  = 0x5D02
+	pidTagMessageClass                 = 0x001A
+	pidTagSubject                      = 0x0037
+	pidTagClientSubmitTime             = 0x0039
+	pidTagSentRepresentingName         = 0x0042
+	pidTagSentRepresentingEmailAddress = 0x0065
+	pidTagConversationTopic            = 0x0070
+	pidTagTransportMessageHeaders      = 0x007D
+	pidTagRecipientType                = 0x0C15
+	pidTagSenderName                   = 0x0C1A
+	pidTagSenderEmailAddress           = 0x0C1F
+	pidTagDisplayBcc                   = 0x0E02
+	pidTagDisplayCc                    = 0x0E03
+	pidTagDisplayTo                    = 0x0E04
+	pidTagMessageDeliveryTime          = 0x0E06
+	pidTagBody                         = 0x1000
+	pidTagRtfCompressed                = 0x1009
+	pidTagHTML                         = 0x1013
+	pidTagDisplayName                  = 0x3001
+	pidTagEmailAddress                 = 0x3003
+	pidTagAttachDataBinary             = 0x3701
+	pidTagAttachFilename               = 0x3704
+	pidTagAttachLongFilename           = 0x3707
+	pidTagAttachMimeTag                = 0x370E
+	pidTagAttachContentID              = 0x3712
+	pidTagSMTPAddress                  = 0x39FE
+	pidTagInternetCodepage             = 0x3FDE
+	pidTagMessageLocaleID              = 0x3FF1
+	pidTagMessageCodepage              = 0x3FFD
+	pidTagSenderSMTPAddress            = 0x5D01
+	pidTagSentRepresentingSMTPAddress  = 0x5D02
 
 	mapiNamed = 1 << 31 // flags a named property, whose id differs from file to file
 )
@@ -155,13 +155,13 @@ func mapiCharset(page int) string {
 	}[page]
 }
 
-// ownCharset returns the charset of the message's 8-bit strings. If none is declared, it uses the Windows code
+// stringCharset returns the charset of the message's 8-bit strings. If none is declared, it uses the Windows code
 // page for the script of the message's Internet charset, or else for its locale.
-func (m *mapiMessage) ownCharset() string {
-	if name := mapiCharset(m.props.number(mapiCodePage)); name != "" {
+func (m *mapiMessage) stringCharset() string {
+	if name := mapiCharset(m.props.number(pidTagMessageCodepage)); name != "" {
 		return name
 	}
-	page := m.props.number(mapiInternetCodePage)
+	page := m.props.number(pidTagInternetCodepage)
 	if windows, ok := map[int]int{
 		28591: 1252,
 		28605: 1252,
@@ -183,7 +183,7 @@ func (m *mapiMessage) ownCharset() string {
 	}[page]; ok {
 		page = windows
 	}
-	return cmp.Or(mapiCharset(page), mapiCharset(codePageOfLocale(m.props.number(mapiLocale))))
+	return cmp.Or(mapiCharset(page), mapiCharset(codePageOfLocale(m.props.number(pidTagMessageLocaleID))))
 }
 
 func codePageOfLocale(locale int) int {
@@ -226,7 +226,7 @@ func codePageOfLocale(locale int) int {
 }
 
 func parseMAPI(j *core.Job, m *mapiMessage, mediaType string) (*pipeline.Parsed, error) {
-	m.charset = cmp.Or(m.ownCharset(), m.charset)
+	m.charset = cmp.Or(m.stringCharset(), m.charset)
 	w := newMailWriter(j)
 	var c mailContent
 	source, err := w.mapiBody(&c, m)
@@ -242,12 +242,14 @@ func parseMAPI(j *core.Job, m *mapiMessage, mediaType string) (*pipeline.Parsed,
 		}
 	}
 	head := m.head()
-	if m.props[mapiSubject].kind == mapiString && m.props.number(mapiCodePage) == 0 && mediaType == core.TypeMSG &&
+	if m.props[pidTagSubject].kind == mapiString && m.props.number(pidTagMessageCodepage) == 0 &&
+		mediaType == core.TypeMSG &&
 		!utf8.Valid(
-			m.props[mapiSubject].data,
-		) && m.charset != cmp.Or(mapiCharset(codePageOfLocale(m.props.number(mapiLocale))), core.CharsetWindows1252) {
+			m.props[pidTagSubject].data,
+		) &&
+		m.charset != cmp.Or(mapiCharset(codePageOfLocale(m.props.number(pidTagMessageLocaleID))), core.CharsetWindows1252) {
 		w.warn("the email declares no charset for its subject, which was read as %s",
-			m.decode(m.props[mapiSubject]).Charset)
+			m.decode(m.props[pidTagSubject]).Charset)
 	}
 	if err := w.write(head, c); err != nil {
 		return nil, err
@@ -259,24 +261,24 @@ func parseMAPI(j *core.Job, m *mapiMessage, mediaType string) (*pipeline.Parsed,
 // references to inline images.
 func (w *mailWriter) mapiBody(c *mailContent, m *mapiMessage) (source []byte, err error) {
 	var rich, plain mailContent
-	t := m.decode(m.props[mapiBody])
+	t := m.decode(m.props[pidTagBody])
 	if err := w.plainBody(&plain, t.Text); err != nil {
 		return nil, err
 	}
 	var unread error
-	switch v := m.props[mapiHTML]; {
+	switch v := m.props[pidTagHTML]; {
 	case len(v.data) > 0 && v.kind == mapiUnicode:
 		source = []byte(m.decode(v).Text)
 		err = w.htmlBody(&rich, string(source))
 	case len(v.data) > 0:
 		source = bytes.TrimRight(v.data, "\x00")
-		charset := mapiCharset(m.props.number(mapiInternetCodePage))
+		charset := mapiCharset(m.props.number(pidTagInternetCodepage))
 		if v.kind == mapiString || charset == core.CharsetUTF8 && !utf8.Valid(source) {
 			charset = m.charset
 		}
 		err = w.htmlBody(&rich, w.decode(source, cmp.Or(charset, htmlCharset(source), m.charset)))
-	case len(m.props[mapiRTF].data) > 0:
-		source, unread = w.rtfBody(&rich, m.props[mapiRTF].data, len(plain.bodies) > 0)
+	case len(m.props[pidTagRtfCompressed].data) > 0:
+		source, unread = w.rtfBody(&rich, m.props[pidTagRtfCompressed].data, len(plain.bodies) > 0)
 	}
 	if n := countMailWords(rich.bodies); n > 0 && n*3 >= countMailWords(plain.bodies)*2 {
 		c.bodies = rich.bodies
@@ -293,7 +295,7 @@ func (w *mailWriter) mapiBody(c *mailContent, m *mapiMessage) (source []byte, er
 }
 
 func (w *mailWriter) rtfBody(c *mailContent, packed []byte, havePlain bool) ([]byte, error) {
-	rtf, err := unpackRTF(packed, w.job.Limits.WholeBytes)
+	rtf, err := decompressRTF(packed, w.job.Limits.WholeBytes)
 	if err != nil || havePlain && bytes.Contains(rtf[:min(len(rtf), 200)], []byte(`\fromtext`)) {
 		return nil, err
 	}
@@ -309,9 +311,12 @@ func (w *mailWriter) rtfBody(c *mailContent, packed []byte, havePlain bool) ([]b
 }
 
 func (w *mailWriter) mapiAttachment(c *mailContent, m *mapiMessage, a mapiAttachment, body []byte) error {
-	f := mailFile{name: m.text(a.props, mapiFileName, mapiShortFileName, mapiDisplayName), load: a.load}
-	mediaType, id := strings.ToLower(m.text(a.props, mapiMediaType)), m.text(a.props, mapiContentID)
-	class := strings.ToLower(m.text(m.props, mapiClass))
+	f := mailFile{
+		name: m.text(a.props, pidTagAttachLongFilename, pidTagAttachFilename, pidTagDisplayName),
+		load: a.load,
+	}
+	mediaType, id := strings.ToLower(m.text(a.props, pidTagAttachMimeTag)), m.text(a.props, pidTagAttachContentID)
+	class := strings.ToLower(m.text(m.props, pidTagMessageClass))
 	switch {
 	case a.message != nil:
 		f.mediaType, f.parse = core.TypeMSG, func() (*pipeline.Parsed, error) {
@@ -349,9 +354,9 @@ func (w *mailWriter) mapiSigned(c *mailContent, a mapiAttachment) error {
 	}
 	var inner mailContent
 	if p := readMIME(data); p.mediaType != "" {
-		err = w.collect(&inner, p, mimePlace{})
+		err = w.collect(&inner, p, mimePosition{})
 	} else {
-		err = w.smime(&inner, data, mimePlace{})
+		err = w.smime(&inner, data, mimePosition{})
 	}
 	if len(inner.bodies) > 0 {
 		c.bodies = inner.bodies

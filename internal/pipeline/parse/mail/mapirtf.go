@@ -6,12 +6,12 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// packedRTFStart is the initial dictionary of compressed RTF ([MS-OXRTFCP]).
-const packedRTFStart = `{\rtf1\ansi\mac\deff0\deftab720{\fonttbl;}{\f0\fnil \froman \fswiss \fmodern \fscript \fdecor MS Sans SerifSymbolArialTimes New RomanCourier{\colortbl\red0\green0\blue0` +
+// rtfDictionary is the initial dictionary of compressed RTF ([MS-OXRTFCP]).
+const rtfDictionary = `{\rtf1\ansi\mac\deff0\deftab720{\fonttbl;}{\f0\fnil \froman \fswiss \fmodern \fscript \fdecor MS Sans SerifSymbolArialTimes New RomanCourier{\colortbl\red0\green0\blue0` +
 	"\r\n" + `\par \pard\plain\f0\fs20\b\i\u\tab\tx`
 
-// unpackRTF decompresses the RTF body of an Outlook message.
-func unpackRTF(packed []byte, most int64) ([]byte, error) {
+// decompressRTF decompresses the RTF body of an Outlook message.
+func decompressRTF(packed []byte, limit int64) ([]byte, error) {
 	damaged := core.Failf(core.ReasonMalformed, "it is corrupt")
 	if len(packed) < 16 {
 		return nil, damaged
@@ -23,7 +23,7 @@ func unpackRTF(packed []byte, most int64) ([]byte, error) {
 		return nil, damaged
 	}
 	var window [4096]byte
-	at := copy(window[:], packedRTFStart)
+	at := copy(window[:], rtfDictionary)
 	var out []byte
 	put := func(c byte) {
 		out, window[at], at = append(out, c), c, (at+1)%len(window)
@@ -33,8 +33,8 @@ func unpackRTF(packed []byte, most int64) ([]byte, error) {
 			flags, data = int(data[0])|0x100, data[1:]
 		}
 		switch {
-		case int64(len(out)) > most:
-			return nil, core.Failf(core.ReasonTooLarge, "it is larger than %d bytes", most)
+		case int64(len(out)) > limit:
+			return nil, core.Failf(core.ReasonTooLarge, "it is larger than %d bytes", limit)
 		case len(data) < 1+flags&1:
 			data = nil
 		case flags&1 == 0:

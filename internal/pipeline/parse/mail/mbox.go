@@ -27,19 +27,19 @@ func parseMbox(j *core.Job) (*pipeline.Parsed, error) {
 	}
 	w, count := newMailWriter(j), len(starts)-1
 	if count > 1 {
-		w.roomBytes, w.roomBlocks = w.roomBytes/2, w.roomBlocks/2
+		w.budgetBytes, w.budgetBlocks = w.budgetBytes/2, w.budgetBlocks/2
 	}
-	var head mailHead
+	var head mailHeader
 	for i := range count {
 		size := starts[i+1] - starts[i]
 		if size > j.Limits.WholeBytes {
-			w.warnCut()
+			w.warnTruncated()
 		}
 		data := make([]byte, min(size, j.Limits.WholeBytes))
 		if _, err := j.In.Data.ReadAt(data, starts[i]); err != nil && !errors.Is(err, io.EOF) {
 			return nil, fmt.Errorf("parse: read source: %w", err)
 		}
-		head, err = w.mime(readMIME(unquoteMbox(plainMail(data))))
+		head, err = w.mime(readMIME(unquoteMbox(normalizeMail(data))))
 		if reason := pipeline.ReasonOf(
 			err,
 		); count > 1 &&
@@ -53,7 +53,7 @@ func parseMbox(j *core.Job) (*pipeline.Parsed, error) {
 		return w.done(core.TypeMail, head), nil
 	}
 	if count > 1 {
-		head = mailHead{}
+		head = mailHeader{}
 	}
 	out := w.done(core.TypeMbox, head)
 	out.Metadata["mails"] = strconv.Itoa(count)

@@ -36,8 +36,8 @@ func (w *mailWriter) savedPage(root mimePart) (*pipeline.Parsed, error) {
 	}
 	var first htmldoc.Head
 	for i, p := range pages {
-		data, whole := p.content()
-		if !whole {
+		data, complete := p.content()
+		if !complete {
 			w.warn("the saved page is truncated or corrupt")
 		}
 		text := w.decode(data, cmp.Or(p.params["charset"], htmlCharset(data)))
@@ -51,7 +51,7 @@ func (w *mailWriter) savedPage(root mimePart) (*pipeline.Parsed, error) {
 			first = head
 		}
 	}
-	out := w.done(core.TypeMHTML, mailHead{})
+	out := w.done(core.TypeMHTML, mailHeader{})
 	first.Describe(out)
 	out.Title = cmp.Or(out.Title, mailFileName(mailField(root.fields["subject"], w.charset)))
 	return out, nil

@@ -139,7 +139,7 @@ func (r *msgReader) properties(f *msgFolder, header int) (mapiProperties, error)
 	}
 	for name, path := range f.streams {
 		tag, err := strconv.ParseUint(strings.TrimPrefix(name, msgValuePrefix), 16, 32)
-		if name != msgFixedStream && (err != nil || tag>>16 == mapiAttachData) {
+		if name != msgFixedStream && (err != nil || tag>>16 == pidTagAttachDataBinary) {
 			continue
 		}
 		data, err := r.ole.Read(path)

@@ -111,7 +111,7 @@ func makeMSG(streams map[string]string) []byte {
 func packRTF(rtf string) string {
 	const known = len(`{\rtf1\ansi`)
 	items := append([]string{mapiBytes(uint8(0), uint8(known-2))}, strings.Split(rtf[known:], "")...)
-	at := len(packedRTFStart) + len(rtf)
+	at := len(rtfDictionary) + len(rtf)
 	packed := ""
 	for run := range slices.Chunk(append(items, mapiBytes(uint8(at>>4), uint8(at<<4))), 8) {
 		var flags uint8
@@ -126,31 +126,37 @@ func packRTF(rtf string) string {
 func sampleMSG() []byte {
 	const file, inner, copyTo = "__attach_version1.0_#00000000/", "__attach_version1.0_#00000001/", "__recip_version1.0_#00000000/"
 	value := func(id, kind int) string { return fmt.Sprintf("__substg1.0_%04X%04X", id, kind) }
-	embedded := inner + value(mapiAttachData, mapiObject) + "/"
+	embedded := inner + value(pidTagAttachDataBinary, mapiObject) + "/"
 	return makeMSG(map[string]string{
 		msgFixedStream: mapiBytes(
 			[32]byte{},
-			mapiCodePage<<16|mapiInt32,
+			pidTagMessageCodepage<<16|mapiInt32,
 			0,
 			1250,
 			0,
-			mapiSubmitted<<16|mapiTime,
+			pidTagClientSubmitTime<<16|mapiTime,
 			0,
 			uint64(133_541_010_000_000_000),
 		),
-		value(mapiSubject, mapiString):     "M\xB3yn",
-		value(mapiSender, mapiUnicode):     mapiWide("Mill"),
-		value(mapiSenderMail, mapiUnicode): mapiWide("/O=MILL/CN=OFFICE"),
-		value(mapiSenderSMTP, mapiUnicode): mapiWide("mill@example.com"),
-		value(mapiRTF, mapiBinary):         packRTF(`{\rtf1\ansi The rye is in.\par}`),
+		value(pidTagSubject, mapiString):             "M\xB3yn",
+		value(pidTagSenderName, mapiUnicode):         mapiWide("Mill"),
+		value(pidTagSenderEmailAddress, mapiUnicode): mapiWide("/O=MILL/CN=OFFICE"),
+		value(pidTagSenderSMTPAddress, mapiUnicode):  mapiWide("mill@example.com"),
+		value(pidTagRtfCompressed, mapiBinary):       packRTF(`{\rtf1\ansi The rye is in.\par}`),
 
-		copyTo + msgFixedStream:                    mapiBytes([8]byte{}, mapiRecipientType<<16|mapiInt32, 0, 2, 0),
-		copyTo + value(mapiAddress, mapiUnicode):   mapiWide("farm@example.com"),
-		file + value(mapiFileName, mapiUnicode):    mapiWide("note.html"),
-		file + value(mapiAttachData, mapiBinary):   "<h1>Sacks</h1>",
-		inner + value(mapiDisplayName, mapiString): "Order",
-		embedded + msgFixedStream:                  mapiBytes([24]byte{}),
-		embedded + value(mapiHTML, mapiBinary):     "<p>Three, <b>please</b>.",
+		copyTo + msgFixedStream: mapiBytes(
+			[8]byte{},
+			pidTagRecipientType<<16|mapiInt32,
+			0,
+			2,
+			0,
+		),
+		copyTo + value(pidTagEmailAddress, mapiUnicode):     mapiWide("farm@example.com"),
+		file + value(pidTagAttachLongFilename, mapiUnicode): mapiWide("note.html"),
+		file + value(pidTagAttachDataBinary, mapiBinary):    "<h1>Sacks</h1>",
+		inner + value(pidTagDisplayName, mapiString):        "Order",
+		embedded + msgFixedStream:                           mapiBytes([24]byte{}),
+		embedded + value(pidTagHTML, mapiBinary):            "<p>Three, <b>please</b>.",
 	})
 }
 
@@ -170,7 +176,7 @@ p Three, please.`)
 	}
 }
 
-func TestADamagedBodyOfOutlookIsSaidToBe_K4(t *testing.T) {
+func TestADamagedOutlookBodyCausesAWarning_K4(t *testing.T) {
 	packed := packRTF(`{\rtf1\ansi The rye is in.\par}`)
 	wantMailWarnings(
 		t,
@@ -190,7 +196,7 @@ func sampleTNEF() []byte {
 	return []byte(
 		"\x78\x9F\x3E\x22\x00\x00" + attribute(
 			tnefProperties,
-			mapiBytes(1, mapiRTF<<16|mapiBinary, 1, len(rtf), mapiPadded(rtf, 4)),
+			mapiBytes(1, pidTagRtfCompressed<<16|mapiBinary, 1, len(rtf), mapiPadded(rtf, 4)),
 		) +
 			attribute(
 				tnefAttachStart,
@@ -219,5 +225,5 @@ func TestWinmailGivesItsBodyAndAttachments_K4(t *testing.T) {
 
 func FuzzMSG(f *testing.F) {
 	f.Add(sampleMSG())
-	f.Fuzz(func(t *testing.T, data []byte) { parsetest.CheckAnyAnswer(t, "a.msg", data) })
+	f.Fuzz(func(t *testing.T, data []byte) { parsetest.WantResultOrClearError(t, "a.msg", data) })
 }

@@ -31,9 +31,9 @@ func parseTNEF(j *core.Job) (*pipeline.Parsed, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, whole := readTNEF(data, j.Limits.ArchiveEntries)
+	m, complete := readTNEF(data, j.Limits.ArchiveEntries)
 	out, err := parseMAPI(j, m, typeTNEF)
-	if err == nil && !whole {
+	if err == nil && !complete {
 		out.Warnings = append(out.Warnings, "the file is truncated or corrupt and was only partly read")
 	}
 	return out, err
@@ -69,44 +69,44 @@ func (r *tnefReader) sized() []byte {
 	return out
 }
 
-func readTNEF(data []byte, most int) (m *mapiMessage, whole bool) {
-	m, whole = &mapiMessage{props: mapiProperties{}}, true
+func readTNEF(data []byte, limit int) (m *mapiMessage, complete bool) {
+	m, complete = &mapiMessage{props: mapiProperties{}}, true
 	r := tnefReader{data: data}
 	r.take(6)
 	props := mapiProperties{} // of the last attachment
-	for len(r.data) > 10 && len(m.attachments) <= most {
+	for len(r.data) > 10 && len(m.attachments) <= limit {
 		r.take(1)
 		id := r.number() & 0xFFFF
 		value := r.take(r.number())
 		r.take(2)
 		switch id {
 		case tnefSubject:
-			m.props[mapiSubject] = mapiValue{mapiString, value}
+			m.props[pidTagSubject] = mapiValue{mapiString, value}
 		case tnefBody:
-			m.props[mapiBody] = mapiValue{mapiString, value}
+			m.props[pidTagBody] = mapiValue{mapiString, value}
 		case tnefCodePage:
 			m.charset = mapiCharset((&tnefReader{data: value}).number())
 		case tnefProperties:
-			whole = readTNEFProperties(m.props, value) && whole
+			complete = readTNEFProperties(m.props, value) && complete
 		case tnefAttachStart:
 			props = mapiProperties{}
 			m.attachments = append(m.attachments, mapiAttachment{props: props})
 		case tnefAttachTitle:
-			props[mapiShortFileName] = mapiValue{mapiString, value}
+			props[pidTagAttachFilename] = mapiValue{mapiString, value}
 		case tnefAttachData:
-			props[mapiAttachData] = mapiValue{mapiBinary, value}
+			props[pidTagAttachDataBinary] = mapiValue{mapiBinary, value}
 		case tnefAttachmentProps:
-			whole = readTNEFProperties(props, value) && whole
+			complete = readTNEFProperties(props, value) && complete
 		}
 	}
 	for i, a := range m.attachments {
-		v := a.props[mapiAttachData]
+		v := a.props[pidTagAttachDataBinary]
 		if v.kind == mapiObject {
 			v.data = v.data[min(16, len(v.data)):] // after the interface id
 		}
 		m.attachments[i].load = func() ([]byte, error) { return v.data, nil }
 	}
-	return m, whole && !r.short
+	return m, complete && !r.short
 }
 
 // readTNEFProperties stores the first value of each property, and reports whether the list was complete.

@@ -305,6 +305,6 @@ func FuzzDOCXLists(f *testing.F) {
 	f.Add(docxItem(1, 2, "a")+docxItem(4, 0, "b")+docxGrid("*a|>b", "^|c"), docxSampleNumbering())
 	f.Add("<w:p>"+docxFieldRuns("", "x")+"<m:oMath><m:d><m:e/></m:d></m:oMath></w:p>", "<a><num/></a>")
 	f.Fuzz(func(t *testing.T, body, numbering string) {
-		parsetest.CheckAnyAnswer(t, "a.docx", docxWith(t, body, parsetest.Entry{"numbering.xml", numbering}))
+		parsetest.WantResultOrClearError(t, "a.docx", docxWith(t, body, parsetest.Entry{"numbering.xml", numbering}))
 	})
 }

@@ -154,7 +154,7 @@ func FuzzDOC(f *testing.F) {
 	f.Add(word6Stream(0x409, "a\x07b\x07\x07c\r"), "", "")
 	f.Fuzz(func(t *testing.T, main, table, summary string) {
 		if len(main)+len(table)+len(summary) < 48<<10 {
-			parsetest.CheckAnyAnswer(
+			parsetest.WantResultOrClearError(
 				t,
 				"a.doc",
 				makeOLE(

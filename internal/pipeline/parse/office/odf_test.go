@@ -236,6 +236,6 @@ func FuzzODF(f *testing.F) {
 	f.Add("spreadsheet", "", odsSample())
 	f.Add("presentation", "", odpSample)
 	f.Fuzz(func(t *testing.T, kind, styles, body string) {
-		parsetest.CheckAnyAnswer(t, "a.odt", odfWith(t, kind, styles, body))
+		parsetest.WantResultOrClearError(t, "a.odt", odfWith(t, kind, styles, body))
 	})
 }

@@ -131,7 +131,11 @@ func FuzzOLEObject(f *testing.F) {
 	f.Add("\x01Ole10Native", le32s(30)+le16s(2)+"a\x00a\x00"+le16s(0, 3)+le32s(0, 1)+"x")
 	f.Fuzz(func(t *testing.T, name, data string) {
 		if len(name) < 32 && len(data) < 32<<10 {
-			parsetest.CheckAnyAnswer(t, "a.rtf", rtfWithObject("x", string(makeOLE(parsetest.Entry{name, data}))))
+			parsetest.WantResultOrClearError(
+				t,
+				"a.rtf",
+				rtfWithObject("x", string(makeOLE(parsetest.Entry{name, data}))),
+			)
 		}
 	})
 }

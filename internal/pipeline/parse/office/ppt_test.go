@@ -174,7 +174,7 @@ func FuzzPPT(f *testing.F) {
 	f.Add(pptSample())
 	f.Fuzz(func(t *testing.T, stream string) {
 		if len(stream) < 48<<10 {
-			parsetest.CheckAnyAnswer(t, "a.ppt", makePPT(stream))
+			parsetest.WantResultOrClearError(t, "a.ppt", makePPT(stream))
 		}
 	})
 }

@@ -137,7 +137,7 @@ func TestPPTXWarnsOfADamagedChart_K4(t *testing.T) {
 func FuzzPPTXParts(f *testing.F) {
 	f.Add(pptxGraphics+pptxShape("<p:ph/>", pptxLine(`<a:pPr><a:buAutoNum/></a:pPr>`, "a")), chartSample, diagramSample)
 	f.Fuzz(func(t *testing.T, shapes, chart, diagram string) {
-		parsetest.CheckAnyAnswer(
+		parsetest.WantResultOrClearError(
 			t,
 			"a.pptx",
 			pptxWith(t, shapes, parsetest.Entry{"chart.xml", chart}, parsetest.Entry{"diagramData.xml", diagram}),

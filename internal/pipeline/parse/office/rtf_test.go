@@ -142,5 +142,5 @@ func FuzzRTF(f *testing.F) {
 		f.Add(rtfHead[len(`{\rtf1`):] + c[0])
 	}
 	f.Add(`\fromhtml1{\*\htmltag <p>}a}`)
-	f.Fuzz(func(t *testing.T, body string) { parsetest.CheckAnyAnswer(t, "a.rtf", []byte(`{\rtf1`+body)) })
+	f.Fuzz(func(t *testing.T, body string) { parsetest.WantResultOrClearError(t, "a.rtf", []byte(`{\rtf1`+body)) })
 }

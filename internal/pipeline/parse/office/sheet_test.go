@@ -444,12 +444,12 @@ func FuzzXLSRecords(f *testing.F) {
 
 func FuzzXLSBSheet(f *testing.F) {
 	f.Add(xlsbSheet())
-	f.Fuzz(func(t *testing.T, sheet string) { parsetest.CheckAnyAnswer(t, "a.xlsb", xlsbWith(t, sheet)) })
+	f.Fuzz(func(t *testing.T, sheet string) { parsetest.WantResultOrClearError(t, "a.xlsb", xlsbWith(t, sheet)) })
 }
 
 func FuzzXLSXSheet(f *testing.F) {
 	f.Add(strictSheet)
-	f.Fuzz(func(t *testing.T, sheet string) { parsetest.CheckAnyAnswer(t, "a.xlsx", strictXLSX(t, sheet)) })
+	f.Fuzz(func(t *testing.T, sheet string) { parsetest.WantResultOrClearError(t, "a.xlsx", strictXLSX(t, sheet)) })
 }
 
 func FuzzXMLSpreadsheet(f *testing.F) {

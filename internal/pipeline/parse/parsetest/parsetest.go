@@ -24,8 +24,8 @@ func WantReason(t *testing.T, in core.Input, reason string) {
 	}
 }
 
-// CheckAnyAnswer fails the test unless parsing data returns a valid result or a clear error.
-func CheckAnyAnswer(t *testing.T, name string, data []byte) {
+// WantResultOrClearError fails the test unless parsing data returns a valid result or a clear error.
+func WantResultOrClearError(t *testing.T, name string, data []byte) {
 	t.Helper()
 	out, err := Parser.Parse(t.Context(), core.FromBytes(name, "", data))
 	if err != nil {

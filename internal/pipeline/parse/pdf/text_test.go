@@ -275,7 +275,11 @@ func FuzzPDFContent(f *testing.F) {
 		"confir-", "mation") + pdfAt("FU", 20, 200, "AB C 12") + pdfAt("F1", 200, 200, "x"))
 	f.Add(pdfPicture + "BT /F1 0 Tf 0 1 -1 0 9 9 Tm (a b) Tj ET")
 	f.Fuzz(func(t *testing.T, content string) {
-		parsetest.CheckAnyAnswer(t, "a.pdf", pdfSample{letters: "של\u05B8", pages: []string{content, content}}.bytes())
+		parsetest.WantResultOrClearError(
+			t,
+			"a.pdf",
+			pdfSample{letters: "של\u05B8", pages: []string{content, content}}.bytes(),
+		)
 	})
 }
 

@@ -16,7 +16,7 @@ type asciiDocReader struct {
 }
 
 func (r *asciiDocReader) read(line string) {
-	source, run := r.source, markupRun(line)
+	source, run := r.source, leadingRunLength(line)
 	r.source = false
 	switch {
 	case line == "" || line == "+":
@@ -60,7 +60,7 @@ func (r *asciiDocReader) delimited(line string) bool {
 		r.cells(r.until(closes))
 	case line == "--" || line == "<<<" || line == "'''":
 		r.flush()
-	case len(line) < 4 || markupRun(line) < len(line):
+	case len(line) < 4 || leadingRunLength(line) < len(line):
 		return false
 	case strings.ContainsAny(line[:1], "-.+"):
 		r.code(r.until(closes))
@@ -106,7 +106,7 @@ func (r *asciiDocReader) cells(text string) {
 
 // blockStart reads a line that can only precede a block: a heading, an attribute or a caption.
 func (r *asciiDocReader) blockStart(line string) bool {
-	run, next := markupRun(line), r.peek(0)
+	run, next := leadingRunLength(line), r.peek(0)
 	first, _ := utf8.DecodeRuneInString(line)
 	switch {
 	case (first == '=' || first == '#') && run <= 6 && strings.HasPrefix(line[run:], " "):
@@ -132,7 +132,7 @@ func (r *asciiDocReader) blockStart(line string) bool {
 			r.text(key + ": " + value)
 			r.flush()
 		}
-	case (unicode.IsLetter(first) || unicode.IsDigit(first)) && len(next) > 1 && markupRun(next) == len(next) &&
+	case (unicode.IsLetter(first) || unicode.IsDigit(first)) && len(next) > 1 && leadingRunLength(next) == len(next) &&
 		strings.ContainsAny(next[:1], "=-~^+") && max(len(next)-utf8.RuneCountInString(line), utf8.RuneCountInString(line)-len(next)) < 2:
 		r.heading(strings.Index("=-~^+", r.next()[:1])+1, line) // the legacy underlined form
 	default:

@@ -109,5 +109,5 @@ p Calls after six`)
 func FuzzCards(f *testing.F) {
 	f.Add([]byte(sampleCalendar))
 	f.Add([]byte(sampleContact))
-	f.Fuzz(func(t *testing.T, data []byte) { parsetest.CheckAnyAnswer(t, "a.ics", data) })
+	f.Fuzz(func(t *testing.T, data []byte) { parsetest.WantResultOrClearError(t, "a.ics", data) })
 }

@@ -95,7 +95,7 @@ func sniffSeparator(text, usual string) string {
 	best, bestScore := usual, 0
 	for _, sep := range []string{"\t", ";", ",", "|"} {
 		r := csvReader{rest: text[:min(len(text), core.SniffBytes)], sep: sep}
-		widths, split, most, rows := map[int]int{}, 0, 0, 0
+		widths, split, commonest, rows := map[int]int{}, 0, 0, 0
 		for r.rest != "" && rows < 100 {
 			row := r.row()
 			if core.Filled(row) > 0 {
@@ -103,15 +103,15 @@ func sniffSeparator(text, usual string) string {
 			}
 			if len(row) > 1 && core.Filled(row) > 0 {
 				widths[len(row)]++
-				split, most = split+1, max(most, widths[len(row)])
+				split, commonest = split+1, max(commonest, widths[len(row)])
 			}
 		}
-		score := 2*(most+split) - r.stray
+		score := 2*(commonest+split) - r.stray
 		if sep == usual && usual == "\t" {
 			score *= 2
 		}
 		if score > bestScore &&
-			(sep == usual || split*2 > rows || split > 1 && rows-split < core.MaxTitleRows && most == split) {
+			(sep == usual || split*2 > rows || split > 1 && rows-split < core.MaxTitleRows && commonest == split) {
 			best, bestScore = sep, score
 		}
 	}
@@ -159,7 +159,7 @@ func (r *csvReader) field() string {
 	opens := strings.HasPrefix(s, `"`)
 	if opens {
 		if text, ok := r.quoted(s[1:]); ok {
-			return unformula(text)
+			return unwrapFormula(text)
 		}
 	}
 	end := strings.IndexAny(r.rest, r.sep+"\r\n")
@@ -206,8 +206,8 @@ func (r *csvReader) quoted(s string) (string, bool) {
 	}
 }
 
-// unformula unwraps a formula that is only a string: ="007" becomes 007.
-func unformula(field string) string {
+// unwrapFormula unwraps a formula that is only a string: ="007" becomes 007.
+func unwrapFormula(field string) string {
 	if len(field) > 2 && strings.HasPrefix(field, `="`) && strings.IndexByte(field[2:], '"') == len(field)-3 {
 		return field[2 : len(field)-1]
 	}

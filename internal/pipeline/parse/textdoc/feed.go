@@ -320,7 +320,7 @@ func (f *feedWriter) body(level int, body feedText) error {
 }
 
 // includeHTML adds an HTML fragment, and demotes its headings by the given number of levels.
-func includeHTML(b *core.Builder, markup string, lower int) error {
+func includeHTML(b *core.Builder, markup string, demote int) error {
 	p, err := b.Job.ParseEmbedded(
 		"",
 		core.TypeHTML+"; charset=utf-8",
@@ -329,7 +329,7 @@ func includeHTML(b *core.Builder, markup string, lower int) error {
 	if err != nil {
 		return err
 	}
-	return b.Include(p, lower)
+	return b.Include(p, demote)
 }
 
 func (f *feedWriter) done(mediaType string, t core.Decoded) (*pipeline.Parsed, error) {

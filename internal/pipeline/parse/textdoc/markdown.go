@@ -54,7 +54,7 @@ func ParseMarkdown(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 
 // markdownBlocks reads src, whose first front bytes are front matter.
 func markdownBlocks(j *core.Job, src string, front int) (*markdown, error) {
-	if markdownDepth(src, j.Limits.Depth) {
+	if exceedsDepth(src, j.Limits.Depth) {
 		return nil, core.TooDeep(j.Limits)
 	}
 	// The front matter is blanked, not cut, so that offsets stay.
@@ -72,7 +72,7 @@ func markdownBlocks(j *core.Job, src string, front int) (*markdown, error) {
 	if err := ast.Walk(doc, m.visit); err != nil {
 		return nil, core.Fail(core.ReasonMalformed, "the Markdown could not be parsed", err)
 	}
-	m.leftover(len(src))
+	m.addUncovered(len(src))
 	return m, nil
 }
 
@@ -192,7 +192,7 @@ func (m *markdown) add(kind pipeline.BlockKind, level, start, end int) {
 	} else {
 		end = len(m.src)
 	}
-	m.leftover(start)
+	m.addUncovered(start)
 	if end <= m.end {
 		return // the previous block already covers this line
 	}
@@ -204,8 +204,8 @@ func (m *markdown) add(kind pipeline.BlockKind, level, start, end int) {
 	m.end = end
 }
 
-// leftover adds a paragraph for source that no node covers, such as thematic breaks and empty list items.
-func (m *markdown) leftover(upTo int) {
+// addUncovered adds a paragraph for source that no node covers, such as thematic breaks and empty list items.
+func (m *markdown) addUncovered(upTo int) {
 	if upTo > m.end {
 		m.blocks = appendBlock(m.blocks, pipeline.BlockParagraph, m.src, m.end, upTo)
 		m.end = upTo
@@ -260,9 +260,9 @@ func plainMarkdown(s string) string {
 	return core.Collapse(s)
 }
 
-// markdownDepth reports whether any line is nested deeper than limit. Each ">" and list marker counts as one
+// exceedsDepth reports whether any line is nested deeper than limit. Each ">" and list marker counts as one
 // level, and so does every two columns of indentation before a marker.
-func markdownDepth(src string, limit int) bool {
+func exceedsDepth(src string, limit int) bool {
 	for _, line := range Lines(src) {
 		depth, indent := 0, 0
 		for i := 0; i < len(line); {

@@ -31,15 +31,15 @@ var (
 
 // withoutEmbeddedData removes Base64 data URLs. An embedded image is replaced by its alt text.
 func withoutEmbeddedData(src string) string {
-	const sign, alphabet = ";base64,", "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/="
+	const marker, alphabet = ";base64,", "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/="
 	var out strings.Builder
 	kept := 0
 	for at := 0; ; {
-		n := strings.Index(src[at:], sign)
+		n := strings.Index(src[at:], marker)
 		if n < 0 {
 			break
 		}
-		from, payload := max(at, at+n-100), at+n+len(sign)
+		from, payload := max(at, at+n-100), at+n+len(marker)
 		scheme := strings.LastIndex(src[from:payload], "data:")
 		if at = len(src) - len(strings.TrimLeft(src[payload:], alphabet)); scheme >= 0 && at-payload >= minEmbedded {
 			out.WriteString(src[kept:from+scheme] + embeddedMark)

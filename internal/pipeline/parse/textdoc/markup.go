@@ -214,8 +214,8 @@ func markupIndent(line string) int {
 	return len(space) + 7*strings.Count(space, "\t")
 }
 
-// markupRun returns how many times a line's first byte is repeated at its start.
-func markupRun(line string) int {
+// leadingRunLength returns how many times a line's first byte is repeated at its start.
+func leadingRunLength(line string) int {
 	n := 0
 	for n < len(line) && line[n] == line[0] {
 		n++

@@ -211,12 +211,12 @@ func (w *notebookWriter) output(o notebookOutput) error {
 	case page != "" && (plain == "" || strings.Contains(page, "<table")): // the plain form of a table is truncated
 		return includeHTML(w.b, page, 2)
 	}
-	return w.b.Add(pipeline.BlockCode, 0, cmp.Or(notebookShown(plain), forms[3], string(d.JSON)))
+	return w.b.Add(pipeline.BlockCode, 0, cmp.Or(terminalOutput(plain), forms[3], string(d.JSON)))
 }
 
-// notebookShown returns output as a terminal would finally show it. Progress bars overwrite their line after a
+// terminalOutput returns output as a terminal would finally show it. Progress bars overwrite their line after a
 // carriage return.
-func notebookShown(output string) string {
+func terminalOutput(output string) string {
 	var shown strings.Builder
 	for _, line := range Lines(output) {
 		line = strings.TrimRight(line, "\r")

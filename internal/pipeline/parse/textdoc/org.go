@@ -10,7 +10,7 @@ func (m *markupReader) org(line string) {
 	case isOrgHeading(line):
 		m.flush()
 		m.quoted = false
-		m.heading(markupRun(line), line[markupRun(line):])
+		m.heading(leadingRunLength(line), line[leadingRunLength(line):])
 	case strings.HasPrefix(trimmed, "#+"):
 		m.flush()
 		m.orgKeyword(trimmed[2:])
@@ -34,7 +34,7 @@ func (m *markupReader) org(line string) {
 }
 
 func isOrgHeading(line string) bool {
-	return strings.HasPrefix(line, "*") && strings.HasPrefix(line[markupRun(line):], " ")
+	return strings.HasPrefix(line, "*") && strings.HasPrefix(line[leadingRunLength(line):], " ")
 }
 
 func isOrgExample(line string) bool { return strings.HasPrefix(strings.TrimSpace(line)+" ", ": ") }

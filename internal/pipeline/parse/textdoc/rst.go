@@ -90,6 +90,6 @@ func (r *rstReader) title(line string) bool {
 }
 
 func isRSTAdornment(line string) bool {
-	return line != "" && markupRun(line) == len(line) &&
+	return line != "" && leadingRunLength(line) == len(line) &&
 		strings.ContainsAny(line[:1], "!\"#$%&'()*+,-./:;<=>?@[\\]^_`{|}~")
 }

@@ -16,9 +16,9 @@ import (
 
 const (
 	subtitlePause     = 2 * time.Second        // a longer pause after a sentence ends a paragraph
-	subtitleSeam      = 500 * time.Millisecond // maximum gap between roll-up captions
+	maxRollUpGap      = 500 * time.Millisecond // maximum gap between roll-up captions
 	subtitleParagraph = 600                    // bytes after which a sentence ends the paragraph
-	subtitleRows      = 4                      // maximum lines of a roll-up caption
+	maxRollUpLines    = 4                      // maximum lines of a roll-up caption
 )
 
 // subtitleCue is the text that is displayed during one time range.
@@ -57,7 +57,7 @@ func ParseSubtitles(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 		return ParsePlain(j, t)
 	}
 	b := j.NewBuilder()
-	if err := spoken(b, unrolledCues(r.cues)); err != nil {
+	if err := addTranscript(b, withoutRepeats(r.cues)); err != nil {
 		return nil, err
 	}
 	if r.notes {
@@ -94,9 +94,9 @@ func (r *subtitleReader) read(text string) error {
 		case r.vtt && first && slices.Contains([]string{"WEBVTT", "NOTE", "STYLE", "REGION", "Region:"}, word):
 			skipping, styled, r.notes = true, styled || word == "STYLE", r.notes || word == "NOTE"
 		case r.vtt && strings.Contains(line, " --> ") && strings.ContainsAny(line[:1], "0123456789") && strings.Count(line, ":") > 1: // a malformed timing line
-		case (r.vtt && first || strings.Trim(line, "0123456789") == "") && r.namesCue(text[pos+len(raw):], first):
+		case (r.vtt && first || strings.Trim(line, "0123456789") == "") && r.isCueIdentifier(text[pos+len(raw):], first):
 		default:
-			r.say(line)
+			r.addLine(line)
 		}
 		if first = false; len(r.cues) > r.job.Limits.Blocks {
 			return core.TextTooLarge(r.job.Limits)
@@ -112,9 +112,9 @@ func (r *subtitleReader) times(line string) []string {
 	return r.timing.FindStringSubmatch(line)
 }
 
-// namesCue reports whether the line before rest is a cue identifier, which a timing line follows. A number that
+// isCueIdentifier reports whether the line before rest is a cue identifier, which a timing line follows. A number that
 // is a cue's text differs by having a blank line after it, and none before it.
-func (r *subtitleReader) namesCue(rest string, first bool) bool {
+func (r *subtitleReader) isCueIdentifier(rest string, first bool) bool {
 	if rest = strings.TrimPrefix(rest, "\n"); first && !r.vtt {
 		rest = strings.TrimLeftFunc(rest, unicode.IsSpace)
 	}
@@ -122,9 +122,9 @@ func (r *subtitleReader) namesCue(rest string, first bool) bool {
 	return r.times(strings.TrimSpace(next)) != nil
 }
 
-// say adds a line to the last cue, without its tags. A new speaker starts a new cue.
-func (r *subtitleReader) say(line string) {
-	said := 0
+// addLine adds a line to the last cue, without its tags. A new speaker starts a new cue.
+func (r *subtitleReader) addLine(line string) {
+	consumed := 0
 	var text strings.Builder
 	flush := func() {
 		if s := core.Collapse(html.UnescapeString(text.String())); s != "" {
@@ -133,27 +133,27 @@ func (r *subtitleReader) say(line string) {
 		}
 		text.Reset()
 	}
-	for len(r.cues) <= r.job.Limits.Blocks && strings.ContainsAny(line[said:], `<{\`) {
-		at := r.tag.FindStringIndex(line[said:])
+	for len(r.cues) <= r.job.Limits.Blocks && strings.ContainsAny(line[consumed:], `<{\`) {
+		at := r.tag.FindStringIndex(line[consumed:])
 		if at == nil {
 			break
 		}
-		text.WriteString(line[said : said+at[0]])
-		tag := line[said+at[0] : said+at[1]]
-		said += at[1]
+		text.WriteString(line[consumed : consumed+at[0]])
+		tag := line[consumed+at[0] : consumed+at[1]]
+		consumed += at[1]
 		switch _, name, named := strings.Cut(strings.TrimSuffix(tag, ">"), " "); {
 		case named && strings.HasPrefix(tag, "<v"):
 			flush()
-			r.speaks(core.Collapse(html.UnescapeString(name)))
+			r.setSpeaker(core.Collapse(html.UnescapeString(name)))
 		case tag[0] == '\\' || tag == "<rt>" || tag == "</rt>" || strings.HasPrefix(strings.ToLower(tag), "<br"):
 			text.WriteByte(' ')
 		}
 	}
-	text.WriteString(line[said:])
+	text.WriteString(line[consumed:])
 	flush()
 }
 
-func (r *subtitleReader) speaks(voice string) {
+func (r *subtitleReader) setSpeaker(voice string) {
 	if last := r.cues[len(r.cues)-1]; len(last.lines) > 0 && last.voice != voice {
 		r.cues = append(r.cues, subtitleCue{start: last.start, end: last.end})
 	}
@@ -171,17 +171,17 @@ func subtitleTime(s string) time.Duration {
 	return time.Duration(seconds * float64(time.Second))
 }
 
-// unrolledCues removes the text that roll-up and word-by-word captions repeat from the previous cue. If only a
+// withoutRepeats removes the text that roll-up and word-by-word captions repeat from the previous cue. If only a
 // few cues repeat text, the speaker really repeated it, and nothing is removed.
-func unrolledCues(cues []subtitleCue) []subtitleCue {
+func withoutRepeats(cues []subtitleCue) []subtitleCue {
 	cues = slices.DeleteFunc(cues, func(c subtitleCue) bool { return len(c.lines) == 0 })
 	fresh, rolled := slices.Clone(cues), 0
 	for i := 1; i < len(cues); i++ {
 		before, text := cues[i-1], strings.Join(cues[i].lines, " ")
-		if cues[i].start-before.end > subtitleSeam || cues[i].voice != before.voice {
+		if cues[i].start-before.end > maxRollUpGap || cues[i].voice != before.voice {
 			continue
 		}
-		for from := max(0, len(before.lines)-subtitleRows); from < len(before.lines); from++ {
+		for from := max(0, len(before.lines)-maxRollUpLines); from < len(before.lines); from++ {
 			if rest, ok := strings.CutPrefix(text+" ", strings.Join(before.lines[from:], " ")+" "); ok {
 				fresh[i].lines = []string{strings.TrimSpace(rest)}
 				if from > 0 || rest != "" {
@@ -197,8 +197,8 @@ func unrolledCues(cues []subtitleCue) []subtitleCue {
 	return fresh
 }
 
-// spoken joins cues into paragraphs, and adds them to b.
-func spoken(b *core.Builder, cues []subtitleCue) error {
+// addTranscript joins cues into paragraphs, and adds them to b.
+func addTranscript(b *core.Builder, cues []subtitleCue) error {
 	var para strings.Builder
 	var before subtitleCue
 	for _, cue := range cues {

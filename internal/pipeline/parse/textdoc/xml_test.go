@@ -141,7 +141,7 @@ func fuzzTextFormat(f *testing.F, name string, seeds ...string) {
 	for _, s := range seeds {
 		f.Add([]byte(s))
 	}
-	f.Fuzz(func(t *testing.T, data []byte) { parsetest.CheckAnyAnswer(t, name, data) })
+	f.Fuzz(func(t *testing.T, data []byte) { parsetest.WantResultOrClearError(t, name, data) })
 }
 
 func FuzzFeed(f *testing.F)    { fuzzTextFormat(f, "a.xml", sampleRSS, sampleAtom, sampleRDF, sampleOPML) }

@@ -73,8 +73,16 @@ func (w *xmlText) start(e xml.StartElement) error {
 		if !isInlineXML(name) {
 			w.para.WriteByte(' ')
 		}
-		if said := w.attributes(e); strings.Count(said, " ") > 2*strings.Count(said, ": ") { // prose, not settings
-			w.para.WriteString(" (" + said + ") ")
+		if attrText := w.attributes(
+			e,
+		); strings.Count(
+			attrText,
+			" ",
+		) > 2*strings.Count(
+			attrText,
+			": ",
+		) { // prose, not settings
+			w.para.WriteString(" (" + attrText + ") ")
 		}
 		return nil
 	}
@@ -106,17 +114,20 @@ func (w *xmlText) text(s string) error {
 
 // attributes renders an element's attributes as "name: value; …", without technical ones such as namespaces.
 func (w *xmlText) attributes(e xml.StartElement) string {
-	var said []string
+	var attrText []string
 	for _, a := range e.Attr {
 		switch name, value := a.Name.Local, core.Collapse(a.Value); {
-		case value == "", a.Name.Space == "xmlns", isXMLMachinery(a.Name.Space), w.drawing && name != "aria-label":
+		case value == "",
+			a.Name.Space == "xmlns",
+			isTechnicalNamespace(a.Name.Space),
+			w.drawing && name != "aria-label":
 		case isBase64Text(value) || strings.HasPrefix(value, "data:") && strings.Contains(value, ";base64,"):
 			w.encoded = true
 		case name != "xmlns" && name != "style" && (name != "version" || w.walk.Depth > 1):
-			said = append(said, name+": "+value)
+			attrText = append(attrText, name+": "+value)
 		}
 	}
-	return strings.Join(said, "; ")
+	return strings.Join(attrText, "; ")
 }
 
 func (w *xmlText) flush() error {
@@ -136,7 +147,7 @@ func (w *xmlText) flush() error {
 	return w.b.Paragraph(text)
 }
 
-func isXMLMachinery(space string) bool {
+func isTechnicalNamespace(space string) bool {
 	return space == "http://www.w3.org/XML/1998/namespace" || strings.HasSuffix(space, "/XMLSchema-instance")
 }
 

@@ -90,7 +90,7 @@ func TestCSVIsReadAsPeopleSaveIt_K4(t *testing.T) {
 		"table Stock, as of May⏎Item: Pens; Count: 12")
 }
 
-func TestCSVTellsWhatItHadToGuess_K4(t *testing.T) {
+func TestCSVWarnsOfWhatItHadToGuess_K4(t *testing.T) {
 	for src, c := range map[string]struct{ text, warning string }{
 		"Item,Count\n\"Pens,12\nInk,3\n": {"Item: \"Pens; Count: 12\nItem: Ink; Count: 3", "unclosed quotation mark in row 2"},
 		"Item,Count\nPens,12\nInk,3,5\n": {"Item: Pens; Count: 12\nItem: Ink; Count: 3; 5", "more fields"},

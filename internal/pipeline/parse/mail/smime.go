@@ -4,7 +4,7 @@ import "bytes"
 
 // smime reads an S/MIME part (PKCS #7, RFC 5652). A signed one contains its text unencrypted. The signature is
 // not verified.
-func (w *mailWriter) smime(c *mailContent, data []byte, at mimePlace) error {
+func (w *mailWriter) smime(c *mailContent, data []byte, at mimePosition) error {
 	const pkcs7 = "\x06\x09\x2A\x86\x48\x86\xF7\x0D\x01\x07" // OID prefix of its content types
 	first := data[:min(len(data), 32)]
 	if !bytes.Contains(first, []byte(pkcs7+"\x02")) {
@@ -18,7 +18,7 @@ func (w *mailWriter) smime(c *mailContent, data []byte, at mimePlace) error {
 		w.warn("the signed part of the email is empty or corrupt")
 		return nil
 	}
-	return w.collect(c, readMIME(content), mimePlace{depth: at.depth + 1})
+	return w.collect(c, readMIME(content), mimePosition{depth: at.depth + 1})
 }
 
 // berOctets concatenates the BER octet strings at the start of data. Package asn1 cannot read the indefinite

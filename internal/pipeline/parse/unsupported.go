@@ -8,16 +8,16 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-// foreign is a file format that has no parser.
-type foreign struct {
+// unsupportedFormat is a file format that has no parser.
+type unsupportedFormat struct {
 	name, advice string
 	at           int      // offset of its signature
-	signs        []string // magic bytes
+	signatures   []string // magic bytes
 	extensions   string   // for files without a signature
 }
 
-func foreignKinds() []foreign {
-	return []foreign{
+func unsupportedFormats() []unsupportedFormat {
+	return []unsupportedFormat{
 		{"a gzip archive", core.AdviceUnpack, 0, []string{"\x1F\x8B"}, ""},
 		{"a bzip2 archive", core.AdviceUnpack, 4, []string{"1AY&SY"}, ""},
 		{"an xz archive", core.AdviceUnpack, 0, []string{"\xFD7zXZ"}, ""},
@@ -91,13 +91,14 @@ func foreignKinds() []foreign {
 	}
 }
 
-// refuseBinary returns the error for a binary source of an unsupported format, and nil for text.
-func refuseBinary(j *core.Job) error {
+// rejectBinary returns the error for a binary source of an unsupported format, and nil for text.
+func rejectBinary(j *core.Job) error {
 	binary := core.IsBinary(j.Head)
-	for _, f := range foreignKinds() {
+	for _, f := range unsupportedFormats() {
 		// A two-byte signature could also be a character at the start of a text.
-		if slices.ContainsFunc(f.signs, func(sign string) bool {
-			return (binary || len(sign) > 2) && len(j.Head) > f.at && bytes.HasPrefix(j.Head[f.at:], []byte(sign))
+		if slices.ContainsFunc(f.signatures, func(signature string) bool {
+			return (binary || len(signature) > 2) && len(j.Head) > f.at &&
+				bytes.HasPrefix(j.Head[f.at:], []byte(signature))
 		}) {
 			return core.Unsupported(f.name, f.advice)
 		}
@@ -105,7 +106,7 @@ func refuseBinary(j *core.Job) error {
 	if !binary {
 		return nil
 	}
-	for _, f := range foreignKinds() {
+	for _, f := range unsupportedFormats() {
 		if slices.Contains(strings.Fields(f.extensions), j.Extension()) {
 			return core.Unsupported(f.name, f.advice)
 		}

@@ -7,16 +7,29 @@ import (
 
 // head returns the message's header. It prefers the properties, which Outlook displays, to the original
 // transport header.
-func (m *mapiMessage) head() mailHead {
-	arrived := readMIME([]byte(strings.TrimPrefix(m.decode(m.props[mapiHeaders]).Text,
+func (m *mapiMessage) head() mailHeader {
+	arrived := readMIME([]byte(strings.TrimPrefix(m.decode(m.props[pidTagTransportMessageHeaders]).Text,
 		"Microsoft Mail Internet Headers Version 2.0\r\n"))).head(m.charset)
-	h := mailHead{
-		subject: cmp.Or(m.text(m.props, mapiSubject, mapiTopic), arrived.subject),
+	h := mailHeader{
+		subject: cmp.Or(m.text(m.props, pidTagSubject, pidTagConversationTopic), arrived.subject),
 		sent:    arrived.sent,
 		more:    m.details(),
 	}
-	h.from = m.person(m.props, mapiRepresented, mapiRepresentedSMTP, mapiRepresentedMail)
-	if sender := m.person(m.props, mapiSender, mapiSenderSMTP, mapiSenderMail); strings.HasPrefix(sender, h.from) {
+	h.from = m.person(
+		m.props,
+		pidTagSentRepresentingName,
+		pidTagSentRepresentingSMTPAddress,
+		pidTagSentRepresentingEmailAddress,
+	)
+	if sender := m.person(
+		m.props,
+		pidTagSenderName,
+		pidTagSenderSMTPAddress,
+		pidTagSenderEmailAddress,
+	); strings.HasPrefix(
+		sender,
+		h.from,
+	) {
 		h.from = sender // the same person, possibly with an address
 	}
 	if !strings.Contains(h.from, "@") {
@@ -24,16 +37,19 @@ func (m *mapiMessage) head() mailHead {
 	}
 	var lists [4][]string
 	for _, r := range m.recipients {
-		if person := m.person(r, mapiDisplayName, mapiSMTPAddress, mapiAddress); person != "" {
-			at := max(1, r.number(mapiRecipientType)&3)
+		if person := m.person(r, pidTagDisplayName, pidTagSMTPAddress, pidTagEmailAddress); person != "" {
+			at := max(1, r.number(pidTagRecipientType)&3)
 			lists[at] = append(lists[at], person)
 		}
 	}
-	h.to = cmp.Or(strings.Join(lists[1], ", "), m.text(m.props, mapiDisplayTo), arrived.to)
-	h.cc = cmp.Or(strings.Join(lists[2], ", "), m.text(m.props, mapiDisplayCc), arrived.cc)
-	h.bcc = cmp.Or(strings.Join(lists[3], ", "), m.text(m.props, mapiDisplayBcc))
+	h.to = cmp.Or(strings.Join(lists[1], ", "), m.text(m.props, pidTagDisplayTo), arrived.to)
+	h.cc = cmp.Or(strings.Join(lists[2], ", "), m.text(m.props, pidTagDisplayCc), arrived.cc)
+	h.bcc = cmp.Or(strings.Join(lists[3], ", "), m.text(m.props, pidTagDisplayBcc))
 	if h.sent.IsZero() {
-		h.sent, h.date = cmp.Or(m.props.time(mapiSubmitted), m.props.time(mapiDelivered)), arrived.date
+		h.sent, h.date = cmp.Or(
+			m.props.time(pidTagClientSubmitTime),
+			m.props.time(pidTagMessageDeliveryTime),
+		), arrived.date
 	}
 	return h
 }
@@ -60,7 +76,7 @@ func (m *mapiMessage) details() (out []string) {
 		id    uint32
 	}
 	var fields []field
-	switch class := strings.ToLower(m.text(m.props, mapiClass)); {
+	switch class := strings.ToLower(m.text(m.props, pidTagMessageClass)); {
 	case strings.HasPrefix(class, "ipm.appointment"), strings.HasPrefix(class, "ipm.schedule"):
 		fields = []field{
 			{"Start", mapiNamed | 0x820D},
@@ -74,7 +90,7 @@ func (m *mapiMessage) details() (out []string) {
 		fields = []field{
 			{
 				"Name",
-				mapiDisplayName,
+				pidTagDisplayName,
 			},
 			{"Company", 0x3A16},
 			{"Department", 0x3A18},

@@ -9,7 +9,7 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/parsetest"
 )
 
-func TestWhatIsNotReadIsRefusedByItsName_K4(t *testing.T) {
+func TestUnsupportedFormatsAreNamedInTheError_K4(t *testing.T) {
 	noise := string(randomBytes(3, 2000))
 	for _, c := range []struct{ name, data, want string }{
 		{"print.ps", "%!PS-Adobe-3.0\n/Times findfont", "PostScript"},
@@ -28,7 +28,7 @@ func TestWhatIsNotReadIsRefusedByItsName_K4(t *testing.T) {
 	}
 }
 
-func TestATextIsNotTakenForWhatItSpeaksOf_K4(t *testing.T) {
+func TestATextThatMentionsASignatureIsStillText_K4(t *testing.T) {
 	for name, text := range map[string]string{
 		"about.md":   "# Files\n\nA PDF begins with `%PDF-1.7`, and then has `1 0 obj`.",
 		"header.txt": "%PDF-1.7 is what such a file begins with.",
