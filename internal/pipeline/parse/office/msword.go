@@ -14,10 +14,25 @@ import (
 // Structures of the table stream, by the index of their offset and size in the File Information Block
 // (FibRgFcLcb97).
 const (
-	fibStshf, fibPlcffndRef, fibPlcffndTxt, fibPlcfandTxt, fibPlcfSed   = 1, 2, 3, 5, 6
-	fibPlcfHdd, fibPlcfBteChpx, fibPlcfBtePapx, fibSttbfFfn             = 11, 12, 13, 15
-	fibDop, fibClx, fibPlcSpaMom, fibPlcfendRef, fibPlcfendTxt          = 31, 33, 40, 46, 47
-	fibDggInfo, fibPlcftxbxTxt, fibPlcfHdrtxbxTxt, fibPlfLst, fibPlfLfo = 50, 56, 58, 73, 74
+	fibStshf          = 1  // styles
+	fibPlcffndRef     = 2  // footnote references
+	fibPlcffndTxt     = 3  // footnote texts
+	fibPlcfandTxt     = 5  // comment texts
+	fibPlcfSed        = 6  // sections
+	fibPlcfHdd        = 11 // headers and footers
+	fibPlcfBteChpx    = 12 // bin table of character properties
+	fibPlcfBtePapx    = 13 // bin table of paragraph properties
+	fibSttbfFfn       = 15 // fonts
+	fibDop            = 31 // document settings
+	fibClx            = 33 // piece table
+	fibPlcSpaMom      = 40 // shape anchors
+	fibPlcfendRef     = 46 // endnote references
+	fibPlcfendTxt     = 47 // endnote texts
+	fibDggInfo        = 50 // drawings
+	fibPlcftxbxTxt    = 56 // text boxes
+	fibPlcfHdrtxbxTxt = 58 // text boxes in headers and footers
+	fibPlfLst         = 73 // list definitions
+	fibPlfLfo         = 74 // list format overrides
 )
 
 // fExtChar is the FIB flag of a file that has two bytes for each character.

@@ -10,14 +10,38 @@ import (
 
 // The property modifiers (Sprm) that affect the text.
 const (
-	sprmPIstd, sprmPIlvl, sprmPIlfo, sprmPOutLvl, sprmPDcs      = 0x4600, 0x260A, 0x460B, 0x2640, 0x442C
-	sprmPFInTable, sprmPFTtp, sprmPItap, sprmPDtap              = 0x2416, 0x2417, 0x6649, 0x664A
-	sprmPFInnerTableCell, sprmPFInnerTtp, sprmPHugePapx         = 0x244B, 0x244C, 0x6646
-	sprmTDefTable, sprmTTableHeader, sprmTVertMerge, sprmTMerge = 0xD608, 0x3404, 0xD62B, 0x5624
-	sprmCFStrike, sprmCFDStrike, sprmCIss                       = 0x0837, 0x2A53, 0x2A48
-	sprmCFRMarkDel, sprmCFVanish, sprmCSymbol, sprmCRgFtc0      = 0x0800, 0x083C, 0x6A09, 0x4A4F
-	sprmCPicLocation, sprmSFTitlePage, sprmPChgTabs, sprmCFBold = 0x6A03, 0x300A, 0xC615, 0x0835
-	sprm6PAnld, sprm6PNLvlAnm, sprm6CSymbol                     = 12, 13, 74
+	sprmPIstd            = 0x4600 // paragraph style
+	sprmPIlvl            = 0x260A // list level
+	sprmPIlfo            = 0x460B // list
+	sprmPOutLvl          = 0x2640 // outline level
+	sprmPDcs             = 0x442C // drop cap
+	sprmPFInTable        = 0x2416
+	sprmPFTtp            = 0x2417 // end of a row
+	sprmPItap            = 0x6649 // table nesting depth
+	sprmPDtap            = 0x664A // change of that depth
+	sprmPFInnerTableCell = 0x244B // end of a nested cell
+	sprmPFInnerTtp       = 0x244C // end of a nested row
+	sprmPHugePapx        = 0x6646 // the properties are in the Data stream
+	sprmTDefTable        = 0xD608 // cells of a row
+	sprmTTableHeader     = 0x3404
+	sprmTVertMerge       = 0xD62B
+	sprmTMerge           = 0x5624
+	sprmCFStrike         = 0x0837
+	sprmCFDStrike        = 0x2A53 // double strikethrough
+	sprmCIss             = 0x2A48 // superscript or subscript
+	sprmCFRMarkDel       = 0x0800 // tracked deletion
+	sprmCFVanish         = 0x083C // hidden
+	sprmCSymbol          = 0x6A09
+	sprmCRgFtc0          = 0x4A4F // font
+	sprmCPicLocation     = 0x6A03 // offset of a picture, or id of an object
+	sprmSFTitlePage      = 0x300A
+	sprmPChgTabs         = 0xC615
+	sprmCFBold           = 0x0835
+
+	// Word 6 only.
+	sprm6PAnld    = 12 // number format
+	sprm6PNLvlAnm = 13 // numbering level
+	sprm6CSymbol  = 74
 )
 
 type docPara struct {

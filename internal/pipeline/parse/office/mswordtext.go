@@ -13,9 +13,18 @@ import (
 
 // Control characters in Word's text.
 const (
-	docPicture, docNoteMark, docCellEnd, docShape             = 1, 2, 7, 8
-	docLineEnd, docPageEnd, docParaEnd, docColumnEnd          = 11, 12, 13, 14
-	docFieldStart, docFieldResult, docFieldEnd, docHardHyphen = 19, 20, 21, 30
+	docPicture     = 1
+	docNoteMark    = 2
+	docCellEnd     = 7
+	docShape       = 8
+	docLineEnd     = 11
+	docPageEnd     = 12
+	docParaEnd     = 13
+	docColumnEnd   = 14
+	docFieldStart  = 19
+	docFieldResult = 20
+	docFieldEnd    = 21
+	docHardHyphen  = 30
 )
 
 // docStory is the state of a walk over one text: the body, a note, a header, a text box.

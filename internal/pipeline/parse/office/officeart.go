@@ -14,10 +14,18 @@ type artRecord struct {
 }
 
 const (
-	artSpgrContainer, artSpContainer, artFSP, artFOPT                = 0xF003, 0xF004, 0xF00A, 0xF00B
-	artClientTextbox, artChildAnchor, artClientData, artTertiaryFOPT = 0xF00D, 0xF00F, 0xF011, 0xF122
+	artSpgrContainer = 0xF003
+	artSpContainer   = 0xF004
+	artFSP           = 0xF00A
+	artFOPT          = 0xF00B
+	artClientTextbox = 0xF00D
+	artChildAnchor   = 0xF00F
+	artClientData    = 0xF011
+	artTertiaryFOPT  = 0xF122
 
-	propGtextUnicode, propTableProperties = 0xC0, 0x39F // options
+	// Property ids.
+	propGtextUnicode    = 0xC0
+	propTableProperties = 0x39F
 )
 
 func artRecordAt(o core.Octets, at int) artRecord {

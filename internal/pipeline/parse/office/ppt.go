@@ -14,12 +14,36 @@ import (
 
 // Record types, named as in the RecordType enumeration of [MS-PPT].
 const (
-	rtDocument, rtSlide, rtSlideAtom, rtNotes, rtEnvironment, rtSlidePersistAtom                           = 1000, 1006, 1007, 1008, 1010, 1011
-	rtExternalObjectList, rtDrawing, rtList, rtFontCollection, rtExternalObjectRefAtom, rtPlaceholderAtom  = 1033, 1036, 2000, 2005, 3009, 3011
-	rtOutlineTextRefAtom, rtTextHeaderAtom, rtTextCharsAtom, rtStyleTextPropAtom, rtTextBytesAtom          = 3998, 3999, 4000, 4001, 4008
-	rtStyleTextProp9Atom, rtOutlineTextPropsHeader9Atom, rtCString, rtHeadersFooters, rtHeadersFootersAtom = 4012, 4015, 4026, 4057, 4058
-	rtSlideListWithText, rtUserEditAtom, rtExternalOleObjectAtom, rtProgTags, rtBinaryTagDataBlob          = 4080, 4085, 4035, 5000, 5003
-	rtPersistDirectoryAtom, rtComment10, artDgContainer                                                    = 6002, 12000, 0xF002
+	rtDocument                    = 1000
+	rtSlide                       = 1006
+	rtSlideAtom                   = 1007
+	rtNotes                       = 1008
+	rtEnvironment                 = 1010
+	rtSlidePersistAtom            = 1011
+	rtExternalObjectList          = 1033
+	rtDrawing                     = 1036
+	rtList                        = 2000
+	rtFontCollection              = 2005
+	rtExternalObjectRefAtom       = 3009
+	rtPlaceholderAtom             = 3011
+	rtOutlineTextRefAtom          = 3998
+	rtTextHeaderAtom              = 3999
+	rtTextCharsAtom               = 4000
+	rtStyleTextPropAtom           = 4001
+	rtTextBytesAtom               = 4008
+	rtStyleTextProp9Atom          = 4012
+	rtOutlineTextPropsHeader9Atom = 4015
+	rtCString                     = 4026
+	rtHeadersFooters              = 4057
+	rtHeadersFootersAtom          = 4058
+	rtSlideListWithText           = 4080
+	rtUserEditAtom                = 4085
+	rtExternalOleObjectAtom       = 4035
+	rtProgTags                    = 5000
+	rtBinaryTagDataBlob           = 5003
+	rtPersistDirectoryAtom        = 6002
+	rtComment10                   = 12000
+	artDgContainer                = 0xF002
 )
 
 // pptReader reads PowerPoint's binary format, as [MS-PPT] describes it.

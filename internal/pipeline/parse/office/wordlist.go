@@ -10,8 +10,13 @@ const wordListLevels = 9
 
 // Number format codes (nfc), which RTF and the binary format share.
 const (
-	nfcUpperRoman, nfcLowerRoman, nfcUpperLetter, nfcLowerLetter = 1, 2, 3, 4
-	nfcZero, nfcBullet, nfcNone                                  = 22, 23, 255
+	nfcUpperRoman  = 1
+	nfcLowerRoman  = 2
+	nfcUpperLetter = 3
+	nfcLowerLetter = 4
+	nfcZero        = 22
+	nfcBullet      = 23
+	nfcNone        = 255
 )
 
 // wordLevel is how one level of a list is numbered.
