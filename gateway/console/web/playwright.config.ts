@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { defineConfig } from "@playwright/test";
 
-// The shell is Chromium without its windows, which would cost time in each test.
+// Prefer the headless shell: full Chromium's windows would cost time in each test.
 const find = "command -v chromium-headless-shell || command -v chromium";
 
 export default defineConfig({
@@ -10,7 +10,7 @@ export default defineConfig({
   reporter: "list",
   workers: 1,
   forbidOnly: true,
-  // Other tests run beside these, and may leave little of the processors.
+  // Other tests run concurrently, and may leave little CPU time.
   timeout: 300_000,
   expect: { timeout: 45_000 },
   use: {
@@ -22,7 +22,7 @@ export default defineConfig({
     screenshot: "only-on-failure",
     launchOptions: {
       executablePath: process.env.CHROMIUM ?? execFileSync("sh", ["-c", find], { encoding: "utf8" }).trim(),
-      // No name is looked up: the console works offline, and the browser calls nobody.
+      // Disable DNS: the console must work offline, and the browser must not contact other hosts.
       args: [
         "--disable-gpu",
         "--disable-quic",

@@ -9,7 +9,8 @@ import { withNeighbour } from "./harness/neighbour";
 const bases = ["handbook", "contracts", "support", "recipes", "minutes", "manuals", "research", "sales", "wiki"];
 
 const test = base.extend<{ cluster: Cluster }>({
-  // With somebody who keeps using its knowledge bases: a call is what loads one on its next owner.
+  // A background client keeps calling the knowledge bases, since only a call activates one on its next
+  // owner.
   cluster: async ({ browserName: _ }, use) => {
     const cluster = new Cluster();
     try {
@@ -70,7 +71,7 @@ test("each node shows the map, which follows a relocation, a drain and a crash (
 
   await page.emulateMedia({ reducedMotion: "no-preference" });
   await tabTo(button(page, "Drain: n3"), "Enter");
-  // Animations stand still, so that none is missed on a busy machine.
+  // Pause animations, so that none is missed on a busy machine.
   await (await page.context().newCDPSession(page)).send("Animation.setPlaybackRate", { playbackRate: 0 });
   await confirm(page, "Drain node");
   const gliding = () =>
@@ -83,7 +84,7 @@ test("each node shows the map, which follows a relocation, a drain and a crash (
 
   process.kill(Number(cluster.nodes[1]?.pid), "SIGKILL");
   await expect(card("n2")).toContainText(/dead|not responding/);
-  // It is started again, and takes a share.
+  // The node is restarted, and takes over some partitions.
   await expect(card("n2")).toContainText(/live.*started.*Partitions[45]\d %/);
 });
 

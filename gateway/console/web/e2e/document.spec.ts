@@ -13,7 +13,7 @@ const pane = (page: Page, name: string) => page.getByRole("region", { name, exac
 const selected = (page: Page) => pane(page, "Chunks").locator("[aria-current=true]");
 const marked = async (page: Page) => (await page.locator("mark").allTextContents()).join("");
 
-/** The offsets of some words in a document's text, as an address has them. */
+/** Returns the URL parameters with the offsets of some words in a document's text. */
 async function cite(caller: Caller, id: string, words: string): Promise<string> {
   const { text, version } = await caller.call("DocumentService/GetDocumentText", {
     name: nameOf(id),
@@ -80,7 +80,7 @@ test("J1: a citation in a PDF is marked on its page @long", async ({ page, admin
   expect(Math.abs(points.bottom - (60 + 20 * 28))).toBeLessThan(6);
   await looksRight(page, "document-pdf");
 
-  // Chunks of the first release go over pages, and so may any link.
+  // Chunks from the first release can span pages, and so can any link.
   const from = /from=\d+/.exec(page.url())?.[0] ?? "";
   await open((await cite(admin, "silos.pdf", line(2, 0))).replace(/from=\d+/, from));
   await page.getByRole("button", { name: "The highlight continues on the next page" }).click();

@@ -22,7 +22,7 @@ async function act(page: Page, action: string): Promise<void> {
   await page.getByRole("dialog").getByRole("button", { name: action }).click();
 }
 
-/** Drops what is on the disk, as a file manager does. */
+/** Drops files from the disk, as a file manager does. */
 async function drop(page: Page, ...files: string[]): Promise<void> {
   const browser = await page.context().newCDPSession(page);
   for (const type of ["dragEnter", "dragOver", "drop"] as const) {
@@ -155,7 +155,7 @@ test("J1: URLs are added, and a document says why it waits and until when @long"
     await act(page, "Cancel processing");
     await expect(row(page, "/busy")).toContainText("cancelled");
 
-    // More than the limit lets through, also if a minute ends meanwhile.
+    // Exceed the limit, even if its one-minute window resets meanwhile.
     for (let n = 0; n < 400; n++) {
       await add(tenant, `barn-${n}.txt`, `Die Ernte liegt in der Scheune ${n}.`);
     }

@@ -9,7 +9,7 @@ let server: Server;
 
 test.beforeAll(async () => {
   await Promise.all([staff.start(), operations.start()]);
-  // Without a resource an issuer's access tokens are opaque: only its ID tokens can do.
+  // Without a resource parameter, an issuer's access tokens are opaque, so only its ID tokens work.
   const issuers = [
     staff.entry({ name: "Acme" }),
     { ...operations.entry({ name: "Ops", id_token: true, parameters: {}, scopes: [] }), operator: true },
@@ -75,7 +75,8 @@ isolatedTest(
     await page.reload();
     await expect(page.getByText("Acme is unavailable").first()).toBeVisible();
 
-    // Or a late call of this page would use the refresh token, and be gone before it has the next.
+    // Leave the console first. A late call could use the refresh token, and be cancelled before it stores
+    // the next.
     await page.goto(`${server.url}/health`);
     Object.assign(staff, { down: false, tokenSeconds: 3600, events: [] });
     const tabs = [page, await context.newPage()];

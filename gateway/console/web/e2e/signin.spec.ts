@@ -54,7 +54,7 @@ test("J1: an API key signs in until it is revoked @long", async ({ page, server,
   await page.getByLabel("Token or API key").fill(secret);
   await page.getByRole("button", { name: "Sign in" }).click();
   await expect(page.getByText(`· ${admin.tenant}`)).toBeVisible();
-  await page.goto(`${server.url}/health`); // or a late call of the page would meet the refusal first
+  await page.goto(`${server.url}/health`); // or a late call from the page would be rejected first
   await admin.call("AccessService/RevokeApiKey", { name: apiKey.name });
   const call = { headers: { Authorization: `Bearer ${secret}` }, data: {} };
   await expect

@@ -20,7 +20,7 @@ import {
 } from "./harness";
 
 const test = base.extend<{ link: string }>({
-  /** What a new development server shows on its terminal, which script(1) gives it. */
+  /** The sign-in link that a new development server prints. script(1) provides the terminal that it needs. */
   link: async ({ browserName: _ }, use) => {
     const data = mkdtempSync(join(tmpdir(), "granary-console-"));
     const serve = 'exec "$PROGRAM" serve --dev --data "$DATA" --listen 127.0.0.1:0 --metrics none';

@@ -45,7 +45,7 @@ export class SharedContext {
     }
     this.origins.clear();
     await session.detach();
-    // The renderer caches localStorage, and hears of the deletion later.
+    // The renderer caches localStorage, and learns of the deletion only later.
     await anchor.evaluate(() => localStorage.clear());
   }
 }

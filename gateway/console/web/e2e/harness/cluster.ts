@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { binary, Caller, env, root } from "./server";
 
-/** Three processes of the real program over a private PostgreSQL, as `make cluster` runs them. */
+/** Three granary processes with a private PostgreSQL server, as `make cluster` runs them. */
 export class Cluster {
   readonly nodes: { url: string; pid: number }[] = [];
   private readonly data = mkdtempSync(join(tmpdir(), "granary-console-"));
@@ -38,7 +38,7 @@ export class Cluster {
     }
   }
 
-  /** The development tenant's admin or the operator, through one node. */
+  /** Returns a caller for the development tenant's admin or for the operator, on one node. */
   caller(token: "dev-token" | "dev-operator-token", node = this.nodes[0]): Caller {
     return new Caller({ url: node?.url ?? "" }, readFileSync(join(this.data, "n1", token), "utf8").trim());
   }
@@ -51,7 +51,7 @@ export class Cluster {
   }
 }
 
-/** The first of so many in a row, below those that the system hands out by itself. */
+/** Returns the first of `length` consecutive free ports below the ephemeral range. */
 async function freePorts(length: number): Promise<number> {
   const first = randomInt(12_000, 20_000);
   const free = (port: number): Promise<boolean> =>

@@ -4,7 +4,7 @@ export function button(within: Page | Locator, name: string): Locator {
   return within.getByRole("button", { name, exact: true });
 }
 
-/** The rows of a table, without its headings. */
+/** Locates the body rows of a table. */
 export function rows(page: Page, table: string): Locator {
   return page.getByRole("table", { name: table }).locator("tbody tr");
 }

@@ -8,13 +8,13 @@ export { tabTo } from "./keyboard";
 export { binary, Caller, env, root, Server } from "./server";
 export { expect };
 
-/** Text that shows whether a page takes text for HTML. */
+/** A string that reveals whether a page renders user text as HTML. */
 export const markup = `<img src=x onerror="alert(1)"><b>it's</b>`;
 
 interface Fixtures {
-  /** An admin of a tenant that this test has for itself. */
+  /** An admin of a tenant that only this test uses. */
   admin: Caller;
-  /** Opens an address below /console, as the admin and the operator unless others are named. */
+  /** Opens a path below /console, signed in as the admin and the operator unless `as` names others. */
   open(path: string, as?: { tenant?: Caller; operator?: Caller }): Promise<void>;
   faults: string[];
 }
@@ -52,7 +52,7 @@ export const isolatedTest = base.extend<Fixtures, { server: Server; shared: Shar
       await page.goto(`${url}/console${path}`);
       await signIn.dispose();
     }),
-  // In no test may a script fail, break the policy, or ask another machine.
+  // Every test fails on a script error, a CSP violation, or a request to another host.
   faults: [
     async ({ context }, use) => {
       const faults: string[] = [];
@@ -93,7 +93,10 @@ const looks = [
   [1440, "light"],
 ] as const;
 
-/** At both widths, in light and dark: nothing sticks out, and axe finds nothing. Screenshots go to build/console/shots. */
+/**
+ * Checks for overflow and axe violations at each width and colour scheme. Saves screenshots in
+ * build/console/shots.
+ */
 export async function looksRight(page: Page, name: string): Promise<void> {
   await expect(page.getByRole("status", { name: "Loading" })).toHaveCount(0);
   await expect(page.locator("img[src=x]")).toHaveCount(0);
@@ -123,7 +126,7 @@ function clippedTexts(): string[] {
     .map((label) => label.textContent);
 }
 
-/** Kills the server, does something that needs it, and starts it again when the page has said that it is away. */
+/** Kills the server, runs `act`, waits for the outage banner, and restarts the server. */
 export async function whileAway(page: Page, server: Server, act?: () => Promise<unknown>): Promise<void> {
   const banner = page.getByText("The server is unavailable");
   await server.kill();

@@ -6,14 +6,14 @@ import Provider, { type Configuration } from "oidc-provider";
 
 const page = (body: string): string => `<!doctype html><title>Issuer</title>${body}`;
 
-/** A real OpenID provider on loopback. It demands PKCE, and ends a login whose refresh token is used twice. */
+/** A real OpenID provider on loopback. It requires PKCE, and revokes a login whose refresh token is reused. */
 export class Issuer {
   url = "";
-  /** What its next tokens have. */
+  /** The lifetime of the tokens that it issues next. */
   tokenSeconds = 3600;
-  /** The grants that it has served, and "revoked". */
+  /** The grant types that it has served, and "revoked" for each revocation. */
   events: string[] = [];
-  /** It answers nothing but 503. */
+  /** While set, every request gets a 503. */
   down = false;
   private readonly http = createServer();
 
@@ -45,7 +45,7 @@ export class Issuer {
     this.http.close().closeAllConnections();
   }
 
-  /** Its entry in auth.issuers. */
+  /** Returns the issuer's entry for auth.issuers. */
   entry(console: object): object {
     const client = { client_id: this.audience, parameters: { resource: "urn:granary" }, ...console };
     return {
@@ -63,7 +63,7 @@ export class Issuer {
     const { audience } = this;
     const seconds = (): number => this.tokenSeconds;
     return {
-      // "native" allows any port of loopback: the server's is not known yet.
+      // "native" allows any loopback port, since the server's is not known yet.
       clients: [
         {
           client_id: audience,
@@ -74,7 +74,7 @@ export class Issuer {
         },
       ],
       jwks: { keys: [generateKeyPairSync("rsa", { modulusLength: 2048 }).privateKey.export({ format: "jwk" })] },
-      // Cookies do not tell ports apart.
+      // Cookies are shared across ports, so each issuer needs its own cookie name.
       cookies: { keys: [randomUUID()], names: { session: audience }, long: { sameSite: "lax" } },
       claims: { openid: ["sub", "tenant", "roles"] },
       conformIdTokenClaims: false,
@@ -92,7 +92,7 @@ export class Issuer {
         Session: 3600,
         Interaction: 3600,
       },
-      // Its own pages would load fonts from the web.
+      // The provider's default pages would load fonts from the internet.
       renderError: (context, error) => {
         context.body = error;
       },

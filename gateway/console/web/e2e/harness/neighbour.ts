@@ -3,7 +3,10 @@ import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
 import { Server } from "./server";
 
-/** Runs a test with a program of its own on loopback, and a server that may call that and nothing else private. */
+/**
+ * Runs a test with a stub HTTP service on loopback, and a server that may fetch from no other private
+ * address.
+ */
 export async function withNeighbour(
   serve: RequestListener,
   run: (server: Server, url: string) => Promise<void>,

@@ -1,4 +1,4 @@
-/** A PDF with these lines on its pages of 600 by 800 points. Line n stands on 60 + 20 n points from the top. */
+/** Builds a PDF with pages of 600 by 800 points. The baseline of line n is 60 + 20n points from the top. */
 export function pdfOf(pages: string[][]): Buffer {
   const objects = [
     "<</Type/Catalog/Pages 2 0 R>>",

@@ -8,22 +8,22 @@ import { expect } from "@playwright/test";
 
 export const root = resolve(import.meta.dirname, "../../../../..");
 export const binary = process.env.CONSOLE_TEST_BINARY ?? join(root, "bin/granary");
-/** Without what would configure the program. */
+/** The environment for granary processes, without the user's own configuration variables. */
 export const env: NodeJS.ProcessEnv = {
   ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(GRANARY|OPENAI|OLLAMA)_/.test(name))),
   GRANARY_MODELS_DIR: join(root, "build/no-models"),
   GOGC: "400",
 };
 
-/** A development server of the real program, on a free port. */
+/** A granary process in development mode, on a free port. */
 export class Server {
   readonly data = mkdtempSync(join(tmpdir(), "granary-console-"));
   url = "http://127.0.0.1:0";
-  /** What it wrote to its standard output and to its log since its last start. */
+  /** The standard output and log since the last start. */
   output = "";
   private process?: ChildProcess;
 
-  /** `config` is what its YAML file has. */
+  /** `config` is the content of the configuration file. */
   constructor(
     private readonly config: object = {},
     private readonly flags: string[] = [],
@@ -34,7 +34,7 @@ export class Server {
     symlinkSync(cache, join(this.data, "cache"));
   }
 
-  /** After `kill` it comes back at the same address, with its data. */
+  /** Starts the server. After `kill`, it restarts with the same address and data. */
   async start(): Promise<this> {
     const config = join(this.data, "granary.yaml");
     writeFileSync(config, JSON.stringify(this.config));
@@ -80,7 +80,7 @@ export class Server {
     rmSync(this.data, { recursive: true, force: true, maxRetries: 5 });
   }
 
-  /** Somebody of a tenant, which comes to be by its first use. */
+  /** Returns a caller with a role in a tenant. The tenant is created on first use. */
   caller(tenant: string, role = "admin"): Caller {
     const flags = ["--key-file", join(this.data, "dev-key"), "--tenant", tenant, "--subject", role, "--role", role];
     return new Caller(
@@ -101,7 +101,7 @@ export class Server {
   }
 }
 
-/** Calls the API beside the browser, to prepare and to check. */
+/** Calls the API directly, without the browser, for setup and assertions. */
 export class Caller {
   constructor(
     readonly server: { url: string },
@@ -122,7 +122,7 @@ export class Caller {
     return answer.json();
   }
 
-  /** Makes a knowledge base with documents, whose names are their ids, and waits until they are processed. */
+  /** Creates a knowledge base with documents, keyed by id, and waits until they are processed. */
   async kb(id: string, documents: Record<string, string | Buffer> = {}, more: object = {}): Promise<void> {
     await this.call("KnowledgeBaseService/CreateKnowledgeBase", { knowledgeBaseId: id, ...more });
     for (const [name, content] of Object.entries(documents)) {

@@ -7,13 +7,16 @@ import { useValue } from "./value";
 export type Role = "viewer" | "editor" | "admin";
 const ranks: string[] = ["viewer", "editor", "admin"];
 
-/** Who is signed in for a tenant, once that is known. */
+/** Returns the signed-in tenant user, or undefined while loading. */
 export function useCaller(): WhoAmIResponse | undefined {
   const enabled = Boolean(useValue(session).tenant);
   return useRead(AccessService.method.whoAmI, {}, { enabled, staleTime: 300_000 }).data;
 }
 
-/** Whether the caller has a role in a knowledge base, anywhere, or else in the whole tenant. For what is offered: the server decides. */
+/**
+ * Reports whether the user has a role in a knowledge base, "anywhere", or by default in the whole tenant.
+ * This only decides which controls are shown; the server enforces permissions.
+ */
 export function useMay(role: Role, where?: KnowledgeBase | "anywhere"): boolean {
   return (useCaller()?.grants ?? []).some((grant) => {
     if (ranks.indexOf(grant.role) < ranks.indexOf(role)) {

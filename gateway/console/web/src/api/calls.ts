@@ -40,7 +40,10 @@ const credential: Interceptor = (next) => async (request) => {
   }
 };
 
-/** A stream ends with its token. If that can be renewed, readers go on as after a lost connection. */
+/**
+ * The server ends a stream when its token expires. If the token can be renewed, this throws Unavailable, so
+ * that the consumer reconnects.
+ */
 async function* untilTokenEnds<T>(messages: AsyncIterable<T>, kind: Kind, token: string): AsyncGenerator<T> {
   try {
     yield* messages;
@@ -55,7 +58,7 @@ async function* untilTokenEnds<T>(messages: AsyncIterable<T>, kind: Kind, token:
   }
 }
 
-/** Repeats what did not get through, under one key, and throws the client's typed errors. */
+/** Retries failed calls with the same idempotency key, and throws the client library's typed errors. */
 export const transport = new Repeating(
   createConnectTransport({
     baseUrl: serverUrl,
@@ -65,14 +68,14 @@ export const transport = new Repeating(
   }),
 );
 
-/** A service, called with the credential that it takes. */
+/** Returns a client for a service. Calls use the tenant or operator credential, as the service requires. */
 export function api<S extends DescService>(service: S): Client<S> {
   return createClient(service, transport);
 }
 
 export const queries = new QueryClient({
   defaultOptions: {
-    // "always": a server on this machine is there when the browser says that it is offline.
+    // "always": a local server is reachable even when the browser reports that it is offline.
     queries: {
       networkMode: "always",
       refetchOnWindowFocus: false,
@@ -87,7 +90,7 @@ export const queries = new QueryClient({
 session.subscribe(() => queries.clear());
 away.subscribe(() => away.get() || queries.invalidateQueries());
 
-/** The answer of a method that reads. It is read again after a change, and when the server is back. */
+/** Calls a read-only method and caches the response. It refetches after a mutation and after an outage. */
 export function useRead<I extends DescMessage, O extends DescMessage>(
   method: DescMethodUnary<I, O>,
   request: MessageInitShape<I>,
@@ -100,12 +103,12 @@ export function useRead<I extends DescMessage, O extends DescMessage>(
   });
 }
 
-/** Has what these methods answered read again. */
+/** Invalidates the cached responses of these methods, which refetches those in use. */
 export async function readAgain(...methods: { name: string }[]): Promise<void> {
   await Promise.all(methods.map(({ name }) => queries.invalidateQueries({ queryKey: [name] })));
 }
 
-/** A method that changes something, and the methods whose answers it outdates. */
+/** Returns a mutation for a method. On success, it invalidates the responses of the methods in `outdates`. */
 export function useChange<I extends DescMessage, O extends DescMessage>(
   method: DescMethodUnary<I, O>,
   ...outdates: { name: string }[]

@@ -1,10 +1,10 @@
 import { backoff, sleep } from "@granary/retry";
 import { Value } from "./value";
 
-/** The server's address, without a slash at its end. */
+/** The server's base URL, without a trailing slash. */
 export const serverUrl = new URL("..", document.baseURI).href.slice(0, -1);
 
-/** The server does not answer. */
+/** True while the server is unreachable. */
 export const away = new Value(false);
 
 export async function serverAnswers(): Promise<boolean> {
@@ -17,7 +17,7 @@ export async function serverAnswers(): Promise<boolean> {
 
 let probing: Promise<void> | undefined;
 
-/** For who has lost the connection: ends when the server answers. Until then the frame says that it is away. */
+/** Polls until the server is reachable. Meanwhile, the layout shows the outage banner. */
 export function whenBack(): Promise<void> {
   probing ??= (async () => {
     for (let failures = 0; !(await serverAnswers()); failures++) {

@@ -1,20 +1,20 @@
-// OpenID Connect's code flow with PKCE. Import it lazily: most visits do without.
+// The OpenID Connect authorization code flow with PKCE. Import it lazily: most visits do not need it.
 import { sleep } from "@granary/retry";
 import * as oauth from "oauth4webapi";
 import { serverUrl } from "./connection";
 import { type Kind, keepLogin, loginOf } from "./session";
 
-/** An issuer, as package signin tells of it. */
+/** An identity provider, as the server's package signin describes it. */
 export interface Issuer {
   issuer: string;
   name: string;
   clientId: string;
   scope: string;
   parameters?: Record<string, string>;
-  /** The ID token is the credential. */
+  /** Whether API calls use the ID token instead of the access token. */
   idToken: boolean;
   operator: boolean;
-  /** Missing until the server has reached it. */
+  /** Missing until the server has reached the issuer. */
   endpoints?: {
     authorization_endpoint: string;
     token_endpoint: string;
@@ -23,7 +23,7 @@ export interface Issuer {
   };
 }
 
-/** What an issuer gave. Times are by this browser's clock. */
+/** The tokens from an issuer. Times use this browser's clock. */
 export interface Login {
   by: Issuer;
   token: string;
@@ -33,7 +33,7 @@ export interface Login {
   endsAt: number;
 }
 
-/** What a tab remembers while its user is at the issuer. */
+/** The state that a tab stores during the redirect to the issuer. */
 interface Attempt {
   by: Issuer;
   state: string;
@@ -58,7 +58,7 @@ function requestOptions({ parameters }: Issuer): oauth.TokenEndpointRequestOptio
   };
 }
 
-/** Leaves for the issuer. `back` is the console's address to go on at afterwards. */
+/** Redirects to the issuer. `back` is the console path to return to. */
 export async function begin(by: Issuer, back: string): Promise<void> {
   if (!isSecureContext) {
     throw new Error(`To sign in with ${by.name}, open the console over HTTPS.`);
@@ -92,7 +92,7 @@ export async function begin(by: Issuer, back: string): Promise<void> {
   location.assign(address);
 }
 
-/** The attempt that an issuer answers. Each is answered once. */
+/** Returns the sign-in attempt that a callback belongs to, and removes it so that it is used only once. */
 export function takeAttempt(answer: URLSearchParams): Attempt {
   const attempt: Attempt | null = JSON.parse(sessionStorage.getItem(attemptKey) ?? "null");
   if (!attempt || attempt.state !== answer.get("state")) {
@@ -102,7 +102,7 @@ export function takeAttempt(answer: URLSearchParams): Attempt {
   return attempt;
 }
 
-/** Exchanges the code in an issuer's answer for tokens. */
+/** Exchanges the authorization code in a callback for tokens. */
 export async function finish({ by, state, nonce, verifier }: Attempt, answer: URLSearchParams): Promise<Login> {
   try {
     const checked = oauth.validateAuthResponse(...parties(by), answer, state);
@@ -130,7 +130,8 @@ function loginFrom(by: Issuer, given: oauth.TokenEndpointResponse, before?: Logi
   const idToken = given.id_token ?? before?.idToken;
   const claims = by.idToken && oauth.getValidatedIdTokenClaims(given);
   const life = 1000 * (claims ? claims.exp - claims.iat : (given.expires_in ?? 300));
-  // Issuers count in whole seconds, and their answer was under way: to the server the token ends earlier.
+  // The token expires earlier than its lifetime suggests: issuers round to seconds, and the response took
+  // time.
   const endsAt = Date.now() + life - Math.min(10_000, life / 3);
   return {
     by,
@@ -142,7 +143,10 @@ function loginFrom(by: Issuer, given: oauth.TokenEndpointResponse, before?: Logi
   };
 }
 
-/** Renews a token that is about to end. Calls and tabs take turns: issuers end a login whose refresh token is used twice. */
+/**
+ * Renews a token that is about to expire. A lock serializes calls and tabs, because issuers revoke a login
+ * whose refresh token is reused.
+ */
 export async function renew(kind: Kind): Promise<void> {
   await navigator.locks.request(`granary.renew.${kind}`, async () => {
     const before = loginOf(kind);
@@ -154,7 +158,7 @@ export async function renew(kind: Kind): Promise<void> {
     if (loginOf(kind)?.token === before.token) {
       keepLogin(kind, next);
     }
-    // Other tabs see what is stored a moment later than they get the lock.
+    // Keep the lock a little longer: other tabs see localStorage changes with a delay.
     await sleep(100);
   });
 }
@@ -171,7 +175,7 @@ async function renewed(before: Login, refreshToken: string): Promise<Login> {
     return loginFrom(by, await oauth.processRefreshTokenResponse(...parties(by), response), before);
   } catch (error) {
     if (error instanceof oauth.ResponseBodyError && error.status !== 429) {
-      return { ...before, refreshToken: undefined }; // the session ends with its token
+      return { ...before, refreshToken: undefined }; // the session ends when its token expires
     }
     if (Date.now() < before.endsAt) {
       return { ...before, renewAt: Math.min(before.endsAt, Date.now() + 10_000) };

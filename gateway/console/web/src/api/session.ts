@@ -1,9 +1,9 @@
 import type { Login } from "./oidc";
 import { Value } from "./value";
 
-/** A credential is good for a tenant's API or for the operators', never for both. */
+/** A credential is valid for either the tenant API or the operator API, never for both. */
 export type Kind = "tenant" | "operator";
-/** What was signed in with. Calls ask `tokenOf`, since issuers' tokens are renewed while the session stays the same. */
+/** The tokens at sign-in. Calls use `getToken` instead, since an issuer's token is renewed within a session. */
 export type Session = Partial<Record<Kind, string>>;
 export const kinds: Kind[] = ["tenant", "operator"];
 
@@ -17,11 +17,11 @@ function stored<T>(key: string): T | undefined {
   }
 }
 
-/** All tabs share it, so that a citation opens in a new one. */
+/** The session is shared by all tabs, so that a citation can open in a new tab. */
 export const session = new Value<Session>(stored(sessionKey) ?? {});
 addEventListener("storage", ({ key }) => (key === sessionKey || key === null) && session.set(stored(sessionKey) ?? {}));
 
-/** What the sign-in page has to tell: what went wrong, or at which issuers the user is still signed in. */
+/** The notice on the sign-in page: an error, or the issuers at which the user is still signed in. */
 export const notice = new Value<{ problem?: string; left?: Login[] }>({});
 
 export function loginOf(kind: Kind): Login | undefined {
@@ -48,7 +48,7 @@ export function signIn(kind: Kind, token: string, login?: Login): void {
   keep(kind, token, login);
 }
 
-/** Forgets all credentials at once, and then has issuers revoke what would renew them. */
+/** Removes all credentials immediately, then asks the issuers to revoke the refresh tokens. */
 export function signOut(): void {
   const left = kinds.flatMap((kind) => loginOf(kind) ?? []);
   for (const kind of kinds) {
@@ -62,7 +62,7 @@ function current(kind: Kind): string {
   return loginOf(kind)?.token ?? session.get()[kind] ?? "";
 }
 
-/** The token to call with now; empty when there is none. */
+/** Returns the current token, renewed if it is due, or "" when signed out. */
 export async function tokenOf(kind: Kind): Promise<string> {
   const login = loginOf(kind);
   if (login?.refreshToken && login.renewAt <= Date.now()) {
@@ -71,7 +71,7 @@ export async function tokenOf(kind: Kind): Promise<string> {
   return current(kind);
 }
 
-/** The server does not take this token. That ends the session, unless it has gone on to another. */
+/** Ends the session after the server rejected a token, unless that token has been replaced since. */
 export function refused(kind: Kind, token: string): void {
   if (token && token === current(kind)) {
     keep(kind);

@@ -1,6 +1,6 @@
 import { useSyncExternalStore } from "react";
 
-/** A value outside of React that components can follow. */
+/** An observable value outside React. Components subscribe with `useValue`. */
 export class Value<T> {
   private readonly listeners = new Set<() => void>();
 

@@ -7,18 +7,18 @@ import { useCallback, useEffect, useEffectEvent, useRef, useState } from "react"
 import { api, readAgain } from "./calls";
 import { whenBack } from "./connection";
 
-/** What the server sent, or that watching has begun: what was read before that may be out of date. */
+/** A stream item, or "begun" when the watch starts. Data that was fetched before that may be stale. */
 export type Watched = WatchEventsResponse["item"] | { case: "begun"; value?: undefined };
 
 /**
- * Tells of each event and progress in a knowledge base, in order and without gaps, also over a lost connection.
- * Gives the error that has ended it, if there is one.
+ * Calls `onItem` for each event and progress update of a knowledge base, in order and without gaps across
+ * reconnects. Returns the error that ended the watch, if any.
  */
 export function useWatch(kb: string | undefined, onItem: (item: Watched) => void): unknown {
   const tell = useEffectEvent(onItem);
   const place = useRef({ kb, resumeToken: "" });
   const [error, setError] = useState<unknown>();
-  // Without HTTP/2 all tabs share six connections, so only those that are seen hold one.
+  // Without HTTP/2, all tabs share six connections, so only visible tabs keep a stream open.
   const seen = useDocumentVisibility() === "visible";
   useEffect(() => {
     if (!kb || !seen) {
@@ -69,8 +69,8 @@ const shortestPauseMs = 300;
 const longestPauseMs = 20_000;
 
 /**
- * Gives what has the answers of these methods read again soon, however often it is called. While changes go on
- * the pauses grow, so that a page that is left open does not use up the tenant's calls.
+ * Returns a throttled function that refetches these methods. The delay grows while changes continue, so
+ * that an open page does not exhaust the tenant's API call limit.
  */
 export function useReadSoon(...methods: { name: string }[]): () => void {
   const { current: pace } = useRef({ methods, timer: 0, lastMs: 0, pauseMs: shortestPauseMs });

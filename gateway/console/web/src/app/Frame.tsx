@@ -16,7 +16,7 @@ const sections = [
   { to: "/start", label: "Get started" },
 ];
 
-/** What stands around each screen. */
+/** The header, navigation and banners around every screen. */
 export function Frame({ children }: { children: ReactNode }): ReactNode {
   const credentials = useValue(session);
   const signedIn = Boolean(credentials.tenant || credentials.operator);

@@ -8,7 +8,10 @@ interface Props {
   children: ReactNode;
 }
 
-/** Stands in for a screen that failed: mostly its script could not be had, from a server that is away or upgraded. */
+/**
+ * Replaces a screen that threw. Usually its script failed to load, because the server is down or was
+ * upgraded.
+ */
 export class Rescue extends Component<Props, { failed: boolean }> {
   override state = { failed: false };
 
@@ -19,7 +22,7 @@ export class Rescue extends Component<Props, { failed: boolean }> {
   override async componentDidCatch(): Promise<void> {
     if (!(await serverAnswers())) {
       await whenBack();
-      // Browsers do not ask twice for a script that failed.
+      // Browsers do not retry a failed module import, so reload the page.
       if (this.state.failed) {
         location.reload();
       }

@@ -24,7 +24,7 @@ const Settings = lazy(() => import("../screens/settings/Settings"));
 const Access = lazy(() => import("../screens/access/Access"));
 const Cluster = lazy(() => import("../screens/cluster/Cluster"));
 
-/** The screen that the address names. Who lacks the credential for it signs in at that same address. */
+/** Routes the URL to a screen. Without the required credential, it shows the sign-in page at the same URL. */
 export function Screens(): ReactNode {
   const { tenant, operator } = useValue(session);
   const [path] = useLocation();

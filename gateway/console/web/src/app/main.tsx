@@ -12,10 +12,11 @@ import { Screens } from "./Screens";
 import { readableColours, theme } from "./theme";
 
 const nonce = document.querySelector<HTMLMetaElement>("meta[property=csp-nonce]")?.nonce ?? "";
-// Dialogs lock the page's scrolling by a style sheet, and look for its nonce under this name.
+// Dialogs inject a style sheet to lock scrolling, and read its CSP nonce from this global.
 Object.assign(window, { __webpack_nonce__: nonce });
 
-// The server gives a relative base, which must not follow the address from screen to screen.
+// The server sends a relative <base>. Make it absolute, so that it does not change with client-side
+// navigation.
 const home = new URL(document.baseURI);
 document.querySelector("base")?.setAttribute("href", home.href);
 

@@ -12,12 +12,12 @@ export const theme = createTheme({
     Badge: { defaultProps: { variant: "light", tt: "none", fw: 600 } },
     Paper: { defaultProps: { withBorder: true } },
     Modal: { defaultProps: { closeButtonProps: { "aria-label": "Close" } } },
-    // A dialog's header is not the page's banner.
+    // A dialog's header must not have the ARIA role "banner".
     ModalHeader: { defaultProps: { role: "none" } },
   },
 });
 
-/** The colours that screens use: a shade for light ground, and one for dark. */
+/** The colours that screens use, each with a shade for light and for dark backgrounds. */
 const shades = {
   teal: ["#0b6b57", "#6fe0c0"],
   green: ["#1d6b30", "#8ce99a"],
@@ -48,5 +48,5 @@ function colours(ground: 0 | 1): Record<string, string> {
   return Object.fromEntries(Object.entries(all).map(([name, value]) => [`--mantine-color-${name}`, value]));
 }
 
-/** Mantine's own shades lack the contrast of 4.5 that text needs. */
+/** Overrides Mantine's shades, which lack the contrast ratio of 4.5 that text needs. */
 export const readableColours: CSSVariablesResolver = () => ({ variables: {}, light: colours(0), dark: colours(1) });

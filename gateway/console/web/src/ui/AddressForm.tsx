@@ -1,7 +1,7 @@
 import { type ReactNode, useEffect, useRef } from "react";
 import { useAddress } from "./address";
 
-/** A form whose fields have their default values from the address, and follow it when it changes. */
+/** A form whose default values come from the URL. It resets when the URL changes. */
 export function AddressForm({
   onSubmit,
   children,

@@ -8,7 +8,7 @@ import { Dialog } from "./Dialog";
 interface Props<I extends DescMessage, O extends DescMessage> {
   title: string;
   action: string;
-  /** What will happen. */
+  /** Describes the effect of the action. */
   says?: string;
   danger?: boolean;
   disabled?: boolean;
@@ -19,13 +19,14 @@ interface Props<I extends DescMessage, O extends DescMessage> {
   children?: ReactNode;
 }
 
-/** A dialog of useAsked that makes one call, and closes when that is done. */
+/** A dialog, opened with useDialog, that makes one call and closes when it succeeds. */
 export function CallDialog<I extends DescMessage, O extends DescMessage>(props: Props<I, O>): ReactNode {
   const { method, request, outdates, onDone, says, children, ...dialog } = props;
   const change = useChange(method, outdates);
   const { close } = useAsked();
   function submit(form: FormData): void {
-    // onDone is called also when the dialog was closed meanwhile: the answer may have a secret that is told once.
+    // onDone runs even if the dialog was closed meanwhile, because the response may contain a one-time
+    // secret.
     change.mutateAsync(request(form), { onSuccess: close }).then(onDone, () => "the dialog shows it");
   }
   return (

@@ -7,7 +7,7 @@ interface Props {
   text: string;
 }
 
-/** Text for another program, with a button that copies it. */
+/** A code block with a copy button. */
 export function Copyable({ label, text }: Props): ReactNode {
   return (
     <Stack gap={4}>

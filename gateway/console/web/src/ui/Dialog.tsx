@@ -4,19 +4,19 @@ import { Problem } from "./Loaded";
 
 interface Props {
   title: string;
-  /** What the button says. */
+  /** The label of the submit button. */
   action: string;
-  /** It cannot be undone. */
+  /** Marks the action as irreversible. */
   danger?: boolean;
   disabled?: boolean;
-  /** Of useChange or useMutation. */
+  /** The result of useCallMutation or useMutation. */
   change: { isPending: boolean; error: unknown };
   onSubmit(form: FormData): void;
   onClose(): void;
   children: ReactNode;
 }
 
-/** A form or a question above the page. It is open as long as it is rendered. */
+/** A modal form or confirmation. It is open while it is mounted. */
 export function Dialog({ title, action, danger, disabled, change, onSubmit, onClose, children }: Props): ReactNode {
   const [opener] = useState(document.activeElement as HTMLElement | null);
   useEffect(() => () => opener?.focus(), [opener]);

@@ -7,7 +7,7 @@ import { Loaded } from "./Loaded";
 import { fullest, limitName, nearLimit, percentUsed } from "./limits";
 import { When } from "./When";
 
-/** The tenant's limits. Reading them is no call that counts, so they are shown at the limit, too. */
+/** Shows the tenant's usage of each limit. GetUsage is not rate limited, so this also works at the limit. */
 export function LimitBars(): ReactNode {
   const read = useRead(TenantService.method.getUsage, {}, { refetchInterval: 15_000 });
   return (

@@ -7,9 +7,9 @@ import { useRead } from "../api/calls";
 import { idOf } from "./format";
 import { fullest, limitName, nearLimit, percentUsed } from "./limits";
 
-/** Reading the usage asks each knowledge base, so it is done rarely. */
+/** GetUsage calls every knowledge base, so poll rarely. */
 const everyMs = 300_000;
-/** Any larger upload reaches these limits, and then only waits. */
+/** Any large upload reaches these limits, which only delay it. */
 const transient = ["concurrent_processing", "vector_operations_per_minute"];
 
 /** Warns editors and admins when the tenant nears a limit at which requests fail. */

@@ -8,7 +8,7 @@ interface Read<T> {
   refetch(): unknown;
 }
 
-/** What was read, or that it is on its way, or why it is not. What was read before stays below an error. */
+/** Renders a query's data, a spinner or its error. Stale data stays visible below an error. */
 export function Loaded<T>({ of, children }: { of: Read<T>; children: (data: T) => ReactNode }): ReactNode {
   return (
     <>
@@ -26,7 +26,7 @@ export function Waiting(): ReactNode {
   );
 }
 
-/** An error in the server's words, if there is one. */
+/** Shows an error with the server's message, or nothing if there is no error. */
 export function Problem({ error, retry }: { error: unknown; retry?: () => void }): ReactNode {
   if (!error) {
     return null;
@@ -51,7 +51,7 @@ export function Problem({ error, retry }: { error: unknown; retry?: () => void }
   );
 }
 
-/** Says that there is nothing, and what to do about it. */
+/** The empty state of a list or page, with a hint at what to do. */
 export function Empty({ title, children }: { title: string; children?: ReactNode }): ReactNode {
   return (
     <Paper p="xl" ta="center">

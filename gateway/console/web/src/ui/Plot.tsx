@@ -11,25 +11,25 @@ export interface Series {
 
 interface Props {
   title: string;
-  /** What the steps are, such as "Day". */
+  /** The label of the x axis, such as "Day". */
   over: string;
   steps: string[];
-  /** Up to `mostSeries`. Bars of a later one stand in front, as a part of the earlier. */
+  /** At most `maxSeries`. Bars of later series are drawn in front, as a part of the earlier ones. */
   series: Series[];
   format(value: number): string;
   bars?: boolean;
-  /** Where the scale ends; else above the largest value. */
+  /** The maximum of the y axis. By default, it fits the largest value. */
   most?: number;
 }
 
-// A canvas knows no CSS variables. These stand out on light and on dark ground.
+// A canvas cannot use CSS variables. These colours work on light and dark backgrounds.
 const colours = ["#12a085", "#e0701a", "#4489e0", "#a56de2", "#d9558c"];
 const inks = { light: { text: "#5a626a", grid: "#e9ecef" }, dark: { text: "#adb1b5", grid: "#3b3b3b" } };
 const wholeSteps = Array.from({ length: 10 }, (_, power) => [1, 2, 5].map((n) => n * 10 ** power)).flat();
 const height = 200;
 export const mostSeries = colours.length;
 
-/** Values over even steps, with the same as a table for who does not see or point at them. */
+/** A line or bar chart over evenly spaced steps, with a table of the values for screen readers and keyboards. */
 export function Plot(props: Props): ReactNode {
   const { title, series } = props;
   return (

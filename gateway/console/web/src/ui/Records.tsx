@@ -3,7 +3,7 @@ import { Button, Group, Paper, Text, VisuallyHidden } from "@mantine/core";
 import type { ReactNode } from "react";
 import { useAddress } from "./address";
 
-/** What the cells of a row show, by their headings. */
+/** The cell renderers, by column heading. */
 export type Columns<T> = Record<string, (row: T) => ReactNode>;
 
 interface Props<T> {
@@ -12,7 +12,7 @@ interface Props<T> {
   keyOf(row: T): string;
   columns: Columns<T>;
   actions?: false | ((row: T) => ReactNode);
-  /** What stands there without rows. */
+  /** Shown when there are no rows. */
   children?: ReactNode;
 }
 
@@ -70,7 +70,7 @@ export function Aside({ children }: { children: ReactNode }): ReactNode {
 
 interface ActionProps {
   verb: string;
-  /** Tells the buttons of a column apart for who hears them. */
+  /** The row's name, which lets screen reader users tell the buttons apart. */
   of: string;
   busy?: boolean;
   onClick(): void;
@@ -84,7 +84,7 @@ export function RowAction({ verb, of, busy, onClick }: ActionProps): ReactNode {
   );
 }
 
-/** The token of the page that the address names. */
+/** Returns the page token in the URL. */
 export function usePageToken(): string {
   return useAddress()[0].get("page") ?? "";
 }

@@ -10,7 +10,7 @@ const colours: Record<string, string> = {
   DELETING: "gray",
 };
 
-/** Of a document's state as the API names it, such as READY. */
+/** Returns the colour for a document state, such as READY. */
 export function stateColour(state: string): string {
   return colours[state] ?? "blue";
 }

@@ -6,7 +6,7 @@ export interface Tab {
   label: string;
 }
 
-/** Tabs that are addresses. The current one is the longest that the page's address begins with. */
+/** Tabs that are links. The current one is the longest prefix of the page's path. */
 export function TabLinks({ label, tabs }: { label: string; tabs: Tab[] }): ReactNode {
   const [path] = useLocation();
   const [current] = tabs.filter(({ to }) => `${path}/`.startsWith(`${to}/`)).sort((a, b) => b.to.length - a.to.length);

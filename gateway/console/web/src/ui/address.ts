@@ -3,7 +3,7 @@ import { navigate, useLocationProperty } from "wouter/use-browser-location";
 
 export type Changes = Record<string, string | number | bigint | undefined>;
 
-/** A query with these changes, and its question mark. What is empty is left out. */
+/** Applies changes to a query string, and returns it with its "?". Empty values remove their parameters. */
 export function queryOf(changes: Changes, before = ""): string {
   const params = new URLSearchParams(before);
   for (const [name, value] of Object.entries(changes)) {
@@ -16,7 +16,7 @@ export function queryOf(changes: Changes, before = ""): string {
   return params.size ? `?${params}` : "";
 }
 
-/** The query of the page's address, and what changes parts of it. */
+/** Returns the URL's query parameters, and a function that changes some of them. */
 export function useAddress(): [URLSearchParams, (changes: Changes, how?: { replace: boolean }) => void] {
   const search = useLocationProperty(() => location.search);
   const change = useCallback((changes: Changes, how?: { replace: boolean }) => {
@@ -25,7 +25,7 @@ export function useAddress(): [URLSearchParams, (changes: Changes, how?: { repla
   return [new URLSearchParams(search), change];
 }
 
-/** Where the console shows knowledgeBases/{kb}/documents/{doc}, or a place in it. */
+/** Returns the console's path for knowledgeBases/{kb}/documents/{doc}, optionally at a location in it. */
 export function documentPath(name: string, place: Changes = {}): string {
   return name.replace(/^knowledgeBases/, "/kbs") + queryOf(place);
 }

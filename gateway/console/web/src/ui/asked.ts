@@ -1,14 +1,14 @@
 import { useAddress } from "./address";
 
 interface Asked {
-  /** The dialog that is open, and what it is about. */
+  /** The name of the open dialog. `about` is the id of its subject. */
   dialog: string | null;
   about: string;
   open(dialog: string, about?: string): void;
   close(): void;
 }
 
-/** The dialog that the address asks for. Going back does not open one again that was closed. */
+/** Keeps the open dialog in the URL. Closing replaces the history entry, so Back does not reopen it. */
 export function useAsked(): Asked {
   const [address, change] = useAddress();
   return {
@@ -19,12 +19,12 @@ export function useAsked(): Asked {
   };
 }
 
-/** What was typed into a field of a form. */
+/** Returns the trimmed value of a form field. */
 export function typed(form: FormData, name: string): string {
   return String(form.get(name) ?? "").trim();
 }
 
-/** The lines of a text that are not blank. */
+/** Returns the trimmed, non-blank lines of a text. */
 export function lines(text: string): string[] {
   return text.split("\n").flatMap((line) => line.trim() || []);
 }

@@ -16,7 +16,7 @@ export function bytes(n: number | bigint): string {
   return `${short(Number(n) / 1000 ** power)} ${["B", "kB", "MB", "GB", "TB", "PB", "EB"][power]}`;
 }
 
-/** A duration, or so many milliseconds. */
+/** Formats a Duration or a number of milliseconds. */
 export function took(time: Duration | number = 0): string {
   const ms = typeof time === "number" ? time : Number(time.seconds) * 1000 + time.nanos / 1e6;
   if (ms < 1000) {
@@ -28,12 +28,12 @@ export function took(time: Duration | number = 0): string {
   return ms < 7_200_000 ? `${Math.round(ms / 60_000)} min` : `${short(ms / 3_600_000)} h`;
 }
 
-/** READY_EMPTY as "ready empty". */
+/** Formats an enum constant: READY_EMPTY becomes "ready empty". */
 export function words(constant = ""): string {
   return constant.toLowerCase().replaceAll("_", " ");
 }
 
-/** One word for a POSIX shell, whatever is in it. */
+/** Quotes any text as one word for a POSIX shell. */
 export function shellQuoted(text: string): string {
   return `'${text.replaceAll("'", `'\\''`)}'`;
 }

@@ -21,7 +21,7 @@ export function percentUsed({ used, limit }: Quota): number {
   return Math.min(100, (100 * Number(used)) / Math.max(1, Number(limit)));
 }
 
-/** Of a limit that each knowledge base has for itself, only the one that is nearest to it. */
+/** Returns one quota for each metric. For a per-knowledge-base limit, that is the one with the highest usage. */
 export function fullest(quotas: Quota[]): Quota[] {
   const byMetric = new Map<string, Quota>();
   for (const quota of quotas) {

@@ -1,4 +1,4 @@
-/** Has the browser save bytes. They go without their type, so that a user's HTML is never shown as a page of ours. */
+/** Downloads content as a file. The media type is dropped, so that a user's HTML never renders on our origin. */
 export function save(name: string, content: BlobPart): void {
   const href = URL.createObjectURL(new Blob([content], { type: "application/octet-stream" }));
   Object.assign(document.createElement("a"), { href, download: name }).click();

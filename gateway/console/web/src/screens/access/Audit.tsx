@@ -49,7 +49,7 @@ const columns: Columns<AuditEvent> = {
 export function Audit(): ReactNode {
   const [address, change] = useAddress();
   const ranged = address.has("from");
-  // The range is written into the address, so that its pages are the same ones tomorrow.
+  // Pin the time range in the URL, so that the same URL shows the same pages later.
   useEffect(() => {
     if (!ranged) {
       change({ from: new Date(Date.now() - 3_600_000).toISOString() }, { replace: true });

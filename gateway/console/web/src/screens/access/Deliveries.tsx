@@ -97,13 +97,13 @@ export function Deliveries({ hook }: { hook: Webhook }): ReactNode {
 interface SentProps {
   hook: Webhook;
   state: string;
-  /** When something was last sent again. */
+  /** The time of the last resend. */
   resent: number;
   onResent(): void;
 }
 
 function Sent({ hook, state, resent, onResent }: SentProps): ReactNode {
-  // Each reading counts against the tenant's calls: only what was just sent again is waited for.
+  // Each request counts against the tenant's API call limit, so poll only briefly after a resend.
   const list = useRead(
     listWebhookDeliveries,
     { parent: hook.name },

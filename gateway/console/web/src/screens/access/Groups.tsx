@@ -55,7 +55,7 @@ export function Groups(): ReactNode {
   );
 }
 
-/** Without a group, it creates one. */
+/** Edits a group's members, or creates a group if `group` is empty. */
 function Members({ group }: { group: string }): ReactNode {
   const page = useRead(listGroupMembers, { group, pageSize: 100 }, { enabled: group !== "" }).data;
   return (

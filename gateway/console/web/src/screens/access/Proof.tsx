@@ -12,7 +12,7 @@ import { Aside, Records } from "../../ui/Records";
 import { save } from "../../ui/save";
 import { When } from "../../ui/When";
 
-/** A long audit takes as long as it takes. */
+/** Verifying or exporting a long audit log can take any amount of time. */
 const unhurried = { timeoutMs: 0 };
 
 async function verify(signal: AbortSignal, onProgress: (items: bigint) => void): Promise<AuditReport> {

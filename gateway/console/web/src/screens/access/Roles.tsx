@@ -43,7 +43,7 @@ export function Roles(): ReactNode {
   );
 }
 
-/** An admin of a part of the tenant may give and take roles there, but not list them. */
+/** An admin of a workspace or knowledge base may grant and revoke roles there, but not list them. */
 function Given(): ReactNode {
   const mayList = useMay("admin");
   const { dialog, open } = useAsked();

@@ -2,12 +2,12 @@ import { Alert, Button } from "@mantine/core";
 import type { ReactNode } from "react";
 import { Copyable } from "../../ui/Copyable";
 
-/** The button that asked for it may be far down a list. */
+/** The button that created the secret may be far down a list. */
 function bringIntoView(box: HTMLElement | null): void {
   box?.scrollIntoView({ block: "nearest" });
 }
 
-/** What the server tells once. It is in neither the address nor the browser's storage. */
+/** Shows a secret that the server returns only once. It is never put into the URL or the browser's storage. */
 export function Secret({ label, text, onDone }: { label: string; text: string; onDone(): void }): ReactNode {
   return (
     <Alert key={text} ref={bringIntoView} color="yellow" title="Copy this secret now. It will not be shown again.">

@@ -36,7 +36,7 @@ export function Usage(): ReactNode {
   );
 }
 
-/** Only when asked for: the server looks at every source. */
+/** Recounts usage only on request, because the server has to scan every source. */
 function Recounts(): ReactNode {
   const [address, change] = useAddress();
   const enabled = address.has("recount");

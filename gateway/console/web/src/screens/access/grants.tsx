@@ -54,7 +54,7 @@ export function RoleField(): ReactNode {
   );
 }
 
-/** Where a role holds, among the places of which the caller is an admin. */
+/** Fields for the scope of a role, limited to the scopes in which the user is an admin. */
 export function PlaceFields(): ReactNode {
   const everywhere = useMay("admin");
   const own = useCaller()?.grants.filter(({ role }) => role === "admin") ?? [];

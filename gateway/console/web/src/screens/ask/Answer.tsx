@@ -17,7 +17,7 @@ interface Props {
   side: Side;
   request: SearchRequest;
   found: SearchResponse;
-  /** What the other side of a comparison found. */
+  /** The results of the other side, in a comparison. */
   other?: SearchResponse;
 }
 
@@ -79,7 +79,7 @@ export function Answer({ side, request, found, other }: Props): ReactNode {
   );
 }
 
-/** Open when the address has its name. */
+/** A collapsible section that is open while the URL has the parameter `name`. */
 function Fold({ name, title, children }: { name: string; title: string; children: ReactNode }): ReactNode {
   const [address, go] = useAddress();
   const open = address.has(name);

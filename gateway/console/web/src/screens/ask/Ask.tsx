@@ -56,7 +56,7 @@ export default function Ask({ kb }: { kb: string }): ReactNode {
   );
 }
 
-/** What is typed goes into the address when it is asked. */
+/** The search form. Edits stay in local state until they are submitted to the URL. */
 function Question({ kb, sides }: { kb: string; sides: Side[] }): ReactNode {
   const [address, go] = useAddress();
   const [typed, setTyped] = useState<Changes>({});

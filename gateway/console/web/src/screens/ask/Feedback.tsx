@@ -46,7 +46,7 @@ export function AnswerFeedback({ request }: { request: SearchRequest }): ReactNo
   );
 }
 
-/** Buttons that each say something. Pressing one twice says it once. */
+/** Buttons that each send one piece of feedback. A second click sends no duplicate. */
 export function Choices({ kb, choices }: { kb: string; choices: [label: string, said: Said][] }): ReactNode {
   const give = useChange(SearchService.method.giveFeedback, SearchService.method.listFeedback);
   return (

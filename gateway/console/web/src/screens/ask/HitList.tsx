@@ -11,7 +11,7 @@ import { documentPath } from "../../ui/address";
 import { FileIcon } from "../../ui/FileIcon";
 import { Restricted } from "../../ui/Restricted";
 
-/** Hits with their citations. `below` adds to the last line of each. */
+/** Lists hits with their citations. `below` renders extra content in the last line of each. */
 export function HitList({ hits, below }: { hits: Hit[]; below?: (hit: Hit) => ReactNode }): ReactNode {
   return (
     <Stack gap="sm">

@@ -5,7 +5,7 @@ import type { SearchResponse } from "@v1/search_pb";
 import type { ReactNode } from "react";
 import { count, took, words } from "../../ui/format";
 
-/** How an answer was made. */
+/** Explains how a search was executed, and with which settings. */
 export function Making({ found: { explain, applied, revision } }: { found: SearchResponse }): ReactNode {
   return (
     explain && (

@@ -1,7 +1,7 @@
 import { Group, TextInput, type TextInputProps } from "@mantine/core";
 import type { ReactNode } from "react";
 
-/** The fields for other knowledge bases, recency and paging. `field` binds one to its name in the address. */
+/** The fields for other knowledge bases, recency and paging. `field` binds one to its URL parameter. */
 export function ScopeFields({ field }: { field(name: string): TextInputProps }): ReactNode {
   return (
     <Group gap="xs" mt="xs">

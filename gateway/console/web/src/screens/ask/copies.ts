@@ -19,7 +19,7 @@ export function asCurl(request: SearchRequest): string {
 
 export function asPython(request: SearchRequest): string {
   const { knowledgeBase, knowledgeBases, query, filter, retrieval, asOfRevision, pageSize } = request;
-  const quoted = JSON.stringify; // a string of JSON is one of Python
+  const quoted = JSON.stringify; // a JSON string is a valid Python literal
   const list = (...parts: unknown[]): string => parts.filter(Boolean).join(", ");
   const { mode, fusion, topN, keywordWeight, maxPerDocument, recencyWeight, recencyHalfLifeDays } = retrieval ?? {};
   const settings = list(

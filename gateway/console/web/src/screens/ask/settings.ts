@@ -2,7 +2,7 @@ import { create } from "@bufbuild/protobuf";
 import { Fusion, SearchMode } from "@v1/config_pb";
 import { type SearchRequest, SearchRequestSchema } from "@v1/search_pb";
 
-/** What the names of a side's settings begin with, in the address and in the form. */
+/** The prefix of the URL parameters and form fields for one side of a comparison. */
 export type Side = "" | "b.";
 
 export const modes: Record<string, SearchMode> = {
@@ -12,12 +12,12 @@ export const modes: Record<string, SearchMode> = {
 };
 const fusions: Record<string, Fusion> = { convex: Fusion.CONVEX, rank: Fusion.RECIPROCAL_RANK };
 
-/** The names of the options in the address. */
+/** The URL parameters of the search options. */
 export const optionNames = "mode fusion weight hits revision user filter recency halflife each pagesize also".split(
   " ",
 );
 
-/** The search that an address names. What it does not set is the knowledge base's own setting. */
+/** Builds a search request from the URL. Unset options default to the knowledge base's settings. */
 export function requestOf(kb: string, address: URLSearchParams, side: Side): SearchRequest {
   const text = (name: string): string => address.get(side + name) ?? "";
   const number = (name: string, form: RegExp): number | undefined =>

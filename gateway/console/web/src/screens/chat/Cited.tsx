@@ -13,7 +13,7 @@ import { nowhere } from "../document/place";
 
 export const noCitation: Changes = { ...nowhere, document: "" };
 
-/** The changes to the address that open a hit beside the chat. */
+/** Returns the URL parameters that open a hit beside the chat. */
 export function citationOf({ document, version, chunk, page, start, end }: Hit): Changes {
   return { ...nowhere, document: idOf(document), version, chunk, page: page || "", from: start, to: end };
 }

@@ -14,7 +14,7 @@ import { Choices } from "../ask/Feedback";
 import { citationOf } from "./Cited";
 import { caveatOf, type Turn } from "./conversation";
 
-/** How many hits stand in for an answer that cites none. */
+/** How many hits are shown for an answer without citations. */
 const closest = 3;
 
 export function Exchange({ kb, turn, onRetry }: { kb: string; turn: Turn; onRetry(): void }): ReactNode {

@@ -12,7 +12,7 @@ export interface Turn {
   hits: Hit[];
   statements: AnswerStatement[];
   steps: ResearchStep[];
-  /** While the question waits for other answers. */
+  /** Set while the question is queued behind other answers. */
   queuePosition?: number;
   end?: AnswerEnd;
   error?: unknown;
@@ -68,7 +68,7 @@ export class Conversation {
   }
 }
 
-/** What the reader must know about a finished answer, if anything. */
+/** Returns the warning to show below a finished answer, or "". */
 export function caveatOf({ end, error }: Turn): string {
   if (!end) {
     return error ? "" : "Stopped.";

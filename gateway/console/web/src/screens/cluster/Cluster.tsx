@@ -31,7 +31,7 @@ const healthColours = {
   [HealthState.UNAVAILABLE]: "red",
 };
 
-/** The map shows these itself. A box that came and went with them would shake it while it moves. */
+/** Problems that the map already shows. An alert for them would shift the layout during the animation. */
 const onTheMap = ["PARTITIONS_MOVING", "HANDOVERS_PENDING"];
 
 export default function Cluster({ tab }: { tab?: string }): ReactNode {

@@ -1,6 +1,6 @@
 import type { ReactNode } from "react";
 
-/** A few values side by side, each below its name. */
+/** A row of labelled values. */
 export function Figures({ figures }: { figures: Record<string, ReactNode> }): ReactNode {
   return (
     <dl className="cluster-figures">

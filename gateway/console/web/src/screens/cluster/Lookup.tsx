@@ -16,7 +16,7 @@ import { tenantRule } from "./map";
 
 const found = { name: "Found" };
 
-/** Tells of what is not on the map, too. */
+/** Looks up where a tenant's knowledge bases are placed, including those that the map omits. */
 export function Lookup({ view }: { view?: ClusterView }): ReactNode {
   const [address, change] = useAddress();
   const tenant = address.get("tenant") ?? "";
@@ -81,7 +81,7 @@ function isBase({ kind }: Activation): boolean {
   return kind === "kb";
 }
 
-/** A call that names a tenant stands in that tenant's audit. So this is not polled, but read once for each view. */
+/** A call that names a tenant is recorded in its audit log, so this fetches once per view instead of polling. */
 function Found({ tenant, kb, view }: { tenant: string; kb: string; view?: ClusterView }): ReactNode {
   const read = useQuery({
     queryKey: [found.name, tenant, kb, String(view?.version)],

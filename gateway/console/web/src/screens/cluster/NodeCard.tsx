@@ -14,7 +14,7 @@ interface Props {
   node: Node;
   work: MappedNode;
   colour: string;
-  /** Of all partitions, 0 to 1. */
+  /** The node's share of all partitions, from 0 to 1. */
   share: number;
   mayDrain: boolean;
 }
@@ -70,7 +70,7 @@ export function NodeCard({ node, work, colour, share, mayDrain }: Props): ReactN
   );
 }
 
-/** Above this share of its processors, tenants are moved off a node. */
+/** Above this CPU load in percent, tenants are moved off a node. */
 const overloaded = 80;
 
 function Load({ percent }: { percent: number }): ReactNode {

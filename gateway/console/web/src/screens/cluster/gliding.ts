@@ -1,10 +1,10 @@
 import { useReducedMotion } from "@mantine/hooks";
 import { type RefObject, useLayoutEffect, useRef, useState } from "react";
 
-/** A grain that is handed over is on no node until somebody calls it. Its last place is kept for so long. */
+/** How long a grain's last position is kept. After a hand-over, it is on no node until it is called again. */
 const rememberedMs = 30_000;
 
-/** Lets each [data-grain] within an element glide from where it was seen last, so that the eye can follow a hand-over. */
+/** Animates each [data-grain] element from its last position, to make hand-overs easy to follow. */
 export function useGliding(): RefObject<HTMLDivElement | null> {
   const board = useRef<HTMLDivElement>(null);
   const [places] = useState(

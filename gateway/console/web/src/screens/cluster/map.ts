@@ -7,7 +7,7 @@ export const { getClusterMap } = ClusterService.method;
 
 export type ClusterMap = GetClusterMapResponse;
 
-/** Of the ids of tenants. */
+/** The validation attributes of a tenant ID input. */
 export const tenantRule = { pattern: "[a-z0-9]([a-z0-9\\-]*[a-z0-9])?", maxLength: 63, title: "A tenant ID" };
 
 export function nodesOf(map: ClusterMap): Node[] {
@@ -27,7 +27,7 @@ export function isMoving(map: ClusterMap): boolean {
   );
 }
 
-/** Kept up to date while the page can be seen; more closely while something changes hands. */
+/** Polls the cluster map while the page is visible, and more often during hand-overs. */
 export function useClusterMap(everyMs: number): UseQueryResult<ClusterMap> {
   return useRead(
     getClusterMap,

@@ -11,7 +11,7 @@ interface Props {
   onSelect(chunk: Chunk): void;
 }
 
-/** The list is one stop of the tab key; arrows go from chunk to chunk. */
+/** The list is a single tab stop. The arrow keys move between chunks. */
 function move(event: KeyboardEvent<HTMLElement>): void {
   const { previousElementSibling, nextElementSibling } = event.currentTarget;
   const next = { ArrowUp: previousElementSibling, ArrowDown: nextElementSibling }[event.key];

@@ -11,7 +11,7 @@ const PdfView = lazy(() => import("./PdfView"));
 
 const MAX_QUOTE = 16 << 10;
 
-/** A PDF is loaded whole. A larger one is only when somebody asks for its pages. */
+/** A PDF is downloaded in full, so a larger one is rendered only on request. */
 const LARGE_PDF = 32 << 20;
 
 export function opensAsPages({ mediaType, sizeBytes }: Document): boolean {
@@ -41,7 +41,7 @@ export function Content({
   );
 }
 
-/** Finds the chunk and page of a place, of which an address has to name one thing only. */
+/** Resolves the chunk and page of a location. A URL needs to give only the offsets, the chunk or the page. */
 function AtPlace({ asPages, ...view }: View & { asPages: boolean }): ReactNode {
   const { document, place } = view;
   const sought = soughtFor(place, asPages);
@@ -51,7 +51,7 @@ function AtPlace({ asPages, ...view }: View & { asPages: boolean }): ReactNode {
 
   const { cited } = place;
   const chunks = (sought && near.data?.chunks) || [];
-  // Chunks overlap: a citation begins in the end of the one before its own, too.
+  // Chunks overlap, so a citation may also start in the tail of the previous chunk. Take the last match.
   const first = (cited && chunks.findLast(({ start }) => start <= cited.from)) ?? chunks[0];
   const found = { ...place, chunk: first?.ordinal ?? place.chunk, page: place.page ?? first?.page };
   const Shown = asPages ? PdfView : TextView;
@@ -62,7 +62,7 @@ function AtPlace({ asPages, ...view }: View & { asPages: boolean }): ReactNode {
   );
 }
 
-/** Offsets go first: they outlast a rebuild that cuts the text anew. */
+/** Offsets take precedence, because they stay valid when the document is chunked again. */
 function soughtFor({ cited, chunk, page }: Place, asPages: boolean): Parameters<typeof useChunks>[1] {
   if (cited) return { case: "fromOffset", value: BigInt(cited.from) };
   if (asPages && !page && chunk !== undefined) return { case: "fromOrdinal", value: chunk };
@@ -70,7 +70,7 @@ function soughtFor({ cited, chunk, page }: Place, asPages: boolean): Parameters<
   return undefined;
 }
 
-/** Says that a citation is of another version, and quotes it while the server still has that text. */
+/** Warns that a citation refers to another version, and quotes it if the server still has that text. */
 function Replaced({ document, place: { version = 0, cited } }: { document: Document; place: Place }): ReactNode {
   const span = cited && { offset: BigInt(cited.from), maxBytes: Math.min(MAX_QUOTE, cited.to - cited.from) };
   const former = useRead(

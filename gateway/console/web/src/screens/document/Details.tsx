@@ -4,7 +4,7 @@ import { Fragment, type ReactNode } from "react";
 import { Section } from "../../ui/Page";
 import { When } from "../../ui/When";
 
-/** Names with their values. Those without one are left out. */
+/** A definition list that omits empty values. */
 export function Facts({ of }: { of: Record<string, ReactNode> }): ReactNode {
   return (
     <dl className="document-facts written">

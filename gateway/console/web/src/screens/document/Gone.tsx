@@ -12,7 +12,7 @@ import { Section } from "../../ui/Page";
 import { save } from "../../ui/save";
 import { Facts } from "./Details";
 
-/** What is left at the address of a document that is not there: the receipt of its last erasure. */
+/** The page of a missing document. It shows the latest erasure receipt, if there is one. */
 export function Gone({ name }: { name: string }): ReactNode {
   const caller = useCaller();
   const enabled = useMay("viewer");

@@ -2,7 +2,7 @@ import { ActionIcon, Group, NativeSelect, Paper, Title } from "@mantine/core";
 import { type ReactNode, useMemo } from "react";
 import { count } from "../../ui/format";
 
-/** One of the two sides, which scrolls by itself. */
+/** One of the two side-by-side panes, which scroll independently. */
 export function Pane({ title, tools, children }: { title: string; tools?: ReactNode; children: ReactNode }): ReactNode {
   return (
     <Paper className="pane">
@@ -20,7 +20,7 @@ export function Pane({ title, tools, children }: { title: string; tools?: ReactN
   );
 }
 
-/** Scrolls the pane of an element, and not the page, so that it is seen. */
+/** Scrolls an element into view within its pane, without scrolling the page. */
 export function reveal(element: Element | null | undefined): void {
   const pane = element?.closest(".pane-body");
   if (!element || !pane) return;
@@ -45,7 +45,7 @@ export function Pager({ noun, at, of, onChange }: PagerProps): ReactNode {
       )),
     [of],
   );
-  // A button that is disabled would lose the focus at the last page.
+  // Use aria-disabled: a disabled button would lose the focus on the last page.
   const step = (label: string, sign: string, to: number): ReactNode => {
     const beyond = to < 1 || to > of;
     return (

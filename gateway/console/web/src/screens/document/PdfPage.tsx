@@ -10,7 +10,7 @@ import { type Span, textOf } from "./text";
 
 type Frame = RefObject<HTMLDivElement | null>;
 
-/** Draws a page as wide as its frame, and again when the window has another width. */
+/** Renders a page at the width of its frame, and again when the window is resized. */
 export function useDrawn(
   pdf: PDFDocumentProxy | undefined,
   page: number,
@@ -91,13 +91,13 @@ export function PdfPage({ frame, drawn, chunks, mark, onSelect, onNext }: Props)
   );
 }
 
-/** What a page has of a span; nothing if none of its chunks is in it. */
+/** Finds the part of a span that is on a page. Returns undefined if there is none. */
 function markedOn(drawn: Drawn, chunks: Chunk[], mark: Span) {
   const touched = chunks.filter(({ start, end }) => start < mark.to && end > mark.from);
   const last = touched.find(({ end }) => end >= mark.to) ?? touched.at(-1);
   if (!last) return undefined;
   const lettersTo = (chunk: Chunk, to: number): number => lettersOf(textOf(chunk, { from: 0, to })).length;
-  // Whole chunks are sought, and then cut to the span: a few words of them may be anywhere.
+  // Locate whole chunks and then trim them to the span, since a few words alone could match anywhere.
   const runs = touched.flatMap((chunk) => {
     const [begin, end] = [lettersTo(chunk, mark.from), lettersTo(chunk, mark.to)];
     return runsOf(drawn, chunk).flatMap((run) => {
@@ -107,6 +107,6 @@ function markedOn(drawn: Drawn, chunks: Chunk[], mark: Span) {
     });
   });
   const found = runsOf(drawn, last);
-  if (!runs.length && found.length) return undefined; // the chunk is here, and the span on its other page
+  if (!runs.length && found.length) return undefined; // the chunk is here, but the span is on its other page
   return { runs, goesOn: last.end < mark.to || goesOn(lettersTo(last, mark.to), found) };
 }

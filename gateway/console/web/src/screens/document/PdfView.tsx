@@ -79,14 +79,14 @@ function usePdf({ name, searchableVersion: version, sha256 }: Document) {
   return { ...opened, source };
 }
 
-/** A chunk knows the page that it begins on. So many before a page's first one may reach into it, since they overlap. */
+/** A chunk records only its first page. Because chunks overlap, this many earlier ones may reach into a page. */
 const REACHING = 2;
 
 function useChunksNear(document: Document, page: number): { near: Chunk[]; total: number; error: unknown } {
   const found = useChunks(document, { case: "fromPage", value: page }, 1);
   const total = found.data?.totalSize ?? 0;
   const first = Math.max(0, (found.data?.chunks[0]?.ordinal ?? total) - REACHING);
-  // From a round number on, so that one answer serves many pages.
+  // Align the range, so that one cached response serves many pages.
   const read = useChunks(document, found.data && { case: "fromOrdinal", value: first - (first % PART) }, 2 * PART);
   const near = found.isPlaceholderData
     ? []

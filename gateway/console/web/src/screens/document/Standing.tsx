@@ -7,7 +7,7 @@ import { whyItWaits } from "../documents/DocumentCells";
 import { pending } from "../documents/filter";
 import { sentenceOf } from "./stages";
 
-/** Why a document is not ready, and what its readers should know. */
+/** Shows a document's error, wait reason and warnings, and whether searches see an older version. */
 export function Standing({ document }: { document: Document }): ReactNode {
   const { error, state, waitReason, version, searchableVersion, warnings } = document;
   const behind = searchableVersion > 0n && searchableVersion !== version;

@@ -11,7 +11,7 @@ import { markOf, piecesOf, type Span } from "./text";
 /** A part of the extracted text beside its chunks. */
 export function TextView({ document, place, alone, go, select }: View): ReactNode {
   const asked = place.part ?? Math.floor((place.chunk ?? 0) / PART) + 1;
-  // The document counts the chunks of its newest version, which need not be the one that is shown.
+  // chunkCount is that of the newest version, which may not be the one shown.
   const most = document.version === document.searchableVersion ? document.chunkCount : 2 ** 30;
   const part = Math.max(1, Math.min(asked, Math.ceil(most / PART)));
   const read = useChunks(document, { case: "fromOrdinal", value: (part - 1) * PART }, PART);

@@ -15,12 +15,15 @@ const outdated = [
 ];
 
 async function refresh(): Promise<void> {
-  // A first read that is under way would be waited for, though it may be from before the change.
+  // An initial fetch that is in flight would be reused, although it may predate the change.
   await Promise.all(outdated.map(({ name }) => queries.cancelQueries({ queryKey: [name] })));
   await readAgain(...outdated);
 }
 
-/** Has a document read again when something happens to it. Tabs in the background leave the browser's few connections to others. */
+/**
+ * Refetches a document on each of its events. Hidden tabs stop watching, to free the browser's few
+ * connections.
+ */
 export function useFollowed(kb: string, name: string): void {
   const visibility = useDocumentVisibility();
   const changed = useThrottledCallback(refresh, 500);
@@ -35,7 +38,7 @@ async function follow(knowledgeBase: string, name: string, changed: () => void, 
   for (let failures = 0; !signal.aborted; failures++) {
     let pause: number | undefined;
     try {
-      let first = true; // anything may have happened before it
+      let first = true; // events before the first item may have been missed
       for await (const { item } of api(EventService).watchEvents({ knowledgeBase }, { signal, timeoutMs: 0 })) {
         if (first || (item.case === "event" && item.value.document === name)) changed();
         if (!first) failures = 0;
@@ -45,7 +48,7 @@ async function follow(knowledgeBase: string, name: string, changed: () => void, 
       if (signal.aborted) return;
       const error = errorOf(thrown);
       pause = error.retryAfterMs;
-      if (!(error instanceof Unavailable) && pause === undefined) return changed(); // the read says what is wrong
+      if (!(error instanceof Unavailable) && pause === undefined) return changed(); // the refetch shows the error
       await whenBack();
     }
     await sleep(pause ?? backoff(failures), signal);

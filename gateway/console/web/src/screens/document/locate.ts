@@ -1,17 +1,17 @@
 import type { Chunk } from "@v1/document_pb";
 import { textOf } from "./text";
 
-// The server and the browser read a PDF with different programs, and the server keeps no
-// coordinates. So a chunk is found on its page by its letters and digits, which both agree on.
+// The server and the browser use different PDF parsers, and the server stores no coordinates. A chunk is
+// therefore located on its page by matching letters and digits, on which both parsers agree.
 
-/** A run of this many letters that both texts have is taken for the same place. */
+/** The minimum length of a common run of letters that counts as a match. */
 const SEED = 12;
-/** How far runs of one passage may lie off each other: a page's header, a footnote. */
+/** The maximum offset between the runs of one passage, such as for a page header or a footnote. */
 const DRIFT = 200;
-/** A run this long counts wherever it is: columns may be read in another order. */
+/** A run of this length counts at any offset, since columns may be read in another order. */
 const CERTAIN = 60;
 
-/** A text without all that two readers differ in: spaces, hyphens, accents, ligatures. */
+/** Removes what the two parsers differ in: spaces, hyphens, accents and ligatures. */
 export function lettersOf(text: string): string {
   return text
     .normalize("NFKD")
@@ -19,7 +19,7 @@ export function lettersOf(text: string): string {
     .replace(/[^\p{L}\p{N}]/gu, "");
 }
 
-/** Letters that a passage has at `from` and a page at `at`. */
+/** A run of matching letters, at offset `from` in the passage and `at` in the page. */
 export interface Run {
   from: number;
   at: number;
@@ -37,7 +37,7 @@ function longestRun(page: string, passage: string, from: number): Run | undefine
   return best;
 }
 
-/** Finds what a page has of a passage, which may begin on a page before or end on a later one. Both are letters. */
+/** Finds the runs of a passage on a page. The passage may span pages. Both arguments come from `lettersOf`. */
 function locate(page: string, passage: string, beginsBefore: boolean): Run[] {
   const whole = passage && !beginsBefore ? page.indexOf(passage) : -1;
   if (whole >= 0) return [{ from: 0, at: whole, length: passage.length }];
@@ -51,7 +51,8 @@ function locate(page: string, passage: string, beginsBefore: boolean): Run[] {
   const anchor = runs.toSorted((a, b) => b.length - a.length)[0];
   if (!anchor || anchor.length < Math.min(2 * SEED, page.length)) return [];
   const found = runs.filter((run) => run.length >= CERTAIN || Math.abs(shift(run) - shift(anchor)) <= DRIFT);
-  // What comes from the page before stands at the top. Else the page only repeats some words of it.
+  // Text that continues from the previous page must be at the top. Otherwise the page only repeats some
+  // words.
   return beginsBefore && !found.some((run) => run.at <= DRIFT) ? [] : found;
 }
 
@@ -59,7 +60,7 @@ export function runsOf({ page, letters }: { page: number; letters: string }, chu
   return locate(letters, lettersOf(textOf(chunk)), chunk.page < page);
 }
 
-/** Whether the page lacks the end of a passage of so many letters. */
+/** Reports whether a passage with this many letters continues beyond the page. */
 export function goesOn(letters: number, runs: Run[]): boolean {
   const last = runs.at(-1);
   return last !== undefined && letters - last.from - last.length >= 2 * SEED;

@@ -1,4 +1,4 @@
-// The legacy build runs in browsers that are some years old, for a twentieth more bytes.
+// The legacy build supports older browsers, and is only 5% larger.
 import { GlobalWorkerOptions, getDocument, type PDFPageProxy, TextLayer } from "pdfjs-dist/legacy/build/pdf.mjs";
 import workerUrl from "pdfjs-dist/legacy/build/pdf.worker.min.mjs?url";
 import dingbatsUrl from "pdfjs-dist/standard_fonts/FoxitDingbats.pfb?url";
@@ -8,10 +8,10 @@ import { lettersOf, type Run } from "./locate";
 
 GlobalWorkerOptions.workerSrc = workerUrl;
 
-/** Phones refuse larger canvases. */
+/** Mobile browsers reject larger canvases. */
 const MAX_PIXELS = 1 << 24;
 
-/** Hands pdf.js the two standard fonts that no font of the system can stand in for. */
+/** Provides pdf.js with the two standard fonts that have no system substitute. */
 class BundledFonts {
   async fetch({ filename }: { filename: string }) {
     const url = { "FoxitSymbol.pfb": symbolUrl, "FoxitDingbats.pfb": dingbatsUrl }[filename];
@@ -20,7 +20,7 @@ class BundledFonts {
   }
 }
 
-/** Opens a PDF without eval and WebAssembly, which the console's policy forbids. It takes the bytes over. */
+/** Opens a PDF without eval and WebAssembly, which the console's CSP forbids. It takes ownership of `data`. */
 export function openPdf(data: ArrayBuffer) {
   return getDocument({
     data,
@@ -32,7 +32,7 @@ export function openPdf(data: ArrayBuffer) {
   });
 }
 
-/** The letters of a page that is drawn, and where each of them is in its layer of text. */
+/** The letters of a rendered page, with the position of each in the text layer. */
 export interface Drawn {
   page: number;
   layer: HTMLElement;
@@ -40,7 +40,7 @@ export interface Drawn {
   places: { node: Node; start: number; end: number }[];
 }
 
-/** Draws a page into a frame, below a layer of unseen text that can be selected, read aloud and measured. */
+/** Renders a page into a frame, below an invisible text layer for selection, screen readers and measuring. */
 export async function drawPage(
   page: PDFPageProxy,
   frame: HTMLElement,
@@ -89,7 +89,7 @@ export interface Box {
   height: number;
 }
 
-/** Where runs of letters are on the page: a box for each line. */
+/** Returns the bounding boxes of runs on the page, one for each line. */
 export function boxesOf({ layer, places }: Drawn, runs: Run[]): Box[] {
   const ranges = new Map<Node, Range>();
   for (const { node, start, end } of runs

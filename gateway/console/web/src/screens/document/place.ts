@@ -11,12 +11,12 @@ import { api } from "../../api/calls";
 import { type Changes, useAddress } from "../../ui/address";
 import type { Span } from "./text";
 
-/** So many chunks are shown at a time, however long the document is. */
+/** The number of chunks that are shown at a time. */
 export const PART = 100;
 
 type From = MessageInitShape<typeof ListChunksRequestSchema>["from"];
 
-/** Chunks from a place on, once that is known. Those of the place before stay until they are there. */
+/** Fetches chunks starting at `from`, once it is set. The previous chunks stay visible while loading. */
 export function useChunks(document: Document, from: From, pageSize: number): UseQueryResult<ListChunksResponse> {
   const { name, searchableVersion, sha256, chunkCount } = document;
   return useQuery({
@@ -37,12 +37,12 @@ export function useChunks(document: Document, from: From, pageSize: number): Use
   });
 }
 
-/** What an address points at. */
+/** The location in a document that a URL points to. */
 export interface Place {
   version?: number;
-  /** An ordinal. */
+  /** The chunk's ordinal. */
   chunk?: number;
-  /** Both count from 1. */
+  /** Page and part are 1-based. */
   page?: number;
   part?: number;
   cited?: Span;
@@ -59,7 +59,7 @@ export function placeOf(address: URLSearchParams): Place {
 
 export const nowhere: Changes = { version: "", chunk: "", page: "", part: "", from: "", to: "" };
 
-/** What both kinds of view are given. */
+/** The props of both the PDF view and the text view. */
 export interface View {
   document: Document;
   place: Place;
@@ -69,7 +69,10 @@ export interface View {
   select(chunk: Chunk, page?: number): void;
 }
 
-/** The view of a place in the version that searches see. A place in another version means nothing in it. */
+/**
+ * Returns the view of the URL's location in the searchable version. A location in another version does not
+ * apply, and is returned as `replaced`.
+ */
 export function useView(document: Document): View & { replaced?: Place } {
   const [address, change] = useAddress();
   const asked = placeOf(address);

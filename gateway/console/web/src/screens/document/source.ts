@@ -1,7 +1,7 @@
 import { DocumentService } from "@v1/document_pb";
 import { api } from "../../api/calls";
 
-/** The bytes that a version was made of. */
+/** Downloads the source file of a version. */
 export async function sourceOf(name: string, version: bigint, signal?: AbortSignal): Promise<Blob> {
   const pieces: Blob[] = [];
   for await (const { data } of api(DocumentService).downloadDocument({ name, version }, { signal, timeoutMs: 0 })) {

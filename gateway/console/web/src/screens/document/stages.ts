@@ -15,7 +15,7 @@ export function sentenceOf({ stage, message, reason }: DocumentError): string {
   return `${failures[stage] ?? "Processing failed"}: ${(message || reason).replace(/\.$/, "")}.`;
 }
 
-/** The journal has an event where work becomes durable, so that some states share a stage. */
+/** The journal has events only where work becomes durable, so some states share a stage. */
 const stageNames: Partial<Record<DocumentState, string>> = {
   [DocumentState.FETCHING]: "Fetching",
   [DocumentState.PARSING]: "Parsing and chunking",
@@ -24,14 +24,14 @@ const stageNames: Partial<Record<DocumentState, string>> = {
   [DocumentState.INDEXING]: "Embedding and indexing",
 };
 
-/** The time from one event of a document to its next. */
+/** The interval between two consecutive events of a document. */
 export interface Stage {
   name: string;
   begin: Event;
-  /** Both are missing while it lasts. */
+  /** `end` and `ms` are missing while the stage is running. */
   end?: Event;
   ms?: number;
-  /** Which try it is part of; 0 while it waits, and when the first tries are not known. */
+  /** The number of the attempt; 0 while waiting, and if the earlier attempts are unknown. */
   attempt: number;
 }
 
@@ -47,7 +47,7 @@ export function msOf(event: Event): number {
   return event.time ? timestampMs(event.time) : 0;
 }
 
-/** What the events of a document tell of its versions, the newest first. */
+/** Groups a document's events into versions, newest first. */
 export function versionsOf(all: Event[]): Version[] {
   const events = all.filter((event) => event.version > 0n);
   const versions: Version[] = [];
@@ -63,7 +63,7 @@ export function versionsOf(all: Event[]): Version[] {
       };
       versions.unshift(version);
     }
-    // A run that made way for another document goes on as the same try.
+    // A run that was paused for another document resumes as the same attempt.
     if (version.added && event.type === "document.started" && version.last.type !== "document.paused") version.tries++;
     version.last = event;
     if (pending(event.state)) {

@@ -1,6 +1,6 @@
 import type { Chunk } from "@v1/document_pb";
 
-/** Of a document's extracted text, in bytes of UTF-8. */
+/** A range of a document's extracted text, in UTF-8 bytes. */
 export interface Span {
   from: number;
   to: number;
@@ -13,7 +13,10 @@ export function spanOf(chunk: Chunk): Span {
   return { from: Number(chunk.start), to: Number(chunk.end) };
 }
 
-/** What a chunk has of a span. Its text may begin with a table's header, which is not at its place: so it counts from the end. */
+/**
+ * Returns the part of a chunk's text within a span. Offsets count from the end, because the text may start
+ * with a repeated table header that is outside the chunk's range.
+ */
 export function textOf(chunk: Chunk, { from, to }: Span = spanOf(chunk)): string {
   const own = spanOf(chunk);
   const bytes = encoder.encode(chunk.text);
@@ -25,7 +28,7 @@ export function textOf(chunk: Chunk, { from, to }: Span = spanOf(chunk)): string
   return decoder.decode(bytes.subarray(index(from), index(to)));
 }
 
-/** The text that a chunk adds to the one before it, cut where a mark begins and ends. */
+/** The text that a chunk adds to the previous one, split at the boundaries of the mark. */
 export interface Piece {
   chunk: Chunk;
   before: string;
@@ -33,7 +36,7 @@ export interface Piece {
   after: string;
 }
 
-/** Chunks as running text. What they share is there once; between them is white space, of which the length is known. */
+/** Joins chunks into continuous text. Overlaps appear once, and gaps between chunks become line breaks. */
 export function piecesOf(chunks: Chunk[], mark: Span = { from: 0, to: 0 }): Piece[] {
   return chunks.map((chunk, i) => {
     const { from: start, to: end } = spanOf(chunk);

@@ -22,7 +22,7 @@ interface Props {
   children?: ReactNode;
 }
 
-/** Takes files, folders and URLs, and tells what became of them. */
+/** Accepts files, folders and URLs, and reports the result of their upload. */
 export function Adding({ target, slim, access, importInto, children }: Props): ReactNode {
   const [address, change] = useAddress();
   const queue = queueOf(target);

@@ -8,11 +8,11 @@ import { useFilter } from "./filter";
 import type { Rows } from "./rows";
 import { mostMarked, type Selection } from "./selection";
 
-/** The line above the list: how many there are, what can be done with those selected, and what came of it. */
+/** The toolbar above the list, with the size of the selection, its bulk actions and their result. */
 export function BulkActions({ kb, rows, selection }: { kb: string; rows: Rows; selection: Selection }): ReactNode {
   const [address, change] = useAddress();
   const [outcome, setOutcome] = useState({ list: "", text: "" });
-  // The rows of the filter before stay until the new ones are there. Nothing is asked about those.
+  // The previous filter's rows stay visible while loading. No dialog may open for those.
   const current = useFilter().key === rows.filter.key;
   const asked = current && actions.find(({ id }) => id === address.get("do"));
   const told = outcome.list === rows.filter.key && outcome.text;

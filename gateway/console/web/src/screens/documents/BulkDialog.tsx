@@ -26,10 +26,10 @@ function requestFor({ kb, action, rows, selection }: Props) {
   return { parent: kb, action: action.value, ...(selection.all ? { filter } : { names }) };
 }
 
-/** Asks, and then does it page by page. After an error it goes on where it was; closing stops it. */
+/** Confirms a bulk action and applies it page by page. A retry resumes at the failed page; closing stops it. */
 export function BulkDialog(props: Props): ReactNode {
   const { action, onClose, onDone } = props;
-  // Documents that come while the question stands are not part of it.
+  // Freeze the request, so that documents added while the dialog is open are not affected.
   const [{ request, size }] = useState({ request: requestFor(props), size: props.selection.size });
   const [reached, setReached] = useState({ changed: 0, skipped: 0, pageToken: "" });
   const { current: closed } = useRef(new AbortController());
@@ -37,7 +37,7 @@ export function BulkDialog(props: Props): ReactNode {
   const edits = action.value === DocumentAction.EDIT_METADATA;
   const run = useMutation({
     async mutationFn(form: FormData) {
-      // An edit may have been corrected since, and does no harm twice.
+      // A metadata edit restarts: the user may have corrected it, and it is idempotent.
       let { changed, skipped, pageToken } = edits ? { changed: 0, skipped: 0, pageToken: "" } : reached;
       do {
         const page = await api(DocumentService).batchChangeDocuments({ ...request, ...metadataEdit(form), pageToken });

@@ -61,7 +61,7 @@ const waits: Record<string, string> = {
   STORE_FULL: "Waiting for free disk space on the server.",
 };
 
-/** The time stands first, since a long reason is cut. */
+/** Describes why a document is waiting. The time comes first, since a long reason is truncated. */
 export function whyItWaits({ state, waitReason, waitUntil, error }: Document): ReactNode {
   if (!pending(state)) {
     return undefined;

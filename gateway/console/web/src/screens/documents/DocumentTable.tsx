@@ -10,11 +10,14 @@ import type { Selection } from "./selection";
 
 interface Props {
   rows: Rows;
-  /** Unset for whom may change nothing. */
+  /** Undefined for read-only users. */
   selection?: Selection;
 }
 
-/** Only rows that are seen are in the page. All are equally high, so the scroll bar can go anywhere without reading what is between. */
+/**
+ * A virtualized table. All rows have the same height, so the user can scroll anywhere without loading the
+ * rows in between.
+ */
 export function DocumentTable(props: Props): ReactNode {
   const narrow = useMediaQuery("(max-width: 48em)", false, { getInitialValueInEffect: false });
   const height = narrow ? 84 : 56;
@@ -37,7 +40,7 @@ function Scrolling({ rows, selection, height }: Props & { height: number }): Rea
       change({ at: Math.floor(box.current.scrollTop / height) || "" }, { replace: true });
     }
   }, 350);
-  // The address may name a place that the list does not have, or no longer.
+  // The URL may point to a row that does not exist, or no longer does.
   const astray = Math.abs(firstRow(address) - (list.range?.startIndex ?? 0)) > 1 || firstRow(address) >= rows.total;
   useEffect(() => void (astray && notePlace()), [astray, notePlace]);
   return (

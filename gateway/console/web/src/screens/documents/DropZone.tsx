@@ -7,20 +7,20 @@ import { chosen, dropped, type Picking } from "./picked";
 
 interface Props {
   onPick(picking: Picking): void;
-  /** One line, above something else. */
+  /** Uses a single line, for display above a list. */
   slim?: boolean;
   /** More buttons. */
   children?: ReactNode;
 }
 
-/** Takes files and folders. They may be dropped anywhere on the page, since a miss would make the browser leave it. */
+/** Accepts files and folders. The whole page is a drop target, since a missed drop would navigate away. */
 export function DropZone({ onPick, slim, children }: Props): ReactNode {
   const files = useRef<HTMLInputElement>(null);
   const folder = useRef<HTMLInputElement>(null);
   const { over, error } = useDrop(onPick);
   function take({ target }: ChangeEvent<HTMLInputElement>): void {
     onPick(chosen([...(target.files ?? [])]));
-    // Else the same file could not be chosen again.
+    // Reset the input, or choosing the same file again would fire no event.
     target.value = "";
   }
   return (

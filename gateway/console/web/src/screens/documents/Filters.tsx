@@ -17,7 +17,7 @@ const orders = [
 
 export function Filters({ filter, counts }: { filter: Filter; counts?: Counts }): ReactNode {
   const [, change] = useAddress();
-  // What was selected in one list must not be acted on from another.
+  // Clear the selection, so that no action applies to documents from another list.
   const show = (changes: Changes, replace = false) => change({ ...nothingSelected, at: "", ...changes }, { replace });
   const [typed, setTyped] = useState(filter.nameContains);
   useEffect(() => setTyped(filter.nameContains), [filter.nameContains]);

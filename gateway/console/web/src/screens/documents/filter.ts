@@ -5,7 +5,7 @@ import { stateLabel } from "../../ui/StateBadge";
 type StateName = keyof typeof DocumentState;
 export type Counts = Record<string, bigint>;
 
-/** States that are one filter. */
+/** The document states that one filter button selects. */
 export interface StateGroup {
   id: string;
   label: string;
@@ -18,7 +18,7 @@ const all: StateGroup = { id: "", label: "all", states: [] };
 export const groups: StateGroup[] = [
   all,
   alone("QUEUED"),
-  // Stages pass too quickly to be picked.
+  // Documents pass through these states too quickly for separate filters.
   { id: "PROCESSING", label: "processing", states: ["FETCHING", "PARSING", "CHUNKING", "EMBEDDING", "INDEXING"] },
   alone("READY"),
   alone("READY_EMPTY"),
@@ -30,12 +30,12 @@ export function countIn({ states }: StateGroup, counts: Counts): number {
   return (states.length ? states : Object.keys(counts)).reduce((sum, state) => sum + Number(counts[state] ?? 0), 0);
 }
 
-/** Work on it is not done. */
+/** Reports whether a document in this state is queued or being processed. */
 export function pending(state: DocumentState): boolean {
   return state >= DocumentState.QUEUED && state <= DocumentState.INDEXING;
 }
 
-/** Which documents the page's address asks for. */
+/** The list's filter and order, from the URL. */
 export interface Filter {
   group: StateGroup;
   states: DocumentState[];
@@ -43,7 +43,7 @@ export interface Filter {
   expression: string;
   /** Empty for the newest first, "oldest", or an order_by of the API. */
   order: string;
-  /** The same for the same list. */
+  /** Identifies the list: equal filters have equal keys. */
   key: string;
 }
 
@@ -59,7 +59,7 @@ export function useFilter(): Filter {
   return { group, states, nameContains, expression, order, key };
 }
 
-/** The row at the top of the list. */
+/** Returns the index of the first visible row, from the URL. */
 export function firstRow(address: URLSearchParams): number {
   return Math.min(1e9, Math.max(0, Math.floor(Number(address.get("at")) || 0)));
 }

@@ -3,30 +3,30 @@ import { hidden, noText } from "@granary/names";
 /** A file that was chosen or dropped. */
 export interface Picked {
   file: File;
-  /** Its name; of one in a folder that was picked, the way to it with that folder first. */
+  /** The file's name, or for a file in a picked folder, its path starting with that folder. */
   path: string;
 }
 
-/** What somebody picked at once, and how many files and folders in it were left out. */
+/** The files of one pick or drop, and the number of files and folders that were skipped. */
 export interface Picking {
   files: Picked[];
   leftOut: number;
 }
 
-/** As for the other clients: of a folder, neither what is hidden nor what holds no text. */
+/** Within a folder, hidden files and types without text are skipped, as in the other clients. */
 function wanted(path: string): boolean {
   const below = path.split("/").slice(1);
   return !below.length || !(below.some(hidden) || noText.has(path.slice(path.lastIndexOf(".")).toLowerCase()));
 }
 
-/** Of an input for files or for a folder. */
+/** Converts the value of a file or folder input. */
 export function chosen(all: File[]): Picking {
   const files = all.map((file) => ({ file, path: file.webkitRelativePath || file.name })).filter((f) => wanted(f.path));
   return { files, leftOut: all.length - files.length };
 }
 
 export async function dropped(transfer: DataTransfer): Promise<Picking> {
-  // The browser empties the list as soon as the event is over.
+  // The browser clears the list when the event handler returns, so copy it before the first await.
   const items = [...transfer.items].map((item) => ({ entry: item.webkitGetAsEntry(), file: item.getAsFile() }));
   const picking: Picking = { files: [], leftOut: 0 };
   for (const { entry, file } of items) {

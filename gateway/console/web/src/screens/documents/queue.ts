@@ -8,22 +8,22 @@ import type { Sending, Source } from "./upload";
 export const outcomes = ["added", "updated", "unchanged"] as const;
 type Outcome = (typeof outcomes)[number];
 
-/** Where sources go: a knowledge base or a draft. */
+/** The destination of uploads: a knowledge base or a draft. */
 export interface Target {
   key: string;
   send(source: Source, sending: Sending): Promise<Outcome>;
-  /** Methods that are read again when all is sent. */
+  /** The methods to refetch when the queue is empty. */
   outdates: { name: string }[];
 }
 
-/** What became of the sources since the queue was last empty. */
+/** The upload results since the queue was last empty. */
 export interface Tally extends Record<Outcome, number> {
   total: number;
-  /** With the shares of those that are under way. */
+  /** Includes the fractions of uploads in progress. */
   sent: number;
   leftOut: number;
   refused: { source: Source; error: GranaryError }[];
-  /** Neither sent nor refused. */
+  /** Sources that have not been sent yet. */
   waiting: Source[];
   busy: boolean;
 }
@@ -41,7 +41,7 @@ const fresh = (): Tally => ({
   busy: false,
 });
 
-/** Sends sources, a few at a time. It is outside of React, so that it goes on while other screens are shown. */
+/** Uploads sources with bounded concurrency. It lives outside React, so that it continues on other screens. */
 export class Queue {
   readonly shown = new Value(fresh());
   private tally = fresh();
@@ -64,7 +64,7 @@ export class Queue {
     this.show();
   }
 
-  /** Sends what was refused or not sent. */
+  /** Requeues the sources that were rejected or not sent. */
   retry(): void {
     this.add([...this.tally.refused.map(({ source }) => source), ...this.tally.waiting]);
   }
@@ -119,7 +119,7 @@ export class Queue {
   }
 }
 
-/** The next sources would be refused alike, and each would cost a call. */
+/** Reports whether the remaining uploads would fail in the same way, each at the cost of an API call. */
 function meetsAll(error: GranaryError): boolean {
   return (
     [NotFound, PermissionDenied, Unauthenticated, Unavailable].some((kind) => error instanceof kind) ||
@@ -141,7 +141,7 @@ addEventListener("beforeunload", (event) => {
   }
 });
 
-// Nothing of one person is sent for, or shown to, the next.
+// One user's uploads must not be sent with the next user's credential, or shown to that user.
 session.subscribe(() => {
   if (!session.get().tenant) {
     for (const queue of queues.values()) {

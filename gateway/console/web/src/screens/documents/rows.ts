@@ -10,7 +10,7 @@ import { type Counts, countIn, type Filter, pending } from "./filter";
 const { getKnowledgeBase } = KnowledgeBaseService.method;
 const localModel = /:[0-9a-f]{16}$/;
 
-/** The part of a list around what is seen. It is one answer, so its rows and counts agree. */
+/** The window of the list around the visible rows. It comes from one response, so rows and counts agree. */
 export interface Rows {
   filter: Filter;
   skip: number;
@@ -20,7 +20,7 @@ export interface Rows {
   revision: bigint;
 }
 
-/** Another part is read each time the list has moved by so many rows. */
+/** A new window is fetched each time the list scrolls by this many rows. */
 const stride = 100;
 const { listDocuments } = DocumentService.method;
 
@@ -34,7 +34,10 @@ async function readRows(kb: string, filter: Filter, skip: number, signal: AbortS
   return { filter, skip, documents, counts, revision, total: countIn(filter.group, counts) };
 }
 
-/** Rows follow the events at once, which costs no call. Counts, and which rows there are, are read again soon after. */
+/**
+ * Fetches the rows around `at`. Events update them immediately, without an API call. A throttled refetch
+ * updates the counts, and adds and removes rows.
+ */
 export function useRows(kb: string, filter: Filter, at: number): { read: UseQueryResult<Rows>; lost: unknown } {
   const skip = Math.max(0, at - (at % stride) - stride / 2);
   const queryKey = [listDocuments.name, kb, filter.key, skip];
@@ -56,7 +59,7 @@ export function useRows(kb: string, filter: Filter, at: number): { read: UseQuer
     if (item.case === "event" && localModel.test(base?.generations[0]?.model ?? "")) {
       readBaseSoon(); // for the model's progress
     }
-    // That a document begins to wait is in no event, and an answer that is under way may not have it.
+    // No event records that a document starts waiting, and a response in flight may predate it.
     const waits = item.case === "progress" && item.value.waitReason && read.isFetching;
     if (waits || (revision !== undefined && revision < heard.current)) {
       readSoon();
@@ -71,7 +74,7 @@ export function useRows(kb: string, filter: Filter, at: number): { read: UseQuer
   return { read, lost };
 }
 
-/** The rows after what was heard; nothing if it changes none. */
+/** Applies a stream item to the rows. Returns undefined if it changes none. */
 function withItem(rows: Rows, item: Watched): Rows | undefined {
   if (item.case !== "event" && item.case !== "progress") {
     return undefined;

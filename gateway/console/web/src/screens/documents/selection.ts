@@ -1,6 +1,6 @@
 import { useAddress } from "../../ui/address";
 
-/** They stand in the address, which proxies do not let grow without end. */
+/** Marked ids are stored in the URL, whose length proxies limit. */
 export const mostMarked = 100;
 export const nothingSelected = { all: undefined, marked: undefined, do: undefined };
 

@@ -12,28 +12,28 @@ export type Source = (Picked | { url: string }) & { access?: Rule };
 
 export interface Sending {
   signal?: AbortSignal;
-  /** Hears which share of a large file has arrived. */
+  /** Called with the uploaded fraction of a large file. */
   onProgress?(share: number): void;
 }
 
-/** The most that one message takes, and that any tenant may have in one document. */
+/** The maximum size of one message, and of a document in any tier. */
 const partBytes = 4 << 20;
 const mostBytes = 512 << 20;
-/** For one message over a slow line. */
+/** Long enough for one message on a slow connection. */
 export const partTimeoutMs = 300_000;
 
-/** What its document is called: as by the other clients, the way to a file below the folder that was picked. */
+/** Returns the document's name: its URL, or its path below the picked folder, as in the other clients. */
 export function nameOf(source: Source): string {
   return "url" in source ? source.url : source.path.slice(source.path.indexOf("/") + 1);
 }
 
-/** Adds a source to a knowledge base. The same path or address again is the same document. */
+/** Adds a source to a knowledge base. The same path or URL always maps to the same document. */
 export async function upload(kb: string, source: Source, sending: Sending = {}): Promise<CreateDocumentResponse> {
   const request = await requestFor(kb, source, sending);
   return api(DocumentService).createDocument(request, { signal: sending.signal, timeoutMs: partTimeoutMs });
 }
 
-/** What CreateDocument and AddDraftSource take. A large file has been sent by then. */
+/** Builds the request for CreateDocument or AddDraftSource. A large file is uploaded in parts first. */
 export async function requestFor(kb: string, source: Source, sending: Sending) {
   const name = nameOf(source);
   // Pages without TLS have no crypto.subtle.
@@ -42,7 +42,8 @@ export async function requestFor(kb: string, source: Source, sending: Sending) {
   if ("url" in source) {
     return { spec, source: { case: "url", value: source.url } as const };
   }
-  // A browser does not tell where a folder lies. Its name still keeps the README.md of two folders apart.
+  // Browsers hide a folder's absolute path. Its name still distinguishes the README.md files of two
+  // folders.
   const origin = `upload:///${escapePath(source.path)}`;
   return { spec: { ...spec, origin }, source: await contentOf(source.file, sending) };
 }

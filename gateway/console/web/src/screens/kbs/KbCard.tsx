@@ -7,7 +7,7 @@ import { bytes, count, idOf } from "../../ui/format";
 import { StateBadge } from "../../ui/StateBadge";
 import { When } from "../../ui/When";
 
-/** Some of its documents are on their way. */
+/** Reports whether any of the knowledge base's documents are queued or being processed. */
 export function isBusy(base: KnowledgeBase): boolean {
   return Object.entries(base.documentCounts).some(([state, n]) => n > 0 && /QUEUED|ING$/.test(state));
 }

@@ -10,7 +10,7 @@ import { idOf } from "../../ui/format";
 
 const { createKnowledgeBase, deleteKnowledgeBase, listKnowledgeBases } = KnowledgeBaseService.method;
 
-/** "Café menus 2027" as cafe-menus-2027. */
+/** Derives an id from a name: "Café menus 2027" becomes cafe-menus-2027. */
 function idFor(name: string): string {
   const plain = name.normalize("NFKD").replace(/\p{M}/gu, "").toLowerCase();
   return plain

@@ -27,7 +27,7 @@ export default function Quality({ kb, tab = "" }: { kb: string; tab?: string }):
   return <KbPage kb={kb}>{(base) => <Parts kb={kb} base={base} tab={tab} />}</KbPage>;
 }
 
-/** All but the overview has what people asked, which is for editors. */
+/** All tabs except the overview show users' queries, so they require the editor role. */
 function Parts({ kb, base, tab }: { kb: string; base: KnowledgeBase; tab: string }): ReactNode {
   const caller = useCaller();
   const editor = useMay("editor", base);

@@ -23,7 +23,7 @@ export function nameOf({ id, displayName, deleted }: Expected): string {
 
 interface Props {
   kb: string;
-  /** Without it a new one is made, which begins with `query`. */
+  /** The question to edit. Without it, the form creates one that is prefilled with `query`. */
   question?: TestQuestion;
   query: string;
   onClose(): void;

@@ -6,7 +6,7 @@ import { count } from "../../ui/format";
 
 const total = (ratings: number[]): number => ratings.reduce((sum, n) => sum + n, 0);
 
-/** Of how often 1 to 5 were given. */
+/** Formats the mean of a histogram of ratings from 1 to 5. */
 export function meanRating(ratings: number[]): string {
   return total(ratings) ? `${(total(ratings.map((n, i) => n * (i + 1))) / total(ratings)).toFixed(1)} of 5` : "–";
 }
@@ -15,7 +15,7 @@ export function ratingColour(rating: number): string {
   return ["red", "red", "yellow"][rating - 1] ?? "teal";
 }
 
-/** How the ratings are spread, if there are any. */
+/** Shows the distribution of ratings, if there are any. */
 export function Ratings({ kb }: { kb: string }): ReactNode {
   const ratings = useRead(QualityService.method.getAnalytics, { knowledgeBase: kb }).data?.ratings ?? [];
   const all = total(ratings);

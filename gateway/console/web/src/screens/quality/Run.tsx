@@ -22,7 +22,7 @@ interface Asked {
   questions: TestQuestion[];
 }
 
-/** One run, question by question beside another: the one before, unless the address names one. */
+/** Compares a run, question by question, with the previous run or the one in the URL. */
 export function Run({ kb, number, runs, questions }: Asked & { number: number; runs: TestRun[] }): ReactNode {
   const [address, change] = useAddress();
   const others = runs.filter((run) => run.number !== number);
@@ -86,10 +86,10 @@ function Cautions({ run, other }: { run: TestRun; other?: TestRun }): ReactNode 
   return cautions.length > 0 && <Alert color="yellow">{cautions.join(" ")}</Alert>;
 }
 
-/** An answer that was not found comes behind all others. */
+/** Rank 0 means not found, which sorts after all others. */
 const place = (rank: number): number => rank || Number.MAX_SAFE_INTEGER;
 
-/** The worst first. */
+/** Lists each question's rank, worst first. */
 function Ranks({ kb, questions, run, other }: Asked & { run: TestRun; other?: TestRun }): ReactNode {
   const body = [...run.results]
     .sort((a, b) => place(b.rank) - place(a.rank))

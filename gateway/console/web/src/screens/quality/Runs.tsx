@@ -82,7 +82,7 @@ function AllRuns({ kb, runs, set }: { kb: string; runs: TestRun[]; set: ListTest
   );
 }
 
-/** A line for each setting, of the runs that can be compared with the newest. */
+/** Plots the runs that are comparable with the newest, with one line for each setting. */
 function Trends({ runs }: { runs: NamedRun[] }): ReactNode {
   const alike = runs.filter((run) => run.questionsHash === runs[0]?.questionsHash && !run.fallbackCount);
   const revisions = [...new Set(alike.map((run) => run.revision))].sort((a, b) => Number(a - b));

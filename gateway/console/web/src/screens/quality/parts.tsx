@@ -7,7 +7,7 @@ export function percent(share: number): string {
   return share.toLocaleString("en", { style: "percent", maximumFractionDigits: 1 });
 }
 
-/** A few numbers at a glance, by their names. */
+/** Cards with labelled key figures. */
 export function Figures({ of }: { of: Record<string, string> }): ReactNode {
   return (
     <dl className="quality-figures">
@@ -25,7 +25,7 @@ export function Figures({ of }: { of: Record<string, string> }): ReactNode {
   );
 }
 
-/** A table whose first column names what the others count. */
+/** A table of numbers, with labels in the first column. */
 export function Numbers({ head, body }: { head: string[]; body: ReactNode[][] }): ReactNode {
   return (
     <Paper p="xs">
@@ -42,7 +42,7 @@ export function Rows({ children }: { children: ReactNode }): ReactNode {
   );
 }
 
-/** What is `aside` goes below the rest on a narrow screen. */
+/** A list row. On a narrow screen, `aside` wraps below the content. */
 export function Row({
   children,
   about,
@@ -65,7 +65,7 @@ export function Row({
   );
 }
 
-/** A question, which leads to what it finds today. */
+/** Links a query to the search screen. */
 export function AskLink({ kb, query }: { kb: string; query: string }): ReactNode {
   return (
     <Anchor component={Link} to={`/kbs/${kb}/search${queryOf({ q: query })}`} size="sm" fw={600} className="written">

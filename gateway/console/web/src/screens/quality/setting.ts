@@ -22,7 +22,7 @@ function details({ retrieval, model }: TestRun): string[] {
   ];
 }
 
-/** A run's setting in words: all of it, or without the details that it shares with all the others. */
+/** Describes a run's settings. With `others`, it omits the details that all runs share. */
 export function settingOf(run: TestRun, others?: TestRun[]): string {
   const { mode = SearchMode.HYBRID, topN = 0 } = run.retrieval ?? {};
   const theirs = others?.map(details);

@@ -72,7 +72,7 @@ export function Rules({ kb }: { kb: string }): ReactNode {
   );
 }
 
-/** Without a rule, it creates one. */
+/** Edits an access rule, or creates one if `rule` is undefined. */
 function EditRule({ kb, rule }: { kb: string; rule?: AccessRule }): ReactNode {
   return (
     <CallDialog

@@ -28,7 +28,7 @@ interface Props {
   title: string;
   about: string;
   values(form: FormData): MessageInitShape<typeof KnowledgeBaseSchema>;
-  /** Each is named by its path in the update mask. */
+  /** The fields. Each field's name is its path in the update mask. */
   children: ReactNode;
 }
 

@@ -4,14 +4,17 @@ import { notice, signIn } from "../../api/session";
 import { Waiting } from "../../ui/Loaded";
 import { accepts, signInByLink } from "./ways";
 
-/** Where a development server's link leads, and where issuers send people back to. */
+/** The target of a development server's sign-in link, and of OpenID Connect redirects. */
 export default function Arrival(): ReactNode {
   const [next, setNext] = useState<string>();
   useEffect(() => void arrive().then(setNext), []);
   return next ? <Redirect to={next} replace /> : <Waiting />;
 }
 
-/** Signs in with what the address brings, and tells where to go on. After a failure the sign-in page stands there, and says why. */
+/**
+ * Signs in with the link code or authorization response in the URL, and returns the path to continue at.
+ * After a failure, the sign-in page appears at that path with the error.
+ */
 async function arrive(): Promise<string> {
   const link = new URLSearchParams(location.hash.slice(1)).get("link");
   const answer = new URLSearchParams(location.search);

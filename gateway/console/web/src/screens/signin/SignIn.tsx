@@ -24,7 +24,7 @@ const otherKind = {
 };
 const reported = { onMutate: () => notice.set({}), onError: ({ message }: Error) => notice.set({ problem: message }) };
 
-/** Stands in for a screen whose credential is missing, at that screen's address. */
+/** Shown in place of a screen whose credential is missing, at that screen's URL. */
 export default function SignIn({ needs }: { needs: Kind }): ReactNode {
   const ways = useQuery({ queryKey: ["ways to sign in"], queryFn: readWays });
   const { problem, left } = useValue(notice);
@@ -118,7 +118,7 @@ function TokenForm({
   );
 }
 
-/** An issuer that does not fit the page is the operators', and leads to theirs. */
+/** With `fits` false, this is an operators' issuer on a tenant page, and leads to the Cluster page. */
 function IssuerButton({ by, fits }: { by: Issuer; fits: boolean }): ReactNode {
   const [path] = useLocation();
   const leave = useMutation({
@@ -139,7 +139,7 @@ function IssuerButton({ by, fits }: { by: Issuer; fits: boolean }): ReactNode {
   );
 }
 
-/** Ending the issuer's own session would end other programs' too, so that is the user's choice. */
+/** Offers to sign out of the issuer. That also affects other applications, so it is the user's choice. */
 function StillSignedIn({ login: { by, idToken } }: { login: Login }): ReactNode {
   if (!by.endpoints?.end_session_endpoint) {
     return null;

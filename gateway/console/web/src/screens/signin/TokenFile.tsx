@@ -2,7 +2,10 @@ import { Button, FileButton, Paper, Text } from "@mantine/core";
 import { useWindowEvent } from "@mantine/hooks";
 import { type ReactNode, useRef } from "react";
 
-/** Takes files that are chosen, or dropped anywhere on the page: after a near miss the browser would show the token. */
+/**
+ * Accepts token files. The whole page is a drop target, since after a missed drop the browser would show
+ * the token.
+ */
 export function TokenFile({ onFiles, children }: { onFiles: (files: File[]) => void; children: ReactNode }): ReactNode {
   const reset = useRef<() => void>(null);
   function take(files: File[]): void {

@@ -2,7 +2,7 @@ import { serverUrl, whenBack } from "../../api/connection";
 import type { Issuer } from "../../api/oidc";
 import { type Kind, kinds, signIn } from "../../api/session";
 
-/** What the server offers beside tokens. `link`: its terminal shows one that is still good. */
+/** The server's sign-in methods besides tokens. `link` is true if its terminal shows a valid sign-in link. */
 export interface Ways {
   issuers: Issuer[];
   development: boolean;
@@ -10,7 +10,10 @@ export interface Ways {
 }
 
 const maxTokenBytes = 16_384;
-/** A cheap call that each credential of its kind may make. By name, since the operators' messages would weigh on the first screen. */
+/**
+ * A cheap call that any credential of each kind may make. They are called by name, to keep the operator
+ * API's generated code out of the first screen's bundle.
+ */
 const probes: Record<Kind, string> = { tenant: "AccessService/WhoAmI", operator: "ClusterService/GetClusterHealth" };
 
 async function ask(path: string, init?: RequestInit): Promise<Response> {
@@ -35,7 +38,7 @@ export async function readWays(): Promise<Ways> {
   return response.json();
 }
 
-/** Whether the server takes a token as one of this kind. */
+/** Reports whether the server accepts a token as this kind of credential. */
 export async function accepts(kind: Kind, token: string): Promise<boolean> {
   const headers = { Authorization: `Bearer ${token}`, "Content-Type": "application/json" };
   const response = await ask(`/granary.v1.${probes[kind]}`, { method: "POST", headers, body: "{}" });
@@ -45,7 +48,7 @@ export async function accepts(kind: Kind, token: string): Promise<boolean> {
   return response.ok;
 }
 
-/** Signs in with what was pasted or is in a file, and tells which kind it was. */
+/** Signs in with a pasted token or a token file, and returns the kind of the credential. */
 export async function signInWith(source: string | File, likely: Kind): Promise<Kind> {
   const text = typeof source === "string" ? source : await source.slice(0, 2 * maxTokenBytes).text();
   const token = text.trim().replace(/^Bearer\s+/i, "");

@@ -11,12 +11,12 @@ import { When } from "../../ui/When";
 
 const { listConnectorRuns } = ConnectorService.method;
 
-/** The reasons of runs that only force completes. */
+/** The errors that only a forced run gets past. */
 const needsForce = ["CONNECTOR_MASS_DELETION", "SITE_EMPTY"];
 
 export const isRunning = (run?: ConnectorRun): boolean => Boolean(run && !run.endTime);
 
-/** How a run ended, or how far it is. */
+/** Shows a run's result or progress. */
 export function Outcome({ run }: { run: ConnectorRun }): ReactNode {
   if (isRunning(run)) {
     return (

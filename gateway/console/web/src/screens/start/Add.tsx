@@ -11,7 +11,7 @@ import type { Picked } from "../documents/picked";
 import { upload } from "../documents/upload";
 import { isSample, sample } from "./sample";
 
-/** The knowledge base of the first minute. It is made with its first document. */
+/** The onboarding knowledge base, which is created with its first document. */
 export interface Place {
   kb: string;
   workspace: string;
@@ -70,12 +70,12 @@ async function addAll(
       onProblem(`${picked.path}: ${sentence(error)}`);
       const left = files.length - i - 1;
       if (left > 0 && !(error instanceof InvalidArgument)) {
-        // It is not this file's fault, so the others would fare no better.
+        // The error is not specific to this file, so the others would fail too.
         onProblem(`Not uploaded: ${count(left, "more file")}.`);
         break;
       }
     }
-    // Once the list has a document, it follows the events.
+    // Refetch after the first document. From then on, events keep the list up to date.
     if (i === 0 && files.length > 1) {
       void readAgain(DocumentService.method.listDocuments);
     }

@@ -14,7 +14,10 @@ import { curl, tools } from "./tools";
 
 const placeholder = "YOUR_KEY";
 
-/** The server tells a key once. It outlasts a look at a citation, but is never stored, nor left for the next user. */
+/**
+ * The server returns a key only once. It is kept in memory so that it survives a visit to a citation, but
+ * it is never stored, and is cleared when the session changes.
+ */
 const madeKey = new Value("");
 session.subscribe(() => madeKey.set(""));
 

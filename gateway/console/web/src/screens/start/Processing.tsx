@@ -21,7 +21,7 @@ const meanings: Partial<Record<DocumentState, string>> = {
 
 const archiveTypes = /^application\/(zip|gzip|zstd|x-tar|x-bzip2)$/;
 
-/** The newest documents, live on their way to being found. */
+/** Shows the live processing state of the newest documents. */
 export default function Processing({ kb, documents }: { kb: string; documents: Document[] }): ReactNode {
   const [advances, setAdvances] = useState<Record<string, Advance>>({});
   const readSoon = useReadSoon(DocumentService.method.listDocuments);

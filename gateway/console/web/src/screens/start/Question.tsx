@@ -14,7 +14,7 @@ import { isSample, sampleQuestions } from "./sample";
 interface Props {
   kb: string;
   query: string;
-  /** The newest that searches see. */
+  /** The newest searchable documents. */
   documents: Document[];
 }
 
@@ -67,7 +67,7 @@ export default function Question({ kb, query, documents }: Props): ReactNode {
   );
 }
 
-/** What can be asked without a keyboard. Of a user's document: its headings, or how its chunks begin. */
+/** Returns queries to click on. For a user's own document, they are its headings or the starts of its chunks. */
 function useSuggestions(document?: Document): string[] {
   const own = document !== undefined && !isSample(document);
   const { data } = useRead(
@@ -87,7 +87,7 @@ function firstWords(text: string): string {
 }
 
 function Found({ kb, query, documents }: Props): ReactNode {
-  // Naming the revision also has the question asked again when a document has come further.
+  // The revision is part of the query key, so the search reruns when a document makes progress.
   const minRevision = BigInt(Math.max(0, ...documents.map(({ revision }) => Number(revision))));
   const found = useRead(SearchService.method.search, { knowledgeBase: kb, query, minRevision, retrieval: { topN: 2 } });
   return (

@@ -12,12 +12,15 @@ import { Empty, Loaded, Problem, Waiting } from "../../ui/Loaded";
 import { Page, Section } from "../../ui/Page";
 import { Add, type Place } from "./Add";
 
-// What a new server does not show yet is not part of the first screen's weight.
+// The later steps load lazily, to keep the first screen's bundle small.
 const Processing = lazy(() => import("./Processing"));
 const Question = lazy(() => import("./Question"));
 const Connect = lazy(() => import("./Connect"));
 
-/** The first minute. How far it has come follows from the server's documents and the address, so a reload loses nothing. */
+/**
+ * The onboarding screen. Its progress is derived from the server's documents and the URL, so it survives a
+ * reload.
+ */
 export default function Start(): ReactNode {
   const caller = useRead(AccessService.method.whoAmI, {}, { staleTime: 300_000 });
   const place = caller.data && placeFor(caller.data);
@@ -42,7 +45,10 @@ export default function Start(): ReactNode {
   );
 }
 
-/** A knowledge base of its own keeps the sample out of real ones. Ids are unique in the tenant, not in a workspace. */
+/**
+ * Onboarding uses its own knowledge base, to keep the sample out of real ones. Its id includes the
+ * workspace, because ids are unique across the tenant.
+ */
 function placeFor({ grants }: WhoAmIResponse): Place | undefined {
   const [workspace] = grants
     .filter((g) => g.role !== "viewer" && !g.knowledgeBase)
@@ -88,7 +94,7 @@ function Steps({ place }: { place: Place }): ReactNode {
   );
 }
 
-/** One without content is still to come. */
+/** A step without children has not been reached yet, and is dimmed. */
 function Step({ children, ...head }: { title: string; about: string; children: ReactNode }): ReactNode {
   return (
     <Paper p="md" bg={children ? undefined : "transparent"} c={children ? undefined : "dimmed"}>

@@ -6,7 +6,7 @@ const path = "field-station-handbook.md";
 
 export const sample: Picked = { path, file: new File([text], path) };
 
-/** In other words than the text's, by an exact code, and in another language. */
+/** These demonstrate a paraphrase, an exact code, and a query in another language. */
 export const sampleQuestions = [
   "Do I get a refund if I cancel?",
   "What do I do when the electricity is gone?",

@@ -7,14 +7,14 @@ export interface Filling {
   key: string;
 }
 
-/** A tool of docs/guides/integrations.md: where its lines go, and the lines by their labels. */
+/** An integration from docs/guides/integrations.md: where to paste its snippets, and the snippets by label. */
 export interface Tool {
   name: string;
   where: string;
   lines(filling: Filling): Record<string, string>;
 }
 
-const quoted = JSON.stringify; // a string of JSON is one of Python and of YAML, too
+const quoted = JSON.stringify; // a JSON string is also valid in Python and YAML
 const mcpUrl = `${serverUrl}/mcp`;
 const mcpServers = (granary: object): string => JSON.stringify({ mcpServers: { granary } }, null, 2);
 const header = (key: string): string => shellQuoted(`Authorization: Bearer ${key}`);

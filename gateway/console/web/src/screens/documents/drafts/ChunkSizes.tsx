@@ -10,7 +10,7 @@ const fields = [
   { name: "overlapSentences", label: "Overlap (sentences)", min: 0, max: 5 },
 ] as const;
 
-/** The sizes that the address names; nothing if all are the knowledge base's. */
+/** Returns the chunk sizes in the URL, or undefined if it overrides none. */
 export function useChunking(): Partial<Record<(typeof fields)[number]["name"], number>> | undefined {
   const [address] = useAddress();
   const set = fields.filter(({ name }) => /^\d{1,6}$/.test(address.get(name) ?? ""));

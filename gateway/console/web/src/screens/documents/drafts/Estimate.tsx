@@ -3,7 +3,7 @@ import type { EstimateDraftResponse } from "@v1/draft_pb";
 import type { ReactNode } from "react";
 import { bytes, count, took } from "../../../ui/format";
 
-/** What adding a draft would come to. */
+/** Summarizes the estimated result and cost of committing a draft. */
 export function Estimate({ of }: { of: EstimateDraftResponse }): ReactNode {
   const parts = [
     count(of.newCount, "new document"),

@@ -88,7 +88,7 @@ function Desk({ kb, draft }: { kb: string; draft: Draft }): ReactNode {
   );
 }
 
-/** What the sources come to with the sizes that are being tried. */
+/** The estimate and preview of a draft's sources, with the chosen chunk sizes. */
 function Trial({ kb, draft }: { kb: string; draft: Draft }): ReactNode {
   const [address] = useAddress();
   const estimate = useRead(
