@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// C3: an estimate tells how long the documents of a draft take, whatever their number and size: from
-// a few of their texts while the node has processed nothing, then by what it did.
+// C3: an estimate predicts a draft's processing time for any number and size of documents. It samples a few
+// texts while the node has no measurements, and uses the measurements afterwards.
 func TestC3_AnEstimateTellsTheTime(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -43,7 +43,7 @@ func TestC3_AnEstimateTellsTheTime(t *testing.T) {
 			}
 			took, said := time.Since(start), e.GetProcessingTime().AsDuration()
 			most := .1
-			if n == 5 { // which of many different ones comes first, nobody knows
+			if n == 5 { // the order of many different documents is unpredictable
 				most = .2
 			}
 			if off := float64(said)/float64(took) - 1; math.Abs(off) > most {
@@ -56,8 +56,8 @@ func TestC3_AnEstimateTellsTheTime(t *testing.T) {
 	})
 }
 
-// C3: the first file of its kind is read again, to tell its time without that of loading the parser;
-// not so one that takes long.
+// C3: the first file of each type is parsed twice, to time it without the parser's startup. A slow file is
+// parsed only once.
 func TestC3_AnEstimateReadsNoLongFileTwice(t *testing.T) {
 	t.Parallel()
 	for takes, times := range map[time.Duration]int{time.Second: 2, time.Minute: 1} {
@@ -81,7 +81,7 @@ func TestC3_AnEstimateReadsNoLongFileTwice(t *testing.T) {
 	}
 }
 
-// paragraphs makes a text of n chunks that are equally long, and like no others.
+// paragraphs returns a text of n unique chunks of equal length.
 func paragraphs(of, n int) string {
 	var b strings.Builder
 	for i := range n {

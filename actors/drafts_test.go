@@ -93,7 +93,7 @@ func commitDraft(c *client, id string) *nodev1.KnowledgeBaseCall {
 	}
 }
 
-// unclaimedBlobs are the blobs of the tenant that no document has.
+// unclaimedBlobs returns the tenant's blobs that belong to no document.
 func (env *testEnv) unclaimedBlobs() []string {
 	env.t.Helper()
 	list, err := env.store.ClaimedBlobs(env.t.Context(), storeapi.Identity{Tenant: tenant}, "", 1000)
@@ -103,7 +103,7 @@ func (env *testEnv) unclaimedBlobs() []string {
 	return list
 }
 
-// C3: a draft outlives the node that made it, and ends with its time. What a tenant may have is counted until then.
+// C3: a draft survives a crash and expires with its TTL. It counts against the tenant's limit until then.
 func TestC3_ADraftIsKeptForItsTime(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -118,7 +118,7 @@ func TestC3_ADraftIsKeptForItsTime(t *testing.T) {
 		if err := c.newDraft("may", 0); !apierror.Is(err, apierror.ReasonDraftExists) {
 			t.Errorf("a second one of the name: %v", err)
 		}
-		time.Sleep(time.Second) // what was read is saved behind the answer
+		time.Sleep(time.Second) // the parse result is saved after the response
 		env.crash()
 		c = env.kb("notes")
 		d, err := c.getDraft("may")
@@ -154,8 +154,8 @@ func TestC3_ADraftIsKeptForItsTime(t *testing.T) {
 	})
 }
 
-// C3: all documents of a draft come in one commit, whose answer is the same for the same
-// request; what nobody needs afterwards goes.
+// C3: all documents of a draft are added in one idempotent commit, and unneeded blobs are deleted
+// afterwards.
 func TestC3_ADraftIsCommittedAtOnceAndOnce(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -172,7 +172,7 @@ func TestC3_ADraftIsCommittedAtOnceAndOnce(t *testing.T) {
 			c.draftAdd("may", fmt.Sprintf("d%d", i), page(fmt.Sprintf("word%d", i), 1))
 		}
 		c.draftAdd("may", "old", page("old", 2))
-		c.draftAdd("may", "d0", page("zero", 1)) // takes a place
+		c.draftAdd("may", "d0", page("zero", 1)) // replaces an earlier source
 		e := c.estimate("may")
 		if e.GetNewCount() != 300 || e.GetUnchangedCount() != 1 || e.GetRefused() || e.GetPendingCount() != 0 {
 			t.Errorf("estimate: %d new, %d unchanged, %s",
@@ -213,7 +213,7 @@ func TestC3_ADraftIsCommittedAtOnceAndOnce(t *testing.T) {
 		if n := len(c.drafts()); n != 0 {
 			t.Errorf("%d drafts are left", n)
 		}
-		// All of it is there: the answer is kept under its key although nothing changes.
+		// If all documents are unchanged, the response is still recorded under its idempotency key.
 		if err := c.newDraft("same", 0); err != nil {
 			t.Fatal(err)
 		}
@@ -227,7 +227,7 @@ func TestC3_ADraftIsCommittedAtOnceAndOnce(t *testing.T) {
 	})
 }
 
-// C3, I3: with its knowledge base, a draft goes with all it has; so do sources that are taken out.
+// C3, I3: removing a source deletes its blobs, and deleting a knowledge base deletes its drafts.
 func TestC3_I3_WhatADraftLeavesIsRemoved(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -241,7 +241,7 @@ func TestC3_I3_WhatADraftLeavesIsRemoved(t *testing.T) {
 			c.estimate(id)
 		}
 		time.Sleep(time.Second)
-		if n := len(env.unclaimedBlobs()); n != 8 { // a source and its text each
+		if n := len(env.unclaimedBlobs()); n != 8 { // two for each source: the original and its text
 			t.Fatalf("%d blobs", n)
 		}
 		if _, err := c.call(
@@ -288,7 +288,7 @@ func TestC3_I3_WhatADraftLeavesIsRemoved(t *testing.T) {
 	})
 }
 
-// C3: what takes longer than a call is read on behind it, once, and the next call finds it.
+// C3: parsing that outlasts a call continues in the background, and the next call uses its result.
 func TestC3_ReadingGoesOnBehindTheAnswer(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {

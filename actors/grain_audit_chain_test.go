@@ -14,10 +14,10 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// wantChain follows a journal from its anchor to its head.
+// wantChain verifies a journal's hash chain from its anchor to its head.
 func (env *testEnv) wantChain(id string) {
 	env.t.Helper()
-	synctest.Wait() // nothing is written between the two looks
+	synctest.Wait() // so that nothing is written between the two reads
 	o := env.owner(id)
 	chain := storeapi.Chain{Seq: o.Erased, Hash: o.Anchor}
 	for _, e := range env.events(id) {
@@ -51,13 +51,13 @@ func TestJournalIsOneHashChainThroughLoadsSnapshotsAndErasures_I1(t *testing.T) 
 		}
 		c.ready("a")
 		env.wantChain("notes")
-		env.restart() // from a snapshot
+		env.restart() // loads from a snapshot
 		if _, err := c.add("b", page("beta", 3)); err != nil {
 			t.Fatal(err)
 		}
 		c.ready("b")
 		env.wantChain("notes")
-		env.crash() // from events behind it
+		env.crash() // replays the events after the snapshot
 		if _, err := c.add("c", page("gamma", 3)); err != nil {
 			t.Fatal(err)
 		}
@@ -127,7 +127,7 @@ func TestGrainWithABrokenChainIsQuarantinedAlone_I1(t *testing.T) {
 			}
 			c.ready("a")
 		}
-		env.crash() // no snapshot hides the events
+		env.crash() // leaves no snapshot that would skip the events
 		env.tamper(`UPDATE events SET principal = 'mallory' WHERE id = 'sick' AND seq = 2`)
 		if _, err := sick.describe(); !apierror.Is(err, apierror.ReasonInternal) {
 			t.Fatalf("the grain with the changed journal answers %v", err)
@@ -141,7 +141,7 @@ func TestGrainWithABrokenChainIsQuarantinedAlone_I1(t *testing.T) {
 	})
 }
 
-// tamper changes rows behind the store's back.
+// tamper runs SQL directly on the database, bypassing the store.
 func (env *testEnv) tamper(query string) {
 	env.t.Helper()
 	db, err := sql.Open("sqlite", "file:"+env.dbPath+"?_pragma=busy_timeout(60000)") // the store may be writing

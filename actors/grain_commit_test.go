@@ -13,8 +13,7 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// INV4, INV7: an outage of the store is told as such, changes nothing, and is over
-// with the next call.
+// INV4, INV7: a commit during a store outage returns UNAVAILABLE and changes nothing. The next call works.
 func TestUnavailableCommitChangesNothing_INV7(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -42,8 +41,8 @@ func TestUnavailableCommitChangesNothing_INV7(t *testing.T) {
 	})
 }
 
-// INV5: a commit in doubt is found out about before its caller hears of it; the
-// same key gives one application and one response, whether it had happened or not.
+// INV5: an in-doubt commit is resolved before the reply. Whether or not it had been applied, one
+// idempotency key results in one write and one response.
 func TestDoubtIsResolvedBeforeTheAnswer_INV5(t *testing.T) {
 	t.Parallel()
 	for _, applied := range []bool{false, true} {
@@ -52,7 +51,7 @@ func TestDoubtIsResolvedBeforeTheAnswer_INV5(t *testing.T) {
 				c := env.createKB("notes")
 				env.faults.failOnce("Append", hasEvent("document.added"), storeapi.ErrInDoubt, applied)
 				m := withKey(c.addCall("", page("alpha", 1)), "k1")
-				first, err := c.call(m) // what was not applied is sent again at once
+				first, err := c.call(m) // a write that was not applied is resent immediately
 				if err != nil {
 					t.Fatalf("the first try: %v", err)
 				}
@@ -73,7 +72,7 @@ func TestDoubtIsResolvedBeforeTheAnswer_INV5(t *testing.T) {
 	}
 }
 
-// INV5: many tries at once under one key are one application.
+// INV5: concurrent requests with the same idempotency key are applied once.
 func TestKeyedTriesAtOnceApplyOnce_INV5(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -103,8 +102,8 @@ func TestKeyedTriesAtOnceApplyOnce_INV5(t *testing.T) {
 	})
 }
 
-// INV1, INV7: an activation whose grain was taken over can neither commit nor
-// answer, and the next one continues from the journal.
+// INV1, INV7: after a takeover, the old activation can neither commit nor reply, and the next one continues
+// from the journal.
 func TestFencedActivationCannotCommit_INV1(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -125,7 +124,7 @@ func TestFencedActivationCannotCommit_INV1(t *testing.T) {
 			}
 			return err
 		})
-		c.mustAdd("after", page("gamma", 1)) // sent again, to the next activation
+		c.mustAdd("after", page("gamma", 1)) // is resent to the next activation
 		c.ready("after")
 		if n := env.countEvents("notes", "document.added"); refused != 1 || n != 2 {
 			t.Errorf("%d commits were refused, %d documents added", refused, n)
@@ -140,14 +139,14 @@ func TestFencedActivationCannotCommit_INV1(t *testing.T) {
 	})
 }
 
-// Commits are pipelined: what comes while one is under way becomes one batch.
+// Commits are pipelined: writes that arrive during one commit are batched into the next.
 func TestWaitingWritesBecomeOneCommit(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{children: 1}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")
 		parsing := env.faults.hold("Parse", nil)
 		c.mustAdd("first", page("alpha", 1))
-		<-parsing.entered // its run is under way; nothing else is written now
+		<-parsing.entered // its run is blocked, so nothing else is written
 		var mu sync.Mutex
 		var batches []int
 		first := make(chan struct{})

@@ -44,8 +44,8 @@ func failing(retryable bool) hook {
 	}
 }
 
-// A7, A5: work that the system gave up is listed until somebody has it tried
-// again, replaces it or deletes it; what failed for what it is is not.
+// A7, A5: a document whose retries are exhausted is a dead letter until it is retried, replaced or deleted.
+// A document with a permanent error is not.
 func TestGivenUpWorkIsListedUntilItIsTakenUp_A7(t *testing.T) {
 	t.Parallel()
 	for how, c := range map[string]struct {
@@ -89,7 +89,7 @@ func TestGivenUpWorkIsListedUntilItIsTakenUp_A7(t *testing.T) {
 	}
 }
 
-// A5: so is a document that takes the process down, and one whose run crashes.
+// A5: a document that crashes the process or its run becomes a dead letter too.
 func TestCrashesEndAsDeadLetters_A5(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -120,7 +120,7 @@ func TestCrashesEndAsDeadLetters_A5(t *testing.T) {
 	})
 }
 
-// Within one commit the last word about a document counts.
+// If one commit changes a document's dead letter several times, the last change wins.
 func TestLastWordOfABatchCounts_A7(t *testing.T) {
 	t.Parallel()
 	withEnv(
@@ -131,7 +131,7 @@ func TestLastWordOfABatchCounts_A7(t *testing.T) {
 			env.faults.on("Parse", failing(true))
 			c.mustAdd("doc", page("alpha", 1))
 			c.settle("doc")
-			// Reprocessed and given up again while another commit is under way.
+			// The document is reprocessed and fails again while another commit is in flight.
 			h := env.faults.holdIgnoringContext("Append", hasEvent("kb.updated"))
 			rename := c.startCall(renameCall("x"))
 			<-h.entered

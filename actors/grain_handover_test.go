@@ -16,7 +16,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// handOver gives notes to b and waits until a has let go of it.
+// handOver places the knowledge base "notes" on b, and waits until a has released it.
 func handOver(t *testing.T, tc *testCluster, a, b *peer, most time.Duration) {
 	t.Helper()
 	tc.place(identity("notes"), b.id.Name)
@@ -42,8 +42,8 @@ func (p *peer) holds(id string) bool {
 	return false
 }
 
-// A4: a grain goes to another node with its state and its work; callers see a
-// delay and no error, and followers go on where they were.
+// A4: a grain moves to another node with its state and pending work. Callers see a delay but no error, and
+// watchers continue from their cursors.
 func TestHandOverLosesNothing_A4(t *testing.T) {
 	t.Parallel()
 	withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
@@ -70,12 +70,11 @@ func TestHandOverLosesNothing_A4(t *testing.T) {
 			t.Errorf("owner %v", is)
 		}
 		d.wantFound("alpha", "doc@1")
-		c.wantFound("alpha", "doc@1") // by way of the former owner
+		c.wantFound("alpha", "doc@1") // through the previous owner
 	})
 }
 
-// Calls that wait for something are sent on at once; what is on its way to the
-// journal is answered.
+// Waiting calls are forwarded immediately. Writes whose commit is in flight get their reply.
 func TestHandOverSendsWaitingCallsOn_A4(t *testing.T) {
 	t.Parallel()
 	withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
@@ -119,7 +118,7 @@ func TestHandOverSendsWaitingCallsOn_A4(t *testing.T) {
 	})
 }
 
-// Whatever a grain is doing, a hand-over ends in time.
+// A hand-over finishes within its deadline, whatever the grain is doing.
 func TestHandOverEndsInTime_A4(t *testing.T) {
 	t.Parallel()
 	hang := func(o op, _ func() error) error { <-o.ctx.Done(); return o.ctx.Err() }
@@ -192,7 +191,7 @@ func TestHandOverEndsInTime_A4(t *testing.T) {
 	}
 }
 
-// INV10: what the last owner was erasing is finished by the next one.
+// INV10: the next owner finishes the previous owner's erasure.
 func TestErasureGoesOnElsewhere_INV10(t *testing.T) {
 	t.Parallel()
 	withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
@@ -216,8 +215,7 @@ func TestErasureGoesOnElsewhere_INV10(t *testing.T) {
 	})
 }
 
-// A write that is committed is acknowledged although what was to follow it
-// does not come about here.
+// A committed write is acknowledged even if its follow-up work cannot finish on this node.
 func TestCommittedWriteIsAcknowledgedAtHandOver_INV4(t *testing.T) {
 	t.Parallel()
 	withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
@@ -255,7 +253,7 @@ func countEventsOrNone(tc *testCluster, typ string) (n int) {
 	return n
 }
 
-// The slots of paused runs are free at once.
+// Paused runs release their CPU slots immediately.
 func TestHandOverGivesSlotsBack_B4(t *testing.T) {
 	t.Parallel()
 	withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
@@ -267,7 +265,7 @@ func TestHandOverGivesSlotsBack_B4(t *testing.T) {
 		synctest.Wait()
 		handOver(t, tc, a, b, time.Second)
 		var free []func()
-		for i := range 4 { // as many as there are; nobody alone gets all
+		for i := range 4 { // all slots, for different tenants because no single one gets all
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			release, err := a.slots.Acquire(ctx, fmt.Sprint("other", i), "kb", 4, sched.Work{})
 			cancel()
@@ -285,8 +283,7 @@ func TestHandOverGivesSlotsBack_B4(t *testing.T) {
 	})
 }
 
-// A small grain is handed over without a word to the store but its release; a
-// large one takes its index and its state along.
+// A small grain's hand-over writes only the release. A large one also saves its index and a snapshot.
 func TestHandOverSavesOnlyWhatPays_A4(t *testing.T) {
 	t.Parallel()
 	for _, docs := range []int{3, 80} {
@@ -345,8 +342,7 @@ func TestTenantIsHandedOver_A4(t *testing.T) {
 	})
 }
 
-// INV9: an owner that was replaced while it listed leftovers collects nothing of
-// its successor's.
+// INV9: an owner that is replaced while it lists garbage does not delete its successor's data.
 func TestReplacedOwnerCollectsNothing_INV9(t *testing.T) {
 	t.Parallel()
 	withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
@@ -354,7 +350,7 @@ func TestReplacedOwnerCollectsNothing_INV9(t *testing.T) {
 		h := a.faults.holdIgnoringContext("Passages", nil)
 		c.mustAdd("doc", page("alpha", 2))
 		<-h.entered
-		a.reboot() // the next activation finds a run that nobody ended
+		a.reboot() // the next activation finds an unfinished run
 		tc.changeView(func(v *placementView) { v.defaultOwner = "n1" })
 		renewAll(t, a, b)
 		h.release()
@@ -379,8 +375,7 @@ func TestReplacedOwnerCollectsNothing_INV9(t *testing.T) {
 	})
 }
 
-// A run that finds its owner replaced ends the activation, and the document is
-// the next owner's business.
+// A run whose write is fenced stops the activation, and leaves the document to the next owner.
 func TestFencedRunEndsTheActivation_INV1(t *testing.T) {
 	t.Parallel()
 	for _, write := range []string{"PutChunks", "PutVectors"} {

@@ -14,7 +14,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// direct asks this node's activation, whatever any view says.
+// direct calls this node's activation, regardless of placement.
 func (p *peer) direct(id string, m *nodev1.KnowledgeBaseCall) (*nodev1.KnowledgeBaseReply, error) {
 	if m.Header == nil {
 		m.Header = &nodev1.Header{Tenant: tenant, Principal: "tester", Internal: true}
@@ -32,7 +32,7 @@ func (p *peer) direct(id string, m *nodev1.KnowledgeBaseCall) (*nodev1.Knowledge
 	return reply, nil
 }
 
-// goDirect starts such a call.
+// goDirect runs direct in the background.
 func (p *peer) goDirect(id string, m *nodev1.KnowledgeBaseCall) <-chan callResult {
 	out := make(chan callResult, 1)
 	go func() {
@@ -71,8 +71,7 @@ func createCall(id string, validate bool) *nodev1.KnowledgeBaseCall {
 	}
 }
 
-// allReads is a call of each kind that is answered from what is there, refused
-// writes included.
+// allReads returns one call of each kind that is served without a commit, including rejected writes.
 func allReads(c *client) map[string]*nodev1.KnowledgeBaseCall {
 	valid := c.addCall("other", page("gamma", 1))
 	valid.GetAddDocument().ValidateOnly = true
@@ -93,7 +92,7 @@ func allReads(c *client) map[string]*nodev1.KnowledgeBaseCall {
 	}
 }
 
-// INV6: with a lease and a proof every read is answered from memory.
+// INV6: with a valid lease and proof of ownership, every read is served from memory.
 func TestLeasedReadsAskNobody_INV6(t *testing.T) {
 	t.Parallel()
 	withCluster(t, func(t *testing.T, _ *testCluster, a, _ *peer) {
@@ -116,8 +115,8 @@ func TestLeasedReadsAskNobody_INV6(t *testing.T) {
 	})
 }
 
-// INV6: without a valid lease the store is asked first, once for all reads that
-// came before; with the lease back, the first good answer is a new proof.
+// INV6: without a valid lease, one store call verifies ownership for all waiting reads. Once the lease is
+// back, the first successful verification is a new proof.
 func TestReadsWithoutALeaseAreVerified_INV6(t *testing.T) {
 	t.Parallel()
 	withCluster(t, func(t *testing.T, _ *testCluster, a, _ *peer) {
@@ -166,14 +165,14 @@ func TestReadsWithoutALeaseAreVerified_INV6(t *testing.T) {
 	})
 }
 
-// INV6: an answer that took so long that the lease was lost meanwhile proves nothing.
+// INV6: a store response proves nothing if the lease expired while it was in flight.
 func TestLateAnswersProveNothing_INV6(t *testing.T) {
 	t.Parallel()
 	for name, m := range map[string]*nodev1.KnowledgeBaseCall{"Acquire": describeCall(), "Append": renameCall("new"), "Verify": describeCall()} {
 		t.Run(name, func(t *testing.T) {
 			withCluster(t, func(t *testing.T, _ *testCluster, a, _ *peer) {
 				a.createKB("notes")
-				time.Sleep(leaseTTL) // the proof of the creation is void
+				time.Sleep(leaseTTL) // invalidates the proof from the creation
 				if err := a.renew(0); err != nil {
 					t.Fatal(err)
 				}
@@ -200,7 +199,7 @@ func TestLateAnswersProveNothing_INV6(t *testing.T) {
 				if name == "Verify" {
 					want = 2
 				}
-				// What the knowledge base writes of its own in the new term is a proof, too.
+				// A background write in the new term is a proof, too.
 				own := a.faults.count("Append/kb")-appends > 1
 				if n := a.faults.count("Verify/kb") - before; n != want && (!own || n > want) {
 					t.Errorf("the store was asked %d times, want %d", n, want)
@@ -210,7 +209,7 @@ func TestLateAnswersProveNothing_INV6(t *testing.T) {
 	}
 }
 
-// INV6: an owner that was replaced answers no kind of read, and its activation ends.
+// INV6: a replaced owner serves no read of any kind, and its activation stops.
 func TestReplacedOwnerAnswersNothing_INV6(t *testing.T) {
 	t.Parallel()
 	withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
@@ -219,12 +218,12 @@ func TestReplacedOwnerAnswersNothing_INV6(t *testing.T) {
 		c.ready("doc")
 		reads := allReads(c)
 		for name := range reads {
-			// a holds the grain, knows nothing of the change and is out of time.
+			// a still has the grain and the old view, but its lease expires.
 			if _, err := a.direct("notes", describeCall()); err != nil {
 				t.Fatalf("%s: %v", name, err)
 			}
 			if name == "search" {
-				if _, err := a.direct("notes", reads[name]); err != nil { // its index is in memory
+				if _, err := a.direct("notes", reads[name]); err != nil { // loads its index
 					t.Fatal(err)
 				}
 			}
@@ -254,7 +253,7 @@ func TestReplacedOwnerAnswersNothing_INV6(t *testing.T) {
 	})
 }
 
-// moveBackTo gives everything back to a, which comes as a new life of its node.
+// moveBackTo restarts a, and places all grains on it again.
 func moveBackTo(t *testing.T, tc *testCluster, a, b *peer) {
 	t.Helper()
 	a.reboot()
@@ -268,8 +267,8 @@ func moveBackTo(t *testing.T, tc *testCluster, a, b *peer) {
 	synctest.Wait()
 }
 
-// A store that does not answer is told as such, hurts no later read, and does
-// not end the activation.
+// If the store cannot verify a read, the read returns UNAVAILABLE. The activation and later reads are
+// unaffected.
 func TestUnverifiedReadsAreUnavailable(t *testing.T) {
 	t.Parallel()
 	withCluster(t, func(t *testing.T, tc *testCluster, a, _ *peer) {
@@ -291,8 +290,8 @@ func TestUnverifiedReadsAreUnavailable(t *testing.T) {
 	})
 }
 
-// A name nobody wrote to has no fence: the store is asked at each read, and a
-// row that another node made ends the activation.
+// A knowledge base that was never written has no fence, so each read checks the store. An owner row from
+// another node stops the activation.
 func TestUnwrittenNamesAreLookedUpAgain_INV6(t *testing.T) {
 	t.Parallel()
 	for name, m := range map[string]*nodev1.KnowledgeBaseCall{"describe": describeCall(), "get": getCall("doc"),
@@ -321,7 +320,7 @@ func TestUnwrittenNamesAreLookedUpAgain_INV6(t *testing.T) {
 	}
 }
 
-// The first write to a name makes the row that its own readers find.
+// Reads must not mistake the owner row of their own activation's first write for another owner's.
 func TestReadersOfAFirstWriteWaitForIt(t *testing.T) {
 	t.Parallel()
 	withCluster(t, func(t *testing.T, _ *testCluster, a, _ *peer) {
@@ -332,7 +331,7 @@ func TestReadersOfAFirstWriteWaitForIt(t *testing.T) {
 			_, err := c.create()
 			creation <- err
 		}()
-		<-h.entered // the row is there, the event is not
+		<-h.entered // the owner row exists, but the event does not
 		var reads []<-chan callResult
 		for range 3 {
 			reads = append(reads, a.goDirect("notes", describeCall()))
@@ -350,9 +349,8 @@ func TestReadersOfAFirstWriteWaitForIt(t *testing.T) {
 	})
 }
 
-// INV8, INV9: rows that went away between the look at the state and the look at the
-// store (the next owner may have collected them) make no answer that lacks them:
-// the read is sent again.
+// INV8, INV9: if rows disappear between reading the state and reading the store, the next owner may have
+// collected them. The read is resent instead of returning an incomplete result.
 func TestRowsGoneMeanwhileAreNoAnswer_INV9(t *testing.T) {
 	t.Parallel()
 	for name, m := range map[string]*nodev1.KnowledgeBaseCall{"chunks": chunksCall("doc"), "text": textCall("doc"), "search": searchCall("alpha", 0)} {

@@ -26,8 +26,8 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// documentModel is what a document must look like to those who use it: package
-// porcupine finds an order of the operations that explains every answer.
+// documentModel is the sequential specification of a document. Package porcupine searches for an order of
+// operations that explains every response.
 var documentModel = (&porcupine.NondeterministicModel{
 	Partition: func(history []porcupine.Operation) [][]porcupine.Operation {
 		byDoc := make(map[string][]porcupine.Operation)
@@ -51,7 +51,7 @@ var documentModel = (&porcupine.NondeterministicModel{
 	},
 }).ToModel()
 
-// history is what clients did and were told.
+// history records the clients' operations and their results.
 type history struct {
 	t     *testing.T
 	order atomic.Int64
@@ -60,10 +60,9 @@ type history struct {
 	added map[string]string // result by the hash of the text
 }
 
-// INV1–INV7, INV10, INV14: two nodes whose statements get lost, that are cut off, frozen,
-// killed and have their grains moved: every document's history is linearizable,
-// revisions never go back, what was acknowledged is in the journal once, what was
-// refused is not, and in the end everything is served and finished.
+// INV1–INV7, INV10, INV14: two nodes run under a nemesis. Every document's history must be linearizable,
+// and revisions never decrease. Acknowledged writes are in the journal exactly once, rejected ones are not,
+// and all work finishes in the end.
 func TestHistoriesOfTwoNodes_INV6(t *testing.T) {
 	t.Parallel()
 	seeds, first := testsize.Of(8, 2), uint64(1)
@@ -125,7 +124,7 @@ func playHistory(t *testing.T, tc *testCluster, seed uint64, a, b *peer) {
 	t.Logf("%v, %v", n.counts, results)
 }
 
-// do carries one random operation out.
+// do runs one random operation.
 func (h *history) do(rng *rand.Rand, p *peer, doc, text string) {
 	kbID, id := doc[:3], doc[4:]
 	c := &client{p: p, t: h.t, id: kbID}
@@ -154,7 +153,7 @@ func (h *history) do(rng *rand.Rand, p *peer, doc, text string) {
 		cancel()
 		was := s.result
 		if s.result = resultOf(h.t, s.kind, err); was == "unknown" && s.result == "none" {
-			s.result = "unknown" // of the former try
+			s.result = "unknown" // the previous attempt's outcome
 		}
 		r = reply
 		if s.result != "unknown" || try == tries-1 {
@@ -176,7 +175,7 @@ func (h *history) do(rng *rand.Rand, p *peer, doc, text string) {
 	h.mu.Unlock()
 }
 
-// resultOf says in the model's words what a client was told.
+// resultOf maps an error to a result of the model.
 func resultOf(t *testing.T, kind string, err error) string {
 	e, _ := errors.AsType[*apierror.Error](err)
 	switch {
@@ -195,8 +194,8 @@ func resultOf(t *testing.T, kind string, err error) string {
 	return "unknown"
 }
 
-// checkEnd waits until every document is at rest: nothing is forgotten. A run that
-// failed often while there was trouble is tried again after five minutes at most.
+// checkEnd waits until every document reaches a terminal state. A run that failed repeatedly during the
+// faults is retried within five minutes.
 func (h *history) checkEnd(p *peer, kbs []string) {
 	for _, id := range kbs {
 		c := &client{p: p, t: h.t, id: id}
@@ -218,7 +217,7 @@ func (h *history) checkEnd(p *peer, kbs []string) {
 	}
 }
 
-// check compares what clients were told with each other and with the journals.
+// check compares the clients' results with each other and with the journals.
 func (h *history) check(tc *testCluster, kbs []string) {
 	var ops []porcupine.Operation
 	for i, s := range h.steps {
@@ -273,7 +272,7 @@ func (h *history) checkFound(s step) {
 
 // readJournal counts the documents added, and checks that nothing is missing.
 func (h *history) readJournal(tc *testCluster, id string, there map[string]int) {
-	head := ownerRow(h.t, tc, id).Head // first: work that goes on may add events
+	head := ownerRow(h.t, tc, id).Head // read first, since background work may add events
 	events, err := tc.store.Events(h.t.Context(), identity(id), 0, 100_000)
 	if err != nil {
 		h.t.Fatal(err)

@@ -16,25 +16,25 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// step is one operation of a history: when it began and ended, and what came.
+// step is one operation of a history, with its start, end and result.
 type step struct {
 	kind       string   // "add", "remove", "get"
-	begin, end int64    // order; an outcome that is not known may come at any time
-	version    int64    // of a success
-	revision   int64    // that an answer named, 0 for none
-	doc        string   // of a history of several documents
-	text, hash string   // what an add brought
-	found      []string // what a search found
-	result     string   // "ok", "missing", "leaving" (it is being deleted), "unknown", "none" (refused, nothing done)
+	begin, end int64    // logical times; an unknown outcome may take effect at any later time
+	version    int64    // set on success
+	revision   int64    // from the response; 0 if it had none
+	doc        string   // set in a history of several documents
+	text, hash string   // the content of an add
+	found      []string // the results of a search
+	result     string   // "ok", "missing", "leaving" (being deleted), "unknown", "none" (rejected)
 }
 
-// docModel is a document as the specification has it.
+// docModel is a document's state in the sequential specification.
 type docModel struct {
-	version int64 // 0: not there
+	version int64 // 0: does not exist
 	leaving bool  // deleted, maybe not erased yet
 }
 
-// after gives the states a step can lead to from m, none if it is impossible.
+// after returns the possible states after s, or none if s is impossible in m.
 func (m docModel) after(s step) []docModel {
 	added := docModel{version: m.version + 1}
 	removed := docModel{leaving: true}
@@ -59,8 +59,7 @@ func (m docModel) after(s step) []docModel {
 	return nil
 }
 
-// linearizable reports whether some order of the steps that keeps the order of
-// those that did not overlap is a history of the model.
+// linearizable reports whether the model allows some order of the steps that preserves real-time order.
 func linearizable(steps []step) bool {
 	type point struct {
 		done uint64
@@ -76,7 +75,7 @@ func linearizable(steps []step) bool {
 			return false
 		}
 		seen[point{done, at}] = true
-		first := int64(math.MaxInt64) // nobody may go before a step that ended before it began
+		first := int64(math.MaxInt64) // no step may precede one that ended before it began
 		for i, s := range steps {
 			if done&(1<<i) == 0 {
 				first = min(first, s.end)
@@ -97,7 +96,7 @@ func linearizable(steps []step) bool {
 	return search(0, docModel{})
 }
 
-// The checker tells good histories from bad ones.
+// The checker accepts valid histories and rejects invalid ones.
 func TestCheckerKnowsGoodFromBad(t *testing.T) {
 	t.Parallel()
 	op := func(kind string, b, e, v int64, result string) step {
@@ -161,7 +160,7 @@ func TestHistoriesAreLinearizable_INV6(t *testing.T) {
 	}
 }
 
-// injectCommitFaults makes commits of knowledge bases fail in all ways there are.
+// injectCommitFaults makes random commits of knowledge bases fail, in every possible way.
 func injectCommitFaults(env *testEnv, seed uint64) (counts func() map[string]int) {
 	r := rand.New(rand.NewPCG(seed, 99))
 	var mu sync.Mutex
@@ -238,7 +237,7 @@ func (c *client) randomStep(r *rand.Rand, text string, order *atomic.Int64) step
 	case apierror.Is(err, apierror.ReasonDocumentState):
 		s.result = "leaving"
 	case apierror.Is(err, apierror.ReasonUnavailable) && e.Code == apierror.CodeUnavailable:
-		s.result = "none" // nothing was done: the client was told so
+		s.result = "none" // the error says that nothing was applied
 	case apierror.Is(err, apierror.ReasonInDoubt):
 		s.result, s.end = "unknown", math.MaxInt64
 	default:

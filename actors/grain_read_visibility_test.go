@@ -16,13 +16,13 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// callResult is what a read gave, and nil while it waits.
+// callResult is the reply or error of a background call.
 type callResult struct {
 	reply *nodev1.KnowledgeBaseReply
 	err   error
 }
 
-// startCall starts a call and gives where its answer will be.
+// startCall runs a call in the background.
 func (c *client) startCall(m *nodev1.KnowledgeBaseCall) <-chan callResult {
 	out := make(chan callResult, 1)
 	go func() {
@@ -32,7 +32,8 @@ func (c *client) startCall(m *nodev1.KnowledgeBaseCall) <-chan callResult {
 	return out
 }
 
-// resultIfDone gives the answer if it is there by the time nothing moves any more.
+// resultIfDone waits until all goroutines are blocked, and returns the result, or nil if the call is
+// pending.
 func resultIfDone(a <-chan callResult) *callResult {
 	synctest.Wait()
 	select {
@@ -84,9 +85,8 @@ func removeCall(id string) *nodev1.KnowledgeBaseCall {
 	}
 }
 
-// INV6, INV7: while a deletion is being committed, each read either waits for it or
-// answers with the state before; when the commit then fails, nobody was told
-// that it had happened.
+// INV6, INV7: while a deletion is being committed, each read either waits or sees the previous state. If
+// the commit fails, no read has seen the deletion.
 func TestReadsShowNoUncommittedDeletion_INV7(t *testing.T) {
 	t.Parallel()
 	for _, commits := range []bool{true, false} {
@@ -135,7 +135,7 @@ func TestReadsShowNoUncommittedDeletion_INV7(t *testing.T) {
 					}
 					got := <-a
 					switch {
-					case !commits: // sent again, to the next activation
+					case !commits: // resent to the next activation
 						if got.err != nil || got.reply.GetRevision() != before {
 							t.Errorf("%s gave %v, %v after the commit failed", name, got.reply, got.err)
 						}
@@ -163,7 +163,7 @@ func TestReadsShowNoUncommittedDeletion_INV7(t *testing.T) {
 	}
 }
 
-// INV7, INV8: chunks of an attempt are shown when its event is committed, not before.
+// INV7, INV8: an attempt's chunks become visible only when its event is committed.
 func TestReadsShowNoUncommittedChunks_INV8(t *testing.T) {
 	t.Parallel()
 	for _, event := range []string{"document.chunked", "document.indexed"} {
@@ -175,7 +175,7 @@ func TestReadsShowNoUncommittedChunks_INV8(t *testing.T) {
 				commit := env.faults.hold("Append", hasEvent(event))
 				c.mustAdd("doc", page("beta", 3)) // its second version
 				if event == "document.chunked" {
-					// Its chunks are in the commit held, or in the one behind it.
+					// Its chunks are in the blocked commit, or in the next one.
 					added := c.startCall(c.addCall("new", page("gamma", 3)))
 					defer func() {
 						if a := <-added; a.err != nil {
@@ -229,8 +229,7 @@ func TestReadsShowNoUncommittedChunks_INV8(t *testing.T) {
 	}
 }
 
-// INV7: a knowledge base that is being created is not there before its commit,
-// for no kind of read.
+// INV7: no read sees a new knowledge base before its creation is committed.
 func TestReadsShowNoUncommittedKnowledgeBase_INV7(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -265,8 +264,7 @@ func TestReadsShowNoUncommittedKnowledgeBase_INV7(t *testing.T) {
 	})
 }
 
-// A read of the store that fails is told as such and hurts nobody else; the
-// same call works afterwards.
+// A failed store read returns UNAVAILABLE to its caller only, and a retry succeeds.
 func TestFailedReadsAreUnavailableAndPass(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -292,8 +290,7 @@ func TestFailedReadsAreUnavailableAndPass(t *testing.T) {
 	})
 }
 
-// A grain that cannot be loaded says so, to all who wait, and the next call
-// tries again.
+// A failed activation returns UNAVAILABLE to all waiting callers, and the next call activates again.
 func TestFailedActivationIsUnavailableAndPasses(t *testing.T) {
 	t.Parallel()
 	for _, step := range []string{"Owner", "Acquire", "LoadSnapshot", "Events"} {
@@ -323,12 +320,12 @@ func TestFailedActivationIsUnavailableAndPasses(t *testing.T) {
 	}
 }
 
-// Damage is not told as an outage: coming again does not help.
+// Corruption is reported as INTERNAL, not UNAVAILABLE, because a retry cannot help.
 func TestCorruptJournalIsInternal(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")
-		time.Sleep(time.Minute) // work that is left over would wake it before the call does
+		time.Sleep(time.Minute) // pending work would otherwise activate it before the call does
 		env.restart()
 		env.faults.failOnce("LoadSnapshot", isKBOp, fmt.Errorf("%w: bits", storeapi.ErrCorrupt), false)
 		var e *apierror.Error
@@ -341,7 +338,7 @@ func TestCorruptJournalIsInternal(t *testing.T) {
 	})
 }
 
-// A caller that gives up is answered at once, and what it asked for happens once.
+// A cancelled call returns immediately, and its write is still applied exactly once.
 func TestCallerThatGivesUpLosesNothing_INV4(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {

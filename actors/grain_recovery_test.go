@@ -14,7 +14,7 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// wantInDoubt checks that err says that nobody knows what became of a write.
+// wantInDoubt checks that err reports a write's outcome as unknown.
 func wantInDoubt(t *testing.T, what string, err error) {
 	t.Helper()
 	wantUnavailable(t, what, err, apierror.ReasonInDoubt)
@@ -23,8 +23,8 @@ func wantInDoubt(t *testing.T, what string, err error) {
 	}
 }
 
-// INV4, INV5, INV7: after a commit without an answer the grain is acquired anew, and
-// the callers are told what became of it; with or without a key.
+// INV4, INV5, INV7: after an in-doubt commit, the grain is reacquired and reports the real outcome to its
+// callers, with or without an idempotency key.
 func TestDoubtIsResolvedByTheNewHead_INV7(t *testing.T) {
 	t.Parallel()
 	for _, key := range []bool{false, true} {
@@ -45,7 +45,7 @@ func TestDoubtIsResolvedByTheNewHead_INV7(t *testing.T) {
 					if applied != (got.err == nil) || !applied != isNotApplied(got.err) {
 						t.Errorf("got %v, %v", got.reply, got.err)
 					}
-					if !applied { // again, since the activation that ends may be met; the document has an id
+					if !applied { // retry, since a call may reach the stopping activation; the document's id makes that safe
 						for _, err := c.call(m); err != nil; _, err = c.call(m) {
 							time.Sleep(10 * time.Millisecond)
 						}
@@ -81,8 +81,8 @@ func countEvents(t *testing.T, tc *testCluster, id, typ string) int {
 	return n
 }
 
-// What waits beside a commit in doubt was never sent: it is sent on, and so are
-// reads; what comes later waits for the next activation.
+// Writes queued behind an in-doubt commit never reached the store, so they are resent, as are reads. Later
+// calls wait for the next activation.
 func TestOnlyWhatWasSentIsInDoubt_INV7(t *testing.T) {
 	t.Parallel()
 	withCluster(t, func(t *testing.T, tc *testCluster, a, _ *peer) {
@@ -122,8 +122,7 @@ func TestOnlyWhatWasSentIsInDoubt_INV7(t *testing.T) {
 	})
 }
 
-// Whoever cannot acquire cannot know: OUTCOME_UNKNOWN, within the time that is
-// kept for finding out.
+// If the grain cannot be reacquired before the recovery timeout, the result is OUTCOME_UNKNOWN.
 func TestDoubtOfAReplacedOwnerStaysUnknown_INV7(t *testing.T) {
 	t.Parallel()
 	for _, how := range []string{"placed elsewhere", "store out"} {
@@ -153,9 +152,8 @@ func TestDoubtOfAReplacedOwnerStaysUnknown_INV7(t *testing.T) {
 	}
 }
 
-// When others wrote in between, a key still tells: the response that is
-// recorded, or that nothing was applied, unless records were erased meanwhile.
-// Without a key nobody knows.
+// If another owner wrote in between, the idempotency record still shows whether the write was applied,
+// unless records were erased. Without a key, the outcome is unknown.
 func TestDoubtAcrossAnotherOwner_INV5(t *testing.T) {
 	t.Parallel()
 	for _, fate := range []string{"applied", "not applied", "applied and erased"} {
@@ -204,7 +202,7 @@ func TestDoubtAcrossAnotherOwner_INV5(t *testing.T) {
 	}
 }
 
-// appendAsOtherOwner writes to notes as another owner does.
+// appendAsOtherOwner acquires "notes" as another node, and writes to its journal.
 func appendAsOtherOwner(t *testing.T, tc *testCluster, erase bool) {
 	ctx := t.Context()
 	f, head, err := tc.store.Acquire(ctx, identity("notes"), storeapi.Claim{Node: "n9#b1"})
@@ -234,7 +232,7 @@ func appendAsOtherOwner(t *testing.T, tc *testCluster, erase bool) {
 	}
 }
 
-// nextChainedEvent is the next event of notes, with its link in the journal's chain.
+// nextChainedEvent returns e with the hash that links it to the head of the journal of "notes".
 func nextChainedEvent(t *testing.T, tc *testCluster, e storeapi.Event) storeapi.Event {
 	t.Helper()
 	o, err := tc.store.Owner(t.Context(), identity("notes"))
@@ -245,8 +243,8 @@ func nextChainedEvent(t *testing.T, tc *testCluster, e storeapi.Event) storeapi.
 	return e
 }
 
-// A node that ends with a commit under way says that it does not know; calls
-// that were not sent are sent on.
+// After a hard stop, a write whose commit was in flight is in doubt. Calls that never reached the store are
+// resent.
 func TestHardStopLeavesOnlySentWritesInDoubt_INV7(t *testing.T) {
 	t.Parallel()
 	withCluster(t, func(t *testing.T, tc *testCluster, a, _ *peer) {

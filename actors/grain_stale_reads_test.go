@@ -16,14 +16,14 @@ func staleCall(query string, min int64) *nodev1.KnowledgeBaseCall {
 	return m
 }
 
-// withStaleAccess says that the tenant could not be asked who calls.
+// withStaleAccess marks a call whose caller could not be verified with the tenant.
 func withStaleAccess(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseCall {
 	m.Header = &nodev1.Header{Tenant: tenant, Principal: "tester", Internal: true, Unproven: true}
 	return m
 }
 
-// Design 7: with the store down and the lease over, only a search that allows it
-// is answered, from memory, and says so.
+// With the store down and the lease expired, only a search that allows stale results is served. It is
+// served from memory and marked as stale.
 func TestStaleSearchIsAnsweredWhileTheStoreIsDown(t *testing.T) {
 	t.Parallel()
 	for _, how := range []string{"refuses", "hangs"} {
@@ -100,7 +100,7 @@ func TestStaleSearchIsAnsweredWhileTheStoreIsDown(t *testing.T) {
 	}
 }
 
-// A replaced owner does not answer stale searches once it knows.
+// An owner that knows it was replaced serves no stale searches.
 func TestStaleSearchOfAReplacedOwnerIsSentOn(t *testing.T) {
 	t.Parallel()
 	withCluster(t, func(t *testing.T, tc *testCluster, a, _ *peer) {

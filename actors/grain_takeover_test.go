@@ -14,7 +14,7 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// renewAll has nodes follow the view.
+// renewAll renews the nodes' leases, which updates their views.
 func renewAll(t *testing.T, peers ...*peer) {
 	t.Helper()
 	for _, p := range peers {
@@ -24,8 +24,8 @@ func renewAll(t *testing.T, peers ...*peer) {
 	}
 }
 
-// A3, A4: who takes a grain over waits while its last owner may answer reads, and
-// no longer: until it releases, or its time is over.
+// A3, A4: a takeover waits exactly as long as the previous owner may serve reads: until its release, or
+// until its lease expires.
 func TestTakeoverWaitsForTheLastOwner_A4(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -46,7 +46,7 @@ func TestTakeoverWaitsForTheLastOwner_A4(t *testing.T) {
 			withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
 				a.createKB("notes")
 				tc.place(identity("notes"), "n2")
-				renewAll(t, b) // a does not hear of it
+				renewAll(t, b) // a keeps the old view
 				start := time.Now()
 				got := b.goDirect("notes", describeCall())
 				if c.release {
@@ -64,13 +64,13 @@ func TestTakeoverWaitsForTheLastOwner_A4(t *testing.T) {
 	}
 }
 
-// The first write to a name takes it over too, by the same rules.
+// The first write to a new knowledge base follows the same takeover rules.
 func TestFirstWriteWaitsForTheLastOwner_A4(t *testing.T) {
 	t.Parallel()
 	withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
 		tc.place(identity("notes"), "n2")
 		renewAll(t, b)
-		// Both think they may: a has not heard of the change.
+		// Both nodes believe that they own it, since a has the old view.
 		if _, err := b.direct("notes", describeCall()); !apierror.Is(err, apierror.ReasonKnowledgeBaseNotFound) {
 			t.Fatal(err)
 		}
@@ -87,7 +87,7 @@ func TestFirstWriteWaitsForTheLastOwner_A4(t *testing.T) {
 	})
 }
 
-// A view that moved on is asked for, and the load goes on with it.
+// If the store has a newer view, the node refreshes its own and the activation continues.
 func TestOutdatedViewIsReportedAndFollowed_A4(t *testing.T) {
 	t.Parallel()
 	withCluster(t, func(t *testing.T, tc *testCluster, a, _ *peer) {
@@ -107,8 +107,7 @@ func TestOutdatedViewIsReportedAndFollowed_A4(t *testing.T) {
 	})
 }
 
-// A load that waits ends as soon as the node's view gives the grain away, and
-// its callers are sent on.
+// A waiting activation stops as soon as the view places the grain elsewhere, and its calls are forwarded.
 func TestLoadEndsWhenTheGrainIsPlacedElsewhere_A4(t *testing.T) {
 	t.Parallel()
 	for _, drained := range []bool{false, true} {
@@ -122,7 +121,7 @@ func TestLoadEndsWhenTheGrainIsPlacedElsewhere_A4(t *testing.T) {
 				tc.place(identity("notes"), "n1")
 				start := time.Now()
 				if drained {
-					renewAll(t, b) // asks the grain to hand over as well
+					renewAll(t, b) // also asks the grain to hand over
 				} else {
 					b.mu.Lock()
 					b.applyView(tc.view)
@@ -139,7 +138,7 @@ func TestLoadEndsWhenTheGrainIsPlacedElsewhere_A4(t *testing.T) {
 	}
 }
 
-// What is acquired for nobody is given back, so that the next owner need not wait.
+// An abandoned activation releases the grain, so that the next owner need not wait.
 func TestAcquiredForNobodyIsGivenBack_A4(t *testing.T) {
 	t.Parallel()
 	for _, how := range []string{"drain", "stop", "view"} {
@@ -177,8 +176,8 @@ func TestAcquiredForNobodyIsGivenBack_A4(t *testing.T) {
 	}
 }
 
-// INV5: what a caller asked for and gave up while the grain was being loaded is not
-// done behind its back: with its key it may have been refused elsewhere since.
+// INV5: a call that is cancelled during activation is not served later. A retry with the same key may have
+// been rejected elsewhere in the meantime.
 func TestCallsGivenUpWhileLoadingAreNotServed_INV5(t *testing.T) {
 	t.Parallel()
 	withCluster(t, func(t *testing.T, tc *testCluster, a, _ *peer) {
@@ -204,8 +203,7 @@ func TestCallsGivenUpWhileLoadingAreNotServed_INV5(t *testing.T) {
 	})
 }
 
-// A load that reads what a successor changed meanwhile is no damage: the caller
-// is sent on.
+// If a successor changes the store during a load, the call is forwarded instead of reporting corruption.
 func TestLoadBehindASuccessorIsNoDamage_A4(t *testing.T) {
 	t.Parallel()
 	for _, step := range []string{"LoadSnapshot", "Events"} {
@@ -231,8 +229,7 @@ func TestLoadBehindASuccessorIsNoDamage_A4(t *testing.T) {
 	}
 }
 
-// takeOver takes notes over from whoever has it: a snapshot of a later state, or
-// an erasure.
+// takeOver acquires "notes" as another node, and then writes a later snapshot or erases it.
 func takeOver(t *testing.T, tc *testCluster, what string) {
 	t.Helper()
 	ctx := t.Context()
@@ -266,7 +263,7 @@ func takeOver(t *testing.T, tc *testCluster, what string) {
 	}
 }
 
-// E5: a node that died holds nobody up longer than its lease.
+// E5: a dead node blocks its grains no longer than its lease.
 func TestDeadOwnerIsSucceeded_E5(t *testing.T) {
 	t.Parallel()
 	withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {

@@ -7,8 +7,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 )
 
-// A knowledge base that another node reads from its journal shows the same times, and so
-// has the same ETag: they have no more digits than stores keep.
+// Timestamps have the precision of the stores, so a knowledge base that is reloaded from its journal has
+// the same times and the same ETag.
 func TestTimesAreWhatStoresKeep_A4(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {

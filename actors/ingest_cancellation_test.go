@@ -9,12 +9,12 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// stages are where a run can be when somebody decides against it.
+// stages are the points at which a run is interrupted.
 var stages = []struct {
 	name string
 	op   string
 	url  bool
-	late bool // the operation does not heed its context: it ends after the decision
+	late bool // the operation ignores its context, and finishes after the interruption
 }{
 	{"fetching", "Fetch", true, false},
 	{"storing the fetched", "CommitBlob", true, true},
@@ -26,11 +26,11 @@ var stages = []struct {
 	{"writing vectors", "PutVectors", false, true},
 }
 
-// interruptions are the decisions against a run.
+// interruptions are the calls that make a run obsolete.
 var interruptions = []struct {
 	name string
 	do   func(c *client) error
-	left int // chunks that stay when all is over
+	left int // chunks that remain in the end
 }{
 	{"cancel", func(c *client) error { return c.cancel("doc") }, 0},
 	{"delete", func(c *client) error { return c.remove("doc") }, 0},
@@ -38,8 +38,8 @@ var interruptions = []struct {
 	{"delete the knowledge base", func(c *client) error { return c.deleteKB() }, 0},
 }
 
-// C4: a run that is decided against in any stage changes nothing any more, and
-// what it wrote, even late, is gone when all is at rest.
+// C4: a run that is interrupted in any stage has no further effect, and all that it wrote, even late, is
+// collected.
 func TestRunDecidedAgainstLeavesNothing_C4(t *testing.T) {
 	t.Parallel()
 	for _, stage := range stages {
@@ -75,7 +75,7 @@ func TestRunDecidedAgainstLeavesNothing_C4(t *testing.T) {
 					h.release()
 					synctest.Wait()
 					checkInterruption(t, c, decision.name)
-					// The others' rows and blobs are gone, whatever the run still wrote.
+					// The run's rows and blobs are deleted, including late writes.
 					if n := env.countChunkRows(created.GetUid()); n != decision.left {
 						t.Errorf("%d chunk rows are left, want %d", n, decision.left)
 					}
@@ -129,7 +129,7 @@ func checkInterruption(t *testing.T, c *client, decision string) {
 	}
 }
 
-// C2: what a fetch found to be a duplicate leaves no bytes behind.
+// C2: the blob of a fetched duplicate is deleted.
 func TestFetchedDuplicateLeavesNoBlob_C2(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {

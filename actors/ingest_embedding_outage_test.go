@@ -12,7 +12,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// C4, E3: a document waits for the embedding service for as long as it is away.
+// C4, E3: a document waits for the embedding service however long it is unavailable.
 func TestNoOutageIsLongEnoughToFailADocument_E3(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -31,7 +31,7 @@ func TestNoOutageIsLongEnoughToFailADocument_E3(t *testing.T) {
 	})
 }
 
-// outageState is the state of an embedding service as its embedder tells it.
+// outageState is the embedding service's outage state, as the embedder would report it.
 type outageState struct {
 	mu    sync.Mutex
 	state service.Outage
@@ -49,8 +49,8 @@ func (s *outageState) set(o service.Outage) {
 	s.state = o
 }
 
-// E3: while a service is known to be away nobody asks it, documents say what they wait for,
-// and all go on as soon as it is back, not when their time is over.
+// E3: during a known outage, the service is not called and documents report their wait reason. They resume
+// as soon as it recovers, without waiting for their retry time.
 func TestDocumentsGoOnWhenTheServiceIsBack_E3(t *testing.T) {
 	t.Parallel()
 	s := &outageState{}
@@ -87,7 +87,7 @@ func TestDocumentsGoOnWhenTheServiceIsBack_E3(t *testing.T) {
 	})
 }
 
-// E3: what the service refuses is found by its words, and the document says which it is.
+// E3: a chunk that the service rejects is found by keyword, and the document names it in a warning.
 func TestARefusedChunkIsNamedAndFoundByWords_E3(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {

@@ -25,7 +25,7 @@ func (c *client) foundWithin(limit time.Duration, query, version string) *granar
 	}
 }
 
-// slowEmbedder makes each batch of an embedder take this long.
+// slowEmbedder delays each embedding batch by d.
 func (f *faults) slowEmbedder(d time.Duration) {
 	f.on("Passages", func(o op, do func() error) error {
 		if err := sleepCtx(o, d); err != nil {
@@ -35,9 +35,9 @@ func (f *faults) slowEmbedder(d time.Duration) {
 	})
 }
 
-// K5: while the embedder makes no vector at all, a short document behind long ones is found
-// by its words at once, in the same knowledge base or another one of the tenant, and answers
-// say what is on its way. Everything is READY in the end.
+// K5: while the embedder hangs, a short document queued behind long ones is found by keyword immediately,
+// in any knowledge base of the tenant. Responses count the pending documents, and all become READY in the
+// end.
 func TestWordsAreFoundWhileNothingIsEmbedded_K5(t *testing.T) {
 	t.Parallel()
 	for _, bases := range []int{1, 3} {
@@ -52,11 +52,11 @@ func TestWordsAreFoundWhileNothingIsEmbedded_K5(t *testing.T) {
 					}
 					all = append(all, c)
 				}
-				time.Sleep(10 * time.Second) // the embedder has what it can get
+				time.Sleep(10 * time.Second) // until the embedder is saturated
 				c := all[bases-1]
 				c.mustAdd("short", "the password is swordfish")
 				c.foundWithin(time.Second, "swordfish", "short@1")
-				synctest.Wait() // an answer that comes while it gets findable may count it as on its way
+				synctest.Wait() // a search during its commit may still count it as pending
 				r, err := c.search("swordfish")
 				if err != nil {
 					t.Fatal(err)
@@ -82,8 +82,8 @@ func TestWordsAreFoundWhileNothingIsEmbedded_K5(t *testing.T) {
 	}
 }
 
-// K5: where only one document is processed at a time, a long one makes way between two
-// batches, and nothing of it is embedded twice.
+// K5: with a concurrency of one, a long document yields between two batches, and no chunk is embedded
+// twice.
 func TestLongDocumentMakesWayForWords_K5(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{children: 1}, func(t *testing.T, env *testEnv) {
@@ -107,8 +107,8 @@ func TestLongDocumentMakesWayForWords_K5(t *testing.T) {
 	})
 }
 
-// K5: an updated document is found as it was until its vectors are there, so these go
-// before those of documents that are found by words.
+// K5: an update is not searchable until it has vectors, so it is embedded before new documents, which are
+// already found by keyword.
 func TestUpdateDoesNotWaitForLongDocuments_K5(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{children: 4}, func(t *testing.T, env *testEnv) {
@@ -128,7 +128,7 @@ func TestUpdateDoesNotWaitForLongDocuments_K5(t *testing.T) {
 	})
 }
 
-// K5: documents that come without end, and take long to fetch, do not keep vectors out.
+// K5: an endless stream of slow fetches does not starve embedding.
 func TestStreamOfDocumentsDoesNotKeepVectorsOut_K5(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{children: 4}, func(t *testing.T, env *testEnv) {
@@ -155,7 +155,7 @@ func TestStreamOfDocumentsDoesNotKeepVectorsOut_K5(t *testing.T) {
 	})
 }
 
-// A document that waits for others of its own knowledge base says so, too.
+// A document also reports a wait reason when it waits for others in its own knowledge base.
 func TestDocumentSaysThatItWaitsForOthersOfItsKnowledgeBase_B4(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{children: 2}, func(t *testing.T, env *testEnv) {

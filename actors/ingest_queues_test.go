@@ -7,7 +7,7 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// F1: the node's queue is that of the knowledge bases it has, whatever way they came and went.
+// F1: the node's queue metrics are the sum over its active knowledge bases, however these start and stop.
 func TestF1_QueueFollowsItsKnowledgeBases(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{slots: 1, children: 1}, func(t *testing.T, env *testEnv) {

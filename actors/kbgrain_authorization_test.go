@@ -12,7 +12,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// as sends a call of somebody with these grants, who needs a role for it.
+// as sends a call that requires the role need, from a caller with these grants.
 func (c *client) as(
 	need tenancy.Role,
 	m *nodev1.KnowledgeBaseCall,
@@ -39,7 +39,7 @@ func moveCall(workspace string) *nodev1.KnowledgeBaseCall {
 	}
 }
 
-// listed gives the knowledge bases somebody sees in the tenant's list, with their workspaces.
+// listedFor returns the knowledge bases that a caller with these grants can list, with their workspaces.
 func (env *testEnv) listedFor(workspace string, grants ...*nodev1.Grant) map[string]string {
 	env.t.Helper()
 	r, err := env.ask(env.t.Context(), "tenant", tenant, &nodev1.TenantCall{
@@ -128,7 +128,7 @@ func TestAKnowledgeBaseServesWhoMayAndIsNotThereForOthers_B1(t *testing.T) {
 	})
 }
 
-// sameError compares two refusals but for the name that was asked for.
+// sameError reports whether two API errors are equal apart from the resource name.
 func sameError(a, b error) bool {
 	x, ok := a.(*apierror.Error)
 	y, ok2 := b.(*apierror.Error)

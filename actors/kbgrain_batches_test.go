@@ -107,7 +107,7 @@ func TestL1_DocumentsThatWereAddedTogetherAreCountedAndCancelledTogether(t *test
 			t.Errorf("cancelled: %v, %v", r, err)
 		}
 		close(hold)
-		// Attached again, in another batch, they are its.
+		// Files that are attached again move to the new batch.
 		if got, err = c.attachAll("", files[3], files[4]); err != nil || got.GetBatch() == "" {
 			t.Fatal(got, err)
 		}
@@ -201,7 +201,7 @@ func TestL1_DocumentsAndKnowledgeBasesAreListedInBothOrdersAfterWhatIsGone(t *te
 
 func TestL1_AKnowledgeBaseEndsAfterItsTimeWithoutUse(t *testing.T) {
 	t.Parallel()
-	const day = 10 * time.Minute // nobody waits for real ones
+	const day = 10 * time.Minute // shortened to keep the simulation fast
 	withEnv(
 		t,
 		envOptions{waker: true, idleTimeout: 5 * time.Minute, trimAfter: 2 * time.Minute},
@@ -238,7 +238,7 @@ func TestL1_AKnowledgeBaseEndsAfterItsTimeWithoutUse(t *testing.T) {
 			if err := search(); err != nil {
 				t.Fatal(err)
 			}
-			env.crash() // the use was noted before the answer was of use to anybody
+			env.crash() // the use was committed before the response
 			time.Sleep(6 * day)
 			k, err := c.describe()
 			if err != nil {
@@ -248,7 +248,7 @@ func TestL1_AKnowledgeBaseEndsAfterItsTimeWithoutUse(t *testing.T) {
 			if used := start.Add(6 * day); end.Before(used.Add(7*day)) || end.After(used.Add(7*day+7*day/60)) {
 				t.Errorf("used at %v, it ends at %v", used, end)
 			}
-			time.Sleep(time.Until(end) - time.Second) // to look is no use
+			time.Sleep(time.Until(end) - time.Second) // reading the knowledge base does not count as use
 			if _, err := c.describe(); err != nil {
 				t.Fatal(err)
 			}
@@ -266,7 +266,7 @@ func TestL1_AKnowledgeBaseEndsAfterItsTimeWithoutUse(t *testing.T) {
 			}) {
 				t.Error("no receipt says that it expired")
 			}
-			// One that gets such a time counts from then on, and may lose it.
+			// An idle expiry that is set later counts from then, and can be removed.
 			set := func(idle time.Duration) *granaryv1.KnowledgeBase {
 				change := &granaryv1.KnowledgeBase{Name: "knowledgeBases/plain", Labels: map[string]string{"a": "b"}}
 				if idle > 0 {

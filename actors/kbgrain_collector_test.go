@@ -10,7 +10,7 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// sources lists the blobs the store has of a knowledge base.
+// sources lists a knowledge base's blobs in the store.
 func (env *testEnv) sources(id string) []string {
 	env.t.Helper()
 	list, err := env.store.ClaimedBlobs(env.t.Context(), identity(id), "", 1000)
@@ -20,7 +20,6 @@ func (env *testEnv) sources(id string) []string {
 	return list
 }
 
-// countWakeups counts the wake-up rows.
 func (env *testEnv) countWakeups() int {
 	env.t.Helper()
 	rows, err := env.store.DueWakeups(env.t.Context(), time.Now().Add(time.Hour), 10)
@@ -30,15 +29,15 @@ func (env *testEnv) countWakeups() int {
 	return len(rows)
 }
 
-// uploaded adds a version and gives its blob.
+// uploaded adds a version of a document, and returns its blob's id.
 func (c *client) uploaded(id, text string) (string, error) {
 	m := c.addCall(id, text)
 	_, err := c.call(m)
 	return m.GetAddDocument().GetSource().GetBlob(), err
 }
 
-// I3, INV10: a process that dies at any operation of a replacement leaves nothing of the
-// replaced version for good, though no document refers to it any more.
+// I3, INV10: after a crash at any step of a replacement, the replaced version is still collected, although
+// no document refers to it.
 func TestAReplacedSourceOutlivesNoCrash_I3(t *testing.T) {
 	t.Parallel()
 	for _, late := range []bool{false, true} {
@@ -80,7 +79,7 @@ func TestAReplacedSourceOutlivesNoCrash_I3(t *testing.T) {
 	}
 }
 
-// replacedDuringExport begins an export and replaces a document's source meanwhile.
+// replacedDuringExport starts an export, and replaces a document's source while it runs.
 func replacedDuringExport(t *testing.T, env *testEnv) (c *client, old string) {
 	t.Helper()
 	c = env.createKB("notes")
@@ -101,7 +100,7 @@ func replacedDuringExport(t *testing.T, env *testEnv) (c *client, old string) {
 	return c, old
 }
 
-// I3: what an export held is collected when its process dies, and when it is left.
+// I3: data that an export pinned is collected after a crash, a restart, or when the export is abandoned.
 func TestAnExportHoldsNothingBeyondItsEnd_I3(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(*testEnv){"crash": (*testEnv).crash, "restart": (*testEnv).restart,
@@ -124,8 +123,8 @@ func TestAnExportHoldsNothingBeyondItsEnd_I3(t *testing.T) {
 	}
 }
 
-// I3: the erasure of a document, or of the whole, does not wait for an export: what it
-// held of former versions is gone when the receipt says so.
+// I3: an erasure does not wait for an export. Previous versions that the export pinned are deleted before
+// the receipt is issued.
 func TestAnErasureTakesWhatAnExportHolds_I3(t *testing.T) {
 	t.Parallel()
 	for name, erase := range map[string]func(*client) error{"document": func(c *client) error { return c.remove("doc") }, "knowledge base": (*client).deleteKB} {
@@ -145,8 +144,7 @@ func TestAnErasureTakesWhatAnExportHolds_I3(t *testing.T) {
 	}
 }
 
-// I3: a document is not said to be erased while a former version of it cannot be
-// removed, nor while nobody has looked for what a crash left of one.
+// I3: no receipt is issued while a previous version cannot be deleted, or before the sweep after a crash.
 func TestNoReceiptBeforeFormerVersionsAreGone_I3(t *testing.T) {
 	t.Parallel()
 	for name, between := range map[string]func(*testEnv){"failing store": func(*testEnv) {}, "and a crash": (*testEnv).crash} {
@@ -183,7 +181,7 @@ func TestNoReceiptBeforeFormerVersionsAreGone_I3(t *testing.T) {
 	}
 }
 
-// The sweep of a million documents takes seconds.
+// Uploads must not wait for a sweep, which takes seconds for a million documents.
 func TestUploadsAreProcessedDuringASweep_K5_INV9(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{children: 4, slots: 8}, func(t *testing.T, env *testEnv) {

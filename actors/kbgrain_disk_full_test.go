@@ -10,13 +10,13 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// C4, A5: a full disk is no document's fault, however long it lasts.
+// C4, A5: a full disk never fails a document, however long it lasts.
 func TestDocumentsWaitWhileTheDiskIsFullAndGoOnByThemselves(t *testing.T) {
 	t.Parallel()
 	var full atomic.Bool
 	withEnv(t, envOptions{diskFull: full.Load}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("handbook")
-		env.faults.on("PutChunks", func(op, func() error) error { // fills up while a document is at work
+		env.faults.on("PutChunks", func(op, func() error) error { // the disk fills up during a run
 			full.Store(true)
 			return storeapi.ErrFull
 		})

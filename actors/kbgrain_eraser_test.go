@@ -20,9 +20,8 @@ import (
 // maxDeletionSteps bounds the operations a deletion takes; the test fails if it needs more.
 const maxDeletionSteps = 60
 
-// C1, INV10: a deletion that the process dies in, at any operation of the store,
-// is finished by the next one; the name is free then, and whoever takes it sees
-// nothing of before, while epochs and revisions go on.
+// C1, INV10: after a crash at any store operation of a deletion, the next process finishes it. The name is
+// then free. A new knowledge base with that name sees no old data, but its epochs and revisions continue.
 func TestDeletionOutlivesACrashAtEachStep_INV10(t *testing.T) {
 	t.Parallel()
 	for _, late := range []bool{false, true} {
@@ -43,7 +42,8 @@ func TestDeletionOutlivesACrashAtEachStep_INV10(t *testing.T) {
 	}
 }
 
-// deletionWithCrash reports whether the deletion was over before the crash.
+// deletionWithCrash crashes a deletion at its nth operation, and reports whether it had finished before
+// that.
 func deletionWithCrash(t *testing.T, env *testEnv, n int, late bool) (over bool) {
 	c := env.kb("notes")
 	created, err := c.create()
@@ -70,12 +70,12 @@ func deletionWithCrash(t *testing.T, env *testEnv, n int, late bool) (over bool)
 	}
 	env.crash()
 	if deleted != nil {
-		// Not acknowledged: the client says it again until it is gone.
+		// The deletion was not acknowledged, so the client retries it.
 		if err := c.deleteKB(); err != nil && !apierror.Is(err, apierror.ReasonKnowledgeBaseNotFound) {
 			t.Errorf("delete again: %v", err)
 		}
 	}
-	time.Sleep(time.Minute) // the waker finds what is left
+	time.Sleep(time.Minute) // the waker resumes the deletion
 	synctest.Wait()
 	env.faults.addHashes(hashes)
 	checkErased(t, env, created.GetUid(), sources)
@@ -90,7 +90,7 @@ func deletionWithCrash(t *testing.T, env *testEnv, n int, late bool) (over bool)
 	return over
 }
 
-// addHashes lets a new node's faults know of hashes embedded before.
+// addHashes carries the hashes of embedded chunks over to the faults of a restarted node.
 func (f *faults) addHashes(hashes []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -135,7 +135,7 @@ func checkNewIncarnation(t *testing.T, env *testEnv, c *client, epoch, head int6
 	t.Helper()
 	again, err := c.create()
 	if apierror.Is(err, apierror.ReasonUnavailable) {
-		// Nobody asked since the crash: the call that does finishes the last step.
+		// The first call after the crash finishes the last step.
 		time.Sleep(time.Second)
 		again, err = c.create()
 	}
@@ -155,7 +155,7 @@ func checkNewIncarnation(t *testing.T, env *testEnv, c *client, epoch, head int6
 			t.Errorf("event %d of the former incarnation is shown: %s", e.GetRevision(), e.GetType())
 		}
 	}
-	// A key of before means nothing to the new one.
+	// Idempotency keys of the previous incarnation do not apply.
 	m := withKey(c.addCall("d0", page("alpha0", 3)), "key-0")
 	got, err := c.call(m)
 	if err != nil || got.GetRevision() <= head {
@@ -165,7 +165,7 @@ func checkNewIncarnation(t *testing.T, env *testEnv, c *client, epoch, head int6
 	c.wantFound("alpha0", "d0@1")
 }
 
-// receipts reads the receipts of the tenant, checked.
+// receipts returns the tenant's receipts after verifying their signatures.
 func (env *testEnv) receipts() []kb.Receipt {
 	env.t.Helper()
 	rows, err := env.store.Receipts(env.t.Context(), storeapi.ReceiptQuery{Tenant: tenant, Limit: 1000})
@@ -190,8 +190,8 @@ func (env *testEnv) receipts() []kb.Receipt {
 // receiptKey signs the receipts of tests.
 func receiptKey() ed25519.PrivateKey { return ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)) }
 
-// checkReceipts wants exactly these, but for names and times. The events of a
-// knowledge base are head and those of its deletion: request, count, end.
+// checkReceipts compares the receipts with want, ignoring names and times. A knowledge base's event count
+// must be head plus the events of the deletion itself: request, count and end.
 func checkReceipts(t *testing.T, env *testEnv, head *int64, want ...kb.Receipt) {
 	t.Helper()
 	got := env.receipts()
@@ -208,8 +208,8 @@ func checkReceipts(t *testing.T, env *testEnv, head *int64, want ...kb.Receipt) 
 	}
 }
 
-// I3, INV10: the erasure of documents outlives a crash at each operation of the
-// store; each gets its receipt once, and no count is lost to the crash.
+// I3, INV10: the erasure of documents survives a crash at each store operation. Each document gets exactly
+// one receipt, with correct counts.
 func TestErasureOfDocumentsIsProvedThroughCrashes_I3(t *testing.T) {
 	t.Parallel()
 	for _, late := range []bool{false, true} {
@@ -282,7 +282,7 @@ func documentsWithCrash(t *testing.T, env *testEnv, n int, late bool) (over bool
 		}
 	}
 	sum.CachedChunks = 0
-	// "a" and "b" share three texts; two of "b" are also those of what stays.
+	// "a" and "b" share three chunks, and "b" shares two more with the document that stays.
 	if want := (kb.ErasureCounts{Documents: 2, Chunks: 8, Vectors: 3, Blobs: 2}); len(got) != 2 || sum != want {
 		t.Errorf("%d receipts count %+v, want %+v", len(got), sum, want)
 	}
@@ -325,7 +325,7 @@ func TestReceiptsCountSharedVectorsAcrossACrash_I3(t *testing.T) {
 	})
 }
 
-// A failing store delays the erasure of a document, and the grain insists.
+// Store errors delay a document's erasure, and the grain retries until it succeeds.
 func TestErasureInsists_C4(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"DeleteAttempts", "DeleteBlob"} {
@@ -366,8 +366,8 @@ func TestErasureInsists_C4(t *testing.T) {
 	}
 }
 
-// A document that was being deleted when the process died is erased by the next
-// one, with rows its journal did not speak of any more.
+// After a crash, the next process finishes a document's erasure, including rows that the journal no longer
+// refers to.
 func TestErasureOfADocumentOutlivesACrash_INV10(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {
@@ -398,7 +398,7 @@ func TestErasureOfADocumentOutlivesACrash_INV10(t *testing.T) {
 	})
 }
 
-// INV10: what was unfinished when the process died goes on without anybody's call.
+// INV10: after a crash, unfinished work resumes without a client's call.
 func TestUnfinishedWorkGoesOnByItself_INV10(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {

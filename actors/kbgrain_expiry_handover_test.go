@@ -11,7 +11,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// serveBoth has two nodes renew their leases and look for work; the first ends with stop.
+// serveBoth runs the lease renewal and the waker of two nodes. stop stops those of a, and end stops both.
 func serveBoth(t *testing.T, a, b *peer) (stop, end func()) {
 	t.Helper()
 	var all sync.WaitGroup
@@ -29,8 +29,8 @@ func serveBoth(t *testing.T, a, b *peer) (stop, end func()) {
 	}
 }
 
-// I3: what expires at its time also does when its owner has handed over, left or died before
-// it, without anybody's call: by its own time to live, and by a retention.
+// I3: a document expires on time without a client's call, by its TTL or by the retention, even if its owner
+// has handed over, left or crashed.
 func TestADocumentExpiresWithItsNextOwner_I3(t *testing.T) {
 	t.Parallel()
 	const ttl = 3 * time.Minute
@@ -77,7 +77,7 @@ func TestADocumentExpiresWithItsNextOwner_I3(t *testing.T) {
 				}
 				time.Sleep(time.Second)
 				d.wantFound("alpha", "old@1")
-				// From here on nobody asks.
+				// From here on, no client calls the knowledge base.
 				time.Sleep(time.Minute)
 				synctest.Wait()
 				rows, err := tc.store.ClaimedBlobs(t.Context(), identity("notes"), "", 10)

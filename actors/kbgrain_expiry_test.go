@@ -14,7 +14,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// addWithTTL adds a document that has a time to live of its own.
+// addWithTTL adds a document with its own TTL.
 func (c *client) addWithTTL(id, text string, ttl time.Duration) error {
 	m := c.addCall(id, text)
 	m.GetAddDocument().GetSpec().Expiration = &granaryv1.DocumentSpec_Ttl{Ttl: durationpb.New(ttl)}
@@ -22,7 +22,6 @@ func (c *client) addWithTTL(id, text string, ttl time.Duration) error {
 	return err
 }
 
-// setRetention sets the retention of the knowledge base.
 func (c *client) setRetention(age time.Duration, from granaryv1.RetentionBasis) error {
 	_, err := c.call(
 		&nodev1.KnowledgeBaseCall{
@@ -37,9 +36,8 @@ func (c *client) setRetention(age time.Duration, from granaryv1.RetentionBasis) 
 	return err
 }
 
-// I3: a document is not found from the moment its time is over, and is erased
-// without anybody's call, also when the node was restarted, crashed or had let the
-// knowledge base go meanwhile; its neighbour stays.
+// I3: a document disappears from searches when it expires, and is erased without a client's call, even
+// after a restart, a crash or passivation. Other documents stay.
 func TestADocumentExpiresByItself_I3(t *testing.T) {
 	t.Parallel()
 	for name, between := range map[string]func(*testEnv){
@@ -73,7 +71,7 @@ func TestADocumentExpiresByItself_I3(t *testing.T) {
 				time.Sleep(time.Until(start.Add(2*time.Hour - time.Second)))
 				c.wantFound("alpha", "long@1", "short@1")
 				time.Sleep(time.Second)
-				c.wantFound("alpha", "long@1") // at once: nobody had to erase it before
+				c.wantFound("alpha", "long@1") // immediately, before it is erased
 				between(env)
 				time.Sleep(2 * time.Minute)
 				synctest.Wait()
@@ -89,8 +87,8 @@ func TestADocumentExpiresByItself_I3(t *testing.T) {
 	}
 }
 
-// I3: nobody has to ask: the row of a knowledge base that rests is due when its
-// next document expires, and is gone when none does any more.
+// I3: an idle knowledge base's wake-up row is due at its next expiry, and is removed when nothing will
+// expire.
 func TestTheWakeUpOfAKnowledgeBaseIsDueAtItsNextExpiry_I3(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{waker: true, idleTimeout: time.Minute}, func(t *testing.T, env *testEnv) {
@@ -131,8 +129,8 @@ func TestTheWakeUpOfAKnowledgeBaseIsDueAtItsNextExpiry_I3(t *testing.T) {
 	})
 }
 
-// I3: a retention holds for the documents that are there, by the basis it names,
-// and the earlier of two ends counts.
+// I3: a retention applies to existing documents, counted from its basis. The earlier of retention and TTL
+// wins.
 func TestRetentionHoldsForWhatIsThere_I3(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {
@@ -171,13 +169,13 @@ func TestRetentionHoldsForWhatIsThere_I3(t *testing.T) {
 	})
 }
 
-// I3: also while the store cannot be written, and with thousands due at once, what
-// is over is neither found nor read.
+// I3: expired documents are neither found nor readable, even while the store rejects writes and many expire
+// together.
 func TestWhatIsOverIsNotSeenBeforeItIsErased_I3(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")
-		const n = 300 // more than expire at a time
+		const n = 300 // more than one commit expires
 		for i := range n {
 			if err := c.addWithTTL(fmt.Sprintf("d%d", i), page(fmt.Sprintf("alpha w%d", i), 1), time.Hour); err != nil {
 				t.Fatal(err)

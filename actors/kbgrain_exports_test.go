@@ -15,9 +15,8 @@ func (c *client) export(r *nodev1.ReadExport) (*nodev1.ExportPage, error) {
 	return reply.GetExportPage(), err
 }
 
-// I3: an export shows one revision while writes go on. What was replaced meanwhile is
-// kept until it was read, what was deleted is not; and an export that nobody reads any
-// more keeps nothing.
+// I3: an export is a consistent snapshot of one revision during writes. Replaced content stays pinned until
+// it is read, but deleted content does not. An abandoned export pins nothing.
 func TestExportIsOfOneRevision_I3(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -66,8 +65,7 @@ func TestExportIsOfOneRevision_I3(t *testing.T) {
 	})
 }
 
-// I3: an import that nobody carries on erases what it has made, also after a crash;
-// one that ended stays.
+// I3: an abandoned import erases its knowledge base, even after a crash. A finished import stays.
 func TestAnImportThatIsCutOffErasesItself_I3(t *testing.T) {
 	t.Parallel()
 	begin := func(c *client) *granaryv1.KnowledgeBase {

@@ -12,7 +12,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// wantPoints checks how many points are left when all is done that is due within a time.
+// wantPoints lets after pass, and checks the number of points in the vector store.
 func wantPoints(t *testing.T, what string, got func() int, after time.Duration, want int) {
 	t.Helper()
 	time.Sleep(after)
@@ -22,8 +22,8 @@ func wantPoints(t *testing.T, what string, got func() int, after time.Duration, 
 	}
 }
 
-// A9, C5: a knowledge base with its vectors in a store of their own is searched by both, also
-// after a restart, and leaves nothing there.
+// A9, C5: with an external vector store, hybrid search works, also after a restart, and deletion leaves no
+// points.
 func TestVectorsInAStoreOfTheirOwn_A9(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{externalVectors: true, waker: true}, func(t *testing.T, env *testEnv) {
@@ -61,8 +61,8 @@ func TestVectorsInAStoreOfTheirOwn_A9(t *testing.T) {
 	})
 }
 
-// E3: without the store of vectors searches are answered by words and say so, documents wait
-// for it however long it takes, and no receipt says that something is gone which is not.
+// E3: while the vector store is down, searches fall back to keywords and report it. Documents wait
+// indefinitely, and no receipt is issued for points that still exist.
 func TestTheStoreOfVectorsComesAndGoes_E3(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{externalVectors: true, waker: true}, func(t *testing.T, env *testEnv) {
@@ -76,7 +76,7 @@ func TestTheStoreOfVectorsComesAndGoes_E3(t *testing.T) {
 			env.faults.on(name, away)
 		}
 		c.mustAdd("waits", page("beta", 2))
-		time.Sleep(6 * time.Hour) // ten tries of a document are over within two
+		time.Sleep(6 * time.Hour) // ten attempts would be exhausted within two hours
 		d, err := c.get("waits")
 		if err != nil || !d.GetKeywordSearchable() || d.GetError().GetReason() != storeapi.ReasonVectorsUnavailable {
 			t.Errorf("after 6 hours: %v, %v", d, err)
@@ -108,8 +108,7 @@ func TestTheStoreOfVectorsComesAndGoes_E3(t *testing.T) {
 	})
 }
 
-// INV8: what a former owner writes late into the store of vectors, which has no fence, is
-// never found, and does not stay.
+// INV8: the vector store has no fence. Late writes of a previous owner are never found, and are removed.
 func TestLateVectorsOfAFormerOwnerNeverSurface_INV8(t *testing.T) {
 	t.Parallel()
 	withClusterVectors(t, kb.VectorsQdrant, func(t *testing.T, tc *testCluster, a, b *peer) {
@@ -143,7 +142,7 @@ func TestLateVectorsOfAFormerOwnerNeverSurface_INV8(t *testing.T) {
 	})
 }
 
-// moveVectors has the vectors of a knowledge base elsewhere, and waits until searches see it.
+// moveVectors moves the vectors to another store, and waits until searches use it.
 func (c *client) moveVectors(vectors string) {
 	c.t.Helper()
 	_, err := c.call(
@@ -165,8 +164,8 @@ func (c *client) moveVectors(vectors string) {
 	c.t.Fatalf("never moved to %s", vectors)
 }
 
-// A9, N1: vectors move to a store of their own and back while searches go on; nothing is embedded
-// again, and nothing stays behind.
+// A9, N1: vectors move to an external store and back during searches, without re-embedding and without
+// leftovers.
 func TestVectorsMoveThereAndBack_A9(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{externalVectors: true, waker: true}, func(t *testing.T, env *testEnv) {

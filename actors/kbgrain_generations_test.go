@@ -66,7 +66,7 @@ func (c *client) rollBack() error {
 	return err
 }
 
-// generations waits until they are as asked.
+// generations waits until the knowledge base's generations satisfy want, and returns them by state.
 func (c *client) generations(
 	what string,
 	want func(all map[granaryv1.GenerationState]*granaryv1.Generation) bool,
@@ -106,8 +106,8 @@ func (c *client) serves(model string) {
 	})
 }
 
-// searchContinuously asks by meaning all the time, until it is told to end: no search may fail, and
-// none may compare vectors of two models, which have nothing to do with each other.
+// searchContinuously runs semantic searches until end is called. No search may fail, or compare vectors of
+// two different models.
 func (c *client) searchContinuously(texts ...string) (end func()) {
 	var stop atomic.Bool
 	var all sync.WaitGroup
@@ -136,7 +136,7 @@ func (c *client) searchContinuously(texts ...string) (end func()) {
 	return func() { stop.Store(true); all.Wait() }
 }
 
-// N1: searches that run all through swaps and rollbacks do not fail, and none mixes models.
+// N1: searches during promotions and rollbacks neither fail nor mix models.
 func TestSearchesGoOnWhileGenerationsTakeTurns_N1(t *testing.T) {
 	t.Parallel()
 	for name, outside := range map[string]bool{"vectors in the index": false, "in a store of their own": true} {
@@ -179,9 +179,8 @@ func switchGenerations(t *testing.T, s envOptions) {
 	})
 }
 
-// N1: a server that got a newer model answers by the former one while it builds, also after a
-// crash in the middle, which repeats nothing that was finished. What people add, change and
-// delete meanwhile is in the new generation too.
+// N1: a server with a new model serves the previous one while it reindexes. A crash repeats no finished
+// work, and concurrent additions, changes and deletions reach the new generation.
 func TestANewModelOfTheServerIsBuiltBesideTheFormer_N1(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {
@@ -249,8 +248,8 @@ func TestANewModelOfTheServerIsBuiltBesideTheFormer_N1(t *testing.T) {
 	})
 }
 
-// N1: kb reindex cuts all documents by the settings in force. One that cannot be read again
-// keeps its chunks, and is named.
+// N1: a reindex chunks all documents with the current settings. A document that cannot be parsed again
+// keeps its chunks, and is reported.
 func TestARebuildCutsAllDocumentsAnew_N1(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -324,8 +323,8 @@ func TestARebuildCutsAllDocumentsAnew_N1(t *testing.T) {
 	})
 }
 
-// N1: a rebuild is paused, goes on and is given up; then nothing is left of it, and the server
-// does not begin with it again by itself.
+// N1: a reindex can be paused, resumed and cancelled. A cancelled one leaves no data, and does not restart
+// automatically.
 func TestARebuildIsPausedResumedAndGivenUp_N1(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{newModel: true}, func(t *testing.T, env *testEnv) {
@@ -406,8 +405,8 @@ func TestARebuildIsPausedResumedAndGivenUp_N1(t *testing.T) {
 	})
 }
 
-// N1: what was added since the promotion is found by its words after a rollback, which the
-// answer says, until it has vectors of the older model.
+// N1: after a rollback, documents added since the promotion are found by keyword until they have vectors of
+// the older model. The response reports this.
 func TestDocumentsSinceThePromotionAreFoundAfterARollback_N1(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{newModel: true}, func(t *testing.T, env *testEnv) {
@@ -439,8 +438,7 @@ func TestDocumentsSinceThePromotionAreFoundAfterARollback_N1(t *testing.T) {
 	})
 }
 
-// N1, H3: while nodes are upgraded one after the other, none begins by itself what the others
-// cannot read.
+// N1, H3: during a rolling upgrade, no node starts a reindex that the older nodes could not read.
 func TestANodeOfSeveralWaitsWithANewModel_N1_H3(t *testing.T) {
 	t.Parallel()
 	withClusterVectors(t, "", func(t *testing.T, tc *testCluster, a, b *peer) {

@@ -40,7 +40,7 @@ func (c *client) currentState() *granaryv1.KnowledgeBase {
 	return k
 }
 
-// version adds one, and gives the revision at which it is ready.
+// version adds a version of a document, and returns the revision at which it is ready.
 func (c *client) version(id, text string) int64 {
 	c.t.Helper()
 	c.mustAdd(id, text)
@@ -52,7 +52,7 @@ func (c *client) searchFor(r *granaryv1.SearchRequest) (*granaryv1.SearchRespons
 	return reply.GetSearch(), err
 }
 
-// seenAt gives text and metadata of all documents that a filter lets through.
+// seenAt returns the text and metadata of all documents that match a filter at a revision.
 func (c *client) seenAt(revision int64, mode granaryv1.SearchMode, filter string) map[string]string {
 	c.t.Helper()
 	r, err := c.searchFor(&granaryv1.SearchRequest{
@@ -77,7 +77,8 @@ func (c *client) restoreTo(r *granaryv1.RestoreKnowledgeBaseRequest) *granaryv1.
 	return reply.GetRestored()
 }
 
-// changeAtRandom gives what searches saw after each change, less what was erased later.
+// changeAtRandom makes random changes, and returns what searches saw at each revision, without the
+// documents that were erased later.
 func (c *client) changeAtRandom(see func(int64) map[string]string) map[int64]map[string]string {
 	saw, rng := make(map[int64]map[string]string), rand.New(rand.NewPCG(1, 7))
 	for step := range 24 {
@@ -112,7 +113,7 @@ func (c *client) changeAtRandom(see func(int64) map[string]string) map[int64]map
 		); !maps.Equal(
 			see(first),
 			saw[first],
-		) { // its index follows each change
+		) { // the historical index must follow each change
 			c.t.Fatalf("step %d, as of %d: %v, was %v", step, first, see(first), saw[first])
 		}
 	}

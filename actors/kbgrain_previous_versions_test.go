@@ -9,8 +9,8 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// L1: what somebody found can be read for some minutes, although the document has changed, and
-// no longer than the document is there.
+// L1: the version that a search found stays readable for some minutes after an update, but not after a
+// deletion.
 func TestL1_AFormerVersionCanBeReadForAWhile(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{cached: true}, func(t *testing.T, env *testEnv) {
@@ -43,7 +43,7 @@ func TestL1_AFormerVersionCanBeReadForAWhile(t *testing.T) {
 		want(0, 2, "beta")
 		want(2, 2, "beta")
 		want(1, 1, "alpha")
-		time.Sleep(6 * time.Minute) // longer than the cache keeps anything
+		time.Sleep(6 * time.Minute) // longer than the cache's TTL
 		want(1, 2, "beta")
 
 		c.mustAdd("a", page("gamma", 1))

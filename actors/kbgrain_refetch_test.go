@@ -10,7 +10,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// onlyDocumentID gives the id of the one document there is.
+// onlyDocumentID returns the id of the knowledge base's only document.
 func (c *client) onlyDocumentID() string {
 	c.t.Helper()
 	r, err := c.call(
@@ -28,9 +28,7 @@ func idOf(d *granaryv1.Document) string {
 	return d.GetName()[strings.LastIndexByte(d.GetName(), '/')+1:]
 }
 
-// TestAPageThatIsAddedAgainIsFetchedAgain_K1 adds a page, then adds it again as it is, and
-// again when it has changed, from a site that says whether a page changed and from one that
-// does not.
+// K1: adding a URL again fetches it again, whether or not the page has changed, with and without an ETag.
 func TestAPageThatIsAddedAgainIsFetchedAgain_K1(t *testing.T) {
 	t.Parallel()
 	for name, url := range map[string]string{"with an ETag": "https://example.org/tagged/page", "without": "https://example.org/page"} {
@@ -96,7 +94,7 @@ func TestAPageThatIsBeingEmbeddedGoesOnWhenItIsAddedAgain_K1(t *testing.T) {
 					t.Fatal(err)
 				}
 				if !edited {
-					c.wantFound("alpha", "page@2") // by words, all the time
+					c.wantFound("alpha", "page@2") // it stays findable by keyword
 				}
 				embedding.release()
 				d := c.ready("page")

@@ -25,8 +25,7 @@ func retryable(reason string) error {
 	return &pipeline.Error{Stage: stage, Reason: reason, Message: "come again", Retryable: true}
 }
 
-// A5: a parser that panics costs its own document, after some tries, and
-// nothing else.
+// A5: a parser panic fails only its own document, after some attempts.
 func TestPanickingParserFailsItsDocumentAlone_A5(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -53,8 +52,8 @@ func TestPanickingParserFailsItsDocumentAlone_A5(t *testing.T) {
 	})
 }
 
-// A5: retryable errors are tried again after a growing wait, the last one is
-// kept and shown meanwhile, and after the last try the version fails with it.
+// A5: retryable errors are retried with exponential backoff. The document shows the latest error, and fails
+// with it after the last attempt.
 func TestRetriesBackOffAndKeepTheLastError_A5(t *testing.T) {
 	t.Parallel()
 	withEnv(
@@ -93,7 +92,7 @@ func TestRetriesBackOffAndKeepTheLastError_A5(t *testing.T) {
 	)
 }
 
-// Retry-After counts when it is longer than the own wait.
+// Retry-After applies if it is longer than the backoff.
 func TestRetryAfterIsHonoured(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -113,7 +112,7 @@ func TestRetryAfterIsHonoured(t *testing.T) {
 	})
 }
 
-// Documents that wait for different times are each tried at theirs.
+// Each document is retried at its own retry time.
 func TestEachDocumentIsRetriedAtItsOwnTime(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -141,8 +140,8 @@ func TestEachDocumentIsRetriedAtItsOwnTime(t *testing.T) {
 	})
 }
 
-// C4, E3: with the embedder down a document waits with the reason and the time
-// of the next try, is found by its words, and queries say that words answered.
+// C4, E3: while the embedder is down, a document reports its error and next attempt, and is found by
+// keyword. Searches report the keyword fallback.
 func TestEmbedderDownCostsRankingNotAnswers_E3(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -182,9 +181,8 @@ func TestEmbedderDownCostsRankingNotAnswers_E3(t *testing.T) {
 	})
 }
 
-// The checkpoint: with 20 % of the calls refused and two crashes, each between
-// an embedded batch and its checkpoint, the embedder works at most 2 % more than
-// once per chunk.
+// Checkpoints bound repeated work. With 20% of calls rejected and two crashes, each between a batch and its
+// checkpoint, at most 2% of the chunks are embedded twice.
 func TestRefusalsAndCrashesRepeatNoFinishedChunk(t *testing.T) {
 	testsize.Large(t)
 	t.Parallel()
@@ -229,8 +227,8 @@ func TestRefusalsAndCrashesRepeatNoFinishedChunk(t *testing.T) {
 	})
 }
 
-// A5: a document that takes the process down five times is quarantined, visible
-// and retryable; others are not.
+// A5: a document that crashes the process five times is quarantined, and can be retried. Others are
+// unaffected.
 func TestCrashingDocumentIsQuarantined_A5(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -259,7 +257,7 @@ func TestCrashingDocumentIsQuarantined_A5(t *testing.T) {
 	})
 }
 
-// An outage of the store is no crash of the document that was being processed.
+// A store outage does not count as a crash of the document in progress.
 func TestStoreOutagesDoNotQuarantine_A5(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -284,7 +282,7 @@ func TestStoreOutagesDoNotQuarantine_A5(t *testing.T) {
 	})
 }
 
-// An orderly stop is no crash, and the next node goes on with the same run.
+// A graceful stop does not count as a crash, and the next node resumes the same run.
 func TestRestartsDoNotQuarantine_A4(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {

@@ -12,7 +12,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// updateDocument changes what is said of a document along mask paths.
+// updateDocument updates the fields of a document that the mask paths name.
 func (c *client) updateDocument(d *granaryv1.Document, paths ...string) {
 	c.t.Helper()
 	_, err := c.call(&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_UpdateDocument{
@@ -25,7 +25,7 @@ func (c *client) updateDocument(d *granaryv1.Document, paths ...string) {
 	}
 }
 
-// wantFiltered compares the documents that a filter lets through.
+// wantFiltered checks which documents match a filter.
 func (c *client) wantFiltered(filter string, want ...string) {
 	c.t.Helper()
 	m := searchCall("alpha", 0)
@@ -41,7 +41,7 @@ func (c *client) wantFiltered(filter string, want ...string) {
 	}
 }
 
-// dueDate is a time in the metadata that filters of these tests look at.
+// dueDate returns an update with the typed metadata that these tests filter on.
 func dueDate() *granaryv1.Document {
 	due := timestamppb.New(time.Date(2026, 12, 31, 23, 0, 0, 0, time.UTC))
 	return &granaryv1.Document{Name: "doc", DisplayName: "new.txt", TypedMetadata: map[string]*granaryv1.MetadataValue{
@@ -73,7 +73,7 @@ func TestFiltersSeeANewDescriptionAtOnceAndForGood_K1(t *testing.T) {
 				c.mustAdd("doc", page("alpha", 2))
 				c.ready("doc")
 				c.wantFound("alpha", "doc@1")
-				time.Sleep(2 * time.Hour) // the index is saved with the former description
+				time.Sleep(2 * time.Hour) // the index is saved with the old metadata
 				synctest.Wait()
 				c.updateDocument(dueDate(), "display_name", "typed_metadata")
 				later(env)
@@ -99,7 +99,7 @@ func TestADescriptionThatChangesDuringProcessingCounts_K1(t *testing.T) {
 		<-embedding.entered
 		synctest.Wait()
 		c.updateDocument(dueDate(), "typed_metadata")
-		c.wantDescribed() // by words
+		c.wantDescribed() // found by keyword
 		embedding.release()
 		c.ready("doc")
 		c.wantDescribed()

@@ -16,7 +16,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// rateLimiters is what the node counts with, if the test wants it to.
+// rateLimiters returns the node's rate limiters, or nil unless the test enables them.
 func (env *testEnv) rateLimiters() actors.Meters {
 	if !env.opts.metered {
 		return nil
@@ -24,7 +24,7 @@ func (env *testEnv) rateLimiters() actors.Meters {
 	return ratelimit.New(fmt.Sprint("node-1#", env.boot), leaseClient{env})
 }
 
-// leaseClient asks the test's tenant, as the node's wiring does.
+// leaseClient leases tokens from the test's tenant, as the real node does.
 type leaseClient struct{ env *testEnv }
 
 func (l leaseClient) Lease(
@@ -70,7 +70,7 @@ func (l leaseClient) Lease(
 	}, a.GetLessor(), nil
 }
 
-// nextMinute waits for a window to begin.
+// nextMinute waits for the start of the next rate limit window.
 func nextMinute() { time.Sleep(time.Until(time.Now().Truncate(time.Minute).Add(time.Minute))) }
 
 func (c *client) searchBy(mode granaryv1.SearchMode) (*granaryv1.SearchResponse, error) {
@@ -80,8 +80,8 @@ func (c *client) searchBy(mode granaryv1.SearchMode) (*granaryv1.SearchResponse,
 	return r.GetSearch(), err
 }
 
-// B4: documents beyond the tenant's vector operations wait, say why, and are not failed;
-// searches have a part of each minute for themselves.
+// B4: above the tenant's limit of vector operations, documents wait with a reason and do not fail. A share
+// of each minute is reserved for searches.
 func TestDocumentsWaitForVectorOperationsAndSayWhy_B4(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{metered: true, children: 8}, func(t *testing.T, env *testEnv) { // starter: 100 a minute
@@ -113,12 +113,12 @@ func TestDocumentsWaitForVectorOperationsAndSayWhy_B4(t *testing.T) {
 					}
 				}
 			}
-			return ready == 80 && waiting == 4 // a starter tenant processes 5 at a time, and one place is for words
+			return ready == 80 && waiting == 4 // starter: 5 permits, of which one is for keyword indexing
 		})
 		if time.Since(began) >= time.Minute || waits == nil {
 			t.Fatalf("80 were ready and 4 waited after %v", time.Since(began))
 		}
-		for i := range 20 { // the part of searches
+		for i := range 20 { // the share that is reserved for searches
 			if r, err := c.searchBy(granaryv1.SearchMode_SEARCH_MODE_HYBRID); err != nil || r.GetFallbackUsed() != "" {
 				t.Fatalf("search %d: %v, %v", i, r, err)
 			}
@@ -142,13 +142,13 @@ func TestSearchesWithoutAVectorOperationSaySoOrAreRefused_B4(t *testing.T) {
 		c.mustAdd("d", page("alpha", 1))
 		c.ready("d")
 		nextMinute()
-		for i := range 100 + 99/4 { // and a quarter of what it left before
+		for i := range 100 + 99/4 { // the limit, plus a quarter of what was unused before
 			mode := []granaryv1.SearchMode{granaryv1.SearchMode_SEARCH_MODE_HYBRID, granaryv1.SearchMode_SEARCH_MODE_VECTOR}[i%2]
 			if r, err := c.searchBy(mode); err != nil || r.GetFallbackUsed() != "" {
 				t.Fatalf("search %d: %v, %v", i, r, err)
 			}
 			if r, err := c.searchBy(granaryv1.SearchMode_SEARCH_MODE_KEYWORD); err != nil || r.GetFallbackUsed() != "" {
-				t.Fatalf("by words: %v, %v", r, err) // costs nothing
+				t.Fatalf("by words: %v, %v", r, err) // it uses no vector operation
 			}
 		}
 		embedded := env.faults.count("Query")

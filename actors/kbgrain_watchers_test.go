@@ -18,8 +18,8 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// INV3: whoever follows the events from a cursor gets each once, in order, while
-// others commit, and each answer is committed.
+// INV3: during concurrent commits, a watcher gets each event exactly once and in order, and only committed
+// ones.
 func TestFollowersSeeEveryEventOnce_INV3(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -63,8 +63,7 @@ func TestFollowersSeeEveryEventOnce_INV3(t *testing.T) {
 	})
 }
 
-// A reader waits for news, not longer than it asked, and a cursor of the future
-// is refused.
+// A read waits for new events no longer than requested. A cursor in the future is rejected.
 func TestReadersWaitForNewsAsLongAsTheyAsked(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -96,7 +95,7 @@ func TestReadersWaitForNewsAsLongAsTheyAsked(t *testing.T) {
 	})
 }
 
-// Progress is told to those who ask for it, each step once per cursor.
+// Progress is sent only on request, and each step once for each cursor.
 func TestProgressFollowsItsCursor_C4(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -140,8 +139,8 @@ func TestProgressFollowsItsCursor_C4(t *testing.T) {
 	})
 }
 
-// Readers beyond the limit are told at once where things stand and may poll;
-// those within keep their place, and the node's stop answers them all.
+// Watchers above the limit get an immediate response and may poll. The others keep waiting, and all get a
+// response when the node stops.
 func TestWatchersAreBoundedAndAnsweredAtTheEnd(t *testing.T) {
 	testsize.Large(t)
 	t.Parallel()
@@ -179,8 +178,8 @@ func TestWatchersAreBoundedAndAnsweredAtTheEnd(t *testing.T) {
 	})
 }
 
-// C7: who changed the tenant's settings finds them applied in knowledge bases
-// that had cached the former ones.
+// C7: when an update of the tenant's settings returns, knowledge bases that had cached the old ones use the
+// new ones.
 func TestTenantSettingsArePushed_C7(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -213,7 +212,7 @@ func TestTenantSettingsArePushed_C7(t *testing.T) {
 	})
 }
 
-// rejectingTenant refuses the first calls of one kind.
+// rejectingTenant fails the first tenant calls that match.
 type rejectingTenant struct {
 	grain.Asker
 	mu     sync.Mutex
@@ -246,8 +245,7 @@ func (env *testEnv) listed() []string {
 	return out
 }
 
-// C1, INV10: a knowledge base whose tenant could not be told of it is listed
-// nevertheless, without anybody's call.
+// C1, INV10: if registering a knowledge base with its tenant fails, it is retried without a client's call.
 func TestListingHappensThoughTheTenantRefusedAtFirst_INV10(t *testing.T) {
 	t.Parallel()
 	s := envOptions{waker: true, asker: func(a grain.Asker) grain.Asker {
@@ -277,8 +275,7 @@ func TestListingHappensThoughTheTenantRefusedAtFirst_INV10(t *testing.T) {
 	})
 }
 
-// C1: a deleted knowledge base leaves its tenant's list also when the tenant
-// could not be told at first.
+// C1: if unregistering a deleted knowledge base from its tenant fails, it is retried.
 func TestUnlistingHappensThoughTheTenantRefusedAtFirst(t *testing.T) {
 	t.Parallel()
 	s := envOptions{asker: func(a grain.Asker) grain.Asker {

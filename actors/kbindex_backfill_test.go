@@ -14,7 +14,7 @@ import (
 
 const rescorerModel = "second/1"
 
-// fakeRescorer is a model that finds all texts alike.
+// fakeRescorer is a second model that returns the same vector for all texts.
 type fakeRescorer struct{ f *faults }
 
 func (fakeRescorer) Model() string                       { return rescorerModel }
@@ -31,7 +31,7 @@ func (s fakeRescorer) Passage(ctx context.Context, _ string) (v []float32, err e
 }
 func (fakeRescorer) Query(context.Context, string) ([]float32, error) { return []float32{1, 0}, nil }
 
-// usedRescorer tells whether a search used the second model.
+// usedRescorer reports whether a search used the second model.
 func (c *client) usedRescorer(query string) bool {
 	c.t.Helper()
 	r, err := c.call(
@@ -47,7 +47,7 @@ func (c *client) usedRescorer(query string) bool {
 	})
 }
 
-// C5: the second model comes after everything else, and does nothing twice.
+// C5: the second model's backfill runs only when there is no other work, and embeds nothing twice.
 func TestTheSecondModelWorksWhileNobodyElseDoes_C5(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{rescorer: true}, func(t *testing.T, env *testEnv) {
@@ -92,7 +92,7 @@ func TestTheSecondModelWorksWhileNobodyElseDoes_C5(t *testing.T) {
 	})
 }
 
-// A node that stops in the middle keeps what the second model has done.
+// A node that stops during the backfill keeps its progress.
 func TestTheSecondModelGoesOnWhereItStopped_C5(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{rescorer: true}, func(t *testing.T, env *testEnv) {
@@ -119,7 +119,7 @@ func TestTheSecondModelGoesOnWhereItStopped_C5(t *testing.T) {
 	})
 }
 
-// A document that takes the second model longer than an unused index stays in memory.
+// The backfill finishes a document that takes longer than an idle index stays in memory.
 func TestTheSecondModelEndsLongDocuments_C5(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{rescorer: true, trimAfter: 5 * time.Minute}, func(t *testing.T, env *testEnv) {

@@ -11,7 +11,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// deletedSet is who was deleted before a search began.
+// deletedSet records the documents whose deletion was acknowledged.
 type deletedSet struct {
 	mu  sync.Mutex
 	ids map[string]bool
@@ -33,9 +33,8 @@ func (g *deletedSet) snapshot() map[string]bool {
 	return out
 }
 
-// C4, C5, INV8: while documents come, change and go, a search finds what was ready
-// before it began and was not touched, in one version, and nothing that was
-// deleted before it began.
+// C4, C5, INV8: during concurrent writes, a search finds one version of each unchanged document that was
+// ready when it started, and no document that was deleted before then.
 func TestSearchIsRightWhileDocumentsComeAndGo_INV8(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -90,7 +89,7 @@ func TestSearchIsRightWhileDocumentsComeAndGo_INV8(t *testing.T) {
 	})
 }
 
-// addAndDelete is a document's life, seen by its owner.
+// addAndDelete takes one document through its lifecycle, and checks that searches see each write.
 func (c *client) addAndDelete(id string, deleted *deletedSet) {
 	c.mustAdd(id, page("common "+id, 2))
 	d := c.ready(id)

@@ -10,7 +10,8 @@ import (
 	"granary.dev/granary/storage/storagetest"
 )
 
-// createWithSnapshots gives a knowledge base whose node was stopped and started: it has snapshots, and sleeps.
+// createWithSnapshots creates a knowledge base and restarts the node, so that it is inactive and has
+// snapshots.
 func (env *testEnv) createWithSnapshots(docs int) *client {
 	c := env.createKB("notes")
 	for i := range docs {
@@ -53,7 +54,7 @@ func TestASearchHasTheIndexReadBesideTheState_N2(t *testing.T) {
 	}
 }
 
-// wakeBySearch has a search wait for the knowledge base before that is acquired.
+// wakeBySearch starts a search that is queued before the knowledge base is acquired.
 func (env *testEnv) wakeBySearch(c *client) <-chan callResult {
 	owner := env.faults.hold("Owner", isKBOp)
 	found := c.startCall(searchCall("alpha", 0))

@@ -11,7 +11,7 @@ import (
 	"granary.dev/granary/storage/storagetest"
 )
 
-// capIndexes gives the cap that the test wants, which holds until the test ends.
+// capIndexes returns the memory limit for indexes that the test's options ask for, or nil.
 func (env *testEnv) capIndexes(log *slog.Logger) *search.Memory {
 	if env.opts.indexBytes == 0 {
 		return nil

@@ -162,7 +162,8 @@ func TestAMassErasureRemovesShardsAndRebuildsThem_N5_I3(t *testing.T) {
 	})
 }
 
-// Whatever the shards lack or have outdated, a load gives the current documents, and no shard has erased text.
+// Even with missing or outdated shards, a load returns the current documents, and no shard contains erased
+// text.
 func TestShardsFollowRandomChanges_N5_I3_INV8(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(testsize.Of(20, 2)) {

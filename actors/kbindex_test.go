@@ -27,8 +27,7 @@ func (c *client) wantFound(query string, want ...string) {
 	}
 }
 
-// C5: a document is found by its words while its vectors are still being made,
-// and by both from then on.
+// C5: a document is found by keyword while it is being embedded, and by hybrid search afterwards.
 func TestFoundByWordsBeforeVectors_C5(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -57,8 +56,7 @@ func TestFoundByWordsBeforeVectors_C5(t *testing.T) {
 	})
 }
 
-// C2, INV8: the former version is found until the next one is whole, and then the
-// next one only, at once.
+// C2, INV8: searches find the previous version until the next is complete, and then switch atomically.
 func TestFormerVersionServesUntilTheNextIsWhole_INV8(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -70,7 +68,7 @@ func TestFormerVersionServesUntilTheNextIsWhole_INV8(t *testing.T) {
 		<-embedding.entered
 		synctest.Wait()
 		c.wantFound("common", "doc@1")
-		env.restart() // the new version is built anew; the old one serves
+		env.restart() // the new version is processed again, and the old one is served
 		c.t = env.t
 		embedding = env.faults.hold("Passages", nil)
 		c.wantFound("common", "doc@1")
@@ -82,7 +80,7 @@ func TestFormerVersionServesUntilTheNextIsWhole_INV8(t *testing.T) {
 		if got := documentsOf(r.GetSearch()); err != nil || len(got) != 1 || got[0] != "doc@2" {
 			t.Errorf("found %v, %v", got, err)
 		}
-		// A version that fails does not take the one before away.
+		// A failed version leaves the previous one searchable.
 		env.faults.on("Parse", func(op, func() error) error { return fmt.Errorf("%w: source", storeapi.ErrNotFound) })
 		c.mustAdd("doc", page("common third", 2))
 		c.settle("doc")
@@ -90,8 +88,7 @@ func TestFormerVersionServesUntilTheNextIsWhole_INV8(t *testing.T) {
 	})
 }
 
-// INV8: a document deleted while a search is between the index and the texts is
-// not in its answer, whole knowledge bases included.
+// INV8: a search omits a document or knowledge base that is deleted between ranking and reading the texts.
 func TestSearchUnderWayShowsNothingDeletedMeanwhile_INV8(t *testing.T) {
 	t.Parallel()
 	for _, what := range []string{"document", "knowledge base"} {
@@ -103,7 +100,7 @@ func TestSearchUnderWayShowsNothingDeletedMeanwhile_INV8(t *testing.T) {
 				c.ready("gone")
 				c.ready("stays")
 				texts := env.faults.hold("ChunksByRef", nil)
-				deleting := env.faults.hold("DeleteAttempts", nil) // the rows are there all the time
+				deleting := env.faults.hold("DeleteAttempts", nil) // keeps the rows in the store
 				if what == "knowledge base" {
 					deleting = env.faults.hold("DeleteScope", nil)
 				}
@@ -134,7 +131,7 @@ func TestSearchUnderWayShowsNothingDeletedMeanwhile_INV8(t *testing.T) {
 	}
 }
 
-// A search never misses a document because it got its next version meanwhile.
+// A search does not miss a document that is replaced while it runs.
 func TestSearchUnderWayFindsTheReplacedDocument(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -155,7 +152,7 @@ func TestSearchUnderWayFindsTheReplacedDocument(t *testing.T) {
 	})
 }
 
-// What happens while the index is read from the rows is in the first answer.
+// Changes during the load of the index are visible in the first search.
 func TestChangesDuringTheLoadOfTheIndexCount(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -175,7 +172,7 @@ func TestChangesDuringTheLoadOfTheIndexCount(t *testing.T) {
 		if err := c.remove("d1"); err != nil {
 			t.Fatal(err)
 		}
-		synctest.Wait() // erased: their rows are gone under the loader
+		synctest.Wait() // the erasure deletes their rows during the load
 		c.mustAdd("new", page("alpha new", 1))
 		c.ready("new")
 		c.mustAdd("d3", page("alpha again", 1))
@@ -193,7 +190,7 @@ func TestChangesDuringTheLoadOfTheIndexCount(t *testing.T) {
 	})
 }
 
-// A cold index gets ready under steady ingestion: each commit brings its own part.
+// A cold index finishes loading under steady ingestion, because each commit adds its own chunks.
 func TestIndexGetsReadyUnderSteadyIngestion(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -202,7 +199,7 @@ func TestIndexGetsReadyUnderSteadyIngestion(t *testing.T) {
 		c.ready("first")
 		env.crash()
 		c.t = env.t
-		// Each read of rows sees another document committed before it ends.
+		// Another document is committed during each read of rows.
 		loads := 0
 		env.faults.on("Chunks", func(_ op, do func() error) error {
 			if loads++; loads < 20 {
@@ -223,8 +220,8 @@ func TestIndexGetsReadyUnderSteadyIngestion(t *testing.T) {
 	})
 }
 
-// An idle knowledge base gives its index back and takes it from the snapshot
-// when somebody searches again, without reading a row.
+// An idle knowledge base drops its index. The next search reloads it from the snapshot, without reading
+// chunks.
 func TestIdleIndexComesBackFromItsSnapshot_P5(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"trim", "passivate"} {
@@ -260,7 +257,7 @@ func TestIdleIndexComesBackFromItsSnapshot_P5(t *testing.T) {
 	}
 }
 
-// A damaged snapshot of the index costs a read of the rows and nothing else.
+// If the index snapshot is corrupt, the index is rebuilt from the chunks.
 func TestDamagedIndexSnapshotFallsBackToRows(t *testing.T) {
 	t.Parallel()
 	for name, damage := range map[string]func([]byte) []byte{
@@ -286,8 +283,7 @@ func TestDamagedIndexSnapshotFallsBackToRows(t *testing.T) {
 	}
 }
 
-// Rows that are missing although the journal speaks of them are an error of that
-// search, never an answer without them.
+// If chunks that the journal refers to are missing, the search fails instead of omitting them.
 func TestMissingRowsAreNoEmptyAnswer_INV9(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -311,7 +307,7 @@ func TestMissingRowsAreNoEmptyAnswer_INV9(t *testing.T) {
 	})
 }
 
-// C5: a search may ask for a revision still to come.
+// C5: a search may wait for a future revision.
 func TestMinRevisionWaitsAndGivesUpInTime_C5(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -338,7 +334,7 @@ func TestMinRevisionWaitsAndGivesUpInTime_C5(t *testing.T) {
 		if waited := time.Since(start); waited > 2*time.Second {
 			t.Errorf("waited %v", waited)
 		}
-		// An activation that ends sends those who wait on to the next one.
+		// A stopping activation forwards waiting searches to the next one.
 		waiting := c.startCallWithin(5*time.Second, searchCall("alpha", at+2))
 		synctest.Wait()
 		env.faults.failOnce("Append", isKBOp, storeapi.ErrUnavailable, false)
@@ -352,7 +348,7 @@ func TestMinRevisionWaitsAndGivesUpInTime_C5(t *testing.T) {
 	})
 }
 
-// startCallWithin is ask with a deadline.
+// startCallWithin is like startCall, with a timeout.
 func (c *client) startCallWithin(d time.Duration, m *nodev1.KnowledgeBaseCall) <-chan callResult {
 	out := make(chan callResult, 1)
 	go func() {
@@ -364,8 +360,8 @@ func (c *client) startCallWithin(d time.Duration, m *nodev1.KnowledgeBaseCall) <
 	return out
 }
 
-// An index that a former version stored answers at once, follows changes while it is made
-// anew, and finds by the new rules then.
+// An index in a legacy format serves immediately, and follows changes while it is rebuilt. Afterwards,
+// searches use the new analysis rules.
 func TestFormerIndexServesWhileItIsMadeAnew_K3(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{trimAfter: time.Minute, idleTimeout: 100 * time.Hour}, func(t *testing.T, env *testEnv) {
@@ -379,7 +375,7 @@ func TestFormerIndexServesWhileItIsMadeAnew_K3(t *testing.T) {
 		env.rewriteIndex("notes", func(data []byte) []byte {
 			at := bytes.Index(data, []byte("GRNINDEX"))
 			data[at+8] = 1
-			data = bytes.ReplaceAll(data, []byte("omega"), []byte("omegb")) // what the former rules did not find
+			data = bytes.ReplaceAll(data, []byte("omega"), []byte("omegb")) // a term that the old rules missed
 			n := len(data) - 4
 			binary.LittleEndian.PutUint32(data[n:], crc32.Checksum(data[at:n], crc32.MakeTable(crc32.Castagnoli)))
 			return data
@@ -411,8 +407,8 @@ func TestFormerIndexServesWhileItIsMadeAnew_K3(t *testing.T) {
 	})
 }
 
-// Phrases are looked for in the texts. If these cannot be read, an answer that may be
-// stale does without.
+// Phrases are matched against the stored texts. If those cannot be read, a search that allows stale results
+// skips the check.
 func TestPhrasesAreLookedForInTheTexts_K3(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -439,7 +435,7 @@ func TestPhrasesAreLookedForInTheTexts_K3(t *testing.T) {
 	})
 }
 
-// wantWord compares the documents that a word alone finds.
+// wantWord checks which documents a keyword search finds.
 func (c *client) wantWord(word string, want ...string) {
 	c.t.Helper()
 	m := searchCall(word, 0)

@@ -51,7 +51,7 @@ func (r localRunner) embed(ctx context.Context, name, text string) (v []float32,
 	return vectorOf("local " + text), err
 }
 
-// localModels returns the downloaded models of the world's node.
+// localModels returns the node's downloaded models.
 func (env *testEnv) localModels() *models.LocalConfig {
 	if !env.opts.local {
 		return &models.LocalConfig{}

@@ -11,11 +11,11 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// searchBy asks for this text.
+// probeText is the query of searchBy.
 const probeText = "alpha"
 
-// selfSimilarity tells how near the text is to itself, by meaning alone: 1 if document and question
-// were embedded by the same model.
+// selfSimilarity returns the semantic score of the hit with this text. It is 1 if the document equals the
+// query and both were embedded by the same model.
 func (c *client) selfSimilarity(text string) (score float64) {
 	c.t.Helper()
 	res, err := c.searchBy(granaryv1.SearchMode_SEARCH_MODE_VECTOR)
@@ -79,8 +79,8 @@ func hasReason(err error, reason string) bool {
 	return ok && e.Reason == reason
 }
 
-// N1: a server that got another model answers by words, says so, and embeds what is there
-// anew by itself. For how long a document is kept does not change by that.
+// N1: after the server's model is replaced, searches report a keyword fallback while documents are
+// re-embedded automatically. Their expiry does not change.
 func TestDocumentsOfAnotherModelAreEmbeddedAnew_N1(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -137,8 +137,7 @@ func TestDocumentsOfAnotherModelAreEmbeddedAnew_N1(t *testing.T) {
 	})
 }
 
-// N1: a knowledge base gets another model of the server's, and can go back. Meanwhile it
-// answers by the one that it has.
+// N1: a knowledge base switches to another model and back. It serves its current model during each switch.
 func TestAKnowledgeBaseChangesItsModel_N1(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{newModel: true}, func(t *testing.T, env *testEnv) {
@@ -151,7 +150,7 @@ func TestAKnowledgeBaseChangesItsModel_N1(t *testing.T) {
 			c.ready(fmt.Sprint("d", i))
 		}
 		for version, to := range []string{model, model + "/next"} {
-			c.mustAdd("late", fmt.Sprint(probeText, " late ", version)) // embedded by the model that is about to go
+			c.mustAdd("late", fmt.Sprint(probeText, " late ", version)) // embedded by the outgoing model
 			if err := c.setModel(to); err != nil {
 				t.Fatal(err)
 			}

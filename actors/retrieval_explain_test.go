@@ -7,7 +7,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// D3: an explained search says which way was taken, why, and how long each step took.
+// D3: an explained search reports its plan, the reason for it, and the duration of each step.
 func TestAnExplainedSearchTellsItsWay_D3(t *testing.T) {
 	t.Parallel()
 	ways := map[string]func(*granaryv1.SearchRequest){

@@ -8,8 +8,8 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// D1: a question that was asked a moment ago is not embedded; equal ones that come together
-// are embedded once. Each search counts as a vector operation all the same (B4).
+// D1: query embeddings are cached, and equal concurrent queries are embedded once. Each search still counts
+// as a vector operation (B4).
 func TestRepeatedQuestionsAreEmbeddedOnce_D1(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{cached: true, metered: true}, func(t *testing.T, env *testEnv) {
@@ -36,7 +36,7 @@ func TestRepeatedQuestionsAreEmbeddedOnce_D1(t *testing.T) {
 			t.Errorf("embedded %d times; %v", embedded, err)
 		}
 		refused := 0
-		for range 200 { // of a starter's 100 a minute
+		for range 200 { // the starter tier allows 100 a minute
 			if _, err := c.searchBy(granaryv1.SearchMode_SEARCH_MODE_VECTOR); err != nil {
 				refused++
 			}

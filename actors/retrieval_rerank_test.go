@@ -10,7 +10,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// fakeReranker is a reranker that likes one word, unless it is away.
+// fakeReranker ranks texts with one phrase first, or fails while away is set.
 type fakeReranker struct {
 	likes string
 	away  bool
@@ -32,8 +32,8 @@ func (j *fakeReranker) Scores(_ context.Context, _ string, texts []string) ([]fl
 	return out, nil
 }
 
-// E4: a reranker decides the order of hits, also of such as would not be shown without it.
-// When it is away the answer has the order that it has without one, and says so.
+// E4: a reranker orders the hits, and can promote candidates from below the cutoff. While it is
+// unavailable, searches use the fusion order and report that.
 func TestARerankerDecidesTheOrderUnlessItIsAway_E4(t *testing.T) {
 	t.Parallel()
 	j := &fakeReranker{likes: "number 17 "}
@@ -52,7 +52,7 @@ func TestARerankerDecidesTheOrderUnlessItIsAway_E4(t *testing.T) {
 			return r.GetSearch()
 		}
 		j.away = true
-		for range 2 { // what it lacks is not kept for the next who asks
+		for range 2 { // a fallback result is not cached
 			r := search()
 			if h := r.GetHits()[0]; r.GetFallbackUsed() != "fusion_order" || r.GetMessage() == "" ||
 				h.GetScore() == 0.9 {
@@ -86,7 +86,7 @@ func TestARerankerDecidesTheOrderUnlessItIsAway_E4(t *testing.T) {
 	})
 }
 
-// blendingReranker reranks two hits, and counts for a quarter. It prefers the second hit.
+// blendingReranker reranks two hits with a weight of 0.25, and prefers the second.
 type blendingReranker struct{}
 
 func (blendingReranker) Blend() (int, float64) { return 2, 0.25 }

@@ -18,8 +18,8 @@ import (
 	"granary.dev/granary/storage/storagetest"
 )
 
-// D1: a search that is asked again gets what it would get without a cache, whatever was
-// written, deleted, set or has expired meanwhile. An explained search is never cached.
+// D1: a cached search returns the same as an uncached one after any write, deletion, setting change or
+// expiry. An explained search, which is never cached, is the reference.
 func TestAnswersFromTheCacheAreNeverStale_D1(t *testing.T) {
 	t.Parallel()
 	for seed := range testsize.Of[uint64](6, 1) {
@@ -43,8 +43,7 @@ func TestAnswersFromTheCacheAreNeverStale_D1(t *testing.T) {
 	}
 }
 
-// D1: the same holds where the node's own memory keeps nothing, and what a search found comes
-// from the cache that nodes share, some of it put there by an earlier life of the node.
+// D1: the same holds for rankings from the shared cache, including those stored before a restart.
 func TestRankingsThatNodesShareAreNeverStale_D1(t *testing.T) {
 	t.Parallel()
 	for seed := range testsize.Of[uint64](2, 1) {
@@ -67,7 +66,7 @@ func TestRankingsThatNodesShareAreNeverStale_D1(t *testing.T) {
 							c.wantSameResults("another life", m)
 						}
 					}
-					if hits < 5 { // of some 25, by what the seed and the order of goroutines make
+					if hits < 5 { // of about 25, depending on the seed and on scheduling
 						t.Errorf("%d rankings came from there", hits)
 					}
 					for at, v := range shared.Values() {
@@ -81,8 +80,8 @@ func TestRankingsThatNodesShareAreNeverStale_D1(t *testing.T) {
 	}
 }
 
-// wantSameResults asks three times, and compares the answers that are of one revision. It
-// tells how many of them the cache should have known.
+// wantSameResults compares repeated searches with an uncached one at the same revision. It returns how many
+// should have been cache hits.
 func (c *client) wantSameResults(after string, m *granaryv1.SearchRequest) (known int) {
 	c.t.Helper()
 	ask := func(explain bool) *granaryv1.SearchResponse {
@@ -99,7 +98,7 @@ func (c *client) wantSameResults(after string, m *granaryv1.SearchRequest) (know
 	}
 	for range 20 {
 		before, first := ask(true), ask(false)
-		synctest.Wait() // nobody waits for what is shared
+		synctest.Wait() // the shared cache is written in the background
 		again, now := ask(false), ask(true)
 		if before.GetRevision() != now.GetRevision() || !proto.Equal(before, now) {
 			continue // something was committed meanwhile
@@ -127,7 +126,7 @@ func someSearch(r *rand.Rand) *granaryv1.SearchRequest {
 	return m
 }
 
-// change does something that may change answers, or lets time pass.
+// change makes a random change that may affect results, or lets time pass.
 func (c *client) change(r *rand.Rand) string {
 	c.t.Helper()
 	id := fmt.Sprint("doc", r.IntN(6))
@@ -196,7 +195,7 @@ func (c *client) change(r *rand.Rand) string {
 	}
 }
 
-// searchAcrossExpiry searches before a document ends, and again at that moment.
+// searchAcrossExpiry searches before a document expires, and again at its expiry.
 func (c *client) searchAcrossExpiry(id string, m *granaryv1.SearchRequest) string {
 	c.t.Helper()
 	d, err := c.get(id)

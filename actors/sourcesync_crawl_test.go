@@ -16,7 +16,8 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// createSite makes the knowledge base follow the web of the test; every 0: when asked to.
+// createSite adds the fake web site to the knowledge base. With an interval of 0, it is synced only on
+// request.
 func (c *client) createSite(every time.Duration) *granaryv1.Site {
 	c.t.Helper()
 	r, err := c.call(
@@ -57,7 +58,7 @@ func (c *client) siteRuns() []*granaryv1.SiteRun {
 	return r.GetSiteRuns().GetRuns()
 }
 
-// sync runs the site and waits for the end of it.
+// sync starts a run of the site, and waits until it finishes.
 func (c *client) sync(force bool) *granaryv1.SiteRun {
 	c.t.Helper()
 	begun, err := c.runSite(force)
@@ -81,7 +82,7 @@ func (c *client) awaitSiteRun(number int64) *granaryv1.SiteRun {
 	return nil
 }
 
-// outcome is what a run did, in the order of the fields.
+// outcome holds the counts of a run.
 type outcome struct{ added, changed, unchanged, moved, gone, failed, forbidden int32 }
 
 func outcomeOf(r *granaryv1.SiteRun) outcome {
@@ -118,7 +119,7 @@ func (c *client) documents() []*granaryv1.Document {
 	return r.GetDocuments().GetDocuments()
 }
 
-// names are those of the documents that are there.
+// names returns the sorted names of the documents.
 func (c *client) names() []string {
 	c.t.Helper()
 	var names []string
@@ -136,8 +137,8 @@ func (c *client) wantNames(want ...string) {
 	}
 }
 
-// K2: a run adds pages that are new, makes those that changed the next version of their
-// document, deletes those that are gone, and leaves what it may not or cannot see.
+// K2: a run adds new pages, updates changed ones and deletes removed ones. It leaves forbidden and failing
+// pages alone.
 func TestASiteAndItsKnowledgeBaseAgree_K2(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -170,7 +171,7 @@ func TestASiteAndItsKnowledgeBaseAgree_K2(t *testing.T) {
 	})
 }
 
-// K2: neither a site that cannot be read nor one that is suddenly empty takes documents away.
+// K2: an unreachable or suddenly empty site deletes no documents.
 func TestASiteThatFailsTakesNothingAway_K2(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -192,8 +193,8 @@ func TestASiteThatFailsTakesNothingAway_K2(t *testing.T) {
 	})
 }
 
-// K2: without its sitemap, which may come back, a site still says of each page whether it is
-// there; one that stops answering is left alone.
+// K2: if the sitemap is missing, each known page is checked individually. A site that stops responding is
+// left alone.
 func TestASiteWithoutItsSitemapKeepsItsPages_K2(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -224,8 +225,8 @@ func TestASiteWithoutItsSitemapKeepsItsPages_K2(t *testing.T) {
 	})
 }
 
-// K2: the document of a page that leads to its new address goes there, and is not processed
-// again; one that leads to a page which has a document is gone.
+// K2: a redirected page keeps its document without reprocessing. If the target already has a document, the
+// old one is deleted.
 func TestADocumentFollowsItsPage_K2(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -258,8 +259,7 @@ func TestADocumentFollowsItsPage_K2(t *testing.T) {
 	})
 }
 
-// K2: a run that was cut off goes on where the knowledge base wakes up, and its counts are
-// those of both halves.
+// K2: an interrupted run resumes when the knowledge base is woken, and its counts cover both parts.
 func TestARunThatIsCutOffGoesOn_K2(t *testing.T) {
 	t.Parallel()
 	for name, cut := range map[string]func(*testEnv){"restarted": (*testEnv).restart, "crashed": (*testEnv).crash} {
@@ -290,7 +290,7 @@ func TestARunThatIsCutOffGoesOn_K2(t *testing.T) {
 				}
 				env.web.change(func() { env.web.hold = nil })
 				cut(env)
-				time.Sleep(time.Minute) // nobody calls
+				time.Sleep(time.Minute) // no client calls
 				synctest.Wait()
 				if n := env.countEvents("notes", "site.run_ended"); n != 1 {
 					t.Errorf("%d runs ended by themselves, want 1", n)
@@ -304,8 +304,8 @@ func TestARunThatIsCutOffGoesOn_K2(t *testing.T) {
 	}
 }
 
-// K2: the schedule begins runs without anybody's call, whatever became of the node
-// meanwhile, and never two at a time.
+// K2: scheduled runs start without a client's call, also after passivation, a restart or a crash, and never
+// overlap.
 func TestASiteIsComparedOnSchedule_K2(t *testing.T) {
 	t.Parallel()
 	for name, between := range map[string]func(*testEnv){
@@ -358,8 +358,8 @@ func TestASiteIsComparedOnSchedule_K2(t *testing.T) {
 	}
 }
 
-// K2: a site is followed no more with its documents or without them, and a knowledge base
-// is deleted while a site is being read.
+// K2: a site can be deleted with or without its documents, and a knowledge base can be deleted during a
+// crawl.
 func TestASiteIsLetGo_K2(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {
@@ -380,7 +380,7 @@ func TestASiteIsLetGo_K2(t *testing.T) {
 		c.sync(false)
 		remove(false)
 		c.wantNames("a")
-		c.createSite(time.Hour) // and knows its document again
+		c.createSite(time.Hour) // it adopts its earlier document
 		c.awaitSiteRun(1)
 		remove(true)
 		c.wantNames()

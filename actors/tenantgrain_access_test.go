@@ -15,7 +15,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// workspaces makes workspaces of the test's tenant.
+// workspaces creates workspaces in the test's tenant.
 func (env *testEnv) workspaces(ids ...string) {
 	env.t.Helper()
 	for _, id := range ids {
@@ -26,7 +26,7 @@ func (env *testEnv) workspaces(ids ...string) {
 	}
 }
 
-// tenantAs sends the tenant a call of somebody with these grants.
+// tenantAs calls the tenant as a caller with these grants.
 func (env *testEnv) tenantAs(m *nodev1.TenantCall, grants ...*nodev1.Grant) (*nodev1.TenantReply, error) {
 	env.t.Helper()
 	m.Header = &nodev1.Header{Tenant: tenant, Principal: "somebody", Grants: grants}
@@ -120,7 +120,7 @@ func TestKeysAreGoodFromTheirMakingToTheirEndThroughRestarts_B1(t *testing.T) {
 			"k1",
 		); a.GetKey().GetExpireTime().AsTime().After(time.Now()) ||
 			a.GetKey().GetExpireTime() == nil {
-			t.Errorf("the end of k1 is not told: %v", a) // gateways refuse what begins after it
+			t.Errorf("the end of k1 is not told: %v", a) // gateways reject calls that start later
 		}
 		if a := env.accessOf("", "k2"); a.GetKey() != nil || len(a.GetGrants()) > 0 {
 			t.Errorf("k2 is good after it was revoked: %v", a)
@@ -128,7 +128,7 @@ func TestKeysAreGoodFromTheirMakingToTheirEndThroughRestarts_B1(t *testing.T) {
 	})
 }
 
-// Who is asked for and not there leaves no trace: it takes no row to be refused.
+// Looking up an unknown tenant or key writes nothing to the store.
 func TestAskingForAccessWritesNothing_B1(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -245,8 +245,7 @@ func TestWorkspacesAreSeenByWhoHasARoleInThem_B1(t *testing.T) {
 	})
 }
 
-// A tenant of the same name is served from its first moment on, also by knowledge
-// bases that knew the former one.
+// A recreated tenant is served immediately, also by knowledge bases that had cached the deleted one.
 func TestATenantMadeAnewIsServedAtOnce_I3(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {
@@ -272,7 +271,7 @@ func TestATenantMadeAnewIsServedAtOnce_I3(t *testing.T) {
 	})
 }
 
-// A change of tier is in force where documents are counted when it is answered.
+// When a change of limits returns, the knowledge bases already enforce it.
 func TestANewLimitIsInForceWhenItIsAnswered_B4(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {

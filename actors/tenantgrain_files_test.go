@@ -20,7 +20,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// fileCall keeps a text as a file of the tenant.
+// fileCall uploads a text, and returns the call that adds it as a file of the tenant.
 func (env *testEnv) fileCall(name, text string) *nodev1.TenantCall {
 	env.t.Helper()
 	return &nodev1.TenantCall{Operation: &nodev1.TenantCall_AddFile{AddFile: &nodev1.AddFile{
@@ -60,7 +60,7 @@ func (c *client) attach(id string) (*nodev1.AddDocumentResult, error) {
 	return r.GetAddDocument(), err
 }
 
-// storedBytes is what the tenant uses of its storage, as its users see it.
+// storedBytes returns the tenant's storage usage, as the API reports it.
 func (env *testEnv) storedBytes() int64 {
 	env.t.Helper()
 	for _, q := range env.tenantCall(&nodev1.TenantCall{Operation: &nodev1.TenantCall_GetUsage{GetUsage: &granaryv1.GetUsageRequest{}}}).GetUsage().GetQuotas() {
@@ -72,7 +72,7 @@ func (env *testEnv) storedBytes() int64 {
 	return 0
 }
 
-// wantCounted compares what is counted as stored with what the store has.
+// wantCounted checks that both the storage counter and a recount equal want.
 func (env *testEnv) wantCounted(want int64) {
 	env.t.Helper()
 	time.Sleep(time.Minute)
@@ -109,7 +109,7 @@ func TestL1_AFileIsStoredOnceAndTakesItsDocumentsWithIt(t *testing.T) {
 			t.Errorf("the knowledge base has %d bytes, %v", k.GetSourceBytes(), err)
 		}
 		env.wantCounted(size)
-		// It keeps the bytes of the file, which others with the same bytes are taken for.
+		// A file's document cannot be replaced with other content.
 		if _, err := a.add(f.ID, page("beta", 1)); !apierror.Is(err, apierror.ReasonDocumentState) {
 			t.Errorf("it got other bytes: %v", err)
 		}
@@ -119,7 +119,7 @@ func TestL1_AFileIsStoredOnceAndTakesItsDocumentsWithIt(t *testing.T) {
 		a.ready(f.ID)
 		env.restart()
 		a.wantFound("alpha0", f.ID+"@2")
-		// Taken out of one, it stays in the other, and itself.
+		// Removing the document from one knowledge base affects neither the other one nor the file.
 		if err := a.remove(f.ID); err != nil {
 			t.Fatal(err)
 		}
@@ -156,7 +156,7 @@ func TestL1_AFileIsStoredOnceAndTakesItsDocumentsWithIt(t *testing.T) {
 	})
 }
 
-// A node may die at any step: a file that somebody deleted goes, with its documents.
+// After a crash at any step, a deleted file and its documents are still erased.
 func TestL1_ACrashLeavesNothingOfADeletedFile(t *testing.T) {
 	t.Parallel()
 	for _, late := range []bool{false, true} {
@@ -181,7 +181,7 @@ func TestL1_ACrashLeavesNothingOfADeletedFile(t *testing.T) {
 				time.Sleep(10 * time.Second)
 				over = !env.faults.hasCrashed()
 				env.crash()
-				if !asked { // nobody knows what became of it
+				if !asked { // the deletion was not acknowledged
 					if err := env.dropFile(f.ID); err != nil && !apierror.Is(err, apierror.ReasonFileNotFound) {
 						t.Fatal(err)
 					}
@@ -201,7 +201,7 @@ func TestL1_ACrashLeavesNothingOfADeletedFile(t *testing.T) {
 	}
 }
 
-// Whoever attaches a file that is deleted in the same moment has no document of it left.
+// Attaching a file concurrently with its deletion leaves no document.
 func TestL1_AFileThatIsDeletedLeavesNoDocumentBehind(t *testing.T) {
 	t.Parallel()
 	for after := range 12 {
@@ -293,7 +293,7 @@ func TestB4_FilesUseTheStorageOfTheTenant(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("a")
-		if err := c.addSized("d1", starterBytes/2); err != nil { // it is granted more than that
+		if err := c.addSized("d1", starterBytes/2); err != nil { // the knowledge base is granted more than it uses
 			t.Fatal(err)
 		}
 		sized := func(size int64) error {
@@ -327,7 +327,7 @@ func TestB4_FilesUseTheStorageOfTheTenant(t *testing.T) {
 	})
 }
 
-// Who has a role in the whole tenant may use all files, others those that they brought.
+// A caller with a tenant-wide role may use all files. Others may use only those that they uploaded.
 func TestB1_FilesAreForWhoBroughtThemAndForTheTenant(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {

@@ -16,7 +16,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// tenantCallWithKey sends the tenant a change of an admin under an idempotency key.
+// tenantCallWithKey calls the tenant as an admin, with an idempotency key.
 func (env *testEnv) tenantCallWithKey(
 	ctx context.Context,
 	key string,
@@ -62,8 +62,8 @@ func (env *testEnv) tenantEvents() int {
 	return len(page)
 }
 
-// INV5: a change of a tenant under a key is applied once, and answered alike, whoever was
-// the owner in between; but another request under the key is refused.
+// INV5: a tenant write with an idempotency key is applied once and gets the same response, across
+// activations. A different request with that key is rejected.
 func TestINV5_ChangesOfATenantUnderAKeyAreAppliedOnce(t *testing.T) {
 	t.Parallel()
 	rename := func(name string) *nodev1.TenantCall {
@@ -103,7 +103,7 @@ func TestINV5_ChangesOfATenantUnderAKeyAreAppliedOnce(t *testing.T) {
 			}
 			n := env.tenantEvents()
 			again := c.first
-			if k := again.GetCreateKey(); k != nil { // a gateway makes another text with each try
+			if k := again.GetCreateKey(); k != nil { // a gateway generates a new secret for each attempt
 				again = proto.CloneOf(again)
 				again.GetCreateKey().Id, again.GetCreateKey().Mac = "k2", []byte("other")
 			}
@@ -129,7 +129,7 @@ func TestINV5_ChangesOfATenantUnderAKeyAreAppliedOnce(t *testing.T) {
 				t.Errorf("%d: %d events came from repetitions", i, now-n)
 			}
 		}
-		// Without the key, and under another, the same is another request.
+		// Without the key, or with another, the same request counts as a new one.
 		for _, key := range []string{"", "other"} {
 			if got, err := env.tenantCallWithKey(
 				t.Context(),
@@ -143,7 +143,7 @@ func TestINV5_ChangesOfATenantUnderAKeyAreAppliedOnce(t *testing.T) {
 	})
 }
 
-// INV5: those that come while the first is under way hear what it heard.
+// INV5: duplicates that arrive while the first request is in flight get its response.
 func TestINV5_ATenantsKeyInUseMakesOthersWait(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -171,8 +171,8 @@ func TestINV5_ATenantsKeyInUseMakesOthersWait(t *testing.T) {
 	})
 }
 
-// INV5, INV7: with a commit in doubt, a failing look-up, or an owner that leaves meanwhile,
-// everybody gets an answer, and the next try under the key applies it once.
+// INV5, INV7: after an in-doubt commit, a failed lookup or a hand-over, every caller gets a response, and a
+// retry with the key applies the write once.
 func TestINV5_ATenantsKeySurvivesWhatFails(t *testing.T) {
 	t.Parallel()
 	ofTenant := func(o op) bool { return o.grain.Kind == grain.KindTenant }
@@ -220,7 +220,7 @@ func TestINV5_ATenantsKeySurvivesWhatFails(t *testing.T) {
 	}
 }
 
-// I3: what an archive brings is decided as a whole, in the place of what is there.
+// I3: an archive's settings are validated as a whole, and replace the existing ones.
 func TestI3_ImportedSettingsAreTakenAsAWhole(t *testing.T) {
 	t.Parallel()
 	settings := func(roles ...string) *nodev1.TenantCall {
@@ -270,7 +270,7 @@ func TestI3_ImportedSettingsAreTakenAsAWhole(t *testing.T) {
 			}
 		}
 		env.restart()
-		if n := env.tenantEvents(); n != 4 { // a workspace, two roles, one of them anew
+		if n := env.tenantEvents(); n != 4 { // a workspace and two roles, one of them set again
 			t.Errorf("%d events", n)
 		}
 		r, err := env.tenantAs(

@@ -18,7 +18,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// concurrencyGauge counts runs that work at a time, over all nodes that have it.
+// concurrencyGauge counts concurrent runs on all nodes that it is attached to.
 type concurrencyGauge struct {
 	mu        sync.Mutex
 	now, most int
@@ -43,14 +43,14 @@ func (g *concurrencyGauge) on(f *faults) {
 	})
 }
 
-// peak is the most there were at a time.
+// peak returns the highest concurrency so far.
 func (g *concurrencyGauge) peak() int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.most
 }
 
-// forget leaves out what a dead node had.
+// forget resets the current count, after a node's crash.
 func (g *concurrencyGauge) forget() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -66,7 +66,7 @@ func sleepCtx(o op, d time.Duration) error {
 	}
 }
 
-// slotRows reads what is durably granted to nodes.
+// slotRows reads the stored permit grants of the nodes.
 func (tc *testCluster) slotRows(t *testing.T) (sum int64, holders []string) {
 	return slotRows(t, tc.store)
 }
@@ -85,8 +85,8 @@ func slotRows(t *testing.T, disk storeapi.CounterStore) (sum int64, holders []st
 	return sum, holders
 }
 
-// B4, A5: the limit of concurrent processing is the tenant's, over all its knowledge
-// bases; a document that waits for it says so.
+// B4, A5: the concurrency limit applies across all of a tenant's knowledge bases. A waiting document
+// reports it.
 func TestTenantNeverProcessesMoreThanItsLimit_B4_A5(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{slots: 64, children: 8}, func(t *testing.T, env *testEnv) { // starter: 5
@@ -131,7 +131,7 @@ func TestTenantNeverProcessesMoreThanItsLimit_B4_A5(t *testing.T) {
 	})
 }
 
-// A5: places come back however runs end.
+// A5: permits are released however a run ends.
 func TestPlacesComeBackAfterCancellationsPanicsAndCrashes_A5(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{slots: 64, children: 8, waker: true}, func(t *testing.T, env *testEnv) {
@@ -178,8 +178,8 @@ func TestPlacesComeBackAfterCancellationsPanicsAndCrashes_A5(t *testing.T) {
 	})
 }
 
-// B4: two nodes share the limit, a node that dies gives its places back within the time
-// of a lease, and a tenant that moves knows what was granted.
+// B4: two nodes share the limit. A dead node's permits return within one lease, and grants survive a move
+// of the tenant.
 func TestPlacesOfADeadNodeReturn_B4(t *testing.T) {
 	t.Parallel()
 	withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
@@ -209,7 +209,7 @@ func TestPlacesOfADeadNodeReturn_B4(t *testing.T) {
 		b.partitioned, b.view = true, placementView{}
 		b.mu.Unlock()
 		kill()
-		g.forget() // what the dead node had is over
+		g.forget() // the dead node's runs no longer count
 		died := time.Now()
 		for i := range 12 {
 			here.settle(fmt.Sprint("doc", i))
@@ -227,8 +227,7 @@ func TestPlacesOfADeadNodeReturn_B4(t *testing.T) {
 	})
 }
 
-// B4: what a node says of places it had until it was given up for lost counts no more:
-// others have them by then.
+// B4: a node whose permit lease has expired cannot reclaim its permits, since others may have them by then.
 func TestPlacesOfALostNodeAreNotBelievedWhenItSpeaksAgain_B4(t *testing.T) {
 	t.Parallel()
 	withCluster(t, func(t *testing.T, tc *testCluster, a, _ *peer) {

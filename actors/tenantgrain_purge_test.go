@@ -21,7 +21,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// shredder counts destroyed keys, with faults.
+// shredder counts key destructions, with fault injection.
 type shredder struct {
 	f         *faults
 	destroyed *atomic.Int64
@@ -38,7 +38,7 @@ func (s shredder) Destroy(ctx context.Context, tenant string) error {
 	)
 }
 
-// admin carries out an operator's command on the test's tenant.
+// admin sends an operator's command to the test's tenant.
 func (env *testEnv) admin(m *nodev1.TenantCall) (*granaryv1.Tenant, error) {
 	env.t.Helper()
 	m.Header = &nodev1.Header{Tenant: tenant, Principal: "operator:olga", Internal: true}
@@ -67,7 +67,7 @@ func suspendTenant() *nodev1.TenantCall {
 	}
 }
 
-// accessOf is what a gateway is told of a subject and a key.
+// accessOf returns the access that a gateway would get for a subject and a key.
 func (env *testEnv) accessOf(subject, key string) *nodev1.Access {
 	env.t.Helper()
 	return env.tenantCall(
@@ -114,8 +114,7 @@ func (env *testEnv) populateTenant() (c *client, uid string, sources []string) {
 	}
 }
 
-// wantTenantPurged: after the purge nobody knows the tenant, and its next
-// incarnation sees nothing.
+// wantTenantPurged checks that the tenant is unknown, and that its next incarnation sees no old data.
 func (env *testEnv) wantTenantPurged(uid string, sources []string) {
 	env.t.Helper()
 	if a := env.accessOf(
@@ -186,9 +185,9 @@ func TestADeletedTenantIsErasedAtItsTimeByItself_I3(t *testing.T) {
 	)
 }
 
-// wantPurgeReceipt wants the one receipt of the tenant, kept for operators, and none that
-// the next tenant of the name could read. by may be "": a crash behind the
-// destruction of the keys leaves nobody who could say who asked.
+// wantPurgeReceipt checks that the operators have exactly one receipt for the tenant, and that a recreated
+// tenant can read none. by may be "": after a crash that follows the destruction of the keys, the requester
+// is unknown.
 func (env *testEnv) wantPurgeReceipt(by string) {
 	env.t.Helper()
 	rows, err := env.store.Receipts(env.t.Context(), storeapi.ReceiptQuery{Cluster: true, Limit: 10})
@@ -226,11 +225,11 @@ func TestACrashAtAnyStepOfAPurgeLosesNoneOfIt_I3(t *testing.T) {
 				synctest.Wait()
 				over = !env.faults.hasCrashed()
 				env.crash()
-				time.Sleep(3 * time.Minute) // the waker finds what is left
+				time.Sleep(3 * time.Minute) // the waker resumes the purge
 				synctest.Wait()
 				env.faults.addHashes(hashes)
-				// Died behind the erasure of the journal, all but the name is gone already: who
-				// asks for it next finishes the last step.
+				// After a crash that follows the erasure of the journal, only the name is left. The next
+				// call finishes that step.
 				env.accessOf("bob", "")
 				time.Sleep(5 * time.Second)
 				synctest.Wait()
@@ -267,12 +266,12 @@ func TestASuspendedTenantIsPausedAndGoesOnWhereItWas_B1(t *testing.T) {
 		) {
 			t.Errorf("written while suspended: %v", err)
 		}
-		c.mustAdd("d2", page("beta", 3)) // the cluster itself may, and it waits
+		c.mustAdd("d2", page("beta", 3)) // an internal call may add it, but it stays queued
 		time.Sleep(10 * time.Minute)
 		if d, err := c.get("d2"); err != nil || d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_QUEUED {
 			t.Errorf("processed while suspended: %v %v", d.GetState(), err)
 		}
-		env.restart() // nobody remembers whom to tell of the end
+		env.restart() // the tenant forgets which knowledge bases to notify
 		time.Sleep(time.Minute)
 		if _, err := env.admin(
 			&nodev1.TenantCall{

@@ -13,7 +13,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// tokenHolder holds tokens as a node does, and uses all it gets.
+// tokenHolder leases tokens as a node does, and uses all that it gets.
 type tokenHolder struct {
 	env  *testEnv
 	id   string
@@ -55,7 +55,7 @@ func (l *tokenHolder) ask(want int64) (*nodev1.TokenLease, error) {
 	return got, nil
 }
 
-// drain uses tokens until there are none, or n leases were had.
+// drain leases and uses tokens n times, or until none are left.
 func (l *tokenHolder) drain(n int) {
 	l.env.t.Helper()
 	for range n {
@@ -94,7 +94,7 @@ func TestB4_TokensOutliveTheirOwner(t *testing.T) {
 		a.drain(10)
 		b.drain(10)
 		for _, l := range []*tokenHolder{a, b} {
-			if _, err := l.ask(0); err != nil { // tells what is used
+			if _, err := l.ask(0); err != nil { // reports its usage
 				t.Fatal(err)
 			}
 		}
@@ -102,7 +102,7 @@ func TestB4_TokensOutliveTheirOwner(t *testing.T) {
 		if q.GetUsed() != a.used+b.used || q.GetBase() != 1000 || q.GetRemaining() != 1000-a.used-b.used {
 			t.Fatalf("quota is %v after %d and %d", q, a.used, b.used)
 		}
-		env.restart() // what was reserved ahead is given back
+		env.restart() // returns the tokens that were reserved in advance
 		if q := env.quota(callsPerHour); q.GetUsed() != a.used+b.used {
 			t.Fatalf("quota is %v after a restart, %d and %d are used", q, a.used, b.used)
 		}
@@ -112,7 +112,7 @@ func TestB4_TokensOutliveTheirOwner(t *testing.T) {
 		env.crash()
 		a.drain(1000)
 		b.drain(1000)
-		// A crash loses what was reserved ahead, a thirty-second of the limit at most.
+		// A crash loses the reserved tokens, at most 1/32 of the limit.
 		if sum := a.used + b.used; sum > 1000 || sum < 1000-2*1000/32 {
 			t.Fatalf("%d and %d tokens of 1,000", a.used, b.used)
 		}
@@ -132,7 +132,7 @@ func TestB4_NoTokenWithoutItsCommit(t *testing.T) {
 				before := a.used
 				for _, fault := range []error{storeapi.ErrInDoubt, storeapi.ErrUnavailable} {
 					if applied && errors.Is(fault, storeapi.ErrUnavailable) {
-						continue // it says that nothing was
+						continue // this error means that nothing was applied
 					}
 					env.faults.failOnce(
 						"Append",

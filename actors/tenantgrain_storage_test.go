@@ -18,7 +18,7 @@ import (
 
 const starterBytes = 10_000_000_000
 
-// addSized adds a document that says it has so many bytes: the store has few of them.
+// addSized adds a small document that claims to have this size.
 func (c *client) addSized(id string, size int64) error {
 	m := c.addCall(id, page(fmt.Sprint(c.id, id, size), 1))
 	m.GetAddDocument().GetSource().SizeBytes = size
@@ -66,8 +66,8 @@ func (env *testEnv) granted() (sum int64, rows int) {
 	return sum, rows
 }
 
-// B4: the limit is the tenant's, not each knowledge base's; what one holds and does not
-// use is there for the others; deletes give back.
+// B4: the storage limit applies to the whole tenant. One knowledge base's unused grant is available to the
+// others, and deletions free storage.
 func TestStorageIsOneLimitForAllKnowledgeBases_B4(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -104,7 +104,7 @@ func TestStorageIsOneLimitForAllKnowledgeBases_B4(t *testing.T) {
 	})
 }
 
-// B4: a next version counts what it changes; reprocessing changes nothing.
+// B4: a new version counts only its difference in size, and reprocessing counts nothing.
 func TestNextVersionsCountTheirDifference_B4(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -126,7 +126,7 @@ func TestNextVersionsCountTheirDifference_B4(t *testing.T) {
 	})
 }
 
-// C2, B4: of a thousand uploads with room for exactly one, exactly one wins.
+// C2, B4: of a thousand concurrent uploads with storage left for one, exactly one succeeds.
 func TestOneOfAThousandTakesTheLastRoom_B4(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -149,7 +149,7 @@ func TestOneOfAThousandTakesTheLastRoom_B4(t *testing.T) {
 	})
 }
 
-// C2: the same of documents.
+// C2: the same holds for the document limit.
 func TestOneOfAThousandTakesTheLastPlace_C2(t *testing.T) {
 	testsize.Long(t)
 	testsize.Large(t)
@@ -196,7 +196,7 @@ func race(t *testing.T, bases []*client, n int, add func(*client, int) error, re
 	return won, lost
 }
 
-// recounted gives the lines of a recount.
+// recounted runs a usage recount, and returns its rows.
 func (env *testEnv) recounted() []*granaryv1.Recount {
 	env.t.Helper()
 	r := env.tenantCall(
@@ -208,11 +208,10 @@ func (env *testEnv) recounted() []*granaryv1.Recount {
 	return r.GetRecount().GetRecounts()
 }
 
-// wantNoDrift waits until nothing is under way and compares the grants with the sum of
-// what the knowledge bases say they store.
+// wantNoDrift waits until all work is done, and compares the grants with the knowledge bases' total usage.
 func (env *testEnv) wantNoDrift() {
 	env.t.Helper()
-	time.Sleep(2 * time.Minute) // of the bubble: retries and erasures come to their end
+	time.Sleep(2 * time.Minute) // lets retries and erasures finish
 	synctest.Wait()
 	lines := env.recounted()
 	counted := int64(0)
@@ -223,7 +222,7 @@ func (env *testEnv) wantNoDrift() {
 		if l.GetMetric() == "storage_bytes" && l.GetKnowledgeBase() != "" {
 			counted += l.GetCounter()
 		}
-		// The store has fewer bytes than documents in these tests say they have.
+		// Documents in these tests claim more bytes than they have.
 		if l.GetMetric() != "storage_bytes" && l.GetDrift() != 0 {
 			env.t.Errorf("drift: %v", l)
 		}
@@ -236,8 +235,8 @@ func (env *testEnv) wantNoDrift() {
 	}
 }
 
-// B4: crashes at any operation of the store, deletes, failures and lost answers leave
-// grants that are exactly what is used, and never more than the limit.
+// B4: after crashes, deletions, failures and lost replies, the grants equal the usage and never exceed the
+// limit.
 func TestStorageNeitherLeaksNorDoubles_B4(t *testing.T) {
 	t.Parallel()
 	for seed := range testsize.Of[uint64](12, 2) {
@@ -290,7 +289,8 @@ func storageChaos(t *testing.T, env *testEnv, r *rand.Rand) {
 	env.wantNoDrift()
 }
 
-// B4: the tenant recalls only from who it believes to have bytes to spare, so it hears of all that are freed.
+// B4: the tenant recalls grants only where it expects spare bytes, so knowledge bases must report all freed
+// bytes.
 func TestFreedBytesServeAnotherKnowledgeBase_B4(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -328,7 +328,7 @@ func TestFreedBytesServeAnotherKnowledgeBase_B4(t *testing.T) {
 	}
 }
 
-// B4: a deleted knowledge base gives its bytes back, and its grant goes.
+// B4: deleting a knowledge base frees its storage and removes its grant.
 func TestDeletedKnowledgeBaseReturnsItsStorage_B4(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {

@@ -28,8 +28,8 @@ func (c *client) check(repair bool) *granaryv1.CheckKnowledgeBaseResponse {
 	return r.GetChecked()
 }
 
-// E3: what the store of vectors lost is written again without embedding anything, and what
-// nobody needs there is removed; refused chunks are not missed.
+// E3: a repair rewrites lost vectors without re-embedding, and removes orphans. Chunks that the embedder
+// rejected do not count as missing.
 func TestACheckFindsAndRepairs_E3(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{externalVectors: true}, func(t *testing.T, env *testEnv) {

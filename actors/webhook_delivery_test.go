@@ -27,7 +27,7 @@ import (
 // fakeReceiver is a fake webhook sender: it records deliveries and answers for each endpoint.
 type fakeReceiver struct {
 	mu     sync.Mutex
-	answer map[string]func(receivedDelivery) int // by URL; 0: no answer. None: 200
+	answer map[string]func(receivedDelivery) int // by URL, default 200; status 0 means no response
 	got    []receivedDelivery
 }
 
@@ -56,7 +56,7 @@ func (r *fakeReceiver) Send(ctx context.Context, l webhook.Message) (webhook.Res
 	if err := json.Unmarshal(l.Body, &h); err != nil {
 		return webhook.Response{}, err
 	}
-	select { // the way there
+	select { // network latency
 	case <-time.After(10 * time.Millisecond):
 	case <-ctx.Done():
 		return webhook.Response{}, ctx.Err()
@@ -80,7 +80,7 @@ func (r *fakeReceiver) Send(ctx context.Context, l webhook.Message) (webhook.Res
 	return webhook.Response{Status: status}, nil
 }
 
-// respondWith decides what an address says from now on.
+// respondWith sets the status codes that an endpoint returns from now on.
 func (r *fakeReceiver) respondWith(url string, answer func(receivedDelivery) int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -125,7 +125,6 @@ func (r *fakeReceiver) clear() {
 
 const hooks = "https://hooks.example.com/"
 
-// createWebhook makes a webhook.
 func (env *testEnv) createWebhook(id string, about *granaryv1.Webhook) *granaryv1.Webhook {
 	env.t.Helper()
 	if about == nil {
@@ -177,13 +176,13 @@ func (env *testEnv) resend(id string, r *granaryv1.ResendWebhookDeliveriesReques
 	)
 }
 
-// waitBriefly lets everything happen that needs no more than a moment.
+// waitBriefly lets two seconds pass, which is enough for pending deliveries.
 func waitBriefly() {
 	time.Sleep(2 * time.Second)
 	synctest.Wait()
 }
 
-// countWebhookRows counts what the tenant has stored for its webhooks.
+// countWebhookRows returns the names of the rows that the tenant has stored for its webhooks.
 func (env *testEnv) countWebhookRows() (names []string) {
 	env.t.Helper()
 	all, err := env.store.Counters(env.t.Context(), tenantIdentity())
@@ -205,8 +204,8 @@ func (env *testEnv) wantReceived(what string, url string, want ...string) {
 	}
 }
 
-// C1: who has a webhook is told of what happens from then on, of each document in order, by
-// type of event and knowledge base; and nothing is stored once it was told.
+// C1: a webhook receives the events after its creation, in order for each document, filtered by type and
+// knowledge base. Delivered events are not retained.
 func TestWebhooksAreToldWhatHappens_C1(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -278,8 +277,8 @@ func TestWebhooksAreToldWhatHappens_C1(t *testing.T) {
 	})
 }
 
-// An address that takes nothing is tried less and less often, holds up nobody else, and gets
-// all of it in order when it is back.
+// An unavailable endpoint is retried with backoff, blocks no other, and gets all events in order when it
+// recovers.
 func TestAnAddressThatWasAwayGetsEverythingInOrder(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -314,7 +313,7 @@ func TestAnAddressThatWasAwayGetsEverythingInOrder(t *testing.T) {
 		env.restart()
 		env.receiver.clear()
 		env.receiver.respondWith(hooks+"away", nil)
-		env.getWebhook("away") // nobody wakes the tenant here
+		env.getWebhook("away") // activates the tenant, since this test has no waker
 		time.Sleep(2 * time.Hour)
 		env.wantReceived("after it is back", hooks+"away", want...)
 		if left := env.countWebhookRows(); len(left) > 0 {
@@ -323,8 +322,7 @@ func TestAnAddressThatWasAwayGetsEverythingInOrder(t *testing.T) {
 	})
 }
 
-// One event that is refused while others are taken holds up none of them, is tried for three
-// days, and can be sent again when the cause is mended.
+// A single rejected event blocks no others, is retried for three days, and can be resent after that.
 func TestOneRefusedEventHoldsUpNoOther(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -345,7 +343,7 @@ func TestOneRefusedEventHoldsUpNoOther(t *testing.T) {
 			"document.ready one") || !slices.Contains(got, "document.ready two") {
 			t.Errorf("the others: %q", got)
 		}
-		env.crash() // the event is known to be late by the next one, too
+		env.crash() // the next activation also knows that the event is being retried
 		c.mustAdd("three", "alpha three")
 		time.Sleep(4 * 24 * time.Hour)
 		var tries int
@@ -389,9 +387,8 @@ func TestOneRefusedEventHoldsUpNoOther(t *testing.T) {
 	})
 }
 
-// An address that takes nothing for five days, or says that it is gone, is disabled and says
-// so; what happened meanwhile can be had when it is back. Who only refuses a single event, there
-// being no other, may take the next.
+// An endpoint that fails for five days or returns 410 is disabled with a reason, and missed events can be
+// resent later. An endpoint that rejects its only event stays enabled.
 func TestDeadAddressesAreDisabled(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
@@ -491,8 +488,7 @@ func TestAPlannedStopRepeatsNoDelivery(t *testing.T) {
 	})
 }
 
-// C1: whenever the node dies, a webhook hears of everything at least once, and of nothing
-// under two ids.
+// C1: after a crash at any step, each event is delivered at least once, and always with the same id.
 func TestNoEventIsLostWhenANodeDiesAtAnyStep_C1(t *testing.T) {
 	t.Parallel()
 	for step := 1; ; step += testsize.Of(3, 13) {
