@@ -10,7 +10,7 @@ import (
 
 // C3: an estimate predicts a draft's processing time for any number and size of documents. It samples a few
 // texts while the node has no measurements, and uses the measurements afterwards.
-func TestC3_AnEstimateTellsTheTime(t *testing.T) {
+func TestC3_EstimatePredictsProcessingTime(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		for name, takes := range map[string]func(o op) time.Duration{
@@ -58,7 +58,7 @@ func TestC3_AnEstimateTellsTheTime(t *testing.T) {
 
 // C3: the first file of each type is parsed twice, to time it without the parser's startup. A slow file is
 // parsed only once.
-func TestC3_AnEstimateReadsNoLongFileTwice(t *testing.T) {
+func TestC3_EstimateParsesASlowFileOnlyOnce(t *testing.T) {
 	t.Parallel()
 	for takes, times := range map[time.Duration]int{time.Second: 2, time.Minute: 1} {
 		withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {

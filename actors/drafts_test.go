@@ -104,7 +104,7 @@ func (env *testEnv) unclaimedBlobs() []string {
 }
 
 // C3: a draft survives a crash and expires with its TTL. It counts against the tenant's limit until then.
-func TestC3_ADraftIsKeptForItsTime(t *testing.T) {
+func TestC3_DraftIsKeptUntilItExpires(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")
@@ -228,7 +228,7 @@ func TestC3_ADraftIsCommittedAtOnceAndOnce(t *testing.T) {
 }
 
 // C3, I3: removing a source deletes its blobs, and deleting a knowledge base deletes its drafts.
-func TestC3_I3_WhatADraftLeavesIsRemoved(t *testing.T) {
+func TestC3_I3_DraftBlobsAreDeleted(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")
@@ -289,7 +289,7 @@ func TestC3_I3_WhatADraftLeavesIsRemoved(t *testing.T) {
 }
 
 // C3: parsing that outlasts a call continues in the background, and the next call uses its result.
-func TestC3_ReadingGoesOnBehindTheAnswer(t *testing.T) {
+func TestC3_DraftParsingContinuesAfterTheResponse(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")

@@ -84,7 +84,7 @@ func TestJournalIsOneHashChainThroughLoadsSnapshotsAndErasures_I1(t *testing.T) 
 	})
 }
 
-func TestEventsSayFromWhereTheyWereCaused_I1(t *testing.T) {
+func TestEventsRecordTheirOrigin_I1(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		m := &nodev1.KnowledgeBaseCall{

@@ -43,7 +43,7 @@ func TestUnavailableCommitChangesNothing_INV7(t *testing.T) {
 
 // INV5: an in-doubt commit is resolved before the reply. Whether or not it had been applied, one
 // idempotency key results in one write and one response.
-func TestDoubtIsResolvedBeforeTheAnswer_INV5(t *testing.T) {
+func TestInDoubtCommitIsResolvedBeforeTheReply_INV5(t *testing.T) {
 	t.Parallel()
 	for _, applied := range []bool{false, true} {
 		t.Run(fmt.Sprintf("applied=%v", applied), func(t *testing.T) {
@@ -73,7 +73,7 @@ func TestDoubtIsResolvedBeforeTheAnswer_INV5(t *testing.T) {
 }
 
 // INV5: concurrent requests with the same idempotency key are applied once.
-func TestKeyedTriesAtOnceApplyOnce_INV5(t *testing.T) {
+func TestConcurrentRequestsWithOneKeyApplyOnce_INV5(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")

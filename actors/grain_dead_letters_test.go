@@ -46,7 +46,7 @@ func failing(retryable bool) hook {
 
 // A7, A5: a document whose retries are exhausted is a dead letter until it is retried, replaced or deleted.
 // A document with a permanent error is not.
-func TestGivenUpWorkIsListedUntilItIsTakenUp_A7(t *testing.T) {
+func TestDeadLetterIsListedUntilItIsResolved_A7(t *testing.T) {
 	t.Parallel()
 	for how, c := range map[string]struct {
 		end  func(c *client) error
@@ -121,7 +121,7 @@ func TestCrashesEndAsDeadLetters_A5(t *testing.T) {
 }
 
 // If one commit changes a document's dead letter several times, the last change wins.
-func TestLastWordOfABatchCounts_A7(t *testing.T) {
+func TestLastDeadLetterChangeInACommitWins_A7(t *testing.T) {
 	t.Parallel()
 	withEnv(
 		t,

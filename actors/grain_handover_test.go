@@ -75,7 +75,7 @@ func TestHandOverLosesNothing_A4(t *testing.T) {
 }
 
 // Waiting calls are forwarded immediately. Writes whose commit is in flight get their reply.
-func TestHandOverSendsWaitingCallsOn_A4(t *testing.T) {
+func TestHandOverForwardsWaitingCalls_A4(t *testing.T) {
 	t.Parallel()
 	withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
 		c := a.createKB("notes")
@@ -192,7 +192,7 @@ func TestHandOverEndsInTime_A4(t *testing.T) {
 }
 
 // INV10: the next owner finishes the previous owner's erasure.
-func TestErasureGoesOnElsewhere_INV10(t *testing.T) {
+func TestErasureContinuesOnTheNextOwner_INV10(t *testing.T) {
 	t.Parallel()
 	withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
 		c := a.createKB("notes")
@@ -254,7 +254,7 @@ func countEventsOrNone(tc *testCluster, typ string) (n int) {
 }
 
 // Paused runs release their CPU slots immediately.
-func TestHandOverGivesSlotsBack_B4(t *testing.T) {
+func TestHandOverReleasesSlots_B4(t *testing.T) {
 	t.Parallel()
 	withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
 		c := a.createKB("notes")
@@ -284,7 +284,7 @@ func TestHandOverGivesSlotsBack_B4(t *testing.T) {
 }
 
 // A small grain's hand-over writes only the release. A large one also saves its index and a snapshot.
-func TestHandOverSavesOnlyWhatPays_A4(t *testing.T) {
+func TestHandOverSavesSnapshotsOnlyForLargeGrains_A4(t *testing.T) {
 	t.Parallel()
 	for _, docs := range []int{3, 80} {
 		t.Run(fmt.Sprint(docs), func(t *testing.T) {

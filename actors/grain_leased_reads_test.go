@@ -93,7 +93,7 @@ func allReads(c *client) map[string]*nodev1.KnowledgeBaseCall {
 }
 
 // INV6: with a valid lease and proof of ownership, every read is served from memory.
-func TestLeasedReadsAskNobody_INV6(t *testing.T) {
+func TestLeasedReadsDoNotCallTheStore_INV6(t *testing.T) {
 	t.Parallel()
 	withCluster(t, func(t *testing.T, _ *testCluster, a, _ *peer) {
 		c := a.createKB("notes")
@@ -166,7 +166,7 @@ func TestReadsWithoutALeaseAreVerified_INV6(t *testing.T) {
 }
 
 // INV6: a store response proves nothing if the lease expired while it was in flight.
-func TestLateAnswersProveNothing_INV6(t *testing.T) {
+func TestLateStoreResponsesDoNotProveOwnership_INV6(t *testing.T) {
 	t.Parallel()
 	for name, m := range map[string]*nodev1.KnowledgeBaseCall{"Acquire": describeCall(), "Append": renameCall("new"), "Verify": describeCall()} {
 		t.Run(name, func(t *testing.T) {
@@ -210,7 +210,7 @@ func TestLateAnswersProveNothing_INV6(t *testing.T) {
 }
 
 // INV6: a replaced owner serves no read of any kind, and its activation stops.
-func TestReplacedOwnerAnswersNothing_INV6(t *testing.T) {
+func TestReplacedOwnerServesNoReads_INV6(t *testing.T) {
 	t.Parallel()
 	withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
 		c := a.createKB("notes")
@@ -351,7 +351,7 @@ func TestReadersOfAFirstWriteWaitForIt(t *testing.T) {
 
 // INV8, INV9: if rows disappear between reading the state and reading the store, the next owner may have
 // collected them. The read is resent instead of returning an incomplete result.
-func TestRowsGoneMeanwhileAreNoAnswer_INV9(t *testing.T) {
+func TestReadIsResentIfItsRowsDisappear_INV9(t *testing.T) {
 	t.Parallel()
 	for name, m := range map[string]*nodev1.KnowledgeBaseCall{"chunks": chunksCall("doc"), "text": textCall("doc"), "search": searchCall("alpha", 0)} {
 		t.Run(name, func(t *testing.T) {

@@ -97,7 +97,7 @@ func linearizable(steps []step) bool {
 }
 
 // The checker accepts valid histories and rejects invalid ones.
-func TestCheckerKnowsGoodFromBad(t *testing.T) {
+func TestCheckerRejectsInvalidHistories(t *testing.T) {
 	t.Parallel()
 	op := func(kind string, b, e, v int64, result string) step {
 		return step{kind: kind, begin: b, end: e, version: v, result: result}

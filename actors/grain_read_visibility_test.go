@@ -265,7 +265,7 @@ func TestReadsShowNoUncommittedKnowledgeBase_INV7(t *testing.T) {
 }
 
 // A failed store read returns UNAVAILABLE to its caller only, and a retry succeeds.
-func TestFailedReadsAreUnavailableAndPass(t *testing.T) {
+func TestFailedReadsAreUnavailableAndRetryable(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")
@@ -291,7 +291,7 @@ func TestFailedReadsAreUnavailableAndPass(t *testing.T) {
 }
 
 // A failed activation returns UNAVAILABLE to all waiting callers, and the next call activates again.
-func TestFailedActivationIsUnavailableAndPasses(t *testing.T) {
+func TestFailedActivationIsUnavailableAndRetryable(t *testing.T) {
 	t.Parallel()
 	for _, step := range []string{"Owner", "Acquire", "LoadSnapshot", "Events"} {
 		t.Run(step, func(t *testing.T) {
@@ -339,7 +339,7 @@ func TestCorruptJournalIsInternal(t *testing.T) {
 }
 
 // A cancelled call returns immediately, and its write is still applied exactly once.
-func TestCallerThatGivesUpLosesNothing_INV4(t *testing.T) {
+func TestCancelledCallIsStillAppliedOnce_INV4(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")

@@ -25,7 +25,7 @@ func wantInDoubt(t *testing.T, what string, err error) {
 
 // INV4, INV5, INV7: after an in-doubt commit, the grain is reacquired and reports the real outcome to its
 // callers, with or without an idempotency key.
-func TestDoubtIsResolvedByTheNewHead_INV7(t *testing.T) {
+func TestInDoubtCommitIsResolvedFromTheJournalHead_INV7(t *testing.T) {
 	t.Parallel()
 	for _, key := range []bool{false, true} {
 		for _, applied := range []bool{false, true} {
@@ -45,7 +45,7 @@ func TestDoubtIsResolvedByTheNewHead_INV7(t *testing.T) {
 					if applied != (got.err == nil) || !applied != isNotApplied(got.err) {
 						t.Errorf("got %v, %v", got.reply, got.err)
 					}
-					if !applied { // retry, since a call may reach the stopping activation; the document's id makes that safe
+					if !applied { // retry while the activation stops; the document's id makes that safe
 						for _, err := c.call(m); err != nil; _, err = c.call(m) {
 							time.Sleep(10 * time.Millisecond)
 						}
@@ -83,7 +83,7 @@ func countEvents(t *testing.T, tc *testCluster, id, typ string) int {
 
 // Writes queued behind an in-doubt commit never reached the store, so they are resent, as are reads. Later
 // calls wait for the next activation.
-func TestOnlyWhatWasSentIsInDoubt_INV7(t *testing.T) {
+func TestOnlySentWritesAreInDoubt_INV7(t *testing.T) {
 	t.Parallel()
 	withCluster(t, func(t *testing.T, tc *testCluster, a, _ *peer) {
 		c := a.createKB("notes")
@@ -123,7 +123,7 @@ func TestOnlyWhatWasSentIsInDoubt_INV7(t *testing.T) {
 }
 
 // If the grain cannot be reacquired before the recovery timeout, the result is OUTCOME_UNKNOWN.
-func TestDoubtOfAReplacedOwnerStaysUnknown_INV7(t *testing.T) {
+func TestInDoubtCommitOfAReplacedOwnerStaysUnknown_INV7(t *testing.T) {
 	t.Parallel()
 	for _, how := range []string{"placed elsewhere", "store out"} {
 		t.Run(how, func(t *testing.T) {
@@ -154,7 +154,7 @@ func TestDoubtOfAReplacedOwnerStaysUnknown_INV7(t *testing.T) {
 
 // If another owner wrote in between, the idempotency record still shows whether the write was applied,
 // unless records were erased. Without a key, the outcome is unknown.
-func TestDoubtAcrossAnotherOwner_INV5(t *testing.T) {
+func TestInDoubtCommitAfterAnotherOwnerWrote_INV5(t *testing.T) {
 	t.Parallel()
 	for _, fate := range []string{"applied", "not applied", "applied and erased"} {
 		t.Run(fate, func(t *testing.T) {

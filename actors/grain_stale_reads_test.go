@@ -101,7 +101,7 @@ func TestStaleSearchIsAnsweredWhileTheStoreIsDown(t *testing.T) {
 }
 
 // An owner that knows it was replaced serves no stale searches.
-func TestStaleSearchOfAReplacedOwnerIsSentOn(t *testing.T) {
+func TestStaleSearchOfAReplacedOwnerIsForwarded(t *testing.T) {
 	t.Parallel()
 	withCluster(t, func(t *testing.T, tc *testCluster, a, _ *peer) {
 		c := a.createKB("notes")

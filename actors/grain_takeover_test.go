@@ -139,7 +139,7 @@ func TestLoadEndsWhenTheGrainIsPlacedElsewhere_A4(t *testing.T) {
 }
 
 // An abandoned activation releases the grain, so that the next owner need not wait.
-func TestAcquiredForNobodyIsGivenBack_A4(t *testing.T) {
+func TestAbandonedActivationReleasesTheGrain_A4(t *testing.T) {
 	t.Parallel()
 	for _, how := range []string{"drain", "stop", "view"} {
 		t.Run(how, func(t *testing.T) {
@@ -178,7 +178,7 @@ func TestAcquiredForNobodyIsGivenBack_A4(t *testing.T) {
 
 // INV5: a call that is cancelled during activation is not served later. A retry with the same key may have
 // been rejected elsewhere in the meantime.
-func TestCallsGivenUpWhileLoadingAreNotServed_INV5(t *testing.T) {
+func TestCallsCancelledWhileLoadingAreNotServed_INV5(t *testing.T) {
 	t.Parallel()
 	withCluster(t, func(t *testing.T, tc *testCluster, a, _ *peer) {
 		c := a.createKB("notes")
@@ -204,7 +204,7 @@ func TestCallsGivenUpWhileLoadingAreNotServed_INV5(t *testing.T) {
 }
 
 // If a successor changes the store during a load, the call is forwarded instead of reporting corruption.
-func TestLoadBehindASuccessorIsNoDamage_A4(t *testing.T) {
+func TestLoadDuringATakeoverIsNotCorruption_A4(t *testing.T) {
 	t.Parallel()
 	for _, step := range []string{"LoadSnapshot", "Events"} {
 		t.Run(step, func(t *testing.T) {
@@ -264,7 +264,7 @@ func takeOver(t *testing.T, tc *testCluster, what string) {
 }
 
 // E5: a dead node blocks its grains no longer than its lease.
-func TestDeadOwnerIsSucceeded_E5(t *testing.T) {
+func TestDeadOwnerIsReplaced_E5(t *testing.T) {
 	t.Parallel()
 	withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
 		c := a.createKB("notes")

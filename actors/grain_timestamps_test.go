@@ -9,7 +9,7 @@ import (
 
 // Timestamps have the precision of the stores, so a knowledge base that is reloaded from its journal has
 // the same times and the same ETag.
-func TestTimesAreWhatStoresKeep_A4(t *testing.T) {
+func TestTimestampsHaveTheStoresPrecision_A4(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		time.Sleep(1234567 * time.Nanosecond)

@@ -40,7 +40,7 @@ var interruptions = []struct {
 
 // C4: a run that is interrupted in any stage has no further effect, and all that it wrote, even late, is
 // collected.
-func TestRunDecidedAgainstLeavesNothing_C4(t *testing.T) {
+func TestInterruptedRunLeavesNoData_C4(t *testing.T) {
 	t.Parallel()
 	for _, stage := range stages {
 		for _, decision := range interruptions {

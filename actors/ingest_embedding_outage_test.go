@@ -51,7 +51,7 @@ func (s *outageState) set(o service.Outage) {
 
 // E3: during a known outage, the service is not called and documents report their wait reason. They resume
 // as soon as it recovers, without waiting for their retry time.
-func TestDocumentsGoOnWhenTheServiceIsBack_E3(t *testing.T) {
+func TestDocumentsResumeWhenTheServiceRecovers_E3(t *testing.T) {
 	t.Parallel()
 	s := &outageState{}
 	withEnv(t, envOptions{outage: s.get}, func(t *testing.T, env *testEnv) {
@@ -88,7 +88,7 @@ func TestDocumentsGoOnWhenTheServiceIsBack_E3(t *testing.T) {
 }
 
 // E3: a chunk that the service rejects is found by keyword, and the document names it in a warning.
-func TestARefusedChunkIsNamedAndFoundByWords_E3(t *testing.T) {
+func TestRejectedChunkIsReportedAndFoundByKeyword_E3(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")

@@ -38,7 +38,7 @@ func (f *faults) slowEmbedder(d time.Duration) {
 // K5: while the embedder hangs, a short document queued behind long ones is found by keyword immediately,
 // in any knowledge base of the tenant. Responses count the pending documents, and all become READY in the
 // end.
-func TestWordsAreFoundWhileNothingIsEmbedded_K5(t *testing.T) {
+func TestKeywordSearchWorksWhileTheEmbedderHangs_K5(t *testing.T) {
 	t.Parallel()
 	for _, bases := range []int{1, 3} {
 		t.Run(fmt.Sprintf("%d knowledge bases", bases), func(t *testing.T) {
@@ -84,7 +84,7 @@ func TestWordsAreFoundWhileNothingIsEmbedded_K5(t *testing.T) {
 
 // K5: with a concurrency of one, a long document yields between two batches, and no chunk is embedded
 // twice.
-func TestLongDocumentMakesWayForWords_K5(t *testing.T) {
+func TestLongDocumentYieldsToKeywordIndexing_K5(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{children: 1}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")
@@ -129,7 +129,7 @@ func TestUpdateDoesNotWaitForLongDocuments_K5(t *testing.T) {
 }
 
 // K5: an endless stream of slow fetches does not starve embedding.
-func TestStreamOfDocumentsDoesNotKeepVectorsOut_K5(t *testing.T) {
+func TestStreamOfDocumentsDoesNotStarveEmbedding_K5(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{children: 4}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")
@@ -156,7 +156,7 @@ func TestStreamOfDocumentsDoesNotKeepVectorsOut_K5(t *testing.T) {
 }
 
 // A document also reports a wait reason when it waits for others in its own knowledge base.
-func TestDocumentSaysThatItWaitsForOthersOfItsKnowledgeBase_B4(t *testing.T) {
+func TestDocumentReportsWaitingWithinItsKnowledgeBase_B4(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{children: 2}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")

@@ -55,7 +55,7 @@ func (env *testEnv) listedFor(workspace string, grants ...*nodev1.Grant) map[str
 	return out
 }
 
-func TestAKnowledgeBaseServesWhoMayAndIsNotThereForOthers_B1(t *testing.T) {
+func TestKnowledgeBaseIsNotFoundForUnauthorizedCallers_B1(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		env.workspaces("legal")

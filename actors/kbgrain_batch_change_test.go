@@ -36,7 +36,7 @@ func (c *client) addAllReady(ids ...string) {
 	}
 }
 
-func TestJ1_AListIsCountedAndBeginsAnywhere(t *testing.T) {
+func TestJ1_DocumentListCountsAndSkips(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("a")
@@ -69,7 +69,7 @@ func TestJ1_AListIsCountedAndBeginsAnywhere(t *testing.T) {
 	})
 }
 
-func TestJ1_ManyDocumentsAreChangedButForThoseThatAreNotMeant(t *testing.T) {
+func TestJ1_BatchChangeSkipsExcludedDocuments(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("a")
@@ -110,7 +110,7 @@ func TestJ1_ManyDocumentsAreChangedButForThoseThatAreNotMeant(t *testing.T) {
 	})
 }
 
-func TestJ1_MetadataOfManyIsEditedPageByPageAndKeepsTheRest(t *testing.T) {
+func TestJ1_BatchMetadataEditIsPagedAndKeepsOtherKeys(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("a")

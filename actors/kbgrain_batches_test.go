@@ -132,7 +132,7 @@ func TestL1_DocumentsThatWereAddedTogetherAreCountedAndCancelledTogether(t *test
 	})
 }
 
-func TestL1_DocumentsAndKnowledgeBasesAreListedInBothOrdersAfterWhatIsGone(t *testing.T) {
+func TestL1_ListsContinueAfterDeletedItemsInBothOrders(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		names := []string{"e", "b", "d", "a", "c"}
@@ -199,7 +199,7 @@ func TestL1_DocumentsAndKnowledgeBasesAreListedInBothOrdersAfterWhatIsGone(t *te
 	})
 }
 
-func TestL1_AKnowledgeBaseEndsAfterItsTimeWithoutUse(t *testing.T) {
+func TestL1_IdleKnowledgeBaseExpires(t *testing.T) {
 	t.Parallel()
 	const day = 10 * time.Minute // shortened to keep the simulation fast
 	withEnv(

@@ -38,7 +38,7 @@ func (c *client) uploaded(id, text string) (string, error) {
 
 // I3, INV10: after a crash at any step of a replacement, the replaced version is still collected, although
 // no document refers to it.
-func TestAReplacedSourceOutlivesNoCrash_I3(t *testing.T) {
+func TestReplacedSourceIsCollectedAfterACrash_I3(t *testing.T) {
 	t.Parallel()
 	for _, late := range []bool{false, true} {
 		for n, over := 1, false; !over; n += testsize.Of(1, 7) {
@@ -101,7 +101,7 @@ func replacedDuringExport(t *testing.T, env *testEnv) (c *client, old string) {
 }
 
 // I3: data that an export pinned is collected after a crash, a restart, or when the export is abandoned.
-func TestAnExportHoldsNothingBeyondItsEnd_I3(t *testing.T) {
+func TestEndedExportPinsNothing_I3(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(*testEnv){"crash": (*testEnv).crash, "restart": (*testEnv).restart,
 		"nobody reads it": func(*testEnv) { time.Sleep(5 * time.Minute) }} {
@@ -125,7 +125,7 @@ func TestAnExportHoldsNothingBeyondItsEnd_I3(t *testing.T) {
 
 // I3: an erasure does not wait for an export. Previous versions that the export pinned are deleted before
 // the receipt is issued.
-func TestAnErasureTakesWhatAnExportHolds_I3(t *testing.T) {
+func TestErasureDeletesDataPinnedByAnExport_I3(t *testing.T) {
 	t.Parallel()
 	for name, erase := range map[string]func(*client) error{"document": func(c *client) error { return c.remove("doc") }, "knowledge base": (*client).deleteKB} {
 		t.Run(name, func(t *testing.T) {
@@ -145,7 +145,7 @@ func TestAnErasureTakesWhatAnExportHolds_I3(t *testing.T) {
 }
 
 // I3: no receipt is issued while a previous version cannot be deleted, or before the sweep after a crash.
-func TestNoReceiptBeforeFormerVersionsAreGone_I3(t *testing.T) {
+func TestNoReceiptBeforePreviousVersionsAreDeleted_I3(t *testing.T) {
 	t.Parallel()
 	for name, between := range map[string]func(*testEnv){"failing store": func(*testEnv) {}, "and a crash": (*testEnv).crash} {
 		t.Run(name, func(t *testing.T) {

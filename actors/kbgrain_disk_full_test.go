@@ -11,7 +11,7 @@ import (
 )
 
 // C4, A5: a full disk never fails a document, however long it lasts.
-func TestDocumentsWaitWhileTheDiskIsFullAndGoOnByThemselves(t *testing.T) {
+func TestDocumentsWaitWhileTheDiskIsFullAndThenResume(t *testing.T) {
 	t.Parallel()
 	var full atomic.Bool
 	withEnv(t, envOptions{diskFull: full.Load}, func(t *testing.T, env *testEnv) {
@@ -43,7 +43,7 @@ func TestDocumentsWaitWhileTheDiskIsFullAndGoOnByThemselves(t *testing.T) {
 	})
 }
 
-func TestARunThatFindsTheDiskFullAgainAndAgainIsNotGivenUp(t *testing.T) {
+func TestFullDiskDoesNotExhaustRetries(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("handbook")

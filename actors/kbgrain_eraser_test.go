@@ -22,7 +22,7 @@ const maxDeletionSteps = 60
 
 // C1, INV10: after a crash at any store operation of a deletion, the next process finishes it. The name is
 // then free. A new knowledge base with that name sees no old data, but its epochs and revisions continue.
-func TestDeletionOutlivesACrashAtEachStep_INV10(t *testing.T) {
+func TestDeletionSurvivesACrashAtEachStep_INV10(t *testing.T) {
 	t.Parallel()
 	for _, late := range []bool{false, true} {
 		n := 1
@@ -210,7 +210,7 @@ func checkReceipts(t *testing.T, env *testEnv, head *int64, want ...kb.Receipt) 
 
 // I3, INV10: the erasure of documents survives a crash at each store operation. Each document gets exactly
 // one receipt, with correct counts.
-func TestErasureOfDocumentsIsProvedThroughCrashes_I3(t *testing.T) {
+func TestDocumentReceiptsSurviveCrashes_I3(t *testing.T) {
 	t.Parallel()
 	for _, late := range []bool{false, true} {
 		n := 1
@@ -326,7 +326,7 @@ func TestReceiptsCountSharedVectorsAcrossACrash_I3(t *testing.T) {
 }
 
 // Store errors delay a document's erasure, and the grain retries until it succeeds.
-func TestErasureInsists_C4(t *testing.T) {
+func TestErasureRetriesStoreErrors_C4(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"DeleteAttempts", "DeleteBlob"} {
 		t.Run(name, func(t *testing.T) {
@@ -368,7 +368,7 @@ func TestErasureInsists_C4(t *testing.T) {
 
 // After a crash, the next process finishes a document's erasure, including rows that the journal no longer
 // refers to.
-func TestErasureOfADocumentOutlivesACrash_INV10(t *testing.T) {
+func TestDocumentErasureSurvivesACrash_INV10(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {
 		c := env.kb("notes")
@@ -399,7 +399,7 @@ func TestErasureOfADocumentOutlivesACrash_INV10(t *testing.T) {
 }
 
 // INV10: after a crash, unfinished work resumes without a client's call.
-func TestUnfinishedWorkGoesOnByItself_INV10(t *testing.T) {
+func TestUnfinishedWorkResumesAfterACrash_INV10(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {
 		const kbs = 30

@@ -131,7 +131,7 @@ func TestTheWakeUpOfAKnowledgeBaseIsDueAtItsNextExpiry_I3(t *testing.T) {
 
 // I3: a retention applies to existing documents, counted from its basis. The earlier of retention and TTL
 // wins.
-func TestRetentionHoldsForWhatIsThere_I3(t *testing.T) {
+func TestRetentionAppliesToExistingDocuments_I3(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")
@@ -171,7 +171,7 @@ func TestRetentionHoldsForWhatIsThere_I3(t *testing.T) {
 
 // I3: expired documents are neither found nor readable, even while the store rejects writes and many expire
 // together.
-func TestWhatIsOverIsNotSeenBeforeItIsErased_I3(t *testing.T) {
+func TestExpiredDocumentsAreHiddenBeforeErasure_I3(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")

@@ -66,7 +66,7 @@ func TestExportIsOfOneRevision_I3(t *testing.T) {
 }
 
 // I3: an abandoned import erases its knowledge base, even after a crash. A finished import stays.
-func TestAnImportThatIsCutOffErasesItself_I3(t *testing.T) {
+func TestAbandonedImportErasesItself_I3(t *testing.T) {
 	t.Parallel()
 	begin := func(c *client) *granaryv1.KnowledgeBase {
 		r, err := c.call(

@@ -24,7 +24,7 @@ func wantPoints(t *testing.T, what string, got func() int, after time.Duration, 
 
 // A9, C5: with an external vector store, hybrid search works, also after a restart, and deletion leaves no
 // points.
-func TestVectorsInAStoreOfTheirOwn_A9(t *testing.T) {
+func TestExternalVectorStore_A9(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{externalVectors: true, waker: true}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")
@@ -63,7 +63,7 @@ func TestVectorsInAStoreOfTheirOwn_A9(t *testing.T) {
 
 // E3: while the vector store is down, searches fall back to keywords and report it. Documents wait
 // indefinitely, and no receipt is issued for points that still exist.
-func TestTheStoreOfVectorsComesAndGoes_E3(t *testing.T) {
+func TestVectorStoreOutage_E3(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{externalVectors: true, waker: true}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")
@@ -109,7 +109,7 @@ func TestTheStoreOfVectorsComesAndGoes_E3(t *testing.T) {
 }
 
 // INV8: the vector store has no fence. Late writes of a previous owner are never found, and are removed.
-func TestLateVectorsOfAFormerOwnerNeverSurface_INV8(t *testing.T) {
+func TestLateVectorsOfAPreviousOwnerAreNeverFound_INV8(t *testing.T) {
 	t.Parallel()
 	withClusterVectors(t, kb.VectorsQdrant, func(t *testing.T, tc *testCluster, a, b *peer) {
 		a.createKB("notes")
@@ -166,7 +166,7 @@ func (c *client) moveVectors(vectors string) {
 
 // A9, N1: vectors move to an external store and back during searches, without re-embedding and without
 // leftovers.
-func TestVectorsMoveThereAndBack_A9(t *testing.T) {
+func TestVectorsMoveBetweenStores_A9(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{externalVectors: true, waker: true}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")

@@ -137,7 +137,7 @@ func (c *client) searchContinuously(texts ...string) (end func()) {
 }
 
 // N1: searches during promotions and rollbacks neither fail nor mix models.
-func TestSearchesGoOnWhileGenerationsTakeTurns_N1(t *testing.T) {
+func TestSearchesWorkWhileGenerationsSwitch_N1(t *testing.T) {
 	t.Parallel()
 	for name, outside := range map[string]bool{"vectors in the index": false, "in a store of their own": true} {
 		t.Run(name, func(t *testing.T) { switchGenerations(t, envOptions{newModel: true, externalVectors: outside}) })
@@ -181,7 +181,7 @@ func switchGenerations(t *testing.T, s envOptions) {
 
 // N1: a server with a new model serves the previous one while it reindexes. A crash repeats no finished
 // work, and concurrent additions, changes and deletions reach the new generation.
-func TestANewModelOfTheServerIsBuiltBesideTheFormer_N1(t *testing.T) {
+func TestNewServerModelIsIndexedInTheBackground_N1(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")
@@ -250,7 +250,7 @@ func TestANewModelOfTheServerIsBuiltBesideTheFormer_N1(t *testing.T) {
 
 // N1: a reindex chunks all documents with the current settings. A document that cannot be parsed again
 // keeps its chunks, and is reported.
-func TestARebuildCutsAllDocumentsAnew_N1(t *testing.T) {
+func TestRebuildRechunksAllDocuments_N1(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")
@@ -325,7 +325,7 @@ func TestARebuildCutsAllDocumentsAnew_N1(t *testing.T) {
 
 // N1: a reindex can be paused, resumed and cancelled. A cancelled one leaves no data, and does not restart
 // automatically.
-func TestARebuildIsPausedResumedAndGivenUp_N1(t *testing.T) {
+func TestRebuildIsPausedResumedAndCancelled_N1(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{newModel: true}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")
@@ -439,7 +439,7 @@ func TestDocumentsSinceThePromotionAreFoundAfterARollback_N1(t *testing.T) {
 }
 
 // N1, H3: during a rolling upgrade, no node starts a reindex that the older nodes could not read.
-func TestANodeOfSeveralWaitsWithANewModel_N1_H3(t *testing.T) {
+func TestNewModelWaitsForTheRollingUpgrade_N1_H3(t *testing.T) {
 	t.Parallel()
 	withClusterVectors(t, "", func(t *testing.T, tc *testCluster, a, b *peer) {
 		tc.firstFormat.Store(true)

@@ -120,7 +120,7 @@ func (c *client) changeAtRandom(see func(int64) map[string]string) map[int64]map
 	return saw
 }
 
-func TestEachRevisionIsFoundAndRestoredAsItWasButForWhatIsErased_N3(t *testing.T) {
+func TestEachRevisionIsSearchedAndRestoredWithoutErasedDocuments_N3(t *testing.T) {
 	t.Parallel()
 	for _, outside := range []bool{false, true} {
 		withEnv(t, envOptions{externalVectors: outside, waker: outside}, func(t *testing.T, env *testEnv) {
@@ -168,7 +168,7 @@ func TestEachRevisionIsFoundAndRestoredAsItWasButForWhatIsErased_N3(t *testing.T
 	}
 }
 
-func TestFormerVersionsCountUntilTheyAreCollected_N3(t *testing.T) {
+func TestPreviousVersionsCountUntilTheyAreCollected_N3(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		end  func(*client)
@@ -225,7 +225,7 @@ func TestFormerVersionsCountUntilTheyAreCollected_N3(t *testing.T) {
 	}
 }
 
-func TestWithoutTheSettingThePastEndsAtTheLastReplacement_N3(t *testing.T) {
+func TestWithoutKeptVersionsHistoryEndsAtTheLastReplacement_N3(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")

@@ -11,7 +11,7 @@ import (
 
 // L1: the version that a search found stays readable for some minutes after an update, but not after a
 // deletion.
-func TestL1_AFormerVersionCanBeReadForAWhile(t *testing.T) {
+func TestL1_PreviousVersionStaysReadableForAWhile(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{cached: true}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")

@@ -72,7 +72,7 @@ func TestAPageThatIsAddedAgainIsFetchedAgain_K1(t *testing.T) {
 	}
 }
 
-func TestAPageThatIsBeingEmbeddedGoesOnWhenItIsAddedAgain_K1(t *testing.T) {
+func TestReaddingAPageDuringEmbeddingKeepsItsProgress_K1(t *testing.T) {
 	t.Parallel()
 	const url = "https://example.org/page"
 	for name, edited := range map[string]bool{"unchanged": false, "changed": true} {

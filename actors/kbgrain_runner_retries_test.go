@@ -142,7 +142,7 @@ func TestEachDocumentIsRetriedAtItsOwnTime(t *testing.T) {
 
 // C4, E3: while the embedder is down, a document reports its error and next attempt, and is found by
 // keyword. Searches report the keyword fallback.
-func TestEmbedderDownCostsRankingNotAnswers_E3(t *testing.T) {
+func TestEmbedderOutageFallsBackToKeywords_E3(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")
@@ -183,7 +183,7 @@ func TestEmbedderDownCostsRankingNotAnswers_E3(t *testing.T) {
 
 // Checkpoints bound repeated work. With 20% of calls rejected and two crashes, each between a batch and its
 // checkpoint, at most 2% of the chunks are embedded twice.
-func TestRefusalsAndCrashesRepeatNoFinishedChunk(t *testing.T) {
+func TestErrorsAndCrashesRepeatNoFinishedChunk(t *testing.T) {
 	testsize.Large(t)
 	t.Parallel()
 	const n = 2000

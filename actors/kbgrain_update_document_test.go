@@ -59,7 +59,7 @@ func (c *client) wantDescribed() {
 	c.wantFiltered(`name = "doc.txt"`)
 }
 
-func TestFiltersSeeANewDescriptionAtOnceAndForGood_K1(t *testing.T) {
+func TestFiltersSeeUpdatedMetadataAtOnceAndDurably_K1(t *testing.T) {
 	t.Parallel()
 	for name, later := range map[string]func(env *testEnv){
 		"at once":           func(*testEnv) {},
@@ -87,7 +87,7 @@ func TestFiltersSeeANewDescriptionAtOnceAndForGood_K1(t *testing.T) {
 	}
 }
 
-func TestADescriptionThatChangesDuringProcessingCounts_K1(t *testing.T) {
+func TestMetadataUpdatedDuringProcessingIsKept_K1(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")
@@ -106,7 +106,7 @@ func TestADescriptionThatChangesDuringProcessingCounts_K1(t *testing.T) {
 	})
 }
 
-func TestANewDescriptionIsHandedOver_K1(t *testing.T) {
+func TestUpdatedMetadataSurvivesAHandOver_K1(t *testing.T) {
 	t.Parallel()
 	withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
 		c, d := a.createKB("notes"), b.kb("notes")

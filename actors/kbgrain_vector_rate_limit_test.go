@@ -135,7 +135,7 @@ func TestDocumentsWaitForVectorOperationsAndSayWhy_B4(t *testing.T) {
 	})
 }
 
-func TestSearchesWithoutAVectorOperationSaySoOrAreRefused_B4(t *testing.T) {
+func TestSearchesAboveTheVectorLimitFallBackOrAreRejected_B4(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{metered: true}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")

@@ -20,7 +20,7 @@ import (
 
 // INV3: during concurrent commits, a watcher gets each event exactly once and in order, and only committed
 // ones.
-func TestFollowersSeeEveryEventOnce_INV3(t *testing.T) {
+func TestWatchersSeeEveryEventOnce_INV3(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")
@@ -64,7 +64,7 @@ func TestFollowersSeeEveryEventOnce_INV3(t *testing.T) {
 }
 
 // A read waits for new events no longer than requested. A cursor in the future is rejected.
-func TestReadersWaitForNewsAsLongAsTheyAsked(t *testing.T) {
+func TestReadEventsWaitsAsLongAsRequested(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")
@@ -246,7 +246,7 @@ func (env *testEnv) listed() []string {
 }
 
 // C1, INV10: if registering a knowledge base with its tenant fails, it is retried without a client's call.
-func TestListingHappensThoughTheTenantRefusedAtFirst_INV10(t *testing.T) {
+func TestRegistrationWithTheTenantIsRetried_INV10(t *testing.T) {
 	t.Parallel()
 	s := envOptions{waker: true, asker: func(a grain.Asker) grain.Asker {
 		return &rejectingTenant{
@@ -276,7 +276,7 @@ func TestListingHappensThoughTheTenantRefusedAtFirst_INV10(t *testing.T) {
 }
 
 // C1: if unregistering a deleted knowledge base from its tenant fails, it is retried.
-func TestUnlistingHappensThoughTheTenantRefusedAtFirst(t *testing.T) {
+func TestUnregistrationFromTheTenantIsRetried(t *testing.T) {
 	t.Parallel()
 	s := envOptions{asker: func(a grain.Asker) grain.Asker {
 		return &rejectingTenant{

@@ -48,7 +48,7 @@ func (c *client) usedRescorer(query string) bool {
 }
 
 // C5: the second model's backfill runs only when there is no other work, and embeds nothing twice.
-func TestTheSecondModelWorksWhileNobodyElseDoes_C5(t *testing.T) {
+func TestRescoringBackfillRunsOnlyWhileIdle_C5(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{rescorer: true}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")
@@ -93,7 +93,7 @@ func TestTheSecondModelWorksWhileNobodyElseDoes_C5(t *testing.T) {
 }
 
 // A node that stops during the backfill keeps its progress.
-func TestTheSecondModelGoesOnWhereItStopped_C5(t *testing.T) {
+func TestRescoringBackfillResumesAfterARestart_C5(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{rescorer: true}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")
@@ -120,7 +120,7 @@ func TestTheSecondModelGoesOnWhereItStopped_C5(t *testing.T) {
 }
 
 // The backfill finishes a document that takes longer than an idle index stays in memory.
-func TestTheSecondModelEndsLongDocuments_C5(t *testing.T) {
+func TestRescoringBackfillFinishesLongDocuments_C5(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{rescorer: true, trimAfter: 5 * time.Minute}, func(t *testing.T, env *testEnv) {
 		env.faults.on("Second", func(_ op, do func() error) error {

@@ -35,7 +35,7 @@ func (g *deletedSet) snapshot() map[string]bool {
 
 // C4, C5, INV8: during concurrent writes, a search finds one version of each unchanged document that was
 // ready when it started, and no document that was deleted before then.
-func TestSearchIsRightWhileDocumentsComeAndGo_INV8(t *testing.T) {
+func TestSearchIsCorrectWhileDocumentsChange_INV8(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.kb("notes")

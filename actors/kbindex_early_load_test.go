@@ -32,7 +32,7 @@ func (c *client) wantAnswer(found <-chan callResult, want ...string) {
 	}
 }
 
-func TestASearchHasTheIndexReadBesideTheState_N2(t *testing.T) {
+func TestSearchLoadsIndexAndStateTogether_N2(t *testing.T) {
 	t.Parallel()
 	for long, want := range map[int64]int{1: 1, 1000: 0} {
 		withEnv(t, envOptions{longJournal: long}, func(t *testing.T, env *testEnv) {
@@ -86,7 +86,7 @@ func TestWhatIsDeletedWhileTheIndexIsReadEarlyIsNotFound_INV8(t *testing.T) {
 	})
 }
 
-func TestAnEarlyReadThatFailsIsMadeAgain(t *testing.T) {
+func TestFailedEarlyReadIsRetried(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{longJournal: 1}, func(t *testing.T, env *testEnv) {
 		c := env.createWithSnapshots(2)
@@ -101,7 +101,7 @@ func TestAnEarlyReadThatFailsIsMadeAgain(t *testing.T) {
 	})
 }
 
-func TestAnEarlyReadOfAFormerIncarnationIsNotUsed_INV8(t *testing.T) {
+func TestEarlyReadOfAPreviousIncarnationIsNotUsed_INV8(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{longJournal: 1}, func(t *testing.T, env *testEnv) {
 		c := env.createWithSnapshots(2)

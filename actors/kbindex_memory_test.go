@@ -34,7 +34,7 @@ func (env *testEnv) createFilled(name, word string) *client {
 	return c
 }
 
-func TestColdIndexGivesWayAndComesBackFromItsSnapshot_N2(t *testing.T) {
+func TestColdIndexIsEvictedAndReloadedFromItsSnapshot_N2(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{indexBytes: 1}, func(t *testing.T, env *testEnv) {
 		cold := env.createFilled("cold", "alpha")
@@ -61,7 +61,7 @@ func TestColdIndexGivesWayAndComesBackFromItsSnapshot_N2(t *testing.T) {
 	})
 }
 
-func TestIndexStaysForASearchUnderWay_N2(t *testing.T) {
+func TestIndexIsNotEvictedDuringASearch_N2(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{indexBytes: 1}, func(t *testing.T, env *testEnv) {
 		slow := env.createFilled("slow", "alpha")
@@ -83,7 +83,7 @@ func TestIndexStaysForASearchUnderWay_N2(t *testing.T) {
 	})
 }
 
-func TestLargeIndexIsSavedOnTheWay_N2(t *testing.T) {
+func TestLargeIndexIsCheckpointed_N2(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(*testEnv){
 		"a crash after it": func(env *testEnv) {

@@ -28,7 +28,7 @@ func (c *client) wantFound(query string, want ...string) {
 }
 
 // C5: a document is found by keyword while it is being embedded, and by hybrid search afterwards.
-func TestFoundByWordsBeforeVectors_C5(t *testing.T) {
+func TestFoundByKeywordBeforeEmbedding_C5(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")
@@ -57,7 +57,7 @@ func TestFoundByWordsBeforeVectors_C5(t *testing.T) {
 }
 
 // C2, INV8: searches find the previous version until the next is complete, and then switch atomically.
-func TestFormerVersionServesUntilTheNextIsWhole_INV8(t *testing.T) {
+func TestPreviousVersionServesUntilTheNextIsComplete_INV8(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")
@@ -89,7 +89,7 @@ func TestFormerVersionServesUntilTheNextIsWhole_INV8(t *testing.T) {
 }
 
 // INV8: a search omits a document or knowledge base that is deleted between ranking and reading the texts.
-func TestSearchUnderWayShowsNothingDeletedMeanwhile_INV8(t *testing.T) {
+func TestRunningSearchOmitsDeletedDocuments_INV8(t *testing.T) {
 	t.Parallel()
 	for _, what := range []string{"document", "knowledge base"} {
 		t.Run(what, func(t *testing.T) {
@@ -132,7 +132,7 @@ func TestSearchUnderWayShowsNothingDeletedMeanwhile_INV8(t *testing.T) {
 }
 
 // A search does not miss a document that is replaced while it runs.
-func TestSearchUnderWayFindsTheReplacedDocument(t *testing.T) {
+func TestRunningSearchFindsAReplacedDocument(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")
@@ -284,7 +284,7 @@ func TestDamagedIndexSnapshotFallsBackToRows(t *testing.T) {
 }
 
 // If chunks that the journal refers to are missing, the search fails instead of omitting them.
-func TestMissingRowsAreNoEmptyAnswer_INV9(t *testing.T) {
+func TestMissingChunksFailTheSearch_INV9(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.kb("notes")
@@ -362,7 +362,7 @@ func (c *client) startCallWithin(d time.Duration, m *nodev1.KnowledgeBaseCall) <
 
 // An index in a legacy format serves immediately, and follows changes while it is rebuilt. Afterwards,
 // searches use the new analysis rules.
-func TestFormerIndexServesWhileItIsMadeAnew_K3(t *testing.T) {
+func TestLegacyIndexServesWhileItIsRebuilt_K3(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{trimAfter: time.Minute, idleTimeout: 100 * time.Hour}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")
@@ -409,7 +409,7 @@ func TestFormerIndexServesWhileItIsMadeAnew_K3(t *testing.T) {
 
 // Phrases are matched against the stored texts. If those cannot be read, a search that allows stale results
 // skips the check.
-func TestPhrasesAreLookedForInTheTexts_K3(t *testing.T) {
+func TestPhrasesAreMatchedAgainstTheTexts_K3(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")

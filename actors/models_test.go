@@ -81,7 +81,7 @@ func hasReason(err error, reason string) bool {
 
 // N1: after the server's model is replaced, searches report a keyword fallback while documents are
 // re-embedded automatically. Their expiry does not change.
-func TestDocumentsOfAnotherModelAreEmbeddedAnew_N1(t *testing.T) {
+func TestDocumentsOfAnotherModelAreReembedded_N1(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")

@@ -8,7 +8,7 @@ import (
 )
 
 // D3: an explained search reports its plan, the reason for it, and the duration of each step.
-func TestAnExplainedSearchTellsItsWay_D3(t *testing.T) {
+func TestExplainReportsThePlan_D3(t *testing.T) {
 	t.Parallel()
 	ways := map[string]func(*granaryv1.SearchRequest){
 		"words":          func(r *granaryv1.SearchRequest) { r.Retrieval.Mode = ptr(granaryv1.SearchMode_SEARCH_MODE_KEYWORD) },

@@ -34,7 +34,7 @@ func (j *fakeReranker) Scores(_ context.Context, _ string, texts []string) ([]fl
 
 // E4: a reranker orders the hits, and can promote candidates from below the cutoff. While it is
 // unavailable, searches use the fusion order and report that.
-func TestARerankerDecidesTheOrderUnlessItIsAway_E4(t *testing.T) {
+func TestRerankerOrdersHitsUnlessUnavailable_E4(t *testing.T) {
 	t.Parallel()
 	j := &fakeReranker{likes: "number 17 "}
 	withEnv(t, envOptions{reranker: j, cached: true}, func(t *testing.T, env *testEnv) {

@@ -20,7 +20,7 @@ import (
 
 // D1: a cached search returns the same as an uncached one after any write, deletion, setting change or
 // expiry. An explained search, which is never cached, is the reference.
-func TestAnswersFromTheCacheAreNeverStale_D1(t *testing.T) {
+func TestCachedResultsAreNeverStale_D1(t *testing.T) {
 	t.Parallel()
 	for seed := range testsize.Of[uint64](6, 1) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -44,7 +44,7 @@ func TestAnswersFromTheCacheAreNeverStale_D1(t *testing.T) {
 }
 
 // D1: the same holds for rankings from the shared cache, including those stored before a restart.
-func TestRankingsThatNodesShareAreNeverStale_D1(t *testing.T) {
+func TestSharedCacheRankingsAreNeverStale_D1(t *testing.T) {
 	t.Parallel()
 	for seed := range testsize.Of[uint64](2, 1) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

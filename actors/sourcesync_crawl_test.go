@@ -139,7 +139,7 @@ func (c *client) wantNames(want ...string) {
 
 // K2: a run adds new pages, updates changed ones and deletes removed ones. It leaves forbidden and failing
 // pages alone.
-func TestASiteAndItsKnowledgeBaseAgree_K2(t *testing.T) {
+func TestSiteRunSyncsTheKnowledgeBase_K2(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")
@@ -172,7 +172,7 @@ func TestASiteAndItsKnowledgeBaseAgree_K2(t *testing.T) {
 }
 
 // K2: an unreachable or suddenly empty site deletes no documents.
-func TestASiteThatFailsTakesNothingAway_K2(t *testing.T) {
+func TestFailingSiteDeletesNoDocuments_K2(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")
@@ -227,7 +227,7 @@ func TestASiteWithoutItsSitemapKeepsItsPages_K2(t *testing.T) {
 
 // K2: a redirected page keeps its document without reprocessing. If the target already has a document, the
 // old one is deleted.
-func TestADocumentFollowsItsPage_K2(t *testing.T) {
+func TestDocumentFollowsARedirect_K2(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")
@@ -260,7 +260,7 @@ func TestADocumentFollowsItsPage_K2(t *testing.T) {
 }
 
 // K2: an interrupted run resumes when the knowledge base is woken, and its counts cover both parts.
-func TestARunThatIsCutOffGoesOn_K2(t *testing.T) {
+func TestInterruptedSiteRunResumes_K2(t *testing.T) {
 	t.Parallel()
 	for name, cut := range map[string]func(*testEnv){"restarted": (*testEnv).restart, "crashed": (*testEnv).crash} {
 		t.Run(name, func(t *testing.T) {
@@ -306,7 +306,7 @@ func TestARunThatIsCutOffGoesOn_K2(t *testing.T) {
 
 // K2: scheduled runs start without a client's call, also after passivation, a restart or a crash, and never
 // overlap.
-func TestASiteIsComparedOnSchedule_K2(t *testing.T) {
+func TestSiteIsSyncedOnSchedule_K2(t *testing.T) {
 	t.Parallel()
 	for name, between := range map[string]func(*testEnv){
 		"active":     func(*testEnv) {},
@@ -360,7 +360,7 @@ func TestASiteIsComparedOnSchedule_K2(t *testing.T) {
 
 // K2: a site can be deleted with or without its documents, and a knowledge base can be deleted during a
 // crawl.
-func TestASiteIsLetGo_K2(t *testing.T) {
+func TestSiteIsDeleted_K2(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")

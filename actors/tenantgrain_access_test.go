@@ -53,7 +53,7 @@ func createKey(id string, expires time.Time, grants ...*granaryv1.AccessGrant) *
 	}}}
 }
 
-func TestKeysAreGoodFromTheirMakingToTheirEndThroughRestarts_B1(t *testing.T) {
+func TestAPIKeyLifecycleSurvivesRestarts_B1(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		admin := &nodev1.Grant{Role: "admin"}
@@ -129,7 +129,7 @@ func TestKeysAreGoodFromTheirMakingToTheirEndThroughRestarts_B1(t *testing.T) {
 }
 
 // Looking up an unknown tenant or key writes nothing to the store.
-func TestAskingForAccessWritesNothing_B1(t *testing.T) {
+func TestAccessLookupWritesNothing_B1(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		if a := env.accessOf("mallory", "no-such-key"); !a.GetUnknownTenant() || a.GetKey() != nil {
@@ -141,7 +141,7 @@ func TestAskingForAccessWritesNothing_B1(t *testing.T) {
 	})
 }
 
-func TestAKnowledgeBaseGoesIntoWorkspacesThatAreThere_B1(t *testing.T) {
+func TestKnowledgeBaseNeedsAnExistingWorkspace_B1(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		env.workspaces("legal", "sales")
@@ -198,7 +198,7 @@ func TestAKnowledgeBaseGoesIntoWorkspacesThatAreThere_B1(t *testing.T) {
 	})
 }
 
-func TestWorkspacesAreSeenByWhoHasARoleInThem_B1(t *testing.T) {
+func TestWorkspacesAreVisibleOnlyWithARole_B1(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		env.workspaces("legal", "sales")
@@ -246,7 +246,7 @@ func TestWorkspacesAreSeenByWhoHasARoleInThem_B1(t *testing.T) {
 }
 
 // A recreated tenant is served immediately, also by knowledge bases that had cached the deleted one.
-func TestATenantMadeAnewIsServedAtOnce_I3(t *testing.T) {
+func TestRecreatedTenantIsServedAtOnce_I3(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")
@@ -272,7 +272,7 @@ func TestATenantMadeAnewIsServedAtOnce_I3(t *testing.T) {
 }
 
 // When a change of limits returns, the knowledge bases already enforce it.
-func TestANewLimitIsInForceWhenItIsAnswered_B4(t *testing.T) {
+func TestNewLimitIsEnforcedWhenTheUpdateReturns_B4(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")

@@ -83,7 +83,7 @@ func (env *testEnv) wantCounted(want int64) {
 	}
 }
 
-func TestL1_AFileIsStoredOnceAndTakesItsDocumentsWithIt(t *testing.T) {
+func TestL1_FileIsStoredOnceAndDeletedWithItsDocuments(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		text := page("alpha", 3)
@@ -234,7 +234,7 @@ func TestL1_AFileThatIsDeletedLeavesNoDocumentBehind(t *testing.T) {
 	}
 }
 
-func TestL1_FilesEndWithTheirTimeByThemselves(t *testing.T) {
+func TestL1_FilesExpire(t *testing.T) {
 	t.Parallel()
 	withEnv(
 		t,
@@ -328,7 +328,7 @@ func TestB4_FilesUseTheStorageOfTheTenant(t *testing.T) {
 }
 
 // A caller with a tenant-wide role may use all files. Others may use only those that they uploaded.
-func TestB1_FilesAreForWhoBroughtThemAndForTheTenant(t *testing.T) {
+func TestB1_FilesAreVisibleToUploadersAndTenantWideRoles(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("a")

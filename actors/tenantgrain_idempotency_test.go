@@ -64,7 +64,7 @@ func (env *testEnv) tenantEvents() int {
 
 // INV5: a tenant write with an idempotency key is applied once and gets the same response, across
 // activations. A different request with that key is rejected.
-func TestINV5_ChangesOfATenantUnderAKeyAreAppliedOnce(t *testing.T) {
+func TestINV5_TenantWritesWithAKeyAreAppliedOnce(t *testing.T) {
 	t.Parallel()
 	rename := func(name string) *nodev1.TenantCall {
 		return &nodev1.TenantCall{Operation: &nodev1.TenantCall_UpdateWorkspace{UpdateWorkspace: &granaryv1.Workspace{
@@ -144,7 +144,7 @@ func TestINV5_ChangesOfATenantUnderAKeyAreAppliedOnce(t *testing.T) {
 }
 
 // INV5: duplicates that arrive while the first request is in flight get its response.
-func TestINV5_ATenantsKeyInUseMakesOthersWait(t *testing.T) {
+func TestINV5_DuplicateTenantWritesWaitForTheFirst(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		env.workspaces("first") // the tenant has an owner row, so that keys are looked up
@@ -173,7 +173,7 @@ func TestINV5_ATenantsKeyInUseMakesOthersWait(t *testing.T) {
 
 // INV5, INV7: after an in-doubt commit, a failed lookup or a hand-over, every caller gets a response, and a
 // retry with the key applies the write once.
-func TestINV5_ATenantsKeySurvivesWhatFails(t *testing.T) {
+func TestINV5_TenantIdempotencySurvivesFailures(t *testing.T) {
 	t.Parallel()
 	ofTenant := func(o op) bool { return o.grain.Kind == grain.KindTenant }
 	for name, fail := range map[string]func(env *testEnv){
@@ -221,7 +221,7 @@ func TestINV5_ATenantsKeySurvivesWhatFails(t *testing.T) {
 }
 
 // I3: an archive's settings are validated as a whole, and replace the existing ones.
-func TestI3_ImportedSettingsAreTakenAsAWhole(t *testing.T) {
+func TestI3_ImportedSettingsAreAppliedAtomically(t *testing.T) {
 	t.Parallel()
 	settings := func(roles ...string) *nodev1.TenantCall {
 		m := &nodev1.ImportSettings{Workspaces: []*granaryv1.Workspace{{Name: "workspaces/default"}, {

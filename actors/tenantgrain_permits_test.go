@@ -132,7 +132,7 @@ func TestTenantNeverProcessesMoreThanItsLimit_B4_A5(t *testing.T) {
 }
 
 // A5: permits are released however a run ends.
-func TestPlacesComeBackAfterCancellationsPanicsAndCrashes_A5(t *testing.T) {
+func TestPermitsReturnAfterCancellationsPanicsAndCrashes_A5(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{slots: 64, children: 8, waker: true}, func(t *testing.T, env *testEnv) {
 		r := rand.New(rand.NewPCG(1, 2))
@@ -180,7 +180,7 @@ func TestPlacesComeBackAfterCancellationsPanicsAndCrashes_A5(t *testing.T) {
 
 // B4: two nodes share the limit. A dead node's permits return within one lease, and grants survive a move
 // of the tenant.
-func TestPlacesOfADeadNodeReturn_B4(t *testing.T) {
+func TestPermitsOfADeadNodeReturn_B4(t *testing.T) {
 	t.Parallel()
 	withCluster(t, func(t *testing.T, tc *testCluster, a, b *peer) {
 		g := &concurrencyGauge{took: 2 * time.Second}
@@ -228,7 +228,7 @@ func TestPlacesOfADeadNodeReturn_B4(t *testing.T) {
 }
 
 // B4: a node whose permit lease has expired cannot reclaim its permits, since others may have them by then.
-func TestPlacesOfALostNodeAreNotBelievedWhenItSpeaksAgain_B4(t *testing.T) {
+func TestExpiredPermitsCannotBeReclaimed_B4(t *testing.T) {
 	t.Parallel()
 	withCluster(t, func(t *testing.T, tc *testCluster, a, _ *peer) {
 		version := int64(0)

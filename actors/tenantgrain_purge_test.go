@@ -155,7 +155,7 @@ func (env *testEnv) wantTenantPurged(uid string, sources []string) {
 	}
 }
 
-func TestADeletedTenantIsErasedAtItsTimeByItself_I3(t *testing.T) {
+func TestDeletedTenantIsPurgedOnSchedule_I3(t *testing.T) {
 	t.Parallel()
 	withEnv(
 		t,
@@ -208,7 +208,7 @@ func (env *testEnv) wantPurgeReceipt(by string) {
 	}
 }
 
-func TestACrashAtAnyStepOfAPurgeLosesNoneOfIt_I3(t *testing.T) {
+func TestPurgeSurvivesACrashAtEachStep_I3(t *testing.T) {
 	t.Parallel()
 	for _, late := range []bool{false, true} {
 		for n, over := 1, false; !over; n += testsize.Of(1, 7) {
@@ -249,7 +249,7 @@ func TestACrashAtAnyStepOfAPurgeLosesNoneOfIt_I3(t *testing.T) {
 	}
 }
 
-func TestASuspendedTenantIsPausedAndGoesOnWhereItWas_B1(t *testing.T) {
+func TestSuspendedTenantPausesAndResumesProcessing_B1(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{waker: true}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")

@@ -87,7 +87,7 @@ func (env *testEnv) quota(metric string) *granaryv1.Quota {
 
 const callsPerHour = "api_calls_per_hour"
 
-func TestB4_TokensOutliveTheirOwner(t *testing.T) {
+func TestB4_TokenCountsSurviveRestartsAndCrashes(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) { // starter: 1,000 calls an hour
 		a, b := env.tokenHolder("a"), env.tokenHolder("b")
@@ -184,7 +184,7 @@ func TestB4_WindowsFollowTheOwnersClock(t *testing.T) {
 	})
 }
 
-func TestB4_AnIdleTenantLeavesAndGivesBackWhatItReserved(t *testing.T) {
+func TestB4_PassivatedTenantReturnsReservedTokens(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{idleTimeout: time.Minute}, func(t *testing.T, env *testEnv) {
 		a := env.tokenHolder("a")

@@ -127,7 +127,7 @@ func TestNextVersionsCountTheirDifference_B4(t *testing.T) {
 }
 
 // C2, B4: of a thousand concurrent uploads with storage left for one, exactly one succeeds.
-func TestOneOfAThousandTakesTheLastRoom_B4(t *testing.T) {
+func TestOneOfAThousandUploadsGetsTheLastBytes_B4(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		bases := []*client{env.createKB("a"), env.createKB("b"), env.createKB("c")}
@@ -150,7 +150,7 @@ func TestOneOfAThousandTakesTheLastRoom_B4(t *testing.T) {
 }
 
 // C2: the same holds for the document limit.
-func TestOneOfAThousandTakesTheLastPlace_C2(t *testing.T) {
+func TestOneOfAThousandUploadsReachesTheDocumentLimit_C2(t *testing.T) {
 	testsize.Long(t)
 	testsize.Large(t)
 	t.Parallel()

@@ -163,7 +163,7 @@ func TestRepairKeepsVectorsOfOtherGeneration_E3(t *testing.T) {
 	})
 }
 
-func TestThereIsNothingToCheckOfEmbeddedVectors(t *testing.T) {
+func TestEmbeddedVectorsNeedNoCheck(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")

@@ -182,8 +182,8 @@ func waitBriefly() {
 	synctest.Wait()
 }
 
-// countWebhookRows returns the names of the rows that the tenant has stored for its webhooks.
-func (env *testEnv) countWebhookRows() (names []string) {
+// webhookRows returns the names of the rows that the tenant has stored for its webhooks.
+func (env *testEnv) webhookRows() (names []string) {
 	env.t.Helper()
 	all, err := env.store.Counters(env.t.Context(), tenantIdentity())
 	if err != nil {
@@ -206,7 +206,7 @@ func (env *testEnv) wantReceived(what string, url string, want ...string) {
 
 // C1: a webhook receives the events after its creation, in order for each document, filtered by type and
 // knowledge base. Delivered events are not retained.
-func TestWebhooksAreToldWhatHappens_C1(t *testing.T) {
+func TestWebhooksReceiveEvents_C1(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		before := env.createKB("before")
@@ -255,7 +255,7 @@ func TestWebhooksAreToldWhatHappens_C1(t *testing.T) {
 		env.wantReceived("a type that did not happen", hooks+"failed")
 		env.wantReceived("some types of one knowledge base",
 			hooks+"notes", "document.ready one", "knowledge_base.deleted notes")
-		if left := env.countWebhookRows(); len(left) > 0 {
+		if left := env.webhookRows(); len(left) > 0 {
 			t.Errorf("still stored: %q", left)
 		}
 		ids := make(map[string]string)
@@ -279,7 +279,7 @@ func TestWebhooksAreToldWhatHappens_C1(t *testing.T) {
 
 // An unavailable endpoint is retried with backoff, blocks no other, and gets all events in order when it
 // recovers.
-func TestAnAddressThatWasAwayGetsEverythingInOrder(t *testing.T) {
+func TestRecoveredEndpointGetsAllEventsInOrder(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		env.receiver.respondWith(hooks+"away", always(0))
@@ -298,7 +298,7 @@ func TestAnAddressThatWasAwayGetsEverythingInOrder(t *testing.T) {
 		if n := len(env.receiver.received(hooks + "away")); n < 20 || n > 60 {
 			t.Errorf("%d tries in ten hours", n)
 		}
-		if left := env.countWebhookRows(); len(left) != 2 {
+		if left := env.webhookRows(); len(left) != 2 {
 			t.Errorf("stored for an address that is away: %q", left)
 		}
 		if h := env.getWebhook("away"); h.GetFailingSince() == nil || h.GetDisabled() {
@@ -316,14 +316,14 @@ func TestAnAddressThatWasAwayGetsEverythingInOrder(t *testing.T) {
 		env.getWebhook("away") // activates the tenant, since this test has no waker
 		time.Sleep(2 * time.Hour)
 		env.wantReceived("after it is back", hooks+"away", want...)
-		if left := env.countWebhookRows(); len(left) > 0 {
+		if left := env.webhookRows(); len(left) > 0 {
 			t.Errorf("still stored: %q", left)
 		}
 	})
 }
 
 // A single rejected event blocks no others, is retried for three days, and can be resent after that.
-func TestOneRefusedEventHoldsUpNoOther(t *testing.T) {
+func TestRejectedEventBlocksNoOther(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		env.receiver.respondWith(hooks+"a", func(h receivedDelivery) int {
@@ -389,7 +389,7 @@ func TestOneRefusedEventHoldsUpNoOther(t *testing.T) {
 
 // An endpoint that fails for five days or returns 410 is disabled with a reason, and missed events can be
 // resent later. An endpoint that rejects its only event stays enabled.
-func TestDeadAddressesAreDisabled(t *testing.T) {
+func TestDeadEndpointsAreDisabled(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		env.receiver.respondWith(hooks+"dead", always(503))
@@ -459,7 +459,7 @@ func TestDeadAddressesAreDisabled(t *testing.T) {
 		waitBriefly()
 		env.wantReceived("since it was dead",
 			hooks+"dead", "document.ready one", "document.ready two", "document.ready three")
-		if left := env.countWebhookRows(); len(left) > 0 {
+		if left := env.webhookRows(); len(left) > 0 {
 			t.Errorf("still stored: %q", left)
 		}
 	})
@@ -521,7 +521,7 @@ func TestNoEventIsLostWhenANodeDiesAtAnyStep_C1(t *testing.T) {
 				}
 				ids[h.Data.Document+h.Type] = h.id
 			}
-			if left := env.countWebhookRows(); len(left) > 0 {
+			if left := env.webhookRows(); len(left) > 0 {
 				t.Errorf("died at step %d: still stored: %q", step, left)
 			}
 		})

@@ -46,7 +46,7 @@ func TestAReportThatOverlapsDeliveredEventsLosesNone_C1(t *testing.T) {
 				"document.added two",
 				"document.added three",
 			)
-			if left := env.countWebhookRows(); len(left) > 0 {
+			if left := env.webhookRows(); len(left) > 0 {
 				t.Errorf("still stored: %q", left)
 			}
 		},
