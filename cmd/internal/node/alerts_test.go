@@ -26,7 +26,7 @@ const (
 	alertTests = repository + "/deploy/prometheus/alerts_test.yaml"
 )
 
-// alert is a rule of the file of alerts.
+// alert is a rule in the alerts file.
 type alert struct {
 	Alert, Expr, For    string
 	Labels, Annotations map[string]string
@@ -119,7 +119,7 @@ func scrapeAllMetrics(t *testing.T) nodetest.Scrape {
 	return n.Metrics(t)
 }
 
-// F4: what alerts, runbooks and the other docs name is there: every metric is one that a node shows.
+// F4: every metric that alerts, runbooks and other docs name is exported by a node.
 func TestF4_AlertsAndDocsNameMetricsOfANode(t *testing.T) {
 	t.Parallel()
 	shown := scrapeAllMetrics(t)
@@ -143,10 +143,10 @@ func TestF4_AlertsAndDocsNameMetricsOfANode(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, name := range metricName.FindAllString(string(text), -1) {
-				family := strings.HasSuffix(name, "_") // named by its beginning
+				family := strings.HasSuffix(name, "_") // a prefix of several metrics
 				role := name == "granary_system" || name == "granary_tenant"
-				autoscaler := strings.HasPrefix(name, "granary_autoscaler_") // its own tests know them
-				client := name == "granary_client"                           // a package of Python
+				autoscaler := strings.HasPrefix(name, "granary_autoscaler_") // covered by its own tests
+				client := name == "granary_client"                           // the Python package
 				if !family && !role && !autoscaler && !client {
 					named[name] = filepath.Base(doc)
 				}
@@ -161,10 +161,10 @@ func TestF4_AlertsAndDocsNameMetricsOfANode(t *testing.T) {
 	}
 }
 
-// documented is a row of a table of series: a name and labels.
+// documented matches a row of the metrics table: a name and its labels.
 var documented = regexp.MustCompile("(?m)^\\| `(granary_[a-z0-9_]+)` \\|([^|]*)\\|")
 
-// F1: docs/reference/metrics.md has every series that a node shows, with its labels, and no other.
+// F1: docs/reference/metrics.md lists exactly the series and labels that a node exports.
 func TestF1_DocsListWhatANodeShows(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile(filepath.Join(repository, "docs/reference/metrics.md"))
@@ -190,7 +190,7 @@ func TestF1_DocsListWhatANodeShows(t *testing.T) {
 	}
 }
 
-// prometheusTool finds a program of Prometheus, where make test puts it or in PATH.
+// prometheusTool finds a Prometheus program in build/, where make test installs it, or in PATH.
 func prometheusTool(t *testing.T, program string) string {
 	t.Helper()
 	path, err := exec.LookPath(filepath.Join(repository, "build", program))
@@ -207,8 +207,7 @@ func prometheusTool(t *testing.T, program string) string {
 	return ""
 }
 
-// F4: Prometheus itself reads the rules, and each is raised by what should raise it and not by
-// what should not (alerts_test.yaml).
+// F4: Prometheus evaluates the rules, and each alert fires only for its causes (alerts_test.yaml).
 func TestF4_AlertsAreRaisedByTheirCausesOnly(t *testing.T) {
 	t.Parallel()
 	var file struct {
@@ -245,7 +244,7 @@ func TestF4_AlertsAreRaisedByTheirCausesOnly(t *testing.T) {
 	}
 }
 
-// F4: Prometheus' own checks find nothing in what a node shows.
+// F4: promtool finds no problem in a node's metrics.
 func TestF4_PromtoolReadsANodesMetrics(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t)

@@ -11,7 +11,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// zipped takes pairs of name and content.
+// zipped returns a ZIP archive of name and content pairs.
 func zipped(files ...string) []byte {
 	var b bytes.Buffer
 	w := zip.NewWriter(&b)

@@ -20,7 +20,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// largeArchive is an archive of n documents of a mebibyte each, twice with the same source.
+// largeArchive returns an archive with n sources of 1 MiB, each used by two documents.
 func largeArchive(t *testing.T, n int) []byte {
 	t.Helper()
 	var b bytes.Buffer
@@ -55,7 +55,7 @@ func largeArchive(t *testing.T, n int) []byte {
 	return b.Bytes()
 }
 
-// sendImport sends an archive and tells how much was taken before the answer.
+// sendImport streams an archive, and reports how much of it was sent before the response.
 func sendImport(
 	ctx context.Context,
 	t *testing.T,
@@ -83,7 +83,7 @@ func sendImport(
 	return sent, err
 }
 
-// countBlobs counts sources in the store: those of knowledge bases, and those of nobody.
+// countBlobs counts the claimed and the unclaimed blobs in the store.
 func countBlobs(t *testing.T, data string) (claimed, loose int) {
 	t.Helper()
 	db, err := sql.Open("sqlite", "file:"+filepath.Join(data, "granary.db")+"?mode=ro&_pragma=busy_timeout(5000)")
@@ -102,7 +102,7 @@ func countBlobs(t *testing.T, data string) (claimed, loose int) {
 	return claimed, loose
 }
 
-// awaitUnclaimedBlobs waits until nobody's sources are gone.
+// awaitUnclaimedBlobs waits until no unclaimed blobs are left.
 func awaitUnclaimedBlobs(t *testing.T, what, data string) {
 	t.Helper()
 	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(20 * time.Millisecond) {
@@ -117,12 +117,11 @@ func awaitUnclaimedBlobs(t *testing.T, what, data string) {
 	}
 }
 
-// I3: what can be known before the sources is refused before they are read, and nothing of
-// them is left.
+// I3: an import whose header shows a problem is rejected before its sources are read, and leaves no blobs.
 func TestImportIsRefusedBeforeItsSourcesAreRead_I3(t *testing.T) {
 	testsize.Large(t)
 	t.Parallel()
-	const mib = 32 // some 8 are under way when the answer comes
+	const mib = 32 // about 8 MiB are in flight when the response arrives
 	data := largeArchive(t, mib)
 	s := nodetest.Start(t)
 	s.CreateKB(t, "taken")
@@ -147,7 +146,7 @@ func TestImportIsRefusedBeforeItsSourcesAreRead_I3(t *testing.T) {
 		{"no room", "large", "STORAGE_LIMIT", func() {
 			data = largeArchive(t, mib)
 			limit(16 << 20)
-			for i := range 12 { // of the 16 MiB 4 are left
+			for i := range 12 { // leaves 4 of the 16 MiB
 				_, err := s.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{
 					Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "taken", DisplayName: fmt.Sprintf("%d.bin", i)},
 					Source: &granaryv1.CreateDocumentRequest_Data{Data: noise(1 << 20)}})
@@ -179,7 +178,7 @@ func noise(n int) []byte {
 	return b
 }
 
-// badConfig is an archive whose knowledge base has settings the rules refuse.
+// badConfig returns an archive whose knowledge base has invalid settings.
 func badConfig(t *testing.T, mib int) []byte {
 	t.Helper()
 	var b bytes.Buffer
@@ -201,8 +200,7 @@ func badConfig(t *testing.T, mib int) []byte {
 	return b.Bytes()
 }
 
-// I3: an import that breaks off while it is read, or that fails while documents are added,
-// leaves no source that nobody has; nor does one that is sent again.
+// I3: an import leaves no unclaimed blobs if it is cancelled, fails while adding documents, or is resent.
 func TestABrokenImportLeavesNoSource_I3(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t)

@@ -66,7 +66,7 @@ func importKB(
 	return stream.CloseAndReceive()
 }
 
-// content is what an archive holds, but for what its specification excepts.
+// content is an archive's content, without the fields that may differ after a round trip.
 type content struct {
 	kb      archive.KnowledgeBase
 	docs    []archive.Document
@@ -113,7 +113,7 @@ func contentOf(t *testing.T, data []byte) *content {
 	return c
 }
 
-// describeAll gives each document an origin and metadata with types.
+// describeAll sets an origin and typed metadata on each document.
 func describeAll(t *testing.T, c *nodetest.Clients, name string) {
 	t.Helper()
 	list, err := c.Documents.ListDocuments(t.Context(), &granaryv1.ListDocumentsRequest{Parent: name, PageSize: 100})
@@ -135,8 +135,8 @@ func describeAll(t *testing.T, c *nodetest.Clients, name string) {
 	}
 }
 
-// I3: what is exported, imported into another server and exported there is the same,
-// and is found alike.
+// I3: an export, an import into another server and a second export yield the same content and search
+// results.
 func TestExportImportRoundTrip_I3(t *testing.T) {
 	t.Parallel()
 	from, to := nodetest.Start(t), nodetest.Start(t)
@@ -207,7 +207,7 @@ func TestExportImportRoundTrip_I3(t *testing.T) {
 	}
 }
 
-// hitNames are what is found, best first.
+// hitNames returns the names of the hits, best first.
 func hitNames(r *granaryv1.SearchResponse) (out []string) {
 	for _, h := range r.GetHits() {
 		out = append(out, h.GetDisplayName())

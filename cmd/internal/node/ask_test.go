@@ -24,7 +24,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// withLLM has a model write the answers of a node.
+// withLLM configures a node to write answers with a fake LLM.
 func withLLM(s *answertest.Server) func(*node.Config) {
 	return func(c *node.Config) {
 		c.Answers = node.AnswersConfig{
@@ -40,7 +40,7 @@ func withLLM(s *answertest.Server) func(*node.Config) {
 	}
 }
 
-// streamedAnswer is an answer as a client gets it.
+// streamedAnswer is the collected stream of an Ask call.
 type streamedAnswer struct {
 	found *granaryv1.SearchResponse
 	said  []*granaryv1.AnswerStatement
@@ -70,7 +70,7 @@ func ask(ctx context.Context, c *nodetest.Clients, req *granaryv1.AskRequest) (o
 	}
 }
 
-// officeKB makes a knowledge base that says when the office opens.
+// officeKB creates a knowledge base with the office's opening hours.
 func officeKB(t *testing.T, s *nodetest.Server) {
 	t.Helper()
 	createKB(t, s, "handbook")
@@ -101,7 +101,7 @@ func TestL3_AnswersCiteThePlacesThatTheyRestOn(t *testing.T) {
 		t.Errorf("%v", got.said)
 	}
 
-	// What goes on with the question before is found by both.
+	// A follow-up is also searched together with the previous question.
 	if _, err := ask(t.Context(), s.Clients, &granaryv1.AskRequest{
 		KnowledgeBase: "handbook",
 		Question:      "And where do I leave mine?",
@@ -145,7 +145,7 @@ func TestL3_AnswersCiteThePlacesThatTheyRestOn(t *testing.T) {
 		}
 	}
 
-	// A tenant has so many answers written at a time. One that is given up makes room.
+	// A tenant's concurrent answers are limited. Cancelling one frees its slot.
 	begun := make(chan bool, 2)
 	model.SetHandler(func(w http.ResponseWriter, r *http.Request, _ answertest.Request) {
 		answertest.Begin(w)
@@ -173,7 +173,7 @@ func TestL3_AnswersCiteThePlacesThatTheyRestOn(t *testing.T) {
 		}
 	}
 
-	// Clients hear what became of a model that fails, operators too, and nobody the key.
+	// Clients and operators both learn of an LLM failure, but neither sees the API key.
 	model.SetHandler(func(w http.ResponseWriter, _ *http.Request, _ answertest.Request) {
 		answertest.Begin(w)
 		answertest.Piece(w, "It opens at 8 [1]. And ")
@@ -218,7 +218,7 @@ func TestL3_WithoutAModelTheOperatorsSettingIsNamed(t *testing.T) {
 	}
 }
 
-// chat sends a request of OpenAI's clients.
+// chat sends a request to the OpenAI-compatible API.
 func chat(t *testing.T, s *nodetest.Server, method, path, body string) (status int, answer string) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), method, s.URL+path, strings.NewReader(body))

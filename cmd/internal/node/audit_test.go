@@ -18,7 +18,7 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// reportOf reads a verification to its end.
+// reportOf reads a verification stream, and returns its report.
 func reportOf(t *testing.T, s interface {
 	Receive() (*granaryv1.VerifyAuditResponse, error)
 }, err error) *granaryv1.AuditReport {
@@ -81,7 +81,7 @@ func TestCallsThroughAllNodesAreInOneTrail_I1(t *testing.T) {
 			t.Fatalf("call %s is recorded %d times", id, times)
 		}
 	}
-	// Any node signs on demand, and one at a time: the numbers have no gap.
+	// Any node signs a checkpoint on request, and their numbers have no gaps.
 	for i, m := range c.Nodes {
 		r, err := m.Audit.GetCheckpoint(t.Context(), &granaryv1.GetCheckpointRequest{Refresh: true})
 		if err != nil || r.GetNumber() > int64(i)+1 {
@@ -100,7 +100,7 @@ func TestCallsThroughAllNodesAreInOneTrail_I1(t *testing.T) {
 			t.Fatalf("node %d, as an operator: %v", i, r)
 		}
 	}
-	// A node that stops has its records in the store, or ships them when it is back.
+	// A node ships its records to the store before it stops, or after it restarts.
 	before := n
 	for range 10 {
 		call(t.Context(), c.Nodes[2])
@@ -111,8 +111,8 @@ func TestCallsThroughAllNodesAreInOneTrail_I1(t *testing.T) {
 	})
 }
 
-// I1, INV13: who takes a former tenant's name has an audit of its own, which it lists,
-// exports and verifies; operators have both.
+// I1, INV13: a tenant that reuses a deleted tenant's name lists, exports and verifies only its own audit
+// log. Operators see both.
 func TestLaterTenantOfANameHasAnAuditOfItsOwn_I1_INV13(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t)
@@ -125,7 +125,7 @@ func TestLaterTenantOfANameHasAnAuditOfItsOwn_I1_INV13(t *testing.T) {
 		t.Fatal(err)
 	}
 	nodetest.Await(t, "the tenant is erased", func() bool { return s.Logged("tenant erased") })
-	s.Restart() // gateways remember for a while that the tenant was deleted
+	s.Restart() // gateways cache the tenant's deletion for a while
 	s.CreateKB(t, "handbook")
 	if _, err := s.Operator.Admin.DescribeTenant(
 		t.Context(),

@@ -11,7 +11,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// openBreaker gives the breaker of that name that is not closed, as operators see it; nil: it is closed.
+// openBreaker returns the named circuit breaker as operators see it, or nil if it is closed.
 func openBreaker(t *testing.T, m *nodetest.Member, service, operation string) *granaryv1.Breaker {
 	t.Helper()
 	h := health(t, m)
@@ -28,8 +28,8 @@ func openBreaker(t *testing.T, m *nodetest.Member, service, operation string) *g
 	return all[i]
 }
 
-// E1, E4: a database that is stopped, or hangs, is left alone after the first failures. Callers
-// hear so at once, operators see it, and all goes on by itself when it is back.
+// E1, E4: the circuit breaker opens after the first failures of a stopped or hanging database. Calls then
+// fail fast, operators see the breaker, and it closes when the database recovers.
 func TestADatabaseThatFailsIsLeftAlone_E1_E4(t *testing.T) {
 	t.Parallel()
 	for name, fail := range map[string]struct{ begin, end func(*proxytest.Link) }{
@@ -66,7 +66,7 @@ func TestADatabaseThatFailsIsLeftAlone_E1_E4(t *testing.T) {
 	}
 }
 
-// E1: an embedding service that is away is a breaker, too.
+// E1: the embedding service has a circuit breaker too.
 func TestOperatorsSeeAnEmbeddingServiceThatIsAway_E1(t *testing.T) {
 	t.Parallel()
 	link := proxytest.NewLink(t, embeddingService(t).Listener.Addr().String())
@@ -84,7 +84,7 @@ func TestOperatorsSeeAnEmbeddingServiceThatIsAway_E1(t *testing.T) {
 	nodetest.Await(t, "it is asked again", func() bool { return openBreaker(t, m, "external_api", "embedding") == nil })
 }
 
-// E1: a server that stands alone shows what it leaves alone, too.
+// E1: a single-node server also reports its open breakers.
 func TestALoneServerShowsWhatItLeavesAlone_E1(t *testing.T) {
 	t.Parallel()
 	link := proxytest.NewLink(t, embeddingService(t).Listener.Addr().String())

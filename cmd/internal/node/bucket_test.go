@@ -22,7 +22,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// bucketEnv is a backupWorld whose servers have a bucket.
+// bucketEnv is a backupEnv whose servers have a bucket.
 type bucketEnv struct {
 	*backupEnv
 	server *s3test.Server

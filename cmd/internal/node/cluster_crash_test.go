@@ -19,8 +19,7 @@ import (
 	"granary.dev/granary/storage/pgtest"
 )
 
-// writeDescription sets the description of a knowledge base within a time, under a key of
-// its own if none is given.
+// writeDescription sets a knowledge base's description with a timeout. An empty key means a random one.
 func writeDescription(t *testing.T, s *nodetest.Clients, kb, text, key string, within time.Duration) error {
 	t.Helper()
 	if key == "" {
@@ -39,7 +38,6 @@ func writeDescription(t *testing.T, s *nodetest.Clients, kb, text, key string, w
 	return err
 }
 
-// readDescription gives the description of a knowledge base.
 func readDescription(t *testing.T, s *nodetest.Clients, kb string, within time.Duration) (string, error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), within)
@@ -48,7 +46,7 @@ func readDescription(t *testing.T, s *nodetest.Clients, kb string, within time.D
 	return r.GetKnowledgeBase().GetDescription(), err
 }
 
-// readWithRetry reads as a client does: it asks again while nobody can answer.
+// readWithRetry reads the description, and retries while the cluster is unavailable.
 func readWithRetry(t *testing.T, s *nodetest.Clients, kb string) string {
 	t.Helper()
 	var got string
@@ -62,7 +60,7 @@ func readWithRetry(t *testing.T, s *nodetest.Clients, kb string) string {
 	return got
 }
 
-// isUnavailable tells whether an error says that nobody could answer now.
+// isUnavailable reports whether err is UNAVAILABLE or DEADLINE_EXCEEDED.
 func isUnavailable(err error) bool {
 	switch connect.CodeOf(err) {
 	case connect.CodeUnavailable, connect.CodeDeadlineExceeded:
@@ -71,7 +69,7 @@ func isUnavailable(err error) bool {
 	return false
 }
 
-// writeUntilAcknowledged repeats a keyed write, as a client does.
+// writeUntilAcknowledged retries a write with one idempotency key until it succeeds.
 func writeUntilAcknowledged(t *testing.T, s *nodetest.Clients, kb, text string) {
 	t.Helper()
 	key := "until-" + kb + text
@@ -84,8 +82,8 @@ func writeUntilAcknowledged(t *testing.T, s *nodetest.Clients, kb, text string) 
 	})
 }
 
-// crashWithWork starts documents, crashes their node, and gives them, their
-// knowledge bases, and what follows the events of one of these.
+// crashWithWork starts processing documents on m, and crashes m. It returns the documents, their knowledge
+// bases, and a watcher of one of these.
 func crashWithWork(
 	t *testing.T,
 	c *nodetest.Cluster,
@@ -124,7 +122,7 @@ func TestACrashedNodesWorkGoesOnElsewhereAndNothingIsLost_E5_A4(t *testing.T) {
 		t.Error("a node took over from one that is a member")
 	}
 	checkEvictedNode(t, n3, kbs)
-	web.Await(t, len(docs)) // the runs have begun anew, without a client's call
+	web.Await(t, len(docs)) // the runs have restarted without a client's call
 	web.Release()
 	for _, name := range docs {
 		types := events(t, n2.Clients, name, "document.indexed")
@@ -139,7 +137,7 @@ func TestACrashedNodesWorkGoesOnElsewhereAndNothingIsLost_E5_A4(t *testing.T) {
 			t.Errorf("%s: %v", name, types)
 		}
 	}
-	watch(4 + 1 + 4) // what the test did before and after, and the runs
+	watch(4 + 1 + 4) // the test's writes before and after the crash, and the runs
 	l.End()
 	n3.Store.Mend()
 	n3.Actors.Mend()
@@ -155,8 +153,8 @@ func TestACrashedNodesWorkGoesOnElsewhereAndNothingIsLost_E5_A4(t *testing.T) {
 	}
 }
 
-// checkEvictedNode asks a node that was given up and does not know it: it may refuse, or
-// give what the new owner has acknowledged, and no write gets through.
+// checkEvictedNode calls a node that does not know that it was evicted. A read must fail or return what the
+// new owner has acknowledged, and no write may succeed.
 func checkEvictedNode(t *testing.T, m *nodetest.Member, kbs []string) {
 	t.Helper()
 	var all sync.WaitGroup
@@ -174,7 +172,7 @@ func checkEvictedNode(t *testing.T, m *nodetest.Member, kbs []string) {
 	all.Wait()
 }
 
-// Cuts on one cluster, one after the other; each ends when all is well again.
+// The subtests partition one cluster in turn. Each ends when the cluster has recovered.
 func TestNothingIsStaleOrLostWhateverIsCut_E5(t *testing.T) {
 	t.Parallel()
 	c := nodetest.StartCluster(t, pg.Database(t), 2)
@@ -204,7 +202,7 @@ func checkStorePartition(t *testing.T, c *nodetest.Cluster) {
 		t.Errorf("a write without the store: %v", err)
 	}
 	n2.Expire()
-	writeUntilAcknowledged(t, n1.Clients, kb, "after") // by n1, once n2 is given up
+	writeUntilAcknowledged(t, n1.Clients, kb, "after") // served by n1 once n2 is evicted
 	if !n1.View().Gone(first) {
 		t.Error("n1 took over from a member")
 	}
@@ -231,8 +229,8 @@ func checkStorePartition(t *testing.T, c *nodetest.Cluster) {
 	}
 }
 
-// staleAnswer searches on a node that has lost its share and does not know it:
-// only who asks for it is answered from memory, and is told so.
+// staleAnswer searches on a node that does not know that it lost its grains. Only a search that allows
+// stale results is served, and it is marked as stale.
 func staleAnswer(t *testing.T, m *nodetest.Member, kb string) {
 	t.Helper()
 	ask := func(stale bool, within time.Duration) (*granaryv1.SearchResponse, error) {
@@ -248,7 +246,7 @@ func staleAnswer(t *testing.T, m *nodetest.Member, kb string) {
 	}
 }
 
-// stopsWithoutStore stops a node as SIGTERM does.
+// stopsWithoutStore stops a node gracefully while it cannot reach the store.
 func stopsWithoutStore(t *testing.T, c *nodetest.Cluster) {
 	n2 := c.Nodes[1]
 	n2.Store.Cut()
@@ -259,9 +257,9 @@ func stopsWithoutStore(t *testing.T, c *nodetest.Cluster) {
 	c.Settle(nodesExcept(c, n2)...)
 }
 
-// writeWhileCut writes through the owner. What a gateway knows of its caller is good for less than
-// a second, and the tenant may be on the other side: when that second is over, the write is refused or waits.
-// Then the node gets to ask, and is cut off again.
+// writeWhileCut writes through the owner during a partition. A gateway caches a caller's access for less
+// than a second, and the tenant may be on the other side. If the write fails for that reason, the links are
+// restored briefly to refresh the cache.
 func writeWhileCut(t *testing.T, kb string, owner, other *nodetest.Member) error {
 	for try := 1; ; try++ {
 		err := writeDescription(t, owner.Clients, kb, "own", "", 5*time.Second)
@@ -276,7 +274,7 @@ func writeWhileCut(t *testing.T, kb string, owner, other *nodetest.Member) error
 	}
 }
 
-// checkPeerPartition cuts the calls between two nodes that both have the store.
+// checkPeerPartition cuts the link between two nodes that can both reach the store.
 func checkPeerPartition(t *testing.T, c *nodetest.Cluster) {
 	n1, n2 := c.Nodes[0], c.Nodes[1]
 	kb1, kb2 := c.KBs(n1, "dev", "peer", 1)[0], c.KBs(n2, "dev", "peer", 1)[0]
@@ -330,9 +328,8 @@ func hasProblem(r *granaryv1.GetClusterHealthResponse, reason, node string) bool
 	})
 }
 
-// lateStatements holds all that a node says to the store until it is given up,
-// writes among it. The new owner has written one knowledge base by the time they
-// arrive, and only read the other.
+// lateStatements delays a node's statements, including writes, until it is evicted. When they arrive, the
+// new owner has written to one knowledge base and only read the other.
 func lateStatements(t *testing.T, c *nodetest.Cluster) {
 	n1, n2 := c.Nodes[0], c.Nodes[1]
 	first := n2.ID()
@@ -357,7 +354,7 @@ func lateStatements(t *testing.T, c *nodetest.Cluster) {
 	acknowledged := 0
 	for range kbs {
 		if err := <-late; err == nil {
-			acknowledged++ // sent again, to the new owner: nothing was applied
+			acknowledged++ // it was not applied, so it was resent to the new owner
 		} else if !isUnavailable(err) {
 			t.Error(err)
 		}
@@ -419,8 +416,8 @@ func TestAnOutageOfTheDatabaseEvictsNobody_E5(t *testing.T) {
 	}
 }
 
-// longOutage stops the server for longer than a lease: all have expired when it
-// is back. One node is there first, and must leave the others time.
+// longOutage stops PostgreSQL until all leases have expired. One node reconnects first, and must give the
+// others time to renew.
 func longOutage(t *testing.T, server *pgtest.Server, c *nodetest.Cluster) error {
 	t.Helper()
 	if err := server.Pause(); err != nil {

@@ -10,7 +10,7 @@ import (
 // pg is the database server that the clusters of these tests share.
 var pg = pgtest.New(pgtest.Options{TCP: true, Migrate: nodetest.Prepare})
 
-// newPostgres makes a server of a test's own, to do something to.
+// newPostgres returns a private PostgreSQL server, which the test may pause or restart.
 func newPostgres(t *testing.T) *pgtest.Harness {
 	t.Helper()
 	h := pgtest.New(pgtest.Options{TCP: true, Migrate: nodetest.Prepare})

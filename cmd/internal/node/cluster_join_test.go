@@ -20,7 +20,7 @@ import (
 	"granary.dev/granary/storage/sealed/sealedtest"
 )
 
-// load starts clients on knowledge bases of each node, two of each.
+// load starts a workload on knowledge bases of every node.
 func load(c *nodetest.Cluster, retry bool, through ...*nodetest.Member) *nodetest.Load {
 	var kbs []string
 	for _, m := range c.Nodes {
@@ -29,9 +29,8 @@ func load(c *nodetest.Cluster, retry bool, through ...*nodetest.Member) *nodetes
 	return c.Load(kbs, retry, through...)
 }
 
-// wantNoCrashedRuns checks that no run of a document ended with nobody to tell, and
-// that each activation that wrote was released before another node took its grain.
-// The next owner does not wait for the release of a grain that moves while it loads.
+// wantNoCrashedRuns checks that no run ended in a crash, and that each activation that wrote was released
+// before a takeover. The next owner does not wait for the release of a grain that moves while it loads.
 func wantNoCrashedRuns(t *testing.T, c *nodetest.Cluster) {
 	t.Helper()
 	for what, query := range map[string]string{
@@ -92,8 +91,8 @@ func wantNoRestartedRuns(t *testing.T, c *nodetest.Cluster) {
 	}
 }
 
-// wantGradualMoves checks that no change of the view has moved more than a tenth of the
-// partitions, rounded up, and gives how many did each.
+// wantGradualMoves checks that no view change moved more than a tenth of the partitions, rounded up. It
+// returns the number that each view moved.
 func wantGradualMoves(t *testing.T, c *nodetest.Cluster) map[int64]int {
 	t.Helper()
 	views := c.Views(t)
@@ -130,7 +129,7 @@ func TestNodesJoinLeaveAndRestartWhileClientsWork_A3_H3(t *testing.T) {
 	if _, err := n1.Operator.Cluster.DrainNode(t.Context(), &granaryv1.DrainNodeRequest{Name: "n3"}); err != nil {
 		t.Fatal(err)
 	}
-	c.Settle(n1, n2, n4) // the load goes through n3 still
+	c.Settle(n1, n2, n4) // the load still goes through n3
 	left, _ := n1.View().Named("n3")
 	if left.State != protocol.Left || len(activationsOn(t, n1, "n3")) != 0 {
 		t.Errorf("n3 is %s and has %v", left.State, activationsOn(t, n1, "n3"))
@@ -141,7 +140,7 @@ func TestNodesJoinLeaveAndRestartWhileClientsWork_A3_H3(t *testing.T) {
 	l.Use(again)
 	c.Settle(n1, again, n4)
 	l.End()
-	if moved := wantGradualMoves(t, c); len(moved) < 3*protocol.Rounds { // of the many, by far most
+	if moved := wantGradualMoves(t, c); len(moved) < 3*protocol.Rounds { // most rounds must move something
 		t.Errorf("partitions moved in %d views only: %v", len(moved), moved)
 	}
 	wantNoCrashedRuns(t, c)
@@ -155,12 +154,12 @@ func activationsOn(t *testing.T, m *nodetest.Member, name string) []*granaryv1.A
 		&granaryv1.ListActivationsRequest{Node: name, PageSize: 1000},
 	)
 	if err != nil {
-		return nil // it is no member any more
+		return nil // the node has left
 	}
 	return r.GetActivations()
 }
 
-// events reads the types of a knowledge base's events about a document, until one of them is last.
+// events returns the types of a document's events, up to the first of type last.
 func events(t *testing.T, s *nodetest.Clients, document, last string) []string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -188,7 +187,7 @@ func events(t *testing.T, s *nodetest.Clients, document, last string) []string {
 	}
 }
 
-// kbOf is the knowledge base of a document's name.
+// kbOf returns the knowledge base id in a document's name.
 func kbOf(document string) string {
 	kb, _, _ := strings.Cut(strings.TrimPrefix(document, "knowledgeBases/"), "/")
 	return kb

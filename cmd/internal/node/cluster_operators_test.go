@@ -34,8 +34,8 @@ func health(t *testing.T, m *nodetest.Member) *granaryv1.GetClusterHealthRespons
 	return r
 }
 
-// awaitHealthy waits until a cluster of three is well. Grains that are handed over, and a node that is slow
-// to answer or to renew its lease, are rightly told as problems for a moment.
+// awaitHealthy waits until a cluster of three is healthy. Hand-overs and slow nodes are legitimately
+// reported as problems for a moment.
 func awaitHealthy(t *testing.T, m *nodetest.Member, what string) {
 	t.Helper()
 	var h *granaryv1.ClusterHealth
@@ -93,7 +93,7 @@ func TestOperatorsSteerTheClusterFromAnyNode_A7_B3(t *testing.T) {
 	t.Run("drain", func(t *testing.T) { drainAllButOne(t, c) })
 }
 
-// scalingPlan asks for it on a cluster in which all nodes do everything.
+// scalingPlan checks the plan of a cluster in which all nodes have all roles.
 func scalingPlan(t *testing.T, m *nodetest.Member) {
 	t.Helper()
 	processing := granaryv1.ScalingGroup_SCALING_GROUP_PROCESSING
@@ -124,8 +124,8 @@ func scalingPlan(t *testing.T, m *nodetest.Member) {
 	}
 }
 
-// relocations moves the tenant to one node and gives it back, while somebody
-// follows a knowledge base and another writes to it.
+// relocations moves the tenant to one node and back, while one client watches a knowledge base and another
+// writes to it.
 func relocations(t *testing.T, c *nodetest.Cluster, watched string) {
 	t.Helper()
 	n1, n2, n3 := c.Nodes[0], c.Nodes[1], c.Nodes[2]
@@ -146,7 +146,8 @@ func relocations(t *testing.T, c *nodetest.Cluster, watched string) {
 		if to == "" {
 			want = n1
 		}
-		// The write may still have been the last owner's; the watcher then follows.
+		// The previous owner may have served the write. The watcher then activates the grain on the new
+		// one.
 		nodetest.Await(t, "the grain is at "+want.Name, func() bool {
 			p := placement(t, n2, watched)
 			return p.GetNode() == "nodes/"+want.Name && p.GetOverridden() == (to != "") &&
@@ -166,9 +167,8 @@ func relocations(t *testing.T, c *nodetest.Cluster, watched string) {
 	}
 }
 
-// deadLetters takes the runs of a document away, one after the other, so that
-// each looks to the next owner as if it had taken its process down, until the
-// document is quarantined; then an operator retries it.
+// deadLetters repeatedly fences a document's runs, which the next owner counts as crashes, until the
+// document is quarantined. Then an operator retries it.
 func deadLetters(t *testing.T, c *nodetest.Cluster, web *nodetest.Web) {
 	n1, n2, n3 := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	name := c.KBs(n1, "dev", "deadly", 1)[0]
@@ -177,7 +177,7 @@ func deadLetters(t *testing.T, c *nodetest.Cluster, web *nodetest.Web) {
 	doc := n2.AddURL(t, name, web.URL("deadly")).GetName()
 	for run := range kb.MaxCrashes {
 		web.Await(t, 1)
-		// What the owner decides now comes too late; it hears so when it is to hand over.
+		// This fences the owner, which finds out at its next hand-over.
 		if _, err := c.DB.Exec(
 			t.Context(),
 			`UPDATE owner SET epoch = epoch + 1, activation = $1, released = true WHERE kind = 'kb' AND id = $2`,
@@ -240,7 +240,7 @@ func listDeadLetters(t *testing.T, m *nodetest.Member) []*granaryv1.DeadLetter {
 	return r.GetDeadLetters()
 }
 
-// checkHealthWithoutStore asks for the health where the store cannot be reached.
+// checkHealthWithoutStore checks the health report while a node cannot reach the store.
 func checkHealthWithoutStore(t *testing.T, c *nodetest.Cluster) {
 	n1, n2, n3 := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	first := n2.ID()
@@ -263,17 +263,17 @@ func checkHealthWithoutStore(t *testing.T, c *nodetest.Cluster) {
 		t,
 		n1,
 		"all is well again",
-	) // until n2 has a lease it may yet be given up, however settled the views are
+	) // until n2 has a lease it may still be evicted, even if the views are stable
 	c.Settle(n1, n2, n3)
 }
 
-// drainAllButOne drains node after node, asked for on another.
+// drainAllButOne drains the nodes in turn, each through another node.
 func drainAllButOne(t *testing.T, c *nodetest.Cluster) {
 	n1, n2, n3 := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	if err := drain(t, n1, "nobody"); reason(t, err) != apierror.ReasonNodeNotFound {
 		t.Errorf("drained nobody: %v", err)
 	}
-	told := false // a drain may be over before an answer about the health comes
+	told := false // a drain may finish before the health report shows it
 	for i, m := range []*nodetest.Member{n3, n2} {
 		if err := drain(t, n1, "nodes/"+m.Name); err != nil {
 			t.Fatal(err)
@@ -324,7 +324,7 @@ func drainAllButOne(t *testing.T, c *nodetest.Cluster) {
 	) {
 		t.Errorf("nodes: %v", states)
 	}
-	for _, m := range c.Nodes { // those that have left serve on
+	for _, m := range c.Nodes { // drained nodes keep serving
 		if _, err := m.KBs.ListKnowledgeBases(t.Context(), &granaryv1.ListKnowledgeBasesRequest{}); err != nil {
 			t.Errorf("%s: %v", m.Name, err)
 		}

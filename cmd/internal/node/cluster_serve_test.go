@@ -18,7 +18,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// tenantMethods are the paths of all methods of the tenants' API.
+// tenantMethods returns the paths of all methods of the tenant API.
 func tenantMethods() []string {
 	var all []string
 	for _, f := range []protoreflect.FileDescriptor{granaryv1.File_granary_v1_knowledge_base_proto, granaryv1.File_granary_v1_document_proto,
@@ -33,7 +33,7 @@ func tenantMethods() []string {
 	return all
 }
 
-// tenantOwner is the node that tenant dev's own grain is placed on.
+// tenantOwner returns the node that owns the grain of tenant dev.
 func tenantOwner(t *testing.T, c *nodetest.Cluster) *nodetest.Member {
 	t.Helper()
 	r, err := c.Nodes[0].Operator.Cluster.GetPlacement(t.Context(), &granaryv1.GetPlacementRequest{Tenant: "dev"})
@@ -43,7 +43,6 @@ func tenantOwner(t *testing.T, c *nodetest.Cluster) *nodetest.Member {
 	return c.Node(strings.TrimPrefix(r.GetPlacement().GetNode(), "nodes/"))
 }
 
-// nodesExcept are the nodes of a cluster but for some.
 func nodesExcept(c *nodetest.Cluster, but ...*nodetest.Member) []*nodetest.Member {
 	return slices.DeleteFunc(slices.Clone(c.Nodes), func(m *nodetest.Member) bool { return slices.Contains(but, m) })
 }
@@ -187,8 +186,8 @@ func everyRecordMethod(t *testing.T, s *nodetest.Clients, kb string) {
 	}
 }
 
-// everyDocumentMethod calls those of documents, with an upload whose parts go to
-// different nodes and a document that is cancelled while it is fetched.
+// everyDocumentMethod calls the document methods. It includes an upload whose parts go to different nodes,
+// and a cancellation during a fetch.
 func everyDocumentMethod(t *testing.T, c *nodetest.Cluster, s *nodetest.Clients, kb string, web *nodetest.Web) {
 	t.Helper()
 	ctx := t.Context()
@@ -252,7 +251,7 @@ func everyDocumentMethod(t *testing.T, c *nodetest.Cluster, s *nodetest.Clients,
 	}
 }
 
-// fromFiles makes documents of a file of the tenant, which go with it.
+// fromFiles creates documents from a tenant's file, and deletes them with it.
 func fromFiles(t *testing.T, s *nodetest.Clients, kb string) {
 	t.Helper()
 	ctx := t.Context()
@@ -284,7 +283,7 @@ func fromFiles(t *testing.T, s *nodetest.Clients, kb string) {
 	}
 }
 
-// rebuilds makes all of a knowledge base anew, goes back and forth, and checks its vectors.
+// rebuilds reindexes a knowledge base, promotes and rolls back, and checks its vectors.
 func rebuilds(t *testing.T, s *nodetest.Clients, kb string) {
 	t.Helper()
 	ctx := t.Context()
@@ -320,7 +319,7 @@ func rebuilds(t *testing.T, s *nodetest.Clients, kb string) {
 	}
 }
 
-// renameAndDelete changes one document and deletes two others, by the method for many and that for one.
+// renameAndDelete renames one document, and deletes two others with the batch and the single method.
 func renameAndDelete(t *testing.T, s *nodetest.Clients, kb, renamed, one, other string) {
 	t.Helper()
 	r, err := s.Documents.UpdateDocument(t.Context(), &granaryv1.UpdateDocumentRequest{
@@ -352,8 +351,7 @@ func renameAndDelete(t *testing.T, s *nodetest.Clients, kb, renamed, one, other 
 	}
 }
 
-// uploadAcross uploads one document in as many parts as there are nodes, each to
-// another one, and gives its name once it is READY.
+// uploadAcross uploads a document with one part through each node, and returns its name once it is READY.
 func uploadAcross(t *testing.T, c *nodetest.Cluster, s *nodetest.Clients, kb string) string {
 	t.Helper()
 	token, want := "", ""
@@ -388,8 +386,8 @@ func uploadAcross(t *testing.T, c *nodetest.Cluster, s *nodetest.Clients, kb str
 	return d.GetName()
 }
 
-// checkEveryRoute writes to a knowledge base of each node through each node, and
-// follows it through each: what one acknowledged, all others show at once.
+// checkEveryRoute writes to and watches a knowledge base of each node through each node. An acknowledged
+// write must be visible through all nodes immediately.
 func checkEveryRoute(t *testing.T, c *nodetest.Cluster) {
 	ctx := t.Context()
 	for _, owner := range c.Nodes {
@@ -432,14 +430,14 @@ func checkEveryRoute(t *testing.T, c *nodetest.Cluster) {
 	wantSingleActivations(t, c)
 }
 
-// wantGaplessEvents reads the first events of a knowledge base: each revision once.
+// wantGaplessEvents checks that the first n revisions each have exactly one event.
 func wantGaplessEvents(t *testing.T, s *nodetest.Clients, kb string, n int64) {
 	t.Helper()
 	follow(t, s, kb)(n)
 }
 
-// follow opens the stream of a knowledge base's events. What it gives reads on
-// until a revision; each must come once.
+// follow opens a knowledge base's event stream. The returned function reads up to a revision, and checks
+// that each arrives exactly once.
 func follow(t *testing.T, s *nodetest.Clients, kb string) func(until int64) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
@@ -467,7 +465,7 @@ func follow(t *testing.T, s *nodetest.Clients, kb string) func(until int64) {
 	}
 }
 
-// wantSingleActivations checks that each grain lives on one node, where it is placed.
+// wantSingleActivations checks that each grain is active only on the node where it is placed.
 func wantSingleActivations(t *testing.T, c *nodetest.Cluster) {
 	t.Helper()
 	at := map[string]string{}
@@ -501,7 +499,7 @@ func wantSingleActivations(t *testing.T, c *nodetest.Cluster) {
 	}
 }
 
-// rolesOfNodes adds a node that only serves clients and one that only owns.
+// rolesOfNodes adds one node with only the gateway role and one with only the host role.
 func rolesOfNodes(t *testing.T, c *nodetest.Cluster) {
 	door := c.Add(func(cfg *node.Config) { cfg.Node, cfg.Cluster.Roles = "door", []string{"gateway"} })
 	host := c.Add(func(cfg *node.Config) { cfg.Node, cfg.Cluster.Roles = "host", []string{"host"} })

@@ -44,8 +44,8 @@ func TestANodeComesBackUnderItsName_A2_A4(t *testing.T) {
 	t.Run("second process", func(t *testing.T) { secondProcess(t, c, n2) })
 }
 
-// secondProcess starts another process under the name of a node. It waits while
-// the first one is a member, says why, and takes its place when that is gone.
+// secondProcess starts a second process with a node's name. It logs why it waits while the first is a
+// member, and replaces it afterwards.
 func secondProcess(t *testing.T, c *nodetest.Cluster, m *nodetest.Member) {
 	second := c.Make(func(cfg *node.Config) { cfg.Node = m.Name })
 	started := make(chan error, 1)
@@ -94,7 +94,7 @@ func TestNodesOfOtherRulesAreRefused_INV11(t *testing.T) {
 }
 
 func TestStoppedNodesLeaveNothing_A8(t *testing.T) {
-	pg.Server(t) // it runs on
+	pg.Server(t) // it outlives the test
 	before := goleak.IgnoreCurrent()
 	var folders []string
 	t.Run("two nodes", func(t *testing.T) {
@@ -114,7 +114,7 @@ func TestStoppedNodesLeaveNothing_A8(t *testing.T) {
 		t.Error(err)
 	}
 	slices.Sort(folders)
-	// The lock of the audit's folder stays: whoever removed it could let two processes in.
+	// The audit lock file stays, because removing it could let two processes hold the lock.
 	if want := []string{
 		"audit/LOCK",
 		"dev-operator-token",
@@ -128,7 +128,7 @@ func TestStoppedNodesLeaveNothing_A8(t *testing.T) {
 	}
 }
 
-// files lists the files of a folder, but for the cache of the PDF reader.
+// files lists the files in a directory, except the PDF parser's cache.
 func files(t *testing.T, dir string) (names []string) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -147,7 +147,7 @@ func files(t *testing.T, dir string) (names []string) {
 	return names
 }
 
-// createDevCertificates makes an authority and certificates as an operator would.
+// createDevCertificates creates a CA and node certificates with `granary cert dev`.
 func createDevCertificates(t *testing.T, nodes ...string) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "certs")
@@ -162,7 +162,7 @@ func createDevCertificates(t *testing.T, nodes ...string) string {
 	return dir
 }
 
-// withClusterTLS has a node speak TLS with a certificate of dir and encrypted gossip.
+// withClusterTLS configures TLS with a certificate from dir, and encrypted gossip.
 func withClusterTLS(dir string) func(*node.Config) {
 	return func(cfg *node.Config) {
 		k := &cfg.Cluster
@@ -221,7 +221,7 @@ func TestOnlyNodesOfTheAuthorityTakePart_A2(t *testing.T) {
 	checkUntrustedPeersRejected(t, n1, foreign)
 }
 
-// checkUntrustedPeersRejected calls a grain of a node as another node would.
+// checkUntrustedPeersRejected calls a node's grain directly, without a certificate from the cluster's CA.
 func checkUntrustedPeersRejected(t *testing.T, m *nodetest.Member, foreign string) {
 	t.Helper()
 	client, _, err := transport.TLSConfig(
@@ -259,8 +259,7 @@ func checkUntrustedPeersRejected(t *testing.T, m *nodetest.Member, foreign strin
 	}
 }
 
-// Between nodes there is no plain text off loopback, and what belongs together
-// must be there together.
+// Plaintext between nodes is allowed only on loopback, and related TLS settings must be set together.
 func TestNodesSpeakPlainTextOnLoopbackOnly_A2(t *testing.T) {
 	dir := createDevCertificates(t, "n1")
 	base := func(edit func(*node.ClusterConfig)) node.Config {
@@ -283,7 +282,7 @@ func TestNodesSpeakPlainTextOnLoopbackOnly_A2(t *testing.T) {
 	}
 	for name, x := range map[string]struct {
 		edit func(*node.ClusterConfig)
-		want string // in the error; "" = good
+		want string // a part of the error; "" if valid
 	}{
 		"loopback":               {func(*node.ClusterConfig) {}, ""},
 		"calls off loopback":     {func(k *node.ClusterConfig) { k.Actors = ":7947" }, "granary cert dev"},

@@ -20,14 +20,14 @@ import (
 
 const configurationPage = "../../../docs/reference/configuration.md"
 
-// setting is a row of the page, or what the code says of the same.
+// setting is a row of the configuration reference.
 type setting struct{ kind, value, flag, meaning string }
 
 func TestThePageOfTheConfigurationHasEverySetting(t *testing.T) {
 	text := readPage(t)
 	told := documentedSettings(t, text)
 	known := map[string]reflect.Value{}
-	// What is wrong with a configuration does not keep its defaults from being filled.
+	// Complete fills in the defaults even if validation fails.
 	alone, _ := node.Config{}.Complete()
 	shared, _ := node.Config{Store: "postgres://db/granary"}.Complete()
 	collect(known, "", reflect.ValueOf(alone.Config), reflect.ValueOf(shared.Config))
@@ -153,8 +153,8 @@ func documentedSettings(t *testing.T, page string) map[string]setting {
 	return told
 }
 
-// collect lists settings by their names in YAML, with their defaults: those of a node
-// alone or, of what only a node of a cluster has, of one that shares a database.
+// collect lists the settings by their YAML names, with their single-node defaults. Cluster-only settings
+// get the defaults of a node with a shared database.
 func collect(into map[string]reflect.Value, prefix string, alone, shared reflect.Value) {
 	for i := range alone.NumField() {
 		name := prefix + alone.Type().Field(i).Tag.Get("yaml")
@@ -170,9 +170,9 @@ func collect(into map[string]reflect.Value, prefix string, alone, shared reflect
 	}
 }
 
-// kindOf names a type as the page does.
+// kindOf returns a type's name in the reference.
 func kindOf(t reflect.Type) string {
-	if t.Kind() == reflect.Pointer { // what can be set to nothing
+	if t.Kind() == reflect.Pointer { // an optional setting
 		t = t.Elem()
 	}
 	switch {
@@ -190,8 +190,8 @@ func kindOf(t reflect.Type) string {
 	return "number"
 }
 
-// checkDefault compares a default in the page, which is code or, when it depends on
-// something, a sentence, with the one in force.
+// checkDefault compares a documented default with the real one. It is documented as code, or as a sentence
+// if it depends on other settings.
 func checkDefault(t *testing.T, name, told string, want reflect.Value) {
 	t.Helper()
 	code := regexp.MustCompile("^`([^`]*)`").FindStringSubmatch(told)

@@ -20,10 +20,10 @@ import (
 	"granary.dev/granary/storage/qdranttest"
 )
 
-// dashboardQuery is a query of a dashboard, and where it stands there.
+// dashboardQuery is a dashboard's query, with its panel and unit.
 type dashboardQuery struct{ panel, expr, unit string }
 
-// dashboards reads the queries of all dashboards, those of variables and annotations among them.
+// dashboards returns the queries of all dashboards, including those of variables and annotations.
 func dashboards(t *testing.T) []dashboardQuery {
 	t.Helper()
 	files, err := filepath.Glob(repository + "/deploy/grafana/*.json")
@@ -74,16 +74,16 @@ func dashboards(t *testing.T) []dashboardQuery {
 
 var labelValues = regexp.MustCompile(`^label_values\((.*), (\w+)\)$`)
 
-// wrongUnit says what is wrong with values in a unit; "": nothing.
+// wrongUnit returns why values do not fit the query's unit, or "".
 func (q dashboardQuery) wrongUnit(values []float64) string {
 	has := func(parts ...string) bool {
 		return slices.ContainsFunc(parts, func(p string) bool { return strings.Contains(q.expr, p) })
 	}
 	least, most := slices.Min(values), slices.Max(values)
 	switch q.unit {
-	case "": // nobody reads them
+	case "": // the values are not displayed
 	case "percentunit":
-		if least < 0 || most > 1.5 { // processors in use are estimated
+		if least < 0 || most > 1.5 { // CPU usage is an estimate
 			return "a share is between 0 and 1"
 		}
 	case "percent":
@@ -108,15 +108,14 @@ func (q dashboardQuery) wrongUnit(values []float64) string {
 	return ""
 }
 
-// answered tells whether Prometheus has something to say, and checks what that is.
+// answered reports whether Prometheus has values for the query, and checks them against the unit.
 func (q dashboardQuery) answered(t *testing.T, p prometheus) bool {
 	values, err := p.ask(q.expr)
 	if err != nil {
 		t.Errorf("%s: %v\n%s", q.panel, err, q.expr)
 		return true
 	}
-	// What the service is used for is asked of the store once a minute; until then averages are
-	// of nothing.
+	// Usage figures are read from the store once a minute. Until then, their averages are NaN.
 	if len(values) == 0 || slices.ContainsFunc(values, math.IsNaN) && !strings.Contains(q.expr, "granary_usage_") {
 		return false
 	}
@@ -126,8 +125,8 @@ func (q dashboardQuery) answered(t *testing.T, p prometheus) bool {
 	return true
 }
 
-// loadedNode runs a node that uses other services, and gives the address of its metrics and
-// what has it work: ingest, search, and refuse.
+// loadedNode starts a node with external services. It returns its metrics address, and a function that
+// causes ingestion, searches and errors.
 func loadedNode(t *testing.T) (addr string, work func()) {
 	t.Helper()
 	addr = nodetest.FreeAddr(t)
@@ -154,13 +153,13 @@ func loadedNode(t *testing.T) (addr string, work func()) {
 	}
 }
 
-// F5: every query of the dashboards gives Prometheus' own answer about a node at work, in the
-// unit that its panel says. F4: Prometheus evaluates the rules of all alerts.
+// F5: in a real Prometheus, every dashboard query returns values for a busy node, in its panel's unit. F4:
+// Prometheus evaluates all alert rules.
 func TestF5_DashboardsShowANodeAtWork_F4(t *testing.T) {
 	t.Parallel()
-	prometheusTool(t, "prometheus") // before a node is started for nothing
+	prometheusTool(t, "prometheus") // skips before a node is started, if it is missing
 	addr, work := loadedNode(t)
-	// Another node, so that an alert is raised.
+	// A fake second node, which makes an alert fire.
 	full := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/plain; version=0.0.4")
 		_, _ = io.WriteString(w, "granary_disk_full 1\n")

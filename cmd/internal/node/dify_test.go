@@ -15,7 +15,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// difyAnswer is what Dify reads of an answer.
+// difyAnswer has the response fields that Dify reads.
 type difyAnswer struct {
 	status  int
 	Records []struct {
@@ -28,7 +28,7 @@ type difyAnswer struct {
 	Message string `json:"error_msg"`
 }
 
-// titles are those of the documents that were found, sorted.
+// titles returns the sorted titles of the records.
 func (a difyAnswer) titles() string {
 	var out []string
 	for _, r := range a.Records {
@@ -50,7 +50,7 @@ func meta(value any) *granaryv1.MetadataValue {
 	return &granaryv1.MetadataValue{Value: &granaryv1.MetadataValue_Text{Text: value.(string)}}
 }
 
-// dify asks as Dify does.
+// dify sends a retrieval request, as Dify does.
 func dify(t *testing.T, s *nodetest.Server, authorization, body string) difyAnswer {
 	t.Helper()
 	req, err := http.NewRequestWithContext(
@@ -62,7 +62,7 @@ func dify(t *testing.T, s *nodetest.Server, authorization, body string) difyAnsw
 	if err != nil {
 		t.Fatal(err)
 	}
-	if body != "" { // earlier versions try an address without
+	if body != "" { // earlier versions of Dify probe an endpoint without a body
 		req.Header.Set("Content-Type", "application/json")
 	}
 	req.Header.Set("Authorization", authorization)
@@ -85,7 +85,7 @@ func dify(t *testing.T, s *nodetest.Server, authorization, body string) difyAnsw
 	return out
 }
 
-// L1: what Dify sends when an address is registered, and for each question.
+// L1: the requests that Dify sends to register an endpoint and to retrieve.
 func TestDifyAsksAKnowledgeBase_L1(t *testing.T) {
 	s := nodetest.Start(t)
 	s.CreateKB(t, "handbook")
@@ -172,7 +172,7 @@ func TestDifyAsksAKnowledgeBase_L1(t *testing.T) {
 	}
 }
 
-// difyConditions are conditions with each operator, and what they let through.
+// difyConditions maps a condition for each operator to the documents that it matches.
 var difyConditions = map[string]string{
 	`{"name":"team","comparison_operator":"contains","value":"00%"}`:               "two.md",
 	`{"name":"team","comparison_operator":"not contains","value":"sea"}`:           "six.md two.md",

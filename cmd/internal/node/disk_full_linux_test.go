@@ -15,7 +15,7 @@ import (
 	"granary.dev/granary/storage/storagetest"
 )
 
-// E4: what people do on a full disk, to a server whose folder is on it.
+// E4: with a full data disk, a server still searches and deletes, and recovers when there is space.
 func TestAFullDiskIsSearchedAndDeletedFromUntilThereIsRoom(t *testing.T) {
 	storagetest.OnSmallDisk(t, 96<<20, func(dir string) {
 		s := nodetest.Start(t, func(c *node.Config) { c.Data = filepath.Join(dir, "data") })

@@ -14,7 +14,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// putVersion makes a text the next version of a document in "notes", and gives its name.
+// putVersion adds a version of a document to "notes", and returns the document's name.
 func putVersion(t *testing.T, s *nodetest.Server, id, text string) string {
 	t.Helper()
 	r, err := s.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{

@@ -14,7 +14,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// realSources are documents of several kinds, by name.
+// realSources returns sources of several formats, by name.
 func realSources(t *testing.T) map[string][]byte {
 	t.Helper()
 	out := map[string][]byte{
@@ -43,7 +43,7 @@ func realSources(t *testing.T) map[string][]byte {
 	return out
 }
 
-// draftOf makes a draft with these sources.
+// draftOf creates a draft with these sources.
 func draftOf(t *testing.T, s *nodetest.Clients, kb, id string, sources map[string][]byte) string {
 	t.Helper()
 	d, err := s.Drafts.CreateDraft(t.Context(), &granaryv1.CreateDraftRequest{
@@ -75,7 +75,7 @@ func sourceBytes(t *testing.T, s *nodetest.Clients, kb string) int64 {
 	return r.GetKnowledgeBase().GetSourceBytes()
 }
 
-// estimateOf asks until all sources are read: on a busy machine the answer comes sooner.
+// estimateOf polls until all sources are parsed, since on a busy machine the call may return earlier.
 func estimateOf(t *testing.T, s *nodetest.Clients, r *granaryv1.EstimateDraftRequest) *granaryv1.EstimateDraftResponse {
 	t.Helper()
 	for {
@@ -94,7 +94,7 @@ func TestADraftShowsWhatItsDocumentsBecome_C3(t *testing.T) {
 	s := nodetest.Start(t)
 	s.CreateKB(t, "notes")
 	sources := realSources(t)
-	// One is there already, one in an earlier version.
+	// One document is unchanged, and one gets a new version.
 	for name, text := range map[string]string{"keys.md": rotation, "long.txt": "Much shorter before."} {
 		r, err := s.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{
 			Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "notes", DocumentId: name, DisplayName: name},
@@ -262,7 +262,7 @@ func TestADraftOfOneNodeIsCommittedThroughTheOther_C3(t *testing.T) {
 		e.GetStorageBytes() <= int64(len(rotation)) {
 		t.Fatalf("estimate: %v", e)
 	}
-	first.Stop() // the knowledge base goes to the other node, which finds the draft
+	first.Stop() // the knowledge base moves to the other node, with its draft
 	r, err := second.Drafts.CommitDraft(t.Context(), &granaryv1.CommitDraftRequest{Name: name, RequestId: "k"})
 	if err != nil || len(r.GetDocuments()) != 2 {
 		t.Fatalf("commit: %v, %v", r, err)

@@ -25,7 +25,7 @@ func embeddingService(t *testing.T) *httptest.Server {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var q struct{ Input []string }
 		if err := json.NewDecoder(r.Body).Decode(&q); err != nil {
-			return // cut off
+			return // the connection was cut
 		}
 		items := make([]string, len(q.Input))
 		for i, text := range q.Input {
@@ -37,8 +37,8 @@ func embeddingService(t *testing.T) *httptest.Server {
 	return s
 }
 
-// E3, E4: while the embedding service is away, what is added is found by its words and
-// searches say so; when it is back all goes on, without a restart and after one.
+// E3, E4: during an embedding outage, new documents are found by keyword and searches report the fallback.
+// Processing resumes when the service recovers, with or without a restart.
 func TestNothingIsLostWhileTheEmbeddingServiceComesAndGoes_E3_E4(t *testing.T) {
 	t.Parallel()
 	link := proxytest.NewLink(t, embeddingService(t).Listener.Addr().String())

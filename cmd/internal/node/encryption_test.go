@@ -21,7 +21,7 @@ import (
 	"granary.dev/granary/storage/sealed"
 )
 
-// tryStart starts a node that may refuse, and gives its reason.
+// tryStart starts and stops a node, and returns the error if it cannot start.
 func tryStart(t *testing.T, cfg node.Config) error {
 	t.Helper()
 	c, err := cfg.Complete()
@@ -51,8 +51,8 @@ func inFiles(t *testing.T, dir string, texts ...string) []string {
 	return found
 }
 
-// I2: a node that is alone makes its master key, says so, and keeps nothing of its
-// tenants in plain; without the key, or with another, it does not start.
+// I2: a single node generates its master key, logs that, and stores no tenant data in plaintext. It does
+// not start without that key.
 func TestI2_NodeKeepsNothingInPlainAndNeedsItsMasterKey(t *testing.T) {
 	s := nodetest.Start(t)
 	if !s.Logged("generated a master key", "Back it up") {
@@ -64,7 +64,7 @@ func TestI2_NodeKeepsNothingInPlainAndNeedsItsMasterKey(t *testing.T) {
 	}
 	s.CreateKB(t, "handbook")
 	const secret = "Zanzibarquokka"
-	long := strings.Repeat("The "+secret+" signs in the seventh month. ", 40_000) // through a file of the parser
+	long := strings.Repeat("The "+secret+" signs in the seventh month. ", 40_000) // large enough for a temporary file
 	for name, text := range map[string]string{secret + "-name.md": "# " + secret + " heading\n\nThe " + secret + " rotates keys.", "long.txt": long} {
 		if d := s.Settle(
 			t,
@@ -126,8 +126,7 @@ func TestI2_NodeKeepsNothingInPlainAndNeedsItsMasterKey(t *testing.T) {
 	}
 }
 
-// I2: nodes that share a database are not started without a master key, and only with
-// one kind of it.
+// I2: nodes with a shared database require exactly one source of the master key.
 func TestI2_SharedNodesNeedAMasterKey(t *testing.T) {
 	shared := node.Config{
 		Node:  "n1",
@@ -148,7 +147,7 @@ func TestI2_SharedNodesNeedAMasterKey(t *testing.T) {
 	}
 }
 
-// I2, A7: an operator rotates both kinds of keys of a node that is alone.
+// I2, A7: an operator rotates the tenant keys and the master key of a single node.
 func TestI2_OperatorRotatesKeys(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t)
@@ -220,8 +219,7 @@ func TestI2_OperatorRotatesKeys(t *testing.T) {
 	}
 }
 
-// I2: a tenant that is deleted for good loses its keys; one of the same name gets others
-// and sees nothing of it.
+// I2: purging a tenant destroys its keys. A recreated tenant gets new keys and sees no old data.
 func TestI2_DeletedTenantLosesItsKeys(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t)
@@ -242,7 +240,7 @@ func TestI2_DeletedTenantLosesItsKeys(t *testing.T) {
 	); err != nil {
 		t.Fatal(err)
 	}
-	for !of().GetDestroyed() { // the purge works beside the call
+	for !of().GetDestroyed() { // the purge runs in the background
 		if t.Context().Err() != nil {
 			t.Fatal("the keys are still there")
 		}
@@ -254,7 +252,7 @@ func TestI2_DeletedTenantLosesItsKeys(t *testing.T) {
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
-	s.Restart() // gateways remember for a while that the tenant was deleted
+	s.Restart() // gateways cache the tenant's deletion for a while
 	s.CreateKB(t, "handbook")
 	if after := of(); after.GetDestroyed() || after.GetKeyId() == before.GetKeyId() ||
 		after.GetVersion() <= before.GetVersion() {

@@ -11,7 +11,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// uploadFile streams a file; what it is for comes last, as some clients say it.
+// uploadFile streams a file. The spec comes last, as some clients send it.
 func uploadFile(t *testing.T, c *nodetest.Clients, data []byte, spec *granaryv1.FileSpec) *granaryv1.File {
 	t.Helper()
 	stream, err := c.Files.UploadFile(t.Context())
@@ -58,7 +58,7 @@ func downloadFile(t *testing.T, c *nodetest.Clients, name string) (*granaryv1.Fi
 	}
 }
 
-// L1: what OpenAI's files and vector stores are made of, over the wire.
+// L1: the file API behind OpenAI's files and vector stores, end to end.
 func TestL1_AFileServesAllKnowledgeBasesOfItsTenant(t *testing.T) {
 	s := nodetest.Start(t)
 	// 2.8 MB

@@ -20,7 +20,7 @@ func TestARevisionIsFoundSearchedAndRestored_N3(t *testing.T) {
 	checkRestoreRevision(t, s.Clients, "handbook")
 }
 
-// checkRestoreRevision replaces one document and erases others, and goes back to before that.
+// checkRestoreRevision replaces one document and erases others, and then restores the earlier revision.
 func checkRestoreRevision(t *testing.T, s *nodetest.Clients, kb string) {
 	t.Helper()
 	ctx := t.Context()

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// doorRows are the routes of other protocols, each with a request for what acme has.
+// doorRows has a request for acme's data for each route of the protocol adapters.
 var doorRows = []struct{ method, path, body string }{
 	{
 		http.MethodPost,
@@ -60,7 +60,7 @@ var doorRows = []struct{ method, path, body string }{
 	},
 }
 
-// B1, INV13: other protocols tell nothing to those whom the API would tell nothing.
+// B1, INV13: the protocol adapters reveal nothing to callers whom the API would reject.
 func TestNobodyGetsAtWhatIsNotTheirsByOtherProtocols_B1_INV13_L1(t *testing.T) {
 	m := newMatrix(t)
 	each := func(do func(cell, who string, a rawResponse)) {
@@ -90,14 +90,14 @@ func TestNobodyGetsAtWhatIsNotTheirsByOtherProtocols_B1_INV13_L1(t *testing.T) {
 				cell, who, a.text, before[cell+who])
 		}
 	})
-	for _, row := range doorRows { // the requests are good ones
+	for _, row := range doorRows { // proves that the requests are valid
 		if a := m.knock(row.method, row.path, row.body, m.token("acme", "", "admin")); !strings.HasPrefix(a.text, "2") {
 			t.Errorf("%s %s %s by its owner: %s", row.method, row.path, row.body, a.text)
 		}
 	}
 }
 
-// knock sends a request of another protocol.
+// knock sends a request to a protocol adapter.
 func (m *matrix) knock(method, path, body, authorization string) rawResponse {
 	m.Helper()
 	req, err := http.NewRequestWithContext(m.Context(), method, m.w.base+path, strings.NewReader(body))

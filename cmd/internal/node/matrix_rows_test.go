@@ -13,8 +13,8 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// matrixRows makes a good request of each RPC, about what tenant acme has. Where a
-// method would create something under any credential, it only checks.
+// matrixRows has a valid request about tenant acme's data for each RPC. Methods that would create something
+// for any credential only validate.
 var matrixRows = map[string]func(*matrix) []proto.Message{
 	"GetTenant":    one(func(*matrix) proto.Message { return &granaryv1.GetTenantRequest{} }),
 	"GetUsage":     one(func(*matrix) proto.Message { return &granaryv1.GetUsageRequest{} }),
@@ -95,7 +95,7 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 		}
 	}),
 	"BatchDeleteDocuments": one(func(m *matrix) proto.Message {
-		// the others need theirs
+		// the other rows need the first document
 		return &granaryv1.BatchDeleteDocumentsRequest{Parent: m.name(), Names: []string{m.docName() + "-2"}}
 	}),
 	"CancelDocument": one(
@@ -487,7 +487,7 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	"GetCheckpoint":   one(func(*matrix) proto.Message { return &granaryv1.GetCheckpointRequest{Refresh: true} }),
 	"VerifyAudit":     one(func(*matrix) proto.Message { return &granaryv1.VerifyAuditRequest{} }),
 
-	// Operators'. On a node that is alone all of them say so.
+	// The operator API. On a single node, the cluster methods report that there is no cluster.
 	"ListNodes": one(func(*matrix) proto.Message { return &granaryv1.ListNodesRequest{} }),
 	"GetView":   one(func(*matrix) proto.Message { return &granaryv1.GetViewRequest{} }),
 	"GetPlacement": one(func(m *matrix) proto.Message {
@@ -532,7 +532,7 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	}),
 }
 
-// emptyArchive is a good archive of no documents.
+// emptyArchive returns a valid archive without documents.
 func emptyArchive() []byte {
 	var b bytes.Buffer
 	w, err := archive.NewWriter(&b, archive.Header{})
@@ -545,7 +545,7 @@ func emptyArchive() []byte {
 	return b.Bytes()
 }
 
-// emptyTenantArchive is a good archive of a tenant that has nothing.
+// emptyTenantArchive returns a valid archive of an empty tenant.
 func emptyTenantArchive() []byte {
 	var b bytes.Buffer
 	w, err := archive.NewTenantWriter(&b, time.Time{}, []byte("{}"), archive.Access{})
@@ -558,7 +558,7 @@ func emptyTenantArchive() []byte {
 	return b.Bytes()
 }
 
-// one is a row of a single message.
+// one adapts a function that builds a single message to a row.
 func one(make func(*matrix) proto.Message) func(*matrix) []proto.Message {
 	return func(m *matrix) []proto.Message { return []proto.Message{make(m)} }
 }

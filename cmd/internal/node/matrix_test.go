@@ -31,9 +31,8 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// The isolation matrix: every RPC of every service × every way to come with the
-// wrong credential × every protocol. Its rows are read from the protos, so that a
-// new RPC fails until it has a request here.
+// The isolation matrix: every RPC × every kind of wrong credential × every protocol. The RPCs come from the
+// proto descriptors, so a new one fails the test until it has a request in matrixRows.
 
 // safe reports whether a method can be called by GET.
 func safe(m protoreflect.MethodDescriptor) bool {
@@ -41,13 +40,13 @@ func safe(m protoreflect.MethodDescriptor) bool {
 	return o.GetIdempotencyLevel() == descriptorpb.MethodOptions_NO_SIDE_EFFECTS
 }
 
-// permissionOf reads what a method needs.
+// permissionOf returns the permission that a method requires.
 func permissionOf(m protoreflect.MethodDescriptor) *granaryv1.Permission {
 	p, _ := proto.GetExtension(m.Options(), granaryv1.E_Permission).(*granaryv1.Permission)
 	return p
 }
 
-// everyRPC lists the methods of the API, those that delete last.
+// everyRPC lists the methods of the API, with deletions last.
 func everyRPC() []protoreflect.MethodDescriptor {
 	var all []protoreflect.MethodDescriptor
 	protoregistry.GlobalFiles.RangeFilesByPackage("granary.v1", func(f protoreflect.FileDescriptor) bool {
@@ -73,8 +72,8 @@ func everyRPC() []protoreflect.MethodDescriptor {
 	return all
 }
 
-// matrix is the world the cells are tried in: one node, tenant acme that has
-// something, tenant globex that has nothing.
+// matrix is the test environment: one node, with tenant acme, which has data, and tenant globex, which has
+// none.
 type matrix struct {
 	*testing.T
 	w         *rawClient
@@ -82,15 +81,15 @@ type matrix struct {
 	key       ed25519.PrivateKey
 	kb, doc   string // acme's
 	apiKey    string // acme's
-	receipt   string // acme's, of something that was erased
-	file      string // acme's, which somebody else brought
-	site      string // address of a web site that has nothing
+	receipt   string // acme's erasure receipt
+	file      string // acme's, uploaded by another user
+	site      string // the URL of an empty web site
 	webhook   string // acme's
 	hooks     *httptest.Server
 	cells     int
 
 	oneProtocol bool                   // call each method over one protocol only
-	before      map[string]rawResponse // of globex and of strangers inside acme, when there was nothing yet
+	before      map[string]rawResponse // the outsiders' responses before acme had any data
 }
 
 func newMatrix(t *testing.T, edit ...func(*node.Config)) *matrix {
@@ -135,7 +134,7 @@ func newMatrix(t *testing.T, edit ...func(*node.Config)) *matrix {
 	}
 }
 
-// token makes a good token of a tenant.
+// token returns an Authorization header with a valid token of a tenant.
 func (m *matrix) token(tenant, workspace string, roles ...string) string {
 	m.Helper()
 	token, err := m.authority.Issue(auth.Grant{Tenant: tenant, Subject: "ada", Roles: roles, Workspace: workspace})
@@ -154,7 +153,7 @@ func (m *matrix) operatorToken() string {
 	return "Bearer " + token.Reveal()
 }
 
-// forged makes a token with any claims, by any method.
+// forged signs a token with arbitrary claims and any algorithm.
 func (m *matrix) forged(method jwt.SigningMethod, key any, edit func(jwt.MapClaims)) string {
 	m.Helper()
 	now := time.Now()
@@ -176,7 +175,7 @@ func (m *matrix) forged(method jwt.SigningMethod, key any, edit func(jwt.MapClai
 	return "Bearer " + text
 }
 
-// invalidCredentials are credentials that are none, for either API.
+// invalidCredentials returns invalid credentials for the tenant or the operator API.
 func (m *matrix) invalidCredentials(operator bool) map[string]string {
 	public := m.key.Public().(ed25519.PublicKey)
 	audience, other := auth.Audience, m.operatorToken()
@@ -218,7 +217,7 @@ func (m *matrix) invalidCredentials(operator bool) map[string]string {
 	}
 }
 
-// lower is a good credential of the role below the one a method needs.
+// lower returns a valid credential with the role below the required one.
 func (m *matrix) lower(p *granaryv1.Permission) string {
 	switch p.GetRole() {
 	case granaryv1.PermissionRole_PERMISSION_ROLE_ADMIN:
@@ -229,7 +228,7 @@ func (m *matrix) lower(p *granaryv1.Permission) string {
 	return m.token("acme", "")
 }
 
-// owner is a good credential with the role a method needs.
+// owner returns a valid credential with the required role.
 func (m *matrix) owner(p *granaryv1.Permission) string {
 	switch p.GetRole() {
 	case granaryv1.PermissionRole_PERMISSION_ROLE_OPERATOR:
@@ -242,14 +241,14 @@ func (m *matrix) owner(p *granaryv1.Permission) string {
 	return m.token("acme", "", "viewer")
 }
 
-// try is one cell.
+// try runs one cell of the matrix.
 func (m *matrix) try(rpc protoreflect.MethodDescriptor, way, authorization string) rawResponse {
 	m.Helper()
 	m.cells++
 	return m.w.call(rpc, way, authorization, matrixRows[string(rpc.Name())](m)...)
 }
 
-// outsiders may not know of what acme has: another tenant's admin, and acme's own
+// outsiders returns credentials that must not learn of acme's data: another tenant's admin, and acme's
 // admin of another workspace.
 func (m *matrix) outsiders() map[string]string {
 	return map[string]string{
@@ -258,8 +257,8 @@ func (m *matrix) outsiders() map[string]string {
 	}
 }
 
-// unlike are methods whose answer is another each time, whatever there is: what is
-// compared of them is the code. GetUsage counts itself.
+// unlike lists the methods whose responses differ between calls anyway, so only their codes are compared.
+// GetUsage counts its own calls.
 var unlike = map[string]bool{
 	"AppendUpload":    true,
 	"CreateApiKey":    true,
@@ -274,7 +273,7 @@ var unlike = map[string]bool{
 	"EraseEndUser":    true,
 	"CreatePublicKey": true,
 	"UpdatePublicKey": true,
-	// What is not there is told by its name.
+	// These errors name the missing resource.
 	"GetFile":                 true,
 	"DownloadFile":            true,
 	"DeleteFile":              true,
@@ -286,7 +285,7 @@ var unlike = map[string]bool{
 	"TestWebhook":             true,
 	"ListWebhookDeliveries":   true,
 	"ResendWebhookDeliveries": true, // the message names the one that is not there
-	// An audit has the calls of who asks for it.
+	// An audit log contains the caller's own calls.
 	"ListAuditEvents":  true,
 	"ExportAudit":      true,
 	"GetCheckpoint":    true,
@@ -294,7 +293,7 @@ var unlike = map[string]bool{
 	"ListRoleBindings": true,
 }
 
-// eachOutsider tries every method of tenants as every outsider.
+// eachOutsider calls every tenant method as every outsider.
 func (m *matrix) eachOutsider(do func(cell string, rpc protoreflect.MethodDescriptor, who string, a rawResponse)) {
 	m.Helper()
 	for _, rpc := range everyRPC() {
@@ -310,7 +309,7 @@ func (m *matrix) eachOutsider(do func(cell string, rpc protoreflect.MethodDescri
 	}
 }
 
-// settle makes acme's knowledge base, with a document and a site.
+// settle creates acme's knowledge base, with a document and a site.
 func (m *matrix) settle() {
 	m.Helper()
 	token := strings.TrimPrefix(m.token("acme", "", "admin"), "Bearer ")
@@ -374,7 +373,7 @@ func (m *matrix) settle() {
 	m.erase(c)
 }
 
-// erase deletes something of acme's, for its receipt.
+// erase deletes a document of acme's, to get a receipt.
 func (m *matrix) erase(c *nodetest.Clients) {
 	m.Helper()
 	name := c.Settle(m.T, c.AddText(m.T, m.kb, "old.md", "To be forgotten.").GetName()).GetName()
@@ -402,7 +401,7 @@ func TestNobodyGetsAtWhatIsNotTheirsByAnyRPC_B1_INV13(t *testing.T) {
 			t.Fatalf("%s has no permission, or no request in the matrix", rpc.FullName())
 		}
 	}
-	m.setGroup("globex", "user:bob") // what the matrix itself would set, so that its lists stay the same
+	m.setGroup("globex", "user:bob") // as the matrix will, so that its lists stay the same
 	m.eachOutsider(func(cell string, _ protoreflect.MethodDescriptor, _ string, a rawResponse) { m.before[cell] = a })
 	m.settle()
 	m.eachOutsider(func(cell string, rpc protoreflect.MethodDescriptor, _ string, a rawResponse) {
@@ -420,7 +419,7 @@ func TestNobodyGetsAtWhatIsNotTheirsByAnyRPC_B1_INV13(t *testing.T) {
 	t.Logf("%d RPCs, %d cells tried", len(everyRPC()), m.cells)
 }
 
-// credentials tries what is no credential, and what is too weak.
+// credentials tries invalid credentials, and valid ones with too low a role.
 func (m *matrix) credentials() {
 	m.Helper()
 	strangers := map[bool]map[string]string{false: m.invalidCredentials(false), true: m.invalidCredentials(true)}
@@ -450,8 +449,8 @@ func (m *matrix) credentials() {
 	}
 }
 
-// owners shows that the requests of the matrix are good ones: with the right
-// credential, none is refused for it, nor misses what it names.
+// owners proves that the matrix's requests are valid: with the right credential, none is denied or not
+// found.
 func (m *matrix) owners() {
 	m.Helper()
 	for _, rpc := range everyRPC() {
@@ -460,7 +459,7 @@ func (m *matrix) owners() {
 			continue // stored answers belong to one caller, see package answerer
 		}
 		if rpc.Name() == "RetryDeadLetter" && strings.Contains(a.text, "DEAD_LETTER_NOT_FOUND") {
-			continue // it was let in, and the document that it names is well
+			continue // it was authorized, but the document is no dead letter
 		}
 		switch a.code {
 		case connect.CodeUnauthenticated,

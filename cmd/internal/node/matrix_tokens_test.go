@@ -16,8 +16,8 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// B1, INV13: a key or a subject with a role in one knowledge base learns of others
-// only that it may not, whether they are there or not.
+// B1, INV13: a key or subject with a role in one knowledge base gets the same denial for other ones,
+// whether or not they exist.
 func TestRolesInOneKnowledgeBaseTellNothingOfOthers_B1_INV13(t *testing.T) {
 	t.Parallel()
 	m := newMatrix(t)
@@ -38,7 +38,7 @@ func TestRolesInOneKnowledgeBaseTellNothingOfOthers_B1_INV13(t *testing.T) {
 		t.Fatal(err)
 	}
 	credentials := map[string]string{"a key": "Bearer " + key.GetSecret(), "a binding": m.token("acme", "")}
-	for who, credential := range credentials { // they are good for something; a binding is in force within a second
+	for who, credential := range credentials { // wait until each works; a binding applies within a second
 		c := nodetest.Dial(t, m.w.base, strings.TrimPrefix(credential, "Bearer "))
 		for deadline := time.Now().Add(10 * time.Second); ; {
 			_, err := c.KBs.GetKnowledgeBase(t.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: "allowed"})
@@ -71,7 +71,7 @@ func TestRolesInOneKnowledgeBaseTellNothingOfOthers_B1_INV13(t *testing.T) {
 				cell, a.text, before[cell].text)
 		}
 	})
-	for _, rpc := range everyRPC() { // what is made anew needs the role where it will be
+	for _, rpc := range everyRPC() { // an import needs a role on its target
 		if rpc.Name() != "ImportKnowledgeBase" {
 			continue
 		}
@@ -94,8 +94,8 @@ func TestRolesInOneKnowledgeBaseTellNothingOfOthers_B1_INV13(t *testing.T) {
 	t.Logf("%d cells tried", m.cells)
 }
 
-// lookalikeTenants are two tenants who have the same names, and so would find each other's
-// things wherever the tenant was forgotten.
+// lookalikeTenants creates two tenants with the same resource names, which would collide wherever the
+// tenant is ignored.
 func lookalikeTenants(t *testing.T) (m *matrix, acme, globex *nodetest.Clients) {
 	m = newMatrix(t)
 	for tenant, c := range map[string]**nodetest.Clients{"acme": &acme, "globex": &globex} {
@@ -130,8 +130,8 @@ func lookalikeTenants(t *testing.T) (m *matrix, acme, globex *nodetest.Clients) 
 	return m, acme, globex
 }
 
-// B1, INV13: what a server hands one tenant opens nothing in another's hands: tokens of
-// pages, streams and uploads, idempotency keys, ETags.
+// B1, INV13: one tenant's page, resume and upload tokens, idempotency keys and ETags are useless to
+// another.
 func TestOneTenantsTokensOpenNothingInAnothersHands_B1_INV13(t *testing.T) {
 	t.Parallel()
 	m, acme, globex := lookalikeTenants(t)
@@ -208,7 +208,7 @@ func TestOneTenantsTokensOpenNothingInAnothersHands_B1_INV13(t *testing.T) {
 	checkETags(m)
 }
 
-// checkETags reads by GET as one tenant what the other has an ETag of.
+// checkETags sends one tenant's ETag in another tenant's GET request.
 func checkETags(m *matrix) {
 	m.Helper()
 	get := func(tenant, match string) *http.Response {
@@ -247,7 +247,7 @@ func checkETags(m *matrix) {
 	}
 }
 
-// resumeTokenOf gives a token from the middle of the tenant's stream.
+// resumeTokenOf returns a resume token from the middle of the tenant's event stream.
 func resumeTokenOf(t *testing.T, c *nodetest.Clients) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
@@ -268,8 +268,8 @@ func resumeTokenOf(t *testing.T, c *nodetest.Clients) string {
 	}
 }
 
-// watchAll reads what comes after a token until a heartbeat says that this was all;
-// nothing when the token is refused.
+// watchAll returns the events after a resume token, up to the first heartbeat, or none if the token is
+// rejected.
 func watchAll(t *testing.T, c *nodetest.Clients, token string) (events []*granaryv1.Event) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)

@@ -21,8 +21,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// rawClient speaks the protocols of the API byte by byte: what a client library would
-// hide is what the isolation matrix compares.
+// rawClient implements the API's protocols by hand, because the isolation matrix compares details that a
+// client library hides.
 type rawClient struct {
 	t     *testing.T
 	base  string
@@ -30,7 +30,7 @@ type rawClient struct {
 	http2 *http.Client
 }
 
-// protocols a method can be called by.
+// The protocols that a method can be called with.
 const (
 	overConnect = "connect"
 	overGet     = "connect GET"
@@ -59,7 +59,7 @@ func (m *matrix) protocolsOf(rpc protoreflect.MethodDescriptor) []string {
 	return ways
 }
 
-// rawResponse is everything a client sees of a response, but for the date.
+// rawResponse is everything that a client sees of a response, except the date.
 type rawResponse struct {
 	code connect.Code // 0 is OK
 	text string       // status line, headers, body and trailers
@@ -107,8 +107,7 @@ func (w *rawClient) call(
 	return rawResponse{code: codeOf(w.t, way, m, res, body), text: transcript(res, body)}
 }
 
-// readFirstMessage reads a stream that has no end of its own: up to its first message,
-// or all of it if it is refused.
+// readFirstMessage reads an endless stream up to its first message, or all of it if the call is rejected.
 func readFirstMessage(r io.Reader) ([]byte, error) {
 	var head [5]byte
 	if n, err := io.ReadFull(r, head[:]); errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
@@ -123,7 +122,7 @@ func readFirstMessage(r io.Reader) ([]byte, error) {
 	return append(head[:], rest...), err
 }
 
-// fill makes the body and headers of a request.
+// fill sets the body and headers of a request.
 func (w *rawClient) fill(req *http.Request, m protoreflect.MethodDescriptor, way string, messages []proto.Message) {
 	var body []byte
 	stream := m.IsStreamingClient() || m.IsStreamingServer()
@@ -166,7 +165,7 @@ func codeOf(t *testing.T, way string, m protoreflect.MethodDescriptor, res *http
 		}
 		last := lastFrame(body, 0x02)
 		if last == nil {
-			return 0 // cut off while it was open
+			return 0 // the stream was still open
 		}
 		var end struct{ Error json.RawMessage }
 		if err := json.Unmarshal(last, &end); err != nil {
@@ -202,7 +201,7 @@ func connectCode(t *testing.T, body []byte) connect.Code {
 	return code
 }
 
-// lastFrame gives the payload of the last frame if it has the flag.
+// lastFrame returns the payload of the last frame, if it has the flag.
 func lastFrame(body []byte, flag byte) []byte {
 	for len(body) >= 5 {
 		size := int(binary.BigEndian.Uint32(body[1:5]))
@@ -217,11 +216,10 @@ func lastFrame(body []byte, flag byte) []byte {
 	return nil
 }
 
-// spent is what changes from one call to the next whatever is asked: how much is
-// left of the caller's own quota.
+// spent matches the caller's remaining quota, which changes with every call.
 var spent = regexp.MustCompile(`;[rt]=\d+`)
 
-// transcript writes a response down.
+// transcript renders a response as text for comparison.
 func transcript(res *http.Response, body []byte) string {
 	var lines []string
 	for _, part := range []http.Header{res.Header, res.Trailer} {

@@ -14,8 +14,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// F4, I1: when the disk below the audit takes no record, calls fail, and that is counted
-// and shown until it is over.
+// F4, I1: while the audit log cannot be written, calls fail, and metrics show it.
 func TestF4_AuditThatCannotBeWrittenIsCounted_I1(t *testing.T) {
 	var dir string
 	s := nodetest.Start(t, func(c *node.Config) {
@@ -67,7 +66,7 @@ func TestF4_AuditThatCannotBeWrittenIsCounted_I1(t *testing.T) {
 	})
 }
 
-// breakDisk takes the room of the segments away, and all other.
+// breakDisk frees the segments' preallocated space, and fills the disk.
 func breakDisk(t *testing.T, dir string) (ballast string) {
 	t.Helper()
 	segments, err := filepath.Glob(filepath.Join(dir, "*.audit*"))

@@ -20,8 +20,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// F1, B4: what clients do is counted by method, code, reason and cause; a listed tenant
-// has series of its own, and no name of another is shown.
+// F1, B4: calls are counted by method, code, reason and cause. Only listed tenants appear in labels.
 func TestF1_CallsAreCounted(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t, func(c *node.Config) { c.Metrics.Tenants = []string{"dev"} })
@@ -112,7 +111,7 @@ func TestF1_CallsAreCounted(t *testing.T) {
 	t.Logf("%d series at the start, %d after some calls", before.Series(), m.Series())
 }
 
-// F1: calls of tenants nobody listed, to methods nobody has, make no series.
+// F1: unlisted tenants and unknown methods create no series.
 func TestF1_NoTenantBecomesALabel_B1(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t)
@@ -153,7 +152,7 @@ func TestF1_NoTenantBecomesALabel_B1(t *testing.T) {
 	}
 }
 
-// F4, I2: a value that was changed in the store is counted when it does not open.
+// F4, I2: a tampered value is counted when its decryption fails.
 func TestF4_TamperedValueIsCounted_I2(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t)
@@ -164,8 +163,8 @@ func TestF4_TamperedValueIsCounted_I2(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// As bytes: as a text it would end at its first zero, which may be in its head.
-	// The last byte is random, and so may be what it is replaced with.
+	// Treat it as a blob, since text would end at the first zero byte. The last byte is random, so the
+	// replacement depends on it.
 	r, err := db.Exec(`UPDATE chunks SET text = CAST(substr(CAST(text AS BLOB), 1, length(CAST(text AS BLOB)) - 1) ||
 		iif(substr(CAST(text AS BLOB), -1) = x'00', x'01', x'00') AS TEXT)`)
 	if n, _ := r.RowsAffected(); err != nil || n == 0 || db.Close() != nil {
@@ -187,7 +186,7 @@ func TestF4_TamperedValueIsCounted_I2(t *testing.T) {
 	}
 }
 
-// F4, I1: a journal that was changed is counted when it is found.
+// F4, I1: a tampered journal is counted when it is detected.
 func TestF4_BrokenChainIsCounted_I1(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t)
@@ -216,7 +215,7 @@ func TestF4_BrokenChainIsCounted_I1(t *testing.T) {
 	}
 }
 
-// F1, D4: nodes of a cluster show their pools of connections and how they stand, each its own.
+// F1, D4: each node of a cluster exports its own connection pools and state.
 func TestF1_NodesOfAClusterShowTheirPools_D4(t *testing.T) {
 	t.Parallel()
 	c := nodetest.StartCluster(t, pg.Database(t), 2)
@@ -266,7 +265,7 @@ func TestF1_NodesOfAClusterShowTheirPools_D4(t *testing.T) {
 	}
 }
 
-// F1: a node that waits for its database can be seen.
+// F1: a node serves metrics while it waits for its database.
 func TestF1_MetricsAreServedBeforeTheStoreIsThere(t *testing.T) {
 	c := nodetest.StartCluster(t, pg.Database(t), 1)
 	addr := nodetest.FreeAddr(t)
@@ -297,7 +296,7 @@ func TestF1_MetricsAreServedBeforeTheStoreIsThere(t *testing.T) {
 	}
 }
 
-// F1, I3: erasures are counted, by what was erased.
+// F1, I3: erasures are counted by kind of target.
 func TestF1_ErasuresAreCounted_I3(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t)
@@ -323,8 +322,8 @@ func TestF1_ErasuresAreCounted_I3(t *testing.T) {
 	}
 }
 
-// F1: off loopback metrics are served with the API's certificate or not at all; a port
-// that somebody named and has not is no start, the default one that is taken is.
+// F1: off loopback, metrics require the API's certificate. A configured port that is taken prevents the
+// start, but the default port does not.
 func TestF1_WhereMetricsAreServed(t *testing.T) {
 	for addr, c := range map[string]struct {
 		tls node.TLSConfig
@@ -372,14 +371,14 @@ func TestF1_WhereMetricsAreServed(t *testing.T) {
 	standard, err := net.Listen("tcp", "127.0.0.1:9464")
 	if err == nil {
 		defer standard.Close()
-	} // else somebody else has it, which is as good
+	} // otherwise another process has it, which works too
 	cfg.Metrics.Listen = ""
 	if err := tryStart(t, cfg); err != nil {
 		t.Errorf("with the default port taken: %v", err)
 	}
 }
 
-// F1: with a certificate, a scrape is encrypted as calls are.
+// F1: with a certificate, metrics are served over TLS.
 func TestF1_MetricsAreEncryptedAsTheAPIIs(t *testing.T) {
 	dir := t.TempDir()
 	certFile, keyFile, pool := certificate(t, dir)

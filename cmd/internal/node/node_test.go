@@ -43,7 +43,7 @@ func search(t *testing.T, s *nodetest.Server, kb, query string) *granaryv1.Searc
 	return r
 }
 
-// reason gives the stable reason of an API error.
+// reason returns the stable reason of an API error.
 func reason(t *testing.T, err error) string {
 	t.Helper()
 	ce, ok := errors.AsType[*connect.Error](err)
@@ -75,7 +75,7 @@ valid for a day, so that tokens that were issued before go on working.
 The canteen serves soup on Mondays and lasagne on Fridays.
 `
 
-// C1, C4, C5: from nothing to an answer with a citation.
+// C1, C4, C5: from an empty server to a search result with a citation.
 func TestDocumentIsFoundByMeaningAndByWordsWithCitation(t *testing.T) {
 	t.Parallel()
 	s := nodetest.StartWithModel(t)
@@ -111,7 +111,7 @@ func TestDocumentIsFoundByMeaningAndByWordsWithCitation(t *testing.T) {
 	}
 }
 
-// A4, INV12: what was acknowledged is there after a restart, index included.
+// A4, INV12: acknowledged writes survive a restart, including the index.
 func TestRestartKeepsEverything(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t)
@@ -136,7 +136,7 @@ func TestRestartKeepsEverything(t *testing.T) {
 	}
 }
 
-// C2: the duplicate rule, and versions.
+// C2: duplicates and versions.
 func TestSameBytesAreOneDocumentAndOtherBytesAreItsNextVersion(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t)
@@ -180,7 +180,7 @@ func TestSameBytesAreOneDocumentAndOtherBytesAreItsNextVersion(t *testing.T) {
 	}
 }
 
-// C4: deletion is complete from the acknowledgement on, in any state.
+// C4: a document in any state is never found once its deletion is acknowledged.
 func TestDeletedIsNeverFound(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t)
@@ -207,7 +207,7 @@ func TestDeletedIsNeverFound(t *testing.T) {
 	) != "DOCUMENT_NOT_FOUND" {
 		t.Fatal(err)
 	}
-	// The same bytes can come back.
+	// The same content can be added again.
 	s.Settle(t, s.AddText(t, "handbook", "keys.md", rotation).GetName())
 	if _, err := s.KBs.DeleteKnowledgeBase(
 		t.Context(),
@@ -237,7 +237,7 @@ func TestDeletedIsNeverFound(t *testing.T) {
 	}
 }
 
-// recreate waits out the erasure of a former incarnation.
+// recreate creates a knowledge base, and retries until its previous incarnation is erased.
 func recreate(t *testing.T, s *nodetest.Server, id string) {
 	t.Helper()
 	for deadline := time.Now().Add(20 * time.Second); ; {
@@ -251,7 +251,8 @@ func recreate(t *testing.T, s *nodetest.Server, id string) {
 	}
 }
 
-// C7: call > knowledge base > tenant > built-in, and the answer says which.
+// C7: settings apply in the order call > knowledge base > tenant > built-in, and the response names the
+// layer.
 func TestAnswerSaysWhichSettingApplied(t *testing.T) {
 	s := nodetest.Start(t)
 	createKB(t, s, "handbook")
@@ -293,7 +294,7 @@ func TestAnswerSaysWhichSettingApplied(t *testing.T) {
 	check(top(2), 2, granaryv1.ConfigLayer_CONFIG_LAYER_CALL)
 }
 
-// C3: URL sources, with the dialled address checked.
+// C3: URL sources are fetched only if the dialled address is allowed.
 func TestURLIsFetchedAndRefusedAddressesAreNot(t *testing.T) {
 	t.Parallel()
 	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -336,7 +337,7 @@ func TestURLIsFetchedAndRefusedAddressesAreNot(t *testing.T) {
 	}
 }
 
-// C4: a broken file fails alone, with its reason.
+// C4: a broken file fails with a reason, and does not affect others.
 func TestBrokenFileFailsAlone(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t)
@@ -428,7 +429,7 @@ func TestEventsAreGaplessAndResumable(t *testing.T) {
 	}
 }
 
-// INV5: a keyed request applies once, whatever happens between its tries.
+// INV5: a request with an idempotency key applies once, whatever happens between its attempts.
 func TestKeyedRequestAppliesOnce(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t)
@@ -459,7 +460,7 @@ func TestKeyedRequestAppliesOnce(t *testing.T) {
 	}
 }
 
-// A lock keeps a second process off the data folder.
+// A lock prevents a second process from using the data directory.
 func TestSecondServerIsRefusedTheFolder(t *testing.T) {
 	s := nodetest.Start(t)
 	cfg, err := node.Config{Dev: true, Data: s.Data, Listen: "127.0.0.1:0"}.Complete()
@@ -472,7 +473,7 @@ func TestSecondServerIsRefusedTheFolder(t *testing.T) {
 	}
 }
 
-// The token files are for their owner only.
+// Only their owner can read the token files.
 func TestDevTokensArePrivate_B1_A7(t *testing.T) {
 	s := nodetest.Start(t)
 	for _, name := range []string{"dev-token", "dev-operator-token"} {
@@ -483,8 +484,7 @@ func TestDevTokensArePrivate_B1_A7(t *testing.T) {
 	}
 }
 
-// A token issued with the server's key works, with its role and no more; the
-// usage is checked.
+// A token issued with the server's key has exactly its role, and the command validates its flags.
 func TestIssuedTokenWorksWithItsRole(t *testing.T) {
 	s := nodetest.Start(t)
 	issue := func(args ...string) (string, error) {
@@ -576,7 +576,7 @@ func TestIssuedTokenWorksWithItsRole(t *testing.T) {
 	}
 }
 
-// A script that waits for /ready reads the token then.
+// A script that waits for /ready can then read the token.
 func TestReadyComesAfterTheDevelopmentTokens(t *testing.T) {
 	data := t.TempDir()
 	cfg, err := node.Config{

@@ -88,7 +88,7 @@ func randomText(random *rand.Rand, sentences int, extra string) string {
 // twinText is the content of a hidden document that the restricted user adds too.
 const twinText = "The same text was added twice."
 
-// build plays the seeded history. It draws the same random numbers in both worlds.
+// build plays the seeded history. It draws the same random numbers in both tenants.
 func (env *tenantEnv) build(seed uint64, stalled string) {
 	env.prepare()
 	random := rand.New(rand.NewPCG(seed, 31))

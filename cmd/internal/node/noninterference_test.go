@@ -149,7 +149,8 @@ func (pair *tenantPair) checkAdminSeesHidden() {
 	}
 }
 
-// compare makes one request in both worlds, unless it was made before. It then waits for the work that it started.
+// compare makes one request in both tenants, unless it was made before. It then waits for the work that it
+// started.
 func (pair *tenantPair) compare(what string, reads bool, ask func(*tenantEnv) []any) {
 	pair.Helper()
 	if pair.tried[what] {

@@ -148,7 +148,7 @@ func memoize[T any](f func(string) T) func(string) T {
 	}
 }
 
-// comparable returns what must be equal in both worlds.
+// comparable returns what must be equal in both tenants.
 func (env *tenantEnv) comparable(v any) any {
 	switch v := v.(type) {
 	case string:

@@ -33,7 +33,7 @@ func TestMapHasTheFirstGrainsOfANode_J1(t *testing.T) {
 			t.Errorf("%s stands in the place of %s", a.GetId(), want)
 		}
 	}
-	// The tenant itself is there: it is asked in whose audit the call stands.
+	// The tenant's own grain is active, because the audit log looks it up.
 	if n = singleNodeOnMap(t, s, "other"); len(n.GetActivations()) > 1 || n.GetMoreActivations() {
 		t.Errorf("of another tenant: %v", n)
 	}

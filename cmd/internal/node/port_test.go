@@ -22,7 +22,7 @@ func TestATakenPortIsToldBeforeAnythingIsWritten(t *testing.T) {
 	taken := l.Addr().String()
 	data := filepath.Join(t.TempDir(), "data")
 	shared := func(c *node.Config) {
-		c.Store = "postgres://127.0.0.1:1/none" // is not asked: the ports come first
+		c.Store = "postgres://127.0.0.1:1/none" // never contacted, since the ports are checked first
 		c.Cluster.Actors, c.Cluster.Gossip = "127.0.0.1:0", "127.0.0.1:0"
 	}
 	for flag, set := range map[string]func(*node.Config){

@@ -15,10 +15,10 @@ import (
 	"granary.dev/granary/cmd/testkit/nodetest"
 )
 
-// prometheus is a Prometheus of a test's own.
+// prometheus is a Prometheus server that a test has started.
 type prometheus struct{ url string }
 
-// startPrometheus has one scrape these addresses as the job granary, by the rules of alerts.yaml.
+// startPrometheus starts a Prometheus that scrapes targets as the job granary, and evaluates alerts.yaml.
 func startPrometheus(t *testing.T, targets ...string) prometheus {
 	t.Helper()
 	program := prometheusTool(t, "prometheus")
@@ -40,7 +40,7 @@ func startPrometheus(t *testing.T, targets ...string) prometheus {
 	if err := os.WriteFile(file, config, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	// The shell ends it when its input does: when the test is over, or this process is gone.
+	// The shell kills Prometheus when its input closes, at the end of the test or of this process.
 	var log bytes.Buffer
 	cmd := exec.Command(
 		"sh",
@@ -78,7 +78,7 @@ func startPrometheus(t *testing.T, targets ...string) prometheus {
 	return p
 }
 
-// get reads an answer of the API.
+// get decodes a response of the Prometheus API.
 func (p prometheus) get(path string, into any) error {
 	r, err := http.Get(p.url + "/api/v1/" + path)
 	if err != nil {
@@ -98,7 +98,7 @@ func (p prometheus) get(path string, into any) error {
 	return nil
 }
 
-// ask gives the values that an expression has at this moment, one for each series.
+// ask runs an instant query, and returns one value for each series.
 func (p prometheus) ask(expr string) ([]float64, error) {
 	var data struct {
 		Result []struct{ Value [2]any }

@@ -14,7 +14,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// mustReply takes the answer of a call that has to succeed: sure(call())(t).
+// mustReply returns the response of a call that must succeed: mustReply(call())(t).
 func mustReply[T any](answer T, err error) func(*testing.T) T {
 	return func(t *testing.T) T {
 		t.Helper()
@@ -25,7 +25,7 @@ func mustReply[T any](answer T, err error) func(*testing.T) T {
 	}
 }
 
-// qualityEnv is a knowledge base "office" with two documents, which is searched by words.
+// qualityEnv is a knowledge base "office" with two documents and keyword search.
 type qualityEnv struct {
 	*nodetest.Server
 	t              *testing.T
@@ -102,7 +102,7 @@ func (j qualityEnv) used(want string) {
 	}
 }
 
-// storedLogs counts the rows with logs of searches that do not show a word, and all of them.
+// storedLogs counts the stored search log rows that do not contain word in plaintext, and all of them.
 func (j qualityEnv) storedLogs(word string) (sealed, all int) {
 	j.Stop()
 	defer j.Restart()
@@ -278,7 +278,7 @@ func TestBadTestQuestionsChangeNothing_C6(t *testing.T) {
 	}
 }
 
-// everyQualityMethod calls each once, and leaves the question q1 and the run 1.
+// everyQualityMethod calls each method of QualityService once, and leaves question q1 and run 1 behind.
 func everyQualityMethod(t *testing.T, c *nodetest.Clients, kb string) {
 	ctx, q := t.Context(), c.Quality
 	mustReply(q.GetAnalytics(ctx, &granaryv1.GetAnalyticsRequest{KnowledgeBase: kb}))(t)

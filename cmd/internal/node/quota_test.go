@@ -20,11 +20,11 @@ import (
 
 func withTier(tier string) func(*node.Config) { return func(c *node.Config) { c.Tier = tier } }
 
-// outcomes counts the answers to calls of one tenant.
+// outcomes counts the results of one tenant's calls.
 type outcomes struct {
 	client   http.Client
 	ok       atomic.Int64
-	counted  atomic.Int64 // took a token: what a refused call's answer does not say
+	counted  atomic.Int64 // calls that used a token
 	refused  atomic.Int64
 	unserved atomic.Int64
 }
@@ -65,7 +65,7 @@ func (o *outcomes) call(ctx context.Context, s *nodetest.Server) int {
 	return res.StatusCode
 }
 
-// sameHour skips a test that the end of an hour came into.
+// sameHour returns a function that skips the test if the hour has changed.
 func sameHour(t *testing.T) func() {
 	hour := time.Now().UTC().Truncate(time.Hour)
 	return func() {
@@ -118,7 +118,7 @@ func TestATenantHasExactlyItsCallsOfAnHour_B4(t *testing.T) {
 	for range 400 {
 		o.call(t.Context(), s)
 	}
-	s.Restart() // an orderly one loses nothing
+	s.Restart() // a graceful restart loses no tokens
 	o.exhaust(t.Context(), s)
 	check()
 	if o.ok.Load() != 1000 || o.counted.Load() != 1000 {
@@ -132,7 +132,7 @@ func TestATenantHasExactlyItsCallsOfAnHour_B4(t *testing.T) {
 	) != connect.CodeResourceExhausted {
 		t.Fatal(err)
 	}
-	if _, err := s.Tenants.GetUsage(t.Context(), &granaryv1.GetUsageRequest{}); err != nil { // why, is told still
+	if _, err := s.Tenants.GetUsage(t.Context(), &granaryv1.GetUsageRequest{}); err != nil { // usage is still readable
 		t.Fatal(err)
 	}
 }
@@ -204,7 +204,7 @@ func TestThreeNodesAdmitExactlyTheLimitThoughTheOwnerDies_B4(t *testing.T) {
 		}
 	}
 	o := &outcomes{}
-	o.spend(t.Context(), 120, append(live, dies.Server)...) // all hold blocks
+	o.spend(t.Context(), 120, append(live, dies.Server)...) // all nodes now hold blocks of tokens
 	before := o.ok.Load()
 	dies.Crash()
 	// During the failover each node admits calls on credit, which its next lease pays for. If one node took
@@ -218,9 +218,9 @@ func TestThreeNodesAdmitExactlyTheLimitThoughTheOwnerDies_B4(t *testing.T) {
 	if n := o.ok.Load(); n > 1000 || o.counted.Load() > 1000 {
 		t.Errorf("%d calls were answered, %d counted, of 1,000", n, o.counted.Load())
 	}
-	// Lost are the 1/32 that the owner had reserved ahead, and what its node held: up to one and a
-	// half blocks of 1/64, since it gets the next one when half is left. So are the blocks of the other
-	// two if they are idle meanwhile, because a new owner cannot take back what it did not grant.
+	// The crash loses the 1/32 that the owner had reserved, and its node's tokens: up to 1.5 blocks of
+	// 1/64, since a node leases the next block when half is left. The other nodes' blocks are lost too if
+	// they are idle, because a new owner cannot recall what it did not grant.
 	if n := o.counted.Load(); n < 1000-1000/32-3*(1000/64*3/2)-2 {
 		t.Errorf("only %d calls of 1,000", n)
 	}

@@ -21,7 +21,7 @@ import (
 	"granary.dev/granary/storage/redistest"
 )
 
-// startReranker is a service that likes long texts, and counts how often it is asked.
+// startReranker starts a reranking service that prefers long texts and counts its requests.
 func startReranker(t *testing.T) (url string, asked *atomic.Int64) {
 	t.Helper()
 	asked = new(atomic.Int64)
@@ -41,7 +41,7 @@ func startReranker(t *testing.T) (url string, asked *atomic.Int64) {
 	return server.URL, asked
 }
 
-// find searches, and gives the names of the documents found.
+// find searches, and returns the names of the documents found.
 func find(t *testing.T, m *nodetest.Member, kb, question string) string {
 	t.Helper()
 	r, err := m.Search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: kb, Query: question})
@@ -55,14 +55,14 @@ func find(t *testing.T, m *nodetest.Member, kb, question string) string {
 	return strings.Join(names, " ")
 }
 
-// sharedCacheHits counts what a node found in Redis.
+// sharedCacheHits returns a node's cache hits in Redis.
 func sharedCacheHits(t *testing.T, m *nodetest.Member, kind string) float64 {
 	t.Helper()
 	return m.Metrics(t).Sum("granary_cache_hits_total", `level="redis"`, fmt.Sprintf("kind=%q", kind))
 }
 
-// Two nodes share what they computed, never answer from before a write, and go on when Redis
-// is killed.
+// Two nodes share cached results, never serve one from before a write, and keep working when Redis is
+// killed.
 func TestNodesShareACacheInRedis_D1_D2_I2(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t, redistest.Options{})
@@ -117,7 +117,7 @@ func TestNodesShareACacheInRedis_D1_D2_I2(t *testing.T) {
 		}
 	}
 
-	// The next owner has nothing in its memory, and a write takes everything away.
+	// The next owner's memory cache is empty, and a write invalidates everything.
 	before := reranked.Load()
 	if err := relocate(t, n1, "dev", "n2"); err != nil {
 		t.Fatal(err)
@@ -153,7 +153,7 @@ func TestNodesShareACacheInRedis_D1_D2_I2(t *testing.T) {
 	t.Run("killed", func(t *testing.T) { checkRedisOutage(t, c, server, first, in) })
 }
 
-// checkInvalidation drops what is cached through one node, and looks at the other and at Redis.
+// checkInvalidation drops the cache through one node, and checks the other node and Redis.
 func checkInvalidation(
 	t *testing.T,
 	c *nodetest.Cluster,
@@ -191,7 +191,7 @@ func checkInvalidation(
 	}
 }
 
-// checkRedisOutage takes Redis away while questions are asked, and brings it back.
+// checkRedisOutage kills and restarts Redis during searches.
 func checkRedisOutage(t *testing.T, c *nodetest.Cluster, server *redistest.Server, kb string, in func(string) int) {
 	ctx, stop := context.WithCancel(t.Context())
 	var all sync.WaitGroup

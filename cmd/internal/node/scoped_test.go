@@ -186,7 +186,7 @@ func (env teamEnv) find(c *nodetest.Clients, filter string) string {
 	return strings.Join(ids, " ") + reasonOrNone(env.t, err)
 }
 
-// open returns what each way to open a document gives.
+// open returns the result of each method that reads a document.
 func (env teamEnv) open(c *nodetest.Clients, id string, version int64) []string {
 	ctx, name := env.t.Context(), teamDocument(id)
 	_, get := c.Documents.GetDocument(ctx, &granaryv1.GetDocumentRequest{Name: name})

@@ -13,8 +13,8 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// C5: an answer shows the sentence that matched as marked-up text in which texts of
-// documents stay text, and the passages around it when they are asked for.
+// C5: a hit has the matching sentence as HTML with the document's text escaped, and its neighbouring chunks
+// on request.
 func TestAnswersShowWhatMatchedAndWhatStandsAround_C5(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t)
@@ -59,7 +59,7 @@ func TestAnswersShowWhatMatchedAndWhatStandsAround_C5(t *testing.T) {
 	}
 }
 
-// C5, C7: how much passages that are alike count less is a setting like the others.
+// C5, C7: diversity, which demotes similar passages, is a layered setting like the others.
 func TestPassagesThatAreAlikeMakeWayAsSet_C5(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t)

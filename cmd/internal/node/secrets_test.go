@@ -26,7 +26,7 @@ import (
 	"granary.dev/granary/storage/sealed/sealedtest"
 )
 
-// serverSecrets are what servers make for themselves.
+// serverSecrets are the secrets that a server generates.
 type serverSecrets struct{ pepper, audit, receipts []byte }
 
 func must(t *testing.T) func([]byte, error) []byte {
@@ -40,7 +40,7 @@ func must(t *testing.T) func([]byte, error) []byte {
 	}
 }
 
-// forms are how the secrets could lie somewhere: as they are, and the seeds of keys.
+// forms returns the encodings in which the secrets or their key seeds could be stored.
 func (s serverSecrets) forms(t *testing.T) (out [][]byte) {
 	t.Helper()
 	for _, b := range [][]byte{s.pepper, s.audit, s.receipts} {
@@ -57,7 +57,7 @@ func (s serverSecrets) forms(t *testing.T) (out [][]byte) {
 	return out
 }
 
-// in counts which of the forms are in these bytes.
+// in counts the forms that occur in data.
 func (s serverSecrets) in(t *testing.T, data []byte) (n int) {
 	t.Helper()
 	for _, f := range s.forms(t) {
@@ -99,7 +99,7 @@ func publicPEM(t *testing.T, key []byte) string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}))
 }
 
-// sealedIn reads what a store has sealed under the names of the secrets.
+// sealedIn reads the secrets from an encrypted store.
 func sealedIn(t *testing.T, s *sealed.Store) (out serverSecrets) {
 	t.Helper()
 	for name, to := range map[string]*[]byte{"api-key-pepper": &out.pepper, "audit-signing-key": &out.audit, "receipt-signing-key": &out.receipts} {
@@ -112,7 +112,7 @@ func sealedIn(t *testing.T, s *sealed.Store) (out serverSecrets) {
 	return out
 }
 
-// allFiles gives the bytes of all files of a folder.
+// allFiles returns the concatenated files of a directory.
 func allFiles(t *testing.T, dir string) []byte {
 	t.Helper()
 	var out bytes.Buffer
@@ -122,7 +122,7 @@ func allFiles(t *testing.T, dir string) []byte {
 	return out.Bytes()
 }
 
-// openFolder unseals the data folder of a node that does not run.
+// openFolder opens and decrypts the store of a stopped node.
 func openFolder(t *testing.T, s *nodetest.Server) *sealed.Store {
 	t.Helper()
 	inner, err := embedded.Open(t.Context(), embedded.Config{Dir: s.Data})
@@ -140,7 +140,7 @@ func openFolder(t *testing.T, s *nodetest.Server) *sealed.Store {
 	return store
 }
 
-// I2: what a node that is alone makes for itself is nowhere in its data folder in plain.
+// I2: a single node's generated secrets are nowhere in its data directory in plaintext.
 func TestI2_LoneNodeKeepsItsSecretsSealed(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t)
@@ -156,7 +156,7 @@ func TestI2_LoneNodeKeepsItsSecretsSealed(t *testing.T) {
 	}
 }
 
-// dumpTables gives all rows as text, byte strings in hex and as they are.
+// dumpTables returns all rows as text, with byte strings both raw and in hex.
 func dumpTables(t *testing.T, c *nodetest.Cluster) []byte {
 	t.Helper()
 	var out bytes.Buffer
@@ -195,8 +195,8 @@ func dumpTables(t *testing.T, c *nodetest.Cluster) []byte {
 	return out.Bytes()
 }
 
-// I2: three nodes that start at once on an empty database share the secrets that they
-// make, and no table has them in plain.
+// I2: three nodes that start concurrently on an empty database share their generated secrets, and no table
+// has them in plaintext.
 func TestI2_NodesKeepTheirSecretsSealedInTheDatabase(t *testing.T) {
 	testsize.Long(t)
 	t.Parallel()

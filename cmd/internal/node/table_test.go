@@ -9,8 +9,8 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// C5: a row far down in a table is found with the names of its columns, and
-// offsets go on citing the source, whose text has the header once.
+// C5: a row far down a table is found by its column names. Offsets still refer to the source text, which
+// has the header only once.
 func TestC5_RowsOfALongTableAreFoundUnderTheirHeader(t *testing.T) {
 	t.Parallel()
 	const header = "| Code | Land | Share percent |\n|---|---|---|\n"
@@ -34,7 +34,7 @@ func TestC5_RowsOfALongTableAreFoundUnderTheirHeader(t *testing.T) {
 			t.Errorf("%q is highlighted", got)
 		}
 	}
-	umlaut := strings.Index(source, "Ö") // of two bytes: from the second on, the text begins behind it
+	umlaut := strings.Index(source, "Ö") // two bytes: an offset inside it moves to the next character
 	for asked, offset := range map[int]int{0: 0, strings.Index(source, "FUND097"): strings.Index(source, "FUND097"), umlaut + 1: umlaut + 2} {
 		text, err := s.Documents.GetDocumentText(t.Context(), &granaryv1.GetDocumentTextRequest{
 			Name:   doc.GetName(),

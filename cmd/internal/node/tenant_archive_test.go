@@ -63,7 +63,7 @@ func importTenant(
 	return stream.CloseAndReceive()
 }
 
-// tenantContent is what an archive of a tenant holds, but for what its specification excepts.
+// tenantContent is a tenant archive's content, without the fields that may differ after a round trip.
 type tenantContent struct {
 	config string
 	access archive.Access
@@ -123,7 +123,7 @@ func tenantContentOf(t *testing.T, data []byte) *tenantContent {
 	return c
 }
 
-// populateTenant gives a tenant something of everything.
+// populateTenant creates some of each kind of resource in a tenant.
 func populateTenant(t *testing.T, s *nodetest.Server) {
 	t.Helper()
 	var err error
@@ -187,8 +187,7 @@ func populateTenant(t *testing.T, s *nodetest.Server) {
 	}
 }
 
-// I3: all that a tenant owns comes out of it, goes into another one, and comes out of that
-// the same.
+// I3: a tenant's export, imported into another tenant and exported again, has the same content.
 func TestTenantExportImportRoundTrip_I3(t *testing.T) {
 	t.Parallel()
 	from, to := nodetest.Start(t), nodetest.Start(t)
@@ -196,7 +195,7 @@ func TestTenantExportImportRoundTrip_I3(t *testing.T) {
 	data := exportTenant(t, from.Clients)
 	text := strings.ToLower(string(data))
 	for _, k := range tenantContentOf(t, data).access.Keys {
-		text = strings.ReplaceAll(text, k.ID, "") // random letters spell anything
+		text = strings.ReplaceAll(text, k.ID, "") // a random id could contain these words
 	}
 	for _, secret := range []string{"grnk_", "mac"} {
 		if strings.Contains(text, secret) {
@@ -215,7 +214,7 @@ func TestTenantExportImportRoundTrip_I3(t *testing.T) {
 		t.Errorf("a check gave roles: %v %v", r, err)
 	}
 	var first *granaryv1.ImportTenantResponse
-	for range 2 { // the same request again answers the same, and makes nothing twice
+	for range 2 { // the import is idempotent
 		got, err := importTenant(t, to.Clients, &granaryv1.ImportTenantSpec{RequestId: "move-1"}, data)
 		if err != nil {
 			t.Fatal(err)
@@ -279,8 +278,8 @@ func TestTenantExportImportRoundTrip_I3(t *testing.T) {
 	}
 }
 
-// I3: no role of an archive is given unless it is good to its end; what is wrong has a
-// reason; what is there is not replaced.
+// I3: a tenant archive grants no role unless it is valid to its end. Errors have a reason, and existing
+// resources are not replaced.
 func TestABadTenantArchiveGivesNoRoles_I3(t *testing.T) {
 	t.Parallel()
 	from, to := nodetest.Start(t), nodetest.Start(t)
@@ -307,7 +306,7 @@ func TestABadTenantArchiveGivesNoRoles_I3(t *testing.T) {
 			err,
 		); why != "ARCHIVE_INVALID" &&
 			(name != "a config of nothing" || why != "CONFIG_INVALID" && why != "REQUEST_INVALID") &&
-			why != "KNOWLEDGE_BASE_EXISTS" { // of an earlier one that was whole
+			why != "KNOWLEDGE_BASE_EXISTS" { // left by an earlier archive in which that part was valid
 			t.Errorf("%s: %v", name, err)
 		}
 		if r, err := to.Access.ListRoleBindings(

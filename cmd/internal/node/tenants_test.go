@@ -16,7 +16,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// clientOf makes clients of a server, as somebody of a tenant.
+// clientOf returns clients for a subject of a tenant, with these roles.
 func clientOf(t *testing.T, url, data, tenant, subject string, roles ...string) *nodetest.Clients {
 	t.Helper()
 	key, err := os.ReadFile(filepath.Join(data, "dev-key"))
@@ -34,7 +34,7 @@ func clientOf(t *testing.T, url, data, tenant, subject string, roles ...string) 
 	return nodetest.Dial(t, url, token.Reveal())
 }
 
-// rejectionReason tells why a client may not list its knowledge bases, "" when it may.
+// rejectionReason returns why a client may not list knowledge bases, or "" if it may.
 func rejectionReason(t *testing.T, c *nodetest.Clients) string {
 	t.Helper()
 	_, err := c.KBs.ListKnowledgeBases(t.Context(), &granaryv1.ListKnowledgeBasesRequest{})
@@ -74,8 +74,8 @@ func TestOnlyTenantsThatWereCreatedGetInWhereItIsSaidSo_B1(t *testing.T) {
 	}
 }
 
-// What an operator or an admin decides by way of one node holds on every other within
-// a second, and a tenant is erased for all of them, keys included.
+// An operator's or admin's change through one node applies on all others within a second. A tenant's
+// erasure, including its keys, applies to all nodes.
 func TestDecisionsHoldOnEveryNodeWithinASecond_B1_I3(t *testing.T) {
 	c := nodetest.StartCluster(t, pg.Database(t), 2)
 	n1, n2 := c.Nodes[0], c.Nodes[1]
@@ -162,7 +162,7 @@ func TestDecisionsHoldOnEveryNodeWithinASecond_B1_I3(t *testing.T) {
 	}
 }
 
-// keyOf is the id of the key that seals what a tenant stores.
+// keyOf returns the id of a tenant's encryption key.
 func keyOf(t *testing.T, m *nodetest.Member, tenant string) string {
 	t.Helper()
 	keys, err := m.Operator.Keys.ListKeys(t.Context(), &granaryv1.ListKeysRequest{})
@@ -177,7 +177,7 @@ func keyOf(t *testing.T, m *nodetest.Member, tenant string) string {
 	return ""
 }
 
-// within waits for what must have come true for calls sent a second from now on.
+// within polls ok, which must hold for every call that starts a second or more from now.
 func within(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	begin := time.Now()

@@ -56,7 +56,7 @@ func certificate(t *testing.T, dir string) (certFile, keyFile string, pool *x509
 	return certFile, keyFile, pool
 }
 
-// Off loopback there is no plain text unless the operator says who encrypts.
+// Off loopback, plaintext requires the operator to declare that TLS ends elsewhere.
 func TestPlainTextIsForLoopbackOnly(t *testing.T) {
 	for name, c := range map[string]struct {
 		cfg node.Config
@@ -115,8 +115,8 @@ func TestServesTLSWithHTTP2(t *testing.T) {
 	}
 }
 
-// A certificate that is replaced is shown to whoever connects from then on, and connections that
-// are open stay. A pair that cannot be used changes nothing, and is told.
+// New connections get a replaced certificate, and open ones stay. An invalid key pair is logged and
+// ignored.
 func TestAReplacedCertificateIsShownWithoutARestart_I2(t *testing.T) {
 	dir := t.TempDir()
 	certFile, keyFile, first := certificate(t, dir)
@@ -173,7 +173,7 @@ func TestAReplacedCertificateIsShownWithoutARestart_I2(t *testing.T) {
 	nodetest.Await(t, "a good pair ends that", func() bool { return handshakeSucceeds(third, n.URL()) })
 }
 
-// clientTrusting is a client that knows one certificate.
+// clientTrusting returns a client that trusts only the certificates in pool.
 func clientTrusting(pool *x509.CertPool) *http.Client {
 	return &http.Client{Transport: &http.Transport{
 		TLSClientConfig:   &tls.Config{RootCAs: pool},
@@ -181,7 +181,7 @@ func clientTrusting(pool *x509.CertPool) *http.Client {
 	}}
 }
 
-// handshakeSucceeds tells whether a new connection gets a certificate that is known.
+// handshakeSucceeds reports whether a new connection gets a certificate from pool.
 func handshakeSucceeds(pool *x509.CertPool, url string) bool {
 	c := clientTrusting(pool)
 	defer c.CloseIdleConnections()

@@ -30,7 +30,7 @@ func withTracing(r *tracingtest.Receiver) func(*node.Config) {
 	}
 }
 
-// F3: a trace is found from the log, and from the time that its call took.
+// F3: a trace can be found from the log, and from the exemplar of its call's duration.
 func TestF3_LogAndMetricsLeadToATrace(t *testing.T) {
 	r := tracingtest.Start(t)
 	s := nodetest.Start(t, withTracing(r))
@@ -106,7 +106,7 @@ func TestF3_TheEnvironmentOfOpenTelemetryIsTakenUp(t *testing.T) {
 	}
 }
 
-// services is an embedding service and a page, and the traces that they were told of.
+// services is an embedding service and a web page, which record the trace ids that they receive.
 type services struct {
 	*httptest.Server
 	mu   sync.Mutex
@@ -157,9 +157,8 @@ func child(t *testing.T, all []tracingtest.Span, of tracingtest.Span, name strin
 	return tracingtest.Span{}
 }
 
-// F3: a document's processing belongs to the trace of the call that brought it, also after a
-// restart. Services that the operator named are told of the trace, sites of tenants are not, and
-// no span has anything of the content.
+// F3: a document's processing belongs to the trace of the call that added it, even after a restart. The
+// trace context goes to the operator's services but not to tenants' sites, and no span contains content.
 func TestF3_OneTraceHasTheWholeWayOfADocument(t *testing.T) {
 	r, web := tracingtest.Start(t), newServices(t)
 	link := proxytest.NewLink(t, web.Listener.Addr().String())
@@ -230,7 +229,7 @@ func TestF3_OneTraceHasTheWholeWayOfADocument(t *testing.T) {
 	}
 }
 
-// F3, A1: a trace goes on at the node that owns the knowledge base, and to the database.
+// F3, A1: a trace continues on the knowledge base's owner, and includes the database.
 func TestF3_ATraceCrossesNodes(t *testing.T) {
 	t.Parallel()
 	r := tracingtest.Start(t)

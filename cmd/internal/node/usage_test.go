@@ -14,7 +14,7 @@ import (
 	"granary.dev/granary/storage/embeddedtest"
 )
 
-// report gives the total of the last days, as an operator sees it.
+// report returns the usage total of the last two days from the operator API.
 func report(t *testing.T, s *nodetest.Server, tenant string) *granaryv1.UsageFigures {
 	t.Helper()
 	// the test may run at midnight
@@ -25,8 +25,8 @@ func report(t *testing.T, s *nodetest.Server, tenant string) *granaryv1.UsageFig
 	return r.GetTotal()
 }
 
-// F2: calls, searches, users and documents are counted once each, on whatever node, also when a
-// node could not reach the store and was stopped before it could tell.
+// F2: calls, searches, users and documents are each counted once across nodes, even if a node stopped
+// before it could flush its counts to the store.
 func TestF2_ReportsAreExactAcrossNodesAndRestarts(t *testing.T) {
 	testsize.Long(t)
 	t.Parallel()
@@ -60,7 +60,8 @@ func TestF2_ReportsAreExactAcrossNodesAndRestarts(t *testing.T) {
 		ask(b, time.Minute)
 	}
 	two.Store.Cut()
-	// Refused or not, they are calls. But the node must have seen them, and its answer must not come too late to be counted here.
+	// Rejected calls count too. But the node must see them, and respond in time for this test to count
+	// them.
 	for range 3 {
 		ask(b, 10*time.Second)
 	}
@@ -93,7 +94,7 @@ func TestF2_ReportsAreExactAcrossNodesAndRestarts(t *testing.T) {
 	}
 }
 
-// C6, F2: feedback is kept with its knowledge base, counted once, and gone with it.
+// C6, F2: feedback is stored with its knowledge base, counted once, and deleted with it.
 func TestC6_FeedbackIsKeptListedAndCounted_F2(t *testing.T) {
 	t.Parallel()
 	const secret = "The chapter on holidays is a fib."

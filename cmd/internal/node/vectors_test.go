@@ -15,15 +15,14 @@ import (
 	"granary.dev/granary/storage/qdranttest"
 )
 
-// withQdrant has new knowledge bases keep their vectors in a server.
+// withQdrant makes new knowledge bases store their vectors in the Qdrant at addr.
 func withQdrant(addr string) func(*node.Config) {
 	return func(c *node.Config) {
 		c.Embedding.Vectors, c.Qdrant.URL = "qdrant", "http://"+addr
 	}
 }
 
-// farm is some documents: in a language of the model and in one that it does not know, short
-// and long.
+// farm has short and long documents, in a language that the model supports and in one that it does not.
 var farm = map[string]string{
 	"silo": "Grain is kept dry in a silo. A fan moves air through it.",
 	"mill": "The mill grinds wheat into flour. Its stones are dressed each winter.",
@@ -33,7 +32,7 @@ var farm = map[string]string{
 	"sauna": "Vilja kuivataan latossa ennen talvea, ja sauna lämmitetään lauantaina.",
 }
 
-// answersFor tells what searches find, in words that do not depend on when and where.
+// answersFor describes search results in a form that is independent of the time and the store.
 func answersFor(t *testing.T, s *nodetest.Server, kb string) []string {
 	t.Helper()
 	var out []string
@@ -62,7 +61,7 @@ func answersFor(t *testing.T, s *nodetest.Server, kb string) []string {
 	return out
 }
 
-// A9, C5: where the vectors are makes no difference to who searches, adds, changes and deletes.
+// A9, C5: searches and writes behave the same with embedded vectors and with Qdrant.
 func TestBothPlacesOfVectorsServeAlike_A9(t *testing.T) {
 	t.Parallel()
 	places := map[string]func(t *testing.T) func(*node.Config){
@@ -112,8 +111,8 @@ func TestBothPlacesOfVectorsServeAlike_A9(t *testing.T) {
 	}
 }
 
-// E3: a store of vectors that is killed while documents are added and searched costs ranking
-// and time, nothing else; the server starts without it, too.
+// E3: killing Qdrant during ingestion and searches only degrades ranking and delays documents. The server
+// also starts without it.
 func TestQdrantIsKilledUnderWay_E3(t *testing.T) {
 	type killable interface {
 		Addr() string

@@ -17,16 +17,16 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// hookReceiver takes webhooks and checks each with the library of Standard Webhooks.
+// hookReceiver receives webhooks, and verifies each with the Standard Webhooks library.
 type hookReceiver struct {
 	*httptest.Server
 	t *testing.T
 
 	mu     sync.Mutex
 	secret string
-	heard  map[string][]string // ids by what they tell
+	heard  map[string][]string // delivery ids by event
 	asked  chan struct{}
-	let    chan struct{} // closed: letters are answered
+	let    chan struct{} // closed to let deliveries get their response
 }
 
 func newHookReceiver(t *testing.T) *hookReceiver {
@@ -77,7 +77,7 @@ func (r *hookReceiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	r.heard[what] = append(r.heard[what], req.Header.Get("Webhook-Id"))
 }
 
-// has tells how many of these were heard of.
+// has counts how many of these events were received.
 func (r *hookReceiver) has(want []string) (n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -89,8 +89,8 @@ func (r *hookReceiver) has(want []string) (n int) {
 	return n
 }
 
-// C1: when the node dies that tells webhooks, while it does, another one goes on: they hear of
-// everything, and of nothing under two ids.
+// C1: if the node that delivers webhooks crashes during a delivery, another continues. Every event arrives,
+// and always with the same id.
 func TestWebhooksOutliveTheNodeThatTellsThem_C1(t *testing.T) {
 	t.Parallel()
 	r := newHookReceiver(t)
@@ -116,7 +116,7 @@ func TestWebhooksOutliveTheNodeThatTellsThem_C1(t *testing.T) {
 			want = append(want, "document.ready "+stays.Settle(t, d.GetName()).GetName())
 		}
 	}
-	<-r.asked // a letter is under way
+	<-r.asked // a delivery is in flight
 	dies.Crash()
 	close(r.let)
 	nodetest.Await(t, "the webhook has heard of every document", func() bool { return r.has(want) == len(want) })
