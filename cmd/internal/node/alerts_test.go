@@ -165,7 +165,7 @@ func TestF4_AlertsAndDocsNameMetricsOfANode(t *testing.T) {
 var documented = regexp.MustCompile("(?m)^\\| `(granary_[a-z0-9_]+)` \\|([^|]*)\\|")
 
 // F1: docs/reference/metrics.md lists exactly the series and labels that a node exports.
-func TestF1_DocsListWhatANodeShows(t *testing.T) {
+func TestF1_DocsListAllMetrics(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile(filepath.Join(repository, "docs/reference/metrics.md"))
 	if err != nil {

@@ -23,7 +23,7 @@ func zipped(files ...string) []byte {
 	return b.Bytes()
 }
 
-func TestK4_TheFilesOfAnArchiveBecomeDocumentsAndGoWithIt(t *testing.T) {
+func TestK4_ArchiveMembersBecomeDocumentsAndAreDeletedWithIt(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t)
 	s.CreateKB(t, "notes")

@@ -118,7 +118,7 @@ func awaitUnclaimedBlobs(t *testing.T, what, data string) {
 }
 
 // I3: an import whose header shows a problem is rejected before its sources are read, and leaves no blobs.
-func TestImportIsRefusedBeforeItsSourcesAreRead_I3(t *testing.T) {
+func TestImportIsRejectedBeforeItsSourcesAreRead_I3(t *testing.T) {
 	testsize.Large(t)
 	t.Parallel()
 	const mib = 32 // about 8 MiB are in flight when the response arrives

@@ -79,7 +79,7 @@ func officeKB(t *testing.T, s *nodetest.Server) {
 	}
 }
 
-func TestL3_AnswersCiteThePlacesThatTheyRestOn(t *testing.T) {
+func TestL3_AnswersCiteTheirPassages(t *testing.T) {
 	model := answertest.Start(t, "It opens at 8 [1]. Bring cake. See [9].")
 	s := nodetest.Start(t, withLLM(model))
 	officeKB(t, s)
@@ -238,7 +238,7 @@ func chat(t *testing.T, s *nodetest.Server, method, path, body string) (status i
 	return res.StatusCode, string(data)
 }
 
-func TestL3_FrontEndsForModelsAskKnowledgeBases(t *testing.T) {
+func TestL3_ChatCompletionsAnswerFromKnowledgeBases(t *testing.T) {
 	model := answertest.Start(t, "It opens at 8 [1]. Bring cake.")
 	s := nodetest.Start(t, withLLM(model))
 	officeKB(t, s)

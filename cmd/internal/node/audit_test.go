@@ -58,7 +58,7 @@ func countAuditRecords(t *testing.T, c granaryv1connect.AuditServiceClient, meth
 	}
 }
 
-func TestCallsThroughAllNodesAreInOneTrail_I1(t *testing.T) {
+func TestCallsThroughAllNodesAreInOneAuditLog_I1(t *testing.T) {
 	testsize.Long(t)
 	t.Parallel()
 	c := nodetest.StartCluster(t, pg.Database(t), 3)
@@ -113,7 +113,7 @@ func TestCallsThroughAllNodesAreInOneTrail_I1(t *testing.T) {
 
 // I1, INV13: a tenant that reuses a deleted tenant's name lists, exports and verifies only its own audit
 // log. Operators see both.
-func TestLaterTenantOfANameHasAnAuditOfItsOwn_I1_INV13(t *testing.T) {
+func TestRecreatedTenantHasItsOwnAuditLog_I1_INV13(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t)
 	s.CreateKB(t, "handbook")

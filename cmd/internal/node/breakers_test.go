@@ -30,7 +30,7 @@ func openBreaker(t *testing.T, m *nodetest.Member, service, operation string) *g
 
 // E1, E4: the circuit breaker opens after the first failures of a stopped or hanging database. Calls then
 // fail fast, operators see the breaker, and it closes when the database recovers.
-func TestADatabaseThatFailsIsLeftAlone_E1_E4(t *testing.T) {
+func TestFailingDatabaseOpensItsBreaker_E1_E4(t *testing.T) {
 	t.Parallel()
 	for name, fail := range map[string]struct{ begin, end func(*proxytest.Link) }{
 		"stopped": {(*proxytest.Link).Cut, (*proxytest.Link).Mend},
@@ -67,7 +67,7 @@ func TestADatabaseThatFailsIsLeftAlone_E1_E4(t *testing.T) {
 }
 
 // E1: the embedding service has a circuit breaker too.
-func TestOperatorsSeeAnEmbeddingServiceThatIsAway_E1(t *testing.T) {
+func TestOperatorsSeeTheEmbeddingBreaker_E1(t *testing.T) {
 	t.Parallel()
 	link := proxytest.NewLink(t, embeddingService(t).Listener.Addr().String())
 	m := nodetest.StartCluster(t, pg.Database(t), 1, func(c *node.Config) {
@@ -85,7 +85,7 @@ func TestOperatorsSeeAnEmbeddingServiceThatIsAway_E1(t *testing.T) {
 }
 
 // E1: a single-node server also reports its open breakers.
-func TestALoneServerShowsWhatItLeavesAlone_E1(t *testing.T) {
+func TestSingleNodeReportsOpenBreakers_E1(t *testing.T) {
 	t.Parallel()
 	link := proxytest.NewLink(t, embeddingService(t).Listener.Addr().String())
 	s := nodetest.Start(t, func(c *node.Config) {
@@ -105,7 +105,7 @@ func TestALoneServerShowsWhatItLeavesAlone_E1(t *testing.T) {
 	})
 }
 
-func TestWrongBreakersAreRefused(t *testing.T) {
+func TestInvalidBreakerSettingsAreRejected(t *testing.T) {
 	for name, b := range map[string]node.BreakerConfig{"databse": {}, "database:": {}, "": {}, "database": {Failures: -1}, "cache:get": {Pause: -time.Second}} {
 		if _, err := (node.Config{Dev: true, Breakers: map[string]node.BreakerConfig{name: b}}).Complete(); err == nil {
 			t.Errorf("%q: %+v is taken", name, b)

@@ -107,7 +107,7 @@ func crashWithWork(
 	return docs, kbs, watch
 }
 
-func TestACrashedNodesWorkGoesOnElsewhereAndNothingIsLost_E5_A4(t *testing.T) {
+func TestCrashedNodesWorkResumesElsewhere_E5_A4(t *testing.T) {
 	t.Parallel()
 	web := nodetest.NewWeb(t)
 	c := nodetest.StartCluster(t, pg.Database(t), 3, web.Allow)
@@ -173,7 +173,7 @@ func checkEvictedNode(t *testing.T, m *nodetest.Member, kbs []string) {
 }
 
 // The subtests partition one cluster in turn. Each ends when the cluster has recovered.
-func TestNothingIsStaleOrLostWhateverIsCut_E5(t *testing.T) {
+func TestPartitionsCauseNoStaleReadsOrLostWrites_E5(t *testing.T) {
 	t.Parallel()
 	c := nodetest.StartCluster(t, pg.Database(t), 2)
 	t.Run("a node without its store reads until its lease ends", func(t *testing.T) { checkStorePartition(t, c) })

@@ -193,7 +193,7 @@ func kbOf(document string) string {
 	return kb
 }
 
-func TestDocumentsUnderWayGoOnElsewhereWhenTheirNodeStops_A5_H3(t *testing.T) {
+func TestProcessingResumesElsewhereWhenANodeStops_A5_H3(t *testing.T) {
 	t.Parallel()
 	web := nodetest.NewWeb(t)
 	c := nodetest.StartCluster(t, pg.Database(t), 2, web.Allow)

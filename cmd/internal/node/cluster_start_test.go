@@ -67,7 +67,7 @@ func secondProcess(t *testing.T, c *nodetest.Cluster, m *nodetest.Member) {
 	}
 }
 
-func TestNodesOfOtherRulesAreRefused_INV11(t *testing.T) {
+func TestIncompatibleNodesAreRejected_INV11(t *testing.T) {
 	t.Parallel()
 	c := nodetest.StartCluster(t, pg.Database(t), 1)
 	n1 := c.Nodes[0]
@@ -180,7 +180,7 @@ func withClusterTLS(dir string) func(*node.Config) {
 	}
 }
 
-func TestOnlyNodesOfTheAuthorityTakePart_A2(t *testing.T) {
+func TestOnlyNodesWithTheClustersCAJoin_A2(t *testing.T) {
 	t.Parallel()
 	dir, foreign := createDevCertificates(t, "n1", "n2"), createDevCertificates(t, "n3")
 	c := nodetest.StartCluster(t, pg.Database(t), 2, func(cfg *node.Config) {

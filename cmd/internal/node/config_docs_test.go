@@ -23,7 +23,7 @@ const configurationPage = "../../../docs/reference/configuration.md"
 // setting is a row of the configuration reference.
 type setting struct{ kind, value, flag, meaning string }
 
-func TestThePageOfTheConfigurationHasEverySetting(t *testing.T) {
+func TestConfigReferenceHasEverySetting(t *testing.T) {
 	text := readPage(t)
 	told := documentedSettings(t, text)
 	known := map[string]reflect.Value{}
@@ -51,7 +51,7 @@ func TestThePageOfTheConfigurationHasEverySetting(t *testing.T) {
 	}
 }
 
-func TestThePageOfTheConfigurationHasEveryFlag(t *testing.T) {
+func TestConfigReferenceHasEveryFlag(t *testing.T) {
 	told := map[string]bool{}
 	for name, row := range documentedSettings(t, readPage(t)) {
 		if row.flag == "" {
@@ -74,7 +74,7 @@ func TestThePageOfTheConfigurationHasEveryFlag(t *testing.T) {
 	}
 }
 
-func TestThePageOfSSOHasEverySettingOfIssuers(t *testing.T) {
+func TestSSOGuideHasEveryIssuerSetting(t *testing.T) {
 	const page = "../../../docs/concepts/sso.md"
 	text, err := os.ReadFile(page)
 	if err != nil {
@@ -101,7 +101,7 @@ func TestThePageOfSSOHasEverySettingOfIssuers(t *testing.T) {
 	}
 }
 
-func TestExamplesOfTheConfigurationAreRead(t *testing.T) {
+func TestConfigExamplesParse(t *testing.T) {
 	blocks := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(readPage(t), -1)
 	if len(blocks) == 0 {
 		t.Errorf("%s has no examples", configurationPage)

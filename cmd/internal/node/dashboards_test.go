@@ -155,7 +155,7 @@ func loadedNode(t *testing.T) (addr string, work func()) {
 
 // F5: in a real Prometheus, every dashboard query returns values for a busy node, in its panel's unit. F4:
 // Prometheus evaluates all alert rules.
-func TestF5_DashboardsShowANodeAtWork_F4(t *testing.T) {
+func TestF5_DashboardQueriesReturnValues_F4(t *testing.T) {
 	t.Parallel()
 	prometheusTool(t, "prometheus") // skips before a node is started, if it is missing
 	addr, work := loadedNode(t)

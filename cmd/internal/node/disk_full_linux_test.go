@@ -16,7 +16,7 @@ import (
 )
 
 // E4: with a full data disk, a server still searches and deletes, and recovers when there is space.
-func TestAFullDiskIsSearchedAndDeletedFromUntilThereIsRoom(t *testing.T) {
+func TestFullDiskStillAllowsSearchesAndDeletions(t *testing.T) {
 	storagetest.OnSmallDisk(t, 96<<20, func(dir string) {
 		s := nodetest.Start(t, func(c *node.Config) { c.Data = filepath.Join(dir, "data") })
 		createKB(t, s, "handbook")

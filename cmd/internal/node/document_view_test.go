@@ -50,7 +50,7 @@ func downloadVersion(t *testing.T, s *nodetest.Clients, name string, version int
 	}
 }
 
-func TestJ1_ADocumentGivesItsSourceBack(t *testing.T) {
+func TestJ1_DocumentSourceIsDownloaded(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t)
 	s.CreateKB(t, "notes")
@@ -67,7 +67,7 @@ func TestJ1_ADocumentGivesItsSourceBack(t *testing.T) {
 	}
 }
 
-func TestJ1_ADocumentTellsItsOwnLastEvents(t *testing.T) {
+func TestJ1_DocumentListsItsRecentEvents(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t)
 	s.CreateKB(t, "notes")
@@ -96,7 +96,7 @@ func TestJ1_ADocumentTellsItsOwnLastEvents(t *testing.T) {
 	}
 }
 
-func TestJ1_ChunksAreListedFromAnyPlace(t *testing.T) {
+func TestJ1_ChunksAreListedFromAnyPosition(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t)
 	s.CreateKB(t, "notes")

@@ -89,7 +89,7 @@ func estimateOf(t *testing.T, s *nodetest.Clients, r *granaryv1.EstimateDraftReq
 	}
 }
 
-func TestADraftShowsWhatItsDocumentsBecome_C3(t *testing.T) {
+func TestDraftPreviewMatchesTheCommittedDocuments_C3(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t)
 	s.CreateKB(t, "notes")

@@ -53,7 +53,7 @@ func inFiles(t *testing.T, dir string, texts ...string) []string {
 
 // I2: a single node generates its master key, logs that, and stores no tenant data in plaintext. It does
 // not start without that key.
-func TestI2_NodeKeepsNothingInPlainAndNeedsItsMasterKey(t *testing.T) {
+func TestI2_NodeStoresNoPlaintextAndNeedsItsMasterKey(t *testing.T) {
 	s := nodetest.Start(t)
 	if !s.Logged("generated a master key", "Back it up") {
 		t.Error("nobody was told of the master key")

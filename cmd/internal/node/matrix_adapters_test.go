@@ -61,7 +61,7 @@ var doorRows = []struct{ method, path, body string }{
 }
 
 // B1, INV13: the protocol adapters reveal nothing to callers whom the API would reject.
-func TestNobodyGetsAtWhatIsNotTheirsByOtherProtocols_B1_INV13_L1(t *testing.T) {
+func TestProtocolAdaptersIsolateTenants_B1_INV13_L1(t *testing.T) {
 	m := newMatrix(t)
 	each := func(do func(cell, who string, a rawResponse)) {
 		for _, row := range doorRows {

@@ -392,7 +392,7 @@ func (m *matrix) erase(c *nodetest.Clients) {
 	}
 }
 
-func TestNobodyGetsAtWhatIsNotTheirsByAnyRPC_B1_INV13(t *testing.T) {
+func TestEveryRPCIsolatesTenants_B1_INV13(t *testing.T) {
 	t.Parallel()
 	m := newMatrix(t)
 	m.oneProtocol = testsize.Of(false, true)

@@ -18,7 +18,7 @@ import (
 
 // B1, INV13: a key or subject with a role in one knowledge base gets the same denial for other ones,
 // whether or not they exist.
-func TestRolesInOneKnowledgeBaseTellNothingOfOthers_B1_INV13(t *testing.T) {
+func TestRolesInOneKnowledgeBaseRevealNoOthers_B1_INV13(t *testing.T) {
 	t.Parallel()
 	m := newMatrix(t)
 	m.oneProtocol = testsize.Of(false, true)
@@ -132,7 +132,7 @@ func lookalikeTenants(t *testing.T) (m *matrix, acme, globex *nodetest.Clients) 
 
 // B1, INV13: one tenant's page, resume and upload tokens, idempotency keys and ETags are useless to
 // another.
-func TestOneTenantsTokensOpenNothingInAnothersHands_B1_INV13(t *testing.T) {
+func TestOneTenantsTokensAreUselessToAnother_B1_INV13(t *testing.T) {
 	t.Parallel()
 	m, acme, globex := lookalikeTenants(t)
 	ctx := t.Context()

@@ -266,7 +266,7 @@ func TestF1_NodesOfAClusterShowTheirPools_D4(t *testing.T) {
 }
 
 // F1: a node serves metrics while it waits for its database.
-func TestF1_MetricsAreServedBeforeTheStoreIsThere(t *testing.T) {
+func TestF1_MetricsAreServedBeforeTheStoreIsReachable(t *testing.T) {
 	c := nodetest.StartCluster(t, pg.Database(t), 1)
 	addr := nodetest.FreeAddr(t)
 	m := c.Make(func(cfg *node.Config) { cfg.Metrics.Listen = addr })

@@ -76,7 +76,7 @@ The canteen serves soup on Mondays and lasagne on Fridays.
 `
 
 // C1, C4, C5: from an empty server to a search result with a citation.
-func TestDocumentIsFoundByMeaningAndByWordsWithCitation(t *testing.T) {
+func TestSemanticAndKeywordSearchReturnCitations(t *testing.T) {
 	t.Parallel()
 	s := nodetest.StartWithModel(t)
 	created := createKB(t, s, "handbook")
@@ -253,7 +253,7 @@ func recreate(t *testing.T, s *nodetest.Server, id string) {
 
 // C7: settings apply in the order call > knowledge base > tenant > built-in, and the response names the
 // layer.
-func TestAnswerSaysWhichSettingApplied(t *testing.T) {
+func TestResponseNamesTheSettingsLayer(t *testing.T) {
 	s := nodetest.Start(t)
 	createKB(t, s, "handbook")
 	s.Settle(t, s.AddText(t, "handbook", "keys.md", rotation).GetName())
@@ -461,7 +461,7 @@ func TestKeyedRequestAppliesOnce(t *testing.T) {
 }
 
 // A lock prevents a second process from using the data directory.
-func TestSecondServerIsRefusedTheFolder(t *testing.T) {
+func TestSecondServerCannotUseTheDataDirectory(t *testing.T) {
 	s := nodetest.Start(t)
 	cfg, err := node.Config{Dev: true, Data: s.Data, Listen: "127.0.0.1:0"}.Complete()
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"granary.dev/granary/cmd/internal/node"
 )
 
-func TestATakenPortIsToldBeforeAnythingIsWritten(t *testing.T) {
+func TestPortInUseIsReportedBeforeAnythingIsWritten(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

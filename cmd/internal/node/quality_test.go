@@ -121,7 +121,7 @@ func (j qualityEnv) storedLogs(word string) (sealed, all int) {
 	return sealed, all
 }
 
-func TestUseIsCountedKeptAndErased_C8(t *testing.T) {
+func TestSearchAnalyticsAreCountedStoredAndErased_C8(t *testing.T) {
 	j := startQualityEnv(t)
 	for _, query := range []string{"office open", "office open", "Zebras?", "zebras"} {
 		mustReply(j.Search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: "office", Query: query}))(t)

@@ -111,7 +111,7 @@ func (o *outcomes) spend(ctx context.Context, n int, servers ...*nodetest.Server
 	wg.Wait()
 }
 
-func TestATenantHasExactlyItsCallsOfAnHour_B4(t *testing.T) {
+func TestHourlyCallLimitIsExact_B4(t *testing.T) {
 	check := sameHour(t)
 	s := nodetest.Start(t, withTier("starter"))
 	o := &outcomes{}
@@ -137,7 +137,7 @@ func TestATenantHasExactlyItsCallsOfAnHour_B4(t *testing.T) {
 	}
 }
 
-func TestSearchesBeyondTheLimitAreAnsweredByWordsAndSaySo_B4(t *testing.T) {
+func TestSearchesAboveTheLimitFallBackToKeywords_B4(t *testing.T) {
 	s := nodetest.Start(t, withTier("starter"))
 	s.CreateKB(t, "notes")
 	s.Settle(t, s.AddText(t, "notes", "a", "The quick brown fox jumps over the lazy dog.").GetName())

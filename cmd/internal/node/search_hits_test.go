@@ -15,7 +15,7 @@ import (
 
 // C5: a hit has the matching sentence as HTML with the document's text escaped, and its neighbouring chunks
 // on request.
-func TestAnswersShowWhatMatchedAndWhatStandsAround_C5(t *testing.T) {
+func TestHitsHaveSnippetsAndNeighbours_C5(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t)
 	createKB(t, s, "handbook")
@@ -60,7 +60,7 @@ func TestAnswersShowWhatMatchedAndWhatStandsAround_C5(t *testing.T) {
 }
 
 // C5, C7: diversity, which demotes similar passages, is a layered setting like the others.
-func TestPassagesThatAreAlikeMakeWayAsSet_C5(t *testing.T) {
+func TestDiversityDemotesSimilarPassages_C5(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t)
 	createKB(t, s, "handbook")

@@ -141,7 +141,7 @@ func openFolder(t *testing.T, s *nodetest.Server) *sealed.Store {
 }
 
 // I2: a single node's generated secrets are nowhere in its data directory in plaintext.
-func TestI2_LoneNodeKeepsItsSecretsSealed(t *testing.T) {
+func TestI2_SingleNodeEncryptsItsSecrets(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t)
 	s.CreateKB(t, "handbook")
@@ -197,7 +197,7 @@ func dumpTables(t *testing.T, c *nodetest.Cluster) []byte {
 
 // I2: three nodes that start concurrently on an empty database share their generated secrets, and no table
 // has them in plaintext.
-func TestI2_NodesKeepTheirSecretsSealedInTheDatabase(t *testing.T) {
+func TestI2_ClusterEncryptsItsSecrets(t *testing.T) {
 	testsize.Long(t)
 	t.Parallel()
 	c := nodetest.StartCluster(t, pg.Database(t), 0)

@@ -280,7 +280,7 @@ func TestTenantExportImportRoundTrip_I3(t *testing.T) {
 
 // I3: a tenant archive grants no role unless it is valid to its end. Errors have a reason, and existing
 // resources are not replaced.
-func TestABadTenantArchiveGivesNoRoles_I3(t *testing.T) {
+func TestInvalidTenantArchiveGrantsNoRoles_I3(t *testing.T) {
 	t.Parallel()
 	from, to := nodetest.Start(t), nodetest.Start(t)
 	populateTenant(t, from)

@@ -44,7 +44,7 @@ func rejectionReason(t *testing.T, c *nodetest.Clients) string {
 	return reason(t, err)
 }
 
-func TestOnlyTenantsThatWereCreatedGetInWhereItIsSaidSo_B1(t *testing.T) {
+func TestUnknownTenantsAreRejectedIfConfigured_B1(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t, func(c *node.Config) { c.Tenants.RefuseUnknown = true })
 	acme := clientOf(t, s.URL, s.Data, "acme", "ada", "admin")
@@ -76,7 +76,7 @@ func TestOnlyTenantsThatWereCreatedGetInWhereItIsSaidSo_B1(t *testing.T) {
 
 // An operator's or admin's change through one node applies on all others within a second. A tenant's
 // erasure, including its keys, applies to all nodes.
-func TestDecisionsHoldOnEveryNodeWithinASecond_B1_I3(t *testing.T) {
+func TestAccessChangesApplyOnEveryNodeWithinASecond_B1_I3(t *testing.T) {
 	c := nodetest.StartCluster(t, pg.Database(t), 2)
 	n1, n2 := c.Nodes[0], c.Nodes[1]
 	admin := func(m *nodetest.Member) *nodetest.Clients { return nodetest.Dial(t, m.URL, c.Token("acme", "admin")) }

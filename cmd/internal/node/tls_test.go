@@ -117,7 +117,7 @@ func TestServesTLSWithHTTP2(t *testing.T) {
 
 // New connections get a replaced certificate, and open ones stay. An invalid key pair is logged and
 // ignored.
-func TestAReplacedCertificateIsShownWithoutARestart_I2(t *testing.T) {
+func TestCertificateIsReloadedWithoutARestart_I2(t *testing.T) {
 	dir := t.TempDir()
 	certFile, keyFile, first := certificate(t, dir)
 	cfg, err := node.Config{

@@ -57,7 +57,7 @@ func TestF3_LogAndMetricsLeadToATrace(t *testing.T) {
 	}
 }
 
-func TestF3_TheEnvironmentOfOpenTelemetryIsTakenUp(t *testing.T) {
+func TestF3_OpenTelemetryVariablesAreHonoured(t *testing.T) {
 	headers := filepath.Join(t.TempDir(), "headers")
 	if err := os.WriteFile(headers, []byte("sesame"), 0o600); err != nil {
 		t.Fatal(err)
@@ -159,7 +159,7 @@ func child(t *testing.T, all []tracingtest.Span, of tracingtest.Span, name strin
 
 // F3: a document's processing belongs to the trace of the call that added it, even after a restart. The
 // trace context goes to the operator's services but not to tenants' sites, and no span contains content.
-func TestF3_OneTraceHasTheWholeWayOfADocument(t *testing.T) {
+func TestF3_OneTraceCoversADocumentsProcessing(t *testing.T) {
 	r, web := tracingtest.Start(t), newServices(t)
 	link := proxytest.NewLink(t, web.Listener.Addr().String())
 	s := nodetest.Start(t, withTracing(r), func(c *node.Config) {

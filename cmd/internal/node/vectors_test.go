@@ -62,7 +62,7 @@ func answersFor(t *testing.T, s *nodetest.Server, kb string) []string {
 }
 
 // A9, C5: searches and writes behave the same with embedded vectors and with Qdrant.
-func TestBothPlacesOfVectorsServeAlike_A9(t *testing.T) {
+func TestEmbeddedAndQdrantVectorsBehaveAlike_A9(t *testing.T) {
 	t.Parallel()
 	places := map[string]func(t *testing.T) func(*node.Config){
 		"embedded":          func(*testing.T) func(*node.Config) { return func(*node.Config) {} },
@@ -113,7 +113,7 @@ func TestBothPlacesOfVectorsServeAlike_A9(t *testing.T) {
 
 // E3: killing Qdrant during ingestion and searches only degrades ranking and delays documents. The server
 // also starts without it.
-func TestQdrantIsKilledUnderWay_E3(t *testing.T) {
+func TestQdrantIsKilledUnderLoad_E3(t *testing.T) {
 	type killable interface {
 		Addr() string
 		Start()

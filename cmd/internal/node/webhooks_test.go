@@ -91,7 +91,7 @@ func (r *hookReceiver) has(want []string) (n int) {
 
 // C1: if the node that delivers webhooks crashes during a delivery, another continues. Every event arrives,
 // and always with the same id.
-func TestWebhooksOutliveTheNodeThatTellsThem_C1(t *testing.T) {
+func TestWebhookDeliverySurvivesANodeCrash_C1(t *testing.T) {
 	t.Parallel()
 	r := newHookReceiver(t)
 	c := nodetest.StartCluster(t, pg.Database(t), 2, r.allow)
