@@ -24,7 +24,7 @@ func modelConfig(t *testing.T) string {
 	return config
 }
 
-// People and OpenAI's packages get answers with citations from a server that has a model.
+// The CLI and OpenAI's SDKs get answers with citations from a server with an LLM.
 func TestL3_PeopleAndProgramsGetAnswers(t *testing.T) {
 	testsize.Long(t)
 	u := newUser(t, "--config", modelConfig(t))

@@ -24,7 +24,7 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// shell is the command line of somebody with a token at a server.
+// shell runs CLI commands against one server with one token.
 type shell struct {
 	t          *testing.T
 	api, token string
@@ -44,8 +44,7 @@ func (s shell) run(stdin []byte, args ...string) []byte {
 	return out.Bytes()
 }
 
-// archived is what an archive of a knowledge base holds, but for what its specification
-// says is for people: versions, states and times.
+// archivedKB is an archive's content without its informational fields: versions, states and times.
 type archivedKB struct {
 	kb      format.KnowledgeBase
 	docs    []format.Document
@@ -75,7 +74,7 @@ func (a *archivedKB) Document(d format.Document) error {
 	return nil
 }
 
-// exported gives a knowledge base as its archive has it.
+// exported exports a knowledge base, and returns the archive's content.
 func (s shell) exported(kb string) *archivedKB {
 	s.t.Helper()
 	out := &archivedKB{}
@@ -91,9 +90,8 @@ func (s shell) exported(kb string) *archivedKB {
 	return out
 }
 
-// I3: what a server with the embedded store exports, of one knowledge base and of a tenant,
-// a server on PostgreSQL imports; exported there again it is the same, field by field, and
-// found alike.
+// I3: a knowledge base and a tenant that are exported from the embedded store can be imported into
+// PostgreSQL. A second export is equal field by field, and searches return the same.
 func TestArchivesMoveBetweenStores_I3(t *testing.T) {
 	testsize.Long(t)
 	runInParallel(t)
@@ -122,7 +120,7 @@ func TestArchivesMoveBetweenStores_I3(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		source.fill(t, kb, "twice") // two versions, in a file of its own
+		source.fill(t, kb, "twice") // two versions, each stored as a file
 		for i := range 5 {
 			spec := &v1.DocumentSpec{
 				KnowledgeBase: kb,

@@ -28,12 +28,12 @@ import (
 	"granary.dev/granary/storage/pgtest"
 )
 
-// canaryEnv is a lone node or a cluster, set up as in production (no --dev), at debug
-// level, with a canary wherever there is something secret.
+// canaryEnv is a single node or a cluster in production mode (no --dev) with debug logging. Every secret in
+// it is a canary.
 type canaryEnv struct {
 	t        *testing.T
 	dir      string
-	pg       *pgtest.Server // nil: a lone node
+	pg       *pgtest.Server // nil for a single node
 	web      *httptest.Server
 	traces   *tracingtest.Receiver
 	nodes    []*canaryNode
@@ -43,8 +43,8 @@ type canaryEnv struct {
 	operator string
 
 	mu     sync.Mutex
-	public bytes.Buffer // answers that tell nobody anything: refusals, health, what strangers got
-	owners bytes.Buffer // answers to the owner of the content
+	public bytes.Buffer // responses that must reveal nothing: errors, health, those to other tenants
+	owners bytes.Buffer // responses to the content's owner
 }
 
 // canaryNode is one process of the binary.
@@ -54,7 +54,7 @@ type canaryNode struct {
 	cmd                              *exec.Cmd
 }
 
-// plant makes a random text and remembers it.
+// plant returns a new random text, and registers it as a canary.
 func (a *canaryEnv) plant(name string, content bool) string {
 	text := "Canary" + rand.Text()
 	a.watch(name, text, content)
@@ -65,7 +65,7 @@ func (a *canaryEnv) watch(name, secret string, content bool) {
 	a.canaries = append(a.canaries, newCanary(name, []byte(secret), content))
 }
 
-// newCanaryEnv starts so many nodes; one is alone, with the embedded store.
+// newCanaryEnv starts this many nodes. A single one uses the embedded store.
 func newCanaryEnv(t *testing.T, nodes int) *canaryEnv {
 	t.Helper()
 	a := &canaryEnv{t: t, dir: t.TempDir()}
@@ -101,8 +101,7 @@ func newCanaryEnv(t *testing.T, nodes int) *canaryEnv {
 	return a
 }
 
-// settings writes the secrets that nodes share to files, and gives the part of the
-// configuration that names them.
+// settings writes the nodes' shared secrets to files, and returns the configuration that refers to them.
 func (a *canaryEnv) settings() string {
 	secrets := filepath.Join(a.dir, "secrets")
 	file := func(name string) string { return filepath.Join(secrets, name) }
@@ -184,7 +183,7 @@ func (a *canaryEnv) newNode(i int, common, seed string) *canaryNode {
 	return n
 }
 
-// granary runs the command line and gives its output.
+// granary runs a CLI command and returns its output.
 func (a *canaryEnv) granary(args ...string) string {
 	a.t.Helper()
 	out, err := exec.Command(binary, args...).Output()
@@ -215,8 +214,8 @@ func (a *canaryEnv) run(n *canaryNode) {
 	}
 }
 
-// serveWeb is the embedding server and the source of URLs. It fails now and then,
-// and its errors repeat what it was sent, as those of some do.
+// serveWeb is the embedding service and the web site. It sometimes fails with an error that echoes the
+// request, as some real services do.
 func (a *canaryEnv) serveWeb(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	if strings.HasSuffix(r.URL.Path, "/embeddings") {
@@ -257,7 +256,7 @@ func (a *canaryEnv) serveWeb(w http.ResponseWriter, r *http.Request) {
 	_, _ = fmt.Fprintf(w, "What lies at %s.", r.URL)
 }
 
-// call sends a message in JSON. Answers to the owner are kept apart.
+// call sends a JSON request. Responses to the owner are recorded separately.
 func (a *canaryEnv) call(n *canaryNode, token, method, message string, headers ...string) answer {
 	a.t.Helper()
 	r, err := http.NewRequestWithContext(
@@ -298,7 +297,7 @@ func (a *canaryEnv) do(r *http.Request, owner bool) answer {
 	return out
 }
 
-// check looks for all canaries in all there is. It tells how many bytes it read.
+// check searches all recorded output and stored data for canaries, and logs how much it read.
 func (a *canaryEnv) check() {
 	a.t.Helper()
 	for _, n := range a.nodes {
@@ -341,7 +340,7 @@ func (a *canaryEnv) check() {
 	}
 }
 
-// checkTraces looks into what the receiver of traces got: whoever runs it is not the tenant.
+// checkTraces searches the exported traces, whose readers are not the tenant.
 func (a *canaryEnv) checkTraces() {
 	spans, headers := a.traces.Spans(), a.traces.Headers()
 	if len(spans) < 100 || !strings.HasPrefix(headers[0].Get("Authorization"), "Canary") {
@@ -371,7 +370,7 @@ func (a *canaryEnv) checkTables() {
 	}
 	total := 0
 	for _, table := range tables {
-		for _, format := range []string{"binary", "text"} { // text: what several columns of a row make together
+		for _, format := range []string{"binary", "text"} { // the text format also joins the columns of a row
 			var dump bytes.Buffer
 			if _, err := conn.PgConn().CopyTo(
 				a.t.Context(),

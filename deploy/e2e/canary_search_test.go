@@ -17,18 +17,17 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// canary is a secret that was planted somewhere, and every form in which it would
-// be recognised.
+// canary is a planted secret, with all encodings in which it is searched for.
 type canary struct {
 	name    string
 	needles [][]byte
-	// content is a tenant's own: its answers to its owner have it. The others are
-	// nobody's to see.
+	// content marks a tenant's data, which responses to its owner may contain. Other canaries may appear
+	// nowhere.
 	content bool
 }
 
-// newCanary makes the forms of a secret: as it is, in hexadecimal, escaped for URLs
-// and JSON, and in base64 and base32 wherever it begins in the text that is encoded.
+// newCanary computes the encodings of a secret: raw, hex, URL-escaped, JSON-escaped, and base64 and base32
+// at every alignment.
 func newCanary(name string, secret []byte, content bool) canary {
 	c := canary{name: name, content: content}
 	seen := map[string]bool{}
@@ -61,8 +60,8 @@ func newCanary(name string, secret []byte, content bool) canary {
 				continue
 			}
 			text := enc.encode(padded)
-			first := (lead + enc.bytes - 1) / enc.bytes * enc.chars // the group the padding spoils
-			last := len(padded) / enc.bytes * enc.chars             // the group what follows would change
+			first := (lead + enc.bytes - 1) / enc.bytes * enc.chars // skips the group that contains the padding
+			last := len(padded) / enc.bytes * enc.chars             // omits the group that following bytes would change
 			if first < last {
 				add([]byte(text[first:last]))
 			}
@@ -71,7 +70,7 @@ func newCanary(name string, secret []byte, content bool) canary {
 	return c
 }
 
-// in tells in which form the canary is in data, "" if in none.
+// in returns the context in which the canary occurs in data, or "".
 func (c canary) in(data []byte) string {
 	for _, needle := range c.needles {
 		if at := bytes.Index(data, needle); at >= 0 {
@@ -81,7 +80,7 @@ func (c canary) in(data []byte) string {
 	return ""
 }
 
-// search looks for all canaries, also in what zstd has packed.
+// search looks for all canaries, also inside zstd frames.
 func search(t *testing.T, where string, data []byte, canaries []canary) (bytesRead int) {
 	t.Helper()
 	look := func(where string, data []byte) {
@@ -97,7 +96,7 @@ func search(t *testing.T, where string, data []byte, canaries []canary) (bytesRe
 	return bytesRead
 }
 
-// unpack gives the contents of whatever looks like a frame of zstd.
+// unpack calls look with the content of everything that looks like a zstd frame.
 func unpack(data []byte, look func(plain []byte)) {
 	for frames := 0; frames < 1000; frames++ {
 		at := bytes.Index(data, []byte{0x28, 0xb5, 0x2f, 0xfd})
@@ -105,7 +104,7 @@ func unpack(data []byte, look func(plain []byte)) {
 			return
 		}
 		if r, err := zstd.NewReader(bytes.NewReader(data[at:]), zstd.WithDecoderConcurrency(1)); err == nil {
-			plain, _ := io.ReadAll(io.LimitReader(r, 64<<20)) // what follows the frame is none
+			plain, _ := io.ReadAll(io.LimitReader(r, 64<<20)) // the bytes after the frame cause an error
 			r.Close()
 			look(plain)
 		}
@@ -113,7 +112,7 @@ func unpack(data []byte, look func(plain []byte)) {
 	}
 }
 
-// The search finds what it is for, in each form and place.
+// The search finds a canary in each encoding and position.
 func TestCanariesAreFoundInEveryForm(t *testing.T) {
 	runInParallel(t)
 	secret := []byte("s3cret/näme+with=odd chars")

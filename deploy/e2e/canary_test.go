@@ -22,8 +22,8 @@ import (
 	"granary.dev/granary/internal/tracing/tracingtest"
 )
 
-// INV13, I2: whatever is secret, or a tenant's, is planted as a canary and then looked
-// for in all that a server leaves behind, after everything that can go wrong did.
+// INV13, I2: every secret and all tenant content is a canary. After normal use, misuse and crashes, none
+// may appear in anything that a server outputs or stores.
 func TestINV13_CanariesAppearNowhere(t *testing.T) {
 	runInParallel(t)
 	for name, nodes := range map[string]int{"a lone node": 1, "three nodes with PostgreSQL": 3} {
@@ -50,7 +50,7 @@ type plantedTexts struct {
 	text, meta, name, kb, description, query, url, heading, broken, apiKey string
 }
 
-// ok wants a call of the owner to be answered.
+// ok makes a call as the owner, with retries, and requires it to succeed.
 func (a *canaryEnv) ok(method, message string) answer {
 	a.t.Helper()
 	for tries, deadline := 1, time.Now().Add(time.Minute); ; tries++ {
@@ -75,7 +75,7 @@ func js(format string, args ...any) string {
 	return fmt.Sprintf(format, args...)
 }
 
-// use does what an ordinary day does.
+// use runs an ordinary workload with canaries as its content.
 func (a *canaryEnv) use() plantedTexts {
 	a.t.Helper()
 	p := plantedTexts{
@@ -136,7 +136,7 @@ func (a *canaryEnv) use() plantedTexts {
 	return p
 }
 
-// waitForEnds waits until all documents are done or given up.
+// waitForEnds waits until all documents are READY or FAILED.
 func (a *canaryEnv) waitForEnds(want int) {
 	a.t.Helper()
 	for deadline := time.Now().Add(90 * time.Second); ; time.Sleep(200 * time.Millisecond) { // polling another process
@@ -176,11 +176,11 @@ func (a *canaryEnv) watchEvents() {
 	defer cancel()
 	cmd := exec.CommandContext(ctx, binary, "watch", "vault", "--json")
 	cmd.Env = append(os.Environ(), "GRANARY_SERVER=http://"+a.nodes[0].api, "GRANARY_TOKEN="+a.admin)
-	out, _ := cmd.CombinedOutput() // ended by its time
+	out, _ := cmd.CombinedOutput() // it runs until the timeout
 	_, _ = a.owners.Write(out)
 }
 
-// apiKey makes a key and uses it. Its text is in one answer, and that is taken away.
+// apiKey creates and uses an API key. The one response that may contain its secret is not recorded.
 func (a *canaryEnv) apiKey(p plantedTexts) string {
 	a.t.Helper()
 	before := a.owners.Len()
@@ -198,8 +198,7 @@ func (a *canaryEnv) apiKey(p plantedTexts) string {
 	return made.Secret
 }
 
-// misuse does what somebody hostile or confused does, with canaries where they
-// should not be.
+// misuse sends invalid requests with canaries in the wrong places.
 func (a *canaryEnv) misuse(p plantedTexts) {
 	n := a.nodes[len(a.nodes)-1]
 	search := func(token string, headers ...string) answer {
@@ -247,7 +246,7 @@ func (a *canaryEnv) misuse(p plantedTexts) {
 			r.Header.Set("User-Agent", forged)
 			r.Header.Set("Referer", "http://x/"+forged)
 			r.Header.Set("X-Request-Id", forged)
-			got := a.do(r, true) // a path may come back to who sent it
+			got := a.do(r, true) // an error may echo the path to its sender
 			_ = got
 		}
 	}
@@ -272,7 +271,7 @@ func (a *canaryEnv) misuse(p plantedTexts) {
 	a.badConfigurations()
 }
 
-// badConfigurations starts nodes whose configuration is wrong beside its secrets.
+// badConfigurations starts nodes with invalid configurations that contain secrets.
 func (a *canaryEnv) badConfigurations() {
 	a.t.Helper()
 	password := a.plant("a password in a configuration that is wrong", false)
@@ -316,7 +315,7 @@ func (a *canaryEnv) awaitSpans() {
 	})
 }
 
-// disturb kills parsers at their work and then a node at its.
+// disturb kills busy parse workers, and then a busy node.
 func (a *canaryEnv) disturb(p plantedTexts) {
 	a.t.Helper()
 	for i := range 8 {
@@ -339,7 +338,7 @@ func (a *canaryEnv) disturb(p plantedTexts) {
 	a.ok("SearchService/Search", js(`{"knowledgeBase":"vault","query":%s}`, "query "+p.text))
 }
 
-// scrape reads what each node shows to Prometheus.
+// scrape reads each node's metrics.
 func (a *canaryEnv) scrape() {
 	a.t.Helper()
 	for _, n := range a.nodes {
@@ -359,7 +358,7 @@ func (a *canaryEnv) scrape() {
 	}
 }
 
-// leave deletes everything but what a failed document leaves, and stops the nodes.
+// leave deletes a document and a knowledge base, exports the audit log, and stops the nodes.
 func (a *canaryEnv) leave() {
 	a.t.Helper()
 	a.ok("DocumentService/DeleteDocument", `{"name":"knowledgeBases/vault/documents/data"}`)
@@ -376,8 +375,7 @@ func (a *canaryEnv) leave() {
 	}
 }
 
-// exportAudit reads the whole audit: as its owner, whose it is, and as an operator, to
-// whom it shows no content.
+// exportAudit exports the audit log as the tenant, and as an operator, who must see no content.
 func (a *canaryEnv) exportAudit() {
 	a.t.Helper()
 	for token, args := range map[string][]string{a.admin: {"audit", "export"}, a.operator: {"audit", "export", "--tenant", "acme"}} {

@@ -16,15 +16,14 @@ import (
 	"time"
 )
 
-// user is somebody at a shell, in a folder of their own, with a server's data
-// folder beside it.
+// user runs CLI commands in a working directory, against a server of its own.
 type user struct {
 	t      *testing.T
 	dir    string
 	server *server
 }
 
-// result is how a command ended.
+// result is a command's exit code and output.
 type result struct {
 	code        int
 	out, errOut string
@@ -42,7 +41,7 @@ func (u user) command(ctx context.Context, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// run runs the command with a standard input and wants an exit code.
+// run runs a command with this standard input, and checks its exit code.
 func (u user) run(code int, stdin string, args ...string) result {
 	u.t.Helper()
 	ctx, cancel := context.WithTimeout(u.t.Context(), time.Minute)
@@ -109,7 +108,7 @@ func newUser(t *testing.T, args ...string) user {
 	return u
 }
 
-// The command line as its users know it (A2, C1, C5, E1): the first ten minutes, against a real server.
+// A2, C1, C5, E1: a new user's first ten minutes with the CLI, against a real server.
 func TestCommandLineFromCreateToDelete(t *testing.T) {
 	runInParallel(t)
 	u := newUser(t)
@@ -226,7 +225,7 @@ func (u user) documents(t *testing.T) {
 	u.wants(u.run(1, "", "doc", "get", "handbook", "race").errOut, "DOCUMENT_NOT_FOUND")
 }
 
-// watches follows the journal from its start: gapless, and ended by ^C without an error.
+// watches checks that `granary watch` prints a gapless journal, and exits cleanly on ^C.
 func (u user) watches() {
 	u.t.Helper()
 	ctx, cancel := context.WithTimeout(u.t.Context(), time.Minute)
@@ -260,7 +259,7 @@ func (u user) watches() {
 	}
 }
 
-// misuse exits with 2 and says how to do better.
+// misuse checks that usage errors exit with 2 and print a hint.
 func (u user) misuse(t *testing.T) {
 	u.t = t
 	for _, args := range [][]string{

@@ -18,8 +18,8 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// L2: each client is installed as users install it, from a git URL and as a package; the example of
-// its README runs word for word, and its own tests pass over a real server and a bad wire.
+// L2: each client is installed as users install it, from a git URL and as a package. Its README example
+// runs verbatim, and its own tests pass against a real server behind a faulty proxy.
 
 func TestThePythonClient_L2(t *testing.T) {
 	runInParallel(t)
@@ -143,7 +143,7 @@ func (u user) followEndUserGuide(t *testing.T, env []string, language, interpret
 	}
 }
 
-// What npm installs from a git URL is described a second time, at the root.
+// The root package.json, which npm uses for a git URL, must match the client's.
 func TestBothDescriptionsOfTheNpmPackageAgree(t *testing.T) {
 	type description struct {
 		Name, Version   string
@@ -275,7 +275,7 @@ func onboardsAndDelegates(t *testing.T, u user, transport *http.Transport) {
 	}
 }
 
-// clientUser has a server, a folder docs to add, and in its environment a wire to the server.
+// clientUser returns a user with a server and a docs directory, and the environment for a faulty proxy.
 func clientUser(t *testing.T) (user, []string) {
 	t.Helper()
 	u := newUser(t, "--config", modelConfig(t))
@@ -301,7 +301,7 @@ func clientUser(t *testing.T) (user, []string) {
 		"GRANARY_WIRE=" + w.url, "GRANARY_WIRE_CONTROL=" + w.control, "GRANARY_NAMES=" + names}
 }
 
-// program runs one in the user's folder, and returns what it prints.
+// program runs a program in the user's directory, and returns its output.
 func (u user) program(t *testing.T, env []string, name string, args ...string) string {
 	t.Helper()
 	c := exec.CommandContext(t.Context(), name, args...)
@@ -313,7 +313,7 @@ func (u user) program(t *testing.T, env []string, name string, args ...string) s
 	return string(out)
 }
 
-// readmeExample is the one block of a README in a language.
+// readmeExample returns a README's only code block in a language.
 func readmeExample(t *testing.T, folder, language string) string {
 	t.Helper()
 	return onlyExample(t, filepath.Join(folder, "README.md"), language)
@@ -333,7 +333,7 @@ func onlyExample(t *testing.T, page, language string) string {
 	return string(found[0][1])
 }
 
-// repository is a git repository with the Python client where it is in ours.
+// repository creates a git repository with the Python client at its usual path.
 func repository(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()

@@ -30,7 +30,7 @@ func seedOf(t *testing.T) uint64 {
 	return seed
 }
 
-// faultsOf shares the faults of the long form between the tests that do some.
+// faultsOf returns a test's number of faults: short, or its share of those of the long form.
 func faultsOf(short int, part float64) int {
 	if !longForm() {
 		return short
@@ -38,7 +38,7 @@ func faultsOf(short int, part float64) int {
 	return max(1, int(float64(*chaosFaults)*part))
 }
 
-// chaos is one run of load and faults with everything that is counted.
+// chaos is one run of load and faults, with its statistics.
 type chaos struct {
 	t       *testing.T
 	cluster *cluster
@@ -71,8 +71,8 @@ func newChaos(t *testing.T, c *cluster, n *nemesis) *chaos {
 	return ch
 }
 
-// run does the faults in rounds: load and faults, healing, and the checks of
-// everything that happened, on knowledge bases of the round's own.
+// run injects the faults in rounds. Each round uses new knowledge bases, runs load and faults, heals the
+// cluster, and checks the history.
 func (ch *chaos) run(faults int) {
 	for round := 1; faults > 0 && !ch.t.Failed(); round++ {
 		n := min(faults, *chaosPerRun)
@@ -134,7 +134,7 @@ func (ch *chaos) round(number, faults int) {
 	}
 }
 
-// workers makes the round's knowledge bases, of equal names for all tenants, and their clients.
+// workers creates the round's knowledge bases, with the same names in all tenants, and their clients.
 func (ch *chaos) workers(ctx context.Context, l *load) (bases []*sharedKBState, workers []*worker) {
 	for _, tn := range ch.tenants {
 		for k := range testsize.Of(2, 1) {
@@ -182,7 +182,7 @@ func (ch *chaos) follow(
 	}
 }
 
-// create makes a worker's knowledge base, in calm.
+// create creates a worker's knowledge base before the faults start.
 func (ch *chaos) create(ctx context.Context, w *worker) {
 	ch.t.Helper()
 	ctx, cancel := context.WithTimeout(ctx, opTime)
@@ -198,7 +198,7 @@ func (ch *chaos) create(ctx context.Context, w *worker) {
 	w.shared.begin = kbState{revision: k.GetRevision(), config: 1}
 }
 
-// until repeats a keyed request at one node after another until it is answered.
+// until retries an idempotent request on one node after another, until it gets a response.
 func (w *worker) until(ctx context.Context, method, id string, req, res proto.Message) (t attemptResult) {
 	for {
 		w.node = (w.node + 1) % len(w.client.http)
@@ -224,7 +224,7 @@ func (ch *chaos) awaitService(ctx context.Context, l *load, bases []*sharedKBSta
 	}
 }
 
-// settle waits until every document has ended, and reads everything from every node.
+// settle waits until every document is in a terminal state, and reads everything from every node.
 func (ch *chaos) settle(ctx context.Context, l *load, bases []*sharedKBState, workers []*worker, calm int64) {
 	for i, s := range bases {
 		w := workers[i*chaosClients]
@@ -256,8 +256,7 @@ func (ch *chaos) settle(ctx context.Context, l *load, bases []*sharedKBState, wo
 	}
 }
 
-// unended lists the documents of a knowledge base that are still worked on, and
-// how the others ended.
+// unended lists the documents that are still being processed, and counts the states of the others.
 func (ch *chaos) unended(ctx context.Context, w *worker) (open []string, states map[string]int) {
 	o := w.newOp(actList)
 	method, req, _ := w.request(o)
@@ -292,7 +291,7 @@ func (ch *chaos) count(l *load, f findings) {
 	}
 }
 
-// report prints what was done and the bound that no failure in so many tries gives.
+// report logs the statistics, and the upper bound on the failure rate that they imply.
 func (ch *chaos) report() {
 	table := func(m map[string]int) string {
 		var parts []string
@@ -334,7 +333,7 @@ func (ch *chaos) report() {
 // bound is the rule of three: 0 of n seen means less than 3/n at 95 %.
 func bound(n int) float64 { return 3 / float64(max(n, 1)) }
 
-// quantiles prints the spread of some durations.
+// quantiles formats the quantiles of some durations.
 func quantiles(name string, d []time.Duration) string {
 	if len(d) == 0 {
 		return name + ": none"
@@ -346,9 +345,8 @@ func quantiles(name string, d []time.Duration) string {
 	return fmt.Sprintf("%s: p50 %v, p99 %v, max %v (n = %d)", name, at(.5), at(.99), at(1), len(d))
 }
 
-// A2, A4, E5, H3; INV1–INV10, INV13, INV14: whatever happens to processes and store,
-// nothing acknowledged is lost or done twice, no answer is older than the one
-// before, and all work ends.
+// A2, A4, E5, H3; INV1–INV10, INV13, INV14: under process and store faults, no acknowledged write is lost
+// or applied twice, reads never go back in time, and all work finishes.
 func TestClusterUnderProcessFaultsLosesNothing_A4_E5(t *testing.T) {
 	runInParallel(t)
 	nodes, lanes, freeze := testsize.Of(4, 3), 2, testsize.Of(8*time.Second, 5*time.Second)

@@ -15,10 +15,10 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// checkTime bounds the check of one history. One that is not decided by then is a failure.
+// checkTime bounds the linearizability check of one history. A timeout counts as a failure.
 const checkTime = 2 * time.Minute
 
-// findings are what the checks of some knowledge bases found, and how much they saw.
+// findings holds the violations that the checks found, and how much they covered.
 type findings struct {
 	histories, operations int
 	acked, unknown        int // writes
@@ -42,8 +42,8 @@ func (f *findings) add(o findings) {
 	f.wrong = append(f.wrong, o.wrong...)
 }
 
-// checkKB checks everything that clients were told of one knowledge base
-// against its journal (INV4, INV5) and against the model (INV6).
+// checkKB checks the responses about one knowledge base against its journal (INV4, INV5) and the model
+// (INV6).
 func checkKB(b kbRef, begin kbState, ops []*op, j *journal, began time.Time) findings {
 	f := findings{histories: 1}
 	known := make(map[string]bool)
@@ -75,8 +75,8 @@ func checkKB(b kbRef, begin kbState, ops []*op, j *journal, began time.Time) fin
 	return f
 }
 
-// checkWrite wants an acknowledged write exactly once in the journal, where its
-// answer says; a refused one never; and one of unknown fate at most once.
+// checkWrite checks that the journal has an acknowledged write exactly once, at its response's revision, a
+// rejected one never, and an in-doubt one at most once.
 func (f *findings) checkWrite(o *op, applied []event) {
 	switch {
 	case len(applied) > 1:
@@ -101,7 +101,7 @@ func (f *findings) checkWrite(o *op, applied []event) {
 	}
 }
 
-// describeNonLinearizable describes the first operations that fit nowhere.
+// describeNonLinearizable describes the first operations that cannot be linearized.
 func describeNonLinearizable(begin kbState, history []porcupine.Operation, info porcupine.LinearizationInfo) string {
 	var longest []porcupine.Operation
 	for _, partial := range info.PartialLinearizationsOperations()[0] {
@@ -126,11 +126,10 @@ func describeNonLinearizable(begin kbState, history []porcupine.Operation, info 
 	return out
 }
 
-// span is a stretch of revisions in which a put's text is searchable: from
-// first up to, not including, last.
+// span is the half-open range of revisions in which a put's text is searchable.
 type span struct{ first, last int64 }
 
-// searchable folds a journal and says when each put's text was searchable.
+// searchable replays a journal, and returns when each put's text was searchable.
 func searchable(b kbRef, j *journal) (map[string][]span, error) {
 	out := make(map[string][]span)
 	state := kb.New(b.kb)
@@ -167,9 +166,8 @@ func searchable(b kbRef, j *journal) (map[string][]span, error) {
 	return out, nil
 }
 
-// checkSearches wants each search to find a word exactly if the journal says
-// that its text is searchable at the revision of the answer (INV8). A hit may be
-// left out if the text ceased to be searchable before the answer came.
+// checkSearches checks that a search finds a word exactly if its text is searchable at the response's
+// revision (INV8). A hit may be missing if the text was removed before the response arrived.
 func (f *findings) checkSearches(b kbRef, ops []*op, j *journal, began time.Time) {
 	spans, err := searchable(b, j)
 	if err != nil {
@@ -207,10 +205,10 @@ func (f *findings) checkSearches(b kbRef, ops []*op, j *journal, began time.Time
 	}
 }
 
-// at is the last revision that may have been committed at a time. Events carry
-// the time of their decision, which is before that of their commit.
+// at returns the last revision that may have been committed at a time. An event's time is that of its
+// decision, which precedes its commit.
 func (j *journal) at(when time.Time) int64 {
-	latest := make([]time.Time, len(j.events)) // of this and all later events, the earliest
+	latest := make([]time.Time, len(j.events)) // the earliest time of this and all later events
 	for i := len(j.events) - 1; i >= 0; i-- {
 		latest[i] = j.events[i].time
 		if i+1 < len(latest) && latest[i+1].Before(latest[i]) {

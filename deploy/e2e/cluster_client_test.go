@@ -26,8 +26,8 @@ import (
 	"granary.dev/granary/gateway/caller"
 )
 
-// tenant is one customer of the cluster. Everything it writes carries its
-// marker; no other tenant may ever be sent it.
+// tenant is a tenant of the cluster. All that it writes contains its marker, which no other tenant may ever
+// receive.
 type tenant struct {
 	name, token, marker string
 }
@@ -55,7 +55,7 @@ func (c *cluster) tenants(t *testing.T, n int) []tenant {
 	return out
 }
 
-// leaks counts and collects what tenants saw of each other.
+// leaks collects the responses that contained another tenant's marker.
 type leaks struct {
 	answers, bytes atomic.Int64
 
@@ -63,7 +63,7 @@ type leaks struct {
 	found []string
 }
 
-// look searches an answer to one tenant for the markers of the others.
+// look searches a response to one tenant for the markers of the others.
 func (l *leaks) look(mine tenant, all []tenant, what string, body []byte) {
 	l.answers.Add(1)
 	l.bytes.Add(int64(len(body)))
@@ -76,15 +76,15 @@ func (l *leaks) look(mine tenant, all []tenant, what string, body []byte) {
 	}
 }
 
-// attemptResult is what became of one request to one node.
+// attemptResult is the result of one request to one node.
 type attemptResult struct {
 	sent   bool // the request may have left this process
 	answer answer
-	err    error // no answer came
+	err    error // set if there was no response
 }
 
-// client sends requests of one tenant to the nodes. It never repeats a request
-// by itself: whoever calls must know what was sent how often.
+// client sends one tenant's requests to the nodes. It never retries, because the checks must know how often
+// each request was sent.
 type client struct {
 	cluster *cluster
 	tenant  tenant
@@ -169,18 +169,18 @@ func (c *client) send(
 	return out
 }
 
-// verdict is what a client may conclude from a try.
+// verdict is what a client may conclude from an attempt.
 type verdict uint8
 
 const (
 	verdictOK      verdict = iota
-	verdictRefused         // the knowledge base decided against it
+	verdictRefused         // the knowledge base rejected it
 	verdictAgain           // nothing was applied: it may be sent again
 	verdictUnknown         // it may have been applied, now or later
-	verdictBroken          // an answer that no client should ever get
+	verdictBroken          // a response that no client should ever get
 )
 
-// again are the codes after which a client tries another time.
+// again lists the retryable codes.
 var again = []string{"unavailable", "deadline_exceeded", "resource_exhausted", "canceled"}
 
 func (t attemptResult) verdict() verdict {
@@ -192,7 +192,7 @@ func (t attemptResult) verdict() verdict {
 	case t.answer.status == http.StatusOK:
 		return verdictOK
 	case slices.Contains(again, t.answer.code):
-		return verdictUnknown // nothing in the answer promises that it was not applied
+		return verdictUnknown // the response does not guarantee that it was not applied
 	case t.answer.code == "internal",
 		t.answer.code == "unknown",
 		t.answer.code == "unauthenticated",

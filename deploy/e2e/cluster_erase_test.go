@@ -23,7 +23,7 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// parties gives an operator, and a tenant, at each node.
+// parties returns an operator's and a tenant's client for each node.
 func (c *cluster) parties(t *testing.T, tenant string) (operators, users []erasureClient) {
 	t.Helper()
 	c.tenants(t, 1) // writes the key
@@ -60,22 +60,22 @@ func (p erasureClient) small(t *testing.T, kb string, docs ...string) {
 	}
 }
 
-// watchers read all the time, by every way and through every node, and complain of what an
-// answer holds that was deleted before its question was asked.
+// watchers read continuously, with every method and through every node. They fail the test if a response
+// contains something that was deleted before the request was sent.
 type watchers struct {
 	t       *testing.T
 	cluster *cluster
 	token   string
-	gone    sync.Map // knowledge base, or knowledge base/document: since when
+	gone    sync.Map // deletion times by knowledge base, or knowledge base/document
 	asked   [2]atomic.Int64
 	hits    atomic.Int64
-	same    atomic.Int64 // answers 304
+	same    atomic.Int64 // responses with status 304
 	wrong   atomic.Int64
 	stop    context.CancelFunc
 	running sync.WaitGroup
 }
 
-// shown checks an answer to a question that was asked at a time.
+// shown checks the documents in the response to a request that was sent at asked.
 func (w *watchers) shown(how string, asked time.Time, kb string, docs []string) {
 	for _, d := range docs {
 		w.hits.Add(1)
@@ -88,13 +88,13 @@ func (w *watchers) shown(how string, asked time.Time, kb string, docs []string) 
 	}
 }
 
-// get asks by GET, with the tag of the last answer.
+// tagged is a GET response's ETag and documents.
 type tagged struct {
 	tag  string
 	docs []string
 }
 
-// get gives the documents an answer shows, also one that says it is as the last one.
+// get makes a conditional GET request. For a 304, it returns the documents of the previous response.
 func (w *watchers) get(
 	ctx context.Context,
 	node int,
@@ -150,7 +150,7 @@ func (w *watchers) get(
 	return docs, nil
 }
 
-// watchPause is between two questions of a reader.
+// watchPause is a reader's pause between two requests.
 const watchPause = 20 * time.Millisecond
 
 // watch starts readers of some knowledge bases.
@@ -211,7 +211,7 @@ func (w *watchers) end() {
 	)
 }
 
-// reading wants that there were answers of each kind.
+// reading returns an error until there were responses of each kind.
 func (w *watchers) reading() error {
 	if searches, same, hits := w.asked[0].Load(), w.same.Load(), w.hits.Load(); searches == 0 || same == 0 ||
 		hits == 0 {
@@ -220,9 +220,8 @@ func (w *watchers) reading() error {
 	return nil
 }
 
-// I3: while documents, knowledge bases and then the tenant are deleted through one node after
-// the other, no question asked after an acknowledgement is answered with what was deleted, by
-// no node, and not by "not modified" either.
+// I3: documents, knowledge bases and then the tenant are deleted through different nodes. After each
+// acknowledgement, no node returns the deleted data, not even as "not modified".
 func TestNothingIsFoundAfterItsDeletionByAnyNode_I3(t *testing.T) {
 	testsize.Long(t)
 	runInParallel(t)
@@ -243,7 +242,7 @@ func TestNothingIsFoundAfterItsDeletionByAnyNode_I3(t *testing.T) {
 		retryUntil(t, "delete "+target, 30*time.Second, func(ctx context.Context) error {
 			err := p.erase(ctx, target)
 			if connect.CodeOf(err) == connect.CodeNotFound {
-				return nil // a try before was applied
+				return nil // an earlier attempt was applied
 			}
 			return err
 		})
@@ -260,7 +259,7 @@ func TestNothingIsFoundAfterItsDeletionByAnyNode_I3(t *testing.T) {
 	erase(users[1], "knowledgeBases/one", "one")
 	erase(users[2], "knowledgeBases/two", "two")
 	sleep(t.Context(), 500*time.Millisecond)
-	// With time to take it back everything is there yet, and nobody may see it.
+	// During the undelete period, the data still exists but must be invisible.
 	retryUntil(t, "delete the tenant", 30*time.Second, func(ctx context.Context) error {
 		_, err := operators[0].tenants.DeleteTenant(ctx, &v1.DeleteTenantRequest{
 			Name:        "tenants/acme",
@@ -273,8 +272,8 @@ func TestNothingIsFoundAfterItsDeletionByAnyNode_I3(t *testing.T) {
 	w.end()
 }
 
-// I3: with several nodes on one database the owner is killed at steps of an erasure; another
-// ends it, with one receipt, and nothing is left in the store or to the next of the name.
+// I3: the owner is killed at steps of an erasure. Another node finishes it with one receipt, and leaves
+// nothing in the store or for a successor with the same name.
 func TestErasureOutlivesItsOwnerKilledOnTheWay_I3(t *testing.T) {
 	testsize.Long(t)
 	runInParallel(t)
@@ -304,8 +303,7 @@ func TestErasureOutlivesItsOwnerKilledOnTheWay_I3(t *testing.T) {
 	}
 }
 
-// eraseWithKill erases a target while each node ends itself at its nth step, the first of
-// them only; then all are healed.
+// eraseWithKill erases a target, crashes the first node that reaches its nth step, and heals the cluster.
 func (c *cluster) eraseWithKill(t *testing.T, n int, by []erasureClient, target, key string) (step string) {
 	t.Helper()
 	before, err := by[0].receipts(t.Context(), target)
@@ -374,7 +372,7 @@ func (c *cluster) eraseWithKill(t *testing.T, n int, by []erasureClient, target,
 	return step
 }
 
-// nothingOf wants that the store has nothing of a target, and that whoever takes its name sees nothing.
+// nothingOf checks that the store has no data of a target, and that a successor with its name sees none.
 func (c *cluster) nothingOf(t *testing.T, target string, users []erasureClient) {
 	t.Helper()
 	pool, err := c.connect(t.Context())

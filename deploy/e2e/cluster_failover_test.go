@@ -18,18 +18,17 @@ import (
 	"granary.dev/granary/internal/testkit/testsize"
 )
 
-// balancer is what stands in front of a cluster: it asks each node a few times
-// a second whether it is ready, and sends requests to those that are.
+// balancer is a load balancer. It polls each node's readiness, and routes requests to those that are ready.
 type balancer struct {
 	ready []atomic.Bool
 	stop  context.CancelFunc
 	done  sync.WaitGroup
 }
 
-// probeEvery is a load balancer's usual pace, or a little above.
+// probeEvery is a little more frequent than a typical load balancer's probes.
 const probeEvery = 250 * time.Millisecond
 
-// behindBalancer has a node that stops wait for the balancer, as it does by itself on other addresses than loopback.
+// behindBalancer makes a stopping node wait for the balancer, which is the default only off loopback.
 const behindBalancer = "stop_wait: 2s"
 
 func newBalancer(c *cluster) *balancer {
@@ -54,7 +53,7 @@ func (b *balancer) end() {
 	b.done.Wait()
 }
 
-// next gives the node after the last one, of those that are ready.
+// next returns the next ready node after last.
 func (b *balancer) next(last, nodes int) int {
 	for i := 1; b != nil && i <= nodes; i++ {
 		if n := (last + i) % nodes; b.ready[n].Load() {
@@ -64,7 +63,7 @@ func (b *balancer) next(last, nodes int) int {
 	return (last + 1) % nodes
 }
 
-// traffic is load that runs while a test does things to the cluster.
+// traffic is a background workload that runs while a test disturbs the cluster.
 type traffic struct {
 	*load
 	t       *testing.T
@@ -145,7 +144,7 @@ func (tr *traffic) finish() {
 		found.acked, bound(found.acked), found.histories, found.operations, tr.whys)
 }
 
-// owned gives the knowledge bases of a node.
+// owned returns the knowledge bases that a node owns.
 func (tr *traffic) owned(m *member) (out []kbRef) {
 	for b, name := range tr.owners.owners() {
 		if name == m.name {
@@ -155,7 +154,7 @@ func (tr *traffic) owned(m *member) (out []kbRef) {
 	return out
 }
 
-// timed are those of some knowledge bases whose clients only write.
+// timed returns those of bases whose clients only write.
 func (tr *traffic) timed(bases []kbRef) (out []kbRef) {
 	for _, b := range bases {
 		for _, w := range tr.workers {
@@ -167,7 +166,7 @@ func (tr *traffic) timed(bases []kbRef) (out []kbRef) {
 	return out
 }
 
-// richest is the member that owns most; nil when nobody owns anything.
+// richest returns the member that owns the most knowledge bases, or nil.
 func (tr *traffic) richest() (m *member, bases []kbRef) {
 	for _, candidate := range tr.cluster.members {
 		if owned := tr.owned(candidate); len(owned) > len(bases) {
@@ -177,8 +176,8 @@ func (tr *traffic) richest() (m *member, bases []kbRef) {
 	return m, bases
 }
 
-// awaitShare waits until a node that came back has a share again, as any would before the
-// next one is restarted.
+// awaitShare waits until a restarted node owns grains again, as a rolling restart would before the next
+// node.
 func (tr *traffic) awaitShare(m *member) {
 	sleep(tr.t.Context(), time.Second) // the balancer finds it
 	for end := time.Now().Add(10 * time.Second); len(tr.owned(m)) == 0 && time.Now().Before(end); {
@@ -186,11 +185,11 @@ func (tr *traffic) awaitShare(m *member) {
 	}
 }
 
-// window is a stretch of the history.
+// window is a time interval of the history.
 type window struct{ from, to int64 }
 
-// writeTimes gives how long writes took: the slowest of each of some knowledge
-// bases that was under way in a window, and all others outside of all windows.
+// writeTimes returns write latencies: the slowest of each moved knowledge base within its window, and all
+// writes outside of any window.
 func (tr *traffic) writeTimes(moved map[window][]kbRef) (slowest, calm []time.Duration) {
 	worst := make(map[window]map[kbRef]time.Duration)
 	for w, bases := range moved {
@@ -265,8 +264,8 @@ func TestClusterServesAKilledNodesKnowledgeBases_E5(t *testing.T) {
 	t.Log(quantiles("  of the slowest of each kill", worst))
 }
 
-// H3, A4: all nodes are restarted in turn under load, behind a load balancer
-// that repeats only what it never sent; no request fails.
+// H3, A4: no request fails during a rolling restart under load, behind a load balancer that retries only
+// unsent requests.
 func TestClusterRestartedInTurnFailsNoRequest_H3(t *testing.T) {
 	testsize.Long(t)
 	runInParallel(t)
@@ -325,8 +324,7 @@ func TestClusterRestartedInTurnFailsNoRequest_H3(t *testing.T) {
 	t.Log(quantiles("SIGTERM to the end of the process", stops))
 }
 
-// P7: a machine with four times the work it has processors for is slow, and no
-// node is taken for dead.
+// P7: on a machine with four times more load than CPUs, no node is evicted.
 func TestClusterEvictsNobodyOnABusyMachine_P7(t *testing.T) {
 	testsize.Long(t)
 	lasts := 7 * time.Second // more than two leases
@@ -367,7 +365,7 @@ func TestClusterEvictsNobodyOnABusyMachine_P7(t *testing.T) {
 	tr.finish()
 }
 
-// failUnlessStalled fails the test, unless the machine stalled for as long as a node may be silent.
+// failUnlessStalled reports the failures, unless the machine stalled long enough to explain them.
 func failUnlessStalled(t *testing.T, stalled time.Duration, failures []string) {
 	t.Helper()
 	for i, f := range failures {

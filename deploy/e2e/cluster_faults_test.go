@@ -19,25 +19,24 @@ import (
 	"granary.dev/granary/storage/pgtest"
 )
 
-// fault is one kind of harm. run does it and undoes it; it returns when the
-// victim may be harmed again.
+// fault is one kind of fault. run injects and repairs it, and returns when the victim may get the next.
 type fault struct {
 	name   string
 	weight int
-	store  bool // the store's, no node's
-	mild   bool // an operator's doing: not counted as a fault
+	store  bool // affects the store instead of a node
+	mild   bool // an operator's action, which does not count as a fault
 	run    func(ctx context.Context, r *rand.Rand, victim *member) error
 }
 
-// nemesis harms a cluster, some faults at a time, and never all nodes at once.
+// nemesis injects several faults at a time, but never into all nodes at once.
 type nemesis struct {
 	cluster *cluster
 	faults  []fault
 	lanes   int
-	spare   int // nodes that are never harmed at the same time
+	spare   int // how many nodes are always left alone
 
 	mu    sync.Mutex
-	due   []fault // kinds that were not done yet
+	due   []fault // kinds that have not been injected yet
 	left  int
 	hurt  map[int]bool
 	store bool
@@ -57,7 +56,7 @@ func newNemesis(c *cluster, lanes int, faults []fault) *nemesis {
 	}
 }
 
-// harm does n faults and returns when all are undone.
+// harm injects count faults, and returns when all are repaired.
 func (n *nemesis) harm(ctx context.Context, count int, seed uint64) {
 	n.mu.Lock()
 	n.left = count
@@ -74,7 +73,7 @@ func (n *nemesis) harm(ctx context.Context, count int, seed uint64) {
 	wg.Wait()
 }
 
-// once does one fault; false when there were enough.
+// once injects one fault, or returns false if none is left.
 func (n *nemesis) once(ctx context.Context, r *rand.Rand) bool {
 	n.mu.Lock()
 	f := n.choose(r)
@@ -91,7 +90,7 @@ func (n *nemesis) once(ctx context.Context, r *rand.Rand) bool {
 	} else {
 		n.mu.Unlock()
 		sleep(ctx, 50*time.Millisecond)
-		return true // somebody must be left to answer
+		return true // some node must be left to serve
 	}
 	if !f.mild {
 		n.left--
@@ -118,7 +117,7 @@ func (n *nemesis) once(ctx context.Context, r *rand.Rand) bool {
 	return true
 }
 
-// choose gives each kind at least once, in any order, if there are faults enough.
+// choose picks a random fault. Each kind is picked at least once if enough faults are left.
 func (n *nemesis) choose(r *rand.Rand) fault {
 	if len(n.due) > 0 && (n.left <= len(n.due) || r.IntN(2) == 0) {
 		return n.due[r.IntN(len(n.due))]
@@ -166,7 +165,7 @@ func (n *nemesis) String() string {
 // backTime is how long a node may take to serve again after a fault.
 const backTime = 30 * time.Second
 
-// awaitRecovery waits, most times, until the victim is ready: else the next fault meets it joining.
+// awaitRecovery usually waits until the victim is ready. Otherwise, the next fault hits it while it joins.
 func awaitRecovery(ctx context.Context, r *rand.Rand, m *member) error {
 	if r.IntN(4) == 0 {
 		sleep(ctx, time.Duration(r.IntN(3000))*time.Millisecond)
@@ -174,12 +173,12 @@ func awaitRecovery(ctx context.Context, r *rand.Rand, m *member) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, backTime)
 	defer cancel()
-	// A store that restarts meanwhile excuses the delay; the end of the round does not.
+	// A concurrent restart of the store may delay it. The end of the round checks readiness strictly.
 	_ = m.awaitReady(ctx)
 	return nil
 }
 
-// freezeDuration is how long a process is stopped: mostly about a lease, sometimes long.
+// freezeDuration picks how long a process is frozen: usually about a lease, sometimes much longer.
 func freezeDuration(r *rand.Rand, longest time.Duration) time.Duration {
 	d := time.Second + time.Duration(r.Int64N(int64(4*time.Second)))
 	if r.IntN(4) == 0 {
@@ -229,7 +228,7 @@ func (c *cluster) faultStore(mode pgtest.Mode) func(context.Context, *rand.Rand,
 	}
 }
 
-// faultPause keeps the store away for some seconds: longer than a lease, at times.
+// faultPause stops the store for some seconds, sometimes longer than a lease.
 func (c *cluster) faultPause(ctx context.Context, r *rand.Rand, _ *member) error {
 	c.pgMu.Lock()
 	defer c.pgMu.Unlock()
@@ -244,7 +243,7 @@ func (c *cluster) faultPause(ctx context.Context, r *rand.Rand, _ *member) error
 	return resume()
 }
 
-// processFaults need no namespaces.
+// processFaults returns the faults that need no network namespaces.
 func (c *cluster) processFaults(longestFreeze time.Duration) []fault {
 	return []fault{
 		{name: "kill -9", weight: 8, run: faultKill},
@@ -257,8 +256,8 @@ func (c *cluster) processFaults(longestFreeze time.Duration) []fault {
 	}
 }
 
-// relocate has an operator move a tenant to a node, or give it back to the
-// table. The cluster may refuse, for instance while partitions are moving.
+// relocate moves a tenant to a node, or back to its default placement. The cluster may reject that, such as
+// while partitions are moving.
 func (c *cluster) relocate(ctx context.Context, r *rand.Rand, m *member) error {
 	if c.network != nil { // the command would have to run in the node's namespace
 		return nil
@@ -283,7 +282,7 @@ func (c *cluster) relocate(ctx context.Context, r *rand.Rand, m *member) error {
 	return nil
 }
 
-// killAll ends every process at once and starts them again.
+// killAll kills all nodes at once, and restarts them.
 func (n *nemesis) killAll() error {
 	n.mu.Lock()
 	n.count["kill -9 of all"]++
@@ -300,7 +299,7 @@ func (n *nemesis) killAll() error {
 	return errors.Join(errs...)
 }
 
-// networkFaults cut links. Which: of the victim to and from whom.
+// networkFaults returns faults that cut the victim's links, in different directions and to different peers.
 func (c *cluster) networkFaults() []fault {
 	others := func(m *member) (out []string) {
 		for _, o := range c.members {

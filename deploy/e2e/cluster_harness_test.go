@@ -24,7 +24,7 @@ import (
 	"granary.dev/granary/storage/pgtest"
 )
 
-// clusterOptions say what kind of cluster a test needs.
+// clusterOptions configures a test cluster.
 type clusterOptions struct {
 	nodes   int
 	seed    uint64
@@ -33,7 +33,7 @@ type clusterOptions struct {
 	config  string // a configuration file's content, beside the flags
 	crash   bool   // nodes have crash points
 	standby bool   // PostgreSQL has an asynchronous standby, and the URL names both
-	from    string // path of the program that nodes begin with; "": today's
+	from    string // the binary that nodes start with; "": the one under test
 }
 
 // cluster is a private PostgreSQL and some processes of the real binary.
@@ -50,19 +50,19 @@ type cluster struct {
 	url  string     // of the database
 
 	mu        sync.Mutex
-	surprises []string // what no process should have done
-	cutOff    int      // orderly stops that cut calls off
+	surprises []string // unexpected behavior of processes
+	cutOff    int      // graceful stops that cancelled calls
 }
 
-// member is one node's place: its name, addresses and data outlive its processes.
+// member is one node. Its name, addresses and data outlive its processes.
 type member struct {
 	cluster      *cluster
 	index        int
 	name, data   string
 	api          string
 	args         []string
-	crashAt      string // file of its crash points; "" for the binary without
-	program      string // that it runs from its next start on
+	crashAt      string // the crash point file; "" without crash points
+	program      string // the binary for its next start
 	dial         func(ctx context.Context, network, addr string) (net.Conn, error)
 	log          *os.File
 	probe        *http.Client
@@ -71,7 +71,7 @@ type member struct {
 	cmd          *exec.Cmd
 	ended        chan struct{}
 	expectToFail bool
-	closing      bool // nothing is started any more
+	closing      bool // no further process is started
 }
 
 // newCluster starts PostgreSQL and all nodes, and waits until they are ready.
@@ -151,7 +151,7 @@ func (c *cluster) startStandby(t *testing.T) {
 	c.url = strings.Replace(c.url, "/postgres?", ","+second.Host+"/postgres?target_session_attrs=read-write&", 1)
 }
 
-// newMember lays out a node: fixed ports, so that it comes back where it was.
+// newMember configures a node with fixed ports, so that it restarts at the same addresses.
 func (c *cluster) newMember(t *testing.T, i int) *member {
 	t.Helper()
 	m := &member{
@@ -224,7 +224,7 @@ func (c *cluster) newMember(t *testing.T, i int) *member {
 	return m
 }
 
-// seeds is the gossip address of the first member; mine if I am the first.
+// seeds returns the first member's gossip address, or mine if there is no member yet.
 func (c *cluster) seeds(mine string) string {
 	if len(c.members) == 0 {
 		return mine
@@ -281,7 +281,7 @@ func (c *cluster) surprise(format string, args ...any) {
 	c.surprises = append(c.surprises, time.Now().UTC().Format("15:04:05.000 ")+fmt.Sprintf(format, args...))
 }
 
-// signal sends a signal to the process; last says that it should end of it.
+// signal sends a signal to the process. last means that the process is expected to exit.
 func (m *member) signal(s syscall.Signal, last bool) (ended <-chan struct{}, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -293,10 +293,10 @@ func (m *member) signal(s syscall.Signal, last bool) (ended <-chan struct{}, err
 	return m.ended, m.cmd.Process.Signal(s)
 }
 
-// kill ends the process the hard way.
+// kill sends SIGKILL and waits for the exit.
 func (m *member) kill() error {
 	ended, err := m.signal(syscall.SIGKILL, true)
-	if errors.Is(err, os.ErrProcessDone) { // by itself, and nobody has noticed yet
+	if errors.Is(err, os.ErrProcessDone) { // it exited by itself just before
 		err = nil
 	}
 	if err == nil {
@@ -305,10 +305,10 @@ func (m *member) kill() error {
 	return err
 }
 
-// stopTime is how long an orderly stop may take: requests, grains, membership.
+// stopTime bounds a graceful stop, which drains requests and grains and leaves the cluster.
 const stopTime = 30 * time.Second
 
-// stop asks the process to end in the orderly way; it must, in good time.
+// stop sends SIGTERM, and requires the process to exit in time.
 func (m *member) stop() (took time.Duration, err error) {
 	begin := time.Now()
 	m.mu.Lock()
@@ -327,7 +327,7 @@ func (m *member) stop() (took time.Duration, err error) {
 	switch code, why := cmd.ProcessState.ExitCode(), m.lastWords(); {
 	case code == 0:
 	case cmd.ProcessState.Sys().(syscall.WaitStatus).Signal() == syscall.SIGTERM && m.unborn():
-	case strings.Contains(why, "were cut off"): // they waited for what another fault keeps away
+	case strings.Contains(why, "were cut off"): // the calls were blocked by another fault
 		m.cluster.mu.Lock()
 		m.cluster.cutOff++
 		m.cluster.mu.Unlock()
@@ -337,14 +337,14 @@ func (m *member) stop() (took time.Duration, err error) {
 	return time.Since(begin), nil
 }
 
-// unborn tells that the node has logged nothing since its last start: a signal may have
-// met the process before its program could take any.
+// unborn reports whether the node has logged nothing since its start. A signal may then have arrived before
+// its handler was installed.
 func (m *member) unborn() bool {
 	raw, err := os.ReadFile(m.log.Name())
 	return err == nil && bytes.LastIndex(raw, []byte("Z start\n")) > bytes.LastIndex(raw, []byte(" level="))
 }
 
-// lastWords is the last line of the node's log.
+// lastWords returns the last line of the node's log.
 func (m *member) lastWords() string {
 	raw, err := os.ReadFile(m.log.Name())
 	if err != nil {
@@ -354,7 +354,7 @@ func (m *member) lastWords() string {
 	return lines[len(lines)-1]
 }
 
-// ready asks the node whether it should get requests.
+// ready checks the node's readiness endpoint.
 func (m *member) ready(ctx context.Context) error {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+m.api+"/ready", nil)
 	if err != nil {
@@ -393,7 +393,7 @@ func (m *member) awaitReady(ctx context.Context) error {
 	}
 }
 
-// finish ends all processes and reports what they should not have done.
+// finish kills all processes, and reports their unexpected behavior.
 func (c *cluster) finish(t *testing.T) {
 	for _, m := range c.members {
 		m.mu.Lock()

@@ -15,41 +15,40 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// action is what a client asks of a knowledge base.
+// action is a kind of operation on a knowledge base.
 type action string
 
 const (
 	actPut    action = "put"    // create a document, or its next version
 	actDelete action = "delete" // delete a document
-	actSet    action = "set"    // change the description, whatever it is
-	actSwap   action = "swap"   // change the description if it is still the one that was read
+	actSet    action = "set"    // set the description unconditionally
+	actSwap   action = "swap"   // set the description if it is unchanged since the last read
 	actGet    action = "get"    // read a document
 	actRead   action = "read"   // read description and revision
 	actList   action = "list"   // read all documents
-	actSearch action = "search" // search one word at a least revision
+	actSearch action = "search" // search for one word with a minimum revision
 )
 
 func (a action) writes() bool {
 	return a == actPut || a == actDelete || a == actSet || a == actSwap
 }
 
-// outcome of an operation, as its client knows it.
+// opOutcome is an operation's outcome, as its client knows it.
 type opOutcome uint8
 
 const (
-	outcomeUnknown opOutcome = iota // no answer that says what happened
+	outcomeUnknown opOutcome = iota // no conclusive response
 	outcomeOK
-	outcomeRejected // the knowledge base decided against it
+	outcomeRejected // the knowledge base rejected it
 )
 
-// docState is a document as clients see it: the zero value is a document that
-// is not there.
+// docState is a document as clients see it. The zero value means that it does not exist.
 type docState struct {
 	version int64
 	value   string // id of the put that wrote it
 }
 
-// op is one operation of a client, with all its tries.
+// op is one operation of a client, including its retries.
 type op struct {
 	id     string // also its idempotency key, its request id and the value it writes
 	client int
@@ -61,26 +60,26 @@ type op struct {
 	word   string
 
 	call, end int64 // nanoseconds since the history began
-	last      int64 // when the last try began
+	last      int64 // when the last attempt began
 	tries     int
-	// loose: a try other than the one that was answered may still be under way.
+	// loose means that an attempt other than the answered one may still be in flight.
 	loose bool
 
 	fate   opOutcome
-	reason string // of a refusal or of the last failure
+	reason string // of the rejection or the last failure
 
-	revision int64 // of the answer; 0: it has none
-	config   int64 // configuration version of the answer
+	revision int64 // from the response; 0 if it has none
+	config   int64 // the configuration version in the response
 	state    docState
 	docs     map[string]docState
-	text     string // description of the answer
+	text     string // the description in the response
 	hits     []string
 }
 
 // kbRef names a knowledge base.
 type kbRef struct{ tenant, kb string }
 
-// String gives tenant/name.
+// String returns tenant/name.
 func (b kbRef) String() string { return b.tenant + "/" + b.kb }
 
 // history is what all clients did, in memory. Safe for concurrent use.
@@ -101,7 +100,7 @@ func (h *history) add(o *op) {
 	h.ops = append(h.ops, o)
 }
 
-// byBase gives the operations of each knowledge base.
+// byBase groups the operations by knowledge base.
 func (h *history) byBase() map[kbRef][]*op {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -112,13 +111,12 @@ func (h *history) byBase() map[kbRef][]*op {
 	return out
 }
 
-// firstWrite finds the first acknowledged write of a knowledge base that was
-// sent after a moment, and says how long after it the acknowledgement came.
+// firstWrite returns the time from since to the acknowledgement of the first write that was sent after it.
 func (h *history) firstWrite(b kbRef, since int64) (time.Duration, bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	first := int64(0)
-	for i := len(h.ops) - 1; i >= 0 && h.ops[i].end > since; i-- { // they are in order of their ends, nearly
+	for i := len(h.ops) - 1; i >= 0 && h.ops[i].end > since; i-- { // the operations are roughly ordered by their ends
 		if o := h.ops[i]; o.base == b && o.fate == outcomeOK && o.action.writes() && o.last >= since {
 			first = o.end
 		}
@@ -128,7 +126,7 @@ func (h *history) firstWrite(b kbRef, since int64) (time.Duration, bool) {
 
 // kbState is the model: one knowledge base, executed one operation at a time.
 type kbState struct {
-	revision int64 // the least the knowledge base must have reached
+	revision int64 // a lower bound
 	config   int64
 	text     string
 	docs     string // "id=version:value;" of each document, sorted
@@ -166,7 +164,7 @@ func encodeDocs(docs map[string]docState) string {
 	return s.docs
 }
 
-// input and output of a step of the model.
+// stepInput and stepOutput describe one step of the model.
 type stepInput struct {
 	action action
 	doc    string
@@ -183,8 +181,7 @@ type stepOutput struct {
 	text     string
 }
 
-// step executes one operation on the model and reports whether the knowledge
-// base could have answered so.
+// step applies one operation to the model, and reports whether its output is possible.
 func step(s kbState, in stepInput, out stepOutput) (bool, kbState) {
 	if out.fate == outcomeRejected {
 		return isValidRejection(s, in), s
@@ -217,18 +214,18 @@ func step(s kbState, in stepInput, out stepOutput) (bool, kbState) {
 	return ok, next
 }
 
-// isValidRejection reports whether the refusal of a write was right.
+// isValidRejection reports whether the model allows a write to be rejected.
 func isValidRejection(s kbState, in stepInput) bool {
 	switch in.action {
 	case actSwap:
 		return in.expect != s.config
-	case actDelete, actPut: // not there; or being deleted, which nobody else sees
+	case actDelete, actPut: // missing, or being deleted, which looks the same to others
 		return s.doc(in.doc) == docState{}
 	}
 	return false
 }
 
-// model is one knowledge base, from the state in which its history begins.
+// model returns the porcupine model of a knowledge base with this initial state.
 func model(begin kbState) porcupine.Model {
 	return porcupine.Model{
 		Init: func() any { return begin },
@@ -246,9 +243,8 @@ func model(begin kbState) porcupine.Model {
 	}
 }
 
-// operations makes the history the model is checked against. applied gives the
-// revision at which the journal has a write, 0 if it has not: a write nobody
-// answered took effect there or never, and its interval stays open to the end.
+// operations converts ops to a porcupine history. applied returns a write's revision in the journal, or 0.
+// A write without a response took effect there or never, so its interval stays open.
 func operations(ops []*op, applied func(*op) int64) []porcupine.Operation {
 	var out []porcupine.Operation
 	add := func(o *op, call, end int64, res stepOutput) {
@@ -267,7 +263,7 @@ func operations(ops []*op, applied func(*op) int64) []porcupine.Operation {
 				docs:     encodeDocs(o.docs),
 				text:     o.text,
 			}
-			if o.action == actDelete { // its answer is empty
+			if o.action == actDelete { // its response is empty
 				res.revision = applied(o)
 			}
 			add(o, o.call, o.end, res)

@@ -23,8 +23,8 @@ import (
 	"granary.dev/granary/storage/sealed/sealedtest"
 )
 
-// connect opens connections to the database, from beside it when it is in a
-// namespace: the tests' own look is never cut off.
+// connect opens a pool to the database. It dials from the database's own network namespace, so that
+// partitions do not affect the checks.
 func (c *cluster) connect(ctx context.Context) (*pgxpool.Pool, error) {
 	cfg, err := pgxpool.ParseConfig(c.url)
 	if err != nil {
@@ -37,7 +37,7 @@ func (c *cluster) connect(ctx context.Context) (*pgxpool.Pool, error) {
 	return pgxpool.NewWithConfig(ctx, cfg)
 }
 
-// allowNetwork lets the nodes' addresses in; initdb allows loopback only.
+// allowNetwork lets the nodes' addresses connect, since initdb allows only loopback.
 func (c *cluster) allowNetwork(t *testing.T) {
 	t.Helper()
 	var path string
@@ -103,7 +103,7 @@ func (c *cluster) signingKey(t *testing.T) []byte {
 	return nil
 }
 
-// view names the members by the store, and everyone who was given up or left.
+// view describes the stored view: the active members, and those that were evicted or have left.
 func (c *cluster) view(t *testing.T) (text string) {
 	t.Helper()
 	pool, err := c.connect(t.Context())
@@ -128,12 +128,11 @@ type event struct {
 	event     kb.Event
 }
 
-// journal is what the store holds of one knowledge base, read behind the
-// cluster's back.
+// journal is a knowledge base's journal, read directly from the database.
 type journal struct {
 	head, erased int64
 	events       []event
-	applied      map[string][]event // what clients asked for, by request id
+	applied      map[string][]event // the events that clients caused, by request id
 }
 
 // clientEvents are the events that only clients cause.
@@ -199,7 +198,7 @@ func readJournal(ctx context.Context, pool *pgxpool.Pool, b kbRef) (*journal, er
 	return j, nil
 }
 
-// ownership watches the owner rows: who wrote them says who owned what when.
+// ownership polls the owner rows, and checks their history.
 type ownership struct {
 	pool *pgxpool.Pool
 	stop context.CancelFunc
@@ -220,7 +219,7 @@ type ownerRow struct {
 	released   bool
 }
 
-// watchOwners looks at all owner rows, about twenty times a second.
+// watchOwners polls all owner rows about twenty times a second.
 func (c *cluster) watchOwners(t *testing.T) *ownership {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -252,7 +251,7 @@ func (w *ownership) end() {
 	w.pool.Close()
 }
 
-// look reads the rows in one snapshot; a store that restarts is looked at later.
+// look reads the rows in one snapshot. It ignores errors, since the store may be restarting.
 func (w *ownership) look(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
@@ -277,8 +276,8 @@ func (w *ownership) look(ctx context.Context) {
 	}
 }
 
-// compare wants that epochs only rise (INV2), that an epoch has one activation on
-// one node (INV1), that what was released stays so, and that heads only rise.
+// compare checks that epochs only rise (INV2), that an epoch has one activation on one node (INV1), that a
+// release is final, and that heads only rise.
 func (w *ownership) compare(grain string, now ownerRow) {
 	was, known := w.last[grain]
 	w.last[grain] = now
@@ -298,7 +297,7 @@ func (w *ownership) compare(grain string, now ownerRow) {
 	}
 }
 
-// owes says what the store knows of unfinished work of a knowledge base.
+// owes describes a knowledge base's pending wake-ups.
 func (w *ownership) owes(b kbRef) []string {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
@@ -314,7 +313,7 @@ func (w *ownership) owes(b kbRef) []string {
 	return nil
 }
 
-// owners gives the node name of each knowledge base's last owner.
+// owners returns the name of each knowledge base's last owner.
 func (w *ownership) owners() map[kbRef]string {
 	w.mu.Lock()
 	defer w.mu.Unlock()

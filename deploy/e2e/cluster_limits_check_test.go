@@ -17,17 +17,17 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// question asks for something by its name, which is another tenant's or nobody's.
+// question is a request for a named resource, which is either another tenant's or does not exist.
 type question struct {
 	method  string
 	message func(name string) proto.Message
 	theirs  string
-	nobodys string // as long
-	want    string // the answer to nobodys
+	nobodys string // an unused name of the same length
+	want    string // the response for nobodys
 }
 
-// questions are a sample of what a stranger may try. The whole matrix is tried in calm,
-// in cmd/internal/node.
+// questions returns a sample of cross-tenant requests. cmd/internal/node tests the full matrix without
+// faults.
 func (l *limitsEnv) questions() []*question {
 	l.t.Helper()
 	other := l.client(1)
@@ -124,7 +124,7 @@ func (l *limitsEnv) questions() []*question {
 	}
 }
 
-// ask gives what the first tenant can tell of an answer, and false when there was trouble.
+// ask returns the response as the first tenant sees it, or false after a transient error.
 func (q *question) ask(ctx context.Context, c *client, node int, name string) (string, bool) {
 	ctx, cancel := context.WithTimeout(ctx, 4*time.Second)
 	defer cancel()
@@ -137,7 +137,7 @@ func (q *question) ask(ctx context.Context, c *client, node int, name string) (s
 		a.status, len(a.body), a.code, a.reason, strings.ReplaceAll(a.message, name, "NAME"), t.err), true
 }
 
-// checkOtherTenants asks for what is another tenant's, all the time.
+// checkOtherTenants continuously requests another tenant's resources.
 func (l *limitsEnv) checkOtherTenants(ctx context.Context, all []*question) {
 	c := l.client(0)
 	for n := 0; !l.over(); n++ {
@@ -152,7 +152,7 @@ func (l *limitsEnv) checkOtherTenants(ctx context.Context, all []*question) {
 	}
 }
 
-// owner is the node that has a tenant's grain.
+// owner returns the node that owns a tenant's grain.
 func (l *limitsEnv) owner(who int) *member {
 	l.t.Helper()
 	pool, err := l.cluster.connect(l.t.Context())
@@ -175,12 +175,12 @@ func (l *limitsEnv) owner(who int) *member {
 	return nil
 }
 
-// after is the member behind another.
+// after returns the nth member after m.
 func (l *limitsEnv) after(m *member, n int) *member {
 	return l.cluster.members[(m.index+n)%len(l.cluster.members)]
 }
 
-// faults does one harm after another.
+// faults injects the faults in sequence.
 func (l *limitsEnv) faults() {
 	ctx := l.t.Context()
 	do := func(what string, err error) {
@@ -225,7 +225,7 @@ func (l *limitsEnv) faults() {
 	back(m)
 }
 
-// settle waits until no place is in use any more, as all nodes say.
+// settle waits until all nodes report that no permit is in use.
 func (l *limitsEnv) settle() {
 	l.t.Helper()
 	l.model.hurry.Store(true)
@@ -245,7 +245,7 @@ func (l *limitsEnv) settle() {
 	}
 }
 
-// ended reports whether all documents of a tenant have ended.
+// ended reports whether all of a tenant's documents are in a terminal state.
 func (l *limitsEnv) ended(c *client, who int) bool {
 	for k := range limitKBs {
 		res := &v1.ListDocumentsResponse{}
@@ -265,14 +265,14 @@ func (l *limitsEnv) ended(c *client, who int) bool {
 	return true
 }
 
-// check compares what was counted with the limits, and has everything counted anew.
+// check compares the observations with the limits, and runs a recount.
 func (l *limitsEnv) check(all []*question) {
 	t := l.t
 	t.Helper()
 	for _, w := range append(append(l.wrong, l.leaks.found...), l.model.violated...) {
 		t.Error(w)
 	}
-	// One place stays free for words, which need no model.
+	// One permit is reserved for keyword indexing, which does not call the model.
 	if most := max(l.model.most[l.tenants[0].marker], l.model.most[l.tenants[1].marker]); most < limitRuns-1 {
 		t.Errorf("no tenant had more than %d runs at the model at once: this shows nothing of a limit of %d",
 			most, limitRuns)
@@ -282,7 +282,7 @@ func (l *limitsEnv) check(all []*question) {
 	calls := quotaOf(res.GetUsage(), "api_calls_per_hour")
 	limit := calls.GetLimit()
 	if calls.GetWindowStart().AsTime().After(l.began) {
-		limit += limitCalls * 3 / 2 // of the window before
+		limit += limitCalls * 3 / 2 // carried over from the previous window
 	}
 	// While the owner is unreachable, each node admits up to 1/20 of the limit on credit. Credit that is charged
 	// after the last token was leased takes the usage above the limit.
@@ -311,7 +311,7 @@ func (l *limitsEnv) check(all []*question) {
 	)
 }
 
-// stillThere wants that nothing was taken from the tenant whose things a stranger named.
+// stillThere checks that the cross-tenant requests deleted nothing.
 func (l *limitsEnv) stillThere(all []*question) {
 	other := l.client(1)
 	for _, q := range all {
@@ -325,7 +325,7 @@ func (l *limitsEnv) stillThere(all []*question) {
 	}
 }
 
-// raise gives the last tenant calls enough for the recount.
+// raise raises the last tenant's call limit, so that it can run the recount.
 func (l *limitsEnv) raise() {
 	operator := l.cluster.client(tenant{token: l.operator}, nil, l.leaks)
 	defer operator.close()
@@ -333,7 +333,7 @@ func (l *limitsEnv) raise() {
 		LimitOverrides: &v1.TenantLimits{ApiCallsPerHour: 100 * limitCalls}}, &v1.UpdateTenantResponse{})
 }
 
-// recount is what an admin does who wants to know whether the counters are right.
+// recount runs `granary usage --recount`, and checks for drift.
 func (l *limitsEnv) recount(who int) {
 	l.t.Helper()
 	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(500 * time.Millisecond) {

@@ -30,17 +30,16 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// slowModel is an embedding server that takes its time and knows whose texts it is
-// asked for: each run of a document asks once at a time, so that it sees from outside
-// how many of a tenant's runs work at once.
+// slowModel is a slow embedding service that recognizes each tenant's texts. A run makes one request at a
+// time, so the service observes how many of a tenant's runs are concurrent.
 type slowModel struct {
 	server *httptest.Server
 	limit  int
-	hurry  atomic.Bool // it takes no time any more
+	hurry  atomic.Bool // disables the delay
 
 	mu       sync.Mutex
 	working  map[string]int
-	over     map[string]time.Time // since when there are too many
+	over     map[string]time.Time // since when each tenant is above the limit
 	most     map[string]int
 	asked    int
 	violated []string
@@ -48,8 +47,8 @@ type slowModel struct {
 
 const (
 	modelTime = 1200 * time.Millisecond
-	// overTime is how long there may seem to be more runs than the limit: this process
-	// hears of the end of a connection later than the node that ended it.
+	// overTime is how long a tenant may appear to be above the limit. This process notices a closed
+	// connection later than the node that closed it.
 	overTime = 500 * time.Millisecond
 )
 
@@ -111,7 +110,7 @@ func (m *slowModel) add(whose string, n int) {
 	m.most[whose] = max(m.most[whose], m.working[whose])
 }
 
-// judge notes a tenant that has had too many runs all the time.
+// judge records a violation if a tenant has been above the limit for overTime.
 func (m *slowModel) judge(whose string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -121,7 +120,7 @@ func (m *slowModel) judge(whose string) {
 	}
 }
 
-// limitsEnv is a cluster whose tenants have limits, its load, and what is counted.
+// limitsEnv is a cluster whose tenants have limits, with its workload and statistics.
 type limitsEnv struct {
 	t        *testing.T
 	cluster  *cluster
@@ -134,9 +133,9 @@ type limitsEnv struct {
 	load     sync.WaitGroup
 
 	mu      sync.Mutex
-	done    map[string]int // what the load did, by what came of it
-	served  int            // calls of the last tenant that were let in
-	refused int            // and that its limit of calls refused
+	done    map[string]int // operations by result
+	served  int            // the last tenant's admitted calls
+	refused int            // and those that its call limit rejected
 	wrong   []string
 }
 
@@ -146,10 +145,10 @@ const (
 	limitKBs   = 4 // knowledge bases of each tenant
 )
 
-// B1, B4, E5: uploads, deletions, cancellations and imports go on while nodes are
-// killed, drained and frozen, the tenants' owners among them. At no moment a tenant has
-// more runs than its limit, nor more calls than its limit and credit; a stranger's ids are answered like unknown
-// ones; and afterwards all places are free and no counter has drifted.
+// B1, B4, E5: uploads, deletions, cancellations and imports run while nodes, including the tenants' owners,
+// are killed, drained and frozen. No tenant exceeds its concurrency limit, or its call limit plus credit.
+// Another tenant's ids get the same response as unknown ones. Afterwards, all permits are free and no
+// counter has drifted.
 func TestClusterKeepsLimitsAndDoorsUnderFaults_B1_B4_E5(t *testing.T) {
 	testsize.Long(t)
 	runInParallel(t)
@@ -234,7 +233,7 @@ func newLimitsEnv(t *testing.T) *limitsEnv {
 	return l
 }
 
-// kbName is a tenant's own: no other has a knowledge base of the name.
+// kbName returns a knowledge base name that only one tenant uses.
 func kbName(tenant, k int) string { return fmt.Sprintf("base-%d-%d", tenant, k) }
 
 func (l *limitsEnv) client(i int) *client {
@@ -243,7 +242,7 @@ func (l *limitsEnv) client(i int) *client {
 	return c
 }
 
-// run does something beside the faults until they are over.
+// run runs f in the background until the faults are over.
 func (l *limitsEnv) run(f func(ctx context.Context)) {
 	ctx, cancel := context.WithCancel(l.t.Context())
 	l.load.Go(func() {
@@ -275,7 +274,7 @@ func (l *limitsEnv) finds(format string, args ...any) {
 	}
 }
 
-// work adds, changes, cancels, processes anew and deletes documents of a knowledge base.
+// work adds, updates, cancels, reprocesses and deletes documents of a knowledge base.
 func (l *limitsEnv) work(ctx context.Context, who, k int) {
 	c, r, kb := l.client(who), rand.New(rand.NewPCG(l.cluster.seed, uint64(10*who+k))), kbName(who, k)
 	for n := 0; !l.over(); n++ {
@@ -387,7 +386,7 @@ func (l *limitsEnv) imports(ctx context.Context, who int, archive string) {
 	}
 }
 
-// watchUsage wants that what nodes were granted is never more than the limit.
+// watchUsage checks that the nodes' grants never exceed the limit.
 func (l *limitsEnv) watchUsage(ctx context.Context, who int) {
 	c := l.client(who)
 	for n := 0; !l.over(); n++ {
@@ -414,8 +413,7 @@ func quotaOf(u *v1.Usage, metric string) *v1.Quota {
 	return u.GetQuotas()[at]
 }
 
-// calls calls for the last tenant until the faults are over and its limit is used up,
-// and counts.
+// calls makes and counts calls of the last tenant, until the faults are over and its limit is reached.
 func (l *limitsEnv) calls(ctx context.Context) {
 	c := l.client(2)
 	for n := 0; !l.over() || l.refused == 0 && l.served <= 2*limitCalls; n++ {

@@ -21,14 +21,14 @@ import (
 
 const (
 	docsPerKB = 8
-	opTime    = 20 * time.Second // how long a client goes on with one operation
+	opTime    = 20 * time.Second // how long a client retries one operation
 )
 
-// sharedKBState is what the clients of a knowledge base tell each other: what one was
-// told, all the others must see from then on.
+// sharedKBState is the knowledge that a knowledge base's clients share. What one has seen, all must see
+// from then on.
 type sharedKBState struct {
 	base  kbRef
-	begin kbState // how it was created
+	begin kbState // the initial state
 
 	mu       sync.Mutex
 	revision int64
@@ -49,15 +49,15 @@ func (s *sharedKBState) learn(o *op) {
 	}
 }
 
-// load is some clients that use some knowledge bases until they are stopped.
+// load is the state that all workers of a workload share.
 type load struct {
 	history *history
 	think   time.Duration // longest pause between two operations of a client
 	round   string        // makes ids unique over rounds
 
 	mu     sync.Mutex
-	broken []string       // answers no client should get
-	whys   map[string]int // tries, by what became of them
+	broken []string       // responses that no client should get
+	whys   map[string]int // attempts by result
 }
 
 func newLoad(round string, think time.Duration) *load {
@@ -76,8 +76,7 @@ func (l *load) note(t attemptResult) {
 	l.whys[t.why()]++
 }
 
-// firstWrite waits for the first acknowledged write of a knowledge base that
-// was sent after a moment, and says how long after it that was.
+// firstWrite waits for an acknowledged write that was sent after since, and returns how long that took.
 func (l *load) firstWrite(ctx context.Context, b kbRef, since int64) (time.Duration, bool) {
 	for {
 		if d, ok := l.history.firstWrite(b, since); ok {
@@ -98,13 +97,13 @@ type worker struct {
 	number int
 	random *rand.Rand
 	count  int
-	node   int       // the last one asked
-	only   action    // what it does; "": a mix
-	calm   int       // its pauses are so many times as long
-	front  *balancer // chooses the node and repeats only what was never sent; nil: see perform
+	node   int       // the node of the last attempt
+	only   action    // its only action; "": a mix
+	calm   int       // lengthens its pauses by this factor
+	front  *balancer // picks the node and retries only unsent requests; nil: see perform
 }
 
-// run works until stop is closed; the operation under way is finished.
+// run performs operations until stop is closed, and finishes the current one.
 func (w *worker) run(ctx context.Context, stop <-chan struct{}) {
 	for {
 		pause := time.NewTimer(time.Duration(w.random.Int64N(int64(w.load.think)+1) * int64(1+w.calm)))
@@ -154,13 +153,12 @@ func (w *worker) newOp(a action) *op {
 		o.word, o.doc = p.word, p.doc
 	}
 	if a == actSwap && w.random.IntN(4) == 0 && o.expect > 1 {
-		o.expect-- // must be refused
+		o.expect-- // must be rejected
 	}
 	return o
 }
 
-// wordOf makes the word of a put that no other text has. It has letters only and
-// an end that no stemmer changes.
+// wordOf returns a unique word for a put. It has only letters, and an ending that no stemmer changes.
 func wordOf(id string) string {
 	var b strings.Builder
 	h := fnvOf(id)
@@ -171,11 +169,11 @@ func wordOf(id string) string {
 	return b.String() + "xq"
 }
 
-// perform sends an operation until it is answered or its time is over. Each try
-// goes to the next node, with the same key.
+// perform retries an operation until it gets a response or times out. Each attempt goes to the next node,
+// with the same idempotency key.
 func (w *worker) perform(ctx context.Context, o *op) {
 	patience := opTime
-	if w.front == nil && w.random.IntN(8) == 0 { // and never knows what became of it
+	if w.front == nil && w.random.IntN(8) == 0 { // an impatient client may never learn the outcome
 		patience = time.Duration(100+w.random.IntN(1500)) * time.Millisecond
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
@@ -196,10 +194,10 @@ func (w *worker) perform(ctx context.Context, o *op) {
 	}
 }
 
-// attempt makes one try and reports whether the operation is over.
+// attempt sends the operation once, and reports whether it is finished.
 func (w *worker) attempt(ctx context.Context, o *op) bool {
 	patience := time.Duration(1000+w.random.IntN(4000)) * time.Millisecond
-	if w.front != nil { // there is no second try
+	if w.front != nil { // there is no second attempt
 		patience = opTime
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
@@ -232,7 +230,7 @@ func (w *worker) attempt(ctx context.Context, o *op) bool {
 	return o.loose && w.front != nil
 }
 
-// refusals are the only ones each action may meet.
+// refusals lists the only rejection that each action may get.
 var refusals = map[action]string{
 	actPut:    "DOCUMENT_STATE",
 	actDelete: "DOCUMENT_NOT_FOUND",
@@ -249,7 +247,7 @@ func (w *worker) refused(o *op, t attemptResult) {
 	}
 	o.fate = outcomeRejected
 	if o.action == actGet {
-		o.fate = outcomeOK // it saw that there is none
+		o.fate = outcomeOK // it observed that the document is missing
 	}
 }
 
@@ -300,7 +298,7 @@ func (w *worker) request(o *op) (method string, req, res proto.Message) {
 
 // text is the source of a put: mostly a few chunks, sometimes many.
 func (w *worker) text(o *op) string {
-	r := rand.New(rand.NewPCG(fnvOf(o.id), 7)) // the same in each try
+	r := rand.New(rand.NewPCG(fnvOf(o.id), 7)) // the same in each attempt
 	words := strings.Fields(
 		"granary stores wheat barley oats in tall silos beside the river where barges load at dawn and millers grind flour",
 	)
@@ -316,7 +314,7 @@ func (w *worker) text(o *op) string {
 	return b.String()
 }
 
-// read takes over what an answer says.
+// read copies a response into o.
 func (w *worker) read(o *op, res proto.Message) {
 	switch r := res.(type) {
 	case *granaryv1.CreateDocumentResponse:

@@ -12,10 +12,10 @@ import (
 	"testing"
 )
 
-// trouble are lines of a node's log that no fault excuses.
+// trouble matches log lines that no injected fault can explain.
 var trouble = regexp.MustCompile(`(?m)^(panic:|fatal error:|WARNING: DATA RACE)|msg="internal error"|grain panicked`)
 
-// checkLogs wants no crash and no secret in the nodes' logs.
+// checkLogs checks that the nodes' logs contain no crash and no secret.
 func (c *cluster) checkLogs(t *testing.T) {
 	c.mu.Lock()
 	surprises := c.surprises

@@ -9,7 +9,7 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// The checker must see each kind of wrong answer, or the chaos tests prove nothing.
+// The checker must detect each kind of wrong response, or the chaos tests prove nothing.
 func TestCheckerSeesEachWrongAnswer(t *testing.T) {
 	runInParallel(t)
 	begin := kbState{revision: 2, config: 1}

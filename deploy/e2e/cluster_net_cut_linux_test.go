@@ -10,7 +10,7 @@ import (
 	"granary.dev/granary/internal/testkit/testsize"
 )
 
-// The cuts must cut, each link by itself, or the tests behind them prove nothing.
+// Each link must really be cut, independently of the others, or the partition tests prove nothing.
 func TestCutLinksDropAndMendedOnesCarry(t *testing.T) {
 	testsize.Long(t)
 	runInParallel(t)
@@ -26,7 +26,7 @@ func TestCutLinksDropAndMendedOnesCarry(t *testing.T) {
 	carries := func(from, to string, want bool) {
 		t.Helper()
 		tries := 5
-		if want { // an answer that is late is not lost
+		if want { // wait longer, so that a late reply does not count as lost
 			tries = 150
 		}
 		if got := udpReachable(n, from, to, tries); got != want {
@@ -42,8 +42,8 @@ func TestCutLinksDropAndMendedOnesCarry(t *testing.T) {
 				t.Fatal(twice, err)
 			}
 		}
-		carries("n1", "n2", false) // the question is lost
-		carries("n2", "n1", false) // the answer is
+		carries("n1", "n2", false) // the request is lost
+		carries("n2", "n1", false) // the reply is lost
 		carries("n3", "n1", true)
 		carries("n3", "n2", true)
 		if err := n.mend(one, refused); err != nil {
@@ -76,8 +76,8 @@ func echo(conn net.PacketConn) {
 	}
 }
 
-// udpReachable sends a datagram from one host to another and says whether the answer
-// comes; some, since the first may wait for the other's address.
+// udpReachable reports whether a datagram from one host gets a reply from another. It tries several times,
+// since the first may wait for address resolution.
 func udpReachable(n *network, from, to string, tries int) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()

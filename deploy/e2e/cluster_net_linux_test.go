@@ -19,8 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// childAttributes make a node die with the tests, even when those are killed,
-// and keep ^C at the tests from it.
+// childAttributes makes a node die with the test process, even if that is killed, and shields it from ^C.
 func childAttributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }
@@ -30,8 +29,8 @@ const (
 	postgresHost = "pg"
 )
 
-// network is a bridge in a namespace of its own, and a namespace per node and
-// for PostgreSQL behind it. Nothing of it is seen by the rest of the machine.
+// network is a bridge in its own namespace, which connects one namespace for each node and one for
+// PostgreSQL. The rest of the machine sees none of it.
 type network struct {
 	prefix string
 	dir    string // certificates
@@ -41,7 +40,7 @@ type network struct {
 	cuts map[cutLink]int // faults that overlap share links
 }
 
-// networks counts them: each has names of its own.
+// networks counts the networks, to give each unique names.
 var networks atomic.Int64
 
 // cutLink is a link that is cut in one of the two ways.
@@ -63,7 +62,7 @@ func newNetwork(t *testing.T, nodes int) *network {
 		n.hosts[fmt.Sprintf("n%d", i+1)] = fmt.Sprintf("10.77.0.%d", i+1)
 	}
 	t.Cleanup(func() {
-		for host := range n.hosts { // the links go with them
+		for host := range n.hosts { // this also deletes the links
 			_ = n.ip("netns", "del", n.prefix+host)
 		}
 	})
@@ -106,7 +105,7 @@ func (n *network) build() error {
 			n.ip("-n", ns, "addr", "add", address+"/24", "dev", "eth0"),
 			n.ip("-n", ns, "link", "set", "eth0", "up"),
 			n.ip("-n", ns, "link", "set", "lo", "up"),
-			// A route that drops what goes out must not drop what comes in.
+			// A route that drops outgoing packets must not drop incoming ones.
 			n.within(host)(func() error {
 				return os.WriteFile("/proc/sys/net/ipv4/conf/all/rp_filter", []byte("0"), 0o600)
 			}))
@@ -116,8 +115,8 @@ func (n *network) build() error {
 
 func (n *network) address(host string) string { return n.hosts[host] }
 
-// within runs something on a thread that is in the namespace of a host:
-// sockets and processes that are made there belong to it.
+// within runs a function on a thread in a host's namespace. Sockets and processes that it creates belong
+// there.
 func (n *network) within(host string) func(func() error) error {
 	return func(do func() error) error {
 		runtime.LockOSThread()
@@ -146,8 +145,7 @@ func (n *network) within(host string) func(func() error) error {
 	}
 }
 
-// dialer dials from inside a host's namespace: a client of a node is never cut
-// off from it, so that it sees what a cut off node answers.
+// dialer dials from inside a host's namespace, so that clients can still call a partitioned node.
 func (n *network) dialer(host string) func(ctx context.Context, network, addr string) (net.Conn, error) {
 	d := net.Dialer{Timeout: 2 * time.Second}
 	return func(ctx context.Context, network, addr string) (conn net.Conn, err error) {
@@ -162,8 +160,8 @@ func (n *network) dialer(host string) func(ctx context.Context, network, addr st
 // link is one direction between two hosts.
 type link struct{ from, to string }
 
-// cut drops what goes over the links. Refused, the sender is told at once, as by
-// a blackhole route; otherwise packets vanish on the wire.
+// cut drops the packets on these links. With refused, the sender gets an immediate error from a blackhole
+// route. Otherwise the packets are lost silently.
 func (n *network) cut(links []link, refused bool) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -175,7 +173,7 @@ func (n *network) cut(links []link, refused bool) error {
 		ns, to := n.prefix+l.from, n.hosts[l.to]
 		if refused {
 			errs = append(errs, n.ip("-n", ns, "route", "add", "blackhole", to+"/32"))
-		} else { // a neighbour nobody has
+		} else { // a neighbour entry with an unused MAC address
 			errs = append(
 				errs,
 				n.ip(
@@ -216,8 +214,7 @@ func (n *network) mend(links []link, refused bool) error {
 	return errors.Join(errs...)
 }
 
-// certificates makes, once, a development CA and the nodes' certificates, and
-// gives the flags of one node.
+// certificates creates a development CA and node certificates on first use, and returns one node's flags.
 func (n *network) certificates(t *testing.T, node string) []string {
 	t.Helper()
 	at := func(name string) string { return filepath.Join(n.dir, name) }

@@ -8,7 +8,8 @@ import (
 	"granary.dev/granary/internal/testkit/testsize"
 )
 
-// A2, A4, E5; INV1–INV10, INV13, INV14: the same, when the network falls apart in every way it can.
+// A2, A4, E5; INV1–INV10, INV13, INV14: the guarantees of the process fault test also hold under all kinds
+// of network partitions.
 func TestClusterInPiecesLosesNothing_A4_E5(t *testing.T) {
 	testsize.Long(t)
 	runInParallel(t)

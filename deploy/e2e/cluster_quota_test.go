@@ -17,8 +17,8 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// C2, B4: of many uploads through three nodes with one place left, or room for
-// exactly one, exactly one wins, while a node is killed; a recount finds no drift.
+// C2, B4: of many uploads through three nodes with quota left for one document, exactly one succeeds,
+// although a node is killed. A recount finds no drift.
 func TestOneOfManyUploadsTakesTheLastRoom_B4_C2(t *testing.T) {
 	testsize.Long(t)
 	runInParallel(t)
@@ -81,7 +81,7 @@ func TestOneOfManyUploadsTakesTheLastRoom_B4_C2(t *testing.T) {
 	}
 }
 
-// insist sends a request until it is answered.
+// insist retries a request until it succeeds.
 func (c *client) insist(t *testing.T, method, key string, req, res proto.Message) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
@@ -98,8 +98,8 @@ func (c *client) insist(t *testing.T, method, key string, req, res proto.Message
 	}
 }
 
-// rush uploads n documents at once through all nodes, each until it is told what became of
-// it, and calls harm when some are on their way.
+// rush uploads n documents concurrently through all nodes, and retries each until its outcome is known. It
+// calls harm while some are in flight.
 func (c *client) rush(t *testing.T, n, size int, reason string, harm func()) (won, lost int) {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()

@@ -19,33 +19,33 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// accessProber calls one node with one credential, over and over and in every way there is,
-// whether earlier calls are answered or not, and holds a stream open.
+// accessProber calls one node with one credential at a fixed rate, with every access method and without
+// waiting for earlier calls. It also keeps a stream open.
 type accessProber struct {
 	node int
 	kb   string
-	gets []granaryv1connect.KnowledgeBaseServiceClient // by way
+	gets []granaryv1connect.KnowledgeBaseServiceClient // by access method
 	see  granaryv1connect.EventServiceClient
 
 	mu    sync.Mutex
 	calls []probe
-	shown time.Time // when the last event was committed that the open stream was sent
-	ended time.Time // when the open stream ended for good; zero: it is open
+	shown time.Time // the commit time of the last event on the stream
+	ended time.Time // when the stream was rejected for good; zero while it is open
 }
 
 // probe is one call.
 type probe struct {
 	begin, end time.Time
 	way        string
-	why        string // the reason it failed for, "" if it did not
+	why        string // the error's reason; "" on success
 }
 
-// accessMethods a credential is tried.
+// accessMethods lists the ways in which a credential is tried.
 var accessMethods = []string{"POST", "GET", "gRPC", "stream"}
 
 const (
-	probeInterval = 60 * time.Millisecond // between two calls of a knocker
-	probeTimeout  = 20 * time.Second      // a call waits as long: longer than a node is frozen
+	probeInterval = 60 * time.Millisecond // between two calls of a prober
+	probeTimeout  = 20 * time.Second      // longer than a node is frozen
 )
 
 func (c *cluster) newKnocker(node int, token, kb string, one, two http.RoundTripper) *accessProber {
@@ -114,7 +114,7 @@ func (p *accessProber) call(ctx context.Context, way int) {
 	p.calls = append(p.calls, c)
 }
 
-// holdStream keeps one stream open until it is refused for good.
+// holdStream keeps a stream open, and reconnects until it is definitively rejected.
 func (p *accessProber) holdStream(ctx context.Context) {
 	token := ""
 	for ctx.Err() == nil {
@@ -152,7 +152,7 @@ func (p *accessProber) show(e *v1.Event) {
 	}
 }
 
-// isDefinitive tells the answers of who knows from those of trouble.
+// isDefinitive reports whether a reason is an access decision instead of a transient error.
 func isDefinitive(why string) bool {
 	switch why {
 	case "UNAUTHENTICATED", "PERMISSION_DENIED", "TENANT_SUSPENDED", "TENANT_DELETED":
@@ -161,15 +161,15 @@ func isDefinitive(why string) bool {
 	return false
 }
 
-// neverAccepted tells that no call has gone through yet.
+// neverAccepted reports whether no call has succeeded yet.
 func (p *accessProber) neverAccepted() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return !slices.ContainsFunc(p.calls, func(c probe) bool { return c.why == "" })
 }
 
-// rejectedEverywhere tells whether the credential is refused on the node in
-// every way, and the open stream has ended.
+// rejectedEverywhere reports whether the node rejects the credential with every method, and has ended the
+// stream.
 func (p *accessProber) rejectedEverywhere(why string, since time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -182,7 +182,7 @@ func (p *accessProber) rejectedEverywhere(why string, since time.Time) bool {
 	return len(seen) == len(accessMethods) && !p.ended.IsZero()
 }
 
-// check tells how long after what was taken a call began that still went through.
+// check measures how long after the revocation a call could still start and succeed.
 func (p *accessProber) check(t *testing.T, what string, at time.Time) (longest, shown, stream time.Duration) {
 	t.Helper()
 	p.mu.Lock()
@@ -211,7 +211,7 @@ func (p *accessProber) check(t *testing.T, what string, at time.Time) (longest, 
 	return longest, shown, p.ended.Sub(at)
 }
 
-// last tells how the last call of each way ended.
+// last describes the result of the last call with each method.
 func (p *accessProber) last() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()

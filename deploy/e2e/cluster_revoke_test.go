@@ -28,19 +28,18 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// revocationScenario is trouble in which something is taken from callers. The owner of their tenants is the
-// second node, and the commands go to the first.
+// revocationScenario is a fault during which access is revoked. The second node owns the tenants, and the
+// first gets the commands.
 type revocationScenario struct {
 	name   string
-	freeze int           // this node stands still meanwhile; 0: none
-	awake  time.Duration // it is woken so long after the last acknowledgement
-	kill   bool          // the owner is killed at once after it
+	freeze int           // the node that is frozen meanwhile; 0: none
+	awake  time.Duration // it resumes this long after the last acknowledgement
+	kill   bool          // the owner is killed right after that
 }
 
-// B1, E5: what is taken from a caller is taken on every node: no call that begins more
-// than a second after the acknowledgement goes through, whoever is the owner, and
-// whether it dies at once or a node has stood still meanwhile; and what is committed
-// after that second is shown on no open stream.
+// B1, E5: a revocation applies on every node. No call that starts more than a second after the
+// acknowledgement succeeds, even if the owner dies or a node was frozen. No open stream shows an event that
+// was committed after that second.
 func TestClusterTakesAccessWithinASecond_B1_E5(t *testing.T) {
 	testsize.Long(t)
 	runInParallel(t)
@@ -97,10 +96,10 @@ func (c *cluster) authority(t *testing.T) *auth.Authority {
 	return a
 }
 
-// revocation is a credential and how it is taken.
+// revocation is a credential, and the action that revokes it.
 type revocation struct {
 	what, tenant, token string
-	wantReason          string // what its holder is told then
+	wantReason          string // the reason that its holder gets afterwards
 	revoke              func(ctx context.Context) error
 	at                  time.Time // when that was acknowledged
 	probers             []*accessProber
@@ -115,8 +114,8 @@ func (r *revocations) token(t *testing.T, tenant, subject string, roles ...strin
 	return token.Reveal()
 }
 
-// callNode sends a request to a node until it is answered. A try that got no answer may have been
-// applied, so changes have a key; the text of an API key is in no second answer.
+// callNode retries a request on one node until it gets a response. Writes have an idempotency key, except
+// CreateApiKey, whose repeated response would lack the secret.
 func (r *revocations) callNode(ctx context.Context, node int, token, method string, req, res proto.Message) error {
 	c := r.cluster.client(tenant{token: token}, nil, &leaks{})
 	defer c.close()
@@ -157,10 +156,10 @@ func (r *revocations) key(
 	return made.GetApiKey().GetName(), made.GetSecret()
 }
 
-// keyLife is short enough for a key to end within a hardship.
+// keyLife is short enough for a key to expire within a scenario.
 const keyLife = 4 * time.Second
 
-// expiring is a key that ends by itself.
+// expiring returns an API key that expires instead of being revoked.
 func (r *revocations) expiring(ctx context.Context, t *testing.T, tenant string, life time.Duration) *revocation {
 	t.Helper()
 	end := time.Now().Add(life)
@@ -370,14 +369,14 @@ func (r *revocations) run(t *testing.T, round int, h revocationScenario) {
 	}
 }
 
-// awaitAccepted has all knock until each is known on every node. A key that ends before that
-// shows nothing, and one that lives longer takes its place.
+// awaitAccepted starts the probers, and waits until every node has accepted each credential. A key that
+// expires before that proves nothing, and is replaced with a longer-lived one.
 func (r *revocations) awaitAccepted(ctx context.Context, t *testing.T, taken []*revocation, knock func(*revocation)) {
 	t.Helper()
 	for _, k := range taken {
 		knock(k)
 	}
-	sleep(ctx, 1500*time.Millisecond) // in every way
+	sleep(ctx, 1500*time.Millisecond) // long enough for every access method
 	for i, k := range taken {
 		for life := keyLife; slices.ContainsFunc(k.probers, (*accessProber).neverAccepted); sleep(ctx, 20*time.Millisecond) {
 			if ctx.Err() != nil {
@@ -393,7 +392,7 @@ func (r *revocations) awaitAccepted(ctx context.Context, t *testing.T, taken []*
 	}
 }
 
-// revokeAll takes everything at once.
+// revokeAll revokes all credentials concurrently.
 func (r *revocations) revokeAll(ctx context.Context, t *testing.T, taken []*revocation) {
 	t.Helper()
 	var acks sync.WaitGroup
@@ -436,7 +435,7 @@ func (r *revocations) write(ctx context.Context, tenant string, stop <-chan stru
 	}
 }
 
-// await waits until everything is refused on all nodes in all ways.
+// await waits until all nodes reject all credentials with all methods.
 func (r *revocations) await(ctx context.Context, t *testing.T, taken []*revocation) {
 	t.Helper()
 	for deadline := time.Now().Add(40 * time.Second); ; sleep(ctx, 50*time.Millisecond) {

@@ -21,8 +21,7 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// scalingPlan asks a node how many nodes should own knowledge bases, of which four have been there
-// for an hour.
+// scalingPlan requests the recommended number of processing nodes, given that four have run for an hour.
 func scalingPlan(ctx context.Context, c granaryv1connect.ClusterServiceClient) (*v1.ScalingDecision, error) {
 	processing := v1.ScalingGroup_SCALING_GROUP_PROCESSING
 	r, err := c.GetScalingPlan(ctx, &v1.GetScalingPlanRequest{Sizes: []*v1.ScalingSize{{
@@ -38,8 +37,8 @@ func scalingPlan(ctx context.Context, c granaryv1connect.ClusterServiceClient) (
 	return nil, err
 }
 
-// G1, G3: a cluster under load that has a node too many says so. That node is drained and
-// stopped, as granary-autoscaler and Kubernetes do it, and no request fails.
+// G1, G3: a cluster under load with one node too many recommends removing it. The node is drained and
+// stopped, as granary-autoscaler and Kubernetes do, and no request fails.
 func TestClusterShrinksByItsPlanWithoutAFailedRequest_G1_G3(t *testing.T) {
 	testsize.Long(t)
 	runInParallel(t)
@@ -62,7 +61,7 @@ func TestClusterShrinksByItsPlanWithoutAFailedRequest_G1_G3(t *testing.T) {
 	retryUntil(t, "the plan has three nodes", 2*time.Minute, func(ctx context.Context) error {
 		d, err := scalingPlan(ctx, operator)
 		if err != nil || d.GetTargetInstances() != 3 {
-			sleep(ctx, time.Second) // nodes tell something new four times a minute
+			sleep(ctx, time.Second) // nodes report their load four times a minute
 			return fmt.Errorf("%v, %w", d, err)
 		}
 		return nil

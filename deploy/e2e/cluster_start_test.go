@@ -10,8 +10,7 @@ import (
 	"time"
 )
 
-// H3: a node that is told to stop while it waits for its database, or for its
-// place among the members, has done nothing wrong.
+// H3: a node that is stopped while it waits for its database or for membership exits cleanly.
 func TestNodeToldToStopBeforeItIsReadyEndsInOrder_H3(t *testing.T) {
 	runInParallel(t)
 	log := &logBuffer{}

@@ -20,8 +20,8 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// follower follows the events of a knowledge base through every fault: when a
-// stream ends or falls silent it resumes at the next node.
+// follower watches a knowledge base's events through all faults. If a stream ends or stalls, it resumes on
+// the next node.
 type follower struct {
 	base    kbRef
 	client  *client
@@ -33,7 +33,7 @@ type follower struct {
 	token string
 }
 
-// silence is how long a stream with a heartbeat a second may say nothing.
+// silence is the timeout of a stream with one heartbeat a second.
 const silence = 4 * time.Second
 
 // run follows until ctx ends.
@@ -45,7 +45,7 @@ func (f *follower) run(ctx context.Context) {
 	}
 }
 
-// stream reads one stream until it ends, whyever.
+// stream reads one stream until it ends for any reason.
 func (f *follower) stream(ctx context.Context, node int) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -100,8 +100,8 @@ func (f *follower) reached() int64 {
 	return int64(len(f.seen))
 }
 
-// check waits until the stream has what a journal has, and compares them one by
-// one: no gap, nothing twice, and nothing that was not committed.
+// check waits until the stream has caught up with the journal, and compares them: no gap, no duplicate, and
+// no uncommitted event.
 func (f *follower) check(ctx context.Context, j *journal) (wrong []string) {
 	for patience := time.Now().Add(settleTime); f.reached() < j.head && time.Now().Before(patience); {
 		sleep(ctx, 20*time.Millisecond)

@@ -15,7 +15,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// memoryGroup makes a control group with a limit, as containers are, and gives its folder.
+// memoryGroup creates a cgroup with a memory limit, as a container has, and returns its directory.
 func memoryGroup(t *testing.T, limit int64) string {
 	t.Helper()
 	name := fmt.Sprintf("granary-e2e-%d", os.Getpid())
@@ -49,7 +49,8 @@ func memoryGroup(t *testing.T, limit int64) string {
 	return ""
 }
 
-// H1: in a small container on a large machine, the server and its parsers share what there is.
+// H1: in a small container on a large machine, the server and its parsers stay within the container's
+// memory.
 func TestAServerKeepsWithinTheMemoryOfItsContainer_H1(t *testing.T) {
 	runInParallel(t)
 	group, metrics := memoryGroup(t, 1<<30), freePort(t)

@@ -25,14 +25,14 @@ import (
 	"granary.dev/granary/storage/redistest"
 )
 
-// externalService is a service that the server uses, and that ends and comes back.
+// externalService is a dependency of the server that a test can stop and restart.
 type externalService struct {
 	name string
 	stop func()
 	back func()
 }
 
-// embedder is an embedding service in the form of OpenAI. Texts with the same words are near.
+// embedder is an OpenAI-compatible embedding service. Texts with the same words get similar vectors.
 type embedder struct {
 	addr   string
 	server *http.Server
@@ -72,7 +72,7 @@ func (e *embedder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	e.texts.Add(int64(len(in.Input)))
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(map[string]any{"data": out}) // a client that is gone hears nothing
+	_ = json.NewEncoder(w).Encode(map[string]any{"data": out}) // fails only if the client is gone
 }
 
 // vectorOf is the sum of a random direction for each word.
@@ -97,7 +97,8 @@ func vectorOf(text string) []float32 {
 	return out
 }
 
-// startServices starts a Qdrant, a Redis and an embedding service, and says how a server uses them.
+// startServices starts Qdrant, Redis and an embedding service, and returns the server configuration for
+// them.
 func startServices(t *testing.T) (config string, all []externalService, e *embedder) {
 	t.Helper()
 	e = &embedder{addr: freePort(t)}
@@ -144,7 +145,7 @@ redis: {addresses: ["%s"], password_file: %q}
 	}, e
 }
 
-// outageWorkload is what people do in a knowledge base while services come and go.
+// outageWorkload adds, deletes and searches documents while services fail and recover.
 type outageWorkload struct {
 	t  *testing.T
 	c  clients
@@ -152,10 +153,10 @@ type outageWorkload struct {
 
 	mu        sync.Mutex
 	known     []int        // documents that searches have found
-	doomed    map[int]bool // their deletion was asked for: a search may miss them
+	doomed    map[int]bool // deletion requested: a search may miss them
 	deleted   map[int]bool // their deletion was acknowledged: no search may show them
 	added     int
-	asked     map[string]int // searches by how they were answered
+	asked     map[string]int // searches by fallback
 	longest   time.Duration  // of a search
 	longestOf string
 }
@@ -166,7 +167,7 @@ func (a *outageWorkload) text(i int) string {
 
 func (a *outageWorkload) name(i int) string { return fmt.Sprintf("%s/documents/sack%d", a.kb, i) }
 
-// add adds documents until ctx ends. Each has to be found by its words soon.
+// add adds documents until ctx ends. Each must soon be found by keyword.
 func (a *outageWorkload) add(ctx context.Context) {
 	for i := 0; ctx.Err() == nil; i++ {
 		time.Sleep(50 * time.Millisecond)
@@ -197,7 +198,7 @@ func (a *outageWorkload) add(ctx context.Context) {
 	}
 }
 
-// drop deletes a document. It is gone at some moment between the call and its answer.
+// drop deletes a document. It disappears at some moment between the request and the response.
 func (a *outageWorkload) drop(i int) {
 	a.mu.Lock()
 	a.doomed[i] = true
@@ -245,7 +246,7 @@ func (a *outageWorkload) finds(mode granaryv1.SearchMode, i int) bool {
 	return a.shows(a.search(mode, i), i)
 }
 
-// ask asks for documents until ctx ends, and checks each answer.
+// ask searches for documents until ctx ends, and checks each response.
 func (a *outageWorkload) ask(ctx context.Context, r *rand.Rand) {
 	modes := []granaryv1.SearchMode{
 		granaryv1.SearchMode_SEARCH_MODE_HYBRID,
@@ -282,9 +283,9 @@ func (a *outageWorkload) ask(ctx context.Context, r *rand.Rand) {
 	}
 }
 
-// E3, E4: an embedding service, a Qdrant and a Redis are killed and come back, again and again,
-// while people add, delete and ask. All that was acknowledged is there, each answer is right,
-// weaker ones say so, and everything goes on by itself. The long form does so 20 times each.
+// E3, E4: an embedding service, Qdrant and Redis are repeatedly killed and restarted during writes and
+// searches. No acknowledged write is lost, each result is correct, degraded ones report their fallback, and
+// the server recovers by itself. The long form kills each 20 times.
 func TestServicesThatComeAndGoCostNoAnswer_E3_E4(t *testing.T) {
 	runInParallel(t)
 	rounds := testsize.Of(2, 1)
@@ -332,7 +333,7 @@ func TestServicesThatComeAndGoCostNoAnswer_E3_E4(t *testing.T) {
 	}
 }
 
-// checkAll wants that all documents get ready, and are found by meaning.
+// checkAll checks that all documents become ready, and are found by semantic search.
 func (a *outageWorkload) checkAll() {
 	a.t.Helper()
 	docs := a.c.awaitAll(a.t, a.kb, 3*time.Minute)

@@ -1,4 +1,4 @@
-// Package e2e tries the real binary: several processes, real files, real kills.
+// Package e2e tests the real binary, with separate processes, real files and real kills.
 package e2e
 
 import (
@@ -50,7 +50,7 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// build makes a program, without what only debuggers read: that takes half the time.
+// build builds a program without debug information, which halves the link time.
 func build(path, program string, flags ...string) (string, error) {
 	args := append([]string{"build", "-ldflags=-w", "-o", path}, flags...)
 	if out, err := exec.Command("go", append(args, program)...).CombinedOutput(); err != nil {
@@ -74,7 +74,7 @@ func start(t *testing.T, data, addr string, args ...string) *server {
 	return startBy(t, nil, data, addr, args...)
 }
 
-// startBy is start by way of another command, which has to become the binary.
+// startBy is like start, with a wrapper command that must exec the binary.
 func startBy(t *testing.T, by []string, data, addr string, args ...string) *server {
 	t.Helper()
 	s := &server{t: t, data: data, addr: addr, log: &logBuffer{}}
@@ -102,7 +102,7 @@ func startBy(t *testing.T, by []string, data, addr string, args ...string) *serv
 		if err == nil {
 			_ = r.Body.Close()
 			if r.StatusCode == http.StatusOK {
-				// The token file is written when the server says hello.
+				// The server writes the token file with its welcome message.
 				if _, err := os.Stat(filepath.Join(data, "dev-token")); err == nil {
 					return s
 				}
@@ -116,13 +116,13 @@ func startBy(t *testing.T, by []string, data, addr string, args ...string) *serv
 	}
 }
 
-// kill ends the process the hard way.
+// kill sends SIGKILL and waits for the exit.
 func (s *server) kill() {
 	_ = s.cmd.Process.Kill()
 	_ = s.cmd.Wait()
 }
 
-// stop ends it the orderly way and returns how long that took.
+// stop stops the server gracefully, and returns how long that took.
 func (s *server) stop() time.Duration {
 	s.t.Helper()
 	begin := time.Now()
@@ -288,8 +288,8 @@ func pendingWork(t *testing.T, data string) int {
 	return n
 }
 
-// A4, E5, INV4, INV5, INV8, INV10: kill −9 at random moments of an ingest loses nothing
-// acknowledged, doubles nothing, strands nothing.
+// A4, E5, INV4, INV5, INV8, INV10: kill −9 at random moments of an ingestion loses no acknowledged
+// document, duplicates none, and leaves none unprocessed.
 func TestKilledServerFinishesEveryDocumentByItself(t *testing.T) {
 	runInParallel(t)
 	kills := testsize.Of(10, 4)
@@ -344,7 +344,7 @@ func TestKilledServerFinishesEveryDocumentByItself(t *testing.T) {
 		count, kills+1, met)
 }
 
-// waitForWork waits until the store owes nothing, without calling the server.
+// waitForWork waits until the store has no wake-ups, without calling the server.
 func waitForWork(t *testing.T, data string) {
 	t.Helper()
 	deadline := time.Now().Add(3 * time.Minute)
@@ -399,7 +399,7 @@ func checkDocuments(t *testing.T, s *server, docs []source, acked *sync.Map) {
 	}
 }
 
-// checkChunks makes sure that a READY document has the chunks it says it has.
+// checkChunks checks that a READY document has as many chunks as it reports.
 func checkChunks(t *testing.T, c clients, d *granaryv1.Document) {
 	t.Helper()
 	got, err := c.docs.ListChunks(t.Context(), &granaryv1.ListChunksRequest{Parent: d.GetName(), PageSize: 500})
@@ -411,8 +411,8 @@ func checkChunks(t *testing.T, c clients, d *granaryv1.Document) {
 	}
 }
 
-// A second process is refused the folder, with a clear error, and the first
-// stops within the time a rolling restart needs.
+// A second process on the same data directory fails with a clear error, and the first stops fast enough for
+// a rolling restart.
 func TestSecondProcessIsRefusedAndStopIsQuick(t *testing.T) {
 	runInParallel(t)
 	data := t.TempDir()
@@ -422,7 +422,7 @@ func TestSecondProcessIsRefusedAndStopIsQuick(t *testing.T) {
 		"in use") {
 		t.Errorf("second process: %v\n%s", err, out)
 	}
-	// A server that waits for something does so at each stop; a busy machine holds up one.
+	// A real delay would affect every stop, while a busy machine delays only some.
 	took := []time.Duration{s.stop()}
 	for len(took) < 3 && slices.Min(took) > 2*time.Second {
 		took = append(took, start(t, data, freePort(t)).stop())

@@ -21,12 +21,12 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// crashEnv is a lone node that ends itself when it is told to.
+// crashEnv is a single node with crash points.
 type crashEnv struct {
 	t         *testing.T
 	data, api string
-	arm       string // file
-	key       string // public key of receipts, a file
+	arm       string // the crash point file
+	key       string // the file with the receipts' public key
 	cmd       *exec.Cmd
 	ended     chan struct{}
 	log       *logBuffer
@@ -93,8 +93,8 @@ func (c *crashEnv) start() {
 	})
 }
 
-// crashAt erases a target with the process ending itself at the nth step, and has the next
-// one finish it; step is "" when the erasure was over before.
+// crashAt erases a target, crashes the process at the nth step, and lets the next process finish. step is
+// "" if the erasure finished first.
 func (c *crashEnv) crashAt(n int, by erasureClient, target string) (step string) {
 	c.t.Helper()
 	before, err := c.reader(target).receipts(c.t.Context(), target)
@@ -123,7 +123,7 @@ func (c *crashEnv) crashAt(n int, by erasureClient, target string) (step string)
 		<-over
 		c.start()
 	case <-over:
-		// The receipt is there; what follows it, as the end of the journal does, may take a crash too.
+		// The receipt exists, but later steps, such as erasing the journal, may still crash.
 		select {
 		case <-c.ended:
 			step = crashStep(c.arm)
@@ -135,13 +135,13 @@ func (c *crashEnv) crashAt(n int, by erasureClient, target string) (step string)
 			case <-c.ended:
 			case <-time.After(200 * time.Millisecond):
 			}
-			if step = crashStep(c.arm); step != "" { // it was about to, and its end may take longer
+			if step = crashStep(c.arm); step != "" { // it has reached the crash point, but not exited yet
 				<-c.ended
 				c.start()
 			}
 		}
 	}
-	if asked != nil { // not acknowledged: who asked says it again
+	if asked != nil { // the client retries an unacknowledged deletion
 		retryUntil(c.t, "delete again", 30*time.Second, func(ctx context.Context) error {
 			err := by.erase(ctx, target)
 			if code := connect.CodeOf(err); code == connect.CodeNotFound || code == connect.CodeFailedPrecondition {
@@ -165,7 +165,7 @@ func (c *crashEnv) crashAt(n int, by erasureClient, target string) (step string)
 	return step
 }
 
-// reader is who may read the receipt of a target.
+// reader returns a client that may read the target's receipt.
 func (c *crashEnv) reader(target string) erasureClient {
 	if strings.HasPrefix(target, "tenants/") {
 		return c.operator
@@ -173,7 +173,7 @@ func (c *crashEnv) reader(target string) erasureClient {
 	return c.dev
 }
 
-// count asks the database behind the server's back.
+// count runs a query directly on the database.
 func (c *crashEnv) count(query string, args ...any) (n int) {
 	c.t.Helper()
 	db, err := sql.Open("sqlite", "file:"+filepath.Join(c.data, "granary.db")+"?mode=ro&_pragma=busy_timeout(5000)")
@@ -187,7 +187,7 @@ func (c *crashEnv) count(query string, args ...any) (n int) {
 	return n
 }
 
-// files counts the sources that are files.
+// files counts the blobs that are stored as files.
 func (c *crashEnv) files() (n int) {
 	for _, dir := range []string{"blobs", "tmp"} {
 		_ = filepath.WalkDir(filepath.Join(c.data, dir), func(_ string, d fs.DirEntry, err error) error {
@@ -200,8 +200,7 @@ func (c *crashEnv) files() (n int) {
 	return n
 }
 
-// rows counts what the store has, by where it is. A query's arguments are the tenant and
-// the id of a knowledge base.
+// rows runs the count queries, whose arguments are the tenant and a knowledge base id.
 func (c *crashEnv) rows(queries map[string]string, tenant, kb string) map[string]int {
 	out := map[string]int{"files": c.files()}
 	for name, query := range queries {
@@ -210,8 +209,8 @@ func (c *crashEnv) rows(queries map[string]string, tenant, kb string) map[string
 	return out
 }
 
-// wantRows waits until the store has no more than it should: what follows a receipt, as the
-// end of a wake-up row does, takes a moment.
+// wantRows waits until the row counts equal want. Steps after the receipt, such as removing the wake-up
+// row, take a moment.
 func (c *crashEnv) wantRows(what string, queries map[string]string, tenant, kb string, want map[string]int) {
 	c.t.Helper()
 	var wrong string
@@ -232,7 +231,7 @@ func (c *crashEnv) wantRows(what string, queries map[string]string, tenant, kb s
 	}
 }
 
-// storeOf asks for all that a knowledge base has in the store.
+// storeOf has count queries for all of a knowledge base's data.
 var storeOf = map[string]string{
 	"blobs":       "SELECT count(*) FROM blobs WHERE tenant = ?1 AND ?2 <> ''",
 	"chunks":      "SELECT count(*) FROM chunks WHERE tenant = ?1 AND ?2 <> ''",
@@ -246,7 +245,7 @@ var storeOf = map[string]string{
 	"wake-ups":    "SELECT count(*) FROM wakeups WHERE tenant = ?1 AND kind = 'kb' AND id = ?2",
 }
 
-// parts of what a document has in the store; its journal goes on.
+// only returns a subset of storeOf, for a document's erasure, which keeps the journal.
 func only(names ...string) map[string]string {
 	out := make(map[string]string)
 	for _, n := range names {
@@ -255,7 +254,7 @@ func only(names ...string) map[string]string {
 	return out
 }
 
-// steps of an erasure at which a process was killed.
+// steps counts the crashes at each step of an erasure.
 type steps map[string]int
 
 func (s steps) add(step string) { s[step]++ }
@@ -271,9 +270,8 @@ func (s steps) String() string {
 // mostSteps bounds the steps of an erasure; the test fails if it has more.
 const mostSteps = 80
 
-// I3: kill −9 of the real process at each step of an erasure: the next one ends it by itself,
-// with one receipt that verifies; nothing is found, listed or stored, and whoever takes the
-// name sees nothing.
+// I3: the real process is killed at each step of an erasure. The next one finishes it with one valid
+// receipt. Nothing is found, listed or stored, and a successor with the same name sees no old data.
 func TestEraseOutlivesAKillAtEachStep_I3(t *testing.T) {
 	testsize.Long(t)
 	runInParallel(t)
@@ -337,7 +335,7 @@ func eraseKnowledgeBase(t *testing.T, c *crashEnv, n int) string {
 	return step
 }
 
-// seesNothing makes the knowledge base anew, which finds nothing of before.
+// seesNothing recreates the knowledge base, and checks that it finds no old data.
 func (c *crashEnv) seesNothing(p erasureClient, tenant string) {
 	c.t.Helper()
 	list, err := p.kbs.ListKnowledgeBases(c.t.Context(), &v1.ListKnowledgeBasesRequest{})
@@ -360,8 +358,7 @@ func (c *crashEnv) seesNothing(p erasureClient, tenant string) {
 	}
 }
 
-// storeOfTenant asks for all that a tenant has in the store but the record of calls, which
-// is never retired.
+// storeOfTenant has count queries for all of a tenant's data except the audit log, which is kept.
 var storeOfTenant = func() map[string]string {
 	out := map[string]string{
 		"live keys": "SELECT count(*) FROM tenant_keys WHERE tenant = ?1 AND length(wrapped) > 0 AND ?2 <> ''",

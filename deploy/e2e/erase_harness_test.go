@@ -35,7 +35,7 @@ var crashBinary = sync.OnceValues(func() (string, error) {
 	)
 })
 
-// erasureClient is somebody with a token at one node.
+// erasureClient holds the clients for erasures, with one token on one node.
 type erasureClient struct {
 	clients
 	erasures   granaryv1connect.ErasureServiceClient
@@ -82,7 +82,7 @@ func tokens(t *testing.T, keyFile string, tenants ...string) (operator string, o
 	return o.Reveal(), of
 }
 
-// retryUntil repeats what may fail while a server is away or catches up.
+// retryUntil retries do until it succeeds, while a server is down or catching up.
 func retryUntil(t *testing.T, what string, within time.Duration, do func(context.Context) error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), within)
@@ -100,17 +100,17 @@ func retryUntil(t *testing.T, what string, within time.Duration, do func(context
 	}
 }
 
-// largeDocument is a document that is kept in a file of its own and has few words.
+// largeDocument returns a document with few words that is large enough to be stored as a file.
 func largeDocument(words string) []byte {
-	ballast := make([]byte, 80_000) // that stays large when it is compressed
+	ballast := make([]byte, 80_000) // incompressible
 	rand.NewChaCha8([32]byte{}).Read(ballast)
 	return []byte(
 		"<html><!-- " + fmt.Sprintf("%x", ballast) + "--><body><h1>Bulky</h1><p>" + words + "</p></body></html>",
 	)
 }
 
-// fill makes a knowledge base with documents, and waits until all are found. Each has two
-// versions, and their words are its own and those of a version.
+// fill creates a knowledge base with documents, and waits until all are found. Each has two versions, with
+// unique words for the document and for each version.
 func (p erasureClient) fill(t *testing.T, kb string, docs ...string) {
 	t.Helper()
 	retryUntil(t, "create "+kb, 30*time.Second, func(ctx context.Context) error {
@@ -126,7 +126,7 @@ func (p erasureClient) fill(t *testing.T, kb string, docs ...string) {
 	for _, id := range docs {
 		for version := 1; version <= 2; version++ {
 			words := strings.Repeat(fmt.Sprintf("Granaries keep barley %s %d. ", id, version), 10)
-			key := fmt.Sprint(kb, id, version, time.Now().UnixNano()) // a document of the same name may have been there
+			key := fmt.Sprint(kb, id, version, time.Now().UnixNano()) // an earlier document may have had this name
 			retryUntil(t, "add "+id, 30*time.Second, func(ctx context.Context) error {
 				_, err := p.docs.CreateDocument(ctx, &v1.CreateDocumentRequest{
 					Source: &v1.CreateDocumentRequest_Data{Data: largeDocument(words)},
@@ -156,7 +156,7 @@ func (p erasureClient) settled(t *testing.T, kb, id string, version int64) {
 	})
 }
 
-// found gives the documents a search finds, each once.
+// found returns the set of documents that a search finds.
 func (p erasureClient) found(ctx context.Context, kb, query string) (map[string]bool, error) {
 	r, err := p.search.Search(ctx, &v1.SearchRequest{KnowledgeBase: kb, Query: query})
 	out := make(map[string]bool)
@@ -166,7 +166,7 @@ func (p erasureClient) found(ctx context.Context, kb, query string) (map[string]
 	return out, err
 }
 
-// verifyReceipt checks a receipt as its owner would: with the command line, without the server.
+// verifyReceipt verifies a receipt offline with the CLI, as its owner would.
 func verifyReceipt(t *testing.T, keyFile string, r *v1.ErasureReceipt) {
 	t.Helper()
 	cmd := exec.Command(binary, "receipt", "verify", "-", "--public-key", keyFile)
@@ -176,7 +176,7 @@ func verifyReceipt(t *testing.T, keyFile string, r *v1.ErasureReceipt) {
 	}
 }
 
-// receiptKey keeps the server's public key in a file.
+// receiptKey writes the server's public key to a file, and returns its path.
 func (p erasureClient) receiptKey(t *testing.T) string {
 	t.Helper()
 	r, err := p.erasures.GetReceiptKey(t.Context(), &v1.GetReceiptKeyRequest{})
@@ -190,7 +190,7 @@ func (p erasureClient) receiptKey(t *testing.T) string {
 	return path
 }
 
-// receipts are those of a target, in a tenant's list or in the operators'.
+// receipts returns a target's receipts, from the tenant's or the operators' list.
 func (p erasureClient) receipts(ctx context.Context, target string) (out []*v1.ErasureReceipt, err error) {
 	var all []*v1.ErasureReceipt
 	if strings.HasPrefix(target, "tenants/") {
@@ -214,7 +214,7 @@ func (p erasureClient) receipts(ctx context.Context, target string) (out []*v1.E
 	return out, nil
 }
 
-// erase asks for the deletion of a target.
+// erase requests the deletion of a target.
 func (p erasureClient) erase(ctx context.Context, target string) error {
 	var err error
 	switch {
@@ -228,7 +228,7 @@ func (p erasureClient) erase(ctx context.Context, target string) error {
 	return err
 }
 
-// crashStep reads at which step a process ended itself; "" when it did not.
+// crashStep returns the step at which a process crashed, or "".
 func crashStep(file string) string {
 	step, err := os.ReadFile(file + ".died")
 	if errors.Is(err, os.ErrNotExist) {
@@ -237,7 +237,7 @@ func crashStep(file string) string {
 	return string(step)
 }
 
-// arm has a process end itself at the nth step from now.
+// arm makes a process crash at its nth step from now.
 func arm(t *testing.T, file string, n int) {
 	t.Helper()
 	_ = os.Remove(file + ".died")

@@ -15,8 +15,8 @@ import (
 	"time"
 )
 
-// listening is a curl that also keeps each answer for the test, below its address. Streams
-// of events have no end of their own: one that has not begun in its time is given more.
+// listening is a curl wrapper that saves each URL and response for the test. Event streams never end, so
+// they get a time limit, which grows if nothing has arrived.
 const listening = `#!/bin/bash
 url=${@: -1} limits=60
 case $url in *WatchEvents) limits="2 8 60" ;; esac
@@ -28,14 +28,13 @@ for limit in $limits; do
 done
 `
 
-// inPlace are the errors that examples may get: on a server that is alone, of a site that
-// is not there, of a server without a language model or a backup schedule, and of a document that is ready before its
-// processing can be stopped.
+// inPlace matches the errors that examples may get here: there is no cluster, site, LLM or backup schedule,
+// and a document may be ready before it can be cancelled.
 var inPlace = regexp.MustCompile(
 	`(?s)ClusterService/.*"CLUSTER_SINGLE_NODE"|/RunBackup.*"BACKUP_NOT_SCHEDULED"|/RetryDeadLetter.*"DEAD_LETTER_NOT_FOUND"|/PreviewSite.*"SITE_UNREADABLE"|/(Check|Preview)Connector.*"CONNECTOR_(ADDRESS_WRONG|UNAVAILABLE)"|(/Ask|/TestAnswers).*"ANSWERS_NOT_CONFIGURED"|/(Get|Delete)Answer.*"ANSWER_NOT_FOUND"|/CancelDocument.*"DOCUMENT_STATE"`,
 )
 
-// A6: every example of the API's page works as it stands, from the first to the last.
+// A6: all examples of the API reference work verbatim, in order.
 func TestExamplesOfTheAPIWork_A6(t *testing.T) {
 	for _, tool := range []string{"bash", "curl", "jq", "base64"} {
 		if _, err := exec.LookPath(tool); err != nil {
@@ -43,7 +42,7 @@ func TestExamplesOfTheAPIWork_A6(t *testing.T) {
 		}
 	}
 	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method != http.MethodPost { // a webhook is told something
+		if r.Method != http.MethodPost { // webhook deliveries are POSTs
 			http.NotFound(w, r)
 		}
 	}))
@@ -63,7 +62,7 @@ func TestExamplesOfTheAPIWork_A6(t *testing.T) {
 	// The page adds it too, and reads it before a busy machine might have processed it.
 	u.run(0, "# Hours\n\nThe office is open from 8 to 18.",
 		"doc", "add", "handbook", "-", "--name", "hours.md", "--id", "hours", "--wait")
-	// The hosts that the page names are this test's.
+	// Replace the page's example hosts with the test's server.
 	page := strings.NewReplacer(
 		"https://docs.example.com",
 		web.URL,
@@ -84,7 +83,7 @@ func TestExamplesOfTheAPIWork_A6(t *testing.T) {
 	}
 }
 
-// The first screen of the README leads to an answer, typed as it stands.
+// The commands on the README's first screen lead to a search result, verbatim.
 func TestReadmeLeadsToAnAnswer(t *testing.T) {
 	for _, tool := range []string{"bash", "curl"} {
 		if _, err := exec.LookPath(tool); err != nil {
@@ -96,7 +95,7 @@ func TestReadmeLeadsToAnAnswer(t *testing.T) {
 		t.Fatal(err)
 	}
 	u := newUser(t)
-	u.dir = t.TempDir() // as empty as a fresh clone is of data
+	u.dir = t.TempDir() // no data, as in a fresh clone
 	if err := errors.Join(
 		os.Mkdir(filepath.Join(u.dir, "bin"), 0o700),
 		os.Symlink(binary, filepath.Join(u.dir, "bin/granary")),
@@ -141,7 +140,7 @@ func TestQuickstartFindsItsDocuments(t *testing.T) {
 	}
 }
 
-// blocks are the commands of a page from a heading on; blocks with a language are answers.
+// blocks returns a page's commands after a heading. Code blocks with a language are example output.
 func blocks(t *testing.T, page, from string) string {
 	t.Helper()
 	text, err := os.ReadFile(page)
@@ -161,8 +160,8 @@ func blocks(t *testing.T, page, from string) string {
 	return script.String()
 }
 
-// paste runs commands in one shell, in the user's folder. It returns what they printed and
-// what curl was answered, each answer with its address before it.
+// paste runs commands in one shell, in the user's directory. It returns their output, and each of curl's
+// responses preceded by its URL.
 func (u user) paste(t *testing.T, script string) (out string, answers []string) {
 	t.Helper()
 	curl, err := exec.LookPath("curl")

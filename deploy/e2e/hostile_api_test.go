@@ -28,7 +28,7 @@ const (
 	invalidWhy   = "REQUEST_INVALID"
 )
 
-// quoted is text as JSON.
+// quoted returns text as a JSON string.
 func quoted(text string) string {
 	raw, _ := json.Marshal(text)
 	return string(raw)
@@ -60,7 +60,7 @@ func apiServer(t *testing.T, args ...string) (*server, clients, string) {
 	return s, c, d.GetName()
 }
 
-// stillServes wants the good document found before all others.
+// stillServes checks that the valid document is still the first hit.
 func stillServes(t *testing.T, c clients, name string) {
 	t.Helper()
 	res, err := c.search.Search(t.Context(), &granaryv1.SearchRequest{KnowledgeBase: "api", Query: "barley"})
@@ -69,7 +69,7 @@ func stillServes(t *testing.T, c clients, name string) {
 	}
 }
 
-// hostileCalls are JSON bodies and what they are answered.
+// hostileCalls returns JSON requests with their expected errors.
 func hostileCalls(good string) map[string]struct{ method, body, code, reason string } {
 	spec := func(more string) string { return `{"spec":{"knowledgeBase":"api"` + more + `},"text":"x"}` }
 	keys := make([]string, 65)
@@ -295,8 +295,8 @@ func hostileCalls(good string) map[string]struct{ method, body, code, reason str
 	}
 }
 
-// Hostile input (A2, A6, D6): whatever a client sends is answered with a code and
-// a stable reason, at a bounded price, and everybody else is served.
+// A2, A6, D6: every malformed request gets a code and a stable reason at a bounded cost, and other clients
+// are still served.
 func TestHostileRequestsAreRefusedClearly(t *testing.T) {
 	runInParallel(t)
 	s, c, good := apiServer(t)
@@ -329,8 +329,7 @@ func TestHostileRequestsAreRefusedClearly(t *testing.T) {
 	}
 }
 
-// wantAnswer compares an answer with a code and a reason; "" means success, and
-// "*" either success or any clear refusal.
+// wantAnswer checks a response's code and reason. "" means success, and "*" success or any clear error.
 func wantAnswer(t *testing.T, a answer, code, reason string) {
 	t.Helper()
 	switch {
@@ -379,7 +378,7 @@ func hostileBinary(t *testing.T, s *server) {
 	}
 }
 
-// hostileHTTP is wrong below the level of messages.
+// hostileHTTP sends requests that are invalid at the HTTP level.
 func hostileHTTP(t *testing.T, s *server) {
 	get := func(values string) string { return "/granary.v1." + searchMethod + "?" + values }
 	good := url.QueryEscape(query("barley", ""))
@@ -520,7 +519,7 @@ func hostileGzip(t *testing.T, s *server) {
 	}
 }
 
-// hostileWatch resumes streams from where they never were.
+// hostileWatch resumes streams with invalid tokens.
 func hostileWatch(t *testing.T, s *server) {
 	token := func(text string) string { return base64.RawURLEncoding.EncodeToString([]byte(text)) }
 	for name, c := range map[string]struct{ body, reason string }{
@@ -574,9 +573,9 @@ func (s *server) slowLoris(t *testing.T) func(*testing.T) {
 	return func(t *testing.T) {
 		t.Helper()
 		for i, conn := range open {
-			// Twice the server's time, and some for a test that comes late.
+			// Twice the server's timeout, plus some time in case the test is late.
 			_ = conn.SetReadDeadline(time.Now().Add(max(time.Second, 20*time.Second-time.Since(begin))))
-			// A byte now and then does not keep the connection.
+			// Sending an occasional byte does not keep the connection open.
 			_, _ = io.WriteString(conn, "a")
 			_, err := io.Copy(io.Discard, bufio.NewReader(conn))
 			if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() {

@@ -27,7 +27,7 @@ const (
 	timeout      = "TIMEOUT"
 )
 
-// hostile is a file and the ways it may end.
+// hostile is a file with its acceptable outcomes.
 type hostile struct {
 	name string
 	data []byte
@@ -39,12 +39,12 @@ func noise(r *rand.Rand, n int) []byte {
 	for i := range b {
 		b[i] = byte(r.Uint32())
 	}
-	b[0] = 1 // as no type begins: two random bytes may be the mark of UTF-16
+	b[0] = 1 // avoids magic numbers, such as a UTF-16 byte order mark
 	return b
 }
 
-// damaged is every type cut short, overwritten and replaced by noise: good,
-// empty or refused, but never a crash of the parser and never a time-out.
+// damaged returns truncated, overwritten and random files of each type. They may be parsed or rejected, but
+// must never crash the parser or time out.
 func damaged(r *rand.Rand, cuts int) (out []hostile) {
 	any := []string{ready, readyEmpty, malformed, unsupported, encrypted, encryptedPDF, tooDeep}
 	for _, kind := range kinds {
@@ -75,7 +75,7 @@ func damaged(r *rand.Rand, cuts int) (out []hostile) {
 	return out
 }
 
-// bombs unpack to far more than they are.
+// bombs returns decompression bombs.
 func bombs() []hostile {
 	spaces := strings.Repeat(" ", 20<<20)
 	rows := strings.Repeat(`<row><c t="inlineStr"><is><t>x</t></is></c></row>`, 1<<20)
@@ -185,7 +185,7 @@ func overlapping() []byte {
 	return append(out, tail...)
 }
 
-// billionLaughs is the billion laughs.
+// billionLaughs returns XML with exponential entity expansion.
 func billionLaughs() []byte {
 	var b strings.Builder
 	b.WriteString(`<?xml version="1.0"?><!DOCTYPE w [<!ENTITY l0 "ha">`)
@@ -211,7 +211,7 @@ func flateBomb() []byte {
 
 const levels = 100_000
 
-// deep nests, in every way a format allows.
+// deep returns deeply nested files of each format.
 func deep() []hostile {
 	nest := func(open, middle, shut string) []byte {
 		return []byte(strings.Repeat(open, levels) + middle + strings.Repeat(shut, levels))
@@ -279,7 +279,7 @@ func quadraticInputs(size int) (out []hostile) {
 	return out
 }
 
-// lines of a megabyte without a break, and a table of one row.
+// longLines returns files with a line of a megabyte, and a table with one row.
 func longLines() (out []hostile) {
 	for _, kind := range []string{"txt", "md", "html", "json", "xml"} {
 		text := strings.Repeat(kind, (1<<20)/len(kind))
@@ -294,7 +294,7 @@ func longLines() (out []hostile) {
 	)
 }
 
-// wrongTypes are files that are not what they are called.
+// wrongTypes returns files whose content does not match their extension.
 func wrongTypes() []hostile {
 	png := append(
 		[]byte("\x89PNG\r\n\x1a\n\x00\x00\x00\rIHDR\x00\x00\x01\x00"),
@@ -318,7 +318,7 @@ func wrongTypes() []hostile {
 	}
 }
 
-// evilPDFs have cross-references and objects that lead nowhere, or round in a circle.
+// evilPDFs returns PDFs with dangling or circular references.
 func evilPDFs() []hostile {
 	good := string(pdfText("Barley in a PDF with a hostile table."))
 	fine := []string{ready, readyEmpty, malformed, manyPages}

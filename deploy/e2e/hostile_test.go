@@ -19,18 +19,17 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// Bounds of what hostile files may cost. The workers' cap is the default of
-// parse.memory_bytes; what goes beyond is touched between two measurements. The
-// server's own share is program and model, some 150 MiB, and the index of those
-// files that have text: 1 KiB a vector, three times that while segments merge.
+// Memory bounds. The workers' cap is the default of parse.memory_bytes, plus slack for what they allocate
+// between two samples. The server needs about 150 MiB for program and model, plus the index: 1 KiB for each
+// vector, and three times that during merges.
 const (
 	workerCap   = 512 << 20
 	workerSlack = 64 << 20
 	serverCap   = 600 << 20
 )
 
-// hostileConfig shortens the time limits, so that a file that uses them up ends
-// within the test's.
+// hostileConfig shortens the parser's time limits, so that a file that reaches them fails within the
+// test's.
 const (
 	hostileConfig = "parse:\n  workers: 2\n  cpu_time: 20s\n  wall_time: 40s\n"
 	parseWorkers  = 2
@@ -45,7 +44,7 @@ func writeConfig(t *testing.T, text string) string {
 	return path
 }
 
-// hostileSet is everything thrown at the server.
+// hostileSet returns all hostile files, shuffled.
 func hostileSet(t *testing.T) []hostile {
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
@@ -126,8 +125,8 @@ func checkGood(t *testing.T, c clients, names map[string]string) {
 	}
 }
 
-// Hostile input (A2, C2, C4, D6): whatever is uploaded ends, with a stable reason if it is refused;
-// memory stays bounded; the server goes on answering; no other document suffers.
+// A2, C2, C4, D6: every upload reaches a terminal state, with a stable reason if it fails. Memory stays
+// bounded, the server keeps responding, and other documents are unaffected.
 func TestHostileFilesHarmNobody(t *testing.T) {
 	// The first PDF compiles the PDF module, which can exceed the shortened time limits on a busy machine.
 	// So the server starts with the default limits.
@@ -141,7 +140,7 @@ func TestHostileFilesHarmNobody(t *testing.T) {
 	}
 	s := start(t, data, freePort(t))
 	t.Cleanup(func() {
-		if s.cmd.ProcessState == nil { // a check gave up
+		if s.cmd.ProcessState == nil { // a check failed before the server was stopped
 			s.kill()
 		}
 	})
@@ -180,7 +179,7 @@ func TestHostileFilesHarmNobody(t *testing.T) {
 	m.checkGone(t)
 }
 
-// sendAll uploads a set from a few clients and gives it by document name.
+// sendAll uploads a set from a few clients, and returns it by document name.
 func sendAll(t *testing.T, c clients, set []hostile) map[string]hostile {
 	t.Helper()
 	var mu sync.Mutex
@@ -229,7 +228,7 @@ func checkOutcome(t *testing.T, h hostile, d *granaryv1.Document) {
 	}
 }
 
-// prober asks a busy server the same small things all the time.
+// prober continuously sends cheap requests to a busy server.
 type prober struct {
 	t      *testing.T
 	cancel context.CancelFunc
@@ -269,7 +268,7 @@ func (s *server) probe(words map[string]string) *prober {
 	return p
 }
 
-// describe is an answer in short, for the message of a failed test.
+// describe summarizes a response for a failure message.
 func describe(res *granaryv1.SearchResponse) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "revision %d %s:", res.GetRevision(), res.GetFallbackUsed())
@@ -307,8 +306,8 @@ func (p *prober) one(ctx context.Context, what string, ask func() error) {
 	}
 }
 
-// end stops the probe and wants every answer right, and within a second. The
-// slowest one of a hundred is left out: the machine may be busy otherwise.
+// end stops the prober, and checks that every response was correct and took less than a second. The slowest
+// 1% is ignored, since the machine may be busy.
 func (p *prober) end(t *testing.T) {
 	t.Helper()
 	p.cancel()

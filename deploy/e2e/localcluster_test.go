@@ -24,7 +24,7 @@ import (
 	"granary.dev/granary/storage/pgtest"
 )
 
-// localCluster is a run of what `make cluster` runs.
+// localCluster is a process of the program behind `make cluster`.
 type localCluster struct {
 	t    *testing.T
 	dir  string
@@ -49,7 +49,7 @@ func (l *localCluster) text() string {
 	return l.out.String()
 }
 
-// row is how many ports a cluster of three nodes takes, one behind the other.
+// row is the number of consecutive ports that three nodes need.
 const row = 12
 
 func startLocal(t *testing.T, program, dir string) *localCluster {
@@ -103,7 +103,7 @@ func (l *localCluster) await(words string) {
 
 var pidOf = regexp.MustCompile(`(n\d)  http.* pid (\d+) `)
 
-// pids are the processes of the nodes at the start.
+// pids returns the nodes' process ids from the output.
 func (l *localCluster) pids() map[string]int {
 	out := map[string]int{}
 	for _, m := range pidOf.FindAllStringSubmatch(l.text(), -1) {
@@ -181,7 +181,7 @@ func TestOneCommandRunsAClusterThatOutlivesANodeAndLeavesNothing_A2_E5(t *testin
 		return err
 	})
 	l.await("n2 restarted")
-	// A process that has only just begun cannot stop in order.
+	// A process that has only just started cannot stop gracefully.
 	retryUntil(t, "n2 does not serve again", time.Minute, func(context.Context) error {
 		_, err := l.granary(1, "kb", "get", "handbook")
 		return err

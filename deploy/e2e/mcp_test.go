@@ -18,9 +18,8 @@ import (
 	"granary.dev/granary/internal/testkit/testsize"
 )
 
-// L1: assistants find a document and read it, in both eras of the protocol, with the packages
-// that they are built on. Those for Python take as long to install as all else takes: make
-// test-mcp runs them, too.
+// L1: MCP clients find and read a document, with both protocol versions and the official SDKs. The Python
+// SDK takes long to install, so only `make test-mcp` runs it.
 func TestAssistantsReadKnowledgeBases_L1(t *testing.T) {
 	runInParallel(t)
 	u := newUser(t)
@@ -55,7 +54,7 @@ func TestAssistantsReadKnowledgeBases_L1(t *testing.T) {
 	}
 }
 
-// overPipes has an assistant start the command.
+// overPipes connects to `granary mcp` over stdio.
 func (u user) overPipes(t *testing.T) {
 	for _, version := range []string{"2025-11-25", "2026-07-28"} {
 		c, err := mcp.NewClient(&mcp.Implementation{Name: "test", Version: "1"}, nil).Connect(t.Context(),
@@ -74,13 +73,13 @@ func (u user) overPipes(t *testing.T) {
 		if err != nil || r.IsError || !strings.Contains(r.Content[0].(*mcp.TextContent).Text, "each spring") {
 			t.Errorf("%s: %v %+v", version, err, r)
 		}
-		if err := c.Close(); err != nil { // the command ends by itself, and well
+		if err := c.Close(); err != nil { // the command must exit cleanly
 			t.Errorf("%s: %v", version, err)
 		}
 	}
 }
 
-// conforms runs the official suite, which has no way to log in: its requests get the token here.
+// conforms runs the official conformance suite. It cannot authenticate, so a proxy adds the token.
 func (u user) conforms(t *testing.T) {
 	to, err := url.Parse("http://" + u.server.addr)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	openaiwire "granary.dev/granary/gateway/openai/wire"
 )
 
-// failingServer answers as Granary does when a call cannot be, and counts how often clients come.
+// failingServer returns Granary's errors, and counts the clients' attempts.
 type failingServer struct {
 	mu   sync.Mutex
 	came map[string]int
@@ -44,8 +44,7 @@ func (f *failingServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}[what])
 }
 
-// OpenAI's packages do with Granary what they do with OpenAI's own service, a kill of the
-// server included.
+// OpenAI's SDKs work with Granary as with OpenAI's own service, even if the server is killed.
 func TestL1_OpenAIsPackagesUseGranary(t *testing.T) {
 	python, node := pythonTools(t, "openai"), nodeTools(t, "openai")
 	data, signs := t.TempDir(), t.TempDir()
@@ -78,7 +77,7 @@ func TestL1_OpenAIsPackagesUseGranary(t *testing.T) {
 		select {
 		case err := <-ended:
 			t.Fatalf("%v\n%s", err, out.String())
-		case <-time.After(20 * time.Millisecond): // another process says when
+		case <-time.After(20 * time.Millisecond): // polling for the script's signal
 		}
 	}
 	s.kill()
@@ -89,7 +88,7 @@ func TestL1_OpenAIsPackagesUseGranary(t *testing.T) {
 	if err := <-ended; err != nil {
 		t.Fatalf("%v\n%s", err, out.String())
 	}
-	// Who comes again in vain only makes it worse.
+	// Clients must not retry errors that a retry cannot fix.
 	if f.came["conflict"] != 2 || f.came["limit"] != 2 || f.came["away"] != 3 {
 		t.Errorf("the packages came back: %v", f.came)
 	}

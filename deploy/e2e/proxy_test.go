@@ -9,16 +9,16 @@ import (
 	"testing"
 )
 
-// faultyProxy is a way to a server that fails when it is told to.
+// faultyProxy is a TCP proxy to a server, which injects faults on request.
 type faultyProxy struct {
 	url, control string
 	target       string
 	mu           sync.Mutex
 	open         map[net.Conn]bool
-	dropResponse bool // the next connection that is answered ends before the answer gets through
+	dropResponse bool // closes the next connection that gets a response, before forwarding it
 }
 
-// newFaultyProxy leads to a server. Programs that are tested POST to control: /cut or /swallow.
+// newFaultyProxy starts a proxy. Programs under test POST to /cut or /swallow on its control URL.
 func newFaultyProxy(t *testing.T, s *server) *faultyProxy {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -68,7 +68,7 @@ func (w *faultyProxy) cut() {
 	}
 }
 
-// hold notes a connection, so that it can be cut.
+// hold tracks an open connection so that it can be cut, or closes it.
 func (w *faultyProxy) hold(c net.Conn, open bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -11,8 +11,7 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// N1: a server that is killed in the middle of a rebuild goes on with it by itself. Searches
-// by meaning work meanwhile and afterwards.
+// N1: a server that is killed during a rebuild resumes it by itself. Semantic search works throughout.
 func TestARebuildGoesOnAfterAKill_N1(t *testing.T) {
 	testsize.Long(t)
 	runInParallel(t)

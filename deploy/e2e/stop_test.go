@@ -13,8 +13,8 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// H3: a node that is told to stop says so, and goes on serving until balancers have noticed. Who
-// presses ^C, or sends a second signal, does not wait for them.
+// H3: a stopping node reports that it is not ready, and keeps serving until load balancers have noticed. ^C
+// or a second signal skips that wait.
 func TestANodeThatStopsServesUntilBalancersNotice_H3(t *testing.T) {
 	runInParallel(t)
 	dir := t.TempDir()
@@ -54,5 +54,5 @@ func TestANodeThatStopsServesUntilBalancersNotice_H3(t *testing.T) {
 	}
 
 	s = start(t, filepath.Join(dir, "data"), freePort(t), "--config", config)
-	s.stop() // by ^C, in order; an hour would be too long for the test
+	s.stop() // ^C stops it gracefully, without the wait of an hour
 }

@@ -24,8 +24,8 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// smallChunks make short texts many chunks: what a document goes through is the same as for
-// a long one, and takes the model a fraction of the work.
+// smallChunks splits short texts into many chunks. They then take the same path as long documents, at a
+// fraction of the embedding cost.
 var smallChunks = &granaryv1.Config{Chunking: &granaryv1.ChunkingConfig{
 	TargetWords: new(int32(20)),
 	MaxWords:    new(int32(25)),
@@ -60,7 +60,7 @@ func (s *server) token() string {
 	return strings.TrimSpace(string(token))
 }
 
-// answer is the raw answer to a raw request.
+// answer is the raw response to a raw request.
 type answer struct {
 	status  int
 	body    string
@@ -78,8 +78,8 @@ func (a answer) String() string {
 	return fmt.Sprintf("%d %s %s %q", a.status, a.code, a.reason, body)
 }
 
-// send makes a request with the server's token, or without if the headers have
-// an Authorization of their own. headers are name, value, name, value ….
+// send makes a request with the server's token, unless headers sets Authorization. headers alternates names
+// and values.
 func (s *server) send(method, path string, body io.Reader, headers ...string) (answer, error) {
 	ctx, cancel := context.WithTimeout(s.t.Context(), 30*time.Second)
 	defer cancel()
@@ -154,7 +154,7 @@ func isTerminal(d *granaryv1.Document) bool {
 	return false
 }
 
-// outcome is how a document ended: its state, or the reason it failed for.
+// outcome returns a document's terminal state, or the reason of its failure.
 func outcome(d *granaryv1.Document) string {
 	if d.GetState() == granaryv1.DocumentState_DOCUMENT_STATE_FAILED {
 		return d.GetError().GetReason()
@@ -184,7 +184,7 @@ func (c clients) documents(t *testing.T, kb string) map[string]*granaryv1.Docume
 	}
 }
 
-// awaitAll waits until all documents of a knowledge base have ended.
+// awaitAll waits until all documents of a knowledge base are in a terminal state.
 func (c clients) awaitAll(t *testing.T, kb string, within time.Duration) map[string]*granaryv1.Document {
 	t.Helper()
 	deadline := time.Now().Add(within)
@@ -214,9 +214,9 @@ type memorySampler struct {
 	done chan struct{}
 
 	mu      sync.Mutex
-	peak    int64 // of the server, bytes resident
-	worker  int64 // most private memory of one worker
-	workers int64 // most private memory of all workers at a time
+	peak    int64 // the server's peak resident bytes
+	worker  int64 // the peak private memory of one worker
+	workers int64 // the peak private memory of all workers together
 	seen    map[int]bool
 }
 
@@ -264,7 +264,7 @@ func (m *memorySampler) sample() {
 	m.workers = max(m.workers, all)
 }
 
-// checkGone wants that workers were seen at all, and that none outlived the server.
+// checkGone checks that workers were observed, and that none outlived the server.
 func (m *memorySampler) checkGone(t *testing.T) {
 	t.Helper()
 	if runtime.GOOS == "linux" && (m.peak == 0 || len(m.seen) == 0) {
@@ -282,8 +282,8 @@ func (m *memorySampler) String() string {
 		m.peak>>20, len(m.seen), m.worker>>20, m.workers>>20)
 }
 
-// status reads the memory lines of /proc/PID/status, in bytes. Elsewhere than on
-// Linux, and of a process that has ended, there are none.
+// status reads the memory lines of /proc/PID/status, in bytes. It returns nil for an exited process, and
+// without /proc.
 func status(pid int) map[string]int64 {
 	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
@@ -335,9 +335,9 @@ func sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// watchStalls starts a timer that knows how late it is, and returns what stops
-// it and gives its worst. It tells a machine that is only busy from one on which
-// a process does not run for seconds, as no cluster with short leases bears.
+// watchStalls measures how late a timer fires. The returned function stops it and returns the worst delay.
+// This distinguishes a busy machine from one that stalls processes for seconds, which no cluster with short
+// leases tolerates.
 func watchStalls(t *testing.T) func() time.Duration {
 	ctx, cancel := context.WithCancel(t.Context())
 	worst := make(chan time.Duration, 1)
@@ -356,7 +356,7 @@ func watchStalls(t *testing.T) func() time.Duration {
 	}
 }
 
-// timed tells how long something took, without the longest stall of the machine meanwhile.
+// timed returns how long do took, minus the machine's longest stall meanwhile.
 func timed(t *testing.T, do func()) time.Duration {
 	begin, stalls := time.Now(), watchStalls(t)
 	do()

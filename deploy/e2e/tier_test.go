@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// The long form of the tests is what `make chaos` runs, which sets these.
+// `make chaos` sets these flags to run the long form of the tests.
 var (
 	chaosFaults = flag.Int("chaos.faults", 0, "faults of the long form, the cuts included; 0: the short form")
 	chaosSeed   = flag.Uint64("chaos.seed", 0, "seed of the faults and the load; 0: from the clock")
@@ -18,8 +18,8 @@ var (
 
 func longForm() bool { return *chaosFaults > 0 }
 
-// runInParallel lets a test run beside others: it mostly waits, for leases and restarts,
-// and measures nothing. In the long form every test is alone, and what it prints are figures.
+// runInParallel marks a test as parallel, since it mostly waits for leases and restarts. In the long form,
+// tests run alone because they report measurements.
 func runInParallel(t *testing.T) {
 	if !longForm() {
 		t.Parallel()

@@ -12,9 +12,9 @@ import (
 	"testing"
 )
 
-// Tests of tools run the real packages of other clients, from their registries, against the
-// binary. They are installed once into build/tools. Where there is no registry, or no Node.js
-// or Python, these tests are skipped; GRANARY_TEST_REQUIRE_TOOLS=1 makes them fail.
+// These tests run other projects' client packages against the binary. The packages are installed once into
+// build/tools. Without a registry, Node.js or Python the tests are skipped, or fail with
+// GRANARY_TEST_REQUIRE_TOOLS=1.
 
 // tools are installed packages, and the folder that scripts run in.
 type tools struct {
@@ -41,8 +41,8 @@ func nodeTools(t *testing.T, name string) tools {
 	return tools{dir: dir}
 }
 
-// pythonTools installs testdata/tools/NAME.txt, a file of requirements. For many packages pip
-// takes half a minute of a processor, and uv, which pip brings, two seconds.
+// pythonTools installs the requirements in testdata/tools/NAME.txt. It uses uv, installed with pip, which
+// needs two CPU seconds where pip needs thirty.
 func pythonTools(t *testing.T, name string) tools {
 	t.Helper()
 	from := filepath.Join("testdata", "tools", name+".txt")
@@ -57,7 +57,7 @@ func pythonTools(t *testing.T, name string) tools {
 	return tools{dir: dir, env: []string{"PYTHONPATH=" + dir, "PYTHONDONTWRITEBYTECODE="}} // compiled once, in dir
 }
 
-// installed is a folder below build/tools with those files and what install puts beside them.
+// installed returns a directory below build/tools with these files, in which install has run.
 func installed(t *testing.T, program string, files []string, install func(dir string) *exec.Cmd) string {
 	t.Helper()
 	if _, err := exec.LookPath(program); err != nil {
@@ -77,7 +77,7 @@ func installed(t *testing.T, program string, files []string, install func(dir st
 	if err != nil {
 		t.Fatal(err)
 	}
-	installing.Lock() // registries and disks gain nothing by several at once
+	installing.Lock() // parallel installs would be no faster
 	defer installing.Unlock()
 	done := filepath.Join(dir, "installed")
 	if _, err := os.Stat(done); err == nil {
@@ -112,7 +112,7 @@ func without(t *testing.T, err error) {
 	t.Skip("packages of other clients are not to be had here: ", err)
 }
 
-// run runs a script and returns what it prints; one that fails, fails the test.
+// run runs a script and returns its output. A failing script fails the test.
 func (x tools) run(t *testing.T, s *server, script string, args ...string) string {
 	t.Helper()
 	out, err := x.command(t, s, script, args...).CombinedOutput()
@@ -122,8 +122,8 @@ func (x tools) run(t *testing.T, s *server, script string, args ...string) strin
 	return string(out)
 }
 
-// command is a script of testdata/tools with these packages, for a server: it finds address and
-// token in GRANARY_URL and GRANARY_TOKEN. args come after its name.
+// command returns a command for a script in testdata/tools that uses these packages. The script finds the
+// server in GRANARY_URL and GRANARY_TOKEN.
 func (x tools) command(t *testing.T, s *server, script string, args ...string) *exec.Cmd {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join("testdata", "tools", script))

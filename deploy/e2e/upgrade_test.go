@@ -23,9 +23,8 @@ var (
 	upgradeFormat = flag.Int("upgrade.format", kb.FormatThird, "the newest format that it knows")
 )
 
-// H3: the nodes of a cluster are replaced one after the other by those of the next release, and
-// back, while clients work through all of them. No request fails, nothing acknowledged is lost,
-// and no answer is wrong.
+// H3: a rolling upgrade to the next release and a rollback, under load through all nodes. No request fails,
+// no acknowledged write is lost, and no response is wrong.
 func TestClusterIsUpgradedAndGoesBack_H3(t *testing.T) {
 	if *upgradeFrom == "" {
 		t.Skip("make test-upgrade builds the release before, and runs this")
@@ -66,8 +65,8 @@ func TestClusterIsUpgradedAndGoesBack_H3(t *testing.T) {
 	c.finishUpgrade(t, w)
 }
 
-// finishUpgrade ends the way back: what is new works from then on, and the release before says
-// that it cannot start. If both write the same format, nothing waits and nobody is locked out.
+// finishUpgrade finalizes the upgrade: new features work, and the previous release refuses to start. If
+// both write the same format, nothing changes.
 func (c *cluster) finishUpgrade(t *testing.T, w *modelProbes) {
 	rename := func() attemptResult {
 		ctx, cancel := context.WithTimeout(t.Context(), settleTime)
@@ -128,8 +127,8 @@ func (c *cluster) finishUpgrade(t *testing.T, w *modelProbes) {
 	}
 }
 
-// modelProbes are knowledge bases that are asked by meaning. Vectors of two models in one of them,
-// or a question by another model than the documents, give wrong answers.
+// modelProbes are knowledge bases for semantic searches. Mixed models, among the documents or between them
+// and the query, would cause wrong results.
 type modelProbes struct {
 	worker *worker
 	names  []string
@@ -141,7 +140,7 @@ var topics = []struct{ text, question string }{
 	{"Bread is baked at two hundred degrees for an hour.", "how hot does the oven have to be?"},
 }
 
-// add makes one, through any node.
+// add creates a probe knowledge base through any node.
 func (w *modelProbes) add(t *testing.T, name string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), settleTime)
@@ -192,7 +191,7 @@ func (w *modelProbes) add(t *testing.T, name string) {
 	w.names = append(w.names, name)
 }
 
-// ask asks all of them through all nodes.
+// ask searches all probes through all nodes.
 func (w *modelProbes) ask(t *testing.T) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), settleTime)

@@ -15,8 +15,8 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// A document of a small tenant has at most 64 MiB, by either way of uploading, and the last byte
-// too many is refused by name (A2).
+// A2: a starter tenant's document has at most 64 MiB with either upload method, and one more byte is
+// rejected with a specific reason.
 func TestUploadsEndAt64MiB(t *testing.T) {
 	testsize.Long(t)
 	runInParallel(t)
@@ -80,7 +80,7 @@ func TestUploadsEndAt64MiB(t *testing.T) {
 	stillServes(t, c, good)
 }
 
-// largeMessage sends more in one message of a stream than it may have.
+// largeMessage sends a stream message above the size limit.
 func largeMessage(t *testing.T, c clients) {
 	t.Helper()
 	stream, _ := c.docs.UploadDocument(t.Context())
@@ -97,7 +97,7 @@ func largeMessage(t *testing.T, c clients) {
 	}
 }
 
-// reasonOf is the reason of an error of the API, else its text.
+// reasonOf returns the reason of an API error, or else the error's text.
 func reasonOf(err error) string {
 	e, ok := errors.AsType[*connect.Error](err)
 	if !ok {

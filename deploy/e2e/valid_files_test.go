@@ -22,7 +22,7 @@ func archive(entries ...entry) []byte {
 	return b.Bytes()
 }
 
-// contentTypes stands in every office file.
+// contentTypes is a part of every Office file.
 var contentTypes = entry{
 	"[Content_Types].xml",
 	`<?xml version="1.0"?><Types xmlns="http://schemas.openxmlformats.org/package/2006/content-types"><Default Extension="xml" ContentType="application/xml"/><Default Extension="rels" ContentType="application/vnd.openxmlformats-package.relationships+xml"/></Types>`,
