@@ -25,7 +25,7 @@ func modelConfig(t *testing.T) string {
 }
 
 // The CLI and OpenAI's SDKs get answers with citations from a server with an LLM.
-func TestL3_PeopleAndProgramsGetAnswers(t *testing.T) {
+func TestL3_CLIAndOpenAISDKsGetAnswers(t *testing.T) {
 	testsize.Long(t)
 	u := newUser(t, "--config", modelConfig(t))
 	u.run(0, "", "kb", "create", "handbook")

@@ -144,7 +144,7 @@ func (u user) followEndUserGuide(t *testing.T, env []string, language, interpret
 }
 
 // The root package.json, which npm uses for a git URL, must match the client's.
-func TestBothDescriptionsOfTheNpmPackageAgree(t *testing.T) {
+func TestBothNpmManifestsAgree(t *testing.T) {
 	type description struct {
 		Name, Version   string
 		Exports         map[string]string
@@ -192,7 +192,7 @@ func TestTheGoClient_L2(t *testing.T) {
 	}
 }
 
-func TestTheGoClientBearsABadWire_L2(t *testing.T) {
+func TestTheGoClientSurvivesNetworkFaults_L2(t *testing.T) {
 	runInParallel(t)
 	u := newUser(t)
 	w := newFaultyProxy(t, u.server)

@@ -274,7 +274,7 @@ func TestNothingIsFoundAfterItsDeletionByAnyNode_I3(t *testing.T) {
 
 // I3: the owner is killed at steps of an erasure. Another node finishes it with one receipt, and leaves
 // nothing in the store or for a successor with the same name.
-func TestErasureOutlivesItsOwnerKilledOnTheWay_I3(t *testing.T) {
+func TestErasureSurvivesItsOwnersCrash_I3(t *testing.T) {
 	testsize.Long(t)
 	runInParallel(t)
 	c := newCluster(t, clusterOptions{nodes: 3, seed: 1, crash: true})

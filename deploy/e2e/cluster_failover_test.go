@@ -266,7 +266,7 @@ func TestClusterServesAKilledNodesKnowledgeBases_E5(t *testing.T) {
 
 // H3, A4: no request fails during a rolling restart under load, behind a load balancer that retries only
 // unsent requests.
-func TestClusterRestartedInTurnFailsNoRequest_H3(t *testing.T) {
+func TestClusterRollingRestartFailsNoRequest_H3(t *testing.T) {
 	testsize.Long(t)
 	runInParallel(t)
 	rounds, kbs, think := 1, 4, 300*time.Millisecond

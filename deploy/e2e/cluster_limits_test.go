@@ -149,7 +149,7 @@ const (
 // are killed, drained and frozen. No tenant exceeds its concurrency limit, or its call limit plus credit.
 // Another tenant's ids get the same response as unknown ones. Afterwards, all permits are free and no
 // counter has drifted.
-func TestClusterKeepsLimitsAndDoorsUnderFaults_B1_B4_E5(t *testing.T) {
+func TestClusterKeepsLimitsAndIsolationUnderFaults_B1_B4_E5(t *testing.T) {
 	testsize.Long(t)
 	runInParallel(t)
 	l := newLimitsEnv(t)

@@ -10,7 +10,7 @@ import (
 )
 
 // The checker must detect each kind of wrong response, or the chaos tests prove nothing.
-func TestCheckerSeesEachWrongAnswer(t *testing.T) {
+func TestCheckerDetectsEachWrongResponse(t *testing.T) {
 	runInParallel(t)
 	begin := kbState{revision: 2, config: 1}
 	put := func(id string, call, end, revision, version int64) *op {

@@ -11,7 +11,7 @@ import (
 )
 
 // Each link must really be cut, independently of the others, or the partition tests prove nothing.
-func TestCutLinksDropAndMendedOnesCarry(t *testing.T) {
+func TestCutLinksDropPacketsUntilRestored(t *testing.T) {
 	testsize.Long(t)
 	runInParallel(t)
 	n := newNetwork(t, 3)

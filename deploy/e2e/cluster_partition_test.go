@@ -10,7 +10,7 @@ import (
 
 // A2, A4, E5; INV1–INV10, INV13, INV14: the guarantees of the process fault test also hold under all kinds
 // of network partitions.
-func TestClusterInPiecesLosesNothing_A4_E5(t *testing.T) {
+func TestClusterUnderPartitionsLosesNothing_A4_E5(t *testing.T) {
 	testsize.Long(t)
 	runInParallel(t)
 	nodes, lanes := 3, 2

@@ -19,7 +19,7 @@ import (
 
 // C2, B4: of many uploads through three nodes with quota left for one document, exactly one succeeds,
 // although a node is killed. A recount finds no drift.
-func TestOneOfManyUploadsTakesTheLastRoom_B4_C2(t *testing.T) {
+func TestOneOfManyUploadsGetsTheLastQuota_B4_C2(t *testing.T) {
 	testsize.Long(t)
 	runInParallel(t)
 	c := newCluster(t, clusterOptions{nodes: 3, seed: 1})

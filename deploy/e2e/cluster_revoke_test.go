@@ -40,7 +40,7 @@ type revocationScenario struct {
 // B1, E5: a revocation applies on every node. No call that starts more than a second after the
 // acknowledgement succeeds, even if the owner dies or a node was frozen. No open stream shows an event that
 // was committed after that second.
-func TestClusterTakesAccessWithinASecond_B1_E5(t *testing.T) {
+func TestClusterRevokesAccessWithinASecond_B1_E5(t *testing.T) {
 	testsize.Long(t)
 	runInParallel(t)
 	c := newCluster(t, clusterOptions{nodes: 3, seed: 1})

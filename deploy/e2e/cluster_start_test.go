@@ -11,7 +11,7 @@ import (
 )
 
 // H3: a node that is stopped while it waits for its database or for membership exits cleanly.
-func TestNodeToldToStopBeforeItIsReadyEndsInOrder_H3(t *testing.T) {
+func TestNodeStoppedBeforeItIsReadyExitsCleanly_H3(t *testing.T) {
 	runInParallel(t)
 	log := &logBuffer{}
 	cmd := exec.Command(

@@ -272,7 +272,7 @@ const mostSteps = 80
 
 // I3: the real process is killed at each step of an erasure. The next one finishes it with one valid
 // receipt. Nothing is found, listed or stored, and a successor with the same name sees no old data.
-func TestEraseOutlivesAKillAtEachStep_I3(t *testing.T) {
+func TestErasureSurvivesAKillAtEachStep_I3(t *testing.T) {
 	testsize.Long(t)
 	runInParallel(t)
 	if _, err := crashBinary(); err != nil {

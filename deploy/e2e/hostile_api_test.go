@@ -297,7 +297,7 @@ func hostileCalls(good string) map[string]struct{ method, body, code, reason str
 
 // A2, A6, D6: every malformed request gets a code and a stable reason at a bounded cost, and other clients
 // are still served.
-func TestHostileRequestsAreRefusedClearly(t *testing.T) {
+func TestHostileRequestsAreRejectedClearly(t *testing.T) {
 	runInParallel(t)
 	s, c, good := apiServer(t)
 	m := s.meter()

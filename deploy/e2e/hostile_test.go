@@ -127,7 +127,7 @@ func checkGood(t *testing.T, c clients, names map[string]string) {
 
 // A2, C2, C4, D6: every upload reaches a terminal state, with a stable reason if it fails. Memory stays
 // bounded, the server keeps responding, and other documents are unaffected.
-func TestHostileFilesHarmNobody(t *testing.T) {
+func TestHostileFilesAffectNoOtherDocument(t *testing.T) {
 	// The first PDF compiles the PDF module, which can exceed the shortened time limits on a busy machine.
 	// So the server starts with the default limits.
 	data := t.TempDir()

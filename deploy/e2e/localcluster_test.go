@@ -150,7 +150,7 @@ func awaitGone(t *testing.T, pids map[string]int) {
 	}
 }
 
-func TestOneCommandRunsAClusterThatOutlivesANodeAndLeavesNothing_A2_E5(t *testing.T) {
+func TestLocalClusterSurvivesANodeAndLeavesNoProcess_A2_E5(t *testing.T) {
 	testsize.Long(t)
 	runInParallel(t)
 	pgtest.Require(t)

@@ -12,7 +12,7 @@ import (
 )
 
 // N1: a server that is killed during a rebuild resumes it by itself. Semantic search works throughout.
-func TestARebuildGoesOnAfterAKill_N1(t *testing.T) {
+func TestRebuildResumesAfterAKill_N1(t *testing.T) {
 	testsize.Long(t)
 	runInParallel(t)
 	const documents = 40
