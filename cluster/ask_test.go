@@ -100,8 +100,7 @@ func TestGrainsErrorPassesUnchanged(t *testing.T) {
 	}
 }
 
-// A grain that passes on the error of an Ask of its own must not make this Ask
-// believe that its call never arrived.
+// If a grain returns the error of its own Ask, the outer Ask must not conclude that its call never arrived.
 func TestAnErrorPassedOnByAGrainIsNotRetried(t *testing.T) {
 	var calls atomic.Int32
 	n := startNode(t, cluster.Config{Kinds: kinds(func(string) actor.Actor {
@@ -140,7 +139,7 @@ func TestOnlyTheFirstReplyCounts(t *testing.T) {
 			}
 		})
 	})})
-	for range 100 { // the waiter of the first call is in use again by now
+	for range 100 { // the first call's waiter has been reused by now
 		got, err := n.Ask(context.Background(), kb("a"), text(""))
 		if err != nil || textOf(got) != "first" {
 			t.Fatalf("Ask() = %q, %v", textOf(got), err)
@@ -347,7 +346,7 @@ func TestRetriesStayWithinTheBudget(t *testing.T) {
 		var lives atomic.Int32
 		n := startNode(t, cluster.Config{Kinds: kinds(func(string) actor.Actor {
 			lives.Add(1)
-			return grain(func(ctx actor.Context) { // refuses to live
+			return grain(func(ctx actor.Context) { // stops as soon as it starts
 				if _, ok := ctx.Message().(*actor.Started); ok {
 					ctx.Stop(ctx.Self())
 				}
@@ -362,7 +361,7 @@ func TestRetriesStayWithinTheBudget(t *testing.T) {
 		for range 100 {
 			_, _ = n.Ask(context.Background(), kb("a"), text(""))
 		}
-		// 101 calls, 10 retries saved up and a tenth of a retry earned by each.
+		// 101 calls, plus a budget of 10 retries, plus a tenth of a retry for each call.
 		if got := lives.Load(); got < 101+10 || got > 101+10+11 {
 			t.Errorf("101 calls made %d attempts, want 111 to 122", got)
 		}

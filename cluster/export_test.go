@@ -5,8 +5,8 @@ import (
 	"granary.dev/granary/cluster/transport"
 )
 
-// Unreach makes the node believe that it has just failed to reach another one.
+// Unreach records a failure to reach another node.
 func (n *Node) Unreach(id protocol.NodeID) { n.membership.dim.record(id, transport.ErrNotSent) }
 
-// Relayed counts the calls that the node has passed on between others.
+// Relayed counts the calls that the node has relayed between other nodes.
 func (n *Node) Relayed() int64 { return n.membership.relayed.Load() }

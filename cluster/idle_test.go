@@ -57,7 +57,7 @@ func TestIdleGrainsTrimThenPassivateAndComeBack_A1(t *testing.T) {
 		}
 		ask()
 		time.Sleep(50 * time.Second)
-		ask() // used again: the idle time starts anew
+		ask() // resets the idle time
 		time.Sleep(50 * time.Second)
 		if got := said(); got != "" {
 			t.Fatalf("a grain in use heard %q", got)
@@ -87,9 +87,9 @@ func TestABusyGrainIsNotAskedToPassivateAndMayRefuse(t *testing.T) {
 				return grain(func(ctx actor.Context) {
 					switch m := ctx.Message().(type) {
 					case call:
-						held <- m // answered later: the grain owes an answer
+						held <- m // the reply is pending
 					case passivate:
-						asked.Add(1) // has work of its own, stays
+						asked.Add(1) // it declines to passivate
 					case drain:
 						ctx.Stop(ctx.Self())
 					}
@@ -119,8 +119,7 @@ func TestABusyGrainIsNotAskedToPassivateAndMayRefuse(t *testing.T) {
 	})
 }
 
-// Calls race with passivation all the time; none may be lost or answered with
-// an error, and never are two incarnations alive at once.
+// Calls race with passivation. None may be lost or fail, and two incarnations are never alive at once.
 func TestPassivationIsInvisibleToCallers_A1(t *testing.T) {
 	var alive, lives, overlaps atomic.Int32
 	n := startNode(t, cluster.Config{

@@ -16,7 +16,7 @@ import (
 	"granary.dev/granary/cluster"
 )
 
-// counter counts its calls, so that a fresh life shows.
+// counter returns grains that count their calls, which reveals a new incarnation.
 func counter(lives *atomic.Int32) func(string) actor.Actor {
 	return func(string) actor.Actor {
 		lives.Add(1)
@@ -39,7 +39,7 @@ func counter(lives *atomic.Int32) func(string) actor.Actor {
 	}
 }
 
-// done is a future that is complete.
+// done returns a completed future.
 func done(ctx actor.Context) *actor.Future {
 	f := actor.NewFuture(ctx.ActorSystem(), time.Second)
 	ctx.Send(f.PID(), "ok")
@@ -249,8 +249,8 @@ func TestAnEscalatedFailureStopsTheGrainAndTheNextCallFindsAFreshOne(t *testing.
 	}
 }
 
-// Callers give up at random moments while answers are on their way. A waiter
-// that were used again too early would wake a stranger.
+// Callers cancel at random moments while replies are in flight. A waiter that was reused too early would
+// wake the wrong caller.
 func TestGivingUpNeverWakesAnother(t *testing.T) {
 	n := startNode(t, cluster.Config{Kinds: kinds(func(string) actor.Actor {
 		return cooperativeGrain(func(_ actor.Context, c call) {
@@ -310,8 +310,7 @@ func TestOwnMessagesDoNotStarveCalls(t *testing.T) {
 	}
 }
 
-// What was sent to an incarnation that is over, by a timer or a late commit, must not
-// reach the next one.
+// A message for a stopped incarnation, such as from a timer or a late commit, must not reach the next one.
 func TestALateMessageDoesNotReachTheNextLife(t *testing.T) {
 	var logs logBuffer
 	late := make(chan func(), 1)
@@ -344,8 +343,7 @@ func TestALateMessageDoesNotReachTheNextLife(t *testing.T) {
 	}
 }
 
-// While a grain waits for its children to stop it must not take calls any more;
-// the next incarnation serves them.
+// A grain that waits for its children to stop must not accept calls. The next incarnation serves them.
 func TestAStoppingGrainTakesNoCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hold, gate := make(chan struct{}), make(chan struct{})

@@ -37,8 +37,7 @@ func shortLeases() protocol.Timing {
 	}
 }
 
-// fakeStore is a store as package protocol demands one, with a counter for each
-// grain as its journal.
+// fakeStore implements the store that package protocol requires. Each grain's journal is a counter.
 type fakeStore struct {
 	timing protocol.Timing
 
@@ -62,7 +61,7 @@ func (a *fakeStore) lease(id protocol.NodeID) (protocol.LeaseRow, bool) {
 	return row, ok
 }
 
-// storeClient is one node's way to the authority.
+// storeClient is one node's connection to the fakeStore.
 type storeClient struct {
 	*fakeStore
 	cut atomic.Bool
@@ -150,7 +149,7 @@ func (d *storeClient) acquire(id cluster.Identity, r cluster.Right) (protocol.Ow
 	return row, err
 }
 
-// add counts one up under a fence and gives the count.
+// add increments a grain's counter under a fence, and returns the new row.
 func (d *storeClient) add(id cluster.Identity, row protocol.OwnerRow) (protocol.OwnerRow, error) {
 	if err := d.enter(); err != nil {
 		return row, err
@@ -178,7 +177,7 @@ func (d *storeClient) verify(id cluster.Identity, f protocol.Fence) error {
 	return protocol.Verify(d.owners[id], f)
 }
 
-// movedError is what a grain answers that applied nothing.
+// movedError is a grain's reply to a call that it did not apply.
 type movedError struct{}
 
 func (movedError) Error() string    { return "moved" }
@@ -189,8 +188,8 @@ type codec struct{}
 func (codec) Encode(err error) *nodev1.Error { return &nodev1.Error{Message: err.Error()} }
 func (codec) Decode(e *nodev1.Error) error   { return errors.New(e.GetMessage()) }
 
-// counterGrain keeps its count in the authority. "add" counts up, "get" reads as
-// a grain of package actors does: from memory while the lease proves it.
+// counterGrain keeps a counter in the fakeStore. "add" increments it. "get" reads it as a real grain does:
+// from memory while the lease proves ownership.
 type counterGrain struct {
 	n       func() *cluster.Node
 	d       *storeClient
@@ -238,7 +237,7 @@ func (g *counterGrain) Receive(ctx actor.Context) {
 	}
 }
 
-// acquire runs beside the mailbox until the grain is taken over or placed elsewhere.
+// acquire runs outside the mailbox, and retries until the grain is acquired or placed elsewhere.
 func (g *counterGrain) acquire() *acquiredMsg {
 	for {
 		r, ok := g.n().Right(g.id)
@@ -311,7 +310,7 @@ type member struct {
 
 func newText() proto.Message { return &wrapperspb.StringValue{} }
 
-// join starts a node that shares the authority's grains.
+// join starts a node that uses the fakeStore.
 func join(t testing.TB, a *fakeStore, name string, edit ...func(*cluster.Config)) *member {
 	t.Helper()
 	m := &member{name: name, storeClient: &storeClient{fakeStore: a}}
@@ -369,7 +368,7 @@ func await(t testing.TB, what string, ok func() bool) {
 	}
 }
 
-// awaitStableView waits until the view has exactly these live members and nothing moves.
+// awaitStableView waits until the view has exactly these live members, with no hand-over in progress.
 func awaitStableView(t testing.TB, ms ...*member) {
 	t.Helper()
 	await(t, fmt.Sprintf("%d live members on all nodes", len(ms)), func() bool {

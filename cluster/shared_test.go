@@ -55,7 +55,7 @@ func TestAnyNodeServesAnyGrainAndEachHasOneOwner_A1_A3(t *testing.T) {
 	}
 }
 
-// load counts up on many grains through many nodes until it is stopped.
+// load increments many grains through many nodes until it is stopped.
 type load struct {
 	acked   sync.Map // identity → *atomic.Int64
 	failed  atomic.Int64
@@ -67,8 +67,7 @@ type load struct {
 	wg      sync.WaitGroup
 }
 
-// startLoad starts one client for each of grains; each counts alone, so that it knows
-// what it must read.
+// startLoad starts one client for each grain. As the only writer, it knows what it must read.
 func startLoad(t testing.TB, grains int, through func() []*member) *load {
 	var ids []cluster.Identity
 	for g := range grains {
@@ -106,10 +105,10 @@ func (l *load) client(t testing.TB, id cluster.Identity, seed int, through func(
 		cancel()
 		l.worst.Store(max(l.worst.Load(), int64(time.Since(start))))
 		if errors.Is(err, cluster.ErrStopped) {
-			continue // asked on a node that stops: its clients go elsewhere
+			continue // the node is stopping, so its clients go elsewhere
 		}
 		if errors.Is(err, cluster.ErrDeadLetter) {
-			l.settle(t, n, id, acked) // its node was given up meanwhile: whether it was applied is not known
+			l.settle(t, n, id, acked) // its node was evicted, so the outcome is unknown
 			continue
 		}
 		if err != nil {
@@ -134,8 +133,7 @@ func (l *load) client(t testing.TB, id cluster.Identity, seed int, through func(
 	}
 }
 
-// settle learns what became of a call without an answer: it was applied once or
-// not at all.
+// settle resolves an in-doubt call, which was applied once or not at all.
 func (l *load) settle(t testing.TB, n *member, id cluster.Identity, acked *atomic.Int64) {
 	l.unknown.Add(1)
 	was := acked.Load()
@@ -146,7 +144,7 @@ func (l *load) settle(t testing.TB, n *member, id cluster.Identity, acked *atomi
 	}
 }
 
-// end stops the load and checks that everything acknowledged is there, once.
+// end stops the load, and checks that each acknowledged write was applied exactly once.
 func (l *load) end(t testing.TB, a *fakeStore) {
 	t.Helper()
 	close(l.stop)
@@ -186,7 +184,7 @@ func TestJoinAndLeaveCostNobodyAnError_A3_H3(t *testing.T) {
 	if n := len(n2.Activations()); n != 0 {
 		t.Errorf("%d grains are on a node that has left", n)
 	}
-	awaitStableView(t, n1, n3) // n2 goes on sending calls on
+	awaitStableView(t, n1, n3) // n2 keeps forwarding calls
 	l.end(t, a)
 	if l.failed.Load() > 0 {
 		t.Errorf("%d calls failed", l.failed.Load())
@@ -347,7 +345,8 @@ func TestACallGoesRoundACutBetweenTwoNodes_E5(t *testing.T) {
 	if n3.Relayed() != 0 {
 		t.Error("relayed though nothing is cut")
 	}
-	// A call goes round only while gossip has the owner alive, which on a busy machine it doubts for moments.
+	// A call is relayed only while gossip reports the owner as alive. On a busy machine, it is briefly
+	// suspected.
 	count := int64(1)
 	await(t, "a call goes round", func() bool {
 		n1.Unreach(n2.Self())

@@ -19,7 +19,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// What a grain of package actors declares for itself: no type of this package.
+// Grains declare these interfaces themselves, since package actors imports no type of this package.
 type (
 	call interface {
 		Request() proto.Message
@@ -31,12 +31,12 @@ type (
 	drain     interface{ DrainRequested() }
 )
 
-// grain is a test's grain: on is called for each message it has a case for.
+// grain is a test grain whose Receive is a function.
 type grain func(ctx actor.Context)
 
 func (g grain) Receive(ctx actor.Context) { g(ctx) }
 
-// cooperativeGrain answers calls with on and agrees to be passivated and drained.
+// cooperativeGrain handles calls with on, and stops when it is asked to passivate or drain.
 func cooperativeGrain(on func(ctx actor.Context, c call)) grain {
 	return func(ctx actor.Context) {
 		switch m := ctx.Message().(type) {
@@ -50,7 +50,7 @@ func cooperativeGrain(on func(ctx actor.Context, c call)) grain {
 
 func echo(_ actor.Context, c call) { c.Reply(c.Request(), nil) }
 
-// kinds makes a kind "kb" of which every grain is made by newGrain.
+// kinds returns one kind, "kb", whose grains newGrain creates.
 func kinds(newGrain func(id string) actor.Actor) []cluster.Kind {
 	return []cluster.Kind{{Name: "kb", New: func(_, _, id string) actor.Actor { return newGrain(id) }}}
 }

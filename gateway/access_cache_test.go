@@ -28,7 +28,7 @@ const pepper = "pppppppppppppppppppppppppppppppp"
 
 func peppered(c *gateway.Config) { c.KeyPepper = caller.Secret(pepper) }
 
-// fakeRegistry is what tenants say of callers; a test changes it under the lock.
+// fakeRegistry holds the access data that tenants report. Tests change it under the lock.
 type fakeRegistry struct {
 	sync.Mutex
 	asked    atomic.Int64
@@ -38,7 +38,7 @@ type fakeRegistry struct {
 	keys     map[string]*nodev1.KeyRecord // by tenant and id
 	grants   map[string][]*nodev1.Grant   // by tenant and id, or subject
 	reported atomic.Int64
-	events   map[int64]time.Time // when the fake knowledge base made them, by revision
+	events   map[int64]time.Time // commit times in the fake knowledge base, by revision
 }
 
 func newFakeRegistry(env *testEnv) *fakeRegistry {
@@ -70,7 +70,7 @@ func (r *fakeRegistry) answer(tenant string, q *nodev1.GetAccess) (proto.Message
 	return &nodev1.TenantReply{Result: &nodev1.TenantReply_Access{Access: a}}, nil
 }
 
-// key makes a good key of a tenant.
+// key creates a valid API key of a tenant.
 func (r *fakeRegistry) key(t *testing.T, tenant string, grants ...*nodev1.Grant) apikey.Key {
 	t.Helper()
 	k, err := apikey.New(tenant, []byte(pepper))
@@ -90,7 +90,7 @@ func (r *fakeRegistry) set(f func()) {
 	f()
 }
 
-// script serves reports of keys' uses, and knowledge bases to who may view them.
+// script handles key usage reports, and serves knowledge bases to callers who may view them.
 func (r *fakeRegistry) script(_ context.Context, a grainCall) (proto.Message, error) {
 	if m, ok := a.msg.(*nodev1.TenantCall); ok {
 		if m.GetReportKeyUse() != nil {
@@ -125,12 +125,12 @@ func (r *fakeRegistry) script(_ context.Context, a grainCall) (proto.Message, er
 
 const getHandbook, nameHandbook = "/granary.v1.KnowledgeBaseService/GetKnowledgeBase", `{"name":"knowledgeBases/handbook"}`
 
-// answerOf is what a client can tell answers apart by.
+// answerOf returns the parts of a response that a client can distinguish.
 func answerOf(res *http.Response, body string) string {
 	return res.Status + " " + body + " " + res.Header.Get("WWW-Authenticate") + res.Header.Get("Retry-After")
 }
 
-// mistyped is a key's text with one character of its secret another.
+// mistyped returns a key with one character of its secret changed.
 func mistyped(k apikey.Key) string {
 	text := []byte(k.Reveal())
 	at := len(text) - 10
@@ -140,7 +140,7 @@ func mistyped(k apikey.Key) string {
 	return string(text)
 }
 
-// An API key that is good for nothing, for whatever reason, is refused as any other text is.
+// An invalid API key gets the same response as any other invalid credential, whatever the cause.
 func TestEveryKeyThatIsNotGoodIsRefusedAlike_B1(t *testing.T) {
 	env := start(t, peppered)
 	r := newFakeRegistry(env)
@@ -173,7 +173,7 @@ func TestEveryKeyThatIsNotGoodIsRefusedAlike_B1(t *testing.T) {
 	}
 }
 
-// What tenants say is used for less than a second, and asked for once.
+// A caller's access is fetched once for many calls, and cached for less than a second.
 func TestStandingIsAskedOnceForManyCallsAndARevocationWorksWithinASecond_B1_P2(t *testing.T) {
 	env := start(t, peppered)
 	r := newFakeRegistry(env)
@@ -194,7 +194,7 @@ func TestStandingIsAskedOnceForManyCallsAndARevocationWorksWithinASecond_B1_P2(t
 	if most := int64(2 + time.Since(begin)/(300*time.Millisecond)); r.asked.Load() > most {
 		t.Errorf("100 calls asked the tenant %d times, at most %d are due", r.asked.Load(), most)
 	}
-	if r.reported.Load() > 1 { // the report waits a moment for those of other keys
+	if r.reported.Load() > 1 { // the report is batched with those of other keys
 		t.Errorf("its use was reported %d times", r.reported.Load())
 	}
 	r.set(func() { delete(r.keys, "acme/"+k.ID) })
@@ -211,8 +211,8 @@ func TestStandingIsAskedOnceForManyCallsAndARevocationWorksWithinASecond_B1_P2(t
 	}
 }
 
-// A tenant that cannot be asked lets nobody in: a key may be revoked, a role taken,
-// the tenant suspended.
+// If the tenant is unreachable, all calls fail closed, since a key or role may be revoked or the tenant
+// suspended.
 func TestWithoutTheTenantEverybodyStaysOut_B1(t *testing.T) {
 	env := start(t, peppered)
 	r := newFakeRegistry(env)
@@ -224,8 +224,8 @@ func TestWithoutTheTenantEverybodyStaysOut_B1(t *testing.T) {
 			t.Errorf("%s: %s %s", name, res.Status, body)
 		}
 	}
-	// But for a search that may be stale, which the knowledge base answers while the
-	// store is away: by a token only, and by the roles it carries.
+	// The exception is a search that allows stale results, which works during a store outage. It needs a
+	// token, and gets only the roles in that token.
 	r.set(func() { r.grants["acme/ada"] = []*nodev1.Grant{{Role: "admin"}} })
 	const search, strict, stale = "/granary.v1.SearchService/Search", `{"knowledgeBase":"handbook","query":"q"}`, `{"knowledgeBase":"handbook","query":"q","allowStale":true}`
 	if res, body := env.post(env.token("viewer"), search, strict); res.StatusCode != http.StatusServiceUnavailable {
@@ -294,7 +294,7 @@ func TestWhoIsOfATenantThatIsNotActiveGetsNotIn_B1(t *testing.T) {
 	}
 }
 
-// What is bound to a subject comes on top of its token's roles, inside the token's workspace.
+// Role bindings add to a token's roles, within the token's workspace.
 func TestBoundRolesStayInsideTheTokensWorkspace_B1(t *testing.T) {
 	env := start(t)
 	r := newFakeRegistry(env)
@@ -329,8 +329,7 @@ func TestBoundRolesStayInsideTheTokensWorkspace_B1(t *testing.T) {
 	}
 }
 
-// An open stream goes on only for who may still read: it ends within seconds of a
-// revocation, and shows nothing of what comes more than one after it.
+// An open stream ends within seconds of a revocation, and shows no event from more than a second after it.
 func TestARevocationEndsOpenStreams_B1(t *testing.T) {
 	for name, c := range map[string]struct {
 		key    bool
@@ -382,7 +381,7 @@ func TestARevocationEndsOpenStreams_B1(t *testing.T) {
 			if _, err := stream.Receive(); err != nil {
 				t.Fatal(err)
 			}
-			time.Sleep(500 * time.Millisecond) // what is known of the caller was asked for a while ago
+			time.Sleep(500 * time.Millisecond) // lets the cached access age
 			r.set(func() { c.change(r, id) })
 			changed, last := time.Now(), int64(0)
 			for err == nil {
@@ -406,7 +405,7 @@ func TestARevocationEndsOpenStreams_B1(t *testing.T) {
 	}
 }
 
-// reasonOf is the reason of an RPC's error, "" for none.
+// reasonOf returns the reason of an RPC's error, or "".
 func reasonOf(t *testing.T, err error) string {
 	t.Helper()
 	if err == nil {

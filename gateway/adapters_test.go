@@ -10,11 +10,11 @@ import (
 	"granary.dev/granary/gateway"
 )
 
-// pathValue is a part of a route that stands for anything.
+// pathValue matches a wildcard in a route.
 var pathValue = regexp.MustCompile(`\{[a-z.]+\}`)
 
-// B1: no route of another protocol tells a caller without a good credential anything but that.
-// What is right for each credential and each row is tested with a whole node.
+// B1: every adapter route tells a caller without a valid credential only that. cmd/internal/node tests the
+// responses for each credential.
 func TestB1_L1_EveryRouteOfOtherProtocolsAsksForACredential(t *testing.T) {
 	env := start(t)
 	client := httpClient(t, false)
@@ -27,7 +27,7 @@ func TestB1_L1_EveryRouteOfOtherProtocolsAsksForACredential(t *testing.T) {
 		if !ok {
 			method, path = http.MethodPost, pattern
 		}
-		if strings.HasPrefix(path, "/.well-known/") { // tells where to get a credential
+		if strings.HasPrefix(path, "/.well-known/") { // public: it says where to get a credential
 			continue
 		}
 		path = pathValue.ReplaceAllString(strings.TrimSuffix(path, "{$}"), "anything")

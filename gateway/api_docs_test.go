@@ -72,7 +72,7 @@ func TestThePageOfTheAPIHasEveryReason(t *testing.T) {
 	}
 }
 
-// documentedReasons are the reasons in the first column of the tables below a heading.
+// documentedReasons returns the reasons in the first column of the tables below a heading.
 func documentedReasons(page, heading string) map[string]bool {
 	told := map[string]bool{}
 	_, section, _ := strings.Cut(page, "# "+heading+"\n")
@@ -87,7 +87,7 @@ func documentedReasons(page, heading string) map[string]bool {
 	return told
 }
 
-// reasonsOf are the texts of constants Reason… and of fields Reason in some files.
+// reasonsOf returns the values of Reason… constants and Reason fields in the matching files.
 func reasonsOf(t *testing.T, patterns []string) map[string]bool {
 	t.Helper()
 	known := map[string]bool{}

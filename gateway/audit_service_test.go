@@ -20,7 +20,7 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// scopes notes whose audit is asked for.
+// scopes records whose audit log is queried.
 type scopes struct{ list []string }
 
 func (s *scopes) Accesses(_ context.Context, q storeapi.AccessQuery) ([]storeapi.Access, error) {
@@ -59,7 +59,7 @@ func TestI1_INV13_LaterTenantOfANameIsRecordedAndAnsweredApart(t *testing.T) {
 				Result: &nodev1.TenantReply_Access{Access: &nodev1.Access{State: state, Since: timestamppb.New(since)}},
 			}, nil
 		}
-		set := func(change func()) { // the tenant may be asked beside a call that is answered already
+		set := func(change func()) { // the tenant may be called in the background after a response
 			env.grains.mu.Lock()
 			defer env.grains.mu.Unlock()
 			change()
@@ -81,13 +81,13 @@ func TestI1_INV13_LaterTenantOfANameIsRecordedAndAnsweredApart(t *testing.T) {
 		if r := a.one(t); r.Tenant != scope || r.Credential != "operator" {
 			t.Errorf("an operator's call about it: %+v", r)
 		}
-		// One that ends the tenant is the record of the one it ended.
+		// A call that deletes the tenant is recorded for the deleted incarnation.
 		ended := since.Add(time.Hour)
 		env.grains.setScript(func(context.Context, grainCall) (proto.Message, error) {
 			set(func() { since = ended })
 			return nil, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonKnowledgeBaseNotFound, "no")
 		})
-		time.Sleep(time.Second) // what is known of it is that old at most
+		time.Sleep(time.Second) // lets the access cache expire
 		_, _ = env.do(
 			http.MethodPost,
 			tenantAdminService+"DescribeTenant",
@@ -121,14 +121,14 @@ func TestI1_INV13_LaterTenantOfANameIsRecordedAndAnsweredApart(t *testing.T) {
 			t.Errorf("its admin is answered from %v", trails.list)
 		}
 		a.take()
-		// Who is refused because of the tenant's state is recorded with it, too.
+		// A call that is rejected because of the tenant's state is recorded for that tenant too.
 		set(func() { state = v1.TenantState_TENANT_STATE_SUSPENDED })
-		time.Sleep(time.Second) // what is known of it is that old at most
+		time.Sleep(time.Second) // lets the access cache expire
 		_, _ = env.post(env.token(caller.RoleViewer), getKB, `{"name":"handbook"}`)
 		if r := a.one(t); r.Tenant != scope || r.Code == "ok" {
 			t.Errorf("a refusal: %+v", r)
 		}
-		// A tenant that cannot be asked: the trail is not shown, since whose it is is unknown.
+		// If the tenant is unreachable, its audit log is not shown, since the incarnation is unknown.
 		trails.list = nil
 		env.grains.access = func(string, *nodev1.GetAccess) (proto.Message, error) {
 			return nil, apierror.Errorf(apierror.CodeUnavailable, apierror.ReasonUnavailable, "no")

@@ -25,13 +25,13 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// fakeAuditor remembers records; it can refuse them.
+// fakeAuditor collects audit records, and can fail on request.
 type fakeAuditor struct {
 	mu     sync.Mutex
 	list   []storeapi.Access
 	ready  error
 	fail   func(storeapi.Access) error
-	before func(storeapi.Access) // is told of each record before it counts
+	before func(storeapi.Access) // called with each record before it is stored
 }
 
 func (a *fakeAuditor) Ready() error {
@@ -63,7 +63,7 @@ func (a *fakeAuditor) take() []storeapi.Access {
 	return list
 }
 
-// one takes the only record there is.
+// one removes and returns the only record.
 func (a *fakeAuditor) one(t *testing.T) storeapi.Access {
 	t.Helper()
 	list := a.take()
@@ -75,7 +75,7 @@ func (a *fakeAuditor) one(t *testing.T) storeapi.Access {
 
 func withAudit(a *fakeAuditor) func(*gateway.Config) { return func(c *gateway.Config) { c.Audit = a } }
 
-// publicMethods are all methods of the public API, by their descriptors.
+// publicMethods returns the descriptors of all methods of the public API.
 func publicMethods(t *testing.T) (out []protoreflect.MethodDescriptor) {
 	t.Helper()
 	protoregistry.GlobalFiles.RangeFilesByPackage("granary.v1", func(f protoreflect.FileDescriptor) bool {
@@ -268,7 +268,7 @@ func TestI1_StreamsAreRecordedWhenTheyOpenAndWhenTheyEnd(t *testing.T) {
 	}
 }
 
-// failure reads what an error answer says.
+// failure decodes an error response.
 func failure(t *testing.T, out string) (code, reason, outcome string) {
 	t.Helper()
 	var e struct {

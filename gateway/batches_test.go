@@ -28,7 +28,7 @@ func TestAChangeOfManyIsRefusedWhenItIsUnclearOrAddsToAFullDisk_J1(t *testing.T)
 		`"filter":{}`:                                          http.StatusBadRequest,
 		`"filter":{},"action":"DOCUMENT_ACTION_EDIT_METADATA"`: http.StatusBadRequest,
 		`"filter":{},"action":"DOCUMENT_ACTION_RETRY"`:         http.StatusTooManyRequests,
-		// What is misspelt must not become a filter that matches all.
+		// A misspelled field must not become a filter that matches everything.
 		remove + `"filter":{"state":["DOCUMENT_STATE_FAILED"]}`: http.StatusBadRequest,
 		remove + `"filter":{"states":["BROKEN"]}`:               http.StatusBadRequest,
 	} {

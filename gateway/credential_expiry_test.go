@@ -16,18 +16,18 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// soon is how long a credential of these tests is good from when it is shown.
+// soon is how long a credential of these tests stays valid after it is presented.
 const soon = 500 * time.Millisecond
 
-// slowUpload sends the spec, waits until the credential has ended, and sends the rest. What
-// happens meanwhile is longer ago by then than the gateway believes what it knows of a caller.
+// slowUpload sends the spec, waits until the credential has expired, and sends the rest. It runs meanwhile
+// in between, and then waits until the gateway's access cache has expired.
 func (env *testEnv) slowUpload(token string, meanwhile ...func()) (*v1.UploadDocumentResponse, error) {
 	env.Helper()
 	stream, err := granaryv1connect.NewDocumentServiceClient(env.client(token)).UploadDocument(env.Context())
 	if err != nil {
 		env.Fatal(err)
 	}
-	// The call may be refused before or between these, which the answer tells.
+	// Sends may fail if the call is rejected. The response has the error.
 	_ = stream.Send(specMessage("handbook"))
 	time.Sleep(soon)
 	for _, f := range meanwhile {

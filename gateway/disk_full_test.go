@@ -78,7 +78,7 @@ func TestOnAFullDiskNothingIsAddedAndAllElseWorks(t *testing.T) {
 	}
 }
 
-// I1: what is left of the disk for the audit is for calls that make room.
+// I1: the audit log's remaining disk space is reserved for calls that free space.
 func TestDeletingIsAuditedWithTheLastRoom(t *testing.T) {
 	a := &fakeAuditor{ready: storeapi.ErrFull}
 	env := start(t, withAudit(a))

@@ -59,8 +59,7 @@ func TestValidateOnlyStoresNothing_C3(t *testing.T) {
 	}
 }
 
-// TestABlobIsDeletedOnlyWhenTheGrainDidNotTakeIt_INV4 is about never losing an
-// acknowledged document to tidiness.
+// INV4: cleaning up after a failed call must never delete the blob of a document that was added.
 func TestABlobIsDeletedOnlyWhenTheGrainDidNotTakeIt_INV4(t *testing.T) {
 	reply := func(code int32, reason string) func(context.Context, grainCall) (proto.Message, error) {
 		return func(context.Context, grainCall) (proto.Message, error) { return errorReply(code, reason, "no"), nil }
@@ -294,7 +293,7 @@ func TestEveryDocumentMethodAsksItsKnowledgeBase(t *testing.T) {
 	}
 }
 
-// D3: an explanation is that of the search itself, and has nothing of what documents say.
+// D3: an explanation describes the real search, and contains no document text.
 func TestASearchIsExplainedWithoutTexts_D3(t *testing.T) {
 	env := start(t)
 	env.grains.answer(&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Search{Search: &v1.SearchResponse{

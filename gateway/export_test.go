@@ -6,10 +6,10 @@ import (
 	"granary.dev/granary/gateway/rpc"
 )
 
-// SetIdleTimes shortens a client's longest pauses, before anything is served.
+// SetIdleTimes shortens the idle timeouts. Call it before serving.
 func (g *Gateway) SetIdleTimes(read, write time.Duration) {
 	g.idle = rpc.IdleTimes{Read: read, Write: write}
 }
 
-// StopTime is the time after which a shutdown cuts off what is left.
+// StopTime returns the time after which a shutdown cancels the remaining calls.
 func (g *Gateway) StopTime() time.Duration { return g.cfg.Grace + closeTime }

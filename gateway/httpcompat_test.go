@@ -20,7 +20,7 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// errorBody is an error as every client gets it.
+// errorBody is the JSON form of an error.
 type errorBody struct {
 	Code    string
 	Message string
@@ -30,7 +30,7 @@ type errorBody struct {
 	}
 }
 
-// wantErrorBody reads an error, and wants it to have a reason and words.
+// wantErrorBody checks that an error has this reason, and contains these words.
 func wantErrorBody(t *testing.T, body, reason string, words ...string) {
 	t.Helper()
 	var e errorBody
@@ -50,7 +50,7 @@ func wantErrorBody(t *testing.T, body, reason string, words ...string) {
 
 const searchPath = "/granary.v1.SearchService/Search"
 
-// J2: whoever is nearly right hears what to do.
+// J2: a nearly correct request gets an error that says how to fix it.
 func TestNearMissesAreToldWhatToDo_J2(t *testing.T) {
 	env := start(t, func(c *gateway.Config) { c.PublicURL = "https://kb.example.com" })
 	env.grains.answer(knowledgeBaseReply("handbook", 1))
@@ -107,7 +107,7 @@ func TestNearMissesAreToldWhatToDo_J2(t *testing.T) {
 	if n := len(env.grains.all()); n != 0 {
 		t.Errorf("%d of them reached a grain", n)
 	}
-	// Without a credential all of it is the same question.
+	// Without a credential, all of them get the same authentication error.
 	res, body := env.do(http.MethodPost, searchPath, "{}")
 	if res.StatusCode != 401 || res.Header.Get("WWW-Authenticate") == "" {
 		t.Errorf("%d %v", res.StatusCode, res.Header)
@@ -115,7 +115,7 @@ func TestNearMissesAreToldWhatToDo_J2(t *testing.T) {
 	wantErrorBody(t, body, apierror.ReasonUnauthenticated, "Authorization: Bearer")
 }
 
-// J2: JSON is JSON, whatever a tool calls it.
+// J2: a JSON body is accepted with any Content-Type.
 func TestJSONIsReadWithoutItsContentType_J2(t *testing.T) {
 	env := start(t)
 	env.grains.answer(knowledgeBaseReply("handbook", 1))
@@ -136,7 +136,7 @@ func TestJSONIsReadWithoutItsContentType_J2(t *testing.T) {
 	}
 }
 
-// J2: streams are JSON, a line for each message, to who knows no frames.
+// J2: clients without Connect's framing get streams as newline-delimited JSON.
 func TestStreamsArePlainLines_J2(t *testing.T) {
 	env := start(t)
 	env.grains.answer(addReply(false))
@@ -181,7 +181,8 @@ func TestStreamsArePlainLines_J2(t *testing.T) {
 	wantErrorBody(t, body, apierror.ReasonKnowledgeBaseNotFound)
 }
 
-// form is a body with files and fields (name, value, …), and its type. A name that begins with @ is a file's.
+// form returns a multipart body of name and value pairs, and its content type. A name that starts with @ is
+// a file name.
 func form(t *testing.T, fields ...string) (body, kind string) {
 	t.Helper()
 	var out bytes.Buffer
@@ -255,7 +256,7 @@ func TestFormsAddFiles_J2_C3(t *testing.T) {
 		t.Fatalf("%d %s", res.StatusCode, body)
 	}
 	var texts []string
-	// the tenant is asked for room
+	// ignores the quota check at the tenant
 	added := slices.DeleteFunc(env.grains.all(), func(a grainCall) bool { return a.kind != "kb" })
 	for i, a := range added {
 		add := a.kb().GetAddDocument()
@@ -280,7 +281,7 @@ func TestFormsAddFiles_J2_C3(t *testing.T) {
 	if want := []string{"a.md 3", fmt.Sprint("big.txt ", len(big)), "c.txt 0"}; !slices.Equal(texts, want) {
 		t.Errorf("added %q, want %q", texts, want)
 	}
-	// The other method that people guess, and a text instead of a file.
+	// The other method that users try, with a text instead of a file.
 	res, body = send(
 		granaryv1connect.DocumentServiceUploadDocumentProcedure,
 		"spec",
@@ -327,7 +328,7 @@ func TestFormsThatAreWrongAddNothing_J2(t *testing.T) {
 			!strings.Contains(out, apierror.ReasonRequestInvalid) {
 			t.Errorf("%s: %d %s", name, res.StatusCode, out)
 		}
-		// Strangers do not learn what is wrong with a form.
+		// An unauthenticated caller does not learn what is wrong with a form.
 		res, out = env.do(http.MethodPost, createDocument, body, "Authorization", "Bearer x", "Content-Type", kind)
 		if res.StatusCode != 401 || strings.Contains(out, c.says) {
 			t.Errorf("%s, of a stranger: %d %s", name, res.StatusCode, out)
@@ -355,7 +356,7 @@ func TestFormsThatAreWrongAddNothing_J2(t *testing.T) {
 	}
 }
 
-// J2: the description of the API is open to all, and has the server's own address.
+// J2: the API reference is public, and uses the server's own URL.
 func TestTheReferenceIsOpen_J2(t *testing.T) {
 	env := start(t)
 	for path, has := range map[string]string{
@@ -387,7 +388,7 @@ func TestTheReferenceIsOpen_J2(t *testing.T) {
 			t.Errorf("%s leads to %d %s", path, res.StatusCode, res.Header.Get("Location"))
 		}
 	}
-	// A name that would mean something to a shell does not get into commands.
+	// A Host with shell metacharacters does not get into the example commands.
 	req, err := http.NewRequest(http.MethodGet, env.url+"/docs", nil)
 	if err != nil {
 		t.Fatal(err)

@@ -14,8 +14,8 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// INV5: each RPC that changes a tenant or its access takes a request id, in the request or
-// in the header, and its grain is asked the same either way.
+// INV5: each RPC that changes a tenant or its access accepts a request id in the message or in the header.
+// The grain gets the same call either way.
 func TestINV5_ChangesOfTenantsTravelUnderTheirKey(t *testing.T) {
 	env := start(t)
 	env.grains.fail(apierror.Errorf(apierror.CodeAborted, "REACHED", "the grain was reached"))
@@ -71,12 +71,12 @@ func TestINV5_ChangesOfTenantsTravelUnderTheirKey(t *testing.T) {
 	}
 }
 
-// isReadOnly tells a method that says that it changes nothing.
+// isReadOnly reports whether a method declares that it has no side effects.
 func isReadOnly(m protoreflect.MethodDescriptor) bool {
 	return strings.Contains(fmt.Sprint(m.Options()), "NO_SIDE_EFFECTS")
 }
 
-// INV5: a repeated request makes no second key, and says which one it has made.
+// INV5: a repeated request creates no second API key, and names the one that it created.
 func TestINV5_ARepeatedRequestForAKeyTellsWhichOneItMade(t *testing.T) {
 	env := start(t)
 	const create, body = "/granary.v1.AccessService/CreateApiKey", `{"grants":[{"role":"viewer"}],"requestId":"r"}`
@@ -103,7 +103,7 @@ func TestINV5_ARepeatedRequestForAKeyTellsWhichOneItMade(t *testing.T) {
 	}
 }
 
-// B4: an operator sees the recount of a tenant there is.
+// B4: an operator can recount an existing tenant.
 func TestB4_OperatorsRecountATenant(t *testing.T) {
 	env := start(t)
 	env.grains.setScript(func(_ context.Context, a grainCall) (proto.Message, error) {

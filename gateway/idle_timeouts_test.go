@@ -80,8 +80,7 @@ func TestAnUploadThatStallsIsCutOffAndDiscarded_E2(t *testing.T) {
 	})
 }
 
-// TestAWatchOutlivesTheIdleTimes_A6 guards against a deadline of the request
-// ending a stream that is well.
+// A6: the idle timeouts must not end a healthy stream.
 func TestAWatchOutlivesTheIdleTimes_A6(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, h2 := range []bool{false, true} {

@@ -33,8 +33,8 @@ import (
 
 var b64 = base64.RawURLEncoding.EncodeToString
 
-// issuersEnv is a gateway that trusts two issuers of tenants and one of operators,
-// its own key, and API keys, and the means to make what it must not trust.
+// issuersEnv is a gateway that trusts two tenant issuers, one operator issuer, its own key and API keys. It
+// holds the private keys, to build credentials that the gateway must reject.
 type issuersEnv struct {
 	*testEnv
 	rsa  *rsa.PrivateKey   // of idp, kid r
@@ -162,7 +162,7 @@ func (o *issuersEnv) sign(method jwt.SigningMethod, key any, header, change map[
 	return text
 }
 
-// raw signs any texts as header and claims.
+// raw signs arbitrary strings as header and claims.
 func (o *issuersEnv) raw(header, body string) string {
 	o.Helper()
 	text := b64([]byte(header)) + "." + b64([]byte(body))
@@ -173,7 +173,7 @@ func (o *issuersEnv) raw(header, body string) string {
 	return text + "." + b64(sig)
 }
 
-// with is a token that is good but for its claims, headed one that is but for its header.
+// with returns a token that is valid except for these claims, and headed one with these header fields.
 func (o *issuersEnv) with(change map[string]any) string {
 	return o.sign(jwt.SigningMethodRS256, o.rsa, map[string]any{"kid": "r"}, change)
 }
@@ -184,7 +184,7 @@ func (o *issuersEnv) headed(header map[string]any) string {
 	return o.sign(jwt.SigningMethodRS256, o.rsa, h, nil)
 }
 
-// signatures are tokens whose signature is not one.
+// signatures returns tokens with invalid signatures.
 func (o *issuersEnv) signatures() map[string]string {
 	good := o.with(nil)
 	parts := strings.Split(good, ".")
@@ -262,7 +262,7 @@ func (o *issuersEnv) signatures() map[string]string {
 	}
 }
 
-// neutral has the signature that is good for keys of small order.
+// neutral returns a token with the signature that verifies under small-order Ed25519 keys.
 func (o *issuersEnv) neutral() string {
 	parts := strings.Split(
 		o.sign(jwt.SigningMethodEdDSA, o.ed, nil, map[string]any{"iss": "https://other.example.com"}),
@@ -277,7 +277,7 @@ func nextBase64(c byte) string {
 	return string(alphabet[strings.IndexByte(alphabet, c)^1])
 }
 
-// headers are tokens signed by the right key, with a header that must not be followed.
+// headers returns correctly signed tokens with headers that must not be honoured.
 func (o *issuersEnv) headers() map[string]string {
 	jwk := map[string]any{"kty": "RSA", "n": b64(o.rsa.N.Bytes()), "e": "AQAB"}
 	out := map[string]string{}
@@ -309,7 +309,7 @@ func (o *issuersEnv) headers() map[string]string {
 	return out
 }
 
-// contents are tokens signed by the right key that say what no token may.
+// contents returns correctly signed tokens with invalid claims.
 func (o *issuersEnv) contents() map[string]string {
 	now := time.Now()
 	good, err := json.Marshal(claims(nil))
@@ -406,7 +406,7 @@ func (o *issuersEnv) contents() map[string]string {
 	return out
 }
 
-// apiKeys are texts that look like a key and open nothing.
+// apiKeys returns strings that look like API keys but are invalid.
 func (o *issuersEnv) apiKeys() map[string]string {
 	good := o.key("acme", time.Time{})
 	text := good.Reveal()
@@ -515,7 +515,7 @@ func TestHostileCredentialsAreAnsweredAlike_B1(t *testing.T) {
 	o.scopes(good["API key"])
 }
 
-// reached counts calls of knowledge bases.
+// reached counts the calls that reached a knowledge base.
 func (o *issuersEnv) reached() (n int) {
 	for _, a := range o.grains.all() {
 		if a.kind == "kb" {
@@ -525,7 +525,7 @@ func (o *issuersEnv) reached() (n int) {
 	return n
 }
 
-// scopes: a good credential that may not do a thing is told so, and no more.
+// scopes checks that a valid credential without the permission learns only that.
 func (o *issuersEnv) scopes(key string) {
 	o.Helper()
 	for name, token := range map[string]string{

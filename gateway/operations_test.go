@@ -24,8 +24,8 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// fakeCluster is a double of the cluster port: it answers with its fields, fails
-// with fail, and remembers what it was asked.
+// fakeCluster is a fake of the cluster's operator interface. It responds with its fields or with fail, and
+// records its calls.
 type fakeCluster struct {
 	mu    sync.Mutex
 	asked []string
@@ -135,7 +135,7 @@ func (s *fakeCluster) Drop(_ context.Context, p storeapi.CachePattern) (*v1.Inva
 	return &v1.InvalidateCacheResponse{}, s.note("drop %q %q %q", p.Kind, p.Tenant, p.KnowledgeBase)
 }
 
-// startCluster is a gateway with a scripted cluster, and an operator's client.
+// startCluster starts a gateway with a fakeCluster, and returns an operator's client.
 func startCluster(t *testing.T) (*testEnv, *fakeCluster, granaryv1connect.ClusterServiceClient) {
 	t.Helper()
 	s := &fakeCluster{}
@@ -235,7 +235,7 @@ func TestAnUpgradeCanBeADryRun_H3(t *testing.T) {
 	}
 }
 
-// F2: an average of nothing is left out.
+// F2: an average without samples is omitted.
 func TestF2_UsageReachesOperators(t *testing.T) {
 	_, s, c := startCluster(t)
 	got, err := c.GetUsageReport(t.Context(), &v1.GetUsageReportRequest{Tenant: "tenants/acme"})

@@ -27,7 +27,7 @@ const (
 	auditAdminService  = "/granary.v1.AuditAdminService/"
 )
 
-// isOperatorMethod tells the methods that are for operators.
+// isOperatorMethod reports whether a procedure belongs to the operator API.
 func isOperatorMethod(procedure string) bool {
 	return strings.HasPrefix(procedure, clusterService) || strings.HasPrefix(procedure, encryptionService) ||
 		strings.HasPrefix(
@@ -41,7 +41,8 @@ func isOperatorMethod(procedure string) bool {
 		) || strings.HasPrefix(procedure, "/granary.v1.DoctorService/")
 }
 
-// authorityWithKey is an authority whose key the test has, to sign what the authority would not.
+// authorityWithKey returns an authority and its private key, to sign tokens that the authority would not
+// issue.
 func authorityWithKey(t *testing.T) (*auth.Authority, ed25519.PrivateKey) {
 	t.Helper()
 	text, err := auth.NewKeyPEM()
@@ -161,7 +162,7 @@ func TestWithoutAClusterOperatorsAreToldSo_A7(t *testing.T) {
 	env := start(t)
 	for procedure, body := range unaryMethods(t) {
 		if !strings.HasPrefix(procedure, clusterService) ||
-			strings.HasSuffix(procedure, "/GetUsageReport") { // lone servers are used, too
+			strings.HasSuffix(procedure, "/GetUsageReport") { // it also works on a single node
 			continue
 		}
 		res, out := env.post(env.operatorToken(), procedure, body)

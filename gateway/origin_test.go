@@ -17,7 +17,7 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// streamRequests are requests of the RPCs that stream, message by message.
+// streamRequests returns the request messages of each streaming RPC.
 func streamRequests(t *testing.T) map[string][]string {
 	t.Helper()
 	var b bytes.Buffer
@@ -63,7 +63,7 @@ func streamRequests(t *testing.T) map[string][]string {
 	}
 }
 
-// asksNoGrain are RPCs that are answered without a grain, or from elsewhere.
+// asksNoGrain lists the RPCs that call no grain.
 var asksNoGrain = []string{
 	"ListConnectorTypes",
 	"WhoAmI",
@@ -118,14 +118,14 @@ var asksNoGrain = []string{
 	"ListTenantErasures",
 }
 
-// I1: whatever RPC is called, each grain that is asked for it is told who asks, in
-// which request and from where, so that its journal can say so.
+// I1: every RPC passes the caller, the request id and the client's address to each grain that it calls, for
+// the journal.
 func TestEveryRPCTellsGrainsWhoAsksFromWhere_I1(t *testing.T) {
 	env := start(t, func(c *gateway.Config) { c.Cluster, c.Tenants = &fakeCluster{}, directory{"acme"} })
 	env.grains.setScript(func(_ context.Context, a grainCall) (proto.Message, error) {
 		if m, ok := a.msg.(*nodev1.TenantCall); ok {
 			switch m.GetOperation().(type) {
-			case *nodev1.TenantCall_Get, *nodev1.TenantCall_DescribeTenant: // the first of several questions
+			case *nodev1.TenantCall_Get, *nodev1.TenantCall_DescribeTenant: // the first of several calls
 				return &nodev1.TenantReply{Result: &nodev1.TenantReply_Tenant{Tenant: &v1.Tenant{
 					Limits: &v1.TenantLimits{DocumentsPerKnowledgeBase: 10, StorageBytes: 1 << 20}}}}, nil
 			case *nodev1.TenantCall_ListRoles,

@@ -170,7 +170,7 @@ func TestReadsByGETRevalidate_D1(t *testing.T) {
 	if res.StatusCode != 404 || res.Header.Get("Cache-Control") != "no-store" || res.Header.Get("ETag") != "" {
 		t.Errorf("error: %d %v", res.StatusCode, res.Header)
 	}
-	// What changes something cannot be asked by GET.
+	// A method with side effects cannot be called with GET.
 	res, _ = env.do(
 		http.MethodGet,
 		"/granary.v1.KnowledgeBaseService/DeleteKnowledgeBase?connect=v1&encoding=json&message=%7B%7D",
@@ -222,7 +222,7 @@ func TestSmallAnswersAreNotCompressed(t *testing.T) {
 		env.grains.answer(&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_KnowledgeBase{
 			KnowledgeBase: &v1.KnowledgeBase{Name: "knowledgeBases/handbook", Description: strings.Repeat("a", size)},
 		}})
-		for range 3 { // what compresses is used again
+		for range 3 { // compressors are reused
 			res, body := env.post(env.token("viewer"), getKB, `{"name":"handbook"}`, "Accept-Encoding", "gzip")
 			if got := res.Header.Get("Content-Encoding"); got != want {
 				t.Errorf("%d bytes: Content-Encoding %q, want %q", size, got, want)
@@ -293,7 +293,7 @@ func TestImportsTakePartsAsLargeAsTheProtosAllow(t *testing.T) {
 		}
 		_, answer := env.do(http.MethodPost, procedure, string(body), "Content-Type", "application/connect+proto",
 			"Authorization", "Bearer "+env.token("admin"))
-		// There is no archive in it, which only shows when it was read.
+		// The body is no archive, which is noticed only after it was accepted and read.
 		if !strings.Contains(answer, `"error"`) || strings.Contains(answer, apierror.ReasonRequestInvalid) {
 			t.Errorf("%s: %s", procedure, answer)
 		}

@@ -17,8 +17,7 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// B4: an upload for which there is no room is refused before it has travelled, and what
-// has come is dropped.
+// B4: an upload above the storage limit is rejected before it is complete, and its data is discarded.
 func TestAnUploadWithoutRoomIsRefusedEarly_B4(t *testing.T) {
 	env := start(t)
 	const room = 5 << 20
@@ -75,7 +74,7 @@ func TestAnUploadWithoutRoomIsRefusedEarly_B4(t *testing.T) {
 		t.Errorf("aborted %d, kept %d", env.blobs.aborted, len(env.blobs.kept))
 	}
 	env.blobs.mu.Unlock()
-	// In parts the knowledge base is not named: the tenant is asked.
+	// A part names no knowledge base, so the tenant checks the limit.
 	c := granaryv1connect.NewDocumentServiceClient(env.client(env.token("editor")))
 	token := ""
 	for part := range 8 {

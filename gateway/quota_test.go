@@ -30,10 +30,10 @@ type fakeLimiter struct {
 	limit int64
 	fail  error
 
-	opened []*account // in the order asked for
+	opened []*account // in the order of their opening
 }
 
-// account is the meter of one tenant.
+// account is one tenant's account in a fakeLimiter.
 type account struct {
 	*fakeLimiter
 	tenant string
@@ -190,7 +190,7 @@ func TestHeadersTellHowCallsStand_B4(t *testing.T) {
 			t.Errorf("RateLimit: %s", got)
 		}
 	}
-	for range 500 { // of what was saved no more is shown than the policy says
+	for range 500 { // saved tokens above the policy's limit are not shown
 		res, _ := env.post(env.token("editor"), getKB, `{"name":"handbook"}`)
 		check(res, "1000")
 	}
@@ -258,7 +258,7 @@ func TestAtTheLimitClientsAreToldWhenToComeBack_B4(t *testing.T) {
 			t.Errorf("%s is missing in %s", want, body)
 		}
 	}
-	// Others have limits of their own.
+	// Other tenants have their own limits.
 	if res, _ := env.post(
 		env.tokenOf("umbrella", "eve", "viewer"),
 		getKB,
@@ -266,7 +266,7 @@ func TestAtTheLimitClientsAreToldWhenToComeBack_B4(t *testing.T) {
 	); res.StatusCode != 200 {
 		t.Error(res.Status)
 	}
-	// gRPC clients hear the same.
+	// gRPC clients get the same error.
 	_, err := granaryv1connect.NewKnowledgeBaseServiceClient(
 		env.client(token),
 	).GetKnowledgeBase(
@@ -289,7 +289,7 @@ func TestAtTheLimitClientsAreToldWhenToComeBack_B4(t *testing.T) {
 	}
 }
 
-// uncounted are the RPCs that a tenant at its limit may still call, with a request.
+// uncounted maps the RPCs that a tenant at its limit may still call to a request.
 var uncounted = map[string]string{
 	"TenantService/GetTenant":         `{}`,
 	"TenantService/GetUsage":          `{}`,
@@ -332,7 +332,7 @@ func TestAtTheLimitATenantSeesWhyAndTakesAccessAway_B4(t *testing.T) {
 func TestCallsThatAreNotCountedAreFewEach_B4(t *testing.T) {
 	env, m := withRateLimit(t, 1000, 2)
 	env.grains.fail(apierror.Errorf(apierror.CodeAborted, "REACHED", "the grain was reached"))
-	const most = 30 // at once; a slow machine may see another one in 2 s
+	const most = 30 // the burst; on a slow machine, one more may accrue in 2 s
 	eve, refused := env.tokenOf("acme", "eve", "viewer"), 0
 	for range 2 * most {
 		if res, _ := env.post(eve, "/granary.v1.AccessService/WhoAmI", `{}`); res.StatusCode == 429 {
@@ -344,7 +344,7 @@ func TestCallsThatAreNotCountedAreFewEach_B4(t *testing.T) {
 	if m.of("acme") != 2 || refused == 0 || refused > most-2 {
 		t.Errorf("of %d calls %d are counted and %d refused", 2*most, m.of("acme"), refused)
 	}
-	// Whose credential she has can be told, and it can be taken from her.
+	// An admin can still identify and revoke her credential.
 	for _, procedure := range []string{"AccessService/ListApiKeys", "AccessService/RevokeApiKey"} {
 		if res, out := env.post(
 			env.token("admin"),
@@ -354,7 +354,7 @@ func TestCallsThatAreNotCountedAreFewEach_B4(t *testing.T) {
 			t.Errorf("%s beside a flood: %d %s", procedure, res.StatusCode, out)
 		}
 	}
-	for range 2 * most { // a flood of what is refused for its role is bounded too
+	for range 2 * most { // calls that are denied for their role are limited too
 		env.post(
 			env.tokenOf("acme", "bob", "viewer"),
 			"/granary.v1.AccessService/RevokeApiKey",
@@ -363,7 +363,7 @@ func TestCallsThatAreNotCountedAreFewEach_B4(t *testing.T) {
 	}
 	bob := env.tokenOf("acme", "bob", "viewer")
 	res, _ := env.post(bob, "/granary.v1.AccessService/WhoAmI", `{}`)
-	if res.StatusCode == 200 { // another one may just have become due
+	if res.StatusCode == 200 { // another token may just have accrued
 		res, _ = env.post(bob, "/granary.v1.AccessService/WhoAmI", `{}`)
 	}
 	if res.StatusCode != 429 {

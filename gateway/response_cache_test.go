@@ -20,7 +20,7 @@ func answerOf(text string) *v1.SearchResponse {
 	return &v1.SearchResponse{Hits: []*v1.Hit{{Text: strings.Repeat(text+" ", 300)}}, Revision: 7}
 }
 
-// send gives a message as the API does, and reads what the client gets.
+// send encodes a message as the API does, and returns what the client would read.
 func send(t *testing.T, codec connect.Codec, compressor connect.Compressor, m *v1.SearchResponse) []byte {
 	t.Helper()
 	var plain, packed bytes.Buffer
@@ -57,7 +57,7 @@ func send(t *testing.T, codec connect.Codec, compressor connect.Compressor, m *v
 func TestRepeatedResponsesAreEncodedOnce_D1(t *testing.T) {
 	a := newResponseCache()
 	compressor := newFastGzip(a)
-	first, second := answerOf("wheat"), answerOf("barley") // for all codecs: what a collection frees is not counted
+	first, second := answerOf("wheat"), answerOf("barley") // shared by all codecs, so that no GC frees them meanwhile
 	for _, codec := range strictCodecs(a) {
 		var all sync.WaitGroup
 		for range 4 {
@@ -90,7 +90,7 @@ func TestRepeatedResponsesAreEncodedOnce_D1(t *testing.T) {
 	}
 	runtime.KeepAlive(first)
 	runtime.KeepAlive(second)
-	for a.bytes.Load() != 0 { // what is kept ends with the answers
+	for a.bytes.Load() != 0 { // entries are freed with their responses
 		runtime.GC()
 		time.Sleep(time.Millisecond)
 	}
@@ -119,13 +119,13 @@ func TestKeptAnswersAreBounded(t *testing.T) {
 			send(t, codec, newFastGzip(a), m)
 		}
 	}
-	if n := a.bytes.Load(); n > a.maxBytes*11/10 || n < a.maxBytes/2 { // what is compressed is counted later
+	if n := a.bytes.Load(); n > a.maxBytes*11/10 || n < a.maxBytes/2 { // compressed bytes are counted later
 		t.Errorf("%d bytes are kept", n)
 	}
 	runtime.KeepAlive(held)
 }
 
-// Whatever is written, and in how many parts, is read again.
+// Compressed output is readable, however the input was split into writes.
 func TestCompressionOfParts(t *testing.T) {
 	a := newResponseCache()
 	codec, compressor, known := strictCodecs(a)[0], newFastGzip(a), answerOf("oats")

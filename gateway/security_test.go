@@ -19,7 +19,7 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// unaryMethods lists every unary RPC of the API with its least request.
+// unaryMethods maps every unary RPC of the API to a minimal request.
 func unaryMethods(t *testing.T) map[string]string {
 	t.Helper()
 	const site = `{"name":"knowledgeBases/handbook/sites/web"}`
@@ -366,7 +366,7 @@ func TestRoles_B1(t *testing.T) {
 	}
 	for procedure, body := range unaryMethods(t) {
 		if isOperatorMethod(procedure) {
-			continue // see TestNoTenantsTokenReachesTheClusterAPI
+			continue // see TestOnlyOperatorsReachTheClusterAPI_B1_A7
 		}
 		name := procedure[strings.LastIndex(procedure, "/")+1:]
 		need := 0
@@ -398,7 +398,7 @@ func TestRoles_B1(t *testing.T) {
 	}
 }
 
-// TestTheTenantIsTheCredentials_B1 sends the same request with two credentials.
+// B1: the same request with two credentials reaches two tenants.
 func TestTheTenantIsTheCredentials_B1(t *testing.T) {
 	env := start(t)
 	env.grains.answer(knowledgeBaseReply("handbook", 1))

@@ -42,7 +42,7 @@ func dataMessage(b []byte) *v1.UploadDocumentRequest {
 	return &v1.UploadDocumentRequest{Part: &v1.UploadDocumentRequest_Data{Data: b}}
 }
 
-// upload sends messages until one is not taken, as a client does.
+// upload sends messages until one fails, as a client does.
 func (env *testEnv) upload(messages ...*v1.UploadDocumentRequest) (*v1.UploadDocumentResponse, error) {
 	env.Helper()
 	c := granaryv1connect.NewDocumentServiceClient(env.client(env.token("editor")))
@@ -215,7 +215,7 @@ func TestAnUploadBrokenOffLeavesNothing_C3(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	<-env.blobs.onBegin // else it is broken off before anything was begun
+	<-env.blobs.onBegin // otherwise the cancellation may precede the blob
 	cancel()
 	select {
 	case <-env.blobs.onAbort:
@@ -227,7 +227,7 @@ func TestAnUploadBrokenOffLeavesNothing_C3(t *testing.T) {
 	}
 }
 
-// append sends one part and gives the next token.
+// append sends one part, and returns the next upload token.
 func (env *testEnv) append(token, credential string, data []byte) (string, string) {
 	env.Helper()
 	raw, err := json.Marshal(map[string]any{"uploadToken": token, "data": data})

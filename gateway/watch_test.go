@@ -19,8 +19,8 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// fakeJournal is a journal of n events that a scripted knowledge base reads from. next
-// gets the number of each read, to fail it or to wait; nil answers at once.
+// fakeJournal is the event journal of a scripted knowledge base. next is called with the number of each
+// read, to fail or delay it. If it is nil, reads return immediately.
 type fakeJournal struct {
 	uid      string
 	head     int64
@@ -47,7 +47,7 @@ func (s *fakeJournal) ask(ctx context.Context, a grainCall) (proto.Message, erro
 	return &nodev1.KnowledgeBaseReply{Revision: s.head, Result: &nodev1.KnowledgeBaseReply_Events{Events: out}}, nil
 }
 
-// hang waits until the caller gives up, or for the wait the read allows.
+// hang blocks until ctx ends or the read's wait is over.
 func hang(ctx context.Context, wait time.Duration) error {
 	t := time.NewTimer(wait)
 	defer t.Stop()
@@ -143,7 +143,7 @@ func TestHeartbeatsComeInTime(t *testing.T) {
 		env.grains.setScript(s.ask)
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		begin := time.Now() // the first one is on its way when the stream is open
+		begin := time.Now() // the first one is sent when the stream opens
 		stream := env.watch(ctx, &v1.WatchEventsRequest{Heartbeat: durationpb.New(time.Second)})
 		for range 2 {
 			if m, err := stream.Receive(); err != nil || m.GetHeartbeat() == nil {

@@ -11,7 +11,7 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// A secret is in the answer that makes it, in that to the same request again, and in no other.
+// A secret is returned only by the request that creates it, and by a repetition of that request.
 func TestSecretsOfWebhooksAreShownWhenTheyAreMade_C1(t *testing.T) {
 	env := start(t)
 	var made *nodev1.CreateWebhook

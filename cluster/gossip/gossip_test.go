@@ -65,8 +65,8 @@ func TestLeaveCrashAndRejoinUnderANewBootAreNoticed_A2(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// On a busy machine the good-bye can overtake the word that it is meant: who hears them
-	// like that takes n5 for dead.
+	// On a busy machine, the leave message can overtake the announcement that it is intended. A member then
+	// reports n5 as dead.
 	left := func(others string) func([]Member) bool {
 		return func(m []Member) bool { return hasMembers(others+" n5#a=left")(m) || hasMembers(others+" n5#a=dead")(m) }
 	}
@@ -96,8 +96,8 @@ func TestLeaveCrashAndRejoinUnderANewBootAreNoticed_A2(t *testing.T) {
 	})
 }
 
-// A boot that took over the address ends the former one without waiting for
-// probes to fail: here they are far too rare to notice.
+// A new boot at the same address ends the previous one without waiting for failed probes, which are very
+// rare here.
 func TestRestartAtTheSameAddressEndsTheFormerBootAtOnce_A2(t *testing.T) {
 	slow := func(id, bind string, join ...string) *Gossip {
 		return start(t, Config{ID: id, Bind: bind, Join: join, Probe: 20 * time.Second, Retry: 100 * time.Millisecond})
@@ -165,7 +165,7 @@ func TestPartitionIsNoticedAndHeals_A2(t *testing.T) {
 	awaitAll(t, all, fiveAlive)
 }
 
-// The seed is gone for good; the halves find each other by former members.
+// The seed is gone for good, so the halves reconnect through former members.
 func TestPartitionHealsWithoutASeed_A2(t *testing.T) {
 	cut := &network{side: map[string]int{}}
 	all := startFive(t, func(i int, c *Config) { c.Reach = cut.from(i % 2) })
@@ -200,8 +200,7 @@ func TestGroupsThatFormedApartMerge_A2(t *testing.T) {
 	awaitAll(t, []*Gossip{a, b, c, d}, "n1#a=alive n2#a=alive n3#a=alive n4#a=alive")
 }
 
-// A member that is silent is suspected before it is given up, and a sign of
-// life ends that.
+// A silent member is suspected before it is declared dead, and a response clears the suspicion.
 func TestSilentMemberIsSuspectedFirst_A2(t *testing.T) {
 	cut := &network{side: map[string]int{}}
 	slow := func(id string, side int, join ...string) *Gossip {
@@ -212,8 +211,7 @@ func TestSilentMemberIsSuspectedFirst_A2(t *testing.T) {
 	a := slow("n1#a", 0)
 	b := slow("n2#a", 1, a.Addr())
 	awaitAll(t, []*Gossip{a, b}, "n1#a=alive n2#a=alive")
-	// Death first: after a sign of life the time of the former suspicion may still run, and
-	// cut the next one short.
+	// Test death first: the timer of an earlier suspicion could still be running, and shorten the next one.
 	cut.set(true)
 	await(t, a, "suspicion", state("n2#a", Suspect))
 	await(t, a, "death", state("n2#a", Dead))
@@ -237,7 +235,7 @@ func TestKilledProcessIsNoticed_A2_E5(t *testing.T) {
 	t.Logf("noticed by both after %v", time.Since(at))
 }
 
-// process runs a member in a process of its own and gives what kills it.
+// process runs a member in its own process, and returns a function that kills it.
 func process(t testing.TB, id, seed string, probe time.Duration) (kill func()) {
 	t.Helper()
 	cmd := exec.Command(os.Args[0])

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Keys are changed in three steps on members that run: the new one is known everywhere before
-// anybody encrypts with it, and used everywhere before the old one goes.
+// Keys rotate in three steps on running members: all learn the new key, then all encrypt with it, then all
+// drop the old one.
 func TestKeysChangeWhileMembersRun_A2_I2(t *testing.T) {
 	before, after := bytes.Repeat([]byte{1}, 32), bytes.Repeat([]byte{2}, 16)
 	var keys atomic.Pointer[[][]byte]
@@ -35,7 +35,7 @@ func TestKeysChangeWhileMembersRun_A2_I2(t *testing.T) {
 			}
 		}
 	}
-	// All hear each other, one that knows only the new key too, and nobody who has the old one.
+	// All members see each other, and one with only the new key, but none with only the old key.
 	all[0].SetMeta(Meta{Zone: "changed"})
 	newcomer := start(t, Config{ID: "n6#a", Join: []string{all[0].Addr()}, Keys: [][]byte{after}})
 	start(t, Config{ID: "n7#a", Join: []string{all[0].Addr()}, Keys: [][]byte{before}})

@@ -18,7 +18,7 @@ func quiet() *slog.Logger { return slog.New(slog.NewTextHandler(io.Discard, nil)
 
 func key(b byte) []byte { return bytes.Repeat([]byte{b}, 32) }
 
-// Strangers know the address of a member, and a member is told to join them.
+// Members without the key know a member's address, and a member is told to join them.
 func TestWhoHasNoKeyIsKeptOut_A2(t *testing.T) {
 	a := start(t, Config{ID: "n1#a", Keys: [][]byte{key(1)}, Logger: quiet()})
 	plain := start(t, Config{ID: "p1#a", Join: []string{a.Addr()}, Logger: quiet()})
@@ -30,7 +30,7 @@ func TestWhoHasNoKeyIsKeptOut_A2(t *testing.T) {
 		Logger: quiet(),
 	})
 	awaitAll(t, []*Gossip{a, b}, "n1#a=alive n2#a=alive")
-	// What they do by themselves every Retry, they have surely done now.
+	// Force the joins that they retry in the background anyway.
 	for stranger, addr := range map[*Gossip]string{plain: a.Addr(), wrong: a.Addr(), a: wrong.Addr(), b: plain.Addr()} {
 		if n, err := stranger.lib.Join([]string{addr}); err == nil || n != 0 {
 			t.Errorf("%s was let in by %s", stranger.cfg.ID, addr)

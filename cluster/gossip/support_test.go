@@ -58,7 +58,7 @@ func child(spec string) int {
 	return 0
 }
 
-// start makes a member with times good for tests, and stops it at the end.
+// start starts a member with short timings, and stops it when the test ends.
 func start(t testing.TB, c Config) *Gossip {
 	t.Helper()
 	if c.Bind == "" {
@@ -95,7 +95,7 @@ func (w testWriter) Write(p []byte) (int, error) {
 // await waits until g's members are as wanted.
 func await(t testing.TB, g *Gossip, what string, ok func([]Member) bool) []Member {
 	t.Helper()
-	// What is missed once is made up for after these pauses only.
+	// A missed message is repaired only after these intervals.
 	patience := time.NewTimer(aliasPause + 4*exchangeEvery)
 	defer patience.Stop()
 	for {
@@ -119,7 +119,7 @@ func states(all []Member) string {
 	return strings.Join(out, " ")
 }
 
-// hasMembers wants exactly these members that are not forgotten, "id=state id=state", sorted.
+// hasMembers returns a check for exactly these members, as sorted "id=state" pairs.
 func hasMembers(want string) func([]Member) bool {
 	return func(m []Member) bool { return states(m) == want }
 }
@@ -151,7 +151,7 @@ func startFive(t testing.TB, each func(i int, c *Config)) []*Gossip {
 	t.Helper()
 	var all []*Gossip
 	for i := range 5 {
-		// The dead are tried again: at their address must not be a member of another test by then.
+		// Dead members are retried, so their addresses must stay reserved from other tests.
 		c := Config{ID: fmt.Sprintf("n%d#a", i+1), Bind: porttest.Addr(t)}
 		if i > 0 {
 			c.Join = []string{all[0].Addr()}
@@ -173,7 +173,7 @@ type network struct {
 	cut  bool
 }
 
-// from is the Reach of a member on a side.
+// from returns the Reach function for a member on a side.
 func (n *network) from(side int) func(string) bool {
 	return func(addr string) bool {
 		n.mu.Lock()

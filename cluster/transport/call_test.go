@@ -121,7 +121,7 @@ func TestTooManyCallsInFlightAreRefusedAtOnce(t *testing.T) {
 	if _, err := small.Call(testContext(t), n.addr, request("x")); !errors.Is(err, transport.ErrFull) {
 		t.Errorf("a fourth call of a client that may have three: %v", err)
 	}
-	// Another peer's calls are counted apart; its fifth is one too many for the server.
+	// Each peer has its own limit, and its fifth call exceeds the server's.
 	for range 4 {
 		callers.Go(func() { outcome(t, other, n.addr, request("y")) })
 	}

@@ -18,7 +18,7 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-// requestCounts counts how often each request came.
+// requestCounts counts how often each request arrived.
 type requestCounts struct {
 	mu    sync.Mutex
 	times map[string]int
@@ -40,8 +40,8 @@ func (r *requestCounts) count(name string) int {
 	return r.times[name]
 }
 
-// Connections are cut at any byte under a mixed load. What callers are told
-// must agree with what handlers had.
+// Connections are cut at any byte under a mixed load. The callers' errors must agree with what the handlers
+// received.
 func TestErrorsTellTheTruthWhenConnectionsAreCut_A4_E5(t *testing.T) {
 	noLeaks(t)
 	var had requestCounts
@@ -56,7 +56,7 @@ func TestErrorsTellTheTruthWhenConnectionsAreCut_A4_E5(t *testing.T) {
 	cuts := testsize.Of(40, 10)
 	var answered, notSent, lost atomic.Int64
 	stop := make(chan struct{})
-	// Bounded by the wait for each cut: a busy machine may be long at it as a whole.
+	// Each wait for a cut is bounded, but the whole test may take long on a busy machine.
 	ctx := t.Context()
 	var callers sync.WaitGroup
 	defer callers.Wait()
@@ -148,7 +148,7 @@ func TestSilentNodeIsGivenUpWhileCallsWait_E5(t *testing.T) {
 		if !errors.Is(err, transport.ErrLost) || took < time.Second || took > 2*time.Second {
 			t.Errorf("after %v: %v", took, err)
 		}
-		// A node that accepts connections and does not greet is not there either.
+		// A node that accepts connections but never completes the handshake is unreachable too.
 		start := time.Now()
 		if _, err := c.Call(context.Background(), p.addr, request("x")); !errors.Is(err, transport.ErrNotSent) {
 			t.Errorf("a call to a node that does not greet: %v", err)
@@ -231,7 +231,7 @@ func TestRedialsLeakNothing(t *testing.T) {
 			return err == nil && p.dials.Load() > before
 		})
 	}
-	// The same with dials that come to nothing.
+	// The same with failing dials.
 	gone := porttest.Addr(t)
 	p.target.Store(&gone)
 	before := p.dials.Load()
@@ -275,7 +275,7 @@ func TestFirstCallAfterIdleTimeRedials(t *testing.T) {
 		p := serveInMemory(t, transport.ServerConfig{Handler: &handler{}})
 		c := dial(t, transport.Config{})
 		outcome(t, c, p.addr, request("x"))
-		// One that was not up for long counts as a failure; this one was.
+		// A short-lived connection would count as a failure, so let this one age.
 		time.Sleep(250 * time.Millisecond)
 		p.cut()
 		synctest.Wait()

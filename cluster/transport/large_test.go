@@ -117,8 +117,7 @@ func TestTooLargeOrUnencodableCostsItsOwnCall(t *testing.T) {
 	}
 }
 
-// The wire carries 8 MB/s, so that 16 MiB take two seconds. Small calls beside
-// them must not take part of that.
+// The link carries 8 MB/s, so 16 MiB take two seconds. Concurrent small calls must not wait for that.
 func TestLargeMessagesDoNotStallSmallOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := &handler{call: func(_ context.Context, call *nodev1.Call, reply func(*nodev1.Reply)) {

@@ -82,8 +82,8 @@ func TestExpiredCallsNeverReachTheHandler_E5(t *testing.T) {
 	if got[1].GetOutcome() != nodev1.Outcome_OUTCOME_EXPIRED {
 		t.Errorf("a call whose time was over: %v", got[1])
 	}
-	// One whose time is over while its parts come.
-	// It runs from when the server has it, which the refusal of the call behind it tells.
+	// This call expires while its parts arrive. Its timeout starts when the server receives it, which the
+	// rejection of the next call confirms.
 	replies(
 		t,
 		s,
@@ -166,7 +166,7 @@ func TestWhatLaterVersionsSendIsSkipped_H3(t *testing.T) {
 	if got := replies(t, s, 1, batch); string(got[1].GetReply()) != "x" {
 		t.Errorf("the call got %v", got[1])
 	}
-	// A size that makes no sense costs the call only.
+	// An invalid size fails only its call.
 	got := replies(t, s, 2, &nodev1.CallBatch{Calls: []*nodev1.Call{{Id: 2, Rest: -1}, {
 		Id:      3,
 		Request: []byte("x"),
@@ -243,7 +243,7 @@ func TestJunkOnThePortEndsItsConnectionOnly(t *testing.T) {
 	}
 }
 
-// Not a node: it speaks HTTP/2 but has no such service, or does not speak at all.
+// The peer is not a node: it speaks HTTP/2 without the service, or does not respond at all.
 func TestWhatIsNoNodeIsNotSentAnything(t *testing.T) {
 	noLeaks(t)
 	other := grpc.NewServer()
@@ -272,7 +272,7 @@ func TestWhatIsNoNodeIsNotSentAnything(t *testing.T) {
 	isOneOf(t, err, transport.ErrNotSent)
 }
 
-// serveScripted answers the calls of a client with whatever a test wants.
+// serveScripted starts a server that responds to calls with arbitrary messages.
 func serveScripted(t *testing.T, answer func(*nodev1.CallBatch) proto.Message) string {
 	t.Helper()
 	server := grpc.NewServer()

@@ -104,8 +104,7 @@ func TestStopBeforeServe(t *testing.T) {
 	}
 }
 
-// A node that is restarted in order loses no call: whoever does not get an
-// answer knows that the call was not taken.
+// A graceful restart loses no call: a caller without a reply knows that its call was not accepted.
 func TestRollingRestartLosesNoCall_H3(t *testing.T) {
 	noLeaks(t)
 	var had requestCounts

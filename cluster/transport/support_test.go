@@ -20,14 +20,13 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// testTimeout is how long a test waits for what must come.
+// testTimeout bounds a wait for something that must happen.
 const testTimeout = 40 * time.Second
 
-// network has the servers of tests that run on the fake clock of synctest, and reaches the
-// others over TCP.
+// network connects to servers in memory for tests on synctest's fake clock, and over TCP for the others.
 var network memnet.Network
 
-// handler is a node as the transport sees it. What is not set answers plainly.
+// handler is a fake node. Functions that are not set have a simple default.
 type handler struct {
 	call  func(ctx context.Context, call *nodev1.Call, reply func(*nodev1.Reply))
 	ping  func(context.Context, *nodev1.PingRequest) (*nodev1.PingResponse, error)
@@ -106,7 +105,7 @@ func serveOn(t *testing.T, addr string, cfg transport.ServerConfig) *node {
 	return n
 }
 
-// kill stops the server without letting anybody finish.
+// kill stops the server without waiting for calls.
 func (n *node) kill() {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
@@ -114,14 +113,14 @@ func (n *node) kill() {
 	n.served.Wait()
 }
 
-// dial makes a client that, unless cfg says so, does not take a busy machine for a dead node.
+// dial returns a client whose default timeouts are long enough for a busy machine.
 func dial(t *testing.T, cfg transport.Config) *transport.Client {
 	t.Helper()
 	cfg.DialTimeout, cfg.KeepAlive = cmp.Or(cfg.DialTimeout, testTimeout), cmp.Or(cfg.KeepAlive, testTimeout)
 	return dialWithDefaults(t, cfg)
 }
 
-// dialWithDefaults makes a client with the default times.
+// dialWithDefaults returns a client with the production timeouts.
 func dialWithDefaults(t *testing.T, cfg transport.Config) *transport.Client {
 	t.Helper()
 	if cfg.Logger == nil {
@@ -134,7 +133,7 @@ func dialWithDefaults(t *testing.T, cfg transport.Config) *transport.Client {
 	return c
 }
 
-// testContext is a context that ends after patience, and with the test.
+// testContext returns a context that ends after testTimeout, or with the test.
 func testContext(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
@@ -146,7 +145,7 @@ func request(body string) *nodev1.Call {
 	return &nodev1.Call{Kind: "kb", Tenant: "acme", Grain: "handbook", Request: []byte(body), View: 3}
 }
 
-// outcome calls and gives the outcome, or fails the test.
+// outcome makes a call and returns its outcome, or fails the test.
 func outcome(t *testing.T, c *transport.Client, addr string, call *nodev1.Call) nodev1.Outcome {
 	t.Helper()
 	r, err := c.Call(testContext(t), addr, call)
@@ -156,7 +155,7 @@ func outcome(t *testing.T, c *transport.Client, addr string, call *nodev1.Call) 
 	return r.GetOutcome()
 }
 
-// wait fails the test if ch does not give something in time.
+// wait receives from ch, or fails the test after testTimeout.
 func wait[T any](t *testing.T, ch <-chan T, what string) T {
 	t.Helper()
 	select {
@@ -182,7 +181,7 @@ func pollUntil(t *testing.T, what string, holds func() bool) {
 	}
 }
 
-// proxy is a wire to a server that can be cut, blocked and slowed down.
+// proxy is a TCP proxy to a server that can be cut, blocked and throttled.
 type proxy struct {
 	addr     string
 	target   atomic.Pointer[string]
@@ -193,7 +192,7 @@ type proxy struct {
 	rate     atomic.Int64 // bytes a second and direction; 0: as fast as it goes
 
 	mu    sync.Mutex
-	gate  chan struct{} // closed: open
+	gate  chan struct{} // closed while bytes may pass
 	conns map[net.Conn]struct{}
 	over  bool
 }
@@ -298,7 +297,7 @@ func (p *proxy) cut() {
 	}
 }
 
-// block lets nothing through: the connections stay, without a sign of life.
+// block stops forwarding, but keeps the connections open.
 func (p *proxy) block() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

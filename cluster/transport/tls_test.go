@@ -57,7 +57,7 @@ func newKey(t *testing.T) *ecdsa.PrivateKey {
 // files are the TLS files of one node.
 type files struct{ ca, cert, key string }
 
-// issue writes the files of a node whose certificate change may spoil.
+// issue writes a node's TLS files. change may make its certificate invalid.
 func (a *authority) issue(t *testing.T, f files, change func(*x509.Certificate)) {
 	t.Helper()
 	key := newKey(t)

@@ -10,9 +10,8 @@ import (
 	"testing"
 )
 
-// Link is a TCP proxy that a test can cut: what goes through it then ends, and
-// nothing new comes through until it is mended. Or it can be held: bytes wait, as
-// on a network that loses everything without saying so.
+// Link is a TCP proxy with fault injection. Cut closes its connections and rejects new ones until Mend.
+// Hold stalls all bytes until Release, like a network that silently drops packets.
 type Link struct {
 	to string
 	l  net.Listener
@@ -25,7 +24,7 @@ type Link struct {
 	done  bool
 }
 
-// NewLink makes a way to an address until the test ends; its own address is Addr.
+// NewLink starts a proxy to an address, and closes it when the test ends.
 func NewLink(t testing.TB, to string) *Link {
 	t.Helper()
 	k := Open(t, to)
@@ -40,7 +39,7 @@ func Open(t testing.TB, to string) *Link {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Links outlive the test's context: nodes are stopped behind it.
+	// Links outlive the test's context, because nodes stop after it ends.
 	ctx := context.WithoutCancel(t.Context())
 	k := &Link{to: to, l: l, conns: make(map[net.Conn]struct{}), held: make(chan struct{})}
 	close(k.held)
@@ -59,7 +58,7 @@ func (k *Link) Close() {
 	k.wg.Wait()
 }
 
-// Addr is where to dial.
+// Addr returns the proxy's own address.
 func (k *Link) Addr() string { return k.l.Addr().String() }
 
 // Cut ends every connection and refuses new ones until Mend.
@@ -77,14 +76,14 @@ func (k *Link) Mend() {
 	k.cut = false
 }
 
-// Hold keeps all bytes back until Release; connections stay.
+// Hold stalls all bytes until Release. Connections stay open.
 func (k *Link) Hold() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	select {
 	case <-k.held:
 		k.held = make(chan struct{})
-	default: // those that wait must still hear of the release
+	default: // already held: keep the channel that goroutines wait on
 	}
 }
 
@@ -99,7 +98,7 @@ func (k *Link) Release() {
 	}
 }
 
-// Passes tells whether the link is neither cut nor held.
+// Passes reports whether the link is neither cut nor held.
 func (k *Link) Passes() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -125,7 +124,7 @@ func (k *Link) drop() {
 	}
 }
 
-// add keeps a connection that may pass; another one is closed.
+// add tracks a connection, or closes it if the link is cut or closed.
 func (k *Link) add(c net.Conn) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -160,7 +159,7 @@ func (k *Link) accept(ctx context.Context) {
 	}
 }
 
-// join connects the far side, and passes bytes both ways until either ends.
+// join dials the target, and forwards bytes both ways until either side ends.
 func (k *Link) join(ctx context.Context, in net.Conn) {
 	out, err := new(net.Dialer).DialContext(ctx, "tcp", k.to)
 	if err != nil || !k.add(out) {
@@ -174,8 +173,8 @@ func (k *Link) join(ctx context.Context, in net.Conn) {
 	k.remove(in, out)
 }
 
-// pass copies one way until its side ends. An orderly end is passed on behind the
-// bytes, so that what a client sent before it gave up still arrives, however late.
+// pass forwards one direction until it ends. A clean close is forwarded after the data, so that what a
+// client sent before giving up still arrives, however late.
 func (k *Link) pass(from, to net.Conn) {
 	buf := make([]byte, 32<<10)
 	for {
