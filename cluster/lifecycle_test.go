@@ -133,7 +133,7 @@ func TestAPanicCostsItsCallAndTheGrainsMemoryOnly(t *testing.T) {
 	}
 }
 
-func TestCallsBehindAPanicAreServedByTheNextLife(t *testing.T) {
+func TestCallsBehindAPanicAreServedByTheNextIncarnation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gate := make(chan struct{})
 		var logs logBuffer
@@ -251,7 +251,7 @@ func TestAnEscalatedFailureStopsTheGrainAndTheNextCallFindsAFreshOne(t *testing.
 
 // Callers cancel at random moments while replies are in flight. A waiter that was reused too early would
 // wake the wrong caller.
-func TestGivingUpNeverWakesAnother(t *testing.T) {
+func TestCancellationNeverWakesAnotherCaller(t *testing.T) {
 	n := startNode(t, cluster.Config{Kinds: kinds(func(string) actor.Actor {
 		return cooperativeGrain(func(_ actor.Context, c call) {
 			if len(textOf(c.Request()))%2 == 0 {
@@ -311,7 +311,7 @@ func TestOwnMessagesDoNotStarveCalls(t *testing.T) {
 }
 
 // A message for a stopped incarnation, such as from a timer or a late commit, must not reach the next one.
-func TestALateMessageDoesNotReachTheNextLife(t *testing.T) {
+func TestLateMessageDoesNotReachTheNextIncarnation(t *testing.T) {
 	var logs logBuffer
 	late := make(chan func(), 1)
 	n := startNode(t, cluster.Config{Logger: logs.logger(), Kinds: kinds(func(string) actor.Actor {

@@ -170,7 +170,7 @@ func (l *load) end(t testing.TB, a *fakeStore) {
 	}
 }
 
-func TestJoinAndLeaveCostNobodyAnError_A3_H3(t *testing.T) {
+func TestJoinAndLeaveFailNoCall_A3_H3(t *testing.T) {
 	a := newFakeStore()
 	n1, n2 := join(t, a, "n1"), join(t, a, "n2")
 	awaitStableView(t, n1, n2)
@@ -191,7 +191,7 @@ func TestJoinAndLeaveCostNobodyAnError_A3_H3(t *testing.T) {
 	}
 }
 
-func TestANodeWithoutTheStoreIsGivenUpAndComesBack_A2_E5(t *testing.T) {
+func TestNodeWithoutTheStoreIsEvictedAndRejoins_A2_E5(t *testing.T) {
 	a := newFakeStore()
 	a.timing = shortLeases()
 	n1, n2, n3 := join(t, a, "n1"), join(t, a, "n2"), join(t, a, "n3")
@@ -263,7 +263,7 @@ func TestANodeThatOnlyRoutesOwnsNothing_A3(t *testing.T) {
 	}
 }
 
-func TestNodesOfOtherRulesStayOut_INV11(t *testing.T) {
+func TestIncompatibleNodesCannotJoin_INV11(t *testing.T) {
 	a := newFakeStore()
 	join(t, a, "n1")
 	n, err := cluster.New(cluster.Config{Name: "n2", Logger: (&logBuffer{}).logger(), Shared: &cluster.Shared{
@@ -323,7 +323,7 @@ func TestAnOverloadedNodeGivesTenantsAwayAndTakesThemBack_B2_B3(t *testing.T) {
 	}
 }
 
-func TestACallGoesRoundACutBetweenTwoNodes_E5(t *testing.T) {
+func TestCallIsRelayedAroundACutLink_E5(t *testing.T) {
 	a := newFakeStore()
 	at := porttest.Addr(t)
 	start := func(name, bind string) *member {

@@ -141,7 +141,7 @@ func mistyped(k apikey.Key) string {
 }
 
 // An invalid API key gets the same response as any other invalid credential, whatever the cause.
-func TestEveryKeyThatIsNotGoodIsRefusedAlike_B1(t *testing.T) {
+func TestAllInvalidKeysGetTheSameResponse_B1(t *testing.T) {
 	env := start(t, peppered)
 	r := newFakeRegistry(env)
 	env.grains.setScript(r.script)
@@ -174,7 +174,7 @@ func TestEveryKeyThatIsNotGoodIsRefusedAlike_B1(t *testing.T) {
 }
 
 // A caller's access is fetched once for many calls, and cached for less than a second.
-func TestStandingIsAskedOnceForManyCallsAndARevocationWorksWithinASecond_B1_P2(t *testing.T) {
+func TestAccessIsCachedAndRevokedWithinASecond_B1_P2(t *testing.T) {
 	env := start(t, peppered)
 	r := newFakeRegistry(env)
 	env.grains.setScript(r.script)
@@ -213,7 +213,7 @@ func TestStandingIsAskedOnceForManyCallsAndARevocationWorksWithinASecond_B1_P2(t
 
 // If the tenant is unreachable, all calls fail closed, since a key or role may be revoked or the tenant
 // suspended.
-func TestWithoutTheTenantEverybodyStaysOut_B1(t *testing.T) {
+func TestUnreachableTenantFailsClosed_B1(t *testing.T) {
 	env := start(t, peppered)
 	r := newFakeRegistry(env)
 	env.grains.setScript(r.script)
@@ -250,7 +250,7 @@ func TestWithoutTheTenantEverybodyStaysOut_B1(t *testing.T) {
 	}
 }
 
-func TestWhoIsOfATenantThatIsNotActiveGetsNotIn_B1(t *testing.T) {
+func TestInactiveTenantsAreRejected_B1(t *testing.T) {
 	for name, c := range map[string]struct {
 		state   v1.TenantState
 		unknown bool

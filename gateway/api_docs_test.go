@@ -28,7 +28,7 @@ func readAPIPage(t *testing.T) string {
 	return string(page)
 }
 
-func TestThePageOfTheAPIHasAnExampleOfEveryMethod(t *testing.T) {
+func TestAPIReferenceHasAnExampleOfEveryMethod(t *testing.T) {
 	told := map[string]bool{}
 	for _, call := range regexp.MustCompile(`\bcall (\w+/\w+) '`).FindAllStringSubmatch(readAPIPage(t), -1) {
 		told[call[1]] = true
@@ -51,7 +51,7 @@ func TestThePageOfTheAPIHasAnExampleOfEveryMethod(t *testing.T) {
 	}
 }
 
-func TestThePageOfTheAPIHasEveryReason(t *testing.T) {
+func TestAPIReferenceHasEveryReason(t *testing.T) {
 	page := readAPIPage(t)
 	for heading, files := range map[string][]string{
 		"Reasons": {"../internal/domain/apierror/reasons.go"},

@@ -47,7 +47,7 @@ func (s *scopes) Later(context.Context, string) ([]time.Time, error) { return ni
 
 func (s *scopes) PublicKeys() (string, error) { return "", nil }
 
-func TestI1_INV13_LaterTenantOfANameIsRecordedAndAnsweredApart(t *testing.T) {
+func TestI1_INV13_RecreatedTenantIsAuditedSeparately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, trails := &fakeAuditor{}, &scopes{}
 		since := time.Date(2026, 3, 4, 5, 6, 7, 89000, time.UTC)

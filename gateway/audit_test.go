@@ -96,7 +96,7 @@ func enveloped(body string) string {
 	return "\x00" + string(binary.BigEndian.AppendUint32(nil, uint32(len(body)))) + body
 }
 
-func TestI1_EveryMethodIsRecordedWhateverComesOfIt(t *testing.T) {
+func TestI1_EveryMethodIsRecordedWhateverItsOutcome(t *testing.T) {
 	a := &fakeAuditor{}
 	env := start(t, withAudit(a))
 	env.grains.setScript(func(context.Context, grainCall) (proto.Message, error) {
@@ -147,7 +147,7 @@ func TestI1_EveryMethodIsRecordedWhateverComesOfIt(t *testing.T) {
 	}
 }
 
-func TestI1_RecordSaysWhoWhatWhenFromWhereAndWhatCameOfIt(t *testing.T) {
+func TestI1_RecordHasCallerMethodTimeOriginAndOutcome(t *testing.T) {
 	a := &fakeAuditor{}
 	env := start(t, withAudit(a))
 	env.grains.answer(knowledgeBaseReply("handbook", 1))
@@ -210,7 +210,7 @@ func TestI1_RecordSaysWhoWhatWhenFromWhereAndWhatCameOfIt(t *testing.T) {
 	}
 }
 
-func TestI1_RecordIsWrittenBeforeTheAnswerLeaves(t *testing.T) {
+func TestI1_RecordIsWrittenBeforeTheResponse(t *testing.T) {
 	out, told := httptest.NewRecorder(), 0
 	a := &fakeAuditor{before: func(storeapi.Access) {
 		if told++; out.Body.Len() > 0 {
@@ -333,7 +333,7 @@ func TestI1_CallThatCannotBeRecordedFails(t *testing.T) {
 	want("a refusal", out, "")
 }
 
-func TestI1_ClientsAddressIsBelievedOfTrustedProxiesOnly(t *testing.T) {
+func TestI1_ForwardedAddressNeedsATrustedProxy(t *testing.T) {
 	local := netip.MustParsePrefix("127.0.0.0/8")
 	inner := netip.MustParsePrefix("10.0.0.0/8")
 	for what, c := range map[string]struct {

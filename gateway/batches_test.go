@@ -9,7 +9,7 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-func TestAChangeOfManyIsRefusedWhenItIsUnclearOrAddsToAFullDisk_J1(t *testing.T) {
+func TestBatchChangeIsRejectedIfAmbiguousOrTheDiskIsFull_J1(t *testing.T) {
 	env := start(t, func(c *gateway.Config) { c.Full = func() bool { return true } })
 	env.grains.answer(
 		&nodev1.KnowledgeBaseReply{

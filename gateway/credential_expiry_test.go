@@ -38,7 +38,7 @@ func (env *testEnv) slowUpload(token string, meanwhile ...func()) (*v1.UploadDoc
 	return stream.CloseAndReceive()
 }
 
-func TestACredentialThatEndsDuringAnUploadIsJudgedWhenItBegins_C3(t *testing.T) {
+func TestUploadChecksCredentialExpiryAtItsStart_C3(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		verifier := verifierFunc(func(context.Context, string) (caller.Principal, error) {
 			return caller.Principal{

@@ -15,7 +15,7 @@ import (
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
-func TestOnAFullDiskNothingIsAddedAndAllElseWorks(t *testing.T) {
+func TestFullDiskRejectsOnlyAdditions(t *testing.T) {
 	var full atomic.Bool
 	env := start(t, func(c *gateway.Config) { c.Full = full.Load })
 	env.grains.setScript(func(_ context.Context, a grainCall) (proto.Message, error) {
@@ -79,7 +79,7 @@ func TestOnAFullDiskNothingIsAddedAndAllElseWorks(t *testing.T) {
 }
 
 // I1: the audit log's remaining disk space is reserved for calls that free space.
-func TestDeletingIsAuditedWithTheLastRoom(t *testing.T) {
+func TestDeletionsAreAuditedOnAFullDisk(t *testing.T) {
 	a := &fakeAuditor{ready: storeapi.ErrFull}
 	env := start(t, withAudit(a))
 	env.grains.answer(&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Done{Done: &nodev1.Done{}}})

@@ -321,7 +321,7 @@ func TestASearchIsExplainedWithoutTexts_D3(t *testing.T) {
 	}
 }
 
-func TestWhatIsDeletedTogetherIsOfOneKnowledgeBase_K1(t *testing.T) {
+func TestBatchDeleteIsLimitedToOneKnowledgeBase_K1(t *testing.T) {
 	env := start(t)
 	for _, names := range []string{`[]`, `["d1"]`, `["knowledgeBases/other/documents/d1"]`, `["knowledgeBases/handbook/documents/d1","knowledgeBases/handbook"]`} {
 		res, body := env.post(
@@ -338,7 +338,7 @@ func TestWhatIsDeletedTogetherIsOfOneKnowledgeBase_K1(t *testing.T) {
 	}
 }
 
-func TestNamesThatAreNoNames(t *testing.T) {
+func TestInvalidResourceNames(t *testing.T) {
 	env := start(t)
 	env.grains.answer(knowledgeBaseReply("x", 1))
 	for _, name := range []string{"", "Handbook", "knowledgeBases/", "knowledgeBases/knowledgeBases/x", strings.Repeat("a", 64), "a-", "../x", "a/b", "-1"} {

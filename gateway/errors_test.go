@@ -62,7 +62,7 @@ func (env *testEnv) get(ctx context.Context) error {
 	return err
 }
 
-func TestAGrainsErrorReachesTheClientWhole_E2(t *testing.T) {
+func TestGrainErrorsReachTheClientUnchanged_E2(t *testing.T) {
 	env := start(t)
 	env.grains.answer(&nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Error{Error: &nodev1.Error{
 		Code: 8, Reason: apierror.ReasonDocumentLimit, Message: "1,000 documents are the most.",

@@ -51,7 +51,7 @@ func wantErrorBody(t *testing.T, body, reason string, words ...string) {
 const searchPath = "/granary.v1.SearchService/Search"
 
 // J2: a nearly correct request gets an error that says how to fix it.
-func TestNearMissesAreToldWhatToDo_J2(t *testing.T) {
+func TestNearMissesGetAHint_J2(t *testing.T) {
 	env := start(t, func(c *gateway.Config) { c.PublicURL = "https://kb.example.com" })
 	env.grains.answer(knowledgeBaseReply("handbook", 1))
 	const at = "https://kb.example.com"
@@ -298,7 +298,7 @@ func TestFormsAddFiles_J2_C3(t *testing.T) {
 	}
 }
 
-func TestFormsThatAreWrongAddNothing_J2(t *testing.T) {
+func TestInvalidFormsAddNothing_J2(t *testing.T) {
 	env := start(t)
 	env.grains.answer(&nodev1.TenantReply{Result: &nodev1.TenantReply_Done{}})
 	good := []string{"knowledgeBase", "handbook", "@a.txt", "text"}
@@ -357,7 +357,7 @@ func TestFormsThatAreWrongAddNothing_J2(t *testing.T) {
 }
 
 // J2: the API reference is public, and uses the server's own URL.
-func TestTheReferenceIsOpen_J2(t *testing.T) {
+func TestTheReferenceIsPublic_J2(t *testing.T) {
 	env := start(t)
 	for path, has := range map[string]string{
 		"/docs":               env.url + searchPath,

@@ -16,7 +16,7 @@ import (
 
 // INV5: each RPC that changes a tenant or its access accepts a request id in the message or in the header.
 // The grain gets the same call either way.
-func TestINV5_ChangesOfTenantsTravelUnderTheirKey(t *testing.T) {
+func TestINV5_TenantWritesCarryTheirIdempotencyKey(t *testing.T) {
 	env := start(t)
 	env.grains.fail(apierror.Errorf(apierror.CodeAborted, "REACHED", "the grain was reached"))
 	bodies, checked := unaryMethods(t), 0
@@ -77,7 +77,7 @@ func isReadOnly(m protoreflect.MethodDescriptor) bool {
 }
 
 // INV5: a repeated request creates no second API key, and names the one that it created.
-func TestINV5_ARepeatedRequestForAKeyTellsWhichOneItMade(t *testing.T) {
+func TestINV5_RepeatedCreateAPIKeyNamesTheFirstKey(t *testing.T) {
 	env := start(t)
 	const create, body = "/granary.v1.AccessService/CreateApiKey", `{"grants":[{"role":"viewer"}],"requestId":"r"}`
 	var first string

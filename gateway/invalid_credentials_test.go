@@ -439,7 +439,7 @@ func (o *issuersEnv) apiKeys() map[string]string {
 	}
 }
 
-func TestHostileCredentialsAreAnsweredAlike_B1(t *testing.T) {
+func TestInvalidCredentialsGetTheSameResponse_B1(t *testing.T) {
 	o := newIssuersEnv(t)
 	op := o.sign(jwt.SigningMethodEdDSA, o.ed, map[string]any{"kid": "d"},
 		map[string]any{"iss": "https://ops.example.com", "aud": "ops", "tenant": nil, "roles": []string{"operator"}})

@@ -158,7 +158,7 @@ func TestNoOperatorReachesATenantsAPI_B1_A7(t *testing.T) {
 	}
 }
 
-func TestWithoutAClusterOperatorsAreToldSo_A7(t *testing.T) {
+func TestClusterMethodsFailOnASingleNode_A7(t *testing.T) {
 	env := start(t)
 	for procedure, body := range unaryMethods(t) {
 		if !strings.HasPrefix(procedure, clusterService) ||
@@ -187,7 +187,7 @@ type operatorsFunc func() (caller.Operator, error)
 
 func (f operatorsFunc) VerifyOperator(context.Context, string) (caller.Operator, error) { return f() }
 
-func TestAnOperatorsVerifierThatIsWrongIsNotBelieved_B1_A7(t *testing.T) {
+func TestFaultyOperatorVerifierIsNotTrusted_B1_A7(t *testing.T) {
 	s := &fakeCluster{}
 	var o caller.Operator
 	var fail error

@@ -120,7 +120,7 @@ var asksNoGrain = []string{
 
 // I1: every RPC passes the caller, the request id and the client's address to each grain that it calls, for
 // the journal.
-func TestEveryRPCTellsGrainsWhoAsksFromWhere_I1(t *testing.T) {
+func TestEveryRPCPassesItsOriginToGrains_I1(t *testing.T) {
 	env := start(t, func(c *gateway.Config) { c.Cluster, c.Tenants = &fakeCluster{}, directory{"acme"} })
 	env.grains.setScript(func(_ context.Context, a grainCall) (proto.Message, error) {
 		if m, ok := a.msg.(*nodev1.TenantCall); ok {

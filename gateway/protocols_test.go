@@ -237,7 +237,7 @@ func TestSmallAnswersAreNotCompressed(t *testing.T) {
 	}
 }
 
-func TestRequestsThatCannotBeReadAreRefusedClearly(t *testing.T) {
+func TestMalformedRequestsAreRejectedClearly(t *testing.T) {
 	env := start(t)
 	env.grains.answer(knowledgeBaseReply("handbook", 1))
 	for name, c := range map[string]struct{ body, says string }{

@@ -18,7 +18,7 @@ import (
 )
 
 // B4: an upload above the storage limit is rejected before it is complete, and its data is discarded.
-func TestAnUploadWithoutRoomIsRefusedEarly_B4(t *testing.T) {
+func TestUploadAboveTheLimitIsRejectedEarly_B4(t *testing.T) {
 	env := start(t)
 	const room = 5 << 20
 	refusal := &nodev1.Error{

@@ -82,7 +82,7 @@ func withRateLimit(t *testing.T, base, limit int64) (*testEnv, *fakeLimiter) {
 	return env, m
 }
 
-func TestEachCallOfATenantCountsWhateverBecomesOfIt_B4(t *testing.T) {
+func TestEveryCallCountsWhateverItsOutcome_B4(t *testing.T) {
 	env, m := withRateLimit(t, 1000, 1000)
 	viewer := env.token("viewer")
 	counts := func(what string, by int64, do func()) {
@@ -179,7 +179,7 @@ func TestACallerIsCountedWithoutALookUpUntilTheAccountEnds_B4(t *testing.T) {
 	}
 }
 
-func TestHeadersTellHowCallsStand_B4(t *testing.T) {
+func TestRateLimitHeaders_B4(t *testing.T) {
 	env, _ := withRateLimit(t, 1000, 1500)
 	check := func(res *http.Response, left string) {
 		t.Helper()
@@ -231,7 +231,7 @@ func TestHeadersTellHowCallsStand_B4(t *testing.T) {
 	}
 }
 
-func TestAtTheLimitClientsAreToldWhenToComeBack_B4(t *testing.T) {
+func TestAtTheLimitClientsGetRetryAfter_B4(t *testing.T) {
 	env, m := withRateLimit(t, 2, 2)
 	token := env.token("viewer")
 	env.post(token, getKB, `{"name":"handbook"}`)
@@ -301,7 +301,7 @@ var uncounted = map[string]string{
 	"AccessService/RemoveRoleBinding": `{"subject":"bob"}`,
 }
 
-func TestAtTheLimitATenantSeesWhyAndTakesAccessAway_B4(t *testing.T) {
+func TestAtTheLimitATenantCanReadUsageAndRevoke_B4(t *testing.T) {
 	env, m := withRateLimit(t, 1, 0)
 	env.grains.fail(apierror.Errorf(apierror.CodeAborted, "REACHED", "the grain was reached"))
 	for procedure, body := range unaryMethods(t) {
@@ -329,7 +329,7 @@ func TestAtTheLimitATenantSeesWhyAndTakesAccessAway_B4(t *testing.T) {
 	}
 }
 
-func TestCallsThatAreNotCountedAreFewEach_B4(t *testing.T) {
+func TestUncountedCallsHaveTheirOwnLimit_B4(t *testing.T) {
 	env, m := withRateLimit(t, 1000, 2)
 	env.grains.fail(apierror.Errorf(apierror.CodeAborted, "REACHED", "the grain was reached"))
 	const most = 30 // the burst; on a slow machine, one more may accrue in 2 s

@@ -97,7 +97,7 @@ func TestRepeatedResponsesAreEncodedOnce_D1(t *testing.T) {
 	a.byEncoding.Range(func(any, any) bool { t.Error("a text is left"); return false })
 }
 
-func TestAnswersGivenOnceAreNotKept(t *testing.T) {
+func TestResponsesSentOnceAreNotCached(t *testing.T) {
 	a := newResponseCache()
 	for _, codec := range strictCodecs(a) {
 		send(t, codec, newFastGzip(a), answerOf("rye"))
@@ -107,7 +107,7 @@ func TestAnswersGivenOnceAreNotKept(t *testing.T) {
 	}
 }
 
-func TestKeptAnswersAreBounded(t *testing.T) {
+func TestResponseCacheIsBounded(t *testing.T) {
 	a := newResponseCache()
 	a.maxBytes = 10_000
 	codec := strictCodecs(a)[0]

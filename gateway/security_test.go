@@ -399,7 +399,7 @@ func TestRoles_B1(t *testing.T) {
 }
 
 // B1: the same request with two credentials reaches two tenants.
-func TestTheTenantIsTheCredentials_B1(t *testing.T) {
+func TestTenantComesFromTheCredential_B1(t *testing.T) {
 	env := start(t)
 	env.grains.answer(knowledgeBaseReply("handbook", 1))
 	for _, tenant := range []string{"acme", "umbrella"} {
@@ -431,7 +431,7 @@ func (f verifierFunc) Verify(ctx context.Context, t string) (caller.Principal, e
 	return f(ctx, t)
 }
 
-func TestAVerifierThatIsWrongIsNotBelieved_B1(t *testing.T) {
+func TestFaultyVerifierIsNotTrusted_B1(t *testing.T) {
 	var p caller.Principal
 	var fail error
 	env := start(t, func(c *gateway.Config) {

@@ -87,7 +87,7 @@ func TestStreamedUpload_C3(t *testing.T) {
 	}
 }
 
-func TestUploadsThatAreNone_C3(t *testing.T) {
+func TestInvalidUploadStreams_C3(t *testing.T) {
 	env := start(t)
 	env.grains.answer(addReply(false))
 	data := dataMessage([]byte("x"))
@@ -202,7 +202,7 @@ func TestAnUploadOverTheCapIsStoppedAndHeldInNoMemory_C3(t *testing.T) {
 	}
 }
 
-func TestAnUploadBrokenOffLeavesNothing_C3(t *testing.T) {
+func TestCancelledUploadLeavesNothing_C3(t *testing.T) {
 	env := start(t)
 	c := granaryv1connect.NewDocumentServiceClient(env.client(env.token("editor")))
 	ctx, cancel := context.WithCancel(t.Context())
@@ -329,7 +329,7 @@ func TestARefusedCreateKeepsTheParts_C3(t *testing.T) {
 	}
 }
 
-func TestUploadTokensThatAreNotGood_B1(t *testing.T) {
+func TestInvalidUploadTokens_B1(t *testing.T) {
 	env := start(t)
 	env.grains.answer(addReply(false))
 	ada := env.token("editor")

@@ -241,7 +241,7 @@ func TestAWatchEndsWhenItsKnowledgeBaseIsReplaced(t *testing.T) {
 	}
 }
 
-func TestAClientThatGoesEndsItsWatchAtOnce(t *testing.T) {
+func TestDisconnectEndsAWatchAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		env := startInMemory(t)
 		reading, ended := make(chan struct{}), make(chan error, 1)

@@ -19,7 +19,7 @@ func quiet() *slog.Logger { return slog.New(slog.NewTextHandler(io.Discard, nil)
 func key(b byte) []byte { return bytes.Repeat([]byte{b}, 32) }
 
 // Members without the key know a member's address, and a member is told to join them.
-func TestWhoHasNoKeyIsKeptOut_A2(t *testing.T) {
+func TestMembersWithoutTheKeyCannotJoin_A2(t *testing.T) {
 	a := start(t, Config{ID: "n1#a", Keys: [][]byte{key(1)}, Logger: quiet()})
 	plain := start(t, Config{ID: "p1#a", Join: []string{a.Addr()}, Logger: quiet()})
 	wrong := start(t, Config{ID: "w1#a", Keys: [][]byte{key(2)}, Join: []string{a.Addr()}, Logger: quiet()})

@@ -50,7 +50,7 @@ func TestCallReachesTheHandlerAsSentAndTheReplyTheCaller_A1(t *testing.T) {
 	}
 }
 
-func TestCallWithoutADeadlineTellsNone(t *testing.T) {
+func TestCallWithoutADeadlineSendsNone(t *testing.T) {
 	noLeaks(t)
 	got := make(chan bool, 1)
 	h := &handler{call: func(ctx context.Context, call *nodev1.Call, reply func(*nodev1.Reply)) {
@@ -240,7 +240,7 @@ func TestCancelTravels(t *testing.T) {
 	}
 }
 
-func TestCancelStormLeavesTheStreamAndItsRoomWhole(t *testing.T) {
+func TestCancelStormLeaksNoCapacity(t *testing.T) {
 	noLeaks(t)
 	var inside atomic.Int64
 	h := &handler{call: func(ctx context.Context, call *nodev1.Call, reply func(*nodev1.Reply)) {
@@ -290,7 +290,7 @@ func TestCancelStormLeavesTheStreamAndItsRoomWhole(t *testing.T) {
 	after.Wait()
 }
 
-func TestViewOfTheOtherNodeIsTold_A3(t *testing.T) {
+func TestPeersViewVersionIsReported_A3(t *testing.T) {
 	noLeaks(t)
 	type told struct {
 		addr    string

@@ -42,7 +42,7 @@ func (r *requestCounts) count(name string) int {
 
 // Connections are cut at any byte under a mixed load. The callers' errors must agree with what the handlers
 // received.
-func TestErrorsTellTheTruthWhenConnectionsAreCut_A4_E5(t *testing.T) {
+func TestErrorsAreAccurateWhenConnectionsAreCut_A4_E5(t *testing.T) {
 	noLeaks(t)
 	var had requestCounts
 	h := &handler{call: func(_ context.Context, call *nodev1.Call, reply func(*nodev1.Reply)) {

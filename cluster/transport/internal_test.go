@@ -141,7 +141,7 @@ func TestSilenceOfANodeNobodyWaitsForIsNotCounted(t *testing.T) {
 	})
 }
 
-func TestFateOfACallFollowsFromWhatWasWritten_E5(t *testing.T) {
+func TestCallOutcomeFollowsFromWhatWasWritten_E5(t *testing.T) {
 	queued, written := func(*link) {}, take
 	cases := []struct {
 		name     string

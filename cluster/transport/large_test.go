@@ -162,7 +162,7 @@ func TestLargeMessagesDoNotStallSmallOnes(t *testing.T) {
 	})
 }
 
-func TestLargeCallGivenUpHalfWayFreesItsRoom(t *testing.T) {
+func TestCancelledLargeCallFreesItsCapacity(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var calls atomic.Int64
 		h := &handler{call: func(_ context.Context, call *nodev1.Call, reply func(*nodev1.Reply)) {

@@ -123,7 +123,7 @@ func TestNodesOfOneAuthorityTalkOverTLS13(t *testing.T) {
 	isOneOf(t, err, transport.ErrNotSent)
 }
 
-func TestWhoeverIsNoNodeOfTheClusterIsTurnedAway(t *testing.T) {
+func TestPeersWithoutAClusterCertificateAreRejected(t *testing.T) {
 	noLeaks(t)
 	ours, theirs := newAuthority(t), newAuthority(t)
 	good := newFiles(t)
