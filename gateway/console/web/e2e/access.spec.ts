@@ -4,9 +4,9 @@ import { readFileSync } from "node:fs";
 import type { IncomingHttpHeaders, RequestListener } from "node:http";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { Caller, expect, looksRight, markup, tabTo, test, whileAway } from "./harness";
+import { Caller, checkAppearance, duringOutage, expect, markup, tabTo, test } from "./harness";
 import { button, confirm, rows } from "./harness/controls";
-import { withNeighbour } from "./harness/neighbour";
+import { withStubService } from "./harness/stubService";
 
 test("a key is made and revoked by keyboard, and shown once (J1, J3)", async ({ page, open, server }) => {
   await open("/access");
@@ -18,12 +18,12 @@ test("a key is made and revoked by keyboard, and shown once (J1, J3)", async ({ 
   await tabTo(page.getByLabel("Scope"), "End");
   await tabTo(page.getByRole("textbox", { name: "Knowledge base" }));
   await page.keyboard.type("handbook");
-  await looksRight(page, "access-new-key");
+  await checkAppearance(page, "access-new-key");
   await page.keyboard.press("Enter");
   const holder = new Caller(server, await page.locator("pre").innerText());
   expect((await holder.call("AccessService/WhoAmI")).grants).toEqual([{ role: "editor", knowledgeBase: "handbook" }]);
   await expect(rows(page, "API keys")).toContainText([markup]);
-  await looksRight(page, "access-keys");
+  await checkAppearance(page, "access-keys");
 
   await page.reload();
   await tabTo(button(page, `Revoke: ${markup}`), "Enter");
@@ -41,7 +41,7 @@ test("workspaces and roles are made, changed and removed (J1) @long", async ({ p
   await page.getByRole("textbox", { name: "Name" }).fill(markup);
   await confirm(page, "Save");
   await expect(rows(page, "Workspaces")).toContainText(["default", markup]);
-  await looksRight(page, "access-workspaces");
+  await checkAppearance(page, "access-workspaces");
 
   await tabTo(page.getByRole("link", { name: "Roles" }), "Enter");
   await button(page, "Assign a role").click();
@@ -50,7 +50,7 @@ test("workspaces and roles are made, changed and removed (J1) @long", async ({ p
   await page.getByRole("combobox", { name: "Workspace" }).selectOption("legal");
   await confirm(page, "Assign role");
   await expect(rows(page, "Role bindings")).toContainText([`${markup}viewer in workspace legal`]);
-  await looksRight(page, "access-roles");
+  await checkAppearance(page, "access-roles");
   await button(page, `Remove: ${markup} in workspace legal`).click();
   await page.reload();
   await confirm(page, "Remove role");
@@ -60,7 +60,7 @@ test("workspaces and roles are made, changed and removed (J1) @long", async ({ p
   await open("/access/workspaces?dialog=delete&about=legal");
   await button(page, "Delete workspace").click();
   await expect(page.getByRole("dialog")).toContainText("WORKSPACE_NOT_EMPTY");
-  await looksRight(page, "access-refused");
+  await checkAppearance(page, "access-refused");
   await admin.call("KnowledgeBaseService/UpdateKnowledgeBase", {
     knowledgeBase: { name: "contracts", workspace: "default" },
     updateMask: "workspace",
@@ -75,11 +75,11 @@ test("each role is offered what it may do (J1) @long", async ({ page, open, admi
   await expect(page.getByText("You do not have permission to view this")).toBeVisible();
   const tabs = page.getByRole("navigation", { name: "Access and audit" }).getByRole("link");
   await expect(tabs).toHaveText(["Roles", "Workspaces", "Usage"]);
-  await whileAway(page, server, () => tabs.last().click());
+  await duringOutage(page, server, () => tabs.last().click());
   await button(page, "Recount now").click();
   await page.reload();
   await expect(rows(page, "Recount").filter({ hasText: /handbook.*documents/ })).toContainText("11matches");
-  await looksRight(page, "access-usage");
+  await checkAppearance(page, "access-usage");
 
   const { secret } = await admin.call("AccessService/CreateApiKey", {
     grants: [{ role: "admin", knowledgeBase: "handbook" }],
@@ -119,7 +119,7 @@ test("the audit is paged, filtered and exported, and verifying finds a changed r
   await expect(page.getByLabel("Method")).toHaveValue(/CreateKnowledgeBase/);
   await tabTo(button(page, "Verify"), "Enter");
   await expect(page.getByText("The audit log is intact")).toBeVisible();
-  await looksRight(page, "access-audit");
+  await checkAppearance(page, "access-audit");
   const [saved] = await Promise.all([page.waitForEvent("download"), button(page, "Export").click()]);
   expect(readFileSync(await saved.path(), "utf8")).toContain("CreateKnowledgeBase");
 
@@ -153,13 +153,13 @@ test("a webhook gets signed messages, and its deliveries are shown and sent agai
     const signed = `${headers["webhook-id"]}.${headers["webhook-timestamp"]}.${body}`;
     expect(headers["webhook-signature"]).toBe(`v1,${createHmac("sha256", secret).update(signed).digest("base64")}`);
   }
-  await withNeighbour(receive, async (server, url) => {
+  await withStubService(receive, async (server, url) => {
     const admin = server.caller("acme");
     await open("/access/webhooks?dialog=new", { tenant: admin });
     await page.getByLabel("Endpoint URL").fill(url);
     await page.getByLabel("Name").fill(markup);
     await page.getByLabel("document.ready").check();
-    await looksRight(page, "access-new-webhook");
+    await checkAppearance(page, "access-new-webhook");
     await confirm(page, "Create webhook");
     await sendTest("Test failed: HTTP 500");
     status = 204;
@@ -174,7 +174,7 @@ test("a webhook gets signed messages, and its deliveries are shown and sent agai
       await button(page, "Refresh").click();
       await expect(rows(page, "Deliveries")).toHaveText([/opening.md.*delivered.*HTTP 204/], { timeout: 2000 });
     }).toPass({ timeout: 45_000 });
-    await looksRight(page, "access-webhooks");
+    await checkAppearance(page, "access-webhooks");
     await button(page, "Resend: document.ready of opening.md").click();
     await expect.poll(heard).toBe(2);
     await button(page, "Replay events").click();

@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { env, expect, looksRight, markup, tabTo, test, whileAway } from "./harness";
+import { checkAppearance, duringOutage, env, expect, markup, tabTo, test } from "./harness";
 
 test.beforeEach(({ admin }) =>
   admin.kb("handbook", {
@@ -18,7 +18,7 @@ test("J1 J3 C6: a question by keyboard gives marked hits, takes feedback, and ci
 }) => {
   await open("/kbs/handbook/search");
   await tabTo(page.getByLabel("Query"));
-  await whileAway(page, server, () => page.keyboard.type("soup Fridays\n"));
+  await duringOutage(page, server, () => page.keyboard.type("soup Fridays\n"));
   const hit = page.getByRole("article", { name: "Hit 1" });
   await expect(hit.locator("mark")).toHaveText(["soup", "Fridays"]);
   await expect(hit.getByText("Menu")).toHaveText("Canteen › Menu");
@@ -39,7 +39,7 @@ test("J1 J3 C6: a question by keyboard gives marked hits, takes feedback, and ci
     await expect(button).toHaveAttribute("aria-pressed", "true");
     await page.keyboard.press("Enter");
   }
-  await looksRight(page, "ask");
+  await checkAppearance(page, "ask");
   expect((await admin.call("SearchService/ListFeedback", { knowledgeBase: "handbook" })).feedback).toMatchObject([
     { kind: "FEEDBACK_KIND_MISSING", query: "soup Fridays" },
     { rating: 4 },
@@ -86,7 +86,7 @@ test("J1: two settings stand side by side, and a wrong filter says why @long", a
   const b = page.getByRole("region", { name: "Results B" });
   await expect(a.getByRole("article")).toContainText(["in B", "in B", "Only here"]);
   await expect(b.getByRole("article")).toHaveCount(2);
-  await looksRight(page, "ask-compare");
+  await checkAppearance(page, "ask-compare");
   await page.getByLabel("Filter").last().fill("page >");
   await page.keyboard.press("Enter");
   await expect(b.getByRole("alert")).toContainText("FILTER_INVALID");

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Page } from "@playwright/test";
-import { type Caller, env, expect, isolatedTest, looksRight, markup, root, Server, test } from "./harness";
+import { type Caller, checkAppearance, env, expect, isolatedTest, markup, root, Server, test } from "./harness";
 import { findViolations } from "./harness/axe";
 import { button } from "./harness/controls";
 import { cite, Model } from "./harness/model";
@@ -99,7 +99,7 @@ test("L3 J1: the console's chat streams, opens a citation beside it, and sends t
   await button(page, "Citation 1: finance.md").click();
   await expect(page.getByRole("complementary").locator("mark").filter({ hasText: limits.finance })).toBeInViewport();
   await expect(page.getByRole("complementary").getByRole("cell", { name: "Zürich" })).toBeVisible();
-  await looksRight(page, "chat");
+  await checkAppearance(page, "chat");
 
   model.answer = (prompt) => [prompt.includes(question) ? "I remember." : "I forgot."];
   await ask(page, "And hotels in London?");
@@ -112,7 +112,7 @@ test("L3 J1: the console's chat streams, opens a citation beside it, and sends t
   await button(page, "Help").click();
   await page.getByRole("combobox", { name: "Search" }).fill("hotels");
   await expect(page.getByRole("listbox").getByRole("group")).toHaveText([/Booking trips/]);
-  await looksRight(page, "widget-floating");
+  await checkAppearance(page, "widget-floating");
 });
 
 test("L6: the console and the widget show research steps, formulas and unsupported figures @long", async ({
@@ -136,7 +136,7 @@ test("L6: the console and the widget show research steps, formulas and unsupport
     await expect(log.locator("msqrt")).toBeVisible();
     await log.getByText("Research steps").click();
     await expect(log.getByText("train booking")).toBeVisible();
-    await looksRight(page, `${view}-research`);
+    await checkAppearance(page, `${view}-research`);
   }
 });
 
@@ -170,7 +170,7 @@ isolatedTest(
       const results = page.getByRole("listbox", { name: "Results" });
       await expect(results.getByRole("group", { name: "Travel policy for finance" })).toContainText(limits.finance);
       await expect(results).not.toContainText(/support|#/);
-      await looksRight(page, "widget-search");
+      await checkAppearance(page, "widget-search");
 
       await page.getByRole("option", { name: "Ask AI" }).click();
       const log = page.getByRole("log");
@@ -191,7 +191,7 @@ isolatedTest(
       await expect(log).not.toContainText(limits.support);
       const links = await log.getByRole("link").evaluateAll((all) => all.map((link) => link.getAttribute("href")));
       expect(new Set(links)).toEqual(new Set(["https://wiki.example.com/booking"]));
-      await looksRight(page, "widget-chat");
+      await checkAppearance(page, "widget-chat");
 
       const citation = page.getByRole("button", { name: "Citation 1" });
       await citation.press("Enter");
@@ -199,7 +199,7 @@ isolatedTest(
       await expect(viewer.locator("mark").filter({ hasText: limits.finance })).toBeInViewport();
       await expect(viewer).toContainText(markup);
       await expect(viewer.getByRole("cell", { name: "Zürich" })).toBeVisible();
-      await looksRight(page, "widget-viewer");
+      await checkAppearance(page, "widget-viewer");
       const [saved] = await Promise.all([page.waitForEvent("download"), button(viewer, "Download").click()]);
       expect(readFileSync(await saved.path(), "utf8")).toBe(policy("finance"));
       await page.keyboard.press("Escape");

@@ -1,10 +1,10 @@
 import type { RequestListener } from "node:http";
 import { json } from "node:stream/consumers";
 import { setTimeout } from "node:timers/promises";
-import { test as base, Caller, expect, looksRight, markup, tabTo, whileAway } from "./harness";
+import { test as base, Caller, checkAppearance, duringOutage, expect, markup, tabTo } from "./harness";
 import { Cluster } from "./harness/cluster";
 import { button, confirm, rows } from "./harness/controls";
-import { withNeighbour } from "./harness/neighbour";
+import { withStubService } from "./harness/stubService";
 
 const bases = ["handbook", "contracts", "support", "recipes", "minutes", "manuals", "research", "sales", "wiki"];
 
@@ -47,10 +47,10 @@ test("each node shows the map, which follows a relocation, a drain and a crash (
     await expect(card(`n${index + 1}`)).toContainText("serving this page");
   }
   await expect(page.getByRole("button", { name: "Drain" })).toHaveCount(3);
-  await looksRight(page, "cluster-map");
+  await checkAppearance(page, "cluster-map");
   await page.getByRole("link", { name: "Scaling" }).click();
   await expect(card("Processing")).toContainText("Serving3");
-  await looksRight(page, "cluster-scaling");
+  await checkAppearance(page, "cluster-scaling");
   await page.goBack();
   await button(page, "Rebalance").click();
   await expect(page.getByText("No moves are needed").or(rows(page, "Moves"))).toBeVisible();
@@ -64,7 +64,7 @@ test("each node shows the map, which follows a relocation, a drain and a crash (
   await expect(owned("n2")).toHaveCount(bases.length);
   await expect(rows(page, "Owner")).toContainText("n2relocated");
   await button(page, "Unpin: dev").click();
-  await looksRight(page, "cluster-relocated");
+  await checkAppearance(page, "cluster-relocated");
   await confirm(page, "Unpin");
   await expect(owned("n3")).not.toHaveCount(0);
   await expect(page.getByRole("button", { name: "dev/" })).toHaveCount(bases.length);
@@ -96,13 +96,13 @@ test("a single server shows what it has, offers no moves, and manages tenants (J
 }) => {
   await open(`/cluster?tenant=${admin.tenant}`);
   await expect(page.getByText("Standalone server")).toBeVisible();
-  await whileAway(page, server);
+  await duringOutage(page, server);
   await admin.kb("handbook");
   await expect(button(page, `${admin.tenant}/handbook`)).toBeVisible();
   await expect(page.getByRole("button", { name: /Drain|Relocate|Rebalance/ })).toHaveCount(0);
   await button(page, "Find").click();
   await expect(rows(page, "In memory")).toContainText("handbook");
-  await looksRight(page, "cluster-alone");
+  await checkAppearance(page, "cluster-alone");
   await button(page, "Clear").click();
   await expect(page.getByRole("textbox", { name: "Tenant" })).toHaveValue("");
   await admin.call("KnowledgeBaseService/DeleteKnowledgeBase", { name: "handbook" });
@@ -123,7 +123,7 @@ test("a single server shows what it has, offers no moves, and manages tenants (J
   await button(page, "Suspend: acme").click();
   await confirm(page, "Suspend");
   await expect(row).toContainText(/professional.*suspended/);
-  await looksRight(page, "cluster-tenants");
+  await checkAppearance(page, "cluster-tenants");
   await button(page, "Resume: acme").click();
   await expect(row).toContainText("active");
   await button(page, "Delete: acme").click();
@@ -138,7 +138,7 @@ test("a document that was given up is listed and processed again (J1) @long", as
   let fetches = 0;
   const site: RequestListener = (_, response) =>
     ++fetches > crashes && response.setHeader("Content-Type", "text/plain").end("The office opens at nine.");
-  await withNeighbour(site, async (server, url) => {
+  await withStubService(site, async (server, url) => {
     const admin = server.caller("acme");
     await admin.kb("handbook");
     const { document } = await admin.call("DocumentService/CreateDocument", {
@@ -154,7 +154,7 @@ test("a document that was given up is listed and processed again (J1) @long", as
     await expect.poll(state).toMatch(/FAILED/);
     await open("/cluster/dead-letters", { operator: server.operator() });
     await expect(rows(page, "Dead letters")).toContainText("quarantined");
-    await looksRight(page, "cluster-dead-letters");
+    await checkAppearance(page, "cluster-dead-letters");
     await tabTo(button(page, `Retry: ${markup}`), "Enter");
     await page.reload();
     await confirm(page, "Retry processing");
@@ -174,7 +174,7 @@ test("a model that fails shows as a breaker, and holds a generation up until it 
     response.writeHead(status, { "Content-Type": "application/json" }).end(JSON.stringify({ data }));
   };
   const config = (url: string) => ({ embedding: { provider: "openai", url, model: "small", dims: 8 } });
-  await withNeighbour(
+  await withStubService(
     model,
     async (server) => {
       const admin = server.caller("acme");
@@ -187,10 +187,10 @@ test("a model that fails shows as a breaker, and holds a generation up until it 
       await admin.call("KnowledgeBaseService/RebuildKnowledgeBase", { name: "handbook" });
       await open("/cluster/breakers", { operator: server.operator() });
       await expect(rows(page, "Circuit breakers")).toContainText([/embedding.*open/]);
-      await looksRight(page, "cluster-breakers");
+      await checkAppearance(page, "cluster-breakers");
       await page.getByRole("link", { name: "Reindexing" }).click();
       await expect(rows(page, "Reindexing")).toContainText(/acme\/handbook.*building.*1 of 1 document remaining/);
-      await looksRight(page, "cluster-generations");
+      await checkAppearance(page, "cluster-generations");
       status = 200;
       await expect(page.getByText("No reindex in progress")).toBeVisible();
     },

@@ -4,8 +4,19 @@ import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { Page } from "@playwright/test";
-import { binary, type Caller, env, expect, looksRight, markup, Server, tabTo, test, whileAway } from "./harness";
-import { pdfOf } from "./harness/pdf";
+import {
+  binary,
+  type Caller,
+  checkAppearance,
+  duringOutage,
+  env,
+  expect,
+  markup,
+  Server,
+  tabTo,
+  test,
+} from "./harness";
+import { buildPdf } from "./harness/pdf";
 
 const at = "/kbs/notes/documents";
 const nameOf = (id: string) => `knowledgeBases/notes/documents/${id}`;
@@ -47,7 +58,7 @@ test("J1: text and chunks mark each other, by bytes, far into a long document", 
   await expect(selected(page)).toContainText("Raum 105 ");
   await expect(pane(page, "Text")).toContainText(markup);
   await expect(pane(page, "Text")).not.toContainText("Raum 5 ");
-  await looksRight(page, "document-text");
+  await checkAppearance(page, "document-text");
 
   await tabTo(selected(page), "ArrowDown");
   await expect.poll(() => marked(page)).toBe(chunks[chunks.indexOf(chunkOf(105)) + 1].text);
@@ -67,7 +78,7 @@ test("J1: a citation in a PDF is marked on its page @long", async ({ page, admin
   const goods = ["wheat", "barley", "oats", "rye", "millet", "spelt", "maize"];
   const line = (p: number, n: number) =>
     `Silo ${p}-${n} of the ${["north", "Zürich", "river"][p]} yard takes ${goods[n % 7]}, up to ${37 * n + p} tonnes in a year.`;
-  const pdf = pdfOf([0, 1, 2].map((p) => Array.from({ length: 33 }, (_, n) => line(p, n))));
+  const pdf = buildPdf([0, 1, 2].map((p) => Array.from({ length: 33 }, (_, n) => line(p, n))));
   await admin.kb("notes", { "silos.pdf": pdf });
   await open(await cite(admin, "silos.pdf", line(1, 28)));
   await expect(page.locator("mark")).toBeInViewport();
@@ -78,7 +89,7 @@ test("J1: a citation in a PDF is marked on its page @long", async ({ page, admin
   });
   expect(Math.abs(points.left - 50)).toBeLessThan(3);
   expect(Math.abs(points.bottom - (60 + 20 * 28))).toBeLessThan(6);
-  await looksRight(page, "document-pdf");
+  await checkAppearance(page, "document-pdf");
 
   // Chunks from the first release can span pages, and so can any link.
   const from = /from=\d+/.exec(page.url())?.[0] ?? "";
@@ -123,7 +134,7 @@ test("J1: what MCP cites leads here, and says so when its version is replaced @l
   const { url } = JSON.parse((await answer.json()).result.content[0].text).results[0];
   await open(url.replace(`${server.url}/console`, ""), { tenant: server.caller(admin.tenant, "viewer") });
   await expect(page.locator("mark")).toHaveText("The office opens at eight.");
-  await whileAway(page, server);
+  await duringOutage(page, server);
 
   const spec = {
     knowledgeBase: "notes",
@@ -139,10 +150,10 @@ test("J1: what MCP cites leads here, and says so when its version is replaced @l
   await page.reload();
   await expect(page.getByRole("blockquote")).toHaveText("The office opens at eight.");
   await expect(page.getByRole("button", { name: /Delete|Reprocess/ })).toHaveCount(0);
-  await looksRight(page, "document-replaced");
+  await checkAppearance(page, "document-replaced");
   await page.getByRole("tab", { name: "Details" }).click();
   await expect(pane(page, "Metadata")).toContainText(markup + markup);
-  await looksRight(page, "document-details");
+  await checkAppearance(page, "document-details");
 });
 
 test("J1: stages, tries and the error of each version @long", async ({ page, open }) => {
@@ -168,7 +179,7 @@ test("J1: stages, tries and the error of each version @long", async ({ page, ope
       /Waiting to retry/,
       /Fetching.*404/,
     ]);
-    await looksRight(page, "document-history");
+    await checkAppearance(page, "document-history");
 
     await tabTo(page.getByRole("button", { name: "Reprocess" }), "Enter");
     await expect(pane(page, "Version 2")).toContainText(/1 attempt.*searchable.*ready.*Fetching.*Parsing.*Embedding/);
@@ -186,11 +197,11 @@ test("J1: a deleted document leaves a receipt that the program verifies @long", 
   await tabTo(page.getByRole("button", { name: "Delete" }), "Enter");
   await page.reload();
   await expect(page.getByRole("dialog")).toBeVisible();
-  await looksRight(page, "document-delete");
+  await checkAppearance(page, "document-delete");
   await tabTo(page.getByRole("dialog").getByRole("button", { name: "Delete" }), "Enter");
   await expect(pane(page, "This document was erased")).toContainText("1 source, 1 chunk");
   await admin.call("DocumentService/DeleteDocument", { name: nameOf("other") });
-  await looksRight(page, "document-receipt");
+  await checkAppearance(page, "document-receipt");
 
   await page.reload();
   const files = [

@@ -5,7 +5,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { dirname } from "node:path";
 import type { Page } from "@playwright/test";
-import { type Caller, expect, looksRight, markup, Server, tabTo, test, whileAway } from "./harness";
+import { type Caller, checkAppearance, duringOutage, expect, markup, Server, tabTo, test } from "./harness";
 
 const address = "/kbs/notes/documents";
 const button = (page: Page, name: string) => page.getByRole("button", { name, exact: true });
@@ -50,7 +50,7 @@ test("J1: folders are dropped, updated and kept apart, and a large file arrives 
   await admin.kb("notes");
   await open(address);
   await expect(page.getByText("No documents yet")).toBeVisible();
-  await looksRight(page, "documents-empty");
+  await checkAppearance(page, "documents-empty");
   await drop(page, info.outputPath("a"));
   await expect(page.getByText("2 added, 2 skipped")).toBeVisible();
   await expect(row(page, "docs/tea.md")).toContainText("ready");
@@ -94,7 +94,7 @@ test("J1, J3: documents are filtered, labelled, retried and deleted by keyboard"
     await page.keyboard.type(text);
     await page.keyboard.press("Tab");
   }
-  await looksRight(page, "documents-metadata");
+  await checkAppearance(page, "documents-metadata");
   await tabTo(button(page, "Save"), "Enter");
   await expect(row(page, "keys.md")).toContainText("owner: 1234567890123456789");
   expect((await listed(admin))[0].typedMetadata).toEqual({
@@ -108,7 +108,7 @@ test("J1, J3: documents are filtered, labelled, retried and deleted by keyboard"
   await expect(page.getByText("1 document requeued, 3 skipped.")).toBeVisible();
   await page.getByLabel("Select all matching documents").check();
   await page.getByLabel("Select keys.md").uncheck();
-  await looksRight(page, "documents");
+  await checkAppearance(page, "documents");
   await tabTo(button(page, "Delete"), "Enter");
   await add(admin, "late.txt");
   await expect(row(page, "late.txt")).toBeVisible();
@@ -124,7 +124,7 @@ test("J1: uploads and live states go on when the server is back @long", async ({
   await admin.kb("notes", { "keys.md": "Keys change." });
   await open(address);
   await expect(button(page, "ready 1")).toBeVisible();
-  await whileAway(page, server, () => choose(page, "meanwhile.txt", "Sent while it was away."));
+  await duringOutage(page, server, () => choose(page, "meanwhile.txt", "Sent while it was away."));
   await expect(button(page, "ready 2")).toBeVisible();
   await add(admin, "later.txt");
   await expect(row(page, "later.txt")).toContainText("ready");
@@ -144,7 +144,7 @@ test("J1: URLs are added, and a document says why it waits and until when @long"
     await page.getByRole("textbox", { name: "URLs" }).fill("soup");
     await button(page, "Add").click();
     await expect(page.getByText("soup must start with https://")).toBeVisible();
-    await looksRight(page, "documents-urls");
+    await checkAppearance(page, "documents-urls");
     await page
       .getByRole("textbox", { name: "URLs" })
       .fill(`http://127.0.0.1:${port}/soup\nhttp://127.0.0.1:${port}/busy`);
@@ -161,7 +161,7 @@ test("J1: URLs are added, and a document says why it waits and until when @long"
     }
     await page.getByRole("button", { name: /^processing/ }).click();
     await expect(page.getByText(/Resumes in .*rate limit for vector operations was reached/).first()).toBeVisible();
-    await looksRight(page, "documents-waiting");
+    await checkAppearance(page, "documents-waiting");
   } finally {
     await server.remove();
     site.close();
@@ -186,7 +186,7 @@ test("J1, J3: a draft shows its chunks, and is added as it was shown @long", asy
   await page.reload();
   await expect(page.getByRole("article").nth(2)).toBeVisible();
   const chunkCount = await page.getByRole("article").count();
-  await looksRight(page, "documents-draft");
+  await checkAppearance(page, "documents-draft");
   await tabTo(button(page, "Remove broken.docx"), "Enter");
   await expect(page.getByText("broken.docx")).toBeHidden();
   expect(await listed(admin)).toEqual([]);
@@ -197,7 +197,7 @@ test("J1, J3: a draft shows its chunks, and is added as it was shown @long", asy
   await admin.call("DraftService/CreateDraft", { parent: "notes", draftId: "may" });
   await page.getByRole("link", { name: "Drafts" }).click();
   await expect(page.getByRole("link", { name: "may" })).toBeVisible();
-  await looksRight(page, "documents-drafts");
+  await checkAppearance(page, "documents-drafts");
   await page.getByRole("link", { name: "may" }).click();
   await act(page, "Discard");
   await expect(row(page, "rooms.txt")).toBeVisible();

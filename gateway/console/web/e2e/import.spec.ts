@@ -1,5 +1,5 @@
 import { strToU8, zipSync } from "fflate";
-import { expect, looksRight, test } from "./harness";
+import { checkAppearance, expect, test } from "./harness";
 
 const workbook = {
   "xl/workbook.xml": '<workbook xmlns:r="r"><sheets><sheet r:id="a"/></sheets></workbook>',
@@ -27,7 +27,7 @@ test("N5: a table is imported as records, or added whole @long", async ({ page, 
 
   await choose("stock.csv", 'id;name;description;tons;zip\na/b;Rye;"Dark;\nsour";7;01234\n;Oats;Mild;1;90210\n');
   await expect(dialog).toContainText("Metadata for filters: tons (number), zip");
-  await looksRight(page, "import");
+  await checkAppearance(page, "import");
   await importAs(/1 created, 1 failed.*row 3: The id is missing/);
   expect(await stored("a-b-c14cddc033f64b9d")).toMatchObject({
     displayName: "Rye",

@@ -1,5 +1,5 @@
 import type { Page } from "@playwright/test";
-import { expect, isolatedTest, looksRight, Server, test } from "./harness";
+import { checkAppearance, expect, isolatedTest, Server, test } from "./harness";
 import { Issuer } from "./harness/issuer";
 
 const member = { tenant: "acme", roles: ["admin"] };
@@ -45,7 +45,7 @@ test("J1: issuers sign in a member and an operator, at the address asked for, an
 }) => {
   await page.goto(question());
   await expect(page.getByRole("button", { name: "Operators: continue with Ops" })).toBeVisible();
-  await looksRight(page, "signin-issuers");
+  await checkAppearance(page, "signin-issuers");
   await signIn(page, "Acme");
   await answered(page);
   await expect(page).toHaveURL(question());

@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { binary, env, expect, isolatedTest, looksRight, markup, tabTo, test, whileAway } from "./harness";
+import { binary, checkAppearance, duringOutage, env, expect, isolatedTest, markup, tabTo, test } from "./harness";
 import { findViolations } from "./harness/axe";
 import { button, confirm, rows } from "./harness/controls";
 
@@ -23,7 +23,7 @@ test("J1 J3: knowledge bases show their documents, failures and the limits", asy
   expect(Date.parse(changed ?? "")).toBeGreaterThanOrEqual(Date.parse(document.updateTime));
   await expect(page.getByRole("progressbar")).toHaveCount(5);
   await expect(page.getByText(/^Resets /)).toHaveCount(2);
-  await looksRight(page, "kbs");
+  await checkAppearance(page, "kbs");
   await tabTo(card.getByRole("link", { name: "1 failed" }), "Enter");
   await expect(page.getByRole("link", { name: "broken.png" })).toBeVisible();
   await expect(page.getByRole("link", { name: "soup.txt" })).toBeHidden();
@@ -40,8 +40,8 @@ test("J1: one is made and deleted by keyboard, through a reload and a restart @l
   await page.reload();
   await expect(page.getByLabel("Name")).toBeFocused();
   await page.keyboard.type("Café menus");
-  await looksRight(page, "kbs-new");
-  await whileAway(page, server, () => page.keyboard.press("Enter"));
+  await checkAppearance(page, "kbs-new");
+  await duringOutage(page, server, () => page.keyboard.press("Enter"));
   await expect(page).toHaveURL(/kbs\/cafe-menus\/documents$/);
   await tabTo(page.getByRole("link", { name: "Knowledge bases" }), "Enter");
   await tabTo(page.getByRole("button", { name: "Delete cafe-menus" }), "Enter");
@@ -61,7 +61,7 @@ isolatedTest(
     await expect(page.getByRole("article")).toHaveCount(1);
     await expect(page.getByRole("banner")).toContainText("viewer");
     await expect(page.getByRole("button", { name: /New|Delete/ })).toHaveCount(0);
-    await whileAway(page, server, () => page.getByRole("link", { name: "Search m" }).click());
+    await duringOutage(page, server, () => page.getByRole("link", { name: "Search m" }).click());
     await expect(page.getByLabel("Query")).toBeVisible();
   },
 );
@@ -106,7 +106,7 @@ test("J1 M1: one is renamed, tuned and exported, and uploads get a named rule @l
   await confirm(page, "Save");
   await expect(rows(page, "Access rules")).toContainText("user:bob");
   expect([await found("ada"), await found("bob")]).toEqual([1, 0]);
-  await looksRight(page, "settings");
+  await checkAppearance(page, "settings");
   const [saved] = await Promise.all([page.waitForEvent("download"), button(page, "Export").click()]);
   const input = readFileSync(await saved.path());
   const client = { ...env, GRANARY_SERVER: admin.server.url, GRANARY_TOKEN: admin.token };

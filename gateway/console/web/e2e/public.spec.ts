@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { Page } from "@playwright/test";
-import { expect, isolatedTest, looksRight, Server, test } from "./harness";
+import { checkAppearance, expect, isolatedTest, Server, test } from "./harness";
 import { button } from "./harness/controls";
 import { cite, Model } from "./harness/model";
 
@@ -80,7 +80,7 @@ isolatedTest(
     await expect(page.getByRole("option", { name: "Ask AI" })).toContainText("?");
     expect(requests.length).toBeLessThanOrEqual(4); // a token from a backend would be the fifth
     await expect(result.getByRole("option")).toHaveText([/^Key rotationRotate the signing key/]);
-    await looksRight(page, "public-search");
+    await checkAppearance(page, "public-search");
     await keyboard.press("Enter");
     await page.waitForURL(`${home}/security#s-2`);
 
@@ -108,7 +108,7 @@ isolatedTest(
     await expect(log.locator("code")).toHaveText("$x$");
     await expect(log).toContainText("Not in the source: 45");
     await expect(page.getByRole("switch")).toHaveCount(0);
-    await looksRight(page, "public-chat");
+    await checkAppearance(page, "public-chat");
   },
 );
 
@@ -123,13 +123,13 @@ test("M5: the hosted page has the assistant's settings, and a question waits its
   await form.getByLabel("Starter questions").fill("When do I rotate the key?\nWhen are invoices sent?");
   await button(form, "Save").click();
   await expect(form.getByRole("status")).toHaveText("Saved");
-  await looksRight(page, "settings-assistant");
+  await checkAppearance(page, "settings-assistant");
 
   await page.goto(link);
   await button(page, "Chat").click();
   const log = page.getByRole("log");
   await expect(log).toContainText("Welcome to Acme!");
-  await looksRight(page, "public-page");
+  await checkAppearance(page, "public-page");
   let release: (() => void) | undefined;
   model.answer = async function* (prompt) {
     if (!release)
@@ -150,7 +150,7 @@ test("M5: the hosted page has the assistant's settings, and a question waits its
 
   await open("/kbs/site/quality/queries", { tenant: server.caller("dev") });
   await expect(page.getByRole("listitem").first()).toContainText(/rotate the key.*2 searches/);
-  await looksRight(page, "quality-queries");
+  await checkAppearance(page, "quality-queries");
 });
 
 test("M5: the console makes a knowledge base public, marks restricted documents and warns of limits @long", async ({
@@ -168,7 +168,7 @@ test("M5: the console makes a knowledge base public, marks restricted documents 
   await open("/kbs/notes/documents", { tenant });
   await expect(page.getByRole("row").filter({ hasText: "restricted" })).toHaveText([/vault/]);
   await expect(page.getByRole("note")).toContainText("Documents in notes: 100% used");
-  await looksRight(page, "documents-restricted");
+  await checkAppearance(page, "documents-restricted");
   await open("/kbs/notes/search?q=key", { tenant });
   await expect(page.getByRole("article").filter({ hasText: "restricted" })).toHaveText([/vault/]);
 
@@ -180,14 +180,14 @@ test("M5: the console makes a knowledge base public, marks restricted documents 
   await page.getByLabel("Answers per day").fill("1");
   await button(page, "Save").click();
   await expect(page.getByText("Chat: 1 answer per day")).toBeVisible();
-  await looksRight(page, "widget-public-key");
+  await checkAppearance(page, "widget-public-key");
 
   snippet = await page.locator("pre").first().innerText();
   await page.goto(home);
   await page.keyboard.press("Control+k");
   await page.keyboard.insertText("signing key");
   await expect(page.getByRole("group").getByRole("option")).toHaveText([`Rotation${fact} See the guide.`]);
-  await looksRight(page, "widget-dialog");
+  await checkAppearance(page, "widget-dialog");
   model.answer = (prompt) => [cite(prompt, fact)];
   await page.getByRole("option", { name: "Ask AI" }).click();
   await expect(page.getByRole("log")).toContainText(fact);

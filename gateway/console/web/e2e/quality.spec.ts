@@ -1,5 +1,5 @@
 import type { Page } from "@playwright/test";
-import { type Caller, expect, looksRight, markup, tabTo, test, whileAway } from "./harness";
+import { type Caller, checkAppearance, duringOutage, expect, markup, tabTo, test } from "./harness";
 
 const knowledgeBase = "office";
 const documents = {
@@ -33,7 +33,7 @@ test("C8 J1: use, content and unanswered questions; a viewer sees no questions @
   await tabTo(page.getByLabel("Period"), "ArrowDown");
   await page.reload();
   await expect(page.locator("canvas")).toHaveCount(2);
-  await looksRight(page, "quality");
+  await checkAppearance(page, "quality");
   await page.getByRole("img", { name: "Searches over time" }).hover();
   await expect(page.getByText(/^Day .*: 0 · 0$/)).toBeVisible();
   await tabTo(page.getByText("Show as table").first(), "Enter");
@@ -42,11 +42,11 @@ test("C8 J1: use, content and unanswered questions; a viewer sees no questions @
 
   await press(page, "Unanswered", "link");
   await expect(page.getByRole("listitem")).toContainText(["Zebras?2 searches", `${markup}1 report`]);
-  await looksRight(page, "quality-unanswered");
+  await checkAppearance(page, "quality-unanswered");
   await press(page, `Dismiss ${markup}`);
   await page.reload();
   await expect(page.getByRole("dialog")).toContainText(markup);
-  await looksRight(page, "quality-dismiss");
+  await checkAppearance(page, "quality-dismiss");
   await press(page, "Dismiss");
   await expect(page.getByRole("listitem")).toHaveCount(1);
   await press(page, "Add as test question", "link");
@@ -66,7 +66,7 @@ test("C6 J1: feedback becomes test questions, which are edited and deleted @long
   await say(admin, { query: "Is there lunch?", document: "hours.txt", kind: "FEEDBACK_KIND_WRONG" });
   await open("/kbs/office/quality/feedback");
   await expect(page.getByText("3.3 of 5")).toBeVisible();
-  await looksRight(page, "quality-feedback");
+  await checkAppearance(page, "quality-feedback");
   await tabTo(page.getByLabel("Kind"), "ArrowDown");
   await page.reload();
   await expect(page.getByRole("listitem")).toHaveText([/bikes/]);
@@ -75,7 +75,7 @@ test("C6 J1: feedback becomes test questions, which are edited and deleted @long
   await press(page, `Add ${markup}`);
   const set = page.getByRole("region", { name: "Test questions" }).getByRole("listitem");
   await expect(set).toHaveCount(1);
-  await looksRight(page, "quality-questions");
+  await checkAppearance(page, "quality-questions");
   await press(page, "Add all");
   await press(page, "Edit Where do bikes go?");
   await page.reload();
@@ -84,11 +84,11 @@ test("C6 J1: feedback becomes test questions, which are edited and deleted @long
   await page.keyboard.press("Backspace");
   await tabTo(page.getByLabel("hours.txt"), "Space");
   await tabTo(page.getByLabel("Expected phrase"));
-  await looksRight(page, "quality-question");
+  await checkAppearance(page, "quality-question");
   await page.keyboard.type("the yard\n");
   await expect(page.getByRole("dialog")).toBeHidden();
   await press(page, `Delete ${markup}`);
-  await looksRight(page, "quality-delete");
+  await checkAppearance(page, "quality-delete");
   await press(page, "Delete");
   await expect(set).toHaveText([/Expects “the yard” in hours.txt or parking.txt/]);
 });
@@ -122,18 +122,18 @@ test("C6 J1: runs by setting and by revision, one of them through a restart @lon
   await tabTo(page.getByLabel("Mode"), "End");
   await tabTo(page.getByLabel("Label"));
   await page.keyboard.insertText(markup);
-  await looksRight(page, "quality-new-run");
-  await whileAway(page, server, () => page.keyboard.press("Enter"));
+  await checkAppearance(page, "quality-new-run");
+  await duringOutage(page, server, () => page.keyboard.press("Enter"));
   await expect(page.getByRole("heading", { name: `Run 4: ${markup}` })).toBeVisible();
   await expect(row(page, /^cycling \d worse not found$/)).toBeVisible();
   await tabTo(page.getByLabel("Compare with"), "End");
   await page.reload();
   await expect(row(page, "What is for lunch? not found better 1")).toBeVisible();
-  await looksRight(page, "quality-run");
+  await checkAppearance(page, "quality-run");
 
   await press(page, "All runs");
   await expect(page.locator("canvas")).toHaveCount(2);
-  await looksRight(page, "quality-runs");
+  await checkAppearance(page, "quality-runs");
   await tabTo(page.getByLabel("Filter by setting"), "End");
   await page.reload();
   await expect(row(page, /^Run \d/)).toHaveText([/^Run 3Hybrid.*100%/, /^Run 1Hybrid.*75%/]);

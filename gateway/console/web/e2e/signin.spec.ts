@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { expect, isolatedTest, looksRight, markup, tabTo, test, whileAway } from "./harness";
+import { checkAppearance, duringOutage, expect, isolatedTest, markup, tabTo, test } from "./harness";
 
 isolatedTest(
   "J1, J3: a token signs in by keyboard at the address asked for, in all tabs, until one signs out @long",
@@ -13,10 +13,10 @@ isolatedTest(
     }
     await enter("wrong");
     await expect(page.getByRole("alert")).toContainText("rejected this token");
-    await looksRight(page, "signin");
+    await checkAppearance(page, "signin");
     await enter(server.operator().token);
     await expect(page.getByRole("alert")).toContainText("That is an operator token");
-    await whileAway(page, server, () => enter(` Bearer ${admin.token} `));
+    await duringOutage(page, server, () => enter(` Bearer ${admin.token} `));
     await page.keyboard.press("Enter");
     await expect(page.getByRole("heading", { name: "Knowledge bases", level: 1 })).toBeVisible();
     await expect(page).toHaveURL(/\/kbs\?from=mail$/);

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { expect, looksRight, Server, test } from "./harness";
+import { checkAppearance, expect, Server, test } from "./harness";
 
 test("K6: a connector is tested, added, synced and deleted, and its failed items are shown @long", async ({
   page,
@@ -31,7 +31,7 @@ test("K6: a connector is tested, added, synced and deleted, and its failed items
     await page.getByLabel("Cookie").fill("session=1");
     await button("Test connection").click();
     await expect(page.getByText("The connection works.")).toBeVisible();
-    await looksRight(page, "sources-form");
+    await checkAppearance(page, "sources-form");
     await button("Add connector").click();
     await expect(page.getByRole("table", { name: "Failed items" })).toContainText("/broken");
     await expect(page.getByRole("table", { name: "Runs" })).toContainText("1 new");
@@ -42,7 +42,7 @@ test("K6: a connector is tested, added, synced and deleted, and its failed items
     await button("Save").click();
     await button("Sync now: canteen").click();
     await expect(page.getByRole("table", { name: "Runs" })).toContainText("1 unchanged, 1 skipped");
-    await looksRight(page, "sources");
+    await checkAppearance(page, "sources");
 
     await button("Delete: canteen").click();
     await button("Delete connector").click();

@@ -9,14 +9,14 @@ import {
   test as base,
   binary,
   Caller,
+  checkAppearance,
+  duringOutage,
   env,
   expect,
   isolatedTest,
-  looksRight,
   markup,
   root,
   tabTo,
-  whileAway,
 } from "./harness";
 
 const test = base.extend<{ link: string }>({
@@ -73,7 +73,7 @@ test("J1, J3: a mouse alone gets from a new server's terminal to a cited answer 
   await page.goto(link);
   await expect(button(page, "Use sample document")).toBeVisible();
   await expect(page).toHaveURL(/\/console\/start$/);
-  await looksRight(page, "start-new");
+  await checkAppearance(page, "start-new");
   await button(page, "Use sample document").click();
   await expect(page.getByText("Ready for keyword and semantic search")).toBeVisible();
   const suggestions = page.getByRole("group", { name: "Suggestions" }).getByRole("button");
@@ -87,7 +87,7 @@ test("J1, J3: a mouse alone gets from a new server's terminal to a cited answer 
   expect((await key.call("AccessService/WhoAmI")).grants).toMatchObject([
     { role: "viewer", knowledgeBase: "first-steps" },
   ]);
-  await looksRight(page, "start-done");
+  await checkAppearance(page, "start-done");
 
   await firstHit(page).getByRole("link").click();
   await expect(page).toHaveURL(/\/kbs\/first-steps\/documents\/field-station.*chunk=/);
@@ -105,7 +105,7 @@ test("J1, J3: a mouse alone gets from a new server's terminal to a cited answer 
 test("J1: the first minute by keyboard, over an outage and a reload @long", async ({ page, open, server }) => {
   await open("/start");
   await tabTo(button(page, "Use sample document"));
-  await whileAway(page, server, () => page.keyboard.press("Enter"));
+  await duringOutage(page, server, () => page.keyboard.press("Enter"));
   await tabTo(page.getByRole("textbox", { name: "Query" }));
   const question = `When's the "boat" $(leaving)? ${markup}`;
   await page.keyboard.insertText(question);
@@ -143,7 +143,7 @@ test("J1: dropped files are followed live, say why they fail, and suggest what t
   });
   await expect(page.getByRole("group", { name: "other.txt" })).toContainText("ready");
   await button(page, "Dify").click();
-  await looksRight(page, "start-own");
+  await checkAppearance(page, "start-own");
 });
 
 test("J1: the lines for other tools reach the knowledge base @long", async ({ page, open, admin }) => {

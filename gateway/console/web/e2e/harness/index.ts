@@ -97,7 +97,7 @@ const looks = [
  * Checks for overflow and axe violations at each width and colour scheme. Saves screenshots in
  * build/console/shots.
  */
-export async function looksRight(page: Page, name: string): Promise<void> {
+export async function checkAppearance(page: Page, name: string): Promise<void> {
   await expect(page.getByRole("status", { name: "Loading" })).toHaveCount(0);
   await expect(page.locator("img[src=x]")).toHaveCount(0);
   for (const [width, colorScheme] of looks) {
@@ -127,7 +127,7 @@ function clippedTexts(): string[] {
 }
 
 /** Kills the server, runs `act`, waits for the outage banner, and restarts the server. */
-export async function whileAway(page: Page, server: Server, act?: () => Promise<unknown>): Promise<void> {
+export async function duringOutage(page: Page, server: Server, act?: () => Promise<unknown>): Promise<void> {
   const banner = page.getByText("The server is unavailable");
   await server.kill();
   try {

@@ -1,5 +1,5 @@
 /** Builds a PDF with pages of 600 by 800 points. The baseline of line n is 60 + 20n points from the top. */
-export function pdfOf(pages: string[][]): Buffer {
+export function buildPdf(pages: string[][]): Buffer {
   const objects = [
     "<</Type/Catalog/Pages 2 0 R>>",
     `<</Type/Pages/Count ${pages.length}/Kids[${pages.map((_, i) => `${4 + 2 * i} 0 R`).join(" ")}]>>`,

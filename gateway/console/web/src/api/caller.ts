@@ -1,6 +1,6 @@
 import { AccessService, type WhoAmIResponse } from "@v1/access_pb";
 import type { KnowledgeBase } from "@v1/knowledge_base_pb";
-import { useRead } from "./calls";
+import { useCallQuery } from "./calls";
 import { session } from "./session";
 import { useValue } from "./value";
 
@@ -10,14 +10,14 @@ const ranks: string[] = ["viewer", "editor", "admin"];
 /** Returns the signed-in tenant user, or undefined while loading. */
 export function useCaller(): WhoAmIResponse | undefined {
   const enabled = Boolean(useValue(session).tenant);
-  return useRead(AccessService.method.whoAmI, {}, { enabled, staleTime: 300_000 }).data;
+  return useCallQuery(AccessService.method.whoAmI, {}, { enabled, staleTime: 300_000 }).data;
 }
 
 /**
  * Reports whether the user has a role in a knowledge base, "anywhere", or by default in the whole tenant.
  * This only decides which controls are shown; the server enforces permissions.
  */
-export function useMay(role: Role, where?: KnowledgeBase | "anywhere"): boolean {
+export function useHasRole(role: Role, where?: KnowledgeBase | "anywhere"): boolean {
   return (useCaller()?.grants ?? []).some((grant) => {
     if (ranks.indexOf(grant.role) < ranks.indexOf(role)) {
       return false;

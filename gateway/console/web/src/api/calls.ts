@@ -19,12 +19,12 @@ import {
   useMutation,
   useQuery,
 } from "@tanstack/react-query";
-import { away, serverUrl, whenBack } from "./connection";
-import { type Kind, refused, session, tokenOf } from "./session";
+import { offline, serverUrl, waitForServer } from "./connection";
+import { getToken, handleRejectedToken, type Kind, session } from "./session";
 
-const credential: Interceptor = (next) => async (request) => {
+const authenticate: Interceptor = (next) => async (request) => {
   const kind: Kind = /(Cluster|Encryption|Admin)Service$/.test(request.service.name) ? "operator" : "tenant";
-  const token = await tokenOf(kind);
+  const token = await getToken(kind);
   request.header.set("Authorization", `Bearer ${token}`);
   try {
     const response = await next(request);
@@ -32,9 +32,9 @@ const credential: Interceptor = (next) => async (request) => {
   } catch (thrown) {
     const error = errorOf(thrown);
     if (error instanceof Unavailable) {
-      void whenBack();
+      void waitForServer();
     } else if (error instanceof Unauthenticated) {
-      refused(kind, token);
+      handleRejectedToken(kind, token);
     }
     throw thrown;
   }
@@ -49,10 +49,10 @@ async function* untilTokenEnds<T>(messages: AsyncIterable<T>, kind: Kind, token:
     yield* messages;
   } catch (thrown) {
     if (errorOf(thrown) instanceof Unauthenticated) {
-      if ((await tokenOf(kind)) !== token) {
+      if ((await getToken(kind)) !== token) {
         throw new Unavailable("The session was refreshed.", { reason: "UNAVAILABLE" });
       }
-      refused(kind, token);
+      handleRejectedToken(kind, token);
     }
     throw thrown;
   }
@@ -64,7 +64,7 @@ export const transport = new Repeating(
     baseUrl: serverUrl,
     useBinaryFormat: true,
     defaultTimeoutMs: 60_000,
-    interceptors: [credential],
+    interceptors: [authenticate],
   }),
 );
 
@@ -73,7 +73,7 @@ export function api<S extends DescService>(service: S): Client<S> {
   return createClient(service, transport);
 }
 
-export const queries = new QueryClient({
+export const queryClient = new QueryClient({
   defaultOptions: {
     // "always": a local server is reachable even when the browser reports that it is offline.
     queries: {
@@ -81,17 +81,17 @@ export const queries = new QueryClient({
       refetchOnWindowFocus: false,
       staleTime: 1000,
       structuralSharing: false,
-      retry: (failures, error) => error instanceof Unavailable && (away.get() || failures < 1),
+      retry: (failures, error) => error instanceof Unavailable && (offline.get() || failures < 1),
       retryDelay: backoff,
     },
     mutations: { networkMode: "always" },
   },
 });
-session.subscribe(() => queries.clear());
-away.subscribe(() => away.get() || queries.invalidateQueries());
+session.subscribe(() => queryClient.clear());
+offline.subscribe(() => offline.get() || queryClient.invalidateQueries());
 
 /** Calls a read-only method and caches the response. It refetches after a mutation and after an outage. */
-export function useRead<I extends DescMessage, O extends DescMessage>(
+export function useCallQuery<I extends DescMessage, O extends DescMessage>(
   method: DescMethodUnary<I, O>,
   request: MessageInitShape<I>,
   options: Omit<UseQueryOptions<MessageShape<O>>, "queryKey" | "queryFn"> = {},
@@ -104,17 +104,17 @@ export function useRead<I extends DescMessage, O extends DescMessage>(
 }
 
 /** Invalidates the cached responses of these methods, which refetches those in use. */
-export async function readAgain(...methods: { name: string }[]): Promise<void> {
-  await Promise.all(methods.map(({ name }) => queries.invalidateQueries({ queryKey: [name] })));
+export async function invalidate(...methods: { name: string }[]): Promise<void> {
+  await Promise.all(methods.map(({ name }) => queryClient.invalidateQueries({ queryKey: [name] })));
 }
 
 /** Returns a mutation for a method. On success, it invalidates the responses of the methods in `outdates`. */
-export function useChange<I extends DescMessage, O extends DescMessage>(
+export function useCallMutation<I extends DescMessage, O extends DescMessage>(
   method: DescMethodUnary<I, O>,
   ...outdates: { name: string }[]
 ): UseMutationResult<MessageShape<O>, Error, MessageInitShape<I>> {
   return useMutation({
     mutationFn: async (request) => (await transport.unary(method, undefined, undefined, undefined, request)).message,
-    onSuccess: () => void readAgain(...outdates),
+    onSuccess: () => void invalidate(...outdates),
   });
 }

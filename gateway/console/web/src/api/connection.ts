@@ -5,9 +5,9 @@ import { Value } from "./value";
 export const serverUrl = new URL("..", document.baseURI).href.slice(0, -1);
 
 /** True while the server is unreachable. */
-export const away = new Value(false);
+export const offline = new Value(false);
 
-export async function serverAnswers(): Promise<boolean> {
+export async function isServerReachable(): Promise<boolean> {
   try {
     return (await fetch(`${serverUrl}/health`, { cache: "no-store", signal: AbortSignal.timeout(10_000) })).ok;
   } catch {
@@ -18,15 +18,15 @@ export async function serverAnswers(): Promise<boolean> {
 let probing: Promise<void> | undefined;
 
 /** Polls until the server is reachable. Meanwhile, the layout shows the outage banner. */
-export function whenBack(): Promise<void> {
+export function waitForServer(): Promise<void> {
   probing ??= (async () => {
-    for (let failures = 0; !(await serverAnswers()); failures++) {
-      away.set(true);
+    for (let failures = 0; !(await isServerReachable()); failures++) {
+      offline.set(true);
       await sleep(backoff(Math.min(failures, 3)));
     }
     probing = undefined;
-    if (away.get()) {
-      away.set(false);
+    if (offline.get()) {
+      offline.set(false);
     }
   })();
   return probing;

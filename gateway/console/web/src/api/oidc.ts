@@ -2,7 +2,7 @@
 import { sleep } from "@granary/retry";
 import * as oauth from "oauth4webapi";
 import { serverUrl } from "./connection";
-import { type Kind, keepLogin, loginOf } from "./session";
+import { getLogin, type Kind, storeLogin } from "./session";
 
 /** An identity provider, as the server's package signin describes it. */
 export interface Issuer {
@@ -45,7 +45,7 @@ interface Attempt {
 const attemptKey = "granary.attempt";
 const redirectUri = `${serverUrl}/console/sign-in`;
 
-function parties(by: Issuer): [oauth.AuthorizationServer, oauth.Client] {
+function serverAndClient(by: Issuer): [oauth.AuthorizationServer, oauth.Client] {
   return [{ issuer: by.issuer, ...by.endpoints }, { client_id: by.clientId }];
 }
 
@@ -105,9 +105,9 @@ export function takeAttempt(answer: URLSearchParams): Attempt {
 /** Exchanges the authorization code in a callback for tokens. */
 export async function finish({ by, state, nonce, verifier }: Attempt, answer: URLSearchParams): Promise<Login> {
   try {
-    const checked = oauth.validateAuthResponse(...parties(by), answer, state);
+    const checked = oauth.validateAuthResponse(...serverAndClient(by), answer, state);
     const response = await oauth.authorizationCodeGrantRequest(
-      ...parties(by),
+      ...serverAndClient(by),
       oauth.None(),
       checked,
       redirectUri,
@@ -116,7 +116,7 @@ export async function finish({ by, state, nonce, verifier }: Attempt, answer: UR
     );
     return loginFrom(
       by,
-      await oauth.processAuthorizationCodeResponse(...parties(by), response, { expectedNonce: nonce }),
+      await oauth.processAuthorizationCodeResponse(...serverAndClient(by), response, { expectedNonce: nonce }),
     );
   } catch (error) {
     const told = error instanceof oauth.AuthorizationResponseError || error instanceof oauth.ResponseBodyError;
@@ -149,30 +149,30 @@ function loginFrom(by: Issuer, given: oauth.TokenEndpointResponse, before?: Logi
  */
 export async function renew(kind: Kind): Promise<void> {
   await navigator.locks.request(`granary.renew.${kind}`, async () => {
-    const before = loginOf(kind);
+    const before = getLogin(kind);
     if (!before?.refreshToken || before.renewAt > Date.now()) {
       return;
     }
-    const next = await renewed(before, before.refreshToken);
+    const next = await refreshLogin(before, before.refreshToken);
     // The user may have signed out meanwhile.
-    if (loginOf(kind)?.token === before.token) {
-      keepLogin(kind, next);
+    if (getLogin(kind)?.token === before.token) {
+      storeLogin(kind, next);
     }
     // Keep the lock a little longer: other tabs see localStorage changes with a delay.
     await sleep(100);
   });
 }
 
-async function renewed(before: Login, refreshToken: string): Promise<Login> {
+async function refreshLogin(before: Login, refreshToken: string): Promise<Login> {
   const { by } = before;
   try {
     const response = await oauth.refreshTokenGrantRequest(
-      ...parties(by),
+      ...serverAndClient(by),
       oauth.None(),
       refreshToken,
       requestOptions(by),
     );
-    return loginFrom(by, await oauth.processRefreshTokenResponse(...parties(by), response), before);
+    return loginFrom(by, await oauth.processRefreshTokenResponse(...serverAndClient(by), response), before);
   } catch (error) {
     if (error instanceof oauth.ResponseBodyError && error.status !== 429) {
       return { ...before, refreshToken: undefined }; // the session ends when its token expires
@@ -186,6 +186,6 @@ async function renewed(before: Login, refreshToken: string): Promise<Login> {
 
 export async function revoke({ by, refreshToken }: Login): Promise<void> {
   if (refreshToken && by.endpoints?.revocation_endpoint) {
-    await oauth.revocationRequest(...parties(by), oauth.None(), refreshToken, requestOptions(by));
+    await oauth.revocationRequest(...serverAndClient(by), oauth.None(), refreshToken, requestOptions(by));
   }
 }

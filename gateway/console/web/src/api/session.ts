@@ -9,7 +9,7 @@ export const kinds: Kind[] = ["tenant", "operator"];
 
 const sessionKey = "granary.session";
 
-function stored<T>(key: string): T | undefined {
+function readStored<T>(key: string): T | undefined {
   try {
     return JSON.parse(localStorage.getItem(key) ?? "null") ?? undefined;
   } catch {
@@ -18,17 +18,20 @@ function stored<T>(key: string): T | undefined {
 }
 
 /** The session is shared by all tabs, so that a citation can open in a new tab. */
-export const session = new Value<Session>(stored(sessionKey) ?? {});
-addEventListener("storage", ({ key }) => (key === sessionKey || key === null) && session.set(stored(sessionKey) ?? {}));
+export const session = new Value<Session>(readStored(sessionKey) ?? {});
+addEventListener(
+  "storage",
+  ({ key }) => (key === sessionKey || key === null) && session.set(readStored(sessionKey) ?? {}),
+);
 
 /** The notice on the sign-in page: an error, or the issuers at which the user is still signed in. */
 export const notice = new Value<{ problem?: string; left?: Login[] }>({});
 
-export function loginOf(kind: Kind): Login | undefined {
-  return stored(`granary.login.${kind}`);
+export function getLogin(kind: Kind): Login | undefined {
+  return readStored(`granary.login.${kind}`);
 }
 
-export function keepLogin(kind: Kind, login?: Login): void {
+export function storeLogin(kind: Kind, login?: Login): void {
   if (login) {
     localStorage.setItem(`granary.login.${kind}`, JSON.stringify(login));
   } else {
@@ -36,35 +39,35 @@ export function keepLogin(kind: Kind, login?: Login): void {
   }
 }
 
-function keep(kind: Kind, token?: string, login?: Login): void {
+function storeSession(kind: Kind, token?: string, login?: Login): void {
   const next = { ...session.get(), [kind]: token };
-  keepLogin(kind, login);
+  storeLogin(kind, login);
   localStorage.setItem(sessionKey, JSON.stringify(next));
   session.set(next);
 }
 
 export function signIn(kind: Kind, token: string, login?: Login): void {
   notice.set({});
-  keep(kind, token, login);
+  storeSession(kind, token, login);
 }
 
 /** Removes all credentials immediately, then asks the issuers to revoke the refresh tokens. */
 export function signOut(): void {
-  const left = kinds.flatMap((kind) => loginOf(kind) ?? []);
+  const left = kinds.flatMap((kind) => getLogin(kind) ?? []);
   for (const kind of kinds) {
-    keep(kind);
+    storeSession(kind);
   }
   notice.set({ left });
   void Promise.allSettled(left.map(async (login) => (await import("./oidc")).revoke(login)));
 }
 
 function current(kind: Kind): string {
-  return loginOf(kind)?.token ?? session.get()[kind] ?? "";
+  return getLogin(kind)?.token ?? session.get()[kind] ?? "";
 }
 
 /** Returns the current token, renewed if it is due, or "" when signed out. */
-export async function tokenOf(kind: Kind): Promise<string> {
-  const login = loginOf(kind);
+export async function getToken(kind: Kind): Promise<string> {
+  const login = getLogin(kind);
   if (login?.refreshToken && login.renewAt <= Date.now()) {
     await (await import("./oidc")).renew(kind);
   }
@@ -72,9 +75,9 @@ export async function tokenOf(kind: Kind): Promise<string> {
 }
 
 /** Ends the session after the server rejected a token, unless that token has been replaced since. */
-export function refused(kind: Kind, token: string): void {
+export function handleRejectedToken(kind: Kind, token: string): void {
   if (token && token === current(kind)) {
-    keep(kind);
+    storeSession(kind);
     notice.set({ problem: "Your session has expired. Sign in again to continue." });
   }
 }

@@ -4,17 +4,17 @@ import { messages } from "@granary/watch";
 import { useDocumentVisibility } from "@mantine/hooks";
 import type { WatchEventsResponse } from "@v1/event_pb";
 import { useCallback, useEffect, useEffectEvent, useRef, useState } from "react";
-import { api, readAgain } from "./calls";
-import { whenBack } from "./connection";
+import { api, invalidate } from "./calls";
+import { waitForServer } from "./connection";
 
 /** A stream item, or "begun" when the watch starts. Data that was fetched before that may be stale. */
-export type Watched = WatchEventsResponse["item"] | { case: "begun"; value?: undefined };
+export type WatchItem = WatchEventsResponse["item"] | { case: "begun"; value?: undefined };
 
 /**
  * Calls `onItem` for each event and progress update of a knowledge base, in order and without gaps across
  * reconnects. Returns the error that ended the watch, if any.
  */
-export function useWatch(kb: string | undefined, onItem: (item: Watched) => void): unknown {
+export function useWatch(kb: string | undefined, onItem: (item: WatchItem) => void): unknown {
   const tell = useEffectEvent(onItem);
   const place = useRef({ kb, resumeToken: "" });
   const [error, setError] = useState<unknown>();
@@ -39,7 +39,7 @@ async function follow(
   kb: string,
   place: { resumeToken: string },
   signal: AbortSignal,
-  tell: (item: Watched) => void,
+  tell: (item: WatchItem) => void,
 ): Promise<void> {
   for (let failures = 0; !signal.aborted; failures++) {
     try {
@@ -59,7 +59,7 @@ async function follow(
       } else if ([NotFound, PermissionDenied, Unauthenticated, InvalidArgument].some((kind) => error instanceof kind)) {
         throw error;
       }
-      await whenBack();
+      await waitForServer();
       await sleep(Math.min(60_000, 500 * 2 ** failures), signal);
     }
   }
@@ -72,7 +72,7 @@ const longestPauseMs = 20_000;
  * Returns a throttled function that refetches these methods. The delay grows while changes continue, so
  * that an open page does not exhaust the tenant's API call limit.
  */
-export function useReadSoon(...methods: { name: string }[]): () => void {
+export function useThrottledRefetch(...methods: { name: string }[]): () => void {
   const { current: pace } = useRef({ methods, timer: 0, lastMs: 0, pauseMs: shortestPauseMs });
   useEffect(() => () => clearTimeout(pace.timer), [pace]);
   return useCallback(() => {
@@ -84,7 +84,7 @@ export function useReadSoon(...methods: { name: string }[]): () => void {
     const read = (): void => {
       pace.timer = 0;
       pace.lastMs = Date.now();
-      void readAgain(...pace.methods);
+      void invalidate(...pace.methods);
     };
     pace.timer = window.setTimeout(read, Math.max(shortestPauseMs, pace.pauseMs - sinceMs));
   }, [pace]);

@@ -6,9 +6,9 @@ import { MantineProvider } from "@mantine/core";
 import { QueryClientProvider } from "@tanstack/react-query";
 import { createRoot } from "react-dom/client";
 import { Router } from "wouter";
-import { queries } from "../api/calls";
-import { Frame } from "./Frame";
-import { Screens } from "./Screens";
+import { queryClient } from "../api/calls";
+import { Layout } from "./Layout";
+import { Routes } from "./Routes";
 import { readableColours, theme } from "./theme";
 
 const nonce = document.querySelector<HTMLMetaElement>("meta[property=csp-nonce]")?.nonce ?? "";
@@ -27,11 +27,11 @@ createRoot(document.getElementById("root") as HTMLElement).render(
     cssVariablesResolver={readableColours}
     getStyleNonce={() => nonce}
   >
-    <QueryClientProvider client={queries}>
+    <QueryClientProvider client={queryClient}>
       <Router base={home.pathname.slice(0, -1)}>
-        <Frame>
-          <Screens />
-        </Frame>
+        <Layout>
+          <Routes />
+        </Layout>
       </Router>
     </QueryClientProvider>
   </MantineProvider>,

@@ -1,9 +1,9 @@
 import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { Text } from "@mantine/core";
 import type { ReactNode } from "react";
-import { useChange } from "../api/calls";
-import { useAsked } from "./asked";
+import { useCallMutation } from "../api/calls";
 import { Dialog } from "./Dialog";
+import { useDialog } from "./forms";
 
 interface Props<I extends DescMessage, O extends DescMessage> {
   title: string;
@@ -22,8 +22,8 @@ interface Props<I extends DescMessage, O extends DescMessage> {
 /** A dialog, opened with useDialog, that makes one call and closes when it succeeds. */
 export function CallDialog<I extends DescMessage, O extends DescMessage>(props: Props<I, O>): ReactNode {
   const { method, request, outdates, onDone, says, children, ...dialog } = props;
-  const change = useChange(method, outdates);
-  const { close } = useAsked();
+  const change = useCallMutation(method, outdates);
+  const { close } = useDialog();
   function submit(form: FormData): void {
     // onDone runs even if the dialog was closed meanwhile, because the response may contain a one-time
     // secret.

@@ -1,6 +1,6 @@
 import { Button, Group, Modal, Stack } from "@mantine/core";
 import { type ReactNode, useEffect, useState } from "react";
-import { Problem } from "./Loaded";
+import { ErrorAlert } from "./QueryResult";
 
 interface Props {
   title: string;
@@ -30,7 +30,7 @@ export function Dialog({ title, action, danger, disabled, change, onSubmit, onCl
       >
         <Stack gap="sm">
           {children}
-          <Problem error={change.error} />
+          <ErrorAlert error={change.error} />
           <Group justify="end" gap="xs">
             <Button variant="default" onClick={onClose}>
               Cancel

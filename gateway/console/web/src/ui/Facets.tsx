@@ -3,9 +3,9 @@ import { keepPreviousData } from "@tanstack/react-query";
 import type { Facet } from "@v1/browse_pb";
 import { SearchService } from "@v1/search_pb";
 import { type ReactNode, useState } from "react";
-import { useRead } from "../api/calls";
+import { useCallQuery } from "../api/calls";
 import { count } from "./format";
-import { Loaded } from "./Loaded";
+import { QueryResult } from "./QueryResult";
 
 interface Props {
   kb: string;
@@ -32,9 +32,9 @@ export function Facets(props: Props): ReactNode {
 
 function Counts({ kb, filter, query, user, onFilter }: Props): ReactNode {
   const request = { knowledgeBase: kb, filter, query, asUser: user ? { user } : undefined };
-  const read = useRead(SearchService.method.listFacets, request, { placeholderData: keepPreviousData });
+  const read = useCallQuery(SearchService.method.listFacets, request, { placeholderData: keepPreviousData });
   return (
-    <Loaded of={read}>
+    <QueryResult of={read}>
       {({ facets, documentCount }) => (
         <>
           <Text size="xs" c="dimmed">
@@ -47,7 +47,7 @@ function Counts({ kb, filter, query, user, onFilter }: Props): ReactNode {
             ))}
         </>
       )}
-    </Loaded>
+    </QueryResult>
   );
 }
 

@@ -1,11 +1,11 @@
 import { Progress, Text } from "@mantine/core";
 import { type Generation, type KnowledgeBase, KnowledgeBaseService } from "@v1/knowledge_base_pb";
 import type { ReactNode } from "react";
-import { useRead } from "../api/calls";
-import { count, words } from "./format";
+import { useCallQuery } from "../api/calls";
+import { count, formatEnum } from "./format";
 import { LimitWarning } from "./LimitWarning";
-import { Loaded } from "./Loaded";
 import { Page } from "./Page";
+import { QueryResult } from "./QueryResult";
 import { TabLinks } from "./TabLinks";
 
 const tabs = {
@@ -28,7 +28,7 @@ interface Props {
 
 /** A screen of one knowledge base, below its name and tabs. */
 export function KbPage({ kb, actions, children }: Props): ReactNode {
-  const read = useRead(
+  const read = useCallQuery(
     KnowledgeBaseService.method.getKnowledgeBase,
     { name: kb },
     {
@@ -45,7 +45,7 @@ export function KbPage({ kb, actions, children }: Props): ReactNode {
       />
       <LimitWarning />
       <Embedding serving={base?.generations[0]} />
-      <Loaded of={read}>{() => base && children(base)}</Loaded>
+      <QueryResult of={read}>{() => base && children(base)}</QueryResult>
     </Page>
   );
 }
@@ -66,7 +66,7 @@ function Embedding({ serving }: { serving: Generation | undefined }): ReactNode 
       />
       <Text size="sm" mb="sm">
         The local model has embedded {count(builtCount)} of {count(documentCount, "document")}. The rest is searched
-        with the built-in model for now.{waitReason && ` Waiting: ${words(waitReason)}.`}
+        with the built-in model for now.{waitReason && ` Waiting: ${formatEnum(waitReason)}.`}
       </Text>
     </div>
   );

@@ -1,25 +1,25 @@
 import { Group, Paper, Progress, Text } from "@mantine/core";
 import { type Quota, TenantService } from "@v1/tenant_pb";
 import type { ReactNode } from "react";
-import { useRead } from "../api/calls";
+import { useCallQuery } from "../api/calls";
 import { bytes, count, idOf } from "./format";
-import { Loaded } from "./Loaded";
-import { fullest, limitName, nearLimit, percentUsed } from "./limits";
-import { When } from "./When";
+import { fullestQuotas, limitName, nearLimit, percentUsed } from "./limits";
+import { QueryResult } from "./QueryResult";
+import { RelativeTime } from "./RelativeTime";
 
 /** Shows the tenant's usage of each limit. GetUsage is not rate limited, so this also works at the limit. */
 export function LimitBars(): ReactNode {
-  const read = useRead(TenantService.method.getUsage, {}, { refetchInterval: 15_000 });
+  const read = useCallQuery(TenantService.method.getUsage, {}, { refetchInterval: 15_000 });
   return (
-    <Loaded of={read}>
+    <QueryResult of={read}>
       {({ usage }) => (
         <Paper p="md" className="cards">
-          {fullest(usage?.quotas ?? []).map((quota) => (
+          {fullestQuotas(usage?.quotas ?? []).map((quota) => (
             <Bar key={quota.metric} quota={quota} />
           ))}
         </Paper>
       )}
-    </Loaded>
+    </QueryResult>
   );
 }
 
@@ -42,7 +42,7 @@ function Bar({ quota }: { quota: Quota }): ReactNode {
       <Text size="xs" c="dimmed">
         {quota.resetTime && (
           <>
-            Resets <When time={quota.resetTime} />
+            Resets <RelativeTime time={quota.resetTime} />
           </>
         )}
         {quota.limit > quota.base && `; includes a burst allowance of ${amount(quota.limit - quota.base)}`}

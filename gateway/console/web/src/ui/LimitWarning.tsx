@@ -2,10 +2,10 @@ import { Alert, Anchor } from "@mantine/core";
 import { TenantService } from "@v1/tenant_pb";
 import type { ReactNode } from "react";
 import { Link } from "wouter";
-import { useMay } from "../api/caller";
-import { useRead } from "../api/calls";
+import { useHasRole } from "../api/caller";
+import { useCallQuery } from "../api/calls";
 import { idOf } from "./format";
-import { fullest, limitName, nearLimit, percentUsed } from "./limits";
+import { fullestQuotas, limitName, nearLimit, percentUsed } from "./limits";
 
 /** GetUsage calls every knowledge base, so poll rarely. */
 const everyMs = 300_000;
@@ -14,9 +14,13 @@ const transient = ["concurrent_processing", "vector_operations_per_minute"];
 
 /** Warns editors and admins when the tenant nears a limit at which requests fail. */
 export function LimitWarning(): ReactNode {
-  const enabled = useMay("editor", "anywhere");
-  const read = useRead(TenantService.method.getUsage, {}, { enabled, staleTime: everyMs, refetchInterval: everyMs });
-  const near = fullest(read.data?.usage?.quotas ?? [])
+  const enabled = useHasRole("editor", "anywhere");
+  const read = useCallQuery(
+    TenantService.method.getUsage,
+    {},
+    { enabled, staleTime: everyMs, refetchInterval: everyMs },
+  );
+  const near = fullestQuotas(read.data?.usage?.quotas ?? [])
     .filter((quota) => !transient.includes(quota.metric) && percentUsed(quota) >= nearLimit)
     .map((quota) => {
       const where = quota.knowledgeBase && ` in ${idOf(quota.knowledgeBase)}`;

@@ -27,7 +27,7 @@ const colours = ["#12a085", "#e0701a", "#4489e0", "#a56de2", "#d9558c"];
 const inks = { light: { text: "#5a626a", grid: "#e9ecef" }, dark: { text: "#adb1b5", grid: "#3b3b3b" } };
 const wholeSteps = Array.from({ length: 10 }, (_, power) => [1, 2, 5].map((n) => n * 10 ** power)).flat();
 const height = 200;
-export const mostSeries = colours.length;
+export const maxSeries = colours.length;
 
 /** A line or bar chart over evenly spaced steps, with a table of the values for screen readers and keyboards. */
 export function Plot(props: Props): ReactNode {

@@ -1,6 +1,6 @@
 import { Textarea, TextInput } from "@mantine/core";
 import type { ReactNode } from "react";
-import { lines, typed } from "./asked";
+import { fieldValue, lines } from "./forms";
 
 /** An AccessRule: the ID of a named rule, or lists. */
 export interface Rule {
@@ -41,8 +41,8 @@ const nobody = "nobody";
 
 /** The rule in a form with these fields, unless they are all empty. */
 export function ruleIn(form: FormData): Rule | undefined {
-  const [id, deny] = [typed(form, "rule"), lines(typed(form, "deny"))];
-  const lists = typed(form, "allow") || (deny.length > 0 ? "everyone" : "");
+  const [id, deny] = [fieldValue(form, "rule"), lines(fieldValue(form, "deny"))];
+  const lists = fieldValue(form, "allow") || (deny.length > 0 ? "everyone" : "");
   const allow = lists
     ? lists.split(/\n\s*\n/).map((list) => ({ principals: lines(list).filter((line) => line !== nobody) }))
     : [];

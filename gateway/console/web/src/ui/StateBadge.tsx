@@ -1,6 +1,6 @@
 import { Badge } from "@mantine/core";
 import type { ReactNode } from "react";
-import { count, words } from "./format";
+import { count, formatEnum } from "./format";
 
 const colours: Record<string, string> = {
   READY: "teal",
@@ -16,7 +16,7 @@ export function stateColour(state: string): string {
 }
 
 export function stateLabel(state: string): string {
-  return state === "READY_EMPTY" ? "no text" : words(state);
+  return state === "READY_EMPTY" ? "no text" : formatEnum(state);
 }
 
 /** A document's state, or how many documents are in it. */

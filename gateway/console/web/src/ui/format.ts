@@ -17,7 +17,7 @@ export function bytes(n: number | bigint): string {
 }
 
 /** Formats a Duration or a number of milliseconds. */
-export function took(time: Duration | number = 0): string {
+export function formatDuration(time: Duration | number = 0): string {
   const ms = typeof time === "number" ? time : Number(time.seconds) * 1000 + time.nanos / 1e6;
   if (ms < 1000) {
     return `${short(ms)} ms`;
@@ -29,7 +29,7 @@ export function took(time: Duration | number = 0): string {
 }
 
 /** Formats an enum constant: READY_EMPTY becomes "ready empty". */
-export function words(constant = ""): string {
+export function formatEnum(constant = ""): string {
   return constant.toLowerCase().replaceAll("_", " ");
 }
 

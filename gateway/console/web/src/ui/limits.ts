@@ -1,5 +1,5 @@
 import type { Quota } from "@v1/tenant_pb";
-import { words } from "./format";
+import { formatEnum } from "./format";
 
 const names: Record<string, string> = {
   api_calls_per_hour: "API calls per hour",
@@ -14,7 +14,7 @@ const names: Record<string, string> = {
 export const nearLimit = 80;
 
 export function limitName({ metric }: Quota): string {
-  return names[metric] ?? words(metric);
+  return names[metric] ?? formatEnum(metric);
 }
 
 export function percentUsed({ used, limit }: Quota): number {
@@ -22,7 +22,7 @@ export function percentUsed({ used, limit }: Quota): number {
 }
 
 /** Returns one quota for each metric. For a per-knowledge-base limit, that is the one with the highest usage. */
-export function fullest(quotas: Quota[]): Quota[] {
+export function fullestQuotas(quotas: Quota[]): Quota[] {
   const byMetric = new Map<string, Quota>();
   for (const quota of quotas) {
     if (quota.used > (byMetric.get(quota.metric)?.used ?? -1)) {

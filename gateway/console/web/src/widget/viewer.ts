@@ -1,7 +1,7 @@
 import { element, fill } from "../text/dom";
 import { renderExcerpt } from "../text/excerpt";
 import { nameOf, titleOf } from "../text/passage";
-import { save } from "../ui/save";
+import { saveFile } from "../ui/saveFile";
 import type { Api, Hit } from "./api";
 import type { Labels } from "./labels";
 import { button, fileIcon, iconButton, note, problem, progress } from "./parts";
@@ -127,7 +127,7 @@ export class Viewer {
       )) {
         parts.push(Uint8Array.from(atob(data), (byte) => byte.charCodeAt(0)));
       }
-      save(nameOf({ ...this.stored, document: name }), new Blob(parts));
+      saveFile(nameOf({ ...this.stored, document: name }), new Blob(parts));
     } catch (error) {
       fill(this.notice, problem(this.labels, error));
     }

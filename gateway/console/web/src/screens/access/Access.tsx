@@ -1,10 +1,10 @@
 import { AccessService } from "@v1/access_pb";
 import type { ReactNode } from "react";
 import { Redirect } from "wouter";
-import { useMay } from "../../api/caller";
-import { useRead } from "../../api/calls";
-import { Empty, Loaded } from "../../ui/Loaded";
+import { useHasRole } from "../../api/caller";
+import { useCallQuery } from "../../api/calls";
 import { Page } from "../../ui/Page";
+import { EmptyState, QueryResult } from "../../ui/QueryResult";
 import { TabLinks } from "../../ui/TabLinks";
 import { Audit } from "./Audit";
 import { Groups } from "./Groups";
@@ -15,8 +15,8 @@ import { Webhooks } from "./Webhooks";
 import { Workspaces } from "./Workspaces";
 
 export default function Access({ tab }: { tab?: string }): ReactNode {
-  const caller = useRead(AccessService.method.whoAmI, {}, { staleTime: 300_000 });
-  const admin = useMay("admin");
+  const caller = useCallQuery(AccessService.method.whoAmI, {}, { staleTime: 300_000 });
+  const admin = useHasRole("admin");
   const all = [
     { to: "/access/keys", label: "API keys", Content: Keys, offered: admin },
     { to: "/access/roles", label: "Roles", Content: Roles, offered: true },
@@ -24,12 +24,12 @@ export default function Access({ tab }: { tab?: string }): ReactNode {
     { to: "/access/workspaces", label: "Workspaces", Content: Workspaces, offered: true },
     { to: "/access/usage", label: "Usage", Content: Usage, offered: true },
     { to: "/access/audit", label: "Audit log", Content: Audit, offered: admin },
-    { to: "/access/webhooks", label: "Webhooks", Content: Webhooks, offered: useMay("editor") },
+    { to: "/access/webhooks", label: "Webhooks", Content: Webhooks, offered: useHasRole("editor") },
   ];
   const current = all.find(({ to }) => to === `/access/${tab}`);
   return (
     <Page title="Access and audit" about="Manage permissions, monitor usage and review the audit log.">
-      <Loaded of={caller}>
+      <QueryResult of={caller}>
         {() =>
           current ? (
             <>
@@ -37,16 +37,16 @@ export default function Access({ tab }: { tab?: string }): ReactNode {
               {current.offered ? (
                 <current.Content />
               ) : (
-                <Empty title="You do not have permission to view this">
+                <EmptyState title="You do not have permission to view this">
                   Ask a tenant admin for a role with access.
-                </Empty>
+                </EmptyState>
               )}
             </>
           ) : (
             <Redirect to={admin ? "/access/keys" : "/access/roles"} replace />
           )
         }
-      </Loaded>
+      </QueryResult>
     </Page>
   );
 }

@@ -3,15 +3,15 @@ import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { Badge, Button, Group, TextInput } from "@mantine/core";
 import { type AuditEvent, type AuditFilter, AuditFilterSchema, AuditService } from "@v1/audit_pb";
 import { type ReactNode, useEffect } from "react";
-import { readAgain, useRead } from "../../api/calls";
-import { AddressForm } from "../../ui/AddressForm";
-import { useAddress } from "../../ui/address";
-import { typed } from "../../ui/asked";
-import { took, words } from "../../ui/format";
-import { Empty, Loaded } from "../../ui/Loaded";
+import { invalidate, useCallQuery } from "../../api/calls";
+import { type Columns, DataTable, Pager, Subtext, usePageToken } from "../../ui/DataTable";
+import { formatDuration, formatEnum } from "../../ui/format";
+import { fieldValue } from "../../ui/forms";
 import { Section } from "../../ui/Page";
-import { Aside, type Columns, Pager, Records, usePageToken } from "../../ui/Records";
-import { Proof } from "./Proof";
+import { EmptyState, QueryResult } from "../../ui/QueryResult";
+import { UrlForm } from "../../ui/UrlForm";
+import { useUrlParams } from "../../ui/urlParams";
+import { AuditVerification } from "./AuditVerification";
 import { latestTime, localTime, timestampOf } from "./times";
 
 const clock = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "medium" });
@@ -21,33 +21,35 @@ const columns: Columns<AuditEvent> = {
   Time: ({ time, duration }) => (
     <>
       {time && clock.format(timestampMs(time))}
-      <Aside>took {took(duration)}</Aside>
+      <Subtext>took {formatDuration(duration)}</Subtext>
     </>
   ),
   Caller: (event) => (
     <>
       {event.principal || "unauthenticated"}
-      <Aside>
-        {words(event.credential)} {event.keyId} from {event.remoteAddress}
-      </Aside>
+      <Subtext>
+        {formatEnum(event.credential)} {event.keyId} from {event.remoteAddress}
+      </Subtext>
     </>
   ),
   Method: (event) => (
     <>
       {event.method.replace(apiPackage, "")} {event.phase && `(${event.phase})`}
-      <Aside>{event.resource}</Aside>
+      <Subtext>{event.resource}</Subtext>
     </>
   ),
   Result: ({ code, reason, requestId }) => (
     <>
-      {code && <Badge color={["ok", "not_modified"].includes(code) ? "teal" : "red"}>{words(reason || code)}</Badge>}
-      <Aside>{requestId}</Aside>
+      {code && (
+        <Badge color={["ok", "not_modified"].includes(code) ? "teal" : "red"}>{formatEnum(reason || code)}</Badge>
+      )}
+      <Subtext>{requestId}</Subtext>
     </>
   ),
 };
 
 export function Audit(): ReactNode {
-  const [address, change] = useAddress();
+  const [address, change] = useUrlParams();
   const ranged = address.has("from");
   // Pin the time range in the URL, so that the same URL shows the same pages later.
   useEffect(() => {
@@ -57,14 +59,14 @@ export function Audit(): ReactNode {
   }, [ranged, change]);
   return (
     <>
-      <Proof />
+      <AuditVerification />
       {ranged && <Calls />}
     </>
   );
 }
 
 function Calls(): ReactNode {
-  const [address] = useAddress();
+  const [address] = useUrlParams();
   const method = address.get("method") ?? "";
   const filter = create(AuditFilterSchema, {
     from: timestampOf(address.get("from")),
@@ -73,46 +75,46 @@ function Calls(): ReactNode {
     principal: address.get("who") ?? "",
     method: /^\w+Service\//.test(method) ? apiPackage + method : method,
   });
-  const list = useRead(AuditService.method.listAuditEvents, { filter, pageToken: usePageToken() });
+  const list = useCallQuery(AuditService.method.listAuditEvents, { filter, pageToken: usePageToken() });
   return (
     <Section title="API calls" about="Newest first. New calls appear after a few seconds.">
       <Filter filter={filter} seen={list.data?.events ?? []} />
-      <Loaded of={list}>
+      <QueryResult of={list}>
         {({ events }) => (
-          <Records
+          <DataTable
             label="API calls"
             rows={events}
             keyOf={(event) => `${event.stream}/${event.sequence}`}
             columns={columns}
           >
-            <Empty title="No matching calls">Widen the time range or clear a filter.</Empty>
-          </Records>
+            <EmptyState title="No matching calls">Widen the time range or clear a filter.</EmptyState>
+          </DataTable>
         )}
-      </Loaded>
+      </QueryResult>
       <Pager next={list.data?.nextPageToken} />
     </Section>
   );
 }
 
 function Filter({ filter, seen }: { filter: AuditFilter; seen: AuditEvent[] }): ReactNode {
-  const [, change] = useAddress();
+  const [, change] = useUrlParams();
   const methods = new Set(seen.map(({ method }) => method.replace(apiPackage, "")));
   const [from, to] = [filter.from, filter.to].map((time) => time && localTime(timestampMs(time)));
   function show(form: FormData): void {
-    const utc = (name: string): string => typed(form, name) && new Date(typed(form, name)).toISOString();
+    const utc = (name: string): string => fieldValue(form, name) && new Date(fieldValue(form, name)).toISOString();
     change({
       from: utc("from") || "start",
       to: utc("to"),
-      who: typed(form, "who"),
-      method: typed(form, "method"),
+      who: fieldValue(form, "who"),
+      method: fieldValue(form, "method"),
       page: "",
     });
-    void readAgain(AuditService.method.listAuditEvents);
+    void invalidate(AuditService.method.listAuditEvents);
   }
   const time = { type: "datetime-local", max: latestTime, flex: "1 1 200px" };
   const text = { maxLength: 240, flex: "1 1 200px" };
   return (
-    <AddressForm onSubmit={show}>
+    <UrlForm onSubmit={show}>
       <Group align="end" gap="xs">
         <TextInput name="from" label="From" defaultValue={from} {...time} />
         <TextInput name="to" label="To" defaultValue={to} {...time} />
@@ -134,6 +136,6 @@ function Filter({ filter, seen }: { filter: AuditFilter; seen: AuditEvent[] }): 
           Apply
         </Button>
       </Group>
-    </AddressForm>
+    </UrlForm>
   );
 }

@@ -2,16 +2,16 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { Alert, Badge, Button, NativeSelect, TextInput } from "@mantine/core";
 import { type Webhook, type WebhookDelivery, WebhookDeliveryState, WebhookService } from "@v1/webhook_pb";
 import { type ReactNode, useState } from "react";
-import { useMay } from "../../api/caller";
-import { readAgain, useChange, useRead } from "../../api/calls";
-import { useAddress } from "../../ui/address";
-import { typed, useAsked } from "../../ui/asked";
+import { useHasRole } from "../../api/caller";
+import { invalidate, useCallMutation, useCallQuery } from "../../api/calls";
 import { CallDialog } from "../../ui/CallDialog";
-import { count, idOf, took, words } from "../../ui/format";
-import { Empty, Loaded, Problem } from "../../ui/Loaded";
+import { type Columns, DataTable, RowAction, Subtext } from "../../ui/DataTable";
+import { count, formatDuration, formatEnum, idOf } from "../../ui/format";
+import { fieldValue, useDialog } from "../../ui/forms";
 import { Section } from "../../ui/Page";
-import { Aside, type Columns, Records, RowAction } from "../../ui/Records";
-import { When } from "../../ui/When";
+import { EmptyState, ErrorAlert, QueryResult } from "../../ui/QueryResult";
+import { RelativeTime } from "../../ui/RelativeTime";
+import { useUrlParams } from "../../ui/urlParams";
 import { latestTime, localTime } from "./times";
 import { webhookName } from "./WebhookDialogs";
 
@@ -20,38 +20,38 @@ const { listWebhooks, listWebhookDeliveries, testWebhook, resendWebhookDeliverie
 const colours: Record<string, string> = { delivered: "teal", retrying: "yellow", failed: "red" };
 const states = [{ value: "", label: "all states" }, ...Object.keys(colours)];
 
-const stateOf = ({ state }: WebhookDelivery): string => words(WebhookDeliveryState[state]);
-const answerTo = (sent: WebhookDelivery): string =>
-  sent.statusCode ? `HTTP ${sent.statusCode}` : sent.errorMessage || words(sent.errorReason);
+const stateOf = ({ state }: WebhookDelivery): string => formatEnum(WebhookDeliveryState[state]);
+const describeResponse = (sent: WebhookDelivery): string =>
+  sent.statusCode ? `HTTP ${sent.statusCode}` : sent.errorMessage || formatEnum(sent.errorReason);
 
 const columns: Columns<WebhookDelivery> = {
   Event: (sent) => (
     <>
       <b>{sent.eventType}</b>
-      <Aside>{sent.subject}</Aside>
+      <Subtext>{sent.subject}</Subtext>
     </>
   ),
   State: (sent) => <Badge color={colours[stateOf(sent)]}>{stateOf(sent)}</Badge>,
   Response: (sent) => (
     <>
-      {answerTo(sent)}
-      <Aside>after {took(sent.lastAttemptDuration)}</Aside>
+      {describeResponse(sent)}
+      <Subtext>after {formatDuration(sent.lastAttemptDuration)}</Subtext>
     </>
   ),
   "Last attempt": (sent) => (
     <>
-      <When time={sent.lastAttemptTime} />
-      <Aside>{count(sent.attempts, "attempt")}</Aside>
+      <RelativeTime time={sent.lastAttemptTime} />
+      <Subtext>{count(sent.attempts, "attempt")}</Subtext>
     </>
   ),
 };
 
 export function Deliveries({ hook }: { hook: Webhook }): ReactNode {
-  const [address, change] = useAddress();
-  const { dialog, open } = useAsked();
-  const admin = useMay("admin");
+  const [address, change] = useUrlParams();
+  const { dialog, open } = useDialog();
+  const admin = useHasRole("admin");
   const [resent, setResent] = useState(0);
-  const test = useChange(testWebhook, listWebhookDeliveries);
+  const test = useCallMutation(testWebhook, listWebhookDeliveries);
   const tested = test.data?.delivery;
   const state = address.get("state") ?? "";
   return (
@@ -66,7 +66,7 @@ export function Deliveries({ hook }: { hook: Webhook }): ReactNode {
             value={state}
             onChange={({ target }) => change({ state: target.value })}
           />
-          <Button variant="default" onClick={() => readAgain(listWebhookDeliveries, listWebhooks)}>
+          <Button variant="default" onClick={() => invalidate(listWebhookDeliveries, listWebhooks)}>
             Refresh
           </Button>
           {admin && !hook.disabled && (
@@ -82,19 +82,19 @@ export function Deliveries({ hook }: { hook: Webhook }): ReactNode {
         </>
       }
     >
-      <Problem error={test.error} />
+      <ErrorAlert error={test.error} />
       {tested && (
         <Alert color={colours[stateOf(tested)]}>
-          Test {stateOf(tested)}: {answerTo(tested)}
+          Test {stateOf(tested)}: {describeResponse(tested)}
         </Alert>
       )}
-      <Sent hook={hook} state={state} resent={resent} onResent={() => setResent(Date.now())} />
+      <DeliveryTable hook={hook} state={state} resent={resent} onResent={() => setResent(Date.now())} />
       {admin && dialog === "resend" && <CatchUp hook={hook} onDone={() => setResent(Date.now())} />}
     </Section>
   );
 }
 
-interface SentProps {
+interface DeliveryTableProps {
   hook: Webhook;
   state: string;
   /** The time of the last resend. */
@@ -102,15 +102,15 @@ interface SentProps {
   onResent(): void;
 }
 
-function Sent({ hook, state, resent, onResent }: SentProps): ReactNode {
+function DeliveryTable({ hook, state, resent, onResent }: DeliveryTableProps): ReactNode {
   // Each request counts against the tenant's API call limit, so poll only briefly after a resend.
-  const list = useRead(
+  const list = useCallQuery(
     listWebhookDeliveries,
     { parent: hook.name },
     { refetchInterval: () => Date.now() - resent < 20_000 && 2500 },
   );
-  const resend = useChange(resendWebhookDeliveries, listWebhookDeliveries);
-  const mayResend = useMay("admin") && !hook.disabled;
+  const resend = useCallMutation(resendWebhookDeliveries, listWebhookDeliveries);
+  const mayResend = useHasRole("admin") && !hook.disabled;
   const again = (sent: WebhookDelivery): ReactNode => (
     <RowAction
       verb="Resend"
@@ -122,20 +122,20 @@ function Sent({ hook, state, resent, onResent }: SentProps): ReactNode {
   );
   return (
     <>
-      <Problem error={resend.error} />
-      <Loaded of={list}>
+      <ErrorAlert error={resend.error} />
+      <QueryResult of={list}>
         {({ deliveries }) => (
-          <Records
+          <DataTable
             label="Deliveries"
             rows={deliveries.filter((sent) => !state || stateOf(sent) === state)}
             keyOf={({ name }) => name}
             columns={columns}
             actions={mayResend && again}
           >
-            <Empty title={state ? "No deliveries in this state" : "No deliveries yet"} />
-          </Records>
+            <EmptyState title={state ? "No deliveries in this state" : "No deliveries yet"} />
+          </DataTable>
         )}
-      </Loaded>
+      </QueryResult>
     </>
   );
 }
@@ -151,7 +151,7 @@ function CatchUp({ hook, onDone }: { hook: Webhook; onDone(): void }): ReactNode
       onDone={onDone}
       request={(form) => ({
         name: hook.name,
-        what: { case: "since" as const, value: timestampFromMs(Date.parse(typed(form, "since"))) },
+        what: { case: "since" as const, value: timestampFromMs(Date.parse(fieldValue(form, "since"))) },
       })}
     >
       <TextInput

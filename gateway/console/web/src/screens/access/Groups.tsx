@@ -1,13 +1,13 @@
 import { Button, Text, Textarea, TextInput } from "@mantine/core";
 import { type Group, GroupService } from "@v1/group_pb";
 import type { ReactNode } from "react";
-import { useRead } from "../../api/calls";
-import { lines, typed, useAsked } from "../../ui/asked";
+import { useCallQuery } from "../../api/calls";
 import { CallDialog } from "../../ui/CallDialog";
+import { type Columns, DataTable, Pager, RowAction, usePageToken } from "../../ui/DataTable";
 import { count } from "../../ui/format";
-import { Empty, Loaded } from "../../ui/Loaded";
+import { fieldValue, lines, useDialog } from "../../ui/forms";
 import { Section } from "../../ui/Page";
-import { type Columns, Pager, Records, RowAction, usePageToken } from "../../ui/Records";
+import { EmptyState, QueryResult } from "../../ui/QueryResult";
 
 const { listGroups, listGroupMembers, updateGroupMembers, deleteGroup } = GroupService.method;
 
@@ -17,8 +17,8 @@ const columns: Columns<Group> = {
 };
 
 export function Groups(): ReactNode {
-  const list = useRead(listGroups, { pageToken: usePageToken() });
-  const { dialog, about, open } = useAsked();
+  const list = useCallQuery(listGroups, { pageToken: usePageToken() });
+  const { dialog, about, open } = useDialog();
   const actions = ({ id }: Group): ReactNode => (
     <>
       <RowAction verb="Edit" of={id} onClick={() => open("members", id)} />
@@ -31,13 +31,13 @@ export function Groups(): ReactNode {
       about="Access rules and role bindings refer to a group as group:ID. These groups add to those in a user's token."
       actions={<Button onClick={() => open("members")}>Create a group</Button>}
     >
-      <Loaded of={list}>
+      <QueryResult of={list}>
         {({ groups }) => (
-          <Records label="Groups" rows={groups} keyOf={({ id }) => id} columns={columns} actions={actions}>
-            <Empty title="No groups">Users have only the groups in their tokens.</Empty>
-          </Records>
+          <DataTable label="Groups" rows={groups} keyOf={({ id }) => id} columns={columns} actions={actions}>
+            <EmptyState title="No groups">Users have only the groups in their tokens.</EmptyState>
+          </DataTable>
         )}
-      </Loaded>
+      </QueryResult>
       <Pager next={list.data?.nextPageToken} />
       {dialog === "members" && <Members group={about} />}
       {dialog === "delete" && (
@@ -57,7 +57,7 @@ export function Groups(): ReactNode {
 
 /** Edits a group's members, or creates a group if `group` is empty. */
 function Members({ group }: { group: string }): ReactNode {
-  const page = useRead(listGroupMembers, { group, pageSize: 100 }, { enabled: group !== "" }).data;
+  const page = useCallQuery(listGroupMembers, { group, pageSize: 100 }, { enabled: group !== "" }).data;
   return (
     <CallDialog
       title={group ? `Edit the group ${group}` : "Create a group"}
@@ -65,9 +65,9 @@ function Members({ group }: { group: string }): ReactNode {
       method={updateGroupMembers}
       outdates={listGroups}
       request={(form) => ({
-        group: group || typed(form, "group"),
-        add: lines(typed(form, "add")),
-        remove: lines(typed(form, "remove")),
+        group: group || fieldValue(form, "group"),
+        add: lines(fieldValue(form, "add")),
+        remove: lines(fieldValue(form, "remove")),
       })}
     >
       {group ? (

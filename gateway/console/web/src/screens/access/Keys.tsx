@@ -3,16 +3,16 @@ import { Alert, Badge, Button, Checkbox, NativeSelect, TextInput } from "@mantin
 import { AccessService, type ApiKey } from "@v1/access_pb";
 import { type ReactNode, useState } from "react";
 import { useCaller } from "../../api/caller";
-import { useRead } from "../../api/calls";
-import { typed, useAsked } from "../../ui/asked";
+import { useCallQuery } from "../../api/calls";
 import { CallDialog } from "../../ui/CallDialog";
+import { type Columns, DataTable, Pager, RowAction, Subtext, usePageToken } from "../../ui/DataTable";
 import { idOf } from "../../ui/format";
-import { Empty, Loaded } from "../../ui/Loaded";
+import { fieldValue, useDialog } from "../../ui/forms";
 import { Section } from "../../ui/Page";
-import { Aside, type Columns, Pager, Records, RowAction, usePageToken } from "../../ui/Records";
-import { When } from "../../ui/When";
-import { Grants, grantIn, PlaceFields, RoleField } from "./grants";
-import { Secret } from "./Secret";
+import { EmptyState, QueryResult } from "../../ui/QueryResult";
+import { RelativeTime } from "../../ui/RelativeTime";
+import { Grants, grantFromForm, RoleField, RoleScopeFields } from "./grants";
+import { OneTimeSecret } from "./OneTimeSecret";
 
 const { listApiKeys, createApiKey, revokeApiKey } = AccessService.method;
 
@@ -27,35 +27,35 @@ const columns: Columns<ApiKey> = {
   Key: (key) => (
     <>
       <b>{nameOf(key)}</b>
-      <Aside>{idOf(key.name)}</Aside>
+      <Subtext>{idOf(key.name)}</Subtext>
     </>
   ),
   Role: (key) => (
     <>
       <Grants grants={key.grants} />
-      {key.publicKey && <Aside>public key, for anyone</Aside>}
-      {key.createScopedTokens && <Aside>can create scoped tokens</Aside>}
-      {key.callsPerMinute > 0 && <Aside>{key.callsPerMinute} calls per minute</Aside>}
+      {key.publicKey && <Subtext>public key, for anyone</Subtext>}
+      {key.createScopedTokens && <Subtext>can create scoped tokens</Subtext>}
+      {key.callsPerMinute > 0 && <Subtext>{key.callsPerMinute} calls per minute</Subtext>}
     </>
   ),
   Created: (key) => (
     <>
-      <When time={key.createTime} />
-      <Aside>by {key.createdBy}</Aside>
+      <RelativeTime time={key.createTime} />
+      <Subtext>by {key.createdBy}</Subtext>
     </>
   ),
-  "Last used": (key) => <When time={key.lastUsedTime} />,
+  "Last used": (key) => <RelativeTime time={key.lastUsedTime} />,
   Expires: ({ expireTime }) =>
     expireTime && timestampMs(expireTime) < Date.now() ? (
       <Badge color="red">expired</Badge>
     ) : (
-      <When time={expireTime} />
+      <RelativeTime time={expireTime} />
     ),
 };
 
 export function Keys(): ReactNode {
-  const list = useRead(listApiKeys, { pageToken: usePageToken() });
-  const { dialog, about, open } = useAsked();
+  const list = useCallQuery(listApiKeys, { pageToken: usePageToken() });
+  const { dialog, about, open } = useDialog();
   const [secret, setSecret] = useState("");
   const chosen = list.data?.apiKeys.find(({ name }) => idOf(name) === about);
   return (
@@ -64,10 +64,10 @@ export function Keys(): ReactNode {
       about="Credentials for applications. A key stays valid even if its creator loses their roles."
       actions={<Button onClick={() => open("new")}>New key</Button>}
     >
-      {secret && <Secret label="API key" text={secret} onDone={() => setSecret("")} />}
-      <Loaded of={list}>
+      {secret && <OneTimeSecret label="API key" text={secret} onDone={() => setSecret("")} />}
+      <QueryResult of={list}>
         {({ apiKeys }) => (
-          <Records
+          <DataTable
             label="API keys"
             rows={apiKeys}
             keyOf={(key) => key.name}
@@ -76,10 +76,12 @@ export function Keys(): ReactNode {
               <RowAction verb="Revoke" of={nameOf(key)} onClick={() => open("revoke", idOf(key.name))} />
             )}
           >
-            <Empty title="No API keys">Create one key per application, so that you can revoke each separately.</Empty>
-          </Records>
+            <EmptyState title="No API keys">
+              Create one key per application, so that you can revoke each separately.
+            </EmptyState>
+          </DataTable>
         )}
-      </Loaded>
+      </QueryResult>
       <Pager next={list.data?.nextPageToken} />
       {dialog === "new" && <NewKey onMade={setSecret} />}
       {dialog === "revoke" && chosen && <Revoke apiKey={chosen} />}
@@ -99,8 +101,8 @@ function NewKey({ onMade }: { onMade(secret: string): void }): ReactNode {
         const days = Number(form.get("days"));
         const expireTime = days ? timestampFromMs(Date.now() + days * 86_400_000) : undefined;
         return {
-          displayName: typed(form, "name"),
-          grants: [grantIn(form)],
+          displayName: fieldValue(form, "name"),
+          grants: [grantFromForm(form)],
           expireTime,
           callsPerMinute: Number(form.get("rate")),
           createScopedTokens: form.has("delegate"),
@@ -116,7 +118,7 @@ function NewKey({ onMade }: { onMade(secret: string): void }): ReactNode {
         data-autofocus
       />
       <RoleField />
-      <PlaceFields />
+      <RoleScopeFields />
       <NativeSelect name="days" label="Expires" data={lifetimes} defaultValue="90" />
       <TextInput name="rate" label="Calls per minute" type="number" min={1} max={1_000_000} placeholder="No limit" />
       <Checkbox name="delegate" label="Can create tokens for any end user" />

@@ -1,19 +1,19 @@
 import { Button, TextInput } from "@mantine/core";
 import { AccessService, type RoleBinding, type WhoAmIResponse } from "@v1/access_pb";
 import { type ReactNode, useState } from "react";
-import { useCaller, useMay } from "../../api/caller";
-import { useRead } from "../../api/calls";
-import { typed, useAsked } from "../../ui/asked";
+import { useCaller, useHasRole } from "../../api/caller";
+import { useCallQuery } from "../../api/calls";
 import { CallDialog } from "../../ui/CallDialog";
-import { Empty, Loaded } from "../../ui/Loaded";
+import { type Columns, DataTable, Pager, RowAction, usePageToken } from "../../ui/DataTable";
+import { fieldValue, useDialog } from "../../ui/forms";
 import { Section } from "../../ui/Page";
-import { type Columns, Pager, Records, RowAction, usePageToken } from "../../ui/Records";
-import { When } from "../../ui/When";
-import { Grants, grantIn, PlaceFields, placeIn, placeOf, RoleField } from "./grants";
+import { EmptyState, QueryResult } from "../../ui/QueryResult";
+import { RelativeTime } from "../../ui/RelativeTime";
+import { describeScope, Grants, grantFromForm, RoleField, RoleScopeFields, scopeFromForm } from "./grants";
 
 const { listRoleBindings, setRoleBinding, removeRoleBinding } = AccessService.method;
 
-const nameOf = ({ subject, grant }: RoleBinding): string => `${subject} in ${placeOf(grant)}`;
+const nameOf = ({ subject, grant }: RoleBinding): string => `${subject} in ${describeScope(grant)}`;
 
 const columns: Columns<RoleBinding> = {
   Subject: ({ subject }) => <b>{subject}</b>,
@@ -23,7 +23,7 @@ const columns: Columns<RoleBinding> = {
 const ownColumns: Columns<WhoAmIResponse> = {
   Subject: ({ subject }) => <b>{subject}</b>,
   Role: ({ grants }) => <Grants grants={grants} />,
-  "Session expires": ({ expireTime }) => <When time={expireTime} />,
+  "Session expires": ({ expireTime }) => <RelativeTime time={expireTime} />,
 };
 
 export function Roles(): ReactNode {
@@ -31,22 +31,22 @@ export function Roles(): ReactNode {
   return (
     <>
       <Section title="Your roles">
-        <Records
+        <DataTable
           label="Your roles"
           rows={caller ? [caller] : []}
           keyOf={({ subject }) => subject}
           columns={ownColumns}
         />
       </Section>
-      {useMay("admin", "anywhere") && <Given />}
+      {useHasRole("admin", "anywhere") && <RoleAssignments />}
     </>
   );
 }
 
 /** An admin of a workspace or knowledge base may grant and revoke roles there, but not list them. */
-function Given(): ReactNode {
-  const mayList = useMay("admin");
-  const { dialog, open } = useAsked();
+function RoleAssignments(): ReactNode {
+  const mayList = useHasRole("admin");
+  const { dialog, open } = useDialog();
   const [done, setDone] = useState("");
   const subject = (
     <TextInput
@@ -76,9 +76,9 @@ function Given(): ReactNode {
       {mayList ? (
         <Bindings />
       ) : (
-        <Empty title="Only tenant-wide admins can list role bindings">
+        <EmptyState title="Only tenant-wide admins can list role bindings">
           <span role="status">{done}</span>
-        </Empty>
+        </EmptyState>
       )}
       {dialog === "give" && (
         <CallDialog
@@ -87,12 +87,12 @@ function Given(): ReactNode {
           action="Assign role"
           method={setRoleBinding}
           outdates={listRoleBindings}
-          request={(form) => ({ binding: { subject: typed(form, "subject"), grant: grantIn(form) } })}
+          request={(form) => ({ binding: { subject: fieldValue(form, "subject"), grant: grantFromForm(form) } })}
           onDone={() => setDone("The role was assigned.")}
         >
           {subject}
           <RoleField />
-          <PlaceFields />
+          <RoleScopeFields />
         </CallDialog>
       )}
       {dialog === "take" && (
@@ -102,11 +102,11 @@ function Given(): ReactNode {
           danger
           method={removeRoleBinding}
           outdates={listRoleBindings}
-          request={(form) => ({ subject: typed(form, "subject"), ...placeIn(form) })}
+          request={(form) => ({ subject: fieldValue(form, "subject"), ...scopeFromForm(form) })}
           onDone={() => setDone("The subject no longer has a role binding in that scope.")}
         >
           {subject}
-          <PlaceFields />
+          <RoleScopeFields />
         </CallDialog>
       )}
     </Section>
@@ -114,24 +114,24 @@ function Given(): ReactNode {
 }
 
 function Bindings(): ReactNode {
-  const list = useRead(listRoleBindings, { pageToken: usePageToken() });
-  const { dialog, about, open } = useAsked();
+  const list = useCallQuery(listRoleBindings, { pageToken: usePageToken() });
+  const { dialog, about, open } = useDialog();
   const chosen = list.data?.bindings.find((binding) => nameOf(binding) === about);
   return (
     <>
-      <Loaded of={list}>
+      <QueryResult of={list}>
         {({ bindings }) => (
-          <Records
+          <DataTable
             label="Role bindings"
             rows={bindings}
             keyOf={nameOf}
             columns={columns}
             actions={(row) => <RowAction verb="Remove" of={nameOf(row)} onClick={() => open("remove", nameOf(row))} />}
           >
-            <Empty title="No role bindings">Users have only the roles in their tokens.</Empty>
-          </Records>
+            <EmptyState title="No role bindings">Users have only the roles in their tokens.</EmptyState>
+          </DataTable>
         )}
-      </Loaded>
+      </QueryResult>
       <Pager next={list.data?.nextPageToken} />
       {dialog === "remove" && chosen && (
         <CallDialog

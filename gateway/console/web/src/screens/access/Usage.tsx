@@ -1,20 +1,20 @@
 import { Badge, Button } from "@mantine/core";
 import { type Recount, TenantService } from "@v1/tenant_pb";
 import type { ReactNode } from "react";
-import { useMay } from "../../api/caller";
-import { useRead } from "../../api/calls";
-import { useAddress } from "../../ui/address";
-import { bytes, count, idOf, words } from "../../ui/format";
+import { useHasRole } from "../../api/caller";
+import { useCallQuery } from "../../api/calls";
+import { type Columns, DataTable } from "../../ui/DataTable";
+import { bytes, count, formatEnum, idOf } from "../../ui/format";
 import { LimitBars } from "../../ui/LimitBars";
-import { Loaded } from "../../ui/Loaded";
 import { Section } from "../../ui/Page";
-import { type Columns, Records } from "../../ui/Records";
+import { QueryResult } from "../../ui/QueryResult";
+import { useUrlParams } from "../../ui/urlParams";
 
 const amount = ({ metric }: Recount, n: bigint): string => (metric.endsWith("_bytes") ? bytes(n) : count(n));
 
 const columns: Columns<Recount> = {
   Scope: ({ knowledgeBase }) => <b>{idOf(knowledgeBase) || "the whole tenant"}</b>,
-  Metric: ({ metric }) => words(metric),
+  Metric: ({ metric }) => formatEnum(metric),
   Counter: (row) => amount(row, row.counter),
   Recount: (row) => amount(row, row.recount),
   Result: ({ note, drift }) =>
@@ -22,7 +22,7 @@ const columns: Columns<Recount> = {
 };
 
 export function Usage(): ReactNode {
-  const tenant = useRead(TenantService.method.getTenant, {}).data?.tenant;
+  const tenant = useCallQuery(TenantService.method.getTenant, {}).data?.tenant;
   return (
     <>
       <Section
@@ -31,16 +31,16 @@ export function Usage(): ReactNode {
       >
         <LimitBars />
       </Section>
-      {useMay("viewer") && <Recounts />}
+      {useHasRole("viewer") && <Recounts />}
     </>
   );
 }
 
 /** Recounts usage only on request, because the server has to scan every source. */
 function Recounts(): ReactNode {
-  const [address, change] = useAddress();
+  const [address, change] = useUrlParams();
   const enabled = address.has("recount");
-  const read = useRead(TenantService.method.recountUsage, {}, { enabled });
+  const read = useCallQuery(TenantService.method.recountUsage, {}, { enabled });
   return (
     <Section
       title="Usage by knowledge base"
@@ -56,16 +56,16 @@ function Recounts(): ReactNode {
       }
     >
       {enabled && (
-        <Loaded of={read}>
+        <QueryResult of={read}>
           {({ recounts }) => (
-            <Records
+            <DataTable
               label="Recount"
               rows={recounts}
               keyOf={(row) => row.knowledgeBase + row.metric}
               columns={columns}
             />
           )}
-        </Loaded>
+        </QueryResult>
       )}
     </Section>
   );

@@ -1,10 +1,10 @@
 import { Checkbox, Fieldset, NativeSelect, Stack, TextInput } from "@mantine/core";
 import { type Webhook, WebhookService } from "@v1/webhook_pb";
 import type { ReactNode } from "react";
-import { useAddress } from "../../ui/address";
-import { typed, useAsked } from "../../ui/asked";
 import { CallDialog } from "../../ui/CallDialog";
 import { idOf } from "../../ui/format";
+import { fieldValue, useDialog } from "../../ui/forms";
+import { useUrlParams } from "../../ui/urlParams";
 
 const { listWebhooks, createWebhook, updateWebhook, deleteWebhook, rotateWebhookSecret } = WebhookService.method;
 
@@ -24,8 +24,8 @@ export function webhookName(hook: Webhook): string {
 }
 
 export function WebhookDialogs({ hook, onSecret }: { hook?: Webhook; onSecret(secret: string): void }): ReactNode {
-  const { dialog } = useAsked();
-  const [, change] = useAddress();
+  const { dialog } = useDialog();
+  const [, change] = useUrlParams();
   return (
     <>
       {dialog === "new" && (
@@ -52,7 +52,7 @@ export function WebhookDialogs({ hook, onSecret }: { hook?: Webhook; onSecret(se
           method={rotateWebhookSecret}
           outdates={listWebhooks}
           onDone={({ secret }) => onSecret(secret)}
-          request={(form) => ({ name: hook.name, keepFormer: { seconds: BigInt(typed(form, "keep")) } })}
+          request={(form) => ({ name: hook.name, keepFormer: { seconds: BigInt(fieldValue(form, "keep")) } })}
         >
           <NativeSelect name="keep" label="Previous secret expires" data={overlaps} />
         </CallDialog>
@@ -124,9 +124,9 @@ function Fields({ hook }: { hook?: Webhook }): ReactNode {
 
 function webhookIn(form: FormData): Pick<Webhook, "url" | "displayName" | "eventTypes" | "knowledgeBases"> {
   return {
-    url: typed(form, "url"),
-    displayName: typed(form, "name"),
+    url: fieldValue(form, "url"),
+    displayName: fieldValue(form, "name"),
     eventTypes: form.getAll("event").map(String),
-    knowledgeBases: typed(form, "kbs").match(/[^\s,]+/g) ?? [],
+    knowledgeBases: fieldValue(form, "kbs").match(/[^\s,]+/g) ?? [],
   };
 }

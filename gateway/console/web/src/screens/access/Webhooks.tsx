@@ -2,22 +2,22 @@ import { Anchor, Badge, Button } from "@mantine/core";
 import { type Webhook, WebhookService } from "@v1/webhook_pb";
 import { type ReactNode, useState } from "react";
 import { Link } from "wouter";
-import { useMay } from "../../api/caller";
-import { useRead } from "../../api/calls";
-import { useAddress } from "../../ui/address";
-import { useAsked } from "../../ui/asked";
+import { useHasRole } from "../../api/caller";
+import { useCallQuery } from "../../api/calls";
+import { type Columns, DataTable, RowAction, Subtext } from "../../ui/DataTable";
 import { idOf } from "../../ui/format";
-import { Empty, Loaded } from "../../ui/Loaded";
+import { useDialog } from "../../ui/forms";
 import { Section } from "../../ui/Page";
-import { Aside, type Columns, Records, RowAction } from "../../ui/Records";
-import { When } from "../../ui/When";
+import { EmptyState, QueryResult } from "../../ui/QueryResult";
+import { RelativeTime } from "../../ui/RelativeTime";
+import { useUrlParams } from "../../ui/urlParams";
 import { Deliveries } from "./Deliveries";
-import { Secret } from "./Secret";
+import { OneTimeSecret } from "./OneTimeSecret";
 import { WebhookDialogs, webhookName } from "./WebhookDialogs";
 
 const { listWebhooks } = WebhookService.method;
 
-const whyOff: Record<string, string> = {
+const disabledReasons: Record<string, string> = {
   GONE: "the endpoint returned HTTP 410",
   FAILING: "no successful delivery for five days",
 };
@@ -28,13 +28,13 @@ const columns: Columns<Webhook> = {
       <Anchor component={Link} size="sm" fw={600} to={`/access/webhooks?webhook=${idOf(hook.name)}`}>
         {webhookName(hook)}
       </Anchor>
-      <Aside>{hook.url}</Aside>
+      <Subtext>{hook.url}</Subtext>
     </>
   ),
   Events: (hook) => (
     <>
       {hook.eventTypes.join(", ") || "all events"}
-      <Aside>in {hook.knowledgeBases.map(idOf).join(", ") || "all knowledge bases"}</Aside>
+      <Subtext>in {hook.knowledgeBases.map(idOf).join(", ") || "all knowledge bases"}</Subtext>
     </>
   ),
   State: ({ disabled, disabledReason, failingSince }) => {
@@ -42,16 +42,16 @@ const columns: Columns<Webhook> = {
       return (
         <>
           <Badge color="gray">disabled</Badge>
-          <Aside>{whyOff[disabledReason]}</Aside>
+          <Subtext>{disabledReasons[disabledReason]}</Subtext>
         </>
       );
     }
     return failingSince ? (
       <>
         <Badge color="red">failing</Badge>
-        <Aside>
-          started <When time={failingSince} />
-        </Aside>
+        <Subtext>
+          started <RelativeTime time={failingSince} />
+        </Subtext>
       </>
     ) : (
       <Badge>enabled</Badge>
@@ -60,10 +60,10 @@ const columns: Columns<Webhook> = {
 };
 
 export function Webhooks(): ReactNode {
-  const list = useRead(listWebhooks, {});
-  const admin = useMay("admin");
-  const [address] = useAddress();
-  const { about, open } = useAsked();
+  const list = useCallQuery(listWebhooks, {});
+  const admin = useHasRole("admin");
+  const [address] = useUrlParams();
+  const { about, open } = useDialog();
   const [secret, setSecret] = useState("");
   const find = (id: string | null): Webhook | undefined => list.data?.webhooks.find(({ name }) => idOf(name) === id);
   const shown = find(address.get("webhook")) ?? list.data?.webhooks[0];
@@ -78,20 +78,22 @@ export function Webhooks(): ReactNode {
         about="Signed HTTP notifications when documents and knowledge bases change."
         actions={admin && <Button onClick={() => open("new")}>New webhook</Button>}
       >
-        {secret && <Secret label="Signing secret" text={secret} onDone={() => setSecret("")} />}
-        <Loaded of={list}>
+        {secret && <OneTimeSecret label="Signing secret" text={secret} onDone={() => setSecret("")} />}
+        <QueryResult of={list}>
           {({ webhooks }) => (
-            <Records
+            <DataTable
               label="Webhooks"
               rows={webhooks}
               keyOf={({ name }) => name}
               columns={columns}
               actions={admin && actions}
             >
-              <Empty title="No webhooks">Add a webhook to learn when a document is ready, without polling.</Empty>
-            </Records>
+              <EmptyState title="No webhooks">
+                Add a webhook to learn when a document is ready, without polling.
+              </EmptyState>
+            </DataTable>
           )}
-        </Loaded>
+        </QueryResult>
       </Section>
       {shown && <Deliveries key={shown.name} hook={shown} />}
       {admin && <WebhookDialogs hook={find(about)} onSecret={setSecret} />}

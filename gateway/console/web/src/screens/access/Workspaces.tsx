@@ -1,15 +1,15 @@
 import { Button, TextInput } from "@mantine/core";
 import { AccessService, type Workspace } from "@v1/access_pb";
 import type { ReactNode } from "react";
-import { useMay } from "../../api/caller";
-import { useRead } from "../../api/calls";
-import { typed, useAsked } from "../../ui/asked";
+import { useHasRole } from "../../api/caller";
+import { useCallQuery } from "../../api/calls";
 import { CallDialog } from "../../ui/CallDialog";
+import { type Columns, DataTable, Pager, RowAction, usePageToken } from "../../ui/DataTable";
 import { idOf } from "../../ui/format";
-import { Empty, Loaded } from "../../ui/Loaded";
+import { fieldValue, useDialog } from "../../ui/forms";
 import { Section } from "../../ui/Page";
-import { type Columns, Pager, Records, RowAction, usePageToken } from "../../ui/Records";
-import { When } from "../../ui/When";
+import { EmptyState, QueryResult } from "../../ui/QueryResult";
+import { RelativeTime } from "../../ui/RelativeTime";
 import { idRule } from "./grants";
 
 const { listWorkspaces, createWorkspace, updateWorkspace, deleteWorkspace } = AccessService.method;
@@ -17,13 +17,13 @@ const { listWorkspaces, createWorkspace, updateWorkspace, deleteWorkspace } = Ac
 const columns: Columns<Workspace> = {
   Workspace: ({ name, displayName }) => <b>{displayName || idOf(name)}</b>,
   ID: ({ name }) => idOf(name),
-  Created: ({ createTime }) => <When time={createTime} otherwise="with the tenant" />,
+  Created: ({ createTime }) => <RelativeTime time={createTime} otherwise="with the tenant" />,
 };
 
 export function Workspaces(): ReactNode {
-  const list = useRead(listWorkspaces, { pageToken: usePageToken() });
-  const admin = useMay("admin");
-  const { about, open } = useAsked();
+  const list = useCallQuery(listWorkspaces, { pageToken: usePageToken() });
+  const admin = useHasRole("admin");
+  const { about, open } = useDialog();
   function actions({ name }: Workspace): ReactNode {
     const id = idOf(name);
     return (
@@ -39,19 +39,19 @@ export function Workspaces(): ReactNode {
       about="Groups of knowledge bases. A workspace role applies to all knowledge bases in it."
       actions={admin && <Button onClick={() => open("new")}>New workspace</Button>}
     >
-      <Loaded of={list}>
+      <QueryResult of={list}>
         {({ workspaces }) => (
-          <Records
+          <DataTable
             label="Workspaces"
             rows={workspaces}
             keyOf={({ name }) => name}
             columns={columns}
             actions={admin && actions}
           >
-            <Empty title="You have no role in any workspace" />
-          </Records>
+            <EmptyState title="You have no role in any workspace" />
+          </DataTable>
         )}
-      </Loaded>
+      </QueryResult>
       <Pager next={list.data?.nextPageToken} />
       {admin && <Dialogs chosen={list.data?.workspaces.find(({ name }) => idOf(name) === about)} />}
     </Section>
@@ -59,7 +59,7 @@ export function Workspaces(): ReactNode {
 }
 
 function Dialogs({ chosen }: { chosen?: Workspace }): ReactNode {
-  const { dialog, about } = useAsked();
+  const { dialog, about } = useDialog();
   return (
     <>
       {dialog === "new" && (
@@ -68,7 +68,7 @@ function Dialogs({ chosen }: { chosen?: Workspace }): ReactNode {
           action="Create workspace"
           method={createWorkspace}
           outdates={listWorkspaces}
-          request={(form) => ({ workspaceId: typed(form, "id"), displayName: typed(form, "name") })}
+          request={(form) => ({ workspaceId: fieldValue(form, "id"), displayName: fieldValue(form, "name") })}
         >
           <TextInput name="id" label="ID" description={idRule.title} required data-autofocus {...idRule} />
           <TextInput name="name" label="Name" maxLength={200} />
@@ -80,7 +80,7 @@ function Dialogs({ chosen }: { chosen?: Workspace }): ReactNode {
           action="Save"
           method={updateWorkspace}
           outdates={listWorkspaces}
-          request={(form) => ({ workspace: { name: chosen.name, displayName: typed(form, "name") } })}
+          request={(form) => ({ workspace: { name: chosen.name, displayName: fieldValue(form, "name") } })}
         >
           <TextInput name="name" label="Name" maxLength={200} defaultValue={chosen.displayName} data-autofocus />
         </CallDialog>

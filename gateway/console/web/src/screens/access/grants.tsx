@@ -1,13 +1,13 @@
 import { Badge, Checkbox, NativeSelect, TextInput } from "@mantine/core";
 import { type AccessGrant, AccessService } from "@v1/access_pb";
 import { type ReactNode, useState } from "react";
-import { useCaller, useMay } from "../../api/caller";
-import { useRead } from "../../api/calls";
-import { typed } from "../../ui/asked";
+import { useCaller, useHasRole } from "../../api/caller";
+import { useCallQuery } from "../../api/calls";
 import { idOf } from "../../ui/format";
-import { Problem } from "../../ui/Loaded";
+import { fieldValue } from "../../ui/forms";
+import { ErrorAlert } from "../../ui/QueryResult";
 
-type Place = Pick<AccessGrant, "workspace" | "knowledgeBase">;
+type RoleScope = Pick<AccessGrant, "workspace" | "knowledgeBase">;
 
 /** The rule for workspace ids. */
 export const idRule = {
@@ -28,7 +28,7 @@ const roles = [
   { value: "admin", label: "admin: also manage access" },
 ];
 
-export function placeOf(grant?: Place): string {
+export function describeScope(grant?: RoleScope): string {
   if (grant?.knowledgeBase) {
     return `knowledge base ${grant.knowledgeBase}`;
   }
@@ -36,10 +36,10 @@ export function placeOf(grant?: Place): string {
 }
 
 export function Grants({ grants }: { grants: AccessGrant[] }): ReactNode {
-  const distinct = new Map(grants.map((grant) => [grant.role + placeOf(grant), grant]));
+  const distinct = new Map(grants.map((grant) => [grant.role + describeScope(grant), grant]));
   return [...distinct].map(([key, grant]) => (
     <div key={key}>
-      <Badge color={grant.role === "admin" ? "violet" : "gray"}>{grant.role}</Badge> in {placeOf(grant)}
+      <Badge color={grant.role === "admin" ? "violet" : "gray"}>{grant.role}</Badge> in {describeScope(grant)}
       {grant.allDocuments && ", all documents"}
     </div>
   ));
@@ -55,11 +55,11 @@ export function RoleField(): ReactNode {
 }
 
 /** Fields for the scope of a role, limited to the scopes in which the user is an admin. */
-export function PlaceFields(): ReactNode {
-  const everywhere = useMay("admin");
+export function RoleScopeFields(): ReactNode {
+  const everywhere = useHasRole("admin");
   const own = useCaller()?.grants.filter(({ role }) => role === "admin") ?? [];
   const [scope, setScope] = useState(everywhere ? "tenant" : "kb");
-  const all = useRead(AccessService.method.listWorkspaces, { pageSize: 1000 }, { enabled: scope === "workspace" });
+  const all = useCallQuery(AccessService.method.listWorkspaces, { pageSize: 1000 }, { enabled: scope === "workspace" });
   const workspaces = all.data?.workspaces
     .map(({ name }) => idOf(name))
     .filter((id) => everywhere || own.some(({ workspace }) => workspace === id));
@@ -81,15 +81,15 @@ export function PlaceFields(): ReactNode {
           {...knowledgeBaseIdRule}
         />
       )}
-      <Problem error={all.error} />
+      <ErrorAlert error={all.error} />
     </>
   );
 }
 
-export function placeIn(form: FormData): Place {
-  return { workspace: typed(form, "workspace"), knowledgeBase: typed(form, "kb") };
+export function scopeFromForm(form: FormData): RoleScope {
+  return { workspace: fieldValue(form, "workspace"), knowledgeBase: fieldValue(form, "kb") };
 }
 
-export function grantIn(form: FormData): Place & { role: string; allDocuments: boolean } {
-  return { role: typed(form, "role"), allDocuments: form.has("all"), ...placeIn(form) };
+export function grantFromForm(form: FormData): RoleScope & { role: string; allDocuments: boolean } {
+  return { role: fieldValue(form, "role"), allDocuments: form.has("all"), ...scopeFromForm(form) };
 }

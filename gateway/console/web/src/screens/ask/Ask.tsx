@@ -2,53 +2,53 @@ import { Button, Group, SimpleGrid, Stack, TextInput } from "@mantine/core";
 import type { UseQueryResult } from "@tanstack/react-query";
 import { type SearchRequest, type SearchResponse, SearchService } from "@v1/search_pb";
 import { type ReactNode, useEffect, useState } from "react";
-import { readAgain, useRead } from "../../api/calls";
-import { type Changes, queryOf, useAddress } from "../../ui/address";
+import { invalidate, useCallQuery } from "../../api/calls";
 import { Facets } from "../../ui/Facets";
 import { KbPage } from "../../ui/KbPage";
-import { Empty, Loaded } from "../../ui/Loaded";
 import { Section } from "../../ui/Page";
-import { Answer } from "./Answer";
+import { EmptyState, QueryResult } from "../../ui/QueryResult";
+import { buildQuery, type ParamChanges, useUrlParams } from "../../ui/urlParams";
+import { SearchResults } from "./SearchResults";
 import { SettingsFields } from "./SettingsFields";
 import { Suggestions, suggestionsId } from "./Suggestions";
-import { optionNames, requestOf, type Side } from "./settings";
+import { optionNames, requestFromUrl, type Side } from "./settings";
 
 function useSearch(request: SearchRequest, enabled: boolean): UseQueryResult<SearchResponse> {
-  return useRead(SearchService.method.search, { ...request, explain: true }, { enabled, gcTime: 60_000 });
+  return useCallQuery(SearchService.method.search, { ...request, explain: true }, { enabled, gcTime: 60_000 });
 }
 
 export default function Ask({ kb }: { kb: string }): ReactNode {
-  const [address] = useAddress();
+  const [address] = useUrlParams();
   const asked = Boolean(address.get("q"));
   const sides: Side[] = address.has("compare") ? ["", "b."] : [""];
-  const first = useSearch(requestOf(kb, address, ""), asked);
-  const second = useSearch(requestOf(kb, address, "b."), asked && sides.length > 1);
+  const first = useSearch(requestFromUrl(kb, address, ""), asked);
+  const second = useSearch(requestFromUrl(kb, address, "b."), asked && sides.length > 1);
   return (
     <KbPage kb={kb}>
       {() => (
         <>
-          <Question kb={kb} sides={sides} />
+          <SearchForm kb={kb} sides={sides} />
           {asked ? (
             <SimpleGrid cols={{ base: 1, sm: sides.length }}>
               {sides.map((side) => (
                 <Section key={side} title={sides.length === 1 ? "Results" : side ? "Results B" : "Results A"}>
-                  <Loaded of={side ? second : first}>
+                  <QueryResult of={side ? second : first}>
                     {(found) => (
-                      <Answer
+                      <SearchResults
                         side={side}
-                        request={requestOf(kb, address, side)}
+                        request={requestFromUrl(kb, address, side)}
                         found={found}
                         other={sides.length > 1 ? (side ? first : second).data : undefined}
                       />
                     )}
-                  </Loaded>
+                  </QueryResult>
                 </Section>
               ))}
             </SimpleGrid>
           ) : (
-            <Empty title="Search this knowledge base">
+            <EmptyState title="Search this knowledge base">
               Each hit links to its passage in the source document and shows how it was scored.
-            </Empty>
+            </EmptyState>
           )}
         </>
       )}
@@ -57,20 +57,20 @@ export default function Ask({ kb }: { kb: string }): ReactNode {
 }
 
 /** The search form. Edits stay in local state until they are submitted to the URL. */
-function Question({ kb, sides }: { kb: string; sides: Side[] }): ReactNode {
-  const [address, go] = useAddress();
-  const [typed, setTyped] = useState<Changes>({});
+function SearchForm({ kb, sides }: { kb: string; sides: Side[] }): ReactNode {
+  const [address, go] = useUrlParams();
+  const [typed, setTyped] = useState<ParamChanges>({});
   useEffect(() => {
     const forget = (): void => setTyped({});
     addEventListener("popstate", forget);
     return () => removeEventListener("popstate", forget);
   }, []);
-  const shown = new URLSearchParams(queryOf(typed, String(address)));
-  const type = (more: Changes): void => setTyped({ ...typed, ...more });
-  function ask(more: Changes = {}): void {
+  const shown = new URLSearchParams(buildQuery(typed, String(address)));
+  const type = (more: ParamChanges): void => setTyped({ ...typed, ...more });
+  function ask(more: ParamChanges = {}): void {
     const changes = { ...typed, ...more };
-    if (queryOf(changes, location.search) === queryOf({}, location.search)) {
-      void readAgain(SearchService.method.search);
+    if (buildQuery(changes, location.search) === buildQuery({}, location.search)) {
+      void invalidate(SearchService.method.search);
     } else {
       go(changes);
     }

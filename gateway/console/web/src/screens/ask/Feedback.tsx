@@ -2,16 +2,16 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { Button, Group, Paper, Text, TextInput } from "@mantine/core";
 import { FeedbackKind, type FeedbackSchema, type Hit, type SearchRequest, SearchService } from "@v1/search_pb";
 import { type ReactNode, useState } from "react";
-import { useChange } from "../../api/calls";
-import { Problem } from "../../ui/Loaded";
-import { firstOf } from "./settings";
+import { useCallMutation } from "../../api/calls";
+import { ErrorAlert } from "../../ui/QueryResult";
+import { primaryKb } from "./settings";
 
-type Said = MessageInitShape<typeof FeedbackSchema>;
+type FeedbackInit = MessageInitShape<typeof FeedbackSchema>;
 
 export function HitFeedback({ request, hit }: { request: SearchRequest; hit: Hit }): ReactNode {
   const about = { query: request.query, document: hit.document, chunk: hit.chunk };
   return (
-    <Choices
+    <FeedbackButtons
       kb={hit.document.split("/")[1] ?? ""}
       choices={[
         ["Relevant", { ...about, kind: FeedbackKind.RIGHT }],
@@ -24,7 +24,7 @@ export function HitFeedback({ request, hit }: { request: SearchRequest; hit: Hit
 export function AnswerFeedback({ request }: { request: SearchRequest }): ReactNode {
   const [comment, setComment] = useState("");
   const about = { query: request.query, comment };
-  const ratings = [1, 2, 3, 4, 5].map((rating): [string, Said] => [String(rating), { ...about, rating }]);
+  const ratings = [1, 2, 3, 4, 5].map((rating): [string, FeedbackInit] => [String(rating), { ...about, rating }]);
   return (
     <Paper p="md" role="group" aria-label="Rate these results">
       <Text size="sm" mb="xs">
@@ -40,15 +40,24 @@ export function AnswerFeedback({ request }: { request: SearchRequest }): ReactNo
           value={comment}
           onChange={(event) => setComment(event.target.value)}
         />
-        <Choices kb={firstOf(request)} choices={[...ratings, ["Missing", { ...about, kind: FeedbackKind.MISSING }]]} />
+        <FeedbackButtons
+          kb={primaryKb(request)}
+          choices={[...ratings, ["Missing", { ...about, kind: FeedbackKind.MISSING }]]}
+        />
       </Group>
     </Paper>
   );
 }
 
 /** Buttons that each send one piece of feedback. A second click sends no duplicate. */
-export function Choices({ kb, choices }: { kb: string; choices: [label: string, said: Said][] }): ReactNode {
-  const give = useChange(SearchService.method.giveFeedback, SearchService.method.listFeedback);
+export function FeedbackButtons({
+  kb,
+  choices,
+}: {
+  kb: string;
+  choices: [label: string, said: FeedbackInit][];
+}): ReactNode {
+  const give = useCallMutation(SearchService.method.giveFeedback, SearchService.method.listFeedback);
   return (
     <Group gap={4}>
       {choices.map(([label, feedback]) => {
@@ -65,7 +74,7 @@ export function Choices({ kb, choices }: { kb: string; choices: [label: string, 
           </Button>
         );
       })}
-      <Problem error={give.error} />
+      <ErrorAlert error={give.error} />
     </Group>
   );
 }

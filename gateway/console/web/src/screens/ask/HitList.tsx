@@ -7,9 +7,9 @@ import { renderMarked } from "../../text/excerpt";
 import { markedText } from "../../text/marks";
 import "../../text/prose.css";
 import { nameOf, trailOf, withoutHeadings } from "../../text/passage";
-import { documentPath } from "../../ui/address";
 import { FileIcon } from "../../ui/FileIcon";
 import { Restricted } from "../../ui/Restricted";
+import { documentPath } from "../../ui/urlParams";
 
 /** Lists hits with their citations. `below` renders extra content in the last line of each. */
 export function HitList({ hits, below }: { hits: Hit[]; below?: (hit: Hit) => ReactNode }): ReactNode {

@@ -1,8 +1,8 @@
 import { Button, Text } from "@mantine/core";
 import { type Hit, type SearchRequest, type SearchResponse, SearchService } from "@v1/search_pb";
 import { type ReactNode, useState } from "react";
-import { useChange } from "../../api/calls";
-import { Problem } from "../../ui/Loaded";
+import { useCallMutation } from "../../api/calls";
+import { ErrorAlert } from "../../ui/QueryResult";
 
 interface Props {
   request: SearchRequest;
@@ -13,7 +13,7 @@ interface Props {
 /** Shows the hits of a search, and appends its further pages on request. */
 export function MoreHits({ request, first, children }: Props): ReactNode {
   const [loaded, setLoaded] = useState([first]);
-  const next = useChange(SearchService.method.search);
+  const next = useCallMutation(SearchService.method.search);
   const pages = loaded[0] === first ? loaded : [first];
   const last = pages.at(-1) ?? first;
   const load = (): void =>
@@ -27,7 +27,7 @@ export function MoreHits({ request, first, children }: Props): ReactNode {
           More results
         </Button>
       )}
-      <Problem error={next.error} />
+      <ErrorAlert error={next.error} />
     </>
   );
 }

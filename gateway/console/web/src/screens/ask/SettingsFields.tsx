@@ -1,6 +1,6 @@
 import { Fieldset, Group, NativeSelect, TextInput } from "@mantine/core";
 import type { ReactNode } from "react";
-import type { Changes } from "../../ui/address";
+import type { ParamChanges } from "../../ui/urlParams";
 import { ScopeFields } from "./ScopeFields";
 import type { Side } from "./settings";
 
@@ -8,8 +8,8 @@ interface Props {
   side: Side;
   named: boolean;
   values: URLSearchParams;
-  onType(changes: Changes): void;
-  onChoose(changes: Changes): void;
+  onType(changes: ParamChanges): void;
+  onChoose(changes: ParamChanges): void;
 }
 
 const unset = { value: "", label: "Default" };

@@ -18,7 +18,7 @@ export const optionNames = "mode fusion weight hits revision user filter recency
 );
 
 /** Builds a search request from the URL. Unset options default to the knowledge base's settings. */
-export function requestOf(kb: string, address: URLSearchParams, side: Side): SearchRequest {
+export function requestFromUrl(kb: string, address: URLSearchParams, side: Side): SearchRequest {
   const text = (name: string): string => address.get(side + name) ?? "";
   const number = (name: string, form: RegExp): number | undefined =>
     form.test(text(name)) ? Number(text(name)) : undefined;
@@ -34,7 +34,7 @@ export function requestOf(kb: string, address: URLSearchParams, side: Side): Sea
   const others = text("also").match(/[^\s,]+/g) ?? [];
   const revision = Number(text("revision"));
   return create(SearchRequestSchema, {
-    ...(others.length > 0 ? { knowledgeBases: [kb, ...others].map(targetOf) } : { knowledgeBase: kb }),
+    ...(others.length > 0 ? { knowledgeBases: [kb, ...others].map(parseTarget) } : { knowledgeBase: kb }),
     pageSize: number("pagesize", /^\d{1,9}$/),
     query: address.get("q") ?? "",
     filter: text("filter"),
@@ -45,12 +45,12 @@ export function requestOf(kb: string, address: URLSearchParams, side: Side): Sea
 }
 
 /** Reads "tickets" or "tickets:0.5". The server rejects what is not a weight. */
-function targetOf(entry: string): { knowledgeBase?: string; weight?: number } {
+function parseTarget(entry: string): { knowledgeBase?: string; weight?: number } {
   const [knowledgeBase, weight] = entry.split(":");
   return { knowledgeBase, weight: weight === undefined ? undefined : Number(weight) };
 }
 
 /** The knowledge base of the screen, which is the first of a search in several. */
-export function firstOf(request: SearchRequest): string {
+export function primaryKb(request: SearchRequest): string {
   return request.knowledgeBases[0]?.knowledgeBase ?? request.knowledgeBase;
 }

@@ -2,26 +2,26 @@ import { Button, Group, Paper, Stack, Switch, Text, Textarea, Title } from "@man
 import { AccessService } from "@v1/access_pb";
 import { type ReactNode, useEffect, useRef, useState } from "react";
 import { Link } from "wouter";
-import { useRead } from "../../api/calls";
+import { useCallQuery } from "../../api/calls";
 import { useValue } from "../../api/value";
 import "../../text/prose.css";
 import type { Config } from "@v1/config_pb";
-import { useAddress } from "../../ui/address";
-import { lines } from "../../ui/asked";
 import { Copyable } from "../../ui/Copyable";
+import { lines } from "../../ui/forms";
 import { KbPage } from "../../ui/KbPage";
-import { Loaded } from "../../ui/Loaded";
-import { Cited, noCitation } from "./Cited";
+import { QueryResult } from "../../ui/QueryResult";
+import { useUrlParams } from "../../ui/urlParams";
+import { CitationPane, noCitation } from "./CitationPane";
 import "./chat.css";
+import { ChatTurn } from "./ChatTurn";
 import { type Conversation, conversationOf } from "./conversation";
-import { Exchange } from "./Exchange";
 
 export default function Chat({ kb }: { kb: string }): ReactNode {
-  const caller = useRead(AccessService.method.whoAmI, {}, { staleTime: 300_000 });
+  const caller = useCallQuery(AccessService.method.whoAmI, {}, { staleTime: 300_000 });
   return (
     <KbPage kb={kb}>
       {({ uid, effectiveConfig }) => (
-        <Loaded of={caller}>
+        <QueryResult of={caller}>
           {({ answersConfigured }) =>
             answersConfigured ? (
               <Dialogue kb={kb} config={effectiveConfig?.config} conversation={conversationOf(kb, uid)} />
@@ -29,7 +29,7 @@ export default function Chat({ kb }: { kb: string }): ReactNode {
               <NoModel kb={kb} />
             )
           }
-        </Loaded>
+        </QueryResult>
       )}
     </KbPage>
   );
@@ -47,7 +47,7 @@ function Dialogue({
   const [research, setResearch] = useState(config?.retrieval?.research ?? false);
   const ask = (question: string): void => void conversation.ask(question, research);
   const turns = useValue(conversation.turns);
-  const [address, go] = useAddress();
+  const [address, go] = useUrlParams();
   const cited = address.get("document");
   const log = useRef<HTMLDivElement>(null);
   const last = turns.at(-1)?.id;
@@ -65,7 +65,7 @@ function Dialogue({
         <div ref={log} className="chat-log" role="log" aria-label="Conversation" tabIndex={0}>
           {turns.length === 0 && <Welcome config={config} onAsk={ask} />}
           {turns.map((turn) => (
-            <Exchange key={turn.id} kb={kb} turn={turn} onRetry={() => ask(turn.question)} />
+            <ChatTurn key={turn.id} kb={kb} turn={turn} onRetry={() => ask(turn.question)} />
           ))}
         </div>
         <Composer
@@ -82,7 +82,7 @@ function Dialogue({
           />
         </Composer>
       </Paper>
-      {cited && <Cited key={cited} name={`knowledgeBases/${kb}/documents/${cited}`} />}
+      {cited && <CitationPane key={cited} name={`knowledgeBases/${kb}/documents/${cited}`} />}
     </div>
   );
 }

@@ -2,11 +2,11 @@ import { Alert, Badge } from "@mantine/core";
 import { HealthState } from "@v1/cluster_pb";
 import type { ReactNode } from "react";
 import { Redirect } from "wouter";
-import { count, words } from "../../ui/format";
-import { Loaded } from "../../ui/Loaded";
+import { count, formatEnum } from "../../ui/format";
 import { Page } from "../../ui/Page";
+import { QueryResult } from "../../ui/QueryResult";
+import { RelativeTime } from "../../ui/RelativeTime";
 import { TabLinks } from "../../ui/TabLinks";
-import { When } from "../../ui/When";
 import { Breakers } from "./Breakers";
 import { DeadLetters } from "./DeadLetters";
 import { Generations } from "./Generations";
@@ -49,7 +49,7 @@ export default function Cluster({ tab }: { tab?: string }): ReactNode {
       actions={
         health && (
           <Badge size="lg" role="status" color={healthColours[health.state]}>
-            {health.state === HealthState.OK ? "healthy" : words(HealthState[health.state])}
+            {health.state === HealthState.OK ? "healthy" : formatEnum(HealthState[health.state])}
           </Badge>
         )
       }
@@ -62,7 +62,7 @@ export default function Cluster({ tab }: { tab?: string }): ReactNode {
           ))}
         </Alert>
       )}
-      <Loaded of={read}>{(map) => <current.Content map={map} />}</Loaded>
+      <QueryResult of={read}>{(map) => <current.Content map={map} />}</QueryResult>
     </Page>
   );
 }
@@ -73,7 +73,7 @@ function summary({ view, health }: ClusterMap): ReactNode {
   }
   return (
     <>
-      {count(health?.activeMembers ?? 0, "member")} · last change <When time={view.commitTime} />
+      {count(health?.activeMembers ?? 0, "member")} · last change <RelativeTime time={view.commitTime} />
     </>
   );
 }

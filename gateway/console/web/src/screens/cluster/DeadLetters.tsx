@@ -1,14 +1,14 @@
 import { Badge } from "@mantine/core";
 import { ClusterService, type DeadLetter } from "@v1/cluster_pb";
 import type { ReactNode } from "react";
-import { useRead } from "../../api/calls";
-import { useAsked } from "../../ui/asked";
+import { useCallQuery } from "../../api/calls";
 import { CallDialog } from "../../ui/CallDialog";
-import { idOf, words } from "../../ui/format";
-import { Empty, Loaded } from "../../ui/Loaded";
+import { type Columns, DataTable, Pager, RowAction, Subtext, usePageToken } from "../../ui/DataTable";
+import { formatEnum, idOf } from "../../ui/format";
+import { useDialog } from "../../ui/forms";
 import { Section } from "../../ui/Page";
-import { Aside, type Columns, Pager, Records, RowAction, usePageToken } from "../../ui/Records";
-import { When } from "../../ui/When";
+import { EmptyState, QueryResult } from "../../ui/QueryResult";
+import { RelativeTime } from "../../ui/RelativeTime";
 
 const { listDeadLetters, retryDeadLetter } = ClusterService.method;
 
@@ -19,26 +19,26 @@ const columns: Columns<DeadLetter> = {
   Document: (letter) => (
     <>
       <b>{nameOf(letter)}</b>
-      <Aside>{letter.document}</Aside>
+      <Subtext>{letter.document}</Subtext>
     </>
   ),
   Tenant: ({ tenant }) => idOf(tenant),
-  Reason: ({ reason }) => <Badge color="red">{words(reason)}</Badge>,
-  Failed: ({ time }) => <When time={time} />,
+  Reason: ({ reason }) => <Badge color="red">{formatEnum(reason)}</Badge>,
+  Failed: ({ time }) => <RelativeTime time={time} />,
 };
 
 export function DeadLetters(): ReactNode {
-  const list = useRead(listDeadLetters, { pageToken: usePageToken() }, { refetchInterval: 10_000 });
-  const { dialog, about, open } = useAsked();
+  const list = useCallQuery(listDeadLetters, { pageToken: usePageToken() }, { refetchInterval: 10_000 });
+  const { dialog, about, open } = useDialog();
   const chosen = list.data?.deadLetters.find((letter) => keyOf(letter) === about);
   return (
     <Section
       title="Dead letters"
       about="Documents whose processing was abandoned because every attempt failed or crashed the node."
     >
-      <Loaded of={list}>
+      <QueryResult of={list}>
         {({ deadLetters }) => (
-          <Records
+          <DataTable
             label="Dead letters"
             rows={deadLetters}
             keyOf={keyOf}
@@ -47,10 +47,10 @@ export function DeadLetters(): ReactNode {
               <RowAction verb="Retry" of={nameOf(letter)} onClick={() => open("retry", keyOf(letter))} />
             )}
           >
-            <Empty title="No dead letters" />
-          </Records>
+            <EmptyState title="No dead letters" />
+          </DataTable>
         )}
-      </Loaded>
+      </QueryResult>
       <Pager next={list.data?.nextPageToken} />
       {dialog === "retry" && chosen && (
         <CallDialog

@@ -2,11 +2,11 @@ import { Badge, Progress } from "@mantine/core";
 import type { GenerationBuild } from "@v1/cluster_pb";
 import { GenerationState } from "@v1/knowledge_base_pb";
 import type { ReactNode } from "react";
-import { count, idOf, words } from "../../ui/format";
-import { Empty } from "../../ui/Loaded";
+import { type Columns, DataTable, Subtext } from "../../ui/DataTable";
+import { count, formatEnum, idOf } from "../../ui/format";
 import { Section } from "../../ui/Page";
-import { Aside, type Columns, Records } from "../../ui/Records";
-import { When } from "../../ui/When";
+import { EmptyState } from "../../ui/QueryResult";
+import { RelativeTime } from "../../ui/RelativeTime";
 import type { ClusterMap } from "./map";
 
 const states: Partial<Record<GenerationState, { label: string; colour: string }>> = {
@@ -22,13 +22,13 @@ const columns: Columns<GenerationBuild & { node: string }> = {
       <b>
         {idOf(tenant)}/{idOf(knowledgeBase)}
       </b>
-      <Aside>on {node}</Aside>
+      <Subtext>on {node}</Subtext>
     </>
   ),
   Generation: ({ number, model }) => (
     <>
       {count(number)}
-      <Aside>{model}</Aside>
+      <Subtext>{model}</Subtext>
     </>
   ),
   State: ({ state, waitReason, interimCount, remainingCount }) => (
@@ -38,7 +38,7 @@ const columns: Columns<GenerationBuild & { node: string }> = {
       ) : (
         <Badge color={states[state]?.colour}>{states[state]?.label}</Badge>
       )}
-      {waitReason && <Aside>waiting: {words(waitReason)}</Aside>}
+      {waitReason && <Subtext>waiting: {formatEnum(waitReason)}</Subtext>}
     </>
   ),
   Progress: ({ remainingCount, documentCount }) => (
@@ -49,12 +49,12 @@ const columns: Columns<GenerationBuild & { node: string }> = {
         color="var(--mantine-color-teal-text)"
         value={Math.floor(100 - (100 * Number(remainingCount)) / Math.max(1, Number(documentCount)))}
       />
-      <Aside>
+      <Subtext>
         {count(remainingCount)} of {count(documentCount, "document")} remaining
-      </Aside>
+      </Subtext>
     </>
   ),
-  Started: ({ beginTime }) => <When time={beginTime} otherwise="unknown" />,
+  Started: ({ beginTime }) => <RelativeTime time={beginTime} otherwise="unknown" />,
 };
 
 export function Generations({ map }: { map: ClusterMap }): ReactNode {
@@ -66,16 +66,16 @@ export function Generations({ map }: { map: ClusterMap }): ReactNode {
       title="Reindexes in progress"
       about="Knowledge bases that are building a new generation (index version) while they keep serving searches."
     >
-      <Records
+      <DataTable
         label="Reindexing"
         rows={rows}
         keyOf={(row) => `${row.node}/${row.tenant}/${row.knowledgeBase}`}
         columns={columns}
       >
-        <Empty title="No reindex in progress">
+        <EmptyState title="No reindex in progress">
           A reindex starts when the embedding model changes or a tenant requests one.
-        </Empty>
-      </Records>
+        </EmptyState>
+      </DataTable>
     </Section>
   );
 }

@@ -1,13 +1,13 @@
 import { NativeSelect, TextInput } from "@mantine/core";
 import { ClusterService } from "@v1/cluster_pb";
 import type { ReactNode } from "react";
-import { useRead } from "../../api/calls";
-import { useAddress } from "../../ui/address";
-import { typed, useAsked } from "../../ui/asked";
+import { useCallQuery } from "../../api/calls";
 import { CallDialog } from "../../ui/CallDialog";
-import { idOf, words } from "../../ui/format";
-import { Empty, Loaded } from "../../ui/Loaded";
-import { Records } from "../../ui/Records";
+import { DataTable } from "../../ui/DataTable";
+import { formatEnum, idOf } from "../../ui/format";
+import { fieldValue, useDialog } from "../../ui/forms";
+import { EmptyState, QueryResult } from "../../ui/QueryResult";
+import { useUrlParams } from "../../ui/urlParams";
 import { type ClusterMap, getClusterMap, liveNodes, tenantRule } from "./map";
 
 const { drainNode, relocateTenant, rebalance } = ClusterService.method;
@@ -15,7 +15,7 @@ const { drainNode, relocateTenant, rebalance } = ClusterService.method;
 const moveReasons: Record<string, string> = { SICK: "unhealthy", HOME: "default node has capacity" };
 
 export function MoveDialogs({ map }: { map: ClusterMap }): ReactNode {
-  const { dialog, about } = useAsked();
+  const { dialog, about } = useDialog();
   return (
     <>
       {dialog === "drain" && (
@@ -46,7 +46,7 @@ export function MoveDialogs({ map }: { map: ClusterMap }): ReactNode {
 }
 
 function Relocate({ map }: { map: ClusterMap }): ReactNode {
-  const [address] = useAddress();
+  const [address] = useUrlParams();
   const tenants = new Set(map.nodes.flatMap(({ activations }) => activations.map(({ tenant }) => idOf(tenant))));
   return (
     <CallDialog
@@ -55,7 +55,7 @@ function Relocate({ map }: { map: ClusterMap }): ReactNode {
       action="Relocate"
       method={relocateTenant}
       outdates={getClusterMap}
-      request={(form) => ({ tenant: typed(form, "tenant"), node: typed(form, "node") })}
+      request={(form) => ({ tenant: fieldValue(form, "tenant"), node: fieldValue(form, "node") })}
     >
       <TextInput
         name="tenant"
@@ -77,7 +77,7 @@ function Relocate({ map }: { map: ClusterMap }): ReactNode {
 }
 
 function Rebalance(): ReactNode {
-  const plan = useRead(rebalance, { dryRun: true }, { gcTime: 0 });
+  const plan = useCallQuery(rebalance, { dryRun: true }, { gcTime: 0 });
   return (
     <CallDialog
       title="Rebalance"
@@ -88,22 +88,22 @@ function Rebalance(): ReactNode {
       outdates={getClusterMap}
       request={() => ({})}
     >
-      <Loaded of={plan}>
+      <QueryResult of={plan}>
         {({ moves }) => (
-          <Records
+          <DataTable
             label="Moves"
             rows={moves}
             keyOf={({ tenant }) => tenant}
             columns={{
               Tenant: ({ tenant }) => idOf(tenant),
               Move: ({ from, to }) => `${idOf(from)} to ${idOf(to)}`,
-              Reason: ({ reason }) => moveReasons[reason] ?? words(reason),
+              Reason: ({ reason }) => moveReasons[reason] ?? formatEnum(reason),
             }}
           >
-            <Empty title="No moves are needed" />
-          </Records>
+            <EmptyState title="No moves are needed" />
+          </DataTable>
         )}
-      </Loaded>
+      </QueryResult>
     </CallDialog>
   );
 }

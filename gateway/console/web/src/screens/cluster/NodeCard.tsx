@@ -1,11 +1,11 @@
 import { Badge, Group, Paper, Progress, Text, Title } from "@mantine/core";
 import { type Activation, type MappedNode, type Node, NodeState } from "@v1/cluster_pb";
 import type { ReactNode } from "react";
-import { useAddress } from "../../ui/address";
-import { useAsked } from "../../ui/asked";
-import { count, idOf, took, words } from "../../ui/format";
-import { Aside, RowAction } from "../../ui/Records";
-import { When } from "../../ui/When";
+import { RowAction, Subtext } from "../../ui/DataTable";
+import { count, formatDuration, formatEnum, idOf } from "../../ui/format";
+import { useDialog } from "../../ui/forms";
+import { RelativeTime } from "../../ui/RelativeTime";
+import { useUrlParams } from "../../ui/urlParams";
 import { Figures } from "./Figures";
 
 const stateColours: Record<string, string> = { live: "teal", joining: "blue", draining: "yellow", dead: "red" };
@@ -20,9 +20,9 @@ interface Props {
 }
 
 export function NodeCard({ node, work, colour, share, mayDrain }: Props): ReactNode {
-  const { open } = useAsked();
+  const { open } = useDialog();
   const name = idOf(node.name);
-  const state = node.state === NodeState.ABSENT ? "not a member" : words(NodeState[node.state]);
+  const state = node.state === NodeState.ABSENT ? "not a member" : formatEnum(NodeState[node.state]);
   const answered = node.startTime !== undefined;
   const figures = {
     Partitions: `${Math.round(100 * share)} %`,
@@ -43,15 +43,15 @@ export function NodeCard({ node, work, colour, share, mayDrain }: Props): ReactN
             <RowAction verb="Drain" of={name} onClick={() => open("drain", name)} />
           )}
         </Group>
-        <Aside>
+        <Subtext>
           {[node.apiAddress, node.zone, node.roles.join(", "), node.self && "serving this page"]
             .filter(Boolean)
             .join(" · ")}
-        </Aside>
+        </Subtext>
         {answered && (
-          <Aside>
-            Version {node.version}, started <When time={node.startTime} />
-          </Aside>
+          <Subtext>
+            Version {node.version}, started <RelativeTime time={node.startTime} />
+          </Subtext>
         )}
       </div>
       <Figures figures={figures} />
@@ -63,9 +63,9 @@ export function NodeCard({ node, work, colour, share, mayDrain }: Props): ReactN
       ))}
       {answered && <Grains grains={work.activations} />}
       {work.moreActivations && (
-        <Aside>Showing the first {work.activations.length}. Use Placement below to find others.</Aside>
+        <Subtext>Showing the first {work.activations.length}. Use Placement below to find others.</Subtext>
       )}
-      {node.pendingHandovers > 0 && <Aside>Pending handoffs: {count(node.pendingHandovers)}</Aside>}
+      {node.pendingHandovers > 0 && <Subtext>Pending handoffs: {count(node.pendingHandovers)}</Subtext>}
     </Paper>
   );
 }
@@ -77,7 +77,7 @@ function Load({ percent }: { percent: number }): ReactNode {
   const colour = percent > overloaded ? "var(--mantine-color-red-text)" : "var(--node)";
   return (
     <Group gap="xs">
-      <Aside>Load</Aside>
+      <Subtext>Load</Subtext>
       <Progress flex={1} aria-label="Load" value={Math.min(100, percent)} color={colour} />
       <Text size="sm" fw={600} w={44} ta="end">
         {percent} %
@@ -87,9 +87,9 @@ function Load({ percent }: { percent: number }): ReactNode {
 }
 
 function Grains({ grains }: { grains: Activation[] }): ReactNode {
-  const [address, change] = useAddress();
+  const [address, change] = useUrlParams();
   if (grains.length === 0) {
-    return <Aside>Nothing in memory</Aside>;
+    return <Subtext>Nothing in memory</Subtext>;
   }
   return (
     <Group gap={6}>
@@ -106,7 +106,7 @@ function Grains({ grains }: { grains: Activation[] }): ReactNode {
             data-grain={name}
             data-leaving={grain.stopping}
             aria-pressed={chosen}
-            title={`${count(grain.served, "call")} served, ${grain.queued} queued, idle for ${took(grain.idle)}`}
+            title={`${count(grain.served, "call")} served, ${grain.queued} queued, idle for ${formatDuration(grain.idle)}`}
             onClick={() => change(chosen ? { tenant: "", kb: "" } : { tenant, kb })}
           >
             {name}

@@ -1,23 +1,23 @@
 import { Button, Text } from "@mantine/core";
 import type { ClusterView, ViewOverride } from "@v1/cluster_pb";
 import type { ReactNode } from "react";
-import { useAsked } from "../../ui/asked";
+import { type Columns, DataTable, RowAction } from "../../ui/DataTable";
 import { idOf } from "../../ui/format";
+import { useDialog } from "../../ui/forms";
 import { Section } from "../../ui/Page";
-import { type Columns, Records, RowAction } from "../../ui/Records";
-import { useGliding } from "./gliding";
-import { Lookup } from "./Lookup";
+import { useHandoverAnimation } from "./handoverAnimation";
 import { MoveDialogs } from "./MoveDialogs";
 import { type ClusterMap, isMoving, liveNodes, nodesOf } from "./map";
 import { NodeCard } from "./NodeCard";
+import { PlacementLookup } from "./PlacementLookup";
 import "./cluster.css";
 
 const colours = ["teal", "blue", "violet", "orange", "green", "yellow"];
 const colourOf = (index: number): string => `var(--mantine-color-${colours[index % colours.length]}-text)`;
 
 export function NodeMap({ map }: { map: ClusterMap }): ReactNode {
-  const { open } = useAsked();
-  const board = useGliding();
+  const { open } = useDialog();
+  const board = useHandoverAnimation();
   const partitions = Math.max(
     1,
     nodesOf(map).reduce((sum, node) => sum + node.partitions, 0),
@@ -58,7 +58,7 @@ export function NodeMap({ map }: { map: ClusterMap }): ReactNode {
           )}
         </div>
       </Section>
-      <Lookup view={map.view} />
+      <PlacementLookup view={map.view} />
       {map.view && <Relocated view={map.view} />}
       {map.view && <MoveDialogs map={map} />}
     </>
@@ -91,11 +91,11 @@ const relocatedColumns: Columns<ViewOverride> = {
 };
 
 function Relocated({ view }: { view: ClusterView }): ReactNode {
-  const { open } = useAsked();
+  const { open } = useDialog();
   return (
     view.overrides.length > 0 && (
       <Section title="Relocated tenants" about="These tenants are pinned to one node, overriding the partition table.">
-        <Records
+        <DataTable
           label="Relocated tenants"
           rows={view.overrides}
           keyOf={({ tenant }) => tenant}

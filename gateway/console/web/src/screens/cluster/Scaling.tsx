@@ -2,11 +2,11 @@ import { Alert, Badge, Group, Paper, Stack, Text, Title } from "@mantine/core";
 import { ClusterService } from "@v1/cluster_pb";
 import { type ScalingDecision, ScalingGroup } from "@v1/scaling_pb";
 import type { ReactNode } from "react";
-import { useRead } from "../../api/calls";
-import { count, idOf, took } from "../../ui/format";
-import { Empty, Loaded } from "../../ui/Loaded";
+import { useCallQuery } from "../../api/calls";
+import { Subtext } from "../../ui/DataTable";
+import { count, formatDuration, idOf } from "../../ui/format";
 import { Section } from "../../ui/Page";
-import { Aside } from "../../ui/Records";
+import { EmptyState, QueryResult } from "../../ui/QueryResult";
 import { Figures } from "./Figures";
 import type { ClusterMap } from "./map";
 
@@ -26,18 +26,18 @@ export function Scaling({ map }: { map: ClusterMap }): ReactNode {
       {map.view ? (
         <Plan />
       ) : (
-        <Empty title="A standalone server has no scaling plan">
+        <EmptyState title="A standalone server has no scaling plan">
           To scale out, run several nodes that share a PostgreSQL database.
-        </Empty>
+        </EmptyState>
       )}
     </Section>
   );
 }
 
 function Plan(): ReactNode {
-  const plan = useRead(ClusterService.method.getScalingPlan, {}, { refetchInterval: 15_000 });
+  const plan = useCallQuery(ClusterService.method.getScalingPlan, {}, { refetchInterval: 15_000 });
   return (
-    <Loaded of={plan}>
+    <QueryResult of={plan}>
       {({ decisions, unreachableNodes }) => (
         <>
           {unreachableNodes.length > 0 && (
@@ -52,7 +52,7 @@ function Plan(): ReactNode {
           </div>
         </>
       )}
-    </Loaded>
+    </QueryResult>
   );
 }
 
@@ -64,7 +64,7 @@ function Decision({ decision }: { decision: ScalingDecision }): ReactNode {
     "Load in 15 min": decision.forecast ? decision.expectedLoad.toFixed(2) : "–",
     ...(group === ScalingGroup.PROCESSING
       ? { Queued: count(decision.queueLength) }
-      : { Latency: decision.latency ? took(decision.latency) : "–" }),
+      : { Latency: decision.latency ? formatDuration(decision.latency) : "–" }),
   };
   return (
     <Paper component="article" aria-label={groups[group]} p="md">
@@ -86,7 +86,7 @@ function Decision({ decision }: { decision: ScalingDecision }): ReactNode {
           </Text>
         ))}
         {decision.sharedWith > 0 && (
-          <Aside>Runs on the same nodes as {groups[decision.sharedWith]}. The larger target applies.</Aside>
+          <Subtext>Runs on the same nodes as {groups[decision.sharedWith]}. The larger target applies.</Subtext>
         )}
       </Stack>
     </Paper>

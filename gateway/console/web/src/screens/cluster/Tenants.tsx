@@ -2,15 +2,15 @@ import { Badge, Button, NativeSelect, TextInput } from "@mantine/core";
 import { TenantAdminService } from "@v1/tenant_admin_pb";
 import { type Tenant, TenantState } from "@v1/tenant_pb";
 import { type ReactNode, useState } from "react";
-import { useChange, useRead } from "../../api/calls";
-import { typed, useAsked } from "../../ui/asked";
+import { useCallMutation, useCallQuery } from "../../api/calls";
 import { CallDialog } from "../../ui/CallDialog";
-import { idOf, words } from "../../ui/format";
-import { Empty, Loaded, Problem } from "../../ui/Loaded";
+import { type Columns, DataTable, Pager, RowAction, Subtext, usePageToken } from "../../ui/DataTable";
+import { formatEnum, idOf } from "../../ui/format";
+import { fieldValue, useDialog } from "../../ui/forms";
 import { Section } from "../../ui/Page";
-import { Aside, type Columns, Pager, Records, RowAction, usePageToken } from "../../ui/Records";
-import { When } from "../../ui/When";
-import { Secret } from "../access/Secret";
+import { EmptyState, ErrorAlert, QueryResult } from "../../ui/QueryResult";
+import { RelativeTime } from "../../ui/RelativeTime";
+import { OneTimeSecret } from "../access/OneTimeSecret";
 import { tenantRule } from "./map";
 
 const { listTenants, createTenant, updateTenant, suspendTenant, resumeTenant, deleteTenant, undeleteTenant } =
@@ -22,34 +22,34 @@ const columns: Columns<Tenant> = {
   Tenant: ({ name, displayName }) => (
     <>
       <b>{idOf(name)}</b>
-      <Aside>{displayName}</Aside>
+      <Subtext>{displayName}</Subtext>
     </>
   ),
   Tier: ({ tier }) => tier,
   State: ({ state, suspendReason, purgeTime }) => (
     <>
       <Badge color={state === TenantState.ACTIVE ? "teal" : state === TenantState.SUSPENDED ? "yellow" : "red"}>
-        {words(TenantState[state])}
+        {formatEnum(TenantState[state])}
       </Badge>
-      <Aside>
+      <Subtext>
         {purgeTime ? (
           <>
-            Erased <When time={purgeTime} />
+            Erased <RelativeTime time={purgeTime} />
           </>
         ) : (
           suspendReason
         )}
-      </Aside>
+      </Subtext>
     </>
   ),
 };
 
 export function Tenants(): ReactNode {
-  const list = useRead(listTenants, { pageToken: usePageToken() });
-  const { dialog, about, open } = useAsked();
+  const list = useCallQuery(listTenants, { pageToken: usePageToken() });
+  const { dialog, about, open } = useDialog();
   const [secret, setSecret] = useState("");
-  const resume = useChange(resumeTenant, listTenants);
-  const undelete = useChange(undeleteTenant, listTenants);
+  const resume = useCallMutation(resumeTenant, listTenants);
+  const undelete = useCallMutation(undeleteTenant, listTenants);
   const chosen = list.data?.tenants.find(({ name }) => idOf(name) === about);
   function actions({ name, state }: Tenant): ReactNode {
     const action = (verb: string, onClick = () => open(verb.toLowerCase(), idOf(name))): ReactNode => (
@@ -72,15 +72,15 @@ export function Tenants(): ReactNode {
       about="Each tenant has its own data, keys and quotas."
       actions={<Button onClick={() => open("new")}>New tenant</Button>}
     >
-      {secret && <Secret label="Admin API key" text={secret} onDone={() => setSecret("")} />}
-      <Problem error={resume.error ?? undelete.error} />
-      <Loaded of={list}>
+      {secret && <OneTimeSecret label="Admin API key" text={secret} onDone={() => setSecret("")} />}
+      <ErrorAlert error={resume.error ?? undelete.error} />
+      <QueryResult of={list}>
         {({ tenants }) => (
-          <Records label="Tenants" rows={tenants} keyOf={({ name }) => name} columns={columns} actions={actions}>
-            <Empty title="No tenants" />
-          </Records>
+          <DataTable label="Tenants" rows={tenants} keyOf={({ name }) => name} columns={columns} actions={actions}>
+            <EmptyState title="No tenants" />
+          </DataTable>
         )}
-      </Loaded>
+      </QueryResult>
       <Pager next={list.data?.nextPageToken} />
       {dialog === "new" && <NewTenant onMade={setSecret} />}
       {dialog === "edit" && chosen && <Edit tenant={chosen} />}
@@ -100,9 +100,9 @@ function NewTenant({ onMade }: { onMade(secret: string): void }): ReactNode {
       outdates={listTenants}
       onDone={({ adminKeySecret }) => onMade(adminKeySecret)}
       request={(form) => ({
-        tenantId: typed(form, "id"),
-        displayName: typed(form, "name"),
-        tier: typed(form, "tier"),
+        tenantId: fieldValue(form, "id"),
+        displayName: fieldValue(form, "name"),
+        tier: fieldValue(form, "tier"),
         createAdminKey: true,
       })}
     >
@@ -127,7 +127,7 @@ function Edit({ tenant: { name, displayName, tier, etag } }: { tenant: Tenant })
       action="Save"
       method={updateTenant}
       outdates={listTenants}
-      request={(form) => ({ name, etag, displayName: typed(form, "name"), tier: typed(form, "tier") })}
+      request={(form) => ({ name, etag, displayName: fieldValue(form, "name"), tier: fieldValue(form, "tier") })}
     >
       <TextInput name="name" label="Name" maxLength={200} defaultValue={displayName} data-autofocus />
       <NativeSelect name="tier" label="Tier" data={tiers} defaultValue={tier} />
@@ -144,7 +144,7 @@ function Suspend({ id }: { id: string }): ReactNode {
       danger
       method={suspendTenant}
       outdates={listTenants}
-      request={(form) => ({ name: id, reason: typed(form, "reason") })}
+      request={(form) => ({ name: id, reason: fieldValue(form, "reason") })}
     >
       <TextInput name="reason" label="Reason" description="Only operators see it" maxLength={500} data-autofocus />
     </CallDialog>

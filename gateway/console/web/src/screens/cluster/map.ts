@@ -1,6 +1,6 @@
 import type { UseQueryResult } from "@tanstack/react-query";
 import { ClusterService, type GetClusterMapResponse, type Node, NodeState } from "@v1/cluster_pb";
-import { useRead } from "../../api/calls";
+import { useCallQuery } from "../../api/calls";
 import { idOf } from "../../ui/format";
 
 export const { getClusterMap } = ClusterService.method;
@@ -29,7 +29,7 @@ export function isMoving(map: ClusterMap): boolean {
 
 /** Polls the cluster map while the page is visible, and more often during hand-overs. */
 export function useClusterMap(everyMs: number): UseQueryResult<ClusterMap> {
-  return useRead(
+  return useCallQuery(
     getClusterMap,
     {},
     {

@@ -3,29 +3,29 @@ import { useMutation } from "@tanstack/react-query";
 import { type Document, DocumentService } from "@v1/document_pb";
 import { KnowledgeBaseService } from "@v1/knowledge_base_pb";
 import type { ReactNode } from "react";
-import { useMay } from "../../api/caller";
-import { useChange, useRead } from "../../api/calls";
-import { useAddress } from "../../ui/address";
+import { useHasRole } from "../../api/caller";
+import { useCallMutation, useCallQuery } from "../../api/calls";
 import { idOf } from "../../ui/format";
-import { Problem } from "../../ui/Loaded";
-import { save } from "../../ui/save";
-import { pending } from "../documents/filter";
+import { ErrorAlert } from "../../ui/QueryResult";
+import { saveFile } from "../../ui/saveFile";
+import { useUrlParams } from "../../ui/urlParams";
+import { isPendingState } from "../documents/filter";
 import { DeleteDialog } from "./DeleteDialog";
-import { sourceOf } from "./source";
+import { downloadSource } from "./source";
 
 const { cancelDocument, getDocument, reprocessDocument } = DocumentService.method;
 
 export function Actions({ kb, document }: { kb: string; document: Document }): ReactNode {
   const { name } = document;
   const label = document.displayName || idOf(name);
-  const [address, change] = useAddress();
-  const knowledgeBase = useRead(KnowledgeBaseService.method.getKnowledgeBase, { name: kb }).data?.knowledgeBase;
-  const mayEdit = useMay("editor", knowledgeBase);
-  const mayManage = useMay("admin", knowledgeBase);
-  const download = useMutation({ mutationFn: async () => save(idOf(label), await sourceOf(name, 0n)) });
-  const cancel = useChange(cancelDocument, getDocument);
-  const reprocess = useChange(reprocessDocument, getDocument);
-  const [turn, turnLabel] = pending(document.state) ? [cancel, "Cancel processing"] : [reprocess, "Reprocess"];
+  const [address, change] = useUrlParams();
+  const knowledgeBase = useCallQuery(KnowledgeBaseService.method.getKnowledgeBase, { name: kb }).data?.knowledgeBase;
+  const mayEdit = useHasRole("editor", knowledgeBase);
+  const mayManage = useHasRole("admin", knowledgeBase);
+  const download = useMutation({ mutationFn: async () => saveFile(idOf(label), await downloadSource(name, 0n)) });
+  const cancel = useCallMutation(cancelDocument, getDocument);
+  const reprocess = useCallMutation(reprocessDocument, getDocument);
+  const [turn, turnLabel] = isPendingState(document.state) ? [cancel, "Cancel processing"] : [reprocess, "Reprocess"];
   const close = (): void => change({ dialog: undefined }, { replace: true });
   return (
     <>
@@ -44,7 +44,7 @@ export function Actions({ kb, document }: { kb: string; document: Document }): R
           Delete
         </Button>
       )}
-      <Problem error={download.error ?? turn.error} />
+      <ErrorAlert error={download.error ?? turn.error} />
       {mayEdit && address.get("dialog") === "delete" && (
         <DeleteDialog document={document} mayExclude={mayManage} onClose={close} />
       )}

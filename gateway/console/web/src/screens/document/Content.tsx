@@ -1,10 +1,10 @@
 import { Alert, Stack, Text } from "@mantine/core";
 import { type Document, DocumentService } from "@v1/document_pb";
 import { lazy, type ReactNode, Suspense } from "react";
-import { useRead } from "../../api/calls";
-import { Empty, Problem, Waiting } from "../../ui/Loaded";
-import { pending } from "../documents/filter";
-import { type Place, useChunks, useView, type View } from "./place";
+import { useCallQuery } from "../../api/calls";
+import { EmptyState, ErrorAlert, Spinner } from "../../ui/QueryResult";
+import { isPendingState } from "../documents/filter";
+import { type DocumentLocation, useChunks, useView, type View } from "./location";
 import { TextView } from "./TextView";
 
 const PdfView = lazy(() => import("./PdfView"));
@@ -26,28 +26,28 @@ export function Content({
   const { replaced, ...view } = useView(document);
   if (!document.searchableVersion) {
     return (
-      <Empty title="No text available">
-        {pending(document.state)
+      <EmptyState title="No text available">
+        {isPendingState(document.state)
           ? "The text appears once the document has been parsed."
           : "Processing of this document did not complete."}
-      </Empty>
+      </EmptyState>
     );
   }
   return (
     <Stack>
-      {replaced && <Replaced document={document} place={replaced} />}
-      <AtPlace {...view} alone={alone} asPages={asPages} />
+      {replaced && <ReplacedVersionAlert document={document} place={replaced} />}
+      <ViewAtLocation {...view} alone={alone} asPages={asPages} />
     </Stack>
   );
 }
 
 /** Resolves the chunk and page of a location. A URL needs to give only the offsets, the chunk or the page. */
-function AtPlace({ asPages, ...view }: View & { asPages: boolean }): ReactNode {
+function ViewAtLocation({ asPages, ...view }: View & { asPages: boolean }): ReactNode {
   const { document, place } = view;
-  const sought = soughtFor(place, asPages);
+  const sought = chunkQueryFor(place, asPages);
   const near = useChunks(document, sought, 16);
   if (sought && (!near.data || near.isPlaceholderData))
-    return near.error ? <Problem error={near.error} retry={near.refetch} /> : <Waiting />;
+    return near.error ? <ErrorAlert error={near.error} retry={near.refetch} /> : <Spinner />;
 
   const { cited } = place;
   const chunks = (sought && near.data?.chunks) || [];
@@ -56,14 +56,14 @@ function AtPlace({ asPages, ...view }: View & { asPages: boolean }): ReactNode {
   const found = { ...place, chunk: first?.ordinal ?? place.chunk, page: place.page ?? first?.page };
   const Shown = asPages ? PdfView : TextView;
   return (
-    <Suspense fallback={<Waiting />}>
+    <Suspense fallback={<Spinner />}>
       <Shown {...view} place={found} />
     </Suspense>
   );
 }
 
 /** Offsets take precedence, because they stay valid when the document is chunked again. */
-function soughtFor({ cited, chunk, page }: Place, asPages: boolean): Parameters<typeof useChunks>[1] {
+function chunkQueryFor({ cited, chunk, page }: DocumentLocation, asPages: boolean): Parameters<typeof useChunks>[1] {
   if (cited) return { case: "fromOffset", value: BigInt(cited.from) };
   if (asPages && !page && chunk !== undefined) return { case: "fromOrdinal", value: chunk };
   if (!asPages && page && chunk === undefined) return { case: "fromPage", value: page };
@@ -71,9 +71,15 @@ function soughtFor({ cited, chunk, page }: Place, asPages: boolean): Parameters<
 }
 
 /** Warns that a citation refers to another version, and quotes it if the server still has that text. */
-function Replaced({ document, place: { version = 0, cited } }: { document: Document; place: Place }): ReactNode {
+function ReplacedVersionAlert({
+  document,
+  place: { version = 0, cited },
+}: {
+  document: Document;
+  place: DocumentLocation;
+}): ReactNode {
   const span = cited && { offset: BigInt(cited.from), maxBytes: Math.min(MAX_QUOTE, cited.to - cited.from) };
-  const former = useRead(
+  const former = useCallQuery(
     DocumentService.method.getDocumentText,
     { name: document.name, version: BigInt(version), ...span },
     { enabled: Boolean(cited) },

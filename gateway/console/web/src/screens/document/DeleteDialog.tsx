@@ -3,7 +3,7 @@ import { useMutation } from "@tanstack/react-query";
 import { ConnectorService } from "@v1/connector_pb";
 import { type Document, DocumentService } from "@v1/document_pb";
 import type { ReactNode } from "react";
-import { api, readAgain } from "../../api/calls";
+import { api, invalidate } from "../../api/calls";
 import { Dialog } from "../../ui/Dialog";
 import { idOf } from "../../ui/format";
 
@@ -33,7 +33,7 @@ export function DeleteDialog({ document, mayExclude, onClose }: Props): ReactNod
       }
       await api(DocumentService).deleteDocument({ name: document.name });
     },
-    onSuccess: () => void readAgain(getDocument, listDocuments),
+    onSuccess: () => void invalidate(getDocument, listDocuments),
   });
   return (
     <Dialog

@@ -2,10 +2,10 @@ import { Anchor, Paper, Stack } from "@mantine/core";
 import type { Document } from "@v1/document_pb";
 import { Fragment, type ReactNode } from "react";
 import { Section } from "../../ui/Page";
-import { When } from "../../ui/When";
+import { RelativeTime } from "../../ui/RelativeTime";
 
 /** A definition list that omits empty values. */
-export function Facts({ of }: { of: Record<string, ReactNode> }): ReactNode {
+export function DefinitionList({ of }: { of: Record<string, ReactNode> }): ReactNode {
   return (
     <dl className="document-facts written">
       {Object.entries(of).map(
@@ -39,9 +39,9 @@ export function Details({ document, children }: { document: Document; children?:
     Type: document.mediaType,
     Language: document.language,
     "SHA-256": document.sha256,
-    Added: <When time={document.createTime} />,
-    Updated: <When time={document.updateTime} />,
-    Expires: <When time={document.expireTime} />,
+    Added: <RelativeTime time={document.createTime} />,
+    Updated: <RelativeTime time={document.updateTime} />,
+    Expires: <RelativeTime time={document.expireTime} />,
     Connector: document.connector,
     File: document.file,
     Batch: document.batch,
@@ -49,12 +49,12 @@ export function Details({ document, children }: { document: Document; children?:
   return (
     <Stack>
       <Paper p="md">
-        <Facts of={facts} />
+        <DefinitionList of={facts} />
       </Paper>
       {metadata.length > 0 && (
         <Paper p="md">
           <Section title="Metadata">
-            <Facts of={Object.fromEntries(metadata)} />
+            <DefinitionList of={Object.fromEntries(metadata)} />
           </Section>
         </Paper>
       )}

@@ -3,28 +3,28 @@ import { Anchor, Group, Stack, Tabs } from "@mantine/core";
 import { DocumentService, DocumentState, type Document as Stored } from "@v1/document_pb";
 import type { ReactNode } from "react";
 import { Link } from "wouter";
-import { useRead } from "../../api/calls";
-import { useAddress } from "../../ui/address";
+import { useCallQuery } from "../../api/calls";
 import { bytes, count, idOf } from "../../ui/format";
-import { Loaded } from "../../ui/Loaded";
 import { Page } from "../../ui/Page";
+import { QueryResult } from "../../ui/QueryResult";
 import { StateBadge } from "../../ui/StateBadge";
+import { useUrlParams } from "../../ui/urlParams";
 import { Actions } from "./Actions";
 import { Content, opensAsPages } from "./Content";
 import { Details } from "./Details";
-import { useFollowed } from "./follow";
-import { Gone } from "./Gone";
 import { History } from "./History";
+import { MissingDocument } from "./MissingDocument";
 import { Permissions } from "./Permissions";
-import { Standing } from "./Standing";
+import { StatusAlert } from "./StatusAlert";
+import { useWatchDocument } from "./watch";
 import "./document.css";
 
 export default function Document({ kb, doc }: { kb: string; doc: string }): ReactNode {
   const name = `knowledgeBases/${kb}/documents/${doc}`;
-  const read = useRead(DocumentService.method.getDocument, { name });
+  const read = useCallQuery(DocumentService.method.getDocument, { name });
   const document = read.data?.document;
   const gone = read.error && errorOf(read.error).reason === "DOCUMENT_NOT_FOUND";
-  useFollowed(kb, name);
+  useWatchDocument(kb, name);
   return (
     <Stack gap="xs">
       <Anchor component={Link} to={`/kbs/${kb}/documents`} size="sm" w="fit-content">
@@ -32,7 +32,7 @@ export default function Document({ kb, doc }: { kb: string; doc: string }): Reac
       </Anchor>
       {gone ? (
         <Page title={doc}>
-          <Gone name={name} />
+          <MissingDocument name={name} />
         </Page>
       ) : (
         <Page
@@ -40,7 +40,7 @@ export default function Document({ kb, doc }: { kb: string; doc: string }): Reac
           about={document && <Summary document={document} />}
           actions={document && <Actions kb={kb} document={document} />}
         >
-          <Loaded of={read}>{() => document && <Views document={document} />}</Loaded>
+          <QueryResult of={read}>{() => document && <Views document={document} />}</QueryResult>
         </Page>
       )}
     </Stack>
@@ -64,14 +64,14 @@ function Summary({ document }: { document: Stored }): ReactNode {
 }
 
 function Views({ document }: { document: Stored }): ReactNode {
-  const [address, change] = useAddress();
+  const [address, change] = useUrlParams();
   const isPdf = document.mediaType === "application/pdf";
   const content = opensAsPages(document) ? "pages" : "text";
   const tabs = [...(isPdf ? ["pages"] : []), "text", "history", "details"];
   const tab = tabs.find((tab) => tab === address.get("tab")) ?? (document.searchableVersion ? content : "history");
   return (
     <>
-      <Standing document={document} />
+      <StatusAlert document={document} />
       <Tabs
         color="var(--mantine-color-anchor)"
         value={tab}

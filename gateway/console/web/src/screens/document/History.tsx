@@ -2,18 +2,18 @@ import { Badge, Group, Paper, Stack, Table, Text } from "@mantine/core";
 import { type Document, DocumentState } from "@v1/document_pb";
 import { EventService } from "@v1/event_pb";
 import type { ReactNode } from "react";
-import { useRead } from "../../api/calls";
-import { count, took } from "../../ui/format";
-import { Loaded } from "../../ui/Loaded";
+import { useCallQuery } from "../../api/calls";
+import { count, formatDuration } from "../../ui/format";
 import { Section } from "../../ui/Page";
+import { QueryResult } from "../../ui/QueryResult";
+import { RelativeTime } from "../../ui/RelativeTime";
 import { StateBadge } from "../../ui/StateBadge";
-import { When } from "../../ui/When";
-import { msOf, type Stage, sentenceOf, type Version, versionsOf } from "./stages";
+import { describeError, msOf, type Stage, type Version, versionsOf } from "./stages";
 
 export function History({ document }: { document: Document }): ReactNode {
-  const read = useRead(EventService.method.listDocumentEvents, { name: document.name });
+  const read = useCallQuery(EventService.method.listDocumentEvents, { name: document.name });
   return (
-    <Loaded of={read}>
+    <QueryResult of={read}>
       {({ events, truncated }) => (
         <Stack>
           {versionsOf(events).map((version) => (
@@ -26,7 +26,7 @@ export function History({ document }: { document: Document }): ReactNode {
           )}
         </Stack>
       )}
-    </Loaded>
+    </QueryResult>
   );
 }
 
@@ -42,11 +42,11 @@ function VersionCard({ version, document }: { version: Version; document: Docume
     <>
       {added ? (
         <>
-          Added <When time={added.time} /> by {added.principal}
+          Added <RelativeTime time={added.time} /> by {added.principal}
         </>
       ) : (
         <>
-          Updated <When time={last.time} />
+          Updated <RelativeTime time={last.time} />
         </>
       )}
       {facts.map((fact) => ` · ${fact}`).join("")}
@@ -95,7 +95,7 @@ function Stages({ stages }: { stages: Stage[] }): ReactNode {
               {name}
               {end?.error && (
                 <Text size="sm" c="red" className="written">
-                  {sentenceOf(end.error)}
+                  {describeError(end.error)}
                 </Text>
               )}
             </Table.Td>
@@ -103,7 +103,7 @@ function Stages({ stages }: { stages: Stage[] }): ReactNode {
             <Table.Td title={new Date(msOf(begin)).toLocaleString()}>
               {new Date(msOf(begin)).toLocaleTimeString(undefined, { hourCycle: "h23" })}
             </Table.Td>
-            <Table.Td ta="right">{end ? took(ms) : "running"}</Table.Td>
+            <Table.Td ta="right">{end ? formatDuration(ms) : "running"}</Table.Td>
             <Table.Td visibleFrom="sm" pl="xl" aria-hidden>
               <div
                 className="stage-bar"

@@ -3,28 +3,28 @@ import { useDebouncedValue, useViewportSize } from "@mantine/hooks";
 import type { Chunk } from "@v1/document_pb";
 import type { PDFDocumentProxy } from "pdfjs-dist";
 import { type MouseEvent, type ReactNode, type RefObject, useEffect, useRef, useState } from "react";
-import { goesOn, lettersOf, runsOf } from "./locate";
+import { continuesOnNextPage, lettersOf, runsOf } from "./locate";
 import { reveal } from "./Pane";
-import { boxesOf, type Drawn, drawPage } from "./pdf";
+import { boxesOf, type RenderedPage, renderPage } from "./pdf";
 import { type Span, textOf } from "./text";
 
 type Frame = RefObject<HTMLDivElement | null>;
 
 /** Renders a page at the width of its frame, and again when the window is resized. */
-export function useDrawn(
+export function useRenderedPage(
   pdf: PDFDocumentProxy | undefined,
   page: number,
-): { frame: Frame; drawn?: Drawn; failed?: boolean } {
+): { frame: Frame; drawn?: RenderedPage; failed?: boolean } {
   const frame = useRef<HTMLDivElement>(null);
   const [windowWidth] = useDebouncedValue(useViewportSize().width, 100);
-  const [result, setResult] = useState<{ page: number; drawn?: Drawn; failed?: boolean }>();
+  const [result, setResult] = useState<{ page: number; drawn?: RenderedPage; failed?: boolean }>();
   useEffect(() => {
     const into = frame.current;
     if (!pdf || !into || !windowWidth) return;
     const over = new AbortController();
     pdf
       .getPage(page)
-      .then((read) => drawPage(read, into, into.clientWidth, over.signal))
+      .then((read) => renderPage(read, into, into.clientWidth, over.signal))
       .then(
         (drawn) => setResult({ page, drawn }),
         () => {
@@ -40,7 +40,7 @@ export function useDrawn(
 
 interface Props {
   frame: Frame;
-  drawn?: Drawn;
+  drawn?: RenderedPage;
   chunks: Chunk[];
   mark?: Span;
   onSelect(chunk: Chunk): void;
@@ -48,7 +48,7 @@ interface Props {
 }
 
 export function PdfPage({ frame, drawn, chunks, mark, onSelect, onNext }: Props): ReactNode {
-  const marked = drawn && mark ? markedOn(drawn, chunks, mark) : undefined;
+  const marked = drawn && mark ? findMark(drawn, chunks, mark) : undefined;
   const boxes = drawn && marked ? boxesOf(drawn, marked.runs) : [];
   const top = boxes[0]?.top;
   useEffect(() => reveal(top === undefined ? drawn?.layer : frame.current?.nextElementSibling), [frame, drawn, top]);
@@ -92,7 +92,7 @@ export function PdfPage({ frame, drawn, chunks, mark, onSelect, onNext }: Props)
 }
 
 /** Finds the part of a span that is on a page. Returns undefined if there is none. */
-function markedOn(drawn: Drawn, chunks: Chunk[], mark: Span) {
+function findMark(drawn: RenderedPage, chunks: Chunk[], mark: Span) {
   const touched = chunks.filter(({ start, end }) => start < mark.to && end > mark.from);
   const last = touched.find(({ end }) => end >= mark.to) ?? touched.at(-1);
   if (!last) return undefined;
@@ -108,5 +108,5 @@ function markedOn(drawn: Drawn, chunks: Chunk[], mark: Span) {
   });
   const found = runsOf(drawn, last);
   if (!runs.length && found.length) return undefined; // the chunk is here, but the span is on its other page
-  return { runs, goesOn: last.end < mark.to || goesOn(lettersTo(last, mark.to), found) };
+  return { runs, goesOn: last.end < mark.to || continuesOnNextPage(lettersTo(last, mark.to), found) };
 }

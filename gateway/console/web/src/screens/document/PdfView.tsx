@@ -3,14 +3,14 @@ import { useQuery } from "@tanstack/react-query";
 import type { Chunk, Document } from "@v1/document_pb";
 import type { PDFDocumentProxy } from "pdfjs-dist";
 import { type ReactNode, useEffect, useState } from "react";
-import { Problem } from "../../ui/Loaded";
+import { ErrorAlert } from "../../ui/QueryResult";
 import { ChunkList } from "./ChunkList";
 import { runsOf } from "./locate";
+import { CHUNKS_PER_PART, useChunks, type View } from "./location";
 import { Pager, Pane } from "./Pane";
-import { PdfPage, useDrawn } from "./PdfPage";
+import { PdfPage, useRenderedPage } from "./PdfPage";
 import { openPdf } from "./pdf";
-import { PART, useChunks, type View } from "./place";
-import { sourceOf } from "./source";
+import { downloadSource } from "./source";
 import { markOf } from "./text";
 
 /** A page of a PDF beside the chunks that are on it. */
@@ -18,7 +18,7 @@ export default function PdfView({ document, place, alone, go, select }: View): R
   const { pdf, source, unreadable } = usePdf(document);
   const pages = pdf?.numPages ?? document.pages;
   const page = Math.max(1, Math.min(place.page ?? 1, pages));
-  const { frame, drawn, failed } = useDrawn(pdf, page);
+  const { frame, drawn, failed } = useRenderedPage(pdf, page);
   const { near, total, error } = useChunksNear(document, page);
   const chunks = near.filter((chunk) => chunk.page === page || (drawn && runsOf(drawn, chunk).length > 0));
   const onSelect = (chunk: Chunk): void => select(chunk, page);
@@ -26,8 +26,8 @@ export default function PdfView({ document, place, alone, go, select }: View): R
   return (
     <div className="panes">
       <Pane title="Page" tools={<Pager noun="page" at={page} of={pages} onChange={(page) => go({ page })} />}>
-        <Problem error={source.error} retry={source.refetch} />
-        <Problem error={error} />
+        <ErrorAlert error={source.error} retry={source.refetch} />
+        <ErrorAlert error={error} />
         {broken && (
           <Alert color="yellow" m="md">
             This page cannot be rendered. Open the Text tab to see its extracted text.
@@ -56,7 +56,7 @@ export default function PdfView({ document, place, alone, go, select }: View): R
 function usePdf({ name, searchableVersion: version, sha256 }: Document) {
   const source = useQuery({
     queryKey: ["source", name, String(version), sha256],
-    queryFn: ({ signal }) => sourceOf(name, version, signal),
+    queryFn: ({ signal }) => downloadSource(name, version, signal),
     staleTime: "static",
     gcTime: 60_000,
   });
@@ -80,14 +80,18 @@ function usePdf({ name, searchableVersion: version, sha256 }: Document) {
 }
 
 /** A chunk records only its first page. Because chunks overlap, this many earlier ones may reach into a page. */
-const REACHING = 2;
+const LOOKBACK_CHUNKS = 2;
 
 function useChunksNear(document: Document, page: number): { near: Chunk[]; total: number; error: unknown } {
   const found = useChunks(document, { case: "fromPage", value: page }, 1);
   const total = found.data?.totalSize ?? 0;
-  const first = Math.max(0, (found.data?.chunks[0]?.ordinal ?? total) - REACHING);
+  const first = Math.max(0, (found.data?.chunks[0]?.ordinal ?? total) - LOOKBACK_CHUNKS);
   // Align the range, so that one cached response serves many pages.
-  const read = useChunks(document, found.data && { case: "fromOrdinal", value: first - (first % PART) }, 2 * PART);
+  const read = useChunks(
+    document,
+    found.data && { case: "fromOrdinal", value: first - (first % CHUNKS_PER_PART) },
+    2 * CHUNKS_PER_PART,
+  );
   const near = found.isPlaceholderData
     ? []
     : (read.data?.chunks.filter((chunk) => chunk.ordinal >= first && chunk.page <= page) ?? []);

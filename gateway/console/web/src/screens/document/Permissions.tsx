@@ -3,25 +3,25 @@ import { type AccessRule, AccessRuleService } from "@v1/access_rule_pb";
 import { type Document, DocumentService } from "@v1/document_pb";
 import { KnowledgeBaseService } from "@v1/knowledge_base_pb";
 import { type ReactNode, useState } from "react";
-import { useMay } from "../../api/caller";
-import { useRead } from "../../api/calls";
-import { typed, useAsked } from "../../ui/asked";
+import { useHasRole } from "../../api/caller";
+import { useCallQuery } from "../../api/calls";
 import { CallDialog } from "../../ui/CallDialog";
-import { Problem } from "../../ui/Loaded";
+import { fieldValue, useDialog } from "../../ui/forms";
 import { Section } from "../../ui/Page";
+import { ErrorAlert } from "../../ui/QueryResult";
 import { describeAllow, RuleFields, ruleIn } from "../../ui/RuleFields";
-import { Facts } from "./Details";
+import { DefinitionList } from "./Details";
 
 const { getAccessRule, explainAccess } = AccessRuleService.method;
 
 /** Shows and changes who may see a document. Only admins can read the lists of its rule. */
 export function Permissions({ document }: { document: Document }): ReactNode {
   const knowledgeBase = document.name.split("/documents/")[0];
-  const kb = useRead(KnowledgeBaseService.method.getKnowledgeBase, { name: knowledgeBase }).data?.knowledgeBase;
-  const [admin, editor] = [useMay("admin", kb), useMay("editor", kb)];
+  const kb = useCallQuery(KnowledgeBaseService.method.getKnowledgeBase, { name: knowledgeBase }).data?.knowledgeBase;
+  const [admin, editor] = [useHasRole("admin", kb), useHasRole("editor", kb)];
   const id = document.access?.id ?? "";
-  const rule = useRead(getAccessRule, { knowledgeBase, id }, { enabled: admin && id !== "" }).data?.rule;
-  const { dialog, open } = useAsked();
+  const rule = useCallQuery(getAccessRule, { knowledgeBase, id }, { enabled: admin && id !== "" }).data?.rule;
+  const { dialog, open } = useDialog();
   const change = editor && (
     <Button variant="default" size="xs" disabled={admin && id !== "" && !rule} onClick={() => open("access")}>
       Change access
@@ -35,7 +35,11 @@ export function Permissions({ document }: { document: Document }): ReactNode {
   return (
     <Paper p="md">
       <Section title="Access" actions={change}>
-        {id ? <Facts of={facts} /> : <Text size="sm">Visible to everyone who can view the knowledge base.</Text>}
+        {id ? (
+          <DefinitionList of={facts} />
+        ) : (
+          <Text size="sm">Visible to everyone who can view the knowledge base.</Text>
+        )}
         {admin && id && <Explanation key={id} name={document.name} />}
       </Section>
       {dialog === "access" && <ChangeAccess key={rule?.id} document={document} rule={rule} />}
@@ -63,12 +67,12 @@ function ChangeAccess({ document, rule }: { document: Document; rule?: AccessRul
 
 function Explanation({ name }: { name: string }): ReactNode {
   const [user, setUser] = useState("");
-  const answer = useRead(explainAccess, { document: name, asUser: { user } }, { enabled: user !== "" });
+  const answer = useCallQuery(explainAccess, { document: name, asUser: { user } }, { enabled: user !== "" });
   return (
     <form
       onSubmit={(event) => {
         event.preventDefault();
-        setUser(typed(new FormData(event.currentTarget), "user"));
+        setUser(fieldValue(new FormData(event.currentTarget), "user"));
       }}
     >
       <Group gap="xs" align="end">
@@ -80,7 +84,7 @@ function Explanation({ name }: { name: string }): ReactNode {
       <Text size="sm" mt="xs" aria-live="polite">
         {answer.data?.explanation}
       </Text>
-      <Problem error={answer.error} />
+      <ErrorAlert error={answer.error} />
     </form>
   );
 }

@@ -2,26 +2,33 @@ import { Text } from "@mantine/core";
 import type { Chunk } from "@v1/document_pb";
 import { type ReactNode, useEffect, useRef } from "react";
 import { renderExcerpt } from "../../text/excerpt";
-import { Loaded } from "../../ui/Loaded";
+import { QueryResult } from "../../ui/QueryResult";
 import { ChunkList } from "./ChunkList";
+import { CHUNKS_PER_PART, useChunks, type View } from "./location";
 import { Pager, Pane, reveal } from "./Pane";
-import { PART, useChunks, type View } from "./place";
 import { markOf, piecesOf, type Span } from "./text";
 
 /** A part of the extracted text beside its chunks. */
 export function TextView({ document, place, alone, go, select }: View): ReactNode {
-  const asked = place.part ?? Math.floor((place.chunk ?? 0) / PART) + 1;
+  const asked = place.part ?? Math.floor((place.chunk ?? 0) / CHUNKS_PER_PART) + 1;
   // chunkCount is that of the newest version, which may not be the one shown.
   const most = document.version === document.searchableVersion ? document.chunkCount : 2 ** 30;
-  const part = Math.max(1, Math.min(asked, Math.ceil(most / PART)));
-  const read = useChunks(document, { case: "fromOrdinal", value: (part - 1) * PART }, PART);
+  const part = Math.max(1, Math.min(asked, Math.ceil(most / CHUNKS_PER_PART)));
+  const read = useChunks(document, { case: "fromOrdinal", value: (part - 1) * CHUNKS_PER_PART }, CHUNKS_PER_PART);
   return (
-    <Loaded of={read}>
+    <QueryResult of={read}>
       {({ chunks, totalSize }) => (
         <div className="panes">
           <Pane
             title="Text"
-            tools={<Pager noun="part" at={part} of={Math.ceil(totalSize / PART)} onChange={(part) => go({ part })} />}
+            tools={
+              <Pager
+                noun="part"
+                at={part}
+                of={Math.ceil(totalSize / CHUNKS_PER_PART)}
+                onChange={(part) => go({ part })}
+              />
+            }
           >
             {totalSize === 0 && (
               <Text p="md" c="dimmed">
@@ -45,7 +52,7 @@ export function TextView({ document, place, alone, go, select }: View): ReactNod
           )}
         </div>
       )}
-    </Loaded>
+    </QueryResult>
   );
 }
 

@@ -5,11 +5,11 @@ import { textOf } from "./text";
 // therefore located on its page by matching letters and digits, on which both parsers agree.
 
 /** The minimum length of a common run of letters that counts as a match. */
-const SEED = 12;
+const MIN_RUN = 12;
 /** The maximum offset between the runs of one passage, such as for a page header or a footnote. */
-const DRIFT = 200;
+const MAX_DRIFT = 200;
 /** A run of this length counts at any offset, since columns may be read in another order. */
-const CERTAIN = 60;
+const CERTAIN_RUN = 60;
 
 /** Removes what the two parsers differ in: spaces, hyphens, accents and ligatures. */
 export function lettersOf(text: string): string {
@@ -27,7 +27,7 @@ export interface Run {
 }
 
 function longestRun(page: string, passage: string, from: number): Run | undefined {
-  const seed = passage.slice(from, from + SEED);
+  const seed = passage.slice(from, from + MIN_RUN);
   let best: Run | undefined;
   for (let at = page.indexOf(seed); at >= 0; at = page.indexOf(seed, at + 1)) {
     let length = seed.length;
@@ -42,18 +42,18 @@ function locate(page: string, passage: string, beginsBefore: boolean): Run[] {
   const whole = passage && !beginsBefore ? page.indexOf(passage) : -1;
   if (whole >= 0) return [{ from: 0, at: whole, length: passage.length }];
   const runs: Run[] = [];
-  for (let from = 0; from + SEED <= passage.length; ) {
+  for (let from = 0; from + MIN_RUN <= passage.length; ) {
     const run = longestRun(page, passage, from);
     if (run) runs.push(run);
     from += run?.length ?? 1;
   }
   const shift = (run: Run) => run.at - run.from;
   const anchor = runs.toSorted((a, b) => b.length - a.length)[0];
-  if (!anchor || anchor.length < Math.min(2 * SEED, page.length)) return [];
-  const found = runs.filter((run) => run.length >= CERTAIN || Math.abs(shift(run) - shift(anchor)) <= DRIFT);
+  if (!anchor || anchor.length < Math.min(2 * MIN_RUN, page.length)) return [];
+  const found = runs.filter((run) => run.length >= CERTAIN_RUN || Math.abs(shift(run) - shift(anchor)) <= MAX_DRIFT);
   // Text that continues from the previous page must be at the top. Otherwise the page only repeats some
   // words.
-  return beginsBefore && !found.some((run) => run.at <= DRIFT) ? [] : found;
+  return beginsBefore && !found.some((run) => run.at <= MAX_DRIFT) ? [] : found;
 }
 
 export function runsOf({ page, letters }: { page: number; letters: string }, chunk: Chunk): Run[] {
@@ -61,7 +61,7 @@ export function runsOf({ page, letters }: { page: number; letters: string }, chu
 }
 
 /** Reports whether a passage with this many letters continues beyond the page. */
-export function goesOn(letters: number, runs: Run[]): boolean {
+export function continuesOnNextPage(letters: number, runs: Run[]): boolean {
   const last = runs.at(-1);
-  return last !== undefined && letters - last.from - last.length >= 2 * SEED;
+  return last !== undefined && letters - last.from - last.length >= 2 * MIN_RUN;
 }

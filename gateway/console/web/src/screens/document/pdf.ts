@@ -33,7 +33,7 @@ export function openPdf(data: ArrayBuffer) {
 }
 
 /** The letters of a rendered page, with the position of each in the text layer. */
-export interface Drawn {
+export interface RenderedPage {
   page: number;
   layer: HTMLElement;
   letters: string;
@@ -41,12 +41,12 @@ export interface Drawn {
 }
 
 /** Renders a page into a frame, below an invisible text layer for selection, screen readers and measuring. */
-export async function drawPage(
+export async function renderPage(
   page: PDFPageProxy,
   frame: HTMLElement,
   width: number,
   signal: AbortSignal,
-): Promise<Drawn> {
+): Promise<RenderedPage> {
   signal.throwIfAborted();
   const viewport = page.getViewport({ scale: width / page.getViewport({ scale: 1 }).width });
   const density = Math.min(Math.max(2, devicePixelRatio), Math.sqrt(MAX_PIXELS / (viewport.width * viewport.height)));
@@ -66,8 +66,8 @@ export async function drawPage(
   return readLayer(page.pageNumber, layer, text.textDivs);
 }
 
-function readLayer(page: number, layer: HTMLElement, spans: HTMLElement[]): Drawn {
-  const drawn: Drawn = { page, layer, letters: "", places: [] };
+function readLayer(page: number, layer: HTMLElement, spans: HTMLElement[]): RenderedPage {
+  const drawn: RenderedPage = { page, layer, letters: "", places: [] };
   for (const { firstChild: node } of spans) {
     if (!node) continue;
     let start = 0;
@@ -90,7 +90,7 @@ export interface Box {
 }
 
 /** Returns the bounding boxes of runs on the page, one for each line. */
-export function boxesOf({ layer, places }: Drawn, runs: Run[]): Box[] {
+export function boxesOf({ layer, places }: RenderedPage, runs: Run[]): Box[] {
   const ranges = new Map<Node, Range>();
   for (const { node, start, end } of runs
     .toSorted((a, b) => a.at - b.at)

@@ -1,7 +1,7 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { type DocumentError, DocumentState } from "@v1/document_pb";
 import type { Event } from "@v1/event_pb";
-import { pending } from "../documents/filter";
+import { isPendingState } from "../documents/filter";
 
 const failures: Record<string, string> = {
   fetch: "Fetching failed",
@@ -11,7 +11,7 @@ const failures: Record<string, string> = {
   index: "Indexing failed",
 };
 
-export function sentenceOf({ stage, message, reason }: DocumentError): string {
+export function describeError({ stage, message, reason }: DocumentError): string {
   return `${failures[stage] ?? "Processing failed"}: ${(message || reason).replace(/\.$/, "")}.`;
 }
 
@@ -66,7 +66,7 @@ export function versionsOf(all: Event[]): Version[] {
     // A run that was paused for another document resumes as the same attempt.
     if (version.added && event.type === "document.started" && version.last.type !== "document.paused") version.tries++;
     version.last = event;
-    if (pending(event.state)) {
+    if (isPendingState(event.state)) {
       const end = events[i + 1];
       const work = stageNames[event.state];
       version.stages.push({

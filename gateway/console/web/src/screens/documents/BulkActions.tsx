@@ -1,16 +1,16 @@
 import { Button, Group, Text } from "@mantine/core";
 import { type ReactNode, useState } from "react";
-import { useAddress } from "../../ui/address";
 import { count } from "../../ui/format";
+import { useUrlParams } from "../../ui/urlParams";
 import { actions } from "./actions";
 import { BulkDialog } from "./BulkDialog";
 import { useFilter } from "./filter";
 import type { Rows } from "./rows";
-import { mostMarked, type Selection } from "./selection";
+import { maxMarked, type Selection } from "./selection";
 
 /** The toolbar above the list, with the size of the selection, its bulk actions and their result. */
 export function BulkActions({ kb, rows, selection }: { kb: string; rows: Rows; selection: Selection }): ReactNode {
-  const [address, change] = useAddress();
+  const [address, change] = useUrlParams();
   const [outcome, setOutcome] = useState({ list: "", text: "" });
   // The previous filter's rows stay visible while loading. No dialog may open for those.
   const current = useFilter().key === rows.filter.key;
@@ -24,7 +24,7 @@ export function BulkActions({ kb, rows, selection }: { kb: string; rows: Rows; s
             ? `${count(selection.size)} selected`
             : told ||
               (rows.total > 0 && "Select documents to retry, cancel or delete them, or to edit their metadata.")}
-          {selection.marked.length >= mostMarked && ". To select more, filter the list and use Select all."}
+          {selection.marked.length >= maxMarked && ". To select more, filter the list and use Select all."}
         </Text>
         {selection.size > 0 && (
           <Group gap={6}>

@@ -2,7 +2,7 @@ import { Progress, Text } from "@mantine/core";
 import { useMutation } from "@tanstack/react-query";
 import { DocumentAction, DocumentService } from "@v1/document_pb";
 import { type ReactNode, useEffect, useRef, useState } from "react";
-import { api, readAgain } from "../../api/calls";
+import { api, invalidate } from "../../api/calls";
 import { Dialog } from "../../ui/Dialog";
 import { count } from "../../ui/format";
 import type { Action } from "./actions";
@@ -48,7 +48,7 @@ export function BulkDialog(props: Props): ReactNode {
       } while (pageToken && !closed.signal.aborted);
       return `${count(changed, "document")} ${action.done}${skipped ? `, ${count(skipped)} skipped` : ""}.`;
     },
-    onSettled: () => void readAgain(DocumentService.method.listDocuments),
+    onSettled: () => void invalidate(DocumentService.method.listDocuments),
   });
   const done = reached.changed + reached.skipped;
   return (

@@ -2,13 +2,13 @@ import { Anchor, Checkbox, Group, Progress, Text } from "@mantine/core";
 import { type Document, DocumentState } from "@v1/document_pb";
 import type { ReactNode } from "react";
 import { Link } from "wouter";
-import { documentPath } from "../../ui/address";
 import { FileIcon } from "../../ui/FileIcon";
-import { bytes, count, idOf, words } from "../../ui/format";
+import { bytes, count, formatEnum, idOf } from "../../ui/format";
+import { RelativeTime } from "../../ui/RelativeTime";
 import { Restricted } from "../../ui/Restricted";
 import { StateBadge } from "../../ui/StateBadge";
-import { When } from "../../ui/When";
-import { pending } from "./filter";
+import { documentPath } from "../../ui/urlParams";
+import { isPendingState } from "./filter";
 import type { Selection } from "./selection";
 
 export function DocumentCells({ document, selection }: { document: Document; selection?: Selection }): ReactNode {
@@ -37,19 +37,19 @@ export function DocumentCells({ document, selection }: { document: Document; sel
           {document.access && <Restricted />}
         </Group>
         <Text size="xs" c={failed ? "red" : "dimmed"} className="remark" title={document.error?.message}>
-          {failed ? document.error?.message : (whyItWaits(document) ?? facts(document))}
+          {failed ? document.error?.message : (describeWait(document) ?? facts(document))}
         </Text>
       </td>
       <td className="state">
         <StateBadge state={DocumentState[document.state] ?? ""} />
-        {pending(document.state) && document.progress > 0 && (
+        {isPendingState(document.state) && document.progress > 0 && (
           <Progress size="xs" mt={4} color="blue" aria-label="Progress" value={Math.round(100 * document.progress)} />
         )}
       </td>
       <td className="figure">{document.chunkCount ? count(document.chunkCount) : "–"}</td>
       <td className="figure">{document.sizeBytes ? bytes(document.sizeBytes) : "–"}</td>
       <td className="figure changed">
-        <When time={document.updateTime} />
+        <RelativeTime time={document.updateTime} />
       </td>
     </>
   );
@@ -62,18 +62,19 @@ const waits: Record<string, string> = {
 };
 
 /** Describes why a document is waiting. The time comes first, since a long reason is truncated. */
-export function whyItWaits({ state, waitReason, waitUntil, error }: Document): ReactNode {
-  if (!pending(state)) {
+export function describeWait({ state, waitReason, waitUntil, error }: Document): ReactNode {
+  if (!isPendingState(state)) {
     return undefined;
   }
-  const why = waits[waitReason] ?? error?.message ?? (waitReason && `Waiting for a dependency: ${words(waitReason)}.`);
+  const why =
+    waits[waitReason] ?? error?.message ?? (waitReason && `Waiting for a dependency: ${formatEnum(waitReason)}.`);
   const until = waitReason ? waitUntil : error?.retryTime;
   if (!until) {
     return why || (state === DocumentState.QUEUED ? "Waiting to be processed." : undefined);
   }
   return (
     <>
-      {waits[waitReason] ? "Resumes" : "Next attempt"} <When time={until} />: {why}
+      {waits[waitReason] ? "Resumes" : "Next attempt"} <RelativeTime time={until} />: {why}
     </>
   );
 }

@@ -2,7 +2,7 @@ import { Checkbox, Paper } from "@mantine/core";
 import { useMediaQuery, useThrottledCallback } from "@mantine/hooks";
 import { useVirtualizer } from "@tanstack/react-virtual";
 import { type ReactNode, useEffect, useRef } from "react";
-import { useAddress } from "../../ui/address";
+import { useUrlParams } from "../../ui/urlParams";
 import { DocumentCells } from "./DocumentCells";
 import { firstRow } from "./filter";
 import type { Rows } from "./rows";
@@ -21,11 +21,11 @@ interface Props {
 export function DocumentTable(props: Props): ReactNode {
   const narrow = useMediaQuery("(max-width: 48em)", false, { getInitialValueInEffect: false });
   const height = narrow ? 84 : 56;
-  return <Scrolling key={height} height={height} {...props} />;
+  return <VirtualTable key={height} height={height} {...props} />;
 }
 
-function Scrolling({ rows, selection, height }: Props & { height: number }): ReactNode {
-  const [address, change] = useAddress();
+function VirtualTable({ rows, selection, height }: Props & { height: number }): ReactNode {
+  const [address, change] = useUrlParams();
   const box = useRef<HTMLDivElement>(null);
   const list = useVirtualizer({
     count: rows.total,

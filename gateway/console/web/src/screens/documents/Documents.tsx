@@ -3,32 +3,32 @@ import { DocumentService } from "@v1/document_pb";
 import type { KnowledgeBase } from "@v1/knowledge_base_pb";
 import { lazy, type ReactNode, Suspense } from "react";
 import { Link } from "wouter";
-import { useMay } from "../../api/caller";
-import { useAddress } from "../../ui/address";
+import { useHasRole } from "../../api/caller";
 import { KbPage } from "../../ui/KbPage";
-import { Empty, Loaded, Problem, Waiting } from "../../ui/Loaded";
-import { Adding } from "./Adding";
-import { Browse } from "./Browse";
+import { EmptyState, ErrorAlert, QueryResult, Spinner } from "../../ui/QueryResult";
+import { useUrlParams } from "../../ui/urlParams";
+import { AddDocuments } from "./AddDocuments";
 import { BulkActions } from "./BulkActions";
 import { DocumentTable } from "./DocumentTable";
+import { FilterExpression } from "./FilterExpression";
 import "./documents.css";
 import { Filters } from "./Filters";
 import { firstRow, useFilter } from "./filter";
-import type { Target } from "./queue";
 import { useRows } from "./rows";
 import { useSelection } from "./selection";
 import { UploadRule, useUploadRule } from "./UploadRule";
 import { upload } from "./upload";
+import type { Target } from "./uploadQueue";
 
 const Drafts = lazy(() => import("./drafts/Drafts"));
 
 export default function Documents({ kb }: { kb: string }): ReactNode {
-  const [address] = useAddress();
+  const [address] = useUrlParams();
   const drafts = address.has("drafts") || address.has("draft");
   return (
     <KbPage kb={kb}>
       {(base) => (
-        <Suspense fallback={<Waiting />}>{drafts ? <Drafts kb={kb} /> : <List kb={kb} base={base} />}</Suspense>
+        <Suspense fallback={<Spinner />}>{drafts ? <Drafts kb={kb} /> : <List kb={kb} base={base} />}</Suspense>
       )}
     </KbPage>
   );
@@ -46,41 +46,41 @@ function targetOf(kb: string, base: KnowledgeBase): Target {
 }
 
 function List({ kb, base }: { kb: string; base: KnowledgeBase }): ReactNode {
-  const [address] = useAddress();
+  const [address] = useUrlParams();
   const filter = useFilter();
   const { read, lost } = useRows(kb, filter, firstRow(address));
   const selection = useSelection(read.data?.total ?? 0);
-  const mayEdit = useMay("editor", base);
+  const mayEdit = useHasRole("editor", base);
   const access = useUploadRule(base.uid);
   const narrowed = read.data?.filter.nameContains || read.data?.filter.expression;
   const empty = read.data && !narrowed && !Object.keys(read.data.counts).length;
   return (
     <>
       {mayEdit && (
-        <Adding target={targetOf(kb, base)} slim={!empty} access={access} importInto={kb}>
+        <AddDocuments target={targetOf(kb, base)} slim={!empty} access={access} importInto={kb}>
           <Button variant="default" component={Link} to={`/kbs/${kb}/documents?drafts=1`}>
             Drafts
           </Button>
-        </Adding>
+        </AddDocuments>
       )}
       {mayEdit && <UploadRule uid={base.uid} />}
       {!empty && <Filters filter={filter} counts={read.data?.counts} />}
-      {!empty && <Browse kb={kb} expression={filter.expression} />}
-      <Problem error={!read.error && lost} />
-      <Loaded of={read}>
+      {!empty && <FilterExpression kb={kb} expression={filter.expression} />}
+      <ErrorAlert error={!read.error && lost} />
+      <QueryResult of={read}>
         {(rows) => (
           <>
             {mayEdit && <BulkActions kb={kb} rows={rows} selection={selection} />}
             {rows.total > 0 ? (
               <DocumentTable key={rows.filter.key} rows={rows} selection={mayEdit ? selection : undefined} />
             ) : empty ? (
-              <Empty title="No documents yet">Upload files or add URLs to get started.</Empty>
+              <EmptyState title="No documents yet">Upload files or add URLs to get started.</EmptyState>
             ) : (
-              <Empty title="No matching documents">Change the state filter or the name filter.</Empty>
+              <EmptyState title="No matching documents">Change the state filter or the name filter.</EmptyState>
             )}
           </>
         )}
-      </Loaded>
+      </QueryResult>
     </>
   );
 }

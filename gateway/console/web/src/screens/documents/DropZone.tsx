@@ -1,12 +1,12 @@
 import { Button, Group, Text } from "@mantine/core";
 import { useWindowEvent } from "@mantine/hooks";
 import { type ChangeEvent, type ReactNode, useRef, useState } from "react";
-import { Problem } from "../../ui/Loaded";
+import { ErrorAlert } from "../../ui/QueryResult";
 import "./drop-zone.css";
-import { chosen, dropped, type Picking } from "./picked";
+import { filesFromDrop, filesFromInput, type PickResult } from "./filePicker";
 
 interface Props {
-  onPick(picking: Picking): void;
+  onPick(picking: PickResult): void;
   /** Uses a single line, for display above a list. */
   slim?: boolean;
   /** More buttons. */
@@ -19,7 +19,7 @@ export function DropZone({ onPick, slim, children }: Props): ReactNode {
   const folder = useRef<HTMLInputElement>(null);
   const { over, error } = useDrop(onPick);
   function take({ target }: ChangeEvent<HTMLInputElement>): void {
-    onPick(chosen([...(target.files ?? [])]));
+    onPick(filesFromInput([...(target.files ?? [])]));
     // Reset the input, or choosing the same file again would fire no event.
     target.value = "";
   }
@@ -42,7 +42,7 @@ export function DropZone({ onPick, slim, children }: Props): ReactNode {
         <input ref={files} type="file" hidden multiple onChange={take} />
         <input ref={folder} type="file" hidden onChange={take} {...{ webkitdirectory: "" }} />
       </div>
-      <Problem error={error} />
+      <ErrorAlert error={error} />
     </>
   );
 }
@@ -62,7 +62,7 @@ function useDrop(onPick: Props["onPick"]): { over: boolean; error: unknown } {
       event.preventDefault();
       setOver(false);
       setError(undefined);
-      dropped(event.dataTransfer).then(onPick, setError);
+      filesFromDrop(event.dataTransfer).then(onPick, setError);
     }
   });
   return { over, error };

@@ -1,9 +1,9 @@
 import { Button, Group, NativeSelect, TextInput } from "@mantine/core";
 import { useDebouncedCallback } from "@mantine/hooks";
 import { type ReactNode, useEffect, useState } from "react";
-import { type Changes, useAddress } from "../../ui/address";
 import { count } from "../../ui/format";
 import { stateColour } from "../../ui/StateBadge";
+import { type ParamChanges, useUrlParams } from "../../ui/urlParams";
 import { type Counts, countIn, type Filter, groups } from "./filter";
 import { nothingSelected } from "./selection";
 
@@ -16,9 +16,10 @@ const orders = [
 ];
 
 export function Filters({ filter, counts }: { filter: Filter; counts?: Counts }): ReactNode {
-  const [, change] = useAddress();
+  const [, change] = useUrlParams();
   // Clear the selection, so that no action applies to documents from another list.
-  const show = (changes: Changes, replace = false) => change({ ...nothingSelected, at: "", ...changes }, { replace });
+  const show = (changes: ParamChanges, replace = false) =>
+    change({ ...nothingSelected, at: "", ...changes }, { replace });
   const [typed, setTyped] = useState(filter.nameContains);
   useEffect(() => setTyped(filter.nameContains), [filter.nameContains]);
   const find = useDebouncedCallback((q: string) => show({ q }, true), 300);

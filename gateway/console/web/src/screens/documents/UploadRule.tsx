@@ -2,8 +2,8 @@ import { Button, Text } from "@mantine/core";
 import type { ReactNode } from "react";
 import { session } from "../../api/session";
 import { useValue, Value } from "../../api/value";
-import { useAsked } from "../../ui/asked";
 import { Dialog } from "../../ui/Dialog";
+import { useDialog } from "../../ui/forms";
 import { describeAllow, type Rule, RuleFields, ruleIn } from "../../ui/RuleFields";
 
 /** The access rule for new uploads, by the uid of a knowledge base. It stays while other screens are shown. */
@@ -17,7 +17,7 @@ export function useUploadRule(uid: string): Rule | undefined {
 /** Shows and sets who can see the documents that are added next. */
 export function UploadRule({ uid }: { uid: string }): ReactNode {
   const rule = useUploadRule(uid);
-  const { dialog, open, close } = useAsked();
+  const { dialog, open, close } = useDialog();
   function choose(form: FormData): void {
     rules.set({ ...rules.get(), [uid]: ruleIn(form) });
     close();

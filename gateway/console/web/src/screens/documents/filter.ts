@@ -1,6 +1,6 @@
 import { DocumentState } from "@v1/document_pb";
-import { useAddress } from "../../ui/address";
 import { stateLabel } from "../../ui/StateBadge";
+import { useUrlParams } from "../../ui/urlParams";
 
 type StateName = keyof typeof DocumentState;
 export type Counts = Record<string, bigint>;
@@ -12,18 +12,18 @@ export interface StateGroup {
   states: StateName[];
 }
 
-const alone = (state: StateName): StateGroup => ({ id: state, label: stateLabel(state), states: [state] });
+const singleState = (state: StateName): StateGroup => ({ id: state, label: stateLabel(state), states: [state] });
 const all: StateGroup = { id: "", label: "all", states: [] };
 
 export const groups: StateGroup[] = [
   all,
-  alone("QUEUED"),
+  singleState("QUEUED"),
   // Documents pass through these states too quickly for separate filters.
   { id: "PROCESSING", label: "processing", states: ["FETCHING", "PARSING", "CHUNKING", "EMBEDDING", "INDEXING"] },
-  alone("READY"),
-  alone("READY_EMPTY"),
-  alone("FAILED"),
-  alone("CANCELLED"),
+  singleState("READY"),
+  singleState("READY_EMPTY"),
+  singleState("FAILED"),
+  singleState("CANCELLED"),
 ];
 
 export function countIn({ states }: StateGroup, counts: Counts): number {
@@ -31,7 +31,7 @@ export function countIn({ states }: StateGroup, counts: Counts): number {
 }
 
 /** Reports whether a document in this state is queued or being processed. */
-export function pending(state: DocumentState): boolean {
+export function isPendingState(state: DocumentState): boolean {
   return state >= DocumentState.QUEUED && state <= DocumentState.INDEXING;
 }
 
@@ -48,7 +48,7 @@ export interface Filter {
 }
 
 export function useFilter(): Filter {
-  const [address] = useAddress();
+  const [address] = useUrlParams();
   const state = address.get("state") as StateName;
   const group = groups.find(({ id, states }) => id === state || states.includes(state)) ?? all;
   const nameContains = address.get("q") ?? "";

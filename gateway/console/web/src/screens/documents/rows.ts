@@ -3,9 +3,9 @@ import { type Document, DocumentService } from "@v1/document_pb";
 import { KnowledgeBaseService } from "@v1/knowledge_base_pb";
 import { ListOrder } from "@v1/order_pb";
 import { useEffect, useRef } from "react";
-import { api, queries, useRead } from "../../api/calls";
-import { useReadSoon, useWatch, type Watched } from "../../api/watch";
-import { type Counts, countIn, type Filter, pending } from "./filter";
+import { api, queryClient, useCallQuery } from "../../api/calls";
+import { useThrottledRefetch, useWatch, type WatchItem } from "../../api/watch";
+import { type Counts, countIn, type Filter, isPendingState } from "./filter";
 
 const { getKnowledgeBase } = KnowledgeBaseService.method;
 const localModel = /:[0-9a-f]{16}$/;
@@ -47,9 +47,9 @@ export function useRows(kb: string, filter: Filter, at: number): { read: UseQuer
     placeholderData: keepPreviousData,
     gcTime: 0,
   });
-  const readSoon = useReadSoon(listDocuments);
-  const readBaseSoon = useReadSoon(getKnowledgeBase);
-  const base = useRead(getKnowledgeBase, { name: kb }, { refetchOnMount: false }).data?.knowledgeBase;
+  const readSoon = useThrottledRefetch(listDocuments);
+  const readBaseSoon = useThrottledRefetch(getKnowledgeBase);
+  const base = useCallQuery(getKnowledgeBase, { name: kb }, { refetchOnMount: false }).data?.knowledgeBase;
   const heard = useRef(0n);
   const revision = read.data?.revision;
   const lost = useWatch(kb, (item) => {
@@ -64,7 +64,7 @@ export function useRows(kb: string, filter: Filter, at: number): { read: UseQuer
     if (waits || (revision !== undefined && revision < heard.current)) {
       readSoon();
     }
-    queries.setQueryData<Rows>(queryKey, (rows) => rows && withItem(rows, item));
+    queryClient.setQueryData<Rows>(queryKey, (rows) => rows && withItem(rows, item));
   });
   useEffect(() => {
     if (revision !== undefined && revision < heard.current) {
@@ -75,7 +75,7 @@ export function useRows(kb: string, filter: Filter, at: number): { read: UseQuer
 }
 
 /** Applies a stream item to the rows. Returns undefined if it changes none. */
-function withItem(rows: Rows, item: Watched): Rows | undefined {
+function withItem(rows: Rows, item: WatchItem): Rows | undefined {
   if (item.case !== "event" && item.case !== "progress") {
     return undefined;
   }
@@ -87,7 +87,7 @@ function withItem(rows: Rows, item: Watched): Rows | undefined {
   const changed = (now: Partial<Document>) => ({ ...rows, documents: rows.documents.with(index, { ...was, ...now }) });
   if (item.case === "progress") {
     const { version, state, fraction: progress, waitReason, waitUntil } = item.value;
-    const current = version === was.version && pending(was.state);
+    const current = version === was.version && isPendingState(was.state);
     return current ? changed({ state, progress, waitReason, waitUntil }) : undefined;
   }
   const { revision, version, state, error, time: updateTime, details } = item.value;

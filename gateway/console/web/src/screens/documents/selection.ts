@@ -1,7 +1,7 @@
-import { useAddress } from "../../ui/address";
+import { useUrlParams } from "../../ui/urlParams";
 
 /** Marked ids are stored in the URL, whose length proxies limit. */
-export const mostMarked = 100;
+export const maxMarked = 100;
 export const nothingSelected = { all: undefined, marked: undefined, do: undefined };
 
 /** Either the marked documents, or all that match the filter but the marked ones. */
@@ -16,7 +16,7 @@ export interface Selection {
 }
 
 export function useSelection(total: number): Selection {
-  const [address, change] = useAddress();
+  const [address, change] = useUrlParams();
   const all = address.has("all");
   const marked = (address.get("marked") ?? "").split(" ").filter(Boolean);
   return {
@@ -24,7 +24,7 @@ export function useSelection(total: number): Selection {
     marked,
     size: all ? Math.max(0, total - marked.length) : marked.length,
     has: (id) => all !== marked.includes(id),
-    mayToggle: (id) => marked.length < mostMarked || marked.includes(id),
+    mayToggle: (id) => marked.length < maxMarked || marked.includes(id),
     toggle(id) {
       const next = marked.includes(id) ? marked.filter((other) => other !== id) : [...marked, id];
       change({ marked: next.join(" ") }, { replace: true });

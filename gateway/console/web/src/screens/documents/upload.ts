@@ -5,12 +5,12 @@ import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
 import { type CreateDocumentResponse, DocumentService } from "@v1/document_pb";
 import { api } from "../../api/calls";
 import type { Rule } from "../../ui/RuleFields";
-import type { Picked } from "./picked";
+import type { PickedFile } from "./filePicker";
 
 /** A file, or the address of a web page. */
-export type Source = (Picked | { url: string }) & { access?: Rule };
+export type Source = (PickedFile | { url: string }) & { access?: Rule };
 
-export interface Sending {
+export interface UploadOptions {
   signal?: AbortSignal;
   /** Called with the uploaded fraction of a large file. */
   onProgress?(share: number): void;
@@ -18,7 +18,7 @@ export interface Sending {
 
 /** The maximum size of one message, and of a document in any tier. */
 const partBytes = 4 << 20;
-const mostBytes = 512 << 20;
+const maxBytes = 512 << 20;
 /** Long enough for one message on a slow connection. */
 export const partTimeoutMs = 300_000;
 
@@ -28,13 +28,13 @@ export function nameOf(source: Source): string {
 }
 
 /** Adds a source to a knowledge base. The same path or URL always maps to the same document. */
-export async function upload(kb: string, source: Source, sending: Sending = {}): Promise<CreateDocumentResponse> {
+export async function upload(kb: string, source: Source, sending: UploadOptions = {}): Promise<CreateDocumentResponse> {
   const request = await requestFor(kb, source, sending);
   return api(DocumentService).createDocument(request, { signal: sending.signal, timeoutMs: partTimeoutMs });
 }
 
 /** Builds the request for CreateDocument or AddDraftSource. A large file is uploaded in parts first. */
-export async function requestFor(kb: string, source: Source, sending: Sending) {
+export async function requestFor(kb: string, source: Source, sending: UploadOptions) {
   const name = nameOf(source);
   // Pages without TLS have no crypto.subtle.
   const documentId = idWithHash(name, bytesToHex(sha256(utf8ToBytes(name))));
@@ -48,8 +48,8 @@ export async function requestFor(kb: string, source: Source, sending: Sending) {
   return { spec: { ...spec, origin }, source: await contentOf(source.file, sending) };
 }
 
-async function contentOf(file: File, { signal, onProgress }: Sending) {
-  if (file.size > mostBytes) {
+async function contentOf(file: File, { signal, onProgress }: UploadOptions) {
+  if (file.size > maxBytes) {
     throw new InvalidArgument("The file exceeds the maximum size of 512 MiB.", { reason: "UPLOAD_TOO_LARGE" });
   }
   const part = async (from: number) => new Uint8Array(await file.slice(from, from + partBytes).arrayBuffer());

@@ -2,10 +2,10 @@ import { Anchor, Button, Group, Paper, Stack, Text, Title } from "@mantine/core"
 import type { KnowledgeBase } from "@v1/knowledge_base_pb";
 import type { ReactNode } from "react";
 import { Link } from "wouter";
-import { useMay } from "../../api/caller";
+import { useHasRole } from "../../api/caller";
 import { bytes, count, idOf } from "../../ui/format";
+import { RelativeTime } from "../../ui/RelativeTime";
 import { StateBadge } from "../../ui/StateBadge";
-import { When } from "../../ui/When";
 
 /** Reports whether any of the knowledge base's documents are queued or being processed. */
 export function isBusy(base: KnowledgeBase): boolean {
@@ -18,7 +18,7 @@ export function KbCard({ base, onDelete }: { base: KnowledgeBase; onDelete(id: s
     .filter(([, n]) => n > 0)
     .sort();
   const documents = states.reduce((sum, [, n]) => sum + n, 0n);
-  const mayDelete = useMay("admin", base);
+  const mayDelete = useHasRole("admin", base);
   return (
     <Paper component="article" aria-label={id} p="md">
       <Stack gap="xs" h="100%">
@@ -44,7 +44,7 @@ export function KbCard({ base, onDelete }: { base: KnowledgeBase; onDelete(id: s
         </Group>
         <Group gap="xs" mt="auto">
           <Text size="xs" c="dimmed" mr="auto">
-            Updated <When time={base.changeTime} />
+            Updated <RelativeTime time={base.changeTime} />
           </Text>
           {mayDelete && (
             <Button size="xs" variant="subtle" color="gray" aria-label={`Delete ${id}`} onClick={() => onDelete(id)}>

@@ -2,24 +2,24 @@ import { Anchor, Button, Group } from "@mantine/core";
 import { KnowledgeBaseService } from "@v1/knowledge_base_pb";
 import type { ReactNode } from "react";
 import { Link } from "wouter";
-import { useMay } from "../../api/caller";
-import { useRead } from "../../api/calls";
-import { useAddress } from "../../ui/address";
+import { useHasRole } from "../../api/caller";
+import { useCallQuery } from "../../api/calls";
 import { LimitBars } from "../../ui/LimitBars";
 import { LimitWarning } from "../../ui/LimitWarning";
-import { Empty, Loaded } from "../../ui/Loaded";
 import { Page, Section } from "../../ui/Page";
+import { EmptyState, QueryResult } from "../../ui/QueryResult";
+import { useUrlParams } from "../../ui/urlParams";
 import { CreateKb, DeleteKb } from "./dialogs";
 import { isBusy, KbCard } from "./KbCard";
 
 const pageSize = 12;
 
 export default function KnowledgeBases(): ReactNode {
-  const [address, go] = useAddress();
+  const [address, go] = useUrlParams();
   const pageToken = address.get("page") ?? "";
   const doomed = address.get("delete");
-  const mayCreate = useMay("editor", "anywhere");
-  const list = useRead(
+  const mayCreate = useHasRole("editor", "anywhere");
+  const list = useCallQuery(
     KnowledgeBaseService.method.listKnowledgeBases,
     { full: true, pageSize, pageToken },
     { refetchInterval: ({ state }) => (state.data?.knowledgeBases.some(isBusy) ? 15_000 : false) },
@@ -31,7 +31,7 @@ export default function KnowledgeBases(): ReactNode {
       actions={mayCreate && <Button onClick={() => go({ new: 1 })}>New knowledge base</Button>}
     >
       <LimitWarning />
-      <Loaded of={list}>
+      <QueryResult of={list}>
         {({ knowledgeBases }) =>
           knowledgeBases.length ? (
             <div className="cards">
@@ -40,7 +40,7 @@ export default function KnowledgeBases(): ReactNode {
               ))}
             </div>
           ) : (
-            <Empty title="No knowledge bases">
+            <EmptyState title="No knowledge bases">
               {mayCreate ? (
                 <Anchor component={Link} to="/start" inherit>
                   Add a document and run your first search
@@ -48,10 +48,10 @@ export default function KnowledgeBases(): ReactNode {
               ) : (
                 "Ask an admin for access to a knowledge base."
               )}
-            </Empty>
+            </EmptyState>
           )
         }
-      </Loaded>
+      </QueryResult>
       <Group justify="center" gap="xs">
         {pageToken && (
           <Button variant="default" onClick={() => go({ page: "" })}>

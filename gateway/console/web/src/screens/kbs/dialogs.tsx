@@ -4,7 +4,7 @@ import { KnowledgeBaseService } from "@v1/knowledge_base_pb";
 import { TenantService } from "@v1/tenant_pb";
 import { type ReactNode, useState } from "react";
 import { useLocation } from "wouter";
-import { useChange, useRead } from "../../api/calls";
+import { useCallMutation, useCallQuery } from "../../api/calls";
 import { Dialog } from "../../ui/Dialog";
 import { idOf } from "../../ui/format";
 
@@ -25,9 +25,9 @@ export function CreateKb({ onClose }: { onClose(): void }): ReactNode {
   const [displayName, setDisplayName] = useState("");
   const [ownId, setOwnId] = useState<string>();
   const id = ownId ?? idFor(displayName);
-  const change = useChange(createKnowledgeBase, listKnowledgeBases);
-  const workspaces = useRead(AccessService.method.listWorkspaces, { pageSize: 1000 }).data?.workspaces.map(({ name }) =>
-    idOf(name),
+  const change = useCallMutation(createKnowledgeBase, listKnowledgeBases);
+  const workspaces = useCallQuery(AccessService.method.listWorkspaces, { pageSize: 1000 }).data?.workspaces.map(
+    ({ name }) => idOf(name),
   );
   function submit(form: FormData): void {
     change.mutate(
@@ -68,7 +68,7 @@ export function CreateKb({ onClose }: { onClose(): void }): ReactNode {
 
 export function DeleteKb({ id, onClose }: { id: string; onClose(): void }): ReactNode {
   const [typed, setTyped] = useState("");
-  const change = useChange(deleteKnowledgeBase, listKnowledgeBases, TenantService.method.getUsage);
+  const change = useCallMutation(deleteKnowledgeBase, listKnowledgeBases, TenantService.method.getUsage);
   return (
     <Dialog
       title={`Delete ${id}?`}

@@ -1,11 +1,11 @@
 import { Badge, Button, Group, NativeSelect, Text } from "@mantine/core";
 import { type Feedback, FeedbackKind, SearchService } from "@v1/search_pb";
 import type { ReactNode } from "react";
-import { useRead } from "../../api/calls";
-import { documentPath, useAddress } from "../../ui/address";
-import { Empty, Loaded } from "../../ui/Loaded";
+import { useCallQuery } from "../../api/calls";
 import { Section } from "../../ui/Page";
-import { When } from "../../ui/When";
+import { EmptyState, QueryResult } from "../../ui/QueryResult";
+import { RelativeTime } from "../../ui/RelativeTime";
+import { documentPath, useUrlParams } from "../../ui/urlParams";
 import { AskLink, Row, Rows, TextLink } from "./parts";
 import { Ratings, ratingColour } from "./Ratings";
 
@@ -17,10 +17,10 @@ const kinds = [
 ];
 
 export function FeedbackList({ kb }: { kb: string }): ReactNode {
-  const [address, change] = useAddress();
+  const [address, change] = useUrlParams();
   const says = kinds.find(({ value }) => value === address.get("says"));
   const pageToken = address.get("page") ?? "";
-  const read = useRead(SearchService.method.listFeedback, {
+  const read = useCallQuery(SearchService.method.listFeedback, {
     knowledgeBase: kb,
     kind: says?.kind,
     pageSize: 25,
@@ -38,21 +38,21 @@ export function FeedbackList({ kb }: { kb: string }): ReactNode {
   return (
     <Section title="Feedback" about="User feedback on search results, newest first." actions={filter}>
       <Ratings kb={kb} />
-      <Loaded of={read}>
+      <QueryResult of={read}>
         {({ feedback }) =>
           feedback.length ? (
             <Rows>
               {feedback.map((said) => (
-                <Said key={said.id} kb={kb} said={said} />
+                <FeedbackRow key={said.id} kb={kb} said={said} />
               ))}
             </Rows>
           ) : (
-            <Empty title={says ? "No feedback of this kind" : "No feedback yet"}>
+            <EmptyState title={says ? "No feedback of this kind" : "No feedback yet"}>
               <TextLink to={`/kbs/${kb}/search`}>Run a search</TextLink> and mark the hits as relevant or not relevant.
-            </Empty>
+            </EmptyState>
           )
         }
-      </Loaded>
+      </QueryResult>
       <Group gap="xs">
         {pageToken && (
           <Button variant="default" onClick={() => change({ page: "" })}>
@@ -69,10 +69,10 @@ export function FeedbackList({ kb }: { kb: string }): ReactNode {
   );
 }
 
-function Said({ kb, said }: { kb: string; said: Feedback }): ReactNode {
+function FeedbackRow({ kb, said }: { kb: string; said: Feedback }): ReactNode {
   const about = (
     <>
-      {said.principal} · <When time={said.createTime} />
+      {said.principal} · <RelativeTime time={said.createTime} />
       {said.document && " · on "}
       {said.document && (
         <TextLink to={documentPath(said.document, { chunk: said.chunk })}>

@@ -3,13 +3,13 @@ import { Button, NativeSelect } from "@mantine/core";
 import { DocumentState } from "@v1/document_pb";
 import { type IndexHealth, QualityService, type SearchCount, type StateCount } from "@v1/quality_pb";
 import type { ReactNode } from "react";
-import { useRead } from "../../api/calls";
-import { useAddress } from "../../ui/address";
-import { bytes, count, took } from "../../ui/format";
-import { Empty, Loaded } from "../../ui/Loaded";
+import { useCallQuery } from "../../api/calls";
+import { bytes, count, formatDuration } from "../../ui/format";
 import { Section } from "../../ui/Page";
 import { Plot } from "../../ui/Plot";
+import { EmptyState, QueryResult } from "../../ui/QueryResult";
 import { StateBadge } from "../../ui/StateBadge";
+import { useUrlParams } from "../../ui/urlParams";
 import { Figures, Numbers, percent, TextLink } from "./parts";
 import { meanRating } from "./Ratings";
 
@@ -21,8 +21,8 @@ const hour = new Intl.DateTimeFormat("en", { weekday: "short", hour: "numeric", 
 const day = new Intl.DateTimeFormat("en", { day: "numeric", month: "short", timeZone: "UTC" });
 
 export function Overview({ kb }: { kb: string }): ReactNode {
-  const read = useRead(QualityService.method.getAnalytics, { knowledgeBase: kb });
-  const [address, change] = useAddress();
+  const read = useCallQuery(QualityService.method.getAnalytics, { knowledgeBase: kb });
+  const [address, change] = useUrlParams();
   const daily = address.get("by") === "days";
   const actions = (
     <>
@@ -38,11 +38,11 @@ export function Overview({ kb }: { kb: string }): ReactNode {
     </>
   );
   return (
-    <Loaded of={read}>
+    <QueryResult of={read}>
       {({ days, hours, ratings, states, index }) => (
         <>
           <Section title="Search activity" actions={actions}>
-            <Use kb={kb} counts={daily ? days : hours} daily={daily} ratings={ratings} />
+            <UsageCharts kb={kb} counts={daily ? days : hours} daily={daily} ratings={ratings} />
           </Section>
           <div className="quality-pair">
             <Content kb={kb} states={states} />
@@ -50,11 +50,11 @@ export function Overview({ kb }: { kb: string }): ReactNode {
           </div>
         </>
       )}
-    </Loaded>
+    </QueryResult>
   );
 }
 
-function Use({
+function UsageCharts({
   kb,
   counts,
   daily,
@@ -77,7 +77,7 @@ function Use({
   const figures = {
     Searches: count(all),
     Unanswered: all ? percent(sum(unanswered) / all) : "–",
-    "Mean latency": all ? took(sum(searches.map((n, i) => n * (times[i] ?? 0))) / all) : "–",
+    "Mean latency": all ? formatDuration(sum(searches.map((n, i) => n * (times[i] ?? 0))) / all) : "–",
     "Mean rating (all time)": meanRating(ratings),
   };
   return (
@@ -95,12 +95,12 @@ function Use({
               { label: "Unanswered", values: unanswered },
             ]}
           />
-          <Plot title="Search latency" {...axis} format={took} series={[{ label: "Mean", values: times }]} />
+          <Plot title="Search latency" {...axis} format={formatDuration} series={[{ label: "Mean", values: times }]} />
         </div>
       ) : (
-        <Empty title="No searches in this period">
+        <EmptyState title="No searches in this period">
           <TextLink to={`/kbs/${kb}/search`}>Run a search</TextLink> to see it here.
-        </Empty>
+        </EmptyState>
       )}
     </>
   );
@@ -118,9 +118,9 @@ function Content({ kb, states }: { kb: string; states: StateCount[] }): ReactNod
       {states.length ? (
         <Numbers head={["State", "Documents", "Chunks", "Size"]} body={body} />
       ) : (
-        <Empty title="No documents yet">
+        <EmptyState title="No documents yet">
           <TextLink to={`/kbs/${kb}/documents`}>Add documents</TextLink>
-        </Empty>
+        </EmptyState>
       )}
     </Section>
   );

@@ -2,21 +2,21 @@ import { Stack } from "@mantine/core";
 import type { KnowledgeBase } from "@v1/knowledge_base_pb";
 import type { ReactNode } from "react";
 import { Redirect } from "wouter";
-import { useCaller, useMay } from "../../api/caller";
+import { useCaller, useHasRole } from "../../api/caller";
 import { KbPage } from "../../ui/KbPage";
-import { Waiting } from "../../ui/Loaded";
+import { Spinner } from "../../ui/QueryResult";
 import { TabLinks } from "../../ui/TabLinks";
 import { FeedbackList } from "./FeedbackList";
-import { Frequent } from "./Frequent";
 import { Overview } from "./Overview";
 import { Questions } from "./Questions";
 import { Runs } from "./Runs";
+import { TopQueries } from "./TopQueries";
 import { Unanswered } from "./Unanswered";
 import "./quality.css";
 
 const parts = [
   { id: "", label: "Overview", Part: Overview },
-  { id: "queries", label: "Top queries", Part: Frequent },
+  { id: "queries", label: "Top queries", Part: TopQueries },
   { id: "feedback", label: "Feedback", Part: FeedbackList },
   { id: "unanswered", label: "Unanswered", Part: Unanswered },
   { id: "questions", label: "Test questions", Part: Questions },
@@ -30,11 +30,11 @@ export default function Quality({ kb, tab = "" }: { kb: string; tab?: string }):
 /** All tabs except the overview show users' queries, so they require the editor role. */
 function Parts({ kb, base, tab }: { kb: string; base: KnowledgeBase; tab: string }): ReactNode {
   const caller = useCaller();
-  const editor = useMay("editor", base);
+  const editor = useHasRole("editor", base);
   const home = `/kbs/${kb}/quality`;
   const shown = parts.find(({ id }) => id === tab && (editor || !id));
   if (!shown) {
-    return caller ? <Redirect to={home} replace /> : <Waiting />;
+    return caller ? <Redirect to={home} replace /> : <Spinner />;
   }
   return (
     <Stack className="quality" gap="lg">

@@ -4,10 +4,10 @@ import { keepPreviousData } from "@tanstack/react-query";
 import { DocumentService } from "@v1/document_pb";
 import { QualityService, type TestQuestion } from "@v1/quality_pb";
 import { type ReactNode, useState } from "react";
-import { useChange, useRead } from "../../api/calls";
+import { useCallMutation, useCallQuery } from "../../api/calls";
 import { Dialog } from "../../ui/Dialog";
 import { idOf } from "../../ui/format";
-import { Problem } from "../../ui/Loaded";
+import { ErrorAlert } from "../../ui/QueryResult";
 
 const { listTestQuestions, suggestTestQuestions, setTestQuestions } = QualityService.method;
 
@@ -30,7 +30,7 @@ interface Props {
 }
 
 export function QuestionForm({ kb, question, query, onClose }: Props): ReactNode {
-  const set = useChange(setTestQuestions, listTestQuestions, suggestTestQuestions);
+  const set = useCallMutation(setTestQuestions, listTestQuestions, suggestTestQuestions);
   const [chosen, setChosen] = useState<Expected[]>(question?.documents ?? []);
   const save = (form: FormData): void => {
     const written = {
@@ -80,7 +80,7 @@ function DocumentChoice({
 }): ReactNode {
   const [typed, setTyped] = useState("");
   const [nameContains] = useDebouncedValue(typed, 300);
-  const read = useRead(
+  const read = useCallQuery(
     DocumentService.method.listDocuments,
     { parent: kb, nameContains, pageSize: 6 },
     { placeholderData: keepPreviousData },
@@ -114,7 +114,7 @@ function DocumentChoice({
             {found.length ? "Type part of a name to find more documents." : "No matching documents."}
           </Text>
         )}
-        <Problem error={read.error} />
+        <ErrorAlert error={read.error} />
       </Stack>
     </Fieldset>
   );

@@ -2,19 +2,19 @@ import { Button, Text } from "@mantine/core";
 import { QualityService, type TestQuestion } from "@v1/quality_pb";
 import type { ReactNode } from "react";
 import { Link } from "wouter";
-import { useChange, useRead } from "../../api/calls";
-import { useAddress } from "../../ui/address";
+import { useCallMutation, useCallQuery } from "../../api/calls";
 import { Dialog } from "../../ui/Dialog";
-import { Empty, Loaded, Problem } from "../../ui/Loaded";
 import { Section } from "../../ui/Page";
+import { EmptyState, ErrorAlert, QueryResult } from "../../ui/QueryResult";
+import { useUrlParams } from "../../ui/urlParams";
 import { AskLink, Row, Rows, TextLink } from "./parts";
 import { nameOf, QuestionForm } from "./QuestionForm";
 
 const { listTestQuestions, suggestTestQuestions, setTestQuestions, deleteTestQuestions } = QualityService.method;
 
 export function Questions({ kb }: { kb: string }): ReactNode {
-  const read = useRead(listTestQuestions, { knowledgeBase: kb });
-  const [address, change] = useAddress();
+  const read = useCallQuery(listTestQuestions, { knowledgeBase: kb });
+  const [address, change] = useUrlParams();
   const questions = read.data?.questions ?? [];
   const [edited, deleted] = ["edit", "delete"].map((name) => questions.find(({ id }) => id === address.get(name)));
   const close = (): void => change({ edit: "", q: "", delete: "" }, { replace: true });
@@ -37,7 +37,7 @@ export function Questions({ kb }: { kb: string }): ReactNode {
         about="Queries with known answers, for evaluating search relevance."
         actions={actions}
       >
-        <Loaded of={read}>
+        <QueryResult of={read}>
           {() =>
             questions.length ? (
               <Rows>
@@ -51,13 +51,13 @@ export function Questions({ kb }: { kb: string }): ReactNode {
                 ))}
               </Rows>
             ) : (
-              <Empty title="No test questions yet">
+              <EmptyState title="No test questions yet">
                 Create one, or <TextLink to={`/kbs/${kb}/search`}>run a search</TextLink> and mark a hit as relevant to
                 get a suggestion.
-              </Empty>
+              </EmptyState>
             )
           }
-        </Loaded>
+        </QueryResult>
       </Section>
       <Suggested kb={kb} />
       {(edited || address.get("edit") === "new") && (
@@ -69,12 +69,12 @@ export function Questions({ kb }: { kb: string }): ReactNode {
 }
 
 function Suggested({ kb }: { kb: string }): ReactNode {
-  const read = useRead(suggestTestQuestions, { knowledgeBase: kb });
-  const set = useChange(setTestQuestions, listTestQuestions, suggestTestQuestions);
+  const read = useCallQuery(suggestTestQuestions, { knowledgeBase: kb });
+  const set = useCallMutation(setTestQuestions, listTestQuestions, suggestTestQuestions);
   const all = read.data?.questions ?? [];
   const add = (questions: TestQuestion[]): void => set.mutate({ knowledgeBase: kb, questions });
   if (!all.length) {
-    return <Problem error={read.error} retry={read.refetch} />;
+    return <ErrorAlert error={read.error} retry={read.refetch} />;
   }
   return (
     <Section
@@ -86,7 +86,7 @@ function Suggested({ kb }: { kb: string }): ReactNode {
         </Button>
       }
     >
-      <Problem error={set.error} />
+      <ErrorAlert error={set.error} />
       <Rows>
         {all.map((q) => (
           <Question key={q.query} kb={kb} question={q} actions={{ Add: () => add([q]) }} />
@@ -120,7 +120,7 @@ function Question({
 }
 
 function Delete({ kb, question, onClose }: { kb: string; question: TestQuestion; onClose(): void }): ReactNode {
-  const remove = useChange(deleteTestQuestions, listTestQuestions, suggestTestQuestions);
+  const remove = useCallMutation(deleteTestQuestions, listTestQuestions, suggestTestQuestions);
   return (
     <Dialog
       title="Delete this test question?"

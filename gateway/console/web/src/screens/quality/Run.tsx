@@ -1,11 +1,11 @@
 import { Alert, Badge, Button, NativeSelect } from "@mantine/core";
 import { QualityService, type TestQuestion, type TestRun } from "@v1/quality_pb";
 import type { ReactNode } from "react";
-import { useRead } from "../../api/calls";
-import { useAddress } from "../../ui/address";
+import { useCallQuery } from "../../api/calls";
 import { count } from "../../ui/format";
-import { Loaded, Problem } from "../../ui/Loaded";
 import { Section } from "../../ui/Page";
+import { ErrorAlert, QueryResult } from "../../ui/QueryResult";
+import { useUrlParams } from "../../ui/urlParams";
 import { AskLink, Figures, Numbers, percent } from "./parts";
 import { settingOf } from "./setting";
 
@@ -17,18 +17,18 @@ export function meanRank(run: TestRun): string {
   return run.meanRank ? run.meanRank.toFixed(2) : "–";
 }
 
-interface Asked {
+interface QuestionProps {
   kb: string;
   questions: TestQuestion[];
 }
 
 /** Compares a run, question by question, with the previous run or the one in the URL. */
-export function Run({ kb, number, runs, questions }: Asked & { number: number; runs: TestRun[] }): ReactNode {
-  const [address, change] = useAddress();
+export function Run({ kb, number, runs, questions }: QuestionProps & { number: number; runs: TestRun[] }): ReactNode {
+  const [address, change] = useUrlParams();
   const others = runs.filter((run) => run.number !== number);
   const other = others.find((run) => run.number === Number(address.get("with") ?? number - 1))?.number;
-  const read = useRead(QualityService.method.getTestRun, { knowledgeBase: kb, number });
-  const beside = useRead(
+  const read = useCallQuery(QualityService.method.getTestRun, { knowledgeBase: kb, number });
+  const beside = useCallQuery(
     QualityService.method.getTestRun,
     { knowledgeBase: kb, number: other },
     { enabled: Boolean(other) },
@@ -54,11 +54,11 @@ export function Run({ kb, number, runs, questions }: Asked & { number: number; r
     </>
   );
   return (
-    <Loaded of={read}>
+    <QueryResult of={read}>
       {({ run }) =>
         run && (
           <Section title={titleOf(run)} about={`Revision ${run.revision} · ${settingOf(run)}`} actions={actions}>
-            <Cautions run={run} other={beside.data?.run} />
+            <ComparisonWarnings run={run} other={beside.data?.run} />
             <Figures
               of={{
                 "Hit rate": percent(run.hitRate),
@@ -67,16 +67,16 @@ export function Run({ kb, number, runs, questions }: Asked & { number: number; r
                 "Mean reciprocal rank": run.meanReciprocalRank.toFixed(2),
               }}
             />
-            <Problem error={beside.error} />
+            <ErrorAlert error={beside.error} />
             <Ranks kb={kb} questions={questions} run={run} other={beside.data?.run} />
           </Section>
         )
       }
-    </Loaded>
+    </QueryResult>
   );
 }
 
-function Cautions({ run, other }: { run: TestRun; other?: TestRun }): ReactNode {
+function ComparisonWarnings({ run, other }: { run: TestRun; other?: TestRun }): ReactNode {
   const cautions = [
     run.fallbackCount &&
       `A fallback search method was used for ${count(run.fallbackCount, "question")}: the rate limit for vector operations was reached, or a dependency was unavailable.`,
@@ -87,16 +87,16 @@ function Cautions({ run, other }: { run: TestRun; other?: TestRun }): ReactNode 
 }
 
 /** Rank 0 means not found, which sorts after all others. */
-const place = (rank: number): number => rank || Number.MAX_SAFE_INTEGER;
+const sortRank = (rank: number): number => rank || Number.MAX_SAFE_INTEGER;
 
 /** Lists each question's rank, worst first. */
-function Ranks({ kb, questions, run, other }: Asked & { run: TestRun; other?: TestRun }): ReactNode {
+function Ranks({ kb, questions, run, other }: QuestionProps & { run: TestRun; other?: TestRun }): ReactNode {
   const body = [...run.results]
-    .sort((a, b) => place(b.rank) - place(a.rank))
+    .sort((a, b) => sortRank(b.rank) - sortRank(a.rank))
     .map(({ questionId, rank }) => {
       const query = questions.find(({ id }) => id === questionId)?.query;
       const was = other?.results.find((result) => result.questionId === questionId)?.rank;
-      const gain = place(was ?? rank) - place(rank);
+      const gain = sortRank(was ?? rank) - sortRank(rank);
       return [
         query ? <AskLink key="question" kb={kb} query={query} /> : "Deleted question",
         ...(other ? [was === undefined ? "not in run" : was || "not found"] : []),

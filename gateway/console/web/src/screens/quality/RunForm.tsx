@@ -2,7 +2,7 @@ import { Group, NativeSelect, Text, TextInput } from "@mantine/core";
 import { Fusion } from "@v1/config_pb";
 import { QualityService } from "@v1/quality_pb";
 import type { ReactNode } from "react";
-import { useChange } from "../../api/calls";
+import { useCallMutation } from "../../api/calls";
 import { Dialog } from "../../ui/Dialog";
 import { modeNames } from "./setting";
 
@@ -15,7 +15,7 @@ const fusions = [
 ];
 
 export function RunForm({ kb, onClose }: { kb: string; onClose(made?: number): void }): ReactNode {
-  const create = useChange(QualityService.method.createTestRun, QualityService.method.listTestRuns);
+  const create = useCallMutation(QualityService.method.createTestRun, QualityService.method.listTestRuns);
   const start = (form: FormData): void => {
     const number = (name: string): number | undefined => (form.get(name) ? Number(form.get(name)) : undefined);
     const retrieval = {

@@ -2,12 +2,12 @@ import { Anchor, Badge, Button, Group, NativeSelect, Text } from "@mantine/core"
 import { type ListTestQuestionsResponse, QualityService, type TestRun } from "@v1/quality_pb";
 import type { ReactNode } from "react";
 import { Link } from "wouter";
-import { useRead } from "../../api/calls";
-import { useAddress } from "../../ui/address";
-import { Empty, Loaded } from "../../ui/Loaded";
+import { useCallQuery } from "../../api/calls";
 import { Section } from "../../ui/Page";
-import { mostSeries, Plot, type Series } from "../../ui/Plot";
-import { When } from "../../ui/When";
+import { maxSeries, Plot, type Series } from "../../ui/Plot";
+import { EmptyState, QueryResult } from "../../ui/QueryResult";
+import { RelativeTime } from "../../ui/RelativeTime";
+import { useUrlParams } from "../../ui/urlParams";
 import { Numbers, percent, TextLink } from "./parts";
 import { meanRank, Run, titleOf } from "./Run";
 import { RunForm } from "./RunForm";
@@ -16,15 +16,15 @@ import { settingOf } from "./setting";
 type NamedRun = TestRun & { setting: string };
 
 export function Runs({ kb }: { kb: string }): ReactNode {
-  const read = useRead(QualityService.method.listTestRuns, { knowledgeBase: kb });
-  const set = useRead(QualityService.method.listTestQuestions, { knowledgeBase: kb });
-  const [address, change] = useAddress();
+  const read = useCallQuery(QualityService.method.listTestRuns, { knowledgeBase: kb });
+  const set = useCallQuery(QualityService.method.listTestQuestions, { knowledgeBase: kb });
+  const [address, change] = useUrlParams();
   const number = Number(/^\d{1,9}$/.exec(address.get("run") ?? ""));
   return (
     <>
-      <Loaded of={read}>
+      <QueryResult of={read}>
         {({ runs }) => (
-          <Loaded of={set}>
+          <QueryResult of={set}>
             {(now) =>
               number ? (
                 <Run kb={kb} number={number} runs={runs} questions={now.questions} />
@@ -32,16 +32,16 @@ export function Runs({ kb }: { kb: string }): ReactNode {
                 <AllRuns kb={kb} runs={runs} set={now} />
               )
             }
-          </Loaded>
+          </QueryResult>
         )}
-      </Loaded>
+      </QueryResult>
       {address.has("new") && <RunForm kb={kb} onClose={(run) => change({ new: "", run }, { replace: true })} />}
     </>
   );
 }
 
 function AllRuns({ kb, runs, set }: { kb: string; runs: TestRun[]; set: ListTestQuestionsResponse }): ReactNode {
-  const [address, change] = useAddress();
+  const [address, change] = useUrlParams();
   const named = runs.map((run) => ({ ...run, setting: settingOf(run, runs) }));
   const filters = (["revision", "setting"] as const).map((name) => {
     const values = [...new Set(named.map((run) => String(run[name])))];
@@ -74,9 +74,9 @@ function AllRuns({ kb, runs, set }: { kb: string; runs: TestRun[]; set: ListTest
           <RunTable kb={kb} runs={shown} />
         </>
       ) : (
-        <Empty title={runs.length ? "No runs match these filters" : "No runs yet"}>
+        <EmptyState title={runs.length ? "No runs match these filters" : "No runs yet"}>
           Run the <TextLink to={`/kbs/${kb}/quality/questions`}>test questions</TextLink> before and after a change.
-        </Empty>
+        </EmptyState>
       )}
     </Section>
   );
@@ -86,7 +86,7 @@ function AllRuns({ kb, runs, set }: { kb: string; runs: TestRun[]; set: ListTest
 function Trends({ runs }: { runs: NamedRun[] }): ReactNode {
   const alike = runs.filter((run) => run.questionsHash === runs[0]?.questionsHash && !run.fallbackCount);
   const revisions = [...new Set(alike.map((run) => run.revision))].sort((a, b) => Number(a - b));
-  const settings = [...new Set(alike.map((run) => run.setting))].slice(0, mostSeries).sort();
+  const settings = [...new Set(alike.map((run) => run.setting))].slice(0, maxSeries).sort();
   const lines = (figure: (run: TestRun) => number | null): Series[] =>
     settings.map((label) => ({
       label,
@@ -118,7 +118,7 @@ function RunTable({ kb, runs }: { kb: string; runs: NamedRun[] }): ReactNode {
         {titleOf(run)}
       </Anchor>
       <Text size="sm" c="dimmed">
-        {run.setting} · <When time={run.createTime} />
+        {run.setting} · <RelativeTime time={run.createTime} />
       </Text>
       <Group gap={4}>
         {run.questionsHash !== runs[0]?.questionsHash && <Badge color="gray">different questions</Badge>}

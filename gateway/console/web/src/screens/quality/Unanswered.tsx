@@ -2,27 +2,27 @@ import { Button, Text } from "@mantine/core";
 import { QualityService, type UnansweredQuestion } from "@v1/quality_pb";
 import type { ReactNode } from "react";
 import { Link } from "wouter";
-import { useChange, useRead } from "../../api/calls";
-import { queryOf, useAddress } from "../../ui/address";
+import { useCallMutation, useCallQuery } from "../../api/calls";
 import { Dialog } from "../../ui/Dialog";
 import { count } from "../../ui/format";
-import { Empty, Loaded } from "../../ui/Loaded";
 import { Section } from "../../ui/Page";
-import { When } from "../../ui/When";
+import { EmptyState, QueryResult } from "../../ui/QueryResult";
+import { RelativeTime } from "../../ui/RelativeTime";
+import { buildQuery, useUrlParams } from "../../ui/urlParams";
 import { AskLink, Row, Rows } from "./parts";
 
 const { listUnansweredQuestions, deleteUnansweredQuestions } = QualityService.method;
 
 export function Unanswered({ kb }: { kb: string }): ReactNode {
-  const read = useRead(listUnansweredQuestions, { knowledgeBase: kb });
-  const [address, change] = useAddress();
+  const read = useCallQuery(listUnansweredQuestions, { knowledgeBase: kb });
+  const [address, change] = useUrlParams();
   const dismissed = address.get("dismiss");
   return (
     <Section
       title="Unanswered queries"
       about="Queries from the last 30 days without a good result, most frequent first. Use them to find content gaps."
     >
-      <Loaded of={read}>
+      <QueryResult of={read}>
         {({ questions }) =>
           questions.length ? (
             <Rows>
@@ -31,12 +31,12 @@ export function Unanswered({ kb }: { kb: string }): ReactNode {
               ))}
             </Rows>
           ) : (
-            <Empty title="No unanswered queries">
+            <EmptyState title="No unanswered queries">
               A query is listed when its search has no hits or low confidence, or a user reports a missing answer.
-            </Empty>
+            </EmptyState>
           )
         }
-      </Loaded>
+      </QueryResult>
       {dismissed && <Dismiss kb={kb} query={dismissed} onClose={() => change({ dismiss: "" }, { replace: true })} />}
     </Section>
   );
@@ -56,7 +56,7 @@ function Question({
     <>
       {searches > 0 && `${count(searches, "search", "searches")} · `}
       {reports > 0 && `${count(reports, "report")} · `}
-      <When time={lastTime} />
+      <RelativeTime time={lastTime} />
     </>
   );
   const actions = (
@@ -65,7 +65,7 @@ function Question({
         size="xs"
         variant="default"
         component={Link}
-        to={`/kbs/${kb}/quality/questions${queryOf({ edit: "new", q: query })}`}
+        to={`/kbs/${kb}/quality/questions${buildQuery({ edit: "new", q: query })}`}
       >
         Add as test question
       </Button>
@@ -82,7 +82,7 @@ function Question({
 }
 
 function Dismiss({ kb, query, onClose }: { kb: string; query: string; onClose(): void }): ReactNode {
-  const dismiss = useChange(deleteUnansweredQuestions, listUnansweredQuestions);
+  const dismiss = useCallMutation(deleteUnansweredQuestions, listUnansweredQuestions);
   return (
     <Dialog
       title="Dismiss this query?"

@@ -1,7 +1,7 @@
 import { Anchor, Group, Paper, Table, Text } from "@mantine/core";
 import type { ReactNode } from "react";
 import { Link } from "wouter";
-import { queryOf } from "../../ui/address";
+import { buildQuery } from "../../ui/urlParams";
 
 export function percent(share: number): string {
   return share.toLocaleString("en", { style: "percent", maximumFractionDigits: 1 });
@@ -68,7 +68,7 @@ export function Row({
 /** Links a query to the search screen. */
 export function AskLink({ kb, query }: { kb: string; query: string }): ReactNode {
   return (
-    <Anchor component={Link} to={`/kbs/${kb}/search${queryOf({ q: query })}`} size="sm" fw={600} className="written">
+    <Anchor component={Link} to={`/kbs/${kb}/search${buildQuery({ q: query })}`} size="sm" fw={600} className="written">
       {query}
     </Anchor>
   );

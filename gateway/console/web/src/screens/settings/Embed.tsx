@@ -3,14 +3,14 @@ import { AccessService } from "@v1/access_pb";
 import type { KnowledgeBase } from "@v1/knowledge_base_pb";
 import { type ReactNode, useEffect, useRef } from "react";
 import { Link } from "wouter";
-import { useMay } from "../../api/caller";
+import { useHasRole } from "../../api/caller";
 import { api } from "../../api/calls";
 import { serverUrl } from "../../api/connection";
-import { useAddress } from "../../ui/address";
 import { Copyable } from "../../ui/Copyable";
 import { KbPage } from "../../ui/KbPage";
-import { Empty } from "../../ui/Loaded";
 import { Section } from "../../ui/Page";
+import { EmptyState } from "../../ui/QueryResult";
+import { useUrlParams } from "../../ui/urlParams";
 import { PublicKeys } from "./PublicKeys";
 
 /** The widget's attributes that the page offers. The first value of each is the default. */
@@ -34,12 +34,12 @@ app.post("/granary-token", async (request, response) => {
 
 /** The snippets that put the widget on a web page, beside a preview. */
 export default function Embed({ kb }: { kb: string }): ReactNode {
-  const [address, go] = useAddress();
+  const [address, go] = useUrlParams();
   const chosen = Object.entries(choices).flatMap(([name, { values }]): [string, string][] => {
     const value = address.get(name);
     return value && Object.hasOwn(values, value) ? [[name, value]] : [];
   });
-  const admin = useMay("admin");
+  const admin = useHasRole("admin");
   const snippet = (credential: string): string => `<script src="${serverUrl}/widget.js" defer></script>
 <granary-widget ${credential}${chosen.map(([name, value]) => ` ${name}="${value}"`).join("")}></granary-widget>`;
   return (
@@ -106,7 +106,7 @@ function Backend({ kb, page }: { kb: string; page: string }): ReactNode {
 
 function Preview({ base, attributes }: { base: KnowledgeBase; attributes: string }): ReactNode {
   const box = useRef<HTMLDivElement>(null);
-  const admin = useMay("admin", base);
+  const admin = useHasRole("admin", base);
   useEffect(() => {
     if (!admin) return;
     if (!customElements.get("granary-widget")) {
@@ -121,5 +121,5 @@ function Preview({ base, attributes }: { base: KnowledgeBase; attributes: string
     }
     box.current?.replaceChildren(widget);
   }, [admin, base.name, attributes]);
-  return admin ? <div ref={box} /> : <Empty title="The preview needs the admin role" />;
+  return admin ? <div ref={box} /> : <EmptyState title="The preview needs the admin role" />;
 }

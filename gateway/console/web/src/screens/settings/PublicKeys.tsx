@@ -1,14 +1,14 @@
 import { Button, Group, Stack, Text, Textarea, TextInput } from "@mantine/core";
 import { AccessService, type ApiKey, type PublicKeyLimits } from "@v1/access_pb";
 import type { ReactNode } from "react";
-import { useRead } from "../../api/calls";
+import { useCallQuery } from "../../api/calls";
 import { serverUrl } from "../../api/connection";
-import { lines, typed, useAsked } from "../../ui/asked";
 import { CallDialog } from "../../ui/CallDialog";
 import { Copyable } from "../../ui/Copyable";
+import { RowAction } from "../../ui/DataTable";
 import { count, idOf } from "../../ui/format";
-import { Loaded } from "../../ui/Loaded";
-import { RowAction } from "../../ui/Records";
+import { fieldValue, lines, useDialog } from "../../ui/forms";
+import { QueryResult } from "../../ui/QueryResult";
 
 const { listApiKeys, createPublicKey, updatePublicKey, revokeApiKey } = AccessService.method;
 
@@ -17,11 +17,11 @@ const pageSize = 1000;
 
 /** The public keys of a knowledge base. `snippet` returns the HTML for a credential's attribute. */
 export function PublicKeys({ kb, snippet }: { kb: string; snippet(attribute: string): string }): ReactNode {
-  const list = useRead(listApiKeys, { pageSize });
+  const list = useCallQuery(listApiKeys, { pageSize });
   const keys = list.data?.apiKeys.filter(({ publicKey }) => publicKey?.knowledgeBase === kb) ?? [];
-  const { dialog, open } = useAsked();
+  const { dialog, open } = useDialog();
   return (
-    <Loaded of={list}>
+    <QueryResult of={list}>
       {() => (
         <Stack>
           {keys.map((key) => (
@@ -37,7 +37,7 @@ export function PublicKeys({ kb, snippet }: { kb: string; snippet(attribute: str
               action="Create key"
               method={createPublicKey}
               outdates={listApiKeys}
-              request={(form) => ({ knowledgeBase: kb, filter: typed(form, "filter"), limits: limitsIn(form) })}
+              request={(form) => ({ knowledgeBase: kb, filter: fieldValue(form, "filter"), limits: limitsIn(form) })}
             >
               <LimitFields />
               <TextInput
@@ -49,12 +49,12 @@ export function PublicKeys({ kb, snippet }: { kb: string; snippet(attribute: str
           )}
         </Stack>
       )}
-    </Loaded>
+    </QueryResult>
   );
 }
 
 function Key({ apiKey: { name, publicKey }, snippet }: { apiKey: ApiKey; snippet: string }): ReactNode {
-  const { dialog, about, open } = useAsked();
+  const { dialog, about, open } = useDialog();
   const [id, limits] = [idOf(name), publicKey?.limits];
   const facts = [
     limits?.answersPerDay ? `Chat: ${count(limits.answersPerDay, "answer")} per day` : "Chat is off",
@@ -101,7 +101,7 @@ function Key({ apiKey: { name, publicKey }, snippet }: { apiKey: ApiKey; snippet
 
 function limitsIn(form: FormData) {
   return {
-    allowedOrigins: lines(typed(form, "origins")),
+    allowedOrigins: lines(fieldValue(form, "origins")),
     answersPerDay: Number(form.get("budget")),
     callsPerMinute: Number(form.get("rate")),
   };

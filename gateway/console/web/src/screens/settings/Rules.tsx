@@ -1,13 +1,13 @@
 import { Button, Paper, Text, TextInput } from "@mantine/core";
 import { type AccessRule, AccessRuleService } from "@v1/access_rule_pb";
 import type { ReactNode } from "react";
-import { useRead } from "../../api/calls";
-import { useAsked } from "../../ui/asked";
+import { useCallQuery } from "../../api/calls";
 import { CallDialog } from "../../ui/CallDialog";
+import { type Columns, DataTable, Pager, RowAction, usePageToken } from "../../ui/DataTable";
 import { count } from "../../ui/format";
-import { Loaded } from "../../ui/Loaded";
+import { useDialog } from "../../ui/forms";
 import { Section } from "../../ui/Page";
-import { type Columns, Pager, Records, RowAction, usePageToken } from "../../ui/Records";
+import { QueryResult } from "../../ui/QueryResult";
 import { describeAllow, ListFields, ruleIn } from "../../ui/RuleFields";
 
 const { listAccessRules, setAccessRule, deleteAccessRule } = AccessRuleService.method;
@@ -29,8 +29,8 @@ const columns: Columns<AccessRule> = {
 
 /** The named access rules of a knowledge base. */
 export function Rules({ kb }: { kb: string }): ReactNode {
-  const list = useRead(listAccessRules, { knowledgeBase: kb, pageToken: usePageToken() });
-  const { dialog, about, open } = useAsked();
+  const list = useCallQuery(listAccessRules, { knowledgeBase: kb, pageToken: usePageToken() });
+  const { dialog, about, open } = useDialog();
   const chosen = list.data?.rules.find(({ id }) => id === about);
   const actions = ({ id }: AccessRule): ReactNode => (
     <>
@@ -49,11 +49,11 @@ export function Rules({ kb }: { kb: string }): ReactNode {
           </Button>
         }
       >
-        <Loaded of={list}>
+        <QueryResult of={list}>
           {({ rules }) => (
-            <Records label="Access rules" rows={rules} keyOf={({ id }) => id} columns={columns} actions={actions} />
+            <DataTable label="Access rules" rows={rules} keyOf={({ id }) => id} columns={columns} actions={actions} />
           )}
-        </Loaded>
+        </QueryResult>
         <Pager next={list.data?.nextPageToken} />
       </Section>
       {dialog === "rule" && (chosen || !about) && <EditRule kb={kb} rule={chosen} />}

@@ -3,13 +3,13 @@ import { useMutation } from "@tanstack/react-query";
 import { ArchiveService } from "@v1/archive_pb";
 import type { KnowledgeBase } from "@v1/knowledge_base_pb";
 import type { ReactNode } from "react";
-import { useMay } from "../../api/caller";
+import { useHasRole } from "../../api/caller";
 import { api } from "../../api/calls";
 import { KbPage } from "../../ui/KbPage";
-import { Problem } from "../../ui/Loaded";
 import { Section } from "../../ui/Page";
-import { save } from "../../ui/save";
-import { Assistant, Chunking, Naming, Retrieval } from "./forms";
+import { ErrorAlert } from "../../ui/QueryResult";
+import { saveFile } from "../../ui/saveFile";
+import { Assistant, Chunking, General, Retrieval } from "./forms";
 import { Rules } from "./Rules";
 
 export default function Settings({ kb }: { kb: string }): ReactNode {
@@ -17,10 +17,10 @@ export default function Settings({ kb }: { kb: string }): ReactNode {
 }
 
 function Sections({ kb, base }: { kb: string; base: KnowledgeBase }): ReactNode {
-  const admin = useMay("admin", base);
+  const admin = useHasRole("admin", base);
   return (
     <Stack maw={860}>
-      <Naming base={base} />
+      <General base={base} />
       <Retrieval base={base} />
       <Assistant base={base} />
       <Chunking base={base} />
@@ -37,7 +37,7 @@ function Export({ kb }: { kb: string }): ReactNode {
       for await (const { data } of api(ArchiveService).exportKnowledgeBase({ name: kb }, { timeoutMs: 0 })) {
         parts.push(new Blob([data as BlobPart]));
       }
-      save(`${kb}.tar.zst`, new Blob(parts));
+      saveFile(`${kb}.tar.zst`, new Blob(parts));
     },
   });
   return (
@@ -51,7 +51,7 @@ function Export({ kb }: { kb: string }): ReactNode {
           </Button>
         }
       >
-        <Problem error={saving.error} />
+        <ErrorAlert error={saving.error} />
       </Section>
     </Paper>
   );

@@ -14,12 +14,12 @@ import {
 import { SearchMode } from "@v1/config_pb";
 import { type KnowledgeBase, type KnowledgeBaseSchema, KnowledgeBaseService } from "@v1/knowledge_base_pb";
 import { type FormEvent, type ReactNode, useState } from "react";
-import { useMay } from "../../api/caller";
-import { useChange } from "../../api/calls";
-import { typed } from "../../ui/asked";
+import { useHasRole } from "../../api/caller";
+import { useCallMutation } from "../../api/calls";
 import { idOf } from "../../ui/format";
-import { Problem } from "../../ui/Loaded";
+import { fieldValue } from "../../ui/forms";
 import { Section } from "../../ui/Page";
+import { ErrorAlert } from "../../ui/QueryResult";
 
 const { getKnowledgeBase, listKnowledgeBases, updateKnowledgeBase } = KnowledgeBaseService.method;
 
@@ -34,9 +34,9 @@ interface Props {
 
 /** Saves only the fields that were edited, so that it undoes nobody else's change. */
 function SettingsForm({ base, title, about, values, children }: Props): ReactNode {
-  const change = useChange(updateKnowledgeBase, getKnowledgeBase, listKnowledgeBases);
+  const change = useCallMutation(updateKnowledgeBase, getKnowledgeBase, listKnowledgeBases);
   const [paths, setPaths] = useState<string[]>([]);
-  const editor = useMay("editor", base);
+  const editor = useHasRole("editor", base);
   function submit(event: FormEvent<HTMLFormElement>): void {
     event.preventDefault();
     const knowledgeBase = Object.assign(values(new FormData(event.currentTarget)), { name: base.name });
@@ -51,7 +51,7 @@ function SettingsForm({ base, title, about, values, children }: Props): ReactNod
           <Fieldset variant="unstyled" disabled={!editor}>
             <Stack gap="sm">
               {children}
-              <Problem error={change.error} />
+              <ErrorAlert error={change.error} />
               {editor && (
                 <Group gap="sm">
                   <Button type="submit" variant={paths.length > 0 ? "filled" : "default"} loading={change.isPending}>
@@ -70,13 +70,16 @@ function SettingsForm({ base, title, about, values, children }: Props): ReactNod
   );
 }
 
-export function Naming({ base }: { base: KnowledgeBase }): ReactNode {
+export function General({ base }: { base: KnowledgeBase }): ReactNode {
   return (
     <SettingsForm
       base={base}
       title="General"
       about={`The ID, ${idOf(base.name)}, cannot be changed.`}
-      values={(form) => ({ displayName: typed(form, "display_name"), description: typed(form, "description") })}
+      values={(form) => ({
+        displayName: fieldValue(form, "display_name"),
+        description: fieldValue(form, "description"),
+      })}
     >
       <TextInput name="display_name" label="Name" maxLength={200} defaultValue={base.displayName} />
       <TextInput name="description" label="Description" maxLength={4000} defaultValue={base.description} />
@@ -86,7 +89,7 @@ export function Naming({ base }: { base: KnowledgeBase }): ReactNode {
 
 /** An empty field is unset, and inherits the default. */
 function numberIn(form: FormData, name: string): number | undefined {
-  return typed(form, name) ? Number(typed(form, name)) : undefined;
+  return fieldValue(form, name) ? Number(fieldValue(form, name)) : undefined;
 }
 
 function numberField(name: string, own: number | undefined, effective: number | undefined, min: number, max: number) {
@@ -110,8 +113,8 @@ export function Retrieval({ base }: { base: KnowledgeBase }): ReactNode {
     mode: numberIn(form, path("mode")),
     topN: numberIn(form, path("top_n")),
     minScore: numberIn(form, path("min_score")),
-    typoTolerance: { true: true, false: false }[typed(form, path("typo_tolerance"))],
-    synonyms: typed(form, path("synonyms")) || undefined,
+    typoTolerance: { true: true, false: false }[fieldValue(form, path("typo_tolerance"))],
+    synonyms: fieldValue(form, path("synonyms")) || undefined,
   });
   return (
     <SettingsForm
@@ -151,11 +154,11 @@ export function Assistant({ base }: { base: KnowledgeBase }): ReactNode {
   const research = "config.retrieval.research";
   const configIn = (form: FormData) => ({
     assistant: {
-      instructions: typed(form, path("instructions")) || undefined,
-      greeting: typed(form, path("greeting")) || undefined,
-      starterQuestions: typed(form, path("starter_questions")) || undefined,
+      instructions: fieldValue(form, path("instructions")) || undefined,
+      greeting: fieldValue(form, path("greeting")) || undefined,
+      starterQuestions: fieldValue(form, path("starter_questions")) || undefined,
     },
-    retrieval: { research: { true: true, false: false }[typed(form, research)] },
+    retrieval: { research: { true: true, false: false }[fieldValue(form, research)] },
   });
   const text = (name: "instructions" | "greeting" | "starterQuestions") => ({
     defaultValue: own?.[name],

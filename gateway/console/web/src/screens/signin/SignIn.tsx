@@ -5,11 +5,11 @@ import { useLocation } from "wouter";
 import type { Issuer, Login } from "../../api/oidc";
 import { type Kind, notice } from "../../api/session";
 import { useValue } from "../../api/value";
-import { queryOf } from "../../ui/address";
-import { Problem } from "../../ui/Loaded";
 import { Page } from "../../ui/Page";
+import { ErrorAlert } from "../../ui/QueryResult";
+import { buildQuery } from "../../ui/urlParams";
+import { fetchSignInMethods, signInWith } from "./methods";
 import { TokenFile } from "./TokenFile";
-import { readWays, signInWith } from "./ways";
 
 const headings = {
   tenant: { title: "Sign in", about: "Manage your knowledge bases and search your documents." },
@@ -26,7 +26,7 @@ const reported = { onMutate: () => notice.set({}), onError: ({ message }: Error)
 
 /** Shown in place of a screen whose credential is missing, at that screen's URL. */
 export default function SignIn({ needs }: { needs: Kind }): ReactNode {
-  const ways = useQuery({ queryKey: ["ways to sign in"], queryFn: readWays });
+  const ways = useQuery({ queryKey: ["ways to sign in"], queryFn: fetchSignInMethods });
   const { problem, left } = useValue(notice);
   const enter = useMutation({
     ...reported,
@@ -46,7 +46,7 @@ export default function SignIn({ needs }: { needs: Kind }): ReactNode {
             {problem}
           </Alert>
         )}
-        <Problem error={ways.error} retry={ways.refetch} />
+        <ErrorAlert error={ways.error} retry={ways.refetch} />
         {left?.map((login) => (
           <StillSignedIn key={login.by.issuer} login={login} />
         ))}
@@ -125,7 +125,7 @@ function IssuerButton({ by, fits }: { by: Issuer; fits: boolean }): ReactNode {
     ...reported,
     async mutationFn() {
       // The server may have reached the issuer since this page was shown.
-      const [{ begin }, { issuers }] = await Promise.all([import("../../api/oidc"), readWays()]);
+      const [{ begin }, { issuers }] = await Promise.all([import("../../api/oidc"), fetchSignInMethods()]);
       await begin(
         issuers.find(({ issuer }) => issuer === by.issuer) ?? by,
         fits ? path + location.search + location.hash : "/cluster",
@@ -145,7 +145,10 @@ function StillSignedIn({ login: { by, idToken } }: { login: Login }): ReactNode 
     return null;
   }
   const address = new URL(by.endpoints.end_session_endpoint);
-  address.search = queryOf({ client_id: by.clientId, id_token_hint: by.idToken ? undefined : idToken }, address.search);
+  address.search = buildQuery(
+    { client_id: by.clientId, id_token_hint: by.idToken ? undefined : idToken },
+    address.search,
+  );
   return (
     <Alert color="blue" role="status">
       You are signed out of Granary.{" "}

@@ -1,13 +1,13 @@
 import { Alert, Badge, Button, Text } from "@mantine/core";
 import { type Connector, type ConnectorItemFailure, type ConnectorRun, ConnectorService } from "@v1/connector_pb";
 import { type ReactNode, useEffect } from "react";
-import { readAgain, useRead } from "../../api/calls";
-import { useAsked } from "../../ui/asked";
+import { invalidate, useCallQuery } from "../../api/calls";
+import { type Columns, DataTable, Subtext } from "../../ui/DataTable";
 import { count, idOf } from "../../ui/format";
-import { Loaded } from "../../ui/Loaded";
+import { useDialog } from "../../ui/forms";
 import { Section } from "../../ui/Page";
-import { Aside, type Columns, Records } from "../../ui/Records";
-import { When } from "../../ui/When";
+import { QueryResult } from "../../ui/QueryResult";
+import { RelativeTime } from "../../ui/RelativeTime";
 
 const { listConnectorRuns } = ConnectorService.method;
 
@@ -22,9 +22,9 @@ export function Outcome({ run }: { run: ConnectorRun }): ReactNode {
     return (
       <>
         <Badge color="gray">running</Badge>
-        <Aside>
+        <Subtext>
           {count(run.doneCount)} of {count(run.listedCount, "item")} listed so far
-        </Aside>
+        </Subtext>
       </>
     );
   }
@@ -52,14 +52,14 @@ const runColumns: Columns<ConnectorRun> = {
   Run: (run) => (
     <>
       {String(run.number)}
-      <Aside>{run.principal ? `by ${run.principal}` : "scheduled"}</Aside>
+      <Subtext>{run.principal ? `by ${run.principal}` : "scheduled"}</Subtext>
     </>
   ),
-  Started: (run) => <When time={run.beginTime} />,
+  Started: (run) => <RelativeTime time={run.beginTime} />,
   Outcome: (run) => (
     <>
       <Outcome run={run} />
-      <Aside>{run.error?.reason}</Aside>
+      <Subtext>{run.error?.reason}</Subtext>
     </>
   ),
   Items: changesOf,
@@ -70,17 +70,17 @@ const failureColumns: Columns<ConnectorItemFailure> = {
   Error: ({ reason, message }) => (
     <>
       <span className="written">{message}</span>
-      <Aside>{reason}</Aside>
+      <Subtext>{reason}</Subtext>
     </>
   ),
 };
 
 /** The errors and notes of a connector's last finished run, and its history. */
 export function Runs({ connector, mayRun }: { connector: Connector; mayRun: boolean }): ReactNode {
-  const list = useRead(listConnectorRuns, { parent: connector.name });
-  const { open } = useAsked();
+  const list = useCallQuery(listConnectorRuns, { parent: connector.name });
+  const { open } = useDialog();
   const { lastRun } = connector;
-  useEffect(() => void (lastRun && readAgain(listConnectorRuns)), [lastRun]);
+  useEffect(() => void (lastRun && invalidate(listConnectorRuns)), [lastRun]);
   const id = idOf(connector.name);
   const ended = list.data?.runs.find((run) => run.endTime);
   return (
@@ -102,10 +102,17 @@ export function Runs({ connector, mayRun }: { connector: Connector; mayRun: bool
           {note}
         </Text>
       ))}
-      <Records label="Failed items" rows={ended?.failures ?? []} keyOf={({ path }) => path} columns={failureColumns} />
-      <Loaded of={list}>
-        {({ runs }) => <Records label="Runs" rows={runs} keyOf={({ number }) => String(number)} columns={runColumns} />}
-      </Loaded>
+      <DataTable
+        label="Failed items"
+        rows={ended?.failures ?? []}
+        keyOf={({ path }) => path}
+        columns={failureColumns}
+      />
+      <QueryResult of={list}>
+        {({ runs }) => (
+          <DataTable label="Runs" rows={runs} keyOf={({ number }) => String(number)} columns={runColumns} />
+        )}
+      </QueryResult>
     </Section>
   );
 }

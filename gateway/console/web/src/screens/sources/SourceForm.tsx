@@ -8,11 +8,11 @@ import {
   type ConnectorType,
 } from "@v1/connector_pb";
 import { Fragment, type ReactNode, useState } from "react";
-import { useChange } from "../../api/calls";
-import { lines, typed, useAsked } from "../../ui/asked";
+import { useCallMutation } from "../../api/calls";
 import { Dialog } from "../../ui/Dialog";
-import { idOf, took } from "../../ui/format";
-import { Problem } from "../../ui/Loaded";
+import { formatDuration, idOf } from "../../ui/format";
+import { fieldValue, lines, useDialog } from "../../ui/forms";
+import { ErrorAlert } from "../../ui/QueryResult";
 
 const { createConnector, updateConnector, checkConnector, listConnectors } = ConnectorService.method;
 
@@ -26,7 +26,7 @@ interface Props {
 /** The settings that differ from the stored ones. An empty secret keeps the stored secret. */
 function changedSettings(form: FormData, type?: ConnectorType, stored?: Connector): Record<string, string> {
   const changed = (type?.settings ?? []).flatMap(({ key, secret, defaultValue, choices }) => {
-    const value = secret ? String(form.get(`setting.${key}`) ?? "") : typed(form, `setting.${key}`);
+    const value = secret ? String(form.get(`setting.${key}`) ?? "") : fieldValue(form, `setting.${key}`);
     const before = stored?.settings[key] ?? (choices.length ? defaultValue : "");
     return value !== before || form.has(`remove.${key}`) ? [[key, value]] : [];
   });
@@ -37,17 +37,17 @@ function changedSettings(form: FormData, type?: ConnectorType, stored?: Connecto
 export function SourceForm({ parent, types, stored }: Props): ReactNode {
   const [typeName, setTypeName] = useState(stored?.type ?? types[0]?.type);
   const type = types.find((each) => each.type === typeName);
-  const create = useChange(createConnector, listConnectors);
-  const update = useChange(updateConnector, listConnectors);
-  const check = useChange(checkConnector);
-  const { close } = useAsked();
+  const create = useCallMutation(createConnector, listConnectors);
+  const update = useCallMutation(updateConnector, listConnectors);
+  const check = useCallMutation(checkConnector);
+  const { close } = useDialog();
   const connectorIn = (form: FormData): MessageInitShape<typeof ConnectorSchema> => ({
     name: stored?.name,
     type: typeName,
     settings: changedSettings(form, type, stored),
-    include: lines(typed(form, "include")),
-    exclude: lines(typed(form, "exclude")),
-    interval: { seconds: BigInt(typed(form, "interval")) },
+    include: lines(fieldValue(form, "include")),
+    exclude: lines(fieldValue(form, "exclude")),
+    interval: { seconds: BigInt(fieldValue(form, "interval")) },
     paused: form.has("paused"),
   });
   function submit(form: FormData): void {
@@ -58,7 +58,7 @@ export function SourceForm({ parent, types, stored }: Props): ReactNode {
       const paths = [...settings, "include", "exclude", "interval", "paused"];
       update.mutate({ connector, updateMask: { paths } }, { onSuccess: close });
     } else {
-      create.mutate({ parent, connectorId: typed(form, "id"), connector }, { onSuccess: close });
+      create.mutate({ parent, connectorId: fieldValue(form, "id"), connector }, { onSuccess: close });
     }
   }
   function test(form: HTMLFormElement | null): void {
@@ -113,7 +113,7 @@ export function SourceForm({ parent, types, stored }: Props): ReactNode {
           {check.isSuccess && "The connection works."}
         </Text>
       </Group>
-      <Problem error={check.error} />
+      <ErrorAlert error={check.error} />
       <SyncFields stored={stored} />
     </Dialog>
   );
@@ -173,7 +173,10 @@ function SyncFields({ stored }: { stored?: Connector }): ReactNode {
       <NativeSelect
         name="interval"
         label="Schedule"
-        data={intervals.map((s) => ({ value: String(s), label: s ? `every ${took(s * 1000)}` : "on demand" }))}
+        data={intervals.map((s) => ({
+          value: String(s),
+          label: s ? `every ${formatDuration(s * 1000)}` : "on demand",
+        }))}
         defaultValue={String(current)}
       />
       <Checkbox name="paused" label="Pause the schedule" defaultChecked={stored?.paused} />

@@ -3,17 +3,17 @@ import { type Connector, ConnectorService, type ConnectorType } from "@v1/connec
 import type { KnowledgeBase } from "@v1/knowledge_base_pb";
 import type { ReactNode } from "react";
 import { Link } from "wouter";
-import { useMay } from "../../api/caller";
-import { useChange, useRead } from "../../api/calls";
-import { useAddress } from "../../ui/address";
-import { useAsked } from "../../ui/asked";
+import { useHasRole } from "../../api/caller";
+import { useCallMutation, useCallQuery } from "../../api/calls";
 import { CallDialog } from "../../ui/CallDialog";
-import { count, idOf, took } from "../../ui/format";
+import { type Columns, DataTable, RowAction, Subtext } from "../../ui/DataTable";
+import { count, formatDuration, idOf } from "../../ui/format";
+import { useDialog } from "../../ui/forms";
 import { KbPage } from "../../ui/KbPage";
-import { Empty, Loaded, Problem } from "../../ui/Loaded";
 import { Section } from "../../ui/Page";
-import { Aside, type Columns, Records, RowAction } from "../../ui/Records";
-import { When } from "../../ui/When";
+import { EmptyState, ErrorAlert, QueryResult } from "../../ui/QueryResult";
+import { RelativeTime } from "../../ui/RelativeTime";
+import { useUrlParams } from "../../ui/urlParams";
 import { isRunning, Outcome, Runs } from "./Runs";
 import { SourceForm } from "./SourceForm";
 
@@ -25,7 +25,7 @@ export default function Sources({ kb }: { kb: string }): ReactNode {
 }
 
 function useTypes(): ConnectorType[] {
-  return useRead(listConnectorTypes, {}, { staleTime: 300_000 }).data?.types ?? [];
+  return useCallQuery(listConnectorTypes, {}, { staleTime: 300_000 }).data?.types ?? [];
 }
 
 function SourceName({ connector: { name, type } }: { connector: Connector }): ReactNode {
@@ -35,10 +35,10 @@ function SourceName({ connector: { name, type } }: { connector: Connector }): Re
       <Anchor component={Link} size="sm" fw={600} to={`/kbs/${name.split("/")[1]}/sources?source=${idOf(name)}`}>
         {idOf(name)}
       </Anchor>
-      <Aside>
+      <Subtext>
         {known?.displayName ?? type}
         {known && !known.verified && " (not yet run against the real service)"}
-      </Aside>
+      </Subtext>
     </>
   );
 }
@@ -49,20 +49,20 @@ const columns: Columns<Connector> = {
     <>
       {count(Object.values(documentCounts).reduce((sum, n) => sum + n, 0n))}
       {permissionsSyncTime && (
-        <Aside>
-          permissions synced <When time={permissionsSyncTime} />
-        </Aside>
+        <Subtext>
+          permissions synced <RelativeTime time={permissionsSyncTime} />
+        </Subtext>
       )}
     </>
   ),
   Schedule: ({ interval, paused, nextRunTime }) => (
     <>
-      {interval ? `every ${took(interval)}` : "on demand"}
+      {interval ? `every ${formatDuration(interval)}` : "on demand"}
       {paused && ", paused"}
       {nextRunTime && (
-        <Aside>
-          next <When time={nextRunTime} />
-        </Aside>
+        <Subtext>
+          next <RelativeTime time={nextRunTime} />
+        </Subtext>
       )}
     </>
   ),
@@ -70,9 +70,9 @@ const columns: Columns<Connector> = {
     lastRun ? (
       <>
         <Outcome run={lastRun} />
-        <Aside>
-          started <When time={lastRun.beginTime} />
-        </Aside>
+        <Subtext>
+          started <RelativeTime time={lastRun.beginTime} />
+        </Subtext>
       </>
     ) : (
       "never"
@@ -80,16 +80,16 @@ const columns: Columns<Connector> = {
 };
 
 function Connectors({ base }: { base: KnowledgeBase }): ReactNode {
-  const list = useRead(
+  const list = useCallQuery(
     listConnectors,
     { parent: base.name },
     { refetchInterval: ({ state }) => (state.data?.connectors.some((c) => isRunning(c.lastRun)) ? 1000 : 15_000) },
   );
   const types = useTypes();
-  const run = useChange(runConnector, listConnectors);
-  const [admin, editor] = [useMay("admin", base), useMay("editor", base)];
-  const [address, change] = useAddress();
-  const { dialog, about, open } = useAsked();
+  const run = useCallMutation(runConnector, listConnectors);
+  const [admin, editor] = [useHasRole("admin", base), useHasRole("editor", base)];
+  const [address, change] = useUrlParams();
+  const { dialog, about, open } = useDialog();
   const find = (id: string | null): Connector | undefined =>
     list.data?.connectors.find(({ name }) => idOf(name) === id);
   const [shown, chosen] = [find(address.get("source")) ?? list.data?.connectors[0], find(about)];
@@ -111,20 +111,22 @@ function Connectors({ base }: { base: KnowledgeBase }): ReactNode {
         about="Connectors add, update and delete documents to match a bucket, a drive, a wiki or a website."
         actions={admin && <Button onClick={() => open("new")}>New connector</Button>}
       >
-        <Problem error={run.error} />
-        <Loaded of={list}>
+        <ErrorAlert error={run.error} />
+        <QueryResult of={list}>
           {({ connectors }) => (
-            <Records
+            <DataTable
               label="Connectors"
               rows={connectors}
               keyOf={({ name }) => name}
               columns={columns}
               actions={editor && actions}
             >
-              <Empty title="No connectors">An admin can add a connector to keep this knowledge base up to date.</Empty>
-            </Records>
+              <EmptyState title="No connectors">
+                An admin can add a connector to keep this knowledge base up to date.
+              </EmptyState>
+            </DataTable>
           )}
-        </Loaded>
+        </QueryResult>
       </Section>
       {shown?.lastRun && <Runs key={shown.name} connector={shown} mayRun={editor} />}
       {admin && types.length > 0 && (dialog === "new" || (dialog === "edit" && chosen)) && (

@@ -4,28 +4,28 @@ import { useMutation } from "@tanstack/react-query";
 import { type Document, DocumentService } from "@v1/document_pb";
 import { KnowledgeBaseService } from "@v1/knowledge_base_pb";
 import { type ReactNode, useState } from "react";
-import { api, readAgain } from "../../api/calls";
+import { api, invalidate } from "../../api/calls";
 import { count } from "../../ui/format";
 import { DropZone } from "../documents/DropZone";
-import type { Picked } from "../documents/picked";
+import type { PickedFile } from "../documents/filePicker";
 import { upload } from "../documents/upload";
 import { isSample, sample } from "./sample";
 
 /** The onboarding knowledge base, which is created with its first document. */
-export interface Place {
+export interface OnboardingKb {
   kb: string;
   workspace: string;
 }
 
-export function Add({ place, documents }: { place: Place; documents: Document[] }): ReactNode {
+export function Add({ place, documents }: { place: OnboardingKb; documents: Document[] }): ReactNode {
   const [status, setStatus] = useState("");
   const [problems, setProblems] = useState<string[]>([]);
   const onProblem = (problem: string): void => setProblems((before) => [...before, problem]);
   const add = useMutation({
     scope: { id: "first documents" }, // a second drop waits for the first
-    mutationFn: (files: Picked[]) => addAll(place, files, setStatus, onProblem),
+    mutationFn: (files: PickedFile[]) => addAll(place, files, setStatus, onProblem),
     onMutate: () => setProblems([]),
-    onError: (error) => onProblem(sentence(error)),
+    onError: (error) => onProblem(describeError(error)),
     onSettled: () => setStatus(""),
   });
   return (
@@ -52,22 +52,22 @@ export function Add({ place, documents }: { place: Place; documents: Document[] 
 }
 
 async function addAll(
-  place: Place,
-  files: Picked[],
+  place: OnboardingKb,
+  files: PickedFile[],
   onStatus: (text: string) => void,
   onProblem: (text: string) => void,
 ): Promise<void> {
   if (files.length === 0) {
     return onProblem("The selection contains no supported files.");
   }
-  await make(place);
+  await createKb(place);
   for (const [i, picked] of files.entries()) {
     const sending = `Uploading ${picked.path} (${i + 1} of ${files.length})`;
     onStatus(sending);
     try {
       await upload(place.kb, picked, { onProgress: (share) => onStatus(`${sending}: ${Math.round(100 * share)}%`) });
     } catch (error) {
-      onProblem(`${picked.path}: ${sentence(error)}`);
+      onProblem(`${picked.path}: ${describeError(error)}`);
       const left = files.length - i - 1;
       if (left > 0 && !(error instanceof InvalidArgument)) {
         // The error is not specific to this file, so the others would fail too.
@@ -77,13 +77,13 @@ async function addAll(
     }
     // Refetch after the first document. From then on, events keep the list up to date.
     if (i === 0 && files.length > 1) {
-      void readAgain(DocumentService.method.listDocuments);
+      void invalidate(DocumentService.method.listDocuments);
     }
   }
-  await readAgain(DocumentService.method.listDocuments, KnowledgeBaseService.method.listKnowledgeBases);
+  await invalidate(DocumentService.method.listDocuments, KnowledgeBaseService.method.listKnowledgeBases);
 }
 
-async function make({ kb, workspace }: Place): Promise<void> {
+async function createKb({ kb, workspace }: OnboardingKb): Promise<void> {
   try {
     await api(KnowledgeBaseService).createKnowledgeBase({ knowledgeBaseId: kb, workspace, displayName: "First steps" });
   } catch (error) {
@@ -93,7 +93,7 @@ async function make({ kb, workspace }: Place): Promise<void> {
   }
 }
 
-function sentence(error: unknown): string {
+function describeError(error: unknown): string {
   const { message, reason } = errorOf(error);
   return message.replace(`${reason}: `, "");
 }

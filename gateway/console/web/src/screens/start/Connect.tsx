@@ -2,14 +2,14 @@ import { Anchor, Button, Divider, Group, Text } from "@mantine/core";
 import { AccessService } from "@v1/access_pb";
 import type { ReactNode } from "react";
 import { Link } from "wouter";
-import { useMay } from "../../api/caller";
-import { useChange } from "../../api/calls";
+import { useHasRole } from "../../api/caller";
+import { useCallMutation } from "../../api/calls";
 import { serverUrl } from "../../api/connection";
 import { session } from "../../api/session";
 import { useValue, Value } from "../../api/value";
-import { useAddress } from "../../ui/address";
 import { Copyable } from "../../ui/Copyable";
-import { Problem } from "../../ui/Loaded";
+import { ErrorAlert } from "../../ui/QueryResult";
+import { useUrlParams } from "../../ui/urlParams";
 import { curl, tools } from "./tools";
 
 const placeholder = "YOUR_KEY";
@@ -18,16 +18,16 @@ const placeholder = "YOUR_KEY";
  * The server returns a key only once. It is kept in memory so that it survives a visit to a citation, but
  * it is never stored, and is cleared when the session changes.
  */
-const madeKey = new Value("");
-session.subscribe(() => madeKey.set(""));
+const createdKey = new Value("");
+session.subscribe(() => createdKey.set(""));
 
 export default function Connect({ kb, query }: { kb: string; query: string }): ReactNode {
-  const [address, go] = useAddress();
-  const key = useValue(madeKey);
+  const [address, go] = useUrlParams();
+  const key = useValue(createdKey);
   const tool = tools.find(({ name }) => name === address.get("tool")) ?? curl;
   return (
     <>
-      {key ? <MadeKey kb={kb} secret={key} /> : <MakeKey kb={kb} />}
+      {key ? <CreatedKey kb={kb} secret={key} /> : <CreateKey kb={kb} />}
       <Divider />
       <Group gap={4} role="group" aria-label="Tool">
         {tools.map(({ name }) => (
@@ -56,9 +56,9 @@ export default function Connect({ kb, query }: { kb: string; query: string }): R
   );
 }
 
-function MakeKey({ kb }: { kb: string }): ReactNode {
-  const make = useChange(AccessService.method.createApiKey, AccessService.method.listApiKeys);
-  if (!useMay("admin")) {
+function CreateKey({ kb }: { kb: string }): ReactNode {
+  const make = useCallMutation(AccessService.method.createApiKey, AccessService.method.listApiKeys);
+  if (!useHasRole("admin")) {
     return (
       <Text size="sm">
         Ask an admin for an API key with the viewer role in {kb}, and replace {placeholder} with it.
@@ -71,7 +71,7 @@ function MakeKey({ kb }: { kb: string }): ReactNode {
       <Group gap="sm">
         <Button
           loading={make.isPending}
-          onClick={() => make.mutate(request, { onSuccess: ({ secret }) => madeKey.set(secret) })}
+          onClick={() => make.mutate(request, { onSuccess: ({ secret }) => createdKey.set(secret) })}
         >
           Create API key
         </Button>
@@ -79,12 +79,12 @@ function MakeKey({ kb }: { kb: string }): ReactNode {
           The key has read-only access to {kb} and is inserted into the examples below.
         </Text>
       </Group>
-      <Problem error={make.error} />
+      <ErrorAlert error={make.error} />
     </>
   );
 }
 
-function MadeKey({ kb, secret }: { kb: string; secret: string }): ReactNode {
+function CreatedKey({ kb, secret }: { kb: string; secret: string }): ReactNode {
   return (
     <>
       <Copyable label="Your key" text={secret} />

@@ -3,11 +3,11 @@ import { type Document, DocumentService, DocumentState } from "@v1/document_pb";
 import type { Progress as Advance } from "@v1/event_pb";
 import { type ReactNode, useState } from "react";
 import { Link } from "wouter";
-import { useReadSoon, useWatch } from "../../api/watch";
-import { documentPath } from "../../ui/address";
-import { bytes, count, idOf, words } from "../../ui/format";
-import { Problem } from "../../ui/Loaded";
+import { useThrottledRefetch, useWatch } from "../../api/watch";
+import { bytes, count, formatEnum, idOf } from "../../ui/format";
+import { ErrorAlert } from "../../ui/QueryResult";
 import { StateBadge } from "../../ui/StateBadge";
+import { documentPath } from "../../ui/urlParams";
 
 const meanings: Partial<Record<DocumentState, string>> = {
   [DocumentState.QUEUED]: "Waiting to be processed",
@@ -24,7 +24,7 @@ const archiveTypes = /^application\/(zip|gzip|zstd|x-tar|x-bzip2)$/;
 /** Shows the live processing state of the newest documents. */
 export default function Processing({ kb, documents }: { kb: string; documents: Document[] }): ReactNode {
   const [advances, setAdvances] = useState<Record<string, Advance>>({});
-  const readSoon = useReadSoon(DocumentService.method.listDocuments);
+  const readSoon = useThrottledRefetch(DocumentService.method.listDocuments);
   const error = useWatch(kb, (item) => {
     if (item.case === "progress") {
       setAdvances((before) => ({ ...before, [item.value.document]: item.value }));
@@ -34,7 +34,7 @@ export default function Processing({ kb, documents }: { kb: string; documents: D
   });
   return (
     <Stack gap="sm">
-      <Problem error={error} />
+      <ErrorAlert error={error} />
       {documents.map((document) => (
         <Row key={document.name} document={document} advance={advances[document.name]} />
       ))}
@@ -56,7 +56,7 @@ function Row({ document, advance }: { document: Document; advance?: Advance }): 
   const facts = [
     bytes(document.sizeBytes),
     document.chunkCount > 0 && count(document.chunkCount, "chunk"),
-    document.error?.message || (waitReason ? `Waiting: ${words(waitReason)}` : meaning),
+    document.error?.message || (waitReason ? `Waiting: ${formatEnum(waitReason)}` : meaning),
   ];
   return (
     <Stack gap={4} role="group" aria-label={name} aria-live="polite">

@@ -4,9 +4,9 @@ import { type Document, DocumentService } from "@v1/document_pb";
 import { SearchService } from "@v1/search_pb";
 import { type ReactNode, useState } from "react";
 import { Link } from "wouter";
-import { useRead } from "../../api/calls";
-import { queryOf, useAddress } from "../../ui/address";
-import { Empty, Loaded } from "../../ui/Loaded";
+import { useCallQuery } from "../../api/calls";
+import { EmptyState, QueryResult } from "../../ui/QueryResult";
+import { buildQuery, useUrlParams } from "../../ui/urlParams";
 import { Corrections } from "../ask/Corrections";
 import { HitList } from "../ask/HitList";
 import { isSample, sampleQuestions } from "./sample";
@@ -19,7 +19,7 @@ interface Props {
 }
 
 export default function Question({ kb, query, documents }: Props): ReactNode {
-  const [, go] = useAddress();
+  const [, go] = useUrlParams();
   const [typed, setTyped] = useState(query);
   useDidUpdate(() => setTyped(query), [query]);
   const suggestions = useSuggestions(documents[0]);
@@ -62,7 +62,7 @@ export default function Question({ kb, query, documents }: Props): ReactNode {
           ))}
         </Group>
       )}
-      {query && <Found kb={kb} query={query} documents={documents} />}
+      {query && <Results kb={kb} query={query} documents={documents} />}
     </>
   );
 }
@@ -70,7 +70,7 @@ export default function Question({ kb, query, documents }: Props): ReactNode {
 /** Returns queries to click on. For a user's own document, they are its headings or the starts of its chunks. */
 function useSuggestions(document?: Document): string[] {
   const own = document !== undefined && !isSample(document);
-  const { data } = useRead(
+  const { data } = useCallQuery(
     DocumentService.method.listChunks,
     { parent: document?.name, pageSize: 12 },
     { enabled: own },
@@ -86,27 +86,32 @@ function firstWords(text: string): string {
   return /^.{1,44}(?=\s|$)|^.{1,22}/u.exec(text.trim())?.[0] ?? "";
 }
 
-function Found({ kb, query, documents }: Props): ReactNode {
+function Results({ kb, query, documents }: Props): ReactNode {
   // The revision is part of the query key, so the search reruns when a document makes progress.
   const minRevision = BigInt(Math.max(0, ...documents.map(({ revision }) => Number(revision))));
-  const found = useRead(SearchService.method.search, { knowledgeBase: kb, query, minRevision, retrieval: { topN: 2 } });
+  const found = useCallQuery(SearchService.method.search, {
+    knowledgeBase: kb,
+    query,
+    minRevision,
+    retrieval: { topN: 2 },
+  });
   return (
-    <Loaded of={found}>
+    <QueryResult of={found}>
       {({ hits, doubtful, corrections }) => (
         <>
           <Corrections found={{ corrections }} />
-          {hits.length === 0 && <Empty title="No results">Try a different query.</Empty>}
+          {hits.length === 0 && <EmptyState title="No results">Try a different query.</EmptyState>}
           {hits.length > 0 && doubtful && (
             <Alert color="yellow" role="status">
               Low confidence: no result appears to answer this query. These are the closest matches.
             </Alert>
           )}
           <HitList hits={hits} />
-          <Anchor component={Link} to={`/kbs/${kb}/search${queryOf({ q: query })}`} size="sm">
+          <Anchor component={Link} to={`/kbs/${kb}/search${buildQuery({ q: query })}`} size="sm">
             More results and search options
           </Anchor>
         </>
       )}
-    </Loaded>
+    </QueryResult>
   );
 }

@@ -6,11 +6,11 @@ import { DocumentService } from "@v1/document_pb";
 import { ListOrder } from "@v1/order_pb";
 import { lazy, type ReactNode, Suspense } from "react";
 import { Link } from "wouter";
-import { useRead } from "../../api/calls";
-import { useAddress } from "../../ui/address";
-import { Empty, Loaded, Problem, Waiting } from "../../ui/Loaded";
+import { useCallQuery } from "../../api/calls";
 import { Page, Section } from "../../ui/Page";
-import { Add, type Place } from "./Add";
+import { EmptyState, ErrorAlert, QueryResult, Spinner } from "../../ui/QueryResult";
+import { useUrlParams } from "../../ui/urlParams";
+import { Add, type OnboardingKb } from "./Add";
 
 // The later steps load lazily, to keep the first screen's bundle small.
 const Processing = lazy(() => import("./Processing"));
@@ -22,24 +22,24 @@ const Connect = lazy(() => import("./Connect"));
  * reload.
  */
 export default function Start(): ReactNode {
-  const caller = useRead(AccessService.method.whoAmI, {}, { staleTime: 300_000 });
-  const place = caller.data && placeFor(caller.data);
+  const caller = useCallQuery(AccessService.method.whoAmI, {}, { staleTime: 300_000 });
+  const place = caller.data && onboardingKbFor(caller.data);
   return (
     <Box maw={920} mx="auto">
       <Page title="Get started" about="Add a document, search it and connect your application.">
-        <Loaded of={caller}>
+        <QueryResult of={caller}>
           {() =>
             place ? (
               <Steps place={place} />
             ) : (
-              <Empty title="You do not have permission to create a knowledge base">
+              <EmptyState title="You do not have permission to create a knowledge base">
                 <Anchor component={Link} to="/kbs" inherit>
                   Open an existing knowledge base
                 </Anchor>
-              </Empty>
+              </EmptyState>
             )
           }
-        </Loaded>
+        </QueryResult>
       </Page>
     </Box>
   );
@@ -49,7 +49,7 @@ export default function Start(): ReactNode {
  * Onboarding uses its own knowledge base, to keep the sample out of real ones. Its id includes the
  * workspace, because ids are unique across the tenant.
  */
-function placeFor({ grants }: WhoAmIResponse): Place | undefined {
+function onboardingKbFor({ grants }: WhoAmIResponse): OnboardingKb | undefined {
   const [workspace] = grants
     .filter((g) => g.role !== "viewer" && !g.knowledgeBase)
     .map((g) => g.workspace)
@@ -59,10 +59,10 @@ function placeFor({ grants }: WhoAmIResponse): Place | undefined {
     : { workspace, kb: `first-steps-${workspace}`.slice(0, 63).replace(/-+$/, "") };
 }
 
-function Steps({ place }: { place: Place }): ReactNode {
+function Steps({ place }: { place: OnboardingKb }): ReactNode {
   const { kb } = place;
-  const query = useAddress()[0].get("q") ?? "";
-  const newest = useRead(DocumentService.method.listDocuments, {
+  const query = useUrlParams()[0].get("q") ?? "";
+  const newest = useCallQuery(DocumentService.method.listDocuments, {
     parent: kb,
     pageSize: 5,
     order: ListOrder.NEWEST_FIRST,
@@ -73,7 +73,7 @@ function Steps({ place }: { place: Place }): ReactNode {
   const askable = searchable.length > 0 || (!unmade && Boolean(newest.data?.nextPageToken));
   return (
     <>
-      <Problem error={!unmade && newest.error} retry={newest.refetch} />
+      <ErrorAlert error={!unmade && newest.error} retry={newest.refetch} />
       <Step title="1. Add a document" about={`Documents are added to ${kb}, a knowledge base for experiments.`}>
         <Add place={place} documents={documents} />
         <Suspense>{documents.length > 0 && <Processing kb={kb} documents={documents} />}</Suspense>
@@ -99,7 +99,7 @@ function Step({ children, ...head }: { title: string; about: string; children: R
   return (
     <Paper p="md" bg={children ? undefined : "transparent"} c={children ? undefined : "dimmed"}>
       <Section {...head}>
-        <Suspense fallback={<Waiting />}>{children}</Suspense>
+        <Suspense fallback={<Spinner />}>{children}</Suspense>
       </Section>
     </Paper>
   );

@@ -1,10 +1,10 @@
 import type { Document } from "@v1/document_pb";
-import type { Picked } from "../documents/picked";
+import type { PickedFile } from "../documents/filePicker";
 import text from "./sample.md?raw";
 
 const path = "field-station-handbook.md";
 
-export const sample: Picked = { path, file: new File([text], path) };
+export const sample: PickedFile = { path, file: new File([text], path) };
 
 /** These demonstrate a paraphrase, an exact code, and a query in another language. */
 export const sampleQuestions = [

@@ -1,7 +1,7 @@
 import { serverUrl } from "../../api/connection";
 import { shellQuoted } from "../../ui/format";
 
-export interface Filling {
+export interface SnippetValues {
   kb: string;
   query: string;
   key: string;
@@ -11,7 +11,7 @@ export interface Filling {
 export interface Tool {
   name: string;
   where: string;
-  lines(filling: Filling): Record<string, string>;
+  lines(filling: SnippetValues): Record<string, string>;
 }
 
 const quoted = JSON.stringify; // a JSON string is also valid in Python and YAML

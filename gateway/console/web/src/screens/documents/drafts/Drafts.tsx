@@ -2,40 +2,40 @@ import { Anchor, Button, Paper, Text, TextInput } from "@mantine/core";
 import { DraftService } from "@v1/draft_pb";
 import type { ReactNode } from "react";
 import { Link } from "wouter";
-import { useChange, useRead } from "../../../api/calls";
-import { useAddress } from "../../../ui/address";
+import { useCallMutation, useCallQuery } from "../../../api/calls";
 import { Dialog } from "../../../ui/Dialog";
 import { bytes, count, idOf } from "../../../ui/format";
-import { Empty, Loaded } from "../../../ui/Loaded";
 import { Section } from "../../../ui/Page";
-import { When } from "../../../ui/When";
-import { OneDraft } from "./OneDraft";
+import { EmptyState, QueryResult } from "../../../ui/QueryResult";
+import { RelativeTime } from "../../../ui/RelativeTime";
+import { useUrlParams } from "../../../ui/urlParams";
+import { DraftDetail } from "./DraftDetail";
 
 const { createDraft, listDrafts } = DraftService.method;
 
 export default function Drafts({ kb }: { kb: string }): ReactNode {
-  const [address] = useAddress();
+  const [address] = useUrlParams();
   const id = address.get("draft");
   return (
     <>
       <Anchor component={Link} size="sm" mr="auto" to={`/kbs/${kb}/documents${id ? "?drafts=1" : ""}`}>
         ← All {id ? "drafts" : "documents"}
       </Anchor>
-      {id ? <OneDraft key={id} kb={kb} name={`knowledgeBases/${kb}/drafts/${id}`} /> : <AllDrafts kb={kb} />}
+      {id ? <DraftDetail key={id} kb={kb} name={`knowledgeBases/${kb}/drafts/${id}`} /> : <AllDrafts kb={kb} />}
     </>
   );
 }
 
 function AllDrafts({ kb }: { kb: string }): ReactNode {
-  const [address, change] = useAddress();
-  const read = useRead(listDrafts, { parent: kb }, { gcTime: 0 });
+  const [address, change] = useUrlParams();
+  const read = useCallQuery(listDrafts, { parent: kb }, { gcTime: 0 });
   return (
     <Section
       title="Drafts"
       about="Preview how files and web pages will be chunked before you add them."
       actions={read.data && <Button onClick={() => change({ do: "new" }, { replace: true })}>New draft</Button>}
     >
-      <Loaded of={read}>
+      <QueryResult of={read}>
         {({ drafts }) =>
           drafts.length ? (
             <div className="cards">
@@ -46,24 +46,24 @@ function AllDrafts({ kb }: { kb: string }): ReactNode {
                   </Anchor>
                   <Text size="sm" c="dimmed">
                     {count(draft.sourceCount, "source")} · {bytes(draft.sizeBytes)} · expires{" "}
-                    <When time={draft.expireTime} />
+                    <RelativeTime time={draft.expireTime} />
                   </Text>
                 </Paper>
               ))}
             </div>
           ) : (
-            <Empty title="No drafts">A draft is not searchable until you add it to the knowledge base.</Empty>
+            <EmptyState title="No drafts">A draft is not searchable until you add it to the knowledge base.</EmptyState>
           )
         }
-      </Loaded>
+      </QueryResult>
       {address.get("do") === "new" && <NewDraft kb={kb} />}
     </Section>
   );
 }
 
 function NewDraft({ kb }: { kb: string }): ReactNode {
-  const [, change] = useAddress();
-  const creation = useChange(createDraft);
+  const [, change] = useUrlParams();
+  const creation = useCallMutation(createDraft);
   function create(form: FormData): void {
     creation.mutate(
       { parent: kb, displayName: String(form.get("name")) },

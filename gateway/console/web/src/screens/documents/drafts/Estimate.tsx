@@ -1,7 +1,7 @@
 import { Alert, Text } from "@mantine/core";
 import type { EstimateDraftResponse } from "@v1/draft_pb";
 import type { ReactNode } from "react";
-import { bytes, count, took } from "../../../ui/format";
+import { bytes, count, formatDuration } from "../../../ui/format";
 
 /** Summarizes the estimated result and cost of committing a draft. */
 export function Estimate({ of }: { of: EstimateDraftResponse }): ReactNode {
@@ -13,7 +13,7 @@ export function Estimate({ of }: { of: EstimateDraftResponse }): ReactNode {
     count(of.chunkCount, "chunk"),
     of.storageBytes < 0 ? `${bytes(-of.storageBytes)} freed` : bytes(of.storageBytes),
     count(of.vectorOperations, "vector operation"),
-    of.processingTime && `ready in about ${took(of.processingTime)}`,
+    of.processingTime && `ready in about ${formatDuration(of.processingTime)}`,
     of.pendingCount && `${count(of.pendingCount)} still being parsed`,
   ];
   return (

@@ -4,9 +4,9 @@ import { useInfiniteQuery } from "@tanstack/react-query";
 import { DraftService, type DraftSource, type PreviewDraftResponse } from "@v1/draft_pb";
 import type { ReactNode } from "react";
 import { api } from "../../../api/calls";
-import { away } from "../../../api/connection";
+import { offline } from "../../../api/connection";
 import { count } from "../../../ui/format";
-import { Empty, Loaded } from "../../../ui/Loaded";
+import { EmptyState, QueryResult } from "../../../ui/QueryResult";
 import { useChunking } from "./ChunkSizes";
 import { labelOf } from "./Sources";
 
@@ -19,7 +19,7 @@ export function Preview({ source }: { source: DraftSource }): ReactNode {
       api(DraftService).previewDraft({ ...request, pageToken: pageParam }, { signal }),
     initialPageParam: "",
     getNextPageParam: (page) => page.nextPageToken || undefined,
-    retry: (_, error) => errorOf(error).reason === "DRAFT_READING" || (error instanceof Unavailable && away.get()),
+    retry: (_, error) => errorOf(error).reason === "DRAFT_READING" || (error instanceof Unavailable && offline.get()),
   });
   return (
     <Stack component="section" aria-label={`Chunks of ${labelOf(source)}`} gap="xs" flex={1} miw={0}>
@@ -28,7 +28,9 @@ export function Preview({ source }: { source: DraftSource }): ReactNode {
           {source.warnings.join(" · ")}
         </Text>
       )}
-      <Loaded of={read}>{({ pages }) => pages.map((page) => <Chunks key={page.nextPageToken} page={page} />)}</Loaded>
+      <QueryResult of={read}>
+        {({ pages }) => pages.map((page) => <Chunks key={page.nextPageToken} page={page} />)}
+      </QueryResult>
       {read.hasNextPage && (
         <Button variant="default" loading={read.isFetchingNextPage} onClick={() => read.fetchNextPage()}>
           Load more chunks
@@ -40,7 +42,7 @@ export function Preview({ source }: { source: DraftSource }): ReactNode {
 
 function Chunks({ page }: { page: PreviewDraftResponse }): ReactNode {
   if (!page.chunkCount) {
-    return <Empty title="This source contains no text" />;
+    return <EmptyState title="This source contains no text" />;
   }
   return page.chunks.map((chunk, index) => (
     <Paper key={chunk.ordinal} component="article" p="sm" className="written">

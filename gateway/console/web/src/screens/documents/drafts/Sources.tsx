@@ -1,10 +1,10 @@
 import { CloseButton, Group, NavLink, Paper } from "@mantine/core";
 import { DraftEffect, DraftService, type DraftSource } from "@v1/draft_pb";
 import type { ReactNode } from "react";
-import { useChange } from "../../../api/calls";
-import { useAddress } from "../../../ui/address";
-import { bytes, count, idOf, words } from "../../../ui/format";
-import { Problem } from "../../../ui/Loaded";
+import { useCallMutation } from "../../../api/calls";
+import { bytes, count, formatEnum, idOf } from "../../../ui/format";
+import { ErrorAlert } from "../../../ui/QueryResult";
+import { useUrlParams } from "../../../ui/urlParams";
 
 const { estimateDraft, getDraft, removeDraftSource } = DraftService.method;
 
@@ -13,11 +13,11 @@ export function labelOf(source: DraftSource): string {
 }
 
 export function Sources({ sources, shown }: { sources: DraftSource[]; shown?: DraftSource }): ReactNode {
-  const [, change] = useAddress();
-  const removal = useChange(removeDraftSource, getDraft, estimateDraft);
+  const [, change] = useUrlParams();
+  const removal = useCallMutation(removeDraftSource, getDraft, estimateDraft);
   return (
     <Paper component="section" aria-label="Sources" w={{ sm: 340 }} mah="60dvh" p={4} style={{ overflowY: "auto" }}>
-      <Problem error={removal.error} />
+      <ErrorAlert error={removal.error} />
       {sources.map((source) => (
         <Group key={source.name} gap={4} wrap="nowrap">
           <NavLink
@@ -44,6 +44,6 @@ function about({ error, effect, chunkCount, sizeBytes }: DraftSource): string {
     return "failed to parse";
   }
   return effect
-    ? `${words(DraftEffect[effect])} · ${count(chunkCount, "chunk")} · ${bytes(sizeBytes)}`
+    ? `${formatEnum(DraftEffect[effect])} · ${count(chunkCount, "chunk")} · ${bytes(sizeBytes)}`
     : "not chunked yet";
 }

@@ -2,7 +2,7 @@ import { Checkbox, Group, NativeSelect, Progress, Radio, Stack, Text } from "@ma
 import { useMutation } from "@tanstack/react-query";
 import { DocumentService } from "@v1/document_pb";
 import { type ReactNode, useEffect, useRef, useState } from "react";
-import { readAgain } from "../../../api/calls";
+import { invalidate } from "../../../api/calls";
 import { Dialog } from "../../../ui/Dialog";
 import { count } from "../../../ui/format";
 import type { Rule } from "../../../ui/RuleFields";
@@ -57,7 +57,7 @@ export default function ImportDialog({ kb, file, access, onWhole, onClose }: Pro
         }
       }
     },
-    onSettled: () => void readAgain(DocumentService.method.listDocuments),
+    onSettled: () => void invalidate(DocumentService.method.listDocuments),
   });
   const whole = choice === "whole" || !!unreadable;
   return (

@@ -1,0 +1,73 @@
+import { Button, Group, Text, useComputedColorScheme, useMantineColorScheme } from "@mantine/core";
+import { type ReactNode, useRef } from "react";
+import { Link } from "wouter";
+import { useCaller } from "../api/caller";
+import { offline } from "../api/connection";
+import { session, signOut } from "../api/session";
+import { useValue } from "../api/value";
+import { idOf } from "../ui/format";
+import { TabLinks } from "../ui/TabLinks";
+import logo from "./logo.svg";
+
+const sections = [
+  { to: "/kbs", label: "Knowledge bases" },
+  { to: "/access", label: "Access" },
+  { to: "/cluster", label: "Cluster" },
+  { to: "/start", label: "Get started" },
+];
+
+/** The header, navigation and banners around every screen. */
+export function Layout({ children }: { children: ReactNode }): ReactNode {
+  const credentials = useValue(session);
+  const signedIn = Boolean(credentials.tenant || credentials.operator);
+  const isAway = useValue(offline);
+  const caller = useCaller();
+  const main = useRef<HTMLElement>(null);
+  return (
+    <>
+      <header className="top">
+        <button type="button" className="skip" onClick={() => main.current?.focus()}>
+          Skip to content
+        </button>
+        <div className="width">
+          <Link to="/" className="brand">
+            <img src={logo} alt="" width={28} height={28} />
+            Granary
+          </Link>
+          {signedIn && <TabLinks label="Sections" tabs={sections} />}
+          <Group gap="xs" ml="auto">
+            {caller && (
+              <Text size="sm" c="dimmed" visibleFrom="md" maw={280} truncate>
+                {caller.subject} · {idOf(caller.tenant)}
+              </Text>
+            )}
+            <ColourSwitch />
+            {signedIn && (
+              <Button variant="default" size="xs" onClick={() => signOut()}>
+                Sign out
+              </Button>
+            )}
+          </Group>
+        </div>
+      </header>
+      {isAway && (
+        <div role="alert" className="away">
+          The server is unavailable. This page will reconnect automatically.
+        </div>
+      )}
+      <main className="width" ref={main} tabIndex={-1}>
+        {children}
+      </main>
+    </>
+  );
+}
+
+function ColourSwitch(): ReactNode {
+  const { toggleColorScheme } = useMantineColorScheme({ keepTransitions: true });
+  const other = useComputedColorScheme() === "dark" ? "Light" : "Dark";
+  return (
+    <Button variant="default" size="xs" aria-label={`${other} theme`} onClick={toggleColorScheme}>
+      {other}
+    </Button>
+  );
+}

@@ -1,0 +1,143 @@
+import { Group, Loader, Stack, Text } from "@mantine/core";
+import { AnswerOutcome } from "@v1/ask_pb";
+import { FeedbackKind, type Hit } from "@v1/search_pb";
+import { type ReactNode, useLayoutEffect, useRef } from "react";
+import { serverUrl } from "../../api/connection";
+import { citedHits, copyOf, renderAnswer } from "../../text/answer";
+import { element } from "../../text/dom";
+import { nameOf, trailOf } from "../../text/passage";
+import { CopyButton } from "../../ui/Copyable";
+import { FileIcon } from "../../ui/FileIcon";
+import { ErrorAlert } from "../../ui/QueryResult";
+import { useUrlParams } from "../../ui/urlParams";
+import { FeedbackButtons } from "../ask/Feedback";
+import { citationOf } from "./CitationPane";
+import { caveatOf, type Turn } from "./conversation";
+
+/** How many hits are shown for an answer without citations. */
+const fallbackHitCount = 3;
+
+export function ChatTurn({ kb, turn, onRetry }: { kb: string; turn: Turn; onRetry(): void }): ReactNode {
+  const { question, hits, statements, streaming, end } = turn;
+  const cited = citedHits(statements).flatMap((hit) => hits[hit - 1] ?? []);
+  const sources = cited.length === 0 && end ? hits.slice(0, fallbackHitCount) : cited;
+  const about = {
+    query: question,
+    document: cited[0]?.document,
+    chunk: cited[0]?.document ? cited[0].chunk : undefined,
+  };
+  return (
+    <Stack component="article" aria-label={question} gap="sm">
+      <Text className="chat-question written" dir="auto">
+        {question}
+      </Text>
+      {turn.steps.length > 0 && <Steps turn={turn} />}
+      {statements.length > 0 && <Statements turn={turn} />}
+      {streaming ? (
+        <Group gap="xs" c="dimmed" fz="sm">
+          <Loader size="xs" type="dots" />
+          {progressOf(turn)}
+        </Group>
+      ) : (
+        caveatOf(turn) && <Text c="dimmed">{caveatOf(turn)}</Text>
+      )}
+      <ErrorAlert error={turn.error} retry={onRetry} />
+      {sources.length > 0 && <Sources hits={sources} title={cited.length ? "Citations" : "Closest passages"} />}
+      {end && end.outcome !== AnswerOutcome.COURTESY && (
+        <Group gap="xs">
+          {statements.length > 0 && (
+            <CopyButton
+              label="the answer"
+              text={copyOf(statements, (at) => nameOf(hits[at - 1] as Hit))}
+              size="xs"
+              variant="default"
+            />
+          )}
+          <FeedbackButtons
+            kb={kb}
+            choices={[
+              ["Helpful", { ...about, kind: FeedbackKind.RIGHT }],
+              ["Not helpful", { ...about, kind: cited.length ? FeedbackKind.WRONG : FeedbackKind.MISSING }],
+            ]}
+          />
+        </Group>
+      )}
+    </Stack>
+  );
+}
+
+function progressOf({ queuePosition, hits }: Turn): string {
+  if (queuePosition) return `Waiting for other answers. Your place in the queue: ${queuePosition}`;
+  return hits.length ? "Writing the answer" : "Searching";
+}
+
+function Steps({ turn: { steps, statements } }: { turn: Turn }): ReactNode {
+  return (
+    <details className="steps" open={statements.length === 0}>
+      <summary>Research steps</summary>
+      <ol>
+        {steps.map(({ description, error }, i) => (
+          <li key={String(i)}>
+            {description}
+            {error && ` (${error})`}
+          </li>
+        ))}
+      </ol>
+    </details>
+  );
+}
+
+function Statements({ turn: { statements, hits, streaming } }: { turn: Turn }): ReactNode {
+  const box = useRef<HTMLDivElement>(null);
+  const [, go] = useUrlParams();
+  useLayoutEffect(() => {
+    function cite(position: number, number: number): Node {
+      const hit = hits[position - 1] as Hit;
+      if (!hit.document) return element("span", { className: "citation", title: nameOf(hit) }, String(number));
+      const ariaLabel = `Citation ${number}: ${nameOf(hit)}`;
+      const onclick = (): void => go(citationOf(hit));
+      return element("button", { className: "citation", ariaLabel, title: nameOf(hit), onclick }, String(number));
+    }
+    box.current?.replaceChildren(renderAnswer(statements, cite, serverUrl));
+  }, [statements, hits, go]);
+  return <div ref={box} aria-busy={streaming} />;
+}
+
+function Sources({ hits, title }: { hits: Hit[]; title: string }): ReactNode {
+  const [address, go] = useUrlParams();
+  return (
+    <Stack gap={4} role="group" aria-label={title}>
+      <Text size="xs" fw={600} c="dimmed">
+        {title}
+      </Text>
+      {hits.map((hit, i) => {
+        if (!hit.document) {
+          // A count or a list that the server made for the answer.
+          return (
+            <details key={String(i)}>
+              <summary>
+                <span className="citation">{i + 1}</span>
+                {hit.displayName}
+              </summary>
+              <Text size="sm" className="written">
+                {hit.text}
+              </Text>
+            </details>
+          );
+        }
+        const place = citationOf(hit);
+        const open = address.get("document") === place.document && address.get("from") === String(place.from);
+        return (
+          <button key={String(i)} type="button" className="chat-source" aria-current={open} onClick={() => go(place)}>
+            <span className="citation">{i + 1}</span>
+            <FileIcon mediaType={hit.mediaType} />
+            <span>
+              <b>{nameOf(hit)}</b>
+              {hit.page > 0 && `, page ${hit.page}`} <small>{trailOf(hit, nameOf(hit))}</small>
+            </span>
+          </button>
+        );
+      })}
+    </Stack>
+  );
+}

@@ -1,0 +1,50 @@
+import { Anchor, Button, Group, Stack } from "@mantine/core";
+import { DocumentService } from "@v1/document_pb";
+import type { Hit } from "@v1/search_pb";
+import { type ReactNode, useEffect, useRef } from "react";
+import { Link } from "wouter";
+import { useCallQuery } from "../../api/calls";
+import { idOf } from "../../ui/format";
+import { QueryResult } from "../../ui/QueryResult";
+import { documentPath, type ParamChanges, useUrlParams } from "../../ui/urlParams";
+import { Content, opensAsPages } from "../document/Content";
+import "../document/document.css";
+import { noLocation } from "../document/location";
+
+export const noCitation: ParamChanges = { ...noLocation, document: "" };
+
+/** Returns the URL parameters that open a hit beside the chat. */
+export function citationOf({ document, version, chunk, page, start, end }: Hit): ParamChanges {
+  return { ...noLocation, document: idOf(document), version, chunk, page: page || "", from: start, to: end };
+}
+
+/** The document of the open citation, with its passage marked. */
+export function CitationPane({ name }: { name: string }): ReactNode {
+  const [address, go] = useUrlParams();
+  const read = useCallQuery(DocumentService.method.getDocument, { name });
+  const document = read.data?.document;
+  const pane = useRef<HTMLDivElement>(null);
+  const from = address.get("from");
+  // On a phone the pane is below the chat, and the focus scrolls to it.
+  useEffect(() => (from === null ? undefined : pane.current?.focus()), [from]);
+  return (
+    <Stack ref={pane} component="aside" className="chat-cited" aria-label="Cited passage" tabIndex={-1} gap="xs">
+      <Group justify="space-between" wrap="nowrap">
+        <Anchor
+          component={Link}
+          to={documentPath(name, { ...Object.fromEntries(address), document: "" })}
+          fw={600}
+          className="written"
+        >
+          {document?.displayName || idOf(name)}
+        </Anchor>
+        <Button size="xs" variant="default" flex="none" onClick={() => go(noCitation)}>
+          Close
+        </Button>
+      </Group>
+      <QueryResult of={read}>
+        {() => document && <Content document={document} asPages={opensAsPages(document)} alone />}
+      </QueryResult>
+    </Stack>
+  );
+}

@@ -1,0 +1,43 @@
+import { type ReactNode, useEffect, useState } from "react";
+import { Redirect } from "wouter";
+import { notice, signIn } from "../../api/session";
+import { Spinner } from "../../ui/QueryResult";
+import { isTokenAccepted, signInByLink } from "./methods";
+
+/** The target of a development server's sign-in link, and of OpenID Connect redirects. */
+export default function SignInCallback(): ReactNode {
+  const [next, setNext] = useState<string>();
+  useEffect(() => void completeSignIn().then(setNext), []);
+  return next ? <Redirect to={next} replace /> : <Spinner />;
+}
+
+/**
+ * Signs in with the link code or authorization response in the URL, and returns the path to continue at.
+ * After a failure, the sign-in page appears at that path with the error.
+ */
+async function completeSignIn(): Promise<string> {
+  const link = new URLSearchParams(location.hash.slice(1)).get("link");
+  const answer = new URLSearchParams(location.search);
+  history.replaceState(null, "", location.pathname);
+  let next = "/";
+  try {
+    if (link) {
+      await signInByLink(link);
+    } else if (answer.size > 0) {
+      const { takeAttempt, finish } = await import("../../api/oidc");
+      const attempt = takeAttempt(answer);
+      next = attempt.back;
+      const login = await finish(attempt, answer);
+      const kind = login.by.operator ? "operator" : "tenant";
+      if (!(await isTokenAccepted(kind, login.token))) {
+        const problem = `You signed in with ${login.by.name}, but this server rejected the token. Ask an operator to check its audience, tenant and role claims.`;
+        notice.set({ problem, left: [login] });
+        return next;
+      }
+      signIn(kind, login.token, login);
+    }
+  } catch (error) {
+    notice.set({ problem: (error as Error).message });
+  }
+  return next;
+}
