@@ -57,13 +57,22 @@ func flattenJSON(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	return w.b.DoneText(mediaType, t, w.title), nil
 }
 
-// invalid returns a syntax error with the decoder's current line.
+// invalid returns the error for a failed read of a token, with the line of the fault.
+//
+// The decoder's position after such a failure, and its error for truncated input, differ between Go versions.
+// Decoding whole values reports both reliably, so the source is read again that way.
 func (w *jsonWalk) invalid(err error) error {
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return jsonError(w.src, int64(len(strings.TrimRightFunc(w.src, unicode.IsSpace))), io.ErrUnexpectedEOF)
+	dec := json.NewDecoder(strings.NewReader(w.src))
+	var cause error
+	for cause == nil {
+		cause = dec.Decode(new(json.RawMessage))
 	}
-	rest := strings.TrimLeftFunc(w.src[min(int(w.dec.InputOffset()), len(w.src)):], unicode.IsSpace)
-	return jsonError(w.src, int64(len(w.src)-len(rest)), err)
+
+	if syntax, ok := errors.AsType[*json.SyntaxError](cause); ok {
+		return jsonError(w.src, max(syntax.Offset-1, 0), err) // the offset is after the invalid byte
+	}
+	end := len(strings.TrimRightFunc(w.src, unicode.IsSpace))
+	return jsonError(w.src, int64(end), io.ErrUnexpectedEOF)
 }
 
 func jsonError(src string, offset int64, err error) error {

@@ -23,6 +23,8 @@ func TestInvalidJSONIsRefusedWithItsLine_K4(t *testing.T) {
 	wantTextError(t, "a.json", "{\"a\": 1,\n\"b\":\n'x'}", core.ReasonMalformed, "line 3")
 	wantTextError(t, "a.jsonl", "{}\n{}\n{\"a\":tru}\n{}", core.ReasonMalformed, "line 3")
 	wantTextError(t, "a.json", "[1,\n2\n", core.ReasonMalformed, "ends unexpectedly at line 2")
+	wantTextError(t, "a.jsonl", "{}\n1\n2\n3\nx\n{}", core.ReasonMalformed, "line 5")
+	wantTextError(t, "a.json", "[\"one\ntwo\"]", core.ReasonMalformed, "line 1")
 	wantTextError(t, "a.json", "{}\n/* never closed\n{\"a\":1}", core.ReasonMalformed, "line 2")
 	wantTextError(t, "a.ipynb", "{\"cells\":\n[}", core.ReasonMalformed, "line 2")
 }
