@@ -55,8 +55,8 @@ func detect(j *core.Job) (core.Kind, error) {
 	return detectText(j), nil
 }
 
-// IsShortText reports whether a source is plain text of up to 16 KiB, or a list of chunks of up to 64 KiB, in UTF-8. Their readers
-// only split lines or decode JSON as the API does, so they need no sandbox.
+// IsShortText reports whether a source is plain text of up to 16 KiB, or a list of chunks of up to 64 KiB, in
+// UTF-8. Their readers only split lines or decode JSON as the API does, so they need no sandbox.
 func IsShortText(ctx context.Context, in Input) bool {
 	kind, limit := core.KindText, int64(16<<10)
 	if in.MediaType == core.TypeChunks {

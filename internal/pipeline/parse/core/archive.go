@@ -102,8 +102,8 @@ type entryReader struct {
 	n      int64
 }
 
-// minRatioCheckBytes is the decompressed size above which an entry's compression ratio is checked. Small files of white
-// space compress extremely well and are harmless.
+// minRatioCheckBytes is the decompressed size above which an entry's compression ratio is checked. Small files
+// of white space compress extremely well and are harmless.
 const minRatioCheckBytes = 1 << 20
 
 func (r *entryReader) Read(p []byte) (int, error) {

@@ -6,8 +6,8 @@ import (
 	"granary.dev/granary/internal/pipeline"
 )
 
-// MaxEmbeddingDepth is the maximum nesting depth of embedded files, such as a spreadsheet in a document in a forwarded
-// email.
+// MaxEmbeddingDepth is the maximum nesting depth of embedded files, such as a spreadsheet in a document in a
+// forwarded email.
 const MaxEmbeddingDepth = 8
 
 // EmbeddedTooDeep is the error for exceeding [MaxEmbeddingDepth].

@@ -80,7 +80,8 @@ func FindHeader(all [][]string) headerInfo {
 // namesAllColumns reports whether a row has distinct text in every column. The first column may be empty.
 func namesAllColumns(row []string) bool { return Filled(row[1:]) == len(row)-1 && allDifferent(row) }
 
-// headerCells returns the rows reduced to their first HeaderScanColumns non-empty columns, with each cell on one line.
+// headerCells returns the rows reduced to their first HeaderScanColumns non-empty columns, with each cell on
+// one line.
 func headerCells(rows [][]string) [][]string {
 	var columns []int
 	for i, used := range UsedColumns(rows) {

@@ -17,8 +17,9 @@ func Unsupported(name, advice string) error {
 	return Failf(ReasonUnsupported, "this is %s, which is not supported; %s", name, advice)
 }
 
-// unsupportedError returns the error for a ZIP file of no supported format, and names the format if possible. It returns
-// nil for a plain archive, unless that is embedded in a file other than an email or is declared as a document.
+// unsupportedError returns the error for a ZIP file of no supported format, and names the format if possible.
+// It returns nil for a plain archive, unless that is embedded in a file other than an email or is declared as a
+// document.
 func (a *Archive) unsupportedError() error {
 	has := func(prefix string) bool {
 		for name := range a.byName {

@@ -72,8 +72,8 @@ func (d *docxReader) endParagraph(p *docxParagraph, b *core.Builder) error {
 	return b.Include(contentOf(p.after), 0)
 }
 
-// continuesInNext reports whether the paragraph continues in the next one: its paragraph mark is deleted or hidden, or
-// it is a drop cap.
+// continuesInNext reports whether the paragraph continues in the next one: its paragraph mark is deleted or
+// hidden, or it is a drop cap.
 func (p *docxParagraph) continuesInNext() bool {
 	mark, drop := p.props.At("rPr"), p.props.At("framePr").Attribute("dropCap")
 	hidden := p.text.Len() == 0 && mark.At("vanish").On()

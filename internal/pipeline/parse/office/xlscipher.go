@@ -16,8 +16,8 @@ const xlsDefaultPassword = "VelvetSweatshop"
 // xlsKeys returns the RC4 key for each block of 1,024 bytes, see [MS-OFFCRYPTO] 2.3.5 and 2.3.6.
 type xlsKeys func(block uint32) []byte
 
-// defaultPasswordKeys derives the keys from a FilePass record and the default password. It returns nil if another password
-// is needed.
+// defaultPasswordKeys derives the keys from a FilePass record and the default password. It returns nil if
+// another password is needed.
 func defaultPasswordKeys(r *sheetRecord) xlsKeys {
 	var password []byte
 	for _, c := range []byte(xlsDefaultPassword) {

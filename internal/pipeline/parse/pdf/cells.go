@@ -133,7 +133,7 @@ func startsLower(s string) bool { return strings.IndexFunc(s, unicode.IsLower) =
 // setWords replaces the content of a line with words, grouped into cells. Wide gaps, dot leaders and the
 // vertical rules at the given x positions separate the cells.
 func (l *pdfLine) setWords(words []pdfCell, rules []float32) {
-	// A single rule is no table border: it is the bar of a quotation, or divides columns of text.
+	// A single rule is not a table border: it is the bar of a quotation, or divides columns of text.
 	if len(rules) < 2 {
 		rules = nil
 	}

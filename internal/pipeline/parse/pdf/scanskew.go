@@ -15,7 +15,8 @@ const (
 	maxSkew  = 0.14
 )
 
-// deskew returns a scan with level lines. The rules of a tilted table are not erased, and OCR may then skip all of it.
+// deskew returns a scan with level lines. The rules of a tilted table are not erased, and OCR may then skip all
+// of it.
 func deskew(grey *image.Gray) *image.Gray {
 	width, height := float64(grey.Rect.Dx()), float64(grey.Rect.Dy())
 	if max(width, height) > 4*min(width, height) { // rotating a long strip would multiply its pixels

@@ -9,8 +9,8 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/parsetest"
 )
 
-// pdfSample is a PDF of one page or more with the fonts F1, Helvetica, FB, its bold face, and FU,
-// whose codes from 0x41 on stand for letters. Further objects have the numbers from 20 on; the first may be the font FS.
+// pdfSample is a PDF of one page or more with the fonts F1, Helvetica, FB, its bold face, and FU, whose codes
+// from 0x41 on stand for letters. Further objects have the numbers from 20 on; the first may be the font FS.
 type pdfSample struct {
 	pages         []string
 	catalog, page string // further entries

@@ -112,8 +112,8 @@ func (r *subtitleReader) times(line string) []string {
 	return r.timing.FindStringSubmatch(line)
 }
 
-// isCueIdentifier reports whether the line before rest is a cue identifier, which a timing line follows. A number that
-// is a cue's text differs by having a blank line after it, and none before it.
+// isCueIdentifier reports whether the line before rest is a cue identifier, which a timing line follows. A
+// number that is a cue's text differs by having a blank line after it, and none before it.
 func (r *subtitleReader) isCueIdentifier(rest string, first bool) bool {
 	if rest = strings.TrimPrefix(rest, "\n"); first && !r.vtt {
 		rest = strings.TrimLeftFunc(rest, unicode.IsSpace)
