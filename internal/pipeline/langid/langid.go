@@ -5,28 +5,40 @@
 package langid
 
 import (
+	_ "embed" // for the profiles
+	"encoding/json"
 	"maps"
 	"slices"
 	"sync"
 	"unicode"
-	_ "unsafe" // for go:linkname
 
 	"github.com/abadojack/whatlanggo"
 )
 
-// profiles are the most frequent trigrams of each language of a script, in order. The library does not export them.
+// profiles are the most frequent trigrams of each language of a script, in order.
 type profiles = map[whatlanggo.Lang][]string
 
-//go:linkname latinProfiles github.com/abadojack/whatlanggo.latinLangs
-var latinProfiles profiles
-
-//go:linkname cyrillicProfiles github.com/abadojack/whatlanggo.cyrillicLangs
-var cyrillicProfiles profiles
+// profilesJSON is a copy of the library's profiles, which it does not export. They are under the LICENSE in this
+// directory. After upgrading the library, run tools/langid/profiles.py if the test finds that results differ.
+//
+//go:embed profiles.json
+var profilesJSON []byte
 
 var (
-	latinIndex    = sync.OnceValue(func() *index { return newIndex(latinProfiles) })
-	cyrillicIndex = sync.OnceValue(func() *index { return newIndex(cyrillicProfiles) })
+	latinIndex    = sync.OnceValue(func() *index { return newIndex(loadProfiles("latin")) })
+	cyrillicIndex = sync.OnceValue(func() *index { return newIndex(loadProfiles("cyrillic")) })
 )
+
+func loadProfiles(script string) profiles {
+	var scripts map[string]map[string][]string
+	_ = json.Unmarshal(profilesJSON, &scripts) // the file is embedded, and the test checks its content
+
+	p := profiles{}
+	for code, trigrams := range scripts[script] {
+		p[whatlanggo.CodeToLang(code)] = trigrams
+	}
+	return p
+}
 
 // shortText is the length up to which working buffers stay on the stack.
 const shortText = 1024

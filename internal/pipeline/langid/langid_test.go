@@ -24,8 +24,9 @@ func FuzzDetectAgreesWithTheLibrary_K4(f *testing.F) {
 		f.Add(text)
 		f.Add(text + samples[random.IntN(len(samples))])
 	}
+	scripts := []profiles{loadProfiles("latin"), loadProfiles("cyrillic")}
 	for language := range whatlanggo.Lang(len(whatlanggo.Langs)) {
-		for _, p := range []profiles{latinProfiles, cyrillicProfiles} {
+		for _, p := range scripts {
 			var text strings.Builder
 			for i := range 2 * len(p[language]) {
 				if text.WriteString(p[language][random.IntN(len(p[language]))]); i == 8 || i == 500 {
