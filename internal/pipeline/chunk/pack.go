@@ -15,6 +15,7 @@ type packer struct {
 	heads        []repeatedHeader // table headers to repeat; entry 0 is empty
 	repeatBudget int              // remaining budget for repeated bytes
 	paths        [][]string       // heading path of each section; 0 is before any heading
+	definitions  []bool           // parallel to paths: the section defines a name
 	levels       []int            // levels of the current path
 	last         lead             // of the last table
 	chunks       []pipeline.Chunk
@@ -28,6 +29,7 @@ func newPacker(doc *pipeline.Parsed, opt Options) *packer {
 		maxBlock:     opt.MaxBlockWords * costWord,
 		overlap:      opt.OverlapSentences,
 		paths:        [][]string{nil},
+		definitions:  []bool{false},
 		heads:        []repeatedHeader{{}},
 		repeatBudget: maxRepeated * len(doc.Text),
 	}
@@ -97,7 +99,9 @@ func (p *packer) shouldClose(u unit, size, room int, body bool) bool {
 	case !body:
 		return false // headings stay with the text that follows
 	case u.kind == pipeline.BlockHeading:
-		return size >= p.target/smallSectionDivisor
+		// However short a definition is, it shares no chunk, so that its name titles the hit.
+		bordersDefinition := p.definitions[u.section] || p.definitions[u.section-1]
+		return bordersDefinition || size >= p.target/smallSectionDivisor
 	case size+u.rest <= room:
 		return false // the rest of the section fits: no small leftover
 	case size >= p.target:

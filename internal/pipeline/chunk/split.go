@@ -5,6 +5,7 @@ import (
 	"unicode/utf8"
 
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/anchor"
 )
 
 // Split cuts doc into chunks. A document without text gives none and no error.
@@ -174,6 +175,12 @@ func (p *packer) openSection(b pipeline.Block) {
 	path := make([]string, 0, keep+1)
 	path = append(path, before[:keep]...)
 	p.paths = append(p.paths, append(path, headingText(p.doc.Text[b.Start:b.End])))
+
+	defines := false
+	if id := p.doc.Anchors[b.Start]; id != "" {
+		_, defines = anchor.Defines(p.doc.Text[b.Start:b.End], id)
+	}
+	p.definitions = append(p.definitions, defines)
 }
 
 // withoutMarks strips Markdown heading syntax (leading and trailing #, or an underline of = or -),

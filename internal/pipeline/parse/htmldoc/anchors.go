@@ -17,13 +17,13 @@ const (
 	maxAnchorBytes = 256 // percent-encoded
 )
 
-// addHeading adds the heading n, and records its anchor.
-func addHeading(b *core.Builder, n *html.Node, text string) error {
+// addHeading adds a heading, and records the id that leads to it as its anchor.
+func addHeading(b *core.Builder, level int, text, id string) error {
 	at := len(b.Blocks)
-	if err := b.Heading(int(n.Data[1]-'0'), text); err != nil || b.Anchors == nil || len(b.Blocks) == at {
+	if err := b.Heading(level, text); err != nil || b.Anchors == nil || len(b.Blocks) == at {
 		return err
 	}
-	anchor := strings.ReplaceAll(url.QueryEscape(headingAnchor(n)), "+", "%20")
+	anchor := strings.ReplaceAll(url.QueryEscape(id), "+", "%20")
 	if anchor != "" && len(anchor) <= maxAnchorBytes && len(b.Anchors) < maxAnchors {
 		b.Anchors[b.Blocks[at].Start] = anchor
 	}
@@ -33,22 +33,55 @@ func addHeading(b *core.Builder, n *html.Node, text string) error {
 // headingAnchor returns the id that leads to a heading. Site generators put it on the heading, inside it, on the
 // section that it opens, or on an empty element before it.
 func headingAnchor(n *html.Node) string {
+	id := ownAnchor(n)
+	marker, first := markerBefore(n)
+	if first && (n.Parent.DataAtom == atom.Section || n.Parent.DataAtom == atom.Div) {
+		id = cmp.Or(id, targetName(n.Parent))
+	}
+
+	// Older versions of Javadoc wrap each member in a list, and put its marker before that.
+	for first && marker == "" && (n.Parent.DataAtom == atom.Li || n.Parent.DataAtom == atom.Ul) {
+		n = n.Parent
+		marker, first = markerBefore(n)
+	}
+
+	return cmp.Or(id, marker)
+}
+
+// ownAnchor returns the id of an element, or else the first one inside it.
+func ownAnchor(n *html.Node) string {
 	id := targetName(n)
 	for inner := range n.Descendants() {
 		id = cmp.Or(id, targetName(inner))
 	}
-	marker, before := "", n.PrevSibling
-	for ; before != nil && isEmptyNode(before); before = before.PrevSibling {
-		marker = cmp.Or(marker, targetName(before))
-	}
-	if before == nil && (n.Parent.DataAtom == atom.Section || n.Parent.DataAtom == atom.Div) {
-		id = cmp.Or(id, targetName(n.Parent))
-	}
-	return cmp.Or(id, marker)
+
+	return id
 }
 
+// markerBefore returns the nearest id among the empty elements directly before n, and whether nothing else precedes
+// n in its parent.
+func markerBefore(n *html.Node) (id string, first bool) {
+	before := n.PrevSibling
+	for ; before != nil && isEmptyNode(before); before = before.PrevSibling {
+		id = cmp.Or(id, targetName(before))
+	}
+
+	return id, before == nil
+}
+
+// isEmptyNode reports whether a node is or contains only white space and comments.
 func isEmptyNode(n *html.Node) bool {
-	return n.FirstChild == nil && (n.Type != html.TextNode || strings.TrimSpace(n.Data) == "")
+	for child := range n.ChildNodes() {
+		if child.Type == html.ElementNode || isVisibleText(child) {
+			return false
+		}
+	}
+
+	return !isVisibleText(n)
+}
+
+func isVisibleText(n *html.Node) bool {
+	return n.Type == html.TextNode && strings.TrimSpace(n.Data) != ""
 }
 
 // targetName returns the URL fragment that names an element, or "".

@@ -20,6 +20,7 @@ type htmlWalk struct {
 	number string   // pending marker of that item, after those of items that begin with it
 	list   htmlList // the innermost open list
 	quote  int      // nesting depth of block quotes
+	level  int      // of the last heading element
 	inNav  bool
 }
 
@@ -109,7 +110,7 @@ func (w *htmlWalk) inlineElement(n *html.Node) error {
 	return w.children(n)
 }
 
-// addWholeBlock adds a heading, code block or data table as one block, and reports whether n was one of these.
+// addWholeBlock adds a heading, defined term, code block or data table as one block, and reports whether n was one.
 func (w *htmlWalk) addWholeBlock(n *html.Node) (bool, error) {
 	if w.b == nil {
 		return false, nil
@@ -120,7 +121,10 @@ func (w *htmlWalk) addWholeBlock(n *html.Node) (bool, error) {
 		if text != "" {
 			text, w.item, w.number = w.number+text, false, ""
 		}
-		return true, addHeading(w.b, n, text)
+		w.level = int(n.Data[1] - '0')
+		return true, addHeading(w.b, w.level, text, headingAnchor(n))
+	case atom.Dt:
+		return w.addDefinition(n)
 	case atom.Pre, atom.Listing, atom.Xmp, atom.Textarea:
 		if err := w.flushMarker(); err != nil {
 			return true, err
