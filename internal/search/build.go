@@ -186,6 +186,10 @@ func (b *builder) addChunk(d *SegmentDoc, c *pipeline.Chunk) {
 	}
 	b.analyze(norm.NFC.String(d.Title))
 	b.addRows()
+	b.addDefinedNames(c)
+	if c == &d.Chunks[0] {
+		b.addDocumentTitles(d.Title, c)
+	}
 	for _, id := range b.touched {
 		b.hits = append(b.hits, occurrence{id, b.chunk, b.freq[id]})
 		b.freq[id] = 0
@@ -222,15 +226,20 @@ func (b *builder) addToken(t analysis.Token) {
 		b.words.indexed = append(b.words.indexed, indexedWord{})
 	}
 	w := &b.words.indexed[word]
-	if added || t.Stem && t.Counted && w.spelling == 0 && len(t.Text) >= analysis.MinSpellingBytes {
+	if added || w.spelling == 0 && hasSpellingTerm(t) {
 		*w = b.addWord(t)
 	}
 	for _, id := range b.wordTerms[w.from:w.to] {
 		b.count(id)
 	}
-	if t.Counted && w.spelling != 0 {
+	if (t.Counted || t.MixedCase) && w.spelling != 0 {
 		b.countOncePerDocument(w.spelling - 1)
 	}
+}
+
+// hasSpellingTerm reports whether a token is a word that is also indexed as it is spelled.
+func hasSpellingTerm(t analysis.Token) bool {
+	return t.Stem && (t.Counted || t.MixedCase) && len(t.Text) >= analysis.MinSpellingBytes
 }
 
 // addWord adds the terms of a token's word.
@@ -243,7 +252,8 @@ func (b *builder) addWord(t analysis.Token) indexedWord {
 			b.wordTerms = append(b.wordTerms, b.id(term))
 		}
 	}
-	if w.to = uint32(len(b.wordTerms)); t.Stem && t.Counted && len(word) >= analysis.MinSpellingBytes {
+	w.to = uint32(len(b.wordTerms))
+	if hasSpellingTerm(t) {
 		b.scratch = append(append(b.scratch[:0], analysis.MarkSpelling), word...)
 		w.spelling = 1 + b.idOfBytes(b.scratch)
 	}

@@ -87,6 +87,7 @@ func correctWord(typed string, indexes []Spellings) Correction {
 	switch {
 	case rare == 0 && analysis.IsSlip(word, lowerCase(best)):
 		c.Corrected = best
+	case analysis.HasInnerCapital(typed): // identifiers often differ in one letter: GetUser, SetUser
 	case rare == 0:
 		c.Corrected, c.Kind = best, CorrectionOfUnknown
 	case rare <= maxRareDocuments && documents(best) >= usualSpellingRatio*rare && analysis.EditDistance(word, lowerCase(best)) == 1:

@@ -112,6 +112,7 @@ func (r *searchRun) promoteExactMatches() {
 	}
 	r.promoteRows()
 	r.promoteSoleMatch()
+	r.promoteTitleMatches()
 }
 
 func (c *candidate) overtake(rival float64) {

@@ -145,7 +145,7 @@ type Hit struct {
 	Page       int // 1-based, 0 when the format has none
 	Score      float64
 	Parts      Parts
-	SoleMatch  bool   `json:"-"` // the best chunk of the only document with the exact word of a one-word query
+	SoleMatch  bool   `json:"-"` // stays first: it has the query as its title, or is the only document with its word
 	chunk      uint32 // numbered within the view
 }
 

@@ -48,6 +48,7 @@ type searchRun struct {
 	cachedStemmers []analysis.Stemmer
 	rows           rowMatcher
 	sole           soleMatch
+	titled         []uint32 // the chunks that the whole query is the title of
 
 	boosts  map[string]float64 // from [Query.Boost]
 	probing bool               // see [View.BestScores]
@@ -167,7 +168,7 @@ func (r *searchRun) searchKeywords(ctx context.Context) ([]scoredChunk, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.addRowMatches(ctx, r.addSoleMatch(words))
+	return r.addRowMatches(ctx, r.addTitleMatches(r.addSoleMatch(words)))
 }
 
 // bestByWords returns the best chunks by BM25. In keyword mode, no hit ranks below the best chunks

@@ -12,6 +12,9 @@ import (
 // to the query only, so changing them needs no reindex.
 type Synonyms struct {
 	byInitial map[string][]synonymSource // by the first letters of the first word
+
+	words   []string            // of the terms that trigger a rule
+	targets map[string][]string // of the rules that each of them is in
 }
 
 // synonymSource is a term that triggers a rule.
@@ -29,12 +32,13 @@ func NewSynonyms(rules []settings.SynonymRule) *Synonyms {
 	if len(rules) == 0 {
 		return nil
 	}
-	s := &Synonyms{byInitial: make(map[string][]synonymSource)}
+	s := &Synonyms{byInitial: make(map[string][]synonymSource), targets: make(map[string][]string)}
 	for _, rule := range rules {
 		for _, text := range rule.From {
 			if words := analysis.Words(text); len(words) > 0 {
 				key := initialOf(words[0].Text)
 				s.byInitial[key] = append(s.byInitial[key], synonymSource{text, words, rule.To})
+				s.addWords(words, rule.To)
 			}
 		}
 	}

@@ -199,9 +199,10 @@ func (r *searchRun) likeliest(word string, found []string) string {
 	return best
 }
 
-// spellingsNear returns the words of visible documents within some edits of word. Their first letter
-// is that of word unless anyInitial is set.
-func (r *searchRun) spellingsNear(word string, edits int, anyInitial bool) (found []string) {
+// spellingsNear returns the words of visible documents and of synonym rules within some edits of word.
+// Their first letter is that of word unless anyInitial is set.
+func (r *searchRun) spellingsNear(word string, edits int, anyInitial bool) []string {
+	found := r.synonymsNear(word, edits, anyInitial)
 	for i := range r.view.segs {
 		d := &r.view.segs[i].seg.terms
 		for at := range d.near(string(analysis.MarkSpelling), word, edits, anyInitial, r.view.segs[i].visibleTerms()) {

@@ -262,7 +262,20 @@ func (t *Tokenizer) emitJoined(text string, from, to int, written bool) {
 		}
 		t.buf = Normalize(t.buf, text[p.start:p.end])
 	}
-	t.Emit(Token{Text: t.buf, Start: start, End: end, Stem: !digits})
+
+	mixedCase := written && !digits && !t.hasSeparator()
+	t.Emit(Token{Text: t.buf, Start: start, End: end, Stem: !digits, MixedCase: mixedCase})
+}
+
+// hasSeparator reports whether anything but a change of case divides the parts of the compound.
+func (t *Tokenizer) hasSeparator() bool {
+	for i := 1; i < len(t.parts); i++ {
+		if t.parts[i-1].end < t.parts[i].start {
+			return true
+		}
+	}
+
+	return false
 }
 
 // emitWithSigns also emits the word that ends at end with its trailing signs, if they are part of

@@ -15,6 +15,7 @@ import (
 //	*word     a word in lower case and unstemmed, for typo correction
 //	!WORD     an acronym as it is written, such as SLA or SLAs
 //	|term     the table rows that contain a term, for ranking by row
+//	#hash     a whole title or defined name, for exact matches
 //
 // No token begins with such a byte.
 const (
@@ -24,6 +25,7 @@ const (
 	MarkSpelling = '*'
 	MarkAcronym  = '!'
 	MarkRow      = '|'
+	MarkTitle    = '#'
 )
 
 // FoldedShare is the weight of a match that differs from the query only in accents. Such words

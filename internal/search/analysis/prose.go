@@ -54,18 +54,30 @@ func isProse(field string) bool {
 		!strings.ContainsFunc(field, func(r rune) bool { return classOf(r) != classWord && !joinsWords(r) })
 }
 
-// appendPlainWords appends the long words of a field that have no capital after their first letter.
+// appendPlainWords appends the long words of a field that are neither acronyms nor in camelCase.
 func appendPlainWords(words []Range, field string, offset int) []Range {
 	for word := range strings.FieldsFuncSeq(field, joinsWords) {
 		at := strings.Index(field, word)
-		_, first := utf8.DecodeRuneInString(word)
 		n := CountLetters(word)
-		if n >= MinTypoLetters-1 && len(word) <= maxTypoBytes && !strings.ContainsFunc(word[first:], unicode.IsUpper) {
+		if n >= MinTypoLetters-1 && len(word) <= maxTypoBytes && (!HasInnerCapital(word) || isCapitalized(word)) {
 			words = append(words, Range{offset + at, offset + at + len(word)})
 		}
 		field, offset = field[at+len(word):], offset+at+len(word)
 	}
 	return words
+}
+
+// HasInnerCapital reports whether a word has a capital after its first letter.
+func HasInnerCapital(word string) bool {
+	_, first := utf8.DecodeRuneInString(word)
+	return strings.ContainsFunc(word[first:], unicode.IsUpper)
+}
+
+// isCapitalized reports whether a word starts with a capital and a small letter, as names do.
+func isCapitalized(word string) bool {
+	first, size := utf8.DecodeRuneInString(word)
+	second, _ := utf8.DecodeRuneInString(word[size:])
+	return unicode.IsUpper(first) && unicode.IsLower(second)
 }
 
 // CountLetters does not count marks, such as the vowel signs of Indic scripts.

@@ -20,6 +20,7 @@ type Token struct {
 	part       bool // a part of a compound that was also emitted whole
 	Name       bool // an upper-case word that would otherwise be a stop word
 	Acronym    bool // written like SLA or SLAs
+	MixedCase  bool // a whole word of letters that its capitals divide into parts, like SharePoint
 	derived    Derivation
 }
 

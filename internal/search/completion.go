@@ -1,0 +1,271 @@
+package search
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"granary.dev/granary/internal/search/analysis"
+)
+
+// While a user types, the last word of the query is usually unfinished. It is completed from the words of the
+// documents that the search may return, and from those of the synonym rules.
+
+const (
+	// maxCompletions is how many of the most frequent completions are compared by the query's other words.
+	maxCompletions = 32
+	// maxContextChunks is how many chunks with another word of the query are searched for each of them.
+	maxContextChunks = 128
+)
+
+// completion is a word that may be what the user is typing.
+type completion struct {
+	word      string
+	documents int // that are visible and have it
+	inContext int // chunks that have it, and the rarest other word of the query
+}
+
+// Complete returns q.Text with its last word completed. A word that the documents have stays as it is, unless only a
+// completion occurs together with the query's other words. So does a word that is followed by anything.
+//
+// Its only error is ctx's.
+func (v *View) Complete(ctx context.Context, q Query) (string, error) {
+	before, typed := analysis.CutUnfinishedWord(q.Text)
+	word := lowerCase(typed)
+	if word == "" || analysis.IsStopWord(word) || analysis.IsQuestionWord(word) {
+		return q.Text, nil
+	}
+
+	r := searchRun{view: v, query: q}
+	if err := r.selectChunks(ctx); err != nil {
+		return "", err
+	}
+
+	found := r.completionsOf(word, 0)
+	if len(found) == 0 {
+		return q.Text, nil
+	}
+
+	chunks := r.contextChunks(before)
+	best := r.bestCompletion(found, chunks)
+	if r.isWholeWord(word) && (best.inContext == 0 || r.countAmong(word, chunks) > 0) {
+		return q.Text, nil
+	}
+
+	// Capitals tell where the parts of a name begin, so the typed ones stay.
+	if rest, ok := strings.CutPrefix(best.word, word); ok {
+		return q.Text + rest, nil
+	}
+
+	return before + analysis.WithCaseOf(typed, best.word), nil
+}
+
+// CompleteMisspelled corrects the last word of q.Text if it is the misspelled beginning of a longer word: hedph for
+// headphones. It returns the corrections of [Correct], with that of the last word replaced in this case.
+// spellings are those of q.
+//
+// Its only error is ctx's.
+func (v *View) CompleteMisspelled(
+	ctx context.Context,
+	q Query,
+	spellings Spellings,
+	corrections Corrections,
+) (Corrections, error) {
+	before, typed := analysis.CutUnfinishedWord(q.Text)
+	word := lowerCase(typed)
+
+	proposal, unknown := spellings.Unknown[typed]
+	if !unknown || analysis.IsSlip(word, lowerCase(proposal)) {
+		return corrections, nil
+	}
+
+	r := searchRun{view: v, query: q}
+	if err := r.selectChunks(ctx); err != nil {
+		return nil, err
+	}
+
+	found := r.completionsOf(word, 1)
+	if len(found) == 0 && proposal == "" && analysis.CountLetters(word) >= twoTypoLetters {
+		found = r.completionsOf(word, 2)
+	}
+	if len(found) == 0 {
+		return corrections, nil
+	}
+
+	// A word that is as long as its correction may be right, and is not replaced.
+	best := r.bestCompletion(found, r.contextChunks(before))
+	if best.word == lowerCase(proposal) || analysis.EditDistance(word, best.word) <= 1 {
+		return corrections, nil
+	}
+
+	corrections = slices.DeleteFunc(corrections, func(c Correction) bool { return c.Original == typed })
+	return append(corrections, Correction{Original: typed, Corrected: analysis.WithCaseOf(typed, best.word)}), nil
+}
+
+// isWholeWord reports whether a visible document or a synonym rule has exactly this word.
+func (r *searchRun) isWholeWord(word string) bool {
+	if len(word) < analysis.MinSpellingBytes || hasDigit(word) {
+		return r.hasVisibleTerm(word) || r.query.Synonyms.hasWord(word)
+	}
+
+	return r.countSpelling(word, 1) > 0 || r.query.Synonyms.hasWord(word)
+}
+
+func hasDigit(word string) bool { return strings.ContainsFunc(word, unicode.IsDigit) }
+
+// completionsOf returns the most frequent words whose beginning is within some edits of prefix.
+func (r *searchRun) completionsOf(prefix string, edits int) []completion {
+	mark := string(analysis.MarkSpelling)
+	if hasDigit(prefix) {
+		mark = "" // a code is not stemmed, so its term is its spelling
+	}
+
+	documents := make(map[string]int)
+	for i := range r.view.segs {
+		d := &r.view.segs[i].seg.terms
+		for at := range d.startingNear(mark, prefix, edits) {
+			if n := r.countAllowed(i, d.list(at)); n > 0 {
+				documents[string(d.term(at)[len(mark):])] += n
+			}
+		}
+	}
+	for _, word := range r.synonymWords(prefix, false, func(w string) bool { return startsNear(w, prefix, edits) }) {
+		documents[word]++
+	}
+
+	var found []completion
+	for word, n := range documents {
+		if word != prefix && !analysis.IsStopWord(word) {
+			found = append(found, completion{word: word, documents: min(n, maxCountedPostings)})
+		}
+	}
+	slices.SortFunc(found, func(a, b completion) int {
+		if a.documents != b.documents {
+			return b.documents - a.documents
+		}
+		return cmp.Or(len(a.word)-len(b.word), strings.Compare(a.word, b.word))
+	})
+
+	return found[:min(len(found), maxCompletions)]
+}
+
+// countAllowed counts the postings of a list that the search may return, at least up to maxCountedPostings.
+func (r *searchRun) countAllowed(seg int, list []byte) (n int) {
+	if r.allowed[seg] == nil {
+		return postingCount(list)
+	}
+
+	for p := readPostings(list); n < maxCountedPostings && p.next(); {
+		if _, ok := r.firstAllowedFrom(seg, uint32(p.chunk)); ok {
+			n++
+		}
+	}
+
+	return n
+}
+
+// bestCompletion returns the completion that most of the chunks have, and among equals the first.
+func (r *searchRun) bestCompletion(found []completion, chunks []uint32) completion {
+	for i := range found {
+		found[i].inContext = r.countAmong(found[i].word, chunks)
+	}
+
+	return slices.MaxFunc(found, func(a, b completion) int { return a.inContext - b.inContext })
+}
+
+// contextChunks returns some allowed chunks with the rarest word of a text that any of them has.
+func (r *searchRun) contextChunks(text string) (chunks []uint32) {
+	terms := r.view.lookUp(analysis.AnalyzeQuery(text, r.view.languagesFor(r.query.Language)))
+	slices.SortStableFunc(terms, func(a, b wordTerm) int { return a.df - b.df })
+
+	for i := 0; i < len(terms) && len(chunks) == 0; i++ {
+		for _, l := range terms[i].lists {
+			for p := readPostings(l.list); len(chunks) < maxContextChunks && p.next(); {
+				if r.isAllowed(l.seg, uint32(p.chunk)) {
+					chunks = append(chunks, r.view.segs[l.seg].base+uint32(p.chunk))
+				}
+			}
+		}
+	}
+
+	return chunks
+}
+
+// countAmong counts those of some chunks that have a form of a word in their text.
+func (r *searchRun) countAmong(word string, chunks []uint32) (n int) {
+	if len(chunks) == 0 {
+		return 0
+	}
+
+	term := analysis.QueryTerm{Word: word, Forms: []analysis.Form{{Term: word, Share: 1}}}
+	if !hasDigit(word) {
+		term = r.plainTerm(analysis.QueryTerm{Word: word})
+	}
+
+	t := &r.view.lookUp([]analysis.QueryTerm{term})[0]
+	for _, chunk := range chunks {
+		if r.view.hasInText(t, chunk) {
+			n++
+		}
+	}
+
+	return n
+}
+
+// startingNear yields the indexes of the terms that consist of mark and a word whose beginning is within some edits
+// of prefix, and has its first letter. Like [termDict.near], it treats the sorted terms as a trie.
+func (d *termDict) startingNear(mark, prefix string, edits int) iter.Seq[int] {
+	_, size := utf8.DecodeRuneInString(prefix)
+	initial := mark + prefix[:size]
+
+	return func(yield func(int) bool) {
+		table := analysis.NewEditTable(prefix)
+		var bound []byte
+		for i, end := d.search(initial), d.search(initial+"\xff"); i < end; {
+			n, matches := decidingPrefix(table, d.term(i)[len(mark):], edits)
+			if n == 0 {
+				i++
+				continue
+			}
+
+			// All terms that start with the same n bytes share the outcome.
+			bound = append(append(bound[:0], d.term(i)[:len(mark)+n]...), 0xff)
+			next := d.seek(i, bound)
+			for ; matches && i < next; i++ {
+				if !yield(i) {
+					return
+				}
+			}
+			i = next
+		}
+	}
+}
+
+// decidingPrefix returns the length of the shortest beginning of word that is within some edits of the table's
+// word, or that is so distant that no longer one can be. The length is 0 if word ends before either.
+func decidingPrefix(table *analysis.EditTable, word []byte, edits int) (n int, matches bool) {
+	table.Truncate(0)
+	for n < len(word) {
+		letter, size := utf8.DecodeRune(word[n:])
+		n += size
+
+		if table.Push(analysis.BaseLetter(letter)) > edits {
+			return n, false
+		}
+		if table.Distance() <= edits {
+			return n, true
+		}
+	}
+
+	return 0, false
+}
+
+// startsNear reports whether the beginning of a word is within some edits of prefix.
+func startsNear(word, prefix string, edits int) bool {
+	_, matches := decidingPrefix(analysis.NewEditTable(prefix), []byte(word), edits)
+	return matches
+}
