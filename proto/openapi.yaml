@@ -14310,9 +14310,9 @@ components:
           type: boolean
         asYouType:
           description: |-
-            For search boxes: all hits have their sections, and a last word that no document has is
-            completed from titles, headings or the closest passages, which can cost a second vector
-            operation. Completion is skipped with knowledgeBases or pageSize.
+            For search boxes: all hits have their sections, and the last word is completed from the words
+            of the documents, except with knowledgeBases or pageSize. An end user's searches that
+            continue the previous query share an API call, and are not reranked.
           type: boolean
         asUser:
           $ref: "#/components/schemas/EndUser"

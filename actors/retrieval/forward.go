@@ -44,8 +44,10 @@ func (f *forwarder) Ask(ctx context.Context, kind, tenant, id string, m proto.Me
 	r := call.GetSearch()
 	// Explain reports the time of each step, which only the owner measures.
 	// A search in several knowledge bases has one of them embed the query.
-	if r == nil || call.GetSearchPart().GetStage() != 0 || call.GetSearchPart().GetCorpus() != nil || r.GetExplain() ||
-		r.GetRetrieval().GetMode() == granaryv1.SearchMode_SEARCH_MODE_KEYWORD {
+	// Only the owner can complete the last word of a query that is being typed.
+	isPart := call.GetSearchPart().GetStage() != 0 || call.GetSearchPart().GetCorpus() != nil
+	isOwnersWork := isPart || r.GetExplain() || r.GetAsYouType()
+	if r == nil || isOwnersWork || r.GetRetrieval().GetMode() == granaryv1.SearchMode_SEARCH_MODE_KEYWORD {
 		return f.next.Ask(ctx, kind, tenant, id, m)
 	}
 	key := kbKey{tenant, id}

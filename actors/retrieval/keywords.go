@@ -35,7 +35,15 @@ func (q *Query) checkSpelling(ctx context.Context) (spellings search.Spellings, 
 func (q *Query) correctTypos(ctx context.Context) error {
 	start := time.Now()
 	spellings, err := q.checkSpelling(ctx)
-	if found := search.Correct(q.request.GetQuery(), spellings); len(found) > 0 {
+	if err != nil {
+		return err
+	}
+
+	found := search.Correct(q.request.GetQuery(), spellings)
+	if q.completes() {
+		found, err = q.view().CompleteMisspelled(ctx, q.indexQuery(nil, nil), spellings, found)
+	}
+	if len(found) > 0 {
 		q.corrections = found
 		q.recordStep("correct", time.Since(start), fmt.Sprintf("%d misspelled", len(found)))
 	}

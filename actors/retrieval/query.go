@@ -116,6 +116,9 @@ func (q *Query) run(ctx context.Context) (*granaryv1.SearchResponse, error) {
 	if err := q.takeVectorOperation(ctx); err != nil {
 		return nil, err
 	}
+	if err := q.completeQuery(ctx); err != nil {
+		return nil, err
+	}
 
 	key := q.cacheKey()
 	if out := q.fromResultCache(ctx, key); out != nil {

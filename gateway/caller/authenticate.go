@@ -115,6 +115,10 @@ func (auth *Authenticator) admit(next connect.ServerFunc, who credentialKind) co
 			// a request that never reaches its handler counts too
 			defer func() { _ = auth.CountTokenCreation(ctx, "") }()
 		}
+		if FromContext(ctx).uncharged {
+			// Likewise for a search, also if its caller has hung up.
+			defer func() { _ = auth.chargeDeferred(context.WithoutCancel(ctx)) }()
+		}
 		if spec.Schema != nil { // a method this server has
 			if err := who.authorize(FromContext(ctx), spec.Procedure); err != nil {
 				return err

@@ -35,6 +35,7 @@ type Authenticator struct {
 
 	cache    accessCache
 	keyUsage keyUsage
+	typists  typists
 }
 
 // NewAuthenticator returns an authenticator whose background work ends with ctx.

@@ -116,7 +116,8 @@ type Call struct {
 
 	FailedTargets map[string]*apierror.Error // of a search in several knowledge bases, by name; for the audit log
 
-	counted bool // see [Authenticator.CountTokenCreation]
+	counted   bool // see [Authenticator.CountTokenCreation]
+	uncharged bool // see [Authenticator.CountSearch]
 
 	AuthFailure string // why the credential was rejected; for the log, never for the caller
 }

@@ -35,6 +35,9 @@ func (auth *Authenticator) countCall(ctx context.Context, info *connect.CallInfo
 	if auth.cfg.Meters == nil || info.Spec.Procedure == createScopedToken {
 		return nil
 	}
+	if auth.deferSearchCharge(c, info.Spec.Procedure) {
+		return nil
+	}
 	if uncounted[info.Spec.Procedure] && !p.Scoped { // an end user must not use up the allowance of the parent key
 		if now := auth.now(); auth.cache.entry(p.cacheKey(), now).takeExempt(now) {
 			return nil

@@ -14,6 +14,9 @@ import (
 // maxThanksBytes is the length above which a message is taken for a question.
 const maxThanksBytes = 100
 
+// wordPattern matches a word in any script.
+var wordPattern = regexp.MustCompile(`[\pL\pN][\pL\pM\pN]*`)
+
 // thanksIn matches a message that consists of a thanks and of filler words, all in lower case and followed by a space.
 func thanksIn(thanks, filler string) *regexp.Regexp {
 	around := `(?:(?:ok|okay|super|` + thanks + `|` + filler + `) )*`

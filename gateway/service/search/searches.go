@@ -1,6 +1,7 @@
 package search
 
 import (
+	"cmp"
 	"context"
 
 	"google.golang.org/protobuf/proto"
@@ -17,6 +18,10 @@ type searches struct{ *base }
 
 // Search implements the service.
 func (s searches) Search(ctx context.Context, req *v1.SearchRequest) (*v1.SearchResponse, error) {
+	if err := s.countSearch(ctx, req); err != nil {
+		return nil, err
+	}
+
 	id, err := normalizeTargets(req)
 	switch {
 	case err != nil:
@@ -27,8 +32,6 @@ func (s searches) Search(ctx context.Context, req *v1.SearchRequest) (*v1.Search
 		return nil, kb.UpgradeUnfinished()
 	case len(req.GetKnowledgeBases()) > 0 || req.GetPageSize() > 0 || req.GetPageToken() != "":
 		return s.searchMany(ctx, req)
-	case req.GetAsYouType():
-		req.Query = s.completeQuery(ctx, id, req)
 	}
 	reply, err := s.AskKnowledgeBase(
 		ctx,
@@ -43,6 +46,18 @@ func (s searches) Search(ctx context.Context, req *v1.SearchRequest) (*v1.Search
 		return nil, kb.UpgradeUnfinished() // a node of the previous release searched the current revision instead
 	}
 	return reply.GetSearch(), nil
+}
+
+// countSearch charges a search to the rate limits. A keystroke costs no API call, so it does not get the reranker,
+// which has no limit of its own.
+func (s searches) countSearch(ctx context.Context, req *v1.SearchRequest) error {
+	keystroke, err := s.Auth.CountSearch(ctx, req)
+	if keystroke {
+		req.Retrieval = cmp.Or(req.GetRetrieval(), &v1.RetrievalConfig{})
+		req.Retrieval.Rerank = new(false)
+	}
+
+	return err
 }
 
 // ExplainSearch implements the service.

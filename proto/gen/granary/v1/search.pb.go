@@ -470,9 +470,9 @@ type SearchRequest struct {
 	// Marks a test search, which is excluded from the knowledge base's analytics and unanswered
 	// questions.
 	Trial bool `protobuf:"varint,12,opt,name=trial,proto3" json:"trial,omitempty"`
-	// For search boxes: all hits have their sections, and a last word that no document has is
-	// completed from titles, headings or the closest passages, which can cost a second vector
-	// operation. Completion is skipped with knowledge_bases or page_size.
+	// For search boxes: all hits have their sections, and the last word is completed from the words
+	// of the documents, except with knowledge_bases or page_size. An end user's searches that
+	// continue the previous query share an API call, and are not reranked.
 	AsYouType bool `protobuf:"varint,200,opt,name=as_you_type,json=asYouType,proto3" json:"as_you_type,omitempty"`
 	// Searches only the documents that this user may see. Requires the permission to see all
 	// documents, which admins have.

@@ -118,9 +118,9 @@ class SearchRequest(Message):
     # Marks a test search, which is excluded from the knowledge base's analytics and unanswered
     # questions.
     trial: bool = False
-    # For search boxes: all hits have their sections, and a last word that no document has is
-    # completed from titles, headings or the closest passages, which can cost a second vector
-    # operation. Completion is skipped with knowledge_bases or page_size.
+    # For search boxes: all hits have their sections, and the last word is completed from the words
+    # of the documents, except with knowledge_bases or page_size. An end user's searches that
+    # continue the previous query share an API call, and are not reranked.
     as_you_type: bool = False
     # Searches only the documents that this user may see. Requires the permission to see all
     # documents, which admins have.

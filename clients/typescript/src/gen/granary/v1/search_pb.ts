@@ -317,9 +317,9 @@ export type SearchRequest = Message<"granary.v1.SearchRequest"> & {
   trial: boolean;
 
   /**
-   * For search boxes: all hits have their sections, and a last word that no document has is
-   * completed from titles, headings or the closest passages, which can cost a second vector
-   * operation. Completion is skipped with knowledge_bases or page_size.
+   * For search boxes: all hits have their sections, and the last word is completed from the words
+   * of the documents, except with knowledge_bases or page_size. An end user's searches that
+   * continue the previous query share an API call, and are not reranked.
    *
    * @generated from field: bool as_you_type = 200;
    */
