@@ -34,7 +34,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// grainCall is one call a grain got.
+// grainCall is one recorded call to a grain.
 type grainCall struct {
 	kind, tenant, id string
 	msg              proto.Message
@@ -42,12 +42,12 @@ type grainCall struct {
 
 func (a grainCall) kb() *nodev1.KnowledgeBaseCall { return a.msg.(*nodev1.KnowledgeBaseCall) }
 
-// fakeGrains is a scripted double of the port: script answers, calls are remembered.
+// fakeGrains records calls to grains, and replies with script.
 type fakeGrains struct {
 	mu     sync.Mutex
 	calls  []grainCall
 	script func(ctx context.Context, a grainCall) (proto.Message, error)
-	access func(tenant string, q *nodev1.GetAccess) (proto.Message, error) // nil: everybody is welcome
+	access func(tenant string, q *nodev1.GetAccess) (proto.Message, error) // nil: every caller is accepted
 }
 
 func (g *fakeGrains) Ask(ctx context.Context, kind, tenant, id string, msg proto.Message) (proto.Message, error) {
@@ -100,12 +100,12 @@ func (g *fakeGrains) last(t *testing.T) grainCall {
 type fakeBlobs struct {
 	mu      sync.Mutex
 	discard bool
-	fail    error // of CreateBlob
+	fail    error // returned by CreateBlob
 	kept    map[string][]byte
 	info    map[string]storeapi.BlobInfo
 	aborted int
-	onAbort chan struct{} // gets one value for each Abort, when there is room
-	onBegin chan struct{} // the same, for each CreateBlob
+	onAbort chan struct{} // signals each Abort, without blocking
+	onBegin chan struct{} // signals each CreateBlob, without blocking
 }
 
 func newFakeBlobs() *fakeBlobs {
@@ -199,7 +199,7 @@ func (b *fakeBlobs) DeleteBlob(_ context.Context, tenant, id string) error {
 	return nil
 }
 
-// ClaimedBlobs: nobody has claimed anything here.
+// ClaimedBlobs returns all of the tenant's blobs, since this fake never claims one.
 func (b *fakeBlobs) ClaimedBlobs(
 	_ context.Context,
 	id storeapi.Identity,
@@ -234,7 +234,7 @@ func (b *fakeBlobs) body(t *testing.T, tenant, id string) string {
 	return string(body)
 }
 
-// testEnv is a gateway that serves on loopback, with its doubles.
+// testEnv is a gateway on loopback, with fake grains and blobs.
 type testEnv struct {
 	*testing.T
 	grains  *fakeGrains
@@ -250,7 +250,7 @@ type testEnv struct {
 type syncBuffer struct {
 	mu      sync.Mutex
 	b       bytes.Buffer
-	written chan struct{} // gets a value after a write, when there is room
+	written chan struct{} // signals each write, without blocking
 }
 
 func (s *syncBuffer) Write(p []byte) (int, error) {
@@ -287,14 +287,13 @@ func start(t *testing.T, change ...func(*gateway.Config)) *testEnv {
 	return startWith(t, func(*gateway.Gateway) {}, change...)
 }
 
-// startWith lets a test turn an unexported screw before anything is served.
+// startWith is like start, and lets the test change the gateway's internals before it serves.
 func startWith(t *testing.T, turn func(*gateway.Gateway), change ...func(*gateway.Config)) *testEnv {
 	t.Helper()
 	return startOn(t, "127.0.0.1:0", turn, change...)
 }
 
-// network has the gateways of tests that run on the fake clock of synctest, and reaches the
-// others over TCP.
+// network connects to gateways in memory for tests on synctest's fake clock, and over TCP for the others.
 var network memnet.Network
 
 // startInMemory is start for a test on the fake clock.
@@ -470,7 +469,7 @@ func errorReply(code int32, reason, message string) *nodev1.KnowledgeBaseReply {
 	}}
 }
 
-// hookSecrets makes secrets of webhooks that tell what they are made from.
+// hookSecrets derives readable webhook secrets, which show their inputs.
 type hookSecrets struct{}
 
 func (hookSecrets) Text(tenant, webhook string, salt []byte) string {

@@ -38,8 +38,8 @@ func TestReadsAreLeasedOnlyWithProofUnderAnUnbrokenLease_A4(t *testing.T) {
 	}
 }
 
-// A statement sent before a lapse may have been handled before somebody else
-// acquired, however late its answer comes.
+// A statement that was sent before the lease lapsed may have run before another node's acquisition, however
+// late its response arrives.
 func TestProofSpansNoLapse(t *testing.T) {
 	tm := protocol.DefaultTiming()
 	sent := protocol.Lease{Held: true, Sent: time.Hour, Term: 1}

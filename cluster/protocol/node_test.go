@@ -113,7 +113,7 @@ func TestLateAnswersAndOlderViewsAreIgnored(t *testing.T) {
 	s.wait(500 * time.Millisecond)
 	late := take[protocol.RenewLease](s)
 	held := s.n.Lease().Sent
-	s.wait(1100 * time.Millisecond) // given up, another one is under way
+	s.wait(1100 * time.Millisecond) // it times out, and the next one is in flight
 	s.step(protocol.Renewed{Call: late.Call, View: v})
 	if s.n.Lease().Sent != held {
 		t.Fatal("a late answer extends the lease")
@@ -146,7 +146,7 @@ func TestOnlyASteadyNodeGivesOthersUp(t *testing.T) {
 		t.Fatal("proposes again without having looked")
 	}
 	r := take[protocol.RenewLease](s)
-	s.step(protocol.RenewFailed{Call: r.Call}) // the store stumbles
+	s.step(protocol.RenewFailed{Call: r.Call}) // one renewal fails
 	s.renewal(v, gone)
 	if _, ok := find[protocol.SwapView](s); ok {
 		t.Fatal("evicts though its own renewals fail")
@@ -301,8 +301,8 @@ func TestADrainThatIsStuckEndsInTime(t *testing.T) {
 	}
 }
 
-// Two nodes that wish a tenant in different places: the last one wins, and then
-// there is peace. The simulation found them taking turns forever.
+// If two nodes relocate a tenant to different nodes, the last request wins. The simulation found them
+// alternating forever.
 func TestAWishIsDoneWithItsFirstView_B3(t *testing.T) {
 	v := viewOf(protocol.Live, protocol.Live)
 	s := member(t, v)

@@ -142,9 +142,9 @@ func TestTenureEndsWithAMoveAndWithAMissedView(t *testing.T) {
 		{2, "", 1},
 		{3, other, 3},
 		{4, other, 3},
-		{5, "", 5}, // back home: not since 1
+		{5, "", 5}, // it moved back, so its tenure restarts
 		{6, "", 5},
-		{7, owner.Name, 7}, // the same node by another rule: careful is fine
+		{7, owner.Name, 7}, // the same node by another rule: restarting is the safe choice
 		{8, "", 8},
 		{10, "", 10}, // 9 was missed
 		{11, "", 10},
@@ -179,7 +179,7 @@ func TestEqualViewsGiveEqualPlacements_INV11(t *testing.T) {
 	v.Round = 5
 	v.Overrides = []protocol.Override{{Tenant: "acme", Node: "node-4"}}
 	warm := protocol.NewTables(small, 2)
-	for i := range 5 { // other views first, so that the memo forgets and remembers
+	for i := range 5 { // other views first, to evict and refill the table cache
 		if _, err := protocol.NewPlacement(
 			viewOf(slices.Repeat([]protocol.MemberState{protocol.Live}, i+1)...),
 			warm,

@@ -113,8 +113,8 @@ func TestPlanTellsTheScoresItWentBy_B3(t *testing.T) {
 	}
 }
 
-// planSim is a cluster whose nodes plan by themselves, all at the same moment,
-// on loads that are one look old and 5 % wrong.
+// planSim is a cluster whose nodes all plan at the same moment, from loads that are one round old and up to
+// 5% wrong.
 type planSim struct {
 	rng     *rand.Rand
 	nodes   []string
@@ -122,7 +122,7 @@ type planSim struct {
 	home    map[string]string
 	load    map[string]float64 // by tenant
 	on      map[string]string  // overrides
-	since   map[string]int     // look at which a tenant came where it is
+	since   map[string]int     // the round in which each tenant last moved
 	look    int
 	seen    map[string]float64 // gossip
 	moved   map[string]int
@@ -176,7 +176,7 @@ func (w *planSim) loads() map[string]float64 {
 	return out
 }
 
-// step lets every node plan once, and then carries the moves out.
+// step lets every node plan once, and then applies the moves.
 func (w *planSim) step() {
 	hosted := make(map[string][]protocol.Hosted)
 	for _, name := range w.tenants {
@@ -217,7 +217,7 @@ func (w *planSim) step() {
 	w.perLook = append(w.perLook, len(moves))
 }
 
-// wrong is how far off a measurement is.
+// wrong returns a random measurement error, as a factor.
 func (w *planSim) wrong() float64 { return 0.95 + 0.1*w.rng.Float64() }
 
 func (w *planSim) fullest() (most float64) {
@@ -227,9 +227,8 @@ func (w *planSim) fullest() (most float64) {
 	return most
 }
 
-// Ten nodes, three hundred tenants of very different weight that the table has
-// thrown together: in a few minutes no node is overloaded any more, and then
-// nothing moves. When the demand falls all go home, and that is quiet too.
+// Ten nodes host three hundred tenants with skewed loads. Within minutes no node is overloaded, and moves
+// stop. When demand falls, all tenants return to their default nodes without oscillating.
 func TestPlansOfManyNodesComeToRest_B3(t *testing.T) {
 	const hour = int(time.Hour / lookEvery)
 	overloads, total := 0, 0
@@ -245,7 +244,7 @@ func TestPlansOfManyNodesComeToRest_B3(t *testing.T) {
 			w.step()
 		}
 		quick, late := sum(w.perLook[:hour/4]), sum(w.perLook[hour/2:])
-		if most := w.fullest(); most >= 0.84 { // 0.8 and what the measurement is off
+		if most := w.fullest(); most >= 0.84 { // 0.8 plus the measurement error
 			t.Errorf("seed %d: a node is at %.2f after an hour, %.2f before", seed, most, before)
 		}
 		if late > 2 {

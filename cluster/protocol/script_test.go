@@ -8,7 +8,7 @@ import (
 	"granary.dev/granary/cluster/protocol"
 )
 
-// script drives one node by hand.
+// script drives one node's state machine step by step.
 type script struct {
 	t   *testing.T
 	n   protocol.Node
@@ -41,7 +41,7 @@ func (s *script) step(in protocol.Input) {
 	}
 }
 
-// wait lets time pass in steps no watchdog minds.
+// wait advances time in steps that are too small to count as a process pause.
 func (s *script) wait(d time.Duration) {
 	for end := s.now + d; s.now < end; {
 		s.now = min(end, s.now+100*time.Millisecond)
@@ -49,7 +49,7 @@ func (s *script) wait(d time.Duration) {
 	}
 }
 
-// take gives the output of a type, which must be there.
+// take returns the last step's output of this type, which must exist.
 func take[O protocol.Output](s *script) O {
 	s.t.Helper()
 	if o, ok := find[O](s); ok {
@@ -70,8 +70,7 @@ func find[O protocol.Output](s *script) (O, bool) {
 	return zero, false
 }
 
-// renewal waits for the next renewal unless one is under way, and answers it
-// 10 ms later.
+// renewal waits for a lease renewal, unless one is in flight, and responds to it 10 ms later.
 func (s *script) renewal(v protocol.View, survey protocol.Survey) {
 	s.t.Helper()
 	s.step(protocol.Tick{})
@@ -86,7 +85,7 @@ func (s *script) renewal(v protocol.View, survey protocol.Survey) {
 	s.step(protocol.Renewed{Call: call, View: v, Survey: survey})
 }
 
-// member gives a node that is node-1 of v and acts on it.
+// member returns node-1 after it has applied view v.
 func member(t *testing.T, v protocol.View) *script {
 	s := begin(t, node(1))
 	s.renewal(v, protocol.Survey{Settled: true})

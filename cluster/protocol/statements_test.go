@@ -26,13 +26,13 @@ func until(i int, d time.Duration) protocol.LeaseRow {
 	return protocol.LeaseRow{Node: node(i), Expires: start.Add(d), Seen: 7}
 }
 
-// acquisition is a wish of node-1 to take a grain over under view 7.
+// acquisition is an attempt of node-1 to acquire a grain under view 7.
 type acquisition struct {
 	row    protocol.OwnerRow
 	last   protocol.LeaseRow
 	tenure protocol.Tenure
 	placed protocol.NodeID
-	after  time.Duration // of the view's commit
+	after  time.Duration // since the view's commit
 	err    error
 }
 

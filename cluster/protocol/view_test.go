@@ -18,7 +18,7 @@ func node(i int) protocol.NodeID {
 	return protocol.NodeID{Name: fmt.Sprintf("node-%d", i), Boot: fmt.Sprintf("boot-%d", i)}
 }
 
-// viewOf gives a view whose members have the given states, node-1 first.
+// viewOf returns a view whose members have these states, starting with node-1.
 func viewOf(states ...protocol.MemberState) protocol.View {
 	v := protocol.View{Version: 7, Fingerprint: fp, CommittedAt: start}
 	for i, s := range states {
@@ -227,7 +227,7 @@ func TestWhatAnOperatorWantsIsNotUndoneForLoad_B3(t *testing.T) {
 		Node:   "node-1",
 		Auto:   true,
 	}))
-	v = change(t)(v.Relocate("acme", "node-1")) // the operator wants it there for good
+	v = change(t)(v.Relocate("acme", "node-1")) // the operator pins it there
 	if o, _ := v.Override("acme"); o.Auto {
 		t.Fatal("it still ends by itself")
 	}

@@ -97,7 +97,7 @@ func TestAKeyDoesNotPrint_B1(t *testing.T) {
 	}
 }
 
-// FuzzParse: no text panics, and what is read says the same again.
+// FuzzParse checks that no input panics, and that a parsed key formats to the same text.
 func FuzzParse(f *testing.F) {
 	f.Add(newKey(f, "acme").Reveal())
 	f.Add("grnk_acme__")

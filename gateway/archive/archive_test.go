@@ -16,7 +16,7 @@ import (
 	"granary.dev/granary/gateway/archive"
 )
 
-// received is what a sink was given.
+// received holds what a sink was given.
 type received struct {
 	Header  archive.Header
 	Sources map[string]string
@@ -102,7 +102,7 @@ func sample(t testing.TB, n int) []byte {
 	return b.Bytes()
 }
 
-// I3: what is written is read.
+// I3: an archive survives a round trip.
 func TestRoundTrip_I3(t *testing.T) {
 	got, sum, err := read(sample(t, 3), generous)
 	if err != nil {
@@ -130,7 +130,7 @@ type entry struct {
 	data string
 }
 
-// entries takes an archive apart.
+// entries unpacks an archive into its tar entries.
 func entries(t testing.TB, data []byte) []entry {
 	t.Helper()
 	var out []entry
@@ -177,7 +177,7 @@ func pack(t testing.TB, list []entry) []byte {
 	return b.Bytes()
 }
 
-// I3: a hostile archive is refused, whatever is wrong with it.
+// I3: every kind of malformed archive is rejected.
 func TestHostileArchivesAreRefused_I3(t *testing.T) {
 	good := sample(t, 3)
 	if _, _, err := read(pack(t, entries(t, good)), generous); err != nil {
@@ -268,7 +268,7 @@ func TestHostileArchivesAreRefused_I3(t *testing.T) {
 	}
 }
 
-// I3: errors of the way and of the sink are not blamed on the archive.
+// I3: errors of the reader or the sink are not reported as an invalid archive.
 func TestOthersErrorsStayTheirs_I3(t *testing.T) {
 	lost := errors.New("the connection is lost")
 	r := io.MultiReader(bytes.NewReader(sample(t, 3)[:2000]), failingReader{lost})
@@ -294,7 +294,7 @@ func FuzzArchive(f *testing.F) {
 		if err != nil {
 			return
 		}
-		// What is taken is whole: each document has its source, and the numbers agree.
+		// An accepted archive is complete: each document has its source, and the counts agree.
 		if int64(len(got.Docs)) != sum.Documents || int64(len(got.Sources)) != sum.Sources {
 			t.Fatalf("%d documents and %d sources, %+v", len(got.Docs), len(got.Sources), sum)
 		}

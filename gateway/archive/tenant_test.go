@@ -14,7 +14,7 @@ import (
 	"granary.dev/granary/gateway/archive"
 )
 
-// receivedTenant is what the sink of a tenant's archive was given.
+// receivedTenant holds what the sink of a tenant archive was given.
 type receivedTenant struct {
 	header     archive.TenantHeader
 	access     archive.Access
@@ -116,7 +116,7 @@ func sampleTenant(t testing.TB, a archive.Access, ids ...string) []byte {
 	return b.Bytes()
 }
 
-// I3: what is written of a tenant is read, field by field.
+// I3: a tenant archive survives a round trip, field by field.
 func TestTenantRoundTrip_I3(t *testing.T) {
 	got, sum, err := readTenant(sampleTenant(t, sampleAccess, "letters", "notes"), generousTenant)
 	if err != nil {
@@ -144,8 +144,7 @@ func TestTenantRoundTrip_I3(t *testing.T) {
 	}
 }
 
-// resealed changes an entry and lets the manifest agree with it: only what the entry
-// says is wrong then.
+// resealed edits an entry and updates the manifest, so that only the entry's content is invalid.
 func resealed(t testing.TB, data []byte, name, from, to string) []byte {
 	t.Helper()
 	list := entries(t, data)
@@ -165,7 +164,7 @@ func resealed(t testing.TB, data []byte, name, from, to string) []byte {
 	return pack(t, list)
 }
 
-// hostileTenants are archives of tenants that must be refused, by what is wrong.
+// hostileTenants returns invalid tenant archives, keyed by their defect.
 func hostileTenants(t testing.TB) map[string][]byte {
 	good := sampleTenant(t, sampleAccess, "letters", "notes")
 	edit := func(f func([]entry) []entry) []byte { return pack(t, f(entries(t, good))) }
@@ -242,7 +241,7 @@ func hostileTenants(t testing.TB) map[string][]byte {
 	return out
 }
 
-// I3: a hostile archive of a tenant is refused, whatever is wrong with it.
+// I3: every kind of malformed tenant archive is rejected.
 func TestHostileTenantArchivesAreRefused_I3(t *testing.T) {
 	good := sampleTenant(t, sampleAccess, "letters", "notes")
 	if _, _, err := readTenant(pack(t, entries(t, good)), generousTenant); err != nil {
@@ -295,7 +294,7 @@ func FuzzTenantArchive(f *testing.F) {
 			}
 			return
 		}
-		// What is taken is whole: the parts are those that ended, and no role is in a workspace that is not there.
+		// An accepted archive is complete: every part has ended, and no role refers to a missing workspace.
 		var docs int64
 		for id, p := range got.parts {
 			if docs += int64(len(p.Docs)); p.Header.KnowledgeBase.ID != id {

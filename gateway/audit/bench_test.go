@@ -11,9 +11,9 @@ import (
 	"granary.dev/granary/storage/embedded"
 )
 
-// BenchmarkRecord compares records with the floor: what the disk takes for a write of as
-// many bytes that is made durable, in turns of one run, medians. A lone caller cannot be
-// below it, many share it.
+// BenchmarkRecord compares recording with its lower bound, a durable write of the same size. It alternates
+// both in one run and reports medians. A single caller cannot beat the bound, but concurrent callers share
+// one sync.
 func BenchmarkRecord(b *testing.B) {
 	store, err := embedded.Open(b.Context(), embedded.Config{Dir: filepath.Join(b.TempDir(), "data")})
 	check(b, err)

@@ -14,7 +14,7 @@ import (
 	"granary.dev/granary/storage/storagetest"
 )
 
-// big is a record of some eight thousand bytes.
+// big returns a record of about 8,000 bytes.
 func big(n int) storeapi.Access {
 	a := call("acme", n)
 	for _, f := range []*string{&a.Principal, &a.KeyID, &a.Method, &a.Resource, &a.Remote, &a.Code, &a.Reason} {
@@ -33,7 +33,7 @@ func TestI1_FullDiskRefusesCallsBeforeTheirWorkAndTakesTheRecordsOfThoseUnderWay
 		l := openLog(t, dir, s)
 		n := 0
 		for l.Ready() == nil {
-			check(t, l.Record(big(n))) // nobody who was let in is refused
+			check(t, l.Record(big(n))) // an admitted call's record is never rejected
 			if n++; n > 10*segmentBytes/8000 {
 				t.Fatal("the disk never is full")
 			}
@@ -45,7 +45,7 @@ func TestI1_FullDiskRefusesCallsBeforeTheirWorkAndTakesTheRecordsOfThoseUnderWay
 			check(t, l.Record(big(n)))
 			n++
 		}
-		s.away.Store(false) // segments go to the store: there is space again
+		s.away.Store(false) // shipping the segments frees the disk
 		for late := time.Now().Add(20 * time.Second); l.Ready() != nil; time.Sleep(10 * time.Millisecond) {
 			if time.Now().After(late) {
 				t.Fatal(l.Ready())
@@ -69,7 +69,7 @@ func TestI1_BrimFullDiskFailsCallsAndGoesOnWhenThereIsRoom(t *testing.T) {
 		s.away.Store(true)
 		l := openLog(t, dir, s)
 		n := 0
-		for ; err == nil; n++ { // whatever Ready says
+		for ; err == nil; n++ { // ignores Ready
 			err = l.Record(big(n))
 		}
 		if !errors.Is(err, ErrUnavailable) || n*8000 < segmentBytes-2*9000 || n*7000 > segmentBytes {

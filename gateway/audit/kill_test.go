@@ -18,8 +18,8 @@ import (
 	"granary.dev/granary/storage/embedded"
 )
 
-// child records from 8 callers until it is killed, and says what was acknowledged.
-// Its store takes part of the batches.
+// child records from 8 goroutines until it is killed, and prints what was acknowledged. Its store fails
+// some batches.
 func child(dir string) int {
 	s, err := embedded.Open(context.Background(), embedded.Config{Dir: filepath.Join(dir, "data")})
 	if err != nil {
@@ -49,7 +49,7 @@ func child(dir string) int {
 	select {}
 }
 
-// flakyStore takes one batch in two.
+// flakyStore fails half of the batches.
 type flakyStore struct{ *embedded.Store }
 
 func (f flakyStore) PutAccesses(ctx context.Context, list []storeapi.Access) error {

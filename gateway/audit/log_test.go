@@ -39,11 +39,11 @@ func check(t testing.TB, errs ...error) {
 	}
 }
 
-// store is the embedded store, which can be away.
+// store is the embedded store with a switch for an outage.
 type store struct {
 	*embedded.Store
 	away  atomic.Bool
-	tried chan struct{} // gets one value for each try while away, when there is space
+	tried chan struct{} // signals each attempt during the outage, without blocking
 }
 
 func (s *store) PutAccesses(ctx context.Context, list []storeapi.Access) error {
@@ -84,8 +84,7 @@ func openLog(t testing.TB, dir string, s storeapi.AuditStore) *Log {
 	return l
 }
 
-// stored reads all records of a tenant, checks every chain, and gives request ids and
-// how often each is there.
+// stored verifies all of a tenant's chains, and counts the records for each request id.
 func stored(t testing.TB, s storeapi.AuditStore, tenant string) map[string]int {
 	t.Helper()
 	out := make(map[string]int)
@@ -156,7 +155,7 @@ func TestI1_RecordsWaitOnTheDiskWhileTheStoreIsAway(t *testing.T) {
 	s.away.Store(true)
 	l := openLog(t, dir, s)
 	for i := range 10 {
-		check(t, l.Record(call("acme", i))) // the store being away fails nothing
+		check(t, l.Record(call("acme", i))) // a store outage fails no call
 	}
 	<-s.tried
 	if st := l.Stats(); st.Lag <= 0 || st.Lag > time.Hour || st.Backlog == 0 {
@@ -164,7 +163,7 @@ func TestI1_RecordsWaitOnTheDiskWhileTheStoreIsAway(t *testing.T) {
 	}
 	gone, cancel := context.WithCancel(t.Context())
 	cancel()
-	check(t, l.Close(gone)) // the process ends with the store still away
+	check(t, l.Close(gone)) // the process exits during the outage
 	if len(stored(t, s, "acme")) != 0 || files(t, dir) == 0 {
 		t.Fatal("the records are not where they should be")
 	}
@@ -178,7 +177,7 @@ func TestI1_RecordsWaitOnTheDiskWhileTheStoreIsAway(t *testing.T) {
 	}
 }
 
-// lines keeps what is logged.
+// lines collects log lines.
 type lines struct {
 	mu   sync.Mutex
 	text []string
@@ -255,7 +254,7 @@ func TestI1_WhatWaitsForTheStoreIsBoundedOnTheDiskAndTold(t *testing.T) {
 	if size := folderSize(t, dir); size > MinMaxBytes+3*segmentBytes {
 		t.Fatalf("%d bytes on the disk", size)
 	}
-	for range 100 { // calls that were under way
+	for range 100 { // calls that were in flight
 		check(t, l.Record(call("acme", n)))
 		n++
 	}
@@ -339,7 +338,7 @@ func TestI1_FailedWriteFailsItsCallsAndLaterOnesUntilItWorksAgain(t *testing.T) 
 			l, err := open(Config{Dir: dir, Node: "n", Store: s}, d)
 			check(t, err)
 			check(t, l.Record(call("acme", 0)), l.Record(call("acme", 1)))
-			d.make.Store(1) // the first try to go on fails too
+			d.make.Store(1) // the first attempt to recover fails too
 			map[string]*atomic.Int64{"write": &d.write, "sync": &d.sync}[what].Store(1)
 			if err := l.Record(call("acme", 100)); !errors.Is(err, ErrUnavailable) {
 				t.Fatalf("the call whose record was not written: %v", err)
@@ -359,7 +358,8 @@ func TestI1_FailedWriteFailsItsCallsAndLaterOnesUntilItWorksAgain(t *testing.T) 
 			}
 			check(t, l.Close(t.Context()))
 			wantOnce(t, stored(t, s, "acme"), 3)
-			// What of the failed group was left on the disk says nothing else under its numbers.
+			// Remains of the failed group on the disk must not conflict with later records of the same
+			// numbers.
 			l = openLog(t, dir, s)
 			check(t, l.Close(t.Context()))
 			wantOnce(t, stored(t, s, "acme"), 3)
@@ -383,7 +383,7 @@ func TestI1_WriteCutAtAnyByteLosesNothingThatWasAcknowledged(t *testing.T) {
 		}
 		gone, cancel := context.WithCancel(t.Context())
 		cancel()
-		check(t, l.Close(gone)) // the process ends, and what was cut is on its disk
+		check(t, l.Close(gone)) // the process exits with the partial write on its disk
 		s.away.Store(false)
 		l = openLog(t, dir, s)
 		check(t, l.Record(call("acme", 2)), l.Close(t.Context()))

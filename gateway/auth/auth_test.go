@@ -27,7 +27,7 @@ import (
 
 var epoch = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
-// clock is a time that a test moves.
+// clock is a fake clock.
 type clock struct{ now time.Time }
 
 func (c *clock) Now() time.Time { return c.now }
@@ -74,7 +74,7 @@ func TestIssuedTokensVerify_B1(t *testing.T) {
 	}
 }
 
-// hostile lists tokens that must not pass. Each is wrong in one thing.
+// hostile returns tokens that must be rejected. Each has exactly one defect.
 func hostile(t testing.TB, a *Authority) map[string]string {
 	t.Helper()
 	good := func() jwt.MapClaims {
@@ -205,7 +205,7 @@ func TestHostileTokens_B1(t *testing.T) {
 		t.Fatalf("only %d", len(tokens))
 	}
 	for name, token := range tokens {
-		for range 2 { // the second time from a cache, if it were remembered
+		for range 2 { // the second round would hit the cache if it were cached
 			if p, err := a.Verify(t.Context(), token); !errors.Is(err, ErrToken) || p.Tenant != "" {
 				t.Errorf("%s: %+v %v", name, p, err)
 			}

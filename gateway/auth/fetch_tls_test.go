@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// B1: addresses that keys must not come from are refused before anything is dialled. The
-// dialler records and never connects, so that nothing leaves this machine if that fails.
+// B1: URLs that keys must not be fetched from are rejected before any dial. The dialer only records, so
+// that nothing leaves the machine if the check fails.
 func TestB1_KeysAreNotAskedForInPlainElsewhere(t *testing.T) {
 	var dialled []string
 	client := newClient()

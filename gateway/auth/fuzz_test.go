@@ -9,7 +9,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// FuzzToken: no text panics, and who changes a good token has none.
+// FuzzToken checks that no input panics, and that no modified token verifies.
 func FuzzToken(f *testing.F) {
 	k := testKeys()["ed"]
 	a, _ := tokens(f, IssuerConfig{
@@ -36,7 +36,7 @@ func FuzzToken(f *testing.F) {
 		f.Add(b64([]byte(header)) + "." + parts[1] + "." + parts[2])
 		f.Add(parts[0] + "." + b64([]byte(header)) + "." + parts[2])
 	}
-	for i, part := range parts { // what a decoder of base64 may read as it reads the good one
+	for i, part := range parts { // variants that a lenient base64 decoder would read as the original
 		for _, other := range []string{part + "\n", part[:4] + "\r\n" + part[4:], part + "=", " " + part, part[:len(part)-1] + string(part[len(part)-1]^1)} {
 			twin := slices.Clone(parts)
 			twin[i] = other
@@ -54,7 +54,7 @@ func FuzzToken(f *testing.F) {
 	})
 }
 
-// FuzzKeySet: no set panics, and what is taken from it is fit to check something.
+// FuzzKeySet checks that no key set panics, and that every accepted key is usable.
 func FuzzKeySet(f *testing.F) {
 	for name, k := range testKeys() {
 		f.Add(setOf(jwkOf(name, "", k.Public())))
@@ -84,7 +84,7 @@ func FuzzKeySet(f *testing.F) {
 	})
 }
 
-// BenchmarkRefuse is what a credential costs that is refused, beside a good one.
+// BenchmarkRefuse compares the cost of rejected credentials with that of a valid one.
 func BenchmarkRefuse(b *testing.B) {
 	k := testKeys()
 	idp := newIDP(

@@ -23,7 +23,7 @@ import (
 
 var b64 = base64.RawURLEncoding.EncodeToString
 
-// testKeys are made once: RSA keys are dear.
+// testKeys are generated once, because RSA keys are expensive.
 var testKeys = sync.OnceValue(func() map[string]crypto.Signer {
 	r, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
@@ -39,7 +39,7 @@ var testKeys = sync.OnceValue(func() map[string]crypto.Signer {
 	return map[string]crypto.Signer{"rsa": r, "p256": e256, "p384": e384, "p521": e521, "ed": ed}
 })
 
-// jwkOf writes a key as a set has it.
+// jwkOf returns a public key as a JWK.
 func jwkOf(kid, alg string, key crypto.PublicKey) map[string]any {
 	out := map[string]any{"kid": kid, "use": "sig"}
 	if alg != "" {
@@ -74,7 +74,7 @@ func setOf(keys ...map[string]any) []byte {
 	return text
 }
 
-// idp is an issuer on this machine.
+// idp is a fake identity provider on loopback.
 type idp struct {
 	*httptest.Server
 	mu       sync.Mutex
@@ -133,7 +133,7 @@ func tokens(t testing.TB, issuers ...IssuerConfig) (*Tokens, *clock) {
 	return out, c
 }
 
-// claimsOf are those of a good token at epoch.
+// claimsOf returns the claims of a token that is valid at epoch, with changes.
 func claimsOf(issuer string, change jwt.MapClaims) jwt.MapClaims {
 	c := jwt.MapClaims{
 		"iss":    issuer,

@@ -7,8 +7,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// B1: tokens in the form that common issuers give them are good, with no more in the
-// configuration than what their names mean here.
+// B1: tokens in the formats of common issuers verify, with only their claim names configured.
 func TestTokensOfCommonIssuersAreGood_B1(t *testing.T) {
 	k := testKeys()["rsa"]
 	for name, c := range map[string]struct {

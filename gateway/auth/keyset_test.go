@@ -26,7 +26,7 @@ func unhex(c byte) byte {
 	return c - '0'
 }
 
-// fakeKeySource is where a key set is read from: what a test puts there.
+// fakeKeySource serves the key set that a test has set.
 type fakeKeySource struct {
 	mu    sync.Mutex
 	text  []byte
@@ -93,7 +93,7 @@ func TestARotationIsSeenAtOnceAndForgedKidsCannotHoldItUp_B1(t *testing.T) {
 		if got, _, err := k.candidates(t.Context(), "EdDSA", "two"); err != nil || len(got) != 1 {
 			t.Fatalf("a new key: %v", err)
 		}
-		// A flood of kids nobody has, and in the middle of it a third key.
+		// A flood of unknown key ids, during which a third key is published.
 		start, reads := time.Now(), s.reads.Load()
 		var seen time.Duration
 		for n := range 60_000 {
@@ -204,7 +204,7 @@ func TestAWithdrawnKeyIsNotGoodForLong_B1(t *testing.T) {
 		before, _ := k.current()
 		s.put(edSet(t, "two"), nil)
 		time.Sleep(refreshAfter)
-		if _, _, err := k.candidates(t.Context(), "EdDSA", "one"); err != nil { // served, and read beside it
+		if _, _, err := k.candidates(t.Context(), "EdDSA", "one"); err != nil { // served from the cache, which refreshes in the background
 			t.Fatal(err)
 		}
 		synctest.Wait()
@@ -214,7 +214,7 @@ func TestAWithdrawnKeyIsNotGoodForLong_B1(t *testing.T) {
 		if after, ok := k.current(); after == before || !ok {
 			t.Error("what was remembered of its tokens is still good")
 		}
-		// After a pause the first call waits.
+		// After an idle period, the first call waits for the refresh.
 		s.put(edSet(t, "three"), nil)
 		time.Sleep(time.Hour)
 		if _, _, err := k.candidates(t.Context(), "EdDSA", "two"); !errors.Is(err, errNoKey) {

@@ -50,7 +50,7 @@ func TestNoTokenIsGoodForBothAPIs_B1_A7(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for range 2 { // the second time a tenant's token is remembered
+	for range 2 { // in the second round, the tenant's token is cached
 		if _, err := a.Verify(t.Context(), tenants.Reveal()); err != nil {
 			t.Fatal(err)
 		}
@@ -66,7 +66,7 @@ func TestNoTokenIsGoodForBothAPIs_B1_A7(t *testing.T) {
 	}
 }
 
-// Each token is wrong in one thing.
+// Each token has exactly one defect.
 func TestHostileOperatorTokens_B1_A7(t *testing.T) {
 	a, _ := authority(t)
 	sign := func(key any, change jwt.MapClaims, drop ...string) string {
@@ -153,7 +153,7 @@ func TestOperatorGrantsThatAreNone(t *testing.T) {
 	}
 }
 
-// A key may live anywhere: whoever has the text is the same authority.
+// The same private key is the same authority, wherever it is stored.
 func TestAKeyIsTheSameAuthorityWhereverItLives(t *testing.T) {
 	text, err := NewKeyPEM()
 	if err != nil {

@@ -19,7 +19,7 @@ func TestRefusalsOfAnIssuersTokenNameTheCheck_B1(t *testing.T) {
 	}
 }
 
-// B1, F1: a token that is not good says to those who count which check it failed.
+// B1, F1: a rejected token's error names the failed check, for metrics.
 func TestRefusalsNameTheirCause_B1(t *testing.T) {
 	a, _ := authority(t)
 	want := map[string]string{

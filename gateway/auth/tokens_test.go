@@ -298,8 +298,8 @@ func TestKeysThatAreWeakOrForSomethingElseAreLeftOut_B1(t *testing.T) {
 	}
 }
 
-// A point of small order has a signature that is good for about every eighth message
-// and needs no key: the list is of such points.
+// With a small-order point as the key, a fixed signature verifies for about every eighth message. This
+// checks that the blocklist holds such points.
 func TestPointsOfSmallOrderAreNoKeys_B1(t *testing.T) {
 	identity := append([]byte{1}, make([]byte, 63)...) // R, the neutral point; S = 0
 	for _, p := range smallPoints {

@@ -24,7 +24,7 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// fakeTenant answers for the grains of tenants, in the time it is given.
+// fakeTenant replies in place of a tenant's grain, after a delay.
 type fakeTenant struct {
 	mu     sync.Mutex
 	access *nodev1.Access
@@ -60,7 +60,7 @@ func (o *fakeTenant) Ask(ctx context.Context, _, _, _ string, m proto.Message) (
 
 var testPepper = []byte(strings.Repeat("p", 32))
 
-// newTestAuthenticator returns an authenticator over an oracle, and a key and its record.
+// newTestAuthenticator returns an authenticator with a fakeTenant, and a key with its record.
 func newTestAuthenticator(t *testing.T) (*Authenticator, *fakeTenant, apikey.Key, *nodev1.Access) {
 	t.Helper()
 	k, err := apikey.New("acme", testPepper)
@@ -175,8 +175,8 @@ func TestATenantThatCannotBeAskedLetsNobodyIn_B1(t *testing.T) {
 	})
 }
 
-// What is known of a caller is no younger for a sleep of the machine, in which Go's
-// clock stands still, nor for a clock that is set back.
+// Cached access expires after a suspend of the machine, during which Go's monotonic clock stops, and also
+// if the wall clock is set back.
 func TestAMachineThatSleptAsksAnew_B1(t *testing.T) {
 	for name, shift := range map[string]time.Duration{"it slept": time.Second, "its clock was set back": -time.Hour} {
 		g, o, k, _ := newTestAuthenticator(t)
@@ -186,7 +186,7 @@ func TestAMachineThatSleptAsksAnew_B1(t *testing.T) {
 		o.set(func(o *fakeTenant) { o.access = &nodev1.Access{} })
 		g.now = func() time.Time { return wallShifted(time.Now(), shift) }
 		if shift < 0 {
-			time.Sleep(AccessTTL) // Go's clock tells
+			time.Sleep(AccessTTL) // the monotonic clock expires it
 		}
 		if _, err := g.admitKey(t.Context(), k); !errors.Is(err, errRevoked) {
 			t.Errorf("%s: a key revoked meanwhile: %v", name, err)
@@ -194,8 +194,8 @@ func TestAMachineThatSleptAsksAnew_B1(t *testing.T) {
 	}
 }
 
-// wallShifted moves a time's wall clock and leaves its monotonic one, as a sleep of the
-// machine does; package time has no way to make one.
+// wallShifted shifts a time's wall clock but not its monotonic reading, as a suspend does. Package time has
+// no way to do that.
 func wallShifted(t time.Time, d time.Duration) time.Time {
 	const seconds = 30 // the bit they begin at when there is a monotonic reading
 	*(*uint64)(unsafe.Pointer(&t)) += uint64(int64(d/time.Second)) << seconds
@@ -206,7 +206,7 @@ func TestAnAnswerThatIsOldWhenItComesIsAskedForAgain_B1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, o, k, _ := newTestAuthenticator(t)
 		o.set(func(o *fakeTenant) { o.delay = AccessTTL })
-		go func() { // the first question wakes the tenant
+		go func() { // the first call activates the tenant
 			time.Sleep(time.Millisecond)
 			o.set(func(o *fakeTenant) { o.delay = 0 })
 		}()

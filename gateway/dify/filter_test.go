@@ -58,7 +58,7 @@ func TestL1_ConditionsOfDifyAreFilters(t *testing.T) {
 	}
 }
 
-// Whatever a key or a value is made of, the filter has the same parts.
+// No key or value can change the structure of the filter.
 func FuzzConditionIsOneComparison(f *testing.F) {
 	f.Add("team", "search", "is")
 	f.Add(`a" OR name : "*`, `x" OR document != "`, "contains")
@@ -79,7 +79,7 @@ func FuzzConditionIsOneComparison(f *testing.F) {
 	})
 }
 
-// parts is a filter without what is in quotation marks.
+// parts returns a filter with its quoted strings emptied.
 func parts(filter string) string {
 	return regexp.MustCompile(`"(\\.|[^"\\])*"`).ReplaceAllString(strings.ReplaceAll(filter, "\n", " "), `""`)
 }

@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// Answers of all sizes follow each other on one connection, and those that are held back leave
-// only when their handler has ended.
+// Responses of all sizes share one connection, and a buffered one is sent only when its handler has
+// returned.
 func TestAnswersArriveWhole(t *testing.T) {
 	heldToTheEnd := make(chan bool, 1)
 	answer := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

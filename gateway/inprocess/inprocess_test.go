@@ -20,7 +20,7 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// search answers with what it knows of its caller.
+// search responds with what it knows about its caller.
 type search struct {
 	granaryv1connect.UnimplementedSearchServiceHandler
 }

@@ -23,7 +23,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// api knows one good token, and a weak one. Its answers tell the trace that they belong to.
+// api accepts one valid token and one without permissions. Its responses contain their trace id.
 type api struct {
 	granaryv1connect.UnimplementedAccessServiceHandler
 	granaryv1connect.UnimplementedSearchServiceHandler
@@ -96,7 +96,7 @@ func ask(t *testing.T, method, url, body string, headers ...string) (*http.Respo
 
 const list = `{"jsonrpc":"2.0","id":"seven","method":"tools/list"}`
 
-// L1: who has no good credential learns where to get one, and nothing else.
+// L1: a client without a valid credential learns only where to get one.
 func TestClientsLearnWhereToLogIn_L1(t *testing.T) {
 	url := start(t, mcp.Config{
 		PublicURL: "https://kb.example.com",
@@ -151,7 +151,7 @@ func TestClientsLearnWhereToLogIn_L1(t *testing.T) {
 	}
 }
 
-// L1: what clients are known to send.
+// L1: requests that real clients are known to send.
 func TestRequestsOfRealClientsAreServed_L1(t *testing.T) {
 	url := start(t, mcp.Config{})
 	newest := []string{

@@ -20,7 +20,7 @@ import (
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
-// api stands for the API: it takes one credential, and keeps what it was asked.
+// api is a fake of Granary's API. It accepts one credential, and records its requests.
 type api struct {
 	granaryv1connect.UnimplementedAccessServiceHandler
 	granaryv1connect.UnimplementedFileServiceHandler
@@ -80,8 +80,7 @@ func (a *api) GetDocument(_ context.Context, req *v1.GetDocumentRequest) (*v1.Ge
 	return &v1.GetDocumentResponse{Document: &v1.Document{Name: req.GetName(), State: a.state}}, nil
 }
 
-// WatchEvents tells at once that the document is done, which it is from then on, and that
-// another one is, too.
+// WatchEvents immediately reports that the document and one other are done, and marks the document as done.
 func (a *api) WatchEvents(
 	_ context.Context,
 	req *v1.WatchEventsRequest,
@@ -177,7 +176,7 @@ const (
 	jsonType = "application/json"
 )
 
-// fields makes a form of names and values; a name with a file name is a file.
+// fields builds a multipart form from names and values. A name of the form "field|filename" is a file.
 func fields(pairs ...string) string {
 	var b strings.Builder
 	for i := 0; i < len(pairs); i += 2 {

@@ -15,7 +15,7 @@ import (
 
 func near(a, b float64) bool { return math.Abs(a-b) < 1e-6 || math.IsNaN(a) && math.IsNaN(b) }
 
-// F2: averages are over what there is, and availability is that of minutes and of calls.
+// F2: averages cover only existing samples, and availability combines uptime minutes and successful calls.
 func TestF2_FiguresAddUp(t *testing.T) {
 	const today = storeapi.Day(20_000)
 	now := today.Time().Add(10 * time.Minute)
@@ -81,8 +81,8 @@ func TestF2_FiguresAddUp(t *testing.T) {
 	}
 }
 
-// F2: nodes tell the minutes in which they served and the relevance of searches, over midnight
-// and restarts, and each shows what all did.
+// F2: nodes record their uptime minutes and search relevance across midnight and restarts, and each reports
+// the total of all.
 func TestF2_KeepersTellWhatTheyKnow(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	synctest.Test(t, func(t *testing.T) {

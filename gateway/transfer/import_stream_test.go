@@ -14,14 +14,14 @@ import (
 	"granary.dev/granary/gateway/rpc"
 )
 
-// anyTenant takes what an archive says of a tenant, and no knowledge base.
+// anyTenant accepts an archive's tenant and workspaces, but no knowledge base.
 type anyTenant struct{ archive.TenantSink }
 
 func (anyTenant) Tenant(archive.TenantHeader) error { return nil }
 func (anyTenant) Workspace(archive.Workspace) error { return nil }
 
-// I3: an archive that is cut off is invalid wherever that is, also inside an entry,
-// where its readers look for the plain end of a file.
+// I3: a truncated archive is invalid wherever it is cut, even inside an entry, whose readers expect a plain
+// EOF.
 func TestACutOffArchiveIsInvalid_I3(t *testing.T) {
 	var b bytes.Buffer
 	w, err := archive.NewTenantWriter(

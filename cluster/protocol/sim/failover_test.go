@@ -9,9 +9,8 @@ import (
 	"granary.dev/granary/internal/testkit/testsize"
 )
 
-// The time a knowledge base cannot be written to after its owner was killed, by
-// the protocol alone: no process has to start, nothing has to be loaded. What is
-// asserted is the goal of a whole cluster, P7.
+// This measures the protocol's share of the failover time, without process starts or loads. It is checked
+// against P7, the goal for a whole cluster.
 func TestWritesGoOnSecondsAfterTheOwnerIsKilled_P7_E5(t *testing.T) {
 	testsize.Long(t)
 	for _, c := range []struct {
@@ -39,8 +38,8 @@ func TestWritesGoOnSecondsAfterTheOwnerIsKilled_P7_E5(t *testing.T) {
 	}
 }
 
-// kill plays a quiet schedule, kills the owner of a busy knowledge base and
-// gives the time to the next acknowledged write.
+// kill runs a schedule without faults, kills the owner of a busy knowledge base, and returns the time until
+// the next acknowledged write.
 func kill(t *testing.T, seed uint64, nodes int, tm protocol.Timing) time.Duration {
 	t.Helper()
 	w := NewBench().world(seed, Rules{}, nil)

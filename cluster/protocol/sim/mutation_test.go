@@ -6,10 +6,9 @@ import (
 	"testing"
 )
 
-// mutationBudget is how many schedules a mutation may survive. Five of them need
-// a coincidence that one schedule in hundreds or thousands has; their search
-// begins where one is known (with other draws or another placement the seeds
-// must be looked for anew).
+// mutationBudget is how many schedules a mutation may survive. Five mutations need a coincidence that only
+// one schedule in hundreds or thousands has, so their search starts near a known seed. If the random draws
+// or the placement change, those seeds must be found again.
 const mutationBudget = 1_000
 
 var mutations = []struct {

@@ -63,15 +63,14 @@ func replay(t *testing.T, seed uint64) {
 	}
 }
 
-// lastSteps gives the end of a schedule's trace.
+// lastSteps returns the end of a schedule's trace.
 func lastSteps(seed uint64, n int) []string {
 	var lines []string
 	NewBench().Run(seed, Rules{}, func(line string) { lines = append(lines, line) })
 	return lines[max(0, len(lines)-n):]
 }
 
-// A failing seed is worth something only if it fails again, whatever ran before
-// it on the same bench and whether or not somebody looks.
+// A failing seed must be reproducible, regardless of earlier runs on the same bench and of tracing.
 func TestAScheduleReplaysExactly(t *testing.T) {
 	used := NewBench()
 	for seed := uint64(1); seed <= 40; seed++ {
@@ -87,7 +86,8 @@ func TestAScheduleReplaysExactly(t *testing.T) {
 	}
 }
 
-// A simulation that exercises nothing finds nothing.
+// mustHaveHappened fails if a kind of event never occurred, since the simulation then proves nothing about
+// it.
 func mustHaveHappened(t *testing.T, s Stats) {
 	t.Helper()
 	v := reflect.ValueOf(s)
@@ -98,8 +98,7 @@ func mustHaveHappened(t *testing.T, s Stats) {
 	}
 }
 
-// play runs n schedules, one after the other, and gives the sum of what they did
-// and the first failures.
+// play runs n schedules in sequence, and returns their total statistics and the first failures.
 func play(from, n uint64) (total Stats, bad []Result) {
 	bench := NewBench()
 	for seed := from; seed < from+n && len(bad) < 10; seed++ {

@@ -21,7 +21,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// fakeAPI is a server that has what a test gives it.
+// fakeAPI serves the data that a test has set.
 type fakeAPI struct {
 	granaryv1connect.KnowledgeBaseServiceClient
 	granaryv1connect.DocumentServiceClient
@@ -101,7 +101,7 @@ func (w *fakeAPI) Search(_ context.Context, r *v1.SearchRequest) (*v1.SearchResp
 		}
 		return nil, err.WithDetail(detail)
 	}
-	if w.asked != nil { // searches of several knowledge bases come at once
+	if w.asked != nil { // searches of several knowledge bases are concurrent
 		w.asked = append(w.asked, r)
 	}
 	return &v1.SearchResponse{Hits: w.hits}, nil
@@ -146,7 +146,7 @@ func hit(document string, text string) *v1.Hit {
 	}
 }
 
-// L1: no answer is longer than its tool says, and it says how to go on.
+// L1: no result exceeds its tool's limit, and a truncated one says how to continue.
 func TestAnswersAreCappedAndSayHowToGoOn_L1(t *testing.T) {
 	w := &fakeAPI{bases: 40, version: 3}
 	for i := range 60 {
@@ -191,7 +191,7 @@ func TestSearchToolsReportCorrectionsOnce_K3(t *testing.T) {
 	}
 }
 
-// L1: going on from answer to answer gives the whole text, once.
+// L1: following the continuations returns the whole text exactly once.
 func TestALongTextIsReadToItsEnd_L1(t *testing.T) {
 	w := &fakeAPI{version: 3, text: strings.Repeat("All work and no play.\n", 5000)}
 	var got strings.Builder
@@ -210,7 +210,7 @@ func TestALongTextIsReadToItsEnd_L1(t *testing.T) {
 	if got.String() != w.text {
 		t.Errorf("read %d bytes of %d", got.Len(), len(w.text))
 	}
-	// A passage far behind is read with what stands around it.
+	// A passage late in the text is returned with its context.
 	var doc struct {
 		Text, URL, Title, ID string
 		Metadata             map[string]string
@@ -244,7 +244,7 @@ func TestExtraAndNullArgumentsAreIgnored_L1(t *testing.T) {
 	}
 }
 
-// L1: what a model can react to is an answer that says what to do.
+// L1: an error that a model can fix is a tool result that says how.
 func TestMistakesAreAnswered_L1(t *testing.T) {
 	w := &fakeAPI{bases: 2, version: 1}
 	for _, c := range []struct {

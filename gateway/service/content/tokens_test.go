@@ -60,7 +60,7 @@ func TestResumeTokens(t *testing.T) {
 	}
 }
 
-// twins are texts that a decoder of base64 may read as it reads good.
+// twins returns variants that a lenient base64 decoder would read as good.
 func twins(good string) []string {
 	const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 	end := len(good) - 1

@@ -52,7 +52,7 @@ func check(t testing.TB, errs ...error) {
 	}
 }
 
-// store is what a test fills and reads; db changes its rows behind its back.
+// store is the store under test. Tests tamper with its rows through testEnv.db.
 type store interface {
 	storeapi.Store
 	storeapi.AuditStore
@@ -204,7 +204,7 @@ func (env *testEnv) checkpoint() storeapi.Checkpoint {
 	return c
 }
 
-// fill makes a tenant with some history.
+// fill creates a tenant with some history.
 func (env *testEnv) fill() {
 	env.Helper()
 	env.events("tenant", "acme", 2)
@@ -230,7 +230,7 @@ func (env *testEnv) fill() {
 	}
 }
 
-// export gives the lines of an export.
+// export returns the lines of an export.
 func (env *testEnv) export(data bool) []byte {
 	env.Helper()
 	var out bytes.Buffer
@@ -238,7 +238,7 @@ func (env *testEnv) export(data bool) []byte {
 	return out.Bytes()
 }
 
-// lines writes items as an export has them.
+// lines returns a function that writes items in the export format.
 func lines(out *bytes.Buffer) func(auditchain.Item) error {
 	enc := json.NewEncoder(out)
 	return func(i auditchain.Item) error { return enc.Encode(i) }
@@ -275,7 +275,7 @@ func TestI1_WholeAuditIsVerifiedFromAnExport(t *testing.T) {
 		if r := env.wantGood(); r.Uncovered != 2 {
 			env.Fatalf("two events came after the checkpoint: %+v", r)
 		}
-		// Without the data it is as good, and holds none.
+		// An export without event data verifies too.
 		bare := env.export(false)
 		if bytes.Contains(bare, []byte(`"data"`)) {
 			env.Fatal("an export without data has some")
@@ -285,7 +285,7 @@ func TestI1_WholeAuditIsVerifiedFromAnExport(t *testing.T) {
 		if !again.OK() {
 			env.Fatal(again.Problems)
 		}
-		// Who has another key is told so.
+		// Verification with another key reports that.
 		text, err := auditchain.NewKeyPEM()
 		check(env, err)
 		other, err := auditchain.ParseSigner(text)

@@ -11,7 +11,8 @@ import (
 	"granary.dev/granary/internal/domain/auditchain"
 )
 
-// A store that was set back as a whole is whole: only who knows a later checkpoint sees it.
+// A store that was rolled back as a whole is consistent. Only a known later checkpoint reveals the
+// rollback.
 func TestI1_StoreSetBackAsAWholeIsNoticedByACheckpointKnownFromBefore(t *testing.T) {
 	each(t, func(env *testEnv) {
 		env.fill()

@@ -17,7 +17,7 @@ import (
 	"granary.dev/granary/internal/testkit/testsize"
 )
 
-// retire retires what is older than a moment until there is nothing more to do.
+// retire retires all records older than before.
 func (env *testEnv) retire(before time.Time) {
 	env.Helper()
 	for more := true; more; {
@@ -33,8 +33,8 @@ func (env *testEnv) count(table string) (n int) {
 	return n
 }
 
-// age makes a trail with an old part, and gives the moment between it and the rest.
-// Stream n#1 goes on, n#2 is over.
+// age creates an audit chain with an old part, and returns the time between it and the rest. Stream n#1
+// continues, and n#2 has ended.
 func (env *testEnv) age() time.Time {
 	env.Helper()
 	env.fill()
@@ -61,7 +61,7 @@ func TestI1_WhatIsRetiredIsGoneAndTheRestIsProvedFromASignedPlace(t *testing.T) 
 		}
 		all := env.export(true)
 		env.retire(between)
-		// It is said, and nothing is gone yet: an export under way goes on.
+		// The retirement is announced but nothing is deleted yet, so a running export can finish.
 		if n := env.count("accesses"); int64(n) != whole.Accesses {
 			env.Fatalf("%d of %d calls are there", n, whole.Accesses)
 		}
@@ -82,18 +82,18 @@ func TestI1_WhatIsRetiredIsGoneAndTheRestIsProvedFromASignedPlace(t *testing.T) 
 			r.Last-r.First+1 != r.Checkpoints {
 			env.Fatalf("%d checkpoints, %+v", n, r)
 		}
-		// Nothing changed: nothing is signed, nothing goes.
+		// Without changes, nothing is signed or deleted.
 		env.retire(between)
 		if again := env.wantGood(); again.Last != r.Last {
 			env.Fatalf("checkpoint %d behind %d", again.Last, r.Last)
 		}
-		// What was exported before it was retired is as good as ever.
+		// An export from before the retirement still verifies.
 		old, err := auditchain.Read(bytes.NewReader(all), env.signer.Public())
 		check(env, err)
 		if !old.OK() || old.Accesses != whole.Accesses {
 			env.Fatalf("%+v", old)
 		}
-		// A stream that was over and goes on is followed from where it ended.
+		// A stream that had ended continues from its last record.
 		env.accesses("n#2", 2)
 		env.accesses("n#1", 1)
 		env.checkpoint()
@@ -105,7 +105,7 @@ func TestI1_WhatIsRetiredIsGoneAndTheRestIsProvedFromASignedPlace(t *testing.T) 
 			env.checkpoint()
 		}
 		env.wantGood()
-		// All of it is old one day.
+		// Eventually all records are retired.
 		env.clock = env.clock.Add(24 * time.Hour)
 		for range 3 {
 			env.retire(env.now())
@@ -231,7 +231,7 @@ func (s *failingStore) PutCheckpoint(ctx context.Context, c storeapi.Checkpoint)
 	if err := s.store.PutCheckpoint(ctx, c); err != nil {
 		return err
 	}
-	return s.step() // it was done, and nobody heard
+	return s.step() // it was applied, but the response is lost
 }
 
 func (s *failingStore) RetireAccesses(ctx context.Context, tenant, stream string, upTo int64, _ int) (bool, error) {
@@ -269,7 +269,7 @@ func TestI1_RetirementThatDiesAtAnyStepLeavesAWholeTrailAndIsFinishedByTheNext(t
 				env.Fatal(err)
 			}
 			env.wantGood()
-			// Between two tries another node makes checkpoints, and calls come.
+			// Between two attempts, calls arrive and another node makes checkpoints.
 			env.accesses("n#1", 1)
 			env.checkpoint()
 			env.wantGood()
@@ -302,7 +302,7 @@ func TestI1_LaterTenantOfANameHasATrailOfItsOwn(t *testing.T) {
 		if name, at := storeapi.ParseAuditScope(scope); name != "acme" || !at.Equal(since) {
 			env.Fatalf("%q is %q since %v", scope, name, at)
 		}
-		// The next one makes a knowledge base of a known name, and one more.
+		// The recreated tenant creates a knowledge base with an earlier name, and another one.
 		env.events("tenant", "acme", 1)
 		env.events("kb", "handbook", 2)
 		env.events("kb", "fresh", 1)
@@ -337,13 +337,13 @@ func TestI1_LaterTenantOfANameHasATrailOfItsOwn(t *testing.T) {
 		if strings.Contains(text, "gone") || strings.Contains(text, "n#1") {
 			env.Fatalf("it shows what is the former tenant's: %s", text)
 		}
-		// Who hides a journal as a former tenant's is found.
+		// Hiding a journal by marking it as a previous tenant's is detected.
 		env.exec("UPDATE owner SET former = head WHERE tenant = 'acme' AND id = 'handbook'")
 		if r, _ := own(); !names(r, "journal/kb/handbook") {
 			env.Fatalf("%+v", r)
 		}
 		env.exec("UPDATE owner SET former = 5 WHERE tenant = 'acme' AND id = 'handbook'")
-		// Both have one desk.
+		// One service serves both incarnations.
 		desk := &auditchain.Service{Store: env, Signer: env.signer}
 		later, err := desk.Later(env.Context(), "acme")
 		if check(env, err); len(later) != 1 || !later[0].Equal(since) {

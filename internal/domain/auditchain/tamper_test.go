@@ -14,7 +14,7 @@ import (
 	"granary.dev/granary/internal/testkit/testsize"
 )
 
-// audited are the tables of the audit.
+// audited lists the tables that the audit chain covers.
 var audited = []string{
 	"events",
 	"owner",
@@ -53,7 +53,7 @@ func (env *testEnv) restore() {
 	}
 }
 
-// changed is an expression for another value of a column.
+// changed returns an SQL expression that changes a column's value.
 func (env *testEnv) changed(column, kind string) string {
 	switch kind = strings.ToUpper(kind); {
 	case column == "packed" && env.lite:
@@ -88,16 +88,15 @@ func (env *testEnv) columns(table string) (out []column) {
 	return out
 }
 
-// names reports whether a report names a place.
+// names reports whether a report has a problem at this chain and position.
 func names(r *auditchain.Report, chain string, seqs ...int64) bool {
 	return len(r.Problems) > 0 && slices.ContainsFunc(r.Problems, func(p auditchain.Problem) bool {
 		return p.Chain == chain && (len(seqs) == 0 || slices.Contains(seqs, p.Seq))
 	})
 }
 
-// unaudited are columns that say who may write, or are the store's own: what they say
-// is not what was done. Moving a snapshot only takes a cache away. What is of a former tenant
-// matters to the trail of a later one.
+// unaudited lists the columns that hold ownership or the store's bookkeeping instead of history. Moving a
+// snapshot only loses a cache. The column "former" matters only to a recreated tenant's chain.
 var unaudited = map[string][]string{
 	"owner":     {"epoch", "activation", "node", "released", "since", "erasures", "purging", "view", "former"},
 	"snapshots": {"tenant", "kind", "id"},
@@ -208,7 +207,7 @@ func TestI1_RemovedSwappedForgedAndReplayedRowsAreNamed(t *testing.T) {
 			if r := env.verify(); !names(r, c.chain, c.seq) || r.Problems[0].Chain != c.chain {
 				env.Errorf("%s: %v", c.what, r.Problems)
 			}
-			if strings.Contains(c.what, "rolled back") { // what contradicts the last checkpoint is not signed
+			if strings.Contains(c.what, "rolled back") { // a chain that contradicts the last checkpoint is not signed
 				env.accesses("n#3", 1)
 				if _, _, err := env.maker.Make(env.Context(), "acme"); !errors.Is(err, storeapi.ErrChain) {
 					env.Errorf("%s: the next checkpoint: %v", c.what, err)
@@ -221,8 +220,8 @@ func TestI1_RemovedSwappedForgedAndReplayedRowsAreNamed(t *testing.T) {
 	})
 }
 
-// Who can write the database can make all links of a journal anew. The checkpoints
-// that were signed before tell.
+// An attacker with write access can recompute all hashes of a journal. Earlier signed checkpoints reveal
+// that.
 func TestI1_JournalMadeAnewDiffersFromItsCheckpoints(t *testing.T) {
 	each(t, func(env *testEnv) {
 		env.fill()

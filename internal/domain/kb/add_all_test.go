@@ -12,7 +12,7 @@ import (
 	"granary.dev/granary/internal/domain/settings"
 )
 
-// frozen is the state as a snapshot has it.
+// frozen returns the state's snapshot.
 func frozen(t *testing.T, k *kb.KB) string {
 	t.Helper()
 	data, err := k.Freeze()()
@@ -26,7 +26,8 @@ func sourceOf(text string) kb.Source {
 	return kb.Source{Blob: "blob-" + text, Size: int64(len(text)), SHA256: fmt.Sprintf("%064x", text)}
 }
 
-// library is a knowledge base with some documents, few enough or too many to be looked at one by one.
+// library returns a knowledge base with this many documents. Few are looked up by a scan, and many by an
+// index.
 func library(t *testing.T, documents int) *kb.KB {
 	t.Helper()
 	k := kb.New("notes")
@@ -56,8 +57,8 @@ func request(id, text string) kb.AddRequest {
 		Now: time.Date(2026, 2, 3, 4, 5, 6, 0, time.UTC), TTL: time.Hour}
 }
 
-// C3: a list of additions is decided as one after the other would be, and the state is as
-// it was until the events are applied.
+// C3: AddAll decides as consecutive Adds would, and leaves the state unchanged until its events are
+// applied.
 func TestC3_AddAllDecidesEachOnTopOfThoseBefore(t *testing.T) {
 	for _, documents := range []int{2, 8, 30} {
 		k, one := library(t, documents), library(t, documents)
@@ -105,7 +106,7 @@ func TestC3_AddAllDecidesEachOnTopOfThoseBefore(t *testing.T) {
 	}
 }
 
-// C3: if one does not fit, none is added, and the error says which and why.
+// C3: if one addition is rejected, none is added, and the error names it with the reason.
 func TestC3_AddAllRefusesAllForOne(t *testing.T) {
 	k := library(t, 998)
 	before := frozen(t, k)

@@ -9,8 +9,7 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// What a second Add of one document's bytes gives: the document, its next
-// version, or a refusal.
+// The results of adding a document's content again: the existing document, its next version, or an error.
 const (
 	givesExisting = "existing"
 	givesVersion  = "next version"
@@ -19,7 +18,7 @@ const (
 	givesNew      = "new document"
 )
 
-// outcome names what Add decided, and checks that the answer says the same.
+// outcome names the decision of Add, and checks that its result agrees.
 func outcome(t *testing.T, env *testEnv, r kb.AddRequest) string {
 	t.Helper()
 	r.NewID, r.Limits = env.fresh("new"), unlimited
@@ -54,8 +53,8 @@ func reasonOf(err error) string {
 	return reason
 }
 
-// duplicateTable says, per state of the document that is there, what another Add
-// gives with on_duplicate = unspecified, RETURN, NEW_VERSION, FAIL.
+// duplicateTable maps the existing document's state to the result of another Add, with on_duplicate
+// unspecified, RETURN, NEW_VERSION and FAIL.
 var duplicateTable = map[kb.DocumentState][4]string{
 	kb.StateQueued:     {givesExisting, givesExisting, givesVersion, givesTaken},
 	kb.StateParsing:    {givesExisting, givesExisting, givesVersion, givesTaken},

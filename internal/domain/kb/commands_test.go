@@ -148,7 +148,7 @@ func TestAKnowledgeBaseLivesFromCreateToErasure_C1(t *testing.T) {
 		env.k.Phase() != kb.PhaseNone {
 		t.Errorf("left after erasure: %s", observe(t, env.k, nil))
 	}
-	erased := kb.New("docs") // as it is loaded when the journal is gone
+	erased := kb.New("docs") // as it is loaded after its journal is erased
 	erased.ResetTo(revision)
 	if observe(t, erased, nil) != observe(t, env.k, nil) {
 		t.Errorf("reset to %s", observe(t, erased, nil))
@@ -159,7 +159,7 @@ func TestAKnowledgeBaseLivesFromCreateToErasure_C1(t *testing.T) {
 	}
 }
 
-// nothingWorks: a fenced or absent knowledge base finds and starts nothing.
+// nothingWorks checks that a deleting or absent knowledge base rejects all document commands.
 func nothingWorks(t *testing.T, env *testEnv) {
 	t.Helper()
 	_, errAdd := env.k.Add(kb.AddRequest{NewID: "x", Limits: unlimited})
@@ -207,13 +207,13 @@ func TestAnEtagOfYesterdayChangesNothing_C7(t *testing.T) {
 	_, err = env.k.Delete(old)
 	refused(t, err, apierror.CodeAborted, apierror.ReasonEtagMismatch)
 	env.add(kb.AddRequest{ID: "a"})
-	env.do(env.k.Delete(env.k.Etag())) // a document's arrival is no change of the knowledge base's own fields
+	env.do(env.k.Delete(env.k.Etag())) // adding a document does not change the knowledge base's ETag
 }
 
 func TestDocumentCommandsRefuseTheWrongState_C2_C4(t *testing.T) {
 	cases := []struct {
 		state                     kb.DocumentState
-		cancel, reprocess, delete string // reason of refusal, "" = allowed
+		cancel, reprocess, delete string // the error's reason; "" if allowed
 	}{
 		{kb.StateQueued, "", apierror.ReasonDocumentState, ""},
 		{kb.StateParsing, "", apierror.ReasonDocumentState, ""},

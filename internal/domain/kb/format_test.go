@@ -9,14 +9,14 @@ import (
 	"granary.dev/granary/internal/domain/settings"
 )
 
-// H3: while nodes of the first release may go on with a knowledge base, nothing is written that
-// they do not know, whatever is asked for.
+// H3: while nodes of the first release may own a knowledge base, no request writes anything that they
+// cannot read.
 func TestTheFirstFormatHasWhatTheFirstReleaseKnows_H3(t *testing.T) {
 	source := Source{Blob: "b", Size: 1, SHA256: "s", URL: "https://example.com/", ETag: "e"}
 	for name, c := range map[string]struct {
 		event Event
 		fits  bool
-		want  string // what is written, if it is not the event as it is
+		want  string // the stored form, if it differs from the event
 	}{
 		"a model follows": {
 			event: &Created{UID: "u", Model: "m", Vectors: "v"},
@@ -69,8 +69,8 @@ func TestTheFirstFormatHasWhatTheFirstReleaseKnows_H3(t *testing.T) {
 	}
 }
 
-// H3: what is added while a node of the first release may answer the same request is decided as
-// there: a document is known by its bytes or URL, whatever its name is.
+// H3: while a node of the first release may serve the same request, Add decides as that release did: by
+// content or URL, regardless of the name.
 func TestAddingInTheFirstFormatIsDecidedAsInTheFirstRelease_H3(t *testing.T) {
 	k := New("notes")
 	seq, now := int64(0), time.Unix(1e9, 0).UTC()

@@ -11,7 +11,7 @@ import (
 	"granary.dev/granary/internal/domain/settings"
 )
 
-// generation draws what somebody may decide of generations.
+// generation runs a random command on the generations.
 func (m *machine) generation(t *rapid.T) {
 	switch rapid.IntRange(0, 7).Draw(t, "of generations") {
 	case 0, 1, 2:
@@ -67,16 +67,15 @@ func (m *machine) made(t *rapid.T, d *kb.Document, next bool) {
 	m.decided(events, err)
 }
 
-// judgeMoved: what is referred to no more after an event of generations is garbage, of
-// every document (judgeGarbage).
+// judgeMoved checks each document's garbage after a generation event.
 func (m *machine) judgeMoved(before []*kb.Document) {
 	for _, d := range before {
 		m.judgeGarbage(d, m.k.Document(d.ID))
 	}
 }
 
-// checkGenerations: generations show the same version of a document, and none is there
-// of one that is not.
+// checkGenerations checks that all generations show the same version of a document, and that it has no
+// entry for a generation that does not exist.
 func (m *machine) checkGenerations(d *kb.Document) {
 	for what, of := range map[string]struct {
 		live  *kb.Live

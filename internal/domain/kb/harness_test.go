@@ -23,7 +23,7 @@ type failer interface {
 
 var epoch = time.Date(2024, 2, 29, 12, 0, 0, 123456789, time.UTC)
 
-// stored is a journal entry as a store keeps it.
+// stored is a journal entry in its stored form.
 type stored struct {
 	seq   int64
 	at    time.Time
@@ -32,35 +32,35 @@ type stored struct {
 	reset bool // the name was erased after this entry
 }
 
-// testEnv is a knowledge base with its journal: events go through the stored form.
+// testEnv is a knowledge base with its journal. Every event is encoded and decoded.
 type testEnv struct {
 	failer
 	k       *kb.KB
 	journal []stored
 	now     time.Time
 	ids     int
-	// seen hears each event after it was applied, with the document before it.
+	// seen is called after each event, with the document's previous state.
 	seen func(e kb.Event, id string, before *kb.Document)
-	// moved hears which documents an event of generations changed, as they were before it.
+	// moved is called after a generation event, with the previous states of the documents that it changed.
 	moved func(before []*kb.Document)
 }
 
 func newTestEnv(f failer) *testEnv { return &testEnv{failer: f, k: kb.New("docs"), now: epoch} }
 
-// active is a world whose knowledge base exists.
+// active returns a testEnv whose knowledge base exists.
 func active(f failer) *testEnv {
 	env := newTestEnv(f)
 	env.do(env.k.Create("uid-1", kb.Patch{DisplayName: "Docs", Description: "", Config: settings.Config{}}))
 	return env
 }
 
-// fresh makes an id nobody used before.
+// fresh returns an unused id.
 func (env *testEnv) fresh(kind string) string {
 	env.ids++
 	return fmt.Sprintf("%s%d", kind, env.ids)
 }
 
-// do applies what a command decided, which the command must have allowed.
+// do applies a command's events, and fails the test if the command was rejected.
 func (env *testEnv) do(events []kb.Event, err error) {
 	env.Helper()
 	if err != nil {
@@ -102,7 +102,7 @@ func (env *testEnv) apply(events ...kb.Event) {
 	}
 }
 
-// erase ends a knowledge base that is being deleted, and frees its name.
+// erase finishes a knowledge base's deletion, and frees its name.
 func (env *testEnv) erase() {
 	env.apply(&kb.Deleted{})
 	env.k.ResetTo(env.k.Revision())
@@ -128,7 +128,7 @@ func (env *testEnv) fold() *kb.KB {
 	return k
 }
 
-// restored goes through a snapshot.
+// restored returns a copy that was restored from a snapshot.
 func (env *testEnv) restored() *kb.KB {
 	env.Helper()
 	data, err := env.k.FreezePacked()()
@@ -142,8 +142,8 @@ func (env *testEnv) restored() *kb.KB {
 	return k
 }
 
-// observe writes down all that can be seen of a knowledge base; sources are
-// asked for the document that a duplicate of them would meet.
+// observe describes a knowledge base's whole observable state, including the duplicate lookup for each of
+// sources.
 func observe(f failer, k *kb.KB, sources []kb.Source) string {
 	f.Helper()
 	var b strings.Builder
@@ -199,7 +199,7 @@ func observe(f failer, k *kb.KB, sources []kb.Source) string {
 
 var unlimited = settings.Limits{DocumentsPerKB: 1 << 40, StorageBytes: 1 << 40}
 
-// image is a value's JSON, for comparing.
+// image returns a value's JSON, for comparisons.
 func image(f failer, v any) string {
 	f.Helper()
 	data, err := json.Marshal(v)
@@ -214,7 +214,7 @@ func inline(env *testEnv, content string) kb.Source {
 	return kb.Source{Blob: env.fresh("blob"), Size: int64(len(content)), SHA256: "sha-" + content}
 }
 
-// add puts a document in, and must succeed.
+// add adds a document, and fails the test on an error.
 func (env *testEnv) add(r kb.AddRequest) *kb.Document {
 	env.Helper()
 	if r.Limits == (settings.Limits{}) {
@@ -236,7 +236,7 @@ func (env *testEnv) start(id string) *kb.Document {
 	return env.k.Document(id)
 }
 
-// bring moves a fresh inline document into a state, along the usual way.
+// bring takes a new inline document to a state through the normal transitions.
 func (env *testEnv) bring(id string, to kb.DocumentState) *kb.Document {
 	env.Helper()
 	d := env.k.Document(id)
@@ -280,7 +280,7 @@ func (env *testEnv) bring(id string, to kb.DocumentState) *kb.Document {
 	return d
 }
 
-// refused fails unless err carries the reason, and gives the error back.
+// refused checks that err has this code and reason, and returns it.
 func refused(t *testing.T, err error, code apierror.Code, reason string) *apierror.Error {
 	t.Helper()
 	e, ok := errors.AsType[*apierror.Error](err)

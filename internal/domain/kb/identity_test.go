@@ -8,12 +8,12 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// identityCase adds one document after others are there, and says which one it means.
+// identityCase adds a document after others, and names the document that it must resolve to.
 type identityCase struct {
 	name  string
 	there []kb.AddRequest
 	then  kb.AddRequest
-	want  string // what it comes to, and of which document: "next version of a"
+	want  string // the outcome and its document, such as "next version of a"
 }
 
 func from(origin, id, name string, s kb.Source) kb.AddRequest {
@@ -240,7 +240,7 @@ func TestKnownBytesWithAnotherDescriptionChangeItWithoutProcessing_K1(t *testing
 		env.k.Documents.Len() != 1 {
 		t.Errorf("it became %s", image(t, d))
 	}
-	// Other bytes without metadata keep what there is, but no end of their own.
+	// New content without metadata keeps the existing metadata, but not the document's own expiry.
 	d = env.add(from("file:///x", "", "", bytesOf("2")))
 	if d.Metadata["team"] != "7" || d.Types["team"] != kb.ValueNumber || !d.ExpireAt.IsZero() {
 		t.Errorf("the next version is %s", image(t, d))

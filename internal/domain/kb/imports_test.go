@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// The domain knows no actor, store, proto or clock: its files import the domain and the
-// standard library only, whose paths have no dot in their first element.
+// The domain imports only itself and the standard library, whose paths have no dot in their first element.
 func TestTheDomainImportsTheStandardLibraryOnly_C(t *testing.T) {
 	for _, pkg := range []string{"apierror", "settings", "kb", "tenant", "event"} {
 		p, err := build.ImportDir("../"+pkg, 0)

@@ -28,8 +28,7 @@ func (env *testEnv) ready(id string) {
 	env.apply(&kb.DocumentIndexed{ID: id, Version: 1, Attempt: "try-" + id, Chunks: 1, Model: "m"})
 }
 
-// F1: a knowledge base has come to be of use when nothing is left to process and something is
-// ready, and that once only.
+// F1: the initial load ends once, when no document is pending and at least one is ready.
 func TestF1_FillingEndsOnce(t *testing.T) {
 	env := active(t)
 	if f := env.k.InitialLoad(); f != (kb.InitialLoad{}) {
@@ -53,7 +52,7 @@ func TestF1_FillingEndsOnce(t *testing.T) {
 		t.Errorf("from %v to %v, want %v to %v", f.Began, f.Ended, began, ended)
 	}
 
-	// A snapshot of a release that did not look says nothing: it is not measured.
+	// A snapshot from a release without this measurement leaves it unmeasured.
 	data, err := env.k.Freeze()()
 	if err != nil {
 		t.Fatal(err)
@@ -72,7 +71,7 @@ func TestF1_FillingEndsOnce(t *testing.T) {
 	}
 }
 
-// F1: the queue tells what documents wait for.
+// F1: the queue counts pending documents by what they wait for.
 func TestF1_QueueCountsWhatIsNotDone(t *testing.T) {
 	env := active(t)
 	check := func(want kb.Queue) {

@@ -10,7 +10,7 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// judge holds what must be true of one event's effect on its document.
+// judge checks the invariants of one event's effect on its document.
 func (m *machine) judge(e kb.Event, id string, before *kb.Document) {
 	m.observed[e.Type()]++
 	if id == "" {
@@ -63,20 +63,20 @@ func (m *machine) judge(e kb.Event, id string, before *kb.Document) {
 	m.judgeGarbage(before, after)
 }
 
-// judgeLive: what searches see changes only by a few events, and only so.
+// judgeLive checks that only certain events change the searchable version, and only in the allowed ways.
 func (m *machine) judgeLive(e kb.Event, before, after *kb.Document) {
 	if before == nil || after == nil || image(m, before.Live) == image(m, after.Live) {
 		return
 	}
 	keywordOnly := before.Live != nil && !before.Live.Embedded
 	switch e.(type) {
-	case *kb.DocumentBuilt: // the same, by other vectors
+	case *kb.DocumentBuilt: // the same version with other vectors
 		same := *before.Live
 		same.Model, same.Vectors, same.Generation = after.Live.Model, after.Live.Vectors, after.Live.Generation
 		if image(m, same) != image(m, after.Live) {
 			m.Fatalf("built, and searches see %s instead of %s", image(m, after.Live), image(m, before.Live))
 		}
-	case *kb.DocumentAdded, *kb.DocumentUnchanged: // the same is of the newest version
+	case *kb.DocumentAdded, *kb.DocumentUnchanged: // the same content under the newest version number
 		same := *before.Live
 		if same.Version = after.Version; image(m, same) != image(m, after.Live) {
 			m.Fatalf("%s changed what searches see of %q from %s to %s",
@@ -104,7 +104,7 @@ func (m *machine) judgeLive(e kb.Event, before, after *kb.Document) {
 	}
 }
 
-// judgeGarbage: exactly what is referred to no more is garbage.
+// judgeGarbage checks that garbage is exactly what is no longer referenced.
 func (m *machine) judgeGarbage(before, after *kb.Document) {
 	g := kb.GarbageBetween(before, after)
 	attempts, blobs := references(before)
@@ -145,7 +145,7 @@ func references(d *kb.Document) (attempts, blobs map[string]bool) {
 	return attempts, blobs
 }
 
-// check holds the invariants of the state as a whole, after every command.
+// check checks the invariants of the whole state after every command.
 func (m *machine) check(*rapid.T) {
 	want := observe(m, m.k, allSources())
 	if got := observe(m, m.fold(), allSources()); got != want {
@@ -165,7 +165,7 @@ func (m *machine) check(*rapid.T) {
 	m.checkExpiry()
 }
 
-// checkExpiry: the next expiry is the earliest of all (I3).
+// checkExpiry checks that the next expiry is the earliest of all (I3).
 func (m *machine) checkExpiry() {
 	var next time.Time
 	for d := range m.k.Documents.All {
@@ -181,7 +181,7 @@ func (m *machine) checkExpiry() {
 	}
 }
 
-// sameDeeply compares the values themselves: what JSON leaves out is state too.
+// sameDeeply compares the values themselves, since JSON omits some state.
 func (m *machine) sameDeeply(other *kb.KB) {
 	if !reflect.DeepEqual(m.k.Config(), other.Config()) ||
 		!reflect.DeepEqual(slices.Collect(m.k.Documents.All), slices.Collect(other.Documents.All)) {
@@ -256,7 +256,7 @@ func (m *machine) checkDocument(d *kb.Document) {
 	}
 }
 
-// checkOrigins: an origin belongs to one document (K1), and equal bytes to any number.
+// checkOrigins checks that an origin belongs to one document, while any number may have equal content (K1).
 func (m *machine) checkOrigins() {
 	owners := make(map[string]string)
 	bytes := make(map[string]bool)

@@ -67,17 +67,17 @@ func TestTheLastDocumentOfATierFitsAndOneMoreDoesNot_B4_C2(t *testing.T) {
 		if e.Metadata["limit"] != fmt.Sprint(limits.DocumentsPerKB) {
 			t.Errorf("%s: the error names limit %q", tier, e.Metadata["limit"])
 		}
-		// A version is not a further document, not even of one without bytes.
+		// A new version does not count as another document, even if the document had no content.
 		env.add(kb.AddRequest{ID: "last", Source: inline(env, "bytes"), Limits: limits})
 		env.add(kb.AddRequest{ID: "d0", Source: inline(env, "other"), Limits: limits})
-		// One that is there is answered, not refused.
+		// A duplicate at the limit returns the existing document.
 		if a, err := env.k.Add(
 			kb.AddRequest{Source: kb.Source{SHA256: "s1"}, Limits: limits},
 		); err != nil || !a.Exists ||
 			a.ID != "d1" {
 			t.Errorf("%s: duplicate at the limit: %q %v", tier, a.ID, err)
 		}
-		// Room comes back when the bytes are gone, not when deletion is asked for.
+		// A document stops counting when it is erased, not when its deletion is requested.
 		env.do(env.k.DeleteDocument("d2"))
 		_, err = env.k.Add(kb.AddRequest{NewID: "more", Limits: limits})
 		refused(t, err, apierror.CodeResourceExhausted, apierror.ReasonDocumentLimit)
@@ -103,7 +103,7 @@ func TestTheLastByteOfATierFitsAndOneMoreDoesNot_B4_C2(t *testing.T) {
 		) {
 			t.Errorf("%s: the error names limit %q", tier, e.Metadata["limit"])
 		}
-		// A new version gives the bytes of the former back.
+		// A new version frees the previous version's bytes.
 		_, err = env.k.Add(kb.AddRequest{ID: "b", Source: kb.Source{SHA256: "b2", Size: 11}, Limits: limits})
 		refused(t, err, apierror.CodeResourceExhausted, apierror.ReasonStorageLimit)
 		env.add(kb.AddRequest{ID: "b", Source: kb.Source{SHA256: "b2", Size: 9}, Limits: limits})

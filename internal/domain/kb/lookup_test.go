@@ -8,8 +8,8 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// TestC2_FewDocumentsAndManyAreFoundAlike: what answers for a hash, a URL and an id does not
-// depend on how many documents there are, on the order of changes, or on a restart.
+// C2: lookups by hash, URL and id do not depend on the number of documents, the order of changes, or a
+// restart.
 func TestC2_FewDocumentsAndManyAreFoundAlike(t *testing.T) {
 	for _, n := range []int{1, 2, 7, 8, 9, 10, 40} {
 		t.Run(fmt.Sprint(n, " more"), func(t *testing.T) {

@@ -100,8 +100,7 @@ func TestRetryAfterWinsOverAShorterDelay_C4(t *testing.T) {
 	}
 }
 
-// A long document whose embedder refuses now and then gets on: only failures in
-// a row, without progress, count.
+// Only consecutive failures without progress count, so a long document survives occasional embedder errors.
 func TestFailuresAfterProgressDoNotAddUp_C4(t *testing.T) {
 	p := kb.RetryPolicy{Attempts: 3, Initial: time.Second, Max: time.Minute}
 	env := active(t)
@@ -131,7 +130,7 @@ func TestAnErrorThatWillNotPassEndsTheVersionAtOnce_C4(t *testing.T) {
 	}
 }
 
-// reports are the four ways a run reports, as calls that differ in identity only.
+// reports returns the four reports of a run, as functions of the run's identity.
 func reports(env *testEnv) map[string]func(id string, version int64, attempt string) error {
 	return map[string]func(string, int64, string) error{
 		"fetched": func(id string, v int64, a string) error {
@@ -164,7 +163,7 @@ func reports(env *testEnv) map[string]func(id string, version int64, attempt str
 }
 
 func TestReportsOfARunThatIsNotCurrentAreDropped_C4(t *testing.T) {
-	// Each end takes a running document away from the run that goes on reporting.
+	// Each of these ends a run that keeps reporting.
 	ends := map[string]func(env *testEnv, d *kb.Document){
 		"paused": func(env *testEnv, _ *kb.Document) { env.apply(env.k.Documents.Pause()...) },
 		"failed": func(env *testEnv, d *kb.Document) {
@@ -337,7 +336,7 @@ func TestADocumentThatTakesTheProcessDownIsQuarantinedAndCanBeTriedAgain_C4(t *t
 	if d = env.start("bomb"); d.Crashes != 0 || d.Runs != 1 {
 		t.Errorf("tried again: %s", image(t, d))
 	}
-	// Orderly stops are no crashes, however many.
+	// Graceful stops never count as crashes.
 	for range 3 * kb.MaxCrashes {
 		env.apply(env.k.Documents.Pause()...)
 		d = env.start("bomb")

@@ -35,7 +35,7 @@ func seal(f failer, seed byte, r kb.Receipt) (sealed []byte, public ed25519.Publ
 	return sealed, key.Public().(ed25519.PublicKey)
 }
 
-// I3: a receipt is checked offline; nothing of it can be changed, and no other key signs it.
+// I3: a receipt verifies offline, and fails if any part is changed or another key signed it.
 func TestAReceiptCannotBeForged_I3(t *testing.T) {
 	sealed, public := seal(t, 1, someReceipt())
 	_, other := seal(t, 2, someReceipt())
@@ -60,7 +60,7 @@ func TestAReceiptCannotBeForged_I3(t *testing.T) {
 			t.Errorf("%.40q is taken: %v", bad, err)
 		}
 	}
-	// The payload of another kind, signed by the right key for another use, is none.
+	// A payload of another type is no receipt, even with a valid signature.
 	var e map[string]any
 	if err := json.Unmarshal(sealed, &e); err != nil {
 		t.Fatal(err)
@@ -83,7 +83,7 @@ func FuzzReceipt(f *testing.F) {
 			`{"payloadType":"application/vnd.granary.erasure-receipt.v1+json","payload":"e30=","signatures":[{"keyid":"","sig":""}]}`,
 		),
 	)
-	text := string(sealed) // names and values twice, in capitals, and what comes after
+	text := string(sealed) // duplicate keys, other capitalization, and trailing data
 	for _, other := range []string{text + text, text + " {", strings.Replace(text, `"payload":`, `"payload":"e30=","payload":`, 1),
 		strings.Replace(text, `"payload"`, `"PAYLOAD"`, 1), strings.Replace(text, `"signatures":[`, `"signatures":[{},`, 1)} {
 		f.Add([]byte(other))

@@ -16,13 +16,13 @@ import (
 	"granary.dev/granary/internal/testkit/testsize"
 )
 
-// few limits, so that random sequences meet them.
+// few has limits that are low enough for random sequences to reach.
 var few = settings.Limits{DocumentsPerKB: 4, StorageBytes: 100}
 
-// patience is short, so that random sequences exhaust it.
+// patience is a retry policy that is short enough for random sequences to exhaust.
 var patience = kb.RetryPolicy{Attempts: 3, Initial: time.Second, Max: time.Minute}
 
-// contents a random document has: hash and size.
+// contents lists the hashes and sizes of random documents.
 var contents = []kb.Source{
 	{SHA256: "s1", Size: 1},
 	{SHA256: "s2", Size: 30},
@@ -43,15 +43,15 @@ func allSources() []kb.Source {
 
 var origins = []string{"", "", "file:///a", "file:///b", urls[0]}
 
-// machine draws commands and keeps what it needs to judge their effect.
+// machine runs random commands, and tracks what it needs to check their effects.
 type machine struct {
 	*testEnv
-	deleted  map[string]bool // documents whose deletion was asked for
-	crashes  map[string]int  // runs of the newest version that ended with nobody to tell
+	deleted  map[string]bool // documents whose deletion was requested
+	crashes  map[string]int  // crashed runs of each document's newest version
 	observed map[string]int  // what happened, by event type and reason
 }
 
-// reached is what the sequences must have met to prove what the test says.
+// reached lists what the sequences must cover for the test to be meaningful.
 var reached = []string{
 	"kb.created",
 	"kb.updated",
@@ -137,7 +137,7 @@ func walk(t *rapid.T, observed map[string]int) {
 	})
 }
 
-// pick draws one of the documents there are, or an unknown one.
+// pick draws an existing document, or occasionally an unknown one.
 func (m *machine) pick(t *rapid.T) *kb.Document {
 	return m.pickOf(t, slices.Collect(m.k.Documents.All))
 }
@@ -149,7 +149,7 @@ func (m *machine) pickOf(t *rapid.T, docs []*kb.Document) *kb.Document {
 	return rapid.SampledFrom(docs).Draw(t, "document")
 }
 
-// decided applies what a command allowed; a refusal must be one of the domain's.
+// decided applies a command's events. An error must be one of the domain's.
 func (m *machine) decided(events []kb.Event, err error) {
 	m.Helper()
 	if err == nil {
@@ -218,7 +218,7 @@ func (m *machine) add(t *rapid.T) {
 	m.decided(a.Events, err)
 }
 
-// comingFrom finds the document of an origin by looking at all.
+// comingFrom finds the document with an origin by a full scan.
 func (m *machine) comingFrom(origin string) *kb.Document {
 	for d := range m.k.Documents.All {
 		if d.State != kb.StateDeleting && origin != "" && d.Origin == origin {
@@ -228,7 +228,7 @@ func (m *machine) comingFrom(origin string) *kb.Document {
 	return nil
 }
 
-// judgeMeant: a document is replaced or described anew only by who names it (K1).
+// judgeMeant checks that only a request that identifies a document replaces or updates it (K1).
 func (m *machine) judgeMeant(r kb.AddRequest, a kb.Addition, d *kb.Document) {
 	named := r.ID == d.ID || r.Origin != "" && r.Origin == d.Origin || r.Source.URL != "" && r.Source.URL == d.Origin
 	same := r.ID == "" && r.Origin == "" && r.Source.SHA256 != "" && r.Source.SHA256 == d.Source.SHA256 &&
@@ -324,7 +324,7 @@ func (m *machine) addAgain(t *rapid.T) {
 	}
 }
 
-// finish does what is left to do for a document, without trouble.
+// finish completes a document's processing without errors.
 func (m *machine) finish(id string) {
 	for range 4 {
 		d := m.k.Document(id)
@@ -373,7 +373,7 @@ func (m *machine) start(t *rapid.T) {
 	m.run(m.pick(t))
 }
 
-// run starts a document; one that runs already has crashed, as far as the rules know.
+// run starts a document. Starting one that is already running counts as a crash.
 func (m *machine) run(d *kb.Document) {
 	crashed := d.Running
 	events, err := m.k.Documents.Start(d.ID, m.fresh("attempt"))
@@ -403,7 +403,7 @@ func (m *machine) running() []*kb.Document {
 	return slices.DeleteFunc(slices.Collect(m.k.Documents.All), func(d *kb.Document) bool { return !d.Running })
 }
 
-// advance does what a healthy run does next, so that sequences get somewhere.
+// advance performs a run's next successful step, so that sequences make progress.
 func (m *machine) advance(t *rapid.T) {
 	d := m.pick(t)
 	switch {
@@ -441,7 +441,7 @@ func (m *machine) advance(t *rapid.T) {
 	}
 }
 
-// report draws the run that a report claims to be of, and whether it is current.
+// report draws the run that a report claims to come from, and whether that run is current.
 func (m *machine) report(t *rapid.T) (d *kb.Document, version int64, attempt string, current bool) {
 	d = m.pick(t)
 	if running := m.running(); len(running) > 0 && rapid.IntRange(0, 3).Draw(t, "of a run") > 0 {
@@ -457,7 +457,7 @@ func (m *machine) report(t *rapid.T) (d *kb.Document, version int64, attempt str
 	return d, version, attempt, current
 }
 
-// reported applies a report's outcome; one of another run must be dropped.
+// reported applies a report's events. A report from a stale run must be dropped.
 func (m *machine) reported(current bool, events []kb.Event, err error) {
 	m.Helper()
 	if !current && !errors.Is(err, kb.ErrStale) {
@@ -566,7 +566,7 @@ func (m *machine) update(t *rapid.T) {
 		t,
 		"path",
 	)
-	m.apply(m.k.Documents.Expire(m.now, 1000)...) // what is over is over, whatever the retention is next
+	m.apply(m.k.Documents.Expire(m.now, 1000)...) // expired documents stay expired, whatever the next retention is
 	m.decided(m.k.Update(etag, kb.Patch{
 		DisplayName: m.fresh("name"),
 		Config:      settings.Config{Retrieval: settings.RetrievalConfig{TopN: &top}},
@@ -578,7 +578,7 @@ func (m *machine) update(t *rapid.T) {
 	}, []string{path}))
 }
 
-// expire asks for the deletion of what is over by now, and of nothing else.
+// expire checks that exactly the expired documents are deleted.
 func (m *machine) expire(t *rapid.T) {
 	m.now = m.now.Add(time.Duration(rapid.IntRange(0, 20).Draw(t, "seconds")) * time.Second)
 	limit := rapid.IntRange(1, 3).Draw(t, "limit")
@@ -599,7 +599,7 @@ func (m *machine) expire(t *rapid.T) {
 	m.apply(events...)
 }
 
-// deleteOrFree moves a whole knowledge base towards its end, seldom.
+// deleteOrFree occasionally deletes or erases the whole knowledge base.
 func (m *machine) deleteOrFree(t *rapid.T) {
 	switch {
 	case m.k.Phase() == kb.PhaseDeleting:

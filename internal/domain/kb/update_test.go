@@ -44,7 +44,7 @@ func TestUpdateDocumentChangesWhatItsMaskNamesAndNothingElse_K1(t *testing.T) {
 			ExpireAt: end,
 		}},
 		{[]string{"origin", "metadata"}, kb.Description{}, kb.Description{Name: "n", ExpireAt: end}},
-		// Who knows of no types writes back what was read, and changes one value.
+		// A client without typed metadata writes back what it read, with one value changed.
 		{[]string{"metadata"}, kb.Description{Metadata: map[string]string{"team": "b", "rank": "7"}},
 			kb.Description{
 				Name:     "n",

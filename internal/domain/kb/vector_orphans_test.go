@@ -7,8 +7,8 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// I3: what a document leaves in the store of vectors is looked for once nobody writes it late
-// any more, again for what came in the meantime, and not without end.
+// I3: the sweep for a document's orphaned vectors runs once late writes are impossible. It repeats for
+// orphans from the meantime, but not forever.
 func TestStraysAreLookedForWhenNoneComesAnyMore_I3(t *testing.T) {
 	env := newTestEnv(t)
 	env.apply(&kb.Created{UID: "u", Vectors: kb.VectorsQdrant})
@@ -48,7 +48,7 @@ func TestStraysAreLookedForWhenNoneComesAnyMore_I3(t *testing.T) {
 	}
 }
 
-// A knowledge base without vectors elsewhere never has anything there.
+// A knowledge base with embedded vectors never has orphans.
 func TestNothingStraysFromVectorsBesideTheirChunks(t *testing.T) {
 	env := active(t)
 	env.add(kb.AddRequest{ID: "a", Source: inline(env, "x")})

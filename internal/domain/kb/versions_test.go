@@ -15,7 +15,7 @@ func (env *testEnv) keepVersions() *testEnv {
 	return env
 }
 
-// version brings the next one of document "a" to a state, and gives the revision.
+// version adds a version of document "a", takes it to a state, and returns the revision.
 func (env *testEnv) version(content string, to kb.DocumentState) int64 {
 	env.add(kb.AddRequest{ID: "a", Source: inline(env, content)})
 	env.bring("a", to)

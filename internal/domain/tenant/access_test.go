@@ -12,7 +12,7 @@ import (
 	"granary.dev/granary/internal/domain/tenant"
 )
 
-// must applies what a rule decided.
+// must applies a rule's events, and fails the test on an error.
 func (w *tenantEnv) must(events []kb.Event, err error) {
 	w.Helper()
 	if err != nil {
@@ -21,7 +21,7 @@ func (w *tenantEnv) must(events []kb.Event, err error) {
 	w.apply(events...)
 }
 
-// owner may everything.
+// owner returns the grants of a tenant-wide admin.
 func owner() []tenant.Grant { return []tenant.Grant{{Role: tenant.RoleAdmin}} }
 
 func TestNobodyGivesMoreThanTheyHave_B1(t *testing.T) {

@@ -10,13 +10,13 @@ import (
 	"granary.dev/granary/internal/domain/tenant"
 )
 
-// holder is who uses an allotment, with all it can go through: it moves, and its
-// messages are lost, repeated and late.
+// holder is the user of an allotment. It moves between nodes, and its messages are lost, duplicated and
+// delayed.
 type holder struct {
 	epoch, seq int64
 	known      bool
 	held, used int64
-	waits      int64 // version of the word it waits for an answer to
+	waits      int64 // the version of its pending request
 }
 
 type word struct {
@@ -24,7 +24,7 @@ type word struct {
 	need int64
 }
 
-// allotmentSim plays the owner of a limit, its store, the network and the holders.
+// allotmentSim simulates a limit's owner, its store, the network and the holders.
 type allotmentSim struct {
 	t       *rapid.T
 	limit   int64
@@ -45,8 +45,7 @@ func (d *allotmentSim) word(id string, need int64) word {
 	return w
 }
 
-// deliver has the owner take a word and make it durable, and the holder hear the answer
-// unless it is lost.
+// deliver makes the owner apply and commit a request. The holder gets the response if heard is set.
 func (d *allotmentSim) deliver(w word, heard bool) {
 	had, _ := d.g.Of(w.Holder)
 	if d.g.ApplyReport(w.AllotmentRequest) {
@@ -82,8 +81,8 @@ func (d *allotmentSim) check() {
 	}
 }
 
-// B4: whatever is lost, repeated, late or crashes, what is used is granted durably, and
-// what is granted is within the limit.
+// B4: despite lost, duplicated and late messages and crashes, usage never exceeds the durable grants, and
+// grants never exceed the limit.
 func TestAllotmentsNeverExceedTheLimit_B4(t *testing.T) {
 	for range 20 { // a hundred schedules each
 		rapid.Check(t, allotmentSchedule)
@@ -140,7 +139,7 @@ func allotmentSchedule(t *rapid.T) {
 		"crash": func(*rapid.T) { d.crash() },
 		"":      func(*rapid.T) { d.check() },
 	})
-	// Nobody is refused for what others hold and do not use.
+	// No request is rejected because of others' unused grants.
 	for who, h := range d.holders {
 		h.known, h.held = true, h.used
 		d.deliver(d.word(who, 0), true)

@@ -57,7 +57,7 @@ func TestATenantThatNobodyKnowsCanOnlyBeCreated_B1(t *testing.T) {
 	if w.t.Known() || w.t.Explicit() {
 		t.Error("it is known")
 	}
-	w.apply(w.t.Register(tenant.KBEntry{ID: "docs", UID: "u", Created: epoch})...) // comes to be by its use
+	w.apply(w.t.Register(tenant.KBEntry{ID: "docs", UID: "u", Created: epoch})...) // it exists implicitly, by its use
 	w.must(w.t.Create(tenant.Spec{Tier: settings.TierStarter}))
 	if !w.t.Explicit() || !w.t.Lists("docs") {
 		t.Error("what it had is lost")
@@ -100,8 +100,7 @@ func TestADeletionIsTakenBackUntilItsTimeAndNeverLater_I3(t *testing.T) {
 	}
 }
 
-// What is left of an erased tenant is its revision; what is left while it is being
-// erased is that, too.
+// An erased tenant keeps only its revision, and so does one that is being erased.
 func TestAnErasedTenantIsNobodyKnows_I3_INV12(t *testing.T) {
 	w := newTenant(t)
 	w.must(w.t.Create(tenant.Spec{DisplayName: "Acme", Tier: settings.TierEnterprise}))
@@ -143,9 +142,8 @@ func TestAnErasedTenantIsNobodyKnows_I3_INV12(t *testing.T) {
 	}
 }
 
-// Whatever operators and admins do in whatever order: state is the fold of its
-// events and what its snapshot restores, who is locked out is what was decided, and a
-// purge starts only when its time has come.
+// After any sequence of commands, the state equals the fold of its events and its restored snapshot. Access
+// matches the decisions, and a purge never starts early.
 func TestALifeOfATenantIsTheFoldOfItsEvents_INV12(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		w := &tenantEnv{T: t, t: tenant.New("acme", settings.TierStarter)}

@@ -14,7 +14,7 @@ import (
 
 var noon = time.Date(2026, 3, 4, 12, 0, 0, 0, time.UTC)
 
-// owner is a meter whose reservations are committed at once.
+// rateOwner is a rate limit's owner, whose reservations are committed immediately.
 type rateOwner struct {
 	rate *tenant.Rate
 	rec  *tenant.RateRecord
@@ -46,7 +46,7 @@ func (o *rateOwner) take(n int64, now time.Time, base int64) (used int64) {
 		q.Window, q.Held, q.Used, q.Known = got.Window, got.Held, got.Held, true
 		used = got.Held
 	}
-	q.Seq, q.Want = seq+1, 0 // tell what is used
+	q.Seq, q.Want = seq+1, 0 // report the usage
 	o.lease(q, now, base)
 	return used
 }
@@ -101,7 +101,7 @@ func TestB5_TheBankFillsFromUnusedWindowsAndIsBounded(t *testing.T) {
 	}
 }
 
-// node is a holder as package tokens is one, reduced to its promises.
+// rateNode is a minimal model of a token holder in package ratelimit.
 type rateNode struct {
 	id           string
 	window       int64
@@ -124,7 +124,7 @@ type rateSim struct {
 	owner *rateOwner
 	boot  int
 	nodes []*rateNode
-	stray []message // on their way for long
+	stray []message // long-delayed messages
 	used  map[int64]int64
 	banks map[int64]int64 // of the windows, as seen
 }
@@ -257,7 +257,7 @@ func TestB4_NoHistoryOfCrashesAndLostMessagesGrantsMoreThanTheLimit(t *testing.T
 		for _, id := range []string{"a", "b", "c"} {
 			w.nodes = append(w.nodes, &rateNode{id: id})
 		}
-		// Of long histories: what goes wrong needs a message that is older than a crash.
+		// Use long histories, since the faults need a message that is older than a crash.
 		actions := w.actions()
 		var names []string
 		for _, name := range slices.Sorted(maps.Keys(actions)) {
@@ -274,8 +274,8 @@ func TestB4_NoHistoryOfCrashesAndLostMessagesGrantsMoreThanTheLimit(t *testing.T
 			}
 			w.check(t)
 		}
-		// B5: what was saved was left unused before, so that any run of windows
-		// stays within its limits and one bank.
+		// B5: banked tokens were unused before, so any run of windows stays within its limits plus one
+		// bank.
 		first, last, sum := noon.Unix()/60, noon.Unix()/60, int64(0)
 		for window, used := range w.used {
 			first, last, sum = min(first, window), max(last, window), sum+used
@@ -297,7 +297,7 @@ func TestB4_CreditIsChargedOnceAndLeavesLess(t *testing.T) {
 	if got = o.lease(q, noon, 1000); got.Charged != 30 || got.Remaining != 969 {
 		t.Fatalf("charged twice: %+v", got)
 	}
-	// More than a window has is owed by the next ones.
+	// Credit beyond one window is charged to the following ones.
 	q.Seq, q.Credit = 3, 1530
 	if got = o.lease(q, noon, 1000); got.Remaining != 0 {
 		t.Fatalf("lease is %+v", got)

@@ -29,7 +29,7 @@ func topN(n int) settings.Config {
 	return settings.Config{Retrieval: settings.RetrievalConfig{TopN: &n}}
 }
 
-// tenantEnv is a tenant whose events go through their stored form.
+// tenantEnv is a tenant with its journal. Every event is encoded and decoded.
 type tenantEnv struct {
 	*testing.T
 	t       *tenant.Tenant
@@ -51,7 +51,7 @@ func (w *tenantEnv) apply(events ...kb.Event) {
 	w.same()
 }
 
-// same: the state is the fold of its events, and what its snapshot restores (INV12).
+// same checks that the state equals the fold of its events and its restored snapshot (INV12).
 func (w *tenantEnv) same() {
 	w.Helper()
 	folded := tenant.New(w.t.ID(), w.t.Tier())
@@ -162,7 +162,7 @@ func TestPagesOfKnowledgeBasesAreInOrderWholeAndDisjoint_C1(t *testing.T) {
 			t.Errorf("limit %d: %v", limit, got)
 		}
 	}
-	// A page goes on after an id that was taken off meanwhile.
+	// Paging continues after an id that was removed meanwhile.
 	w.apply(w.t.Unregister("kb-04", "u-kb-04")...)
 	if page, _ := w.t.List("kb-04", 1); page[0].ID != "kb-05" {
 		t.Errorf("after kb-04: %v", page)
@@ -189,7 +189,7 @@ func TestATenantTakesNoGapAndNoForeignEvent_INV12(t *testing.T) {
 	}
 }
 
-// refused fails unless err carries the reason, and gives the error back.
+// refused checks that err has this code and reason, and returns it.
 func refused(t *testing.T, err error, code apierror.Code, reason string) *apierror.Error {
 	t.Helper()
 	e, ok := errors.AsType[*apierror.Error](err)

@@ -14,7 +14,7 @@ import (
 	"granary.dev/granary/internal/domain/tenant"
 )
 
-// tenantOf folds decided events, by their stored form.
+// tenantOf applies events to a tenant through their stored form.
 type tenantOf struct {
 	*testing.T
 	*tenant.Tenant
