@@ -22,7 +22,7 @@ func TestFirstNodeStartsTheCluster(t *testing.T) {
 	}
 }
 
-func TestJoinNeedsTheSameTablesAndAWayThereAndBack_A3(t *testing.T) {
+func TestJoinNeedsTheSameTablesAndTwoWayConnectivity_A3(t *testing.T) {
 	v := viewOf(protocol.Dead, protocol.Live, protocol.Live)
 	me := protocol.NodeID{Name: "node-1", Boot: "new"}
 	t.Run("other tables", func(t *testing.T) {
@@ -127,7 +127,7 @@ func TestLateAnswersAndOlderViewsAreIgnored(t *testing.T) {
 	}
 }
 
-func TestOnlyASteadyNodeGivesOthersUp(t *testing.T) {
+func TestOnlyANodeWithASteadyLeaseEvicts(t *testing.T) {
 	v := viewOf(protocol.Live, protocol.Live)
 	gone := protocol.Survey{Expired: []protocol.NodeID{node(2)}}
 	s := member(t, v)
@@ -303,7 +303,7 @@ func TestADrainThatIsStuckEndsInTime(t *testing.T) {
 
 // If two nodes relocate a tenant to different nodes, the last request wins. The simulation found them
 // alternating forever.
-func TestAWishIsDoneWithItsFirstView_B3(t *testing.T) {
+func TestRelocationEndsWithItsFirstView_B3(t *testing.T) {
 	v := viewOf(protocol.Live, protocol.Live)
 	s := member(t, v)
 	s.step(protocol.Relocate{Tenant: "acme", Node: "node-2"})

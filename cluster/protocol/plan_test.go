@@ -83,7 +83,7 @@ func TestPlanMovesFewTenantsForAReason_B2_B3(t *testing.T) {
 	}
 }
 
-func TestPlanTellsTheScoresItWentBy_B3(t *testing.T) {
+func TestPlanReportsItsScores_B3(t *testing.T) {
 	moves := protocol.PlanMoves(protocol.PlanInput{
 		Node: "a",
 		Candidates: []protocol.Candidate{
@@ -229,7 +229,7 @@ func (w *planSim) fullest() (most float64) {
 
 // Ten nodes host three hundred tenants with skewed loads. Within minutes no node is overloaded, and moves
 // stop. When demand falls, all tenants return to their default nodes without oscillating.
-func TestPlansOfManyNodesComeToRest_B3(t *testing.T) {
+func TestPlansOfManyNodesConverge_B3(t *testing.T) {
 	const hour = int(time.Hour / lookEvery)
 	overloads, total := 0, 0
 	for seed := range uint64(8) {

@@ -132,7 +132,7 @@ func acquisitions() map[string]acquisition {
 	}
 }
 
-func TestAcquireWaitsForTheLastOwnerToBeOver_INV1_INV2(t *testing.T) {
+func TestAcquireWaitsForThePreviousOwner_INV1_INV2(t *testing.T) {
 	v := viewOf(protocol.Live, protocol.Live, protocol.Dead)
 	for name, c := range acquisitions() {
 		t.Run(name, func(t *testing.T) {
@@ -255,7 +255,7 @@ func TestSwapIsACompareAndSwapByALeaseholder(t *testing.T) {
 	}
 }
 
-func TestLookTellsWhoIsMissingAndWhoLagsBehind(t *testing.T) {
+func TestLookReportsMissingAndLaggingNodes(t *testing.T) {
 	v := viewOf(protocol.Live, protocol.Live, protocol.Dead)
 	lag, hold := until(2, ttl), until(2, ttl)
 	lag.Seen, hold.Pending = 6, 1

@@ -45,7 +45,7 @@ func change(t *testing.T) func(protocol.View, error) protocol.View {
 	}
 }
 
-func TestJoinAdmitsOnlyWhoFits_INV11(t *testing.T) {
+func TestJoinAdmitsOnlyCompatibleNodes_INV11(t *testing.T) {
 	live, dead, joining := protocol.Live, protocol.Dead, protocol.Joining
 	moving := viewOf(live, joining)
 	moving.Round = 3
@@ -209,7 +209,7 @@ func TestNodeIDsSurviveTheirText(t *testing.T) {
 	}
 }
 
-func TestTheGoneDoNotAddUp(t *testing.T) {
+func TestDepartedMembersDoNotAccumulate(t *testing.T) {
 	v := viewOf(protocol.Live)
 	for i := range 200 {
 		id := protocol.NodeID{Name: fmt.Sprintf("pod-%d", i), Boot: "b"}
@@ -221,7 +221,7 @@ func TestTheGoneDoNotAddUp(t *testing.T) {
 	}
 }
 
-func TestWhatAnOperatorWantsIsNotUndoneForLoad_B3(t *testing.T) {
+func TestManualRelocationIsNotUndoneByRebalancing_B3(t *testing.T) {
 	v := change(t)(viewOf(protocol.Live, protocol.Live).Place(protocol.Override{
 		Tenant: "acme",
 		Node:   "node-1",

@@ -269,7 +269,7 @@ func TestHostileArchivesAreRefused_I3(t *testing.T) {
 }
 
 // I3: errors of the reader or the sink are not reported as an invalid archive.
-func TestOthersErrorsStayTheirs_I3(t *testing.T) {
+func TestReaderAndSinkErrorsPassThrough_I3(t *testing.T) {
 	lost := errors.New("the connection is lost")
 	r := io.MultiReader(bytes.NewReader(sample(t, 3)[:2000]), failingReader{lost})
 	if _, err := archive.Read(

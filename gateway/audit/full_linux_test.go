@@ -23,7 +23,7 @@ func big(n int) storeapi.Access {
 	return a
 }
 
-func TestI1_FullDiskRefusesCallsBeforeTheirWorkAndTakesTheRecordsOfThoseUnderWay(t *testing.T) {
+func TestI1_FullDiskRejectsNewCallsAndRecordsThoseInFlight(t *testing.T) {
 	storagetest.OnSmallDisk(t, 3*segmentBytes-8192, func(dir string) { // two segments, and not a third
 		inner, err := embedded.Open(t.Context(), embedded.Config{Dir: filepath.Join(t.TempDir(), "data")})
 		check(t, err)
@@ -60,7 +60,7 @@ func TestI1_FullDiskRefusesCallsBeforeTheirWorkAndTakesTheRecordsOfThoseUnderWay
 	})
 }
 
-func TestI1_BrimFullDiskFailsCallsAndGoesOnWhenThereIsRoom(t *testing.T) {
+func TestI1_CompletelyFullDiskFailsCallsUntilThereIsSpace(t *testing.T) {
 	storagetest.OnSmallDisk(t, 2*segmentBytes-8192, func(dir string) { // one segment, and not a second
 		inner, err := embedded.Open(t.Context(), embedded.Config{Dir: filepath.Join(t.TempDir(), "data")})
 		check(t, err)

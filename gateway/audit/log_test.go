@@ -150,7 +150,7 @@ func TestI1_RecordsOfManyCallersReachTheStoreOnceInTheirChains(t *testing.T) {
 	}
 }
 
-func TestI1_RecordsWaitOnTheDiskWhileTheStoreIsAway(t *testing.T) {
+func TestI1_RecordsWaitOnTheDiskWhileTheStoreIsUnavailable(t *testing.T) {
 	s, dir := newStore(t), filepath.Join(t.TempDir(), "audit")
 	s.away.Store(true)
 	l := openLog(t, dir, s)
@@ -213,7 +213,7 @@ func folderSize(t testing.TB, dir string) (bytes int64) {
 	return bytes
 }
 
-func TestI1_WhatWaitsForTheStoreIsBoundedOnTheDiskAndTold(t *testing.T) {
+func TestI1_BacklogIsBoundedAndReported(t *testing.T) {
 	s, dir, told := newStore(t), t.TempDir(), &lines{}
 	s.away.Store(true)
 	l, err := Open(Config{
@@ -394,7 +394,7 @@ func TestI1_WriteCutAtAnyByteLosesNothingThatWasAcknowledged(t *testing.T) {
 	}
 }
 
-func TestI1_FloodOfStrangersIsCountedAndCannotFillTheDisk(t *testing.T) {
+func TestI1_UnauthenticatedFloodIsCountedAndCannotFillTheDisk(t *testing.T) {
 	s := newStore(t)
 	l := openLog(t, t.TempDir(), s)
 	for i := range 5000 {
@@ -420,7 +420,7 @@ func TestI1_FloodOfStrangersIsCountedAndCannotFillTheDisk(t *testing.T) {
 	}
 }
 
-func TestI1_DamagedSegmentCostsWhatIsBehindTheDamageOnly(t *testing.T) {
+func TestI1_DamagedSegmentLosesOnlyItsLaterRecords(t *testing.T) {
 	s, dir := newStore(t), t.TempDir()
 	s.away.Store(true)
 	l := openLog(t, dir, s)
@@ -452,7 +452,7 @@ func TestI1_DamagedSegmentCostsWhatIsBehindTheDamageOnly(t *testing.T) {
 	}
 }
 
-func TestI1_TenantsBeyondWhatIsKeptInMemoryGoOnInStreamsOfTheirOwn(t *testing.T) {
+func TestI1_EvictedTenantsContinueInNewStreams(t *testing.T) {
 	l := &Log{boot: "n#1", chains: make(map[string]*storeapi.Chain)}
 	seen := make(map[string]bool)
 	for i := range maxChains + 10 {

@@ -216,7 +216,7 @@ func TestHostileTokens_B1(t *testing.T) {
 	}
 }
 
-func TestGrantsThatAreNone(t *testing.T) {
+func TestInvalidGrants(t *testing.T) {
 	a, _ := authority(t)
 	for name, change := range map[string]func(*Grant){
 		"tenant": func(g *Grant) { g.Tenant = "../x" }, "no tenant": func(g *Grant) { g.Tenant = "" },

@@ -10,7 +10,7 @@ import (
 
 // B1: URLs that keys must not be fetched from are rejected before any dial. The dialer only records, so
 // that nothing leaves the machine if the check fails.
-func TestB1_KeysAreNotAskedForInPlainElsewhere(t *testing.T) {
+func TestB1_KeysAreFetchedInPlaintextOnlyFromLoopback(t *testing.T) {
 	var dialled []string
 	client := newClient()
 	transport := client.Transport.(*http.Transport)

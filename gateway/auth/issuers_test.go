@@ -8,7 +8,7 @@ import (
 )
 
 // B1: tokens in the formats of common issuers verify, with only their claim names configured.
-func TestTokensOfCommonIssuersAreGood_B1(t *testing.T) {
+func TestTokensOfCommonIssuersVerify_B1(t *testing.T) {
 	k := testKeys()["rsa"]
 	for name, c := range map[string]struct {
 		change func(*IssuerConfig)

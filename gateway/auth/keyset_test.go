@@ -151,7 +151,7 @@ func TestManyAtOnceCauseOneReadAndWaitersAreBounded_B1(t *testing.T) {
 	})
 }
 
-func TestKeysServeOnWhileTheIssuerIsAwayForADay_B1(t *testing.T) {
+func TestCachedKeysServeThroughADayLongOutage_B1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &fakeKeySource{}
 		k := newKeySet(t, s)
@@ -193,7 +193,7 @@ func TestKeysServeOnWhileTheIssuerIsAwayForADay_B1(t *testing.T) {
 	})
 }
 
-func TestAWithdrawnKeyIsNotGoodForLong_B1(t *testing.T) {
+func TestWithdrawnKeyExpiresSoon_B1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &fakeKeySource{}
 		s.put(edSet(t, "one"), nil)

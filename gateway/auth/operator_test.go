@@ -40,7 +40,7 @@ func TestOperatorsTokensVerify_B1_A7(t *testing.T) {
 	}
 }
 
-func TestNoTokenIsGoodForBothAPIs_B1_A7(t *testing.T) {
+func TestNoTokenIsValidForBothAPIs_B1_A7(t *testing.T) {
 	a, _ := authority(t)
 	tenants, err := a.Issue(grant)
 	if err != nil {
@@ -133,7 +133,7 @@ func TestHostileOperatorTokens_B1_A7(t *testing.T) {
 	}
 }
 
-func TestOperatorGrantsThatAreNone(t *testing.T) {
+func TestInvalidOperatorGrants(t *testing.T) {
 	a, _ := authority(t)
 	for name, g := range map[string]OperatorGrant{
 		"no subject": {},

@@ -117,7 +117,7 @@ func TestARevokedKeyIsRefusedWithinASecondAndAHotOneNeverWaits_B1(t *testing.T) 
 	})
 }
 
-func TestATenantThatCannotBeAskedLetsNobodyIn_B1(t *testing.T) {
+func TestUnreachableTenantFailsClosed_B1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, o, k, known := newTestAuthenticator(t)
 		token := Principal{Tenant: "acme", Subject: "ada", Roles: []string{RoleEditor}}
@@ -177,7 +177,7 @@ func TestATenantThatCannotBeAskedLetsNobodyIn_B1(t *testing.T) {
 
 // Cached access expires after a suspend of the machine, during which Go's monotonic clock stops, and also
 // if the wall clock is set back.
-func TestAMachineThatSleptAsksAnew_B1(t *testing.T) {
+func TestAccessExpiresAfterASuspend_B1(t *testing.T) {
 	for name, shift := range map[string]time.Duration{"it slept": time.Second, "its clock was set back": -time.Hour} {
 		g, o, k, _ := newTestAuthenticator(t)
 		if _, err := g.admitKey(t.Context(), k); err != nil {
@@ -202,7 +202,7 @@ func wallShifted(t time.Time, d time.Duration) time.Time {
 	return t
 }
 
-func TestAnAnswerThatIsOldWhenItComesIsAskedForAgain_B1(t *testing.T) {
+func TestSlowAccessResponseIsFetchedAgain_B1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, o, k, _ := newTestAuthenticator(t)
 		o.set(func(o *fakeTenant) { o.delay = AccessTTL })
@@ -221,7 +221,7 @@ func TestAnAnswerThatIsOldWhenItComesIsAskedForAgain_B1(t *testing.T) {
 	})
 }
 
-func TestKeysThatNobodyMadeWakeNobody_B1(t *testing.T) {
+func TestForgedKeysActivateNoTenant_B1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, o, k, _ := newTestAuthenticator(t)
 		for n := range 1_000 {
@@ -248,7 +248,7 @@ func TestKeysThatNobodyMadeWakeNobody_B1(t *testing.T) {
 	})
 }
 
-func TestUsesOfKeysAreToldTogetherOnceAMinute_B1(t *testing.T) {
+func TestKeyUsageIsReportedInBatchesOnceAMinute_B1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, o, _, _ := newTestAuthenticator(t)
 		for range 300 { // a minute

@@ -73,7 +73,7 @@ func TestL1_FormsThatBreakOffMakeNoFile(t *testing.T) {
 	}
 }
 
-func TestL1_NothingIsToldBeforeTheCredentialIsTaken_B1(t *testing.T) {
+func TestL1_NothingIsRevealedBeforeAuthentication_B1(t *testing.T) {
 	call := serve(t, &api{})
 	for pattern := range (&server{}).handlers() {
 		method, path, _ := strings.Cut(pattern, " ")
@@ -108,7 +108,7 @@ func TestL1_NothingIsToldBeforeTheCredentialIsTaken_B1(t *testing.T) {
 	}
 }
 
-func TestL1_WhoPollsHearsWhenAFileIsDone(t *testing.T) {
+func TestL1_PollReturnsWhenAFileIsDone(t *testing.T) {
 	a := &api{state: v1.DocumentState_DOCUMENT_STATE_CANCELLED}
 	call := serve(t, a)
 	const path = "/v1/vector_stores/vs_x/files/file-1"

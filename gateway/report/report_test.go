@@ -83,7 +83,7 @@ func TestF2_FiguresAddUp(t *testing.T) {
 
 // F2: nodes record their uptime minutes and search relevance across midnight and restarts, and each reports
 // the total of all.
-func TestF2_KeepersTellWhatTheyKnow(t *testing.T) {
+func TestF2_KeepersRecordUptimeAndRelevance(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	synctest.Test(t, func(t *testing.T) {
 		store, err := embedded.Open(t.Context(), embedded.Config{Dir: dir, CollectEvery: 1000 * time.Hour})

@@ -11,7 +11,7 @@ import (
 
 // This measures the protocol's share of the failover time, without process starts or loads. It is checked
 // against P7, the goal for a whole cluster.
-func TestWritesGoOnSecondsAfterTheOwnerIsKilled_P7_E5(t *testing.T) {
+func TestWritesResumeSecondsAfterTheOwnerIsKilled_P7_E5(t *testing.T) {
 	testsize.Long(t)
 	for _, c := range []struct {
 		nodes      int

@@ -147,7 +147,7 @@ func hit(document string, text string) *v1.Hit {
 }
 
 // L1: no result exceeds its tool's limit, and a truncated one says how to continue.
-func TestAnswersAreCappedAndSayHowToGoOn_L1(t *testing.T) {
+func TestResultsAreCappedAndSayHowToContinue_L1(t *testing.T) {
 	w := &fakeAPI{bases: 40, version: 3}
 	for i := range 60 {
 		w.text += strings.Repeat("All work and no play. ", 100) + fmt.Sprintf("Line %d.\n", i)

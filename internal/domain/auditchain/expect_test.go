@@ -13,7 +13,7 @@ import (
 
 // A store that was rolled back as a whole is consistent. Only a known later checkpoint reveals the
 // rollback.
-func TestI1_StoreSetBackAsAWholeIsNoticedByACheckpointKnownFromBefore(t *testing.T) {
+func TestI1_KnownCheckpointDetectsARolledBackStore(t *testing.T) {
 	each(t, func(env *testEnv) {
 		env.fill()
 		env.save()

@@ -51,7 +51,7 @@ func (env *testEnv) age() time.Time {
 	return between
 }
 
-func TestI1_WhatIsRetiredIsGoneAndTheRestIsProvedFromASignedPlace(t *testing.T) {
+func TestI1_RetiredRecordsAreDeletedAndTheRestVerifies(t *testing.T) {
 	testsize.Large(t)
 	each(t, func(env *testEnv) {
 		between := env.age()
@@ -117,7 +117,7 @@ func TestI1_WhatIsRetiredIsGoneAndTheRestIsProvedFromASignedPlace(t *testing.T) 
 	})
 }
 
-func TestI1_DeskRetiresOfEachTenantWhatIsOlderThanItIsKept(t *testing.T) {
+func TestI1_ServiceRetiresEachTenantsExpiredRecords(t *testing.T) {
 	each(t, func(env *testEnv) {
 		env.clock = time.Now().Add(-30 * 24 * time.Hour)
 		env.fill()
@@ -152,7 +152,7 @@ func TestI1_DeskRetiresOfEachTenantWhatIsOlderThanItIsKept(t *testing.T) {
 	})
 }
 
-func TestI1_RetiredTrailThatIsChangedIsNamed(t *testing.T) {
+func TestI1_TamperingAfterRetirementIsDetected(t *testing.T) {
 	testsize.Large(t)
 	each(t, func(env *testEnv) {
 		between := env.age()
@@ -183,7 +183,7 @@ func TestI1_RetiredTrailThatIsChangedIsNamed(t *testing.T) {
 	})
 }
 
-func TestI1_NothingIsRetiredOfATrailThatWasChanged(t *testing.T) {
+func TestI1_TamperedChainIsNotRetired(t *testing.T) {
 	each(t, func(env *testEnv) {
 		between := env.age()
 		n := env.count("accesses")
@@ -255,7 +255,7 @@ func (s *failingStore) RetireCheckpoints(ctx context.Context, tenant string, bel
 	return s.store.RetireCheckpoints(ctx, tenant, below, 7)
 }
 
-func TestI1_RetirementThatDiesAtAnyStepLeavesAWholeTrailAndIsFinishedByTheNext(t *testing.T) {
+func TestI1_RetirementSurvivesACrashAtEachStep(t *testing.T) {
 	testsize.Large(t)
 	each(t, func(env *testEnv) {
 		between := env.age()
@@ -288,7 +288,7 @@ func TestI1_RetirementThatDiesAtAnyStepLeavesAWholeTrailAndIsFinishedByTheNext(t
 	})
 }
 
-func TestI1_LaterTenantOfANameHasATrailOfItsOwn(t *testing.T) {
+func TestI1_RecreatedTenantHasItsOwnChain(t *testing.T) {
 	each(t, func(env *testEnv) {
 		env.fill()
 		// The tenant is erased: its knowledge bases, then itself.

@@ -222,7 +222,7 @@ func TestI1_RemovedSwappedForgedAndReplayedRowsAreNamed(t *testing.T) {
 
 // An attacker with write access can recompute all hashes of a journal. Earlier signed checkpoints reveal
 // that.
-func TestI1_JournalMadeAnewDiffersFromItsCheckpoints(t *testing.T) {
+func TestI1_RewrittenJournalDiffersFromItsCheckpoints(t *testing.T) {
 	each(t, func(env *testEnv) {
 		env.fill()
 		id := storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "handbook"}

@@ -107,7 +107,7 @@ func TestC3_AddAllDecidesEachOnTopOfThoseBefore(t *testing.T) {
 }
 
 // C3: if one addition is rejected, none is added, and the error names it with the reason.
-func TestC3_AddAllRefusesAllForOne(t *testing.T) {
+func TestC3_AddAllIsAtomic(t *testing.T) {
 	k := library(t, 998)
 	before := frozen(t, k)
 	list := []kb.AddRequest{request("a", "alpha"), request("b", "beta"), request("c", "gamma")}

@@ -65,7 +65,7 @@ var duplicateTable = map[kb.DocumentState][4]string{
 	kb.StateCancelled:  {givesVersion, givesVersion, givesVersion, givesTaken},
 }
 
-func TestSameBytesMeetTheDocumentThatIsThere_C2(t *testing.T) {
+func TestDuplicateContentFollowsOnDuplicate_C2(t *testing.T) {
 	for state, wants := range duplicateTable {
 		for dup, want := range wants {
 			// Naming the document that has the bytes changes nothing.
@@ -122,7 +122,7 @@ func TestOtherBytesUnderAKnownIDAreItsNextVersion_C2(t *testing.T) {
 	}
 }
 
-func TestADocumentBeingDeletedTakesNothingUnderItsIDAndItsBytesAreFree_C2(t *testing.T) {
+func TestDeletingDocumentBlocksItsIDButNotItsContent_C2(t *testing.T) {
 	for dup := range 4 {
 		env := active(t)
 		env.add(kb.AddRequest{ID: "gone", Source: inline(env, "x")})
@@ -194,7 +194,7 @@ func TestFetchedBytesOfAnotherDocumentFailOnlyIfThatWasAsked_K1(t *testing.T) {
 	}
 }
 
-func TestTheOldestHolderOfBytesAndANameAnswersForThemAndIsFollowedByTheNext_C2_INV12(t *testing.T) {
+func TestDuplicateLookupReturnsTheOldestMatch_C2_INV12(t *testing.T) {
 	env := active(t)
 	env.add(kb.AddRequest{ID: "a", Source: inline(env, "x")})
 	env.add(kb.AddRequest{ID: "b", Source: inline(env, "y")})

@@ -185,7 +185,7 @@ func nothingWorks(t *testing.T, env *testEnv) {
 	}
 }
 
-func TestAnEtagOfYesterdayChangesNothing_C7(t *testing.T) {
+func TestStaleEtagChangesNothing_C7(t *testing.T) {
 	env := active(t)
 	old := env.k.Etag()
 	env.do(

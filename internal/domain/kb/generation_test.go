@@ -90,7 +90,7 @@ func (m *machine) checkGenerations(d *kb.Document) {
 	}
 }
 
-func TestGenerationsTakeTurns_N1(t *testing.T) {
+func TestPromoteAndRollBack_N1(t *testing.T) {
 	env := active(t)
 	for _, id := range []string{"a", "b", "c"} {
 		env.add(kb.AddRequest{ID: id, Source: inline(env, id)})

@@ -204,7 +204,7 @@ func TestWhatIsDeletedIsWaitedForUnderItsIDOnly_K1(t *testing.T) {
 	}
 }
 
-func TestKnownBytesWithAnotherDescriptionChangeItWithoutProcessing_K1(t *testing.T) {
+func TestSameContentWithNewMetadataSkipsProcessing_K1(t *testing.T) {
 	env := active(t)
 	end := epoch.Add(100 * time.Hour)
 	env.add(
@@ -247,7 +247,7 @@ func TestKnownBytesWithAnotherDescriptionChangeItWithoutProcessing_K1(t *testing
 	}
 }
 
-func TestWhatTheFirstReleaseStoredGoesOn_K1(t *testing.T) {
+func TestFirstReleaseDocumentsKeepTheirIdentity_K1(t *testing.T) {
 	env := active(t)
 	env.apply(&kb.DocumentAdded{ID: "README.md-16af9751", Version: 1, Name: "README.md", Source: bytesOf("1")},
 		&kb.DocumentAdded{ID: "page", Version: 1, Source: kb.Source{URL: pageURL}})

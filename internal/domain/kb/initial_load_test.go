@@ -29,7 +29,7 @@ func (env *testEnv) ready(id string) {
 }
 
 // F1: the initial load ends once, when no document is pending and at least one is ready.
-func TestF1_FillingEndsOnce(t *testing.T) {
+func TestF1_InitialLoadEndsOnce(t *testing.T) {
 	env := active(t)
 	if f := env.k.InitialLoad(); f != (kb.InitialLoad{}) {
 		t.Errorf("without a document: %+v", f)

@@ -122,7 +122,7 @@ func TestFailuresAfterProgressDoNotAddUp_C4(t *testing.T) {
 	}
 }
 
-func TestAnErrorThatWillNotPassEndsTheVersionAtOnce_C4(t *testing.T) {
+func TestPermanentErrorFailsTheVersionAtOnce_C4(t *testing.T) {
 	env := active(t)
 	env.add(kb.AddRequest{ID: "a", Source: inline(env, "x")})
 	if d := env.bring("a", kb.StateFailed); d.Runs != 1 || d.Error.Reason != "MALFORMED" || d.Running {
@@ -237,7 +237,7 @@ func TestReportsOfARunThatIsNotCurrentAreDropped_C4(t *testing.T) {
 	}
 }
 
-func TestARunGoesOnWhereTheDurableWorkEnds_C4(t *testing.T) {
+func TestRunResumesAfterItsDurableWork_C4(t *testing.T) {
 	env := active(t)
 	env.add(kb.AddRequest{ID: "page", Source: kb.Source{URL: "https://example.com/"}})
 	d := env.start("page")

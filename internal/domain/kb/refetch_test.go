@@ -92,7 +92,7 @@ func TestAPageThatIsAddedAgainIsFetchedAgain_K1(t *testing.T) {
 	}
 }
 
-func TestASiteThatWasAwayCostsNoProcessing_K1(t *testing.T) {
+func TestFetchOutageCausesNoReprocessing_K1(t *testing.T) {
 	env := active(t)
 	ready := pageIn(env, kb.StateReady, "x")
 	env.add(kb.AddRequest{Source: kb.Source{URL: pageURL}})

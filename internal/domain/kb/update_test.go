@@ -100,7 +100,7 @@ func TestUpdateDocumentChangesWhatItsMaskNamesAndNothingElse_K1(t *testing.T) {
 	}
 }
 
-func TestUpdateDocumentRefusesWhatCannotBe_K1(t *testing.T) {
+func TestUpdateDocumentRejectsInvalidUpdates_K1(t *testing.T) {
 	env := active(t)
 	env.add(kb.AddRequest{ID: "a", Origin: "o", Source: bytesOf("1")})
 	env.add(kb.AddRequest{ID: "b", Source: kb.Source{URL: pageURL}})

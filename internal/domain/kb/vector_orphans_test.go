@@ -9,7 +9,7 @@ import (
 
 // I3: the sweep for a document's orphaned vectors runs once late writes are impossible. It repeats for
 // orphans from the meantime, but not forever.
-func TestStraysAreLookedForWhenNoneComesAnyMore_I3(t *testing.T) {
+func TestOrphanSweepRunsAfterLateWritesEnd_I3(t *testing.T) {
 	env := newTestEnv(t)
 	env.apply(&kb.Created{UID: "u", Vectors: kb.VectorsQdrant})
 	if !env.k.Generations.UsesVectorStore() || !env.k.Generations.OrphanSweepDue().IsZero() {
@@ -49,7 +49,7 @@ func TestStraysAreLookedForWhenNoneComesAnyMore_I3(t *testing.T) {
 }
 
 // A knowledge base with embedded vectors never has orphans.
-func TestNothingStraysFromVectorsBesideTheirChunks(t *testing.T) {
+func TestEmbeddedVectorsLeaveNoOrphans(t *testing.T) {
 	env := active(t)
 	env.add(kb.AddRequest{ID: "a", Source: inline(env, "x")})
 	env.bring("a", kb.StateReady)

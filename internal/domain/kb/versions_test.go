@@ -22,7 +22,7 @@ func (env *testEnv) version(content string, to kb.DocumentState) int64 {
 	return env.k.Revision()
 }
 
-func TestAVersionThatIsKeptMakesNoRoomForTheNext_N3(t *testing.T) {
+func TestRetainedVersionStillCountsAsStorage_N3(t *testing.T) {
 	env, limits := active(t), settings.Limits{StorageBytes: 7}
 	env.version("four", kb.StateReady)
 	if err := env.k.CheckStorage("a", 4, limits, nil); err != nil {

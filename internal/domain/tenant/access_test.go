@@ -24,7 +24,7 @@ func (w *tenantEnv) must(events []kb.Event, err error) {
 // owner returns the grants of a tenant-wide admin.
 func owner() []tenant.Grant { return []tenant.Grant{{Role: tenant.RoleAdmin}} }
 
-func TestNobodyGivesMoreThanTheyHave_B1(t *testing.T) {
+func TestNobodyGrantsMoreThanTheyHave_B1(t *testing.T) {
 	legal := []tenant.Grant{{Role: tenant.RoleAdmin, Workspace: "legal"}}
 	for name, c := range map[string]struct {
 		giver []tenant.Grant
@@ -66,7 +66,7 @@ func TestNobodyGivesMoreThanTheyHave_B1(t *testing.T) {
 	}
 }
 
-func TestARoleIsTakenOrReplacedOnlyByWhoCouldGiveIt_B1(t *testing.T) {
+func TestRevokingARoleNeedsTheRightToGrantIt_B1(t *testing.T) {
 	w := newTenant(t)
 	w.must(w.t.Bind(owner(), tenant.Binding{
 		Subject: "jane",
@@ -94,7 +94,7 @@ func TestARoleIsTakenOrReplacedOnlyByWhoCouldGiveIt_B1(t *testing.T) {
 	}
 }
 
-func TestAKeyIsGoodUntilItIsRevokedAndNeverAgain_B1(t *testing.T) {
+func TestKeyRevocationIsFinal_B1(t *testing.T) {
 	w := newTenant(t)
 	k := tenant.APIKey{
 		ID:        "k1",

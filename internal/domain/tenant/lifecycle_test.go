@@ -41,7 +41,7 @@ func TestATierAndItsOverridesMakeTheLimits_B4(t *testing.T) {
 	}
 }
 
-func TestATenantThatNobodyKnowsCanOnlyBeCreated_B1(t *testing.T) {
+func TestUnknownTenantCanOnlyBeCreated_B1(t *testing.T) {
 	w := newTenant(t)
 	for name, decide := range map[string]func() ([]kb.Event, error){
 		"update":   func() ([]kb.Event, error) { return w.t.Update("", tenant.Spec{Tier: settings.TierStarter}) },
@@ -66,7 +66,7 @@ func TestATenantThatNobodyKnowsCanOnlyBeCreated_B1(t *testing.T) {
 	refused(t, err, apierror.CodeAlreadyExists, apierror.ReasonTenantExists)
 }
 
-func TestADeletionIsTakenBackUntilItsTimeAndNeverLater_I3(t *testing.T) {
+func TestUndeleteWorksOnlyUntilThePurge_I3(t *testing.T) {
 	w := newTenant(t)
 	w.must(w.t.Create(tenant.Spec{Tier: settings.TierStarter}))
 	w.must(w.t.Suspend("", "unpaid"))
@@ -101,7 +101,7 @@ func TestADeletionIsTakenBackUntilItsTimeAndNeverLater_I3(t *testing.T) {
 }
 
 // An erased tenant keeps only its revision, and so does one that is being erased.
-func TestAnErasedTenantIsNobodyKnows_I3_INV12(t *testing.T) {
+func TestErasedTenantIsUnknown_I3_INV12(t *testing.T) {
 	w := newTenant(t)
 	w.must(w.t.Create(tenant.Spec{DisplayName: "Acme", Tier: settings.TierEnterprise}))
 	w.must(w.t.CreateKey(owner(), tenant.APIKey{ID: "k", Grants: owner()}, epoch))
@@ -144,7 +144,7 @@ func TestAnErasedTenantIsNobodyKnows_I3_INV12(t *testing.T) {
 
 // After any sequence of commands, the state equals the fold of its events and its restored snapshot. Access
 // matches the decisions, and a purge never starts early.
-func TestALifeOfATenantIsTheFoldOfItsEvents_INV12(t *testing.T) {
+func TestTenantStateIsTheFoldOfItsEvents_INV12(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		w := &tenantEnv{T: t, t: tenant.New("acme", settings.TierStarter)}
 		now := epoch

@@ -411,7 +411,7 @@ func TestB4_AClockThatIsBehindStaysInTheWindow(t *testing.T) {
 	}
 }
 
-func TestB4_WhatIsOlderThanAnOwnerGivesNothingBack(t *testing.T) {
+func TestB4_MessageOlderThanTheOwnerReturnsNoTokens(t *testing.T) {
 	o := newOwner(tenant.MeterCalls)
 	a := tenant.TokenRequest{Holder: "a", Seq: 1, Want: 15}
 	first := o.lease(a, noon, 1000)

@@ -115,7 +115,7 @@ func TestRulesOfWebhooks_C1(t *testing.T) {
 	}
 }
 
-func TestFormerSecretsOfAWebhookEndInTheirTime(t *testing.T) {
+func TestPreviousWebhookSecretsExpire(t *testing.T) {
 	w := tenantOf{t, tenant.New("acme", settings.TierStarter)}
 	w.do(w.CreateWebhook(tenant.Webhook{ID: "a", Secrets: []tenant.WebhookSecret{{Salt: []byte("0")}}}))
 	good := func(at time.Time) (salts []string) {
