@@ -204,7 +204,7 @@ func TestWithdrawnKeyExpiresSoon_B1(t *testing.T) {
 		before, _ := k.current()
 		s.put(edSet(t, "two"), nil)
 		time.Sleep(refreshAfter)
-		if _, _, err := k.candidates(t.Context(), "EdDSA", "one"); err != nil { // served from the cache, which refreshes in the background
+		if _, _, err := k.candidates(t.Context(), "EdDSA", "one"); err != nil { // cached; refreshed in the background
 			t.Fatal(err)
 		}
 		synctest.Wait()

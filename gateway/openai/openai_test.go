@@ -210,7 +210,7 @@ func TestL1_AnUploadIsItsParts(t *testing.T) {
 		t.Errorf("%d %s", status, body)
 	}
 	all := `{"part_ids":["` + id(one) + `","` + id(two) + `"]}`
-	for range 2 { // the second time as if the answer got lost
+	for range 2 { // the second time simulates a lost response
 		if status, _, body := call(
 			"POST",
 			upload+"/complete",
