@@ -25,7 +25,7 @@ var errDown = errors.New("the service is down")
 func fail(context.Context) error { return errDown }
 func work(context.Context) error { return nil }
 
-// open makes a breaker whose service has just failed often enough.
+// open makes calls fail until the breaker opens.
 func open(t *testing.T, b *Breaker) {
 	t.Helper()
 	for range 100 {
@@ -39,7 +39,7 @@ func open(t *testing.T, b *Breaker) {
 	t.Fatal("a hundred failures do not open it")
 }
 
-// E1: each service's breakers open, try again and close by its numbers.
+// E1: a breaker opens, half-opens and closes at the thresholds of its service.
 func TestBreakersFollowTheNumbersOfTheirService_E1(t *testing.T) {
 	for service, want := range map[string]Settings{
 		"cache":     {Failures: 5, Pause: 60 * time.Second, Successes: 3},
@@ -58,7 +58,7 @@ func TestBreakersFollowTheNumbersOfTheirService_E1(t *testing.T) {
 				for range want.Failures - 1 {
 					_ = b.Run(t.Context(), fail)
 				}
-				_ = b.Run(t.Context(), work) // failures count in a row
+				_ = b.Run(t.Context(), work) // only consecutive failures count
 				for i := range want.Failures {
 					if b.State().Phase != Closed {
 						t.Fatalf("open after %d failures in a row, want %d", i, want.Failures)
@@ -94,7 +94,7 @@ func TestBreakersFollowTheNumbersOfTheirService_E1(t *testing.T) {
 	}
 }
 
-// E1: a service that refuses a request works, and a caller that gives up says nothing of it.
+// E1: neither a rejected request nor a canceled call counts as a failure of the service.
 func TestOnlyFailuresOfTheServiceCount_E1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tooLarge := errors.New("too large")
@@ -139,8 +139,8 @@ func TestOnlyFailuresOfTheServiceCount_E1(t *testing.T) {
 
 func hang(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
 
-// E1: while it finds out whether the service is back, a breaker lets few calls through. One
-// that its caller gives up makes room for another, and late news from before do not count.
+// E1: a half-open breaker admits only a few trial calls. A canceled trial frees its slot, and results of
+// calls from before the breaker opened are ignored.
 func TestAHalfOpenBreakerLetsFewThrough_E1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := New(Config{}).For(VectorStore, "search")
@@ -175,7 +175,7 @@ func TestAHalfOpenBreakerLetsFewThrough_E1(t *testing.T) {
 	})
 }
 
-// E1: with a probe, calls go on as soon as the service is back, not when the pause is over.
+// E1: with a health probe, calls resume as soon as the service recovers, before the pause ends.
 func TestAProbeNoticesThatAServiceIsBack_E1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
@@ -209,7 +209,7 @@ func TestAProbeNoticesThatAServiceIsBack_E1(t *testing.T) {
 		}
 		back = time.Now().Add(time.Hour)
 		open(t, b)
-		s.Close() // ends the probe
+		s.Close() // stops the probe
 		time.Sleep(30 * time.Second)
 		if err := b.Run(t.Context(), work); err != nil {
 			t.Errorf("after the pause, without a probe: %v", err)
@@ -217,7 +217,7 @@ func TestAProbeNoticesThatAServiceIsBack_E1(t *testing.T) {
 	})
 }
 
-// E1: one operation cannot take all that a service can do at once.
+// E1: the concurrency limit keeps one operation from using all of a service's capacity.
 func TestOnlySoManyCallsAreUnderWay_E1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := New(Config{Settings: map[string]Settings{"mail": {AtOnce: 2, Wait: time.Second}}}).For("mail", "send")
@@ -241,7 +241,7 @@ func TestOnlySoManyCallsAreUnderWay_E1(t *testing.T) {
 	})
 }
 
-// E1: what must be tried in any case is, and shows that the service is back.
+// E1: calls with the Always rule bypass an open breaker, and their success shows recovery.
 func TestSomeCallsAreAlwaysMade_E1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := New(Config{}).For(VectorStore, "search")
@@ -264,7 +264,7 @@ func TestSomeCallsAreAlwaysMade_E1(t *testing.T) {
 	})
 }
 
-// E1: who looks after a service by itself opens and closes its breaker.
+// E1: a caller that monitors the service itself can open and close its breaker.
 func TestAServiceKnownToBeAwayIsNotAsked_E1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := New(Config{}).For(ExternalAPI, "mail")
@@ -319,7 +319,7 @@ func TestWithoutASetAllIsCalled(t *testing.T) {
 	}
 }
 
-// What a service said may repeat a tenant's text.
+// An error message from a service may contain tenant data.
 func TestOnlyTheKindOfAnErrorIsShown(t *testing.T) {
 	secret := "the secret"
 	for want, err := range map[string]error{

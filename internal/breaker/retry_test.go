@@ -9,14 +9,14 @@ import (
 	"time"
 )
 
-// E2: a call is repeated while that can help: not after its deadline, not when it is refused,
-// and not once the breaker is open. The caller gets what the service said.
+// E2: retries stop at the deadline, on a rejection, and when the breaker opens. The caller gets the
+// service's error.
 func TestACallIsRepeatedWithinItsDeadline_E2(t *testing.T) {
 	refusal, errSlow := errors.New("no such thing"), errors.New("took too long")
 	for name, c := range map[string]struct {
 		answers []error
 		time    time.Duration
-		failed  int // calls before, without a good one
+		failed  int // consecutive failures before the call
 		calls   int
 		err     error
 	}{
@@ -62,7 +62,7 @@ func TestACallIsRepeatedWithinItsDeadline_E2(t *testing.T) {
 	}
 }
 
-// E2: when everything fails, retries add a tenth to the load, not twice as much.
+// E2: when every call fails, the retry budget limits the extra load to 10%, rather than 200%.
 func TestRetriesHaveOneBudget_E2(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := New(Config{Settings: map[string]Settings{

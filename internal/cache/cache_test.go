@@ -28,7 +28,7 @@ func open(t *testing.T, maxBytes int64) *Cache {
 	return c
 }
 
-// ask gets what a question of a tenant has for a value, and says whether it was computed.
+// ask looks up a tenant's question and reports whether the value had to be computed.
 func ask(t *testing.T, c *Cache, tenant, question string) (computed bool) {
 	t.Helper()
 	v, err := Get(t.Context(), c, Questions, KeyOf(tenant, question), func(context.Context) (string, int, error) {
@@ -64,8 +64,8 @@ func TestWhatWasAskedAMomentAgoIsNotComputed_D1(t *testing.T) {
 	})
 }
 
-// Those who ask together wait for the first, but none longer than it wants to, and one that
-// gives up costs the others nothing.
+// Concurrent callers share one computation. Each waits only until its own context ends, and canceling one
+// does not affect the others.
 func TestEqualQuestionsAtOnceAreComputedOnce_D1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := open(t, 1<<20)
@@ -119,7 +119,7 @@ func TestATenantIsForgotten_I3(t *testing.T) {
 	}
 }
 
-// A node that was asked nothing yet pays nothing for its cache.
+// An unused cache allocates almost no memory.
 func TestAnEmptyCacheTakesNoMemory_D1(t *testing.T) {
 	const caches = 100
 	var before, after runtime.MemStats

@@ -24,7 +24,7 @@ func TestAGroupIsForgottenTogether_D1(t *testing.T) {
 		t.Error("what does not hold any more is found")
 	}
 	first.End()
-	first.Put("too late", 100, "when") // by a search that was under way
+	first.Put("too late", 100, "when") // by a search that was in flight
 	for _, asked := range [][]string{{"how", "ever"}, {"why"}, {"when"}} {
 		if v, ok := Find(first, always, asked...); ok {
 			t.Errorf("%q is still there", v)

@@ -23,7 +23,7 @@ var texts = Codec[string]{
 	},
 }
 
-// node is a cache that shares its values with others.
+// node returns a cache that uses a shared second level.
 func node(t *testing.T, with storeapi.SharedCache, basis string) *Cache {
 	t.Helper()
 	c := open(t, 1<<20)
@@ -31,7 +31,7 @@ func node(t *testing.T, with storeapi.SharedCache, basis string) *Cache {
 	return c
 }
 
-// get asks a node for a value, and tells whether that was computed.
+// get looks up a value and reports whether it had to be computed.
 func get(t *testing.T, c *Cache, tenant, question string) (computed bool) {
 	t.Helper()
 	v, err := GetShared(
@@ -48,12 +48,11 @@ func get(t *testing.T, c *Cache, tenant, question string) (computed bool) {
 	if v != tenant+question || err != nil {
 		t.Fatalf("%q, %v", v, err)
 	}
-	synctest.Wait() // for what is put beside it
+	synctest.Wait() // for the background write to the shared cache
 	return computed
 }
 
-// D1: what one node computed, another finds, keeps in its own memory from then on, and has
-// as long as it is kept there.
+// D1: a node finds a value that another one computed, and caches it locally until the shared entry expires.
 func TestNodesShareValues_D1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var between storagetest.SharedCache
@@ -79,7 +78,7 @@ func TestNodesShareValues_D1(t *testing.T) {
 	})
 }
 
-// Equal questions ask the second level once, and what it lacks costs no more than before.
+// Identical lookups query the second level once, and a miss there adds no further cost.
 func TestASecondLevelThatFailsCostsNothingButItself_D1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var asked atomic.Int64
@@ -108,7 +107,8 @@ func TestASecondLevelThatFailsCostsNothingButItself_D1(t *testing.T) {
 	})
 }
 
-// D2: what is dropped is gone from memory, and what began to be computed before is kept nowhere.
+// D2: invalidation clears the local cache, and results of computations that started earlier are not stored
+// at either level.
 func TestWhatIsDroppedDoesNotComeBack_D2(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var between storagetest.SharedCache

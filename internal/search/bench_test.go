@@ -9,7 +9,7 @@ import (
 	"granary.dev/granary/internal/search/searchtest"
 )
 
-// BenchmarkP4_Hybrid: the whole search, 10k chunks of two windows.
+// BenchmarkP4_Hybrid measures a whole search over 10,000 chunks of two windows.
 func BenchmarkP4_Hybrid(b *testing.B) {
 	for _, dims := range []int{384, 512} {
 		b.Run(fmt.Sprint(dims), func(b *testing.B) {
@@ -25,7 +25,7 @@ func BenchmarkP4_Hybrid(b *testing.B) {
 	}
 }
 
-// BenchmarkP3_Build: analysis and indexing of one document of ten chunks.
+// BenchmarkP3_Build measures analyzing and indexing one document of ten chunks.
 func BenchmarkP3_Build(b *testing.B) {
 	c := searchtest.NewCorpus(384)
 	d := search.SegmentDoc{ID: "a"}
@@ -39,7 +39,7 @@ func BenchmarkP3_Build(b *testing.B) {
 	}
 }
 
-// BenchmarkP4_MillionWords: what it saves to skip the lists of frequent words.
+// BenchmarkP4_MillionWords measures the gain from skipping the posting lists of frequent terms.
 func BenchmarkP4_MillionWords(b *testing.B) {
 	find := search.MillionWords(b)
 	base := searchtest.Timed(b, "granary", 0, func(i int) { find(i, true) })

@@ -7,7 +7,7 @@ import (
 	"granary.dev/granary/internal/search"
 )
 
-// C5: an answer says when nothing found has enough of the question's words or meaning.
+// C5: a result has low confidence if no hit matches the query well, lexically or semantically.
 func TestAnAnswerSaysWhenNothingSeemsToAnswer_C5(t *testing.T) {
 	v := indexOf(t, in("en", "leave", "parental leave takes twelve months",
 		.6, .8), in("en", "capital", "write the names in capital letters", .2, .98),

@@ -30,8 +30,8 @@ func documentsOf(hits []search.Hit) []string {
 	return out
 }
 
-// C5: near-equal passages of one document do not fill the first places, however many it
-// has, and the documents keep their order.
+// C5: near-duplicate passages of one document do not fill the top results, however many there are, and
+// documents keep their order.
 func TestOneDocumentDoesNotFillTheFirstPlaces_C5(t *testing.T) {
 	v := indexOf(t, many("long", "the wheat silo",
 		300, 1, 0), in("en", "other", "a wheat silo that is somewhat longer", .9, .4),
@@ -60,7 +60,7 @@ func TestOneDocumentDoesNotFillTheFirstPlaces_C5(t *testing.T) {
 	}
 }
 
-// C5: passages of one document that say different things keep their places.
+// C5: distinct passages of one document keep their ranks.
 func TestDifferentPassagesOfADocumentStayTogether_C5(t *testing.T) {
 	d := in("en", "long", "the wheat", .9, .436)
 	other := in("en", "long", "the wheat", .9, -.436)

@@ -1,6 +1,6 @@
 package search
 
-// WaitForMerges returns when no merge is under way and none is due.
+// WaitForMerges blocks until no merge is running or pending.
 func WaitForMerges(x *Index) {
 	for {
 		x.mu.Lock()
@@ -19,7 +19,7 @@ func MarkSecondRelease(v *View) { v.analyzer = analyzerSecond }
 // MarkThirdRelease is like MarkSecondRelease.
 func MarkThirdRelease(v *View) { v.analyzer = analyzerThird }
 
-// DropCodes makes v compare all vectors from now on. Nothing else may use it meanwhile.
+// DropCodes makes v use exhaustive vector search. It must not be used concurrently.
 func DropCodes(v *View) {
 	for _, s := range v.segs {
 		for i := range s.seg.vectors {

@@ -15,7 +15,7 @@ import (
 	"granary.dev/granary/internal/search/filter"
 )
 
-// externalVectors has the vectors of documents outside of the index.
+// externalVectors is a fake external vector store.
 type externalVectors struct {
 	points []search.ExternalMatch
 	rows   [][][]float32
@@ -86,8 +86,8 @@ func unitVector(r *rand.Rand) []float32 {
 	return v
 }
 
-// both makes an index that has its vectors, and one whose vectors are elsewhere, together with
-// better ones of attempts that were never committed or are gone.
+// both builds two equivalent indexes, one with local vectors and one with an external store. The store also
+// holds closer vectors of uncommitted or deleted attempts.
 func both(t *testing.T, documents int) (with, without *search.View, outside *externalVectors) {
 	t.Helper()
 	r := rand.New(rand.NewPCG(1, 2))
@@ -125,8 +125,8 @@ func both(t *testing.T, documents int) (with, without *search.View, outside *ext
 	return indexOf(t, whole...), indexOf(t, words...), outside
 }
 
-// C5, INV8: where the vectors are makes no difference to what is found, and what is there of
-// attempts that do not count is never shown.
+// C5, INV8: external vectors give the same results as local ones, and vectors of stale attempts are never
+// returned.
 func TestVectorsElsewhereFindTheSame_C5_INV8(t *testing.T) {
 	with, without, outside := both(t, 300)
 	question := []pipeline.QueryVector{{Vector: []float32{1, 0, 0, 0, 0, 0, 0, 0}}}
@@ -153,8 +153,8 @@ func TestVectorsElsewhereFindTheSame_C5_INV8(t *testing.T) {
 	}
 }
 
-// C5: what a filter lets through is asked for by its attempts, and all that others fill up is
-// asked for again.
+// C5: a filter reaches the external store as a list of attempts, and a response that is full of other
+// matches causes another request.
 func TestFiltersReachTheVectorsElsewhere_C5(t *testing.T) {
 	_, without, outside := both(t, 300)
 	q := search.Query{
@@ -170,7 +170,7 @@ func TestFiltersReachTheVectorsElsewhere_C5(t *testing.T) {
 		t.Errorf("asked %+v", outside.asks)
 	}
 	outside.asks, q.Filter = nil, nil
-	r := find(t, without, q) // 300 strays are nearer than anything
+	r := find(t, without, q) // 300 stale vectors are the nearest
 	if len(r.Hits) != 5 || len(outside.asks) < 2 || r.Plan.ExternalRequests != len(outside.asks) {
 		t.Errorf("found %v after %d questions", ids(r.Hits), len(outside.asks))
 	}
@@ -180,7 +180,7 @@ func TestFiltersReachTheVectorsElsewhere_C5(t *testing.T) {
 	}
 }
 
-// E3: whoever searches hears that the vectors could not be asked.
+// E3: a failure of the external store is reported to the caller.
 func TestAFailureElsewhereIsTold_E3(t *testing.T) {
 	_, without, outside := both(t, 5)
 	outside.err = errors.New("away")

@@ -13,7 +13,7 @@ import (
 	"granary.dev/granary/internal/search/filter"
 )
 
-// library is the documents that the filters of these tests look at.
+// library indexes the documents for the filter tests.
 func library(t testing.TB) *search.View {
 	t.Helper()
 	made := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
@@ -95,7 +95,7 @@ func TestC5_FiltersSelectWhatTheySay(t *testing.T) {
 		`metadata.done = false`:                                "",
 		`metadata.done != false`:                               "a/0 a/1 a/2 b/0 c/0",
 		`metadata.done = yes`:                                  "",
-		`metadata.rank = 9.0`:                                  "", // text is equal to the letter
+		`metadata.rank = 9.0`:                                  "", // text is compared exactly
 		`created = 2026-03-01`:                                 "a/0 a/1 a/2",
 		`created > 2026-03-01`:                                 "b/0",
 		`created >= 2026-03-01`:                                "a/0 a/1 a/2 b/0",

@@ -186,8 +186,7 @@ func TestC5_TenThousandSingleDocumentsEndInFewSegments(t *testing.T) {
 	}
 }
 
-// waitForMerges returns when the background has nothing left to merge: Compact
-// takes its turn only then, and a view of one segment is left alone.
+// waitForMerges blocks until background merging is done.
 func waitForMerges(t testing.TB, x *search.Index) {
 	t.Helper()
 	search.WaitForMerges(x)
@@ -211,7 +210,7 @@ func TestC5_CloseStopsMergesAndRefusesChanges(t *testing.T) {
 	}
 }
 
-// model is the naive index: a map and plain BM25 over it.
+// model is the reference implementation: a map with plain BM25.
 type model map[string]search.SegmentDoc
 
 func (m model) bm25(query []string) map[string]float64 {
@@ -318,7 +317,7 @@ func TestC5_AnySequenceOfChangesAgreesWithANaiveModel(t *testing.T) {
 	})
 }
 
-// checkLive holds that exactly the model's chunks are found, each in its version.
+// checkLive checks that exactly the model's chunks are found, each in its current version.
 func checkLive(t *rapid.T, v *search.View, m model, vocabulary []string) {
 	r, err := v.Search(context.Background(), words(strings.Join(vocabulary, " ")))
 	if err != nil {
@@ -343,7 +342,7 @@ func checkLive(t *rapid.T, v *search.View, m model, vocabulary []string) {
 	}
 }
 
-// checkScores holds scores and order, which without deletes are exact.
+// checkScores checks scores and order, which are exact if nothing was deleted.
 func checkScores(t *rapid.T, v *search.View, m model, query []string) {
 	r, err := v.Search(context.Background(), words(strings.Join(query, " ")))
 	if err != nil {
@@ -363,7 +362,7 @@ func checkScores(t *rapid.T, v *search.View, m model, query []string) {
 	}
 }
 
-// Readers, a writer and merges at once: every view must hold whole batches only.
+// With concurrent readers, writes and merges, every view contains only whole batches.
 func TestINV8_SearchesSeeWholeBatchesWhileWritesAndMergesRun(t *testing.T) {
 	x := search.New(search.Options{})
 	defer x.Close()
@@ -411,8 +410,8 @@ func TestINV8_SearchesSeeWholeBatchesWhileWritesAndMergesRun(t *testing.T) {
 	readers.Wait()
 }
 
-// checkWhole holds that each document is found in one version with both its
-// chunks, and documents in pairs, as the writer applies them.
+// checkWhole checks that each document appears in one version with both of its chunks, and that documents
+// appear in the pairs that the writer applies.
 func checkWhole(t *testing.T, hits []search.Hit) {
 	versions := make(map[string]map[int64]int)
 	for _, h := range hits {

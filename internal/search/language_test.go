@@ -6,7 +6,7 @@ import (
 	"granary.dev/granary/internal/search"
 )
 
-// C5: what language a short question is in is told from the texts that have its words.
+// C5: the language of a short query is inferred from the documents that contain its words.
 func TestTheLanguageOfAQuestionIsToldFromWhatIsThere_C5(t *testing.T) {
 	var docs []search.SegmentDoc
 	for i, text := range []string{

@@ -20,7 +20,7 @@ import (
 
 const heldDims = 64
 
-// capped is a cap under which planes of any size go to disk.
+// capped returns a memory limit under which planes of any size spill to disk.
 func capped(t *testing.T, limit int64) *Memory {
 	m := NewMemory(limit, t.TempDir(), slog.New(slog.DiscardHandler))
 	m.minSpillBytes, m.pinnedScanBytes = 1, 0
@@ -28,7 +28,7 @@ func capped(t *testing.T, limit int64) *Memory {
 	return m
 }
 
-// numbered is always the same document for a number. Odd ones need no low plane.
+// numbered returns a deterministic document for a number. Odd ones need no low plane.
 func numbered(t *testing.T, n int) *Segment {
 	d := SegmentDoc{ID: fmt.Sprint("doc", n), Attempt: "a"}
 	for i, x := range clustered(rand.New(rand.NewPCG(uint64(n), 1)), 5, heldDims, 2) {
@@ -46,7 +46,7 @@ func numbered(t *testing.T, n int) *Segment {
 	return s
 }
 
-// grown has 700 chunks that came a document at a time, less one document.
+// grown returns an index of 700 chunks, added one document at a time, with one document then removed.
 func grown(t *testing.T, opt Options) *Index {
 	x := New(opt)
 	t.Cleanup(x.Close)

@@ -8,7 +8,7 @@ import (
 	"granary.dev/granary/internal/search/searchtest"
 )
 
-// BenchmarkN3_Past: a revision since which one document in a hundred has changed.
+// BenchmarkN3_Past searches a past revision, since which 1% of the documents have changed.
 func BenchmarkN3_Past(b *testing.B) {
 	const chunks, dims = 10_000, 384
 	present, c := searchtest.Index(b, chunks, dims, 1).View(), searchtest.NewCorpus(dims)

@@ -44,7 +44,7 @@ func reloaded(t *testing.T, v *search.View) *search.View {
 	return x.View()
 }
 
-// likeTheScan checks that v answers by codes, and nearly as it would without them.
+// likeTheScan checks that v searches by codes, with nearly the results of an exhaustive scan.
 func likeTheScan(t *testing.T, v *search.View, questions [][]float32, filter string) answers {
 	t.Helper()
 	plain := reloaded(t, v)

@@ -18,7 +18,7 @@ import (
 	"granary.dev/granary/internal/search/searchtest"
 )
 
-// realVectors is what the built-in model makes of real texts.
+// realVectors holds the built-in model's embeddings of real texts.
 type realVectors struct {
 	Passages  [][][]float32 // the windows of each
 	Questions [][]float32
@@ -135,10 +135,10 @@ func nearestTo(tb testing.TB, vector []float32, condition string) search.Query {
 	return q
 }
 
-// answers are those to a list of questions, with what one cost.
+// answers holds the results of a list of queries, and the cost per query.
 type answers struct {
 	results     []search.Result
-	cpu, vector float64 // nanoseconds: of the processor, and the median by the clock for vectors alone
+	cpu, vector float64 // nanoseconds: CPU time, and median wall time of the vector search
 }
 
 func answersTo(tb testing.TB, v *search.View, questions [][]float32, condition string) (a answers) {
@@ -153,7 +153,7 @@ func answersTo(tb testing.TB, v *search.View, questions [][]float32, condition s
 	return a
 }
 
-// recall is the share of the hits of exact that a has, too.
+// recall returns the fraction of exact's hits that a also has.
 func (a answers) recall(exact answers) float64 {
 	found, all := 0, 0
 	for i, r := range exact.results {
@@ -167,8 +167,8 @@ func (a answers) recall(exact answers) float64 {
 	return float64(found) / float64(all)
 }
 
-// BenchmarkRecall: codes beside the scan of all vectors, on the texts in the folder that
-// GRANARY_BENCH_TEXTS names. Each question is asked once, whatever -benchtime says.
+// BenchmarkRecall compares search by codes with an exhaustive scan, on the texts in the folder
+// GRANARY_BENCH_TEXTS. Each query runs once, regardless of -benchtime.
 func BenchmarkRecall(b *testing.B) {
 	folder := os.Getenv("GRANARY_BENCH_TEXTS")
 	if folder == "" {

@@ -11,15 +11,15 @@ import (
 	"granary.dev/granary/internal/search"
 )
 
-// attachSecond gives a document of the index vectors of the second model.
+// attachSecond attaches rescoring vectors to an indexed document.
 func attachSecond(t *testing.T, x *search.Index, d search.SegmentDoc, vectors ...[]float32) {
 	t.Helper()
 	d.RescoringVectors = vectors
 	apply(t, x, search.Batch{Revision: x.View().Revision(), Attach: []*search.Segment{segment(t, d)}})
 }
 
-// Three documents are equally near for the first model. The second one tells two of them
-// apart, and does not read the third, which ends between them.
+// Three documents tie under the first model. The rescoring model separates two of them. The third has no
+// rescoring vector, and ranks between them.
 func TestC5_TheSecondModelTellsCandidatesApart(t *testing.T) {
 	x := search.New(search.Options{})
 	defer x.Close()
@@ -78,7 +78,7 @@ func TestC5_TheSecondModelTellsCandidatesApart(t *testing.T) {
 	}
 }
 
-// A new index takes them from the former one: they are stored nowhere else.
+// A new index copies rescoring vectors from the old one, because they are not stored anywhere else.
 func TestSecondVectorsAreHandedOn(t *testing.T) {
 	d := doc("a", 1, "one", "two", "three")
 	d.RescoringVectors = [][]float32{{0.6, 0.8}, nil, {-1, 0}}

@@ -7,8 +7,8 @@ import (
 	"granary.dev/granary/internal/testkit/testsize"
 )
 
-// The planes of a large document are made once, of their final size: what they
-// would be copied to while growing, and the room left over, is memory too.
+// The planes of a large document are allocated once at their final size, because growing them wastes memory
+// on copies and spare capacity.
 func TestWithVectorsTakesNoMoreRoomThanItsVectors(t *testing.T) {
 	testsize.Large(t)
 	const chunks, dims = 1000, 64
@@ -34,8 +34,8 @@ func TestWithVectorsTakesNoMoreRoomThanItsVectors(t *testing.T) {
 	if err != nil || len(whole.vectors) != 2 {
 		t.Fatalf("%d spaces, %v", len(whole.vectors), err)
 	}
-	// Growing by appending allocates almost five times as much. The race detector
-	// has a row made before it is appended, which makes it twice as much.
+	// Growing by append would allocate almost 5x. Under the race detector, each row is allocated before it
+	// is appended, which gives 2x.
 	if need := int64(chunks * (2*dims + 8)); bytes > need*5/2 {
 		t.Errorf("%d bytes were allocated for %d of vectors", bytes, need)
 	}

@@ -142,8 +142,7 @@ func TestC5_WordsCountAsMuchAsTheyTellAboutTheQuestion(t *testing.T) {
 	}
 }
 
-// While vectors are behind, a chunk without one must neither sink below nor rise
-// above its equals.
+// While embedding lags, a chunk without a vector ranks neither below nor above comparable chunks.
 func TestC5_AChunkNotEmbeddedYetRanksAmongItsEquals(t *testing.T) {
 	v := indexOf(t,
 		in("", "near", "wheat silo", 1, 0), in("", "far", "wheat silo", 0, 1),

@@ -15,7 +15,7 @@ import (
 	"granary.dev/granary/internal/testkit/testsize"
 )
 
-// skewedText has words of which few are frequent, some of them with an accent.
+// skewedText returns text with a skewed word distribution. Some words have an accent.
 func skewedText(r *rand.Rand, n int) string {
 	words := make([]string, n)
 	for i := range words {
@@ -236,7 +236,7 @@ func TestC5_TheGuideLeadsToThePlaceOfATerm(t *testing.T) {
 	}
 }
 
-// With explain, all candidates are taken.
+// With explain, no candidates are pruned.
 func TestC5_FewCandidatesByWordsGiveTheHitsOfAll(t *testing.T) {
 	r := rand.New(rand.NewPCG(4, 1))
 	v, fewer := skewedView(t, r), 0

@@ -18,7 +18,7 @@ import (
 	"granary.dev/granary/internal/testkit/testsize"
 )
 
-// sample is a small index with all that a snapshot holds, dead documents included.
+// sample returns a small index that uses every part of the snapshot format, including deleted documents.
 func sample(t testing.TB) *search.Index {
 	t.Helper()
 	x := search.New(search.Options{})
@@ -53,7 +53,7 @@ func snapshot(t testing.TB, x *search.Index) []byte {
 	return b.Bytes()
 }
 
-// questions are asked of an index before and after a trip through a snapshot.
+// questions returns the queries to compare before and after a snapshot round trip.
 func questions(t testing.TB) []search.Query {
 	f, err := filter.Parse(`page > 1 OR metadata.a = 1 OR created > 1970-01-01T00:00:00Z`)
 	if err != nil {
@@ -144,7 +144,7 @@ func flip(b []byte, i int, mask byte) []byte {
 	return out
 }
 
-// FuzzLoad makes the checksum right, so that the checks of structure are met.
+// FuzzLoad fixes up the checksum, so that inputs reach the structural checks.
 func FuzzLoad(f *testing.F) {
 	f.Add(snapshot(f, sample(f))[20:])
 	f.Add([]byte{})

@@ -67,7 +67,7 @@ func TestArabicIsFoundWithAndWithoutItsArticle_C5(t *testing.T) {
 	}
 }
 
-// Stemmers are generated code that indexes by itself, and documents hold anything.
+// Stemmers are generated code with their own index arithmetic, and documents can contain anything.
 func TestAnyArabicLettersAreAWord(t *testing.T) {
 	letters := []rune("الوفبكستنهميأةىـَ٣a")
 	var words []string

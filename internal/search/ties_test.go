@@ -10,8 +10,7 @@ import (
 	"granary.dev/granary/internal/search"
 )
 
-// However an index came about, equal scores come in one order, also where only some of
-// them are asked for.
+// Ties have the same order however the index was built, also when the limit falls among them.
 func TestC5_EqualScoresHaveOneOrder(t *testing.T) {
 	var docs []search.SegmentDoc
 	for i := range 300 {

@@ -29,7 +29,7 @@ func TestP4_TheLargestVectorsDoNotOverflow(t *testing.T) {
 	}
 }
 
-// clustered draws unit vectors around a few centres, as embeddings lie.
+// clustered returns unit vectors around a few centres, like real embeddings.
 func clustered(random *rand.Rand, n, dims, clusters int) [][]float32 {
 	centres := make([][]float32, clusters)
 	for i := range centres {
@@ -113,8 +113,7 @@ func TestP4_RecallAgainstExactFloatsIsOneOnClusteredData(t *testing.T) {
 	}
 }
 
-// Near-duplicates crowd closer than the high plane can tell apart: only a second
-// pass can prove the answer.
+// Near-duplicates are closer than the high plane's precision, so an exact result needs a second pass.
 func TestP4_NearDuplicatesAreToldApartByASecondPass(t *testing.T) {
 	testsize.Large(t)
 	random := rand.New(rand.NewPCG(5, 5))

@@ -10,7 +10,7 @@ import (
 	"granary.dev/granary/internal/search"
 )
 
-// found gives the names of the documents that words find, best first.
+// found returns the ids of a keyword search's hits, best first.
 func found(t testing.TB, v *search.View, query string) []string {
 	t.Helper()
 	var out []string
@@ -20,7 +20,7 @@ func found(t testing.TB, v *search.View, query string) []string {
 	return out
 }
 
-// texts makes an index of one document a text; each is called by its text.
+// texts indexes one document per text, with the text as its id.
 func texts(t testing.TB, language string, list ...string) *search.View {
 	t.Helper()
 	var docs []search.SegmentDoc
@@ -118,7 +118,7 @@ func TestTheSpellingAskedForComesFirst_K3(t *testing.T) {
 			spellings := strings.Fields(list)
 			var docs []search.SegmentDoc
 			for _, s := range spellings {
-				// Longer than the others: only the spelling speaks for it.
+				// Longer than the others, so only the exact spelling can rank it first.
 				docs = append(docs, in(language, s, "zzz "+s))
 			}
 			for i, s := range spellings {
@@ -253,7 +253,7 @@ func TestALongQuestionDoesNotDrownItsRareWord_K3(t *testing.T) {
 	}
 }
 
-// reading gives a search the texts of documents that are called by them.
+// reading lets a query load chunk texts, for documents whose id is their text.
 func reading(q search.Query) search.Query {
 	q.Texts = func(_ context.Context, chunks []search.Hit) ([]string, error) {
 		out := make([]string, len(chunks))

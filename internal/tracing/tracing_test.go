@@ -13,8 +13,7 @@ import (
 
 const parent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 
-// What is not recorded leaves the context as it was, allocates nothing, and takes whatever is
-// said of it.
+// An unsampled span leaves the context unchanged, allocates nothing, and accepts every method call.
 func TestF3_WhatIsNotRecordedCostsNothing(t *testing.T) {
 	none := tracing.New(sdk.NewTracerProvider(), 0)
 	ctx := t.Context()

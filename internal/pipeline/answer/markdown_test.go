@@ -30,7 +30,7 @@ type wanted struct {
 	Passages []int
 }
 
-// statements are those of an answer that comes in one piece.
+// statements splits an answer that arrives in a single piece.
 func statements(written string) (out []Statement) {
 	c, check := statementSplitter{}, newChecker(somePassages)
 	for _, s := range append(c.add(written), c.end()...) {
@@ -224,8 +224,8 @@ func TestL3_KnownURLsNeedNoSpaceAfterThem(t *testing.T) {
 	}
 }
 
-// shown reads Markdown as those do who show it, with tables and with addresses in texts that
-// become links. It returns what should not be in an answer.
+// shown parses Markdown as a client would, with tables and autolinks, and returns the elements that an
+// answer must not contain.
 func shown(markdown string) (wrong []string) {
 	source := []byte(markdown)
 	tree := goldmark.New(goldmark.WithExtensions(extension.GFM)).Parser().Parse(text.NewReader(source))
@@ -252,7 +252,7 @@ func shown(markdown string) (wrong []string) {
 	return wrong
 }
 
-// pieces of what models write, and of what could make one reader of Markdown disagree with another.
+// pieces are fragments of model output, including ones that Markdown parsers may interpret differently.
 var pieces = []string{
 	"`",
 	"``",
@@ -345,7 +345,7 @@ func checkShown(t *testing.T, written string) {
 	}
 }
 
-// Whatever a model writes, a reader of Markdown finds no HTML, no picture and no foreign link.
+// For any model output, the rendered Markdown has no HTML, no image and no link that is not in a passage.
 func TestL3_NothingThatAModelWritesIsMoreThanText(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for range 600 {
@@ -355,7 +355,7 @@ func TestL3_NothingThatAModelWritesIsMoreThanText(t *testing.T) {
 	}
 }
 
-// Where an answer is cut does not depend on the pieces in which it comes.
+// Statement boundaries do not depend on how the stream is split.
 func TestL3_PiecesHaveNoInfluenceOnStatements(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	for range 100 {

@@ -76,7 +76,7 @@ func TestL3_TheModelRewritesFollowUpsAndRulesTakeOver(t *testing.T) {
 		t.Error("the model was called for a plain question, or with RulesOnly")
 	}
 
-	// A model that keeps running out of tokens is left alone.
+	// Rewriting is suspended for a model that keeps running out of tokens.
 	s.SetHandler(func(w http.ResponseWriter, _ *http.Request, _ answertest.Request) {
 		answertest.Begin(w)
 		answertest.Event(w, `{"choices":[{"delta":{},"finish_reason":"length"}]}`)

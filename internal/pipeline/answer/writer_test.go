@@ -42,7 +42,7 @@ func write(ctx context.Context, w *Writer, q Question) (string, End, error) {
 	return writeAnd(ctx, w, q, func() {})
 }
 
-// writeAnd is write that calls told with each statement.
+// writeAnd is like write, and calls told for each statement.
 func writeAnd(ctx context.Context, w *Writer, q Question, told func()) (string, End, error) {
 	var b strings.Builder
 	end, err := w.Write(ctx, q, func(s Statement) error {
@@ -88,7 +88,7 @@ func TestL3_AnswersAreReadFromWhateverServersSend(t *testing.T) {
 	} {
 		s.SetHandler(serve)
 		w := writer(t, s)
-		for range 2 { // what the service wants is known the second time
+		for range 2 { // the second request uses the negotiated format
 			got, end, err := write(t.Context(), w, hours)
 			if err != nil || got != want || end.Cited != 1 || end.Refused {
 				t.Errorf("%s: %q, %+v, %v", name, got, end, err)
@@ -117,7 +117,7 @@ func TestL3_ModelsSayThatPassagesHoldNoAnswer(t *testing.T) {
 	}
 }
 
-// Whatever a server does, the answer ends, and says how. The key is nowhere.
+// However a server misbehaves, the answer ends with a specific reason, and the API key never leaks.
 func TestL3_ServersThatMisbehaveEndInAClearError(t *testing.T) {
 	s := answertest.Start(t, "")
 	status := func(code int, headers ...string) func(http.ResponseWriter, *http.Request, answertest.Request) {
@@ -166,7 +166,7 @@ func TestL3_ServersThatMisbehaveEndInAClearError(t *testing.T) {
 				w.config.IdleTimeout = 100 * time.Millisecond
 			}
 		}
-		if !c.told { // else from the first statement on, which may take its time
+		if !c.told { // otherwise after the first statement, which may be slow
 			hurry()
 		}
 		got, _, err := writeAnd(t.Context(), w, hours, hurry)

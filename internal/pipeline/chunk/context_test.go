@@ -10,7 +10,7 @@ import (
 	"granary.dev/granary/internal/pipeline/chunk"
 )
 
-// headed is a table of Markdown with a header of some columns, over rows.
+// headed returns a Markdown table with the given column names and rows.
 func headed(names []string, rows ...string) *pipeline.Parsed {
 	header := "| " + strings.Join(names, " | ") + " |\n|" + strings.Repeat("---|", len(names))
 	doc := build(table(header + "\n" + strings.Join(rows, "\n")))
@@ -98,7 +98,7 @@ func TestC4_ALongCellIsCutBetweenSentencesWithItsRowAndColumn(t *testing.T) {
 	if want := doc.Text[:doc.Blocks[0].Header] + "\n| R2 | Other | x |"; last < 3 || chunks[last].Text != want {
 		t.Errorf("the last of %d is %q", last+1, chunks[last].Text)
 	}
-	// Rows that name their columns themselves are cut alike.
+	// Rows in "name: value" form are split the same way.
 	doc = build(table("Id: R1; Text: " + prose(60) + "\nId: R2; Text: x"))
 	if c := split(t, doc, chunk.DefaultOptions())[1]; !strings.HasPrefix(c.Text, "Id: R1; Text: Sentence") {
 		t.Errorf("%.60q", c.Text)

@@ -13,7 +13,7 @@ import (
 	"granary.dev/granary/internal/pipeline/chunk"
 )
 
-// check holds every invariant of the package documentation.
+// check verifies every invariant in the package documentation.
 func check(fail func(string, ...any), doc *pipeline.Parsed, opt chunk.Options) {
 	chunks, err := chunk.Split(doc, opt)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"granary.dev/granary/internal/pipeline"
 )
 
-// queue has documents wait for one turn. Each letter is a text, and its own vector; the service
-// fails at "!" and hangs at "?".
+// queue is a fake service with one request slot. Each letter is a text and also its vector; "!" fails and
+// "?" hangs.
 type queue struct {
 	Batches
 	turn     chan struct{}
@@ -46,7 +46,8 @@ func (q *queue) serve(ctx context.Context, in []Input) (out []pipeline.Embedding
 	return out, nil
 }
 
-// document returns the letters of its vectors, and its error. Capitals are of another group.
+// document embeds letters, and returns the vectors as letters, with any error. Capitals form a separate
+// group.
 func (q *queue) document(ctx context.Context, letters string) (out string) {
 	p := Part{Group: letters == strings.ToLower(letters), MaxBatch: 4, Acquire: q.wait, Embed: q.serve}
 	for _, r := range letters {

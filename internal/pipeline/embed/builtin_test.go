@@ -17,7 +17,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// embedder is what a consumer would declare.
+// embedder is the interface that a consumer would declare.
 type embedder interface {
 	Model() string
 	Passages(ctx context.Context, in []Input) ([]pipeline.Embedding, error)
@@ -156,8 +156,7 @@ func TestCancelledCallsStop(t *testing.T) {
 	}
 }
 
-// A waiter for a busy workspace leaves when its context ends, and queries do
-// not wait for passages at all.
+// A caller waiting for a busy workspace returns when its context ends. Queries never wait for passages.
 func TestQueriesDoNotWaitForPassages(t *testing.T) {
 	b := NewBuiltin(1)
 	bulk := b.engine.(*multilingual).bulk

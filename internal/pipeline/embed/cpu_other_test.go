@@ -4,5 +4,5 @@ package embed
 
 import "time"
 
-// threadCPU is the wall clock where threads have no clock of their own.
+// threadCPU falls back to the wall clock on systems without per-thread CPU clocks.
 func threadCPU() time.Duration { return time.Duration(time.Now().UnixNano()) }

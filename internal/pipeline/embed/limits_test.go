@@ -230,7 +230,7 @@ func TestABatchThatIsAlwaysRateLimitedIsHalved_E2(t *testing.T) {
 	var p adaptiveLimits
 	now := time.Now()
 	p.recordRateLimited(20, now)
-	p.recordLatency(20, time.Millisecond) // so that limit was an ordinary one
+	p.recordLatency(20, time.Millisecond) // so the rate limit was transient
 	now = now.Add(starvationTime)
 	if p.recordRateLimited(20, now); p.batch(20, now) != 20 {
 		t.Errorf("%d texts after an ordinary rate limit", p.batch(20, now))

@@ -135,7 +135,8 @@ func TestParaphrasesAreFoundByTheModel_N1(t *testing.T) {
 	}
 }
 
-// Without few shared words the set would measure spelling, not meaning.
+// If questions shared many words with their passages, the set would measure lexical rather than semantic
+// matching.
 func TestParaphrasesShareFewWordsWithTheirPassages(t *testing.T) {
 	set := readSet(t, paraphrases)
 	if len(set.Passages) < 60 || len(set.Questions) < 60 {
@@ -173,8 +174,7 @@ func TestParaphrasesShareFewWordsWithTheirPassages(t *testing.T) {
 	}
 }
 
-// contentWords are the words of text but for function words, without the most
-// usual endings.
+// contentWords returns the words of text without stop words and common suffixes.
 func contentWords(text string) map[string]bool {
 	const function = ` a about after all allowed am an and any are as at be because been before but by can could did do
 		does doing done down each for from get give go goes had has have he her his how i if in into is it its
@@ -198,8 +198,8 @@ func contentWords(text string) map[string]bool {
 	return out
 }
 
-// Character n-grams find what shares stems and compounds, also in languages
-// that write no spaces. The multilingual model finds it by meaning.
+// Character n-grams match shared stems and compounds, also in languages without spaces. The multilingual
+// model matches semantically.
 func TestOtherLanguagesAreFound_N1(t *testing.T) {
 	for language, path := range map[string]string{"de": "testdata/german.json", "zh": "testdata/chinese.json"} {
 		set := readSet(t, path)
@@ -213,7 +213,7 @@ func TestOtherLanguagesAreFound_N1(t *testing.T) {
 	}
 }
 
-// One space for all languages: a question finds the answer in another one.
+// All languages share one vector space, so a question finds an answer in another language.
 func TestQuestionsFindTextsInOtherLanguages_N1(t *testing.T) {
 	set, b := readSet(t, paraphrases), newBuiltin(t)
 	inputs := make([]Input, len(set.Passages))
@@ -254,8 +254,8 @@ func TestQuestionsFindTextsInOtherLanguages_N1(t *testing.T) {
 	}
 }
 
-// grouped joins n passages to one, far apart in the set, so that an answer is
-// only a part of what it is found by.
+// grouped merges every n passages, taken from far apart in the set, so that an answer is only part of a
+// passage.
 func grouped(set relevanceSet, n int) relevanceSet {
 	var out relevanceSet
 	count := len(set.Passages) / n
@@ -281,7 +281,7 @@ func grouped(set relevanceSet, n int) relevanceSet {
 	return out
 }
 
-// The floors of the former model lie above what it gives without windows: 0.69, 0.88 and 0.93.
+// The legacy model's thresholds are above its scores without windows: 0.69, 0.88 and 0.93.
 func TestWindowsFindAnswersInLongPassages(t *testing.T) {
 	testsize.Large(t)
 	for _, c := range []struct {

@@ -186,9 +186,9 @@ func TestRemoteReturnsWhatWasDoneBeforeAFailure(t *testing.T) {
 func TestRemoteTimeoutAndCancellationDiffer(t *testing.T) {
 	arrived := make(chan struct{}, 1)
 	o := serve(t, func(_ http.ResponseWriter, r *http.Request) {
-		// The server notices a client that leaves only once the body is read.
+		// The server notices a disconnect only after it has read the body.
 		if body, _ := io.ReadAll(r.Body); strings.Contains(string(body), "given up") {
-			arrived <- struct{}{} // the other question may time out before it is here
+			arrived <- struct{}{} // the other query may time out before it arrives
 		}
 		<-r.Context().Done()
 	})
@@ -206,8 +206,8 @@ func TestRemoteTimeoutAndCancellationDiffer(t *testing.T) {
 	}
 }
 
-// E1: a service that embeds passages in time but questions too late keeps embedding passages.
-// After five questions searches do not wait for it any more.
+// E1: if only queries time out, passages are still embedded. After five timeouts, searches stop waiting for
+// the service.
 func TestQuestionsLeaveASlowServiceAlone_E1(t *testing.T) {
 	var questions atomic.Int64
 	o := serve(t, func(w http.ResponseWriter, r *http.Request) {
@@ -238,7 +238,7 @@ func TestQuestionsLeaveASlowServiceAlone_E1(t *testing.T) {
 		o.config.Timeout = time.Minute
 		passage()
 	}
-	// A question may time out before the service has it.
+	// A query may time out before it reaches the service.
 	if n := questions.Load(); n > 5 || !set.States()[0].Since.Before(time.Now()) ||
 		set.States()[0].Kind != ReasonTimeout {
 		t.Errorf("asked %d questions, %+v", n, set.States())

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// Questions are short, so that their letters tell little. A question in another language would
-// get a vector that means nothing.
+// Queries are short, so language detection is unreliable. A non-English query would get a meaningless
+// vector.
 func TestTheSecondModelAnswersQuestionsInEnglish_C5(t *testing.T) {
 	s := NewRescorer()
 	known, questions := 0, readSet(t, paraphrases).Questions

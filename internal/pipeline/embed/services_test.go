@@ -17,7 +17,7 @@ import (
 type fake struct {
 	t        *testing.T
 	mu       sync.Mutex
-	refuse   func(r embeddingRequest) (status int, body string) // status 0: takes it
+	refuse   func(r embeddingRequest) (status int, body string) // status 0 accepts the request
 	requests []embeddingRequest
 	embedded int
 }
@@ -215,7 +215,7 @@ func TestTheFormIsTheOneThatTheServiceTakes(t *testing.T) {
 	}
 }
 
-// E2: a slow service gets fewer texts at a time, and more time for them.
+// E2: a slow service gets smaller batches and longer timeouts.
 func TestRequestsKeepToThePaceOfTheService_E2(t *testing.T) {
 	var p adaptiveLimits
 	now := time.Now()
@@ -226,7 +226,7 @@ func TestRequestsKeepToThePaceOfTheService_E2(t *testing.T) {
 	if n, d := p.batch(20, now), p.timeout(4, passage, time.Hour); n != 4 || d != minTimeout {
 		t.Errorf("%d texts in %v", n, d)
 	}
-	// One that needs 50 s for a text is found out by waiting in vain.
+	// A service that needs 50 s per text is detected through timeouts.
 	p = adaptiveLimits{}
 	n, d := 20, time.Duration(0)
 	for tries := 0; ; tries++ {
@@ -249,7 +249,7 @@ func TestRequestsKeepToThePaceOfTheService_E2(t *testing.T) {
 	}
 }
 
-// Each service is asked in its own form, and told questions from passages.
+// Each service gets its own request format, which distinguishes queries from passages.
 func TestRequestsHaveTheFormOfTheService(t *testing.T) {
 	type seen struct {
 		url, key string
@@ -261,7 +261,7 @@ func TestRequestsHaveTheFormOfTheService(t *testing.T) {
 		config RemoteConfig
 		answer string
 		want   seen
-		passes map[string]any // what is different for passages
+		passes map[string]any // fields that differ for passages
 		id     string
 	}{
 		"OpenAI": {RemoteConfig{BaseURL: "/v1", Model: "intfloat/e5-base"}, openAI,
@@ -377,7 +377,7 @@ func TestRequestsHaveTheFormOfTheService(t *testing.T) {
 	}
 }
 
-// Where the address tells a service that takes no other form, it need not be named.
+// The service need not be configured if the URL identifies one that accepts only its own format.
 func TestTheAddressTellsTheService(t *testing.T) {
 	for address, want := range map[string]struct {
 		service  Service
@@ -405,7 +405,7 @@ func TestTheAddressTellsTheService(t *testing.T) {
 	}
 }
 
-// A question that is too long for the service is cut off rather than answered by words only.
+// A query that is too long for the service is truncated, rather than falling back to keyword search.
 func TestALongQuestionIsCutOff(t *testing.T) {
 	f := &fake{t: t, refuse: func(r embeddingRequest) (int, string) {
 		if words(r) > 100 {

@@ -99,7 +99,7 @@ func TestURLsAreCheckedBeforeAnythingIsResolved(t *testing.T) {
 	}
 }
 
-// FuzzURL looks for a URL that is taken although it names what is refused.
+// FuzzURL looks for a URL that is accepted although it should be blocked.
 func FuzzURL(f *testing.F) {
 	for _, s := range []string{"http://example.com/", "http://a@b", "http://[::ffff:1.2.3.4]:80/", "http://0x7f.1/", "https://x:443", "http://%6c/", "http://[::1]", "http://1.2.3.4\\@5"} {
 		f.Add(s)
@@ -119,7 +119,7 @@ func FuzzURL(f *testing.F) {
 		if a, err := netip.ParseAddr(u.Hostname()); err == nil && fetcher.policy.check(a) != nil {
 			t.Errorf("%q names a refused address", raw)
 		}
-		// What is sent must be read again as the same.
+		// The URL that is sent must parse to the same host and scheme.
 		again, err := fetcher.parseURL(u.String())
 		if err != nil || again.Host != u.Host || again.Scheme != u.Scheme {
 			t.Errorf("%q is written as %q: %v", raw, u, err)

@@ -10,9 +10,9 @@ import (
 	"testing"
 )
 
-// guarded makes a Fetcher that cannot leave this machine, even if its own guard fails:
-// each connection is judged by the same hook as a socket's, and one that passes is only
-// made to a loopback address. Names are looked up in a table that knows localhost.
+// guarded returns a Fetcher that cannot leave this machine, even if its SSRF guard is broken. Each
+// connection passes the same hook as a real socket, and is then only made to a loopback address. The
+// default resolver knows only localhost.
 func guarded(t testing.TB, c Config) *Fetcher {
 	t.Helper()
 	if c.Lookup == nil {
@@ -38,8 +38,8 @@ func guarded(t testing.TB, c Config) *Fetcher {
 	return f
 }
 
-// Recorded is a guarded Fetcher for tests of what fetches by it, with the addresses that
-// were refused so far. None of them is dialled.
+// Recorded returns a guarded Fetcher for tests of its callers, and a function that lists the addresses
+// blocked so far. None of those is dialled.
 func Recorded(t testing.TB, c Config) (f *Fetcher, refused func() []string) {
 	t.Helper()
 	f = guarded(t, c)
@@ -62,7 +62,7 @@ func Recorded(t testing.TB, c Config) (f *Fetcher, refused func() []string) {
 	}
 }
 
-// The socket itself is guarded: nothing but the address it connects to decides.
+// The guard runs on the socket, so only the address that is actually dialled decides.
 func TestB1_TheSocketAsksTheGuard(t *testing.T) {
 	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 	"granary.dev/granary/internal/pipeline"
 )
 
-// B1: messages go nowhere that a source is not fetched from, by address, by name or by
-// redirect, and who names a host learns nothing of the server's network.
+// B1: webhook posts have the same SSRF guard as fetches, for addresses, names and redirects. Errors reveal
+// nothing about the server's network.
 func TestB1_PostsAreUnderTheSameGuard(t *testing.T) {
 	var reached atomic.Int32
 	base, port := serve(t, func(w http.ResponseWriter, r *http.Request) {
@@ -45,7 +45,7 @@ func TestB1_PostsAreUnderTheSameGuard(t *testing.T) {
 	if got := refused(); len(got) != 1 || got[0] != "10.0.0.1:80" || reached.Load() > 0 {
 		t.Errorf("refused %q, reached %d times", got, reached.Load())
 	}
-	// A redirect is an answer, wherever it leads.
+	// A redirect is returned as the response, and never followed.
 	f, refused = Recorded(t, local(80, port))
 	allowed := f.Poster()
 	t.Cleanup(allowed.Close)
@@ -60,7 +60,7 @@ func TestB1_PostsAreUnderTheSameGuard(t *testing.T) {
 	}
 }
 
-// What an address says is told by its status, over one connection, however much it says.
+// Post reports the response status and reuses one connection, whatever the size of the body.
 func TestPostsTellWhatTheAddressSays(t *testing.T) {
 	var connections atomic.Int32
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -112,7 +112,7 @@ func TestPostsTellWhatTheAddressSays(t *testing.T) {
 	}
 }
 
-// An address that does not answer costs the time that it is given, and no more.
+// A post to an unresponsive endpoint ends at the timeout.
 func TestPostsEndWhenNobodyAnswers(t *testing.T) {
 	base, port := serve(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	c := local(port)

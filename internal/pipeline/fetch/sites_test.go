@@ -16,8 +16,8 @@ import (
 	"granary.dev/granary/internal/pipeline/site"
 )
 
-// B1, K2: whatever the robots.txt, sitemaps, links and redirects of a site name, the guard
-// stands before it. inside.test is a name that leads to a private address.
+// B1, K2: the SSRF guard covers every URL from a site's robots.txt, sitemaps, links and redirects.
+// inside.test resolves to a private address.
 func TestB1_ASiteLeadsToNoPrivateAddress_K2(t *testing.T) {
 	const inside = "http://inside.test"
 	for name, files := range map[string]map[string]string{

@@ -13,7 +13,7 @@ import (
 	"granary.dev/granary/internal/pipeline"
 )
 
-// B1, C3: whatever IPv4 addresses are wrapped in, they are not reached that way.
+// B1, C3: a blocked IPv4 address is also blocked when it is embedded in an IPv6 address.
 func TestB1_C3_TunnelsToIPv4AreNotDialled(t *testing.T) {
 	p := policy{
 		nat64: []netip.Prefix{
@@ -46,8 +46,8 @@ func TestB1_C3_TunnelsToIPv4AreNotDialled(t *testing.T) {
 	}
 }
 
-// B1, C3: a host that reads like an address to some and like a name to others is
-// judged by what is dialled, whatever a resolver makes of it.
+// B1, C3: a host that may parse as an address or as a name is checked by the dialled address, whatever the
+// resolver returns.
 func TestB1_C3_HostsInDisguiseAreJudgedByTheAddressDialled(t *testing.T) {
 	loose := func(_ context.Context, host string) ([]netip.Addr, error) { // as inet_aton would
 		return []netip.Addr{netip.MustParseAddr("127.0.0.1")}, nil
@@ -69,7 +69,7 @@ func TestB1_C3_HostsInDisguiseAreJudgedByTheAddressDialled(t *testing.T) {
 	}
 }
 
-// B1, C3: nothing of one hop, of the caller or of the server goes to the next.
+// B1, C3: a redirect forwards nothing from the previous hop, the caller or the server.
 func TestB1_C3_RedirectsCarryNothingAlong(t *testing.T) {
 	base, port := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/" {
@@ -96,8 +96,8 @@ func TestB1_C3_RedirectsCarryNothingAlong(t *testing.T) {
 	}
 }
 
-// B1: no connection is reused for another host, and so none that was checked for one
-// name serves another: neither kept alive nor shared by HTTP/2.
+// B1: connections are not reused, by keep-alive or HTTP/2, so one that was checked for one host never
+// serves another.
 func TestB1_EachHopDialsAnew(t *testing.T) {
 	var remotes []string
 	base, port := serve(t, func(w http.ResponseWriter, r *http.Request) {
@@ -122,7 +122,7 @@ func TestB1_EachHopDialsAnew(t *testing.T) {
 	}
 }
 
-// B1: a resolver that never answers ends with the fetch.
+// B1: the fetch timeout also covers a resolver that hangs.
 func TestB1_ASilentResolverTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := guarded(t, Config{Lookup: func(ctx context.Context, _ string) ([]netip.Addr, error) {
@@ -134,8 +134,7 @@ func TestB1_ASilentResolverTimesOut(t *testing.T) {
 	})
 }
 
-// B1, C3: causes go to the log. They quote neither the URL, which may be signed, nor
-// what the server sent.
+// B1, C3: error causes are logged, so they must not contain the URL, which may be signed, or the response.
 func TestB1_C3_ErrorsQuoteNoURLAndNoAnswer(t *testing.T) {
 	base, port := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {

@@ -15,7 +15,7 @@ import (
 	"granary.dev/granary/internal/pipeline"
 )
 
-// Each service is asked in its own form, and its answer is read whatever it calls things.
+// Each service gets its own request format, and its response is parsed whatever its field names.
 func TestEachServiceIsAskedInItsForm(t *testing.T) {
 	const names, tei = `{"results":[{"index":1,"relevance_score":0.9},{"index":0,"relevance_score":0.2}]}`, `[{"index":1,"score":0.9},{"index":0,"score":0.2}]`
 	for name, c := range map[string]struct {
@@ -69,12 +69,12 @@ func TestEachServiceIsAskedInItsForm(t *testing.T) {
 	}
 }
 
-// E4: nobody waits for a service that is known to be away, and it is asked again by itself.
+// E4: searches do not wait for a service that is known to be down, and it is probed in the background.
 func TestAServiceThatIsAwayIsNotWaitedFor_E4(t *testing.T) {
 	var away atomic.Bool
 	var asked atomic.Int32
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if body, _ := io.ReadAll(r.Body); strings.Contains(string(body), "oil?") { // not one of its own
+		if body, _ := io.ReadAll(r.Body); strings.Contains(string(body), "oil?") { // not a health probe
 			asked.Add(1)
 		}
 		if away.Load() {

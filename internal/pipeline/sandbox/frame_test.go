@@ -31,8 +31,8 @@ func TestAnswersSurviveTheProtocol(t *testing.T) {
 	}
 }
 
-// FuzzAnswer feeds what a worker gone wild may answer: a result passes the
-// check, or the worker is called broken.
+// FuzzAnswer feeds arbitrary worker output: either the result is valid, or the worker is reported as
+// broken.
 func FuzzAnswer(f *testing.F) {
 	var ok, failed bytes.Buffer
 	out := &pipeline.Parsed{Text: "a b", Blocks: []pipeline.Block{{End: 1}, {Start: 2, End: 3}}}

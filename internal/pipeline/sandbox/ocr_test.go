@@ -33,10 +33,10 @@ func TestTimeForOCRIsBesideThatOfTheParserAndBounded_K4(t *testing.T) {
 
 	const limit = 2 * time.Second
 	p := newPool(t, "parse-worker", Config{})
-	wantText(t, p, "a.txt", "text") // the start of a worker counts for its first job
+	wantText(t, p, "a.txt", "text") // worker startup counts towards the first job's time
 	p.cfg.WallTime = limit
 	out, err := askForPicture(t.Context(), p, func(context.Context) ([]parse.Recognized, error) {
-		time.Sleep(limit + 5*watchEvery) // the time itself is what is tested
+		time.Sleep(limit + 5*watchEvery) // the test is about elapsed time
 		return []parse.Recognized{{Text: "Grain is dry"}}, nil
 	})
 	if err != nil || out.Text != "Grain is dry" {

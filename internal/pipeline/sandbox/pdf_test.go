@@ -76,7 +76,7 @@ func BenchmarkFirstPDFOfANewWorkerFromTheCache(b *testing.B) {
 		if _, err := ask(b, p, "a.pdf", tinyPDF); err != nil {
 			b.Fatal(err)
 		}
-		for _, w := range p.idle { // none when it has grown, as by compiling
+		for _, w := range p.idle { // empty if the worker was recycled for its size
 			u, _ = usageOf(w.pid())
 		}
 		_ = p.Close()

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// tryMapping maps private memory and tells the error.
+// tryMapping maps private memory and returns the error as text.
 func tryMapping(size int) string {
 	b, err := unix.Mmap(-1, 0, size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 	if err == nil {
@@ -25,7 +25,7 @@ func tryMapping(size int) string {
 
 func processExists(pid int) bool { return unix.Kill(pid, 0) == nil }
 
-// orphanMaker starts a worker, tells its pid and waits to be killed.
+// orphanMaker starts a worker, prints its pid and waits to be killed.
 func orphanMaker() {
 	exe, err := os.Executable()
 	if err != nil {
@@ -72,11 +72,11 @@ func TestWorkersDieWithTheServer(t *testing.T) {
 		if time.Now().After(deadline) {
 			t.Fatalf("worker %d has outlived its server", pid)
 		}
-		time.Sleep(5 * time.Millisecond) // a process of another parent gives no signal
+		time.Sleep(5 * time.Millisecond) // cannot wait for a process that is not our child
 	}
 }
 
-// running tells a live process from one that waits to be reaped.
+// running reports whether a process exists and is not a zombie.
 func running(pid int) bool {
 	stat, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
 	if err != nil {
@@ -86,7 +86,7 @@ func running(pid int) bool {
 	return !strings.HasPrefix(rest, "Z")
 }
 
-// processorTime is what this process has used, of which on a busy machine the clock says nothing.
+// processorTime returns this process's CPU time. Wall time is unreliable on a busy machine.
 func processorTime(t *testing.T) time.Duration {
 	var u unix.Rusage
 	if err := unix.Getrusage(unix.RUSAGE_SELF, &u); err != nil {

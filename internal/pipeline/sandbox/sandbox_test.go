@@ -23,8 +23,8 @@ import (
 	"granary.dev/granary/internal/testkit/testsize"
 )
 
-// The test binary is its own worker: with "parse-worker" it is the real one,
-// with "hostile-worker" one whose parser misbehaves as the name of the file says.
+// The test binary doubles as the worker: "parse-worker" runs the real one, and "hostile-worker" one whose
+// parser misbehaves according to the file name.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 {
 		switch os.Args[1] {
@@ -290,8 +290,7 @@ func TestCrashAndGarbageFailTheJobOnly(t *testing.T) {
 		if got := wantText(t, p, "ok", "data"); !strings.HasSuffix(got, " data") {
 			t.Errorf("after %s: %q", name, got)
 		}
-		// Once more on the worker that has just served: it is retried on a fresh
-		// one, and fails there too.
+		// Repeat on a used worker: the job is retried on a fresh one, and fails there too.
 		_, err = ask(t, p, name, "")
 		wantReason(t, err, parse.ReasonCrashed)
 	}

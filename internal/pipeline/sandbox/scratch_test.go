@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// I2: what a parser is given by way of a file is not in plain there.
+// I2: scratch files for a parser contain no plaintext.
 func TestI2_ScratchFilesAreEncrypted(t *testing.T) {
 	dir := t.TempDir()
 	s, err := NewScratch(dir, "x-*")

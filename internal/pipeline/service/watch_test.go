@@ -13,8 +13,8 @@ import (
 	"granary.dev/granary/internal/pipeline"
 )
 
-// E2: a service that is away is looked after in growing steps, or when it wants to be, and the
-// log has one line for each thing that is wrong, not one for each look.
+// E2: an unavailable service is probed with backoff, or after its Retry-After. The log gets one line per
+// distinct error, not one per probe.
 func TestAServiceIsAskedAgainWhenItWantsToBe_E2(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
@@ -41,7 +41,7 @@ func TestAServiceIsAskedAgainWhenItWantsToBe_E2(t *testing.T) {
 			return err
 		}, slog.New(slog.NewTextHandler(&log, nil)))
 		w.MarkUnavailable(&pipeline.Error{Reason: "MAIL_UNAVAILABLE", Message: "See whether it runs."})
-		w.MarkUnavailable(limited) // somebody else who asked at the same time
+		w.MarkUnavailable(limited) // a concurrent caller
 		time.Sleep(5 * time.Minute)
 		if s := w.State(); pipeline.ReasonOf(s.Err) != "MAIL_RATE_LIMITED" ||
 			s.RetryAt.Sub(start) != 10*time.Minute+7*time.Second {

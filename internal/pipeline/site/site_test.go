@@ -25,7 +25,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// testSite is a site on loopback: files by path, in which HOST stands for its own address.
+// testSite serves files by path on loopback. HOST in a file is replaced with the site's address.
 type testSite struct {
 	base  string
 	port  uint16
@@ -64,7 +64,7 @@ func serve(t *testing.T, files map[string]string) *testSite {
 	return s
 }
 
-// crawler reaches the served site, and knows no names.
+// crawler returns a Crawler that can reach only the test site, and resolves no names.
 func (s *testSite) crawler() *Crawler {
 	return New(fetch.New(fetch.Config{
 		AllowedNetworks: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")},
@@ -87,7 +87,7 @@ func index(sitemaps ...string) string {
 	) + `</loc></sitemap></sitemapindex>`
 }
 
-// paths are the pages of a listing without the address of their host.
+// paths returns the sorted URLs of pages, without the site's base URL.
 func paths(s *testSite, pages []Page) string {
 	var out []string
 	for _, p := range pages {
@@ -97,8 +97,8 @@ func paths(s *testSite, pages []Page) string {
 	return strings.Join(out, " ")
 }
 
-// K2: pages are found by every kind of sitemap, on the host and below the folder of the
-// address; what is not whole says so.
+// K2: every kind of sitemap yields the pages on the start URL's host and below its folder. An incomplete
+// listing is marked as partial.
 func TestASiteIsListedByItsSitemaps_K2(t *testing.T) {
 	for name, c := range map[string]struct {
 		files     map[string]string
@@ -408,7 +408,7 @@ func (s *slowHost) FetchChanged(ctx context.Context, url string, _ fetch.Validat
 	return fetch.Meta{FinalURL: url}, ctx.Err()
 }
 
-// K2: all runs of a node together ask a host for a few pages at a time, and keep its delay.
+// K2: the per-host concurrency limit and crawl delay apply across all crawls on a node.
 func TestAHostIsAskedPolitely_K2(t *testing.T) {
 	for _, delay := range []time.Duration{0, 5 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 	"granary.dev/granary/internal/pipeline/transformer/transformertest"
 )
 
-// reference is what PyTorch and the tokenizers library make of testdata/texts.json: sentences in
-// 27 languages, and odd texts. tools/transformer/reference.py writes it.
+// reference is the output of PyTorch and the tokenizers library for testdata/texts.json: sentences in 27
+// languages, and odd texts. tools/transformer/reference.py writes it.
 type reference struct {
 	Name, Revision string
 	Query          string

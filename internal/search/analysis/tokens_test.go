@@ -8,7 +8,7 @@ import (
 	"granary.dev/granary/internal/testkit/testsize"
 )
 
-// Else a word that a search found would not be marked.
+// Otherwise a word that matched would not be highlighted.
 func TestC5_TheSieveLetsAWordPassForEachOfItsTerms(t *testing.T) {
 	testsize.Large(t)
 	pieces := strings.Fields(

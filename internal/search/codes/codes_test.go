@@ -15,7 +15,7 @@ import (
 
 func never() bool { return false }
 
-// drawn makes n rows around so many topics, which come one after another.
+// drawn returns n random rows, clustered around topics and sorted by topic.
 func drawn(n, width, topics int) Rows {
 	random := rand.NewPCG(uint64(n), uint64(width))
 	draw := func() int8 { return int8(random.Uint64()%101) - 50 }
@@ -101,7 +101,8 @@ func TestP4_ASearchReadsMoreWhereClustersSayLess(t *testing.T) {
 	}
 }
 
-// Another rotation or layout needs a new version of snapshots. Other clusters only need new sums here.
+// Changing the rotation or layout needs a new snapshot version. Changing the clustering only needs new
+// checksums here.
 func TestP4_CodesAndAnswersAreTheSameOnEveryProcessor(t *testing.T) {
 	rows := drawn(2000, 160, 10)
 	set := Build(rows, never)
@@ -165,7 +166,7 @@ func FuzzOpen(f *testing.F) {
 	})
 }
 
-// BenchmarkBuild: the sizes of segments that a vector passes through.
+// BenchmarkBuild covers the segment sizes that successive merges produce.
 func BenchmarkBuild(b *testing.B) {
 	for _, n := range []int{2560, 20_480, 163_840} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {

@@ -28,7 +28,7 @@ func agree(t *testing.T, word string) {
 	}
 }
 
-// Stored indexes have the library's stems.
+// Stored indexes contain the Snowball library's stems, so ours must match.
 func TestC5_StemsAreThoseOfTheLibrary(t *testing.T) {
 	var pieces []string
 	for _, list := range [][]*snowballstem.Among{snowball.A_0, snowball.A_2, snowball.A_3, snowball.A_4, snowball.A_5, snowball.A_6,

@@ -10,7 +10,7 @@ import (
 	"granary.dev/granary/internal/search/highlight"
 )
 
-// snippet is what of a text is shown for a query, with brackets around what matched.
+// snippet returns the snippet of a text for a query, with matches in brackets.
 func snippet(t testing.TB, text, query, language string) string {
 	t.Helper()
 	marks, part := highlight.New(query).Show(text, language)
@@ -61,7 +61,7 @@ func TestSnippetsOfEndlessSentencesAreCutBetweenWords_C5(t *testing.T) {
 	}
 }
 
-// The rarest word tells most, if its weight is known.
+// The snippet prefers the rarest word, if weights are given.
 func TestSnippetsPreferRareWords_C5(t *testing.T) {
 	text := "How do I pay? How do I pay. " + strings.Repeat("Nothing of this is asked for here. ", 12) + "An invoice."
 	h := highlight.New("how do I pay an invoice")
@@ -93,8 +93,7 @@ func TestC5_HighlightsAreTheQuerysWordsInTheirForms(t *testing.T) {
 	}
 }
 
-// checkMarked checks that without its marks HTML is the text, and that it has no other
-// tags.
+// checkMarked checks that the HTML equals the text apart from <mark> tags, and has no other tags.
 func checkMarked(t testing.TB, text string, part analysis.Range, marked string) {
 	t.Helper()
 	bare := strings.NewReplacer("<mark>", "", "</mark>", "").Replace(marked)

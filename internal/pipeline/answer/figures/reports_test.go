@@ -25,7 +25,7 @@ type report struct {
 	}
 }
 
-// sample is a right statement. Its altered twin has another digit in claim.
+// sample is a correct statement. The test derives a wrong one by changing a digit in claim.
 type sample struct{ kind, frame, claim, source string }
 
 var (

@@ -9,7 +9,7 @@ import (
 	"granary.dev/granary/internal/pipeline/embed/gemm"
 )
 
-// attendPlainly returns the output of one query and head.
+// attendPlainly is the reference implementation for one query and head.
 func attendPlainly(qkv []float32, s attention.Shape, query, head int) []float64 {
 	depth := s.Width / s.Heads
 	at := func(token, part, i int) float64 { return float64(qkv[(3*token+part)*s.Width+head*depth+i]) }
@@ -36,7 +36,7 @@ func attendPlainly(qkv []float32, s attention.Shape, query, head int) []float64 
 func TestAttentionEqualsPlainSums_P12(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for _, depth := range []int{16, 32, 64} {
-		space := attention.NewSpace(100, depth) // shared, so that it holds the remains of other texts
+		space := attention.NewSpace(100, depth) // reused, so that it holds stale data from other texts
 		for _, tokens := range []int{100, 1, 2, 15, 16, 17, 33, 65} {
 			for _, window := range []int{0, 1, 7, 20} {
 				s := attention.Shape{

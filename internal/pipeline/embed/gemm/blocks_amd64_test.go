@@ -23,7 +23,7 @@ func TestGeluOfAVX2AndAVX512Agrees(t *testing.T) {
 	}
 }
 
-// A server would take those of AVX2 without a word.
+// If the AVX-512 tiles were wrong, a server would silently fall back to AVX2.
 func TestTilesOfAVX512AreUsed(t *testing.T) {
 	if !cpu.X86.HasAVX512BW {
 		t.Skip("this processor has no AVX-512")

@@ -35,7 +35,7 @@ func checkApplied(t *testing.T, k Kernel, rows int, a []float32, lda int, b Byte
 	}
 }
 
-// Rows lie side by side, on one another or apart, and have large numbers, small ones and zeros.
+// Covers adjacent, overlapping and strided rows, with large values, small values and zeros.
 func TestProductsOfBlocks_P3(t *testing.T) {
 	random := rand.New(rand.NewPCG(11, 12))
 	for _, shape := range []struct{ lda, depth int }{{32, 32}, {96, 96}, {64, 192}, {64, 96}, {160, 64}, {128, 128}} {
@@ -96,7 +96,7 @@ func TestSumsOfBlocksDoNotOverflow_P3(t *testing.T) {
 	}
 }
 
-// The first half of a feed-forward layer for a question, by bytes and without them.
+// BenchmarkApply runs the first half of a feed-forward layer for a query, with and without int8 inputs.
 func BenchmarkApply(b *testing.B) {
 	const rows, depth, cols = 18, 384, 1536
 	a, c := fill(rand.New(rand.NewPCG(5, 6)), rows*depth), make([]float32, rows*cols)

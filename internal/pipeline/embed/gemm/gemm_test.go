@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// rows of the tiles of each kernel that this machine can run.
+// tiles returns the tile function and tile height of each kernel that this machine can run.
 func tiles() map[string]struct {
 	rows int
 	tile tile
@@ -112,8 +112,7 @@ func TestBytesMultiplyLikePanels(t *testing.T) {
 	}
 }
 
-// Products of rows that lie apart, side by side, or on one another, with large numbers and
-// small ones beside them.
+// Covers strided, adjacent and overlapping rows that mix large and small values.
 func TestProductsOfRoundedRows(t *testing.T) {
 	const cols, scale = 32, 0.01
 	random := rand.New(rand.NewPCG(9, 10))
@@ -122,7 +121,7 @@ func TestProductsOfRoundedRows(t *testing.T) {
 		for i := range b.Data {
 			b.Data[i] = byte(random.IntN(256))
 		}
-		var s Scratch // is used again
+		var s Scratch // reused
 		for rows := 1 + i%2; rows <= 20; rows += 2 {
 			padded := Best().Rows(rows)
 			a := fill(random, (padded-1)*shape.lda+shape.depth)
@@ -159,7 +158,7 @@ func TestProductsOfRoundedRows(t *testing.T) {
 	}
 }
 
-// The sums of the longest stretch of the largest numbers fit their integers.
+// The longest run of maximal values does not overflow the integer accumulators.
 func TestLargestSum(t *testing.T) {
 	const rows, depth = 2, 512
 	b := Bytes{Rows: depth, Cols: TileCols, Scale: 1, Data: slices.Repeat([]byte{0x80}, depth*TileCols)}

@@ -12,7 +12,7 @@ import (
 	"granary.dev/granary/internal/testkit/testsize"
 )
 
-// sample is a text with what the published model makes of it.
+// sample is a text with the output of the published model.
 type sample struct {
 	Language, Text string
 	Tokens         []int32
@@ -72,7 +72,7 @@ func TestTokensEqualThePublishedOnes(t *testing.T) {
 	}
 }
 
-// The model was made for English; what it makes of other texts matters less.
+// The model was trained on English, so accuracy on other languages matters less.
 func TestVectorsMatchThePublishedModel(t *testing.T) {
 	testsize.Large(t)
 	for _, k := range []gemm.Kernel{gemm.Best().Exact(), gemm.Generic().Exact()} {
@@ -101,8 +101,7 @@ func TestVectorsMatchThePublishedModel(t *testing.T) {
 	}
 }
 
-// Vectors that were stored without rounding to bytes, or by another kind of processor, are
-// compared with these.
+// Stored vectors may come from the exact kernel or from another CPU type, and must stay comparable.
 func TestKernelsAgree(t *testing.T) {
 	testsize.Large(t)
 	exact := openTest(t, gemm.Best().Exact())

@@ -44,8 +44,8 @@ func readSamples(t testing.TB, path string) []sample {
 	return samples
 }
 
-// tokens.json holds what the published JavaScript tokenizer answers for odd
-// spellings, other scripts, ties and the vocabulary's irregular scores.
+// tokens.json holds the published JavaScript tokenizer's output for odd spellings, other scripts, ties and
+// the vocabulary's irregular scores.
 func TestTokensEqualThePublishedTokenizer(t *testing.T) {
 	tokenizer := testTokenizer(t)
 	samples := append(readSamples(t, "testdata/tokens.json"), readSamples(t, "testdata/reference.json")...)

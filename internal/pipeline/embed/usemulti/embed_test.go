@@ -13,8 +13,7 @@ import (
 	"granary.dev/granary/internal/pipeline/embed/gemm"
 )
 
-// tokens.json has odd spellings of many scripts, with the tokens that the SentencePiece
-// library makes of them.
+// tokens.json has odd spellings in many scripts, with their tokens from the SentencePiece library.
 func TestTokensOfOddTexts(t *testing.T) {
 	data, err := os.ReadFile("testdata/tokens.json")
 	if err != nil {
@@ -56,8 +55,8 @@ func FuzzEncode(f *testing.F) {
 	})
 }
 
-// A window of a long text is computed from its own tokens and their neighbours alone.
-// It must be what the pass over the whole text gives.
+// A window of a long text is computed from only its tokens and their neighbours. The result must equal that
+// of a pass over the whole text.
 func TestWindowsAreSumsOverOnePass(t *testing.T) {
 	tokenizer, m := openTest(t, gemm.Best())
 	tokens := tokenizer.Encode(strings.Repeat("The miller grinds wheat before the river freezes, and rests on Sunday. ",
@@ -135,7 +134,7 @@ func TestDamagedWeightsAreRefused(t *testing.T) {
 	}
 }
 
-// Opening copies the matrices of the branches, and leaves the other 39 MB where they are.
+// Open copies the matrices of the branches, but not the other 39 MB.
 func TestOpeningTakesLittleMemory(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)

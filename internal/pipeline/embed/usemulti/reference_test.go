@@ -12,7 +12,7 @@ import (
 	"granary.dev/granary/internal/testkit/testsize"
 )
 
-// sample is a text with what the published graph makes of it.
+// sample is a text with the output of the published graph.
 type sample struct {
 	Language, Text string
 	Tokens         []int32
@@ -103,8 +103,8 @@ func TestTokensEqualThePublishedOnes(t *testing.T) {
 	}
 }
 
-// With the published embeddings of tokens the vectors are the published ones, so what
-// the shipped ones differ by comes from their 4 bits alone.
+// With the published token embeddings, the vectors match the published ones. So any difference in the
+// shipped model comes from its 4-bit quantization.
 func TestVectorsMatchThePublishedModel(t *testing.T) {
 	testsize.Large(t)
 	for _, k := range []gemm.Kernel{gemm.Best().Exact(), gemm.Generic().Exact()} {
@@ -141,8 +141,7 @@ func TestVectorsMatchThePublishedModel(t *testing.T) {
 	}
 }
 
-// Vectors that were stored without rounding to bytes, or by another kind of processor, are
-// compared with these.
+// Stored vectors may come from the exact kernel or from another CPU type, and must stay comparable.
 func TestKernelsAgree(t *testing.T) {
 	testsize.Large(t)
 	_, exact := openTest(t, gemm.Best().Exact())
