@@ -40,7 +40,7 @@ func open(t *testing.T, b *Breaker) {
 }
 
 // E1: a breaker opens, half-opens and closes at the thresholds of its service.
-func TestBreakersFollowTheNumbersOfTheirService_E1(t *testing.T) {
+func TestBreakersUseTheThresholdsOfTheirService_E1(t *testing.T) {
 	for service, want := range map[string]Settings{
 		"cache":     {Failures: 5, Pause: 60 * time.Second, Successes: 3},
 		VectorStore: {Failures: 3, Pause: 30 * time.Second, Successes: 2},
@@ -141,7 +141,7 @@ func hang(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
 
 // E1: a half-open breaker admits only a few trial calls. A canceled trial frees its slot, and results of
 // calls from before the breaker opened are ignored.
-func TestAHalfOpenBreakerLetsFewThrough_E1(t *testing.T) {
+func TestHalfOpenBreakerLimitsTrialCalls_E1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := New(Config{}).For(VectorStore, "search")
 		late := make(chan error)
@@ -176,7 +176,7 @@ func TestAHalfOpenBreakerLetsFewThrough_E1(t *testing.T) {
 }
 
 // E1: with a health probe, calls resume as soon as the service recovers, before the pause ends.
-func TestAProbeNoticesThatAServiceIsBack_E1(t *testing.T) {
+func TestProbeDetectsRecovery_E1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
 		s := New(Config{Logger: slog.New(slog.NewTextHandler(&log, nil))})
@@ -218,7 +218,7 @@ func TestAProbeNoticesThatAServiceIsBack_E1(t *testing.T) {
 }
 
 // E1: the concurrency limit keeps one operation from using all of a service's capacity.
-func TestOnlySoManyCallsAreUnderWay_E1(t *testing.T) {
+func TestCallsInFlightAreLimited_E1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := New(Config{Settings: map[string]Settings{"mail": {AtOnce: 2, Wait: time.Second}}}).For("mail", "send")
 		ctx, end := context.WithCancel(t.Context())
@@ -242,7 +242,7 @@ func TestOnlySoManyCallsAreUnderWay_E1(t *testing.T) {
 }
 
 // E1: calls with the Always rule bypass an open breaker, and their success shows recovery.
-func TestSomeCallsAreAlwaysMade_E1(t *testing.T) {
+func TestAlwaysRuleBypassesAnOpenBreaker_E1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := New(Config{}).For(VectorStore, "search")
 		always := b.WithRules(Rules{Always: true})
@@ -265,7 +265,7 @@ func TestSomeCallsAreAlwaysMade_E1(t *testing.T) {
 }
 
 // E1: a caller that monitors the service itself can open and close its breaker.
-func TestAServiceKnownToBeAwayIsNotAsked_E1(t *testing.T) {
+func TestManuallyOpenedBreakerRejectsCalls_E1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := New(Config{}).For(ExternalAPI, "mail")
 		b.SetProbe(func(context.Context) error { t.Error("probed twice over"); return nil })
@@ -289,7 +289,7 @@ func TestAServiceKnownToBeAwayIsNotAsked_E1(t *testing.T) {
 	})
 }
 
-func TestACallThatPanicsLeavesItsPlace(t *testing.T) {
+func TestPanickingCallReleasesItsSlot(t *testing.T) {
 	b := New(Config{Settings: map[string]Settings{"mail": {AtOnce: 1}}}).For("mail", "send")
 	func() {
 		defer func() { _ = recover() }()
@@ -300,7 +300,7 @@ func TestACallThatPanicsLeavesItsPlace(t *testing.T) {
 	}
 }
 
-func TestWithoutASetAllIsCalled(t *testing.T) {
+func TestNilSetAllowsEveryCall(t *testing.T) {
 	var s *Set
 	b := s.For(Database, "read").WithRules(Rules{})
 	b.SetProbe(work)

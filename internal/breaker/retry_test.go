@@ -11,7 +11,7 @@ import (
 
 // E2: retries stop at the deadline, on a rejection, and when the breaker opens. The caller gets the
 // service's error.
-func TestACallIsRepeatedWithinItsDeadline_E2(t *testing.T) {
+func TestCallIsRetriedWithinItsDeadline_E2(t *testing.T) {
 	refusal, errSlow := errors.New("no such thing"), errors.New("took too long")
 	for name, c := range map[string]struct {
 		answers []error
@@ -92,7 +92,7 @@ func TestRetriesHaveOneBudget_E2(t *testing.T) {
 	})
 }
 
-func TestACallerThatIsGoneGetsItsOwnError(t *testing.T) {
+func TestCanceledCallerGetsItsContextError(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := New(Config{}).For("mail", "send").Retry(ctx, fail); !errors.Is(err, context.Canceled) {

@@ -41,7 +41,7 @@ func ask(t *testing.T, c *Cache, tenant, question string) (computed bool) {
 	return computed
 }
 
-func TestWhatWasAskedAMomentAgoIsNotComputed_D1(t *testing.T) {
+func TestRecentValuesAreServedFromTheCache_D1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := open(t, 1<<20)
 		if !ask(t, c, "acme", "how") || ask(t, c, "acme", "how") {
@@ -109,7 +109,7 @@ func TestEqualQuestionsAtOnceAreComputedOnce_D1(t *testing.T) {
 	})
 }
 
-func TestATenantIsForgotten_I3(t *testing.T) {
+func TestTenantEntriesAreInvalidated_I3(t *testing.T) {
 	c := open(t, 1<<20)
 	ask(t, c, "acme", "how")
 	ask(t, c, "globex", "how")
@@ -134,7 +134,7 @@ func TestAnEmptyCacheTakesNoMemory_D1(t *testing.T) {
 	}
 }
 
-func TestFailuresAreNotKept(t *testing.T) {
+func TestErrorsAreNotCached(t *testing.T) {
 	c := open(t, 1<<20)
 	down := errors.New("down")
 	_, err := Get(t.Context(), c, Questions, KeyOf("acme", "how"), func(context.Context) (string, int, error) {
@@ -156,7 +156,7 @@ func TestMemoryIsBounded_D1(t *testing.T) {
 	}
 }
 
-func TestNoCacheComputesAlways(t *testing.T) {
+func TestNilCacheAlwaysComputes(t *testing.T) {
 	var none *Cache
 	for range 2 {
 		if !ask(t, none, "acme", "how") || none.Stats() != (Stats{}) {

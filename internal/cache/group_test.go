@@ -7,7 +7,7 @@ import (
 
 func always(string) bool { return true }
 
-func TestAGroupIsForgottenTogether_D1(t *testing.T) {
+func TestGroupIsInvalidatedAsAWhole_D1(t *testing.T) {
 	c := open(t, 1<<20)
 	first, second := c.Group(Answers, "acme", "notes"), c.Group(Answers, "acme", "notes")
 	for _, g := range []*Group{first, second} {
@@ -42,7 +42,7 @@ func TestAGroupIsForgottenTogether_D1(t *testing.T) {
 	}
 }
 
-func TestAGroupRemembersItsKeysInBounds(t *testing.T) {
+func TestGroupKeyListIsBounded(t *testing.T) {
 	c := open(t, 1<<30)
 	g := c.Group(Answers, "acme", "notes")
 	for i := range 3*maxGroup + 1 {
@@ -57,7 +57,7 @@ func TestAGroupRemembersItsKeysInBounds(t *testing.T) {
 	}
 }
 
-func TestNoCacheHasNoGroups(t *testing.T) {
+func TestNilCacheHasNoGroups(t *testing.T) {
 	var none *Cache
 	g := none.Group(Answers, "acme", "notes")
 	g.Put("to how", 100, "how")

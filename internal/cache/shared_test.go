@@ -79,7 +79,7 @@ func TestNodesShareValues_D1(t *testing.T) {
 }
 
 // Identical lookups query the second level once, and a miss there adds no further cost.
-func TestASecondLevelThatFailsCostsNothingButItself_D1(t *testing.T) {
+func TestSecondLevelFailuresDoNotFailLookups_D1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var asked atomic.Int64
 		between := storagetest.SharedCache{Fail: func() error {
@@ -109,7 +109,7 @@ func TestASecondLevelThatFailsCostsNothingButItself_D1(t *testing.T) {
 
 // D2: invalidation clears the local cache, and results of computations that started earlier are not stored
 // at either level.
-func TestWhatIsDroppedDoesNotComeBack_D2(t *testing.T) {
+func TestInvalidatedValuesAreNotStoredAgain_D2(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var between storagetest.SharedCache
 		c := node(t, &between, "")

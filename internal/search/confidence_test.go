@@ -8,7 +8,7 @@ import (
 )
 
 // C5: a result has low confidence if no hit matches the query well, lexically or semantically.
-func TestAnAnswerSaysWhenNothingSeemsToAnswer_C5(t *testing.T) {
+func TestWeakResultsHaveLowConfidence_C5(t *testing.T) {
 	v := indexOf(t, in("en", "leave", "parental leave takes twelve months",
 		.6, .8), in("en", "capital", "write the names in capital letters", .2, .98),
 		in("en", "soup", "the canteen has soup on mondays", .1, .995))

@@ -127,7 +127,7 @@ func both(t *testing.T, documents int) (with, without *search.View, outside *ext
 
 // C5, INV8: external vectors give the same results as local ones, and vectors of stale attempts are never
 // returned.
-func TestVectorsElsewhereFindTheSame_C5_INV8(t *testing.T) {
+func TestExternalVectorsGiveTheSameResults_C5_INV8(t *testing.T) {
 	with, without, outside := both(t, 300)
 	question := []pipeline.QueryVector{{Vector: []float32{1, 0, 0, 0, 0, 0, 0, 0}}}
 	for _, filter := range []string{"", `type = "type/3"`, `type != "type/3"`, `document = "d007"`, `document = "none"`} {
@@ -155,7 +155,7 @@ func TestVectorsElsewhereFindTheSame_C5_INV8(t *testing.T) {
 
 // C5: a filter reaches the external store as a list of attempts, and a response that is full of other
 // matches causes another request.
-func TestFiltersReachTheVectorsElsewhere_C5(t *testing.T) {
+func TestFiltersReachTheExternalStore_C5(t *testing.T) {
 	_, without, outside := both(t, 300)
 	q := search.Query{
 		Mode:       search.ModeVector,
@@ -181,7 +181,7 @@ func TestFiltersReachTheVectorsElsewhere_C5(t *testing.T) {
 }
 
 // E3: a failure of the external store is reported to the caller.
-func TestAFailureElsewhereIsTold_E3(t *testing.T) {
+func TestExternalStoreFailureIsReported_E3(t *testing.T) {
 	_, without, outside := both(t, 5)
 	outside.err = errors.New("away")
 	q := search.Query{

@@ -101,7 +101,7 @@ func TestC5_AnApplyIsSeenAtOnceAndOldViewsStayAsTheyWere(t *testing.T) {
 	}
 }
 
-func TestC4_VectorsComeBehindTheWordsAndNeverReviveADocument(t *testing.T) {
+func TestC4_LateVectorsAreAttachedAndNeverReviveADocument(t *testing.T) {
 	x := search.New(search.Options{})
 	defer x.Close()
 	seg := segment(t, doc("a", 1, "wheat", "rye"))

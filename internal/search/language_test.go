@@ -7,7 +7,7 @@ import (
 )
 
 // C5: the language of a short query is inferred from the documents that contain its words.
-func TestTheLanguageOfAQuestionIsToldFromWhatIsThere_C5(t *testing.T) {
+func TestQueryLanguageIsInferredFromTheIndex_C5(t *testing.T) {
 	var docs []search.SegmentDoc
 	for i, text := range []string{
 		"Jag byter lösenord i inställningarna och sparar det.", "Semester söker du hos din chef i god tid.",

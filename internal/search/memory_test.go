@@ -155,7 +155,7 @@ func TestN2_WithoutADiskVectorsStayInMemory(t *testing.T) {
 	}
 }
 
-func TestN2_TheColdestGivesWayBeforeVectorsGoToDisk(t *testing.T) {
+func TestN2_ColdestIndexIsEvictedBeforeVectorsSpill(t *testing.T) {
 	m := capped(t, 1<<30)
 	opt := Options{Memory: m, Evict: (*Index).Close}
 	cold, coldest, hot := grown(t, opt), grown(t, opt), grown(t, opt)

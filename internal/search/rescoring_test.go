@@ -20,7 +20,7 @@ func attachSecond(t *testing.T, x *search.Index, d search.SegmentDoc, vectors ..
 
 // Three documents tie under the first model. The rescoring model separates two of them. The third has no
 // rescoring vector, and ranks between them.
-func TestC5_TheSecondModelTellsCandidatesApart(t *testing.T) {
+func TestC5_RescoringSeparatesTiedCandidates(t *testing.T) {
 	x := search.New(search.Options{})
 	defer x.Close()
 	good, bad := in("", "good", "oats", 0.6, 0.8), in("", "bad", "oats", 0.6, 0.8)
@@ -79,7 +79,7 @@ func TestC5_TheSecondModelTellsCandidatesApart(t *testing.T) {
 }
 
 // A new index copies rescoring vectors from the old one, because they are not stored anywhere else.
-func TestSecondVectorsAreHandedOn(t *testing.T) {
+func TestRescoringVectorsCarryOverToANewIndex(t *testing.T) {
 	d := doc("a", 1, "one", "two", "three")
 	d.RescoringVectors = [][]float32{{0.6, 0.8}, nil, {-1, 0}}
 	v := indexOf(t, doc("first", 1, "x"), d)
@@ -98,7 +98,7 @@ func TestSecondVectorsAreHandedOn(t *testing.T) {
 	}
 }
 
-func TestSecondVectorsThatDoNotFitAreRefused(t *testing.T) {
+func TestMismatchedRescoringVectorsAreRejected(t *testing.T) {
 	for name, vectors := range map[string][][]float32{
 		"too few": {{1}}, "not a number": {{float32(math.NaN())}, nil}, "empty": {{}, {1}},
 	} {

@@ -237,7 +237,7 @@ func TestC5_TheGuideLeadsToThePlaceOfATerm(t *testing.T) {
 }
 
 // With explain, no candidates are pruned.
-func TestC5_FewCandidatesByWordsGiveTheHitsOfAll(t *testing.T) {
+func TestC5_PruningKeywordCandidatesChangesNoHit(t *testing.T) {
 	r := rand.New(rand.NewPCG(4, 1))
 	v, fewer := skewedView(t, r), 0
 	for range 200 {

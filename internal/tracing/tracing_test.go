@@ -14,7 +14,7 @@ import (
 const parent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 
 // An unsampled span leaves the context unchanged, allocates nothing, and accepts every method call.
-func TestF3_WhatIsNotRecordedCostsNothing(t *testing.T) {
+func TestF3_UnsampledSpansCostNothing(t *testing.T) {
 	none := tracing.New(sdk.NewTracerProvider(), 0)
 	ctx := t.Context()
 	for name, begin := range map[string]func() (context.Context, tracing.Span){

@@ -181,7 +181,7 @@ func TestL3_BracketsQuotedFromAPassageStayText(t *testing.T) {
 	}
 }
 
-func TestL3_WhatIsInNoPassageIsNoLinkAndHTMLStaysText(t *testing.T) {
+func TestL3_UnknownURLsAreNotLinkedAndHTMLIsEscaped(t *testing.T) {
 	for written, want := range map[string]string{
 		"See [the keys](" + knownAddress + ").":       "See [the keys](" + knownAddress + ").",
 		"See ![the keys](" + knownAddress + ").":      "See [the keys](" + knownAddress + ").",
@@ -346,7 +346,7 @@ func checkShown(t *testing.T, written string) {
 }
 
 // For any model output, the rendered Markdown has no HTML, no image and no link that is not in a passage.
-func TestL3_NothingThatAModelWritesIsMoreThanText(t *testing.T) {
+func TestL3_ModelOutputCannotInjectMarkup(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for range 600 {
 		if checkShown(t, scrambled(r)+[]string{"", "$$" + scrambled(r) + "$$" + scrambled(r)}[r.IntN(2)]); t.Failed() {
@@ -356,7 +356,7 @@ func TestL3_NothingThatAModelWritesIsMoreThanText(t *testing.T) {
 }
 
 // Statement boundaries do not depend on how the stream is split.
-func TestL3_PiecesHaveNoInfluenceOnStatements(t *testing.T) {
+func TestL3_StatementsDoNotDependOnStreamSplits(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	for range 100 {
 		written := scrambled(r) + "It opens at 8 [2]. Ask [1]. " + scrambled(r)

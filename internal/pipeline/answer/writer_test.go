@@ -201,7 +201,7 @@ func TestL3_AnEndlessAnswerIsCut(t *testing.T) {
 	<-gone
 }
 
-func TestL3_WhoeverAskedMayLeave(t *testing.T) {
+func TestL3_CallerCanCancelAnAnswer(t *testing.T) {
 	s := answertest.Start(t, "")
 	s.SetHandler(func(w http.ResponseWriter, r *http.Request, _ answertest.Request) {
 		answertest.Begin(w)

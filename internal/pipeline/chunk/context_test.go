@@ -106,7 +106,7 @@ func TestC4_ALongCellIsCutBetweenSentencesWithItsRowAndColumn(t *testing.T) {
 }
 
 // A header that is large beside its rows must not make the text many times longer.
-func TestC4_WhatIsRepeatedHasABound(t *testing.T) {
+func TestC4_RepeatedHeadersAreBounded(t *testing.T) {
 	rows := strings.Split(strings.Repeat("|1|2|\n", 20_000), "\n")
 	for _, name := range []string{strings.Repeat("wide ",
 		70), strings.Repeat("wide ", 400), "a" + strings.Repeat(" ", 10_000) + "b"} {

@@ -97,7 +97,7 @@ func TestRemoteBatchesAndKeepsTheOrder(t *testing.T) {
 	}
 }
 
-func TestWhateverIsWrongWithAServiceMayPass(t *testing.T) {
+func TestServiceErrorsAreRetryable(t *testing.T) {
 	status := func(code int, header ...string) http.HandlerFunc {
 		return func(w http.ResponseWriter, _ *http.Request) {
 			if len(header) == 2 {

@@ -7,7 +7,7 @@ import (
 
 // Queries are short, so language detection is unreliable. A non-English query would get a meaningless
 // vector.
-func TestTheSecondModelAnswersQuestionsInEnglish_C5(t *testing.T) {
+func TestRescorerSupportsEnglishQueries_C5(t *testing.T) {
 	s := NewRescorer()
 	known, questions := 0, readSet(t, paraphrases).Questions
 	for _, q := range questions {

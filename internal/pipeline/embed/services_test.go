@@ -74,7 +74,7 @@ func passages(n int, text string) []Input {
 
 // Whatever a service answers to too many texts, too long ones or one that it does not
 // like, everything else is embedded, and what was found out is not found out again.
-func TestARefusalCostsAtMostTheTextThatIsRefused(t *testing.T) {
+func TestRejectionOnlyAffectsTheRejectedText(t *testing.T) {
 	long := strings.Repeat("all pumps of hall seven need oil ", 60)
 	for name, c := range map[string]struct {
 		refuse func(r embeddingRequest) (int, string)
@@ -146,7 +146,7 @@ func TestARefusalCostsAtMostTheTextThatIsRefused(t *testing.T) {
 }
 
 // E4: a service that refuses everything is not the texts' fault.
-func TestAServiceThatRefusesEverythingIsAwayAndComesBack_E4(t *testing.T) {
+func TestServiceThatRejectsEverythingIsUnavailableAndRecovers_E4(t *testing.T) {
 	status := http.StatusBadRequest
 	f := &fake{t: t, refuse: func(embeddingRequest) (int, string) { return status, `{"detail":"Model 'm' not found"}` }}
 	r := f.start(RemoteConfig{})
@@ -175,7 +175,7 @@ func TestAServiceThatRefusesEverythingIsAwayAndComesBack_E4(t *testing.T) {
 }
 
 // E2: the rate that a service allows is kept to without giving up what is under way.
-func TestARateLimitIsBorneForAMoment_E2(t *testing.T) {
+func TestShortRateLimitsAreWaitedOut_E2(t *testing.T) {
 	n := 0
 	f := &fake{t: t, refuse: func(embeddingRequest) (int, string) {
 		if n++; n <= 2 {
@@ -195,7 +195,7 @@ func TestARateLimitIsBorneForAMoment_E2(t *testing.T) {
 }
 
 // Some services refuse encoding_format, and some shorten vectors only if they are asked to.
-func TestTheFormIsTheOneThatTheServiceTakes(t *testing.T) {
+func TestRequestFormatIsNegotiated(t *testing.T) {
 	f := &fake{t: t, refuse: func(r embeddingRequest) (int, string) {
 		switch {
 		case r.Encoding != "":
@@ -216,7 +216,7 @@ func TestTheFormIsTheOneThatTheServiceTakes(t *testing.T) {
 }
 
 // E2: a slow service gets smaller batches and longer timeouts.
-func TestRequestsKeepToThePaceOfTheService_E2(t *testing.T) {
+func TestBatchSizeAndTimeoutAdaptToLatency_E2(t *testing.T) {
 	var p adaptiveLimits
 	now := time.Now()
 	if n := p.batch(20, now); n != 20 {
@@ -378,7 +378,7 @@ func TestRequestsHaveTheFormOfTheService(t *testing.T) {
 }
 
 // The service need not be configured if the URL identifies one that accepts only its own format.
-func TestTheAddressTellsTheService(t *testing.T) {
+func TestServiceIsInferredFromTheURL(t *testing.T) {
 	for address, want := range map[string]struct {
 		service  Service
 		endpoint string
@@ -406,7 +406,7 @@ func TestTheAddressTellsTheService(t *testing.T) {
 }
 
 // A query that is too long for the service is truncated, rather than falling back to keyword search.
-func TestALongQuestionIsCutOff(t *testing.T) {
+func TestLongQueryIsTruncated(t *testing.T) {
 	f := &fake{t: t, refuse: func(r embeddingRequest) (int, string) {
 		if words(r) > 100 {
 			return 413, ""

@@ -63,7 +63,7 @@ func Recorded(t testing.TB, c Config) (f *Fetcher, refused func() []string) {
 }
 
 // The guard runs on the socket, so only the address that is actually dialled decides.
-func TestB1_TheSocketAsksTheGuard(t *testing.T) {
+func TestB1_GuardRunsOnTheSocket(t *testing.T) {
 	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

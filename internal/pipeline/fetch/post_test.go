@@ -61,7 +61,7 @@ func TestB1_PostsAreUnderTheSameGuard(t *testing.T) {
 }
 
 // Post reports the response status and reuses one connection, whatever the size of the body.
-func TestPostsTellWhatTheAddressSays(t *testing.T) {
+func TestPostReportsTheResponseStatus(t *testing.T) {
 	var connections atomic.Int32
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
@@ -113,7 +113,7 @@ func TestPostsTellWhatTheAddressSays(t *testing.T) {
 }
 
 // A post to an unresponsive endpoint ends at the timeout.
-func TestPostsEndWhenNobodyAnswers(t *testing.T) {
+func TestPostTimesOut(t *testing.T) {
 	base, port := serve(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	c := local(port)
 	c.Timeout = 50 * time.Millisecond

@@ -48,7 +48,7 @@ func TestB1_C3_TunnelsToIPv4AreNotDialled(t *testing.T) {
 
 // B1, C3: a host that may parse as an address or as a name is checked by the dialled address, whatever the
 // resolver returns.
-func TestB1_C3_HostsInDisguiseAreJudgedByTheAddressDialled(t *testing.T) {
+func TestB1_C3_ObfuscatedHostsAreCheckedByTheDialledAddress(t *testing.T) {
 	loose := func(_ context.Context, host string) ([]netip.Addr, error) { // as inet_aton would
 		return []netip.Addr{netip.MustParseAddr("127.0.0.1")}, nil
 	}
@@ -135,7 +135,7 @@ func TestB1_ASilentResolverTimesOut(t *testing.T) {
 }
 
 // B1, C3: error causes are logged, so they must not contain the URL, which may be signed, or the response.
-func TestB1_C3_ErrorsQuoteNoURLAndNoAnswer(t *testing.T) {
+func TestB1_C3_ErrorsContainNoURLOrResponse(t *testing.T) {
 	base, port := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/resets":

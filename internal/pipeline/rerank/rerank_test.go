@@ -16,7 +16,7 @@ import (
 )
 
 // Each service gets its own request format, and its response is parsed whatever its field names.
-func TestEachServiceIsAskedInItsForm(t *testing.T) {
+func TestEachServiceGetsItsRequestFormat(t *testing.T) {
 	const names, tei = `{"results":[{"index":1,"relevance_score":0.9},{"index":0,"relevance_score":0.2}]}`, `[{"index":1,"score":0.9},{"index":0,"score":0.2}]`
 	for name, c := range map[string]struct {
 		config Config
@@ -70,7 +70,7 @@ func TestEachServiceIsAskedInItsForm(t *testing.T) {
 }
 
 // E4: searches do not wait for a service that is known to be down, and it is probed in the background.
-func TestAServiceThatIsAwayIsNotWaitedFor_E4(t *testing.T) {
+func TestUnavailableServiceFailsFast_E4(t *testing.T) {
 	var away atomic.Bool
 	var asked atomic.Int32
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -107,7 +107,7 @@ func TestAServiceThatIsAwayIsNotWaitedFor_E4(t *testing.T) {
 	}
 }
 
-func TestAnswersThatMakeNoSenseAreRefused(t *testing.T) {
+func TestInvalidResponsesAreRejected(t *testing.T) {
 	for _, answer := range []string{``, `{}`, `[]`, `"no"`, `[{"index":0,"score":1}]`, `[{"index":0,"score":1},{"index":0,"score":1}]`,
 		`[{"index":0,"score":1},{"index":2,"score":1}]`, `[{"index":0,"score":1},{"index":1}]`} {
 		if got, err := parseScores([]byte(answer), 2); err == nil {

@@ -23,7 +23,7 @@ func askForPicture(ctx context.Context, p *Pool, f recognizer) (*pipeline.Parsed
 	return p.Parse(ctx, Request{Data: strings.NewReader(picture), Size: int64(len(picture)), OCR: f})
 }
 
-func TestTimeForOCRIsBesideThatOfTheParserAndBounded_K4(t *testing.T) {
+func TestOCRHasItsOwnTimeLimit_K4(t *testing.T) {
 	var g grace
 	resume := g.pause(drawTime, drawTime/2)
 	if cpu, wall := g.granted(); cpu != drawTime/2 || wall < cpu {
@@ -54,7 +54,7 @@ func TestTimeForOCRIsBesideThatOfTheParserAndBounded_K4(t *testing.T) {
 	wantReason(t, err, parse.ReasonTimeout)
 }
 
-func TestAJobThatIsGivenUpDuringOCRIsNoCrash_K4(t *testing.T) {
+func TestCancelingDuringOCRIsNotACrash_K4(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	_, err := askForPicture(
 		ctx,

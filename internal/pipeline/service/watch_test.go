@@ -15,7 +15,7 @@ import (
 
 // E2: an unavailable service is probed with backoff, or after its Retry-After. The log gets one line per
 // distinct error, not one per probe.
-func TestAServiceIsAskedAgainWhenItWantsToBe_E2(t *testing.T) {
+func TestProbesBackOffAndHonorRetryAfter_E2(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
 		limited := &pipeline.Error{

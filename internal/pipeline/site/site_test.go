@@ -409,7 +409,7 @@ func (s *slowHost) FetchChanged(ctx context.Context, url string, _ fetch.Validat
 }
 
 // K2: the per-host concurrency limit and crawl delay apply across all crawls on a node.
-func TestAHostIsAskedPolitely_K2(t *testing.T) {
+func TestCrawlsRespectPerHostLimits_K2(t *testing.T) {
 	for _, delay := range []time.Duration{0, 5 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			s, start := &slowHost{}, time.Now()
