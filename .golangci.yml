@@ -179,7 +179,7 @@ linters:
           # website declares the settings of the crawler in internal/pipeline/site.
           files: ["**/internal/connector/**", "!**/connectortest/*.go", "!**/website/*.go", "!$test"]
           list-mode: lax
-          allow: [granary.dev/granary/internal/connector, granary.dev/granary/internal/ctxtime, granary.dev/granary/internal/s3, granary.dev/granary/client/sources]
+          allow: [granary.dev/granary/internal/connector, granary.dev/granary/internal/ctxtime, granary.dev/granary/internal/s3, granary.dev/granary/client/sources, granary.dev/granary/client/backoff]
           deny:
             - {pkg: granary.dev/granary, desc: "a connector knows only its source"}
             - {pkg: os, desc: "a connector uses neither the server's environment nor its files"}
@@ -190,7 +190,7 @@ linters:
         breaker:
           files: ["**/internal/breaker/*.go", "!$test"]
           list-mode: strict
-          allow: [$gostd, github.com/failsafe-go/failsafe-go]
+          allow: [$gostd, github.com/failsafe-go/failsafe-go, granary.dev/granary/client/backoff]
         protocol:
           files: ["**/cluster/protocol/*.go", "!$test"]
           deny:
@@ -294,6 +294,10 @@ linters:
           allow: [granary.dev/granary/client, granary.dev/granary/proto/gen/granary/v1]
           deny:
             - {pkg: granary.dev/granary, desc: "programs that import it get nothing of the server"}
+        backoff:
+          files: ["**/client/backoff/*.go", "!$test"]
+          list-mode: strict
+          allow: [$gostd]
         cli-backup:
           # Verifying a backup and restoring it into an empty store need no server.
           files: ["**/cmd/internal/cli/backup/*.go", "!$test"]

@@ -1,10 +1,7 @@
 package client
 
 import (
-	"context"
 	"errors"
-	"math/rand/v2"
-	"net"
 	"time"
 
 	"connectrpc.com/connect/v2"
@@ -67,63 +64,4 @@ func explain(err error) error {
 		}
 	}
 	return e
-}
-
-const (
-	// budget is how long the pauses between tries of one call may last together.
-	budget       = 30 * time.Second
-	firstPause   = 200 * time.Millisecond
-	longestPause = 5 * time.Second
-)
-
-// retry repeats a call until it succeeds, fails permanently, or exhausts the retry budget.
-func retry(ctx context.Context, try func() error) error {
-	left := budget
-	for n := 0; ; n++ {
-		err := explain(try())
-		pause, again := pauseAfter(err, n)
-		if !again || pause > left || ctx.Err() != nil {
-			return err
-		}
-		left -= pause
-		if sleep(ctx, pause) != nil {
-			return err
-		}
-	}
-}
-
-// pauseAfter reports whether to retry a call, and the backoff. A quota error is retried only if the server
-// says when the quota resets.
-func pauseAfter(err error, n int) (time.Duration, bool) {
-	e, ok := errors.AsType[*Error](err)
-	switch {
-	case !ok, notThere(err):
-		return 0, false
-	case e.Code == connect.CodeUnavailable:
-	case e.Code == connect.CodeResourceExhausted && (e.RetryAfter > 0 || e.Reason == "BUSY"):
-	default:
-		return 0, false
-	}
-	if e.RetryAfter > 0 {
-		return e.RetryAfter, true
-	}
-	pause := min(longestPause, firstPause<<min(n, 10))
-	return pause/2 + rand.N(pause/2+1), true
-}
-
-// notThere reports whether no connection was made.
-func notThere(err error) bool {
-	op, ok := errors.AsType[*net.OpError](err)
-	return ok && op.Op == "dial"
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

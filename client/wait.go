@@ -9,6 +9,7 @@ import (
 
 	"connectrpc.com/connect/v2"
 
+	"granary.dev/granary/client/backoff"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -42,7 +43,8 @@ func (k *KB) Wait(ctx context.Context, documents ...*granaryv1.Document) error {
 // WaitFinal blocks until a local model has replaced the interim vectors of all processed documents. Call it after
 // [KB.Wait] and before evaluating search. It fails with the reason MODEL_MISSING if the server lacks the model.
 func (k *KB) WaitFinal(ctx context.Context) error {
-	for pause := 250 * time.Millisecond; ; pause = min(pause*3/2, 15*time.Second) {
+	poll := backoff.Exponential{Initial: 250 * time.Millisecond, Max: 15 * time.Second, Factor: 1.5}
+	for n := 0; ; n++ {
 		res, err := Call(ctx, k.client.kbs.GetKnowledgeBase, &granaryv1.GetKnowledgeBaseRequest{Name: k.ID})
 		generations := res.GetKnowledgeBase().GetGenerations()
 		at := slices.IndexFunc(generations, func(g *granaryv1.Generation) bool { return g.GetInterimCount() > 0 })
@@ -56,7 +58,7 @@ func (k *KB) WaitFinal(ctx context.Context) error {
 				Message: "The server lacks the model " + g.GetModel() + "; pull it and restart the server.",
 			}
 		}
-		if err := sleep(ctx, pause); err != nil {
+		if err := sleep(ctx, poll.Delay(n)); err != nil {
 			return err
 		}
 	}

@@ -69,13 +69,13 @@ func (k *KB) messages(
 				yield(nil, ctx.Err())
 				return
 			}
-			pause, again := pauseAfter(err, failures)
+			pause, again := Retrier{}.Delay(err, failures)
 			if !again {
 				if !met || !lost(err) {
 					yield(nil, err)
 					return
 				}
-				pause = min(longestPause, firstPause<<min(failures, 10))
+				pause = retryBackoff.Delay(failures)
 			}
 			_ = sleep(ctx, pause) // the next stream tells of its end
 		}
@@ -120,7 +120,7 @@ var errSilent = errors.New("client: the server stopped sending heartbeats")
 
 // lost reports whether a stream ended for want of a connection: the server's own verdict counts.
 func lost(err error) bool {
-	if err == nil || errors.Is(err, errSilent) || notThere(err) {
+	if err == nil || errors.Is(err, errSilent) || isDialError(err) {
 		return true
 	}
 	rpc, ok := errors.AsType[*connect.Error](err)

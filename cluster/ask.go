@@ -56,8 +56,8 @@ func (n *Node) Ask(ctx context.Context, id Identity, msg proto.Message) (proto.M
 		default:
 			return got.reply, got.err
 		}
-		if waits && !pause(ctx, moveBackoff(moves), deadline, s.replaced) ||
-			!waits && !pause(ctx, backoff(try-1), deadline, nil) {
+		if waits && !pause(ctx, moveDelay(moves), deadline, s.replaced) ||
+			!waits && !pause(ctx, retryDelay(try-1), deadline, nil) {
 			return got.reply, got.err
 		}
 		if !deadline.IsZero() {

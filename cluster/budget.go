@@ -1,16 +1,20 @@
 package cluster
 
 import (
-	"math/rand/v2"
 	"sync/atomic"
 	"time"
+
+	"granary.dev/granary/client/backoff"
 )
 
-// An Ask is retried at most twice, with a random backoff whose bound grows from 5 ms to 200 ms.
-const (
-	maxRetries   = 2
-	retryInitial = 5 * time.Millisecond
-	retryMost    = 200 * time.Millisecond
+// maxRetries limits the retries of an Ask that count against the retry budget.
+const maxRetries = 2
+
+var (
+	// retryBackoff has a large factor, so that the few retries reach its maximum.
+	retryBackoff = backoff.Exponential{Initial: 5 * time.Millisecond, Max: 200 * time.Millisecond, Factor: 8}
+	// moveBackoff is for calls that found no owner.
+	moveBackoff = backoff.Exponential{Initial: 5 * time.Millisecond, Max: 200 * time.Millisecond}
 )
 
 // The retry budget limits retries to a tenth of the load. Each Ask earns a tenth of a retry, up to a burst of ten.
@@ -50,25 +54,11 @@ func (b *retryBudget) spend() bool {
 	}
 }
 
-// backoff returns the delay before retry n, counted from 1: full jitter, uniform in [0, min(200 ms, 5 ms × 8ⁿ⁻¹)). The
-// factor is large so that the few retries reach the bound.
-func backoff(n int) time.Duration {
-	most := retryInitial
-	for range n - 1 {
-		most = min(most*8, retryMost)
-	}
-	return rand.N(most)
-}
+// retryDelay returns the delay before retry n, counted from 1.
+func retryDelay(n int) time.Duration { return backoff.FullJitter(retryBackoff.Delay(n - 1)) }
 
-// moveBackoff returns the delay before retry n of a call that found no owner: jitter in [½, 1) of min(200 ms, 5 ms ×
-// 2ⁿ⁻¹).
-func moveBackoff(n int) time.Duration {
-	most := retryMost
-	if n < 7 {
-		most = min(most, retryInitial<<(n-1))
-	}
-	return most/2 + rand.N(most/2)
-}
+// moveDelay returns the delay before retry n, counted from 1, of a call that found no owner.
+func moveDelay(n int) time.Duration { return backoff.EqualJitter(moveBackoff.Delay(n - 1)) }
 
 // Bounds of a rejection's retry-after hint.
 const (

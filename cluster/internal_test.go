@@ -72,14 +72,14 @@ func TestBackoffStaysBelowItsBounds(t *testing.T) {
 	for n, most := range map[int]time.Duration{1: 5 * time.Millisecond, 2: 40 * time.Millisecond, 3: 200 * time.Millisecond} {
 		var longest time.Duration
 		for range 1000 {
-			d := backoff(n)
+			d := retryDelay(n)
 			if d < 0 || d >= most {
-				t.Fatalf("backoff(%d) = %v, want below %v", n, d, most)
+				t.Fatalf("retryDelay(%d) = %v, want below %v", n, d, most)
 			}
 			longest = max(longest, d)
 		}
 		if longest < most*9/10 {
-			t.Errorf("backoff(%d) stays below %v, it should fill %v", n, longest, most)
+			t.Errorf("retryDelay(%d) stays below %v, it should fill %v", n, longest, most)
 		}
 	}
 }

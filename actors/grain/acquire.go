@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"granary.dev/granary/client/backoff"
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
@@ -37,16 +38,13 @@ type acquired struct {
 	proof lease
 }
 
-const (
-	acquireBackoff    = 10 * time.Millisecond // first backoff; doubles with each attempt
-	maxAcquireBackoff = 150 * time.Millisecond
-)
+var acquireBackoff = backoff.Exponential{Initial: 10 * time.Millisecond, Max: 150 * time.Millisecond}
 
 // acquire takes ownership of the grain. It retries until ctx ends while the previous owner may still serve
 // reads, or while the store has a different cluster view. It returns errMoved once the node's own view
 // places the grain elsewhere.
 func (c *Core) acquire(ctx context.Context) (acquired, error) {
-	for wait := acquireBackoff; ; wait = min(2*wait, maxAcquireBackoff) {
+	for attempt := 0; ; attempt++ {
 		// Each attempt uses a fresh claim: its tenure, which shortens the wait, grows with the views that
 		// the node has seen.
 		claim, ok := c.cfg.Owner.Claim(c.id)
@@ -55,7 +53,7 @@ func (c *Core) acquire(ctx context.Context) (acquired, error) {
 		}
 		sent := c.cfg.lease()
 		fence, head, err := c.cfg.Store.Acquire(ctx, c.id, claim)
-		delay := wait
+		delay := acquireBackoff.Delay(attempt)
 		held, isHeld := errors.AsType[*storeapi.HeldError](err)
 		switch {
 		case err == nil:

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
+
+	"granary.dev/granary/client/backoff"
 )
 
 // Backoff is a protoactor supervisor strategy with exponential backoff. The delay before restart n is
@@ -105,14 +107,7 @@ func (b *Backoff) scheduleRestart(delay time.Duration, supervisor actor.Supervis
 
 // delay returns the delay after the nth failure, without jitter.
 func (b *Backoff) delay(failure int) time.Duration {
-	grown := float64(b.Initial)
-	for range failure - 1 {
-		grown *= b.Factor
-		if grown >= float64(b.Max) {
-			return b.Max
-		}
-	}
-	return min(time.Duration(grown), b.Max)
+	return backoff.Exponential{Initial: b.Initial, Max: b.Max, Factor: b.Factor}.Delay(failure - 1)
 }
 
 func (b *Backoff) jittered(d time.Duration) time.Duration {

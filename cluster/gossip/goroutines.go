@@ -9,13 +9,11 @@ import (
 	"io"
 	"runtime/pprof"
 	"time"
+
+	"granary.dev/granary/client/backoff"
 )
 
-const (
-	profileKey      = "granary-gossip"
-	pollFirst       = 10 * time.Millisecond
-	maxPollInterval = 80 * time.Millisecond // each poll lists all goroutines of the process
-)
+const profileKey = "granary-gossip"
 
 var errGoroutines = errors.New("gossip: memberlist goroutines are still running")
 
@@ -28,10 +26,14 @@ func (g goroutines) do(ctx context.Context, f func()) {
 	pprof.Do(ctx, pprof.Labels(profileKey, g.label), func(context.Context) { f() })
 }
 
+// pollBackoff spaces out the polls, because each lists all goroutines of the process.
+var pollBackoff = backoff.Exponential{Initial: 10 * time.Millisecond, Max: 80 * time.Millisecond}
+
 // wait returns when none is left, or fails when its sleeps add up to timeout. Time in which the whole process was
 // paused does not count, because no goroutine could exit in it.
 func (g goroutines) wait(timeout time.Duration) error {
-	for pause := pollFirst; ; pause = min(2*pause, maxPollInterval) {
+	for polls := 0; ; polls++ {
+		pause := pollBackoff.Delay(polls)
 		<-time.After(pause) // sleep first: the library has only just told them to exit
 		switch running, err := g.anyRunning(); {
 		case err != nil:

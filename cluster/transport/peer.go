@@ -3,10 +3,11 @@ package transport
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"granary.dev/granary/client/backoff"
 )
 
 // peer is the client's state for one node: at most one link, or the result of the last dial.
@@ -120,14 +121,11 @@ func (p *peer) failed(cause error) {
 	if p.failures == 0 {
 		p.client.logger.Info("cannot reach node", "addr", p.addr, "error", cause)
 	}
-	wait := p.client.backoff
-	if p.failures < 5 { // 10 ms doubled five times is above the maximum
-		wait = min(wait, firstBackoff<<p.failures)
-	}
+	wait := backoff.Exponential{Initial: firstBackoff, Max: p.client.backoff}.Delay(p.failures)
 	p.failures++
 	p.cause = cause
 	// Jitter keeps nodes that lost a peer together from reconnecting together.
-	p.retryAt = time.Now().Add(wait/2 + rand.N(wait/2))
+	p.retryAt = time.Now().Add(backoff.EqualJitter(wait))
 }
 
 // ended handles a closed link. After a long-lived link the next call redials immediately, because the node may have

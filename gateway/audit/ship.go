@@ -9,16 +9,15 @@ import (
 	"sync"
 	"time"
 
+	"granary.dev/granary/client/backoff"
 	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
 const (
-	shipBatch      = 512
-	shipTime       = 30 * time.Second // one batch may take this long
-	shipGather     = 200 * time.Millisecond
-	shipBackoff    = 500 * time.Millisecond // initial backoff; doubles
-	maxShipBackoff = 15 * time.Second
+	shipBatch  = 512
+	shipTime   = 30 * time.Second // one batch may take this long
+	shipGather = 200 * time.Millisecond
 )
 
 // shipper tracks the segments on disk and the read position.
@@ -151,10 +150,13 @@ func gather(ctx context.Context, quit <-chan struct{}) {
 	}
 }
 
+var shipBackoff = backoff.Exponential{Initial: 500 * time.Millisecond, Max: 15 * time.Second}
+
 // deliver sends a batch to the store, and retries until it succeeds. It reports false if ctx ended.
 func (l *Log) deliver(ctx context.Context, batch []storeapi.Access) bool {
 	l.shipping.Store(batch[0].Time.UnixNano())
-	for wait, warned := shipBackoff, false; ; wait = min(2*wait, maxShipBackoff) {
+	warned := false
+	for failures := 0; ; failures++ {
 		try, cancel := context.WithTimeout(ctx, shipTime)
 		err := l.cfg.Store.PutAccesses(try, batch)
 		cancel()
@@ -170,7 +172,7 @@ func (l *Log) deliver(ctx context.Context, batch []storeapi.Access) bool {
 			warned = true
 			l.log.Warn("cannot ship the audit log to the store; buffering it on local disk", slog.Any("error", err))
 		}
-		if ctxtime.Sleep(ctx, wait) != nil {
+		if ctxtime.Sleep(ctx, shipBackoff.Delay(failures)) != nil {
 			return false
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"granary.dev/granary/client/backoff"
 	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
@@ -65,12 +66,11 @@ type Grains interface {
 	Ask(ctx context.Context, kind, tenant, id string, msg proto.Message) (proto.Message, error)
 }
 
-// A stream or an import retries while a grain moves, which takes seconds, and gives up after RetryTimeout.
-const (
-	RetryTimeout = 30 * time.Second
-	MinBackoff   = 50 * time.Millisecond
-	MaxBackoff   = 2 * time.Second
-)
+// RetryTimeout is how long a stream or an import retries while a grain moves, which takes seconds.
+const RetryTimeout = 30 * time.Second
+
+// Backoff has the delays between those retries.
+var Backoff = backoff.Exponential{Initial: 50 * time.Millisecond, Max: 2 * time.Second}
 
 // IsTransient reports whether a retry may succeed after err.
 func IsTransient(err error) bool {

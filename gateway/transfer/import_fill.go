@@ -6,12 +6,12 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"math/rand/v2"
 	"slices"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"granary.dev/granary/client/backoff"
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
@@ -137,24 +137,23 @@ func (im *importer) claim(sha string) (storeapi.BlobInfo, error) {
 
 // ask sends a keyed operation, and retries while its owner moves.
 func (im *importer) ask(m *nodev1.KnowledgeBaseCall, key string) (*nodev1.KnowledgeBaseReply, error) {
-	backoff, since := rpc.MinBackoff, time.Now()
+	since := time.Now()
 	from := im.ctx
 	if m.GetAddDocument() != nil {
 		var span tracing.Span
 		from, span = im.Tracer.StartLinked(im.ctx, "import_document")
 		defer span.End("")
 	}
-	for {
+	for failures := 0; ; failures++ {
 		ctx, cancel := context.WithTimeout(from, rpc.DefaultUnaryTime)
 		reply, err := im.AskForImport(ctx, im.spec.GetKnowledgeBaseId(), m, key)
 		cancel()
 		if err == nil || !rpc.IsTransient(err) || im.ctx.Err() != nil || time.Since(since) > rpc.RetryTimeout {
 			return reply, err
 		}
-		if err := ctxtime.Sleep(im.ctx, rand.N(backoff)+backoff/2); err != nil {
+		if err := ctxtime.Sleep(im.ctx, backoff.CenteredJitter(rpc.Backoff.Delay(failures))); err != nil {
 			return nil, err
 		}
-		backoff = min(2*backoff, rpc.MaxBackoff)
 	}
 }
 

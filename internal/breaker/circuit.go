@@ -9,6 +9,8 @@ import (
 
 	"github.com/failsafe-go/failsafe-go/bulkhead"
 	"github.com/failsafe-go/failsafe-go/circuitbreaker"
+
+	"granary.dev/granary/client/backoff"
 )
 
 // Phase says whether a breaker allows calls.
@@ -296,7 +298,8 @@ func (c *circuit) scheduleProbe(base time.Duration) time.Duration {
 
 // probeLoop probes the service until the breaker closes.
 func (c *circuit) probeLoop(ctx context.Context, probe func(context.Context) error, pause time.Duration) {
-	for base := firstProbeDelay; ; {
+	delays := backoff.Exponential{Initial: firstProbeDelay, Max: maxProbeDelay}
+	for failures := 0; ; {
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
@@ -321,8 +324,8 @@ func (c *circuit) probeLoop(ctx context.Context, probe func(context.Context) err
 			if c.current.Phase == HalfOpen {
 				c.record(failed, kindOf(err))
 			}
-			base = min(2*base, maxProbeDelay)
-			pause = c.scheduleProbe(base)
+			failures++
+			pause = c.scheduleProbe(delays.Delay(failures))
 		}
 		c.mu.Unlock()
 	}

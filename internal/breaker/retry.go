@@ -2,11 +2,12 @@ package breaker
 
 import (
 	"context"
-	"math/rand/v2"
 	"time"
 
 	"github.com/failsafe-go/failsafe-go"
 	"github.com/failsafe-go/failsafe-go/retrypolicy"
+
+	"granary.dev/granary/client/backoff"
 )
 
 // A call is retried at most twice, with exponential backoff and full jitter.
@@ -14,6 +15,8 @@ const (
 	maxRetries     = 2
 	initialBackoff = 50 * time.Millisecond
 )
+
+var retryBackoff = backoff.Exponential{Initial: initialBackoff, Max: 200 * time.Millisecond}
 
 // Retry is [Breaker.Run] for an idempotent call. It retries a failure if the deadline and the
 // node's retry budget allow. It returns the error of the last call that was made.
@@ -32,7 +35,7 @@ func (b *Breaker) Retry(ctx context.Context, call func(context.Context) error) e
 		if tries > 0 {
 			b.circuit.countRetry()
 		}
-		pause = rand.N(initialBackoff << tries)
+		pause = backoff.FullJitter(retryBackoff.Delay(tries))
 		tries++
 		last = err
 		return err

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"granary.dev/granary/client/backoff"
 	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/testkit/childproc"
 )
@@ -21,11 +22,10 @@ const (
 	readyTimeout = 60 * time.Second
 	// drainTimeout is how long a node may take to drain before it is killed.
 	drainTimeout = 40 * time.Second
-	// restartDelay is the delay before a crashed node is restarted. It doubles each time that the node crashes
-	// again within a minute.
-	restartDelay    = 5 * time.Second
-	maxRestartDelay = time.Minute
 )
+
+// restartBackoff delays the restart of a crashed node. It grows while the node crashes again within a minute.
+var restartBackoff = backoff.Exponential{Initial: 5 * time.Second, Max: time.Minute}
 
 // node is the configuration of one node, which outlives restarts of its process.
 type node struct {
@@ -105,8 +105,7 @@ func (n *node) awaitReady(ctx context.Context) error {
 
 // supervise restarts the node whenever it crashes, until ctx is canceled.
 func (n *node) supervise(ctx context.Context, logf func(string, ...any)) {
-	pause := restartDelay
-	for {
+	for crashes := 0; ; crashes++ {
 		began := time.Now()
 		select {
 		case <-n.process.Exited():
@@ -119,13 +118,13 @@ func (n *node) supervise(ctx context.Context, logf func(string, ...any)) {
 			return
 		}
 		if time.Since(began) > time.Minute {
-			pause = restartDelay
+			crashes = 0
 		}
+		pause := restartBackoff.Delay(crashes)
 		logf("%s exited (%v); restarting in %v", n.name, err, pause)
 		if ctxtime.Sleep(ctx, pause) != nil {
 			return
 		}
-		pause = min(2*pause, maxRestartDelay)
 		if err := n.start(); err != nil {
 			logf("%v", err)
 			return

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"granary.dev/granary/client/backoff"
 	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/storage/postgres"
 )
@@ -77,14 +78,15 @@ func (r *Runner) AwaitRevocations(ctx context.Context) {
 // retryForEach takes one step of each recovery, until it succeeds or ctx ends.
 func (r *Runner) retryForEach(ctx context.Context, step func(context.Context, *Failover) error) {
 	for _, f := range r.failovers {
-		for delay := recoveryPoll; ctx.Err() == nil; delay = min(2*delay, time.Minute) {
+		delays := backoff.Exponential{Initial: recoveryPoll, Max: time.Minute}
+		for failures := 0; ctx.Err() == nil; failures++ {
 			err := step(ctx, f)
 			if err == nil || ctx.Err() != nil {
 				break
 			}
 
 			r.env.Logger.Warn("recovery after a database failover is incomplete; retrying", "error", err)
-			_ = ctxtime.Sleep(ctx, delay) // the loop checks the context
+			_ = ctxtime.Sleep(ctx, delays.Delay(failures)) // the loop checks the context
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
+	"granary.dev/granary/client/backoff"
 	"granary.dev/granary/internal/ctxtime"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -99,8 +100,8 @@ func (l *Load) call(what string, f func(context.Context, *Clients) error) bool {
 		if !l.retry || !isRetryable(err) || ctx.Err() != nil {
 			break
 		}
-		// the loop checks the context
-		_ = ctxtime.Sleep(ctx, min(10*time.Millisecond<<min(tries, 5), 250*time.Millisecond))
+		delay := backoff.Exponential{Initial: 10 * time.Millisecond, Max: 250 * time.Millisecond}.Delay(tries)
+		_ = ctxtime.Sleep(ctx, delay) // the loop checks the context
 	}
 	l.last.Store(int64(time.Since(start)))
 	l.mu.Lock()

@@ -2,13 +2,13 @@ package content
 
 import (
 	"context"
-	"math/rand/v2"
 	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"granary.dev/granary/client/backoff"
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
@@ -82,7 +82,7 @@ type watcher struct {
 func (w *watcher) run(ctx context.Context) error {
 	w.sent = time.Now()
 	var failing time.Time // since when reads fail
-	backoff, idle := rpc.MinBackoff, rpc.MinBackoff
+	var failures, idleReads int
 	for {
 		asked := time.Now()
 		result, err := w.read(ctx)
@@ -90,19 +90,20 @@ func (w *watcher) run(ctx context.Context) error {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case err == nil:
-			failing, backoff = time.Time{}, rpc.MinBackoff
+			failing = time.Time{}
+			failures = 0
 			if err := w.deliver(ctx, result); err != nil {
 				return err
 			}
-			if time.Since(asked) < rpc.MinBackoff && len(result.GetEvents())+len(result.GetProgress()) == 0 &&
+			if time.Since(asked) < rpc.Backoff.Initial && len(result.GetEvents())+len(result.GetProgress()) == 0 &&
 				result.GetScannedRevision() == 0 {
 				// A grain that cannot wait must not make this a busy loop.
-				if err := ctxtime.Sleep(ctx, idle); err != nil {
+				if err := ctxtime.Sleep(ctx, rpc.Backoff.Delay(idleReads)); err != nil {
 					return err
 				}
-				idle = min(2*idle, rpc.MaxBackoff)
+				idleReads++
 			} else {
-				idle = rpc.MinBackoff
+				idleReads = 0
 			}
 		case !rpc.IsTransient(err):
 			return err
@@ -113,10 +114,10 @@ func (w *watcher) run(ctx context.Context) error {
 			if time.Since(failing) > rpc.RetryTimeout {
 				return err
 			}
-			if err := ctxtime.Sleep(ctx, rand.N(backoff)+backoff/2); err != nil {
+			if err := ctxtime.Sleep(ctx, backoff.CenteredJitter(rpc.Backoff.Delay(failures))); err != nil {
 				return err
 			}
-			backoff = min(2*backoff, rpc.MaxBackoff)
+			failures++
 		}
 		if w.started && time.Since(w.sent) >= w.heartbeat {
 			if err := w.beat(ctx); err != nil {

@@ -2,11 +2,11 @@ package embed
 
 import (
 	"context"
-	"math/rand/v2"
 	"time"
 	"unicode"
 	"unicode/utf8"
 
+	"granary.dev/granary/client/backoff"
 	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/service"
@@ -19,7 +19,6 @@ const (
 	healthyWindow = time.Minute
 	// How long a call waits out rate limiting before the document is requeued.
 	maxRateLimitWait = 5 * time.Second
-	initialBackoff   = 250 * time.Millisecond
 	// How long the parts of a request wait for a per-minute limit. Giving up would discard the
 	// parts of a text that are done, and the next attempt would get no further.
 	maxPartWait = 2 * time.Minute
@@ -147,13 +146,16 @@ func (t *bisector) embedHalves(ctx context.Context, text string) ([][][]float32,
 	return [][][]float32{append(parts[0][:len(parts[0]):len(parts[0])], parts[1]...)}, nil
 }
 
+// rateLimitBackoff applies if the service sends no Retry-After. The wait ends before it reaches its maximum.
+var rateLimitBackoff = backoff.Exponential{Initial: 250 * time.Millisecond, Max: 2 * maxPartWait}
+
 // requestWithBackoff embeds passages, and waits out rate limiting for a short time.
 func (t *bisector) requestWithBackoff(ctx context.Context, texts []string) ([][]float32, error) {
 	waited, maxWait := time.Duration(0), maxRateLimitWait
 	if t.patient {
 		maxWait = maxPartWait
 	}
-	for wait := initialBackoff; ; wait *= 2 {
+	for failures := 0; ; failures++ {
 		vectors, err := t.r.request(ctx, texts, passage)
 		if isTooLarge(err) {
 			t.patient = true
@@ -164,7 +166,7 @@ func (t *bisector) requestWithBackoff(ctx context.Context, texts []string) ([][]
 		}
 		pause, asked := service.RetryAfter(err)
 		if !asked {
-			pause = wait/2 + rand.N(wait/2)
+			pause = backoff.EqualJitter(rateLimitBackoff.Delay(failures))
 		}
 		waited += pause
 		if waited > maxWait {

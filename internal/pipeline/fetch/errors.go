@@ -10,10 +10,9 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"strconv"
-	"strings"
 	"time"
 
+	"granary.dev/granary/client/backoff"
 	"granary.dev/granary/internal/pipeline"
 )
 
@@ -76,19 +75,8 @@ func statusError(resp *http.Response) error {
 
 // RetryAfter returns how long a response asks to wait, at most a day; 0 if it does not say.
 func RetryAfter(resp *http.Response) time.Duration {
-	return retryAfter(resp.Header.Get("Retry-After"), time.Now())
-}
-
-// retryAfter reads seconds or a date.
-func retryAfter(v string, now time.Time) time.Duration {
-	const day = 24 * time.Hour
-	if n, err := strconv.ParseUint(strings.TrimSpace(v), 10, 32); err == nil {
-		return min(time.Duration(n)*time.Second, day)
-	}
-	if t, err := http.ParseTime(v); err == nil {
-		return min(max(t.Sub(now), 0), day)
-	}
-	return 0
+	delay, _ := backoff.ParseRetryAfter(resp.Header.Get("Retry-After"), time.Now(), 24*time.Hour)
+	return delay
 }
 
 // transportError classifies a failed request. parent is the caller's context; its cancellation is

@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"time"
 
+	"granary.dev/granary/client/backoff"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/tracing"
 )
@@ -176,7 +177,7 @@ func (c *Client) TransportError(parent, within context.Context, err error) error
 func (c *Client) statusError(resp *http.Response) error {
 	status := readStatusError(resp.StatusCode, resp.Body)
 	var cause error = status
-	if after, ok := parseRetryAfter(resp.Header.Get("Retry-After"), time.Now()); ok {
+	if after, ok := backoff.ParseRetryAfter(resp.Header.Get("Retry-After"), time.Now(), maxRetryAfter); ok {
 		cause = &RetryAfterError{After: after, Err: cause}
 	}
 	switch code := resp.StatusCode; {

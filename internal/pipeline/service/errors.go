@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
-	"strconv"
 	"strings"
 	"time"
 )
@@ -140,17 +139,6 @@ var ErrResponseTooLong = errors.New("response too long")
 
 // Error implements error.
 func (e *StatusError) Error() string { return fmt.Sprintf("status %d%s", e.Code, e.Detail) }
-
-// parseRetryAfter reads seconds or an HTTP date.
-func parseRetryAfter(header string, now time.Time) (time.Duration, bool) {
-	if seconds, err := strconv.ParseFloat(header, 64); err == nil && seconds >= 0 {
-		return time.Duration(min(seconds, maxRetryAfter.Seconds()) * float64(time.Second)), true
-	}
-	if at, err := http.ParseTime(header); err == nil {
-		return min(max(at.Sub(now), 0), maxRetryAfter), true
-	}
-	return 0, false
-}
 
 // keyVariable is the environment variable that may have the key.
 func (c *Client) keyVariable() string { return "GRANARY_" + strings.ToUpper(c.Settings) + "_API_KEY" }

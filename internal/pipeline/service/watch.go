@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"granary.dev/granary/client/backoff"
 	"granary.dev/granary/internal/breaker"
 	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/pipeline"
@@ -89,14 +90,14 @@ func (w *Watch) MarkUnavailable(err error) {
 	w.ended.Go(func() { w.probeLoop(ctx, pause) })
 }
 
-// recordOutage records the cause and returns the delay until the next probe: backoff, or the
+// recordOutage records the cause and returns the delay until the next probe: delay, or the
 // server's Retry-After if longer. The caller holds the lock.
-func (w *Watch) recordOutage(err error, backoff time.Duration) time.Duration {
+func (w *Watch) recordOutage(err error, delay time.Duration) time.Duration {
 	if w.state.Err == nil || pipeline.ReasonOf(w.state.Err) != pipeline.ReasonOf(err) {
 		w.log.Warn(w.name+" is unavailable; "+w.impact, "error", err)
 	}
 	asked, _ := RetryAfter(err)
-	pause := max(backoff, asked)
+	pause := max(delay, asked)
 	w.state.Err, w.state.RetryAt = err, time.Now().Add(pause)
 	w.breaker.ForceOpen(pipeline.ReasonOf(err), w.state.RetryAt)
 	return pause
@@ -104,18 +105,18 @@ func (w *Watch) recordOutage(err error, backoff time.Duration) time.Duration {
 
 // probeLoop probes until the service recovers.
 func (w *Watch) probeLoop(ctx context.Context, pause time.Duration) {
-	for backoff := firstProbeDelay; ; {
+	delays := backoff.Exponential{Initial: firstProbeDelay, Max: maxProbeDelay}
+	for failures := 1; ; failures++ {
 		if ctxtime.Sleep(ctx, pause) != nil {
 			return
 		}
 		err := w.probe(ctx)
-		backoff = min(2*backoff, maxProbeDelay)
 		w.mu.Lock()
 		if ctx.Err() != nil { // recovered or closed
 			w.mu.Unlock()
 			return
 		}
-		pause = w.recordOutage(err, backoff)
+		pause = w.recordOutage(err, delays.Delay(failures))
 		w.mu.Unlock()
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"granary.dev/granary/client"
 	"granary.dev/granary/cmd/internal/cli/output"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -61,9 +62,9 @@ func (f *EventFollower) Run(ctx context.Context) error {
 		if got {
 			failures = 0
 		}
-		pause, retryable := f.Session.retryDelay(err, failures)
+		pause, retryable := f.Session.retrier().Delay(err, failures)
 		if !retryable {
-			pause = Backoff(failures)
+			pause = client.Backoff(failures)
 		}
 		if failures == 0 {
 			f.Lost(lostText(err))
@@ -133,7 +134,7 @@ func (f *EventFollower) resumable(err error) bool {
 	case connect.CodeUnavailable:
 		return f.responded || !IsDialError(err)
 	case connect.CodeResourceExhausted:
-		_, retryable := f.Session.retryDelay(err, 0)
+		_, retryable := f.Session.retrier().Delay(err, 0)
 		return retryable
 	case connect.CodeUnauthenticated, connect.CodePermissionDenied, connect.CodeNotFound, connect.CodeUnimplemented:
 		return false

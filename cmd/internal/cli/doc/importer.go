@@ -230,7 +230,7 @@ func (im *importer) awaitProcessing(ctx context.Context) error {
 			return im.reportUnprocessed(ctx)
 		}
 		im.showProgress(pending)
-		if err := im.session.Sleep(ctx, cmdutil.Backoff(n/3)); err != nil {
+		if err := im.session.Sleep(ctx, client.Backoff(n/3)); err != nil {
 			return err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"granary.dev/granary/client"
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/cli/output"
 	"granary.dev/granary/cmd/internal/cli/resource"
@@ -248,7 +249,7 @@ func awaitProcessed(ctx context.Context, s *cmdutil.Session, out *output.Printer
 			out.Notef("documents now: %s", output.CountsText(counts))
 			return nil
 		}
-		if err := s.Sleep(ctx, cmdutil.Backoff(min(n, 10))); err != nil {
+		if err := s.Sleep(ctx, client.Backoff(n)); err != nil {
 			return err
 		}
 	}

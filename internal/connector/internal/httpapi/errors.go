@@ -7,10 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strconv"
-	"strings"
 	"time"
 
+	"granary.dev/granary/client/backoff"
 	"granary.dev/granary/internal/connector"
 	"granary.dev/granary/internal/ctxtime"
 )
@@ -29,7 +28,8 @@ func StatusOf(err error) int {
 
 // StatusError classifies a response that is no success. Its body is not quoted, because it may echo the request.
 func StatusError(resp *http.Response) *connector.Error {
-	e := &connector.Error{Err: Status(resp.StatusCode), RetryAfter: retryAfter(resp.Header.Get("Retry-After"))}
+	retryAfter, _ := backoff.ParseRetryAfter(resp.Header.Get("Retry-After"), time.Now(), 24*time.Hour)
+	e := &connector.Error{Err: Status(resp.StatusCode), RetryAfter: retryAfter}
 	switch code := resp.StatusCode; {
 	case code == http.StatusUnauthorized:
 		e.Kind, e.Message = connector.WrongCredentials, "the server rejected the credentials"
@@ -49,17 +49,6 @@ func StatusError(resp *http.Response) *connector.Error {
 	}
 	e.Message += fmt.Sprintf(" (%v)", e.Err)
 	return e
-}
-
-func retryAfter(value string) time.Duration {
-	const day = 24 * time.Hour
-	if n, err := strconv.ParseUint(strings.TrimSpace(value), 10, 32); err == nil {
-		return min(time.Duration(n)*time.Second, day)
-	}
-	if t, err := http.ParseTime(value); err == nil {
-		return min(max(time.Until(t), 0), day)
-	}
-	return 0
 }
 
 // TransportError classifies a request without a complete response. The cause's text is left out, because it
@@ -149,14 +138,20 @@ func Retry(ctx context.Context, cfg connector.Config, try func() error) error {
 	}
 }
 
+// The number of attempts ends these sequences before they reach their maximum.
+var (
+	throttledBackoff   = backoff.Exponential{Initial: time.Second, Max: time.Hour}
+	unavailableBackoff = backoff.Exponential{Initial: 200 * time.Millisecond, Max: time.Hour}
+)
+
 // retryDelay returns how long to wait after a failed attempt, or false to give up.
 func retryDelay(err error, attempt int) (time.Duration, bool) {
 	switch e, ok := errors.AsType[*connector.Error](err); {
 	case !ok || e.RetryAfter > connector.MaxWait:
 	case e.Kind == connector.Throttled:
-		return max(time.Second<<(attempt-1), e.RetryAfter), attempt < throttledAttempts
+		return max(throttledBackoff.Delay(attempt-1), e.RetryAfter), attempt < throttledAttempts
 	case e.Kind == connector.Unavailable:
-		return max(100*time.Millisecond<<attempt, e.RetryAfter), attempt < attempts
+		return max(unavailableBackoff.Delay(attempt-1), e.RetryAfter), attempt < attempts
 	}
 	return 0, false
 }
