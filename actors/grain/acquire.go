@@ -51,20 +51,24 @@ func (c *Core) acquire(ctx context.Context) (acquired, error) {
 		if !ok {
 			return acquired{}, errMoved
 		}
+
 		sent := c.cfg.lease()
 		fence, head, err := c.cfg.Store.Acquire(ctx, c.id, claim)
+
 		delay := acquireBackoff.Delay(attempt)
 		held, isHeld := errors.AsType[*storeapi.HeldError](err)
 		switch {
 		case err == nil:
 			return acquired{fence: fence, head: head, proof: c.cfg.prove(sent)}, nil
 		case isHeld:
+			// The store knows when the previous owner's read lease ends, and waiting longer gains nothing.
 			delay = max(min(delay, held.RetryAfter), time.Millisecond)
 		case errors.Is(err, storeapi.ErrNotPlaced):
 			c.cfg.Owner.RefreshView()
 		default:
 			return acquired{}, err
 		}
+
 		if err := Sleep(ctx, delay); err != nil {
 			return acquired{}, err
 		}

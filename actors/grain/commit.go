@@ -103,13 +103,16 @@ func (c *Core) Enqueue(s State, from Origin, events []kb.Event) (*Write, error) 
 	if err := kb.Fit(c.cfg.Format(), events); err != nil {
 		return nil, err
 	}
+
 	w := &Write{Events: make([]storeapi.Event, len(events))}
-	now, hash := c.cfg.Now(), c.hash
+	now := c.cfg.Now()
+	hash := c.hash
 	for i, ev := range events {
 		typ, data, err := event.Encode(ev)
 		if err != nil {
 			return nil, err
 		}
+
 		e := storeapi.Event{
 			Seq:       c.head + int64(i) + 1,
 			Time:      now,
@@ -119,8 +122,10 @@ func (c *Core) Enqueue(s State, from Origin, events []kb.Event) (*Write, error) 
 			RequestID: from.requestID,
 			Remote:    from.remote,
 		}
+		// Each event's hash covers its predecessor's, so that the audit chain detects a changed journal.
 		hash = storeapi.Link(hash, c.id, e)
 		e.Hash = hash
+
 		if err := s.ApplyEvent(e, ev); err != nil {
 			// The state rejected what the rules decided. That is a bug, and the state may be half updated,
 			// so the activation must end.
@@ -129,20 +134,30 @@ func (c *Core) Enqueue(s State, from Origin, events []kb.Event) (*Write, error) 
 			c.Tell(&brokenMsg{})
 			return nil, c.broken
 		}
+
 		w.Events[i] = e
-		if blob := claimedBlob(ev); blob != "" {
-			w.claim = append(w.claim, blob)
-		}
-		switch ev := ev.(type) {
-		case *tenant.FileAdded:
-			w.files = append(w.files, storeapi.File{ID: ev.ID, Expires: ev.ExpireAt, Data: data})
-		case *tenant.FileDeleteRequested:
-			w.droppedFiles = append(w.droppedFiles, ev.ID)
-		}
+		w.addRowsOf(ev, data)
 	}
-	c.head, c.hash = c.head+int64(len(events)), hash
+
+	c.head += int64(len(events))
+	c.hash = hash
 	c.queue = append(c.queue, w)
 	return w, nil
+}
+
+// addRowsOf adds the changes outside the journal that must be in the same transaction as an event. data is the
+// event's encoding.
+func (w *Write) addRowsOf(ev kb.Event, data []byte) {
+	if blob := claimedBlob(ev); blob != "" {
+		w.claim = append(w.claim, blob)
+	}
+
+	switch ev := ev.(type) {
+	case *tenant.FileAdded:
+		w.files = append(w.files, storeapi.File{ID: ev.ID, Expires: ev.ExpireAt, Data: data})
+	case *tenant.FileDeleteRequested:
+		w.droppedFiles = append(w.droppedFiles, ev.ID)
+	}
 }
 
 // EnqueueCounters queues a commit of counters without events. To commit counters with events, add them to
@@ -176,59 +191,97 @@ func claimedBlob(e kb.Event) string {
 	return ""
 }
 
-// Flush starts a commit of the queued writes, unless one is in flight.
+// Flush starts a commit of the queued writes, unless one is in flight. The writes that queue up meanwhile form
+// the next one (group commit).
 func (c *Core) Flush() {
 	if c.broken != nil || len(c.inflight) > 0 || len(c.queue) == 0 {
 		return
 	}
-	n, events := 0, 0
-	for n < len(c.queue) && (n == 0 || events+len(c.queue[n].Events) <= MaxBatchEvents) {
-		events += len(c.queue[n].Events)
-		n++
-	}
-	c.inflight, c.queue = c.queue[:n:n], c.queue[n:]
+
+	n := countFitting(c.queue)
+	c.inflight = c.queue[:n:n]
+	c.queue = c.queue[n:]
+
 	b := storeapi.Batch{Head: c.committed}
-	var span tracing.Span // the commit appears in the trace of its first traced call
 	for _, w := range c.inflight {
-		if !span.Recorded() {
-			span = w.Span
-		}
-		b.Events = append(b.Events, w.Events...)
-		b.ClaimBlobs = append(b.ClaimBlobs, w.claim...)
-		// the store deletes first, then sets
-		b.SetCounters = append(without(b.SetCounters, w.ClearCounters), w.SetCounters...)
-		b.ClearCounters = append(b.ClearCounters, w.ClearCounters...)
-		b.SetFiles = append(b.SetFiles, w.files...)
-		b.DropFiles = append(b.DropFiles, w.droppedFiles...)
-		b.Tombstones = append(b.Tombstones, w.Tombstones...)
-		b.AddReceipts = append(b.AddReceipts, w.Receipts...)
-		b.Usage = storeapi.AddUsage(b.Usage, w.Usage...)
-		b.SetWakeups = append(b.SetWakeups, w.Wakeups...)
-		if w.idem != nil {
-			b.Idempotency = append(b.Idempotency, *w.idem)
-		}
-		for _, e := range w.Effects {
-			updateDeadLetters(&b, e, w.Events[0].Time) // the events of a write share one time
-		}
+		w.addTo(&b)
 	}
+
 	// The state already includes the writes that did not fit. It may show no pending work although this
 	// batch alone leaves some.
-	c.setWakeup(&b, c.grain.HasPendingWork() || len(c.queue) > 0 && c.id.Kind == KindKB)
-	ctx := span.In(context.Background())
+	mayLeaveWork := len(c.queue) > 0 && c.id.Kind == KindKB
+	c.setWakeup(&b, c.grain.HasPendingWork() || mayLeaveWork)
+
+	// A commit serves many callers, so none of them may cancel it.
+	ctx := firstSpan(c.inflight).In(context.Background())
 	if c.isBatchable(b) {
 		ctx = storeapi.Batchable(ctx)
 	}
 	go c.commit(ctx, c.fence, c.owned, b)
 }
 
+// countFitting returns how many writes from the front of the queue fit into one commit. The first always does,
+// because a write is never split.
+func countFitting(queue []*Write) int {
+	events := 0
+	for i, w := range queue {
+		events += len(w.Events)
+		if i > 0 && events > MaxBatchEvents {
+			return i
+		}
+	}
+	return len(queue)
+}
+
+// addTo adds the write to a batch, after the writes that it already has.
+func (w *Write) addTo(b *storeapi.Batch) {
+	b.Events = append(b.Events, w.Events...)
+	b.Tombstones = append(b.Tombstones, w.Tombstones...)
+	if w.idem != nil {
+		b.Idempotency = append(b.Idempotency, *w.idem)
+	}
+
+	// The store deletes counters before it sets any, so a value that an earlier write set would survive its
+	// deletion.
+	b.SetCounters = append(without(b.SetCounters, w.ClearCounters), w.SetCounters...)
+	b.ClearCounters = append(b.ClearCounters, w.ClearCounters...)
+
+	b.ClaimBlobs = append(b.ClaimBlobs, w.claim...)
+	b.SetFiles = append(b.SetFiles, w.files...)
+	b.DropFiles = append(b.DropFiles, w.droppedFiles...)
+	b.AddReceipts = append(b.AddReceipts, w.Receipts...)
+	b.Usage = storeapi.AddUsage(b.Usage, w.Usage...)
+	b.SetWakeups = append(b.SetWakeups, w.Wakeups...)
+
+	for _, e := range w.Effects {
+		updateDeadLetters(b, e, w.Events[0].Time) // the events of a write share one time
+	}
+}
+
+// firstSpan returns the span of the first traced call. The commit appears in that call's trace.
+func firstSpan(writes []*Write) (span tracing.Span) {
+	for _, w := range writes {
+		if !span.Recorded() {
+			span = w.Span
+		}
+	}
+	return span
+}
+
 // isBatchable reports whether a batch holds only background steps of a backlog, and no reply waits for it
 // yet.
 func (c *Core) isBatchable(b storeapi.Batch) bool {
 	g, ok := c.grain.(backlogger)
-	return ok && len(c.queue) == 0 &&
-		!slices.ContainsFunc(b.Events, func(e storeapi.Event) bool { return e.Principal != System.Principal }) &&
-		!slices.ContainsFunc(c.inflight, func(w *Write) bool { return len(w.dependents) > 0 }) &&
-		g.Backlogged()
+	if !ok || len(c.queue) > 0 {
+		return false
+	}
+
+	isRequested := func(e storeapi.Event) bool { return e.Principal != System.Principal }
+	isAwaited := func(w *Write) bool { return len(w.dependents) > 0 }
+	if slices.ContainsFunc(b.Events, isRequested) || slices.ContainsFunc(c.inflight, isAwaited) {
+		return false
+	}
+	return g.Backlogged()
 }
 
 // without removes the named counters from list.
@@ -245,13 +298,17 @@ func (c *Core) commit(ctx context.Context, fence storeapi.Fence, owned bool, b s
 	if !owned {
 		m.err = c.acquireFor(m, b.Head)
 	}
+
 	if m.err == nil {
 		ctx, cancel := context.WithTimeout(ctx, CommitTimeout)
 		defer cancel()
+
+		// A successful append also proves ownership, which renews the read lease.
 		sent := c.cfg.lease()
 		m.err = c.cfg.Store.Append(ctx, m.fence, b)
 		m.proof = c.cfg.prove(sent)
 	}
+
 	c.Tell(m)
 }
 
@@ -259,17 +316,21 @@ func (c *Core) commit(ctx context.Context, fence storeapi.Fence, owned bool, b s
 func (c *Core) acquireFor(m *committedMsg, head int64) error {
 	ctx, cancel := context.WithTimeout(context.Background(), CommitTimeout)
 	defer cancel()
+
 	got, err := c.acquire(ctx)
 	switch {
 	case isMoved(err):
 		return err
 	case err != nil:
+		// Nothing was appended, so the batch is not in doubt even if the acquisition is.
 		return fmt.Errorf("%w: %w", storeapi.ErrUnavailable, err)
 	case got.head != head:
 		c.releaseOnce(got.fence)
 		return storeapi.ErrFenced // another activation wrote meanwhile
 	}
-	m.fence, m.owned = got.fence, true
+
+	m.fence = got.fence
+	m.owned = true
 	return nil
 }
 
@@ -277,33 +338,44 @@ func (c *Core) acquireFor(m *committedMsg, head int64) error {
 // the activation and fails all writes, except those in doubt.
 func (c *Core) settle(m *committedMsg) []*Write {
 	if m.owned {
-		c.fence, c.owned = m.fence, true
+		c.fence = m.fence
+		c.owned = true
 	}
 	c.cfg.Failures.note(c.id, stepCommit, m.err, time.Now)
-	done := c.inflight
-	if m.err == nil {
-		c.inflight = nil
-		c.trust(m.proof)
-		for _, w := range done {
-			c.committed += int64(len(w.Events))
-		}
-		return done
+
+	if m.err != nil {
+		c.failCommit(m.err)
+		return nil
 	}
-	c.Log().Error("commit failed; ending the activation", "error", m.err, "head", c.committed)
+
+	done := c.inflight
+	c.inflight = nil
+	c.trust(m.proof)
+	for _, w := range done {
+		c.committed += int64(len(w.Events))
+	}
+	return done
+}
+
+// failCommit ends the activation, because its state includes events that the journal may lack.
+func (c *Core) failCommit(err error) {
+	c.Log().Error("commit failed; ending the activation", "error", err, "head", c.committed)
 	if c.broken == nil {
 		c.broken = MovedError() // the error for calls outside this commit
 	}
 	c.failKeyed()
-	if errors.Is(m.err, storeapi.ErrInDoubt) {
-		return nil
+
+	if errors.Is(err, storeapi.ErrInDoubt) {
+		return // the writes stay in flight until recoverCommit has resolved them
 	}
+
+	writes := c.inflight
 	c.inflight = nil
-	failed := commitError(m.err)
-	for _, w := range done {
+	failed := commitError(err)
+	for _, w := range writes {
 		w.Finish(failed, c.broken)
 	}
 	c.failUnsent()
-	return nil
 }
 
 // failUnsent fails the writes that were never sent to the store, and the waiting reads.
@@ -313,6 +385,7 @@ func (c *Core) failUnsent() {
 	for _, w := range queue {
 		w.Finish(c.broken, c.broken)
 	}
+
 	c.failReads(c.broken)
 }
 
@@ -326,6 +399,8 @@ func (c *Core) AfterCommitted(f func(error)) {
 		f(c.broken)
 		return
 	}
+
+	// Writes commit in order, so it is enough to wait for the newest.
 	last := c.inflight
 	if len(c.queue) > 0 {
 		last = c.queue

@@ -187,8 +187,10 @@ func (c *Core) activate(ctx actor.Context) {
 // onCommitted continues after a commit.
 func (c *Core) onCommitted(ctx actor.Context, m *committedMsg) {
 	done := c.settle(m)
+	inDoubt := m.err != nil && len(c.inflight) > 0
+
 	switch {
-	case m.err != nil && len(c.inflight) > 0:
+	case inDoubt:
 		c.abandonWork(ctx)
 		c.failUnsent()
 		c.recoverCommit()

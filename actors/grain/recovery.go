@@ -25,38 +25,64 @@ type verdict struct {
 
 type resolvedMsg struct{ verdicts []verdict }
 
+// inDoubtCommit is what recovery needs of the mailbox's state.
+type inDoubtCommit struct {
+	fence  storeapi.Fence // under which the batch was sent
+	head   int64          // before the batch
+	writes []*Write
+}
+
+func (d inDoubtCommit) headIfApplied() int64 {
+	head := d.head
+	for _, w := range d.writes {
+		head += int64(len(w.Events))
+	}
+	return head
+}
+
 // recoverCommit resolves the writes in flight in the background, and leaves the grain released. Writes
 // without a caller need no verdict: the next load shows their outcome.
 func (c *Core) recoverCommit() {
 	c.phase = phaseRecovering
+
 	for _, w := range c.inflight {
 		if w.Answer == nil {
 			w.Finish(c.broken, c.broken)
 			w.Done = nil
 		}
+
+		// The dependents changed nothing themselves, so they can be retried at once.
 		for _, f := range w.dependents {
 			f(c.broken)
 		}
 		w.dependents = nil
 	}
-	fence, head, writes := c.fence, c.committed, c.inflight
+
+	commit := inDoubtCommit{fence: c.fence, head: c.committed, writes: c.inflight}
 	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	c.cancelPhase = cancel
 	go func() {
 		defer cancel()
-		m := &resolvedMsg{verdicts: make([]verdict, len(writes))}
-		for i := range m.verdicts {
-			m.verdicts[i].err = inDoubtError()
-		}
-		got, err := c.acquireWithRetry(ctx)
-		if err == nil {
-			c.resolveWrites(ctx, m.verdicts, fence, head, got, writes)
-			c.releaseOnce(got.fence)
-		} else {
-			c.Log().Warn("outcome of an in-doubt commit is unknown", "error", err, "head", head)
-		}
-		c.Tell(m)
+		c.Tell(&resolvedMsg{verdicts: c.resolve(ctx, commit)})
 	}()
+}
+
+// resolve returns a verdict for each write of a commit. It runs on its own goroutine.
+func (c *Core) resolve(ctx context.Context, commit inDoubtCommit) []verdict {
+	verdicts := make([]verdict, len(commit.writes))
+	for i := range verdicts {
+		verdicts[i].err = inDoubtError() // unless the journal proves otherwise
+	}
+
+	got, err := c.acquireWithRetry(ctx)
+	if err != nil {
+		c.Log().Warn("outcome of an in-doubt commit is unknown", "error", err, "head", commit.head)
+		return verdicts
+	}
+
+	c.resolveWrites(ctx, verdicts, commit, got)
+	c.releaseOnce(got.fence)
+	return verdicts
 }
 
 // acquireWithRetry acquires the grain, and retries while the store is unavailable.
@@ -73,34 +99,29 @@ func (c *Core) acquireWithRetry(ctx context.Context) (acquired, error) {
 }
 
 // resolveWrites compares the acquired head with the head before the batch, and fills out.
-func (c *Core) resolveWrites(
-	ctx context.Context,
-	out []verdict,
-	fence storeapi.Fence,
-	head int64,
-	got acquired,
-	writes []*Write,
-) {
-	n := 0
-	for _, w := range writes {
-		n += len(w.Events)
-	}
+func (c *Core) resolveWrites(ctx context.Context, out []verdict, commit inDoubtCommit, got acquired) {
+	noOwnerBetween := got.fence.Epoch == commit.fence.Epoch+1
+
 	switch {
-	case got.head == head:
-		for i, w := range writes {
+	case got.head == commit.head:
+		// No event was applied. A write of counters alone does not move the head, so it stays unknown.
+		for i, w := range commit.writes {
 			if len(w.Events) > 0 {
 				out[i].err = MovedError()
 			}
 		}
-	case got.fence.Epoch == fence.Epoch+1 && got.head == head+int64(n):
-		// No other activation came between, so this batch moved the head.
+
+	case noOwnerBetween && got.head == commit.headIfApplied():
+		// Only this batch can have moved the head.
 		for i := range out {
 			out[i].err = nil
 		}
+
 	default:
-		for i, w := range writes {
+		// Another activation may have written the new events, so only an idempotency record can tell.
+		for i, w := range commit.writes {
 			if w.idem != nil {
-				out[i] = c.resolveByKey(ctx, got.fence, head, w.idem.IdempotencyKey)
+				out[i] = c.resolveByKey(ctx, got.fence, commit.head, w.idem.IdempotencyKey)
 			}
 		}
 	}
@@ -115,10 +136,12 @@ func (c *Core) resolveByKey(ctx context.Context, f storeapi.Fence, head int64, k
 	case ok:
 		return verdict{recorded: &rec}
 	}
+
 	// A missing record proves "not applied" only if the journal still exists. An erasure also removes the
 	// records of applied writes.
 	page, err := c.cfg.Store.Events(ctx, c.id, head, 1)
-	if err != nil || len(page) == 0 || page[0].Seq != head+1 {
+	journalExists := err == nil && len(page) > 0 && page[0].Seq == head+1
+	if !journalExists {
 		return verdict{err: inDoubtError()}
 	}
 	return verdict{err: MovedError()}
@@ -128,6 +151,7 @@ func (c *Core) resolveByKey(ctx context.Context, f storeapi.Fence, head int64, k
 func (c *Core) onResolved(m *resolvedMsg) {
 	writes := c.inflight
 	c.inflight = nil
+
 	for i, w := range writes {
 		v := m.verdicts[i]
 		switch {
