@@ -37,27 +37,37 @@ func (n *Node) Ask(ctx context.Context, id Identity, msg proto.Message) (proto.M
 		return nil, err
 	}
 	n.budget.earn()
+
+	// The default timeout is a plain deadline, because a derived context would allocate on every call.
 	var deadline time.Time
 	var left time.Duration
 	if _, has := ctx.Deadline(); !has {
 		left = n.cfg.AskTimeout
 		deadline = time.Now().Add(left)
 	}
+
 	hash := id.Hash()
-	for try, moves := 1, 0; ; {
+	var retries, moves int
+	for {
 		s := n.snapshot.Load()
 		got := n.attempt(ctx, s, &id, hash, msg, deadline, left)
-		waits := got.retry == elsewhere && n.membership != nil
+
+		var delay time.Duration
+		var viewChanged <-chan struct{}
 		switch {
-		case waits:
+		case got.retry == retryElsewhere && n.membership != nil:
+			// A new view probably names the owner, so it cuts the wait short.
 			moves++
-		case n.mayRetry(ctx, got.retry, try):
-			try++
+			delay = moveDelay(moves)
+			viewChanged = s.replaced
+		case n.mayRetry(ctx, got.retry, retries):
+			retries++
+			delay = retryDelay(retries)
 		default:
 			return got.reply, got.err
 		}
-		if waits && !pause(ctx, moveDelay(moves), deadline, s.replaced) ||
-			!waits && !pause(ctx, retryDelay(try-1), deadline, nil) {
+
+		if !pause(ctx, delay, deadline, viewChanged) {
 			return got.reply, got.err
 		}
 		if !deadline.IsZero() {
@@ -70,24 +80,25 @@ func (n *Node) Ask(ctx context.Context, id Identity, msg proto.Message) (proto.M
 type retry uint8
 
 const (
-	never     retry = iota
-	ifSafe          // a grain received it
-	always          // no grain received it
-	elsewhere       // its grain is moving or has moved, and nothing was applied
+	retryNever     retry = iota
+	retryIfSafe          // a grain received it
+	retryAlways          // no grain received it
+	retryElsewhere       // its grain is moving or has moved, and nothing was applied
 )
 
-// answer is the result of one attempt.
-type answer struct {
+// attemptResult is the outcome of one attempt.
+type attemptResult struct {
 	reply proto.Message
 	err   error
 	retry retry
 }
 
-func (n *Node) mayRetry(ctx context.Context, again retry, try int) bool {
-	if again == never || try > maxRetries {
+// mayRetry reports whether to retry after the given number of earlier retries. If so, it charges the budget.
+func (n *Node) mayRetry(ctx context.Context, again retry, retries int) bool {
+	if again == retryNever || retries >= maxRetries {
 		return false
 	}
-	if again == ifSafe && !isSafe(ctx) {
+	if again == retryIfSafe && !isSafe(ctx) {
 		return false
 	}
 	return n.budget.spend()
@@ -105,20 +116,23 @@ func (n *Node) attempt(
 	msg proto.Message,
 	deadline time.Time,
 	left time.Duration,
-) answer {
-	if n.membership != nil && !s.local(hash, id.Tenant) {
+) attemptResult {
+	isRemote := n.membership != nil && !s.local(hash, id.Tenant)
+	if isRemote {
 		return n.attemptRemote(ctx, s, id, hash, msg, deadline)
 	}
+
 	w := n.waiters.Get().(*waiter)
 	c := &Call{request: msg, caller: ctx, deadline: deadline, wake: w.wake}
 	if again, err := n.send(c, id, hash); err != nil {
 		n.waiters.Put(w)
-		return answer{err: err, retry: again}
+		return attemptResult{err: err, retry: again}
 	}
+
 	err := w.wait(ctx, c, left)
 	n.waiters.Put(w) // reusable on every path, see waiter
 	if err != nil {
-		return answer{err: err}
+		return attemptResult{err: err}
 	}
 	return c.result(id)
 }
@@ -127,31 +141,35 @@ func (n *Node) attempt(
 func (n *Node) send(c *Call, id *Identity, hash uint64) (retry, error) {
 	for {
 		if !n.running() {
-			return never, n.notRunning(id)
+			return retryNever, n.notRunning(id)
 		}
 		if !n.snapshot.Load().local(hash, id.Tenant) {
-			return elsewhere, &Error{Reason: ReasonUnavailable, Identity: *id}
+			// The view has changed since the caller chose this node.
+			return retryElsewhere, &Error{Reason: ReasonUnavailable, Identity: *id}
 		}
+
 		a := n.registry.find(id, hash)
 		if a == nil {
 			// Identities in the registry were validated when they were added.
 			kind, err := n.check(id)
 			if err != nil {
-				return never, err
+				return retryNever, err
 			}
 			if n.registry.activate(kind, id, hash, c) {
-				return always, nil
+				return retryAlways, nil
 			}
 			continue // another caller activated it first, or the node is stopping
 		}
+
 		if taken, err := a.offer(c); taken {
-			return always, err
+			return retryAlways, err
 		}
 		// The grain has stopped. It leaves the registry under the same lock, so the next lookup finds a new activation
 		// or none.
 	}
 }
 
+// check validates an identity, and returns its kind.
 func (n *Node) check(id *Identity) (*Kind, error) {
 	if err := id.Validate(); err != nil {
 		return nil, err
@@ -163,6 +181,7 @@ func (n *Node) check(id *Identity) (*Kind, error) {
 	return kind, nil
 }
 
+// notRunning returns the error of a node that has not started yet, or has stopped.
 func (n *Node) notRunning(id *Identity) error {
 	if n.state.Load() == nodeNew {
 		return &Error{Reason: ReasonUnavailable, Identity: *id}
@@ -171,26 +190,26 @@ func (n *Node) notRunning(id *Identity) error {
 }
 
 // result converts a call's outcome into the result of Ask.
-func (c *Call) result(id *Identity) answer {
+func (c *Call) result(id *Identity) attemptResult {
 	switch c.outcome {
 	case byGrain:
 		if c.err != nil && notApplied(c.err) {
-			return answer{err: c.err, retry: elsewhere}
+			return attemptResult{err: c.err, retry: retryElsewhere}
 		}
-		return answer{reply: c.reply, err: c.err}
+		return attemptResult{reply: c.reply, err: c.err}
 	case byStop:
-		return answer{err: &Error{Reason: ReasonDeadLetter, Identity: *id}, retry: ifSafe}
+		return attemptResult{err: &Error{Reason: ReasonDeadLetter, Identity: *id}, retry: retryIfSafe}
 	case byMove:
 		if c.moved {
-			return answer{err: &Error{Reason: ReasonUnavailable, Identity: *id}, retry: elsewhere}
+			return attemptResult{err: &Error{Reason: ReasonUnavailable, Identity: *id}, retry: retryElsewhere}
 		}
-		return answer{err: &Error{Reason: ReasonUnavailable, Identity: *id}, retry: always}
+		return attemptResult{err: &Error{Reason: ReasonUnavailable, Identity: *id}, retry: retryAlways}
 	case byPanic:
-		return answer{err: &Error{Reason: ReasonPanicked, Identity: *id}}
+		return attemptResult{err: &Error{Reason: ReasonPanicked, Identity: *id}}
 	case byExpiry:
-		return answer{err: c.caller.Err()}
+		return attemptResult{err: c.caller.Err()}
 	default: // byNode
-		return answer{err: &Error{Reason: ReasonStopped, Identity: *id}}
+		return attemptResult{err: &Error{Reason: ReasonStopped, Identity: *id}}
 	}
 }
 
@@ -209,6 +228,7 @@ func pause(ctx context.Context, d time.Duration, deadline time.Time, replaced <-
 	if end, ok := ctx.Deadline(); ok && time.Until(end) <= d {
 		return false
 	}
+
 	select {
 	case <-time.After(d):
 	case <-replaced:

@@ -92,7 +92,8 @@ func TestACallWhoseContextIsOverIsNotHandedOver(t *testing.T) {
 	if c.start() {
 		t.Error("it was handed over")
 	}
-	if got := c.result(&Identity{}); !errors.Is(got.err, context.Canceled) || got.retry != never || len(c.wake) != 1 {
+	got := c.result(&Identity{})
+	if !errors.Is(got.err, context.Canceled) || got.retry != retryNever || len(c.wake) != 1 {
 		t.Errorf("answered with %+v, want the context's error and a wake-up", got)
 	}
 }

@@ -21,28 +21,31 @@ func (n *Node) attemptRemote(
 	hash uint64,
 	msg proto.Message,
 	deadline time.Time,
-) answer {
+) attemptResult {
 	if !n.running() {
-		return answer{err: n.notRunning(id)}
+		return attemptResult{err: n.notRunning(id)}
 	}
 	kind, err := n.check(id)
 	if err != nil {
-		return answer{err: err}
+		return attemptResult{err: err}
 	}
+
 	owner, ok := s.owner(hash, id.Tenant)
 	if !ok || owner == s.self {
 		// The grain has no owner yet, or this node is leaving or rejoining.
-		return answer{err: &Error{Reason: ReasonUnavailable, Identity: *id}, retry: elsewhere}
+		return attemptResult{err: &Error{Reason: ReasonUnavailable, Identity: *id}, retry: retryElsewhere}
 	}
+
 	request, err := proto.Marshal(msg)
 	if err != nil {
-		return answer{err: err}
+		return attemptResult{err: err}
 	}
 	if !deadline.IsZero() {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadline(ctx, deadline)
 		defer cancel()
 	}
+
 	addr, relay := n.membership.routeTo(s, owner)
 	ctx, span := startClientSpan(ctx, id, owner)
 	reply, err := n.membership.client.Call(ctx, addr, &nodev1.Call{
@@ -55,66 +58,73 @@ func (n *Node) attemptRemote(
 		Trace:   tracing.Parent(ctx),
 	})
 	span.End(failureOf(reply, err))
+
+	// A relayed call says nothing about the direct link to the owner.
 	if !relay {
 		n.membership.dim.record(owner, err)
 	}
+
 	if err != nil {
 		return n.classifyFailure(ctx, id, err)
 	}
-	return n.remoteAnswer(kind, id, reply)
+	return n.remoteResult(kind, id, reply)
 }
 
 // classifyFailure decides whether a call that got no response may be retried.
-func (n *Node) classifyFailure(ctx context.Context, id *Identity, err error) answer {
+func (n *Node) classifyFailure(ctx context.Context, id *Identity, err error) attemptResult {
 	switch {
 	case errors.Is(err, transport.ErrNotSent):
-		return answer{err: &Error{Reason: ReasonUnavailable, Identity: *id}, retry: elsewhere}
+		return attemptResult{err: &Error{Reason: ReasonUnavailable, Identity: *id}, retry: retryElsewhere}
 	case errors.Is(err, transport.ErrLost):
-		return answer{err: &Error{Reason: ReasonDeadLetter, Identity: *id}, retry: ifSafe}
+		return attemptResult{err: &Error{Reason: ReasonDeadLetter, Identity: *id}, retry: retryIfSafe}
 	case errors.Is(err, transport.ErrFull):
-		return answer{err: &Error{Reason: ReasonBusy, Identity: *id, RetryAfter: hintUnknown}, retry: always}
+		return attemptResult{
+			err:   &Error{Reason: ReasonBusy, Identity: *id, RetryAfter: hintUnknown},
+			retry: retryAlways,
+		}
 	case ctx.Err() != nil:
-		return answer{err: ctx.Err()}
+		return attemptResult{err: ctx.Err()}
 	}
-	return answer{err: err}
+	return attemptResult{err: err}
 }
 
-// remoteAnswer converts another node's reply into the form of a local one.
-func (n *Node) remoteAnswer(kind *Kind, id *Identity, r *nodev1.Reply) answer {
-	fail := func(reason string, again retry) answer {
-		return answer{err: &Error{
+// remoteResult converts another node's reply into the form of a local one.
+func (n *Node) remoteResult(kind *Kind, id *Identity, r *nodev1.Reply) attemptResult {
+	fail := func(reason string, again retry) attemptResult {
+		return attemptResult{err: &Error{
 			Reason:     reason,
 			Identity:   *id,
 			RetryAfter: time.Duration(r.GetRetryAfterMicros()) * time.Microsecond,
 		}, retry: again}
 	}
+
 	switch r.GetOutcome() {
 	case nodev1.Outcome_OUTCOME_REPLY:
 		reply := kind.Reply()
 		if err := proto.Unmarshal(r.GetReply(), reply); err != nil {
-			return fail(ReasonMalformed, never)
+			return fail(ReasonMalformed, retryNever)
 		}
-		return answer{reply: reply}
+		return attemptResult{reply: reply}
 	case nodev1.Outcome_OUTCOME_ERROR:
 		err := n.membership.cfg.Errors.Decode(r.GetError())
 		if r.GetNotApplied() {
-			return answer{err: err, retry: elsewhere}
+			return attemptResult{err: err, retry: retryElsewhere}
 		}
-		return answer{err: err}
+		return attemptResult{err: err}
 	case nodev1.Outcome_OUTCOME_MOVED, nodev1.Outcome_OUTCOME_STOPPED:
-		return fail(ReasonUnavailable, elsewhere)
+		return fail(ReasonUnavailable, retryElsewhere)
 	case nodev1.Outcome_OUTCOME_BUSY:
-		return fail(ReasonBusy, always)
+		return fail(ReasonBusy, retryAlways)
 	case nodev1.Outcome_OUTCOME_GONE:
-		return fail(ReasonDeadLetter, ifSafe)
+		return fail(ReasonDeadLetter, retryIfSafe)
 	case nodev1.Outcome_OUTCOME_PANICKED:
-		return fail(ReasonPanicked, never)
+		return fail(ReasonPanicked, retryNever)
 	case nodev1.Outcome_OUTCOME_UNKNOWN_KIND:
-		return fail(ReasonUnknownKind, never)
+		return fail(ReasonUnknownKind, retryNever)
 	case nodev1.Outcome_OUTCOME_EXPIRED:
-		return answer{err: context.DeadlineExceeded}
+		return attemptResult{err: context.DeadlineExceeded}
 	}
-	return fail(ReasonMalformed, never)
+	return fail(ReasonMalformed, retryNever)
 }
 
 // ping returns a node's id and, if back is set, whether it can reach that address.
