@@ -13,6 +13,7 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // Handle implements [grain.Behavior]. It checks what the operation's kind requires and runs its handler.
@@ -22,10 +23,13 @@ func (g *kbGrain) Handle(c grain.Call) {
 		c.Reply(nil, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation, "unknown message"))
 		return
 	}
-	switch op := operationOf(m); {
+
+	op := operationOf(m)
+	switch {
 	case g.Draining():
 		c.Reply(nil, grain.MovedError())
 	case op.kind == kindSearch:
+		// A search may accept stale results, so it makes the checks below in its own way.
 		op.handle(g, c, m)
 	case m.GetHeader().GetUnproven():
 		c.Reply(nil, unverifiedCallerError())
@@ -36,6 +40,7 @@ func (g *kbGrain) Handle(c grain.Call) {
 	}
 }
 
+// execute authorizes a call, brings the state up to date, and runs the handler.
 func (g *kbGrain) execute(op *operation, c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	if !g.admit(c, m) {
 		return
@@ -43,6 +48,9 @@ func (g *kbGrain) execute(op *operation, c grain.Call, m *nodev1.KnowledgeBaseCa
 	if op.countsAsUse {
 		g.recordUse(m)
 	}
+
+	// No call may see an expired document. If more have expired than one commit deletes, the call starts over
+	// after that commit.
 	g.expire()
 	if g.isExpiryBehind() {
 		g.AfterCommitted(grain.OrReply(c, func() {
@@ -52,6 +60,7 @@ func (g *kbGrain) execute(op *operation, c grain.Call, m *nodev1.KnowledgeBaseCa
 		}))
 		return
 	}
+
 	op.handle(g, g.markBypass(c, m.GetHeader()), m)
 }
 
@@ -86,34 +95,47 @@ func (g *kbGrain) authorize(m *nodev1.KnowledgeBaseCall) error {
 	if h.GetInternal() {
 		return nil
 	}
-	grants, need, id := wire.GrantsOf(h), tenant.Role(h.GetRequiredRole()), g.ID().ID
-	create := m.GetCreate()
-	if create == nil {
-		create = m.GetBeginImport().GetCreate()
+
+	grants := wire.GrantsOf(h)
+	need := tenant.Role(h.GetRequiredRole())
+	hasRole := func(role tenant.Role, workspace string) bool {
+		return tenant.AllowsKB(grants, role, workspace, g.ID().ID)
 	}
-	if create != nil {
-		if !tenant.AllowsKB(grants, need, kb.WorkspaceOr(create.GetWorkspace()), id) {
+
+	if create := creationOf(m); create != nil {
+		if !hasRole(need, kb.WorkspaceOr(create.GetWorkspace())) {
 			return wire.PermissionError(need)
 		}
 		return nil
 	}
-	if !tenant.AllowsKB(grants, tenant.RoleViewer, g.kb.Workspace(), id) {
+
+	workspace := g.kb.Workspace()
+	if !hasRole(tenant.RoleViewer, workspace) {
 		return g.kb.NoKnowledgeBase()
 	}
-	if !tenant.AllowsKB(grants, need, g.kb.Workspace(), id) {
+	if !hasRole(need, workspace) {
 		return wire.PermissionError(need)
 	}
+
 	if u := m.GetUpdate(); slices.Contains(u.GetUpdateMask().GetPaths(), pathWorkspace) {
-		for _, w := range []string{g.kb.Workspace(), kb.WorkspaceOr(u.GetKnowledgeBase().GetWorkspace())} {
-			if !tenant.AllowsKB(grants, tenant.RoleAdmin, w, id) {
-				return wire.PermissionError(tenant.RoleAdmin)
-			}
+		target := kb.WorkspaceOr(u.GetKnowledgeBase().GetWorkspace())
+		if !hasRole(tenant.RoleAdmin, workspace) || !hasRole(tenant.RoleAdmin, target) {
+			return wire.PermissionError(tenant.RoleAdmin)
 		}
 	}
+
 	if err := g.checkRestricted(m); err != nil {
 		return err
 	}
 	return g.authorizeScoped(m)
+}
+
+// creationOf returns the request of a call that creates the knowledge base, also by an import, or nil.
+func creationOf(m *nodev1.KnowledgeBaseCall) *granaryv1.CreateKnowledgeBaseRequest {
+	if create := m.GetCreate(); create != nil {
+		return create
+	}
+	return m.GetBeginImport().GetCreate()
 }
 
 // Refusal implements [grain.Behavior].
@@ -188,7 +210,7 @@ func (b *base) isCreationPending() bool { return !b.kb.Listed() && !b.AllCommitt
 // whenCreated calls f if the knowledge base exists, after its creation is committed. Otherwise it replies.
 func (b *base) whenCreated(c grain.Call, f func()) {
 	switch {
-	case !b.requireExists(c):
+	case !b.requireExists(c): // it has replied
 	case b.isCreationPending():
 		b.AfterCommitted(grain.OrReply(c, func() { b.whenCreated(c, f) }))
 	default:
@@ -196,17 +218,22 @@ func (b *base) whenCreated(c grain.Call, f func()) {
 	}
 }
 
+// handleWake resumes the work of due wake-up rows. It does not wait for that work.
 func (g *kbGrain) handleWake(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	keys := m.GetWake().GetKeys()
-	g.Tell(&wakeMsg{erasing: slices.Contains(keys, storeapi.WakeErasing), work: slices.Contains(keys, grain.WakeWork)})
+	g.Tell(&wakeMsg{
+		erasing: slices.Contains(keys, storeapi.WakeErasing),
+		work:    slices.Contains(keys, grain.WakeWork),
+	})
 	c.Reply(doneAt(g.Committed()), nil)
 }
 
+// handleTenantChanged caches the tenant's new settings.
 func (g *kbGrain) handleTenantChanged(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	w := g.ensureWork()
 	w.settings.set(m.GetTenantChanged())
 	w.notifier.confirmSkipped()
-	g.Tell(&wakeMsg{})
+	g.Tell(&wakeMsg{}) // the new state or limits may let waiting work go on
 	c.Reply(doneAt(g.Committed()), nil)
 }
 

@@ -38,6 +38,7 @@ type searchCall struct {
 	target  retrieval.Target  // filled in from resolveConfig on
 }
 
+// searchStep is a position in the list of steps, see advance.
 type searchStep int
 
 const (
@@ -82,6 +83,7 @@ func (s *searchCall) advance() {
 		stepSelectOverlay:    (*searchCall).selectOverlay,
 		stepRun:              (*searchCall).run,
 	}
+
 	for _, step := range steps[s.next:] {
 		s.next++
 		if !step(s) {
@@ -109,9 +111,12 @@ func (s *searchCall) restartAfterCommit() bool {
 // confirmOwnership makes sure that this activation's memory is current: by the read lease, or else by asking
 // the store. A caller that the gateway could not verify is served only stale results.
 func (s *searchCall) confirmOwnership() bool {
-	allowStale, leased := s.msg.GetSearch().GetAllowStale(), s.g.HasReadLease()
+	allowStale := s.msg.GetSearch().GetAllowStale()
+	leased := s.g.HasReadLease()
+	mayBeStale := allowStale && !leased
+
 	switch {
-	case s.msg.GetHeader().GetUnproven() && (leased || !allowStale):
+	case s.msg.GetHeader().GetUnproven() && !mayBeStale:
 		s.call.Reply(nil, unverifiedCallerError())
 	case leased:
 		return true
@@ -141,15 +146,18 @@ func (s *searchCall) recordUse() bool {
 	if s.stale {
 		return true
 	}
+
 	s.g.recordUse(s.msg)
 	s.expiredBy = s.g.cfg.Now()
 	s.g.expire()
+
 	if s.g.kb.Exists() == nil {
 		s.g.ensureWork().index.Load()
 	}
 	return true
 }
 
+// awaitSettings waits for the tenant's settings, which are a layer of the search's configuration.
 func (s *searchCall) awaitSettings() bool {
 	s.g.ensureWork().settings.whenLoaded(s.resume)
 	return false
@@ -167,6 +175,7 @@ func (s *searchCall) awaitUseStored() bool {
 
 func (s *searchCall) checkExists() bool { return s.g.requireExists(s.call) }
 
+// awaitCreation keeps a search from reporting a knowledge base whose creation may still fail.
 func (s *searchCall) awaitCreation() bool {
 	if s.g.isCreationPending() {
 		return s.restartAfterCommit()
@@ -176,38 +185,48 @@ func (s *searchCall) awaitCreation() bool {
 
 // awaitExpiry waits until expired documents have left the index, so that they do not displace other results.
 func (s *searchCall) awaitExpiry() bool {
-	if !s.stale && s.g.isExpiring(s.expiredBy) {
-		return !grain.ReplyIfExpired(s.call) && s.restartAfterCommit()
+	if s.stale || !s.g.isExpiring(s.expiredBy) {
+		return true
 	}
-	return true
+	if grain.ReplyIfExpired(s.call) {
+		return false
+	}
+	return s.restartAfterCommit()
 }
 
 // parse validates the request.
 func (s *searchCall) parse() bool {
 	var err error
-	if s.request, err = retrieval.Parse(s.msg.GetSearch()); err == nil {
+	s.request, err = retrieval.Parse(s.msg.GetSearch())
+	if err == nil {
 		err = s.request.Restrict(s.msg.GetHeader())
 	}
 	if err != nil {
 		s.call.Reply(wire.ErrorReply(err), nil)
+		return false
 	}
-	s.request.Embeddings, s.request.Part = s.msg.GetQueryEmbeddings(), s.msg.GetSearchPart()
-	return err == nil
+
+	s.request.Embeddings = s.msg.GetQueryEmbeddings()
+	s.request.Part = s.msg.GetSearchPart()
+	return true
 }
 
+// awaitMinRevision lets a caller read its own writes: it waits until the requested revision is committed.
 func (s *searchCall) awaitMinRevision() bool {
 	revision := s.msg.GetSearch().GetMinRevision()
 	if revision <= s.g.Committed() {
 		return true
 	}
-	s.next, s.stale = stepCheckExists, false // the commit that ends the wait proves ownership
+
+	s.next = stepCheckExists
+	s.stale = false // the commit that ends the wait proves ownership
 	s.g.ensureWork().revisions.add(&revisionWaiter{revision: revision, call: s.call, resume: s.resume}, s.g.Tell)
 	return false
 }
 
 // resolveConfig fixes the settings that the search runs with.
 func (s *searchCall) resolveConfig() bool {
-	g, w, r := s.g, s.g.work, s.msg.GetSearch()
+	g, w := s.g, s.g.work
 	s.target = retrieval.Target{
 		KB:            g.ID().ID,
 		Scope:         g.scope(),
@@ -218,11 +237,18 @@ func (s *searchCall) resolveConfig() bool {
 		TenantVersion: w.settings.version(),
 		Began:         time.Now(),
 	}
-	if !s.msg.GetTrial() && !r.GetTrial() && !needsOverlay(r) &&
-		len(s.msg.GetSearchPart().GetSeen()) == 0 { // analytics count first pages of real searches of the present
+
+	if countsInAnalytics(s.msg) {
 		s.target.Log = w.searchLog.recorder()
 	}
 	return true
+}
+
+// countsInAnalytics reports whether a call is the first page of a user's search of the current documents.
+func countsInAnalytics(m *nodev1.KnowledgeBaseCall) bool {
+	isTrial := m.GetTrial() || m.GetSearch().GetTrial()
+	isFirstPage := len(m.GetSearchPart().GetSeen()) == 0
+	return !isTrial && isFirstPage && !needsOverlay(m.GetSearch())
 }
 
 func (s *searchCall) awaitIndex() bool {
@@ -234,12 +260,18 @@ func (s *searchCall) awaitIndex() bool {
 func (s *searchCall) selectIndex() bool {
 	g, t := s.g, &s.target
 	g.work.index.Select(t)
-	t.Access, s.call = g.searchAccess(s.msg.GetHeader()), g.markBypass(s.call, s.msg.GetHeader())
-	t.Pending, t.StateHash, t.Revision, t.OldestRevision = g.pendingDocuments(
-		&t.Access,
-	), g.StateHash(), g.Committed(), g.kb.Versions.OldestRevision()
-	if t.Config.Mode != settings.ModeKeyword {
-		t.Notice, t.Interim = g.work.rebuilder.searchNotice(&t.Access), g.work.rebuilder.visibleInterim(&t.Access)
+	t.StateHash = g.StateHash()
+	t.Revision = g.Committed()
+	t.OldestRevision = g.kb.Versions.OldestRevision()
+
+	t.Access = g.searchAccess(s.msg.GetHeader())
+	s.call = g.markBypass(s.call, s.msg.GetHeader())
+
+	// The counts cover only what the caller may see, or they would reveal hidden documents.
+	t.Pending = g.pendingDocuments(&t.Access)
+	if usesVectors := t.Config.Mode != settings.ModeKeyword; usesVectors {
+		t.Notice = g.work.rebuilder.searchNotice(&t.Access)
+		t.Interim = g.work.rebuilder.visibleInterim(&t.Access)
 	}
 	return true
 }
@@ -250,8 +282,10 @@ func (s *searchCall) selectOverlay() bool {
 	if !needsOverlay(r) {
 		return true
 	}
+
 	var err error
-	switch s.target.Overlay, err = s.g.work.index.Overlay(r.GetAsOfRevision(), r.GetGeneration()); {
+	s.target.Overlay, err = s.g.work.index.Overlay(r.GetAsOfRevision(), r.GetGeneration())
+	switch {
 	case grain.IsUnapplied(err):
 		s.call.Reply(nil, err)
 	case err != nil:
@@ -262,7 +296,10 @@ func (s *searchCall) selectOverlay() bool {
 
 // run hands the search to package retrieval, on a goroutine of its own.
 func (s *searchCall) run() bool {
-	c, q, pin := s.call, s.g.cfg.Searcher.NewQuery(s.request, s.target), s.g.work.index.Pin()
+	c := s.call
+	q := s.g.cfg.Searcher.NewQuery(s.request, s.target)
+	pin := s.g.work.index.Pin() // keeps the index loaded until the search ends
+
 	go s.g.replyWith(c, func() (*nodev1.KnowledgeBaseReply, error) {
 		defer pin.Release()
 		grain.GrowStack(0)
@@ -276,16 +313,21 @@ func isSearch(c grain.Call) bool {
 	return m.GetSearch() != nil
 }
 
+// needsOverlay reports whether a search asks for another revision or generation than the current one.
 func needsOverlay(r *granaryv1.SearchRequest) bool {
 	return r.GetAsOfRevision() != 0 || r.GetGeneration() != 0
 }
 
-// pendingDocuments counts the visible, committed documents that are not fully indexed yet. It returns nil if there are none.
+// pendingDocuments counts the visible, committed documents that are not fully indexed yet. It returns nil if
+// there are none.
 func (b *base) pendingDocuments(access *retrieval.Access) *granaryv1.DocumentsOnTheWay {
+	// Start with the hidden documents of each stage, and turn them into the visible ones.
 	n := b.kb.Access.CountHiddenPending(access.Policy, access.Reader)
-	for need := range n {
-		n[need] = b.kb.Documents.CountInStage(kb.PendingStage(need)) - n[need]
+	for stage, hidden := range n {
+		n[stage] = b.kb.Documents.CountInStage(kb.PendingStage(stage)) - hidden
 	}
+
+	// The state includes uncommitted writes, which a search must not see, so undo their effects.
 	for _, wr := range b.Uncommitted() {
 		for _, e := range wr.Effects {
 			if access.Allows(e.After) {
@@ -296,6 +338,7 @@ func (b *base) pendingDocuments(access *retrieval.Access) *granaryv1.DocumentsOn
 			}
 		}
 	}
+
 	out := &granaryv1.DocumentsOnTheWay{
 		NotFound:     int32(n[kb.PendingKeywordIndex] + n[kb.PendingReplacement]),
 		FoundByWords: int32(n[kb.PendingVectors]),
@@ -319,28 +362,34 @@ type staleMsg struct{ fallback *staleFallback }
 func (f *staleFallback) start() {
 	s := f.search
 	timer := time.AfterFunc(staleAfter, func() { s.g.Tell(&staleMsg{f}) })
+
 	s.g.WithReadLease(func(err error) {
+		storeIsUnavailable := apierror.Is(err, apierror.ReasonUnavailable) && !grain.IsUnapplied(err)
 		switch {
 		case f.settled:
 			return
 		case err == nil && s.msg.GetHeader().GetUnproven():
 			s.call.Reply(nil, unverifiedCallerError())
-		case apierror.Is(err, apierror.ReasonUnavailable) && !grain.IsUnapplied(err):
+		case storeIsUnavailable:
 			f.continueStale()
 		default:
 			s.resume(err)
 		}
+
 		f.settled = true
 		timer.Stop()
 	})
 }
 
+// continueStale goes on with the search without a confirmation, unless one has arrived.
 func (f *staleFallback) continueStale() {
 	if f.settled {
 		return
 	}
 	f.settled = true
-	switch s := f.search; {
+
+	s := f.search
+	switch {
 	case !s.g.CanDecide():
 		s.call.Reply(nil, grain.MovedError())
 	case !s.g.Owned():
@@ -366,11 +415,18 @@ func (r *revisionWaiters) idle() bool { return len(r.waiting) == 0 }
 
 // add keeps a search until its revision is committed or its time is up. tell sends a message to the grain.
 func (r *revisionWaiters) add(w *revisionWaiter, tell func(any)) {
-	w.stop = context.AfterFunc(w.call.Context(), func() { tell(w) })
+	timeIsUp := func() { tell(w) }
+	stopOnCancel := context.AfterFunc(w.call.Context(), timeIsUp)
+	w.stop = stopOnCancel
+
 	if deadline, ok := w.call.Context().Deadline(); ok {
-		timer, stop := time.AfterFunc(max(0, time.Until(deadline)-revisionMargin), func() { tell(w) }), w.stop
-		w.stop = func() bool { timer.Stop(); return stop() }
+		timer := time.AfterFunc(max(0, time.Until(deadline)-revisionMargin), timeIsUp)
+		w.stop = func() bool {
+			timer.Stop()
+			return stopOnCancel()
+		}
 	}
+
 	r.waiting = append(r.waiting, w)
 }
 
@@ -396,9 +452,10 @@ func (r *revisionWaiters) expire(w *revisionWaiter, committed int64) {
 	}
 	r.waiting = slices.Delete(r.waiting, i, i+1)
 	w.stop()
-	w.call.Reply(wire.ErrorReply(apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonRevisionNotReached,
-		"revision %d has not been reached; the knowledge base is at revision %d", w.revision, committed).
-		With("revision", strconv.FormatInt(committed, 10))), nil)
+
+	err := apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonRevisionNotReached,
+		"revision %d has not been reached; the knowledge base is at revision %d", w.revision, committed)
+	w.call.Reply(wire.ErrorReply(err.With("revision", strconv.FormatInt(committed, 10))), nil)
 }
 
 func (r *revisionWaiters) failAll(err error) {
