@@ -31,48 +31,65 @@ func (j *Job) embedAndIndex(ctx context.Context, rows []storeapi.Chunk, content 
 	ctx, span := j.startStageSpan(ctx, spanVectors)
 	span.SetInt("chunks", len(rows))
 	defer func() { span.End(failureOf(ctx, err)) }()
-	model := j.Model.Name()
+
 	report := &IndexedReport{
 		RunID:   j.id(),
 		Chunks:  len(rows),
-		Model:   model,
+		Model:   j.Model.Name(),
 		Vectors: j.Vectors,
 		Content: content,
 		Members: j.members,
 	}
+
+	// An archive, or a document without text, is complete as it is.
 	if len(rows) == 0 {
 		j.Report(report)
 		j.Pipeline.ObserveStep(ctx, StepDocument, j.began)
 		return nil
 	}
+
 	if err := j.loadVectors(ctx, vectorSource{blob: j.Doc.Source.Blob}, content.MediaType, len(rows)); err != nil {
 		return err
 	}
+	embeddings, err := j.embedAll(ctx, rows, content.Title)
+	if err != nil {
+		return err
+	}
+
+	if err := j.index(ctx, report, rows, embeddings); err != nil {
+		return err
+	}
+	j.Report(report)
+
+	j.addOverhead()
+	j.recordCost(phaseOverhead, len(rows), len(rows), j.overhead)
+	j.Pipeline.ObserveStep(ctx, StepDocument, j.began)
+	return nil
+}
+
+// embedAll returns the embeddings of all chunks. It stores each batch as a checkpoint.
+func (j *Job) embedAll(ctx context.Context, rows []storeapi.Chunk, title string) ([]pipeline.Embedding, error) {
 	embeddings := make([]pipeline.Embedding, len(rows))
 	for from := 0; from < len(rows); from += EmbedBatch {
+		// A run yields only after it has stored vectors, so that every run makes progress.
 		if j.progressed && !j.Permit.Retain(j.Doc.StageAfterChunking()) {
-			return ErrYielded
+			return nil, ErrYielded
 		}
-		to := min(from+EmbedBatch, len(rows))
-		j.reportStage(kb.StateEmbedding, float64(from)/float64(len(rows)))
+
 		j.fraction = float64(from) / float64(len(rows))
+		j.reportStage(kb.StateEmbedding, j.fraction)
 		j.addOverhead()
-		computed, err := j.embedBatch(ctx, rows[from:to], embeddings[from:to], content.Title)
+
+		to := min(from+EmbedBatch, len(rows))
+		computed, err := j.embedBatch(ctx, rows[from:to], embeddings[from:to], title)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if len(computed) > 0 {
 			j.recordCost(phaseEmbed, len(computed), totalTokens(computed), j.watch.takeSample())
 		}
 	}
-	if err := j.index(ctx, report, rows, embeddings); err != nil {
-		return err
-	}
-	j.Report(report)
-	j.addOverhead()
-	j.recordCost(phaseOverhead, len(rows), len(rows), j.overhead)
-	j.Pipeline.ObserveStep(ctx, StepDocument, j.began)
-	return nil
+	return embeddings, nil
 }
 
 // index verifies that all vectors are stored, writes them to the external vector store if there is
@@ -95,6 +112,7 @@ func (j *Job) index(
 	if refused := refusedChunksWarning(embeddings); refused != "" {
 		report.Content.Warnings = append(slices.Clip(content.Warnings), refused)
 	}
+
 	if j.Vectors != "" {
 		start := time.Now()
 		if err := j.putPoints(ctx, embeddings); err != nil {
@@ -103,6 +121,7 @@ func (j *Job) index(
 		j.Pipeline.ObserveStep(ctx, StepIndex, start)
 		embeddings = make([]pipeline.Embedding, len(rows)) // the local index gets keywords only
 	}
+
 	report.Segment, err = j.buildSegment(content, rows, embeddings)
 	return err
 }
@@ -180,25 +199,31 @@ func (j *Job) embedRows(
 	out []pipeline.Embedding,
 	titleOf func(int) string,
 ) (in []embed.Input, err error) {
-	model, hashes := j.Model.Name(), storeio.Hashes(rows)
-	known, err := j.Pipeline.Chunks.VectorsByHash(ctx, j.Scope, model, hashes)
+	// Vectors are stored by the hash of their text, so unchanged chunks of a new version cost nothing.
+	model := j.Model.Name()
+	known, err := j.Pipeline.Chunks.VectorsByHash(ctx, j.Scope, model, storeio.Hashes(rows))
 	if err != nil {
 		return nil, err
 	}
+
 	var missing []string
 	queued := make(map[string]bool)
 	for i, r := range rows {
-		if _, ok := known[r.Hash]; !ok && !queued[r.Hash] {
-			queued[r.Hash] = true
-			missing = append(missing, r.Hash)
-			c, title := storeio.PipelineChunk(r), titleOf(i)
-			in = append(in, embed.Input{
-				Text:     chunk.EmbedText(c, title),
-				Language: r.Language,
-				Context:  chunk.Context(c, title),
-			})
+		if _, isStored := known[r.Hash]; isStored || queued[r.Hash] {
+			continue
 		}
+		queued[r.Hash] = true
+		missing = append(missing, r.Hash)
+
+		c := storeio.PipelineChunk(r)
+		title := titleOf(i)
+		in = append(in, embed.Input{
+			Text:     chunk.EmbedText(c, title),
+			Language: r.Language,
+			Context:  chunk.Context(c, title),
+		})
 	}
+
 	if len(in) > 0 {
 		computed, err := j.embedAndStore(ctx, model, in, missing)
 		if err != nil {
@@ -208,6 +233,7 @@ func (j *Job) embedRows(
 			known[v.Hash] = v
 		}
 	}
+
 	for i, r := range rows {
 		v := known[r.Hash]
 		out[i] = pipeline.Embedding{Space: pipeline.Space(v.Space), Vectors: v.Data}
@@ -227,19 +253,17 @@ func (j *Job) embedAndStore(
 			return nil, err
 		}
 	}
+
 	got, embedErr := j.embedWithSlot(ctx, in)
 	computed := make([]storeapi.Vectors, len(got))
 	for i, e := range got {
 		computed[i] = storeapi.Vectors{Hash: hashes[i], Space: uint8(e.Space), Data: storeapi.Quantize(e.Vectors)}
 	}
+
 	if len(computed) > 0 {
-		if err := j.Pipeline.Chunks.PutVectors(
-			context.WithoutCancel(ctx),
-			j.Fence,
-			j.Scope,
-			model,
-			computed,
-		); err != nil {
+		// The vectors are paid for, so store them even if the run was stopped meanwhile.
+		storeCtx := context.WithoutCancel(ctx)
+		if err := j.Pipeline.Chunks.PutVectors(storeCtx, j.Fence, j.Scope, model, computed); err != nil {
 			return nil, err
 		}
 		j.progressed = true
@@ -252,15 +276,18 @@ func (j *Job) embedWithSlot(ctx context.Context, in []embed.Input) ([]pipeline.E
 	if service, ok := j.Model.Embedder.(*embed.Remote); ok {
 		return j.embedCoalesced(ctx, &service.Batches, in)
 	}
+
 	release, err := j.acquireSlot(ctx, j.Pipeline.EmbedSlots, j.embedWork(in))
 	if err != nil {
 		return nil, err
 	}
-	got, err := j.callEmbedder(embed.WithYield(ctx, func(ctx context.Context) (err error) {
+
+	yield := func(ctx context.Context) (err error) {
 		release()
 		release, err = j.acquireSlot(ctx, j.Pipeline.EmbedSlots, j.embedWork(in))
 		return err
-	}), in)
+	}
+	got, err := j.callEmbedder(embed.WithYield(ctx, yield), in)
 	if release != nil { // nil if the wait to reacquire the slot was canceled
 		release()
 	}

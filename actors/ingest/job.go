@@ -61,16 +61,22 @@ func (j *Job) runAndReport(ctx context.Context, crash func(error)) {
 			crash(fmt.Errorf("panic: %v\n%s", p, debug.Stack()))
 		}
 	}()
+
 	if j.Batchable {
 		ctx = storeapi.Batchable(ctx)
 	}
 	ctx, span := j.startRunSpan(ctx)
-	failure := kb.ReasonCrashed
+	failure := kb.ReasonCrashed // remains if process panics
 	defer func() { span.End(failure) }()
+
 	err := j.process(ctx)
 	failure = failureOf(ctx, err)
+
 	switch {
-	case err == nil || errors.Is(err, errStopped) || ctx.Err() != nil:
+	case err == nil:
+		// The run has reported its result.
+	case errors.Is(err, errStopped) || ctx.Err() != nil:
+		// The knowledge base ended the run, and expects no report.
 	case errors.Is(err, storeapi.ErrFenced):
 		j.Report(&grain.FenceLost{Fence: j.Fence}) // not the document's fault: the next owner resumes it
 	case errors.Is(err, ErrYielded):
@@ -104,19 +110,24 @@ func (j *Job) process(ctx context.Context) error {
 	j.began = time.Now()
 	j.watch = j.Pipeline.costs.newStopwatch()
 	defer j.watch.stop()
+
 	input, err := j.loadOrParse(ctx)
 	if err != nil {
 		return err
 	}
+
+	// Stored chunks make a first version searchable by keyword, long before its vectors are ready.
 	if len(input.stored) == 0 {
 		input.stored, err = j.storeChunks(ctx, input)
-		if err == nil || errors.Is(err, errStopped) {
+		workIsDone := err == nil || errors.Is(err, errStopped)
+		if workIsDone {
 			j.recordCost(phaseKeywords, len(input.chunks), len(input.chunks), j.watch.takeSample())
 		}
 		if err != nil {
 			return err
 		}
 	}
+
 	return j.embedAndIndex(ctx, input.stored, input.content)
 }
 
@@ -124,6 +135,7 @@ func (j *Job) process(ctx context.Context) error {
 func (j *Job) awaitDecision(ctx context.Context, decided <-chan bool) error {
 	ctx, span := tracing.Start(ctx, "journal_commit")
 	defer span.End("")
+
 	select {
 	case ok := <-decided:
 		if !ok {
@@ -148,20 +160,24 @@ func (j *Job) storeChunks(ctx context.Context, input runInput) (rows []storeapi.
 	ctx, span := j.startStageSpan(ctx, spanDocument)
 	span.SetInt("chunks", len(chunks))
 	defer func() { span.End(failureOf(ctx, err)) }()
+
 	rows = chunkRows(chunks, content.Title, j.Model.Name())
 	if len(rows) == 0 {
 		return nil, nil
 	}
+
 	start := time.Now()
 	if err := j.Pipeline.Chunks.PutChunks(ctx, j.Fence, j.attempt(), rows); err != nil {
 		return nil, err
 	}
 	j.Pipeline.ObserveStep(ctx, StepChunks, start)
+
 	segment, err := j.buildKeywordIndex(ctx, content, chunks)
 	if err != nil {
 		return nil, err
 	}
 	j.Chunked = &Chunked{Rows: rows, Keywords: segment}
+
 	decided := make(chan bool, 1)
 	j.Report(&ChunkedReport{
 		RunID:       j.id(),
@@ -206,10 +222,10 @@ func (j *Job) buildKeywordIndex(
 		return nil, err
 	}
 	defer release()
+
 	start := time.Now()
-	s, err := search.BuildSegment(
-		[]search.SegmentDoc{storeio.SegmentDoc(j.Doc, j.Doc.Version, j.Doc.Attempt, content, chunks, nil)},
-	)
+	doc := storeio.SegmentDoc(j.Doc, j.Doc.Version, j.Doc.Attempt, content, chunks, nil)
+	s, err := search.BuildSegment([]search.SegmentDoc{doc})
 	if err == nil {
 		j.Pipeline.ObserveStep(ctx, StepKeywords, start)
 	}

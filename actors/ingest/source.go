@@ -15,6 +15,7 @@ import (
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/chunk"
 	"granary.dev/granary/internal/pipeline/markdown"
+	"granary.dev/granary/internal/tracing"
 )
 
 // runInput is the input of the embedding stage: either chunks that an earlier run stored, or new ones.
@@ -30,23 +31,18 @@ func (j *Job) loadOrParse(ctx context.Context) (input runInput, err error) {
 	start := time.Now()
 	ctx, span := j.startStageSpan(ctx, spanSource)
 	span.Event("source_validation_started")
-	defer func() {
-		span.SetSeconds("source.processing_time_seconds", time.Since(start))
-		failure, status := failureOf(ctx, err), "success"
-		if failure != "" {
-			status = "failed"
-		}
-		span.SetString("source.validation_status", status)
-		span.Event("source_processing_completed")
-		span.End(failure)
-	}()
+	defer func() { endSourceSpan(span, start, failureOf(ctx, err)) }()
+
 	source := j.Doc.Source
 	if source.Blob == "" || j.Doc.Refetch {
 		if source, err = j.fetch(ctx); err != nil {
 			return input, err
 		}
 	}
+
+	// The stopwatch starts only now: the time of a download says nothing about this node.
 	j.watch.start()
+
 	if j.Doc.Chunked > 0 {
 		input.stored, err = j.storedChunks(ctx)
 		if err != nil || len(input.stored) == j.Doc.Chunked {
@@ -55,6 +51,7 @@ func (j *Job) loadOrParse(ctx context.Context) (input runInput, err error) {
 		}
 		input.stored = nil // the stored chunks do not match the journal: rebuild them
 	}
+
 	parsed, chunks, err := j.parse(ctx, source)
 	if err != nil {
 		return input, err
@@ -64,8 +61,21 @@ func (j *Job) loadOrParse(ctx context.Context) (input runInput, err error) {
 			return input, err
 		}
 	}
+
 	j.watch.takeSample() // discard the sample: estimates measure parsing for each source
 	return runInput{chunks: chunks, content: ContentOf(parsed), frontMatter: frontMatterOf(parsed)}, nil
+}
+
+func endSourceSpan(span tracing.Span, start time.Time, failure string) {
+	status := "success"
+	if failure != "" {
+		status = "failed"
+	}
+
+	span.SetSeconds("source.processing_time_seconds", time.Since(start))
+	span.SetString("source.validation_status", status)
+	span.Event("source_processing_completed")
+	span.End(failure)
 }
 
 func frontMatterOf(parsed *pipeline.Parsed) kb.FrontMatter {
@@ -92,12 +102,16 @@ func (j *Job) fetch(ctx context.Context) (kb.Source, error) {
 		return kb.Source{}, err
 	}
 	defer w.Abort()
-	previous, start := j.Doc.Source, time.Now()
+
+	previous := j.Doc.Source
+	start := time.Now()
 	got, err := j.Pipeline.Fetcher.Fetch(ctx, previous, w)
 	if err != nil {
 		return kb.Source{}, err
 	}
 	j.Pipeline.ObserveStep(ctx, StepFetch, start)
+
+	// A response of "not modified" has no body, and may omit headers.
 	source := kb.Source{
 		Size:         previous.Size,
 		SHA256:       previous.SHA256,
@@ -121,6 +135,7 @@ func (j *Job) fetch(ctx context.Context) (kb.Source, error) {
 			LastModified: got.LastModified,
 		}
 	}
+
 	decided := make(chan bool, 1)
 	j.Report(&FetchedReport{
 		RunID:     j.id(),
@@ -129,9 +144,12 @@ func (j *Job) fetch(ctx context.Context) (kb.Source, error) {
 		Name:      got.FileName,
 		Decided:   decided,
 	})
+
+	// The parser needs the type and name that the response gave. The knowledge base shares j.Doc, so change a copy.
 	if j.Doc.MediaType == "" {
 		d := *j.Doc
-		d.MediaType, d.Name = source.MediaType, cmp.Or(d.Name, got.FileName)
+		d.MediaType = source.MediaType
+		d.Name = cmp.Or(d.Name, got.FileName)
 		j.Doc = &d
 	}
 	if source.SHA256 == previous.SHA256 {
@@ -172,30 +190,40 @@ func (j *Job) split(
 	vectors vectorSource,
 ) (*pipeline.Parsed, []pipeline.Chunk, error) {
 	start := time.Now()
-	r.Tenant, r.Name, r.MediaType = j.Scope.Tenant, j.Doc.Name, j.Doc.MediaType
+	r.Tenant = j.Scope.Tenant
+	r.Name = j.Doc.Name
+	r.MediaType = j.Doc.MediaType
 	parsed, err := j.Pipeline.Parser.Parse(ctx, r)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	j.reportStage(kb.StateChunking, 0)
 	chunks, err := chunk.Split(parsed, j.Options)
-	if err == nil {
-		markdown.SetLayouts(parsed.Blocks, chunks)
-		if format := j.Pipeline.Format; format == nil || format() >= kb.FormatFourth {
-			markdown.SetAnchors(parsed.Anchors, chunks)
-		}
-		j.Pipeline.ObserveStep(ctx, StepParse, start)
-		err = j.attachVectors(ctx, vectors, parsed, chunks)
+	if err != nil {
+		return parsed, chunks, err
 	}
+
+	markdown.SetLayouts(parsed.Blocks, chunks)
+	mayStoreAnchors := j.Pipeline.Format == nil || j.Pipeline.Format() >= kb.FormatFourth
+	if mayStoreAnchors {
+		markdown.SetAnchors(parsed.Anchors, chunks)
+	}
+	j.Pipeline.ObserveStep(ctx, StepParse, start)
+
+	err = j.attachVectors(ctx, vectors, parsed, chunks)
 	return parsed, chunks, err
 }
+
+// maxTitleBytes limits the title that is stored with a document.
+const maxTitleBytes = 500
 
 // ContentOf returns the metadata that is stored about a parsed source.
 func ContentOf(p *pipeline.Parsed) kb.Content {
 	return kb.Content{
 		MediaType: p.MediaType,
 		Language:  p.Language,
-		Title:     clip.Bytes(p.Title, 500),
+		Title:     clip.Bytes(p.Title, maxTitleBytes),
 		Pages:     p.Pages,
 		Warnings:  wire.TruncateAll(p.Warnings),
 		Date:      dateOf(p.Metadata),
@@ -205,9 +233,10 @@ func ContentOf(p *pipeline.Parsed) kb.Content {
 // ChunkOptions converts an effective configuration into options for the chunker.
 func ChunkOptions(eff settings.Effective) chunk.Options {
 	opt := chunk.DefaultOptions()
-	opt.TargetWords, opt.MaxWords, opt.OverlapSentences = eff.TargetWords, eff.MaxWords, eff.OverlapSentences
-	// they may come from two layers, of which one changed after validation
-	opt.TargetWords = min(opt.TargetWords, opt.MaxWords)
+	opt.MaxWords = eff.MaxWords
+	opt.OverlapSentences = eff.OverlapSentences
+	// The two sizes may come from different layers, of which one changed after validation.
+	opt.TargetWords = min(eff.TargetWords, eff.MaxWords)
 	opt.MaxBlockWords = max(opt.MaxBlockWords, 2*eff.MaxWords)
 	return opt
 }

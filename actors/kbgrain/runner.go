@@ -73,10 +73,12 @@ func (r *runner) close() {
 // resume queues the documents that an earlier activation left pending.
 func (r *runner) resume() {
 	r.countQueue()
+
 	var paused []kb.Event
 	for d := range r.kb.Documents.Where(func(d *kb.Document) bool { return d.State.Pending() }) {
 		if d.Running && r.cfg.Pipeline.Runs.WasInterrupted(d.Attempt) {
-			// The run ended with its activation, not with the process, so it does not count as a crash. The commit queues it.
+			// The run ended with its activation, not with the process, so it does not count as a crash. The
+			// commit queues it.
 			paused = append(paused, &kb.DocumentPaused{ID: d.ID, Version: d.Version})
 		} else {
 			r.enqueue(d.ID, ingest.LaneBulk)
@@ -93,6 +95,7 @@ func (r *runner) enqueue(id string, lane ingest.Lane) {
 
 // laneOf returns the lane for the documents that a write queues.
 func laneOf(w *grain.Write) ingest.Lane {
+	// A large write goes into the bulk lane, so that it does not delay documents that are added one by one.
 	if len(w.Events) >= longQueue {
 		return ingest.LaneBulk
 	}
@@ -132,51 +135,65 @@ func (r *runner) startQueued(ctx actor.Context) (waiting sched.Demand) {
 }
 
 // startStage does the work of startQueued for the documents that need one stage.
-func (r *runner) startStage(ctx actor.Context, n kb.PendingStage) (waiting int) {
-	now, outages := r.cfg.Now(), r.outages()
+func (r *runner) startStage(ctx actor.Context, stage kb.PendingStage) (waiting int) {
+	now := r.cfg.Now()
+	outages := r.outages()
+
+	// Documents that cannot start yet return to the queue at the end, or the loop would meet them again.
 	var postponed []string
 	defer func() {
 		for _, id := range postponed {
-			r.queue.Add(id, n, ingest.LaneBulk)
+			r.queue.Add(id, stage, ingest.LaneBulk)
 		}
 	}()
+	postpone := func(id string) {
+		r.queue.Pop(stage)
+		postponed = append(postponed, id)
+	}
+
 	for {
-		id, ok := r.queue.Peek(n)
+		id, ok := r.queue.Peek(stage)
 		if !ok {
 			return 0
 		}
+
 		d := r.kb.Document(id)
 		switch {
 		case d == nil || !d.State.Pending():
+			r.queue.Pop(stage) // it was deleted or cancelled while it waited
+
 		case r.children[id] != nil:
-			postponed = append(postponed, id) // the previous run is still stopping
+			postpone(id) // the previous run is still stopping
+
 		case outages.blocking(d).Err != nil:
 			r.tasks.wakeAt(now.Add(outagePoll))
-			if n != kb.PendingKeywordIndex && outages.embedder.Err != nil && len(postponed) >= maxBatchDocuments {
+			restIsBlocked := stage != kb.PendingKeywordIndex && outages.embedder.Err != nil
+			if restIsBlocked && len(postponed) >= maxBatchDocuments {
 				return 0 // the rest waits for the same service, and may be a million documents
 			}
-			postponed = append(postponed, id)
+			postpone(id)
+
 		case d.RetryAt.After(now) && !outages.hasRecoveredFor(d):
-			postponed = append(postponed, id)
 			r.tasks.wakeAt(d.RetryAt)
-		case r.batches.isDue(d, n):
-			if r.batches.isFilling(n) {
+			postpone(id)
+
+		case r.batches.isDue(d, stage):
+			if r.batches.isFilling(stage) {
 				return 0
 			}
-			if !r.batches.start(n) {
-				return r.queue.StageLen(n)
+			if !r.batches.start(stage) {
+				return r.queue.StageLen(stage)
 			}
-			continue
+
 		default:
 			c := &child{}
-			if c.permit = r.acquirePermit(n, func() { r.Tell(&permitLostMsg{id, c}) }); c.permit == nil {
-				return r.queue.StageLen(n)
+			c.permit = r.acquirePermit(stage, func() { r.Tell(&permitLostMsg{id, c}) })
+			if c.permit == nil {
+				return r.queue.StageLen(stage)
 			}
-			r.queue.Pop(n)
+			r.queue.Pop(stage)
 			r.start(ctx, d, c)
-			continue
 		}
-		r.queue.Pop(n)
 	}
 }
 
@@ -187,6 +204,7 @@ func (r *runner) start(ctx actor.Context, d *kb.Document, c *child) {
 		c.permit.Release()
 		return
 	}
+
 	r.addChild(d.ID, c)
 	wr, err := r.host.appendEvents(grain.System, events)
 	if err != nil {
@@ -196,11 +214,13 @@ func (r *runner) start(ctx actor.Context, d *kb.Document, c *child) {
 	if d.Runs == 0 {
 		r.cfg.Pipeline.ObserveStep(context.Background(), ingest.StepWait, d.Updated)
 	}
+
 	started := r.kb.Document(d.ID)
 	c.run = r.runID(started, started.Attempt)
 	wr.Done = func(err error) {
 		// The document may have been cancelled during the commit.
-		if err == nil && r.children[d.ID] == c && started.State.Processing() {
+		isWanted := r.children[d.ID] == c && started.State.Processing()
+		if err == nil && isWanted {
 			c.pid = ctx.Spawn(r.workerProps(r.kb.Document(d.ID), c.permit))
 			return
 		}
@@ -231,11 +251,13 @@ func (r *runner) newJob(d *kb.Document, call settings.Config, permit *sched.Perm
 	return j
 }
 
+// workerProps returns the props of the child actor that processes a document.
 func (r *runner) workerProps(d *kb.Document, permit *sched.Permit) *actor.Props {
 	var call settings.Config
 	if d.Chunking != nil {
 		call.Chunking = *d.Chunking
 	}
+
 	j := r.newJob(d, call, permit)
 	j.Batchable = r.isBacklogged()
 	if d.Error == nil { // after a failure the kept chunks may be wrong
@@ -326,15 +348,22 @@ func (r *runner) logCrash(pid *actor.PID, failure int, delay time.Duration, reas
 		"child", pid.GetId(), "crashes", failure, "delay", delay, "reason", reason)
 }
 
+// failCrashed fails the document of a child that has used up its restarts.
 func (r *runner) failCrashed(pid *actor.PID, reason any) {
 	for _, c := range r.children {
-		if c.pid != nil && c.pid.Equal(pid) {
-			r.fail(&ingest.FailedReport{RunID: c.run, Cause: fmt.Errorf("%v", reason), Err: kb.DocumentError{
+		if c.pid == nil || !c.pid.Equal(pid) {
+			continue
+		}
+
+		r.fail(&ingest.FailedReport{
+			RunID: c.run,
+			Cause: fmt.Errorf("%v", reason),
+			Err: kb.DocumentError{
 				Reason:  kb.ReasonCrashed,
 				Stage:   kb.StageRun,
 				Message: "processing this document failed unexpectedly, several times",
-			}})
-			return
-		}
+			},
+		})
+		return
 	}
 }
