@@ -15,6 +15,8 @@ export interface Found {
 
 /** More hits than are shown, since several can be from one section. */
 const retrieval = { topN: 20, maxPerDocument: 6 };
+/** A search for each key must be quick, and must not use up the tenant's vector operations. */
+const interimRetrieval = { ...retrieval, mode: "SEARCH_MODE_KEYWORD", rerank: false };
 
 /** The search box, a combobox whose options are the results. */
 export class SearchView {
@@ -25,13 +27,19 @@ export class SearchView {
   private readonly status = element("div", { role: "status" });
   private readonly list = element("div", { id: "results", role: "listbox" });
   private readonly footer = element("div");
-  private readonly typing = new Typing((interim) => void this.search(interim));
+  private readonly typing = new Typing((interim) => this.search(interim));
   private running = new AbortController();
   private options: HTMLElement[] = [];
   private active = 0;
-  /** The query that was last sent, and the one that Enter takes the results to be for. */
+  /** The query of the newest search, if that is a full one. */
   private sent?: string;
+  /** The query that Enter takes the results to be for. */
   private shown?: string;
+  /** Searches are numbered as they start. A response is shown only if its number is above `outdated`. */
+  private started = 0;
+  private outdated = 0;
+  /** The user is choosing among the results for the current query, so they must stay. */
+  private choosing = false;
 
   constructor(private readonly context: Context) {
     const { labels } = context;
@@ -45,9 +53,9 @@ export class SearchView {
       maxLength: 2000,
       dir: "auto",
       autocomplete: "off",
-      // One Latin letter is not worth a call.
-      oninput: () => (/^\w?$/.test(this.query) ? this.clear() : this.typing.keyPressed()),
+      oninput: () => this.onInput(),
       onkeydown: (event) => this.navigate(event),
+      onblur: () => this.keepResults(),
     });
     this.input.setAttribute("aria-controls", this.list.id);
     this.root = element(
@@ -61,17 +69,33 @@ export class SearchView {
 
   stop(): void {
     this.running.abort();
+    this.running = new AbortController();
     this.typing.cancel();
+    this.sent = undefined;
   }
 
   private get query(): string {
     return this.input.value.trim();
   }
 
+  private onInput(): void {
+    this.choosing = false;
+    if (/^\w?$/.test(this.query)) {
+      this.clear(); // one Latin letter is not worth a call
+    } else {
+      this.typing.keyPressed();
+    }
+  }
+
+  /** Keeps the full search from replacing the results of the same query under the user's cursor. */
+  private keepResults(): void {
+    this.choosing ||= this.shown === this.query;
+  }
+
   /** Replaces the results with a message. */
   private clear(message?: HTMLElement): void {
     this.stop();
-    this.sent = this.shown = undefined;
+    this.shown = undefined;
     fill(this.status, message ?? element("p", { className: "hint" }, icon("search"), this.context.labels.searchHint));
     fill(this.footer);
     this.setOptions([], 0);
@@ -83,38 +107,56 @@ export class SearchView {
     if (event.isComposing || !((step && count) || event.key === "Enter")) return;
     event.preventDefault();
     if (step) {
+      this.keepResults();
       this.shown = this.query; // the user chooses among these, also if newer results are due
       this.activate((this.active + step + count) % count);
       this.options[this.active]?.scrollIntoView({ block: "nearest" });
     } else if (this.shown === this.query) {
       this.options[this.active]?.click();
     } else {
-      void this.search(false);
+      this.typing.finish();
     }
   }
 
-  /** An interim search leaves out the unfinished word, and does not count in analytics. */
+  /**
+   * An interim search matches keywords only, and does not count in analytics. Earlier searches are not aborted, so
+   * that results keep coming when keys are faster than the network.
+   */
   private async search(interim: boolean): Promise<void> {
-    const query = interim ? this.input.value.replace(/\s\S*$/, "").trim() : this.query;
-    if (!query || query === this.sent) return;
-    this.stop();
-    this.running = new AbortController();
-    this.sent = query;
+    const text = this.input.value.trimStart(); // a final space tells the server that the last word is complete
+    if (!text || text === this.sent) return;
+    this.sent = interim ? undefined : text;
+
+    const turn = ++this.started;
     const { signal } = this.running;
     const { api, labels, scope } = this.context;
+    const isWanted = (): boolean => !signal.aborted && turn > this.outdated && !this.choosing;
     if (this.options.length === 0) fill(this.status, progress(labels.searching));
+
     try {
-      const request = { ...(await scope()), query, retrieval, asYouType: true, trial: interim };
-      this.show(query, await api.call<Found>("SearchService/Search", request, signal));
+      const request = {
+        ...(await scope()),
+        query: text,
+        retrieval: interim ? interimRetrieval : retrieval,
+        asYouType: true,
+        trial: interim,
+      };
+      const found = await api.call<Found>("SearchService/Search", request, signal);
+      if (isWanted() && this.show(text.trim(), found, interim)) this.outdated = turn;
     } catch (error) {
-      if (!signal.aborted) this.clear(problem(labels, error, () => void this.search(false)));
+      // The full search that follows an interim one reports a lasting problem.
+      const isLast = !interim && turn === this.started;
+      if (isWanted() && isLast) this.clear(problem(labels, error, () => this.typing.finish()));
     }
   }
 
-  private show(query: string, found: Found): void {
+  /** Shows a response and returns true, unless it is an interim one without results: the full search may find some. */
+  private show(query: string, found: Found, interim: boolean): boolean {
     const { hits = [], doubtful = false } = found;
     const { labels } = this.context;
     const pages = pagesOf(hits, doubtful, query);
+    if (interim && pages.length === 0) return false;
+
     const caveat = pages.length === 0 ? labels.noResults : doubtful && labels.closestResults;
     this.shown = query;
     fill(
@@ -126,6 +168,7 @@ export class SearchView {
     const ask = this.onAsk ? [button("ask", () => this.onAsk?.(this.query), ...text)] : [];
     this.setOptions([...ask, ...pages.map((page) => this.group(page))], pages.length && ask.length);
     fill(this.footer, thumbs(this.context, query, pages[0]?.[0]?.hit));
+    return true;
   }
 
   private setOptions(children: HTMLElement[], active: number): void {

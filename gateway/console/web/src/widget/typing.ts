@@ -1,37 +1,53 @@
 /** The pause that ends a query is twice the typist's time between keys, within these bounds. */
-const minPauseMs = 250;
+const minPauseMs = 500;
 const maxPauseMs = 1500;
-/** Someone who types without a pause gets results this often. */
-const interimMs = 3000;
+/** On a slow network, further keys wait until one of this many searches has returned. */
+const maxInFlight = 3;
 
-/** Decides when typing is worth a search, since each one counts against the tenant's rate limit. */
+/**
+ * Schedules the searches of a search box: a quick one for each key, and a full one when the user pauses.
+ * The server counts up to twenty of the quick ones as part of one API call.
+ */
 export class Typing {
   private timer?: number;
   private paceMs = 250;
   private lastKey = -Infinity;
-  /** When the first key was pressed that no search has covered. */
-  private waitingSince?: number;
+  private inFlight = 0;
+  /** A key was pressed that no search has covered. */
+  private waiting = false;
 
-  /** `interim` means that the user is still typing. */
-  constructor(private readonly search: (interim: boolean) => void) {}
+  /** `interim` means that the user is still typing. The promise must not be rejected. */
+  constructor(private readonly search: (interim: boolean) => Promise<void>) {}
 
   keyPressed(): void {
     const now = performance.now();
     if (now - this.lastKey < maxPauseMs) this.paceMs += (now - this.lastKey - this.paceMs) / 3;
     this.lastKey = now;
-    this.waitingSince ??= now;
-    if (now - this.waitingSince >= interimMs) this.fire(true);
+
     clearTimeout(this.timer);
-    this.timer = window.setTimeout(() => this.fire(false), Math.min(maxPauseMs, Math.max(minPauseMs, 2 * this.paceMs)));
+    this.timer = window.setTimeout(() => this.finish(), Math.min(maxPauseMs, Math.max(minPauseMs, 2 * this.paceMs)));
+
+    this.waiting = true;
+    void this.searchInterim();
+  }
+
+  /** Starts the full search without waiting for the pause. */
+  finish(): void {
+    this.cancel();
+    void this.search(false);
   }
 
   cancel(): void {
     clearTimeout(this.timer);
-    this.waitingSince = undefined;
+    this.waiting = false;
   }
 
-  private fire(interim: boolean): void {
-    this.cancel();
-    this.search(interim);
+  private async searchInterim(): Promise<void> {
+    while (this.waiting && this.inFlight < maxInFlight) {
+      this.waiting = false;
+      this.inFlight++;
+      await this.search(true);
+      this.inFlight--;
+    }
   }
 }
