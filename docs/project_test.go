@@ -80,9 +80,9 @@ func TestEveryPromiseHasATestInMakeTest(t *testing.T) {
 
 func TestLayersImportOnlyDownwards_A8_I4(t *testing.T) {
 	for layer, below := range map[string][]string{
-		"gateway": {"proto/", "internal/", "client/sources"},
-		"actors":  {"proto/", "internal/", "client/sources"},
-		"cluster": {"proto/", "internal/"},
+		"gateway": {"proto/", "internal/", "client/sources", "client/backoff"},
+		"actors":  {"proto/", "internal/", "client/sources", "client/backoff"},
+		"cluster": {"proto/", "internal/", "client/backoff"},
 		"storage": {"internal/", "cluster/protocol"},
 		"client":  {"proto/"},
 	} {
