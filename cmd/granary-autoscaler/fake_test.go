@@ -13,8 +13,8 @@ import (
 	"testing"
 )
 
-// world fakes the Kubernetes API and a Granary cluster, and records the changes made to them.
-type world struct {
+// testEnv fakes the Kubernetes API and a Granary cluster, and records the changes made to them.
+type testEnv struct {
 	mu       sync.Mutex
 	objects  map[string]map[string]any // Kubernetes objects, by path
 	version  int
@@ -26,18 +26,18 @@ type world struct {
 	conflict bool // the next Kubernetes write fails with a conflict
 }
 
-func (w *world) note(format string, args ...any) {
+func (w *testEnv) note(format string, args ...any) {
 	w.done = append(w.done, fmt.Sprintf(format, args...))
 }
 
-// happened returns the changes so far.
-func (w *world) happened() string {
+// history returns the changes so far.
+func (w *testEnv) history() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return strings.Join(w.done, ", ")
 }
 
-func (w *world) set(f func()) {
+func (w *testEnv) set(f func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	f()
@@ -65,9 +65,9 @@ func scaleOf(name string, n int) map[string]any {
 
 const apps = "/apis/apps/v1/namespaces/g/"
 
-func newWorld(t *testing.T) (*world, config) {
+func newTestEnv(t *testing.T) (*testEnv, config) {
 	t.Helper()
-	w := &world{
+	w := &testEnv{
 		objects: map[string]map[string]any{
 			apps + "deployments/gateway/scale": scaleOf("gateway", 3),
 			apps + "statefulsets/host/scale":   scaleOf("host", 5),
@@ -115,7 +115,7 @@ func newWorld(t *testing.T) (*world, config) {
 	return w, c
 }
 
-func (w *world) kubernetes(out http.ResponseWriter, r *http.Request) {
+func (w *testEnv) kubernetes(out http.ResponseWriter, r *http.Request) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	fail := func(code int, reason string) {
@@ -164,7 +164,7 @@ func (w *world) kubernetes(out http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(out).Encode(o)
 }
 
-func (w *world) granary(out http.ResponseWriter, r *http.Request) {
+func (w *testEnv) granary(out http.ResponseWriter, r *http.Request) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if r.Header.Get("Authorization") != "Bearer SECRET" || w.broken {

@@ -33,12 +33,17 @@ func (l *lines) String() string {
 	return l.b.String()
 }
 
-func quick() pace {
-	return pace{every: 30 * time.Millisecond, failed: 30 * time.Millisecond, patient: time.Minute, lease: time.Minute}
+func fastIntervals() intervals {
+	return intervals{
+		every:        30 * time.Millisecond,
+		failed:       30 * time.Millisecond,
+		drainTimeout: time.Minute,
+		lease:        time.Minute,
+	}
 }
 
-// begin starts an autoscaler. It returns the log, and a function that stops it as SIGTERM does.
-func begin(t *testing.T, c config, p pace) (*lines, func()) {
+// startAutoscaler starts an autoscaler. It returns the log, and a function that stops it as SIGTERM does.
+func startAutoscaler(t *testing.T, c config, p intervals) (*lines, func()) {
 	t.Helper()
 	out := &lines{}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -68,15 +73,15 @@ func await(t *testing.T, what string, ok func() bool) {
 
 // G3: scaling up happens immediately, in the workload that runs the group.
 func TestPlansAreCarriedOut_G1_G3(t *testing.T) {
-	w, c := newWorld(t)
+	w, c := newTestEnv(t)
 	w.plan = []decision{{Group: api, Instances: 3, Target: 6}, {Group: processing, Instances: 5, Target: 5}, {
 		Group:      vectorSearch,
 		Instances:  5,
 		Target:     7,
 		SharedWith: processing,
 	}}
-	log, _ := begin(t, c, quick())
-	await(t, "both have grown", func() bool { return w.happened() == "gateway 3→6, host 5→7" })
+	log, _ := startAutoscaler(t, c, fastIntervals())
+	await(t, "both have grown", func() bool { return w.history() == "gateway 3→6, host 5→7" })
 	w.set(func() { w.plan = nil })
 	await(t, "the cluster is told how many there are", func() bool {
 		w.mu.Lock()
@@ -101,56 +106,56 @@ func TestPlansAreCarriedOut_G1_G3(t *testing.T) {
 
 // G3: nodes are drained one at a time, each before Kubernetes removes it.
 func TestHostsAreDrainedBeforeTheyGo_G3(t *testing.T) {
-	w, c := newWorld(t)
+	w, c := newTestEnv(t)
 	w.plan = []decision{{Group: api, Instances: 3, Target: 2}, {Group: processing, Instances: 5, Target: 3}}
-	_, end := begin(t, c, quick())
-	await(t, "two hosts have gone", func() bool { return strings.Contains(w.happened(), "host 4→3") })
+	_, end := startAutoscaler(t, c, fastIntervals())
+	await(t, "two hosts have gone", func() bool { return strings.Contains(w.history(), "host 4→3") })
 	w.set(func() { w.plan = nil })
 	end()
-	if got := w.happened(); got != "gateway 3→2, drain host-4, host 5→4, drain host-3, host 4→3" {
+	if got := w.history(); got != "gateway 3→2, drain host-4, host 5→4, drain host-3, host 4→3" {
 		t.Error(got)
 	}
 }
 
 // G3: a node that an earlier autoscaler drained but did not remove is removed.
 func TestDrainedHostsDoNotStay_G3(t *testing.T) {
-	w, c := newWorld(t)
+	w, c := newTestEnv(t)
 	w.nodes["host-4"] = left
 	w.plan = []decision{{Group: processing, Instances: 5, Target: 5}}
-	begin(t, c, quick())
-	await(t, "it is removed", func() bool { return w.happened() == "host 5→4" })
+	startAutoscaler(t, c, fastIntervals())
+	await(t, "it is removed", func() bool { return w.history() == "host 5→4" })
 }
 
 // G3: only one of two autoscalers acts, and the other takes over when it exits.
 func TestOneAutoscalerActs_G3(t *testing.T) {
-	w, c := newWorld(t)
-	first, end := begin(t, c, quick())
+	w, c := newTestEnv(t)
+	first, end := startAutoscaler(t, c, fastIntervals())
 	await(t, "the first one leads", func() bool {
 		return strings.Contains(first.String(), "probes") && len(w.leaseHolder()) > 0
 	})
 	leader := w.leaseHolder()
 	w.set(func() { w.plan = []decision{{Group: api, Instances: 3, Target: 6}} })
-	begin(t, c, quick())
-	await(t, "it is scaled", func() bool { return w.happened() != "" })
+	startAutoscaler(t, c, fastIntervals())
+	await(t, "it is scaled", func() bool { return w.history() != "" })
 	if w.leaseHolder() != leader {
 		t.Error("the second one took the lease of a living one")
 	}
 	end()
 	await(t, "the second one leads", func() bool { h := w.leaseHolder(); return h != "" && h != leader })
-	if w.happened() != "gateway 3→6" {
-		t.Error(w.happened())
+	if w.history() != "gateway 3→6" {
+		t.Error(w.history())
 	}
 	// A leader that stops renewing is replaced after its lease expires.
 	w.set(func() { w.holder("somebody") })
-	p := quick()
+	p := fastIntervals()
 	p.lease = 200 * time.Millisecond
-	begin(t, c, p)
+	startAutoscaler(t, c, p)
 	await(t, "a third one leads", func() bool { h := w.leaseHolder(); return h != "somebody" && h != "" })
 }
 
 const leases = "/apis/coordination.k8s.io/v1/namespaces/g/leases/granary-autoscaler"
 
-func (w *world) leaseHolder() string {
+func (w *testEnv) leaseHolder() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	spec, _ := w.objects[leases]["spec"].(map[string]any)
@@ -158,40 +163,40 @@ func (w *world) leaseHolder() string {
 	return holder
 }
 
-func (w *world) holder(name string) {
+func (w *testEnv) holder(name string) {
 	w.objects[leases]["spec"].(map[string]any)["holderIdentity"] = name
 }
 
 // G3: a failure changes nothing and is retried. Outside Kubernetes, decisions are only logged.
 func TestFailuresAndDryRunsChangeNothing_G3(t *testing.T) {
-	w, c := newWorld(t)
+	w, c := newTestEnv(t)
 	w.plan, w.broken = []decision{
 		{Group: api, Instances: 3, Target: 6, Reasons: []reason{{"CPU_HIGH", "it is busy"}}},
 	}, true
-	log, end := begin(t, c, quick())
+	log, end := startAutoscaler(t, c, fastIntervals())
 	await(t, "the failure is told", func() bool { return strings.Contains(log.String(), "the store is away") })
-	if w.happened() != "" {
-		t.Error(w.happened())
+	if w.history() != "" {
+		t.Error(w.history())
 	}
 	w.set(func() { w.broken, w.conflict = false, true })
-	await(t, "it goes on, also after somebody was quicker", func() bool { return w.happened() == "gateway 3→6" })
+	await(t, "it goes on, also after somebody was quicker", func() bool { return w.history() == "gateway 3→6" })
 	end()
 	w.set(func() { w.plan[0].Target = 12 })
 	c.kubeconfig, c.dry = "", nil // as outside Kubernetes
-	log, _ = begin(t, c, quick())
+	log, _ = startAutoscaler(t, c, fastIntervals())
 	await(t, "the plan is told", func() bool {
 		return strings.Contains(log.String(), "target=12") && strings.Contains(log.String(), "it is busy")
 	})
-	if w.happened() != "gateway 3→6" {
-		t.Error(w.happened())
+	if w.history() != "gateway 3→6" {
+		t.Error(w.history())
 	}
 }
 
 // F1: the manual lists exactly the series that are exported.
 func TestTheManualHasEverySeries_F1(t *testing.T) {
-	c := newCounts()
-	c.planned(decision{Group: api})
-	c.scaled(workload{}, true)
+	c := newScalerMetrics()
+	c.recordPlan(decision{Group: api})
+	c.countScaling(workload{}, true)
 	families, err := c.reg.Gather()
 	if err != nil {
 		t.Fatal(err)
@@ -250,7 +255,7 @@ func TestWrongCallsAreExplained(t *testing.T) {
 	if os.Getenv("KUBERNETES_SERVICE_HOST") == "" {
 		if err := c.run(
 			t.Context(),
-			quick(),
+			fastIntervals(),
 			slog.New(slog.DiscardHandler),
 		); err == nil ||
 			!strings.Contains(err.Error(), "--kubeconfig") {

@@ -17,16 +17,21 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// pace holds the timing of the reconciliation loop.
-type pace struct {
-	every   time.Duration
-	failed  time.Duration // the interval after an error
-	patient time.Duration // how long one round waits for a draining node
-	lease   time.Duration // how long a standby waits for a leader that stopped renewing
+// intervals holds the timing of the reconciliation loop.
+type intervals struct {
+	every        time.Duration
+	failed       time.Duration // the interval after an error
+	drainTimeout time.Duration // how long one round waits for a draining node
+	lease        time.Duration // how long a standby waits for a leader that stopped renewing
 }
 
-func defaultPace() pace {
-	return pace{every: 30 * time.Second, failed: time.Minute, patient: 20 * time.Second, lease: 90 * time.Second}
+func defaultIntervals() intervals {
+	return intervals{
+		every:        30 * time.Second,
+		failed:       time.Minute,
+		drainTimeout: 20 * time.Second,
+		lease:        90 * time.Second,
+	}
 }
 
 func run(ctx context.Context, args []string, getenv func(string) string, logs io.Writer) error {
@@ -34,10 +39,10 @@ func run(ctx context.Context, args []string, getenv func(string) string, logs io
 	if err != nil {
 		return err
 	}
-	return c.run(ctx, defaultPace(), slog.New(slog.NewTextHandler(logs, nil)))
+	return c.run(ctx, defaultIntervals(), slog.New(slog.NewTextHandler(logs, nil)))
 }
 
-func (c config) run(ctx context.Context, p pace, log *slog.Logger) error {
+func (c config) run(ctx context.Context, p intervals, log *slog.Logger) error {
 	g, err := newGranary(c)
 	if err != nil {
 		return err
@@ -60,17 +65,17 @@ func (c config) run(ctx context.Context, p pace, log *slog.Logger) error {
 	}
 
 	s := &scaler{
-		cluster:   g,
-		dry:       dry,
-		workloads: c.workloads,
-		bounds:    c.bounds,
-		log:       log,
-		count:     newCounts(),
-		poll:      p.every / 30,
-		patience:  p.patient,
-		asked:     make(map[workload]int),
-		changed:   make(map[workload]time.Time),
-		told:      make(map[group]string),
+		cluster:      g,
+		dry:          dry,
+		workloads:    c.workloads,
+		bounds:       c.bounds,
+		log:          log,
+		count:        newScalerMetrics(),
+		poll:         p.every / 30,
+		drainTimeout: p.drainTimeout,
+		asked:        make(map[workload]int),
+		changed:      make(map[workload]time.Time),
+		lastLogged:   make(map[group]string),
 	}
 	var l *lease
 	if k != nil {
@@ -100,7 +105,7 @@ func identity() string {
 }
 
 // loop reconciles periodically until ctx is canceled, and then releases the lease.
-func (s *scaler) loop(ctx context.Context, p pace, l *lease) {
+func (s *scaler) loop(ctx context.Context, p intervals, l *lease) {
 	for ctx.Err() == nil {
 		wait := p.every
 		if err := s.round(ctx, p, l); err != nil && ctx.Err() == nil {
@@ -124,48 +129,51 @@ func (s *scaler) loop(ctx context.Context, p pace, l *lease) {
 	}
 }
 
-func (s *scaler) round(ctx context.Context, p pace, l *lease) (err error) {
+func (s *scaler) round(ctx context.Context, p intervals, l *lease) (err error) {
 	// End the round well before the lease expires, so that it changes nothing after another leader took over.
 	ctx, cancel := context.WithTimeout(ctx, p.lease/2)
 	defer cancel()
 	leads := !s.dry
-	defer func() { s.count.looked(leads, err) }()
+	defer func() { s.count.countPoll(leads, err) }()
 	if l != nil {
 		if leads, err = l.hold(ctx, time.Now()); err != nil || !leads {
 			return err
 		}
 	}
-	return s.look(ctx)
+	return s.reconcile(ctx)
 }
 
-// counts holds the autoscaler's metrics and readiness.
-type counts struct {
+// scalerMetrics holds the autoscaler's metrics and readiness.
+type scalerMetrics struct {
 	reg       *prometheus.Registry
 	leader    prometheus.Gauge
-	looks     *prometheus.CounterVec
+	polls     *prometheus.CounterVec
 	instances *prometheus.GaugeVec
 	targets   *prometheus.GaugeVec
 	changes   *prometheus.CounterVec
 	ready     atomic.Bool
 }
 
-func newCounts() *counts {
-	c := &counts{
+func newScalerMetrics() *scalerMetrics {
+	c := &scalerMetrics{
 		reg: prometheus.NewRegistry(),
 		leader: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "granary_autoscaler_leader",
-			Help: "1 while this autoscaler acts, and no other one.",
+			Help: "1 while this autoscaler is the leader.",
 		}),
-		looks: prometheus.NewCounterVec(
-			prometheus.CounterOpts{Name: "granary_autoscaler_looks_total", Help: "Looks at the cluster, by outcome."},
+		polls: prometheus.NewCounterVec(
+			prometheus.CounterOpts{Name: "granary_autoscaler_looks_total", Help: "Polls of the cluster, by outcome."},
 			[]string{"outcome"},
 		),
 		instances: prometheus.NewGaugeVec(
-			prometheus.GaugeOpts{Name: "granary_autoscaler_instances", Help: "Instances that were asked for."},
+			prometheus.GaugeOpts{Name: "granary_autoscaler_instances", Help: "Current replicas of the workload."},
 			[]string{"group"},
 		),
 		targets: prometheus.NewGaugeVec(
-			prometheus.GaugeOpts{Name: "granary_autoscaler_target_instances", Help: "Instances that there should be."},
+			prometheus.GaugeOpts{
+				Name: "granary_autoscaler_target_instances",
+				Help: "Replicas that the scaling plan asks for.",
+			},
 			[]string{"group"},
 		),
 		changes: prometheus.NewCounterVec(
@@ -178,7 +186,7 @@ func newCounts() *counts {
 	}
 	c.reg.MustRegister(
 		c.leader,
-		c.looks,
+		c.polls,
 		c.instances,
 		c.targets,
 		c.changes,
@@ -186,18 +194,18 @@ func newCounts() *counts {
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	)
 	for _, o := range []string{"ok", "failed"} {
-		c.looks.WithLabelValues(o)
+		c.polls.WithLabelValues(o)
 	}
 
 	return c
 }
 
-func (c *counts) looked(leads bool, err error) {
+func (c *scalerMetrics) countPoll(leads bool, err error) {
 	outcome := "ok"
 	if err != nil && !errors.Is(err, errDraining) {
 		outcome = "failed"
 	}
-	c.looks.WithLabelValues(outcome).Inc()
+	c.polls.WithLabelValues(outcome).Inc()
 	c.ready.Store(outcome == "ok")
 	c.leader.Set(0)
 	if leads && outcome == "ok" {
@@ -205,12 +213,12 @@ func (c *counts) looked(leads bool, err error) {
 	}
 }
 
-func (c *counts) planned(d decision) {
+func (c *scalerMetrics) recordPlan(d decision) {
 	c.instances.WithLabelValues(d.Group.String()).Set(float64(d.Instances))
 	c.targets.WithLabelValues(d.Group.String()).Set(float64(d.Target))
 }
 
-func (c *counts) scaled(w workload, up bool) {
+func (c *scalerMetrics) countScaling(w workload, up bool) {
 	direction := "down"
 	if up {
 		direction = "up"
@@ -219,7 +227,7 @@ func (c *counts) scaled(w workload, up bool) {
 }
 
 // serve serves the health probes and the metrics.
-func (c *counts) serve(ctx context.Context, address string, log *slog.Logger) (stop func(), err error) {
+func (c *scalerMetrics) serve(ctx context.Context, address string, log *slog.Logger) (stop func(), err error) {
 	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", address)
 	if err != nil {
 		return nil, fmt.Errorf("--listen: %w", err)

@@ -26,24 +26,24 @@ type runner interface {
 
 // scaler applies a cluster's scaling plan.
 type scaler struct {
-	cluster   cluster
-	runner    runner // nil only logs the plan
-	dry       bool
-	workloads map[group]workload
-	bounds    map[group]bounds
-	log       *slog.Logger
-	count     *counts
-	poll      time.Duration // polling interval for a draining node
-	patience  time.Duration // how long one round waits for that node
+	cluster      cluster
+	runner       runner // nil only logs the plan
+	dry          bool
+	workloads    map[group]workload
+	bounds       map[group]bounds
+	log          *slog.Logger
+	count        *scalerMetrics
+	poll         time.Duration // polling interval for a draining node
+	drainTimeout time.Duration // how long one round waits for that node
 
-	asked   map[workload]int       // desired replicas in the previous round
-	changed map[workload]time.Time // time of the last change of replicas; absent if unknown
-	parted  map[string]bool        // nodes that had left the cluster but still ran in the previous round
-	told    map[group]string       // the last decision that was logged
+	asked      map[workload]int       // desired replicas in the previous round
+	changed    map[workload]time.Time // time of the last change of replicas; absent if unknown
+	parted     map[string]bool        // nodes that had left the cluster but still ran in the previous round
+	lastLogged map[group]string       // the last decision that was logged
 }
 
-// look fetches the plan and applies it.
-func (s *scaler) look(ctx context.Context) error {
+// reconcile fetches the plan and applies it.
+func (s *scaler) reconcile(ctx context.Context) error {
 	replicas, err := s.read(ctx)
 	if err != nil {
 		return err
@@ -117,11 +117,11 @@ func (s *scaler) sizes(replicas map[workload]int) []size {
 func (s *scaler) targets(plan []decision) map[workload]int {
 	out := make(map[workload]int)
 	for _, d := range plan {
-		if text := fmt.Sprint(d.Instances, d.Target, codes(d)); s.told[d.Group] != text {
-			s.told[d.Group] = text
+		if text := fmt.Sprint(d.Instances, d.Target, codes(d)); s.lastLogged[d.Group] != text {
+			s.lastLogged[d.Group] = text
 			s.log.Info("planned", "group", d.Group, "instances", d.Instances, "target", d.Target, "why", d.why())
 		}
-		s.count.planned(d)
+		s.count.recordPlan(d)
 		w, known := s.workloads[d.Group]
 		if !known && d.SharedWith != "" {
 			w, known = s.workloads[d.SharedWith]
@@ -150,7 +150,7 @@ func (s *scaler) scale(ctx context.Context, w workload, from, to int) error {
 		return err
 	}
 	s.log.Info("scaled", "what", w, "from", from, "to", to)
-	s.count.scaled(w, to > from)
+	s.count.countScaling(w, to > from)
 	s.asked[w] = to
 	if to > from {
 		s.changed[w] = time.Now()
@@ -186,7 +186,7 @@ func (s *scaler) shrink(ctx context.Context, w workload, n, to int) error {
 	case s.dry:
 		return s.scale(ctx, w, n, n-1)
 	case known && (at.state == live || at.state == draining):
-		if err := s.drained(ctx, last, at); err != nil || ctx.Err() != nil {
+		if err := s.awaitDrained(ctx, last, at); err != nil || ctx.Err() != nil {
 			return err
 		}
 	case at.state == joining:
@@ -206,8 +206,8 @@ func (s *scaler) shrink(ctx context.Context, w workload, n, to int) error {
 // errDraining means that a node has not left yet. The next round continues to wait for it.
 var errDraining = errors.New("a node is still draining")
 
-// drained drains a node, and waits until it has left.
-func (s *scaler) drained(ctx context.Context, name string, at node) error {
+// awaitDrained drains a node, and waits until it has left.
+func (s *scaler) awaitDrained(ctx context.Context, name string, at node) error {
 	if at.state == live {
 		s.log.Info("draining node", "node", name)
 		if err := s.cluster.drain(ctx, name); err != nil {
@@ -215,7 +215,7 @@ func (s *scaler) drained(ctx context.Context, name string, at node) error {
 		}
 	}
 
-	for end := time.Now().Add(s.patience); time.Now().Before(end); {
+	for end := time.Now().Add(s.drainTimeout); time.Now().Before(end); {
 		nodes, err := s.cluster.nodes(ctx)
 		if err != nil {
 			return err

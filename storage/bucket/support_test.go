@@ -113,9 +113,9 @@ func (w *testEnv) open(clusterID string, client *s3.Client) {
 	})
 	w.bucket.Start(clusterID)
 	store, err := sealed.Open(w.Context(), w.bucket, sealed.Config{
-		Master: w.master,
-		Lone:   true,
-		Settle: time.Nanosecond,
+		Master:     w.master,
+		SingleNode: true,
+		Settle:     time.Nanosecond,
 	})
 	w.must(err)
 	w.store = store

@@ -65,7 +65,7 @@ func stores(s *Store, clock *testClock) storagetest.Stores {
 		Audit:     s,
 		Usage:     s,
 		Directory: s,
-		Shelf:     s,
+		TTLStore:  s,
 		Files:     s,
 		Reopen: func(t *testing.T) storagetest.Stores {
 			if err := s.Close(); err != nil {

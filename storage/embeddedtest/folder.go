@@ -41,12 +41,12 @@ func Fill(dir string) error {
 		return err
 	}
 	_, err = f.Write(database)
-	return errors.Join(err, f.Close(), Spare(dir))
+	return errors.Join(err, f.Close(), CreateSparseReserve(dir))
 }
 
-// Spare creates the store's disk reserve as a sparse file, which the store accepts. Allocating and freeing the
+// CreateSparseReserve creates the store's disk reserve as a sparse file, which the store accepts. Allocating and freeing the
 // real 64 MiB costs 40 ms of CPU, and tests open hundreds of stores. Tests of full disks must not use it.
-func Spare(dir string) error {
+func CreateSparseReserve(dir string) error {
 	path, size := embedded.Reserve(dir)
 	return errors.Join(os.WriteFile(path, nil, 0o600), os.Truncate(path, size))
 }

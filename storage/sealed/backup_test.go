@@ -32,7 +32,7 @@ func TestO1_BackupKeysOpenWithTheKMSBeforeAndAfterARotation(t *testing.T) {
 	check(t, err)
 	master, err := sealed.KMSMaster(ctx, inner, reversingKMS{}, "test://key")
 	check(t, err)
-	store, err := sealed.Open(ctx, inner, sealed.Config{Master: master, Lone: true})
+	store, err := sealed.Open(ctx, inner, sealed.Config{Master: master, SingleNode: true})
 	check(t, err)
 	defer store.Close()
 	before, err := inner.ListKeys(ctx, "", 10)

@@ -28,7 +28,7 @@ const (
 // writesBlocks reports whether the chunks of a scope are stored in blocks. Only scopes of format 3 have short
 // keys. A single node has no replicas or archived log to pay for, and prefers the cheaper read.
 func (s *Store) writesBlocks(sc storeapi.Scope) bool {
-	return !s.keyCache.cfg.Lone && sc.HasShortKeys()
+	return !s.keyCache.cfg.SingleNode && sc.HasShortKeys()
 }
 
 // blockAt returns the chunks at the start of a list that form a block, or nil.

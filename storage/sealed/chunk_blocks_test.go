@@ -71,7 +71,7 @@ func TestO3_ChunksInBlocksAreReadAsWrittenAlsoAfterReencryption(t *testing.T) {
 			t.Errorf("re-encryption: %+v", sum)
 		}
 		check(t, s.Close())
-		wantChunks(t, w.openOver(t, w.inner(t), sealed.Config{Lone: true}), chunks)
+		wantChunks(t, w.openOver(t, w.inner(t), sealed.Config{SingleNode: true}), chunks)
 	})
 }
 

@@ -70,7 +70,11 @@ func (w *testEnv) maxStoredSizes(t *testing.T, tenant string) (source, chunk, ve
 func TestShortFormsAreWrittenOnceTheUpgradeIsFinished(t *testing.T) {
 	forEachBackend(t, func(t *testing.T, w *testEnv) {
 		ctx, newest := t.Context(), false
-		s := w.openOver(t, w.inner(t), sealed.Config{Lone: true, Newest: func() bool { return newest }})
+		s := w.openOver(
+			t,
+			w.inner(t),
+			sealed.Config{SingleNode: true, MayWriteNewFormats: func() bool { return newest }},
+		)
 		chunks, vectors := passages(0, 1)
 		text := []byte(chunks[0].Text)
 		for _, tenant := range []string{"before", "after"} {

@@ -110,7 +110,7 @@ func (w *testEnv) inner(t testing.TB) sealed.Inner {
 // open opens the store as a node does.
 func (w *testEnv) open(t testing.TB) *sealed.Store {
 	t.Helper()
-	return w.openOver(t, w.inner(t), sealed.Config{Lone: w.url == ""})
+	return w.openOver(t, w.inner(t), sealed.Config{SingleNode: w.url == ""})
 }
 
 func (w *testEnv) openOver(t testing.TB, inner sealed.Inner, cfg sealed.Config) *sealed.Store {
@@ -139,7 +139,7 @@ func (w *testEnv) stores(s *sealed.Store) storagetest.Stores {
 		Audit:     s,
 		Usage:     s,
 		Directory: s,
-		Shelf:     s,
+		TTLStore:  s,
 		Files:     s,
 		Reopen: func(t *testing.T) storagetest.Stores {
 			check(t, s.Close())
@@ -206,6 +206,6 @@ func copyFolder(t testing.TB, from string) string {
 		}
 		return os.WriteFile(filepath.Join(to, rel), data, 0o600)
 	})
-	check(t, err, embeddedtest.Spare(to))
+	check(t, err, embeddedtest.CreateSparseReserve(to))
 	return to
 }

@@ -68,7 +68,7 @@ func (c *keyCache) lookup(tenant string) (k *keys, trusted bool) {
 	}
 
 	// A single node makes every change itself, so its cache cannot be stale.
-	if c.cfg.Lone {
+	if c.cfg.SingleNode {
 		return k, true
 	}
 
@@ -140,8 +140,8 @@ func (c *keyCache) remove(e *list.Element) {
 // evict removes a tenant's cached keys, unless they are newer than maxVersion. If the keys were destroyed, it also
 // disables them for the calls in flight that hold them.
 func (c *keyCache) evict(tenant string, maxVersion int64, destroyed bool) {
-	if destroyed && c.cfg.Ended != nil {
-		c.cfg.Ended(tenant)
+	if destroyed && c.cfg.OnKeysDestroyed != nil {
+		c.cfg.OnKeysDestroyed(tenant)
 	}
 
 	c.mu.Lock()
@@ -231,7 +231,7 @@ func (c *keyCache) create(ctx context.Context, tenant string) error {
 // waitForCacheExpiry waits until no node can still have a destroyed tenant's keys cached. Such a node would encrypt
 // the data of a new tenant of the same name with the destroyed keys, and that data would be lost.
 func (c *keyCache) waitForCacheExpiry(ctx context.Context, tenant string) error {
-	if c.cfg.Lone {
+	if c.cfg.SingleNode {
 		return nil
 	}
 
@@ -262,7 +262,7 @@ func (c *keyCache) maintain(ctx context.Context, cursor int64, report func(error
 
 		tick := c.ticks.Add(1)
 		c.evictIdle(tick - idleTicks)
-		if c.cfg.Lone {
+		if c.cfg.SingleNode {
 			continue
 		}
 

@@ -80,7 +80,7 @@ func newTestKeyCache(t *testing.T, s *fakeKeyStore, lone bool) *keyCache {
 		start:       time.Now(),
 		byTenant:    map[string]*list.Element{},
 		destroyedAt: map[string]int64{},
-		cfg:         Config{Lone: lone, Poll: time.Second, Trust: 4 * time.Second, Cache: 2, Idle: time.Minute},
+		cfg:         Config{SingleNode: lone, Poll: time.Second, Trust: 4 * time.Second, Cache: 2, Idle: time.Minute},
 	}
 }
 

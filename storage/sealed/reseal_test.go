@@ -45,7 +45,7 @@ func countCiphertexts(t *testing.T, dump []byte, key string) int {
 // the old keys. Other tenants are unaffected.
 func TestI2_ReencryptedTenantNeedsItsLastKeyOnly(t *testing.T) {
 	forEachBackend(t, func(t *testing.T, w *testEnv) {
-		s := w.openOver(t, w.inner(t), sealed.Config{Lone: w.url == "", Settle: time.Millisecond})
+		s := w.openOver(t, w.inner(t), sealed.Config{SingleNode: w.url == "", Settle: time.Millisecond})
 		p, q, other := writeFixture(
 			t,
 			s,
@@ -123,7 +123,7 @@ func TestI2_ReencryptedTenantNeedsItsLastKeyOnly(t *testing.T) {
 // I2: old keys are retained while writes in flight may still use them. An upload that takes longer is rejected.
 func TestI2_OldKeysAreRetainedUntilWritesHaveSettled(t *testing.T) {
 	forEachBackend(t, func(t *testing.T, w *testEnv) {
-		s := w.openOver(t, w.inner(t), sealed.Config{Lone: w.url == "", Settle: time.Hour})
+		s := w.openOver(t, w.inner(t), sealed.Config{SingleNode: w.url == "", Settle: time.Hour})
 		writeFixture(t, s, "acme", "handbook")
 		quick, err := s.CreateBlob(t.Context(), "acme")
 		check(t, err)
@@ -164,7 +164,7 @@ func TestI2_OldKeysAreRetainedUntilWritesHaveSettled(t *testing.T) {
 // I2: re-encryption leaves forged values unchanged and continues with the rest.
 func TestI2_ReencryptionSkipsForgedValues(t *testing.T) {
 	forEachBackend(t, func(t *testing.T, w *testEnv) {
-		s := w.openOver(t, w.inner(t), sealed.Config{Lone: w.url == "", Settle: time.Millisecond})
+		s := w.openOver(t, w.inner(t), sealed.Config{SingleNode: w.url == "", Settle: time.Millisecond})
 		p, q := writeFixture(t, s, "acme", "handbook"), writeFixture(t, s, "acme", "second")
 		w.exec(
 			t,

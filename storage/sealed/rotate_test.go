@@ -208,7 +208,7 @@ func TestI2_RotationUnderLoad(t *testing.T) {
 func TestI2_MasterKeyIsRotatedInSteps(t *testing.T) {
 	forEachBackend(t, func(t *testing.T, w *testEnv) {
 		file := newKeysFile(t)
-		s := w.openOver(t, w.inner(t), sealed.Config{Master: file.read(t), Lone: true})
+		s := w.openOver(t, w.inner(t), sealed.Config{Master: file.read(t), SingleNode: true})
 		var all []*fixture
 		for i := range 5 {
 			all = append(all, writeFixture(t, s, fmt.Sprint("t", i), "k"))
@@ -248,14 +248,14 @@ func TestI2_MasterKeyIsRotatedInSteps(t *testing.T) {
 		if _, err := sealed.Open(
 			t.Context(),
 			inner,
-			sealed.Config{Master: fixed(t, old), Lone: true},
+			sealed.Config{Master: fixed(t, old), SingleNode: true},
 		); !errors.Is(
 			err,
 			sealed.ErrMasterKey,
 		) {
 			t.Fatalf("the old key alone: %v", err)
 		}
-		s = w.openOver(t, inner, sealed.Config{Master: fixed(t, fresh), Lone: true})
+		s = w.openOver(t, inner, sealed.Config{Master: fixed(t, fresh), SingleNode: true})
 		wantReadable(t, s, all...)
 	})
 }
@@ -315,7 +315,7 @@ func TestI2_DestroyedTenantIsUnreadableOnEveryNode(t *testing.T) {
 	var notified [2]sync.Map
 	node := func(i int) *sealed.Store {
 		cfg := cfg
-		cfg.Ended = func(tenant string) { notified[i].Store(tenant, true) }
+		cfg.OnKeysDestroyed = func(tenant string) { notified[i].Store(tenant, true) }
 		return w.openOver(t, w.inner(t), cfg)
 	}
 	a, b := node(0), node(1)
@@ -462,10 +462,10 @@ func TestF4_FailuresOfRotationsAreCounted(t *testing.T) {
 	w := newEmbeddedEnv(t)
 	file := newKeysFile(t)
 	old, _ := file.load(t.Context())
-	s := w.openOver(t, w.inner(t), sealed.Config{Master: fixed(t, old), Lone: true})
+	s := w.openOver(t, w.inner(t), sealed.Config{Master: fixed(t, old), SingleNode: true})
 	writeFixture(t, s, "acme", "k")
 	check(t, s.Close())
-	s = w.openOver(t, brokenKeys{w.inner(t)}, sealed.Config{Master: file.read(t), Lone: true})
+	s = w.openOver(t, brokenKeys{w.inner(t)}, sealed.Config{Master: file.read(t), SingleNode: true})
 	fresh, err := sealed.NewMasterKey()
 	check(t, err)
 	fails := map[string]func() error{

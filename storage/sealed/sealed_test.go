@@ -306,7 +306,7 @@ func TestI2_WrongMasterKeyIsRefused(t *testing.T) {
 		check(t, s.Close())
 		before := w.dump(t)
 		inner := w.inner(t)
-		_, err := sealed.Open(t.Context(), inner, sealed.Config{Master: newMaster(t), Lone: true})
+		_, err := sealed.Open(t.Context(), inner, sealed.Config{Master: newMaster(t), SingleNode: true})
 		if !errors.Is(err, sealed.ErrMasterKey) || !strings.Contains(err.Error(), w.master.IDs()[0]) {
 			t.Fatalf("got %v", err)
 		}
@@ -360,7 +360,7 @@ func TestI2_PlainRowsAreRefused(t *testing.T) {
 		if _, err := sealed.Open(
 			ctx,
 			inner,
-			sealed.Config{Master: newMaster(t), Lone: true},
+			sealed.Config{Master: newMaster(t), SingleNode: true},
 		); !errors.Is(
 			err,
 			sealed.ErrUnencrypted,
@@ -373,7 +373,7 @@ func TestI2_PlainRowsAreRefused(t *testing.T) {
 		check(t, inner.Close())
 	})
 	forEachBackend(t, func(t *testing.T, w *testEnv) {
-		s := w.openOver(t, w.inner(t), sealed.Config{Lone: true})
+		s := w.openOver(t, w.inner(t), sealed.Config{SingleNode: true})
 		writeFixture(t, s, "new", "k")
 		w.setPlain(t, "new")
 		if _, err := s.Events(t.Context(), grain("new", "k"), 0, 10); !errors.Is(err, storeapi.ErrCorrupt) {

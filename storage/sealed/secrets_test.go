@@ -29,7 +29,7 @@ func inDump(dump, secret []byte) bool {
 func TestI2_SecretsOfServersAreSealed(t *testing.T) {
 	forEachBackend(t, func(t *testing.T, w *testEnv) {
 		file := newKeysFile(t)
-		s := w.openOver(t, w.inner(t), sealed.Config{Master: file.read(t), Lone: true})
+		s := w.openOver(t, w.inner(t), sealed.Config{Master: file.read(t), SingleNode: true})
 		writeFixture(t, s, "acme", "k")
 		want := map[string]string{"one": "a secret that was made just now", "other": "a pepper that was made just now "}
 		for name, value := range want {
@@ -61,7 +61,7 @@ func TestI2_SecretsOfServersAreSealed(t *testing.T) {
 		}
 		check(t, s.Close())
 		inner := w.inner(t)
-		s = w.openOver(t, inner, sealed.Config{Master: fixed(t, fresh), Lone: true})
+		s = w.openOver(t, inner, sealed.Config{Master: fixed(t, fresh), SingleNode: true})
 		for name, value := range want {
 			if got, err := s.Secret(t.Context(), name, constantSecret("never")); err != nil || string(got) != value {
 				t.Errorf("%s under the new master key: %q, %v", name, []byte(got), err)

@@ -38,8 +38,8 @@ type Config struct {
 	Master *Master
 	Logger *slog.Logger // nil discards
 
-	// Lone declares a single node: no other process uses the store, so cached keys cannot become stale.
-	Lone bool
+	// SingleNode declares a single node: no other process uses the store, so cached keys cannot become stale.
+	SingleNode bool
 	// Poll is the interval between polls for other nodes' key changes. Default 1s.
 	Poll time.Duration
 	// Trust is how long cached keys are used after the store last confirmed them. Default 4s.
@@ -53,9 +53,9 @@ type Config struct {
 	Settle time.Duration
 
 	// Ended, if set, is called on every node when a tenant's keys are destroyed, possibly more than once.
-	Ended func(tenant string)
-	// Newest reports whether the store may write formats that the previous release cannot read. Nil means always.
-	Newest func() bool
+	OnKeysDestroyed func(tenant string)
+	// MayWriteNewFormats reports whether the store may write formats that the previous release cannot read. Nil means always.
+	MayWriteNewFormats func() bool
 }
 
 // withDefaults returns cfg with its unset fields filled in.
@@ -119,7 +119,7 @@ func Open(ctx context.Context, inner Inner, cfg Config) (*Store, error) {
 
 	// The cache is empty, so earlier key changes do not matter: start polling after the latest one.
 	var cursor int64
-	if !cfg.Lone {
+	if !cfg.SingleNode {
 		if _, cursor, err = inner.KeyChanges(ctx, -1, 0); err != nil {
 			return nil, err
 		}
@@ -139,7 +139,7 @@ func Open(ctx context.Context, inner Inner, cfg Config) (*Store, error) {
 }
 
 func (s *Store) writesLatestFormat() bool {
-	return s.keyCache.cfg.Newest == nil || s.keyCache.cfg.Newest()
+	return s.keyCache.cfg.MayWriteNewFormats == nil || s.keyCache.cfg.MayWriteNewFormats()
 }
 
 func setDefault[T int | time.Duration](v *T, to T) {

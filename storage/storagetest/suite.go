@@ -33,7 +33,7 @@ type Stores struct {
 	Audit     storeapi.AuditStore
 	Usage     storeapi.UsageStore
 	Directory storeapi.Directory
-	Shelf     storeapi.TTLStore
+	TTLStore  storeapi.TTLStore
 	Files     storeapi.FileStore
 
 	// Reopen closes the store and opens it again over the same data.
@@ -106,11 +106,11 @@ func Run(t *testing.T, open func(t *testing.T) Stores, opts Options) {
 			durabilityTests(),
 		},
 		{"Keys", keyTests()},
-		{"Shelf", ttlTests()},
+		{"TTLStore", ttlTests()},
 		{"Files", fileTests()},
 	}
 	if !testsize.Race {
-		RunTTL(t, func(t *testing.T) storeapi.TTLStore { return open(t).Shelf })
+		RunTTL(t, func(t *testing.T) storeapi.TTLStore { return open(t).TTLStore })
 	}
 	for _, g := range groups {
 		t.Run(g.name, func(t *testing.T) {

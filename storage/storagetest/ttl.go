@@ -126,15 +126,15 @@ func ttlEntriesAreCollected(t *testing.T, s *suite) {
 	if s.CollectAt == nil {
 		t.Skip("this adapter collects elsewhere")
 	}
-	must(t, s.Shelf.PutEntry(s.ctx, "acme", "an hour", []byte("v"), time.Hour))
-	must(t, s.Shelf.PutEntry(s.ctx, "acme", "a week", []byte("v"), 7*24*time.Hour))
+	must(t, s.TTLStore.PutEntry(s.ctx, "acme", "an hour", []byte("v"), time.Hour))
+	must(t, s.TTLStore.PutEntry(s.ctx, "acme", "a week", []byte("v"), 7*24*time.Hour))
 	s.CollectAt(t, time.Now().Add(2*time.Hour))
-	wantEntry(s.ctx, t, s.Shelf, "acme", "an hour", nil) // not expired by the real clock, so the row was deleted
-	wantEntry(s.ctx, t, s.Shelf, "acme", "a week", []byte("v"))
+	wantEntry(s.ctx, t, s.TTLStore, "acme", "an hour", nil) // not expired by the real clock, so the row was deleted
+	wantEntry(s.ctx, t, s.TTLStore, "acme", "a week", []byte("v"))
 }
 
 func ttlEntriesAreDurable(t *testing.T, s *suite) {
-	must(t, s.Shelf.PutEntry(s.ctx, "acme", "k", []byte("v"), time.Hour))
+	must(t, s.TTLStore.PutEntry(s.ctx, "acme", "k", []byte("v"), time.Hour))
 	s.Stores = s.Reopen(t)
-	wantEntry(s.ctx, t, s.Shelf, "acme", "k", []byte("v"))
+	wantEntry(s.ctx, t, s.TTLStore, "acme", "k", []byte("v"))
 }

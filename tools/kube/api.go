@@ -144,7 +144,7 @@ func (c *Cluster) PathOf(ctx context.Context, o Object) (string, error) {
 // happen in other processes.
 func Await(t testing.TB, what string, ok func(context.Context) bool) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	for !ok(ctx) {
 		select {

@@ -135,7 +135,7 @@ current-context: test
 
 // run starts a program and waits until it is ready.
 func (c *Cluster) run(ctx context.Context, name, path string, ready func(context.Context) bool, args ...string) error {
-	p, err := begin(name, path, c.dir, args...)
+	p, err := startProcess(name, path, c.dir, args...)
 	if err != nil {
 		return err
 	}

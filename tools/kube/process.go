@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// patience is the timeout for starting a program, and for Await. They take seconds, or longer on a busy machine.
-const patience = 2 * time.Minute
+// waitTimeout is the timeout for starting a program, and for Await. They take seconds, or longer on a busy machine.
+const waitTimeout = 2 * time.Minute
 
 // process is a running program of the control plane.
 type process struct {
@@ -24,9 +24,9 @@ type process struct {
 	log   tail
 }
 
-// begin starts a program. It inherits no environment, so that it cannot pick up the machine's own cluster
+// startProcess starts a program. It inherits no environment, so that it cannot pick up the machine's own cluster
 // configuration.
-func begin(name, path, dir string, args ...string) (*process, error) {
+func startProcess(name, path, dir string, args ...string) (*process, error) {
 	p := &process{name: name, ended: make(chan struct{})}
 	p.cmd = &exec.Cmd{
 		Path:        path,
@@ -50,7 +50,7 @@ func begin(name, path, dir string, args ...string) (*process, error) {
 
 // await polls until ok returns true, and fails if the program exits first.
 func (p *process) await(ctx context.Context, ok func(context.Context) bool) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	for !ok(ctx) {
 		select {

@@ -49,7 +49,7 @@ func (r *release) programs(ctx context.Context, image, platform, to string) ([]f
 		if err != nil {
 			return nil, err
 		}
-		files = append(files, copied(path.Join(to, p.Name), built, 0o755))
+		files = append(files, copiedFile(path.Join(to, p.Name), built, 0o755))
 	}
 	return files, nil
 }
@@ -60,9 +60,9 @@ func (r *release) texts(ctx context.Context, to string) ([]file, error) {
 	if err := r.readComponents(ctx); err != nil {
 		return nil, err
 	}
-	files := []file{written(path.Join(to, "licences.txt"), r.licences)}
+	files := []file{generatedFile(path.Join(to, "licences.txt"), r.licences)}
 	for _, name := range []string{"README.md", "LICENSE", "NOTICE", "CHANGELOG.md"} {
-		files = append(files, copied(path.Join(to, name), filepath.Join(r.source, name), 0o644))
+		files = append(files, copiedFile(path.Join(to, name), filepath.Join(r.source, name), 0o644))
 	}
 	return files, nil
 }
@@ -96,7 +96,7 @@ func (r *release) completion(ctx context.Context, to map[string]string) ([]file,
 		if err != nil {
 			return nil, err
 		}
-		files = append(files, written(name, []byte(text)))
+		files = append(files, generatedFile(name, []byte(text)))
 	}
 	return files, nil
 }

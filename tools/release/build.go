@@ -65,13 +65,13 @@ func open(ctx context.Context, root, out string, platforms []string, log io.Writ
 			info.Main.Version), r.close())
 	}
 	r.version = strings.TrimPrefix(info.Main.Version, "v")
-	r.say("version %s, commit %s of %s", r.version, r.commit, r.time.Format(time.DateTime))
+	r.logf("version %s, commit %s of %s", r.version, r.commit, r.time.Format(time.DateTime))
 	return r, nil
 }
 
 func (r *release) close() error { return os.RemoveAll(r.work) }
 
-func (r *release) say(format string, args ...any) {
+func (r *release) logf(format string, args ...any) {
 	_, _ = fmt.Fprintf(r.log, "release: "+format+"\n", args...) // progress only
 }
 
@@ -93,7 +93,7 @@ func (r *release) clone(ctx context.Context, root string) error {
 	if changed, err := command(ctx, root, nil, "git", "status", "--porcelain"); err != nil {
 		return err
 	} else if changed != "" {
-		r.say("what is not committed is in no package")
+		r.logf("what is not committed is in no package")
 	}
 	r.source = filepath.Join(r.work, "source")
 	if _, err := command(
@@ -127,7 +127,7 @@ func (r *release) program(ctx context.Context, p components.Program, platform st
 	if _, err := os.Stat(to); err == nil {
 		return to, nil
 	}
-	r.say("building %s for %s", p.Name, platform)
+	r.logf("building %s for %s", p.Name, platform)
 	env := []string{
 		"GOOS=" + system,
 		"GOARCH=" + processor,

@@ -21,7 +21,7 @@ func compose(_ context.Context, r *release) error {
 	for i, f := range files {
 		var err error
 		if base := path.Base(f.name); base == "compose.yaml" || base == "setup.sh" {
-			files[i], err = rewritten(f, "GRANARY_IMAGE:-granary}", "GRANARY_IMAGE:-granary:"+tagOf(r.version)+"}")
+			files[i], err = rewrittenFile(f, "GRANARY_IMAGE:-granary}", "GRANARY_IMAGE:-granary:"+tagOf(r.version)+"}")
 			if err != nil {
 				return err
 			}
@@ -43,7 +43,7 @@ func chart(_ context.Context, r *release) error {
 		if f.name != "granary/Chart.yaml" {
 			continue
 		}
-		if f, err = rewritten(f); err != nil {
+		if f, err = rewrittenFile(f); err != nil {
 			return err
 		}
 		f.text = versions.ReplaceAll(f.text, []byte(`$1: "`+tagOf(r.version)+`"`))

@@ -25,7 +25,7 @@ func debs(ctx context.Context, r *release) error {
 			return err
 		}
 		info := r.debInfo(processor)
-		if info.Contents, err = r.staged(contents); err != nil {
+		if info.Contents, err = r.stageForNfpm(contents); err != nil {
 			return err
 		}
 		if err := nfpm.PrepareForPackager(info, "deb"); err != nil {
@@ -104,25 +104,31 @@ func (r *release) debFiles(ctx context.Context, platform string) ([]file, error)
 		return nil, err
 	}
 	all = append(append(all, texts...), completion...)
-	return append(all,
-		written("usr/share/doc/granary/copyright", []byte(copyright)),
-		copied("usr/lib/systemd/system/granary.service", filepath.Join(r.source, "deploy/deb/granary.service"), 0o644),
-		copied("etc/granary/granary.yaml", filepath.Join(r.source, "deploy/deb/granary.yaml"), 0o644)), nil
+	return append(
+		all,
+		generatedFile("usr/share/doc/granary/copyright", []byte(copyright)),
+		copiedFile(
+			"usr/lib/systemd/system/granary.service",
+			filepath.Join(r.source, "deploy/deb/granary.service"),
+			0o644,
+		),
+		copiedFile("etc/granary/granary.yaml", filepath.Join(r.source, "deploy/deb/granary.yaml"), 0o644),
+	), nil
 }
 
 const copyright = `Granary is under the Apache License 2.0, which is in the file LICENSE beside this one.
 What else is in its programs is listed in licences.txt, with the texts of all licences.
 `
 
-// staged converts files for nfpm, which reads all content from disk. Files in /etc are marked as configuration,
+// stageForNfpm converts files for nfpm, which reads all content from disk. Files in /etc are marked as configuration,
 // so that an upgrade keeps an operator's changes.
-func (r *release) staged(all []file) (files.Contents, error) {
+func (r *release) stageForNfpm(all []file) (files.Contents, error) {
 	dir, err := os.MkdirTemp(r.work, "deb-")
 	if err != nil {
 		return nil, err
 	}
 	var contents files.Contents
-	for _, f := range ordered(all) {
+	for _, f := range sortWithParents(all) {
 		if f.mode.IsDir() {
 			continue
 		}

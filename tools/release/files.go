@@ -26,11 +26,11 @@ type file struct {
 	owner int // uid and gid
 }
 
-func copied(name, from string, mode fs.FileMode) file {
+func copiedFile(name, from string, mode fs.FileMode) file {
 	return file{name: name, from: from, mode: mode}
 }
 
-func written(name string, text []byte) file { return file{name: name, text: text, mode: 0o644} }
+func generatedFile(name string, text []byte) file { return file{name: name, text: text, mode: 0o644} }
 
 func folder(name string, mode fs.FileMode, owner int) file {
 	return file{name: name, mode: mode | fs.ModeDir, owner: owner}
@@ -50,7 +50,7 @@ func filesBelow(dir, to string) ([]file, error) {
 			return nil, err
 		}
 		if !info.IsDir() {
-			files = append(files, copied(name, from, info.Mode().Perm()&0o755|0o644))
+			files = append(files, copiedFile(name, from, info.Mode().Perm()&0o755|0o644))
 			continue
 		}
 		some, err := filesBelow(from, name)
@@ -62,8 +62,8 @@ func filesBelow(dir, to string) ([]file, error) {
 	return files, nil
 }
 
-// rewritten returns f with replacements applied to its content. words are pairs of old and new text.
-func rewritten(f file, words ...string) (file, error) {
+// rewrittenFile returns f with replacements applied to its content. words are pairs of old and new text.
+func rewrittenFile(f file, words ...string) (file, error) {
 	text, err := os.ReadFile(f.from)
 	if err != nil {
 		return f, err
@@ -72,8 +72,8 @@ func rewritten(f file, words ...string) (file, error) {
 	return f, nil
 }
 
-// ordered adds the missing parent folders of files, and sorts them all by name.
-func ordered(files []file) []file {
+// sortWithParents adds the missing parent folders of files, and sorts them all by name.
+func sortWithParents(files []file) []file {
 	there := map[string]bool{}
 	for _, f := range files {
 		there[f.name] = true
@@ -92,7 +92,7 @@ func ordered(files []file) []file {
 // writeTar writes a reproducible tar file: neither the current user nor the current time affects its bytes.
 func writeTar(w io.Writer, files []file, at time.Time) error {
 	out := tar.NewWriter(w)
-	for _, f := range ordered(files) {
+	for _, f := range sortWithParents(files) {
 		if err := f.write(out, at); err != nil {
 			return fmt.Errorf("%s: %w", f.name, err)
 		}
@@ -172,7 +172,7 @@ func (r *release) sums() error {
 			return err
 		}
 		fmt.Fprintf(&list, "%x  %s\n", hash.Sum(nil), e.Name())
-		r.say("%7.1f MB  %s", float64(n)/1e6, e.Name())
+		r.logf("%7.1f MB  %s", float64(n)/1e6, e.Name())
 	}
 	return os.WriteFile(filepath.Join(r.out, "SHA256SUMS"), []byte(list.String()), 0o644)
 }

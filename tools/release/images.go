@@ -48,7 +48,7 @@ func (r *release) kinds() []kind {
 				"7946/udp": {},
 				"7947/tcp": {},
 			},
-		}, []file{copied("etc/granary/granary.yaml", filepath.Join(r.source, "deploy/image/granary.yaml"), 0o644)}},
+		}, []file{copiedFile("etc/granary/granary.yaml", filepath.Join(r.source, "deploy/image/granary.yaml"), 0o644)}},
 		{
 			"granary-autoscaler",
 			"Scales a cluster of Granary on Kubernetes",
@@ -176,7 +176,7 @@ func (r *release) baseFiles() ([]file, error) {
 	}
 	return append(
 		zones,
-		written(
+		generatedFile(
 			"etc/passwd",
 			fmt.Appendf(
 				nil,
@@ -185,8 +185,8 @@ func (r *release) baseFiles() ([]file, error) {
 				user,
 			),
 		),
-		written("etc/group", fmt.Appendf(nil, "root:x:0:\ngranary:x:%d:\n", user)),
-		written("etc/ssl/certs/ca-certificates.crt", authorities()),
+		generatedFile("etc/group", fmt.Appendf(nil, "root:x:0:\ngranary:x:%d:\n", user)),
+		generatedFile("etc/ssl/certs/ca-certificates.crt", authorities()),
 		folder("tmp", 0o777|fs.ModeSticky, 0),
 		folder("var/lib/granary", 0o700, user),
 	), nil
@@ -235,7 +235,7 @@ func zoneFiles() (files []file, err error) {
 		if err != nil {
 			return nil, err
 		}
-		files = append(files, written(path.Join("usr/share/zoneinfo", f.Name), text))
+		files = append(files, generatedFile(path.Join("usr/share/zoneinfo", f.Name), text))
 	}
 	if len(files) == 0 {
 		return nil, fmt.Errorf("no time zones: %w", os.ErrNotExist)

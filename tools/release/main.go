@@ -71,7 +71,7 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 		return err
 	}
 	for _, p := range chosen {
-		r.say("making %s", p.name)
+		r.logf("making %s", p.name)
 		if err := p.make(ctx, r); err != nil {
 			return errors.Join(fmt.Errorf("%s: %w", p.name, err), r.close())
 		}

@@ -33,7 +33,7 @@ func sbom(ctx context.Context, r *release) error {
 	}
 	list := make([]cyclonedx.Component, 0, len(r.components))
 	for _, c := range r.components {
-		list = append(list, described(c))
+		list = append(list, sbomComponent(c))
 	}
 	bom.Components = &list
 	return create(filepath.Join(r.out, "granary_"+r.version+"_sbom.cdx.json"), func(w io.Writer) error {
@@ -41,7 +41,7 @@ func sbom(ctx context.Context, r *release) error {
 	})
 }
 
-func described(c component) cyclonedx.Component {
+func sbomComponent(c component) cyclonedx.Component {
 	out := cyclonedx.Component{
 		BOMRef:   strings.TrimSuffix(c.Name+"@"+c.Version, "@"),
 		Type:     cyclonedx.ComponentTypeLibrary,

@@ -23,7 +23,11 @@ func (e *env) openStore(ctx context.Context) (store *sealed.Store, dir string, e
 	if err != nil {
 		return nil, "", err
 	}
-	if store, err = sealed.Open(ctx, inner, sealed.Config{Master: master, Lone: true, Idle: trimAfter}); err != nil {
+	if store, err = sealed.Open(
+		ctx,
+		inner,
+		sealed.Config{Master: master, SingleNode: true, Idle: trimAfter},
+	); err != nil {
 		return nil, "", errors.Join(err, inner.Close())
 	}
 	e.onExit(store.Close)

@@ -68,12 +68,12 @@ func (n *Node) openSealedStore(ctx context.Context, inner sealed.Inner) (*sealed
 			return fmt.Errorf("encryption: %w", err)
 		}
 		out, err = sealed.Open(ctx, inner, sealed.Config{
-			Master: master,
-			Logger: n.log,
-			Lone:   !n.cfg.isCluster(),
-			Idle:   n.cfg.Memory.TrimAfter,
-			Ended:  n.cache.Forget,
-			Newest: func() bool { return n.mayWrite(kb.FormatSecond) },
+			Master:             master,
+			Logger:             n.log,
+			SingleNode:         !n.cfg.isCluster(),
+			Idle:               n.cfg.Memory.TrimAfter,
+			OnKeysDestroyed:    n.cache.Forget,
+			MayWriteNewFormats: func() bool { return n.mayWrite(kb.FormatSecond) },
 		})
 		if err != nil {
 			return fmt.Errorf("encryption: %w", err)

@@ -133,7 +133,7 @@ func openFolder(t *testing.T, s *nodetest.Server) *sealed.Store {
 	if err != nil {
 		t.Fatal(err)
 	}
-	store, err := sealed.Open(t.Context(), inner, sealed.Config{Master: master, Lone: true})
+	store, err := sealed.Open(t.Context(), inner, sealed.Config{Master: master, SingleNode: true})
 	if err != nil {
 		t.Fatal(err)
 	}

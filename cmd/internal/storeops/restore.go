@@ -157,7 +157,7 @@ func (b *Backups) stage(ctx context.Context, masterKey string, from io.Reader) (
 		return s, err
 	}
 	if s.models, err = inner.Models(ctx); err == nil {
-		s.Store, err = sealed.Open(ctx, inner, sealed.Config{Master: master, Lone: true})
+		s.Store, err = sealed.Open(ctx, inner, sealed.Config{Master: master, SingleNode: true})
 	}
 	if err != nil {
 		err = errors.Join(err, inner.Close())

@@ -44,5 +44,5 @@ func Open(ctx context.Context, db *pgxpool.Pool) (*sealed.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	return sealed.Open(ctx, tables{db: db}, sealed.Config{Master: master, Lone: true})
+	return sealed.Open(ctx, tables{db: db}, sealed.Config{Master: master, SingleNode: true})
 }
