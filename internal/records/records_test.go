@@ -148,6 +148,24 @@ func TestFilesBecomeRecords_N5(t *testing.T) {
 	}
 }
 
+func TestADenyListDeniesDespiteStraySeparators_N5(t *testing.T) {
+	for list, want := range map[string]string{
+		`"user:bob; user:ann;"`:       `-["user:bob" "user:ann"]`,
+		`", user:ann ,, group: hr |"`: `-["user:ann" "group:hr"]`,
+		`"user:\u00a0ann\u200b"`:      `-["user:ann"]`,
+		`"user:bob user :ann"`:        `-["user:bob" "user:ann"]`,
+		`"user:cn=Ann Lee,dc=b;"`:     `-["user:cn=Ann Lee,dc=b"]`,
+		`"user:auth0|17"`:             `-["user:auth0|17"]`,
+		`["user: ann,"]`:              `-["user: ann," "user:ann"]`,
+		`["group:Sales, Europe"]`:     `-["group:Sales, Europe"]`,
+		`"user:bob, ann"`:             "one principal or several",
+		`"user:bob User:ann"`:         `"User:ann", which is not`,
+	} {
+		data := `{"id": 1, "acl": {"allow": "everyone", "deny": ` + list + `}}`
+		expectLines(t, convert(t, "a.jsonl", data, Roles{Access: []string{"acl"}}), want)
+	}
+}
+
 func TestAWorkbookYieldsValuesWithoutTheirFormats_N5(t *testing.T) {
 	book := excelize.NewFile()
 	book.SetSheetRow("Sheet1", "B2", &[]any{"id", "text", "share", "zip", "date"})

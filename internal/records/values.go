@@ -2,7 +2,6 @@ package records
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -12,7 +11,6 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/typedmeta"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -185,47 +183,4 @@ func vectorOf(value any) (vector []float32, err error) {
 		vector = append(vector, float32(x))
 	}
 	return vector, nil
-}
-
-// principalSeparator is a comma, semicolon or line break before a principal. An id may contain commas too.
-var principalSeparator = regexp.MustCompile(`\s*[,;|\s]\s*(user:|group:|key:)`)
-
-func principalsOf(value any) []string {
-	text := strings.TrimSpace(textOf(value))
-	if list := parseList(text); list != nil {
-		value = typedmeta.ToJSON(list)
-	}
-	items, isArray := value.([]any)
-	if !isArray && text != "" {
-		return strings.Split(principalSeparator.ReplaceAllString(text, "\n$1"), "\n")
-	}
-	var principals []string
-	for _, item := range items {
-		principals = append(principals, textOf(item))
-	}
-	return principals
-}
-
-// ruleOf reads the access rule in a field: the id of a named rule, the allowed principals, or an object with allow and deny.
-func ruleOf(fields map[string]any, name string) (*v1.AccessRule, error) {
-	for other := range fields {
-		if key, ok := strings.CutPrefix(other, name+"."); ok && key != "allow" && key != "deny" {
-			return nil, fmt.Errorf("the access rule has the key %.64q; it can have allow and deny", key)
-		}
-	}
-	allow, deny := append(
-		principalsOf(fields[name]),
-		principalsOf(fields[name+".allow"])...), principalsOf(
-		fields[name+".deny"],
-	)
-	if id, _ := stringOf(fields[name]); id != kb.Everyone && kb.ValidDocumentID(id) && deny == nil {
-		return &v1.AccessRule{Id: id}, nil
-	}
-	if len(allow) == 0 {
-		return nil, errors.New(`the access rule is empty; to let all viewers see the record, write "everyone"`)
-	}
-	if _, err := kb.NewAccessRule(name, "", [][]string{allow}, deny); err != nil {
-		return nil, err
-	}
-	return &v1.AccessRule{Allow: []*v1.AllowList{{Principals: allow}}, Deny: deny}, nil
 }

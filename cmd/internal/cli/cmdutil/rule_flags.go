@@ -3,6 +3,7 @@ package cmdutil
 import (
 	"context"
 	"encoding/csv"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -11,6 +12,9 @@ import (
 	"granary.dev/granary/cmd/internal/cli/resource"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
+
+// straySeparator matches a space before an id, a separator after it, or a further principal.
+var straySeparator = regexp.MustCompile(`^\w+:\s|[,;|\s]($|user:|group:|key:)`)
 
 // RuleFlags describe an access rule, either inline by its lists or by the id of a named rule.
 type RuleFlags struct {
@@ -71,6 +75,12 @@ func (r *RuleFlags) Rule() (*granaryv1.AccessRule, error) {
 	for _, p := range slices.Concat(r.allow, r.deny) {
 		if strings.Contains(p, ",user:") || strings.Contains(p, ",group:") || strings.Contains(p, ",key:") {
 			return nil, Usagef("%q looks like several principals; repeat the flag for each", p)
+		}
+	}
+	for _, p := range r.deny {
+		if straySeparator.MatchString(p) {
+			return nil, Usagef("--deny %q has a stray separator or space, so it would deny nobody; "+
+				"pass one principal, such as user:ann, with each flag", p)
 		}
 	}
 

@@ -1,0 +1,115 @@
+package records
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/typedmeta"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+var (
+	// principalSeparator matches the separator before a principal. Elsewhere, it may be part of an id.
+	principalSeparator = regexp.MustCompile(`(?i)[,;|\s\p{Z}\p{Cf}]+((?:user|group|key)\s*:)`)
+	// distinguishedName matches an LDAP name, whose commas do not separate principals.
+	distinguishedName = regexp.MustCompile(`^\w+:\w+=(\\.|[^,;\\])+(, ?\w+=(\\.|[^,;\\])+)+$`)
+)
+
+// ruleOf reads the access rule in a field: the id of a named rule, the allowed principals, or an object with
+// allow and deny.
+func ruleOf(fields map[string]any, name string) (*v1.AccessRule, error) {
+	for other := range fields {
+		if key, ok := strings.CutPrefix(other, name+"."); ok && key != "allow" && key != "deny" {
+			return nil, fmt.Errorf("the access rule has the key %.64q; it can have allow and deny", key)
+		}
+	}
+
+	allow := append(allowList(fields[name]), allowList(fields[name+".allow"])...)
+	deny, err := denyList(fields[name+".deny"])
+	if err != nil {
+		return nil, err
+	}
+
+	if id, _ := stringOf(fields[name]); id != kb.Everyone && kb.ValidDocumentID(id) && deny == nil {
+		return &v1.AccessRule{Id: id}, nil
+	}
+	if len(allow) == 0 {
+		return nil, errors.New(`the access rule is empty; to let all viewers see the record, write "everyone"`)
+	}
+	if _, err := kb.NewAccessRule(name, "", [][]string{allow}, deny); err != nil {
+		return nil, err
+	}
+
+	return &v1.AccessRule{Allow: []*v1.AllowList{{Principals: allow}}, Deny: deny}, nil
+}
+
+// allowList reads the allowed principals. The items of an array are taken literally, so that an id which
+// contains a principal cannot grant access to it.
+func allowList(value any) []string {
+	if items, ok := arrayItems(value); ok {
+		return items
+	}
+	return splitPrincipals(textOf(value))
+}
+
+// denyList reads the denied principals. A misread one matches nobody and so opens the record. Therefore an
+// ambiguous text is an error, and an item of an array is denied both literally and as a text would be read.
+func denyList(value any) ([]string, error) {
+	items, isArray := arrayItems(value)
+	if isArray {
+		deny := slices.Clone(items)
+		for _, item := range items {
+			for _, principal := range splitPrincipals(item) {
+				if principal != item {
+					deny = append(deny, principal)
+				}
+			}
+		}
+		return deny, nil
+	}
+
+	deny := splitPrincipals(textOf(value))
+	for _, principal := range deny {
+		if strings.ContainsAny(principal, ",;") && !distinguishedName.MatchString(principal) {
+			return nil, fmt.Errorf("the deny list has %.80q, which may be one principal or several; "+
+				"put user: or group: before each, or write the list as a JSON array", principal)
+		}
+	}
+	return deny, nil
+}
+
+// arrayItems returns the items of an array, which may be written in a text.
+func arrayItems(value any) (items []string, ok bool) {
+	if list := parseList(strings.TrimSpace(textOf(value))); list != nil {
+		value = typedmeta.ToJSON(list)
+	}
+
+	array, ok := value.([]any)
+	for _, item := range array {
+		items = append(items, textOf(item))
+	}
+	return items, ok
+}
+
+// splitPrincipals splits a list as people type it, without its stray separators and spaces.
+func splitPrincipals(text string) (principals []string) {
+	for line := range strings.Lines(principalSeparator.ReplaceAllString(text, "\n$1")) {
+		principal := strings.TrimFunc(line, func(r rune) bool { return isBlank(r) || strings.ContainsRune(",;|", r) })
+		if kind, id, ok := strings.Cut(principal, ":"); ok {
+			principal = strings.TrimFunc(kind, isBlank) + ":" + strings.TrimFunc(id, isBlank)
+		}
+
+		if principal != "" {
+			principals = append(principals, principal)
+		}
+	}
+	return principals
+}
+
+// isBlank reports whether a character is white space or invisible, such as a zero-width space.
+func isBlank(r rune) bool { return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) }
