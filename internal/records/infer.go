@@ -3,7 +3,6 @@ package records
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -32,10 +31,7 @@ const (
 	vectorNames = "vector embedding embeddings values"
 )
 
-var (
-	idSuffix   = regexp.MustCompile(`[a-z](Id|ID)$|[ _-](?i:id|key|no|number)$|\$oid$`)
-	separators = strings.NewReplacer(" ", "", "_", "", "-", "")
-)
+var separators = strings.NewReplacer(" ", "", "_", "", "-", "")
 
 // fold removes what spellings of a name differ in.
 func fold(name string) string { return separators.Replace(strings.ToLower(keyOf(name))) }
@@ -49,12 +45,13 @@ func keyOf(name string) string {
 type sample struct {
 	names  []string // in the order of the columns, or sorted
 	values map[string][]any
-	rows   int
+	rows   int // readable ones
+	all    []Row
 }
 
 // Infer completes the roles and finds the types of fields. rows are the first of the file.
 func (f *File) Infer(roles Roles, rows []Row) (*Mapping, error) {
-	s := &sample{names: slices.Clone(f.columns), values: make(map[string][]any)}
+	s := &sample{names: slices.Clone(f.columns), values: make(map[string][]any), all: rows}
 	for _, r := range rows {
 		s.rows += min(1, len(r.Fields))
 		for name, value := range r.Fields {
@@ -66,6 +63,7 @@ func (f *File) Infer(roles Roles, rows []Row) (*Mapping, error) {
 	}
 	m := &Mapping{
 		Roles:     roles,
+		IDPrefix:  f.IDPrefix,
 		Types:     make(map[string]string),
 		Omitted:   make(map[string]int),
 		notations: make(map[string]notation),
@@ -82,6 +80,12 @@ func (f *File) Infer(roles Roles, rows []Row) (*Mapping, error) {
 		m.notations[name] = notationOf(s.values[name], m.numbers)
 	}
 	s.inferRoles(m)
+	m.HasDates = len(m.Date) > 0 || roles.Date == nil && slices.ContainsFunc(f.columns, s.isEmptyDate)
+	if m.ID == nil { // after the vector, which the hash of a record leaves out
+		if err := s.inferID(m, f.Imported); err != nil {
+			return nil, err
+		}
+	}
 	for _, name := range s.names {
 		for _, value := range s.values[name] {
 			if v := m.value(name, value); v != nil && m.isMetadata(name) {
@@ -132,9 +136,6 @@ func (s *sample) resolve(role *[]string) error {
 
 func (s *sample) inferRoles(m *Mapping) {
 	always := func(string) bool { return true }
-	if m.ID == nil {
-		m.ID = s.inferID()
-	}
 	if m.Title == nil {
 		m.Title = s.find(titleNames, always)
 	}
@@ -167,29 +168,9 @@ func (s *sample) find(names string, fits func(name string) bool) []string {
 	return nil
 }
 
-func (s *sample) inferID() []string {
-	if found := s.find(
-		idNames,
-		func(name string) bool { return fold(name) == "id" || s.isUnique(name) },
-	); found != nil {
-		return found
-	}
-	if i := slices.IndexFunc(
-		s.names,
-		func(name string) bool { return idSuffix.MatchString(name) && s.isUnique(name) },
-	); i >= 0 {
-		return []string{s.names[i]}
-	}
-	return nil
-}
-
-// isUnique tolerates a few bad records, so that they do not change the ids of all others.
-func (s *sample) isUnique(name string) bool {
-	seen := make(map[string]bool)
-	for _, v := range s.values[name] {
-		seen[textOf(v)] = true
-	}
-	return 10*len(seen) >= 9*s.rows
+// isEmptyDate reports whether a column is named like a date and has no values.
+func (s *sample) isEmptyDate(name string) bool {
+	return s.values[name] == nil && slices.Contains(strings.Fields(dateNames), fold(name))
 }
 
 func (s *sample) isVector(name string) bool {

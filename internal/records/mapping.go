@@ -2,9 +2,6 @@ package records
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -14,7 +11,6 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"granary.dev/granary/client/sources"
 	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/typedmeta"
@@ -34,6 +30,7 @@ type Mapping struct {
 	Types    map[string]string `json:"metadata"` // of the metadata in the sample, by key
 	Omitted  map[string]int    `json:"omitted"`  // counts the values that metadata cannot hold, by field
 	IDPrefix string            `json:"-"`
+	HasDates bool              `json:"-"` // the file has a date field, even if that is empty throughout
 
 	notations map[string]notation
 	numbers   notation // preferred for cells
@@ -89,29 +86,17 @@ func (m *Mapping) Record(row Row) (r *v1.Record, err error) {
 	return r, err
 }
 
-// DocumentID returns id if it is a valid document id, and otherwise derives one from it.
-func DocumentID(id string) string {
-	if kb.ValidDocumentID(id) {
-		return id
+// MetadataUpdate converts a row to a change of only the metadata that it has values for.
+func (m *Mapping) MetadataUpdate(row Row) (*v1.MetadataUpdate, error) {
+	if row.Err != nil {
+		return nil, row.Err
 	}
-	sum := sha256.Sum256([]byte(id))
-	return sources.ID(id) + hex.EncodeToString(sum[4:8]) // its own 32 bits would collide among a million
-}
+	id, err := m.id(row)
+	if err != nil {
+		return nil, err
+	}
 
-func (m *Mapping) id(row Row) (string, error) {
-	if len(m.ID) == 0 {
-		sum := sha256.Sum256([]byte(m.labelled(row)))
-		return hex.EncodeToString(sum[:10]), nil
-	}
-	for _, name := range m.ID {
-		if textOf(row.Fields[name]) == "" {
-			return "", fmt.Errorf("the record has no id in %q", name)
-		}
-	}
-	if number, ok := row.Fields[m.ID[0]].(json.Number); ok && len(m.ID) == 1 {
-		return strings.TrimSuffix(number.String(), ".0"), nil // pandas writes integers so if one is missing
-	}
-	return join(row, m.ID, "_"), nil
+	return &v1.MetadataUpdate{DocumentId: DocumentID(m.IDPrefix + id), SetMetadata: m.metadata(row, false)}, nil
 }
 
 func join(row Row, names []string, separator string) string {

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/text/transform"
 
 	"granary.dev/granary/internal/pipeline/parse/core"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 const (
@@ -52,6 +53,10 @@ type File struct {
 	Encoding string       // of text; "": detected
 	Sheet    string       // of a workbook; "": the first
 	Note     func(string) // is told what was guessed or skipped
+	IDPrefix string
+
+	// Imported has some documents of earlier imports of the file. [File.Infer] keeps the id field that they have.
+	Imported []*v1.Document
 
 	// Set before the first row of a table.
 	columns   []string

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -25,6 +26,7 @@ type importOptions struct {
 	rule                                        cmdutil.RuleFlags
 	batch, idPrefix, mediaType, encoding, sheet string
 	prune, force, dryRun, wait                  bool
+	updateMetadata                              bool
 }
 
 func newImportCmd(a *cmdutil.App) *cobra.Command {
@@ -35,9 +37,11 @@ func newImportCmd(a *cmdutil.App) *cobra.Command {
 may be compressed with gzip, or - for standard input.
 
 Unchanged records are skipped, so import again to update or to resume. A bad record is reported with
-its line, the others are imported, and the command exits with 1.`,
+its line, the others are imported, and the command exits with 1. A file that would overwrite the
+records of a different table is rejected.`,
 		Example: `  granary doc import shop products.csv --dry-run
-  granary doc import tickets tickets.jsonl --id id --text subject,body --prune --wait`,
+  granary doc import tickets tickets.jsonl --id id --text subject,body --prune --wait
+  granary doc import shop prices.csv --update-metadata`,
 		Args: cmdutil.ExactArgs("KB", "FILE"),
 	}
 	var o importOptions
@@ -68,13 +72,29 @@ func (o *importOptions) flags(f *pflag.FlagSet) {
 	f.StringSliceVar(&o.roles.Vector, "vector", nil, "`field` with the embedding, for an external model")
 	f.StringSliceVar(&o.roles.Ignore, "ignore", nil, "`fields` to leave out")
 	f.StringVar(&o.idPrefix, "id-prefix", "", "`prefix` that keeps the ids apart from those of other files")
-	f.StringVar(&o.batch, "batch", "", "`id` under which the records are listed and pruned (default: the file's name)")
+	f.StringVar(
+		&o.batch,
+		"batch",
+		"",
+		"`id` under which the records are listed and pruned (default: the file's name and the id prefix)",
+	)
 	f.StringVar(&o.mediaType, "type", "", "media type of the text (default: text/plain)")
 	f.StringVar(&o.encoding, "encoding", "", "character encoding (default: detected)")
 	f.StringVar(&o.sheet, "sheet", "", "`name` of the sheet (default: the first)")
 	f.BoolVar(&o.prune, "prune", false, "delete the batch's documents that are no longer in the file")
-	f.BoolVar(&o.force, "force", false, "prune even most of the batch, or despite unreadable records")
-	f.BoolVar(&o.dryRun, "dry-run", false, "show the fields and check the file without importing it")
+	f.BoolVar(
+		&o.force,
+		"force",
+		false,
+		"overwrite another table's records; prune even most of the batch, or despite failed records",
+	)
+	f.BoolVar(
+		&o.updateMetadata,
+		"update-metadata",
+		false,
+		"set the file's fields as metadata of existing documents, and keep the rest",
+	)
+	f.BoolVar(&o.dryRun, "dry-run", false, "show the fields and what the import would do, without changing anything")
 	f.BoolVar(&o.wait, "wait", false, "wait until all documents are processed; exit with 1 if any fails")
 	o.rule.Add(f)
 }
@@ -82,6 +102,8 @@ func (o *importOptions) flags(f *pflag.FlagSet) {
 // prepare checks and completes the options.
 func (im *importer) prepare(ctx context.Context) (err error) {
 	info, statErr := os.Stat(im.path)
+	im.isStream = im.path == "-" || statErr == nil && !info.Mode().IsRegular()
+
 	switch im.access, err = im.rule.Rule(); {
 	case err != nil:
 		return err
@@ -89,7 +111,9 @@ func (im *importer) prepare(ctx context.Context) (err error) {
 		return cmdutil.Usagef("--access and --vector take one field")
 	case im.access != nil && im.roles.Access != nil:
 		return cmdutil.Usagef("--access cannot be combined with a rule for all records")
-	case im.prune && (im.path == "-" || statErr == nil && !info.Mode().IsRegular()):
+	case im.updateMetadata && (im.prune || im.access != nil):
+		return cmdutil.Usagef("--update-metadata cannot be combined with --prune or an access rule")
+	case im.prune && im.isStream:
 		return cmdutil.Usagef("--prune reads the records twice; save them to a file")
 	}
 
@@ -98,22 +122,59 @@ func (im *importer) prepare(ctx context.Context) (err error) {
 		im.name = "stdin"
 	}
 
-	const maxBatchID = 64
-	id := records.DocumentID(cmp.Or(im.batch, strings.TrimSpace(im.name+" "+im.sheet)))
-	im.Batch = strings.TrimLeft(id[max(0, len(id)-maxBatchID):], "-._")
-	res, err := cmdutil.CallWithRetry(
-		ctx,
-		im.session,
-		im.session.KBs.GetKnowledgeBase,
-		&granaryv1.GetKnowledgeBaseRequest{Name: im.kb},
-	)
-	if im.roles.Vector == nil &&
-		!settings.IsExternalModel(res.GetKnowledgeBase().GetEffectiveConfig().GetConfig().GetEmbedding().GetModel()) {
+	table := strings.TrimSpace(im.name + " " + im.sheet)
+	im.Batch = batchID(cmp.Or(im.batch, strings.TrimSpace(table+" "+im.idPrefix)))
+	im.sharedBatch = batchID(cmp.Or(im.batch, table))
+
+	req := &granaryv1.GetKnowledgeBaseRequest{Name: im.kb}
+	res, err := cmdutil.CallWithRetry(ctx, im.session, im.session.KBs.GetKnowledgeBase, req)
+	if err != nil {
+		return err
+	}
+
+	im.target = res.GetKnowledgeBase()
+	im.stored = newCatalog(im.session, im.target, im.dryRun)
+	if im.roles.Vector == nil && !settings.IsExternalModel(im.model()) {
 		im.roles.Vector = []string{}
 	}
 
-	return err
+	return im.findImported(ctx)
 }
+
+// batchID derives a valid batch id from a name.
+func batchID(name string) string {
+	const maxBatchID = 64
+
+	id := records.DocumentID(name)
+	return strings.TrimLeft(id[max(0, len(id)-maxBatchID):], "-._")
+}
+
+// model returns the embedding model of the knowledge base.
+func (im *importer) model() string {
+	return im.target.GetEffectiveConfig().GetConfig().GetEmbedding().GetModel()
+}
+
+// findImported fetches the first documents of earlier imports of the file, and counts those of its batch.
+func (im *importer) findImported(ctx context.Context) error {
+	for _, batch := range im.batches() {
+		req := &granaryv1.ListDocumentsRequest{Parent: im.kb, Batch: batch, PageSize: maxBatchDocuments}
+		res, err := cmdutil.CallWithRetry(ctx, im.session, im.session.Docs.ListDocuments, req)
+		if err != nil {
+			return err
+		}
+
+		if batch == im.Batch {
+			im.hasOtherDocuments = sumCounts(res.GetStateCounts()) < im.stored.total
+		}
+		if im.imported = res.GetDocuments(); len(im.imported) > 0 {
+			break
+		}
+	}
+	return nil
+}
+
+// batches returns the batches that can have records of the file.
+func (im *importer) batches() []string { return slices.Compact([]string{im.Batch, im.sharedBatch}) }
 
 // scan reads the file, and calls each for every row until that fails. The first scan infers the mapping.
 func (im *importer) scan(ctx context.Context, each func(records.Row) error) (err error) {
@@ -125,7 +186,15 @@ func (im *importer) scan(ctx context.Context, each func(records.Row) error) (err
 
 	im.bar = im.out.NewByteBar(output.OneLine(im.name), size, data)
 	defer im.bar.Close()
-	file := &records.File{Name: im.name, Data: im.bar, Encoding: im.encoding, Sheet: im.sheet, Note: func(string) {}}
+	file := &records.File{
+		Name:     im.name,
+		Data:     im.bar,
+		Encoding: im.encoding,
+		Sheet:    im.sheet,
+		Note:     func(string) {},
+		IDPrefix: im.idPrefix,
+		Imported: im.imported,
+	}
 	if im.Fields == nil {
 		file.Note = func(text string) { im.notef("note: %s", text) }
 	}
@@ -133,7 +202,9 @@ func (im *importer) scan(ctx context.Context, each func(records.Row) error) (err
 	var buffered []records.Row
 	release := func() {
 		if im.Fields == nil {
-			err = im.infer(file, buffered)
+			if err = im.infer(file, buffered); err == nil && im.isStream {
+				err = im.checkSample(ctx, buffered)
+			}
 		}
 		for ; len(buffered) > 0 && err == nil; buffered = buffered[1:] {
 			err = cmp.Or(ctx.Err(), each(buffered[0]))

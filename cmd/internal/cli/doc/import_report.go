@@ -19,6 +19,8 @@ const (
 	importProgressEvery = 5 * time.Second
 	// maxListedFailures bounds the failures in the JSON result. Standard error has all.
 	maxListedFailures = 1000
+
+	replacementNote = "note: the import replaces %s of the batch %s; for the same table pass --batch %[2]s, and for another --id-prefix"
 )
 
 // importReport is the result of an import, as --json prints it.
@@ -58,7 +60,13 @@ func (im *importer) infer(file *records.File, sample []records.Row) error {
 		return cmdutil.Usagef("%s: %v", im.name, err)
 	}
 
-	im.Fields, m.IDPrefix = m, im.idPrefix
+	if im.updateMetadata {
+		if err := checkMetadataOnly(m); err != nil {
+			return err
+		}
+	}
+
+	im.Fields = m
 	show := func(role string, fields []string, otherwise string) {
 		if text := cmp.Or(strings.Join(fields, ", "), otherwise); text != "" && !im.out.JSON {
 			im.notef("%-9s %s", role, text)
@@ -71,7 +79,9 @@ func (im *importer) infer(file *records.File, sample []records.Row) error {
 
 	show("id", m.ID, "none: an edited record becomes a new document; name a field with --id")
 	show("title", m.Title, "")
-	show("text", m.Text, "all fields")
+	if !im.updateMetadata {
+		show("text", m.Text, "all fields")
+	}
 	show("date", m.Date, "")
 	show("access", m.Access, "")
 	show("vector", m.Vector, "")
@@ -89,8 +99,9 @@ func (im *importer) infer(file *records.File, sample []records.Row) error {
 }
 
 func (im *importer) count(id string, r *granaryv1.RecordResult) {
-	if r.GetPreviousBatch() != "" {
-		im.moved[r.GetPreviousBatch()]++
+	// The plan of a file has announced these already.
+	if batch := r.GetPreviousBatch(); im.isStream && batch != "" && batch != im.sharedBatch {
+		im.moved[batch]++
 	}
 	switch r.GetOutcome() {
 	case granaryv1.RecordOutcome_RECORD_OUTCOME_CREATED:
@@ -136,7 +147,8 @@ func (im *importer) finish(err error) error {
 	case im.out.JSON:
 		err = cmp.Or(err, im.out.JSONValue(im.importReport))
 	case im.dryRun:
-		im.out.Printf("dry run: %s, %d invalid, %d to delete\n", read, im.Failed, im.Deleted)
+		im.out.Printf("dry run: %s, %d invalid, %d to delete, %d to create, %d to update, %d unchanged\n",
+			read, im.Failed, im.Deleted, im.Created, im.Updated, im.Unchanged)
 	default:
 		im.out.Printf("%s: %d created, %d updated, %d unchanged, %d deleted, %d failed\n",
 			read, im.Created, im.Updated, im.Unchanged, im.Deleted, im.Failed)
@@ -163,6 +175,5 @@ func (im *importer) showNotes() {
 			"note: left out %s of %q, too long for metadata; name the field in --text or --ignore")
 	}
 	each(im.repeated, "record", "note: %s failed with %s")
-	each(im.moved, "document",
-		"note: replaced %s of the batch %s; for the same table pass --batch %[2]s, and for another --id-prefix")
+	each(im.moved, "document", replacementNote)
 }

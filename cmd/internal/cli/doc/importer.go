@@ -5,15 +5,15 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
+
+	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"granary.dev/granary/client"
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/cli/output"
 	"granary.dev/granary/cmd/internal/cli/resource"
-	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/records"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -36,6 +36,17 @@ type importer struct {
 	stdin          io.Reader
 	kb, path, name string
 	access         *granaryv1.AccessRule // for all records
+	isStream       bool                  // the file can be read only once
+
+	target            *granaryv1.KnowledgeBase
+	stored            *catalog
+	imported          []*granaryv1.Document // the first documents of earlier imports of the file
+	hasOtherDocuments bool                  // the knowledge base has documents outside the batch
+	forecast          *forecast             // in a dry run
+
+	// sharedBatch can also have the records of files with other id prefixes. It is the one that --batch names, or
+	// the one that releases up to 0.4.0 named after the file alone.
+	sharedBatch string
 
 	lines  map[string]int      // line number by document id
 	unsent []*granaryv1.Record // records for the next call
@@ -49,45 +60,89 @@ func (im *importer) run(ctx context.Context) (err error) {
 	im.repeated = make(map[string]int)
 	im.reported = time.Now()
 
-	var missing []string
-	if im.prune {
-		if missing, err = im.findMissing(ctx); err != nil {
+	if im.updateMetadata {
+		return im.finish(im.updateAll(ctx))
+	}
+
+	plan, err := im.plan(ctx)
+	if err != nil {
+		return err
+	}
+	if im.dryRun {
+		if im.forecast, err = im.newForecast(ctx); err != nil {
 			return err
 		}
 	}
 
-	err = im.scan(ctx, func(row records.Row) error { return im.add(ctx, row) })
-	if err = cmp.Or(err, im.send(ctx)); err == nil {
-		err = im.remove(ctx, missing)
+	return im.finish(im.apply(ctx, plan))
+}
+
+// apply sends the records and prunes.
+func (im *importer) apply(ctx context.Context, plan *importPlan) error {
+	if plan.pruneFirst {
+		if err := im.makeRoom(ctx, plan.missing); err != nil {
+			return err
+		}
 	}
-	if err == nil && im.wait && !im.dryRun {
-		err = im.awaitProcessing(ctx)
+
+	err := im.scan(ctx, func(row records.Row) error { return im.add(ctx, row) })
+	if err = cmp.Or(err, im.send(ctx)); err != nil {
+		return err
 	}
-	return im.finish(err)
+
+	if !plan.pruneFirst {
+		if err := im.pruneAfterImport(ctx, plan.missing); err != nil {
+			return err
+		}
+	}
+
+	if im.wait && !im.dryRun {
+		return im.awaitProcessing(ctx)
+	}
+	return nil
 }
 
 func (im *importer) add(ctx context.Context, row records.Row) error {
-	im.Read++
+	r, err := im.record(row)
+	if !im.admit(row.Line, r.GetDocumentId(), err) {
+		return nil
+	}
+
+	if im.unsent = append(im.unsent, r); im.size.Add(r) {
+		return im.send(ctx)
+	}
+	return nil
+}
+
+// record converts a row, as [records.Mapping.Record] does, and applies the options for all records.
+func (im *importer) record(row records.Row) (*granaryv1.Record, error) {
 	r, err := im.Fields.Record(row)
-	id := r.GetDocumentId()
+	if err != nil {
+		return r, err
+	}
+
+	r.MediaType = im.mediaType
+	r.Access = cmp.Or(r.GetAccess(), im.access)
+	return r, nil
+}
+
+// admit counts a row, and reports it as failed if its conversion returned err or its id is repeated.
+func (im *importer) admit(line int, id string, err error) bool {
+	im.Read++
+
 	switch first := im.lines[id]; {
 	case first > 0 && len(im.Fields.ID) == 0:
 		err = fmt.Errorf("the record is the same as that on line %d", first)
 	case first > 0:
 		err = fmt.Errorf("the id %s was already used on line %d", id, first)
 	case id != "":
-		im.lines[strings.Clone(id)] = row.Line // the id may be a substring of a large buffer
-	}
-	if err != nil {
-		im.fail(recordFailure{Line: row.Line, ID: id, Message: err.Error()})
-		return nil
+		im.lines[strings.Clone(id)] = line // the id may be a substring of a large buffer
 	}
 
-	r.MediaType, r.Access = im.mediaType, cmp.Or(r.GetAccess(), im.access)
-	if im.unsent = append(im.unsent, r); im.size.Add(r) {
-		return im.send(ctx)
+	if err != nil {
+		im.fail(recordFailure{Line: line, ID: id, Message: err.Error()})
 	}
-	return nil
+	return err == nil
 }
 
 func (im *importer) send(ctx context.Context) error {
@@ -97,8 +152,11 @@ func (im *importer) send(ctx context.Context) error {
 		Records:   im.unsent,
 		RequestId: cmdutil.RequestID(),
 	}
-	if im.unsent, im.size = nil, (client.CallSize{}); len(req.GetRecords()) == 0 || im.dryRun {
+	if im.unsent, im.size = nil, (client.CallSize{}); len(req.GetRecords()) == 0 {
 		return nil
+	}
+	if im.dryRun {
+		return im.predict(ctx, req.GetRecords())
 	}
 
 	if im.pause > 0 {
@@ -114,7 +172,11 @@ func (im *importer) send(ctx context.Context) error {
 
 	before := im.Created + im.Updated
 	for i, result := range res.GetResults() {
-		im.count(req.GetRecords()[i].GetDocumentId(), result)
+		r := req.GetRecords()[i]
+		if err := im.clearDate(ctx, r, result); err != nil {
+			return err
+		}
+		im.count(r.GetDocumentId(), result)
 	}
 
 	if im.pause = 0; im.Created+im.Updated > before {
@@ -125,53 +187,49 @@ func (im *importer) send(ctx context.Context) error {
 	return nil
 }
 
-// findMissing returns the ids of the batch's documents that the file lacks. It runs first, so that the wrong file changes nothing.
-func (im *importer) findMissing(ctx context.Context) (missing []string, err error) {
-	ids, all, unreadable := make(map[string]bool), 0, 0
-	if err := im.scan(ctx, func(row records.Row) error {
-		if r, _ := im.Fields.Record(row); r != nil {
-			ids[strings.Clone(r.GetDocumentId())] = true
-		} else {
-			unreadable++
-		}
-		clear(im.Fields.Omitted) // the second scan counts them
+// clearDate removes the date of a document whose record no longer has one, and corrects the result. The server
+// keeps the date of an unchanged text.
+func (im *importer) clearDate(ctx context.Context, r *granaryv1.Record, result *granaryv1.RecordResult) error {
+	isExisting := result.GetOutcome() == granaryv1.RecordOutcome_RECORD_OUTCOME_UPDATED ||
+		result.GetOutcome() == granaryv1.RecordOutcome_RECORD_OUTCOME_UNCHANGED
+	if !isExisting || !im.lacksDate(r) {
 		return nil
-	}); err != nil {
-		return nil, err
 	}
 
-	err = im.eachDocument(ctx, nil, func(id string, d *granaryv1.Document) {
-		if d.GetState() == granaryv1.DocumentState_DOCUMENT_STATE_DELETING {
-			return
-		}
-		all++
-		if !ids[id] {
-			missing = append(missing, id)
-		}
-	})
-	switch {
-	case err != nil || im.force || len(missing) == 0:
-	case kb.IsMassLoss(len(missing), all):
-		return nil, &cmdutil.Failure{
-			Message: fmt.Sprintf("nothing was changed: this would delete %d of the %d documents of the batch %s",
-				len(missing), all, im.Batch),
-			Notes: []string{"check the file and its id field; to import anyway, pass --force"},
-		}
-	case unreadable > 0:
-		im.notef("note: keeping %s that may belong to unreadable records; fix those, or pass --force",
-			output.Plural(len(missing), "document"))
-		return nil, nil
+	d, err := im.stored.get(ctx, r.GetDocumentId())
+	if err != nil || d == nil || d.date.IsZero() {
+		return err
 	}
 
-	return missing, err
+	req := &granaryv1.UpdateDocumentRequest{
+		Document:   &granaryv1.Document{Name: resource.DocName(im.kb, r.GetDocumentId())},
+		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"document_time"}},
+		RequestId:  cmdutil.RequestID(),
+	}
+	res, err := cmdutil.CallWithRetry(ctx, im.session, im.session.Docs.UpdateDocument, req)
+	if err != nil {
+		return err
+	}
+
+	if res.GetDocument().GetDocumentTime() == nil { // otherwise the date comes from the content
+		result.Outcome = granaryv1.RecordOutcome_RECORD_OUTCOME_UPDATED
+	}
+	return nil
 }
 
+// lacksDate reports whether the file has dates, but this record has none.
+func (im *importer) lacksDate(r *granaryv1.Record) bool {
+	return r.GetDocumentTime() == nil && im.Fields.HasDates
+}
+
+// eachDocument visits the documents of a batch that are in one of the states, or in any if there are none.
 func (im *importer) eachDocument(
 	ctx context.Context,
+	batch string,
 	states []granaryv1.DocumentState,
 	visit func(id string, d *granaryv1.Document),
 ) error {
-	req := &granaryv1.ListDocumentsRequest{Parent: im.kb, Batch: im.Batch, States: states, PageSize: maxBatchDocuments}
+	req := &granaryv1.ListDocumentsRequest{Parent: im.kb, Batch: batch, States: states, PageSize: maxBatchDocuments}
 	for page, err := range cmdutil.Pages(ctx, im.session, im.session.Docs.ListDocuments, req) {
 		if err != nil {
 			return err
@@ -180,28 +238,6 @@ func (im *importer) eachDocument(
 			visit(resource.DocID(d.GetName()), d)
 		}
 	}
-	return nil
-}
-
-func (im *importer) remove(ctx context.Context, missing []string) error {
-	missing = slices.DeleteFunc(missing, func(id string) bool { return im.lines[id] > 0 }) // the file may have changed
-	if im.dryRun {
-		im.Deleted = len(missing)
-		return nil
-	}
-
-	for ids := range slices.Chunk(missing, maxBatchDocuments) {
-		req := &granaryv1.BatchDeleteDocumentsRequest{Parent: im.kb, RequestId: cmdutil.RequestID()}
-		for _, id := range ids {
-			req.Names = append(req.Names, resource.DocName(im.kb, id))
-		}
-		res, err := cmdutil.CallWithRetry(ctx, im.session, im.session.Docs.BatchDeleteDocuments, req)
-		if err != nil {
-			return err
-		}
-		im.Deleted += len(ids) - len(res.GetMissing())
-	}
-
 	return nil
 }
 
@@ -241,7 +277,7 @@ func (im *importer) reportUnprocessed(ctx context.Context) error {
 		granaryv1.DocumentState_DOCUMENT_STATE_FAILED,
 		granaryv1.DocumentState_DOCUMENT_STATE_CANCELLED,
 	}
-	return im.eachDocument(ctx, states, func(id string, d *granaryv1.Document) {
+	return im.eachDocument(ctx, im.Batch, states, func(id string, d *granaryv1.Document) {
 		if line := im.lines[id]; line > 0 {
 			im.fail(recordFailure{line, id, d.GetError().GetReason(), cmp.Or(d.GetError().GetMessage(),
 				"processing was cancelled")})

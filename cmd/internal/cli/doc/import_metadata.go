@@ -1,0 +1,96 @@
+package doc
+
+import (
+	"cmp"
+	"context"
+
+	"granary.dev/granary/client"
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
+	"granary.dev/granary/internal/domain/apierror"
+	"granary.dev/granary/internal/records"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// checkMetadataOnly rejects a mapping with fields that --update-metadata cannot change.
+func checkMetadataOnly(m *records.Mapping) error {
+	if len(m.ID) == 0 {
+		return cmdutil.Usagef("--update-metadata needs the field that identifies a record; name it with --id")
+	}
+
+	roles := []struct {
+		flag   string
+		fields []string
+	}{{"title", m.Title}, {"text", m.Text}, {"date", m.Date}, {"access", m.Access}, {"vector", m.Vector}}
+	for _, role := range roles {
+		if len(role.fields) > 0 {
+			return cmdutil.Usagef(`--update-metadata cannot change the %s, which is in the field %q; `+
+				`leave the field out with --ignore, or pass --%[1]s "" to store it as metadata`, role.flag, role.fields[0])
+		}
+	}
+	return nil
+}
+
+// updateAll sets the fields of each row as metadata of its document.
+func (im *importer) updateAll(ctx context.Context) error {
+	var unsent []*granaryv1.MetadataUpdate
+	var size client.CallSize
+	flush := func() error {
+		updates := unsent
+		unsent = nil
+		size = client.CallSize{}
+		return im.sendUpdates(ctx, updates)
+	}
+
+	err := im.scan(ctx, func(row records.Row) error {
+		update, err := im.Fields.MetadataUpdate(row)
+		if !im.admit(row.Line, update.GetDocumentId(), err) {
+			return nil
+		}
+
+		unsent = append(unsent, update)
+		if size.Add(&granaryv1.Record{DocumentId: update.GetDocumentId(), TypedMetadata: update.GetSetMetadata()}) {
+			return flush()
+		}
+		return nil
+	})
+	return cmp.Or(err, flush())
+}
+
+func (im *importer) sendUpdates(ctx context.Context, updates []*granaryv1.MetadataUpdate) error {
+	if len(updates) == 0 {
+		return nil
+	}
+	if im.dryRun {
+		return im.predictUpdates(ctx, updates)
+	}
+
+	req := &granaryv1.BatchUpdateDocumentsRequest{Parent: im.kb, Updates: updates, RequestId: cmdutil.RequestID()}
+	res, err := cmdutil.CallWithRetry(ctx, im.session, im.session.Docs.BatchUpdateDocuments, req)
+	if err != nil {
+		return err
+	}
+
+	for i, result := range res.GetResults() {
+		im.count(updates[i].GetDocumentId(), result)
+	}
+	return nil
+}
+
+// predictUpdates counts the results that the server would return for updates.
+func (im *importer) predictUpdates(ctx context.Context, updates []*granaryv1.MetadataUpdate) error {
+	for _, update := range updates {
+		id := update.GetDocumentId()
+		d, err := im.stored.get(ctx, id)
+		switch {
+		case err != nil:
+			return err
+		case d == nil:
+			im.fail(recordFailure{im.lines[id], id, apierror.ReasonDocumentNotFound, "there is no document " + id})
+		case d.hasMetadata(update.GetSetMetadata()):
+			im.Unchanged++
+		default:
+			im.Updated++
+		}
+	}
+	return nil
+}
