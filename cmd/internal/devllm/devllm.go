@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-const defaultOpenAIModel = "gpt-4.1-mini"
+// defaultOpenAIModel must have no shutdown date on https://developers.openai.com/api/docs/deprecations.
+const defaultOpenAIModel = "gpt-6-luna"
 
 // LLM holds the settings that select a model.
 type LLM struct{ Provider, URL, Model, APIKey string }
