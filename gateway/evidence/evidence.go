@@ -22,6 +22,8 @@ type Evidence struct {
 	HasFacets bool
 	// Gaps tell the reader, in a sentence each, what the question needs and the hits lack.
 	Gaps []string
+	// Notes report, in a sentence each, fallbacks that do not make the answer partial.
+	Notes []string
 
 	api   confined
 	tools tools.Set

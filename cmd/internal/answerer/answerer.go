@@ -93,7 +93,8 @@ func (a answerer) Budget() (b evidence.Budget) {
 // Plan implements [search.Answerer].
 func (a answerer) Plan(ctx context.Context, req *v1.AskRequest, used *search.TokenUsage) search.QueryPlan {
 	defer a.countTokens(*used, used)
-	return search.QueryPlan(a.writer.Plan(ctx, questionOf(req, nil, used)))
+	plan := a.writer.Plan(ctx, questionOf(req, nil, used))
+	return search.QueryPlan{Queries: plan.Queries, Standalone: plan.Standalone, Note: plan.Fallback.Message}
 }
 
 // Research implements [search.Answerer].
@@ -106,13 +107,24 @@ func (a answerer) Research(
 	defer a.countTokens(*used, used)
 	found, err := a.writer.Research(ctx, questionOf(req, r.Hits, used), toolbox{r})
 	r.Keep(found.Passages)
-	if found.Limit != "" {
-		r.Gaps = append(r.Gaps, fmt.Sprintf("Research stopped at %s, so the answer may be incomplete.", found.Limit))
+	reportFallback(r.Evidence, found.Fallback)
+	if gap := found.Gap(); gap != "" {
+		r.Gaps = append(r.Gaps, gap)
 	}
 	if found.Cause != nil {
 		a.log.WarnContext(ctx, "the language model failed during research", "error", found.Cause)
 	}
 	return err
+}
+
+// reportFallback adds a fallback, if there was one, to the message of the answer.
+func reportFallback(e *evidence.Evidence, f answer.Fallback) {
+	switch {
+	case f.Partial:
+		e.Gaps = append(e.Gaps, f.Message)
+	case f.Message != "":
+		e.Notes = append(e.Notes, f.Message)
+	}
 }
 
 type toolbox struct{ *evidence.Research }
@@ -147,6 +159,7 @@ func (a answerer) Answer(
 		}
 		return nil, answerError(err)
 	}
+	reportFallback(e, end.Fallback)
 	if end.Unread > 0 {
 		e.Gaps = append(e.Gaps, fmt.Sprintf("A limit was reached before the last %d of %d passages were read.",
 			end.Unread, e.Required))

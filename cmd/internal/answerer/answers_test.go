@@ -169,6 +169,22 @@ func TestResearchCitesWhatToolsReturn_L6(t *testing.T) {
 	}
 }
 
+func TestAnAnswerReportsItsFallbacks_L6(t *testing.T) {
+	w, question := twoHops(t)
+	w.llm.Say("It has 12 members [1].")
+
+	end := w.ask(w.Clients, &v1.AskRequest{Question: question, Research: new(true)}).end
+	if !end.GetPartial() || !strings.Contains(end.GetMessage(), "made no tool call") {
+		t.Errorf("research without tool calls: %v", end)
+	}
+
+	history := []*v1.Turn{{Question: question}}
+	end = w.ask(w.Clients, &v1.AskRequest{Question: "And Orion?", History: history}).end
+	if end.GetPartial() || !strings.Contains(end.GetMessage(), "Rules wrote the search queries") {
+		t.Errorf("a follow-up without a rewrite: %v", end)
+	}
+}
+
 func TestATenantsTokensAreCountedAndCapped_L6(t *testing.T) {
 	w, question := twoHops(t)
 	used := func() int64 {

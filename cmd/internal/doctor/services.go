@@ -3,6 +3,7 @@ package doctor
 import (
 	"bytes"
 	"context"
+	"errors"
 	"image"
 	"image/png"
 	"log/slog"
@@ -69,25 +70,39 @@ func LocalModel(cache hub.Cache, name string, load bool) Check {
 	})
 }
 
-// LLM requests one short answer from the language model.
+// LLM requests one short answer from the language model, and has it call a tool.
 func LLM(cfg answer.Config) Check {
-	return Probe(
-		"llm",
-		"language model "+cfg.Model,
-		"Start the service, or correct answers.url, model and api_key_file.",
-		func(ctx context.Context) error {
-			writer, err := answer.New(cfg)
-			if err == nil {
-				defer writer.Close()
-				_, err = writer.Write(ctx, answer.Question{
-					Text:     "What is this? Answer in three words.",
-					Passages: []answer.Passage{{Text: probeText}},
-				},
-					func(answer.Statement) error { return nil })
-			}
-			return err
-		},
+	const (
+		fix      = "Start the service, or correct answers.url, model and api_key_file."
+		toolsFix = "Use a model with tool calls, and enable them in its server. Answers without research mode are not affected."
 	)
+	return Check{"llm", "language model " + cfg.Model, func(ctx context.Context, r *Report) {
+		writer, err := answer.New(cfg)
+		if r.Failed(fix, err) {
+			return
+		}
+		defer writer.Close()
+
+		question := answer.Question{
+			Text:     "What is this? Answer in three words.",
+			Passages: []answer.Passage{{Text: probeText}},
+		}
+		_, err = writer.Write(ctx, question, func(answer.Statement) error { return nil })
+		if r.Failed(fix, err) {
+			return
+		}
+
+		switch err := writer.CheckTools(ctx); {
+		case errors.Is(err, context.DeadlineExceeded):
+			r.Warnf(
+				"Run the check again when the model is loaded and idle.",
+				"%s: the test of a tool call timed out",
+				r.Subject,
+			)
+		case err != nil:
+			r.Warnf(toolsFix, "%s: research mode cannot call tools: %v", r.Subject, err)
+		}
+	}}
 }
 
 // OCR runs text recognition on a blank image. open returns a nil recognizer if none is installed.

@@ -29,6 +29,10 @@ type AnswersConfig struct {
 	IdleTimeout time.Duration `yaml:"idle_timeout"`
 	// MaxTokens is the longest answer. Default 2048.
 	MaxTokens int `yaml:"max_tokens"`
+	// Temperature is from 0 to 2. Default: 0.2, or the model's own where it needs that.
+	Temperature *float64 `yaml:"temperature"`
+	// ReasoningEffort is none, minimal, low, medium, high, xhigh or max. Default: the model's own.
+	ReasoningEffort string `yaml:"reasoning_effort"`
 	// MaxPromptBytes limits the passages and history in a prompt. Default 24 KiB, for Ollama 8 KiB.
 	MaxPromptBytes int `yaml:"max_prompt_bytes"`
 	// Rewrite says what turns follow-ups into standalone queries: model (the default) or rules.
@@ -107,6 +111,8 @@ func (c *Completed) llmConfig() answer.Config {
 		IdleTimeout:     a.IdleTimeout,
 		MaxTokens:       a.MaxTokens,
 		MaxPrompt:       a.MaxPromptBytes,
+		Temperature:     a.Temperature,
+		ReasoningEffort: a.ReasoningEffort,
 		RulesOnly:       a.Rewrite == rewriteByRules,
 		RewriteTimeout:  a.RewriteTimeout,
 		ResearchSteps:   a.ResearchSteps,
@@ -128,6 +134,7 @@ func (n *Node) newAnswers() (search.Answerer, error) {
 	}
 	config := n.cfg.llmConfig()
 	config.Breakers = n.breakers
+	config.Log = n.log
 	w, err := answer.New(config)
 	if err != nil {
 		return nil, err

@@ -150,7 +150,7 @@ func TestO4_DoctorNamesEachBrokenDependencyOfAConfiguration(t *testing.T) {
 	)
 	var llm node.Config
 	model := answertest.Start(t, "")
-	model.Say("A test [1].")
+	model.CallTool("query", "{}", "A test [1].")
 	withLLM(model)(&llm)
 	store, seed := pg.EmptyDatabase(t), httptest.NewServer(nil)
 	defer seed.Close()

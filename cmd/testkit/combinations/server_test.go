@@ -118,7 +118,11 @@ func (s *server) answer(w http.ResponseWriter, _ *http.Request, q answertest.Req
 		answertest.ToolCall(w, 1, "grep", `{"pattern": "dossier"}`)
 		answertest.ToolCall(w, 2, "list_documents", `{"words": "dossier"}`)
 	}
-	for i, passage := range passagePattern.FindAllStringSubmatch(q.Prompt(), -1) {
+	passages := passagePattern.FindAllStringSubmatch(q.Prompt(), -1)
+	if passages == nil { // an empty reply would be a failure of the model
+		answertest.Piece(w, "NO_ANSWER")
+	}
+	for i, passage := range passages {
 		answertest.Piece(w, fmt.Sprintf("It is %s [%d]. ", passage[1], i+1))
 	}
 	answertest.End(w)

@@ -35,6 +35,7 @@ type Answerer interface {
 type QueryPlan struct {
 	Queries    []string
 	Standalone string // the question as the LLM rewrote it, or ""
+	Note       string // says why rules wrote the queries in place of the LLM, or ""
 }
 
 // answers serves granary.v1.AskService.

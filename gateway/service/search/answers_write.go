@@ -3,6 +3,7 @@ package search
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/google/uuid"
@@ -92,7 +93,9 @@ func (s answers) write(
 	}
 	end.InputTokens, end.OutputTokens, end.TokensEstimated = used.Input, used.Output, used.Estimated
 	end.Research, end.StepCount = steps > 0, int32(steps)
-	end.Partial, end.Message = len(e.Gaps) > 0, strings.TrimSpace(end.GetMessage()+" "+strings.Join(e.Gaps, " "))
+	sentences := slices.Concat([]string{end.GetMessage()}, e.Gaps, e.Notes, []string{r.plan.Note})
+	end.Message = strings.TrimSpace(strings.Join(sentences, " "))
+	end.Partial = len(e.Gaps) > 0
 	if whole.End = end; req.GetStore() && s.storeConversation(ctx, req, first.GetAnswerId(), append(r.history, turn)) {
 		s.storeWhole(ctx, req, first.GetAnswerId(), whole, sourcesOf(whole, e, r.history))
 	}

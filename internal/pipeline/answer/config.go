@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -12,7 +13,8 @@ import (
 	"granary.dev/granary/internal/pipeline/service"
 )
 
-// Provider is a type of LLM service. All use OpenAI's chat completions protocol.
+// Provider is a type of LLM service. All use OpenAI's Chat Completions API, or its Responses API
+// where a model requires that.
 type Provider string
 
 // The providers.
@@ -57,7 +59,11 @@ const (
 	minPromptLimit = 2 << 10
 	maxPromptLimit = 4 << 20
 	maxStepsLimit  = 100
+	maxTemperature = 2
 )
+
+// reasoningEfforts are the values that OpenAI's API defines. Each model takes some of them.
+var reasoningEfforts = []string{"none", "minimal", "low", "medium", "high", "xhigh", "max"}
 
 // Operation is the circuit breaker's name for LLM calls.
 const Operation = "answers"
@@ -73,6 +79,10 @@ type Config struct {
 	MaxTokens   int           // maximum answer length
 	MaxPrompt   int           // maximum bytes of passages, history, style and question
 	Breakers    *breaker.Set  // nil disables the circuit breaker
+	Log         *slog.Logger  // receives retries and fallbacks; may be nil
+
+	Temperature     *float64 // nil chooses one that suits the model
+	ReasoningEffort string   // "" leaves it to the model
 
 	RulesOnly      bool          // the model does not rewrite questions
 	RewriteTimeout time.Duration // time limit of a rewrite
@@ -83,10 +93,10 @@ type Config struct {
 	ResearchTimeout time.Duration
 }
 
-// complete validates c, applies defaults, and returns the URLs for completions and for the model list.
-func (c Config) complete() (full Config, endpoint, models string, err error) {
+// complete validates c, applies defaults, and removes a trailing slash or endpoint from its URL.
+func (c Config) complete() (Config, error) {
 	if !slices.Contains(Providers(), c.Provider) {
-		return c, "", "", fmt.Errorf("unknown provider %q", c.Provider)
+		return c, fmt.Errorf("unknown provider %q", c.Provider)
 	}
 	c.BaseURL = cmp.Or(c.BaseURL, defaultURLs[c.Provider])
 	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
@@ -97,31 +107,41 @@ func (c Config) complete() (full Config, endpoint, models string, err error) {
 	c.ResearchTimeout = cmp.Or(c.ResearchTimeout, DefaultResearchTimeout)
 	c.MaxTokens = cmp.Or(c.MaxTokens, DefaultMaxTokens)
 	c.MaxPrompt = cmp.Or(c.MaxPrompt, DefaultMaxPrompt(c.Provider))
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
+
 	u, err := service.Address(c.BaseURL)
 	switch {
 	case err != nil:
-		return c, "", "", err
+		return c, err
 	case u.RawQuery != "":
-		return c, "", "", errors.New("the URL must not have query parameters")
+		return c, errors.New("the URL must not have query parameters")
 	case c.Model == "":
-		return c, "", "", errors.New("model is required")
+		return c, errors.New("model is required")
 	case c.Timeout < 0 || c.IdleTimeout < 0 || c.RewriteTimeout < 0 || c.ResearchTimeout < 0:
-		return c, "", "", errors.New("timeouts must not be negative")
+		return c, errors.New("timeouts must not be negative")
 	case c.ResearchSteps < 1 || c.ResearchSteps > maxStepsLimit || c.ResearchTokens < 1:
-		return c, "", "", fmt.Errorf("research needs 1 to %d steps, and a positive number of tokens", maxStepsLimit)
+		return c, fmt.Errorf("research needs 1 to %d steps, and a positive number of tokens", maxStepsLimit)
 	case c.MaxTokens < 1 || c.MaxTokens > maxTokensLimit:
-		return c, "", "", fmt.Errorf("the answer limit is %d tokens; it must be between 1 and %d",
+		return c, fmt.Errorf("the answer limit is %d tokens; it must be between 1 and %d",
 			c.MaxTokens, maxTokensLimit)
 	case c.MaxPrompt < minPromptLimit || c.MaxPrompt > maxPromptLimit:
-		return c, "", "", fmt.Errorf("the prompt limit is %d bytes; it must be between %d and %d",
+		return c, fmt.Errorf("the prompt limit is %d bytes; it must be between %d and %d",
 			c.MaxPrompt, minPromptLimit, maxPromptLimit)
+	case c.Temperature != nil && !isValidTemperature(*c.Temperature):
+		return c, fmt.Errorf("the temperature is %v; it must be between 0 and %d", *c.Temperature, maxTemperature)
+	case c.ReasoningEffort != "" && !slices.Contains(reasoningEfforts, c.ReasoningEffort):
+		return c, fmt.Errorf("the reasoning effort %q is not one of %s",
+			c.ReasoningEffort, strings.Join(reasoningEfforts, ", "))
 	}
-	base := strings.TrimSuffix(strings.TrimSuffix(u.String(), "/"), "/chat/completions")
-	return c, base + "/chat/completions", base + "/models", nil
+
+	c.BaseURL = strings.TrimSuffix(strings.TrimSuffix(u.String(), "/"), "/chat/completions")
+	return c, nil
 }
+
+func isValidTemperature(t float64) bool { return t >= 0 && t <= maxTemperature }
 
 // Check validates c.
 func (c Config) Check() error {
-	_, _, _, err := c.complete()
+	_, err := c.complete()
 	return err
 }

@@ -15,6 +15,7 @@
 //   - Research only gathers passages, within limits of steps, tokens and time. The answer is then
 //     written and validated like any other.
 //   - LaTeX formulas stay whole, and nothing in them is a citation.
+//   - A fallback is never silent: the result has a [Fallback], and the log has its cause.
 //   - A model that fails, stalls or never stops takes bounded time, and the caller learns the
 //     outcome.
 package answer

@@ -70,9 +70,9 @@ const (
 type message struct {
 	Role       string     `json:"role"`
 	Content    string     `json:"content,omitempty"`
-	Reasoning  string     `json:"reasoning_content,omitempty"`
 	ToolCalls  []toolCall `json:"tool_calls,omitempty"`
 	ToolCallID string     `json:"tool_call_id,omitempty"`
+	reasoning
 }
 
 func newMessages(system, user string) []message {

@@ -73,11 +73,11 @@ func (r *reader) add(piece string) error {
 		return nil
 	}
 	text := strings.TrimLeft(r.head, decoration)
-	const tagBytes = len(" </thinking>")
-	if thought.MatchString(r.head[max(0, len(r.head)-len(piece)-tagBytes):]) {
-		if end := thought.FindStringIndex(r.head); end != nil { // reasoning is not part of the answer
+	const tagBytes = len("</reasoning>")
+	if closingTag.MatchString(r.head[max(0, len(r.head)-len(piece)-tagBytes):]) {
+		if rest, found := cutReasoning(r.head); found { // reasoning is not part of the answer
 			r.untagged, r.style = r.untagged || !thinking.MatchString(text), stylePlain
-			r.head = r.head[end[1]:]
+			r.head = rest
 			text = strings.TrimLeft(r.head, decoration)
 		}
 	}

@@ -21,20 +21,37 @@ const (
 )
 
 var (
-	thinking = regexp.MustCompile(`(?i)^<(?:think|thinking|thought)>`)
-	mayThink = regexp.MustCompile(`(?i)^<(?:t|th[a-z]{0,6})?$`) // may be a prefix of the tag
+	thinking   = regexp.MustCompile(`(?i)^<(?:think|thinking|thought|reasoning)>`)
+	mayThink   = regexp.MustCompile(`(?i)^<(?:t|th[a-z]{0,6}|r|re[a-z]{0,7})?$`) // may be a prefix of the tag
+	closingTag = regexp.MustCompile(`(?i)</(?:think|thinking|thought|reasoning)>`)
 	// thought matches the closing tag, unless it is quoted.
 	thought = regexp.MustCompile("(?i)(?:^|[^`\"'])</(?:think|thinking|thought)>")
+	// bedrockBlock matches reasoning as Amazon Bedrock marks it. It always has both tags, and a stream has a
+	// block for each fragment, so a block can end with a quotation mark.
+	bedrockBlock = regexp.MustCompile(`(?is)^\s*<reasoning>.*?</reasoning>`)
 )
 
 // errLateTag means that statements already sent turned out to be reasoning.
 var errLateTag = errors.New("the output had a closing </think> after it was streamed")
 
+// cutReasoning returns what follows the complete blocks of reasoning at the start of an output.
+func cutReasoning(text string) (rest string, found bool) {
+	for {
+		block := bedrockBlock.FindStringIndex(text)
+		if block == nil {
+			block = thought.FindStringIndex(text)
+		}
+		if block == nil {
+			return text, found
+		}
+		text = text[block[1]:]
+		found = true
+	}
+}
+
 // withoutReasoning returns what follows the reasoning of a whole output.
 func withoutReasoning(text string) string {
-	if end := thought.FindStringIndex(text); end != nil {
-		return text[end[1]:]
-	}
+	text, _ = cutReasoning(text)
 	if thinking.MatchString(strings.TrimSpace(text)) {
 		return ""
 	}

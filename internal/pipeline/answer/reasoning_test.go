@@ -19,6 +19,10 @@ func TestL3_ReasoningWithoutAnOpeningTagIsNoAnswer(t *testing.T) {
 		"learned after one failure": {{citing, "", "ANSWERS_REASONING"}, {citing, want, ""}},
 		"after a change of model":   {{answer, want, ""}, {citing, "", "ANSWERS_REASONING"}, {usual, want, ""}},
 		"in thought tags":           {{answer, want, ""}, {"<thought>Maybe at 10 [1]. No.</thought>" + answer, want, ""}},
+		"in Bedrock's blocks": {
+			{"<reasoning>Maybe at 10 [1]. No.</reasoning>" + answer, want, ""},
+			{`<reasoning>It says "10"</reasoning><reasoning> [1]. So? </reasoning> <reasoning>No.</reasoning>` + answer, want, ""},
+		},
 		"a quoted tag is just text": {{"It ends with `</think>` [1].", "It ends with `</think>`.[1]", ""}},
 	} {
 		w := writer(t, s)

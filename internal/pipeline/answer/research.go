@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -45,6 +44,7 @@ type Findings struct {
 	Passages []int // to answer from, the most important first; they fit into one prompt
 	Limit    Limit // "" if the model was done
 	Cause    error // of LimitModel
+	Fallback Fallback
 }
 
 const done = "DONE"
@@ -82,6 +82,7 @@ type research struct {
 	results [][]int         // the passages of each step
 	chosen  []int           // by the model, the latest choice first
 	called  map[string]bool // by tool and arguments
+	noTools error           // why tool calls do not work
 	Findings
 }
 
@@ -95,8 +96,11 @@ func (w *Writer) Research(parent context.Context, q Question, box Toolbox) (Find
 	for i := range q.Passages {
 		r.results[0] = append(r.results[0], i)
 	}
+
 	err := r.callTools(ctx)
-	if errors.Is(err, errNoTools) {
+	if r.noTools != nil {
+		r.Fallback = w.reportFallback(ctx, researchByQueries, r.noTools)
+		r.Fallback.Partial = true
 		err = r.askForQueries(ctx)
 	}
 	if ctx.Err() != nil && (r.Limit != "" || errors.Is(err, ctx.Err())) {
@@ -113,9 +117,19 @@ func (w *Writer) Research(parent context.Context, q Question, box Toolbox) (Find
 	return r.Findings, err
 }
 
-// errNoTools means that the service rejects tools, or that the model ignores them.
-var errNoTools = errors.New("the model makes no tool calls")
+// Gap tells the reader why the research ended early. It returns "" if the model was done.
+func (f Findings) Gap() string {
+	if f.Limit == "" {
+		return ""
+	}
+	gap := fmt.Sprintf("Research stopped at %s, so the answer may be incomplete.", f.Limit)
+	if f.Cause != nil {
+		gap += " The model " + describeCause(f.Cause) + "."
+	}
+	return gap
+}
 
+// callTools is the research of a model with tool calls. It sets noTools if they do not work.
 func (r *research) callTools(ctx context.Context) error {
 	var req request
 	for _, t := range r.box.Tools() {
@@ -132,11 +146,20 @@ func (r *research) callTools(ctx context.Context) error {
 		req.Messages = t.messages
 		text, got := r.ask(ctx, req)
 		calls := got.calls.list
-		if rejectsTools(r.Cause) ||
-			r.Limit == "" && len(calls) == 0 && len(r.results) == 1 && !strings.Contains(text, done) {
+		if r.lacksTools(r.Cause) {
+			r.noTools = r.Cause
 			r.Limit, r.Cause = "", nil
-			return errNoTools
+			return nil
 		}
+		ignoresTools := !r.hasCalled() && len(calls) == 0 && !strings.Contains(text, done)
+		if r.Limit == "" && ignoresTools {
+			r.noTools = errNoToolCall
+			if got.truncated {
+				r.noTools = errOutOfTokens
+			}
+			return nil
+		}
+
 		r.choose(text)
 		if len(calls) == 0 {
 			if got.truncated {
@@ -147,7 +170,7 @@ func (r *research) callTools(ctx context.Context) error {
 		reply := message{
 			Role:      "assistant",
 			Content:   clip.Bytes(sanitize(text), maxNoteBytes),
-			Reasoning: string(got.reasoning),
+			reasoning: got.reasoning,
 			ToolCalls: calls[:min(len(calls), maxParallelCalls)],
 		}
 		if err := r.runCalls(ctx, &t, reply); err != nil {
@@ -157,15 +180,19 @@ func (r *research) callTools(ctx context.Context) error {
 	return nil
 }
 
-// rejectsTools reports whether a request may succeed without tools. llama.cpp rejects them with status 500.
-func rejectsTools(err error) bool {
-	status, ok := errors.AsType[*service.StatusError](err)
-	return service.IsRejection(err) || errors.Is(err, errFailed) ||
-		ok && (status.Code == http.StatusNotImplemented || status.Code == http.StatusNotFound)
+// hasCalled reports whether a tool has run. The first result is that of the question's own search.
+func (r *research) hasCalled() bool { return len(r.results) > 1 }
+
+// lacksTools reports whether a request that failed with err may succeed without tools.
+func (r *research) lacksTools(err error) bool {
+	// llama.cpp rejects tools with status 500. Once a call has worked, such an error is an ordinary failure.
+	if service.MayBeTransient(err) || errors.Is(err, errFailed) || errors.Is(err, errEmptyReply) {
+		return !r.hasCalled()
+	}
+	return service.IsRejection(err) || isMissingEndpoint(err)
 }
 
-// runCalls adds a reply of the model and the results of its calls to the transcript. It repairs the calls, because servers
-// reject a transcript with broken ones.
+// runCalls adds a reply of the model and the results of its calls to the transcript.
 func (r *research) runCalls(ctx context.Context, t *transcript, reply message) error {
 	t.messages = append(t.messages, reply)
 	share := r.config.MaxPrompt / 2 / len(reply.ToolCalls)
@@ -176,15 +203,7 @@ func (r *research) runCalls(ctx context.Context, t *transcript, reply message) e
 		if err != nil || r.Limit != "" {
 			return err
 		}
-		if !isObject(c.Function.Arguments) {
-			c.Function.Arguments = "{}"
-		}
-		if !slices.ContainsFunc(r.box.Tools(), func(t Tool) bool { return t.Name == c.Function.Name }) {
-			c.Function.Name = "unknown"
-		}
-		if c.ID == "" || slices.ContainsFunc(t.messages, func(m message) bool { return m.ToolCallID == c.ID }) {
-			c.ID = fmt.Sprintf("call%05d", len(t.messages))
-		}
+		c.repair(r.box.Tools(), t.messages)
 		whole, short := r.render(passages, share)
 		note = block(r.mark, "note", sanitizeLine(note, maxNoteBytes)) + fmt.Sprintf("Tool calls left: %d",
 			r.config.ResearchSteps-len(r.results))
@@ -244,21 +263,23 @@ func (r *research) askForQueries(ctx context.Context) error {
 // ask calls the model and returns its text without reasoning. It sets Limit instead if the call fails, or could exceed the tokens.
 func (r *research) ask(ctx context.Context, req request) (text string, got outcome) {
 	maxTokens := r.config.MaxTokens
-	const envelopeBytes = 256    // the model's name and the options
-	body, _ := json.Marshal(req) // sending reports the error
-	used, most := r.q.Usage, estimateTokens(len(body)+envelopeBytes)+maxTokens
-	if !used.allows(most) || used.Input+used.Output+int64(most) > int64(r.config.ResearchTokens) {
+	used, most := r.q.Usage, req.estimateTokens()+maxTokens
+	isAffordable := func() bool {
+		return used.allows(most) && used.Input+used.Output+int64(most) <= int64(r.config.ResearchTokens)
+	}
+	if !isAffordable() {
 		r.Limit = LimitTokens
 		return "", got
 	}
+
 	var out *reader
 	rules := breaker.Rules{
-		Kind:        pipeline.ReasonOf,
-		Slow:        r.config.IdleTimeout,
-		IsRetryable: service.IsTransient,
-		IsFailure:   func(err error) bool { return ctx.Err() == nil && !rejectsTools(err) && isOutage(err) },
+		Kind:      pipeline.ReasonOf,
+		Slow:      r.config.IdleTimeout,
+		IsFailure: func(err error) bool { return ctx.Err() == nil && !r.lacksTools(err) && isOutage(err) },
 	}
-	r.Cause = r.breaker.WithRules(rules).Retry(ctx, func(ctx context.Context) (err error) {
+	canRepeat := func(error) bool { return isAffordable() }
+	r.Cause = r.retry(ctx, rules, canRepeat, func(ctx context.Context) (err error) {
 		out = &reader{raw: true, mark: r.mark, maxBytes: maxTokens * bytesPerToken}
 		got, err = r.negotiateAndSend(ctx, req, maxTokens, out, used)
 		return err
@@ -329,11 +350,18 @@ type transcript struct {
 func (t *transcript) fit(maxBytes int) bool {
 	latest := 0
 	for i, m := range t.messages {
-		maxBytes -= len(m.Content)
+		maxBytes -= len(m.Content) + len(m.ReasoningText)
 		for _, c := range m.ToolCalls {
 			maxBytes, latest = maxBytes-len(c.Function.Arguments), i
 		}
 	}
+
+	if maxBytes < 0 {
+		for i := range t.messages {
+			maxBytes += t.messages[i].dropOptional()
+		}
+	}
+
 	for range 2 {
 		for i := 0; i < latest && maxBytes < 0; i++ {
 			if short, ok := t.shortened[i]; ok {

@@ -70,9 +70,19 @@ func TestAModelWithoutToolCallsWritesQueries_L6(t *testing.T) {
 			}
 			answertest.Whole(w, `Passage [1] lacks this: ["the owner"]`)
 		})
-		found, err := writer(t, s).Research(t.Context(), Question{Text: "Why?"}, box)
+		var log strings.Builder
+		found, err := writer(t, s, logTo(&log)).Research(t.Context(), Question{Text: "Why?"}, box)
 		if err != nil || found.Limit != "" || !slices.Equal(box.calls, []string{`query{"query":"the owner"}`}) {
 			t.Errorf("status %d: %+v after %q: %v", status, found, box.calls, err)
+		}
+
+		cause := fmt.Sprint("status ", status)
+		if status == http.StatusOK {
+			cause = "made no tool call"
+		}
+		if !found.Fallback.Partial || !strings.Contains(found.Fallback.Message, cause) ||
+			!strings.Contains(log.String(), cause) {
+			t.Errorf("status %d: reported %+v, and logged %s", status, found.Fallback, &log)
 		}
 	}
 }

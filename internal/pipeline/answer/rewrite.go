@@ -36,56 +36,70 @@ const (
 type Plan struct {
 	Queries    []string // at most [MaxQueries], the most promising first
 	Standalone string   // the model's rewrite, if it is a single query
+	Fallback   Fallback
 }
 
 // Plan derives search queries from a question and its history. The model rewrites follow-ups and
 // questions with several parts. If it fails or is too slow, rules do.
 func (w *Writer) Plan(ctx context.Context, q Question) Plan {
 	plan := Plan{Queries: ruleQueries(q)}
-	if w.config.RulesOnly || len(q.History) == 0 && splitQuestion(essence(q.Text)) == nil || w.slowRewrites.paused() {
+	if w.config.RulesOnly || len(q.History) == 0 && splitQuestion(essence(q.Text)) == nil {
 		return plan
 	}
-	if queries := parseQueries(w.rewrite(ctx, q)); len(queries) > 0 {
-		if len(queries) == 1 {
-			plan.Standalone = queries[0]
+
+	queries, err := w.rewrite(ctx, q)
+	if err != nil {
+		if ctx.Err() == nil {
+			plan.Fallback = w.reportFallback(ctx, queriesByRules, err)
 		}
-		if isFollowUp(essence(q.Text)) { // the rules' best query stays, because a small model often drops the subject
-			queries = append(queries, plan.Queries[:min(len(plan.Queries), 1)]...)
-		}
-		plan.Queries = distinctQueries(q.Text, queries)
+		return plan
 	}
+
+	if len(queries) == 1 {
+		plan.Standalone = queries[0]
+	}
+	if isFollowUp(essence(q.Text)) { // the rules' best query stays, because a small model often drops the subject
+		queries = append(queries, plan.Queries[:min(len(plan.Queries), 1)]...)
+	}
+	plan.Queries = distinctQueries(q.Text, queries)
 	return plan
 }
 
-// rewrite returns the model's raw output, or as much of it as arrived in time.
-func (w *Writer) rewrite(parent context.Context, q Question) string {
-	var got outcome
+// rewrite returns at least one query of the model, or an error. It does not retry, because the rules are faster.
+func (w *Writer) rewrite(parent context.Context, q Question) ([]string, error) {
+	if w.slowRewrites.paused() {
+		return nil, errRewritesPaused
+	}
 	ctx, cancel := context.WithTimeout(parent, w.config.RewriteTimeout)
 	defer cancel()
-	conversation := recentHistory(
-		q.History,
-		min(rewriteHistoryBytes, w.config.MaxPrompt),
-	) + "\nLast question: " + sanitizeLine(
-		q.Text,
-		maxTurnBytes,
-	)
+
+	history := recentHistory(q.History, min(rewriteHistoryBytes, w.config.MaxPrompt))
+	conversation := history + "\nLast question: " + sanitizeLine(q.Text, maxTurnBytes)
 	messages := newMessages(rewriteRules, strings.TrimSpace(conversation))
 	maxTokens := min(rewriteTokens, w.config.MaxTokens)
+
+	var got outcome
 	r := &reader{raw: true, maxBytes: maxTokens * bytesPerToken}
-	// An error needs no report: the rules take over, and the answer's own call meets the same cause.
-	_ = w.breaker.WithRules(
-		breaker.Rules{Kind: pipeline.ReasonOf, IsFailure: isOutage},
-	).Run(
-		ctx,
-		func(ctx context.Context) (err error) {
-			got, err = w.negotiateAndSend(ctx, request{Messages: messages}, maxTokens, r, q.Usage)
-			return err
-		},
-	)
+	rules := breaker.Rules{Kind: pipeline.ReasonOf, IsFailure: isOutage}
+	err := w.breaker.WithRules(rules).Run(ctx, func(ctx context.Context) (err error) {
+		got, err = w.negotiateAndSend(ctx, request{Messages: messages}, maxTokens, r, q.Usage)
+		return err
+	})
+	truncated := got.truncated || r.truncated
 	if parent.Err() == nil {
-		w.slowRewrites.record(ctx.Err() != nil || got.truncated || r.truncated)
+		w.slowRewrites.record(ctx.Err() != nil || truncated)
 	}
-	return r.head
+
+	// The queries may have arrived before an error.
+	switch queries := parseQueries(r.head); {
+	case len(queries) > 0:
+		return queries, nil
+	case err != nil:
+		return nil, err
+	case truncated:
+		return nil, errOutOfTokens
+	}
+	return nil, errNoQueries
 }
 
 var arrayStart = regexp.MustCompile(`\[\s*"`)

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -31,14 +30,15 @@ type outcome struct {
 	refused       bool // the model refused to answer
 	truncated     bool
 	calls         toolCalls
-	reasoning     []byte // some services want it back with the tool calls
-	accepted      bool   // the service began to respond, so it charges for the call
+	reasoning     reasoning // some services want it back with the tool calls
+	accepted      bool      // the service began to respond, so it charges for the call
 }
 
 // stream reads one response, whether or not the server streams it.
 type stream struct {
 	outcome
 	client      *service.Client
+	decode      func(*stream, []byte) error
 	reader      *reader
 	resetIdle   func(time.Duration) // resets the idle timeout to the given duration
 	idleTimeout time.Duration
@@ -46,52 +46,11 @@ type stream struct {
 }
 
 var (
-	errTruncated = errors.New("the connection closed mid-response")
-	errNoOutage  = errors.New("the service is available")
-	errFailed    = errors.New("the service reported an error in its response")
+	errTruncated  = errors.New("the connection closed mid-response")
+	errNoOutage   = errors.New("the service is available")
+	errFailed     = errors.New("the service reported an error in its response")
+	errEmptyReply = errors.New("the reply has neither text nor a valid tool call")
 )
-
-// completion is an event of a stream, or a whole answer.
-type completion struct {
-	Model   string `json:"model"`
-	Choices []struct {
-		Delta        part   `json:"delta"`
-		Message      part   `json:"message"`
-		FinishReason string `json:"finish_reason"`
-	} `json:"choices"`
-	Usage struct {
-		Input  int `json:"prompt_tokens"`
-		Output int `json:"completion_tokens"`
-	} `json:"usage"`
-	Error json.RawMessage `json:"error"`
-}
-
-type part struct {
-	Content   content         `json:"content"`
-	Refusal   string          `json:"refusal"`
-	Reasoning content         `json:"reasoning_content"`
-	ToolCalls []toolCallDelta `json:"tool_calls"`
-}
-
-// content is a string, or a list of parts whose text parts are concatenated.
-type content string
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (c *content) UnmarshalJSON(data []byte) error {
-	if !bytes.HasPrefix(data, []byte("[")) {
-		return json.Unmarshal(data, (*string)(c))
-	}
-	var parts []struct{ Type, Text string }
-	if err := json.Unmarshal(data, &parts); err != nil {
-		return err
-	}
-	for _, p := range parts {
-		if p.Type == "text" {
-			*c += content(p.Text)
-		}
-	}
-	return nil
-}
 
 // read reads the whole response. A broken connection is recorded in s.broken.
 func (s *stream) read(resp *http.Response) error {
@@ -160,39 +119,22 @@ func (s *stream) keepAlive() {
 	s.resetIdle(s.idleTimeout)
 }
 
+// event reads an event of a stream, or a whole response.
 func (s *stream) event(data []byte) error {
-	var c completion
-	if err := json.Unmarshal(data, &c); err != nil {
-		// the decoder's error may quote tenant data
-		return s.client.BadResponse(errors.New("the response is not a JSON chat completion"))
-	}
-	if len(c.Error) > 0 && string(c.Error) != "null" {
-		return s.client.Error("UNAVAILABLE", errFailed, "failed mid-response.")
-	}
-	if c.Model != "" {
-		s.model = c.Model
-	}
-	if c.Usage.Output > 0 || c.Usage.Input > 0 {
-		s.input, s.output = c.Usage.Input, c.Usage.Output
-	}
-	for _, choice := range c.Choices[:min(len(c.Choices), 1)] {
-		if choice.FinishReason != "" {
-			s.finish = choice.FinishReason
-		}
-		s.refused = s.refused || choice.Delta.Refusal != "" || choice.Message.Refusal != ""
-		if len(s.reasoning) < s.reader.maxBytes {
-			s.reasoning = append(s.reasoning, choice.Delta.Reasoning+choice.Message.Reasoning...)
-		}
-		if !s.calls.add(append(choice.Delta.ToolCalls, choice.Message.ToolCalls...)) {
-			return errStop
-		}
-		if text := string(choice.Delta.Content + choice.Message.Content); text != "" {
-			if err := s.reader.add(text); err != nil {
-				return err
-			}
-		}
+	if err := s.decode(s, data); err != nil {
+		return err
 	}
 	return s.checkFinish()
+}
+
+// isEmpty reports whether the model ended normally, and yet said nothing. Gemini and DeepSeek sometimes do.
+func (s *stream) isEmpty() bool {
+	r := s.reader
+	if s.refused || s.truncated || r.refused || r.truncated {
+		return false
+	}
+	hasCalls := r.raw && len(s.calls.list) > 0
+	return !hasCalls && !r.begun && strings.TrimSpace(withoutReasoning(r.head)) == ""
 }
 
 // checkFinish returns an error if the finish reason says that the answer was broken off.
@@ -210,6 +152,8 @@ func (s *stream) checkFinish() error {
 		"blocklist",
 		"spii":
 		return filteredError(s.client, errNoOutage)
+	case "malformed_function_call":
+		return s.client.Error("EMPTY_REPLY", errEmptyReply, "made a malformed tool call.")
 	case "error", "abort", "aborted", "cancelled", "network_error", "insufficient_system_resource":
 		return s.client.Error("UNAVAILABLE", errFailed, "broke off its answer with the finish reason %q.", finish)
 	}

@@ -3,6 +3,7 @@ package answer
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -31,6 +32,19 @@ type toolCall struct {
 	Extra json.RawMessage `json:"extra_content,omitempty"`
 
 	index int
+}
+
+// repair makes a call fit to follow the earlier messages, because servers reject a transcript with a broken one.
+func (c *toolCall) repair(tools []Tool, earlier []message) {
+	if !isObject(c.Function.Arguments) {
+		c.Function.Arguments = "{}"
+	}
+	if !slices.ContainsFunc(tools, func(t Tool) bool { return t.Name == c.Function.Name }) {
+		c.Function.Name = "unknown"
+	}
+	if c.ID == "" || slices.ContainsFunc(earlier, func(m message) bool { return m.ToolCallID == c.ID }) {
+		c.ID = fmt.Sprintf("call%05d", len(earlier))
+	}
 }
 
 // toolCallDelta is a call, or a streamed fragment of one.

@@ -16,7 +16,7 @@ func (u *Usage) add(got outcome, sentBytes, readBytes, maxTokens int) {
 	}
 	if got.input <= 0 && got.output <= 0 {
 		got.input, u.Estimated = estimateTokens(sentBytes), true
-		got.output = min(estimateTokens(readBytes+len(got.reasoning)+got.calls.bytes), maxTokens)
+		got.output = min(estimateTokens(readBytes+got.reasoning.textBytes()+got.calls.bytes), maxTokens)
 	}
 	const plausible = 1 << 24
 	u.Input += int64(min(max(got.input, 0), plausible))

@@ -3,15 +3,14 @@ package answer
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
+	"granary.dev/granary/client/backoff"
 	"granary.dev/granary/internal/breaker"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/service"
@@ -19,36 +18,48 @@ import (
 
 // Writer generates answers with an LLM. It is safe for concurrent use.
 type Writer struct {
-	config       Config
-	client       *service.Client
-	breaker      *breaker.Breaker
-	variant      atomic.Int32 // index of the request variant that the service accepts
-	variantKnown atomic.Bool  // the service has accepted that variant
+	config      Config
+	client      *service.Client
+	breaker     *breaker.Breaker
+	retryDelays backoff.Exponential
+
+	chat, responses *api
+	// Whether the model needs the Responses API for requests with tools, and for those without.
+	toolsNeedResponses, textNeedsResponses atomic.Bool
+
 	style        atomic.Int32 // how the model marks its reasoning
 	slowRewrites slowStreak
 }
 
 // New checks the configuration; it does not call the service.
 func New(config Config) (*Writer, error) {
-	config, endpoint, models, err := config.complete()
+	config, err := config.complete()
 	if err != nil {
 		return nil, err
 	}
+
 	client := service.Client{
 		Name:     "language model",
 		Settings: "answers",
 		Stage:    "answer",
 		Prefix:   "ANSWERS",
-		Endpoint: endpoint,
+		Endpoint: config.BaseURL,
 		Model:    config.Model,
 		Key:      config.APIKey,
+	}.Open()
+	w := &Writer{
+		config:      config,
+		client:      client,
+		breaker:     config.Breakers.For(breaker.ExternalAPI, Operation),
+		retryDelays: backoff.Exponential{Initial: firstRetryDelay, Max: maxRetryDelay},
+		chat:        newChatAPI(client),
+		responses:   newResponsesAPI(client),
 	}
-	w := &Writer{config: config, client: client.Open()}
-	w.breaker = config.Breakers.For(breaker.ExternalAPI, Operation)
+
 	w.breaker.SetProbe(func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 		defer cancel()
-		return w.client.Reach(ctx, models)
+		return w.client.Reach(ctx, config.BaseURL+"/models")
 	})
 	return w, nil
 }
@@ -67,6 +78,8 @@ type End struct {
 
 	Unread int    // required passages that the model did not get
 	Model  string // as reported by the service
+
+	Fallback Fallback
 }
 
 // maxParts is the most calls in which the model reads required passages.
@@ -109,6 +122,7 @@ func (w *Writer) Write(ctx context.Context, q Question, emit func(Statement) err
 			Truncated: all.Truncated || end.Truncated,
 			Unread:    max(q.Required, 0),
 			Model:     end.Model,
+			Fallback:  cmp.Or(end.Fallback, all.Fallback),
 		}
 		q.MaxTokens = limit - int(q.Usage.Output-before)
 		if all.Unread == 0 || parts == maxParts || limit > 0 && q.MaxTokens <= 0 || !q.Usage.allows(1) {
@@ -117,25 +131,36 @@ func (w *Writer) Write(ctx context.Context, q Question, emit func(Statement) err
 	}
 }
 
-// writePart answers from the first passages, and returns their number. If the prompt exceeds the model's context window,
-// it halves the prompt and tries again.
+// writePart answers from the first passages, and returns their number. If the prompt exceeds the model's
+// context window, it halves the prompt and tries again.
 func (w *Writer) writePart(ctx context.Context, q Question, emit func(Statement) error) (End, int, error) {
+	var overflow error
+	var intended int // passages of the first prompt
+
 	for maxPrompt := w.config.MaxPrompt; ; {
 		mark := newMark()
 		messages, given := prompt(q, mark, maxPrompt)
+		intended = max(intended, given)
+
 		end, err := w.write(ctx, q, mark, messages, given, emit)
+		if err == nil && overflow != nil {
+			end.Fallback = w.reportFallback(ctx, shorterPrompt, overflow)
+			// The next part has the required passages that did not fit, but not the others.
+			end.Fallback.Partial = q.Required <= given && given < intended
+		}
+
 		maxPrompt = min(maxPrompt, len(messages[len(messages)-1].Content)) / 2
 		if !exceedsContext(err) || maxPrompt < minPromptLimit {
 			return end, given, err
 		}
+		overflow = err
 	}
 }
 
-// exceedsContext reports whether llama.cpp or OpenAI rejected a prompt as too long.
+// exceedsContext reports whether the service rejected a prompt as too long.
 func exceedsContext(err error) bool {
 	status, ok := errors.AsType[*service.StatusError](err)
-	return ok &&
-		(strings.Contains(status.Detail, "exceed_context_size") || strings.Contains(status.Detail, "context_length_exceeded"))
+	return ok && status.ContextOverflow
 }
 
 // write answers from a prompt that holds the first given passages.
@@ -155,12 +180,13 @@ func (w *Writer) write(
 	var got outcome
 	var emitErr error // returned by emit
 	rules := breaker.Rules{
-		Kind:        pipeline.ReasonOf,
-		Slow:        w.config.IdleTimeout,
-		IsFailure:   func(err error) bool { return emitErr == nil && isOutage(err) },
-		IsRetryable: func(err error) bool { return r.read == 0 && service.IsTransient(err) },
+		Kind:      pipeline.ReasonOf,
+		Slow:      w.config.IdleTimeout,
+		IsFailure: func(err error) bool { return emitErr == nil && isOutage(err) },
 	}
-	err := w.breaker.WithRules(rules).Retry(ctx, func(ctx context.Context) (err error) {
+	// Statements that the caller has received cannot be taken back.
+	canRepeat := func(err error) bool { return r.read == 0 || errors.Is(err, errEmptyReply) }
+	err := w.retry(ctx, rules, canRepeat, func(ctx context.Context) (err error) {
 		r = &reader{
 			mark:     mark,
 			style:    style(w.style.Load()),
@@ -227,109 +253,33 @@ const (
 // isOutage reports whether an error means that the service is unavailable. A service that rejects
 // or rate-limits requests is available.
 func isOutage(err error) bool {
-	if errors.Is(err, errNoOutage) || errors.Is(err, errLateTag) {
+	if errors.Is(err, errNoOutage) || errors.Is(err, errLateTag) || errors.Is(err, errEmptyReply) ||
+		exceedsContext(err) {
 		return false
 	}
 	status, ok := errors.AsType[*service.StatusError](err)
 	return !ok || status.Code >= http.StatusInternalServerError
 }
 
-// request has the fields of all variants.
-type request struct {
-	Model               string           `json:"model"`
-	Messages            []message        `json:"messages"`
-	Tools               []toolDefinition `json:"tools,omitempty"`
-	Stream              bool             `json:"stream"`
-	StreamOptions       *streamOptions   `json:"stream_options,omitempty"`
-	MaxTokens           int              `json:"max_tokens,omitempty"`
-	MaxCompletionTokens int              `json:"max_completion_tokens,omitempty"`
-	Temperature         float64          `json:"temperature,omitempty"`
-}
-
-type streamOptions struct {
-	IncludeUsage bool `json:"include_usage"`
-}
-
-// temperature is low, to keep the wording close to the passages.
-const temperature = 0.2
-
-// requests lists the request variants, the most common first. Newer OpenAI models reject
-// max_tokens and temperature, some servers do not support usage reports, and some do not stream.
-var requests = []func(r request, maxTokens int) request{
-	func(r request, maxTokens int) request {
-		r.Stream, r.StreamOptions, r.MaxTokens, r.Temperature = true, &streamOptions{true}, maxTokens, temperature
-		return r
-	},
-	func(r request, maxTokens int) request {
-		r.Stream, r.StreamOptions, r.MaxCompletionTokens = true, &streamOptions{true}, maxTokens
-		return r
-	},
-	func(r request, maxTokens int) request { r.Stream, r.MaxTokens = true, maxTokens; return r },
-	func(r request, maxTokens int) request { r.MaxTokens = maxTokens; return r },
-	func(r request, maxTokens int) request { r.MaxCompletionTokens = maxTokens; return r },
-}
-
-// negotiateAndSend sends the messages. It tries the next variant after a rejection, until a request
-// has succeeded. After that it does so only if the service names an unsupported parameter, as when
-// an alias has moved to another model.
-func (w *Writer) negotiateAndSend(
-	ctx context.Context,
-	req request,
-	maxTokens int,
-	r *reader,
-	used *Usage,
-) (outcome, error) {
-	req.Model = w.config.Model
-	settled, form := w.variantKnown.Load(), int(w.variant.Load())
-	for tried := 1; ; tried, form = tried+1, (form+1)%len(requests) {
-		body, err := json.Marshal(requests[form](req, maxTokens))
-		if err != nil {
-			return outcome{}, fmt.Errorf("encode request: %w", err)
-		}
-		got, err := w.send(ctx, body, r)
-		used.add(got, len(body), r.read, maxTokens)
-		status, refused := errors.AsType[*service.StatusError](err)
-		switch {
-		case err == nil:
-			w.variant.Store(int32(form))
-			w.variantKnown.Store(true)
-			return got, nil
-		case !refused || status.NoCredit || status.BadKey || status.Code != http.StatusBadRequest && status.Code != http.StatusUnprocessableEntity:
-			return outcome{}, err
-		case strings.Contains(status.Detail, "content_filter"), strings.Contains(status.Detail, "content_policy"):
-			return outcome{}, filteredError(w.client, status)
-		case exceedsContext(status):
-			return outcome{}, w.client.Error("REJECTED", status,
-				"has too small a context window for this question. Enlarge it, or lower answers.max_tokens.")
-		case settled && !strings.Contains(status.Detail, "unsupported_"), tried == len(requests):
-			return outcome{}, w.client.Error(
-				"REJECTED",
-				status,
-				"rejected the request with %v. If the prompt exceeds the model's context window, lower answers.max_prompt_bytes.",
-				status,
-			)
-		}
-	}
-}
-
 // errIdleTimeout cancels a request whose response has stalled.
 var errIdleTimeout = fmt.Errorf("the LLM stream hit the idle timeout: %w", context.DeadlineExceeded)
 
 // send sends one request and reads the answer.
-func (w *Writer) send(parent context.Context, body []byte, r *reader) (outcome, error) {
+func (w *Writer) send(parent context.Context, to *api, body []byte, r *reader) (outcome, error) {
 	ctx, cancel := context.WithTimeout(parent, w.config.Timeout)
 	defer cancel()
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	watchdog := time.AfterFunc(w.config.IdleTimeout, func() { stop(errIdleTimeout) })
 	defer watchdog.Stop()
-	resp, err := w.client.Send(parent, ctx, body)
+	resp, err := to.client.Send(parent, ctx, body)
 	if err != nil {
 		return outcome{accepted: ctx.Err() != nil}, err // a service works on a request that is abandoned
 	}
 	defer func() { _ = resp.Body.Close() }()
 	s := stream{
 		client:      w.client,
+		decode:      to.decode,
 		reader:      r,
 		resetIdle:   func(d time.Duration) { watchdog.Reset(min(d, w.config.IdleTimeout)) },
 		idleTimeout: w.config.IdleTimeout,
@@ -348,6 +298,9 @@ func (w *Writer) send(parent context.Context, body []byte, r *reader) (outcome, 
 		if errors.Is(err, errStop) {
 			err = nil
 		}
+	}
+	if err == nil && s.isEmpty() {
+		return s.outcome, w.client.Error("EMPTY_REPLY", errEmptyReply, "sent an empty reply.")
 	}
 	return s.outcome, err
 }

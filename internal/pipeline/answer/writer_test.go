@@ -34,6 +34,7 @@ func writer(t *testing.T, s *answertest.Server, change ...func(*Config)) *Writer
 		t.Fatal(err)
 	}
 	t.Cleanup(w.Close)
+	w.retryDelays.Initial = time.Microsecond
 	return w
 }
 
@@ -143,7 +144,7 @@ func TestL3_ServersThatMisbehaveEndInAClearError(t *testing.T) {
 		"401":                {status(401), "ANSWERS_UNAUTHORIZED", false},
 		"404":                {status(404), "ANSWERS_NOT_FOUND", false},
 		"400":                {status(400), "ANSWERS_REJECTED", false},
-		"429":                {status(429, "Retry-After", "7"), "ANSWERS_RATE_LIMITED", false},
+		"429":                {status(429, "Retry-After", "700"), "ANSWERS_RATE_LIMITED", false},
 		"500":                {status(500), "ANSWERS_UNAVAILABLE", false},
 		"a page of a proxy":  {status(200, "Content-Type", "text/html"), "ANSWERS_BAD_RESPONSE", false},
 		"silence":            {func(_ http.ResponseWriter, r *http.Request, _ answertest.Request) { <-r.Context().Done() }, "ANSWERS_TIMEOUT", false},
@@ -178,7 +179,7 @@ func TestL3_ServersThatMisbehaveEndInAClearError(t *testing.T) {
 		if strings.Contains(log.String(), answertest.Key) {
 			t.Errorf("%s: the log has the key: %s", name, log.String())
 		}
-		if after, asked := service.RetryAfter(err); asked != (name == "429") || asked && after != 7*time.Second {
+		if after, asked := service.RetryAfter(err); asked != (name == "429") || asked && after != 700*time.Second {
 			t.Errorf("%s: come back after %v", name, after)
 		}
 	}

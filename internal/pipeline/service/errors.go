@@ -75,6 +75,7 @@ func readStatusError(status int, body io.Reader) *StatusError {
 		Type    any `json:"type"`
 		Code    any `json:"code"` // a number on some servers
 		Message any `json:"message"`
+		Param   any `json:"param"`
 	}
 	var answer struct {
 		Error json.RawMessage `json:"error"` // a string on some servers
@@ -100,8 +101,31 @@ func readStatusError(status int, body io.Reader) *StatusError {
 		strings.Contains(message, "credit balance")
 	out.BadKey = status == http.StatusUnauthorized || status == http.StatusForbidden || strings.Contains(message,
 		"API key not valid")
+
+	if param, ok := inner.Param.(string); ok && errorToken.MatchString(param) {
+		out.Param = param
+	}
+	said := fmt.Sprintln(out.Detail, message, answer.Message)
+	if bytes.HasPrefix(answer.Error, []byte(`"`)) {
+		said += string(answer.Error)
+	}
+	out.ContextOverflow = contextOverflow.MatchString(said)
+	out.NeedsResponsesAPI = responsesAPI.MatchString(said)
 	return out
 }
+
+// Most LLM services give these causes only in the message of an error.
+var (
+	contextOverflow = regexp.MustCompile(`(?i)` + strings.Join([]string{
+		`context_length_exceeded|exceed_context_size`, // the codes of OpenAI and llama.cpp
+		`ContextWindowExceeded`,                       // LiteLLM
+		`maximum (?:context|model) length`,            // vLLM, DeepSeek, Mistral, OpenRouter
+		`(?:exceed\w*|longer than) [\w' ]{0,30}context (?:length|limit|size|window)`,
+		`(?:prompt|input) (?:is )?too long`,    // Anthropic, Bedrock
+		`exceeds the maximum number of tokens`, // Gemini
+	}, "|"))
+	responsesAPI = regexp.MustCompile(`(?i)v1/responses|\bResponses API`)
+)
 
 // StatusError is a response with a status other than 200.
 type StatusError struct {
@@ -112,6 +136,12 @@ type StatusError struct {
 	TooLarge bool
 	// NoCredit and BadKey mark problems of the account, which services report with various statuses.
 	NoCredit, BadKey bool
+
+	Param string // the request's parameter that the service objects to, if it names one
+	// ContextOverflow marks a prompt that exceeds the context window of an LLM.
+	ContextOverflow bool
+	// NeedsResponsesAPI marks a request that an LLM takes only in OpenAI's Responses API.
+	NeedsResponsesAPI bool
 }
 
 // IsRejection reports whether a request may have been rejected because of its texts.

@@ -5,6 +5,7 @@ package answertest
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -24,6 +25,7 @@ type Request struct {
 	Tools     []struct{ Function struct{ Name string } }
 
 	Header http.Header `json:"-"`
+	Body   []byte      `json:"-"`
 }
 
 // Message is a message of a request.
@@ -46,6 +48,9 @@ func (r Request) Prompt() string {
 	return b.String()
 }
 
+// HasToolResult reports whether the request ends with the result of a tool call.
+func (r Request) HasToolResult() bool { return r.Messages[len(r.Messages)-1].Role == "tool" }
+
 // Server is the fake server. Create it with [Start].
 type Server struct {
 	URL string // base URL, without /chat/completions
@@ -65,7 +70,8 @@ func Start(t testing.TB, text string) *Server {
 	})
 	mux.HandleFunc("POST /v1/chat/completions", func(w http.ResponseWriter, r *http.Request) {
 		q := Request{Header: r.Header}
-		if err := json.NewDecoder(r.Body).Decode(&q); err != nil || r.Header.Get("Authorization") != "Bearer "+Key {
+		q.Body, _ = io.ReadAll(r.Body) // a partial body fails to decode
+		if err := json.Unmarshal(q.Body, &q); err != nil || r.Header.Get("Authorization") != "Bearer "+Key {
 			http.Error(
 				w,
 				`{"error":{"message":"bad key `+r.Header.Get("Authorization")+`","code":"invalid_api_key"}}`,
@@ -100,6 +106,19 @@ func (s *Server) Say(text string) {
 	})
 }
 
+// CallTool makes the server call a tool in its first reply to a request with tools, and say text otherwise.
+func (s *Server) CallTool(name, arguments, text string) {
+	s.SetHandler(func(w http.ResponseWriter, _ *http.Request, q Request) {
+		Begin(w)
+		if q.Tools != nil && !q.HasToolResult() {
+			ToolCall(w, 0, name, arguments)
+		} else {
+			Piece(w, text)
+		}
+		End(w)
+	})
+}
+
 // SetHandler replaces the server's handler.
 func (s *Server) SetHandler(serve func(http.ResponseWriter, *http.Request, Request)) {
 	s.mu.Lock()
@@ -117,38 +136,36 @@ func (s *Server) Requests() []Request {
 // Begin begins a stream.
 func Begin(w http.ResponseWriter) {
 	w.Header().Set("Content-Type", "text/event-stream; charset=utf-8")
-	Event(
-		w,
-		`{"model":"small-1","choices":[{"index":0,"delta":{"role":"assistant","content":""},"finish_reason":null}]}`,
-	)
+	Delta(w, `{"role":"assistant","content":""}`)
+}
+
+// chunkFields are the fields that every event of a stream has.
+const chunkFields = `"id":"chatcmpl-1","object":"chat.completion.chunk","created":1,"model":"small-1"`
+
+// Delta sends a fragment of the message, given as JSON.
+func Delta(w http.ResponseWriter, delta string) {
+	Event(w, `{`+chunkFields+`,"choices":[{"index":0,"delta":`+delta+`,"finish_reason":null}]}`)
 }
 
 // Piece sends a piece of the answer.
 func Piece(w http.ResponseWriter, text string) {
-	data, err := json.Marshal(text)
-	if err != nil {
-		return // marshaling a string cannot fail
-	}
-	Event(w, `{"model":"small-1","choices":[{"index":0,"delta":{"content":`+string(data)+`},"finish_reason":null}]}`)
+	data, _ := json.Marshal(text) // cannot fail
+	Delta(w, `{"content":`+string(data)+`}`)
 }
 
 // ToolCall sends the tool call with an index. Its arguments need not be valid.
 func ToolCall(w http.ResponseWriter, index int, name, arguments string) {
 	function, _ := json.Marshal(map[string]string{"name": name, "arguments": arguments}) // cannot fail
-	Event(
+	Delta(
 		w,
-		fmt.Sprintf(
-			`{"choices":[{"index":0,"delta":{"tool_calls":[{"index":%d,"id":"c%[1]d","type":"function","function":%s}]}}]}`,
-			index,
-			function,
-		),
+		fmt.Sprintf(`{"tool_calls":[{"index":%d,"id":"c%[1]d","type":"function","function":%s}]}`, index, function),
 	)
 }
 
 // End ends a stream correctly.
 func End(w http.ResponseWriter) {
-	Event(w, `{"model":"small-1","choices":[{"index":0,"delta":{},"finish_reason":"stop"}]}`)
-	Event(w, `{"model":"small-1","choices":[],"usage":{"prompt_tokens":321,"completion_tokens":12}}`)
+	Event(w, `{`+chunkFields+`,"choices":[{"index":0,"delta":{},"finish_reason":"stop"}]}`)
+	Event(w, `{`+chunkFields+`,"choices":[],"usage":{"prompt_tokens":321,"completion_tokens":12,"total_tokens":333}}`)
 	Event(w, "[DONE]")
 }
 
@@ -162,8 +179,11 @@ func Event(w http.ResponseWriter, data string) {
 func Whole(w http.ResponseWriter, text string) {
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(map[string]any{
-		"model": "small-1",
-		"usage": map[string]int{"prompt_tokens": 321, "completion_tokens": 12},
+		"id":      "chatcmpl-1",
+		"object":  "chat.completion",
+		"created": 1,
+		"model":   "small-1",
+		"usage":   map[string]int{"prompt_tokens": 321, "completion_tokens": 12, "total_tokens": 333},
 		"choices": []any{map[string]any{
 			"index":         0,
 			"message":       map[string]string{"role": "assistant", "content": text},

@@ -1,0 +1,20 @@
+package doctor
+
+import (
+	"testing"
+
+	"granary.dev/granary/internal/pipeline/answer"
+	"granary.dev/granary/internal/pipeline/answer/answertest"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+func TestAModelWithoutToolCallsIsAWarning_L6(t *testing.T) {
+	model := answertest.Start(t, "A test [1].")
+	check := LLM(answer.Config{Provider: answer.OpenAI, BaseURL: model.URL, Model: "m", APIKey: answertest.Key})
+
+	r := &Report{Check: check}
+	check.Run(t.Context(), r)
+	if len(r.findings) != 1 || r.findings[0].GetSeverity() != v1.FindingSeverity_FINDING_SEVERITY_WARNING {
+		t.Errorf("findings: %v", r.findings)
+	}
+}

@@ -1,0 +1,158 @@
+package answer
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"strings"
+
+	"granary.dev/granary/internal/pipeline/service"
+)
+
+// newChatAPI returns the Chat Completions API below the endpoint of base. Newer OpenAI models reject
+// max_tokens and temperature, some servers do not support usage reports, and some do not stream.
+func newChatAPI(base *service.Client) *api {
+	return &api{
+		name:   "Chat Completions",
+		client: base.At(base.Endpoint + "/chat/completions"),
+		variants: []variant{
+			{stream: true, streamUsage: true, lowTemperature: true},
+			{stream: true, streamUsage: true, maxCompletionTokens: true},
+			{stream: true},
+			{},
+			{maxCompletionTokens: true},
+		},
+		encode: encodeChat,
+		decode: decodeChat,
+	}
+}
+
+// chatRequest has the fields of all variants.
+type chatRequest struct {
+	Model               string           `json:"model"`
+	Messages            []message        `json:"messages"`
+	Tools               []toolDefinition `json:"tools,omitempty"`
+	Stream              bool             `json:"stream"`
+	StreamOptions       *streamOptions   `json:"stream_options,omitempty"`
+	MaxTokens           int              `json:"max_tokens,omitempty"`
+	MaxCompletionTokens int              `json:"max_completion_tokens,omitempty"`
+	Temperature         *float64         `json:"temperature,omitempty"`
+	ReasoningEffort     string           `json:"reasoning_effort,omitempty"`
+}
+
+type streamOptions struct {
+	IncludeUsage bool `json:"include_usage"`
+}
+
+// defaultTemperature is low, to keep the wording close to the passages.
+const defaultTemperature = 0.2
+
+func encodeChat(c Config, v variant, req request, maxTokens int) any {
+	out := chatRequest{
+		Model:           c.Model,
+		Messages:        req.Messages,
+		Tools:           req.Tools,
+		Stream:          v.stream,
+		Temperature:     c.Temperature,
+		ReasoningEffort: c.ReasoningEffort,
+	}
+	if v.streamUsage {
+		out.StreamOptions = &streamOptions{IncludeUsage: true}
+	}
+
+	if v.maxCompletionTokens {
+		out.MaxCompletionTokens = maxTokens
+	} else {
+		out.MaxTokens = maxTokens
+	}
+
+	// Gemini accepts a low temperature, but Google warns that the model may then loop.
+	isGemini := strings.Contains(strings.ToLower(c.Model), "gemini")
+	if c.Temperature == nil && v.lowTemperature && !isGemini {
+		out.Temperature = new(defaultTemperature)
+	}
+	return out
+}
+
+// completion is an event of a stream, or a whole answer.
+type completion struct {
+	Model   string `json:"model"`
+	Choices []struct {
+		Delta        part   `json:"delta"`
+		Message      part   `json:"message"`
+		FinishReason string `json:"finish_reason"`
+	} `json:"choices"`
+	Usage struct {
+		Input  int `json:"prompt_tokens"`
+		Output int `json:"completion_tokens"`
+		Total  int `json:"total_tokens"`
+	} `json:"usage"`
+	Error json.RawMessage `json:"error"`
+}
+
+type part struct {
+	Content   content         `json:"content"`
+	Refusal   string          `json:"refusal"`
+	ToolCalls []toolCallDelta `json:"tool_calls"`
+
+	ReasoningContent *content        `json:"reasoning_content"`
+	Reasoning        json.RawMessage `json:"reasoning"`
+	ReasoningDetails json.RawMessage `json:"reasoning_details"`
+}
+
+// content is a string, or a list of parts whose text parts are concatenated.
+type content string
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (c *content) UnmarshalJSON(data []byte) error {
+	if !bytes.HasPrefix(data, []byte("[")) {
+		return json.Unmarshal(data, (*string)(c))
+	}
+	var parts []struct{ Type, Text string }
+	if err := json.Unmarshal(data, &parts); err != nil {
+		return err
+	}
+	for _, p := range parts {
+		if p.Type == "text" {
+			*c += content(p.Text)
+		}
+	}
+	return nil
+}
+
+func decodeChat(s *stream, event []byte) error {
+	var c completion
+	if err := json.Unmarshal(event, &c); err != nil {
+		// the decoder's error may quote tenant data
+		return s.client.BadResponse(errors.New("the response is not a JSON chat completion"))
+	}
+	if len(c.Error) > 0 && string(c.Error) != "null" {
+		return s.client.Error("UNAVAILABLE", errFailed, "failed mid-response.")
+	}
+
+	s.model = cmp.Or(c.Model, s.model)
+	if c.Usage.Output > 0 || c.Usage.Input > 0 {
+		s.input = c.Usage.Input
+		// Gemini bills its thinking as output, but reports it only in the total.
+		s.output = max(c.Usage.Output, c.Usage.Total-c.Usage.Input)
+	}
+	if len(c.Choices) == 0 {
+		return nil
+	}
+
+	choice := c.Choices[0]
+	s.finish = cmp.Or(choice.FinishReason, s.finish)
+	for _, p := range []part{choice.Delta, choice.Message} {
+		s.refused = s.refused || p.Refusal != ""
+		s.reasoning.add(p, s.reader.maxBytes)
+		if !s.calls.add(p.ToolCalls) {
+			return errStop
+		}
+	}
+
+	if text := string(choice.Delta.Content + choice.Message.Content); text != "" {
+		return s.reader.add(text)
+	}
+	return nil
+}

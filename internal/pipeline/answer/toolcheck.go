@@ -1,0 +1,44 @@
+package answer
+
+import (
+	"context"
+	"fmt"
+)
+
+// CheckTools returns an error unless the model calls a tool and accepts its result, as research requires.
+func (w *Writer) CheckTools(ctx context.Context) error {
+	tool := Tool{
+		Name:        "query",
+		Description: "Searches the documents.",
+		Parameters: map[string]any{
+			"type":       "object",
+			"properties": map[string]any{"query": map[string]string{"type": "string"}},
+			"required":   []string{"query"},
+		},
+	}
+	req := request{
+		Messages: newMessages("This is a connection test.", `Call the tool query with "test". Then reply `+done+"."),
+		Tools:    []toolDefinition{{"function", tool}},
+	}
+	r := &research{Writer: w, q: Question{Usage: &Usage{}}}
+
+	_, got := r.ask(ctx, req)
+	switch {
+	case r.Cause != nil:
+		return r.Cause
+	case r.Limit != "":
+		return fmt.Errorf("research stops at %s", r.Limit)
+	case len(got.calls.list) == 0:
+		return errNoToolCall
+	}
+
+	// Some services reject only the second request, which has the call and its reasoning.
+	call := got.calls.list[0]
+	call.repair([]Tool{tool}, req.Messages)
+	req.Messages = append(req.Messages,
+		message{Role: "assistant", ToolCalls: []toolCall{call}, reasoning: got.reasoning},
+		message{Role: "tool", ToolCallID: call.ID, Content: "The test has passed."},
+	)
+	r.ask(ctx, req)
+	return r.Cause
+}
