@@ -22,8 +22,12 @@ var (
 
 // ruleOf reads the access rule in a field: the id of a named rule, the allowed principals, or an object with
 // allow and deny.
-func ruleOf(fields map[string]any, name string) (*v1.AccessRule, error) {
+func ruleOf(row Row, name string) (*v1.AccessRule, error) {
+	fields := row.Fields
 	for other := range fields {
+		if strings.HasSuffix(other, linkSuffix) && slices.Contains(row.derived, other) {
+			continue
+		}
 		if key, ok := strings.CutPrefix(other, name+"."); ok && key != "allow" && key != "deny" {
 			return nil, fmt.Errorf("the access rule has the key %.64q; it can have allow and deny", key)
 		}

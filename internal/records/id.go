@@ -33,7 +33,7 @@ func DocumentID(id string) string {
 
 func (m *Mapping) id(row Row) (string, error) {
 	if len(m.ID) == 0 {
-		sum := sha256.Sum256([]byte(m.labelled(row)))
+		sum := sha256.Sum256([]byte(m.labelled(row, row.derived...)))
 		return hex.EncodeToString(sum[:10]), nil
 	}
 	for _, name := range m.ID {

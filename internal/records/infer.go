@@ -19,6 +19,7 @@ type Roles struct {
 	Date   []string `json:"date"`
 	Access []string `json:"access"` // never inferred
 	Vector []string `json:"vector"`
+	List   []string `json:"list"` // metadata with several values in one text
 	Ignore []string `json:"ignore"`
 }
 
@@ -28,6 +29,7 @@ const (
 	titleNames  = "title subject name question headline productname summary"
 	textNames   = "text body content contents pagecontent document description question answer message summary abstract comment"
 	dateNames   = "date updatedat updated modified publishedat published createdat created timestamp"
+	listNames   = "tags labels keywords"
 	vectorNames = "vector embedding embeddings values"
 )
 
@@ -51,7 +53,7 @@ type sample struct {
 
 // Infer completes the roles and finds the types of fields. rows are the first of the file.
 func (f *File) Infer(roles Roles, rows []Row) (*Mapping, error) {
-	s := &sample{names: slices.Clone(f.columns), values: make(map[string][]any), all: rows}
+	s := &sample{names: slices.Concat(f.columns, f.linkColumns), values: make(map[string][]any), all: rows}
 	for _, r := range rows {
 		s.rows += min(1, len(r.Fields))
 		for name, value := range r.Fields {
@@ -62,22 +64,31 @@ func (f *File) Infer(roles Roles, rows []Row) (*Mapping, error) {
 		s.names = slices.Sorted(maps.Keys(s.values))
 	}
 	m := &Mapping{
-		Roles:     roles,
-		IDPrefix:  f.IDPrefix,
-		Types:     make(map[string]string),
-		Omitted:   make(map[string]int),
-		notations: make(map[string]notation),
-		needsDate: roles.Date != nil,
+		Roles:       roles,
+		IDPrefix:    f.IDPrefix,
+		Types:       make(map[string]string),
+		Omitted:     make(map[string]int),
+		Unconverted: make(map[string]int),
+		notations:   make(map[string]notation),
+		needsDate:   roles.Date != nil,
 	}
-	for _, role := range []*[]string{&m.ID, &m.Title, &m.Text, &m.Date, &m.Access, &m.Vector, &m.Ignore} {
+	for _, role := range []*[]string{&m.ID, &m.Title, &m.Text, &m.Date, &m.Access, &m.Vector, &m.List, &m.Ignore} {
 		if err := s.resolve(role); err != nil {
 			return nil, err
 		}
 	}
 	s.names = slices.DeleteFunc(s.names, func(name string) bool { return m.isHidden(name) || s.values[name] == nil })
-	m.numbers = s.numberNotation(f.separator)
+	m.conventions = s.conventions(f)
+	if m.List == nil {
+		m.List = s.inferLists()
+	}
+	for _, name := range m.List {
+		m.notations[name] = separatedList
+	}
 	for _, name := range s.names {
-		m.notations[name] = notationOf(s.values[name], m.numbers)
+		if !slices.Contains(m.List, name) {
+			m.notations[name] = s.inferNotation(f, m.conventions, name)
+		}
 	}
 	s.inferRoles(m)
 	m.HasDates = len(m.Date) > 0 || roles.Date == nil && slices.ContainsFunc(f.columns, s.isEmptyDate)
@@ -97,24 +108,6 @@ func (f *File) Infer(roles Roles, rows []Row) (*Mapping, error) {
 		}
 	}
 	return m, nil
-}
-
-// numberNotation decides what 1.234 and 1,234 mean, by the columns that leave no doubt.
-func (s *sample) numberNotation(separator string) notation {
-	var hasPoint, hasComma bool
-	for _, values := range s.values {
-		point, comma := pointNumber.readsAll(values), commaNumber.readsAll(values)
-		hasPoint, hasComma = hasPoint || point && !comma, hasComma || comma && !point
-	}
-	switch {
-	case hasPoint && !hasComma:
-		return pointNumber
-	case hasComma && !hasPoint && (separator == ";" || separator == "\t"):
-		return commaNumber
-	case separator == ";", hasComma && separator != "": // a workbook has real numbers
-		return wholeNumber
-	}
-	return plainNumber
 }
 
 // resolve spells the fields of a role as the file does.
@@ -166,6 +159,17 @@ func (s *sample) find(names string, fits func(name string) bool) []string {
 		}
 	}
 	return nil
+}
+
+// inferLists returns the columns that are named like lists. Long ones stay text, so that searches find them.
+func (s *sample) inferLists() (names []string) {
+	for _, name := range s.names {
+		_, isCell := s.values[name][0].(cell)
+		if isCell && slices.Contains(strings.Fields(listNames), fold(name)) && !s.isProse(name) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // isEmptyDate reports whether a column is named like a date and has no values.

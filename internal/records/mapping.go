@@ -27,14 +27,15 @@ const (
 // Mapping turns rows into records.
 type Mapping struct {
 	Roles
-	Types    map[string]string `json:"metadata"` // of the metadata in the sample, by key
-	Omitted  map[string]int    `json:"omitted"`  // counts the values that metadata cannot hold, by field
-	IDPrefix string            `json:"-"`
-	HasDates bool              `json:"-"` // the file has a date field, even if that is empty throughout
+	Types       map[string]string `json:"metadata"`    // of the metadata in the sample, by key
+	Omitted     map[string]int    `json:"omitted"`     // counts the values that metadata cannot hold, by field
+	Unconverted map[string]int    `json:"unconverted"` // counts the values that stay text in typed fields, by field
+	IDPrefix    string            `json:"-"`
+	HasDates    bool              `json:"-"` // the file has a date field, even if that is empty throughout
 
-	notations map[string]notation
-	numbers   notation // preferred for cells
-	needsDate bool     // an unreadable date fails its record
+	notations   map[string]notation
+	conventions conventions
+	needsDate   bool // an unreadable date fails its record
 }
 
 // Record converts a row. With an error, the result still has the document id if that is known.
@@ -67,13 +68,13 @@ func (m *Mapping) Record(row Row) (r *v1.Record, err error) {
 	if date := join(row, m.Date, " "); date != "" && !isPlaceholder(date) {
 		if r.DocumentTime = m.time(m.Date[0], date); r.GetDocumentTime() == nil && m.needsDate {
 			return r, fmt.Errorf(
-				"the date %.64q is invalid or ambiguous; write it as 2027-03-01 or 2027-03-01T09:00:00Z",
+				"the date %.64q is invalid or ambiguous; pass --date-order, or write it as 2027-03-01 or 2027-03-01T09:00:00Z",
 				date,
 			)
 		}
 	}
 	if len(m.Access) > 0 {
-		r.Access, err = ruleOf(row.Fields, m.Access[0])
+		r.Access, err = ruleOf(row, m.Access[0])
 	}
 	if len(m.Vector) > 0 && err == nil {
 		r.Vector, err = vectorOf(row.Fields[m.Vector[0]])
@@ -109,11 +110,11 @@ func join(row Row, names []string, separator string) string {
 	return strings.Join(parts, separator)
 }
 
-// labelled writes a line "name: value" for each field.
-func (m *Mapping) labelled(row Row) string {
+// labelled writes a line "name: value" for each field that is not excepted.
+func (m *Mapping) labelled(row Row, except ...string) string {
 	var lines []string
 	for _, name := range slices.Sorted(maps.Keys(row.Fields)) {
-		if !m.isHidden(name) {
+		if !m.isHidden(name) && !slices.Contains(except, name) {
 			lines = append(lines, name+": "+textOf(row.Fields[name]))
 		}
 	}
@@ -146,6 +147,9 @@ func (m *Mapping) metadata(row Row, withID bool) map[string]*v1.MetadataValue {
 			continue
 		}
 		key, v := keyOf(name), m.value(name, value)
+		if _, isNumber := v.GetValue().(*v1.MetadataValue_Number); isNumber && slices.Contains(row.fractions, name) {
+			v = cmp.Or(plainNumber(textOf(value)), v)
+		}
 		if row.Fields[key] != nil {
 			key = name
 		}
@@ -153,6 +157,9 @@ func (m *Mapping) metadata(row Row, withID bool) map[string]*v1.MetadataValue {
 		case v == nil:
 		case fitsMetadata(key, v):
 			out[key] = v
+			if m.notations[name] != nil && v.GetText() != "" {
+				m.Unconverted[name]++
+			}
 		default:
 			m.Omitted[name]++
 		}
@@ -175,7 +182,7 @@ func (m *Mapping) value(field string, value any) *v1.MetadataValue {
 	text, isText := stringOf(value)
 	read, sampled := m.notations[field]
 	if isText && !sampled {
-		read = notationOf([]any{value}, m.numbers)
+		read = m.conventions.notationOf(value)
 	}
 	if isText && read != nil {
 		if v := read(text); v != nil || isPlaceholder(text) {
@@ -194,7 +201,7 @@ func (m *Mapping) time(field string, value any) *timestamppb.Timestamp {
 	if t := m.value(field, text).GetTime(); t != nil {
 		return t
 	}
-	if read := notationOf([]any{text}, m.numbers); read != nil {
+	if read := m.conventions.notationOf(text); read != nil {
 		return read(text).GetTime()
 	}
 	return epochTime(text)

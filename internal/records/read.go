@@ -27,10 +27,12 @@ import (
 const (
 	headBytes      = 1 << 20 // decide the format and the encoding
 	maxRecordBytes = 8 << 20
+	maxFields      = 1 << 14 // as many as a sheet in Excel has columns
 )
 
 var (
 	errTooLarge = fmt.Errorf("the record is larger than %d MiB", maxRecordBytes>>20)
+	errTooWide  = fmt.Errorf("the record has more than %d fields", maxFields)
 	errNotUTF8  = errors.New("the record is not valid UTF-8; name the file's encoding with --encoding")
 )
 
@@ -41,6 +43,12 @@ type Row struct {
 	// objects have names such as "author.name".
 	Fields map[string]any
 	Err    error // why it could not be read
+
+	// derived names the fields that come from merged cells and links. The hash that identifies a record without
+	// an id leaves them out, as it did in earlier releases.
+	derived []string
+	// fractions names the fields whose fractions a workbook stores as numbers, so that their point is a decimal point.
+	fractions []string
 }
 
 // cell is a value in a table, which has no type of its own.
@@ -54,6 +62,7 @@ type File struct {
 	Sheet    string       // of a workbook; "": the first
 	Note     func(string) // is told what was guessed or skipped
 	IDPrefix string
+	Dialect
 
 	// Imported has some documents of earlier imports of the file. [File.Infer] keeps the id field that they have.
 	Imported []*v1.Document
@@ -61,6 +70,30 @@ type File struct {
 	// Set before the first row of a table.
 	columns   []string
 	separator string
+
+	linkColumns     []string        // such as "Manual.url", for the addresses behind the cells of "Manual"
+	fractionColumns map[string]bool // have fractions that a workbook stores as numbers
+}
+
+// Dialect settles what is ambiguous in a file. Empty values are inferred.
+type Dialect struct {
+	NoHeader         bool
+	DecimalSeparator string // "." or ","
+	DateOrder        string // "dmy", "mdy" or "ymd"
+	JSONLayout       string // of a file that is one object: "columns", "keys" or "record"
+}
+
+// Validate checks the values, and names their flags in its errors.
+func (d Dialect) Validate() error {
+	switch {
+	case !slices.Contains([]string{"", ".", ","}, d.DecimalSeparator):
+		return errors.New(`--decimal-separator must be "." or ","`)
+	case !slices.Contains([]string{"", "dmy", "mdy", "ymd"}, d.DateOrder):
+		return errors.New("--date-order must be dmy, mdy or ymd")
+	case !slices.Contains([]string{"", layoutColumns, layoutKeys, layoutRecord}, d.JSONLayout):
+		return errors.New("--json-layout must be columns, keys or record")
+	}
+	return nil
 }
 
 // Read calls yield for each record until it returns false. An error means that the rest of the file is unknown.

@@ -17,6 +17,10 @@ var (
 	arrayStart = regexp.MustCompile(`^\s*\[`)
 	// wrappedStart matches the beginning of an object, up to its first array if that has objects: {"total": 2, "items": [{
 	wrappedStart = regexp.MustCompile(`^\s*\{[^\[]*"([^"]*)"\s*:\s*\[\s*\{`)
+	// tableSchemaStart matches the same in what pandas writes with orient="table", whose first array is the schema.
+	tableSchemaStart = regexp.MustCompile(`(?s)^\s*\{\s*"schema"\s*:\s*\{.*?\}\s*,\s*"(data)"\s*:\s*\[\s*\{`)
+	// nestedStart matches the beginning of an object whose first value is an object or array.
+	nestedStart = regexp.MustCompile(`^\s*\{\s*"(\\.|[^"\\])*"\s*:\s*[\[{]`)
 	// indentedStart matches the beginning of an object that spans lines.
 	indentedStart = regexp.MustCompile(`^\s*\{[ \t]*[\r\n]`)
 
@@ -27,14 +31,30 @@ var (
 func (f *File) readJSON(in *bufio.Reader, head []byte, extension string, yield func(Row) bool) error {
 	s, skip := &splitter{in: in, line: 1}, 0
 	hasLines := bytes.Contains(head, []byte("}\n{")) || bytes.Contains(head, []byte("}\r\n{"))
-	if start := arrayStart.Find(head); start != nil && !hasLines {
+	wrapped := tableSchemaStart.FindSubmatch(head)
+	if wrapped == nil {
+		wrapped = wrappedStart.FindSubmatch(head)
+	}
+
+	mayBeTable := !hasLines && extension != ".jsonl" && extension != ".ndjson" && nestedStart.Match(head)
+	switch start := arrayStart.Find(head); {
+	case start != nil && !hasLines:
 		skip = len(start)
-	} else if m := wrappedStart.FindSubmatch(head); m != nil && extension == ".json" && !hasLines {
-		skip, s.wrapped = len(m[0])-1, true
-		f.Note(fmt.Sprintf("reading the records in the array %.64q", m[1]))
-	} else {
+	case wrapped != nil && extension == ".json" && !hasLines && f.JSONLayout == "":
+		skip = len(wrapped[0]) - 1
+		s.wrapped = true
+		f.Note(fmt.Sprintf("reading the records in the array %.64q", wrapped[1]))
+	case f.JSONLayout == layoutColumns, f.JSONLayout == layoutKeys, f.JSONLayout == "" && mayBeTable:
+		s.byLine = !indentedStart.Match(head)
+		unread, err := f.readObjectTable(in, yield)
+		if unread == nil {
+			return err
+		}
+		s.in = bufio.NewReader(unread)
+	default:
 		s.byLine = !indentedStart.Match(head)
 	}
+
 	s.inArray, s.line = skip > 0, 1+bytes.Count(head[:skip], []byte("\n"))
 	_, _ = in.Discard(skip) // they are buffered
 	for {
@@ -124,6 +144,20 @@ func (s *splitter) readValue(c byte) (err error) {
 	return err
 }
 
+// replaceNaN turns NaN, which Python writes for a missing value, into null.
+func replaceNaN(data []byte) []byte {
+	if !bytes.Contains(data, []byte("NaN")) {
+		return data
+	}
+
+	return stringOrNaN.ReplaceAllFunc(data, func(token []byte) []byte {
+		if token[0] == '"' {
+			return token
+		}
+		return []byte("null")
+	})
+}
+
 func parseObject(line int, data []byte) Row {
 	switch {
 	case len(data) > maxRecordBytes:
@@ -133,14 +167,7 @@ func parseObject(line int, data []byte) Row {
 	case data[0] != '{':
 		return Row{Line: line, Err: errors.New("the record is not a JSON object")}
 	}
-	if bytes.Contains(data, []byte("NaN")) { // Python writes missing values so
-		data = stringOrNaN.ReplaceAllFunc(data, func(token []byte) []byte {
-			if token[0] == '"' {
-				return token
-			}
-			return []byte("null")
-		})
-	}
+	data = replaceNaN(data)
 	var object map[string]any
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.UseNumber()
@@ -150,18 +177,51 @@ func parseObject(line int, data []byte) Row {
 	if len(bytes.Trim(data[d.InputOffset():], ", \t\r\n")) > 0 {
 		return Row{Line: line, Err: errors.New("the line goes on after its JSON object")}
 	}
-	row := Row{Line: line, Fields: make(map[string]any, len(object))}
-	flatten(row.Fields, "", object)
-	return row
+
+	flat := flattener{fields: make(map[string]any, len(object)), nameBytes: baseNameBytes + nameBytesFactor*len(data)}
+	if err := flat.add("", object, 1); err != nil {
+		return Row{Line: line, Err: err}
+	}
+	return Row{Line: line, Fields: flat.fields}
 }
 
-func flatten(fields map[string]any, prefix string, object map[string]any) {
+// Each nested field repeats the names of its parents, so a small record could otherwise take gigabytes.
+const (
+	maxDepth        = 64
+	baseNameBytes   = 16 << 10
+	nameBytesFactor = 16 // times the size of the record
+)
+
+// flattener gives the fields of nested objects names such as "author.name".
+type flattener struct {
+	fields    map[string]any
+	nameBytes int // that further names may take
+}
+
+func (f *flattener) add(prefix string, object map[string]any, depth int) error {
+	if depth > maxDepth {
+		return fmt.Errorf("the record has objects nested more than %d levels deep", maxDepth)
+	}
+
 	for name, value := range object {
+		f.nameBytes -= len(prefix) + len(name)
+		if f.nameBytes < 0 {
+			return errors.New("the names of the record's nested fields are too long")
+		}
+
 		text, isText := value.(string)
-		if nested, ok := value.(map[string]any); ok {
-			flatten(fields, prefix+name+".", nested)
-		} else if value != nil && (!isText || strings.TrimSpace(text) != "") {
-			fields[prefix+name] = value
+		nested, isObject := value.(map[string]any)
+		switch {
+		case isObject:
+			if err := f.add(prefix+name+".", nested, depth+1); err != nil {
+				return err
+			}
+		case value == nil, isText && strings.TrimSpace(text) == "":
+		case len(f.fields) == maxFields:
+			return errTooWide
+		default:
+			f.fields[prefix+name] = value
 		}
 	}
+	return nil
 }

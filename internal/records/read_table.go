@@ -19,12 +19,15 @@ import (
 const (
 	headerRows    = 50 // in which the header is looked for
 	maxSheetBytes = 4 << 30
+	linkSuffix    = ".url"
 )
 
 func (f *File) readDelimited(in io.Reader, usual string, yield func(Row) bool) error {
 	t := &table{file: f, yield: yield}
 	f.separator = usual
-	return t.finish(textdoc.ReadRows(in, &f.separator, t.add))
+	return t.finish(textdoc.ReadRows(in, &f.separator, func(line int, cells []string, unclosed bool) bool {
+		return t.add(tableRow{line: line, cells: cells, unclosed: unclosed})
+	}))
 }
 
 // readWorkbook holds the compressed file and its shared strings in memory, and streams the rows.
@@ -41,9 +44,14 @@ func (f *File) readWorkbook(ctx context.Context, in io.Reader, yield func(Row) b
 	if kind, _ := j.DetectArchive(); kind != core.KindXLSX {
 		return errFormat
 	}
+	f.fractionColumns = make(map[string]bool)
 	t := &table{file: f, yield: yield, aligned: true}
-	warnings, err := office.ReadXLSXRows(j, f.chooseSheet, func(row int, cells []string) bool {
-		return t.add(row, cells, false)
+	warnings, err := office.ReadXLSXRows(j, f.chooseSheet, func(row int, cells []office.Cell) bool {
+		r := tableRow{line: row, sheetCells: cells}
+		for _, c := range cells {
+			r.cells = append(r.cells, c.Text)
+		}
+		return t.add(r)
 	})
 	if e, ok := errors.AsType[*pipeline.Error](err); ok && !t.stopped {
 		return errors.New(e.Message)
@@ -74,6 +82,7 @@ type table struct {
 	aligned bool       // a cell cannot have slipped into another column
 	first   []tableRow // held back until the header is known
 	header  []string
+	named   map[string]bool // the names of the columns
 	stopped bool
 }
 
@@ -81,18 +90,22 @@ type tableRow struct {
 	line     int
 	cells    []string // the last is not empty
 	unclosed bool
+
+	sheetCells []office.Cell // in a workbook
 }
 
-func (t *table) add(line int, cells []string, unclosed bool) bool {
+func (t *table) add(r tableRow) bool {
 	width := 0
-	for i, text := range cells {
-		if cells[i] = strings.TrimSpace(strings.TrimSuffix(text, "\x1a")); cells[i] != "" { // DOS ends a file so
+	for i, text := range r.cells {
+		if r.cells[i] = strings.TrimSpace(strings.TrimSuffix(text, "\x1a")); r.cells[i] != "" { // DOS ends a file so
 			width = i + 1
 		}
 	}
-	switch r := (tableRow{line, cells[:width], unclosed}); {
+	r.cells = r.cells[:width]
+
+	switch {
 	case width == 0:
-	case t.header != nil:
+	case t.header != nil || t.file.NoHeader:
 		t.emit(r)
 	default:
 		if t.first = append(t.first, r); len(t.first) == headerRows {
@@ -127,7 +140,11 @@ func (t *table) findHeader() {
 	if t.header = t.first[at].cells; at > 0 {
 		t.file.Note(fmt.Sprintf("using line %d as the header, and skipping the lines above it", t.first[at].line))
 	}
-	for _, name := range t.header {
+	if slices.ContainsFunc(t.header, looksLikeValue) {
+		t.file.Note(fmt.Sprintf("using line %d as the header; if it is a record, pass --no-header", t.first[at].line))
+	}
+
+	for _, name := range t.header[:min(len(t.header), maxFields)] {
 		t.addColumn(strings.ToValidUTF8(core.Collapse(name), "?"))
 	}
 	for _, r := range t.first[at+1:] {
@@ -135,25 +152,80 @@ func (t *table) findHeader() {
 	}
 }
 
+// looksLikeValue reports whether a cell is unlikely to name a column: a sentence, number, date or address.
+func looksLikeValue(text string) bool {
+	const maxNameWords, minSentenceWords = 7, 3
+
+	words := len(strings.Fields(text))
+	last, _ := utf8.DecodeLastRuneInString(text)
+	switch {
+	case words > maxNameWords, words >= minSentenceWords && strings.ContainsRune(".?!", last):
+		return true
+	case strings.ContainsRune("。？！", last), strings.Contains(text, "://"):
+		return true
+	}
+	return plainNumber(text) != nil || readsAnyDate(text)
+}
+
 func (t *table) addColumn(name string) {
-	for name == "" || slices.Contains(t.file.columns, name) {
+	for name == "" || t.named[name] {
 		name = fmt.Sprintf("%s_%d", cmp.Or(name, "column"), len(t.file.columns)+1)
 	}
+
+	if t.named == nil {
+		t.named = make(map[string]bool)
+	}
+	t.named[name] = true
 	t.file.columns = append(t.file.columns, name)
 }
 
 func (t *table) emit(r tableRow) {
-	if !t.stopped && !slices.Equal(r.cells, t.header) { // joined files repeat the header
-		fields, err := t.fields(r)
-		t.stopped = !t.yield(Row{Line: r.line, Fields: fields, Err: err})
+	if t.stopped || slices.Equal(r.cells, t.header) { // joined files repeat the header
+		return
+	}
+
+	row := Row{Line: r.line}
+	if row.Fields, row.Err = t.fields(r); row.Err == nil {
+		t.addSheetFields(&row, r.sheetCells)
+	}
+	t.stopped = !t.yield(row)
+}
+
+// addSheetFields adds the values of merged cells and the addresses of links to a row of a workbook.
+func (t *table) addSheetFields(row *Row, cells []office.Cell) {
+	f := t.file
+	for i, c := range cells[:min(len(cells), len(f.columns))] {
+		name := f.columns[i]
+		if c.IsNumber && strings.Contains(c.Text, ".") {
+			f.fractionColumns[name] = true
+			row.fractions = append(row.fractions, name)
+		}
+
+		if c.Merged != "" {
+			row.Fields[name] = cellOf(strings.TrimSpace(c.Merged))
+			row.derived = append(row.derived, name)
+		}
+
+		if c.Link != "" && !t.named[name+linkSuffix] {
+			name += linkSuffix
+			row.Fields[name] = cell(c.Link)
+			row.derived = append(row.derived, name)
+			if !slices.Contains(f.linkColumns, name) {
+				f.linkColumns = append(f.linkColumns, name)
+			}
+		}
 	}
 }
+
+func cellOf(text string) cell { return cell(core.FeedLines(strings.ReplaceAll(text, "\r\n", "\n"))) }
 
 func (t *table) fields(r tableRow) (map[string]any, error) {
 	switch {
 	case r.unclosed:
 		return nil, errors.New("a quotation mark is not closed")
-	case len(r.cells) > len(t.header) && !t.aligned:
+	case len(r.cells) > maxFields:
+		return nil, errTooWide
+	case len(r.cells) > len(t.header) && !t.aligned && !t.file.NoHeader:
 		return nil, fmt.Errorf("the row has %d fields, but the header has %d; quote values that contain the separator",
 			len(r.cells), len(t.header))
 	}
@@ -166,7 +238,7 @@ func (t *table) fields(r tableRow) (map[string]any, error) {
 			return nil, errNotUTF8
 		}
 		if text != "" {
-			fields[t.file.columns[i]] = cell(core.FeedLines(strings.ReplaceAll(text, "\r\n", "\n")))
+			fields[t.file.columns[i]] = cellOf(text)
 		}
 	}
 	return fields, nil

@@ -15,8 +15,11 @@ import (
 
 // convert describes each record of a file, or its error, in a line.
 func convert(t *testing.T, name, data string, roles Roles) (lines []string) {
+	return convertFile(t, &File{Name: name, Data: strings.NewReader(data), Note: func(string) {}}, roles)
+}
+
+func convertFile(t *testing.T, f *File, roles Roles) (lines []string) {
 	var rows []Row
-	f := &File{Name: name, Data: strings.NewReader(data), Note: func(string) {}}
 	readErr := f.Read(t.Context(), func(r Row) bool { rows = append(rows, r); return true })
 	m, err := f.Infer(roles, rows)
 	if err != nil {

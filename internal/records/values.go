@@ -19,13 +19,19 @@ import (
 type notation func(text string) *v1.MetadataValue
 
 var (
-	timeNotations = []notation{
+	// clearDates are the notations whose order of day, month and year is evident.
+	clearDates = []notation{
 		timeNotation(`^\d{4}[-/.]\d`, "2006-1-2", "2006/1/2", "2006.1.2"),
-		timeNotation(`^\d\d?[-/.]\d`, "2/1/2006", "2.1.2006", "2-1-2006"),
-		timeNotation(`^\d\d?[-/]\d`, "1/2/2006", "1-2-2006"),
-		timeNotation(`^.{5,13}[ -]\d{4}`,
-			"2 Jan 2006", "2-Jan-2006", "2 January 2006", "Jan 2, 2006", "January 2, 2006", "Mon, 2 Jan 2006"),
+		timeNotation(`^.{5,13}[ -]\d{4}|^\d\d?[-/ ]\pL{3}[-/ ]\d`,
+			"2 Jan 2006", "2-Jan-2006", "2 January 2006", "Jan 2, 2006", "January 2, 2006", "Mon, 2 Jan 2006",
+			"2/Jan/06", "2-Jan-06", "2 Jan 06", "2/Jan/2006"),
 	}
+	// With points, a short date needs leading zeros, so that version numbers stay text.
+	dayFirst   = timeNotation(`^\d\d?[-/.]\d`, "2/1/2006", "2.1.2006", "2-1-2006", "2/1/06", "02.01.06", "2-1-06")
+	monthFirst = timeNotation(`^\d\d?[-/]\d`, "1/2/2006", "1-2-2006", "1/2/06", "1-2-06")
+	yearFirst  = timeNotation(`^\d\d[-/]\d`, "06/01/02", "06-01-02")
+	allDates   = append([]notation{dayFirst, monthFirst, yearFirst}, clearDates...)
+
 	// Leading zeros and plus signs belong to codes and telephone numbers.
 	wholeNumber = numberNotation(`^[-−]?(0|[1-9]\d*)$`)
 	plainNumber = numberNotation(`^[-−]?(0|[1-9]\d*)(\.\d+)?([eE][-+]\d+)?$`)
@@ -41,7 +47,6 @@ var (
 		",",
 		".",
 	) // four groups may be an IP address
-	cellNotations = append([]notation{pointNumber, commaNumber, parseBoolean, parseList}, timeNotations...)
 )
 
 func numberNotation(pattern string, replacements ...string) notation {
@@ -83,11 +88,21 @@ func parseBoolean(text string) *v1.MetadataValue {
 	return nil
 }
 
-func parseList(text string) (v *v1.MetadataValue) {
-	if strings.HasPrefix(text, "[") {
-		v, _ = typedmeta.ParseList(text)
+// datesInOrder returns the notations of dates that agree with [Dialect.DateOrder].
+func datesInOrder(order string) []notation {
+	switch order {
+	case "dmy":
+		return append([]notation{dayFirst}, clearDates...)
+	case "mdy":
+		return append([]notation{monthFirst}, clearDates...)
+	case "ymd":
+		return append([]notation{yearFirst}, clearDates...)
 	}
-	return v
+	return allDates
+}
+
+func readsAnyDate(text string) bool {
+	return slices.ContainsFunc(allDates, func(read notation) bool { return read(text) != nil })
 }
 
 // isPlaceholder reports whether a text stands for a missing number or date.
@@ -108,27 +123,6 @@ func (n notation) readsAll(values []any) (some bool) {
 		}
 	}
 	return some
-}
-
-// notationOf returns the notation that reads all values of a field. It returns nil if none does, or if two disagree,
-// as about 01/02/2024. For the cells of a table, numbers comes first.
-func notationOf(values []any, numbers notation) (found notation) {
-	candidates := timeNotations // JSON has its own numbers
-	if _, ok := values[0].(cell); ok {
-		if candidates = cellNotations; numbers.readsAll(values) {
-			return numbers
-		}
-	}
-	for _, n := range candidates {
-		switch {
-		case !n.readsAll(values):
-		case found == nil:
-			found = n
-		default:
-			return nil
-		}
-	}
-	return found
 }
 
 func stringOf(value any) (string, bool) {

@@ -23,6 +23,7 @@ import (
 
 type importOptions struct {
 	roles                                       records.Roles
+	dialect                                     records.Dialect
 	rule                                        cmdutil.RuleFlags
 	batch, idPrefix, mediaType, encoding, sheet string
 	prune, force, dryRun, wait                  bool
@@ -70,6 +71,7 @@ func (o *importOptions) flags(f *pflag.FlagSet) {
 	f.StringSliceVar(&o.roles.Date, "date", nil, "`field` with the record's own date")
 	f.StringSliceVar(&o.roles.Access, "access", nil, "`field` with the allowed principals, or the id of a named rule")
 	f.StringSliceVar(&o.roles.Vector, "vector", nil, "`field` with the embedding, for an external model")
+	f.StringSliceVar(&o.roles.List, "list", nil, "`fields` with several values in one cell, such as tags")
 	f.StringSliceVar(&o.roles.Ignore, "ignore", nil, "`fields` to leave out")
 	f.StringVar(&o.idPrefix, "id-prefix", "", "`prefix` that keeps the ids apart from those of other files")
 	f.StringVar(
@@ -81,6 +83,30 @@ func (o *importOptions) flags(f *pflag.FlagSet) {
 	f.StringVar(&o.mediaType, "type", "", "media type of the text (default: text/plain)")
 	f.StringVar(&o.encoding, "encoding", "", "character encoding (default: detected)")
 	f.StringVar(&o.sheet, "sheet", "", "`name` of the sheet (default: the first)")
+	f.BoolVar(
+		&o.dialect.NoHeader,
+		"no-header",
+		false,
+		"read the first row as a record, and name the fields column_1, column_2 and so on",
+	)
+	f.StringVar(
+		&o.dialect.DecimalSeparator,
+		"decimal-separator",
+		"",
+		"`character` before the decimals: . or , (default: detected)",
+	)
+	f.StringVar(
+		&o.dialect.DateOrder,
+		"date-order",
+		"",
+		"`order` in dates such as 01/02/27: dmy, mdy or ymd (default: detected)",
+	)
+	f.StringVar(
+		&o.dialect.JSONLayout,
+		"json-layout",
+		"",
+		"`layout` of a file that is one JSON object: columns, keys or record (default: detected)",
+	)
 	f.BoolVar(&o.prune, "prune", false, "delete the batch's documents that are no longer in the file")
 	f.BoolVar(
 		&o.force,
@@ -101,6 +127,10 @@ func (o *importOptions) flags(f *pflag.FlagSet) {
 
 // prepare checks and completes the options.
 func (im *importer) prepare(ctx context.Context) (err error) {
+	if err := im.dialect.Validate(); err != nil {
+		return cmdutil.Usagef("%v", err)
+	}
+
 	info, statErr := os.Stat(im.path)
 	im.isStream = im.path == "-" || statErr == nil && !info.Mode().IsRegular()
 
@@ -193,6 +223,7 @@ func (im *importer) scan(ctx context.Context, each func(records.Row) error) (err
 		Sheet:    im.sheet,
 		Note:     func(string) {},
 		IDPrefix: im.idPrefix,
+		Dialect:  im.dialect,
 		Imported: im.imported,
 	}
 	if im.Fields == nil {

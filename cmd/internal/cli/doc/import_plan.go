@@ -82,7 +82,11 @@ func (im *importer) checkSample(ctx context.Context, rows []records.Row) error {
 
 func (im *importer) planRow(ctx context.Context, plan *importPlan, row records.Row) error {
 	r, invalid := im.record(row)
-	clear(im.Fields.Omitted) // the import counts them
+
+	// The import itself counts these.
+	clear(im.Fields.Omitted)
+	clear(im.Fields.Unconverted)
+
 	if r == nil {
 		plan.unreadable++
 		return nil

@@ -173,6 +173,7 @@ func (im *importer) showNotes() {
 	if im.Fields != nil {
 		each(im.Fields.Omitted, "value",
 			"note: left out %s of %q, too long for metadata; name the field in --text or --ignore")
+		each(im.Fields.Unconverted, "value", "note: kept %s of %q as text, unlike the field's other values")
 	}
 	each(im.repeated, "record", "note: %s failed with %s")
 	each(im.moved, "document", replacementNote)

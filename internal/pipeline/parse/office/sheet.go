@@ -30,10 +30,11 @@ type workbook struct {
 
 	cells     []sheetCell // of the open sheet
 	merges    []cellRange
-	asides    []string // notes, text boxes
-	hasHeader bool     // the sheet has a filter, so it has a header
+	links     map[cellPosition]string // addresses of the cells with hyperlinks
+	asides    []string                // notes, text boxes
+	hasHeader bool                    // the sheet has a filter, so it has a header
 
-	sink func(row, column int, text string) error // if set, receives the cell values instead of cells
+	sink func(row, column int, cell Cell) error // if set, receives the cell values instead of cells
 }
 
 type sheetCell struct {
@@ -140,7 +141,7 @@ func (w *workbook) put(row, column int, text string) error {
 		return nil
 	}
 	if w.sink != nil {
-		return w.sink(row, column, text)
+		return w.sink(row, column, Cell{Text: text})
 	}
 	w.cells = append(w.cells, sheetCell{int32(row), int32(column), text})
 	return w.countText(len(text) + len(" | "))

@@ -219,7 +219,8 @@ func unescapeCell(text string) string {
 
 func (x xlsxReader) sheetCells(part string) error {
 	row, column := -1, -1
-	return x.job.Zip.EachElement(part, func(w *core.XMLWalk, e xml.StartElement) error {
+	var hyperlinks []hyperlink
+	err := x.job.Zip.EachElement(part, func(w *core.XMLWalk, e xml.StartElement) error {
 		switch e.Name.Local {
 		case "row":
 			row, column = core.XMLInt(core.Attr(e, "r"), row+2)-1, -1
@@ -228,16 +229,20 @@ func (x xlsxReader) sheetCells(part string) error {
 			if r, c, ok := cellAddress(core.Attr(e, "r")); ok {
 				row, column = r, c
 			}
-			text, err := x.cell(w, e)
+			cell, err := x.cell(w, e)
 			if err != nil {
 				return err
 			}
-			return x.put(row, column, text)
+			return x.putCell(row, column, cell)
 		case "mergeCell":
-			first, last, _ := strings.Cut(core.Attr(e, "ref"), ":")
-			top, left, _ := cellAddress(first)
-			if bottom, right, ok := cellAddress(last); ok {
-				return appendBounded(&x.merges, cellRange{int32(top), int32(left), int32(bottom), int32(right)})
+			if ref := core.Attr(e, "ref"); strings.Contains(ref, ":") {
+				if cells, ok := parseRange(ref); ok {
+					return appendBounded(&x.merges, cells)
+				}
+			}
+		case "hyperlink":
+			if cells, ok := parseRange(core.Attr(e, "ref")); ok && core.Attr(e, "id") != "" {
+				return appendBounded(&hyperlinks, hyperlink{cells, core.Attr(e, "id"), core.Attr(e, "location")})
 			}
 		case "autoFilter":
 			x.hasHeader = true
@@ -249,13 +254,29 @@ func (x xlsxReader) sheetCells(part string) error {
 		}
 		return nil
 	})
+	if err != nil {
+		return err
+	}
+
+	if err := x.resolveLinks(part, hyperlinks); err != nil {
+		return err
+	}
+	return x.appendLinks()
+}
+
+// putCell is [workbook.put] for a cell that may be a number or have a link.
+func (x xlsxReader) putCell(row, column int, cell Cell) error {
+	if x.sink != nil && core.HasText(cell.Text) {
+		return x.sink(row, column, cell)
+	}
+	return x.put(row, column, withLink(cell.Text, cell.Link))
 }
 
 // cell reads the rest of a cell.
-func (x xlsxReader) cell(w *core.XMLWalk, c xml.StartElement) (string, error) {
-	var value string
+func (x xlsxReader) cell(w *core.XMLWalk, c xml.StartElement) (Cell, error) {
+	var value, formula string
 	var inline richText
-	formula, style := false, core.XMLInt(core.Attr(c, "s"), 0)
+	hasFormula := false
 	err := w.Children(func(e xml.StartElement) (err error) {
 		switch e.Name.Local {
 		case "v":
@@ -263,28 +284,39 @@ func (x xlsxReader) cell(w *core.XMLWalk, c xml.StartElement) (string, error) {
 		case "is":
 			inline, err = cellRuns(w)
 		case "f":
-			formula = true
+			hasFormula = true
+			formula, err = w.InnerText()
 		}
 		return err
 	})
+	if err != nil {
+		return Cell{}, err
+	}
+
+	var cell Cell
+	style := core.XMLInt(core.Attr(c, "s"), 0)
 	switch kind := core.Attr(c, "t"); {
-	case err != nil || inline.text != "":
-		return x.styled(inline, style), err
+	case inline.text != "":
+		cell.Text = x.styled(inline, style)
 	case value == "":
-		if formula && kind != "str" {
+		if hasFormula && kind != "str" {
 			x.warn(warnNoResults)
 		}
-		return "", nil
 	case kind == "s":
-		return x.styled(x.sharedText(core.XMLInt(value, -1)), style), nil
+		cell.Text = x.styled(x.sharedText(core.XMLInt(value, -1)), style)
 	case kind == "b":
-		return boolCell(core.XMLTrue(value)), nil
+		cell.Text = boolCell(core.XMLTrue(value))
 	case kind == "d":
-		return isoCell(value), nil
+		cell.Text = isoCell(value)
 	case kind == "" || kind == "n":
-		return x.styled(plainText(x.writtenNumber(value, x.format(style))), style), nil
+		cell.Text = x.styled(plainText(x.writtenNumber(value, x.format(style))), style)
+		cell.IsNumber = true
+	default:
+		cell.Text = x.styled(plainText(unescapeCell(value)), style)
 	}
-	return x.styled(plainText(unescapeCell(value)), style), nil
+
+	cell.Link = linkBehind(cell.Text, formulaLink(formula))
+	return cell, nil
 }
 
 const warnNoResults = "formulas without cached results were skipped; open the file in Excel or LibreOffice and save it again"
@@ -297,6 +329,14 @@ func cellAddress(ref string) (row, column int, ok bool) {
 	}
 	row = core.XMLInt(ref[i:], 0)
 	return row - 1, column - 1, row > 0 && column > 0
+}
+
+// parseRange converts a reference such as "B7:C9" or "B7".
+func parseRange(ref string) (cells cellRange, ok bool) {
+	first, last, _ := strings.Cut(ref, ":")
+	top, left, _ := cellAddress(first)
+	bottom, right, ok := cellAddress(cmp.Or(last, first))
+	return cellRange{int32(top), int32(left), int32(bottom), int32(right)}, ok
 }
 
 func (x xlsxReader) comments(part string) error {
