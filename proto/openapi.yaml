@@ -13816,6 +13816,11 @@ components:
             Whether a query that asks for the "latest" or "newest" ranks editions of the same document by
             date. Default: true.
           type: boolean
+        documentBoost:
+          description: |-
+            Whether hits rank higher if the query names their document, as in "Acme's report on 2024".
+            Default: true.
+          type: boolean
         research:
           description: "Whether Ask uses research mode. It has no effect on searches. Default: false."
           type: boolean

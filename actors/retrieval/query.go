@@ -179,6 +179,7 @@ func (q *Query) indexQuery(vectors []pipeline.QueryVector, rescoring []float32) 
 		Synonyms:        q.synonyms(),
 		IsCommonWord:    q.searcher.isCommonWord,
 		Selection:       q.selection,
+		NoDocumentBoost: !q.config.DocumentBoost,
 		MaxPerDocument:  q.config.MaxPerDocument,
 	}
 	q.addPart(&sq)

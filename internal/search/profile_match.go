@@ -224,7 +224,7 @@ func (r *searchRun) matchDocuments(terms []wordTerm) (m documentMatches) {
 	if w := r.query.KeywordWeight; isOneWord(terms) || r.query.Mode == ModeHybrid && w != nil && *w == 0 {
 		return m
 	}
-	if r.query.Corpus == nil && !r.view.hasProfiles() {
+	if r.query.NoDocumentBoost || r.query.Corpus == nil && !r.view.hasProfiles() {
 		return m
 	}
 	words, all := r.view.profileWords(terms), r.view.collection()

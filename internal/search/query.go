@@ -72,9 +72,10 @@ type Query struct {
 	Corrections     Corrections          // of Text; those that do not replace their word are searched besides it
 	Selection       *Selection           // from [View.CheckSpelling] with the same filter, which is then not evaluated again; may be nil
 
-	MaxPerDocument int                  // hits from one document; 0: any number
-	Boost          Booster              // scales fused scores; may be nil
-	Exclude        func(id string) bool // names further documents to leave out; may be nil
+	NoDocumentBoost bool                 // do not favour the documents that Text names
+	MaxPerDocument  int                  // hits from one document; 0: any number
+	Boost           Booster              // scales fused scores; may be nil
+	Exclude         func(id string) bool // names further documents to leave out; may be nil
 	// ExcludeAmong returns the only documents that Exclude may name, or false if all must be tested. It is set with Exclude.
 	ExcludeAmong func() (ids []string, ok bool)
 	Corpus       *Corpus // statistics shared with other indexes; nil: those of the view

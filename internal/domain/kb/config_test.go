@@ -43,6 +43,7 @@ func full(n int) settings.Config {
 			RecencyHalfLifeDays: ptr(30 + n),
 			DateKey:             ptr(fmt.Sprint("date", n)),
 			PreferLatest:        ptr(n%2 == 1),
+			DocumentBoost:       ptr(n%2 == 1),
 			Research:            ptr(n%2 == 0),
 		},
 	}
@@ -260,6 +261,7 @@ func TestTheStrongestLayerThatHasAFieldDecidesItAndIsNamed_C7(t *testing.T) {
 			RecencyHalfLifeDays: *c.Retrieval.RecencyHalfLifeDays,
 			DateKey:             *c.Retrieval.DateKey,
 			PreferLatest:        *c.Retrieval.PreferLatest,
+			DocumentBoost:       *c.Retrieval.DocumentBoost,
 			Research:            *c.Retrieval.Research,
 		}
 		for path := range effectiveLeaves(&c) {

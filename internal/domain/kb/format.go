@@ -26,8 +26,9 @@ const (
 	FormatFirst  = 1 // of release 4e08b37
 	FormatSecond = 2 // of release 85d7d99
 	FormatThird  = 3 // of release 9e7922e8
-	FormatFourth = 4 // unreleased
-	FormatNewest = 4 // the one that this code writes
+	FormatFourth = 4 // of release ea741f59
+	FormatFifth  = 5 // unreleased
+	FormatNewest = 5 // the one that this code writes
 )
 
 // The released formats have a line for each kind of event, with its fields. They never change.
@@ -38,11 +39,14 @@ var (
 	formatSecond string
 	//go:embed formats/3.txt
 	formatThird string
+	//go:embed formats/4.txt
+	formatFourth string
 
 	releasedFormats = map[int]fieldSet{
 		FormatFirst:  fieldsOf(formatFirst),
 		FormatSecond: fieldsOf(formatSecond),
 		FormatThird:  fieldsOf(formatThird),
+		FormatFourth: fieldsOf(formatFourth),
 	}
 )
 

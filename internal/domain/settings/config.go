@@ -86,9 +86,10 @@ type RetrievalConfig struct {
 	DateKey             *string  `json:"date_key,omitempty"`
 	PreferLatest        *bool    `json:"prefer_latest,omitempty"`
 	Research            *bool    `json:"research,omitempty"`
+	DocumentBoost       *bool    `json:"document_boost,omitempty"`
 }
 
-// WithoutNewDefaults unsets the settings of storage formats 3 and 4 that have their built-in values, so that
+// WithoutNewDefaults unsets the settings that storage format 2 lacks if they have their built-in values, so that
 // an earlier format can store the result.
 func (c RetrievalConfig) WithoutNewDefaults() RetrievalConfig {
 	config := Config{Retrieval: c}
@@ -121,6 +122,7 @@ type Effective struct {
 	RecencyHalfLifeDays int
 	DateKey             string
 	PreferLatest        bool
+	DocumentBoost       bool
 	Research            bool // answers use research mode
 }
 

@@ -155,6 +155,13 @@ var effectiveDescriptors = []descriptor{
 		afterFormat2: true,
 	},
 	&setting[bool]{
+		path:         "retrieval.document_boost",
+		field:        func(c *Config) **bool { return &c.Retrieval.DocumentBoost },
+		effective:    func(e *Effective) *bool { return &e.DocumentBoost },
+		builtIn:      true,
+		afterFormat2: true,
+	},
+	&setting[bool]{
 		path:         "retrieval.research",
 		field:        func(c *Config) **bool { return &c.Retrieval.Research },
 		effective:    func(e *Effective) *bool { return &e.Research },

@@ -63,6 +63,11 @@ func SettingFlags() []Setting {
 			"retrieval.prefer_latest",
 			`rank editions by date if the query asks for the "latest"; --prefer-latest=false disables it`,
 		},
+		{
+			"document-boost",
+			"retrieval.document_boost",
+			"rank hits higher if the query names their document; --document-boost=false disables it",
+		},
 		{"research", ResearchSetting, "answer in research mode: the LLM searches and reads in several steps"},
 	}
 }

@@ -497,6 +497,9 @@ type RetrievalConfig struct {
 	// Whether a query that asks for the "latest" or "newest" ranks editions of the same document by
 	// date. Default: true.
 	PreferLatest *bool `protobuf:"varint,114,opt,name=prefer_latest,json=preferLatest,proto3,oneof" json:"prefer_latest,omitempty"`
+	// Whether hits rank higher if the query names their document, as in "Acme's report on 2024".
+	// Default: true.
+	DocumentBoost *bool `protobuf:"varint,115,opt,name=document_boost,json=documentBoost,proto3,oneof" json:"document_boost,omitempty"`
 	// Whether Ask uses research mode. It has no effect on searches. Default: false.
 	Research      *bool `protobuf:"varint,320,opt,name=research,proto3,oneof" json:"research,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -638,6 +641,13 @@ func (x *RetrievalConfig) GetPreferLatest() bool {
 	return false
 }
 
+func (x *RetrievalConfig) GetDocumentBoost() bool {
+	if x != nil && x.DocumentBoost != nil {
+		return *x.DocumentBoost
+	}
+	return false
+}
+
 func (x *RetrievalConfig) GetResearch() bool {
 	if x != nil && x.Research != nil {
 		return *x.Research
@@ -754,7 +764,7 @@ const file_granary_v1_config_proto_rawDesc = "" +
 	"\x12_starter_questions\"b\n" +
 	"\x0fEmbeddingConfig\x12E\n" +
 	"\x05model\x18\x01 \x01(\tB*\xbaH'r%\x10\x01\x18\x80\x012\x1e^[A-Za-z0-9][A-Za-z0-9._:/-]*$H\x00R\x05model\x88\x01\x01B\b\n" +
-	"\x06_model\"\xc3\b\n" +
+	"\x06_model\"\x82\t\n" +
 	"\x0fRetrievalConfig\x12;\n" +
 	"\x04mode\x18\x01 \x01(\x0e2\x16.granary.v1.SearchModeB\n" +
 	"\xbaH\a\x82\x01\x04\x10\x01 \x00H\x00R\x04mode\x88\x01\x01\x12#\n" +
@@ -778,8 +788,9 @@ const file_granary_v1_config_proto_rawDesc = "" +
 	"\x0erecency_weight\x18o \x01(\x01B\x17\xbaH\x14\x12\x12\x19\x00\x00\x00\x00\x00\x00\xf0?)\x00\x00\x00\x00\x00\x00\x00\x00H\vR\rrecencyWeight\x88\x01\x01\x12E\n" +
 	"\x16recency_half_life_days\x18p \x01(\x05B\v\xbaH\b\x1a\x06\x18\x94\x9d\x02(\x01H\fR\x13recencyHalfLifeDays\x88\x01\x01\x12'\n" +
 	"\bdate_key\x18q \x01(\tB\a\xbaH\x04r\x02\x18@H\rR\adateKey\x88\x01\x01\x12(\n" +
-	"\rprefer_latest\x18r \x01(\bH\x0eR\fpreferLatest\x88\x01\x01\x12 \n" +
-	"\bresearch\x18\xc0\x02 \x01(\bH\x0fR\bresearch\x88\x01\x01B\a\n" +
+	"\rprefer_latest\x18r \x01(\bH\x0eR\fpreferLatest\x88\x01\x01\x12*\n" +
+	"\x0edocument_boost\x18s \x01(\bH\x0fR\rdocumentBoost\x88\x01\x01\x12 \n" +
+	"\bresearch\x18\xc0\x02 \x01(\bH\x10R\bresearch\x88\x01\x01B\a\n" +
 	"\x05_modeB\b\n" +
 	"\x06_top_nB\x11\n" +
 	"\x0f_keyword_weightB\t\n" +
@@ -796,7 +807,8 @@ const file_granary_v1_config_proto_rawDesc = "" +
 	"\x0f_recency_weightB\x19\n" +
 	"\x17_recency_half_life_daysB\v\n" +
 	"\t_date_keyB\x10\n" +
-	"\x0e_prefer_latestB\v\n" +
+	"\x0e_prefer_latestB\x11\n" +
+	"\x0f_document_boostB\v\n" +
 	"\t_research\"\xa4\x02\n" +
 	"\x0fEffectiveConfig\x12*\n" +
 	"\x06config\x18\x01 \x01(\v2\x12.granary.v1.ConfigR\x06config\x12B\n" +

@@ -130,6 +130,9 @@ class RetrievalConfig(Message):
     # Whether a query that asks for the "latest" or "newest" ranks editions of the same document by
     # date. Default: true.
     prefer_latest: bool | None = None
+    # Whether hits rank higher if the query names their document, as in "Acme's report on 2024".
+    # Default: true.
+    document_boost: bool | None = None
     # Whether Ask uses research mode. It has no effect on searches. Default: false.
     research: bool | None = None
 

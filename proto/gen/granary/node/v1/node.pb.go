@@ -9828,7 +9828,9 @@ type HitSignals struct {
 	// The similarities to the better hits of the document on earlier pages.
 	SeenSimilarities []float32 `protobuf:"fixed32,5,rep,packed,name=seen_similarities,json=seenSimilarities,proto3" json:"seen_similarities,omitempty"`
 	// It is the best hit of the only document with the exact word of a one-word query.
-	SoleMatch     bool `protobuf:"varint,6,opt,name=sole_match,json=soleMatch,proto3" json:"sole_match,omitempty"`
+	SoleMatch bool `protobuf:"varint,6,opt,name=sole_match,json=soleMatch,proto3" json:"sole_match,omitempty"`
+	// The factor by which the document boost raised the score. 0: it did not.
+	DocumentBoost float64 `protobuf:"fixed64,7,opt,name=document_boost,json=documentBoost,proto3" json:"document_boost,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9903,6 +9905,13 @@ func (x *HitSignals) GetSoleMatch() bool {
 		return x.SoleMatch
 	}
 	return false
+}
+
+func (x *HitSignals) GetDocumentBoost() float64 {
+	if x != nil {
+		return x.DocumentBoost
+	}
+	return 0
 }
 
 // The content of SearchResponse.next_page_token.
@@ -10726,7 +10735,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aD\n" +
 	"\x16SpellingDocumentsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x05R\x05value:\x028\x01\"\xcc\x02\n" +
+	"\x05value\x18\x02 \x01(\x05R\x05value:\x028\x01\"\xf3\x02\n" +
 	"\n" +
 	"HitSignals\x12.\n" +
 	"\x04date\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04date\x12\x14\n" +
@@ -10735,7 +10744,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\fsimilarities\x18\x04 \x03(\v2-.granary.node.v1.HitSignals.SimilaritiesEntryR\fsimilarities\x12+\n" +
 	"\x11seen_similarities\x18\x05 \x03(\x02R\x10seenSimilarities\x12\x1d\n" +
 	"\n" +
-	"sole_match\x18\x06 \x01(\bR\tsoleMatch\x1a?\n" +
+	"sole_match\x18\x06 \x01(\bR\tsoleMatch\x12%\n" +
+	"\x0edocument_boost\x18\a \x01(\x01R\rdocumentBoost\x1a?\n" +
 	"\x11SimilaritiesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x05R\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x02R\x05value:\x028\x01\"]\n" +
