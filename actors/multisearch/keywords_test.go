@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"granary.dev/granary/actors/retrieval"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -117,5 +118,38 @@ func TestANamedDocumentIsBoostedAsInOneKnowledgeBase_L5(t *testing.T) {
 			t.Errorf("reranker %v: found %v, and in one knowledge base %v", f.searcher.Reranker != nil, got, want)
 		}
 		f.searcher.Reranker = f
+	}
+}
+
+func TestTheBestUnboostedHitKeepsItsPlaceAcrossKnowledgeBasesAndReranking_N7(t *testing.T) {
+	f := newFixture(t)
+	for i, name := range []string{"acme", "globex", "initech"} {
+		texts := slices.Concat(
+			slices.Repeat([]string{"about " + name}, 180),
+			slices.Repeat([]string{"the notice period"}, 20),
+			slices.Repeat([]string{"urgent terms"}, 20),
+		)
+		if name == "globex" {
+			texts[7] = "urgent notice period"
+		}
+		f.add("all", name, texts...)
+		f.add(fmt.Sprint("part", i%2), name, texts...)
+	}
+
+	for _, reranker := range []retrieval.Reranker{nil, blending{f}} {
+		f.searcher.Reranker = reranker
+		for _, ids := range [][]string{{"all"}, {"part0", "part1"}} {
+			req := request("urgent notice period of Acme", ids...)
+			req.Retrieval.Mode = v1.SearchMode_SEARCH_MODE_KEYWORD.Enum()
+			req.Retrieval.Diversity = new(0.0)
+			if got := names(f.search(req)); !strings.HasPrefix(got, "acme acme globex acme") {
+				t.Errorf("%v, reranker %v: found %s, want globex third", ids, reranker != nil, got)
+			}
+
+			req.Retrieval.DocumentBoost = new(false)
+			if got := names(f.search(req)); !strings.HasPrefix(got, "globex") {
+				t.Errorf("%v, reranker %v: without the boost found %s", ids, reranker != nil, got)
+			}
+		}
 	}
 }

@@ -11,7 +11,6 @@ import (
 
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/internal/search"
-	"granary.dev/granary/internal/search/profile"
 	"granary.dev/granary/internal/search/recency"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -22,10 +21,16 @@ type hit struct {
 	*granaryv1.Hit
 	signals *nodev1.HitSignals // nil: the search has no stages
 	rank    float64            // the score, demoted for diversity
+
+	documentBoost float64 // see [search.Hit.DocumentBoost]
 }
 
+// sortByRank puts the hits in their final order.
 func sortByRank(hits []*hit) {
 	slices.SortStableFunc(hits, func(a, b *hit) int { return cmp.Compare(b.rank, a.rank) })
+	search.KeepPlaces(hits, func(h *hit) search.RankedHit {
+		return search.RankedHit{Document: h.GetDocument(), Score: h.GetScore(), DocumentBoost: h.documentBoost}
+	})
 }
 
 // mergeHits weights the members' hits and ranks them. The hits of each member keep their order.
@@ -38,7 +43,11 @@ func (r *run) mergeHits() (hits []*hit) {
 	for _, m := range r.active() {
 		m.diversify()
 		for i := 1; i < len(m.hits); i++ {
-			m.hits[i].rank = min(m.hits[i].rank, m.hits[i-1].rank)
+			// A weaker hit may precede a boosted one only because it has a kept place. Those are assigned again
+			// among the hits of all members.
+			if m.hits[i].documentBoost <= 1 {
+				m.hits[i].rank = min(m.hits[i].rank, m.hits[i-1].rank)
+			}
 		}
 	}
 	sortByRank(hits)
@@ -53,6 +62,7 @@ func (m *member) weighHits() {
 		}
 		if m.hits = append(m.hits, &hit{Hit: h}); i < len(signals) {
 			m.hits[i].signals = signals[i]
+			m.hits[i].documentBoost = signals[i].GetDocumentBoost()
 		}
 	}
 }
@@ -115,10 +125,13 @@ func (r *run) rerank(ctx context.Context, hits []*hit) error {
 		return err
 	}
 	for i, h := range hits {
-		h.Score *= (1 - share) / cmp.Or(h.GetParts().GetRecency(), 1)
-		if i < len(scores) {
-			h.Score += share * profile.Lift(scores[i], h.GetParts().GetDocument()) * cmp.Or(h.GetParts().GetWeight(), 1)
+		blend := retrieval.Blend{
+			FirstStage:    (1 - share) * h.GetScore() / cmp.Or(h.GetParts().GetRecency(), 1),
+			DocumentBoost: h.documentBoost,
+			Lift:          h.GetParts().GetDocument(),
+			Weight:        share * cmp.Or(h.GetParts().GetWeight(), 1),
 		}
+		h.Score, h.documentBoost = blend.With(scores, i)
 		h.Parts.Recency = nil
 	}
 	promoteSoleMatch(hits)

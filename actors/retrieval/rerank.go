@@ -77,11 +77,14 @@ func (q *Query) rerank(ctx context.Context, res search.Result, boost search.Boos
 		return found[:best], nil
 	}
 	for i := range found {
-		found[i].Score *= (1 - weight) / cmp.Or(found[i].Parts.Boost, 1)
-		if i < len(scores) {
-			// a reranker sees only the chunk
-			found[i].Score += weight * profile.Lift(scores[i], found[i].Parts.Document)
+		h := &found[i]
+		blend := Blend{
+			FirstStage:    (1 - weight) * h.Score / cmp.Or(h.Parts.Boost, 1),
+			DocumentBoost: h.DocumentBoost,
+			Lift:          h.Parts.Document,
+			Weight:        weight,
 		}
+		h.Score, h.DocumentBoost = blend.With(scores, i)
 	}
 	promoteSoleMatch(found)
 	reboost(found, boost)
@@ -90,7 +93,32 @@ func (q *Query) rerank(ctx context.Context, res search.Result, boost search.Boos
 	changed := found[0].DocumentID != first.DocumentID || found[0].Ordinal != first.Ordinal
 	q.searcher.rerankCounters.add(q.scope, q.kbID, changed, time.Since(start))
 	res.Diversify(found, q.config.Diversity)
+	search.KeepPlaces(found, func(h search.Hit) search.RankedHit {
+		return search.RankedHit{Document: h.DocumentID, Score: h.Score, DocumentBoost: h.DocumentBoost}
+	})
 	return found[:best], nil
+}
+
+// Blend is what the score of a reranked hit consists of, apart from the reranker's score.
+type Blend struct {
+	FirstStage    float64 // the weighted score before reranking
+	DocumentBoost float64 // the factor in FirstStage
+	Lift          float64 // see [search.Parts.Document]
+	Weight        float64 // of the reranker's score
+}
+
+// With returns the new score of the hit at a position, and the factor of the document boost in it. A hit
+// that the reranker has not read counts as if it had scored 0.
+func (b Blend) With(scores []float64, at int) (score, documentBoost float64) {
+	reranked := 0.0
+	if at < len(scores) {
+		reranked = scores[at]
+	}
+
+	// A reranker sees only the chunk, and cannot know that the query names its document.
+	score = b.FirstStage + b.Weight*profile.Lift(reranked, b.Lift)
+	unboosted := search.Unboosted(b.FirstStage, b.DocumentBoost) + b.Weight*reranked
+	return score, search.BoostFactor(unboosted, score)
 }
 
 // promoteSoleMatch puts the only document with the exact word of a one-word query back on top.

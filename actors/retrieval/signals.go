@@ -20,7 +20,7 @@ func (q *Query) collectSignals(res *search.Result, hits []*granaryv1.Hit) (out [
 		at := slices.IndexFunc(res.Hits, func(h search.Hit) bool {
 			return h.Ordinal == int(hit.GetChunk()) && wire.DocumentName(q.kbID, h.DocumentID) == hit.GetDocument()
 		})
-		s := &nodev1.HitSignals{SoleMatch: res.Hits[at].SoleMatch}
+		s := &nodev1.HitSignals{SoleMatch: res.Hits[at].SoleMatch, DocumentBoost: res.Hits[at].DocumentBoost}
 		if q.config.Diversity > 0 {
 			q.addSimilarities(s, res, &res.Hits[at])
 		}

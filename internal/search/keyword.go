@@ -189,7 +189,6 @@ func (r *searchRun) prepareTerms(ctx context.Context) error {
 	if r.query.Mode == ModeHybrid && r.query.Calibrated {
 		r.typed = typedWords(terms)
 	}
-	r.result.matches.discountIdentifiers(terms)
 	r.terms, r.bound = weighTerms(terms, r.result.matches.lift)
 	r.result.Weights = make(map[string]float64, len(r.terms))
 	for i := range r.terms {

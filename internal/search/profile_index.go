@@ -216,8 +216,7 @@ func (s *Segment) buildLabels(from, to int, records bool) (keys []uint64) {
 		desc, language, first := s.descs[doc].Load(), s.docs[doc].language, len(keys)
 		keys = appendDateLabels(keys, desc.date)
 		for e := range desc.metadata.All {
-			// Small numbers, such as a priority, match the numbers of a query by accident.
-			if len(e.Value) > maxLabelBytes || e.Type == kb.ValueBoolean || len(e.Value) < 3 && isNumber(e.Value) {
+			if len(e.Value) > maxLabelBytes || e.Type == kb.ValueBoolean || isSmallNumber(e.Value) {
 				continue
 			}
 			if e.Type == kb.ValueTime {
@@ -283,6 +282,9 @@ func isYear(word string) bool {
 }
 
 func isNumber(text string) bool { return strings.Trim(text, "0123456789") == "" }
+
+// isSmallNumber reports whether text is a number, such as a priority, that matches those of a query by accident.
+func isSmallNumber(text string) bool { return len(text) < 3 && isNumber(text) }
 
 // isLabel reports whether the metadata of an allowed document has a word.
 func (r *searchRun) isLabel(t *wordTerm) bool {

@@ -11,6 +11,14 @@ import (
 	"granary.dev/granary/internal/search/profile"
 )
 
+// documentMatches are the documents that a query names.
+type documentMatches struct {
+	documents   []matchedDocument // in the order of their chunks
+	identifiers []identifier
+	best        map[string]float64 // see [profile.Statistics]
+	lift, focus float64            // the highest in all indexes of a search; lift counts only long documents
+}
+
 // matchedDocument is a document that the query names.
 type matchedDocument struct {
 	docRef
@@ -22,19 +30,6 @@ type matchedDocument struct {
 	focus       float64    // the match times [profile.Counts.Focus]
 }
 
-// isIdentifiedBy reports whether a query word names the document, which may be nil.
-func (d *matchedDocument) isIdentifiedBy(word string) bool {
-	return d != nil && slices.Contains(d.identifiers, word)
-}
-
-// documentMatches are the documents that a query names.
-type documentMatches struct {
-	documents   []matchedDocument // in the order of their chunks
-	identifiers []identifier
-	best        map[string]float64 // see [profile.Statistics]
-	lift, focus float64            // the highest in all indexes of a search; lift counts only long documents
-}
-
 // identifier is a query word that names documents.
 type identifier struct {
 	profile.Counts
@@ -42,6 +37,14 @@ type identifier struct {
 	lift float64 // of its best document
 	idf  float64
 }
+
+// isIdentifiedBy reports whether a query word names the document, which may be nil.
+func (d *matchedDocument) isIdentifiedBy(word string) bool {
+	return d != nil && slices.Contains(d.identifiers, word)
+}
+
+// length returns the number of chunks in the document.
+func (d *matchedDocument) length() int { return int(d.chunks.to - d.chunks.from) }
 
 // of returns the matched document that has a chunk, or nil.
 func (m *documentMatches) of(chunk uint32) *matchedDocument {
@@ -52,44 +55,60 @@ func (m *documentMatches) of(chunk uint32) *matchedDocument {
 	return &m.documents[at]
 }
 
-// matchDocuments finds the allowed documents that the query names. A single word asks for itself.
+// matchDocuments finds the allowed documents that the query names.
 func (r *searchRun) matchDocuments(terms []wordTerm) (m documentMatches) {
-	if w := r.query.KeywordWeight; isOneWord(terms) || r.query.Mode == ModeHybrid && w != nil && *w == 0 {
+	if !r.mayNameDocuments(terms) {
 		return m
 	}
-	if r.query.NoDocumentBoost || r.query.Corpus == nil && !r.view.hasProfiles() {
-		return m
-	}
-	words, all := r.view.profileWords(terms), r.view.collection()
-	if c := r.query.Corpus; c != nil {
-		all, m.best = profile.Collection{Documents: c.Profiles.Documents, Chunks: c.Chunks}, maps.Clone(c.Profiles.Best)
+
+	words := r.view.profileWords(terms)
+	all := r.view.collection()
+	if c := r.query.Corpus; c != nil { // all indexes of a search must come to the same decision
+		all = profile.Collection{Documents: c.Profiles.Documents, Chunks: c.Chunks}
+		m.best = maps.Clone(c.Profiles.Best)
 		for i := range words {
 			words[i].Counts = c.Profiles.Words[terms[i].Word]
 		}
 	}
-	if m.documents = r.identifiedDocuments(words, all); len(m.documents) > 0 {
+
+	m.documents = r.identifiedDocuments(words, all)
+	if len(m.documents) > 0 {
 		r.view.countCommonLabels(words)
 	}
+
+	// All query words choose among the identified documents, as a year does among a company's reports.
 	for i := range m.documents {
 		d := &m.documents[i]
 		for j := range words {
 			if n := words[j].chunksWith(r.view, d.docRef); n > 0 {
-				d.score += all.Weight(words[j].Counts, n, int(d.chunks.to-d.chunks.from))
+				d.score += all.Weight(words[j].Counts, n, d.length())
 			}
 		}
 		for _, word := range d.identifiers {
 			put(&m.best, word, max(m.best[word], d.score))
 		}
 	}
+
 	m.rate(words, all)
 	return m
 }
 
+// mayNameDocuments reports whether the document boost applies to the query. A single word asks for itself.
+func (r *searchRun) mayNameDocuments(terms []wordTerm) bool {
+	q := &r.query
+	ignoresKeywords := q.Mode == ModeHybrid && q.KeywordWeight != nil && *q.KeywordWeight == 0
+	if q.NoDocumentBoost || ignoresKeywords || isOneWord(terms) {
+		return false
+	}
+	return q.Corpus != nil || r.view.hasProfiles()
+}
+
 // isOneWord reports whether a query has at most one word, apart from corrections.
 func isOneWord(terms []wordTerm) bool {
-	return len(terms) < 2 ||
-		len(terms) == 2 &&
-			(terms[1].Derived == analysis.DerivedCorrection || terms[1].Derived == analysis.DerivedVariant)
+	if len(terms) != 2 {
+		return len(terms) < 2
+	}
+	return terms[1].Derived == analysis.DerivedCorrection || terms[1].Derived == analysis.DerivedVariant
 }
 
 // rate turns the scores into matches, and drops the documents without one.
@@ -98,35 +117,36 @@ func (m *documentMatches) rate(words []profileWord, all profile.Collection) {
 	for _, score := range m.best {
 		top = max(top, score)
 	}
+
 	for _, w := range words {
 		rival := m.best[w.term.Word]
-		match := all.Match(rival, rival, top)
-		if match == 0 {
+		bestMatch := all.Match(rival, rival, top)
+		if bestMatch == 0 {
 			continue
 		}
-		if m.focus = max(m.focus, match*w.Focus()); w.IsLong() {
-			m.lift = max(m.lift, match*w.Reach())
+
+		id := identifier{
+			Counts: w.Counts,
+			word:   w.term.Word,
+			lift:   bestMatch * w.Reach(),
+			idf:    idf(int(min(w.Total, all.Chunks)), int(all.Chunks)),
 		}
-		m.identifiers = append(
-			m.identifiers,
-			identifier{w.Counts, w.term.Word, match * w.Reach(), idf(int(min(w.Total, all.Chunks)), int(all.Chunks))},
-		)
+		m.identifiers = append(m.identifiers, id)
+		m.focus = max(m.focus, bestMatch*w.Focus())
+		if w.IsLong() {
+			m.lift = max(m.lift, id.lift)
+		}
+
 		for i := range m.documents {
-			if d := &m.documents[i]; d.isIdentifiedBy(w.term.Word) {
+			if d := &m.documents[i]; d.isIdentifiedBy(id.word) {
 				match := all.Match(d.score, rival, top)
-				d.match, d.lift, d.focus = max(
-					d.match,
-					match,
-				), max(
-					d.lift,
-					match*w.Reach(),
-				), max(
-					d.focus,
-					match*w.Focus(),
-				)
+				d.match = max(d.match, match)
+				d.lift = max(d.lift, match*w.Reach())
+				d.focus = max(d.focus, match*w.Focus())
 			}
 		}
 	}
+
 	m.documents = slices.DeleteFunc(m.documents, func(d matchedDocument) bool { return d.match == 0 })
 }
 
@@ -137,24 +157,31 @@ func (r *searchRun) identifiedDocuments(words []profileWord, all profile.Collect
 		word string
 	}
 	var mentions []mention
-	hasName := false // of long documents; a year then only chooses among them
-	for _, w := range words {
-		if !all.IsIdentifier(w.Counts) ||
-			w.IsWeak() && isWrittenAsCommonWord(r.query.Corrections.ForHighlights(r.query.Text), w.term.Word) {
+	namesLongDocuments := false
+	for i := range words {
+		w := &words[i]
+		if !r.isIdentifier(w, all) {
 			continue
 		}
-		hasName, mentions = hasName || w.IsLong() && !isYear(w.term.Word), slices.Grow(mentions, len(w.docs))
+		if w.IsLong() && !isYear(w.term.Word) {
+			namesLongDocuments = true
+		}
+
+		mentions = slices.Grow(mentions, len(w.docs))
 		for _, e := range w.docs {
 			if _, ok := r.firstAllowedOf(namedDoc{seg: e.seg, doc: e.doc}); ok {
 				mentions = append(mentions, mention{e.docRef, w.term.Word})
 			}
 		}
 	}
+
+	// Group the mentions by document. The documents share one array of identifiers.
 	slices.SortStableFunc(mentions, func(a, b mention) int { return a.compare(b.docRef) })
 	identifiers := make([]string, len(mentions))
 	out = make([]matchedDocument, 0, len(mentions))
 	for i, d := range mentions {
-		if identifiers[i] = d.word; i == 0 || d.docRef != mentions[i-1].docRef {
+		identifiers[i] = d.word
+		if i == 0 || d.docRef != mentions[i-1].docRef {
 			s := &r.view.segs[d.seg]
 			out = append(out, matchedDocument{
 				docRef: d.docRef,
@@ -164,17 +191,40 @@ func (r *searchRun) identifiedDocuments(words []profileWord, all profile.Collect
 		last := &out[len(out)-1]
 		last.identifiers = identifiers[i-len(last.identifiers) : i+1]
 	}
-	return slices.DeleteFunc(out, func(d matchedDocument) bool {
-		return hasName && !slices.ContainsFunc(d.identifiers, func(w string) bool { return !isYear(w) })
-	})
+
+	if namesLongDocuments { // a year then only chooses among them
+		out = slices.DeleteFunc(out, func(d matchedDocument) bool {
+			return !slices.ContainsFunc(d.identifiers, func(word string) bool { return !isYear(word) })
+		})
+	}
+	return out
 }
 
-// isWrittenAsCommonWord reports whether a query has a word in lower case, although it capitalizes others.
-func isWrittenAsCommonWord(query, word string) bool {
-	lower, capitals := false, false
-	for i, w := range strings.FieldsFunc(query, func(r rune) bool { return !unicode.IsLetter(r) }) {
-		lower = lower || w == word && strings.ContainsFunc(w, unicode.IsLower)
-		capitals = capitals || i > 0 && len(w) > 1 && strings.ContainsFunc(w, unicode.IsUpper)
+// isIdentifier reports whether a query word names the documents that have it in their profiles.
+func (r *searchRun) isIdentifier(w *profileWord, all profile.Collection) bool {
+	word := w.term.Word
+	switch {
+	case !all.SinglesOut(w.Counts), isSmallNumber(word):
+		return false
+	case isYear(word):
+		return true
 	}
-	return lower && capitals
+	return all.IsIdentifier(w.Counts, r.looksLikeName(word))
+}
+
+// looksLikeName reports whether the query writes a word as a name or a code. If its capitals do not tell, any
+// word that is not common may be a name.
+func (r *searchRun) looksLikeName(word string) bool {
+	if strings.ContainsFunc(word, unicode.IsDigit) {
+		return true
+	}
+
+	if r.casings == nil {
+		r.casings = analysis.Casings(r.query.Corrections.ForHighlights(r.query.Text))
+	}
+	casing := r.casings[word]
+	if casing == analysis.CasingUnknown {
+		return !r.query.isCommonWord(word)
+	}
+	return casing == analysis.CasingName
 }

@@ -148,6 +148,9 @@ type Hit struct {
 	Parts      Parts
 	SoleMatch  bool   `json:"-"` // stays first: it has the query as its title, or is the only document with its word
 	chunk      uint32 // numbered within the view
+
+	// DocumentBoost is the factor by which the document boost raised Score, or 0.
+	DocumentBoost float64 `json:"-"`
 }
 
 // Parts are the components of a hit's score.

@@ -46,6 +46,7 @@ type searchRun struct {
 
 	verified       map[string]verifiedPhrase // by the phrase of an alternative
 	cachedStemmers []analysis.Stemmer
+	casings        map[string]analysis.Casing // of the query words; nil until needed
 	rows           rowMatcher
 	sole           soleMatch
 	titled         []uint32 // the chunks that the whole query is the title of
@@ -57,21 +58,22 @@ type searchRun struct {
 
 // candidate is a chunk with both its exact scores.
 type candidate struct {
-	chunk      uint32
-	bm25       float64
-	implied    float64 // added to bm25 for the words that name its document
-	lift       float64 // see [Parts.Document]
-	near       neighbor
-	embedded   bool // near is real, not an estimate
-	score      float64
-	promoted   bool     // by a rule that overrides scores
-	sole       bool     // see [Hit.SoleMatch]
-	doc        *docMeta // set by locate, as are version, ordinal and page
-	version    int64
-	ordinal    int
-	page       int
-	wordRank   int
-	vectorRank int
+	chunk         uint32
+	bm25          float64
+	implied       float64 // added to bm25 for the words that name its document
+	lift          float64 // see [Parts.Document]
+	near          neighbor
+	embedded      bool // near is real, not an estimate
+	score         float64
+	documentBoost float64  // see [Hit.DocumentBoost]
+	promoted      bool     // by a rule that overrides scores
+	sole          bool     // see [Hit.SoleMatch]
+	doc           *docMeta // set by locate, as are version, ordinal and page
+	version       int64
+	ordinal       int
+	page          int
+	wordRank      int
+	vectorRank    int
 }
 
 // execute runs the search with a pooled accumulator. After a panic that may hold stray scores, and is not reused.
@@ -410,18 +412,20 @@ func (r *searchRun) buildHits(order []*candidate) {
 		r.locate(c)
 		return c.doc.id, c.chunk, c.score
 	})
-	r.result.Hits = make([]Hit, 0, min(r.query.TopN, len(order)))
-	for _, c := range order[:min(r.query.TopN, len(order))] {
+	order = r.keepPlaces(order)
+	r.result.Hits = make([]Hit, 0, len(order))
+	for _, c := range order {
 		r.locate(c)
 		r.result.Hits = append(r.result.Hits, Hit{
-			DocumentID: c.doc.id,
-			Version:    c.version,
-			Attempt:    c.doc.attempt,
-			chunk:      c.chunk,
-			Ordinal:    c.ordinal,
-			Page:       c.page,
-			Score:      c.score,
-			SoleMatch:  c.sole,
+			DocumentID:    c.doc.id,
+			Version:       c.version,
+			Attempt:       c.doc.attempt,
+			chunk:         c.chunk,
+			Ordinal:       c.ordinal,
+			Page:          c.page,
+			Score:         c.score,
+			SoleMatch:     c.sole,
+			DocumentBoost: c.documentBoost,
 			Parts: Parts{
 				BM25:      c.bm25,
 				Keyword:   r.keywordScore(c),

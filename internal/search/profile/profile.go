@@ -2,8 +2,8 @@
 //
 // The profile of a document is its name, title, date, metadata and opening text. A query word is an
 // identifier if it occurs mostly in the few documents that have it in their profiles, as the name of a
-// company or of a product does. Those documents are scored by all query words in their profiles, so that a
-// year tells apart the reports of one company.
+// company or of a product does, and there are further signs that it is a name. Those documents are scored by
+// all query words in their profiles, so that a year tells apart the reports of one company.
 //
 // The package holds the arithmetic, and the index supplies the counts. They add up across indexes.
 package profile
@@ -13,19 +13,20 @@ import "math"
 // MaxDocuments is how many documents of an index one word can identify.
 const MaxDocuments = 128
 
-// These were chosen on the tuning halves of the data sets in docs/relevance.md.
+// These were chosen on the tuning half of the suite in docs/relevance.md.
 const (
-	maxSpan            = 0.7   // share of all chunks that the documents of an identifier may have
-	shortConcentration = 0.75  // that an identifier of short documents needs
-	longConcentration  = 0.4   // the same for long ones
-	halfReachChunks    = 100   // length of the documents that get half the lift
-	minReach           = 0.005 // enough to break ties
-	shortChunks        = 4     // length of a document whose chunks need little context
-	mentionRatio       = 8     // of lengths; see [Counts.IsMention]
-	minImplied         = 0.2
-	maxImplied         = 1.4
-	minMatch           = 0.1
-	maxLift            = 2
+	maxSpan                = 0.7   // share of all chunks that the documents of an identifier may have
+	exclusiveConcentration = 0.75  // of a word that few other documents have
+	longConcentration      = 0.4   // that is enough to single out long documents
+	pervasiveShare         = 0.25  // of the chunks of its documents that have a word which runs through them
+	halfReachChunks        = 100   // length of the documents that get half the lift
+	minReach               = 0.005 // enough to break ties
+	shortChunks            = 4     // length of a document whose chunks need little context
+	mentionRatio           = 8     // of lengths; see [Counts.IsMention]
+	minImplied             = 0.2
+	maxImplied             = 1.4
+	minMatch               = 0.1
+	maxLift                = 2
 )
 
 // Counts describe a query word, in chunks. A word in a document's name, date or metadata counts for all its chunks.
@@ -72,20 +73,35 @@ func (w Counts) Implied(chunks int) float64 {
 	return (1 - w.Reach()) * max(minImplied, maxImplied*x*x/(1+x*x))
 }
 
-// IsWeak reports whether the word may well be in its documents' profiles by chance: in the openings of short ones.
-func (w Counts) IsWeak() bool { return w.Inside < w.Span && !w.IsLong() }
-
 // Collection is the size of what is searched.
 type Collection struct{ Documents, Chunks int64 }
 
-// IsIdentifier reports whether a word singles out the documents that have it in their profiles.
-func (c Collection) IsIdentifier(w Counts) bool {
+// concentration returns how far a word is confined to the documents that have it in their profiles: 1 if no
+// other has it, and 0 if they have only the share that their size explains.
+func (c Collection) concentration(w Counts) float64 {
 	chance := float64(w.Span) / float64(max(1, c.Chunks))
 	if w.Inside == 0 || chance > maxSpan {
-		return false
+		return 0
 	}
-	concentration := (float64(w.Inside)/float64(w.Total) - chance) / (1 - chance)
-	return concentration >= shortConcentration+(longConcentration-shortConcentration)*w.Reach()
+	return (float64(w.Inside)/float64(w.Total) - chance) / (1 - chance)
+}
+
+// SinglesOut reports whether a word is concentrated enough in its documents to name them. Long documents need
+// less, because other documents mention their subjects.
+func (c Collection) SinglesOut(w Counts) bool {
+	return c.concentration(w) >= exclusiveConcentration+(longConcentration-exclusiveConcentration)*w.Reach()
+}
+
+// IsIdentifier reports whether a word that singles out documents names them. Ordinary words get into a title or
+// an opening by chance, so it takes two of three signs: the query writes the word as a name, few other
+// documents have it, and it runs through its documents.
+func (c Collection) IsIdentifier(w Counts, looksLikeName bool) bool {
+	exclusive := c.concentration(w) >= exclusiveConcentration
+	pervasive := float64(w.Inside) >= pervasiveShare*float64(w.Span)
+	if looksLikeName {
+		return exclusive || pervasive
+	}
+	return exclusive && pervasive
 }
 
 // Weight returns what a word adds to the score of a document that has it in its profile, and in matching of
