@@ -24,39 +24,61 @@ type phrase struct {
 	words []wordTerm
 }
 
-// applyPhrases restricts the search to the chunks that contain the most of the query's phrases. If
-// no chunk contains any and the query has other words, the phrases are ignored.
+// A query with this many words outside its quotation marks is a question. What it quotes may be a title, an
+// example or the format of the answer, which the answering passage need not contain.
+const minQuestionWords = 6
+
+// applyPhrases applies the quoted phrases of the query. In a question, the chunks with the most phrases are
+// favoured. A shorter query is restricted to them, unless no chunk has a phrase and the query has other words.
 func (r *searchRun) applyPhrases(ctx context.Context) error {
 	if r.query.Texts == nil {
 		return nil
 	}
 	quoted, rest := analysis.CutQuotes(analysis.Truncate(r.query.Text))
-	var list []phrase
-	for _, q := range quoted {
-		p := phrase{text: analysis.NewPhraseText(q).Text}
-		p.words = r.view.lookUp(phraseWords(q, r.view.languagesFor(r.query.Language)))
-		list = append(list, p)
-	}
-	if len(list) == 0 {
+	if len(quoted) == 0 {
 		return nil
 	}
-	if err := r.words.read(ctx, len(r.words.unread)); err != nil {
+
+	matches, known, err := r.matchPhrases(ctx, quoted)
+	if err != nil || !known {
 		return err
+	}
+
+	if analysis.CountWords(rest) >= minQuestionWords {
+		r.scorePhrases(matches, 1) // as much as one occurrence of a word
+		return nil
+	}
+
+	r.result.Plan.NoPhrase = len(matches) == 0
+	if len(matches) > 0 || !analysis.HasWords(rest) {
+		r.scorePhrases(matches, bm25K1+1) // the most that a word can score
+		r.allowOnly(matches)
+	}
+	return nil
+}
+
+// matchPhrases returns the allowed chunks that contain the most of the phrases. known is false if their texts
+// are unavailable.
+func (r *searchRun) matchPhrases(ctx context.Context, quoted []string) (matches []uint32, known bool, err error) {
+	var list []phrase
+	for _, q := range quoted {
+		list = append(list, phrase{
+			text:  analysis.NewPhraseText(q).Text,
+			words: r.view.lookUp(phraseWords(q, r.view.languagesFor(r.query.Language))),
+		})
+	}
+
+	// The candidates are chosen by their complete keyword scores.
+	if err := r.words.read(ctx, len(r.words.unread)); err != nil {
+		return nil, false, err
 	}
 	candidates := r.findPhraseCandidates(list)
+
 	texts, err := r.query.Texts(ctx, candidates.hits)
 	if err != nil || texts == nil && len(candidates.hits) > 0 {
-		return err
+		return nil, false, err
 	}
-	held := candidates.bestMatches(r.view, list, texts)
-	if len(held) == 0 {
-		r.result.Plan.NoPhrase = true
-		if analysis.HasWords(rest) {
-			return nil
-		}
-	}
-	r.allowOnly(held)
-	return nil
+	return candidates.bestMatches(r.view, list, texts), true, nil
 }
 
 // phraseWords returns the words that a text must contain to match a phrase. A compound counts as
@@ -168,20 +190,31 @@ func (a *phraseCandidates) bestMatches(v *View, list []phrase, texts []string) [
 	return out
 }
 
-// allowOnly restricts the search to chunks. Their phrase match scores like a query word, even if
-// the phrase consists of stop words.
+// scorePhrases scores a phrase match like a further query word, even if the phrase consists of stop words.
+// factor scales its IDF.
+func (r *searchRun) scorePhrases(matches []uint32, factor float64) {
+	if len(matches) == 0 {
+		return
+	}
+
+	weight := factor * idf(len(matches), r.view.population())
+	for _, c := range matches {
+		at := r.view.segmentAt(c)
+		local := c - r.view.segs[at].base
+		r.words.sums.add(at, local, local+1, float32(weight))
+	}
+	r.bound += weight
+}
+
+// allowOnly restricts the search to chunks.
 func (r *searchRun) allowOnly(chunks []uint32) {
 	for i := range r.view.segs {
 		r.allowed[i] = newBitmap(r.view.segs[i].seg.Chunks())
 	}
-	weight := idf(len(chunks), r.view.population()) * (bm25K1 + 1)
 	for _, c := range chunks {
 		at := r.view.segmentAt(c)
-		local := c - r.view.segs[at].base
-		r.allowed[at].set(local)
-		r.words.sums.add(at, local, local+1, float32(weight))
+		r.allowed[at].set(c - r.view.segs[at].base)
 	}
-	r.bound += weight
 	r.result.Plan.Allowed = len(chunks)
 }
 

@@ -77,6 +77,25 @@ func HasWords(text string) bool {
 	})
 }
 
+// CountWords returns about how many words text has. A path or a code counts as one, and so do two characters
+// of a script without spaces.
+func CountWords(text string) (n int) {
+	for field := range strings.FieldsSeq(text) {
+		dense := 0
+		t := Tokenizer{Emit: func(t Token) {
+			if t.Dense {
+				dense++
+			}
+		}}
+		t.Run(field)
+
+		if HasWords(field) {
+			n += max(1, dense/2)
+		}
+	}
+	return n
+}
+
 // PhraseText is a text normalised for phrase matching: lower case, without accents, and without
 // separators except between numbers. So hyphens and line breaks do not matter. Word boundaries are
 // kept in words, so that a word never matches a part of another.

@@ -1,0 +1,34 @@
+package search_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestAPhraseInAQuestionIsFavouredAndHidesNothing_N7(t *testing.T) {
+	const (
+		answer    = "the new warehouse in Eastfield opened its loading bays in March"
+		phrase    = "write day month year"
+		scattered = "year day write month"
+	)
+	v := texts(t, "en", answer, phrase, scattered, "lunch is at noon", "the bus is late")
+
+	for query, want := range map[string][]string{
+		`When did the new warehouse in Eastfield open its loading bays? Say "day month year"`: {answer, phrase, scattered},
+		`When did the new warehouse in Eastfield open its loading bays? Say "year day write"`: {answer, scattered, phrase},
+		`When did the new warehouse in Eastfield open? Say "31st of July"`:                    {answer},
+		`Eastfield warehouse "day month year"`:                                                {phrase},
+		`/var/log/eastfield/warehouse/new/bays.log "day month year"`:                          {phrase},
+	} {
+		res := find(t, v, reading(words(query)))
+
+		var got []string
+		for _, h := range res.Hits {
+			got = append(got, h.DocumentID)
+		}
+		if !slices.Equal(got, want) || res.Plan.NoPhrase {
+			t.Errorf("%s: found %s, no phrase %v", query, strings.Join(got, " | "), res.Plan.NoPhrase)
+		}
+	}
+}
