@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"math"
+	"slices"
 
 	"granary.dev/granary/internal/search/analysis"
 	"granary.dev/granary/internal/search/simd"
@@ -195,4 +196,22 @@ func (r *searchRun) prepareTerms(ctx context.Context) error {
 		r.result.Weights[r.terms[i].Word] = r.terms[i].idf
 	}
 	return nil
+}
+
+// analyze returns the query words, and saves them for the highlighter if it can reuse them.
+func (r *searchRun) analyze() []analysis.QueryTerm {
+	languages := r.view.languagesFor(r.query.Language)
+	words := r.addCorrections(analysis.AnalyzeQuery(r.query.Text, languages))
+	if len(languages) <= analysis.MaxTrackedLanguages {
+		r.result.words, r.result.languages = words, languages
+	}
+	return words
+}
+
+// languagesFor returns the languages in which a query is analysed.
+func (v *View) languagesFor(language string) []string {
+	if language == "" || slices.Contains(v.languages, language) {
+		return v.languages
+	}
+	return append(slices.Clone(v.languages), language)
 }

@@ -1,0 +1,97 @@
+package search
+
+import (
+	"cmp"
+	"slices"
+)
+
+// compare orders candidates by score, and breaks ties by position.
+func (r *searchRun) compare(a, b *candidate) int {
+	if a.score != b.score {
+		return cmp.Compare(b.score, a.score)
+	}
+	if a.promoted != b.promoted { // keyword scores are capped at 1
+		return int(flagIf(b.promoted, 1)) - int(flagIf(a.promoted, 1))
+	}
+	if a.bm25 != b.bm25 {
+		return cmp.Compare(b.bm25, a.bm25)
+	}
+	r.locate(a)
+	r.locate(b)
+	return chunkPosition{a.doc.id, a.chunk}.compare(chunkPosition{b.doc.id, b.chunk})
+}
+
+// sortCandidates returns all candidates, best first.
+func (r *searchRun) sortCandidates() []*candidate {
+	order := make([]*candidate, len(r.found))
+	for i := range r.found {
+		order[i] = &r.found[i]
+	}
+	slices.SortFunc(order, r.compare)
+	return order
+}
+
+// topCandidates returns the sorted candidates that can become hits: those down to the best chunk
+// of the TopN-th document. It does not sort the rest, because breaking ties requires looking up
+// documents.
+func (r *searchRun) topCandidates() []*candidate {
+	for n := max(2*r.query.TopN, coveringHits); n < len(r.found); n *= 2 {
+		top := newScoreHeap(n, 0)
+		for i := range r.found {
+			top.offer(float32(r.found[i].score))
+		}
+		front, seen, documents := make([]*candidate, 0, n+n/2), newChunkSet(r.query.TopN), 0
+		for i := range r.found {
+			if c := &r.found[i]; float32(c.score) >= top.floor() {
+				r.locate(c)
+				front = append(front, c)
+				if documents < r.query.TopN && seen.add(c.chunk-uint32(c.ordinal)) {
+					documents++
+				}
+			}
+		}
+		if documents == r.query.TopN {
+			slices.SortFunc(front, r.compare)
+			return front
+		}
+	}
+	return r.sortCandidates()
+}
+
+// buildHits turns the best of the sorted candidates into hits.
+func (r *searchRun) buildHits(order []*candidate) {
+	order = r.limitPerDocument(order)
+	if low := slices.IndexFunc(order, func(c *candidate) bool { return c.score < r.query.MinScore }); low >= 0 {
+		order = order[:low]
+	}
+	diversify(&r.result, r.query.Diversity, r.query.TopN, order, func(c *candidate) (string, uint32, float64) {
+		r.locate(c)
+		return c.doc.id, c.chunk, c.score
+	})
+	order = r.keepPlaces(order)
+	r.result.Hits = make([]Hit, 0, len(order))
+	for _, c := range order {
+		r.locate(c)
+		r.result.Hits = append(r.result.Hits, Hit{
+			DocumentID:    c.doc.id,
+			Version:       c.version,
+			Attempt:       c.doc.attempt,
+			chunk:         c.chunk,
+			Ordinal:       c.ordinal,
+			Page:          c.page,
+			Score:         c.score,
+			SoleMatch:     c.sole,
+			DocumentBoost: c.documentBoost,
+			Parts: Parts{
+				BM25:      c.bm25,
+				Keyword:   r.keywordScore(c),
+				Cosine:    float64(c.near.cosine),
+				HasVector: c.embedded,
+				Space:     c.near.space,
+				Window:    c.near.window,
+				Boost:     r.boosts[c.doc.id],
+				Document:  c.lift,
+			},
+		})
+	}
+}
