@@ -86,17 +86,18 @@ type Query struct {
 // Run answers the query. If another generation is promoted meanwhile, the search continues on that one.
 func (q *Query) Run(caller context.Context) (*granaryv1.SearchResponse, error) {
 	ctx, span := tracing.Start(caller, "kb_search")
-	q.span, q.stats.Trace = span, tracing.ID(ctx)
+	q.span = span
+	q.stats.Trace = tracing.ID(ctx)
+
 	reply, err := q.run(ctx)
 	for errors.Is(err, errSuperseded) {
-		next := q.index.successor.Load()
-		q.useIndex(next.ix, next.idx)
-		q.results, q.texts = nil, textSession{}
+		q.switchToSuccessor()
 		reply, err = q.run(ctx)
 	}
 	q.endSpan(reply, err)
+
 	switch {
-	case err != nil && caller.Err() != nil:
+	case err != nil && caller.Err() != nil: // whatever failed, the cause is that the caller has left
 		return nil, caller.Err()
 	case err != nil:
 		return nil, q.explainFailure(err)
@@ -105,7 +106,16 @@ func (q *Query) Run(caller context.Context) (*granaryv1.SearchResponse, error) {
 	return reply, nil
 }
 
-// run performs the steps of a search on one index.
+// switchToSuccessor points the query at the index of the promoted generation. The caches belong to the
+// previous one.
+func (q *Query) switchToSuccessor() {
+	next := q.index.successor.Load()
+	q.useIndex(next.ix, next.idx)
+	q.results = nil
+	q.texts = textSession{}
+}
+
+// run answers the query on one index, from a cache if it can.
 func (q *Query) run(ctx context.Context) (*granaryv1.SearchResponse, error) {
 	if q.overlay != nil {
 		defer q.overlay.Searches.Add(-1)
@@ -113,6 +123,9 @@ func (q *Query) run(ctx context.Context) (*granaryv1.SearchResponse, error) {
 			return nil, err
 		}
 	}
+
+	// Both steps precede the caches, because they change what is searched: the rate limit may turn the search
+	// into a keyword search, and a query that is still being typed gets its last word.
 	if err := q.takeVectorOperation(ctx); err != nil {
 		return nil, err
 	}
@@ -120,6 +133,7 @@ func (q *Query) run(ctx context.Context) (*granaryv1.SearchResponse, error) {
 		return nil, err
 	}
 
+	// This node's cache has whole results. The cache that all nodes share has only rankings.
 	key := q.cacheKey()
 	if out := q.fromResultCache(ctx, key); out != nil {
 		return out, nil
@@ -133,17 +147,31 @@ func (q *Query) run(ctx context.Context) (*granaryv1.SearchResponse, error) {
 		return nil, err
 	}
 	defer q.releaseSlot()
-	if err := q.correctTypos(ctx); err != nil {
+
+	res, out, err := q.searchUncached(ctx)
+	if err != nil {
 		return nil, err
+	}
+	q.shareRanking(shared, q.cacheResult(key, out, res, false))
+	return out, nil
+}
+
+// searchUncached performs the steps of a search, and returns the index's result with the response.
+func (q *Query) searchUncached(ctx context.Context) (search.Result, *granaryv1.SearchResponse, error) {
+	// Each step needs the one before it: the language is that of the corrected words, and decides how they
+	// are embedded.
+	if err := q.correctTypos(ctx); err != nil {
+		return search.Result{}, nil, err
 	}
 	q.detectLanguage()
 	vectors, err := q.embedQuery(ctx)
 	if err != nil {
-		return nil, err
+		return search.Result{}, nil, err
 	}
+
 	res, hits, err := q.retrieve(ctx, vectors, q.embedForRescoring(ctx))
 	if err != nil {
-		return nil, err
+		return search.Result{}, nil, err
 	}
 
 	q.signals = q.collectSignals(&res, hits)
@@ -151,36 +179,44 @@ func (q *Query) run(ctx context.Context) (*granaryv1.SearchResponse, error) {
 	if q.request.GetExplain() {
 		out.Explain = q.explain(res)
 	}
-	q.shareRanking(shared, q.cacheResult(key, out, res, false))
-	return out, nil
+	return res, out, nil
 }
 
 // indexQuery returns the query for the index. Typo correction uses it too, and so sees the same documents.
 func (q *Query) indexQuery(vectors []pipeline.QueryVector, rescoring []float32) search.Query {
 	sq := search.Query{
-		Text:            q.corrections.FixSlips(q.request.GetQuery()),
-		Corrections:     q.corrections,
-		Language:        q.language,
-		Filter:          q.filter,
-		Explain:         q.request.GetExplain(),
-		Mode:            q.mode(),
+		// The words.
+		Text:         q.corrections.FixSlips(q.request.GetQuery()),
+		Corrections:  q.corrections,
+		Language:     q.language,
+		Synonyms:     q.synonyms(),
+		IsCommonWord: q.searcher.isCommonWord,
+		Texts:        q.loadPassages,
+
+		// The vectors.
 		Vectors:         vectors,
 		RescoringVector: rescoring,
 		Calibrated:      q.isCalibrated(),
 		Local:           q.local,
+		External:        q.withPreviousVersions(q.externalVectorSearch()),
+
+		// The chunks that may be found.
+		Filter:    q.filter,
+		Selection: q.selection,
+
+		// The ranking.
+		Mode:            q.mode(),
 		Fusion:          fusionOf(q.config.Fusion),
 		KeywordWeight:   keywordWeight(q.config),
-		TopN:            q.searchDepth(),
-		Candidates:      q.config.Candidates,
-		MinScore:        q.config.MinScore,
-		Diversity:       q.config.Diversity,
-		Texts:           q.loadPassages,
-		External:        q.withPreviousVersions(q.externalVectorSearch()),
-		Synonyms:        q.synonyms(),
-		IsCommonWord:    q.searcher.isCommonWord,
-		Selection:       q.selection,
 		NoDocumentBoost: !q.config.DocumentBoost,
-		MaxPerDocument:  q.config.MaxPerDocument,
+		Diversity:       q.config.Diversity,
+		Candidates:      q.config.Candidates,
+
+		// The result.
+		TopN:           q.searchDepth(),
+		MinScore:       q.config.MinScore,
+		MaxPerDocument: q.config.MaxPerDocument,
+		Explain:        q.request.GetExplain(),
 	}
 	q.addPart(&sq)
 	return sq
@@ -195,16 +231,21 @@ func (q *Query) retrieve(
 ) (res search.Result, hits []*granaryv1.Hit, err error) {
 	sq := q.indexQuery(vectors, rescoring)
 	q.addBooster(&sq)
+
 	start := time.Now()
 	for attempt, replaced := 1, true; replaced && attempt <= maxAttempts; attempt++ {
 		if res, err = q.searchIndex(ctx, &sq); err != nil {
 			return res, nil, searchError(err)
 		}
 		q.stats.addScan(res.Plan)
+
+		// The hits of earlier pages go first, so that the reranker reads only new ones.
 		res.Hits = q.dropSeen(res.Hits)
 		if res.Hits, err = q.rerank(ctx, res, sq.Boost); err != nil {
 			return res, nil, err
 		}
+
+		// Loading the texts checks each hit against the committed documents again (INV8).
 		if hits, replaced, err = q.highlightHits(ctx, res); err != nil {
 			return res, nil, err
 		}
@@ -212,6 +253,8 @@ func (q *Query) retrieve(
 			return res, nil, errSuperseded
 		}
 	}
+
+	// An unloaded index no longer follows deletions, so its hits cannot be trusted.
 	if q.isDropped() {
 		return res, nil, grain.TryAgain(IndexRetry, "the index was unloaded during the search")
 	}
@@ -247,8 +290,14 @@ var errSuperseded = errors.New("retrieval: another generation was promoted")
 
 // useIndex points the query at an index, and at the embedding model of that index.
 func (q *Query) useIndex(ix *Index, idx *search.Index) {
-	q.index, q.vectorStore, q.model, q.config.Model = ix, ix.Vectors, q.searcher.Models.Named(ix.Model), ix.Model
-	q.wholeView, q.docs, q.isDropped = idx.View, ix.Docs.loader(), ix.Dropped.Load
+	q.index = ix
+	q.wholeView = idx.View
+	q.docs = ix.Docs.loader()
+	q.isDropped = ix.Dropped.Load
+
+	q.vectorStore = ix.Vectors
+	q.model = q.searcher.Models.Named(ix.Model)
+	q.config.Model = ix.Model
 }
 
 // mode returns the requested search mode, or keyword search after a fallback.

@@ -56,6 +56,7 @@ func (q *Query) rerank(ctx context.Context, res search.Result, boost search.Boos
 	if !q.usesReranker() || len(found) < 2 || q.rerankFailed {
 		return found[:best], nil
 	}
+
 	start := time.Now()
 	depth, weight := RerankBlend(q.searcher.Reranker, q.config.TopN)
 	texts, err := q.loadPassages(ctx, found[:min(depth, len(found))])
@@ -67,6 +68,7 @@ func (q *Query) rerank(ctx context.Context, res search.Result, boost search.Boos
 			texts[i] = "-"
 		}
 	}
+
 	scores, err := q.searcher.Reranker.Scores(ctx, q.text(), texts)
 	q.recordStep("rerank", time.Since(start), fmt.Sprintf("%d chunks", len(texts)))
 	switch {
@@ -76,6 +78,7 @@ func (q *Query) rerank(ctx context.Context, res search.Result, boost search.Boos
 		q.rerankFailed = true
 		return found[:best], nil
 	}
+
 	for i := range found {
 		h := &found[i]
 		blend := Blend{
@@ -86,12 +89,16 @@ func (q *Query) rerank(ctx context.Context, res search.Result, boost search.Boos
 		}
 		h.Score, h.DocumentBoost = blend.With(scores, i)
 	}
+
+	// The new scores have undone the rules that the index applied last, so those apply again in their order.
 	promoteSoleMatch(found)
 	reboost(found, boost)
+
 	first := found[0]
 	slices.SortStableFunc(found, func(a, b search.Hit) int { return cmp.Compare(b.Score, a.Score) })
 	changed := found[0].DocumentID != first.DocumentID || found[0].Ordinal != first.Ordinal
 	q.searcher.rerankCounters.add(q.scope, q.kbID, changed, time.Since(start))
+
 	res.Diversify(found, q.config.Diversity)
 	search.KeepPlaces(found, func(h search.Hit) search.RankedHit {
 		return search.RankedHit{Document: h.DocumentID, Score: h.Score, DocumentBoost: h.DocumentBoost}

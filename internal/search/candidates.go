@@ -7,22 +7,41 @@ import (
 
 // candidate is a chunk with both its exact scores.
 type candidate struct {
-	chunk         uint32
-	bm25          float64
+	chunk    uint32
+	bm25     float64
+	near     neighbor
+	embedded bool // near is real, not an estimate
+
+	score    float64
+	promoted bool // by a rule that overrides scores
+	sole     bool // see [Hit.SoleMatch]
+
+	// The document boost.
 	implied       float64 // added to bm25 for the words that name its document
 	lift          float64 // see [Parts.Document]
-	near          neighbor
-	embedded      bool // near is real, not an estimate
-	score         float64
-	documentBoost float64  // see [Hit.DocumentBoost]
-	promoted      bool     // by a rule that overrides scores
-	sole          bool     // see [Hit.SoleMatch]
-	doc           *docMeta // set by locate, as are version, ordinal and page
-	version       int64
-	ordinal       int
-	page          int
-	wordRank      int
-	vectorRank    int
+	documentBoost float64 // see [Hit.DocumentBoost]
+
+	// The place of the chunk, once [searchRun.locate] has looked it up.
+	doc     *docMeta
+	version int64
+	ordinal int
+	page    int
+
+	// The ranks in reciprocal rank fusion.
+	wordRank   int
+	vectorRank int
+}
+
+// selectiveFilter is by how much a filter must reduce the chunks, so that testing each posting against it costs
+// less than the scores that this saves.
+const selectiveFilter = 8
+
+// prepareWordScores sets up the BM25 scores. Posting lists are read only when they are needed.
+func (r *searchRun) prepareWordScores(sums *accumulator) {
+	r.words = r.view.scoreWords(r.terms, sums, r.averageLength(), r.lengthNormalization())
+	if plan := &r.result.Plan; plan.Allowed < plan.Chunks/selectiveFilter {
+		r.words.only = slices.Clone(r.allowed)
+	}
 }
 
 // searchKeywords returns the keyword candidates.
@@ -33,24 +52,31 @@ func (r *searchRun) searchKeywords(ctx context.Context) ([]scoredChunk, error) {
 	if err := r.applyPhrases(ctx); err != nil {
 		return nil, err
 	}
+
 	words, err := r.bestByWords(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return r.addRowMatches(ctx, r.addTitleMatches(r.addSoleMatch(words)))
+
+	// The chunks that a rule will promote must be candidates, however low their scores are.
+	words = r.addSoleMatch(words)
+	words = r.addTitleMatches(words)
+	return r.addRowMatches(ctx, words)
 }
 
-// bestByWords returns the best chunks by BM25. In keyword mode, no hit ranks below the best chunks
-// of TopN documents, so a few candidates are usually enough.
+// bestByWords returns the best chunks by BM25. The fewer it asks for, the more postings are skipped.
 func (r *searchRun) bestByWords(ctx context.Context) ([]scoredChunk, error) {
 	q := &r.query
-	if q.Boost != nil || q.MaxPerDocument > 0 {
+	anyMayRise := q.Mode != ModeKeyword || q.Boost != nil || q.MaxPerDocument > 0
+	if anyMayRise {
 		return r.words.best(ctx, r.allowed, q.Candidates)
 	}
-	if q.Mode == ModeKeyword && q.Diversity == 0 {
+	if q.Diversity == 0 {
 		return r.words.best(ctx, r.allowed, q.TopN)
 	}
-	if few := candidatesPerHit * q.TopN; q.Mode == ModeKeyword && !q.Explain && 2*few <= q.Candidates {
+
+	// Diversity never demotes the best chunk of a document, so candidates from TopN documents are enough.
+	if few := candidatesPerHit * q.TopN; !q.Explain && 2*few <= q.Candidates {
 		best, err := r.words.best(ctx, r.allowed, few)
 		if err != nil || len(best) < few || r.view.countDocuments(best, q.TopN) == q.TopN {
 			return best, err
@@ -76,15 +102,18 @@ func (v *View) countDocuments(chunks []scoredChunk, most int) (n int) {
 // searchVectors returns the nearest chunks.
 func (r *searchRun) searchVectors(ctx context.Context, words []scoredChunk) ([]neighbor, error) {
 	plan := &r.result.Plan
-	plan.Exact, plan.Why = true, "words only"
 	if r.query.Mode == ModeKeyword || len(r.query.Vectors) == 0 {
+		plan.Exact = true
+		plan.Why = "words only"
 		return nil, nil
 	}
+
 	if r.query.External != nil {
-		plan.Exact, plan.Why = false, "vectors searched outside of the index, hits of committed versions kept"
+		plan.Why = "vectors searched outside of the index, hits of committed versions kept"
 		r.external = make(map[uint32]neighbor)
 		return r.searchExternal(ctx, r.allowed, words, plan.Allowed < plan.Chunks)
 	}
+
 	r.scan = r.view.newScan(r.query.Vectors, r.allowed)
 	near, err := r.scan.run(ctx, r.query.Candidates, r.query.TopN)
 	if err != nil {
@@ -94,12 +123,34 @@ func (r *searchRun) searchVectors(ctx context.Context, words []scoredChunk) ([]n
 	return near, nil
 }
 
+// widenCandidates adds the chunks that may become hits although they are not among the best of either list.
+func (r *searchRun) widenCandidates(
+	ctx context.Context,
+	words []scoredChunk,
+	near []neighbor,
+) (_ []scoredChunk, _ []neighbor, err error) {
+	if words, near, err = r.addOtherDocuments(ctx, words, near); err != nil {
+		return nil, nil, err
+	}
+	if words, near, err = r.addMatchedDocuments(ctx, words, near); err != nil {
+		return nil, nil, err
+	}
+	if words, near, err = r.refillCandidates(ctx, words, near); err != nil {
+		return nil, nil, err
+	}
+
+	near, err = r.addInterimNeighbors(ctx, near)
+	return words, near, err
+}
+
 // mergeCandidates joins both lists and computes the score that each candidate lacks.
 func (r *searchRun) mergeCandidates(words []scoredChunk, near []neighbor) {
 	plan := &r.result.Plan
-	plan.KeywordCandidates, plan.VectorCandidates = len(words), len(near)
+	plan.KeywordCandidates = len(words)
+	plan.VectorCandidates = len(near)
 	plan.Postings = r.words.postings
 	r.found = slices.Grow(r.found, len(words)+len(near))
+
 	seen := newChunkSet(len(near))
 	for _, n := range near {
 		seen.add(n.chunk)
@@ -110,31 +161,39 @@ func (r *searchRun) mergeCandidates(words []scoredChunk, near []neighbor) {
 			embedded: true,
 		})
 	}
+
+	searchedVectors := r.scan != nil || r.external != nil
 	for i, w := range words {
+		// The vectors of keyword candidates lie anywhere in memory.
 		if next := i + prefetchDistance; r.scan != nil && next < len(words) {
 			r.scan.prefetch(r.view, words[next].chunk)
 		}
 		if seen.has(w.chunk) {
 			continue
 		}
+
 		c := candidate{chunk: w.chunk, bm25: float64(w.score)}
-		if r.scan != nil {
-			c.near, c.embedded = r.scan.cosine(r.view, w.chunk)
-		} else {
-			c.near, c.embedded = r.external[w.chunk]
-		}
-		if !c.embedded && r.interim != nil {
-			c.near, c.embedded = r.interim.cosine(r.view, w.chunk)
-		}
-		if !c.embedded {
+		c.near, c.embedded = r.cosineOf(w.chunk)
+		if searchedVectors && !c.embedded {
 			plan.Pending++
 		}
 		r.found = append(r.found, c)
 	}
-	if r.scan == nil && r.external == nil {
-		plan.Pending = 0
-	}
 	r.result.Candidates = len(r.found)
+}
+
+// cosineOf compares a chunk with the query. It returns false if they have no vectors in a common space.
+func (r *searchRun) cosineOf(chunk uint32) (near neighbor, ok bool) {
+	if r.scan != nil {
+		near, ok = r.scan.cosine(r.view, chunk)
+	} else {
+		near, ok = r.external[chunk]
+	}
+
+	if !ok && r.interim != nil {
+		return r.interim.cosine(r.view, chunk)
+	}
+	return near, ok
 }
 
 // locate resolves a candidate's document, unless it is already known.
@@ -142,8 +201,11 @@ func (r *searchRun) locate(c *candidate) {
 	if c.doc != nil {
 		return
 	}
+
 	s := r.view.segmentOf(c.chunk)
 	doc := s.seg.docOf(c.chunk - s.base)
-	c.doc, c.version, c.page = &s.seg.docs[doc], s.seg.descs[doc].Load().version, int(s.seg.page(c.chunk-s.base))
+	c.doc = &s.seg.docs[doc]
+	c.version = s.seg.descs[doc].Load().version
+	c.page = int(s.seg.page(c.chunk - s.base))
 	c.ordinal = int(c.chunk - s.base - s.seg.docStart[doc])
 }

@@ -32,12 +32,18 @@ func (r *searchRun) fuse() {
 			r.fuseRanks()
 			return
 		}
-		w := r.keywordWeight()
-		r.result.Plan.KeywordWeight = w
-		for i := range r.found {
-			c := &r.found[i]
-			c.score = w*r.keywordScore(c) + (1-w)*r.similarity(c)
-		}
+		r.fuseScores()
+	}
+}
+
+// fuseScores applies convex fusion: a weighted mean of the keyword score and the similarity.
+func (r *searchRun) fuseScores() {
+	w := r.keywordWeight()
+	r.result.Plan.KeywordWeight = w
+
+	for i := range r.found {
+		c := &r.found[i]
+		c.score = w*r.keywordScore(c) + (1-w)*r.similarity(c)
 	}
 }
 
@@ -47,7 +53,8 @@ const (
 	strongKeywordScore = 0.4 // most of a short query
 )
 
-// namedKeywordWeight is the most for a query that names a long document: a rare name does not make its other words reliable.
+// namedKeywordWeight is the most for a query that names a long document: a rare name does not make its other
+// words reliable.
 const namedKeywordWeight = 0.7
 
 // keywordWeight returns the weight of the keyword score in convex fusion. Unless the query sets
@@ -57,17 +64,22 @@ func (r *searchRun) keywordWeight() float64 {
 	if r.query.KeywordWeight != nil {
 		return *r.query.KeywordWeight
 	}
-	local, localShare := r.localKeywordWeight()
+
 	best := r.bestKeywordScore()
-	share := 0.0
+	coverage := 0.0
 	if r.bound > 0 {
-		share = min(1, best/r.bound)
+		coverage = min(1, best/r.bound)
 	}
-	e := max(best/strongBM25, share/strongKeywordScore)
-	w := e * e / (1 + e*e)
-	w -= r.result.matches.lift * max(0, w-namedKeywordWeight)
-	return localShare*local + (1-localShare)*w
+	weight := saturate(max(best/strongBM25, coverage/strongKeywordScore))
+	weight -= r.result.matches.lift * max(0, weight-namedKeywordWeight)
+
+	// While a local model replaces interim vectors, its weight takes over gradually.
+	localWeight, localShare := r.localKeywordWeight()
+	return localShare*localWeight + (1-localShare)*weight
 }
+
+// saturate maps a strength to 0..1 along an S-curve. A strength of 1 gives one half.
+func saturate(strength float64) float64 { return strength * strength / (1 + strength*strength) }
 
 // bestKeywordScore returns the highest BM25 score of any candidate. Here a word in the document's
 // name counts as much as one in its text: a user who names a file wants that file, whatever it
@@ -76,6 +88,7 @@ func (r *searchRun) bestKeywordScore() float64 {
 	if shared, ok := r.sharedBestScores(); ok {
 		return shared[0]
 	}
+
 	names := r.nameScores()
 	best := 0.0
 	for i := range r.found {
@@ -121,6 +134,7 @@ func (r *searchRun) estimateMissingCosines() {
 			}
 		}
 	}
+
 	guess := 0.0
 	switch {
 	case n > 0:
@@ -128,6 +142,7 @@ func (r *searchRun) estimateMissingCosines() {
 	case known:
 		guess = lowest
 	}
+
 	for i := range r.found {
 		if c := &r.found[i]; !c.embedded {
 			c.near.cosine = float32(guess)
@@ -143,6 +158,7 @@ func (r *searchRun) fuseRanks() {
 	for i, c := range r.sortCandidates() {
 		c.wordRank = i + 1
 	}
+
 	for i := range r.found {
 		r.found[i].score = r.similarity(&r.found[i])
 	}
@@ -150,6 +166,7 @@ func (r *searchRun) fuseRanks() {
 	for i, c := range order {
 		c.vectorRank = i + 1
 	}
+
 	w := DefaultKeywordWeight
 	if r.query.KeywordWeight != nil {
 		w = *r.query.KeywordWeight

@@ -16,6 +16,7 @@ func (r *searchRun) compare(a, b *candidate) int {
 	if a.bm25 != b.bm25 {
 		return cmp.Compare(b.bm25, a.bm25)
 	}
+
 	r.locate(a)
 	r.locate(b)
 	return chunkPosition{a.doc.id, a.chunk}.compare(chunkPosition{b.doc.id, b.chunk})
@@ -35,22 +36,27 @@ func (r *searchRun) sortCandidates() []*candidate {
 // of the TopN-th document. It does not sort the rest, because breaking ties requires looking up
 // documents.
 func (r *searchRun) topCandidates() []*candidate {
-	for n := max(2*r.query.TopN, coveringHits); n < len(r.found); n *= 2 {
+	topN := r.query.TopN
+	for n := max(2*topN, coveringHits); n < len(r.found); n *= 2 {
 		top := newScoreHeap(n, 0)
 		for i := range r.found {
 			top.offer(float32(r.found[i].score))
 		}
-		front, seen, documents := make([]*candidate, 0, n+n/2), newChunkSet(r.query.TopN), 0
+
+		front := make([]*candidate, 0, n+n/2) // with room for ties
+		seen := newChunkSet(topN)
+		documents := 0
 		for i := range r.found {
 			if c := &r.found[i]; float32(c.score) >= top.floor() {
 				r.locate(c)
 				front = append(front, c)
-				if documents < r.query.TopN && seen.add(c.chunk-uint32(c.ordinal)) {
+				if documents < topN && seen.add(c.chunk-uint32(c.ordinal)) {
 					documents++
 				}
 			}
 		}
-		if documents == r.query.TopN {
+
+		if documents == topN {
 			slices.SortFunc(front, r.compare)
 			return front
 		}
@@ -64,11 +70,13 @@ func (r *searchRun) buildHits(order []*candidate) {
 	if low := slices.IndexFunc(order, func(c *candidate) bool { return c.score < r.query.MinScore }); low >= 0 {
 		order = order[:low]
 	}
+
 	diversify(&r.result, r.query.Diversity, r.query.TopN, order, func(c *candidate) (string, uint32, float64) {
 		r.locate(c)
 		return c.doc.id, c.chunk, c.score
 	})
 	order = r.keepPlaces(order)
+
 	r.result.Hits = make([]Hit, 0, len(order))
 	for _, c := range order {
 		r.locate(c)

@@ -181,15 +181,19 @@ func (r *searchRun) prepareTerms(ctx context.Context) error {
 	if r.query.Mode == ModeVector {
 		return nil
 	}
+
 	terms, err := r.expand(ctx, r.analyze())
 	if err != nil {
 		return err
 	}
+
+	// Documents are matched by the frequencies in this view, so the shared ones are applied afterwards.
 	r.result.matches = r.matchDocuments(terms)
 	terms = r.useCorpus(terms)
 	if r.query.Mode == ModeHybrid && r.query.Calibrated {
 		r.typed = typedWords(terms)
 	}
+
 	r.terms, r.bound = weighTerms(terms, r.result.matches.lift)
 	r.result.Weights = make(map[string]float64, len(r.terms))
 	for i := range r.terms {

@@ -80,6 +80,7 @@ func (r *searchRun) localKeywordWeight() (weight, share float64) {
 	if r.query.Local.Scale == (pipeline.CosineScale{}) {
 		return 0, 0
 	}
+
 	local, embedded := 0, 0
 	for i := range r.found {
 		if c := &r.found[i]; c.embedded {
@@ -89,16 +90,15 @@ func (r *searchRun) localKeywordWeight() (weight, share float64) {
 			}
 		}
 	}
-	e := 0.0
+
+	lead := 0.0
 	if best := r.bestDocuments(); r.bound > 0 {
-		k := func(i int) float64 { return min(1, best[i]/r.bound) }
-		e = max((k(0)-k(1))/leadOverSecond, best[0]*(k(0)-k(4))/leadOverFifth)
+		score := func(rank int) float64 { return min(1, best[rank]/r.bound) }
+		lead = max((score(0)-score(1))/leadOverSecond, best[0]*(score(0)-score(4))/leadOverFifth)
 	}
-	return minLocalKeywordWeight + (maxLocalKeywordWeight-minLocalKeywordWeight)*e*e/(1+e*e), float64(
-		local,
-	) / float64(
-		max(1, embedded),
-	)
+
+	weight = minLocalKeywordWeight + (maxLocalKeywordWeight-minLocalKeywordWeight)*saturate(lead)
+	return weight, float64(local) / float64(max(1, embedded))
 }
 
 // bestDocuments returns the BM25 scores of the five best documents among the candidates, highest

@@ -40,6 +40,7 @@ func (v *View) profileWords(terms []wordTerm) []profileWord {
 			years = append(years, w)
 		}
 	}
+
 	words := make([]profileWord, len(terms))
 	buffer, labels := make([]profileEntry, 0, profile.MaxDocuments+1), make([]uint64, 0, 4*len(terms))
 	for i := range terms {
@@ -51,6 +52,7 @@ func (v *View) profileWords(terms []wordTerm) []profileWord {
 		if w.common = counted < 0; w.common {
 			continue
 		}
+
 		w.docs, buffer = slices.Clip(buffer), buffer[len(buffer):]
 		for _, e := range w.docs {
 			w.Inside += int64(e.chunks)
@@ -71,6 +73,8 @@ func (v *View) appendProfileEntries(to []profileEntry, w *profileWord) (_ []prof
 		to = append(to, profileEntry{docRef{seg, doc}, chunks})
 		return len(to) <= profile.MaxDocuments
 	}
+
+	// The word may be in a name, in an opening, or in a date or metadata.
 	records := v.profilesRecords()
 	for _, n := range w.term.named {
 		if !records && v.segs[n.seg].seg.isRecord(n.doc) {
@@ -90,8 +94,8 @@ func (v *View) appendProfileEntries(to []profileEntry, w *profileWord) (_ []prof
 		}
 		for _, o := range openings {
 			dead := v.segs[l.seg].deadDocs.has(o.doc)
-			if !dead ||
-				!v.restricted { // the frequency includes replaced versions, which must not count as other documents
+			// The frequency includes replaced versions, which must not count as other documents.
+			if !dead || !v.restricted {
 				counted += int(o.chunks)
 			}
 			if !dead && !add(l.seg, o.doc, int(o.chunks)) {
@@ -104,6 +108,7 @@ func (v *View) appendProfileEntries(to []profileEntry, w *profileWord) (_ []prof
 			return to, -1
 		}
 	}
+
 	if sorted { // as for most words, which are only in openings
 		return to, counted
 	}

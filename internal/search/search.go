@@ -3,7 +3,6 @@ package search
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"granary.dev/granary/internal/search/analysis"
@@ -17,6 +16,7 @@ func (v *View) Search(ctx context.Context, q Query) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+
 	r := searchRun{view: v, query: q}
 	if err := r.execute(ctx); err != nil {
 		return Result{}, fmt.Errorf("search: %w", err)
@@ -36,7 +36,7 @@ type searchRun struct {
 	allowed  []bitmap // per segment; nil: all chunks
 	terms    []wordTerm
 	typed    []wordTerm // see [typedWords]
-	bound    float64
+	bound    float64    // the BM25 score that counts as a keyword score of 1
 	words    *wordScores
 	scan     *scan               // nil: no vector search, or an external one
 	interim  *scan               // of the interim vectors; nil: there are none
@@ -59,64 +59,71 @@ type searchRun struct {
 func (r *searchRun) execute(ctx context.Context) error {
 	sums := r.view.acquireAccumulator()
 	r.found = sums.found
+
 	err := r.runSteps(ctx, sums)
+
 	clear(r.found) // they point into segments
 	sums.found = r.found[:0]
 	sums.release()
 	return err
 }
 
+// runSteps selects the allowed chunks, finds candidates by keywords and by vectors, and ranks them.
 func (r *searchRun) runSteps(ctx context.Context, sums *accumulator) error {
-	v, plan := r.view, &r.result.Plan
-	r.result.Revision, r.result.view, r.result.scale = v.revision, v, r.query.Local.Scale
+	r.result.Revision = r.view.revision
+	r.result.view = r.view
+	r.result.scale = r.query.Local.Scale
+
+	plan := &r.result.Plan
 	plan.Kernel = simd.Name()
-	plan.Segments = len(v.segs)
-	clock := time.Now()
-	step := func(d *time.Duration) {
-		now := time.Now()
-		*d, clock = now.Sub(clock), now
-	}
+	plan.Segments = len(r.view.segs)
+	clock := stopwatch{last: time.Now()}
+
 	if err := r.selectChunks(ctx); err != nil {
 		return err
 	}
-	step(&plan.FilterTime)
+	plan.FilterTime = clock.lap()
+
 	if err := r.prepareTerms(ctx); err != nil {
 		return err
 	}
-	step(&plan.AnalyzeTime)
-	r.words = v.scoreWords(r.terms, sums, r.averageLength(), r.lengthNormalization())
-	if plan.Allowed < plan.Chunks/8 { // with more, the test costs more than the scores that it saves
-		r.words.only = slices.Clone(r.allowed)
-	}
+	plan.AnalyzeTime = clock.lap()
+
+	// Keywords come first, because a quoted phrase may narrow the chunks that the vector search reads.
+	r.prepareWordScores(sums)
 	words, err := r.searchKeywords(ctx)
 	if err != nil {
 		return err
 	}
-	step(&plan.KeywordTime)
+	plan.KeywordTime = clock.lap()
+
 	near, err := r.searchVectors(ctx, words)
 	if err != nil {
 		return err
 	}
-	step(&plan.VectorTime)
-	found, near, err := r.addOtherDocuments(ctx, words, near)
-	if err == nil {
-		found, near, err = r.addMatchedDocuments(ctx, found, near)
-	}
-	if err == nil {
-		found, near, err = r.refillCandidates(ctx, found, near)
-	}
-	if err == nil {
-		near, err = r.addInterimNeighbors(ctx, near)
-	}
+	plan.VectorTime = clock.lap()
+
+	words, near, err = r.widenCandidates(ctx, words, near)
 	if err != nil {
 		return err
 	}
 	r.resolveMode()
-	r.mergeCandidates(found, near)
+	r.mergeCandidates(words, near)
 	r.rank()
-	step(&plan.FuseTime)
+	plan.FuseTime = clock.lap()
+
 	r.explain()
 	return nil
+}
+
+// stopwatch times consecutive steps.
+type stopwatch struct{ last time.Time }
+
+// lap returns the time since the previous lap.
+func (s *stopwatch) lap() time.Duration {
+	start := s.last
+	s.last = time.Now()
+	return s.last.Sub(start)
 }
 
 // rank scores the candidates and picks the hits.
@@ -126,12 +133,17 @@ func (r *searchRun) rank() {
 		r.best = best[:]
 		return
 	}
+
+	// These steps adjust the keyword scores and the cosines, so they precede fusion.
 	r.markMatchedDocuments()
 	r.applyRescoringModel()
 	r.fuse()
+
+	// An exact match overrides the document boost, and the caller's boost applies on top of both.
 	r.liftMatchedDocuments()
 	r.promoteExactMatches()
 	r.boost()
+
 	order := r.topCandidates()
 	r.result.LowConfidence = r.isLowConfidence(order)
 	r.buildHits(order)
@@ -141,30 +153,41 @@ func (r *searchRun) rank() {
 func (r *searchRun) resolveMode() {
 	plan := &r.result.Plan
 	plan.Mode = r.query.Mode
-	noVectors := ""
-	switch {
-	case len(r.query.Vectors) == 0:
-		noVectors = ReasonNoQueryVectors
-	case r.interim != nil:
-	case r.scan != nil && len(r.scan.sources) == 0, r.external != nil && len(r.external) == 0 && plan.Allowed > 0:
-		noVectors = ReasonNoVectors
+	if plan.Mode == ModeKeyword {
+		return
 	}
+
+	plan.Reason = r.missingVectorsReason()
 	switch {
-	case r.query.Mode == ModeKeyword:
-	case noVectors != "":
-		plan.Reason = noVectors
-		if r.query.Mode == ModeHybrid {
-			plan.Mode = ModeKeyword
-		}
-	case r.query.Mode == ModeHybrid && len(r.terms) == 0:
-		plan.Mode, plan.Reason = ModeVector, ReasonNoWords
+	case plan.Mode != ModeHybrid: // a semantic search has nothing to fall back on
+	case plan.Reason != "":
+		plan.Mode = ModeKeyword
+	case len(r.terms) == 0:
+		plan.Mode = ModeVector
+		plan.Reason = ReasonNoWords
 	}
 }
 
+// missingVectorsReason returns why there were no vectors to compare, or "".
+func (r *searchRun) missingVectorsReason() string {
+	if len(r.query.Vectors) == 0 {
+		return ReasonNoQueryVectors
+	}
+
+	noneInIndex := r.scan != nil && len(r.scan.sources) == 0
+	noneInStore := r.external != nil && len(r.external) == 0 && r.result.Plan.Allowed > 0
+	if r.interim == nil && (noneInIndex || noneInStore) {
+		return ReasonNoVectors
+	}
+	return ""
+}
+
+// explain lists the query words and the identifiers among them in the plan, if the query asks for that.
 func (r *searchRun) explain() {
 	if !r.query.Explain {
 		return
 	}
+
 	for i := range r.terms {
 		t := &r.terms[i]
 		plan := TermPlan{Word: t.Word, Chunks: t.df, IDF: t.idf}
