@@ -78,8 +78,8 @@ demo: build ## Ingest the Go documentation on this machine, search it, and print
 	$(GO) run ./cmd/dev/demo -granary ./bin/granary
 
 .PHONY: relevance
-relevance: build ## Measure search relevance on the public data sets in the folder SETS
-	$(GO) run ./cmd/dev/relevance -granary ./bin/granary $(RELEVANCEFLAGS) "$(SETS)"
+relevance: build ## Compare search with plain BM25 on the public data sets in the folder SETS
+	$(GO) run ./cmd/dev/relevance -granary ./bin/granary -data build/relevance $(RELEVANCEFLAGS) "$(SETS)"
 
 .PHONY: bench
 bench: ## Run the benchmarks, each compared with a peer or a goal (BENCH_ONLY, BENCH_LARGE)

@@ -11,135 +11,110 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
-	"strings"
+	"regexp"
 	"time"
 
 	"granary.dev/granary/cmd/dev/internal/devserver"
 )
 
-// addWithin bounds how long the documents of all sets take, however slow the machine.
-const addWithin = 6 * time.Hour
+// ingestTimeout bounds how long the documents of all sets take, however slow the machine.
+const ingestTimeout = 6 * time.Hour
+
+const usage = "usage: make relevance SETS=FOLDER, or relevance [flags] FOLDER; " +
+	"docs/relevance.md says what the folder holds"
 
 type options struct {
-	granary string
-	data    string
-	config  string
-	folder  string
-	half    string
-	doubt   bool
+	granary     string
+	data        string
+	config      string
+	folder      string
+	measurement string
+	selection   selection
+}
+
+// measurement asks the questions of the sets, and prints its tables.
+type measurement func(ctx context.Context, out io.Writer, c *devserver.Client, sets []*set) error
+
+// measurements are the values of the flag -measure.
+var measurements = map[string]measurement{
+	"ranking":    measureRanking,
+	"boost":      measureBoost,
+	"reranker":   measureReranker,
+	"typos":      measureTypos,
+	"confidence": measureConfidence,
 }
 
 func main() {
-	var o options
-	flag.StringVar(&o.granary, "granary", "./bin/granary", "the granary binary to run")
-	flag.StringVar(&o.data, "data", "",
-		"data folder of the server, kept afterwards: the next run adds only what is new (default a temporary one)")
-	flag.StringVar(&o.config, "config", "", "configuration file of the server")
-	flag.StringVar(&o.half, "half", "",
-		"ask half of the questions: the half to tune on, or the half to report (tune, report; default both)")
-	flag.BoolVar(&o.doubt, "doubt", false, "measure how often searches are doubtful, instead of their ranking")
-	flag.Parse()
-	o.folder = flag.Arg(0)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	err := run(ctx, o)
+	err := run(ctx, parseFlags())
 	stop()
+
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "relevance:", err)
 		os.Exit(1)
 	}
 }
 
+func parseFlags() (o options) {
+	flag.StringVar(&o.granary, "granary", "./bin/granary", "the granary binary to run")
+	flag.StringVar(
+		&o.data,
+		"data",
+		"",
+		"data folder of the server, which keeps the embeddings (default a temporary one)",
+	)
+	flag.StringVar(&o.config, "config", "", "configuration file of the server")
+	flag.StringVar(&o.measurement, "measure", "ranking", "ranking, boost, reranker, typos or confidence")
+	flag.StringVar(&o.selection.half, "half", "", "use half of the suite's sets: tune or report (default both)")
+	flag.IntVar(&o.selection.maxQuestions, "questions", 400, "maximum number of questions of a set, evenly spaced")
+	flag.Func("sets", "use only the sets whose names match this regular expression", func(pattern string) (err error) {
+		o.selection.names, err = regexp.Compile(pattern)
+		return err
+	})
+	flag.Parse()
+
+	o.folder = flag.Arg(0)
+	return o
+}
+
 func run(ctx context.Context, o options) error {
 	if o.folder == "" || flag.NArg() > 1 {
-		return errors.New(
-			"usage: relevance [-granary BIN] [-data DIR] [-config FILE] [-half tune|report] [-doubt] FOLDER, or make relevance SETS=FOLDER; docs/relevance.md says what the folder holds",
-		)
+		return errors.New(usage)
 	}
-	sets, err := readSets(o.folder)
-	if err == nil {
-		err = keepHalf(sets, o.half)
+	measure, ok := measurements[o.measurement]
+	if !ok {
+		return fmt.Errorf("-measure must be ranking, boost, reranker, typos or confidence, not %q", o.measurement)
 	}
+
+	sets, err := readSets(o.folder, o.selection, os.Stderr)
 	if err != nil {
 		return err
 	}
-	return devserver.Run(
-		ctx,
-		o.granary,
-		o.data,
-		[]string{"--config", o.config, "--tier", "unlimited"},
-		func(c *devserver.Client) error {
-			return measure(ctx, c, sets, o.doubt)
-		},
-	)
-}
 
-func measure(ctx context.Context, c *devserver.Client, sets []*set, doubt bool) error {
-	if err := ingest(ctx, c, sets); err != nil {
-		return err
-	}
-	tables := []table{rankingTable(), lookAlikeTable(), wordListTable()}
-	if doubt {
-		tables = []table{doubtTable(sets)}
-	}
-	for _, t := range tables {
-		if err := t.print(ctx, c, sets); err != nil {
+	flags := []string{"--config", o.config, "--tier", "unlimited"}
+	return devserver.Run(ctx, o.granary, o.data, flags, func(c *devserver.Client) error {
+		if err := ingest(ctx, c, sets); err != nil {
 			return err
 		}
-	}
-	return nil
+		return measure(ctx, os.Stdout, c, sets)
+	})
 }
 
 // ingest adds the documents of all sets, and waits for their final vectors.
 func ingest(ctx context.Context, c *devserver.Client, sets []*set) error {
-	ctx, cancel := context.WithTimeout(ctx, addWithin)
+	ctx, cancel := context.WithTimeout(ctx, ingestTimeout)
 	defer cancel()
+
 	for _, s := range sets {
 		fmt.Fprintf(os.Stderr, "%s: ", s.name)
 		if err := c.Add(ctx, os.Stderr, s.knowledgeBase(), s.files()); err != nil {
 			return fmt.Errorf("%s: %w", s.name, err)
 		}
 	}
+
 	fmt.Fprintln(os.Stderr, "waiting for background embedding")
 	return settle(ctx, c, sets)
-}
-
-// table is one measurement, with a row for each set that it applies to. Cells are separated by " | ".
-type table struct {
-	head    string
-	applies func(*set) bool
-	row     func(context.Context, *devserver.Client, *set) (string, error)
-}
-
-func (t table) print(ctx context.Context, c *devserver.Client, sets []*set) error {
-	head := fmt.Sprintf("\n| set | documents | %s |\n|%s\n",
-		t.head, strings.Repeat("---|", 3+strings.Count(t.head, "|")))
-	for _, s := range sets {
-		if !t.applies(s) {
-			continue
-		}
-		row, err := t.row(ctx, c, s)
-		if err != nil {
-			return fmt.Errorf("%s: %w", s.name, err)
-		}
-		fmt.Printf("%s| %s | %d | %s |\n", head, s.name, len(s.documents), row)
-		head = ""
-	}
-	return nil
-}
-
-// rate counts how often something was true.
-type rate struct{ yes, all int }
-
-func (r *rate) add(yes bool) {
-	r.all++
-	if yes {
-		r.yes++
-	}
-}
-
-// String implements [fmt.Stringer].
-func (r *rate) String() string {
-	return fmt.Sprintf("%.3g %% (%d of %d)", 100*float64(r.yes)/float64(max(1, r.all)), r.yes, r.all)
 }

@@ -1,12 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"io"
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,128 +17,145 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// set is a public question set.
+// set is a corpus with questions.
 type set struct {
 	name      string
+	half      string // of the suite; "" for other sets
 	documents []document
 	questions []question
-	lookAlike bool     // the documents are files that resemble each other, and the questions have evidence
 	words     []string // correct words, to measure typo tolerance with
 }
 
 type document struct {
-	id    string // in the set
-	title string // may be empty
-	text  string
-	file  string // path of the content, instead of title and text
+	id        string // in the set
+	title     string // may be empty
+	text      string
+	extension string // of the text's format; "": Markdown
+	file      string // path of the content, instead of title and text
 }
 
-// question has the grades of the documents that answer it, by their ids; the
-// higher, the better.
 type question struct {
 	text     string
-	grades   map[string]float64
-	evidence []evidence // in a look-alike set
-	group    string     // questions of one group are in the same half; "": none
+	evidence []evidence
 }
 
-// keepHalf keeps every other question, or group of questions: from the first on for "tune", from the second on for "report".
-func keepHalf(sets []*set, half string) error {
-	first, ok := map[string]int{"tune": 0, "report": 1}[half]
-	if half == "" {
-		return nil
-	} else if !ok {
-		return fmt.Errorf("-half must be tune or report, not %q", half)
-	}
-	for _, s := range sets {
-		var kept []question
-		groups := s.groups()
-		for i, q := range s.questions {
-			if q.group != "" {
-				i = slices.Index(groups, q.group)
-			}
-			if i%2 == first {
-				kept = append(kept, q)
-			}
-		}
-		s.questions = kept
-	}
-	return nil
+func (s *set) isEmpty() bool { return len(s.documents) == 0 || len(s.questions)+len(s.words) == 0 }
+
+// judgesPassages reports whether the evidence is a place in a document. Otherwise any chunk of it counts.
+func (s *set) judgesPassages() bool {
+	return len(s.questions) > 0 && !s.questions[0].evidence[0].isWholeDocument()
 }
 
-// groups returns the distinct groups of the questions, sorted.
-func (s *set) groups() (out []string) {
-	for _, q := range s.questions {
-		out = append(out, q.group)
+// addDocument adds a document, unless the set has one with its id.
+func (s *set) addDocument(d document) {
+	if !s.hasDocument(d.id) {
+		s.documents = append(s.documents, d)
 	}
-	slices.Sort(out)
-	return slices.Compact(out)
+}
+
+func (s *set) hasDocument(id string) bool {
+	return slices.ContainsFunc(s.documents, func(d document) bool { return d.id == id })
+}
+
+// addQuestion adds a question that whole documents answer.
+func (s *set) addQuestion(text string, documents ...string) {
+	q := question{text: text}
+	for _, id := range documents {
+		q.evidence = append(q.evidence, evidence{document: id})
+	}
+	s.questions = append(s.questions, q)
+}
+
+// addQuestionOnFiles adds a question whose evidence names paths, and those files. It adds nothing if one of
+// them is missing.
+func (s *set) addQuestionOnFiles(q question) {
+	isMissing := func(e evidence) bool { return !exists(e.document) }
+	if len(q.evidence) == 0 || slices.ContainsFunc(q.evidence, isMissing) {
+		return
+	}
+
+	for _, e := range q.evidence {
+		s.addFile(e.document)
+	}
+	s.questions = append(s.questions, q)
+}
+
+// addFile adds a file whose id is its path, and keeps the documents sorted.
+func (s *set) addFile(path string) {
+	at, found := slices.BinarySearchFunc(s.documents, path, func(d document, id string) int {
+		return strings.Compare(d.id, id)
+	})
+	if !found {
+		s.documents = slices.Insert(s.documents, at, document{id: path, file: path})
+	}
 }
 
 // documentOf returns the id that a hit's document has in the set, or "".
 func (s *set) documentOf(h *granaryv1.Hit) string {
-	at, err := strconv.Atoi(path.Base(h.GetDocument())[1:])
+	at, err := strconv.Atoi(strings.TrimPrefix(path.Base(h.GetDocument()), "d"))
 	if err != nil || at >= len(s.documents) {
 		return ""
 	}
 	return s.documents[at].id
 }
 
-// answers reports whether one of the hits answers a question.
-func (s *set) answers(q question, hits []*granaryv1.Hit) bool {
-	return slices.ContainsFunc(hits, func(h *granaryv1.Hit) bool {
-		id := s.documentOf(h)
-		return q.grades[id] > 0 && (!s.lookAlike || slices.ContainsFunc(q.evidence, func(e evidence) bool {
-			return e.document == id && e.isIn(h)
-		}))
-	})
-}
-
-// answering returns the filter for the documents that answer a question.
-func (s *set) answering(q question) string {
+// answeringFilter returns the filter for the documents that answer a question.
+func (s *set) answeringFilter(q question) string {
 	ids := []string{`"none"`} // the corpus may lack them
 	for i, d := range s.documents {
-		if q.grades[d.id] > 0 {
-			ids = append(ids, strconv.Quote(fmt.Sprint("d", i)))
+		if slices.ContainsFunc(q.evidence, func(e evidence) bool { return e.document == d.id }) {
+			ids = append(ids, strconv.Quote(documentID(i)))
 		}
 	}
 	return "document IN [" + strings.Join(ids, ", ") + "]"
 }
 
-// knowledgeBase is the same for each run.
+// documentID returns the server's id for a place in the set. The set's own ids may have any characters.
+func documentID(at int) string { return fmt.Sprint("d", at) }
+
+var validKnowledgeBaseID = regexp.MustCompile(`^[a-z][a-z0-9-]{0,60}[a-z0-9]$`)
+
+// knowledgeBase returns the id of the set's knowledge base, which is the same in each run.
 func (s *set) knowledgeBase() string {
-	return fmt.Sprintf("set-%x", sha256.Sum256([]byte(s.name)))[:20]
+	if validKnowledgeBaseID.MatchString(s.name) {
+		return s.name
+	}
+	return fmt.Sprintf("set-%.8x", sha256.Sum256([]byte(s.name)))
 }
 
-// files turns the documents into files. Their names and ids are their
-// places in the set: ids of sets may have characters that ours cannot.
+// files returns the documents for the server. Files keep their names, and texts get meaningless ones.
 func (s *set) files() []devserver.Document {
 	out := make([]devserver.Document, len(s.documents))
 	for i, d := range s.documents {
-		text := d.markdown()
-		id := fmt.Sprint("d", i)
+		text := d.content()
 		out[i] = devserver.Document{
-			ID:   id,
-			Name: id + ".md",
+			ID:   documentID(i),
+			Name: documentID(i) + cmp.Or(d.extension, ".md"),
 			Size: int64(len(text)),
 			Open: func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(text)), nil },
 		}
 		if info, err := os.Stat(d.file); err == nil {
-			out[i].Name, out[i].Size = id+filepath.Ext(d.file), info.Size()
+			out[i].Name = filepath.Base(d.file)
+			out[i].Size = info.Size()
 			out[i].Open = func() (io.ReadCloser, error) { return os.Open(d.file) }
 		}
 	}
 	return out
 }
 
-// markdown is the text below its title. Granary takes the text of Markdown as it
-// stands, so that nothing needs to be escaped.
-func (d document) markdown() string {
+// content returns the text below its title. Granary takes the text of Markdown as it stands, so that nothing
+// needs to be escaped.
+func (d document) content() string {
 	if d.title == "" {
 		return d.text
 	}
 	return "# " + strings.Join(strings.Fields(d.title), " ") + "\n\n" + d.text
 }
 
-// topic is the name up to a hyphen or dot: covid-en and covid-de answer each other's questions.
+// topic is the name up to a hyphen or dot: covid-faq-en and covid-faq-de answer each other's questions.
 func (s *set) topic() string { return s.name[:strings.IndexAny(s.name+"-", "-.")] }
+
+// documentName returns the resource name of the document at a place in the set.
+func (s *set) documentName(at int) string {
+	return "knowledgeBases/" + s.knowledgeBase() + "/documents/" + documentID(at)
+}

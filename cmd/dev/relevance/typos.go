@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"math/rand/v2"
 	"os"
 	"regexp"
@@ -11,6 +12,7 @@ import (
 	"strings"
 
 	"granary.dev/granary/cmd/dev/internal/devserver"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // listedWords is how many words of a list are searched.
@@ -53,24 +55,53 @@ func readWords(path string) ([]string, error) {
 	), err
 }
 
-// wordListTable shows how often a correct word is taken for the typo of a word that the documents have.
-func wordListTable() table {
-	return table{
-		head:    "correct words with a correction | and a confident hit",
-		applies: func(s *set) bool { return len(s.words) > 0 },
-		row: func(ctx context.Context, c *devserver.Client, s *set) (string, error) {
-			var corrected, confident rate
-			a := asker{client: c, set: s}
-			for _, word := range s.words {
-				res := a.ask(ctx, word, "")
-				changed := len(res.GetCorrections()) > 0
-				corrected.add(changed)
-				confident.add(
-					changed && isConfident(res) &&
-						!strings.Contains(strings.ToLower(res.GetHits()[0].GetText()), strings.ToLower(word)),
-				)
-			}
-			return fmt.Sprintf("%v | %v", &corrected, &confident), a.err
-		},
+// measureTypos shows what a typo in each question costs, and how often correct words are corrected.
+func measureTypos(ctx context.Context, out io.Writer, c *devserver.Client, sets []*set) error {
+	if err := compare(ctx, out, c, sets, defaultSearch, ranker{"with a typo", rateWithTypos}); err != nil {
+		return err
 	}
+
+	var body [][]string
+	for _, s := range sets {
+		if len(s.words) == 0 {
+			continue
+		}
+		corrected, confident, err := countFalseCorrections(ctx, c, s)
+		if err != nil {
+			return fmt.Errorf("%s: %w", s.name, err)
+		}
+		body = append(body, []string{s.name, corrected.String(), confident.String()})
+	}
+	printTable(out, []string{"correct words", "with a correction", "and a confident hit"}, body)
+	return nil
+}
+
+func rateWithTypos(ctx context.Context, c *devserver.Client, s *set) (verdict, error) {
+	misspelled := *s
+	misspelled.questions = nil
+	for _, q := range s.questions {
+		q.text = misspell(q.text)
+		misspelled.questions = append(misspelled.questions, q)
+	}
+	return defaultSearch.rate(ctx, c, &misspelled)
+}
+
+// countFalseCorrections counts how often a correct word is taken for the typo of a word that the documents
+// have, and how often that gives a confident hit without the word.
+func countFalseCorrections(ctx context.Context, c *devserver.Client, s *set) (corrected, confident rate, err error) {
+	for _, word := range s.words {
+		res, err := s.search(ctx, c, &granaryv1.SearchRequest{Query: word})
+		if err != nil {
+			return corrected, confident, err
+		}
+
+		changed := len(res.GetCorrections()) > 0
+		corrected.add(changed)
+		confident.add(changed && isConfident(res) && !containsFold(res.GetHits()[0].GetText(), word))
+	}
+	return corrected, confident, nil
+}
+
+func containsFold(text, word string) bool {
+	return strings.Contains(strings.ToLower(text), strings.ToLower(word))
 }

@@ -1,0 +1,115 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+	"strings"
+	"unicode"
+
+	"granary.dev/granary/cmd/dev/internal/devserver"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// The textbook parameters of BM25.
+const (
+	k1 = 1.2
+	b  = 0.75
+)
+
+// plainBM25 is the baseline: BM25 over the server's chunks and their headings, without stemming, stop words
+// or any other rule. It shares no code with the server's index.
+type plainBM25 struct {
+	chunks        []*granaryv1.Hit
+	lengths       []int
+	averageLength float64
+	frequencies   map[string]map[int]int // by word and chunk
+}
+
+func newPlainBM25(chunks []*granaryv1.Hit) *plainBM25 {
+	index := &plainBM25{chunks: chunks, frequencies: make(map[string]map[int]int)}
+	for i, c := range chunks {
+		words := tokenize(strings.Join(c.GetHeadings(), "\n") + "\n" + c.GetText())
+		for _, word := range words {
+			if index.frequencies[word] == nil {
+				index.frequencies[word] = make(map[int]int)
+			}
+			index.frequencies[word][i]++
+		}
+		index.lengths = append(index.lengths, len(words))
+		index.averageLength += float64(len(words)) / float64(len(chunks))
+	}
+	return index
+}
+
+// search returns the n best chunks.
+func (x *plainBM25) search(query string, n int) (hits []*granaryv1.Hit) {
+	scores := make([]float64, len(x.chunks))
+	for _, word := range tokenize(query) {
+		df := float64(len(x.frequencies[word]))
+		idf := math.Log(1 + (float64(len(x.chunks))-df+0.5)/(df+0.5))
+		for chunk, count := range x.frequencies[word] {
+			tf := float64(count)
+			scores[chunk] += idf * tf * (k1 + 1) / (tf + k1*(1-b+b*float64(x.lengths[chunk])/x.averageLength))
+		}
+	}
+
+	var matches []int
+	for chunk, score := range scores {
+		if score > 0 {
+			matches = append(matches, chunk)
+		}
+	}
+	slices.SortFunc(matches, func(i, j int) int { return cmp.Or(cmp.Compare(scores[j], scores[i]), i-j) })
+
+	for _, chunk := range matches[:min(n, len(matches))] {
+		hits = append(hits, x.chunks[chunk])
+	}
+	return hits
+}
+
+// tokenize returns the runs of letters and digits in lower case. Chinese and Japanese have no spaces, so a
+// run with their characters becomes its overlapping pairs.
+func tokenize(text string) (words []string) {
+	isSeparator := func(r rune) bool { return !unicode.In(r, unicode.Letter, unicode.Number, unicode.Mark) }
+	isUnspaced := func(r rune) bool { return unicode.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana) }
+
+	for run := range strings.FieldsFuncSeq(strings.ToLower(text), isSeparator) {
+		runes := []rune(run)
+		if len(runes) == 1 || !slices.ContainsFunc(runes, isUnspaced) {
+			words = append(words, run)
+			continue
+		}
+		for i := range len(runes) - 1 {
+			words = append(words, string(runes[i:i+2]))
+		}
+	}
+	return words
+}
+
+// listChunks returns all chunks of a set's knowledge base, in the form of hits.
+func listChunks(ctx context.Context, c *devserver.Client, s *set) (chunks []*granaryv1.Hit, err error) {
+	const pageSize = 500
+
+	for i := range s.documents {
+		req := &granaryv1.ListChunksRequest{Parent: s.documentName(i), PageSize: pageSize}
+		for more := true; more; more = req.GetPageToken() != "" {
+			res, err := c.Documents.ListChunks(ctx, req)
+			if err != nil {
+				return nil, err
+			}
+			for _, chunk := range res.GetChunks() {
+				chunks = append(chunks, &granaryv1.Hit{
+					Document: req.GetParent(),
+					Chunk:    chunk.GetOrdinal(),
+					Page:     chunk.GetPage(),
+					Headings: chunk.GetHeadings(),
+					Text:     chunk.GetText(),
+				})
+			}
+			req.PageToken = res.GetNextPageToken()
+		}
+	}
+	return chunks, nil
+}
