@@ -64,11 +64,7 @@ func isYear(digits string) bool {
 
 // dateAround reads the date whose year is in digits. It returns zero if they are part of a code.
 func dateAround(before, digits, after string) time.Time {
-	prefix, suffix := trailingRun(before, isASCIILetter), leadingRun(after, isASCIILetter)
-	if len(digits) == 4 && !isYear(digits) ||
-		prefix != "" && !strings.EqualFold(prefix, "fy") && monthNamed(prefix, true) == 0 ||
-		suffix != "" && !strings.EqualFold(suffix, "q") && !strings.EqualFold(suffix, "t") &&
-			monthNamed(suffix, true) == 0 {
+	if len(digits) == 4 && !isYear(digits) || isPartOfCode(before, digits, after) {
 		return time.Time{}
 	}
 	if len(digits) > 4 {
@@ -80,6 +76,22 @@ func dateAround(before, digits, after string) time.Time {
 		return previous.in(digits)
 	}
 	return next.in(digits)
+}
+
+// isPartOfCode reports whether letters touch the digits that belong to no date.
+func isPartOfCode(before, digits, after string) bool {
+	prefix, suffix := trailingRun(before, isASCIILetter), leadingRun(after, isASCIILetter)
+	if prefix != "" && !strings.EqualFold(prefix, "fy") && monthNamed(prefix, true) == 0 {
+		return true
+	}
+
+	switch {
+	case suffix == "", strings.EqualFold(suffix, "q"), strings.EqualFold(suffix, "t"):
+		return false
+	case strings.EqualFold(suffix, "z"), strings.EqualFold(suffix, "utc"), strings.EqualFold(suffix, "gmt"):
+		return len(digits) < len("20060102") // a time zone follows only a whole date
+	}
+	return monthNamed(suffix, true) == 0
 }
 
 // compactDate reads 20250314, which a time may follow, or 14032025.
