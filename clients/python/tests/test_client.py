@@ -1,4 +1,5 @@
 import asyncio
+import inspect
 import json
 import socket
 import tempfile
@@ -103,6 +104,29 @@ class Client(unittest.TestCase):
         self.assertEqual(kb.document("a").metadata, {"tons": "8"})
         kb.add_chunks([v1.SourceChunk(text="Oats.", vector=[0, 1])], id="b", wait=True)
         self.assertEqual(kb.search("grain", vector=[0, 1]).hits[0].text, "Oats.")
+
+    def test_records_are_dicts_and_ids_are_lists(self) -> None:
+        kb = self.granary.create_kb("dicts")
+        metadata = {"by": {"name": "Ann", "age": 3}, "parts": [{"n": 1}], "note": None}
+        results = kb.upsert([{"id": n, "text": "Rye.", "metadata": metadata} for n in (5, 6, 7, 8)] + [{"text": "No id."}])
+        self.assertEqual([one.reason for one in results], ["", "", "", "", "REQUEST_INVALID"])
+        kb.update_metadata({"8": {"by": {"age": None}}})
+        self.assertEqual(kb.document("8").metadata, {"by.name": "Ann", "parts": '[{"n":1}]'})
+        with self.assertRaisesRegex(TypeError, 'no key "alow"'):
+            kb.upsert([{"id": 9, "text": "Secret.", "alow": ["user:ann"]}])
+
+        kb.remove(["5", 6], "7")
+        left = [one.display_name for one in kb.documents() if one.state != v1.DocumentState.DELETING]
+        self.assertEqual(left, ["8"])
+
+    def test_search_takes_every_field_of_its_request(self) -> None:
+        kb = self.granary.create_kb("options")
+        fields = set(vars(v1.SearchRequest())) - {"knowledge_base", "knowledge_bases"}
+        for search in (kb.search, self.granary.search):
+            self.assertEqual(fields - set(inspect.signature(search).parameters), set())
+
+        kb.add_text("Kettles boil water.", wait=True)
+        self.assertIsNotNone(kb.search("kettles", explain=True).explain)
 
     def test_an_access_rule_hides_a_document(self) -> None:
         kb = self.granary.create_kb("rules")

@@ -5,5 +5,5 @@ export * from "./errors.js";
 export { type Added, KnowledgeBase } from "./kb.js";
 export type { DocumentRecord, MetadataChanges } from "./records.js";
 export type { Answer, Hit, KnowledgeBases, SearchOptions } from "./search.js";
-export type { AddOptions, OwnChunk, Source } from "./sources.js";
+export type { AddOptions, Metadata, OwnChunk, Source } from "./sources.js";
 export type { WatchedEvent, WatchOptions } from "./watch.js";

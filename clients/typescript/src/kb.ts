@@ -369,9 +369,10 @@ export class KnowledgeBase {
   }
 
   /** Deletes documents by id or resource name. Documents that do not exist are ignored. */
-  async remove(...ids: string[]): Promise<void> {
-    for (let at = 0; at < ids.length; at += 1000) {
-      const names = ids.slice(at, at + 1000).map((id) => this.name(id));
+  async remove(...ids: (string | number | readonly (string | number)[])[]): Promise<void> {
+    const flat = ids.flat().map(String);
+    for (let at = 0; at < flat.length; at += 1000) {
+      const names = flat.slice(at, at + 1000).map((id) => this.name(id));
       await this.granary.service(DocumentService).batchDeleteDocuments({ parent: this.id, names });
     }
   }

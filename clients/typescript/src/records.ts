@@ -1,11 +1,10 @@
 import type { Client } from "@connectrpc/connect";
 import { type AccessOptions, accessKeys, accessOf } from "./access.js";
-import { type AddOptions, describe } from "./sources.js";
+import { type AddOptions, describe, flatten, type Metadata } from "./sources.js";
 import { checkKeys } from "./strict.js";
 import type { DocumentService, RecordResult } from "./v1.js";
 
 type Documents = Client<typeof DocumentService>;
-type Metadata = NonNullable<AddOptions["metadata"]>;
 
 /** A small document, such as a ticket or a product. Its metadata replaces that of an existing one. */
 export interface DocumentRecord extends AccessOptions, Pick<AddOptions, "name" | "mediaType" | "metadata" | "date"> {
@@ -16,7 +15,7 @@ export interface DocumentRecord extends AccessOptions, Pick<AddOptions, "name" |
 }
 
 /** New metadata values by document id. null removes a key. */
-export type MetadataChanges = Record<string, Record<string, Metadata[string] | null>>;
+export type MetadataChanges = Record<string, Metadata>;
 
 export type Many<T> = Iterable<T> | AsyncIterable<T>;
 
@@ -58,9 +57,8 @@ function recordOf(record: DocumentRecord) {
   };
 }
 
-function updateOf([documentId, values]: [string, MetadataChanges[string]]) {
-  const metadata = Object.fromEntries(Object.entries(values).filter(([, value]) => value !== null)) as Metadata;
-  const removeMetadata = Object.keys(values).filter((key) => values[key] === null);
+function updateOf([documentId, metadata]: [string, Metadata]) {
+  const removeMetadata = flatten(metadata).flatMap(([key, value]) => (value === null ? [key] : []));
   return { documentId, setMetadata: describe({ metadata }).typedMetadata ?? {}, removeMetadata };
 }
 

@@ -9,6 +9,16 @@ export type Source = string | URL | Blob | Uint8Array<ArrayBuffer>;
 
 type Scalar = string | number | bigint | boolean;
 
+/**
+ * Document metadata, for use in search filters. Pass integers beyond 2^53 as a bigint to keep all digits. The values
+ * of a nested object get keys such as "author.name". A list of objects is stored as JSON text, and null is left out.
+ */
+export interface Metadata {
+  [key: string]: Scalar | Date | readonly (Scalar | Metadata)[] | Metadata | null | undefined;
+}
+
+type FlatValue = Scalar | Date | readonly Scalar[];
+
 /** A chunk that you have made yourself. `headings` go from the outermost in, and `page` counts from 1. */
 export type OwnChunk = string | { text: string; headings?: string[]; page?: number; vector?: number[] };
 
@@ -21,8 +31,8 @@ export interface AddOptions extends AccessOptions {
   id?: string;
   /** The media type. Default: detected from the name and content. */
   mediaType?: string;
-  /** Document metadata, for use in search filters. Pass integers beyond 2^53 as a bigint to keep all digits. */
-  metadata?: Record<string, Scalar | Date | readonly Scalar[]>;
+  /** Document metadata, for use in search filters. */
+  metadata?: Metadata;
   /** The documents' own date, for ranking by recency. Default: a date in the name, the properties or the title. */
   date?: Date;
   /** When the documents expire and are erased. */
@@ -93,7 +103,7 @@ export function describe(
   options: AddOptions,
 ): Partial<Pick<DocumentSpec, "typedMetadata" | "documentTime" | "expiration">> {
   const typedMetadata = Object.fromEntries(
-    Object.entries(options.metadata ?? {}).map(([key, value]) => [key, metadataValue(value)]),
+    flatten(options.metadata ?? {}).flatMap(([key, value]) => (value === null ? [] : [[key, metadataValue(value)]])),
   );
   const described = { typedMetadata, ...(options.date ? { documentTime: timestampFromDate(options.date) } : {}) };
   if (!options.expires) {
@@ -102,7 +112,27 @@ export function describe(
   return { ...described, expiration: { case: "expireTime", value: timestampFromDate(options.expires) } };
 }
 
-function metadataValue(value: Scalar | Date | readonly Scalar[]): MetadataValue {
+/** Lists the keys and values of metadata, with keys such as "author.name" for nested objects. */
+export function flatten(metadata: Metadata, prefix = ""): [string, FlatValue | null][] {
+  return Object.entries(metadata).flatMap(([key, value]): [string, FlatValue | null][] => {
+    if (value === undefined) {
+      return [];
+    }
+    if (isNested(value)) {
+      return flatten(value, `${prefix}${key}.`);
+    }
+    if (Array.isArray(value) && value.some(isNested)) {
+      return [[prefix + key, JSON.stringify(value, (_, inner) => (typeof inner === "bigint" ? String(inner) : inner))]];
+    }
+    return [[prefix + key, value as FlatValue | null]];
+  });
+}
+
+function isNested(value: unknown): value is Metadata {
+  return Object.prototype.toString.call(value) === "[object Object]";
+}
+
+function metadataValue(value: FlatValue): MetadataValue {
   if (typeof value === "object" && "map" in value) {
     return create(MetadataValueSchema, { value: { case: "list", value: { values: value.map(metadataValue) } } });
   }

@@ -81,6 +81,23 @@ test("records are upserted with their own vectors (N5)", async () => {
   assert.equal((await kb.search("grain", { vector: [0, 1] })).hits[0].text, "Oats.");
 });
 
+test("metadata can be nested, and ids can be a list (N5)", async () => {
+  const kb = await granary.createKb("js-nested");
+  const metadata = { by: { name: "Ann", age: 3 }, parts: [{ n: 1 }], note: null };
+  await kb.upsert([5, 6, 7].map((id) => ({ id, text: "Rye.", metadata })));
+  await kb.updateMetadata({ 7: { by: { age: null } } });
+  assert.deepEqual((await kb.document("7")).metadata, { "by.name": "Ann", parts: '[{"n":1}]' });
+
+  await kb.remove(["5", 6]);
+  const left = [];
+  for await (const document of kb.documents()) {
+    if (document.state !== DocumentState.DELETING) {
+      left.push(document.displayName);
+    }
+  }
+  assert.deepEqual(left, ["7"]);
+});
+
 test("a folder is added, found and cited", async () => {
   const kb = await granary.createKb("js-folder");
   await writeFile(join(folder, "keys.md"), "# Signing keys\n\n## Rotation\n\nRun the rotate command on any node.\n");

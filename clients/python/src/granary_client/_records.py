@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import datetime
+import inspect
 import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from numbers import Integral
 from typing import Any, TypeVar
+from uuid import UUID
 
 from . import v1
 from ._access import access_rule
-from ._sources import Metadata, describe, typed_value
+from ._sources import Metadata, describe, flatten, typed_value
 
 # The sizes at which a call is full. Bytes and values leave room for a large last record.
 _MAX_RECORDS = 1000
@@ -24,6 +27,7 @@ def record(
     text: str,
     *,
     name: str = "",
+    media_type: str = "",
     metadata: Metadata | None = None,
     date: datetime.date | None = None,
     vector: Iterable[float] = (),
@@ -38,6 +42,7 @@ def record(
         document_id=str(id),
         display_name=name or str(id),
         text=text,
+        media_type=media_type,
         metadata=spec.metadata,
         typed_metadata=spec.typed_metadata,
         document_time=spec.document_time,
@@ -46,10 +51,47 @@ def record(
     )
 
 
+_RECORD_KEYS = tuple(inspect.signature(record).parameters)
+
+
+def as_record(item: v1.Record | Mapping[str, Any]) -> v1.Record:
+    """Converts a mapping with the arguments of ``record``."""
+    if isinstance(item, v1.Record):
+        return item
+    if not isinstance(item, Mapping):
+        raise TypeError(f"upsert takes a list of dicts or records, but an item has the type {type(item).__name__}")
+
+    # An unknown key does not become metadata, because a misspelled access rule would leave the record open.
+    for key in item:
+        if key not in _RECORD_KEYS:
+            raise TypeError(f'a record has no key "{key}"; put your own fields in "metadata". It has: {", ".join(_RECORD_KEYS)}')
+
+    # Without an id or a text, the record fails in its result.
+    return record(**{"id": "", "text": "", **{key: value for key, value in item.items() if value is not None}})
+
+
+def id_list(ids: Iterable[str | int | Iterable[str | int]]) -> list[str]:
+    """Converts ids and collections of ids to one list."""
+    flat: list[str] = []
+    for one in ids:
+        if isinstance(one, Iterable) and not isinstance(one, (str, bytes, Mapping)):
+            flat += map(_id_text, one)
+        else:
+            flat.append(_id_text(one))
+    return flat
+
+
+def _id_text(id: object) -> str:
+    if not isinstance(id, (str, Integral, UUID)):
+        raise TypeError(f"an id is a string or an integer, but this one has the type {type(id).__name__}")
+    return str(id)
+
+
 def metadata_update(id: str, changes: Mapping[str, Any]) -> v1.MetadataUpdate:
     """Builds an update in which ``None`` removes a key."""
+    changes = dict(flatten(changes))
     return v1.MetadataUpdate(
-        document_id=id,
+        document_id=str(id),
         set_metadata={key: typed_value(value) for key, value in changes.items() if value is not None},
         remove_metadata=[key for key, value in changes.items() if value is None],
     )

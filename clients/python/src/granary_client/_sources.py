@@ -5,6 +5,7 @@ from __future__ import annotations
 import datetime
 import hashlib
 import io
+import json
 import os
 import re
 import unicodedata
@@ -21,8 +22,14 @@ from .v1 import Document, DocumentSpec, MetadataList, MetadataValue
 Source = Union[str, "os.PathLike[str]", bytes]
 """A file path, a folder path, an http(s) URL, or the content of a document."""
 
-Metadata = Mapping[str, Union[str, int, float, Decimal, bool, datetime.date, Sequence[Union[str, int, float, Decimal, bool]]]]
-"""Document metadata, for use in search filters. 64-bit integers keep all their digits."""
+_Scalar = Union[str, int, float, Decimal, bool]
+
+Metadata = Mapping[str, Union[_Scalar, datetime.date, Sequence[Union[_Scalar, "Metadata"]], "Metadata", None]]
+"""Document metadata, for use in search filters. 64-bit integers keep all their digits.
+
+The values of a nested mapping get keys such as ``author.name``. A list of mappings is stored as JSON text, and
+``None`` is left out.
+"""
 
 PART = 4 << 20
 """The maximum number of content bytes in one request."""
@@ -150,10 +157,10 @@ def describe(
     spec: DocumentSpec, metadata: Metadata, expires: datetime.date | datetime.timedelta | None, date: datetime.date | None
 ) -> None:
     """Sets the typed metadata, the expiry and the date of a document spec."""
-    for key, value in metadata.items():
+    for key, value in flatten(metadata):
         if isinstance(value, str):
             spec.metadata[key] = value
-        else:
+        elif value is not None:
             spec.typed_metadata[key] = typed_value(value)
     if isinstance(expires, datetime.timedelta):
         spec.ttl = expires
@@ -161,6 +168,17 @@ def describe(
         spec.expire_time = as_datetime(expires)
     if date:
         spec.document_time = as_datetime(date)
+
+
+def flatten(metadata: Mapping[str, Any], prefix: str = "") -> Iterator[tuple[str, Any]]:
+    """Yields the keys and values of metadata, with keys such as ``author.name`` for nested mappings."""
+    for key, value in metadata.items():
+        if isinstance(value, Mapping):
+            yield from flatten(value, f"{prefix}{key}.")
+        elif isinstance(value, (list, tuple)) and any(isinstance(item, Mapping) for item in value):
+            yield f"{prefix}{key}", json.dumps(value, ensure_ascii=False, separators=(",", ":"), default=str)
+        else:
+            yield f"{prefix}{key}", value
 
 
 def typed_value(value: Any) -> MetadataValue:

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from .. import v1
-from .._records import calls, metadata_update
+from .._records import as_record, calls, metadata_update
 from .services import Services
 
 
@@ -16,14 +16,17 @@ class AsyncRecords:
     _api: Services
     id: str
 
-    async def upsert(self, records: Iterable[v1.Record], *, batch: str = "") -> list[v1.RecordResult]:
-        """Creates or replaces small documents by id, and skips the unchanged ones. Build them with ``record``.
+    async def upsert(self, records: Iterable[v1.Record | Mapping[str, Any]], *, batch: str = "") -> list[v1.RecordResult]:
+        """Creates or replaces small documents by id, and skips the unchanged ones.
+
+        Pass dicts such as ``{"id": 5, "text": "…", "metadata": {"price": 9}}``, whose keys are the arguments of
+        ``record``, or the results of that function.
 
         Returns a result for each record, once all are durably queued. A bad record raises nothing: its result
         has a ``reason`` and a ``message``. ``batch`` labels the documents.
         """
         results = []
-        for part in calls(records):
+        for part in calls(map(as_record, records)):
             request = v1.BatchUpsertDocumentsRequest(parent=self.id, records=part, batch=batch)
             results += (await self._api.document.batch_upsert_documents(request)).results
         return results

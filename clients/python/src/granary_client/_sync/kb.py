@@ -12,6 +12,7 @@ from .. import _protocol as protocol
 from .. import v1
 from .._access import RULE_IGNORED, access_rule, end_user
 from .._chunks import CHUNKS_TYPE, encode_chunks
+from .._records import id_list
 from .._search import settings
 from .._sources import PART, Added, Item, Metadata, Source, describe, items
 from .._waiting import Waiting
@@ -227,6 +228,11 @@ class KnowledgeBase(Asking, Records):
         language: str = "",
         min_revision: int = 0,
         as_of_revision: int = 0,
+        generation: int = 0,
+        as_you_type: bool = False,
+        allow_stale: bool = False,
+        explain: bool = False,
+        trial: bool = False,
         retrieval: v1.RetrievalConfig | None = None,
         as_user: str | None = None,
         as_groups: Sequence[str] = (),
@@ -241,6 +247,10 @@ class KnowledgeBase(Asking, Records):
         is an anonymous visitor. ``vector`` is the embedding of the query, for an external model.
         ``recency_weight``, from 0 to 1, favours newer documents. With ``page_size``, pass the response's
         ``next_page_token`` as ``page_token`` to get the next page.
+
+        ``as_you_type`` completes the last word, for a search box. ``generation`` searches another index
+        version. ``allow_stale`` accepts results that may miss recent changes. ``explain`` adds the query plan,
+        and ``trial`` keeps the search out of the analytics.
         """
         return self._api.search.search(
             v1.SearchRequest(
@@ -252,6 +262,11 @@ class KnowledgeBase(Asking, Records):
                 language=language,
                 min_revision=min_revision,
                 as_of_revision=as_of_revision,
+                generation=generation,
+                as_you_type=as_you_type,
+                allow_stale=allow_stale,
+                explain=explain,
+                trial=trial,
                 retrieval=settings(
                     retrieval, top_n=top_n or None, max_per_document=max_per_document, recency_weight=recency_weight
                 ),
@@ -434,10 +449,11 @@ class KnowledgeBase(Asking, Records):
             if not part.next_offset:
                 return "".join(parts)
 
-    def remove(self, *ids: str) -> None:
-        """Deletes documents by id or resource name. Documents that do not exist are ignored."""
-        for at in range(0, len(ids), 1000):
-            names = [self._name(one) for one in ids[at : at + 1000]]
+    def remove(self, *ids: str | int | Iterable[str | int]) -> None:
+        """Deletes documents by id or resource name, given one by one or as a list. Missing documents are ignored."""
+        flat = id_list(ids)
+        for at in range(0, len(flat), 1000):
+            names = [self._name(one) for one in flat[at : at + 1000]]
             self._api.document.batch_delete_documents(v1.BatchDeleteDocumentsRequest(parent=self.id, names=names))
 
     def _name(self, id: str) -> str:
