@@ -110,6 +110,20 @@ else
 fi
 rm -rf "$scratch"
 
+# The long tier measures vector search against Qdrant's own engine. This version is that of Qdrant 1.17.1.
+if [ -n "${GRANARY_TEST_LONG:-}" ] && [ -z "${GRANARY_TEST_QDRANT_ENGINE:-}" ]; then
+	engine=$PWD/build/qdrant-edge-0.6.0
+	if [ ! -d "$engine" ] && [ -n "${GRANARY_TEST_REQUIRE_TOOLS:-}" ]; then
+		echo "test: no Qdrant engine, installing qdrant-edge-py from PyPI into build/"
+		python3 -m pip install --quiet --disable-pip-version-check --target "$engine" qdrant-edge-py==0.6.0 || true
+	fi
+	if [ -d "$engine" ]; then
+		export GRANARY_TEST_QDRANT_ENGINE=$engine
+	else
+		echo "test: no Qdrant engine; recall with Qdrant will not be measured"
+	fi
+fi
+
 # SQLite is C turned into Go (modernc.org). Its memory is not of Go's heap, so the race
 # detector sees nothing there, at half the cost of all tests.
 # The same holds for its C library and allocator. The driver keeps the detector. Before you exempt a

@@ -23,7 +23,13 @@ func (q *Query) externalVectorSearch() search.ExternalVectorSearch {
 		if err != nil {
 			return out, err
 		}
-		n := storeapi.NearestQuery{Model: model, Limit: ask.Limit, Attempts: ask.Attempts, Except: ask.Except}
+		n := storeapi.NearestQuery{
+			Model:    model,
+			Limit:    ask.Limit,
+			Attempts: ask.Attempts,
+			Except:   ask.Except,
+			Matches:  ask.Matches,
+		}
 		for _, v := range ask.Vectors {
 			n.Vectors = append(n.Vectors, storeapi.SpaceVector{Space: uint8(v.Space), Vector: v.Vector})
 		}

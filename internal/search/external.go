@@ -26,6 +26,7 @@ type ExternalRequest struct {
 	// no restriction.
 	Attempts []string
 	Except   bool
+	Matches  int        // number of chunks in the attempts that are searched
 	Score    []ChunkRef // chunks whose cosine is needed regardless of their rank
 }
 
@@ -70,11 +71,15 @@ func (r *searchRun) searchExternal(
 	words []scoredChunk,
 	narrowed bool,
 ) ([]neighbor, error) {
-	ask := ExternalRequest{Vectors: r.query.Vectors, Limit: r.query.Candidates}
+	ask := ExternalRequest{Vectors: r.query.Vectors, Limit: r.query.Candidates, Matches: r.view.Chunks()}
 	if narrowed {
-		var some bool
-		if ask.Attempts, ask.Except, some = r.view.attempts(allowed); !some {
+		var chunks int
+		ask.Attempts, ask.Except, chunks = r.view.attempts(allowed)
+		if chunks == 0 {
 			ask.Limit = 0
+		}
+		if len(ask.Attempts) > 0 {
+			ask.Matches = chunks
 		}
 	}
 	for _, w := range words {
@@ -149,8 +154,8 @@ func (r *searchRun) chunkRef(chunk uint32) ChunkRef {
 
 // attempts lists the attempts of the documents that have an allowed chunk. If these are too many,
 // it lists those of the live documents that have none, and sets except. If both lists are too
-// long, it lists nothing. some is false if no chunk is allowed.
-func (v *View) attempts(allowed []bitmap) (names []string, except, some bool) {
+// long, it lists nothing. chunks is the size of the documents that have an allowed chunk.
+func (v *View) attempts(allowed []bitmap) (names []string, except bool, chunks int) {
 	var with, without []string
 	for i := range v.segs {
 		s := &v.segs[i]
@@ -165,7 +170,8 @@ func (v *View) attempts(allowed []bitmap) (names []string, except, some bool) {
 			}
 			list := &without
 			if ok && next < to {
-				list, some = &with, true
+				list = &with
+				chunks += int(to - from)
 			}
 			if len(*list) <= maxListedAttempts {
 				*list = append(*list, s.seg.docs[d].attempt)
@@ -174,9 +180,9 @@ func (v *View) attempts(allowed []bitmap) (names []string, except, some bool) {
 	}
 	switch {
 	case len(with) <= maxListedAttempts && len(without) > 0:
-		return with, false, some
+		return with, false, chunks
 	case len(without) <= maxListedAttempts:
-		return without, true, some
+		return without, true, chunks
 	}
-	return nil, false, some
+	return nil, false, chunks
 }

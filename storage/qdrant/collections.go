@@ -103,9 +103,6 @@ func (s *Store) ensureCollection(ctx context.Context, name string, dims int) err
 	return nil
 }
 
-// payloadLinks is the number of HNSW links from a vector to others of the same knowledge base.
-const payloadLinks = 16
-
 func (s *Store) newCollection(name string, dims int) *qd.CreateCollection {
 	c := &qd.CreateCollection{
 		CollectionName: name,
@@ -115,8 +112,7 @@ func (s *Store) newCollection(name string, dims int) *qd.CreateCollection {
 			OnDisk:            &s.cfg.OnDisk,
 			MultivectorConfig: &qd.MultiVectorConfig{Comparator: qd.MultiVectorComparator_MaxSim},
 		}),
-		// No global graph: every search is limited to one knowledge base.
-		HnswConfig: &qd.HnswConfigDiff{M: qd.PtrOf(uint64(0)), PayloadM: qd.PtrOf(uint64(payloadLinks))},
+		HnswConfig: &qd.HnswConfigDiff{M: qd.PtrOf(uint64(graphLinks)), PayloadM: qd.PtrOf(uint64(graphLinks))},
 	}
 	switch s.cfg.Quantization {
 	case QuantizationScalar:

@@ -1,11 +1,16 @@
 package qdrant_test
 
 import (
+	"strings"
 	"testing"
 
+	qd "github.com/qdrant/go-client/qdrant"
 	"go.uber.org/goleak"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
 
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/internal/testkit/testsize"
 	"granary.dev/granary/storage/qdrant"
 	"granary.dev/granary/storage/qdranttest"
 	"granary.dev/granary/storage/storagetest"
@@ -20,9 +25,15 @@ type server interface {
 	Stop()
 }
 
-// onEachServer runs a test against the fake, and against a real server if one is configured.
+// onEachServer runs a test against the fake, and against Qdrant's engine and a real server if they are installed.
 func onEachServer(t *testing.T, key string, test func(t *testing.T, s server)) {
 	t.Run("in process", func(t *testing.T) { test(t, qdranttest.New(t, key)) })
+	if key == "" {
+		t.Run("engine", func(t *testing.T) {
+			testsize.Long(t)
+			test(t, qdranttest.NewEngine(t, qdranttest.DefaultThresholdKB))
+		})
+	}
 	t.Run("real", func(t *testing.T) {
 		p := qdranttest.Real(t, key)
 		if key != "" && p.Foreign() {
@@ -40,6 +51,37 @@ func open(t *testing.T, c qdrant.Config) *qdrant.Store {
 	}
 	t.Cleanup(func() { _ = s.Close() })
 	return s
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func dial(t *testing.T, s server) *grpc.ClientConn {
+	t.Helper()
+	conn, err := grpc.NewClient(s.Addr(), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	must(t, err)
+	t.Cleanup(func() { _ = conn.Close() })
+	return conn
+}
+
+// updateCollections changes the collections of a prefix, as an operator would.
+func updateCollections(t *testing.T, s server, prefix string, update *qd.UpdateCollection) {
+	t.Helper()
+	collections := qd.NewCollectionsClient(dial(t, s))
+	list, err := collections.List(t.Context(), &qd.ListCollectionsRequest{})
+	must(t, err)
+
+	for _, c := range list.GetCollections() {
+		if strings.HasPrefix(c.GetName(), prefix+"_") {
+			update.CollectionName = c.GetName()
+			_, err := collections.Update(t.Context(), update)
+			must(t, err)
+		}
+	}
 }
 
 func TestConformance(t *testing.T) {

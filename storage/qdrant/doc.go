@@ -22,6 +22,5 @@
 //
 //   - Every request filters by tenant and incarnation, except the deletion of a whole tenant (INV13).
 //   - A write returns once it is searchable and synced to Qdrant's write-ahead log.
-//   - There is no graph over a whole collection, only one within each knowledge base that is
-//     large enough to need it, so others do not make its searches slower or less exact.
+//   - A search is exact wherever deletions or filters are likely to make the HNSW graph unreachable, see graph.go.
 package qdrant

@@ -40,7 +40,8 @@ func storeError(ctx context.Context, err error) error {
 		}
 	default:
 		out.Reason = storeapi.ReasonVectorsRejected
-		out.Message = "The vector store rejected a request. Check Qdrant's logs, and that qdrant.url points to its gRPC port."
+		out.Message = "The vector store rejected a request. Check Qdrant's logs, the limits of its strict mode, " +
+			"and that qdrant.url points to its gRPC port."
 	}
 	return out
 }

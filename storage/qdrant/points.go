@@ -58,7 +58,7 @@ func (s *Store) PutPoints(ctx context.Context, a storeapi.Attempt, model string,
 				fieldChunk:    qd.NewValueInt(int64(p.Ordinal)),
 			},
 		})
-		bytes[key] += 4 * len(p.Vectors) * key.dims
+		bytes[key] += bytesPerDimension * len(p.Vectors) * key.dims
 		if len(byShape[key]) == writePoints || bytes[key] >= writeBytes {
 			if err := flush(key); err != nil {
 				return err
@@ -80,14 +80,21 @@ func (s *Store) PutPoints(ctx context.Context, a storeapi.Attempt, model string,
 func (s *Store) upsert(ctx context.Context, name string, dims int, points []*qd.PointStruct) error {
 	callCtx, cancel := withWriteTimeout(ctx)
 	defer cancel()
+
+	send := func(current settings) error {
+		for batch := range slices.Chunk(points, current.maxUpsertPoints) {
+			request := &qd.UpsertPoints{CollectionName: name, Wait: qd.PtrOf(true), Points: batch}
+			if _, err := s.points.Upsert(callCtx, request); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+
 	for try := 0; ; try++ {
 		err := s.ensureCollection(callCtx, name, dims)
 		if err == nil {
-			_, err = s.points.Upsert(callCtx, &qd.UpsertPoints{
-				CollectionName: name,
-				Wait:           qd.PtrOf(true),
-				Points:         points,
-			})
+			err = s.withSettings(callCtx, name, send)
 		}
 		if !isNotFound(err) || try > 0 {
 			return storeError(ctx, err)
@@ -105,29 +112,6 @@ func scopeFilter(s storeapi.Scope, more ...*qd.Condition) *qd.Filter {
 	}
 }
 
-// CountPoints implements [storeapi.VectorStore].
-func (s *Store) CountPoints(ctx context.Context, a storeapi.Attempt, model string) (int, error) {
-	names, err := s.listCollections(ctx, s.matchModel(model))
-	if err != nil {
-		return 0, err
-	}
-	n := 0
-	for _, name := range names {
-		callCtx, cancel := withWriteTimeout(ctx) // Qdrant queues it behind writes
-		r, err := s.points.Count(callCtx, &qd.CountPoints{
-			CollectionName: name,
-			Exact:          qd.PtrOf(true),
-			Filter:         scopeFilter(a.Scope, qd.NewMatchKeyword(fieldAttempt, encodeAttempt(a.ID))),
-		})
-		cancel()
-		if err != nil && !isNotFound(err) {
-			return 0, storeError(ctx, err)
-		}
-		n += int(r.GetResult().GetCount())
-	}
-	return n, nil
-}
-
 // deleteBatch is the maximum number of ids in the filter of one deletion.
 const deleteBatch = 1000
 
@@ -142,43 +126,69 @@ func (s *Store) DeleteDocumentPoints(ctx context.Context, sc storeapi.Scope, doc
 }
 
 func (s *Store) deleteByField(ctx context.Context, sc storeapi.Scope, field string, values []string) error {
-	for batch := range slices.Chunk(values, deleteBatch) {
-		if err := s.delete(ctx, scopeFilter(sc, qd.NewMatchKeywords(field, batch...))); err != nil {
-			return err
-		}
+	if len(values) == 0 {
+		return nil
 	}
-	return nil
+
+	return s.delete(ctx, func(current settings) (filters []*qd.Filter) {
+		for batch := range slices.Chunk(values, min(deleteBatch, current.maxConditionIDs)) {
+			filters = append(filters, scopeFilter(sc, qd.NewMatchKeywords(field, batch...)))
+		}
+		return filters
+	})
 }
 
 // DeleteScopePoints implements [storeapi.VectorStore].
 func (s *Store) DeleteScopePoints(ctx context.Context, sc storeapi.Scope, exceptModels ...string) error {
-	return s.delete(ctx, scopeFilter(sc), func(name string) bool {
+	return s.delete(ctx, singleFilter(scopeFilter(sc)), func(name string) bool {
 		return !slices.ContainsFunc(exceptModels, func(model string) bool { return s.matchModel(model)(name) })
 	})
 }
 
 // DeleteTenantPoints implements [storeapi.VectorStore].
 func (s *Store) DeleteTenantPoints(ctx context.Context, tenant string) error {
-	return s.delete(ctx, &qd.Filter{Must: []*qd.Condition{qd.NewMatchKeyword(fieldTenant, tenant)}})
+	return s.delete(ctx, singleFilter(&qd.Filter{Must: []*qd.Condition{qd.NewMatchKeyword(fieldTenant, tenant)}}))
 }
 
-// delete removes the matching points from all collections whose names satisfy the predicates.
-func (s *Store) delete(ctx context.Context, filter *qd.Filter, predicates ...func(name string) bool) error {
+// deleteFilters returns the filters of a deletion, one for each request, within a collection's limits.
+type deleteFilters func(settings) []*qd.Filter
+
+func singleFilter(filter *qd.Filter) deleteFilters {
+	return func(settings) []*qd.Filter { return []*qd.Filter{filter} }
+}
+
+// delete removes the matching points from all collections whose names satisfy the predicates. Qdrant only marks
+// them as deleted: their bytes stay on its disk until it rewrites their segment.
+func (s *Store) delete(ctx context.Context, filters deleteFilters, predicates ...func(name string) bool) error {
 	names, err := s.listCollections(ctx, predicates...)
 	if err != nil || len(names) == 0 {
 		return err
 	}
+
 	return forEachConcurrently(names, func(name string) error {
-		callCtx, cancel := withWriteTimeout(ctx)
-		defer cancel()
-		_, err := s.points.Delete(callCtx, &qd.DeletePoints{
-			CollectionName: name,
-			Wait:           qd.PtrOf(true),
-			Points:         qd.NewPointsSelectorFilter(filter),
+		err := s.withSettings(ctx, name, func(current settings) error {
+			for _, filter := range filters(current) {
+				if err := s.deleteMatching(ctx, name, filter); err != nil {
+					return err
+				}
+			}
+			return nil
 		})
 		if isNotFound(err) {
 			return nil
 		}
 		return storeError(ctx, err)
 	})
+}
+
+func (s *Store) deleteMatching(ctx context.Context, collection string, filter *qd.Filter) error {
+	ctx, cancel := withWriteTimeout(ctx)
+	defer cancel()
+
+	_, err := s.points.Delete(ctx, &qd.DeletePoints{
+		CollectionName: collection,
+		Wait:           qd.PtrOf(true),
+		Points:         qd.NewPointsSelectorFilter(filter),
+	})
+	return err
 }

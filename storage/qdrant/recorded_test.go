@@ -1,23 +1,23 @@
 package qdrant_test
 
 import (
-	"context"
 	"encoding/json"
 	"flag"
 	"fmt"
 	"math"
 	"os"
-	"path"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
 	qd "github.com/qdrant/go-client/qdrant"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+	"google.golang.org/protobuf/types/dynamicpb"
 
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/qdrant"
@@ -30,7 +30,7 @@ const responsesFile = "testdata/responses.json"
 
 // exchange is a request and its response.
 type exchange struct {
-	Method  string `json:"method"`
+	Method  string `json:"method"` // such as qdrant.Points/Upsert
 	Request any    `json:"request"`
 	Code    string `json:"code"`
 	Answer  any    `json:"answer"`
@@ -38,66 +38,73 @@ type exchange struct {
 
 // sentRequest is a request that the store sent.
 type sentRequest struct {
-	method  string
+	method  string // such as /qdrant.Points/Upsert
 	request proto.Message
-	kind    proto.Message // a message of the response's type
 }
 
-// The fake responds to the store's requests as a real server did when the responses were recorded.
+// With -record, the test first records a real server's responses to the requests that the store sends now.
 func TestFakeRespondsAsRecorded(t *testing.T) {
-	got, requests := sendAllRequests(t)
 	if *record {
-		writeResponses(t, requests)
+		exchanges := replay(t, qdranttest.Real(t, ""), sendAllRequests(t))
+		data, err := json.MarshalIndent(exchanges, "", " ")
+		must(t, err)
+		must(t, os.WriteFile(responsesFile, append(data, '\n'), 0o644))
 	}
-	data, err := os.ReadFile(responsesFile)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var want []exchange
-	if err := json.Unmarshal(data, &want); err != nil {
-		t.Fatal(err)
-	}
-	if len(got) != len(want) {
-		t.Fatalf("%d requests, and %d answers of the real server: record them again", len(got), len(want))
-	}
-	for i, g := range got {
-		if g.Method != want[i].Method || !reflect.DeepEqual(g.Request, want[i].Request) {
-			t.Errorf("request %d is another one than was recorded: record the answers again", i)
-			continue
-		}
-		if !reflect.DeepEqual(g, want[i]) {
-			t.Errorf("%s %v\nanswered %s %v\nthe real one %s %v",
-				g.Method, g.Request, g.Code, g.Answer, want[i].Code, want[i].Answer)
-		}
-	}
+	expectRecordedResponses(t, qdranttest.New(t, ""))
 }
 
 func TestRealServerRespondsAsRecorded(t *testing.T) {
-	p := qdranttest.Real(t, "")
-	_, requests := sendAllRequests(t)
+	expectRecordedResponses(t, qdranttest.Real(t, ""))
+}
+
+func expectRecordedResponses(t *testing.T, s server) {
+	t.Helper()
 	data, err := os.ReadFile(responsesFile)
-	if err != nil {
-		t.Fatal(err)
+	must(t, err)
+	var recorded []exchange
+	must(t, json.Unmarshal(data, &recorded))
+
+	var requests []sentRequest
+	for _, e := range recorded {
+		encoded, err := json.Marshal(e.Request)
+		must(t, err)
+		request := dynamicpb.NewMessage(findMethod(t, e.Method).Input())
+		must(t, protojson.Unmarshal(encoded, request))
+		requests = append(requests, sentRequest{"/" + e.Method, request})
 	}
-	var want []exchange
-	if err := json.Unmarshal(data, &want); err != nil {
-		t.Fatal(err)
-	}
-	for i, g := range replay(t, p.Addr(), requests) {
-		if !reflect.DeepEqual(g, want[i]) {
-			t.Errorf("%s %v\nanswers %s %v\nit was %s %v",
-				g.Method, g.Request, g.Code, g.Answer, want[i].Code, want[i].Answer)
+
+	for i, got := range replay(t, s, requests) {
+		if want := recorded[i]; !reflect.DeepEqual(got, want) {
+			t.Errorf(
+				"%s %v\ngot %s %v\nrecorded %s %v",
+				got.Method,
+				got.Request,
+				got.Code,
+				got.Answer,
+				want.Code,
+				want.Answer,
+			)
 		}
 	}
 }
 
+func findMethod(t *testing.T, method string) protoreflect.MethodDescriptor {
+	t.Helper()
+	name := strings.ReplaceAll(strings.TrimPrefix(method, "/"), "/", ".")
+	descriptor, err := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName(name))
+	must(t, err)
+	return descriptor.(protoreflect.MethodDescriptor)
+}
+
 // sendAllRequests makes the store send each kind of request.
-func sendAllRequests(t *testing.T) (out []exchange, requests []sentRequest) {
+func sendAllRequests(t *testing.T) (requests []sentRequest) {
 	t.Helper()
 	server := qdranttest.New(t, "")
-	server.Listen(func(method string, request, answer proto.Message, err error) {
-		out = append(out, exchangeOf(t, method, request, answer, err))
-		requests = append(requests, sentRequest{method, proto.Clone(request), answer})
+	server.Listen(func(method string, request, _ proto.Message, _ error) {
+		// The description of a collection has counts of segments and defaults that vary between servers.
+		if method != qd.Collections_Get_FullMethodName {
+			requests = append(requests, sentRequest{method, proto.Clone(request)})
+		}
 	})
 	s, ctx := open(t, qdrant.Config{Address: server.Addr(), Timeout: time.Minute, Prefix: "answers"}), t.Context()
 	id := func(n int) string { return fmt.Sprintf("%08d-0000-4000-8000-000000000000", n) }
@@ -151,60 +158,36 @@ func sendAllRequests(t *testing.T) (out []exchange, requests []sentRequest) {
 	must(t, s.DeleteTenantPoints(ctx, "other"))
 	_, err = s.CountPoints(ctx, other, "m")
 	must(t, err)
-	return out, requests
+	return requests
 }
 
-func must(t *testing.T, err error) {
+// replay sends requests to a server, and then deletes the collections that they created.
+func replay(t *testing.T, s server, requests []sentRequest) (exchanges []exchange) {
 	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// replay sends recorded requests to a real server, and then deletes the collections that they created.
-func replay(t *testing.T, addr string, requests []sentRequest) []exchange {
-	t.Helper()
-	conn, err := grpc.NewClient(addr, grpc.WithTransportCredentials(insecure.NewCredentials()))
-	must(t, err)
-	defer func() { _ = conn.Close() }()
-	var out []exchange
-	made := make(map[string]bool)
+	conn := dial(t, s)
+	var created []string
 	for _, r := range requests {
-		if c, ok := r.request.(*qd.CreateCollection); ok {
-			made[c.GetCollectionName()] = true
+		response := dynamicpb.NewMessage(findMethod(t, r.method).Output())
+		err := conn.Invoke(t.Context(), r.method, r.request, response)
+		e := exchangeOf(t, r.method, r.request, response, err)
+		exchanges = append(exchanges, e)
+
+		if r.method == qd.Collections_Create_FullMethodName {
+			created = append(created, e.Request.(map[string]any)["collectionName"].(string))
 		}
-		answer := r.kind
-		if answer == nil || !answer.ProtoReflect().IsValid() {
-			answer = &qd.PointsOperationResponse{} // the request fails, so the type does not matter
-		}
-		answer = answer.ProtoReflect().New().Interface()
-		err := conn.Invoke(t.Context(), r.method, r.request, answer)
-		out = append(out, exchangeOf(t, r.method, r.request, answer, err))
 	}
-	for name := range made {
-		_, err := qd.NewCollectionsClient(
-			conn,
-		).Delete(
-			context.WithoutCancel(t.Context()),
-			&qd.DeleteCollection{CollectionName: name},
-		)
+
+	for _, name := range created {
+		_, err := qd.NewCollectionsClient(conn).Delete(t.Context(), &qd.DeleteCollection{CollectionName: name})
 		must(t, err)
 	}
-	return out
-}
-
-func writeResponses(t *testing.T, requests []sentRequest) {
-	t.Helper()
-	data, err := json.MarshalIndent(replay(t, qdranttest.Real(t, "").Addr(), requests), "", " ")
-	must(t, err)
-	must(t, os.MkdirAll(path.Dir(responsesFile), 0o755))
-	must(t, os.WriteFile(responsesFile, append(data, '\n'), 0o644))
+	return exchanges
 }
 
 // exchangeOf normalizes an exchange: it omits timings, operation ids and error messages.
 func exchangeOf(t *testing.T, method string, request, answer proto.Message, err error) exchange {
 	t.Helper()
-	e := exchange{Method: path.Base(method), Request: toJSON(t, request), Code: status.Code(err).String()}
+	e := exchange{Method: method[1:], Request: toJSON(t, request), Code: status.Code(err).String()}
 	if err == nil {
 		e.Answer = toJSON(t, answer)
 	}

@@ -2,6 +2,7 @@ package qdrant
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	qd "github.com/qdrant/go-client/qdrant"
@@ -12,6 +13,8 @@ import (
 // oversampling is the number of candidates per requested point that Qdrant selects by their quantized vectors,
 // and then rescores with the original vectors.
 const oversampling = 2
+
+const bytesPerDimension = 4
 
 // NearestPoints implements [storeapi.VectorStore]. It queries the embedding spaces concurrently.
 func (s *Store) NearestPoints(
@@ -29,14 +32,16 @@ func (s *Store) NearestPoints(
 	if len(names) == 0 {
 		return nil, nil, nil
 	}
+
 	callCtx, cancel := s.withReadTimeout(ctx)
 	defer cancel()
-	ids, wanted := pointIDs(sc, q.Score)
+
 	var mu sync.Mutex
 	err = forEachConcurrently(names, func(name string) error {
-		r, err := s.points.QueryBatch(callCtx, &qd.QueryBatchPoints{
-			CollectionName: name,
-			QueryPoints:    buildQueries(name, sc, byName[name].Vector, q, ids),
+		search := spaceSearch{points: s.points, collection: name, scope: sc, query: q, vector: byName[name]}
+		err := s.withSettings(callCtx, name, func(current settings) error {
+			search.settings = current
+			return search.run(callCtx)
 		})
 		if isNotFound(err) {
 			return nil // the collection is created by the first write
@@ -44,39 +49,171 @@ func (s *Store) NearestPoints(
 		if err != nil {
 			return storeError(ctx, err)
 		}
+
 		mu.Lock()
 		defer mu.Unlock()
-		space := byName[name].Space
-		for i, part := range r.GetResult() {
-			for _, p := range part.GetResult() {
-				if i == 0 && q.Limit > 0 {
-					near = append(near, storeapi.NearPoint{
-						PointRef: pointRef(p.GetPayload()),
-						Space:    space,
-						Cosine:   p.GetScore(),
-					})
-				} else {
-					scored = append(scored, storeapi.NearPoint{
-						PointRef: wanted[p.GetId().GetUuid()],
-						Space:    space,
-						Cosine:   p.GetScore(),
-					})
-				}
-			}
-		}
+		near = append(near, search.near...)
+		scored = append(scored, search.scored...)
 		return nil
 	})
 	return near, scored, err
 }
 
+// spaceSearch is the part of a search that goes to one collection.
+type spaceSearch struct {
+	points     qd.PointsClient
+	collection string
+	settings   settings
+	scope      storeapi.Scope
+	query      storeapi.NearestQuery
+	vector     storeapi.SpaceVector
+
+	near, scored []storeapi.NearPoint
+}
+
+// run sets near and scored.
+func (s *spaceSearch) run(ctx context.Context) error {
+	exact := s.settings.allowExact && (!s.settings.graphComplete || s.isSmall())
+	nearestQueries := s.nearestQueries(exact)
+	ids, refs := pointIDs(s.scope, s.query.Score)
+
+	results, err := s.send(ctx, slices.Concat(nearestQueries, s.scoreQueries(ids)))
+	if err != nil {
+		return err
+	}
+	split := min(len(nearestQueries), len(results))
+	s.near = s.readNearest(results[:split])
+	s.scored = s.readScores(results[split:], refs)
+
+	// A short result has two possible causes. Either few points match, and then an exact search is cheap. Or
+	// the filter has made the graph unreachable, and then only an exact search finds the rest.
+	isShort := len(s.near) < s.query.Limit
+	if isShort && !exact && s.settings.allowExact {
+		if results, err = s.send(ctx, s.nearestQueries(true)); err != nil {
+			return err
+		}
+		s.near = s.readNearest(results)
+	}
+	return nil
+}
+
+// isSmall reports whether the search is known to cover few enough vectors to compare them all.
+func (s *spaceSearch) isSmall() bool {
+	size := s.query.Matches * len(s.vector.Vector) * bytesPerDimension
+	return size > 0 && size <= s.settings.maxExactBytes
+}
+
+func (s *spaceSearch) send(ctx context.Context, queries []*qd.QueryPoints) ([]*qd.BatchResult, error) {
+	response, err := s.points.QueryBatch(ctx, &qd.QueryBatchPoints{CollectionName: s.collection, QueryPoints: queries})
+	return response.GetResult(), err
+}
+
+func (s *spaceSearch) newQuery(filter *qd.Filter, limit int, params *qd.SearchParams) *qd.QueryPoints {
+	return &qd.QueryPoints{
+		CollectionName: s.collection,
+		Query:          qd.NewQueryMulti([][]float32{s.vector.Vector}),
+		Filter:         filter,
+		Limit:          qd.PtrOf(uint64(limit)),
+		Params:         params,
+	}
+}
+
+// nearestQueries builds the query for the nearest points, or one for each page if strict mode limits its size.
+func (s *spaceSearch) nearestQueries(exact bool) []*qd.QueryPoints {
+	params := &qd.SearchParams{Quantization: &qd.QuantizationSearchParams{
+		Rescore:      qd.PtrOf(true),
+		Oversampling: qd.PtrOf(min(oversampling, s.settings.maxOversampling)),
+	}}
+	if exact {
+		params.Exact = qd.PtrOf(true)
+	} else {
+		// With ACORN, Qdrant also follows the links of filtered-out points, if the filter matches a small part
+		// of a segment. Otherwise the remaining points have too few links between them.
+		params.Acorn = &qd.AcornSearchParams{Enable: qd.PtrOf(true)}
+	}
+
+	filter := s.nearestFilter()
+	var queries []*qd.QueryPoints
+	for offset := 0; offset < s.query.Limit; offset += s.settings.maxQueryLimit {
+		query := s.newQuery(filter, min(s.query.Limit-offset, s.settings.maxQueryLimit), params)
+		query.WithPayload = qd.NewWithPayloadInclude(fieldDocument, fieldAttempt, fieldChunk)
+		if offset > 0 {
+			query.Offset = qd.PtrOf(uint64(offset))
+		}
+		queries = append(queries, query)
+	}
+	return queries
+}
+
+// nearestFilter splits the list of attempts into as many conditions as strict mode requires.
+func (s *spaceSearch) nearestFilter() *qd.Filter {
+	var lists []*qd.Condition
+	for attempts := range slices.Chunk(encodeAttempts(s.query.Attempts), s.settings.maxConditionIDs) {
+		lists = append(lists, qd.NewMatchKeywords(fieldAttempt, attempts...))
+	}
+
+	filter := scopeFilter(s.scope)
+	switch {
+	case s.query.Except:
+		filter.MustNot = lists
+	case len(lists) > 1:
+		filter.Should = lists
+	default:
+		filter.Must = append(filter.Must, lists...)
+	}
+	return filter
+}
+
+// scoreQueries builds the queries for the cosines of the given points.
+func (s *spaceSearch) scoreQueries(ids []*qd.PointId) []*qd.QueryPoints {
+	// Where exact is forbidden, Qdrant still scans so few points instead of using the graph.
+	params := &qd.SearchParams{
+		Exact:        qd.PtrOf(s.settings.allowExact),
+		Quantization: &qd.QuantizationSearchParams{Ignore: qd.PtrOf(true)},
+	}
+
+	var queries []*qd.QueryPoints
+	for batch := range slices.Chunk(ids, min(s.settings.maxConditionIDs, s.settings.maxQueryLimit)) {
+		queries = append(queries, s.newQuery(scopeFilter(s.scope, qd.NewHasID(batch...)), len(batch), params))
+	}
+	return queries
+}
+
+// readNearest joins the pages of a result. Pages of an approximate search may overlap.
+func (s *spaceSearch) readNearest(pages []*qd.BatchResult) []storeapi.NearPoint {
+	var points []storeapi.NearPoint
+	seen := make(map[storeapi.PointRef]bool)
+	for _, page := range pages {
+		for _, p := range page.GetResult() {
+			if ref := pointRef(p.GetPayload()); !seen[ref] {
+				seen[ref] = true
+				points = append(points, storeapi.NearPoint{PointRef: ref, Space: s.vector.Space, Cosine: p.GetScore()})
+			}
+		}
+	}
+	return points
+}
+
+func (s *spaceSearch) readScores(results []*qd.BatchResult, refs map[string]storeapi.PointRef) []storeapi.NearPoint {
+	var points []storeapi.NearPoint
+	for _, result := range results {
+		for _, p := range result.GetResult() {
+			ref := refs[p.GetId().GetUuid()]
+			points = append(points, storeapi.NearPoint{PointRef: ref, Space: s.vector.Space, Cosine: p.GetScore()})
+		}
+	}
+	return points
+}
+
 // pointIDs returns the point ids of refs, and a map from each id back to its reference.
-func pointIDs(sc storeapi.Scope, refs []storeapi.PointRef) (ids []*qd.PointId, names map[string]storeapi.PointRef) {
-	ids, names = make([]*qd.PointId, len(refs)), make(map[string]storeapi.PointRef, len(refs))
+func pointIDs(sc storeapi.Scope, refs []storeapi.PointRef) ([]*qd.PointId, map[string]storeapi.PointRef) {
+	ids := make([]*qd.PointId, len(refs))
+	byID := make(map[string]storeapi.PointRef, len(refs))
 	for i, ref := range refs {
 		ids[i] = pointID(sc, ref.Attempt, ref.Ordinal)
-		names[ids[i].GetUuid()] = ref
+		byID[ids[i].GetUuid()] = ref
 	}
-	return ids, names
+	return ids, byID
 }
 
 func pointRef(payload map[string]*qd.Value) storeapi.PointRef {
@@ -85,50 +222,4 @@ func pointRef(payload map[string]*qd.Value) storeapi.PointRef {
 		Attempt:  decodeAttempt(payload[fieldAttempt].GetStringValue()),
 		Ordinal:  int(payload[fieldChunk].GetIntegerValue()),
 	}
-}
-
-// buildQueries builds up to two queries: one for the nearest points, and one for the scores of the given points.
-func buildQueries(
-	name string,
-	sc storeapi.Scope,
-	vector []float32,
-	q storeapi.NearestQuery,
-	scored []*qd.PointId,
-) []*qd.QueryPoints {
-	var out []*qd.QueryPoints
-	nearest := qd.NewQueryMulti([][]float32{vector})
-	if q.Limit > 0 {
-		filter := scopeFilter(sc)
-		switch {
-		case len(q.Attempts) == 0:
-		case q.Except:
-			filter.MustNot = []*qd.Condition{qd.NewMatchKeywords(fieldAttempt, encodeAttempts(q.Attempts)...)}
-		default:
-			filter.Must = append(filter.Must, qd.NewMatchKeywords(fieldAttempt, encodeAttempts(q.Attempts)...))
-		}
-		out = append(out, &qd.QueryPoints{
-			CollectionName: name,
-			Query:          nearest,
-			Filter:         filter,
-			Limit:          qd.PtrOf(uint64(q.Limit)),
-			WithPayload:    qd.NewWithPayloadInclude(fieldDocument, fieldAttempt, fieldChunk),
-			Params: &qd.SearchParams{Quantization: &qd.QuantizationSearchParams{
-				Rescore:      qd.PtrOf(true),
-				Oversampling: qd.PtrOf(float64(oversampling)),
-			}},
-		})
-	}
-	if len(scored) > 0 {
-		out = append(out, &qd.QueryPoints{
-			CollectionName: name,
-			Query:          nearest,
-			Filter:         scopeFilter(sc, qd.NewHasID(scored...)),
-			Limit:          qd.PtrOf(uint64(len(scored))),
-			Params: &qd.SearchParams{
-				Exact:        qd.PtrOf(true),
-				Quantization: &qd.QuantizationSearchParams{Ignore: qd.PtrOf(true)},
-			},
-		})
-	}
-	return out
 }

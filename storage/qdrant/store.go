@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -50,6 +51,7 @@ type Config struct {
 	Breakers *breaker.Set
 	// Paused reports whether no request may be sent, see [storeapi.Pause]. It may be nil.
 	Paused func() bool
+	Logger *slog.Logger // nil discards
 }
 
 // Defaults of a [Config].
@@ -68,6 +70,7 @@ type Store struct {
 	points      qd.PointsClient
 	collections qd.CollectionsClient
 	ready       sync.Map // names of the collections that are known to be set up
+	settings    settingsCache
 	guard       guard
 }
 
@@ -75,6 +78,8 @@ type Store struct {
 func Open(c Config) (*Store, error) {
 	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
 	c.Prefix = cmp.Or(c.Prefix, DefaultPrefix)
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
+
 	security := insecure.NewCredentials()
 	if c.TLS != nil {
 		security = credentials.NewTLS(c.TLS)

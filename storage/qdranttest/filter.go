@@ -28,8 +28,8 @@ func (s *Server) each(name string, f *qd.Filter, do func(*collection, *point)) e
 }
 
 func (c *collection) match(p *point, f *qd.Filter) (bool, error) {
-	if len(f.GetShould()) > 0 || f.GetMinShould() != nil {
-		return false, unsupported("a filter with alternatives")
+	if f.GetMinShould() != nil {
+		return false, unsupported("min_should")
 	}
 	for _, must := range f.GetMust() {
 		if ok, err := c.matchCondition(p, must); !ok || err != nil {
@@ -41,7 +41,12 @@ func (c *collection) match(p *point, f *qd.Filter) (bool, error) {
 			return false, err
 		}
 	}
-	return true, nil
+	for _, alternative := range f.GetShould() {
+		if ok, err := c.matchCondition(p, alternative); ok || err != nil {
+			return ok, err
+		}
+	}
+	return len(f.GetShould()) == 0, nil
 }
 
 func (c *collection) matchCondition(p *point, condition *qd.Condition) (bool, error) {

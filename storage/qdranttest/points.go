@@ -200,5 +200,6 @@ func (p pointsService) query(name string, q *qd.QueryPoints) ([]*qd.ScoredPoint,
 	slices.SortFunc(out, func(a, b *qd.ScoredPoint) int {
 		return cmp.Or(cmp.Compare(b.GetScore(), a.GetScore()), cmp.Compare(a.GetId().GetUuid(), b.GetId().GetUuid()))
 	})
+	out = out[min(len(out), int(q.GetOffset())):]
 	return out[:min(len(out), int(q.GetLimit()))], cmp.Or(err, queryErr)
 }

@@ -37,6 +37,8 @@ type Server struct {
 	server      *grpc.Server // nil while stopped
 	ended       chan struct{}
 	collections map[string]*collection
+	engine      *engine // nil for the fake
+	thresholdKB int     // full_scan_threshold of new collections
 }
 
 // New starts a server on a free loopback port, which runs until the test ends. It requires the API key unless
@@ -46,7 +48,14 @@ func New(t testing.TB, key string) *Server { return NewTLS(t, key, nil) }
 // NewTLS is New for a server that speaks TLS.
 func NewTLS(t testing.TB, key string, c *tls.Config) *Server {
 	t.Helper()
-	s := &Server{t: t, key: key, tls: c, addr: "127.0.0.1:0", collections: make(map[string]*collection)}
+	s := &Server{
+		t:           t,
+		key:         key,
+		tls:         c,
+		addr:        "127.0.0.1:0",
+		thresholdKB: DefaultThresholdKB,
+		collections: make(map[string]*collection),
+	}
 	s.Start()
 	t.Cleanup(s.Stop)
 	return s
@@ -136,13 +145,20 @@ func (s *Server) serve(
 		return nil, status.Error(codes.Unauthenticated, "Invalid API key or JWT")
 	}
 	s.mu.Lock()
-	hook, tap := s.hook, s.tap
+	hook, tap, engine := s.hook, s.tap, s.engine
 	s.mu.Unlock()
 	if hook != nil {
 		if err := hook(ctx, path.Base(info.FullMethod), request); err != nil {
 			return nil, err
 		}
 	}
+	if err := s.checkStrictMode(request); err != nil {
+		return nil, err
+	}
+	if engine != nil {
+		return engine.handle(ctx, info.FullMethod, request, handle)
+	}
+
 	answer, err := handle(ctx, request)
 	if tap != nil {
 		out, _ := answer.(proto.Message) // nil with an error

@@ -105,6 +105,7 @@ func (n *Node) newVectors(ctx context.Context) (store storeapi.VectorStore, forN
 	}
 	config := n.cfg.qdrant
 	config.Breakers, config.Paused = n.breakers, n.pause.IsPaused
+	config.Logger = n.log
 	q, err := qdrant.Open(config)
 	if err != nil {
 		return nil, "", err

@@ -46,6 +46,8 @@ type NearestQuery struct {
 	// list means no restriction.
 	Attempts []string
 	Except   bool
+	// Matches estimates how many points the search covers, or is 0. The store may compare a few points exactly.
+	Matches int
 	// Score lists points whose cosine is returned regardless of distance and of Attempts.
 	Score []PointRef
 }
