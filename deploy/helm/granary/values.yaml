@@ -124,7 +124,15 @@ postgres:
   instances: 3  # with 2, writes stop whenever the standby is unavailable
   # Promote a standby only if it has every acknowledged commit. Needs CloudNativePG 1.28 or later.
   failoverQuorum: true
-  imageName: ghcr.io/cloudnative-pg/postgresql:18.7-system-trixie
+  # Default: ghcr.io/cloudnative-pg/postgresql:18.7-standard-trixie. With backup.barmanObjectStore, it is the
+  # deprecated 18.7-system-trixie, which has the programs for that.
+  imageName: ""
+  # How an update reaches the primary: switchover or restart. Default: switchover, unless the upgrade changes both
+  # the image and parameters, which CloudNativePG allows only with restart.
+  primaryUpdateMethod: ""
+  # Seconds for which a stopping instance waits for its clients, while it rejects new ones. Nodes keep their
+  # connections open, so it always waits this long.
+  smartShutdownTimeout: 5
   parameters:
     max_connections: "1200"  # 20 for each of up to 56 nodes, and some for administration
     shared_buffers: 256MB

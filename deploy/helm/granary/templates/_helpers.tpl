@@ -100,3 +100,18 @@ annotations: {granary.dev/replicas: autoscaled}
 {{- end }}
 {{- mul $each (add $gateways $hosts (ternary 0 1 .Values.gateway.persistence.enabled)) }}
 {{- end }}
+
+{{/*
+The default update method of PostgreSQL's primary: (list $installedCluster $image $parameters).
+With switchover, CloudNativePG rejects an update that changes both the image and parameters.
+*/}}
+{{- define "granary.primaryUpdateMethod" -}}
+{{- $installed := (index . 0).spec | default dict }}
+{{- $method := "switchover" }}
+{{- if and $installed (ne $installed.imageName (index . 1)) }}
+{{- range $key, $value := index . 2 }}
+{{- if ne (dig "postgresql" "parameters" $key "" $installed) $value }}{{ $method = "restart" }}{{ end }}
+{{- end }}
+{{- end }}
+{{- $method }}
+{{- end }}

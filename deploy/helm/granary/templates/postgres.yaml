@@ -21,6 +21,9 @@
 {{- if eq $archive ($recovery.serverName | default "") }}
 {{- fail (printf "the restored database cannot archive into %q, which it is restored from: set postgres.barmanCloud.serverName to an unused name" $archive) }}
 {{- end }}
+{{- $variant := ternary "system" "standard" (not (empty (.backup | default dict).barmanObjectStore)) }}
+{{- $image := .imageName | default (printf "ghcr.io/cloudnative-pg/postgresql:18.7-%s-trixie" $variant) }}
+{{- $installed := lookup "postgresql.cnpg.io/v1" "Cluster" $.Release.Namespace (printf "%s-postgres" $name) }}
 apiVersion: postgresql.cnpg.io/v1
 kind: Cluster
 metadata:
@@ -32,8 +35,10 @@ metadata:
     helm.sh/resource-policy: keep # deleting this resource deletes all data
 spec:
   instances: {{ .instances }}
-  imageName: {{ .imageName }}
+  imageName: {{ $image }}
   primaryUpdateStrategy: unsupervised
+  primaryUpdateMethod: {{ .primaryUpdateMethod | default (include "granary.primaryUpdateMethod" (list $installed $image .parameters)) }}
+  smartShutdownTimeout: {{ dig "smartShutdownTimeout" 5 . }}
   postgresql:
     parameters:
       {{- toYaml .parameters | nindent 6 }}
