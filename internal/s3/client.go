@@ -18,6 +18,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"granary.dev/granary/internal/breaker"
@@ -26,14 +27,17 @@ import (
 const (
 	dialTimeout  = 5 * time.Second
 	abortTimeout = 10 * time.Second
-	// idleTimeout ends a request during which no byte moves. It is not retried, so that the caller
-	// gets the cause before its own deadline.
+	// idleTimeout ends a request during which no byte moves. Only [Client.WithRetries] retries it, so that other
+	// callers get the cause before their own deadline.
 	idleTimeout = 15 * time.Second
 	// maxResponse is the largest response other than an object's content, in bytes.
 	maxResponse = 8 << 20
 	// defaultPartSize is the size of a multipart upload's parts. A smaller object takes one request.
 	defaultPartSize = 16 << 20
 )
+
+// BackupRetryWindow is how long each request of a backup is retried, see [Client.WithRetries].
+const BackupRetryWindow = 2 * time.Minute
 
 // Environment variables that the server and the command line read.
 const (
@@ -63,6 +67,9 @@ type Client struct {
 	bucket Bucket
 	prefix string
 	http   *http.Client
+
+	retryWindow time.Duration // 0: only the breaker's immediate retries
+	responded   *atomic.Bool  // the store has responded to some request
 }
 
 // ParseURL splits s3://BUCKET/KEY. ok is false for anything else, such as a file's path.
@@ -92,9 +99,10 @@ func New(cfg Config) (*Client, error) {
 		return nil, err
 	}
 	c := &Client{
-		cfg:    cfg,
-		bucket: Locate(*endpoint, cfg.Bucket, cfg.Region, cfg.Addressing),
-		prefix: strings.TrimPrefix(prefix+"/", "/"),
+		cfg:       cfg,
+		responded: new(atomic.Bool),
+		bucket:    Locate(*endpoint, cfg.Bucket, cfg.Region, cfg.Addressing),
+		prefix:    strings.TrimPrefix(prefix+"/", "/"),
 		http: &http.Client{
 			Transport:     transport,
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -106,10 +114,32 @@ func New(cfg Config) (*Client, error) {
 		cfg.Breaker.SetProbe(c.probe)
 	}
 	c.cfg.Breaker = cfg.Breaker.WithRules(breaker.Rules{
-		IsFailure:   func(err error) bool { return !IsRejection(err) },
+		IsFailure:   isFailure,
 		IsRetryable: func(err error) bool { return !errors.Is(err, os.ErrDeadlineExceeded) },
 	})
 	return c, nil
+}
+
+// WithRetries returns a client for long jobs, which shares the connections of c. It retries each request with
+// backoff until window has passed, and resumes broken downloads.
+func (c *Client) WithRetries(window time.Duration) *Client {
+	derived := *c
+	derived.retryWindow = window
+	derived.cfg.Breaker = c.cfg.Breaker.WithRules(breaker.Rules{
+		IsFailure: isFailure,
+		// If the store has never responded, its address is probably wrong, and waiting would only hide that.
+		IsRetryable: func(error) bool { return c.responded.Load() },
+	})
+	return &derived
+}
+
+func isFailure(err error) bool { return !IsRejection(err) }
+
+func (c *Client) retry(ctx context.Context, attempt func(context.Context) error) error {
+	if c.retryWindow > 0 {
+		return c.cfg.Breaker.RetryFor(ctx, c.retryWindow, attempt)
+	}
+	return c.cfg.Breaker.Retry(ctx, attempt)
 }
 
 func newTransport(caFile string) (*http.Transport, error) {
@@ -167,6 +197,7 @@ type request struct {
 	query       url.Values
 	body        *io.SectionReader
 	md5         []byte
+	byteRange   string // such as 100-; empty for the whole object
 }
 
 func (r request) withBody(data []byte) request {
@@ -192,11 +223,20 @@ func (c *Client) send(ctx context.Context, r request) (*http.Response, error) {
 		req.ContentLength = r.body.Size()
 		req.Header.Set("Content-Md5", base64.StdEncoding.EncodeToString(r.md5))
 	}
-	c.bucket.Sign(req, c.cfg.Credentials())
-	resp, err := c.http.Do(req)
-	if err != nil || resp.StatusCode/100 == 2 {
-		return resp, err
+	if r.byteRange != "" {
+		req.Header.Set("Range", "bytes="+r.byteRange)
 	}
+	c.bucket.Sign(req, c.cfg.Credentials())
+
+	resp, err := c.http.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	c.responded.Store(true)
+	if resp.StatusCode/100 == 2 {
+		return resp, nil
+	}
+
 	data, _ := readBody(resp) // without a body, the status decides
 	return nil, &Error{Status: resp.StatusCode, Code: errorCode(data)}
 }
@@ -217,7 +257,7 @@ func errorCode(data []byte) string {
 
 // call sends a request with retries, and returns the whole response.
 func (c *Client) call(ctx context.Context, r request) (data []byte, header http.Header, err error) {
-	err = c.cfg.Breaker.Retry(ctx, func(ctx context.Context) error {
+	err = c.retry(ctx, func(ctx context.Context) error {
 		resp, err := c.send(ctx, r) //nolint:bodyclose // readBody closes it
 		if err != nil {
 			return err
@@ -257,18 +297,6 @@ func (c *Client) probe(ctx context.Context) error {
 func (c *Client) Put(ctx context.Context, key string, data []byte) error {
 	_, _, err := c.call(ctx, request{method: http.MethodPut, key: key}.withBody(data))
 	return err
-}
-
-// Get opens an object. The size is -1 if the store does not report it. Reads fail once ctx ends.
-func (c *Client) Get(ctx context.Context, key string) (body io.ReadCloser, size int64, err error) {
-	err = c.cfg.Breaker.Retry(ctx, func(context.Context) error {
-		resp, err := c.send(ctx, request{method: http.MethodGet, key: key}) //nolint:bodyclose // the caller closes it
-		if err == nil {
-			body, size = resp.Body, resp.ContentLength
-		}
-		return err
-	})
-	return body, size, err
 }
 
 // Delete deletes an object, if it exists.

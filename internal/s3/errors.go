@@ -13,10 +13,15 @@ type Error struct {
 	Code   string // such as NoSuchKey; empty if the response is not S3's
 }
 
+// CodeArchived is the code for a read of an object in archive storage.
+const CodeArchived = "InvalidObjectState"
+
 var advice = map[string]string{
 	"AccessDenied":                 "the access key lacks a permission",
 	"AuthorizationHeaderMalformed": "check the region",
 	"InvalidAccessKeyId":           "check the access key ID",
+	CodeArchived:                   "a lifecycle rule has archived the object; restore it first",
+	"PreconditionFailed":           "the object was replaced meanwhile",
 	"NoSuchBucket":                 "create the bucket, or check its name",
 	"PermanentRedirect":            "the bucket is in another region",
 	"RequestTimeTooSkewed":         "check this machine's clock",

@@ -97,6 +97,9 @@ func (c *Client) AbortUpload(ctx context.Context, u Upload) error {
 type Retention struct {
 	Versioning bool // enabled, or suspended with earlier versions left
 	ObjectLock bool
+	// SoftDelete is set for Google Cloud Storage. It keeps deleted objects for seven days by default, and its S3
+	// API does not report whether that was turned off.
+	SoftDelete bool
 	Unknown    bool // the access key may not read these settings
 }
 
@@ -105,13 +108,19 @@ func (c *Client) Retention(ctx context.Context) (r Retention, err error) {
 	var doc struct{ Status, ObjectLockEnabled string }
 	for _, setting := range []string{"versioning", "object-lock"} {
 		// A store that does not know the setting responds with a listing.
-		data, _, err := c.call(ctx, request{method: http.MethodGet, query: url.Values{setting: {""}}})
+		data, header, err := c.call(ctx, request{method: http.MethodGet, query: url.Values{setting: {""}}})
 		if err != nil && !IsRejection(err) {
 			return r, err
 		}
 		r.Unknown = r.Unknown || HasCode(err, "AccessDenied")
+		r.SoftDelete = r.SoftDelete || c.isGoogle(header)
 		_ = xml.Unmarshal(data, &doc) // any other response has neither field
 	}
 	r.Versioning, r.ObjectLock = doc.Status != "", doc.ObjectLockEnabled == "Enabled"
 	return r, nil
+}
+
+// isGoogle recognizes Google Cloud Storage by its host or, behind a proxy, by a header of its responses.
+func (c *Client) isGoogle(response http.Header) bool {
+	return strings.HasSuffix(c.bucket.URL.Hostname(), ".googleapis.com") || response.Get("X-Guploader-Uploadid") != ""
 }

@@ -1,10 +1,10 @@
 // Package s3 speaks the S3 protocol. It has the addressing, signatures and listings that the S3
 // connector uses with its own guarded transport, and a [Client] for the operator's bucket.
 //
-// It uses only requests that all compatible stores implement alike: no conditional writes, ranges,
-// batch deletes or checksum trailers, and it assumes no order of listings. Credentials come only from
-// the caller. Only the request signer of minio-go is used, because its client takes any XML document
-// for an empty listing.
+// It relies only on requests that all compatible stores implement alike: no conditional writes, batch deletes
+// or checksum trailers. It verifies the responses to range requests, and assumes no order of listings.
+// Credentials come only from the caller. Only the request signer of minio-go is used, because its client takes
+// any XML document for an empty listing.
 package s3
 
 import (
@@ -62,6 +62,7 @@ func (b Bucket) Sign(req *http.Request, c Credentials) {
 // Object is an entry of a listing.
 type Object struct {
 	Key, ETag, LastModified string
+	StorageClass            string
 	Size                    int64
 }
 

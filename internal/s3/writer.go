@@ -13,8 +13,14 @@ import (
 	"strconv"
 )
 
-// partsPerDoubling makes parts grow, because an upload can have only 10,000.
-const partsPerDoubling = 1000
+// An upload can have 10,000 parts of up to 5 GiB, and Cloudflare R2 requires all but the last to have one size.
+// Parts therefore grow only as a last resort, when an upload has nearly used them up.
+const (
+	plannedParts     = 2500 // for the expected size, so that the object can be several times larger
+	uniformParts     = 9000
+	partsPerDoubling = 100
+	maxPartSize      = 4 << 30
+)
 
 // Spool is a temporary file that is deleted when it is closed, and on Unix also when the process dies.
 type Spool struct{ *os.File }
@@ -37,14 +43,15 @@ func (s Spool) Close() error {
 // Writer uploads an object of unknown size. It collects each part in a temporary file, so it needs
 // almost no memory and can retry. Errors of that file are *fs.PathError. After any error, call Abort.
 type Writer struct {
-	c       *Client
-	ctx     context.Context
-	upload  Upload // gets its ID when the first part is sent
-	parts   []completedPart
-	spool   Spool
-	spooled int64
-	md5     hash.Hash
-	ended   bool
+	c        *Client
+	ctx      context.Context
+	upload   Upload // gets its ID when the first part is sent
+	parts    []completedPart
+	partSize int64
+	spool    Spool
+	spooled  int64
+	md5      hash.Hash
+	ended    bool
 }
 
 type completedPart struct {
@@ -58,21 +65,47 @@ func (c *Client) NewWriter(ctx context.Context, key string) (*Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Writer{c: c, ctx: ctx, upload: Upload{Key: key}, spool: spool, md5: md5.New()}, nil
+	return &Writer{
+		c:        c,
+		ctx:      ctx,
+		upload:   Upload{Key: key},
+		partSize: c.cfg.PartSize,
+		spool:    spool,
+		md5:      md5.New(),
+	}, nil
+}
+
+// ExpectSize chooses a part size that suits an object of about size bytes. It has no effect once a part was sent.
+func (w *Writer) ExpectSize(size int64) {
+	if len(w.parts) == 0 {
+		w.partSize = max(w.partSize, min(size/plannedParts, maxPartSize))
+	}
+}
+
+func (w *Writer) currentPartSize() int64 {
+	if len(w.parts) < uniformParts {
+		return w.partSize
+	}
+	doublings := 1 + (len(w.parts)-uniformParts)/partsPerDoubling
+	return min(w.partSize<<doublings, maxPartSize)
 }
 
 // Write implements io.Writer.
 func (w *Writer) Write(p []byte) (written int, err error) {
 	for written < len(p) && err == nil {
-		room := w.c.cfg.PartSize<<min(len(w.parts)/partsPerDoubling, 8) - w.spooled
-		if room == 0 {
+		capacity := w.currentPartSize() - w.spooled
+		if capacity == 0 {
 			err = w.sendPart(w.ctx)
 			continue
 		}
+
+		chunk := p[written:]
+		chunk = chunk[:min(capacity, int64(len(chunk)))]
 		var n int
-		n, err = w.spool.WriteAt(p[written:written+int(min(room, int64(len(p)-written)))], w.spooled)
-		w.md5.Write(p[written : written+n])
-		written, w.spooled = written+n, w.spooled+int64(n)
+		n, err = w.spool.WriteAt(chunk, w.spooled)
+		w.md5.Write(chunk[:n])
+		written += n
+		w.spooled += int64(n)
 	}
 	return written, err
 }
@@ -139,17 +172,8 @@ func (w *Writer) complete(ctx context.Context) error {
 	var result struct {
 		XMLName xml.Name `xml:"CompleteMultipartUploadResult"`
 	}
-	return w.c.callXML(
-		ctx,
-		request{
-			method: http.MethodPost,
-			key:    w.upload.Key,
-			query:  url.Values{"uploadId": {w.upload.ID}},
-		}.withBody(
-			body,
-		),
-		&result,
-	)
+	r := request{method: http.MethodPost, key: w.upload.Key, query: url.Values{"uploadId": {w.upload.ID}}}
+	return w.c.callXML(ctx, r.withBody(body), &result)
 }
 
 // Abort discards the upload. It does nothing after Commit has succeeded.

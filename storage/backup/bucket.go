@@ -1,8 +1,10 @@
 package backup
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"slices"
@@ -13,21 +15,20 @@ import (
 	"granary.dev/granary/internal/s3"
 )
 
-// Upload writes a backup to an object, which appears only if write succeeds.
-func Upload(ctx context.Context, client *s3.Client, key string, write func(io.Writer) error) error {
-	w, err := client.NewWriter(ctx, key)
-	if err != nil {
-		return err
-	}
-	return finish(ctx, w, write(w))
-}
+// maxMarkerBytes is more than the content of any marker.
+const maxMarkerBytes = 1 << 10
 
 // Bucket is a [Destination] in a folder of an S3 bucket. Objects cannot be renamed, so a backup is complete only
 // once its marker object, NAME.partial, has been deleted.
 type Bucket struct {
 	Client  *s3.Client
 	StoreID string
+	Owner   string // as in [Directory]
 }
+
+// retrying returns the client for the requests whose failure would cost the backup. Cleanup uses the plain
+// client, so that it does not delay the report of an outage.
+func (b Bucket) retrying() *s3.Client { return b.Client.WithRetries(s3.BackupRetryWindow) }
 
 func (b Bucket) prefix() string { return filePrefix + b.StoreID + "-" }
 
@@ -37,7 +38,7 @@ func (b Bucket) String() string { return b.Client.URL("") }
 // read returns the complete backups, oldest first, and the modification time of each incomplete backup's marker.
 func (b Bucket) read(ctx context.Context) (files []File, partial map[string]time.Time, err error) {
 	partial = make(map[string]time.Time)
-	err = b.Client.List(ctx, b.prefix(), func(page []s3.Object) error {
+	err = b.retrying().List(ctx, b.prefix(), func(page []s3.Object) error {
 		for _, o := range page {
 			if key, ok := strings.CutSuffix(o.Key, partialSuffix); ok {
 				partial[key] = o.Modified()
@@ -68,28 +69,61 @@ func (b Bucket) Add(
 	write func(io.Writer) error,
 	verify func(io.Reader) error,
 ) (string, error) {
-	_, partial, err := b.read(ctx)
-	for key, written := range partial {
-		if err == nil && now.Sub(written) > abandonedAfter {
-			err = b.discard(ctx, key)
-		}
-	}
-	key := b.prefix() + now.UTC().Format(timeLayout) + fileSuffix
-	if err == nil {
-		err = b.mark(ctx, key)
-	}
+	err := b.discardIf(ctx, func(_ string, written time.Time) (bool, error) {
+		return now.Sub(written) > abandonedAfter, nil
+	})
 	if err != nil {
 		return "", err
 	}
-	if err := b.writeAndVerify(ctx, key, write, verify); err != nil {
-		_ = b.discard(ctx, key) // if this fails, a later backup discards it
+
+	key := b.prefix() + now.UTC().Format(timeLayout) + fileSuffix
+	if err := b.retrying().Put(ctx, key+partialSuffix, b.marker()); err != nil {
 		return "", err
 	}
-	return b.Client.URL(key), b.Client.Delete(ctx, key+partialSuffix)
+	if err := b.writeAndVerify(ctx, key, write, verify); err != nil {
+		_ = discard(ctx, b.Client, key, key) // if this fails, the next backup discards it
+		return "", err
+	}
+	return b.Client.URL(key), b.retrying().Delete(ctx, key+partialSuffix)
 }
 
-func (b Bucket) mark(ctx context.Context, key string) error {
-	return b.Client.Put(ctx, key+partialSuffix, []byte("This backup is not complete and verified.\n"))
+// marker returns the content of this owner's markers.
+func (b Bucket) marker() []byte {
+	return []byte("This backup is not complete and verified.\n" + ownerTag(b.Owner) + "\n")
+}
+
+func (b Bucket) discardInterrupted(ctx context.Context) error {
+	return b.discardIf(ctx, func(key string, _ time.Time) (bool, error) {
+		body, err := b.Open(ctx, key+partialSuffix)
+		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrArchived) {
+			return false, nil // the backup was just completed, or is old enough for Add to discard it
+		}
+		if err != nil {
+			return false, err
+		}
+
+		marker, err := io.ReadAll(io.LimitReader(body, maxMarkerBytes))
+		return bytes.Equal(marker, b.marker()), errors.Join(err, body.Close())
+	})
+}
+
+// discardIf discards the incomplete backups that isDead selects, given the time of their marker.
+func (b Bucket) discardIf(ctx context.Context, isDead func(key string, written time.Time) (bool, error)) error {
+	_, partial, err := b.read(ctx)
+	if err != nil {
+		return err
+	}
+
+	for key, written := range partial {
+		dead, err := isDead(key, written)
+		if dead && err == nil {
+			err = discard(ctx, b.retrying(), key, key, b.dataFolder())
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // writeAndVerify uploads a backup and reads it back. It keeps rewriting the marker, so that other nodes see that
@@ -110,63 +144,90 @@ func (b Bucket) writeAndVerify(
 			case <-done:
 				return
 			case <-time.After(schedulePoll):
-				_ = b.mark(ctx, key) // if this fails, the lock still excludes other nodes
+				_ = b.Client.Put(ctx, key+partialSuffix, b.marker()) // the lock excludes other nodes anyway
 			}
 		}
 	})
 	if err := Upload(ctx, b.Client, key, write); err != nil {
 		return err
 	}
-	body, _, err := b.Client.Get(ctx, key)
+	body, err := b.Open(ctx, key)
 	if err != nil {
 		return err
 	}
 	return errors.Join(verify(body), body.Close())
 }
 
-// discard deletes an incomplete backup and its multipart uploads. It deletes the marker last, so that the backup
-// is never listed as complete.
-func (b Bucket) discard(ctx context.Context, key string) error {
-	uploads, err := b.Client.Uploads(ctx, key)
-	packs, packsErr := b.Client.Uploads(ctx, b.dataFolder())
-	err = errors.Join(err, packsErr)
-	for _, u := range slices.Concat(uploads, packs) {
-		err = errors.Join(err, b.Client.AbortUpload(ctx, u))
+// discard deletes an incomplete backup, and the multipart uploads with the given prefixes. It deletes the marker
+// last, so that the backup is never listed as complete.
+func discard(ctx context.Context, client *s3.Client, key string, uploadPrefixes ...string) error {
+	for _, prefix := range uploadPrefixes {
+		// A missing permission leaves parts behind, which must not prevent all later backups.
+		if err := abortUploads(ctx, client, prefix); err != nil && !s3.IsRejection(err) {
+			return err
+		}
 	}
-	if s3.IsRejection(err) { // leftover parts must not prevent all later backups
-		err = nil
-	}
-	if err = errors.Join(err, b.Client.Delete(ctx, key)); err != nil {
+
+	if err := client.Delete(ctx, key); err != nil {
 		return err
 	}
-	return b.Client.Delete(ctx, key+partialSuffix)
+	return client.Delete(ctx, key+partialSuffix)
+}
+
+func abortUploads(ctx context.Context, client *s3.Client, prefix string) error {
+	uploads, err := client.Uploads(ctx, prefix)
+	if err != nil {
+		return err
+	}
+
+	for _, u := range uploads {
+		if err := client.AbortUpload(ctx, u); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Open implements [Folder].
 func (b Bucket) Open(ctx context.Context, name string) (io.ReadCloser, error) {
-	body, _, err := b.Client.Get(ctx, name)
-	if s3.IsNotFound(err) {
-		err = &fs.PathError{Op: "open", Path: b.Client.URL(name), Err: fs.ErrNotExist}
+	body, _, err := b.retrying().Get(ctx, name)
+	switch {
+	case s3.IsNotFound(err):
+		return nil, &fs.PathError{Op: "open", Path: b.Client.URL(name), Err: fs.ErrNotExist}
+	case s3.HasCode(err, s3.CodeArchived):
+		return nil, b.archivedError(name)
 	}
 	return body, err
 }
 
+func (b Bucket) archivedError(name string) error {
+	return fmt.Errorf("%s: %w", b.Client.URL(name), ErrArchived)
+}
+
 func (b Bucket) dataFolder() string { return dataFolderOf(b.StoreID) }
 
-func (b Bucket) listData(ctx context.Context) (map[string]int64, error) {
-	sizes := make(map[string]int64)
-	return sizes, b.Client.List(ctx, b.dataFolder(), func(page []s3.Object) error {
+func (b Bucket) listData(ctx context.Context) (map[string]dataFile, error) {
+	files := make(map[string]dataFile)
+	return files, b.retrying().List(ctx, b.dataFolder(), func(page []s3.Object) error {
 		for _, o := range page {
 			if !strings.HasSuffix(o.Key, "/") {
-				sizes[o.Key] = o.Size
+				files[o.Key] = dataFile{size: o.Size, storageClass: o.StorageClass}
 			}
 		}
 		return nil
 	})
 }
 
-func (b Bucket) create(ctx context.Context, name string) (pendingFile, error) {
-	return b.Client.NewWriter(ctx, name)
+func (b Bucket) checkAvailable(ctx context.Context, name string, file dataFile) error {
+	archived, err := b.retrying().IsArchived(ctx, s3.Object{Key: name, StorageClass: file.storageClass})
+	if archived {
+		return b.archivedError(name)
+	}
+	return err
 }
 
-func (b Bucket) remove(ctx context.Context, name string) error { return b.Client.Delete(ctx, name) }
+func (b Bucket) create(ctx context.Context, name string) (pendingFile, error) {
+	return b.retrying().NewWriter(ctx, name)
+}
+
+func (b Bucket) remove(ctx context.Context, name string) error { return b.retrying().Delete(ctx, name) }

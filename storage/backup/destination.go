@@ -21,10 +21,14 @@ type Destination interface {
 		verify func(io.Reader) error,
 	) (path string, err error)
 
-	// dataFolder returns the folder of the packs, with a trailing slash. listData returns its files' sizes by
-	// name.
+	// discardInterrupted deletes the incomplete backups of this owner. The caller holds the [Lock].
+	discardInterrupted(ctx context.Context) error
+
+	// dataFolder returns the folder of the packs, with a trailing slash. listData returns its files by name.
 	dataFolder() string
-	listData(ctx context.Context) (map[string]int64, error)
+	listData(ctx context.Context) (map[string]dataFile, error)
+	// checkAvailable returns [ErrArchived] for a file that is listed, but cannot be read.
+	checkAvailable(ctx context.Context, name string, file dataFile) error
 	create(ctx context.Context, name string) (pendingFile, error)
 	remove(ctx context.Context, name string) error
 }
@@ -34,6 +38,12 @@ type File struct {
 	Name    string
 	Created time.Time
 	Bytes   int64
+}
+
+// dataFile is a listed pack or key file.
+type dataFile struct {
+	size         int64
+	storageClass string // empty in a directory
 }
 
 func dataFolderOf(storeID string) string { return filePrefix + storeID + ".data/" }

@@ -25,8 +25,11 @@ const (
 
 // WriteFile writes a backup to a temporary file in the directory of path. It renames the file only after write
 // has succeeded and the data is on disk, so a failure leaves an existing file unchanged.
-func WriteFile(path string, write func(*os.File) error) error {
-	f, err := createFile(path)
+func WriteFile(path string, write func(*os.File) error) error { return writeTagged(path, "", write) }
+
+// writeTagged is WriteFile with a tag in the temporary file's name.
+func writeTagged(path, tag string, write func(*os.File) error) error {
+	f, err := createFile(path, tag)
 	if err != nil {
 		return err
 	}
@@ -39,8 +42,8 @@ type temporaryFile struct {
 	path string
 }
 
-func createFile(path string) (temporaryFile, error) {
-	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*"+partialSuffix)
+func createFile(path, tag string) (temporaryFile, error) {
+	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*"+tag+partialSuffix)
 	return temporaryFile{f, path}, err
 }
 
@@ -66,6 +69,7 @@ func (f temporaryFile) Abort() error {
 type Directory struct {
 	Path    string
 	StoreID string
+	Owner   string // identifies the cluster or server; it must differ for each copy of the store
 }
 
 // String returns the directory's path.
@@ -103,7 +107,7 @@ func (d Directory) Add(
 		return "", err
 	}
 	path = filepath.Join(d.Path, d.prefix()+now.UTC().Format(timeLayout)+fileSuffix)
-	return path, WriteFile(path, func(f *os.File) error {
+	return path, writeTagged(path, d.partialTag(), func(f *os.File) error {
 		if err := write(f); err != nil {
 			return err
 		}
@@ -114,6 +118,17 @@ func (d Directory) Add(
 	})
 }
 
+func (d Directory) partialTag() string { return "." + ownerTag(d.Owner) }
+
+func (d Directory) discardInterrupted(context.Context) error {
+	return d.each(func(path, rest string, _ fs.FileInfo) error {
+		if strings.HasSuffix(rest, d.partialTag()+partialSuffix) {
+			return removeFile(path)
+		}
+		return nil
+	})
+}
+
 // Open implements [Folder].
 func (d Directory) Open(_ context.Context, name string) (io.ReadCloser, error) {
 	return os.Open(filepath.Join(d.Path, name))
@@ -121,30 +136,32 @@ func (d Directory) Open(_ context.Context, name string) (io.ReadCloser, error) {
 
 func (d Directory) dataFolder() string { return dataFolderOf(d.StoreID) }
 
-func (d Directory) listData(context.Context) (map[string]int64, error) {
+func (d Directory) listData(context.Context) (map[string]dataFile, error) {
 	entries, err := os.ReadDir(filepath.Join(d.Path, d.dataFolder()))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
-	sizes := make(map[string]int64)
+	files := make(map[string]dataFile)
 	for _, e := range entries {
 		info, err := e.Info()
 		if err != nil {
 			return nil, err
 		}
 		if !info.IsDir() {
-			sizes[d.dataFolder()+e.Name()] = info.Size()
+			files[d.dataFolder()+e.Name()] = dataFile{size: info.Size()}
 		}
 	}
-	return sizes, err
+	return files, err
 }
+
+func (Directory) checkAvailable(context.Context, string, dataFile) error { return nil }
 
 func (d Directory) create(_ context.Context, name string) (pendingFile, error) {
 	path := filepath.Join(d.Path, name)
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, err
 	}
-	return createFile(path)
+	return createFile(path, "")
 }
 
 // remove deletes a file. It syncs the deletion of a backup, so that a crash cannot resurrect a backup whose

@@ -115,6 +115,10 @@ var (
 	ErrNewer = errors.New("the backup was written by a newer version of granary; use that version or a later one")
 	// ErrLedger means that a ledger was given where a backup is needed.
 	ErrLedger = Invalidf("the file is a ledger without documents; it is only for granary backup replay")
+	// ErrArchived means that a lifecycle rule of the bucket has moved a file of a backup to archive storage.
+	ErrArchived = errors.New(
+		"a lifecycle rule has moved it to archive storage, where it cannot be read until it is restored",
+	)
 	// ErrBusy means that a scheduled backup is being written already.
 	ErrBusy = errors.New("another backup is being written")
 	// ErrNotEmpty means that the target of a restore already has data.

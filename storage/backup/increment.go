@@ -49,19 +49,15 @@ type increment struct {
 type recordRef struct{ pack, record uint32 }
 
 // setBase chooses which packs of the previous backup to reuse. The rows of the others are copied again, which
-// replaces damaged packs and compacts wasteful ones.
+// replaces damaged and archived packs, and compacts wasteful ones.
 func (inc *increment) setBase(previous []packRef) error {
-	sizes, err := inc.to.listData(inc.ctx)
+	files, err := inc.to.listData(inc.ctx)
 	if err != nil {
 		return err
 	}
+
 	for _, p := range withoutWasteful(previous) {
-		var err error
-		if sizes[p.Path+packSuffix] != p.Bytes {
-			err = damaged(p.Path + packSuffix)
-		} else if time.Since(p.Checked) > recheckAfter {
-			p.Checked, err = time.Now().UTC().Truncate(time.Second), p.check(inc.ctx, inc.to)
-		}
+		err := inc.checkReusable(&p, files)
 		if err == nil {
 			inc.base = append(inc.base, p)
 		} else if !inc.tolerate(err) {
@@ -71,13 +67,35 @@ func (inc *increment) setBase(previous []packRef) error {
 	return nil
 }
 
-// tolerate reports whether err means that earlier backups are damaged, and if so logs it. The new backup then
-// copies the affected rows again.
+// checkReusable checks a pack against the listing, and verifies its checksum when that is due.
+func (inc *increment) checkReusable(p *packRef, files map[string]dataFile) error {
+	if files[p.Path+packSuffix].size != p.Bytes {
+		return damaged(p.Path + packSuffix)
+	}
+	for _, name := range []string{p.Path + packSuffix, p.Path + keysSuffix} {
+		if err := inc.to.checkAvailable(inc.ctx, name, files[name]); err != nil {
+			return err
+		}
+	}
+
+	if time.Since(p.Checked) <= recheckAfter {
+		return nil
+	}
+	p.Checked = time.Now().UTC().Truncate(time.Second)
+	return p.check(inc.ctx, inc.to)
+}
+
+// tolerate reports whether err means that a file of earlier backups is unreadable, and if so logs it. The new
+// backup then copies the affected rows again.
 func (inc *increment) tolerate(err error) bool {
-	if !errors.Is(err, ErrInvalid) {
+	switch {
+	case errors.Is(err, ErrInvalid):
+		inc.log.Error("earlier backups are damaged; the new backup copies their data again", "error", err)
+	case errors.Is(err, ErrArchived):
+		inc.log.Warn("earlier backups are partly archived; the new backup copies their data again", "error", err)
+	default:
 		return false
 	}
-	inc.log.Error("earlier backups are damaged; the new backup copies their data again", "error", err)
 	return true
 }
 

@@ -40,18 +40,26 @@ func prune(ctx context.Context, d Destination, keep int, lock Lock) error {
 			needed[p.Path], whole[p.Path] = live, whole[p.Path] || p.LiveBytes == p.Bytes
 		}
 	}
+
+	var archived error
 	for name := range data {
+		var err error
 		switch pack := strings.TrimSuffix(name, path.Ext(name)); {
 		case needed[pack] == nil:
 			err = d.remove(ctx, name)
 		case name == pack+keysSuffix && !whole[pack]:
 			err = destroyRecords(ctx, d, pack, needed[pack])
 		}
-		if err != nil {
+
+		// An archived key file keeps its keys until the whole pack is deleted. That is reported, but must not
+		// keep the other packs from being pruned.
+		if errors.Is(err, ErrArchived) {
+			archived = fmt.Errorf("cannot destroy the keys of pruned rows: %w", err)
+		} else if err != nil {
 			return err
 		}
 	}
-	return nil
+	return archived
 }
 
 // destroyRecords removes the keys of a pack's records that are not needed.

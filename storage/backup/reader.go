@@ -45,8 +45,23 @@ type Reader struct {
 
 // NewReader reads the header. Errors: [ErrInvalid], [ErrNewer].
 func NewReader(in io.Reader) (*Reader, error) {
+	r, err := readHeader(in)
+	if err != nil {
+		return nil, err
+	}
+	if r.Header.Version > Version || r.Header.DataFormat > kb.FormatNewest {
+		return nil, fmt.Errorf("%w (%s)", ErrNewer, r.Header.ServerVersion)
+	}
+
+	r.readFrame()
+	return r, r.err
+}
+
+// readHeader reads no further than the end of the header.
+func readHeader(in io.Reader) (*Reader, error) {
 	r := &Reader{in: in, digest: sha256.New()}
 	r.UseFolder(context.Background(), nil)
+
 	if err := r.fill(len(magic)); err != nil && !errors.Is(err, ErrInvalid) {
 		return nil, err
 	}
@@ -54,15 +69,9 @@ func NewReader(in io.Reader) (*Reader, error) {
 		return nil, Invalidf("the file is not a Granary backup")
 	}
 	r.digest.Write([]byte(magic))
+
 	r.readFrame()
 	r.decode(frameHeader, &r.Header)
-	if r.err != nil {
-		return nil, r.err
-	}
-	if r.Header.Version > Version || r.Header.DataFormat > kb.FormatNewest {
-		return nil, fmt.Errorf("%w (%s)", ErrNewer, r.Header.ServerVersion)
-	}
-	r.readFrame()
 	return r, r.err
 }
 

@@ -141,6 +141,10 @@ func (s *Schedule) exclusively(ctx context.Context, do func(newest File, lock Lo
 		}
 	}
 	defer lock.Release()
+
+	if err := s.Directory.discardInterrupted(ctx); err != nil {
+		return err
+	}
 	newest, busy, err := s.refresh(ctx)
 	if err != nil {
 		return err

@@ -8,10 +8,9 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"path/filepath"
-	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -281,10 +280,7 @@ func TestO3_WrongBucketLostObjectAndBrokenConnectionAreDistinguished(t *testing.
 			next.ServeHTTP(out, r)
 			return
 		}
-		whole := httptest.NewRecorder()
-		next.ServeHTTP(whole, r)
-		out.Header().Set("Content-Length", strconv.Itoa(whole.Body.Len()))
-		out.Write(whole.Body.Bytes()[:large/2])
+		s3test.BreakDownload(out, r, next, large/2)
 	})
 	w.expectBytes(w.openBlob(id), large)
 
@@ -310,6 +306,7 @@ func TestO3_WrongBucketLostObjectAndBrokenConnectionAreDistinguished(t *testing.
 	}
 
 	w.server.SetHook(func(out http.ResponseWriter, r *http.Request, next http.Handler) {
+		out.Header().Set("X-GUploader-UploadID", "from Google Cloud Storage")
 		switch query := r.URL.Query(); {
 		case query.Has("versioning"):
 			io.WriteString(out, "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
@@ -324,8 +321,60 @@ func TestO3_WrongBucketLostObjectAndBrokenConnectionAreDistinguished(t *testing.
 	})
 	warnings, err := w.bucket.Check(t.Context())
 	w.must(err)
-	if len(warnings) != 2 || !strings.Contains(warnings[0], "versioning") ||
-		!strings.Contains(warnings[1], "object lock") {
+	if len(warnings) != 3 || !strings.Contains(warnings[0], "versioning") ||
+		!strings.Contains(warnings[1], "object lock") || !strings.Contains(warnings[2], "soft delete") {
 		t.Errorf("warnings: %q", warnings)
+	}
+}
+
+// Cloudflare R2 allows one write a second to a key.
+func TestO3_ChecksNeverWriteTheSameKeyTwice(t *testing.T) {
+	w := newTestEnv(t, "embedded")
+	var written sync.Map
+	w.server.SetHook(func(out http.ResponseWriter, r *http.Request, next http.Handler) {
+		if r.Method == http.MethodPut {
+			if _, repeated := written.LoadOrStore(r.URL.Path, true); repeated {
+				s3test.Fail(http.StatusTooManyRequests, "TooManyRequests")(out, r, next)
+				return
+			}
+		}
+		next.ServeHTTP(out, r)
+	})
+
+	for range 3 {
+		_, err := w.bucket.Check(t.Context())
+		w.must(err)
+	}
+	if keys := s3test.Keys(t, w.client, "sources/original/check/"); len(keys) > 0 {
+		t.Errorf("the checks left %q", keys)
+	}
+}
+
+func TestO1_BackupReadsASourceFileThroughFaultsOfTheBucket(t *testing.T) {
+	w := newTestEnv(t, "embedded")
+	_, err := w.tryPut(large)
+	w.must(err)
+	body, _, err := w.client.Get(t.Context(), w.expectObjects(1)[0])
+	w.must(err)
+	want, err := io.ReadAll(body)
+	w.must(err, body.Close())
+
+	// These are more failures and breaks than other reads survive.
+	var requests atomic.Int32
+	w.server.SetHook(func(out http.ResponseWriter, r *http.Request, next http.Handler) {
+		if requests.Add(1) <= 3 {
+			s3test.Fail(http.StatusServiceUnavailable, "SlowDown")(out, r, next)
+		} else {
+			s3test.BreakDownload(out, r, next, large/8)
+		}
+	})
+
+	var file bytes.Buffer
+	out, err := backup.NewWriter(&file, backup.Header{})
+	w.must(err)
+	out.OpenPointer = func(part []byte) (io.ReadCloser, error) { return w.bucket.OpenPointer(t.Context(), part) }
+	w.must(w.inner.(*embedded.Store).Backup(t.Context(), out), out.Close(nil))
+	if !bytes.Contains(file.Bytes(), want) {
+		t.Error("the backup lacks the object's bytes")
 	}
 }

@@ -2,9 +2,11 @@ package bucket
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/s3"
@@ -13,6 +15,13 @@ import (
 // markerText is the content of a namespace's marker object. The marker proves that the configured bucket is the
 // one that holds the namespace's objects.
 const markerText = "This folder holds encrypted source files of a Granary cluster. Do not change it.\n"
+
+const (
+	// staleProbeAge is the age at which a probe object counts as left over by an interrupted check.
+	staleProbeAge = time.Hour
+	// maxProbeDeletions keeps a check short if many probes are left over.
+	maxProbeDeletions = 10
+)
 
 func markerOf(namespace string) string { return folderOf(namespace) + "marker" }
 
@@ -61,14 +70,7 @@ func (s *Store) check(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	client, folder := s.cfg.Client, folderOf(s.clusterID)+"check/"
-	if err = client.List(ctx, folder, func([]s3.Object) error { return nil }); err == nil {
-		err = client.Put(ctx, folder+"probe", []byte(markerText))
-	}
-	if err == nil {
-		err = client.Delete(ctx, folder+"probe")
-	}
-	if err = storeError(ctx, err); err == nil {
+	if err = storeError(ctx, s.probeAccess(ctx)); err == nil {
 		err = s.ensureMarker(ctx)
 	}
 	if err == nil {
@@ -77,14 +79,49 @@ func (s *Store) check(ctx context.Context) (err error) {
 	return err
 }
 
+// probeAccess lists a folder, and writes and deletes an object in it. The object has a random name, because
+// nodes check concurrently, and some stores allow only one write a second to a key.
+func (s *Store) probeAccess(ctx context.Context) error {
+	client := s.cfg.Client
+	folder := folderOf(s.clusterID) + "check/"
+	probe := folder + rand.Text()
+
+	obsolete := []string{probe}
+	err := client.List(ctx, folder, func(page []s3.Object) error {
+		for _, o := range page {
+			if time.Since(o.Modified()) > staleProbeAge {
+				obsolete = append(obsolete, o.Key)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+
+	if err := client.Put(ctx, probe, []byte(markerText)); err != nil {
+		return err
+	}
+	for _, key := range obsolete[:min(len(obsolete), maxProbeDeletions)] {
+		if err := client.Delete(ctx, key); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (s *Store) ensureMarker(ctx context.Context) error {
 	if err := s.checkMarker(ctx, s.clusterID); !errors.Is(err, ErrWrongBucket) {
 		return err
 	}
-	if err := s.cfg.Client.Put(ctx, markerOf(s.clusterID), []byte(markerText)); err != nil {
-		return storeError(ctx, err)
+
+	// The write may fail because another node is writing the same marker.
+	writeErr := s.cfg.Client.Put(ctx, markerOf(s.clusterID), []byte(markerText))
+	err := s.checkMarker(ctx, s.clusterID)
+	if err != nil && writeErr != nil {
+		return storeError(ctx, writeErr)
 	}
-	return s.checkMarker(ctx, s.clusterID)
+	return err
 }
 
 func (s *Store) recordCheck(ctx context.Context, err error) {
@@ -128,6 +165,10 @@ func (s *Store) Check(ctx context.Context) (warnings []string, err error) {
 			warnings,
 			"the bucket has an object lock, which keeps erased source files until their retention ends; use a bucket without it",
 		)
+	}
+	if r.SoftDelete {
+		warnings = append(warnings, "Google Cloud Storage keeps erased source files for seven days by default, "+
+			"and does not report this setting; make sure that the bucket's soft delete policy is turned off")
 	}
 	if r.Unknown {
 		warnings = append(warnings, "cannot tell whether versioning or an object lock keeps erased source files; "+

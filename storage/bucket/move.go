@@ -126,7 +126,7 @@ func (s *Store) moveToDatabase(
 	if b.object == nil {
 		return 0, true, nil
 	}
-	body, err := s.openObject(ctx, *b.object)
+	body, err := s.openObject(ctx, s.cfg.Client, *b.object)
 	if err != nil {
 		return 0, false, err
 	}

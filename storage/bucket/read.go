@@ -61,7 +61,7 @@ func (s *Store) OpenSealedBlob(
 			return b, b, err
 		}
 		_ = b.Close() // the pointer was read
-		body, err := s.openObject(ctx, *b.object)
+		body, err := s.openObject(ctx, s.cfg.Client, *b.object)
 		return b, body, err
 	}
 	b, body, err := open(ctx)
@@ -84,24 +84,43 @@ func (s *Store) OpenPointer(ctx context.Context, part []byte) (io.ReadCloser, er
 	if err != nil {
 		return nil, err
 	}
-	r := &resumingReader{reopen: func() (io.ReadCloser, error) { return s.openObject(ctx, o) }}
-	if r.ReadCloser, err = r.reopen(); errors.Is(err, storeapi.ErrCorrupt) {
+	if s.cfg.Client == nil {
+		return nil, errNoBucket
+	}
+
+	body, err := s.openObject(ctx, s.cfg.Client.WithRetries(s3.BackupRetryWindow), o)
+	if errors.Is(err, storeapi.ErrCorrupt) {
 		return io.NopCloser(bytes.NewReader([]byte{0})), nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	return r, nil
+
+	// A canceled backup must not wait for the retries of a read.
+	stop := context.AfterFunc(ctx, body.cancel)
+	return backupReader{objectReader: body, stop: stop}, nil
+}
+
+// backupReader is an objectReader that ends with the context of a backup.
+type backupReader struct {
+	*objectReader
+	stop func() bool
+}
+
+// Close implements io.Closer.
+func (r backupReader) Close() error {
+	r.stop()
+	return r.objectReader.Close()
 }
 
 // openObject opens an object. Canceling ctx aborts the opening, but not later reads.
-func (s *Store) openObject(ctx context.Context, o storeapi.Object) (io.ReadCloser, error) {
-	if s.cfg.Client == nil {
+func (s *Store) openObject(ctx context.Context, client *s3.Client, o storeapi.Object) (*objectReader, error) {
+	if client == nil {
 		return nil, errNoBucket
 	}
 	reading, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer context.AfterFunc(ctx, cancel)()
-	body, size, err := s.cfg.Client.Get(reading, keyOf(o))
+	body, size, err := client.Get(reading, keyOf(o))
 	if err == nil && (size == o.Size || size < 0) {
 		return &objectReader{s: s, ctx: reading, cancel: cancel, object: o, body: body}, nil
 	}

@@ -76,6 +76,9 @@ func New(inner Inner, cfg Config) *Store {
 // Start sets the cluster's id, which must differ for each copy of the database. Call it before any blob is used.
 func (s *Store) Start(clusterID string) { s.clusterID = clusterID }
 
+// ClusterID returns the id that was passed to [Store.Start].
+func (s *Store) ClusterID() string { return s.clusterID }
+
 // ReceivesUploads reports whether new large blobs go to the bucket.
 func (s *Store) ReceivesUploads() bool {
 	return s.cfg.Client != nil && (s.cfg.Uploads == nil || s.cfg.Uploads())

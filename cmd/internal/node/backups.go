@@ -57,13 +57,14 @@ func (n *Node) startBackups(context.Context) error {
 	if c.Directory == "" {
 		return nil
 	}
-	var to backup.Destination = backup.Directory{Path: c.Directory, StoreID: n.sealed.ID()}
+	owner := n.bucket.Store.ClusterID()
+	var to backup.Destination = backup.Directory{Path: c.Directory, StoreID: n.sealed.ID(), Owner: owner}
 	if name, prefix, ok := s3.ParseURL(c.Directory); ok {
 		client, err := n.openBucket(name, prefix, "backups")
 		if err != nil {
 			return err
 		}
-		to = backup.Bucket{Client: client, StoreID: n.sealed.ID()}
+		to = backup.Bucket{Client: client, StoreID: n.sealed.ID(), Owner: owner}
 	}
 	s := &backup.Schedule{
 		Directory:   to,

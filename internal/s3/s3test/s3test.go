@@ -3,9 +3,11 @@ package s3test
 
 import (
 	"context"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strconv"
 	"sync/atomic"
 	"testing"
 
@@ -59,16 +61,33 @@ func Fail(status int, code string) Hook {
 	}
 }
 
+// BreakDownload serves a GET request, but closes the connection after at most n bytes of the body.
+func BreakDownload(w http.ResponseWriter, r *http.Request, server http.Handler, n int) {
+	whole := httptest.NewRecorder()
+	server.ServeHTTP(whole, r)
+
+	maps.Copy(w.Header(), whole.Header())
+	w.Header().Set("Content-Length", strconv.Itoa(whole.Body.Len()))
+	w.WriteHeader(whole.Code)
+	_, _ = w.Write(whole.Body.Next(n))
+}
+
 // Client returns a client for a folder of [Bucket] at an endpoint, with the access key "test-key" and the
 // secret "secret". Its parts have 1 MiB, and its circuit breaker never opens.
 func Client(t testing.TB, endpoint, prefix string) *s3.Client {
+	t.Helper()
+	return ClientWithPartSize(t, endpoint, prefix, 1<<20)
+}
+
+// ClientWithPartSize is like [Client], with another size of parts.
+func ClientWithPartSize(t testing.TB, endpoint, prefix string, partSize int64) *s3.Client {
 	t.Helper()
 	breakers := breaker.New(breaker.Config{Settings: map[string]breaker.Settings{breaker.Bucket: {Failures: 1 << 20}}})
 	c, err := s3.New(s3.Config{
 		Endpoint: endpoint,
 		Bucket:   Bucket,
 		Prefix:   prefix,
-		PartSize: 1 << 20,
+		PartSize: partSize,
 		Breaker:  breakers.For(breaker.Bucket, "test"),
 		Credentials: func() s3.Credentials {
 			return s3.Credentials{

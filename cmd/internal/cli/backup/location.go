@@ -124,7 +124,7 @@ func (f countedFolder) Open(ctx context.Context, name string) (io.ReadCloser, er
 
 func (l backupLocation) open(ctx context.Context) (io.ReadCloser, int64, error) {
 	if l.bucket != nil {
-		body, size, err := l.bucket.Get(ctx, l.key)
+		body, size, err := l.bucket.WithRetries(s3.BackupRetryWindow).Get(ctx, l.key)
 		if err != nil {
 			err = fmt.Errorf("read %s: %w", l.name, err)
 		}
