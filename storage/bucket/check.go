@@ -31,12 +31,16 @@ var ErrWrongBucket = fmt.Errorf("%w: it lacks this cluster's source files", stor
 // IsMisconfigured reports whether a check failed for a reason that waiting cannot fix.
 func IsMisconfigured(err error) bool { return errors.Is(err, ErrWrongBucket) || s3.IsRejection(err) }
 
-// checkMarker reads a namespace's marker.
 func (s *Store) checkMarker(ctx context.Context, namespace string) error {
-	body, _, err := s.cfg.Client.Get(ctx, markerOf(namespace))
+	return CheckMarker(ctx, s.cfg.Client, namespace)
+}
+
+// CheckMarker returns [ErrWrongBucket] unless the bucket holds the objects of a namespace.
+func CheckMarker(ctx context.Context, client *s3.Client, namespace string) error {
+	body, _, err := client.Get(ctx, markerOf(namespace))
 	if s3.IsNotFound(err) {
 		return fmt.Errorf("%w: %s does not exist; check the bucket's name and prefix",
-			ErrWrongBucket, s.cfg.Client.URL(markerOf(namespace)))
+			ErrWrongBucket, client.URL(markerOf(namespace)))
 	}
 	if err == nil {
 		_, err = io.Copy(io.Discard, io.LimitReader(body, int64(len(markerText))+1))

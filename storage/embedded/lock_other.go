@@ -13,3 +13,6 @@ func lockFolder(string) (*os.File, error) {
 }
 
 func unlockFolder(f *os.File) error { return f.Close() }
+
+// IsLocked reports whether a server is using a data directory.
+func IsLocked(string) bool { return false }

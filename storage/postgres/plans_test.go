@@ -20,7 +20,7 @@ import (
 )
 
 // wholeTableFiles read all rows on purpose, or run before the schema exists.
-var wholeTableFiles = []string{"backup.go", "restore.go", "roles.go", "schema.go"}
+var wholeTableFiles = []string{"backup.go", "inspect.go", "restore.go", "roles.go", "schema.go"}
 
 // exception accepts a waste, given as a regular expression, in the statements that contain a text.
 type exception struct{ statement, waste string }

@@ -16,6 +16,8 @@ import (
 // installations with different owners on one server do not share them.
 type roles struct{ tenant, system string }
 
+var errBypassesRLS = errors.New("the role is a superuser or has BYPASSRLS")
+
 // RolesError means that an administrator must fix the two roles: they are missing and the login cannot create
 // them, or they bypass row-level security.
 type RolesError struct {
@@ -51,19 +53,29 @@ const (
 	rolesTries = 5
 )
 
-// ensureRoles creates the roles and grants them to the login, as far as that is still needed.
-func ensureRoles(ctx context.Context, db *sql.DB) (as roles, err error) {
-	var login, owner string
+// nameRoles returns the roles of the schema's owner, and the login.
+func nameRoles(ctx context.Context, db *sql.DB) (as roles, login string, err error) {
+	var owner string
 	err = db.QueryRowContext(ctx, `
 		SELECT current_user, coalesce((SELECT pg_get_userbyid(relowner) FROM pg_class WHERE oid = to_regclass('owner')), current_user)`).
 		Scan(&login, &owner)
 	if err != nil {
-		return as, fmt.Errorf("postgres: read the owner of the schema: %w", readError(ctx, err))
+		return as, "", fmt.Errorf("postgres: read the owner of the schema: %w", readError(ctx, err))
 	}
+
 	if len(owner) > maxOwner {
 		owner = strings.ToValidUTF8(owner[:maxOwner], "")
 	}
-	as = roles{tenant: owner + "_tenant", system: owner + "_system"}
+	return roles{tenant: owner + "_tenant", system: owner + "_system"}, login, nil
+}
+
+// ensureRoles creates the roles and grants them to the login, as far as that is still needed.
+func ensureRoles(ctx context.Context, db *sql.DB) (as roles, err error) {
+	as, login, err := nameRoles(ctx, db)
+	if err != nil {
+		return as, err
+	}
+
 	for try := 1; ; try++ {
 		var missing []string
 		if missing, err = missingRoles(ctx, db, as, login); err != nil {
@@ -167,7 +179,7 @@ func (s *Store) checkIsolation(ctx context.Context) error {
 		)
 	}
 	if err == nil && !enforced {
-		err = &RolesError{Login: role, cause: errors.New("the role is a superuser or has BYPASSRLS")}
+		err = &RolesError{Login: role, cause: errBypassesRLS}
 	}
 	return err
 }

@@ -137,6 +137,9 @@ func (s *Service) storeHealth(ctx context.Context, h healthReport) {
 	case !s.cfg.Heartbeat.IsWritable(s.cfg.Lease):
 		h.add(operator.HealthStoreUnavailable, unavailable, "", 0,
 			"The database answers reads but accepts no writes. Check its synchronous standbys and its disk.")
+	case s.cfg.IsDiskFull != nil && s.cfg.IsDiskFull():
+		h.add(operator.HealthStoreFull, unavailable, "", 0,
+			"The disk is full, so writes are rejected. Reads and deletions still work.")
 	case len(letters) > 0:
 		h.add(operator.HealthDeadLetters, degraded, "", int64(len(letters)),
 			"%d documents failed permanently. Run granary cluster dead-letters.", len(letters))

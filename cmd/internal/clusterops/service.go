@@ -44,11 +44,12 @@ type Config struct {
 	Breakers *breaker.Set
 	Load     *LoadMeter
 
-	Store     Store
-	Database  *postgres.Store // nil on a single node
-	Redis     *redis.Client   // nil without a shared cache
-	Heartbeat *rewind.Heartbeat
-	Pause     *rewind.Pause
+	Store      Store
+	Database   *postgres.Store // nil on a single node
+	Redis      *redis.Client   // nil without a shared cache
+	IsDiskFull func() bool     // nil with PostgreSQL
+	Heartbeat  *rewind.Heartbeat
+	Pause      *rewind.Pause
 	// Format is the stored format that the node may write. The service raises it when an upgrade finishes.
 	Format *atomic.Int64
 

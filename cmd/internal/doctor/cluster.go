@@ -44,6 +44,7 @@ const actorsFix = "Open cluster.actors between all nodes, and check cluster.adve
 
 var healthFixes = map[string]string{
 	operator.HealthStoreUnavailable: "Restore the database; see docs/runbooks/database-down.md.",
+	operator.HealthStoreFull:        diskFix,
 	operator.HealthLeaseMissing:     "Check the node's connection to the database, and its CPU load.",
 	operator.HealthUnreachable:      "Restart the node, or repair its network. Its partitions move when its lease expires.",
 	operator.HealthMoving:           "Wait until rebalancing has finished.",

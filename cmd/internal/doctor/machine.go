@@ -6,8 +6,10 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
+	"io"
 	"io/fs"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -80,40 +82,124 @@ func poolOf(certificates []*x509.Certificate) *x509.CertPool {
 	return pool
 }
 
-// Disk checks that a directory is writable or can be created, and has space.
-func Disk(name, dir string) Check {
+const (
+	writableFix = "Mount the directory, let the server's user write to it, and free some space."
+	diskFix     = "Free space or enlarge the disk; see docs/runbooks/disk-full.md."
+)
+
+// CheckWritable writes and deletes a small file in an existing directory.
+func CheckWritable(dir string) error {
+	f, err := os.CreateTemp(dir, ".doctor-")
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(probeText)
+	return errors.Join(err, f.Close(), os.Remove(f.Name()))
+}
+
+// Disk checks that a directory is writable or can be created, and has space. isFull, if not nil, is called with
+// the directory or its nearest existing parent. It reports whether the store rejects writes for lack of space.
+func Disk(name, dir string, isFull func(dir string) bool) Check {
 	return Check{name, "directory " + dir, func(_ context.Context, r *Report) {
 		existing := dir
-		f, err := os.CreateTemp(existing, ".doctor-")
+		err := CheckWritable(existing)
 		for errors.Is(err, fs.ErrNotExist) && existing != filepath.Dir(existing) {
 			existing = filepath.Dir(existing)
-			f, err = os.CreateTemp(existing, ".doctor-")
+			err = CheckWritable(existing)
 		}
-		if err == nil {
-			_, err = f.WriteString(probeText)
-			err = errors.Join(err, f.Close(), os.Remove(f.Name()))
-		}
-		if r.Failed("Mount the directory, let the server's user write to it, and free some space.", err) {
+		if r.Failed(writableFix, err) {
 			return
 		}
-		if free, all := embedded.DiskSpace(existing); free < min(all/10, ampleSpace) {
-			r.Warnf("Free space or enlarge the disk; see docs/runbooks/disk-full.md.",
-				"the disk of %s has %d of %d MiB free", dir, free>>20, all>>20)
+
+		free, all := embedded.DiskSpace(existing)
+		switch {
+		case isFull != nil && isFull(existing):
+			r.Errorf(
+				diskFix,
+				"the disk of %s is full, so writes are rejected; it has %d of %d MiB free",
+				dir,
+				free>>20,
+				all>>20,
+			)
+		case free < min(all/10, ampleSpace):
+			r.Warnf(diskFix, "the disk of %s has %d of %d MiB free", dir, free>>20, all>>20)
 		}
 	}}
 }
 
-// Listen checks that a server could listen on the address of a setting.
-func Listen(setting, addr string) Check {
-	return Check{"ports", setting + " " + addr, func(ctx context.Context, r *Report) {
-		l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", addr)
-		if errors.Is(err, syscall.EADDRINUSE) {
-			r.Warnf("Unless this server is running already, stop the other process or change "+setting+".",
-				"%s is in use", r.Subject)
-		} else if !r.Failed("Set "+setting+" to an address of this machine.", err) {
-			_ = l.Close() // it was never used
+// DataDirectory checks that the server can write to those of the named files and subdirectories that exist. A
+// start as another user, such as root, leaves some that it cannot.
+func DataDirectory(dir string, files, subdirectories []string) Check {
+	return Check{"disk", "files in " + dir, func(_ context.Context, r *Report) {
+		report := func(err error) {
+			if !errors.Is(err, fs.ErrNotExist) {
+				r.Failed("Give the server's user everything in the data directory, for example with chown -R.", err)
+			}
+		}
+
+		for _, name := range files {
+			f, err := os.OpenFile(filepath.Join(dir, name), os.O_RDWR, 0)
+			if err == nil {
+				err = f.Close()
+			}
+			report(err)
+		}
+		for _, name := range subdirectories {
+			report(CheckWritable(filepath.Join(dir, name)))
 		}
 	}}
+}
+
+// Listen checks that a server could listen on the address of a setting. network is "tcp" or "udp". A port in use
+// is only a warning if mayBeOwn reports that the server itself may be running already.
+func Listen(setting, network, addr string, mayBeOwn func(netip.AddrPort) bool) Check {
+	subject := setting + " " + addr
+	if network == "udp" {
+		subject += " (udp)"
+	}
+
+	return Check{"ports", subject, func(ctx context.Context, r *Report) {
+		err := tryListening(ctx, network, addr)
+		op, _ := errors.AsType[*net.OpError](err)
+		if !errors.Is(err, syscall.EADDRINUSE) || op == nil || op.Addr == nil {
+			r.Failed("Set "+setting+" to an address of this machine.", err)
+			return
+		}
+
+		if taken, _ := netip.ParseAddrPort(op.Addr.String()); mayBeOwn(taken) {
+			r.Warnf("Unless this server is running already, stop the other process or change "+setting+".",
+				"%s is in use", r.Subject)
+		} else {
+			r.Errorf("Stop the other process, or change "+setting+".", "%s is in use by another program", r.Subject)
+		}
+	}}
+}
+
+func tryListening(ctx context.Context, network, addr string) (err error) {
+	var config net.ListenConfig
+	var socket io.Closer
+	if network == "udp" {
+		socket, err = config.ListenPacket(ctx, network, addr)
+	} else {
+		socket, err = config.Listen(ctx, network, addr)
+	}
+	if err != nil {
+		return err
+	}
+	return socket.Close()
+}
+
+// Resolve checks that the host name of a setting has an address.
+func Resolve(setting, host string) Check {
+	return Probe(
+		"ports",
+		setting+" "+host,
+		"Correct "+setting+", or add the name to DNS.",
+		func(ctx context.Context) error {
+			_, err := net.DefaultResolver.LookupHost(ctx, host)
+			return err
+		},
+	)
 }
 
 // Seed checks an address of cluster.join.

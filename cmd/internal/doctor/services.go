@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"image"
 	"image/png"
 	"log/slog"
@@ -14,6 +15,7 @@ import (
 	"granary.dev/granary/internal/pipeline/hub"
 	"granary.dev/granary/internal/pipeline/parse"
 	"granary.dev/granary/internal/pipeline/rerank"
+	"granary.dev/granary/internal/pipeline/transformer"
 )
 
 // probeText is what checks send in place of a document or a query.
@@ -54,14 +56,21 @@ func Reranking(cfg rerank.Config) Check {
 	)
 }
 
-// LocalModel checks that a model is downloaded and, if load is set, that it loads. A running node does not set
+// LocalModel checks that a model of some kind is downloaded and, if load is set, that it loads. A running node does not set
 // load, because it may lack the memory for a second copy.
-func LocalModel(cache hub.Cache, name string, load bool) Check {
+func LocalModel(cache hub.Cache, name string, kind transformer.Kind, load bool) Check {
 	return Probe("models", "model "+name, "Run: granary model pull "+name, func(context.Context) error {
 		m, err := cache.Find(name)
-		if err != nil || !load {
+		if err != nil {
 			return err
 		}
+		if m.Kind != kind {
+			return fmt.Errorf("it is of the kind %s, but the setting needs the kind %s", m.Kind, kind)
+		}
+		if !load {
+			return nil
+		}
+
 		loaded, err := m.Open(1)
 		if err != nil {
 			return err

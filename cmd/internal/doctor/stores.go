@@ -9,6 +9,7 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/s3"
 	"granary.dev/granary/storage/backup"
+	"granary.dev/granary/storage/bucket"
 	"granary.dev/granary/storage/postgres"
 	"granary.dev/granary/storage/qdrant"
 	"granary.dev/granary/storage/redis"
@@ -21,12 +22,13 @@ const (
 )
 
 // Database checks PostgreSQL, and compares this machine's clock with its clock.
-func Database(url postgres.Secret) Check {
+func Database(store *Store) Check {
 	return Check{"database", "PostgreSQL", func(ctx context.Context, r *Report) {
-		in, err := postgres.Inspect(ctx, postgres.Config{URL: url})
-		if r.Failed("Check that store names the running primary, with the right database, login and password.", err) {
+		in, err := store.inspect(ctx)
+		if r.Failed(databaseFix(err), err) {
 			return
 		}
+
 		r.Subject = "PostgreSQL takes writes, and its clock agrees"
 		if !in.Durable {
 			r.Warnf("Set fsync = on.",
@@ -40,6 +42,42 @@ func Database(url postgres.Secret) Check {
 			r.Warnf(clockFix, "the clock differs from PostgreSQL's by %v", skew.Round(time.Second))
 		}
 	}}
+}
+
+func databaseFix(err error) string {
+	if errors.Is(err, postgres.ErrNewerSchema) {
+		return newerSchemaFix
+	}
+	if _, ok := errors.AsType[*postgres.RolesError](err); ok {
+		return "Have a database administrator correct the roles; see docs/guides/scale-out.md."
+	}
+	return "Check that store names the running primary, with the right database, login and password."
+}
+
+// SourceFiles checks that the bucket has the objects that the store refers to. open is nil without a bucket.
+func SourceFiles(store *Store, open func() (*s3.Client, error)) Check {
+	const fix = "Set bucket.url, bucket.name and bucket.prefix as they were when the files were stored."
+	return Probe("bucket", "location of the source files", fix, func(ctx context.Context) error {
+		state, _ := store.State(ctx)
+		if len(state.BucketNamespaces) == 0 {
+			return nil
+		}
+		if open == nil {
+			return errors.New("some are in a bucket, but no bucket is configured")
+		}
+
+		client, err := open()
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		for _, namespace := range state.BucketNamespaces {
+			if err := bucket.CheckMarker(ctx, client, namespace); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
 
 // Bucket lists a bucket, and writes, reads and deletes a small object in it.
@@ -128,4 +166,11 @@ func Qdrant(cfg qdrant.Config) Check {
 			return errors.Join(store.Ping(ctx), store.Close())
 		},
 	)
+}
+
+// AuditLog checks that a node can record calls, without which it rejects them.
+func AuditLog(ready func() error) Check {
+	return Probe("audit", "audit log",
+		"Free space on the disk of the node's data directory, and check that the node reaches the database.",
+		func(context.Context) error { return ready() })
 }

@@ -98,6 +98,10 @@ func (n *Node) auditSigner(ctx context.Context) (*auditchain.Signer, error) {
 		}
 		return auditchain.ParseSigner(text)
 	}
+	return readAuditSigner(path)
+}
+
+func readAuditSigner(path string) (*auditchain.Signer, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("audit.key_file: %w", err)

@@ -107,6 +107,11 @@ func (n *Node) checkAbandonedStore(ctx context.Context, database storeapi.KeySto
 			"migrate it with granary backup create and granary backup restore, or delete it", "file", file)
 		return nil
 	}
+	return n.cfg.abandonedStoreError()
+}
+
+func (c *Completed) abandonedStoreError() error {
+	file := filepath.Join(c.Data, "granary.db")
 	return configErrorf(
 		"store is set and its database is empty, but the embedded store %s has data. To migrate it, start the server without store, "+
 			"run \"granary backup create FILE\", and then \"granary backup restore FILE --master-key-file KEY --store URL\". "+

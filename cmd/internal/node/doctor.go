@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"os"
 	"slices"
 	"strings"
 
@@ -17,39 +16,69 @@ import (
 	"granary.dev/granary/internal/pipeline/hub"
 	"granary.dev/granary/internal/pipeline/parse"
 	"granary.dev/granary/internal/pipeline/sandbox"
+	"granary.dev/granary/internal/pipeline/transformer"
 	"granary.dev/granary/internal/s3"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
-	"granary.dev/granary/storage/sealed"
+	"granary.dev/granary/storage/embedded"
 )
 
-// CheckConfig is "granary doctor --config". It starts no node, and also returns the files for a support bundle.
-func CheckConfig(ctx context.Context, file string) ([]*v1.Finding, map[string][]byte) {
-	files := map[string][]byte{"build.txt": doctor.Build()}
-	var c Completed
-	cfg, err := ReadFile(file)
-	setDefault(&cfg.ModelsDir, hub.DefaultDir(os.Getenv))
-	if err == nil {
-		c, err = cfg.Complete()
+// CheckConfig is "granary doctor --config". data and dev stand for the flags of "granary serve", and file may be
+// empty. It starts no node, and also returns the files for a support bundle.
+func CheckConfig(ctx context.Context, file, data string, dev bool) ([]*v1.Finding, map[string][]byte) {
+	complete := func(dev bool) (c Completed, err error) {
+		var cfg Config
+		if file != "" || !dev {
+			if cfg, err = ReadFile(file); err != nil {
+				return c, err
+			}
+		}
+		cfg.Data = cmp.Or(data, cfg.Data)
+		cfg.Dev = cfg.Dev || dev
+		return completeForServe(cfg)
 	}
-	checks := []doctor.Check{{Name: "configuration", Subject: file, Run: func(_ context.Context, r *doctor.Report) {
+
+	files := map[string][]byte{"build.txt": doctor.Build()}
+	subject := cmp.Or(file, "the defaults of a development server")
+	c, err := complete(dev)
+	if err != nil {
+		fix := "Correct the setting, see docs/reference/configuration.md, and check again."
+		if _, devErr := complete(true); devErr == nil && file != "" {
+			fix += ` If this file is for "granary serve --dev", check it with "granary doctor --dev".`
+		}
+		// Nothing else is checked or included, because an invalid configuration may have a secret in the wrong
+		// setting.
+		return doctor.Run(ctx, []doctor.Check{configurationCheck(subject, fix, err)}, c.redactor()), files
+	}
+
+	var isFull func(string) bool
+	if !c.isCluster() {
+		isFull = embedded.IsFull
+	}
+	store := doctor.NewStore(c.Store, c.Data)
+	checks := slices.Concat(
+		[]doctor.Check{configurationCheck(subject, "", nil), doctor.Disk("disk", c.Data, isFull)},
+		c.checks(store, true),
+		c.checksBeforeStart(store),
+	)
+	files["config.yaml"] = c.redactor().YAML(c.Config)
+	return doctor.Run(ctx, checks, c.redactor()), files
+}
+
+// configurationCheck reports each line of err, which may be nil.
+func configurationCheck(subject, fix string, err error) doctor.Check {
+	return doctor.Check{Name: "configuration", Subject: subject, Run: func(_ context.Context, r *doctor.Report) {
 		if err == nil {
 			return
 		}
 		for line := range strings.SplitSeq(err.Error(), "\n") {
-			r.Errorf("Correct the setting, see docs/reference/configuration.md, and check again.",
-				"%s", strings.TrimPrefix(line, ErrConfig.Error()+": "))
+			r.Errorf(fix, "%s", strings.TrimPrefix(line, ErrConfig.Error()+": "))
 		}
-	}}}
-	if err == nil { // an invalid configuration may have a secret in the wrong setting
-		checks = slices.Concat(checks, c.checks(true), c.checksBeforeStart())
-		files["config.yaml"] = c.redactor().YAML(c.Config)
-	}
-	return doctor.Run(ctx, checks, c.redactor()), files
+	}}
 }
 
-// checks returns the checks that need only the configuration.
-func (c *Completed) checks(loadModels bool) (out []doctor.Check) {
+// checks returns the checks that are the same before a start and on a running node.
+func (c *Completed) checks(store *doctor.Store, loadModels bool) (out []doctor.Check) {
 	add := func(applies bool, check doctor.Check) {
 		if applies {
 			out = append(out, check)
@@ -58,60 +87,27 @@ func (c *Completed) checks(loadModels bool) (out []doctor.Check) {
 	backupBucket, backupPrefix, inBucket := s3.ParseURL(c.Backup.Directory)
 	_, modelErr := c.modelCache().Find(c.wantedModel())
 	modelIsOptional := errors.Is(modelErr, hub.ErrNotFound) && (c.Embedding.Provider == autoProvider || c.PullModel)
-	add(true, doctor.Disk("disk", c.Data))
-	add(c.isCluster(), doctor.Database(c.Store))
+	add(c.isCluster(), doctor.Database(store))
 	add(inBucket, c.bucketCheck("backups", backupBucket, backupPrefix))
-	add(!inBucket && c.Backup.Directory != "", doctor.Disk("backups", c.Backup.Directory))
+	add(!inBucket && c.Backup.Directory != "", doctor.Disk("backups", c.Backup.Directory, nil))
 	add(len(c.Redis.Addresses) > 0, doctor.Redis(c.Redis.clientConfig))
 	add(c.Qdrant.URL != "", doctor.Qdrant(c.qdrant))
 	add(c.Embedding.isService(), doctor.Embedding(c.embedderConfig()))
-	add(c.wantedModel() != "" && !modelIsOptional, doctor.LocalModel(c.modelCache(), c.wantedModel(), loadModels))
-	add(c.Rerank.Provider == localReranker, doctor.LocalModel(c.modelCache(), c.Rerank.Model, loadModels))
+	add(
+		c.wantedModel() != "" && !modelIsOptional,
+		doctor.LocalModel(c.modelCache(), c.wantedModel(), transformer.Embedder, loadModels),
+	)
+	add(
+		c.Rerank.Provider == localReranker,
+		doctor.LocalModel(c.modelCache(), c.Rerank.Model, transformer.CrossEncoder, loadModels),
+	)
 	add(c.Rerank.Provider != localReranker && c.Rerank.Provider != "", doctor.Reranking(c.rerankerConfig()))
 	add(c.Answers.Provider != "" && c.hasRole(clusterops.RoleGateway), doctor.LLM(c.llmConfig()))
 	add(c.OCR.Provider != ocrNone && c.hasRole(clusterops.RoleHost), doctor.OCR(c.openOwnRecognizer))
 	add(c.TLS.CertFile != "", doctor.Certificate(c.TLS.CertFile, c.TLS.KeyFile, ""))
 	add(c.Cluster.CertFile != "", doctor.Certificate(c.Cluster.CertFile, c.Cluster.KeyFile, c.Cluster.CAFile))
-	add(
-		c.Encryption.MasterKeyFile != "",
-		doctor.Probe(
-			"keys",
-			"master key",
-			"Restore encryption.master_key_file from your copy of the key.",
-			func(ctx context.Context) error {
-				_, err := sealed.OpenMaster(ctx, masterKeyFile(c.Encryption.MasterKeyFile))
-				return err
-			},
-		),
-	)
 	for _, issuer := range c.Auth.Issuers {
 		add(c.hasRole(clusterops.RoleGateway), doctor.Issuer(issuer))
-	}
-	return out
-}
-
-// checksBeforeStart returns the checks for which a running node has better ones.
-func (c *Completed) checksBeforeStart() (out []doctor.Check) {
-	if c.Bucket.Name != "" {
-		out = append(out, c.bucketCheck("bucket", c.Bucket.Name, c.Bucket.Prefix))
-	}
-	if c.hasRole(clusterops.RoleGateway) {
-		out = append(out, doctor.Listen("listen", c.Listen))
-	}
-	if c.Metrics.Listen != noMetrics {
-		out = append(out, doctor.Listen("metrics.listen", c.Metrics.Listen))
-	}
-	if c.isCluster() {
-		out = append(
-			out,
-			doctor.Listen("cluster.actors", c.Cluster.Actors),
-			doctor.Listen("cluster.gossip", c.Cluster.Gossip),
-		)
-	}
-	for _, seed := range c.Cluster.Join {
-		if seed != c.Cluster.Gossip {
-			out = append(out, doctor.Seed(seed))
-		}
 	}
 	return out
 }
@@ -186,7 +182,22 @@ func (d diagnostics) serve(ctx context.Context, req *nodev1.DiagnoseNode) *nodev
 
 func (d diagnostics) checks() []doctor.Check {
 	n := d.n
-	out := append(n.cfg.checks(false), doctor.BucketStatus(cmp.Or(n.bucket.Location, "not configured"), n.bucket.Check))
+	var isFull func(string) bool
+	if n.isDiskFull != nil {
+		isFull = func(string) bool { return n.isDiskFull() }
+	}
+
+	store := doctor.NewStore(n.cfg.Store, n.cfg.Data)
+	out := append(n.cfg.checks(store, false),
+		doctor.Disk("disk", n.cfg.Data, isFull),
+		doctor.BucketStatus(cmp.Or(n.bucket.Location, "not configured"), n.bucket.Check),
+	)
+	if n.cfg.Encryption.MasterKeyFile != "" { // the file may have changed since the start
+		out = append(out, n.cfg.masterKeyCheck(store))
+	}
+	if n.audit != nil {
+		out = append(out, doctor.AuditLog(n.audit.Ready))
+	}
 	if schedule := n.schedule.Load(); schedule != nil {
 		out = append(out, doctor.BackupAge(schedule))
 	}

@@ -1,20 +1,76 @@
 package node_test
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"strings"
+	"syscall"
 	"testing"
 
-	"granary.dev/granary/storage/storagetest"
+	"golang.org/x/sys/unix"
+
+	"granary.dev/granary/cmd/internal/node"
+	"granary.dev/granary/cmd/testkit/nodetest"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-func TestO4_DoctorNamesAFullDisk(t *testing.T) {
-	storagetest.OnSmallDisk(t, 10<<20, func(dir string) {
-		config := "dev: true\nlisten: 127.0.0.1:0\nmetrics: {listen: none}\nocr: {provider: none}\ndata: " + dir
-		expectFindings(t, checkConfig(t, config), "ok disk")
-		ok(0, os.WriteFile(filepath.Join(dir, "most"), make([]byte, 19<<19), 0o600))(t)
-		expectFindings(t, checkConfig(t, config), "warning disk 0 of 10 MiB free")
-		storagetest.Fill(t, dir, "rest")
-		expectFindings(t, checkConfig(t, config), "error disk no space")
+// mountSmallDisk mounts a file system of 64 MiB on dir until the test ends.
+func mountSmallDisk(t *testing.T, dir string) {
+	ok(0, os.MkdirAll(dir, 0o700))(t)
+	if err := unix.Mount("none", dir, "tmpfs", 0, "size=64m"); err != nil {
+		t.Skip("no file system can be mounted here: ", err)
+	}
+	t.Cleanup(func() {
+		if err := unix.Unmount(dir, unix.MNT_DETACH); err != nil && !errors.Is(err, syscall.EINVAL) {
+			t.Error(err)
+		}
 	})
+}
+
+// fillDisk leaves 4 MiB free: too little for the store, but enough for a small file.
+func fillDisk(t *testing.T, disk, file string) {
+	var stat unix.Statfs_t
+	ok(0, unix.Statfs(disk, &stat))(t)
+	size := max(0, int64(stat.Bavail)*stat.Bsize-4<<20)
+	ok(0, os.WriteFile(filepath.Join(disk, file), make([]byte, size), 0o600))(t)
+}
+
+func TestO4_DoctorFailsWhileAFullDiskRejectsWrites(t *testing.T) {
+	disk := t.TempDir()
+	mountSmallDisk(t, disk)
+	s := nodetest.Start(t, func(c *node.Config) { c.Data = filepath.Join(disk, "data") })
+	s.CreateKB(t, "first")
+	expectFindings(t, runDoctor(t, s), "ok health", "ok disk", "ok audit")
+
+	fillDisk(t, disk, "ballast")
+	_, err := s.KBs.CreateKnowledgeBase(t.Context(), &v1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "second"})
+	if reason(t, err) != "STORE_FULL" {
+		t.Fatalf("a write on a full disk: %v", err)
+	}
+	expectFindings(t, runDoctor(t, s), "error health STORE_FULL", "error disk is full")
+
+	// Stopping frees the space that the audit log has preallocated.
+	s.Stop()
+	fillDisk(t, disk, "more ballast")
+	stopped := newInstallation(t, s.Data, "")
+	expectFindings(t, runDoctor(t, nil, "--config", stopped.configFile()), "error disk is full")
+	ok(0, os.Remove(filepath.Join(disk, "ballast")))(t)
+	stopped.expectNoError()
+}
+
+func TestO4_DoctorNamesAnAuditLogThatRejectsAllCalls(t *testing.T) {
+	var dir string
+	s := nodetest.Start(t, func(c *node.Config) {
+		dir = filepath.Join(c.Data, "audit")
+		mountSmallDisk(t, dir)
+	})
+	breakDisk(t, dir)
+
+	var out string
+	nodetest.Await(t, "doctor reports an error", func() bool {
+		out = runDoctor(t, s)
+		return strings.Contains("\n"+out, "\nerror ")
+	})
+	expectFindings(t, out, "error audit")
 }

@@ -239,7 +239,7 @@ auth: {issuers: [{issuer: idp, audiences: [api], algorithms: [EdDSA], tenant: ac
 	)
 	values["api"], values["dims"], values["listen"] = certificateFile(t, 3), "4", values["seed"]
 	expect("warning clocks by 1h",
-		"warning certificates expires", "error models dim", "warning ports listen .* is in use")
+		"warning certificates expires", "error models dim", "(error|warning) ports listen .* is in use")
 
 	ok(conn.Exec(t.Context(), alter+` SET default_transaction_read_only = on`))(t)
 	redis.Kill()

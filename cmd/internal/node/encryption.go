@@ -12,6 +12,7 @@ import (
 	"granary.dev/granary/internal/breaker"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/storage/postgres"
 	"granary.dev/granary/storage/sealed"
 )
 
@@ -83,36 +84,59 @@ func (n *Node) openSealedStore(ctx context.Context, inner sealed.Inner) (*sealed
 	return out, err
 }
 
-// masterKey loads the master key from its configured source.
+// masterKey loads the configured master key, or else the default one.
 func (n *Node) masterKey(ctx context.Context, store storeapi.KeyStore) (*sealed.Master, error) {
-	e := n.cfg.Encryption
-	switch {
-	case len(n.cfg.masterKeys) > 0:
-		return sealed.FixedMaster(n.cfg.masterKeys)
-	case e.KMSURI != "":
-		return sealed.KMSMaster(
+	kms := n.cfg.keyService()
+	if n.cfg.Encryption.KMSURI != "" {
+		kms = guardedKMS{kms, n.breakers.For(breaker.ExternalAPI, "key_service")}
+	}
+	if master, err := n.cfg.configuredMasterKey(ctx, store, kms); master != nil || err != nil {
+		return master, err
+	}
+
+	// A cluster needs Dev to get here. All development servers on one database share one key.
+	if n.cfg.isCluster() {
+		text, err := n.devSecret(
 			ctx,
-			store,
-			guardedKMS{
-				sealed.HelperKMS{Program: sealed.FindKMSHelper(e.KMSHelper), URI: e.KMSURI},
-				n.breakers.For(breaker.ExternalAPI, "key_service"),
-			},
-			e.KMSURI,
+			postgres.DevMasterKeySecret,
+			func() ([]byte, error) { return sealed.NewMasterKey() },
 		)
-	case e.MasterKeyFile != "":
-		return sealed.OpenMaster(ctx, masterKeyFile(e.MasterKeyFile))
-	case n.cfg.isCluster(): // with Dev: all development servers on one database share one
-		text, err := n.devSecret(ctx, "dev-master-key", func() ([]byte, error) { return sealed.NewMasterKey() })
 		if err != nil {
 			return nil, err
 		}
 		return sealed.FixedMaster(text)
 	}
+
 	path := n.cfg.defaultMasterKeyFile()
 	if err := n.generateMasterKey(ctx, store, path); err != nil {
 		return nil, err
 	}
 	return sealed.OpenMaster(ctx, masterKeyFile(path))
+}
+
+// keyService returns nil unless encryption.kms_uri is set.
+func (c *Completed) keyService() sealed.KMS {
+	if c.Encryption.KMSURI == "" {
+		return nil
+	}
+	return sealed.HelperKMS{Program: sealed.FindKMSHelper(c.Encryption.KMSHelper), URI: c.Encryption.KMSURI}
+}
+
+// configuredMasterKey loads the master key from its source. It returns nil if none is configured.
+func (c *Completed) configuredMasterKey(
+	ctx context.Context,
+	store storeapi.KeyStore,
+	kms sealed.KMS,
+) (*sealed.Master, error) {
+	switch e := c.Encryption; {
+	case len(c.masterKeys) > 0:
+		return sealed.FixedMaster(c.masterKeys)
+	case e.KMSURI != "":
+		return sealed.KMSMaster(ctx, store, kms, e.KMSURI)
+	case e.MasterKeyFile != "":
+		return sealed.OpenMaster(ctx, masterKeyFile(e.MasterKeyFile))
+	}
+	return nil, nil
 }
 
 func masterKeyFile(path string) func(context.Context) (sealed.Secret, error) {
@@ -134,17 +158,10 @@ func (n *Node) generateMasterKey(ctx context.Context, store storeapi.KeyStore, p
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
 	}
-	there, err := sealed.Exists(ctx, store)
-	if err != nil {
+	if err := checkStoreHasNoKeys(ctx, store, path); err != nil {
 		return err
 	}
-	if there {
-		return fmt.Errorf(
-			"%w: the stored data is encrypted, but %s does not exist; restore it from your backup of the key, or set encryption.master_key_file",
-			sealed.ErrMasterKey,
-			path,
-		)
-	}
+
 	text, err := sealed.NewMasterKey()
 	if err != nil {
 		return err
@@ -160,6 +177,16 @@ func (n *Node) generateMasterKey(ctx context.Context, store storeapi.KeyStore, p
 		path,
 	)
 	return nil
+}
+
+// checkStoreHasNoKeys fails if the store needs the missing master key file at path.
+func checkStoreHasNoKeys(ctx context.Context, store storeapi.KeyStore, path string) error {
+	hasKeys, err := sealed.Exists(ctx, store)
+	if err != nil || !hasKeys {
+		return err
+	}
+	return fmt.Errorf("%w: the stored data is encrypted, but %s does not exist; "+
+		"restore it from your backup of the key, or set encryption.master_key_file", sealed.ErrMasterKey, path)
 }
 
 // writeDurable writes a file with mode 0600 atomically, and syncs it, so that it exists before anything

@@ -98,8 +98,13 @@ func mergeConfig(cmd *cobra.Command, file string, flags Config) (Completed, erro
 	if cmd.Flags().Changed("pull-model") {
 		cfg.PullModel = flags.PullModel
 	}
-	setDefault(&cfg.ModelsDir, hub.DefaultDir(os.Getenv))
 	overrideWithFlags(&cfg, &flags)
+	return completeForServe(cfg)
+}
+
+// completeForServe adds the defaults that come from the environment, and completes the configuration.
+func completeForServe(cfg Config) (Completed, error) {
+	setDefault(&cfg.ModelsDir, hub.DefaultDir(os.Getenv))
 
 	var llm devllm.LLM
 	if a := &cfg.Answers; cfg.Dev {

@@ -61,6 +61,7 @@ const (
 	HealthLeaseMissing     = "LEASE_MISSING"
 	HealthMoving           = "PARTITIONS_MOVING"
 	HealthStoreUnavailable = "STORE_UNAVAILABLE"
+	HealthStoreFull        = "STORE_FULL"
 	HealthUnreachable      = "NODE_UNREACHABLE"
 	HealthSick             = "NODE_SICK"
 	HealthHandovers        = "HANDOVERS_PENDING"

@@ -50,7 +50,8 @@ type Env struct {
 	// ExtraCommands are added to the root command, for example serve.
 	ExtraCommands []*cobra.Command
 	// CheckConfig checks a server's configuration file, and returns the files of its support bundle by name.
-	CheckConfig func(ctx context.Context, file string) ([]*granaryv1.Finding, map[string][]byte)
+	// data and dev are as the flags of "granary serve".
+	CheckConfig func(ctx context.Context, file, data string, dev bool) ([]*granaryv1.Finding, map[string][]byte)
 
 	CompletionTimeout time.Duration // overrides the default, for tests
 }

@@ -3,13 +3,16 @@ package doctor
 
 import (
 	"context"
+	"errors"
 	"strings"
 
+	"connectrpc.com/connect/v2"
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/cli/output"
+	"granary.dev/granary/internal/domain/apierror"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -27,13 +30,19 @@ this machine and needs no server. The exit code is 1 if there is an error; warni
 		Args: cobra.NoArgs,
 	}, cmdutil.OperatorCredential())
 	config := cmd.Flags().String("config", "", "check this configuration `file` instead of a running server")
+	dev := cmd.Flags().Bool("dev", false, "check the configuration as granary serve --dev would use it")
 	bundle := cmd.Flags().String("bundle", "",
 		"also write a ZIP `file` for a bug report, without secrets or document text")
 	offline := a.RunLocal(func(ctx context.Context, out *output.Printer, _ []string) error {
 		if a.Env.CheckConfig == nil {
 			return cmdutil.Usagef("--config needs a program that includes the server")
 		}
-		findings, files := a.Env.CheckConfig(ctx, *config)
+
+		var data string
+		if cmd.Flags().Changed("data") {
+			data = a.Flags.DataDir
+		}
+		findings, files := a.Env.CheckConfig(ctx, *config, data, *dev)
 		return report(ctx, out, &granaryv1.DiagnoseResponse{Findings: findings}, *bundle, func() map[string][]byte {
 			return files
 		})
@@ -43,19 +52,33 @@ this machine and needs no server. The exit code is 1 if there is an error; warni
 		if cmdutil.IsDialError(err) {
 			out.Notef("if the server does not start, run on its machine: granary doctor --config FILE")
 		}
+		rpcErr, isRPC := errors.AsType[*connect.Error](err)
+		if isRPC && cmdutil.DetailsOf(rpcErr).Reason == apierror.ReasonAuditUnavailable {
+			res, err = auditFailure(rpcErr.Message()), nil
+		}
 		if err != nil {
 			return err
 		}
 		return report(ctx, out, res, *bundle, func() map[string][]byte { return collect(ctx, s, out, res) })
 	})
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if cmd.Flags().Changed("config") {
+		if cmd.Flags().Changed("config") || *dev {
 			return offline(cmd, args)
 		}
 		return online(cmd, args)
 	}
 	cmd.AddCommand(newProfileCmd(a))
 	return cmd
+}
+
+// auditFailure is the diagnosis of a node that cannot write its audit log. It rejects all calls, also this one.
+func auditFailure(cause string) *granaryv1.DiagnoseResponse {
+	return &granaryv1.DiagnoseResponse{Findings: []*granaryv1.Finding{{
+		Check:    "audit",
+		Severity: granaryv1.FindingSeverity_FINDING_SEVERITY_ERROR,
+		Message:  "nothing else was checked: " + cause,
+		Fix:      "Free space on the disk of the node's data directory, and run granary doctor --config FILE there.",
+	}}}
 }
 
 // report prints the findings, writes the bundle if one was requested, and fails if a finding is an error.

@@ -1,0 +1,66 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/storage/embedded"
+	"granary.dev/granary/storage/postgres"
+)
+
+const newerSchemaFix = "Run the release that last used this store, or a later one; see docs/upgrades.md."
+
+// A Store inspects a node's store once, for all the checks that compare the configuration with its content.
+type Store struct {
+	url postgres.Secret // empty for the embedded store
+	dir string
+
+	once       sync.Once
+	inspection postgres.Inspection // of the embedded store, only State is set
+	err        error
+}
+
+// NewStore returns PostgreSQL at url or, if that is empty, the embedded store in dir.
+func NewStore(url postgres.Secret, dir string) *Store { return &Store{url: url, dir: dir} }
+
+func (s *Store) inspect(ctx context.Context) (postgres.Inspection, error) {
+	s.once.Do(func() {
+		if s.url == "" {
+			s.inspection.State, s.err = embedded.Inspect(ctx, s.dir)
+		} else {
+			s.inspection, s.err = postgres.Inspect(ctx, postgres.Config{URL: s.url})
+		}
+	})
+	return s.inspection, s.err
+}
+
+// State returns the store's content. ok is false if it cannot be read, which the store's own check reports.
+func (s *Store) State(ctx context.Context) (state storeapi.StoredState, ok bool) {
+	in, err := s.inspect(ctx)
+	return in.State, err == nil
+}
+
+// DevMasterKey returns the master key that development servers keep in PostgreSQL, if there is one.
+func (s *Store) DevMasterKey(ctx context.Context) []byte {
+	in, _ := s.inspect(ctx)
+	return in.DevMasterKey
+}
+
+// EmbeddedStore checks that a server could open the embedded store.
+func EmbeddedStore(store *Store) Check {
+	return Check{"database", "the embedded store in " + store.dir, func(ctx context.Context, r *Report) {
+		switch _, err := store.inspect(ctx); {
+		case errors.Is(err, embedded.ErrNewerSchema):
+			r.Failed(newerSchemaFix, err)
+		case err != nil:
+			r.Failed("Restore a backup into an empty data directory; see docs/guides/backup.md.", err)
+		}
+
+		if embedded.IsLocked(store.dir) {
+			r.Warnf("Unless that is the server of this configuration, stop it or use another data directory.",
+				"a running server uses %s", store.dir)
+		}
+	}}
+}

@@ -1,0 +1,67 @@
+// Package inspect reads the [storeapi.StoredState] of SQLite and PostgreSQL, with SQL that both understand.
+package inspect
+
+import (
+	"context"
+	"database/sql"
+
+	"granary.dev/granary/internal/domain/storeapi"
+)
+
+// ReadState reads a store that any release has migrated. hasTable tests for tables that later releases added.
+func ReadState(
+	ctx context.Context,
+	tx *sql.Tx,
+	hasTable func(name string) (bool, error),
+) (state storeapi.StoredState, err error) {
+	if exists, err := hasTable("tenant_keys"); err != nil || !exists {
+		return state, err
+	}
+
+	err = tx.QueryRowContext(ctx, `SELECT EXISTS (SELECT 1 FROM owner) OR EXISTS (SELECT 1 FROM blobs)`).
+		Scan(&state.HasContent)
+	if err != nil {
+		return state, err
+	}
+
+	state.Keys, err = queryAll(ctx, tx,
+		func(r *storeapi.KeyRecord) []any { return []any{&r.Tenant, &r.Version, &r.Wrapped, &r.Master} },
+		`SELECT tenant, version, wrapped, master FROM tenant_keys WHERE tenant IN ($1, $2)`,
+		storeapi.StoreKeys, storeapi.MasterKeys)
+	if err != nil {
+		return state, err
+	}
+
+	state.MasterKeyIDs, err = queryAll(ctx, tx, scanString,
+		`SELECT DISTINCT master FROM tenant_keys WHERE tenant <> $1 AND length(wrapped) > 0`, storeapi.MasterKeys)
+	if err != nil {
+		return state, err
+	}
+
+	if exists, err := hasTable("object_namespaces"); err != nil || !exists {
+		return state, err
+	}
+	state.BucketNamespaces, err = queryAll(ctx, tx, scanString,
+		`SELECT id FROM object_namespaces n WHERE EXISTS (SELECT 1 FROM objects WHERE namespace = n.id)`)
+	return state, err
+}
+
+func scanString(s *string) []any { return []any{s} }
+
+func queryAll[T any](ctx context.Context, tx *sql.Tx, fields func(*T) []any, query string, args ...any) ([]T, error) {
+	rows, err := tx.QueryContext(ctx, query, args...)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = rows.Close() }() // rows.Err has any error
+
+	var all []T
+	for rows.Next() {
+		var row T
+		if err := rows.Scan(fields(&row)...); err != nil {
+			return nil, err
+		}
+		all = append(all, row)
+	}
+	return all, rows.Err()
+}
