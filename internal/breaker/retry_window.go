@@ -6,13 +6,11 @@ import (
 
 	"github.com/failsafe-go/failsafe-go"
 	"github.com/failsafe-go/failsafe-go/retrypolicy"
+
+	"granary.dev/granary/client/backoff"
 )
 
-const (
-	firstWindowDelay = 250 * time.Millisecond
-	maxWindowDelay   = 8 * time.Second
-	windowJitter     = 0.25
-)
+var windowBackoff = backoff.Exponential{Initial: 250 * time.Millisecond, Max: 8 * time.Second}
 
 // RetryFor retries an idempotent call with exponential backoff until window has passed. It is for the steps of
 // a long job, such as a backup, that would otherwise have to start over. Such a job makes few calls at a time, so
@@ -27,8 +25,9 @@ func (b *Breaker) RetryFor(ctx context.Context, window time.Duration, call func(
 
 	policy := retrypolicy.NewBuilder[any]().
 		HandleIf(func(_ any, err error) bool { return b.shouldRetry(ctx, err, 0) }).
-		WithBackoff(firstWindowDelay, maxWindowDelay).
-		WithJitterFactor(windowJitter).
+		WithDelayFunc(func(attempt failsafe.ExecutionAttempt[any]) time.Duration {
+			return backoff.CenteredJitter(windowBackoff.Delay(attempt.Retries()))
+		}).
 		WithMaxRetries(-1).
 		WithMaxDuration(window).
 		OnRetry(func(failsafe.ExecutionEvent[any]) { b.circuit.countRetry() }).

@@ -213,7 +213,7 @@ func TestRecallInAnUpgradedCollection_A9(t *testing.T) {
 	s := open(t, config)
 	c.expectRecall(s, "before the rebuild")
 
-	// From here on, only the graph is searched. The first measurement is a control: engines before 0.9.0 fail it.
+	// From here on, only the graph is searched. The first measurement is a control, which engine 0.6.0 fails.
 	allowExact(t, server, s, false)
 	recall, empty := c.measure(s, 0.5)
 	t.Logf(
