@@ -28,8 +28,8 @@ func mountSmallDisk(t *testing.T, dir string) {
 	})
 }
 
-// fillDisk leaves 4 MiB free: too little for the store, but enough for a small file.
-func fillDisk(t *testing.T, disk, file string) {
+// nearlyFillDisk leaves 4 MiB free: too little for the store, but enough for a small file.
+func nearlyFillDisk(t *testing.T, disk, file string) {
 	var stat unix.Statfs_t
 	ok(0, unix.Statfs(disk, &stat))(t)
 	size := max(0, int64(stat.Bavail)*stat.Bsize-4<<20)
@@ -43,7 +43,7 @@ func TestO4_DoctorFailsWhileAFullDiskRejectsWrites(t *testing.T) {
 	s.CreateKB(t, "first")
 	expectFindings(t, runDoctor(t, s), "ok health", "ok disk", "ok audit")
 
-	fillDisk(t, disk, "ballast")
+	nearlyFillDisk(t, disk, "ballast")
 	_, err := s.KBs.CreateKnowledgeBase(t.Context(), &v1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "second"})
 	if reason(t, err) != "STORE_FULL" {
 		t.Fatalf("a write on a full disk: %v", err)
@@ -52,7 +52,7 @@ func TestO4_DoctorFailsWhileAFullDiskRejectsWrites(t *testing.T) {
 
 	// Stopping frees the space that the audit log has preallocated.
 	s.Stop()
-	fillDisk(t, disk, "more ballast")
+	nearlyFillDisk(t, disk, "more ballast")
 	stopped := newInstallation(t, s.Data, "")
 	expectFindings(t, runDoctor(t, nil, "--config", stopped.configFile()), "error disk is full")
 	ok(0, os.Remove(filepath.Join(disk, "ballast")))(t)
