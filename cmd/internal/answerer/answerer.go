@@ -61,6 +61,7 @@ func passageOf(h *v1.Hit) answer.Passage {
 	if h.GetDocument() != "" {
 		p.ID = tools.ID(h)
 	}
+	p.FromTool = h.GetDocument() == ""
 	return p
 }
 

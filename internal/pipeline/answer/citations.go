@@ -34,7 +34,7 @@ var (
 	// operand matches the end of an expression that a subscript may follow, such as argv or m[0].
 	operand = regexp.MustCompile(`(?:\w+|\))(?:\[\w+\])*$`)
 	// operator matches the arithmetic that follows a subscript, and never a citation.
-	operator = regexp.MustCompile(`^(?:\^| ?[=+] ?[\w(]| [*/] )`)
+	operator = regexp.MustCompile(`^(?:\^| ?[=+] ?[\w(]| [*/] |\*[\w(])`)
 )
 
 // citedNumbers returns the numbers in a citation, with ranges expanded.

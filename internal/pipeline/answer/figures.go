@@ -2,36 +2,77 @@ package answer
 
 import (
 	"html"
+	"strings"
 	"time"
 
+	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/pipeline/answer/figures"
 )
 
 // figureChecker checks statements against the passages that they cite. It parses each passage once.
 type figureChecker struct {
-	question Question
-	sources  map[int]*figures.Source
+	passages []Passage
+	context  figures.Context
+	sources  map[int]*figures.Source // by index
 }
 
-func newFigureChecker(q Question) figureChecker {
-	return figureChecker{q, make(map[int]*figures.Source)}
+func newFigureChecker(q Question) *figureChecker {
+	c := &figureChecker{passages: q.Passages, sources: make(map[int]*figures.Source)}
+
+	asked := []string{q.Text}
+	for _, turn := range q.History { // not the earlier answers, whose figures may be wrong
+		asked = append(asked, turn.Question)
+	}
+	c.context = figures.Context{Question: clip.Bytes(strings.Join(asked, "\n"), maxAskedBytes), Today: q.Today}
+
+	for i, p := range q.Passages {
+		if p.FromTool {
+			c.context.Counts = append(c.context.Counts, c.source(i))
+		}
+	}
+	return c
 }
 
-func (c figureChecker) unsupported(s Statement) []string {
+// maxAskedBytes bounds the time to read the questions, which each statement's check does.
+const maxAskedBytes = 4 << 10
+
+// unsupported checks a statement. offset is the number of passages before those of its prompt.
+func (c *figureChecker) unsupported(s Statement, offset int) []string {
 	if len(s.Passages) == 0 {
 		return nil
 	}
-	var cited []*figures.Source
-	for _, n := range s.Passages {
-		if c.sources[n] == nil {
-			p := c.question.Passages[n-1]
-			if !p.Date.IsZero() {
-				p.Title += "\n" + p.Date.UTC().Format(time.DateOnly)
-			}
-			c.sources[n] = figures.NewSource(p.Title + "\n" + p.Text)
+	cited := func(numbers []int) (sources []*figures.Source) {
+		for _, n := range numbers {
+			sources = append(sources, c.source(offset+n-1))
 		}
-		cited = append(cited, c.sources[n])
+		return sources
 	}
-	return figures.Unsupported(address.ReplaceAllString(html.UnescapeString(s.Text),
-		" "), cited, figures.Context{Question: c.question.Text, Today: c.question.Today})
+
+	context := c.context
+	for _, row := range s.rows {
+		context.Rows = append(context.Rows, figures.Row{Text: plainText(row.Text), Sources: cited(row.Passages)})
+	}
+	return figures.Unsupported(plainText(s.Text), cited(s.Passages), context)
+}
+
+func (c *figureChecker) source(index int) *figures.Source {
+	if s := c.sources[index]; s != nil {
+		return s
+	}
+
+	p := c.passages[index]
+	header := p.Title
+	if !p.Date.IsZero() {
+		header += "\n" + p.Date.UTC().Format(time.DateOnly)
+	}
+	s := figures.NewSource(header + "\n" + p.Text)
+	s.AddName(clip.Bytes(p.Title, maxTitleBytes))
+
+	c.sources[index] = s
+	return s
+}
+
+// plainText returns Markdown without entities and URLs, whose digits are no figures.
+func plainText(markdown string) string {
+	return address.ReplaceAllString(html.UnescapeString(markdown), " ")
 }

@@ -100,6 +100,7 @@ func (c *checker) statement(written string) Statement {
 		r.out = append(r.out, ' ')
 	}
 	var passages []int
+	var rows []Statement
 	masked := maskFormulas(written, true) // a display formula counts as one line
 	for rest := written; rest != ""; {
 		maskedLine, _, whole := strings.Cut(masked[len(written)-len(rest):], "\n")
@@ -112,6 +113,10 @@ func (c *checker) statement(written string) Statement {
 			continue
 		default:
 			r.line(line)
+			if len(r.passages) > 0 && strings.HasPrefix(strings.TrimSpace(line), "|") {
+				row := r.out[bytes.LastIndexByte(r.out, '\n')+1:]
+				rows = append(rows, Statement{Text: string(row), Passages: r.passages})
+			}
 			if whole {
 				r.out = append(r.out, '\n')
 			}
@@ -126,7 +131,7 @@ func (c *checker) statement(written string) Statement {
 	if len(passages) == 0 {
 		passages = c.outline.inherited()
 	}
-	return Statement{Text: text, Passages: passages}
+	return Statement{Text: text, Passages: passages, rows: rows}
 }
 
 // markdownRewriter rewrites one statement. Markdown parsers differ, and an injected prompt may

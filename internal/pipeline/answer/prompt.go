@@ -34,6 +34,8 @@ type Passage struct {
 	URL   string    // the document's origin, if it is a URL
 	Date  time.Time // the document's date, if it has one
 	ID    string    // by which tools read on; may be empty
+
+	FromTool bool // it is a count or a list, and no piece of a document
 }
 
 // Turn is a previous question and its answer.

@@ -15,6 +15,8 @@ type Statement struct {
 	Passages []int
 	// Unsupported lists the figures of the text that the cited passages do not support.
 	Unsupported []string
+
+	rows []Statement // of a table, if they have citations of their own
 }
 
 // errStop stops reading an answer early.

@@ -102,11 +102,12 @@ func (w *Writer) Write(ctx context.Context, q Question, emit func(Statement) err
 	for offset, parts := 0, 1; ; parts++ {
 		separate := all.Cited+all.Uncited > 0
 		end, given, err := w.writePart(ctx, q, func(s Statement) error {
+			s.Unsupported = checker.unsupported(s, offset)
 			s.Passages = slices.Clone(s.Passages)
 			for i := range s.Passages {
 				s.Passages[i] += offset
 			}
-			if s.Unsupported = checker.unsupported(s); separate {
+			if separate {
 				s.Text, separate = "\n\n"+s.Text, false
 			}
 			return emit(s)

@@ -60,8 +60,7 @@ func underivable(statement string, open, known []figure, sources []*Source, ques
 	}
 	rows := closestRows(statement, sources)
 	groups, asked := groupsOf(rows, named), operandsOf(parse(normalize(question)))
-	var premises []amount // numbers of the question that a result depends on
-	open = slices.DeleteFunc(open, func(f figure) bool {
+	return slices.DeleteFunc(open, func(f figure) bool {
 		if f.amounts == nil || f.isYear() {
 			return false
 		}
@@ -75,17 +74,8 @@ func underivable(statement string, open, known []figure, sources []*Source, ques
 			known = append(known, f)
 			return true
 		}
-		for _, premise := range asked {
-			if premise.value != claimed.value && slices.ContainsFunc(pairsWith(premise, rows), yields) {
-				premises = append(premises, premise)
-				return true
-			}
-		}
-		return false
-	})
-	return slices.DeleteFunc(open, func(f figure) bool {
-		return f.amounts != nil && slices.ContainsFunc(premises, func(p amount) bool {
-			return p.value == f.amounts[0].value
+		return slices.ContainsFunc(asked, func(premise amount) bool {
+			return slices.ContainsFunc(pairsWith(premise, rows), yields)
 		})
 	})
 }
@@ -196,6 +186,8 @@ func (g group) yields(claimed amount, implied []float64) bool {
 				if is(product, x*y) || is(product, x*(1+y)) || is(product, x*(1-y)) {
 					return true
 				}
+			case a.dimension == percent && b.dimension == percent && g.yieldsPercentProduct(a, b, claimed):
+				return true
 			case is(product, x*b.value), isShare(ratio, x/y):
 				return true
 			case addable && (is(difference, x-y) || is(sum, x+y) || is(mean, (x+y)/2) || isShare(difference, (x-y)/y)):
@@ -209,6 +201,17 @@ func (g group) yields(claimed amount, implied []float64) bool {
 		}
 	}
 	return false
+}
+
+// yieldsPercentProduct reports whether claimed is a percentage of a percentage, or two changes in a row.
+func (g group) yieldsPercentProduct(a, b, claimed amount) bool {
+	if claimed.dimension != percent || g.allowed&(product|ratio) == 0 {
+		return false
+	}
+
+	x, y := math.Abs(a.value)*a.factor/100, math.Abs(b.value)*b.factor/100
+	shares := []float64{x * y, (1+x)*(1+y) - 1, 1 - (1-x)*(1-y)}
+	return slices.ContainsFunc(shares, func(share float64) bool { return claimed.equals(100 * share / claimed.factor) })
 }
 
 // in returns the value of a in the scale and unit of other, and whether the two can be added.

@@ -1,5 +1,5 @@
 // Package figures checks that the numbers, dates and quotations of a statement are in its sources. It allows for
-// notation, units, rounding and one step of arithmetic.
+// notation, numbers in words, units, rounding and one step of arithmetic.
 //
 // It does not understand the statement: a figure that the source states about something else passes, and so does a wrong sign.
 package figures
@@ -26,6 +26,7 @@ type Source struct {
 	letters string // see lettersOf
 	rows    []row
 	scales  []float64 // that its numbers may have without stating one
+	periods []amount  // see periods
 }
 
 // row is a row of a table, or a sentence.
@@ -48,7 +49,7 @@ var (
 // NewSource parses a passage. The cells of a table are separated by vertical bars.
 func NewSource(text string) *Source {
 	text = normalize(clip.Bytes(text, maxSourceBytes))
-	s := &Source{letters: lettersOf(text)}
+	s := &Source{letters: lettersOf(text), periods: periods(text)}
 	for scale, note := range scaleNotes {
 		if note.MatchString(strings.ToLower(text)) {
 			s.scales = append(s.scales, scale)
@@ -91,14 +92,32 @@ func isSeparator(r rune) bool { return r == ' ' || r == ',' }
 
 // Context is what a statement may use besides its sources.
 type Context struct {
-	Question string // its numbers can be operands
+	// Question is what the user wrote. An answer may repeat its figures, and calculate with them.
+	Question string
 	Today    time.Time
+	// Counts are results of tools. An answer may state their counts, and cite the counted documents.
+	Counts []*Source
+	// Rows are the rows of a table in the statement that have citations of their own.
+	Rows []Row
+}
+
+// Row is a row of a table in Markdown, with the sources that it cites.
+type Row struct {
+	Text    string
+	Sources []*Source
 }
 
 var (
 	spacedDigits = regexp.MustCompile(`\d \d`)
 	// numbering matches the numbers of list items and passages, and the indexes and exponents of variables.
 	numbering = regexp.MustCompile(`(?im)^[\s#>]*\d{1,2}[.)](?:\s|$)|\bpassages? \d+|\pL(?:[_^]\{?\d\}?)+\b`)
+	// pageNumber matches references to pages and slides, which say where a passage is and not what it says.
+	// Only a plural introduces a list: in "on page 3, 250 people", 250 is a claim.
+	pageNumber = regexp.MustCompile(`(?i)(?:` + strings.Join([]string{
+		`\b(?:(?:pages|slides|seiten|folien|páginas|pagine) |pp\. ?)\d+(?:(?: ?[-–] ?|, | (?:and|to|und|bis|et|à|y|e) )\d+)*`,
+		`(?:\b(?:page|slide|seite|folie|p[áa]gina) |(?:^|[ (])(?:p|(?-i:S)|p[áa]g|blz)\. ?)\d+(?:[-–]\d+)?`,
+		`第 ?\d+ ?[页頁]|\d+ ?ページ目`,
+	}, "|") + `)([.,]\d| ?%)?`)
 	code      = regexp.MustCompile("(?s)```.*?```|`[^`]*`")
 	quotation = regexp.MustCompile(`\B"([^"\n]+)"|„([^“”\n]+)[“”]|“([^”\n]+)”|«([^»\n]+)»|「([^」\n]+)」`)
 	omission  = regexp.MustCompile(`\.\.\.|\[[^\]]*\]`)
@@ -109,31 +128,105 @@ var (
 
 // Unsupported returns the first figures of a statement in Markdown that its sources do not support.
 func Unsupported(statement string, sources []*Source, c Context) (out []string) {
-	statement = numbering.ReplaceAllString(normalize(statement), " ")
-	var known, open []figure
+	question := NewSource(c.Question)
+	statement = claimsOf(statement)
+
+	open, known := c.classify(statement, sources, question)
+	for _, f := range underivable(statement, open, known, sources, c.Question) {
+		out = append(out, f.text)
+	}
+
+	// A figure that only the sources of other rows have is in the wrong row, or has the wrong citation.
+	for _, r := range c.Rows {
+		text := claimsOf(r.Text)
+		open, known := c.classify(text, r.Sources, question)
+		for _, f := range underivable(text, open, known, r.Sources, c.Question) {
+			isLabel := f.amounts != nil && f.isYear()
+			if !isLabel && anyStates(sources, f) {
+				out = append(out, f.text)
+			}
+		}
+	}
+
+	quotable := append(slices.Clone(sources), question)
+	for _, m := range quotation.FindAllStringSubmatch(statement, -1) {
+		if !isQuoted(strings.Join(m[1:], ""), quotable) {
+			out = append(out, m[0])
+		}
+	}
+	return distinct(out)
+}
+
+// claimsOf returns a statement without the parts whose numbers claim nothing.
+func claimsOf(statement string) string {
+	statement = code.ReplaceAllString(normalize(statement), " ; ")
+	statement = pageNumber.ReplaceAllStringFunc(statement, func(match string) string {
+		if isAmount := pageNumber.FindStringSubmatch(match)[1] != ""; isAmount { // "the index slides 3.5%"
+			return match
+		}
+		return " ; "
+	})
+	return numbering.ReplaceAllString(statement, " ")
+}
+
+// classify returns the figures of a statement that need another explanation, and those that are stated somewhere.
+func (c Context) classify(statement string, sources []*Source, question *Source) (open, known []figure) {
+	y, m, d := c.Today.UTC().Date()
+
 	for _, f := range parse(statement) {
 		if before, _, _ := strings.Cut(statement, f.text); hedge.MatchString(before[max(0, len(before)-20):]) {
 			for i, a := range f.amounts {
 				f.amounts[i] = a.rounded()
 			}
 		}
-		switch y, m, d := c.Today.UTC().Date(); {
-		case slices.ContainsFunc(sources, func(s *Source) bool { return s.states(f) }):
+
+		switch {
+		case anyStates(sources, f), question.states(f), f.isCount() && anyStates(c.Counts, f):
 			known = append(known, f)
-		case f.spelled && (f.amounts[0].value <= 2 || f.amounts[0].dimension == "" && f.amounts[0].scale == 0): // "three reasons", "one day"
-		case !slices.Contains(f.dates, date{y, int(m), d}):
+		case f.isFigureOfSpeech(sources), slices.Contains(f.dates, date{y, int(m), d}):
+		default:
 			open = append(open, f)
 		}
 	}
-	for _, f := range underivable(statement, open, known, sources, c.Question) {
-		out = append(out, f.text)
+	return open, known
+}
+
+func anyStates(sources []*Source, f figure) bool {
+	return slices.ContainsFunc(sources, func(s *Source) bool { return s.states(f) })
+}
+
+// isCount reports whether f is a whole number without a unit.
+func (f figure) isCount() bool {
+	if f.amounts == nil || f.isYear() {
+		return false
 	}
-	for _, m := range quotation.FindAllStringSubmatch(code.ReplaceAllString(statement, ""), -1) {
-		if !isQuoted(strings.Join(m[1:], ""), sources) {
-			out = append(out, m[0])
-		}
+	a := f.amounts[0]
+	return a.step == 1 && a.scale == 0 && a.dimension == ""
+}
+
+// isFigureOfSpeech reports whether a number in words is probably not taken from a source. The writer may have
+// counted "three reasons", and "one day" is a claim only where the sources speak of durations.
+func (f figure) isFigureOfSpeech(sources []*Source) bool {
+	const largestCounted = 20
+	if !f.spelled {
+		return false
 	}
-	return distinct(out)
+
+	switch a := f.amounts[0]; {
+	case f.vague:
+		return true
+	case a.scale != 0:
+		return false
+	case a.dimension == "":
+		return a.value <= largestCounted
+	default:
+		return a.value <= 2 && !slices.ContainsFunc(sources, func(s *Source) bool { return s.measures(a.dimension) })
+	}
+}
+
+// measures reports whether the source has an amount of a dimension.
+func (s *Source) measures(dimension string) bool {
+	return s.has(func(f figure, _ bool) bool { return f.amounts != nil && f.amounts[0].dimension == dimension })
 }
 
 func distinct(figures []string) (out []string) {
@@ -185,6 +278,11 @@ func (s *Source) has(match func(f figure, inTable bool) bool) bool {
 func (s *Source) statesAmount(claimed amount) bool {
 	exact := claimed
 	exact.step = 0
+	isPeriod := func(period amount) bool { return period.supports(exact, nil) }
+	if claimed.dimension == duration && slices.ContainsFunc(s.periods, isPeriod) {
+		return true
+	}
+
 	return s.has(func(f figure, inTable bool) bool {
 		return len(f.amounts) > 0 && f.amounts[0].supports(claimed, s.impliedScales(claimed, inTable)) ||
 			slices.ContainsFunc(f.amounts, func(a amount) bool { return a.supports(exact, s.scales) }) ||

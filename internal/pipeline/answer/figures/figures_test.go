@@ -1,6 +1,8 @@
 package figures
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -33,7 +35,26 @@ func TestFiguresAreCheckedAgainstTheirSource_L6(t *testing.T) {
 		{"She said: we will never,\never sell the van.", "She said “We will … sell the van.” Run `a \"b\"`.", ""},
 		{"We may sell the van.", `She said "we must sell".`, `"we must sell"`},
 		{"A night costs €120.", "For 3 nights you pay €360.", ""},
-		{"A night costs €120.", "You may stay 3 nights.", "3"},
+		{"A night costs €120.", "You may stay 4 nights.", "4"},
+		{"A night costs €120.", `It does not say whether you may stay "3 nights".`, ""},
+		{"Set the port.", "Run `serve --port 8080`:\n```\nretries: 5\n```\nIt takes 7 s.", "7 s"},
+		{"The fund pays 80%. Part-timers get 50% of that.", "They get 50% of 80%, which is 40%.", ""},
+		{"The fund pays 80%. Part-timers get 50% of that.", "Part-timers get 40% of the cost from the fund.", ""},
+		{"The fund pays 80%. Part-timers get 50% of that.", "They get 50% of 80%, which is 45%.", "45%"},
+		{"Prices rose by 10%, then by 20%.", "After 10% and 20% they are up 32%.", ""},
+		{"Leave is 30 days.", "Page 14 says 30 days (p. 15, S. 7, pages 3, 4 and 9–11, 第3页).", ""},
+		{"Leave is 30 days.", "On page 3, 250 people sign 14 pages.", "250; 14"},
+		{"The warranty lasts five years.", "It lasts one year.", "one year"},
+		{"Notice is six months.", "It is two weeks in the first year.", "two weeks"},
+		{"Die Frist beträgt sechs Monate.", "Sie beträgt ein Jahr, für eine Person.", "ein Jahr"},
+		{"It lasts a year, and repairs take 5 days.", "It lasts one year, or 12 months.", ""},
+		{"We may move.", "One day they may move, for three reasons.", ""},
+		{"We have 50 desks.", "There are forty desks.", "forty"},
+		{"The fee is due in May.", "There are 2 fees.", "2"},
+		{"试用期为三个月。", "试用期为3个月，不是七个月。", "七个月"},
+		{"试用期为三个月。", "同一天签约，试用期为一年。", "一年"},
+		{"Sales fell by 3.5%.", "The market slides 3.5%, and the firm slides 4%.", "4%"},
+		{"Due on 14.03.2025.", "2025年到期，这一点十分重要，千万不要忘记。", ""},
 		{table, "Licences were $48.2 million on June 30, 2025.", ""},
 		{table, "Licences were $48.2 billion in 2023.", "$48.2 billion; 2023"},
 		{table, "Licences grew by 7,210 thousand, or 17.6%.", ""},
@@ -48,6 +69,60 @@ func TestFiguresAreCheckedAgainstTheirSource_L6(t *testing.T) {
 		})
 		if strings.Join(got, "; ") != c[2] {
 			t.Errorf("%q from %q: marked %q, want %q", c[1], c[0], got, c[2])
+		}
+	}
+}
+
+func TestNumbersAreReadInWords_L6(t *testing.T) {
+	for text, want := range map[string]string{
+		"two hundred and forty-five, twenty-first":   "245 21",
+		"three thousand five hundred six":            "3506",
+		"between one hundred and two hundred":        "100 200",
+		"between thirty and five, ten five":          "30 5 10 5",
+		"two and a half years, one cent":             "2.5 1",
+		"vierzehn, einundzwanzig, zweihundertdrei":   "14 21 203",
+		"dreitausendvierhundertfünfundsechzig":       "3465",
+		"ein Jahrhundert, eine Woche":                "1",
+		"trente et un, soixante-dix-sept":            "31 77",
+		"quatre-vingt-douze, deux cents, un an":      "92 200 1",
+		"veintidós, treinta y cinco, once días":      "22 35 11",
+		"dos mil quinientas, entre veinte y treinta": "2500 20 30",
+		"ventotto, duemilatrecento, due anni":        "28 2300 2",
+		"cento e vinte e três":                       "123",
+		"tweeëntwintig, driehonderd":                 "22 300",
+		"十五，三百零二，两万五千，一亿二千万，二〇二四":                    "15 302 25000 1.2e+08 2024",
+		"due to a similar century, 统一，三四天":           "",
+	} {
+		var got []string
+		for _, f := range parse(text) {
+			got = append(got, fmt.Sprint(f.amounts[0].value))
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("%s: read %s, want %s", text, got, want)
+		}
+	}
+
+	for _, text := range []string{"dix pour cent", "diez por ciento", "dieci per cento", "百分之十"} {
+		if got := parse(text); len(got) != 1 || got[0].amounts[0] != (amount{value: 10, step: 1, unit: units["%"]}) {
+			t.Errorf("%s: read %+v", text, got)
+		}
+	}
+}
+
+func TestDatesAreReadFromFileNames_L6(t *testing.T) {
+	for name, statement := range map[string]string{
+		"minutes_20240310.md":     "March 10, 2024",
+		"scan20240310093000.pdf":  "10 March 2024",
+		"minutes_2024_03_10.md":   "March 10",
+		"10_03_2024_minutes.docx": "2024-03-10",
+		"report-2024-03.pdf":      "March 2024",
+		"report_march2024.pdf":    "March 2024",
+	} {
+		s := NewSource("We met.")
+		s.AddName(name)
+		got := Unsupported("They met on "+statement+", not in April 2024.", []*Source{s}, Context{})
+		if !slices.Equal(got, []string{"April 2024"}) {
+			t.Errorf("%s: marked %q", name, got)
 		}
 	}
 }

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"math"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
 )
@@ -18,6 +20,7 @@ type figure struct {
 	amounts  []amount // the likeliest first
 	dates    []date
 	spelled  bool // written in words
+	vague    bool // a word such as "first" or "half"
 	negative bool
 }
 
@@ -33,7 +36,8 @@ const digits = "0123456789"
 
 var (
 	token = regexp.MustCompile(
-		`\d\d?:\d\d\b|\d{1,3}(?:[ '’]\d{3}\b)+(?:[.,]\d+)?|(?:\B\.)?\d+(?:[.,]\d+)*|[万亿億%$€£¥]|(?i:[ap]\.m\.|per cent\b)|\p{Latin}+`,
+		`\d\d?:\d\d\b|\d{1,3}(?:[ '’]\d{3}\b)+(?:[.,]\d+)?|(?:\B\.)?\d+(?:[.,]\d+)*|[万亿億%$€£¥]|` +
+			`(?i:[ap]\.m\.|(?:per cento?|pour cent|por ci?ento)\b)|\p{Latin}+|` + hanNumber + `|` + hanUnits,
 	)
 	// notations say how numbers are grouped, and what their decimal separator is.
 	notations = []struct {
@@ -76,7 +80,38 @@ func (t tokens) next(i int) string {
 	if i < 0 || i+1 >= len(t.spans) || strings.Trim(t.text[t.spans[i][1]:t.spans[i+1][0]], " -()") != "" {
 		return ""
 	}
-	return strings.ReplaceAll(t.word(i+1), "per cent", percent)
+	if word := t.word(i + 1); !strings.HasPrefix(word, "p") || !strings.Contains(word, " ") {
+		return word
+	}
+	return percent // "per cent" and its translations
+}
+
+// unitAfter returns the unit that follows token i.
+func (t tokens) unitAfter(i int) (unit, bool) {
+	number, word := t.word(i), t.next(i)
+	switch {
+	case word == "an" && (number == "un" || number == "1"): // French, and otherwise an English article
+		word = "year"
+	case word == "年" && utf8.RuneCountInString(number) == len("2024"): // a date, not a duration
+		return unit{}, false
+	}
+	u, ok := units[word]
+	return u, ok
+}
+
+// periods returns the durations that a text states without a number, as in "for a year" and "monthly".
+func periods(text string) (out []amount) {
+	t := tokens{text, token.FindAllStringIndex(text, -1)}
+	for i := range t.spans {
+		word := periodWords[t.word(i)]
+		if slices.Contains([]string{"a", "an", "per", "every", "each", "pro", "par", "por"}, t.word(i)) {
+			word = t.next(i)
+		}
+		if u := units[word]; u.dimension == duration {
+			out = append(out, amount{value: 1, step: 1, unit: u})
+		}
+	}
+	return out
 }
 
 // parse returns the figures of a normalized text.
@@ -86,14 +121,14 @@ func parse(text string) []figure {
 	for i := 0; i < len(t.spans); i++ {
 		first, word := i, t.word(i)
 		var f figure
-		if n, ok := numberWords[word]; ok {
-			if ones := numberWords[t.next(i)]; n >= 20 && ones >= 1 && ones <= 9 {
-				n, i = n+ones, i+1
-			}
-			f = figure{amounts: []amount{{value: n, step: 1}}, spelled: true}
-		} else if f.amounts = readNumber(word); !strings.ContainsAny(word, digits) {
+		if strings.ContainsAny(word, digits) {
+			f.amounts = readNumber(word)
+		} else if spelled, last, ok := t.readSpelled(i); ok {
+			f, i = spelled, last
+		} else {
 			continue
 		}
+
 		before := strings.TrimRight(text[:t.spans[first][0]], "$€£ ")
 		f.negative = strings.HasSuffix(before, "(") || strings.HasSuffix(before, "-")
 		first, i = t.addUnits(&f, first, i)
@@ -152,7 +187,7 @@ func (t tokens) addUnits(f *figure, first, last int) (from, to int) {
 	if s, ok := scales[t.next(last)]; ok {
 		scale, last = s, last+1
 	}
-	after, ok := units[t.next(last)]
+	after, ok := t.unitAfter(last)
 	if startsNext := strings.ContainsAny(t.next(last), "$€£¥") &&
 		strings.ContainsAny(t.next(last+1), digits); ok && !startsNext &&
 		u == (unit{}) {

@@ -1,0 +1,54 @@
+package answer
+
+import (
+	"slices"
+	"testing"
+
+	"granary.dev/granary/internal/pipeline/answer/answertest"
+)
+
+func TestFiguresAreCheckedAgainstWhatTheWriterWasGiven_L6(t *testing.T) {
+	q := Question{
+		Text:    "And the others?",
+		History: []Turn{{Question: "Is any rent above €900?", Answer: "One is €950."}},
+		Passages: []Passage{
+			{Title: "bonn_20240310.md", Text: "The rent in Bonn is €700."},
+			{Title: "ulm.md", Text: "The rent in Ulm is €450."},
+			{Title: "Documents", Text: "Documents that mention rent: 37.", FromTool: true},
+		},
+	}
+	const header = "| City | Rent |\n|---|---|\n"
+	s := answertest.Start(t, "")
+	w := writer(t, s)
+
+	for text, want := range map[string][]string{
+		header + "| Bonn | €700 [1] |\n| Ulm | €450 [2] |\n| Both | €1,150 [1] |": nil,
+		header + "| Bonn | €450 [1] |\n| Ulm | €700 [2] |":                        {"€450", "€700"},
+		header + "| Bonn | €700 |\n| Ulm | €450 |\n[1][2]":                        nil,
+
+		"37 documents mention rent [1].":       nil,
+		"38 documents mention rent [1].":       {"38"},
+		"The rent is €37 [1].":                 {"€37"},
+		"It was agreed on March 10, 2024 [1].": nil,
+		"It was agreed on March 10, 2024 [2].": {"March 10, 2024"},
+		"Ulm is below €900 [2].":               nil,
+		"Ulm is below €950 [2].":               {"€950"},
+	} {
+		s.Say(text)
+		var got []string
+		_, err := w.Write(t.Context(), q, func(s Statement) error {
+			got = append(got, s.Unsupported...)
+			return nil
+		})
+		if err != nil || !slices.Equal(got, want) {
+			t.Errorf("%s: marked %q, want %q: %v", text, got, want, err)
+		}
+	}
+}
+
+func TestASubscriptBeforeAProductIsNoCitation_L3(t *testing.T) {
+	got := newChecker(somePassages).statement("It is y[2]*h[1] + y[1]*h[2] for *all cases[1]*.")
+	if got.Text != "It is y[2]*h[1] + y[1]*h[2] for *all cases*." || !slices.Equal(got.Passages, []int{1}) {
+		t.Errorf("%+v", got)
+	}
+}
