@@ -128,7 +128,8 @@ func (s *spaceSearch) nearestQueries(exact bool) []*qd.QueryPoints {
 		params.Exact = qd.PtrOf(true)
 	} else {
 		// With ACORN, Qdrant also follows the links of filtered-out points, if the filter matches a small part
-		// of a segment. Otherwise the remaining points have too few links between them.
+		// of a segment. Otherwise the remaining points have too few links between them. This also applies without
+		// a list of attempts, because a knowledge base with a quarter of a segment gets no links of its own.
 		params.Acorn = &qd.AcornSearchParams{Enable: qd.PtrOf(true)}
 	}
 
