@@ -87,13 +87,13 @@ func (n *Node) warnOfAsynchronousStandbys(ctx context.Context) {
 
 // recordedStore records successful writes in a ledger.
 type recordedStore struct {
-	store
+	Store
 	ledger *rewind.Ledger
 }
 
 // Append implements storeapi.Store.
 func (s recordedStore) Append(ctx context.Context, f storeapi.Fence, b storeapi.Batch) error {
-	err := s.store.Append(ctx, f, b)
+	err := s.Store.Append(ctx, f, b)
 	if err == nil {
 		s.ledger.Appended(f.Identity, b.Events)
 	}
@@ -102,7 +102,7 @@ func (s recordedStore) Append(ctx context.Context, f storeapi.Fence, b storeapi.
 
 // PutAccesses implements storeapi.AuditStore.
 func (s recordedStore) PutAccesses(ctx context.Context, list []storeapi.Access) error {
-	err := s.store.PutAccesses(ctx, list)
+	err := s.Store.PutAccesses(ctx, list)
 	if err == nil {
 		s.ledger.Shipped(list)
 	}

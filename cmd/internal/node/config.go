@@ -242,7 +242,9 @@ type Doubles struct {
 	PeerTimeout   time.Duration        // after which a silent node is unreachable
 	AccessTimeout time.Duration        // instead of the gateway's wait for a caller's permissions
 	Table         protocol.TableConfig // instead of the default partition table
-	OnServe       func(http.Handler)   // hasRole given the gateway, for requests without a socket
+	OnServe       func(http.Handler)   // is given the gateway, for requests without a socket
+	WrapStore     func(Store) Store    // decorates the store, above encryption
+	LargeIndex    int                  // instead of the number of documents from which an index is stored in shards
 }
 
 // ReadFile reads a configuration file. Unknown names are errors.

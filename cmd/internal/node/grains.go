@@ -67,6 +67,7 @@ func (n *Node) newGrainsConfig(ctx context.Context, owner *ownership) (config ac
 		ReceiptKey: n.receiptKey,
 		Tier:       settings.Tier(n.cfg.Tier),
 		Paused:     n.pause.IsPaused,
+		Tuning:     actors.Tuning{LargeIndex: n.cfg.Doubles.LargeIndex},
 		Observers: actors.Observers{
 			Tracer:        n.tracer,
 			OnStep:        n.metrics.Steps.Took,

@@ -147,7 +147,7 @@ func (n *Node) instrumentGrains() error {
 
 // countedStore counts and traces the commits of a store.
 type countedStore struct {
-	store
+	Store
 	appends *metrics.Appends
 }
 
@@ -156,7 +156,7 @@ func (s countedStore) Append(ctx context.Context, f storeapi.Fence, b storeapi.B
 	start := time.Now()
 	ctx, span := tracing.Start(ctx, "journal_commit")
 	span.SetInt("events", len(b.Events))
-	err := s.store.Append(ctx, f, b)
+	err := s.Store.Append(ctx, f, b)
 	s.appends.Ended(err, time.Since(start))
 	span.End(commitFailure(err))
 	return err

@@ -57,7 +57,7 @@ type Node struct {
 	breakers    *breaker.Set
 
 	// The store, from its top layer down.
-	store      store
+	store      Store
 	sealed     *sealed.Store
 	bucket     storeops.Bucket
 	database   *postgres.Store                 // nil: the store is embedded

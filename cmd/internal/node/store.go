@@ -14,8 +14,8 @@ import (
 	"granary.dev/granary/storage/postgres"
 )
 
-// store combines the storage interfaces that a node uses.
-type store interface {
+// Store combines the storage interfaces that a node uses.
+type Store interface {
 	storeapi.Store
 	storeapi.BlobStore
 	storeapi.ChunkStore
@@ -51,6 +51,9 @@ func (n *Node) openStore(ctx context.Context) error {
 
 	// From here on, closing the top layer closes all of them.
 	n.store = n.sealed
+	if wrap := n.cfg.Doubles.WrapStore; wrap != nil {
+		n.store = wrap(n.store)
+	}
 	n.push("store", func(context.Context) error { return n.sealed.Close() })
 
 	if err := n.instrumentStore(); err != nil {

@@ -83,6 +83,16 @@ func StartWithModel(t testing.TB, edit ...func(*node.Config)) *Server {
 	return s
 }
 
+// StartWithDoubles is [Start] with more parts of the node replaced.
+func StartWithDoubles(t testing.TB, replace func(*node.Doubles), edit ...func(*node.Config)) *Server {
+	t.Helper()
+	s := newServer(t, edit...)
+	replace(&s.doubles)
+	s.start()
+	t.Cleanup(s.Stop)
+	return s
+}
+
 // newServer configures a node without starting it.
 func newServer(t testing.TB, edit ...func(*node.Config)) *Server {
 	t.Helper()

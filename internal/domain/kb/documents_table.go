@@ -12,15 +12,25 @@ import (
 	"granary.dev/granary/internal/domain/hashtrie"
 )
 
-const (
+// maxLinearScan is the number of documents up to which a table has no index.
+const maxLinearScan = 8
+
+// The thresholds of a table. Only [LowerTableThresholds] changes them.
+var (
 	pageRows = 512
 	// largeTable is the number of documents from which they are packed, and snapshots are stored page by page.
 	largeTable = 4096
 	// packAfter is how many packable documents a page collects before it is rewritten.
 	packAfter = 8
-	// maxLinearScan is the number of documents up to which a table has no index.
-	maxLinearScan = 8
 )
+
+// LowerTableThresholds makes a handful of documents take the paths of thousands: packed records, several pages, and
+// paged snapshots. It is for TestMain, because it affects the whole process and must precede any use of a [KB].
+func LowerTableThresholds() {
+	pageRows = 4
+	largeTable = 3
+	packAfter = 1
+}
 
 // table stores documents in order of creation. It is copy-on-write, page by page, so a [View] costs nothing.
 type table struct {

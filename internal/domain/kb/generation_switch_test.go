@@ -120,7 +120,7 @@ func TestPagesKnowTheirNextExpiry_I3_N5(t *testing.T) {
 	for round := range 30 {
 		for range 40 {
 			k.revision++
-			old := k.Documents.View().At(2 + 4*r.Int64N(largeTable>>(round%8)))
+			old := k.Documents.View().At(2 + 4*r.Int64N(int64(largeTable)>>(round%8)))
 			if old == nil {
 				continue
 			}
