@@ -97,8 +97,13 @@ func (e *eraser) takeBatch() {
 	}
 }
 
-// stillDeleting returns the documents of a batch that are still being deleted, without duplicates.
+// stillDeleting returns the documents of a batch that are still being deleted, without duplicates. There are none
+// once the knowledge base is deleted, because its erasure takes them over.
 func (e *eraser) stillDeleting(batch []deletion) []*kb.Document {
+	if e.kb.Phase() != kb.PhaseActive {
+		return nil
+	}
+
 	var out []*kb.Document
 	seen := make(map[string]bool, len(batch))
 	for _, b := range batch {
@@ -127,7 +132,7 @@ func (e *eraser) countBatch(batch []deletion) {
 			})
 			return
 		}
-		if len(events) == 0 {
+		if len(events) == 0 || e.kb.Phase() != kb.PhaseActive || e.kb.UID() != scope.UID {
 			e.removeBatch(batch)
 			return
 		}

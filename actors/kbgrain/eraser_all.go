@@ -20,8 +20,9 @@ func (e *eraser) dropIndex() {
 }
 
 // eraseAll takes the next step in erasing the knowledge base: commit the counts, remove the bulk data and commit
-// that, or erase the journal and write the receipt.
+// that, or erase the journal and write the receipt. It also completes the erasures of deleted documents.
 func (e *eraser) eraseAll() {
+	e.queue, e.counted = nil, nil
 	if e.index.InterruptSave() {
 		e.tasks.after(snapshotPoll, e.eraseAll)
 		return
@@ -30,7 +31,7 @@ func (e *eraser) eraseAll() {
 	case e.kb.Phase() == kb.PhaseDeleted:
 		e.eraseJournal()
 	case e.kb.Erasure() == nil || e.kb.Erasure().Counts == nil:
-		e.countAll()
+		e.countPending(e.pendingDocuments(), e.countAll)
 	default:
 		e.removeAll()
 	}
@@ -58,7 +59,7 @@ func (e *eraser) countAll() {
 		switch {
 		case err != nil:
 			e.tasks.retryCleanup("failed to count the knowledge base's data; will retry", err, e.eraseAll)
-		case e.kb.Phase() == kb.PhaseDeleting && e.kb.UID() == uid:
+		case e.isDeleting(uid):
 			e.host.record([]kb.Event{ev}, func(err error) {
 				if err == nil {
 					e.eraseAll()
@@ -76,14 +77,27 @@ func (e *eraser) removeAll() {
 			return
 		}
 		e.quota.forgetGrant()
-		if e.kb.Phase() == kb.PhaseDeleting && e.kb.UID() == uid {
-			e.host.recordWith([]kb.Event{e.deletedEvent(uid)}, func(w *grain.Write) {
-				w.Wakeups = []storeapi.Wakeup{{Key: storeapi.WakeErasing, Due: e.cfg.Now().Add(grain.WakeAfter)}}
-			}, func(err error) {
-				if err == nil {
-					e.eraseJournal()
-				}
-			})
+		if e.isDeleting(uid) {
+			e.issuePendingReceipts(e.pendingDocuments(), func() { e.recordDeleted(uid) })
+		}
+	})
+}
+
+// isDeleting reports whether an incarnation is deleted, and still has its state.
+func (e *eraser) isDeleting(uid string) bool {
+	return e.kb.Phase() == kb.PhaseDeleting && e.kb.UID() == uid
+}
+
+// recordDeleted commits the end of an incarnation, and then erases its journal.
+func (e *eraser) recordDeleted(uid string) {
+	if !e.isDeleting(uid) {
+		return
+	}
+	e.host.recordWith([]kb.Event{e.deletedEvent(uid)}, func(w *grain.Write) {
+		w.Wakeups = []storeapi.Wakeup{{Key: storeapi.WakeErasing, Due: e.cfg.Now().Add(grain.WakeAfter)}}
+	}, func(err error) {
+		if err == nil {
+			e.eraseJournal()
 		}
 	})
 }
