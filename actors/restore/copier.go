@@ -32,9 +32,17 @@ type copier struct {
 	shift        int64          // added to the sequence numbers of the backup
 	blobs        map[string]string
 	missingFiles []string // that were being deleted
+	feedback     []copiedFeedback
 }
 
+// isInPlace reports whether the copy takes the name of its source. Nothing can be deleted there while it is reserved.
+func (c *copier) isInPlace() bool { return c.from == c.fence.Identity }
+
 func (c *copier) run(ctx context.Context) error {
+	// The reservation may have waited for the erasure of the source.
+	if _, err := c.followKnowledgeBase(ctx, c.from.ID); err != nil {
+		return err
+	}
 	if err := c.prepareTenant(ctx); err != nil {
 		return err
 	}
@@ -134,6 +142,10 @@ func (c *copier) add(e storeapi.Event, ev kb.Event) (err error) {
 		return err
 	}
 	e.Seq = c.state.Revision() + 1
+	if f, ok := ev.(*kb.FeedbackGiven); ok && !f.IsErased() {
+		c.feedback = append(c.feedback, newCopiedFeedback(e, f))
+	}
+
 	e.Hash = storeapi.Link(c.hash, c.fence.Identity, e)
 	c.hash, c.pending.Events = e.Hash, append(c.pending.Events, e)
 	return c.state.Apply(e.Seq, e.Time, ev)
@@ -166,6 +178,9 @@ func (c *copier) publish(ctx context.Context) error {
 	})
 	if err == nil {
 		err = c.register(ctx)
+	}
+	if err == nil {
+		err = c.addLateDeletions(ctx)
 	}
 	if err != nil {
 		return err

@@ -11,6 +11,7 @@
 //  4. One commit removes the marker, and the grain reloads.
 //
 // Erasures and revocations that the cluster has made since the backup are applied again before step 4; see since.go.
+// So are the deletions that it acknowledges while the restore runs; see deletions.go and late.go.
 // After a full restore, [Replay] takes them from a newer backup.
 //
 // Until step 4 the knowledge base is invisible. A grain that loads the marker erases it, so an
@@ -72,8 +73,16 @@ type job struct {
 	id     string // makes the calls to grains idempotent
 	result *granaryv1.RestoreBackupResponse
 
-	erased map[string]time.Time // by target: the last erasure since the backup
-	mu     sync.Mutex           // guards result.Withheld
+	erased       map[string]time.Time        // by target: the last deletion since the backup
+	oldReceipts  map[string]bool             // by name: those of erasures that precede the backup
+	positions    map[storeapi.Identity]int64 // how far each journal of the cluster was searched for deletions
+	isTenantLost bool                        // the cluster lacks the source tenant's history, and the result says so
+
+	copies    []*restoredCopy // the knowledge bases that are published
+	lateFiles []string        // ids of the files that were deleted while the restore ran
+
+	mu         sync.Mutex      // guards result.Withheld and addedFiles
+	addedFiles map[string]bool // by id
 }
 
 const (

@@ -62,6 +62,8 @@ func KnowledgeBase(ctx context.Context, cfg Config, from, to string) (*granaryv1
 	if err := j.restoreKnowledgeBase(ctx, source, to); err != nil {
 		return nil, err
 	}
+	j.copies[0].isNamed = true
+	j.repeatLateDeletions(ctx)
 	return j.finish(), nil
 }
 
@@ -117,6 +119,16 @@ func (j *job) restoreKnowledgeBase(ctx context.Context, source *kb.KB, id string
 		Chunks:    reply.GetKnowledgeBase().GetChunkCount(),
 	}
 	j.result.KnowledgeBases = append(j.result.KnowledgeBases, restored)
+	j.copies = append(j.copies, &restoredCopy{
+		from:      source.ID(),
+		to:        id,
+		isInPlace: c.isInPlace(),
+		created:   source.CreatedAt(),
+		changed:   source.ChangedAt(),
+		listed:    restored,
+		feedback:  c.feedback,
+	})
+
 	if source.Generations.UsesVectorStore() && !j.writeExternalVectors(ctx, id) {
 		j.warn("%[1]s: its vectors are not in Qdrant, so it serves keyword search only. "+
 			"Run granary kb check %[1]s --repair, or granary kb reindex %[1]s --vectors embedded.", id)

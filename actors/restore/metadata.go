@@ -60,7 +60,8 @@ func (j *job) readNewer(
 			return err
 		},
 	)
-	if err != nil || newer.Phase() != kb.PhaseActive || newer.Importing() {
+	isTruncated := newer.Revision() < owner.Head // the journal was erased while it was read
+	if err != nil || isTruncated || newer.Phase() != kb.PhaseActive || newer.Importing() {
 		return nil, nil, err
 	}
 	return newer, changes, nil

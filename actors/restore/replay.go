@@ -56,11 +56,7 @@ func (r replayer) repeat(item string, change func() error) {
 	if !r.withhold(name) || r.cfg.DryRun {
 		return
 	}
-	err := change()
-	if e, _ := errors.AsType[*apierror.Error](
-		err,
-	); err != nil &&
-		(e == nil || e.Code != apierror.CodeNotFound) { // it may have gone with its archive or file
+	if err := ignoreNotFound(change()); err != nil {
 		r.result.Withheld = r.result.GetWithheld()[:len(r.result.GetWithheld())-1]
 		r.warn("%s: %v", name, err)
 	}
@@ -102,35 +98,33 @@ func (r replayer) replayTenant(ctx context.Context) error {
 	return err
 }
 
+// replayContent repeats the deletions of files, the changes within knowledge bases, and last the deletions of those.
+// In that order the deleted documents of a deleted knowledge base get receipts here too, which a later restore needs.
 func (r replayer) replayContent(ctx context.Context, present *tenant.Tenant, missed []kb.Event) (err error) {
 	for _, e := range missed {
-		switch e := e.(type) {
-		case *tenant.KBUnregistered:
-			if present.ListsUID(e.ID, e.UID) {
-				r.repeatInKnowledgeBase(
-					ctx,
-					e.ID,
-					wire.KBName(e.ID),
-					&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Delete{
-						Delete: &granaryv1.DeleteKnowledgeBaseRequest{}}},
-				)
-			}
-		case *tenant.FileDeleteRequested:
+		if e, ok := e.(*tenant.FileDeleteRequested); ok {
 			rows, readErr := r.To.Files(ctx, r.tenant(), []string{e.ID})
 			if err = cmp.Or(err, readErr); len(rows) > 0 {
-				r.repeatInTenant(
-					ctx,
-					"files/"+e.ID,
-					&nodev1.TenantCall{
-						Operation: &nodev1.TenantCall_DeleteFile{DeleteFile: &granaryv1.DeleteFileRequest{Name: e.ID}},
-					},
-				)
+				r.repeatInTenant(ctx, filePrefix+e.ID, deleteFileCall(e.ID))
 			}
+		}
+	}
+
+	hasReceipts := make(map[string]bool) // by the name of a knowledge base
+	for target := range r.erased {
+		if name, _, ok := strings.Cut(target, "/documents/"); ok {
+			hasReceipts[name] = true
 		}
 	}
 	entries, _ := present.List("", math.MaxInt)
 	for _, entry := range entries {
-		err = errors.Join(err, r.replayKnowledgeBase(ctx, entry.ID))
+		err = errors.Join(err, r.replayKnowledgeBase(ctx, entry.ID, hasReceipts[wire.KBName(entry.ID)]))
+	}
+
+	for _, e := range missed {
+		if e, ok := e.(*tenant.KBUnregistered); ok && present.ListsUID(e.ID, e.UID) {
+			r.repeatInKnowledgeBase(ctx, e.ID, wire.KBName(e.ID), deleteKnowledgeBaseCall())
+		}
 	}
 	return err
 }
@@ -186,7 +180,7 @@ func (r replayer) revoke(ctx context.Context, revocation kb.Event) {
 
 func (r replayer) eraseConversations(ctx context.Context) error {
 	for target := range r.erased {
-		if !strings.HasPrefix(target, "endUsers/") {
+		if !strings.HasPrefix(target, userPrefix) {
 			continue
 		}
 		keys, err := r.cfg.Conversations.ListEntries(ctx, r.tenant(), r.cfg.ConversationPrefix(target))

@@ -27,51 +27,63 @@ func (r replayer) repeatInKnowledgeBase(ctx context.Context, id, item string, ca
 	})
 }
 
-// replayKnowledgeBase changes metadata, deletes documents and drafts, narrows rules, and erases feedback.
-func (r replayer) replayKnowledgeBase(ctx context.Context, name string) error {
-	id, deleted := storeapi.Identity{Kind: grain.KindKB, Tenant: r.tenant(), ID: name}, make(map[string]time.Time)
+// replayKnowledgeBase changes metadata, deletes documents and drafts, narrows rules, and erases feedback. hasReceipts
+// means that the newer backup has receipts of its documents, which are all that is left of an erased journal.
+func (r replayer) replayKnowledgeBase(ctx context.Context, name string, hasReceipts bool) error {
+	id := storeapi.Identity{Kind: grain.KindKB, Tenant: r.tenant(), ID: name}
 	var feedback []int64
 	var last, lastAdded time.Time
+	var isDeleted bool
 	common, err := r.eachMissed(ctx, id, func(at time.Time, e kb.Event) {
 		switch last = at; e := e.(type) {
 		case *kb.DocumentAdded:
 			lastAdded = at
 		case *kb.DocumentDeleteRequested:
-			deleted[e.ID] = at
+			r.noteDeletion(deletedTarget(id, e), at)
+		case *kb.DeleteRequested:
+			isDeleted = true
 		case *kb.FeedbackErased:
 			feedback = append(feedback, e.Seqs...)
 		}
 	})
-	if err != nil || last.IsZero() {
+	if err != nil || last.IsZero() && !hasReceipts {
 		return err
 	}
 	present, err := r.readKnowledgeBase(ctx, r.To, name)
 	if present == nil {
 		return err
 	}
-	newer, metadata, err := r.readNewer(ctx, r.From, present, common)
-	if newer == nil {
-		return err
+
+	var newer *kb.KB // nil if the newer backup no longer has this knowledge base
+	if !last.IsZero() {
+		var metadata kb.MetadataChanges
+		if newer, metadata, err = r.readNewer(ctx, r.From, present, common); err != nil {
+			return err
+		}
+		r.replayMetadata(ctx, present, metadata)
 	}
-	r.replayMetadata(ctx, present, metadata)
+
 	for d := range present.Documents.All {
-		item, now := wire.DocumentName(name, d.ID), newer.Document(d.ID)
+		item := wire.DocumentName(name, d.ID)
 		switch {
-		case d.State == kb.StateDeleting || d.Created.After(last): // the latter was added after the restore
-		case !deleted[d.ID].Before(d.Created):
-			r.repeatInKnowledgeBase(
-				ctx,
-				name,
-				item,
-				&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_DeleteDocument{
-					DeleteDocument: &granaryv1.DeleteDocumentRequest{Name: item}}},
-			)
-		case now != nil:
-			if rule := narrowedRule(present, d, newer, now); rule != nil {
+		case d.State == kb.StateDeleting:
+		case !r.erased[item].Before(d.Created):
+			r.repeatInKnowledgeBase(ctx, name, item, deleteDocumentCall(item))
+		case newer == nil || d.Created.After(last): // the latter was added after the restore
+		case newer.Document(d.ID) != nil:
+			if rule := narrowedRule(present, d, newer, newer.Document(d.ID)); rule != nil {
 				r.repeatInKnowledgeBase(ctx, name, item+"/access", setRuleCall(item, rule))
 			}
 		}
 	}
+
+	if isDeleted { // the tenant's journal may not have that yet
+		r.repeatInKnowledgeBase(ctx, name, wire.KBName(name), deleteKnowledgeBaseCall())
+	}
+	if newer == nil {
+		return nil
+	}
+
 	err = r.deleteDrafts(ctx, name, lastAdded)
 	for _, seq := range feedback {
 		if seq <= common {

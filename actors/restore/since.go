@@ -17,14 +17,19 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// A restore must not undo what the cluster has erased or revoked since the backup. Erasures are known from their
-// receipts. Revocations are known from the present state of the tenant or knowledge base, while that exists.
+// A restore must not undo what the cluster has erased or revoked since the backup. For erasures, see deletions.go.
+// Revocations are known from the present state of the tenant or knowledge base, while that exists.
+
+// bringsBack reports whether the operator wants an erased or revoked item back.
+func (j *job) bringsBack(name string) bool {
+	return slices.ContainsFunc(j.BringBack, func(item string) bool {
+		return item == "*" || item == name || item == "*"+metadataSuffix && isMetadataItem(name)
+	})
+}
 
 // withhold reports whether an erased or revoked item stays so, and then lists it in the result.
 func (j *job) withhold(name string) bool {
-	if slices.ContainsFunc(j.BringBack, func(item string) bool {
-		return item == "*" || item == name || item == "*"+metadataSuffix && isMetadataItem(name)
-	}) {
+	if j.bringsBack(name) {
 		return false
 	}
 	j.mu.Lock()
@@ -33,7 +38,7 @@ func (j *job) withhold(name string) bool {
 	return true
 }
 
-// staysErased is withhold for an item that has a receipt. An erasure before its creation was of another item.
+// staysErased is withhold for an item that was deleted. A deletion before its creation was of another item.
 func (j *job) staysErased(name string, created time.Time) bool {
 	at, erased := j.erased[name]
 	return erased && !at.Before(created) && j.withhold(name)
@@ -54,57 +59,6 @@ func (j *job) finish() *granaryv1.RestoreBackupResponse {
 			len(j.result.GetWithheld()))
 	}
 	return j.result
-}
-
-// loadErasures reads the receipts that the cluster has and the backup lacks. It reports whether the source tenant
-// has existed here without a break, so that its state shows what was revoked.
-func (j *job) loadErasures(ctx context.Context) (continues bool, err error) {
-	if err = j.compareReceipts(ctx, j.From, j.To); err == nil {
-		continues, err = j.continues(ctx, storeapi.Identity{
-			Kind:   grain.KindTenant,
-			Tenant: j.SourceTenant,
-			ID:     j.SourceTenant,
-		})
-	}
-	if err == nil && !continues {
-		j.warn(
-			"Tenant %s was erased since the backup, or is from another cluster, so this server cannot know all that was erased or revoked in it. "+
-				"Repeat those erasures and revocations.",
-			j.SourceTenant,
-		)
-	}
-	return continues, err
-}
-
-// compareReceipts sets j.erased to the erasures that only the newer store has.
-func (j *job) compareReceipts(ctx context.Context, older, newer Store) error {
-	known := make(map[string]bool)
-	j.erased = make(map[string]time.Time)
-	if err := j.eachReceipt(ctx, older, func(r kb.Receipt) { known[r.Name] = true }); err != nil {
-		return err
-	}
-	return j.eachReceipt(ctx, newer, func(r kb.Receipt) {
-		if !known[r.Name] && r.RequestTime.After(j.erased[r.Target]) {
-			j.erased[r.Target] = r.RequestTime
-		}
-	})
-}
-
-func (j *job) eachReceipt(ctx context.Context, store Store, visit func(kb.Receipt)) error {
-	for q := (storeapi.ReceiptQuery{Tenant: j.SourceTenant, Limit: pageSize}); ; {
-		rows, err := store.Receipts(ctx, q)
-		if err != nil || len(rows) == 0 {
-			return err
-		}
-		for _, row := range rows {
-			r, err := kb.ReadReceipt(row.Body)
-			if err != nil {
-				return err
-			}
-			visit(r)
-		}
-		q.After = rows[len(rows)-1]
-	}
 }
 
 // continues reports whether a journal in the cluster extends the one in the backup.
@@ -137,6 +91,10 @@ func (j *job) keepRevoked(ctx context.Context, source *tenant.Tenant) error {
 // reapply deletes the documents that were erased since the backup, narrows rules, and repeats changes of metadata. The
 // knowledge base is still invisible, and its grain erases the documents when it loads.
 func (c *copier) reapply(ctx context.Context) error {
+	if _, err := c.followSource(ctx); err != nil {
+		return err
+	}
+
 	var present *kb.KB
 	var metadata kb.MetadataChanges
 	continues, err := c.continues(ctx, c.from)
@@ -180,14 +138,14 @@ func (c *copier) changeSince(d *kb.Document, present *kb.KB) kb.Event {
 	if d.State == kb.StateDeleting {
 		return nil
 	}
-	var now *kb.Document
-	if present != nil {
-		now = present.Document(d.ID)
-	}
-	isErasing := now != nil && now.State == kb.StateDeleting // it has no receipt yet
-	if c.staysErased(name, d.Created) || isErasing && c.withhold(name) {
+	if c.staysErased(name, d.Created) {
 		return &kb.DocumentDeleteRequested{ID: d.ID, By: c.Header.GetPrincipal()}
 	}
+
+	if present == nil {
+		return nil
+	}
+	now := present.Document(d.ID)
 	if now == nil {
 		return nil
 	}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -21,9 +22,13 @@ import (
 
 func newJob(cfg Config) *job {
 	return &job{
-		Config: cfg,
-		id:     uuid.NewString(),
-		result: &granaryv1.RestoreBackupResponse{Tenant: "tenants/" + cfg.Header.GetTenant()},
+		Config:      cfg,
+		id:          uuid.NewString(),
+		result:      &granaryv1.RestoreBackupResponse{Tenant: "tenants/" + cfg.Header.GetTenant()},
+		erased:      make(map[string]time.Time),
+		oldReceipts: make(map[string]bool),
+		positions:   make(map[storeapi.Identity]int64),
+		addedFiles:  make(map[string]bool),
 	}
 }
 
@@ -44,16 +49,30 @@ func Tenant(ctx context.Context, cfg Config) (*granaryv1.RestoreBackupResponse, 
 	err = j.restoreFiles(ctx)
 	entries, _ := source.List("", math.MaxInt)
 	for i := 0; err == nil && i < len(entries); i++ {
-		var state *kb.KB
-		state, err = j.readKnowledgeBase(ctx, j.From, entries[i].ID)
-		if state != nil && !j.staysErased(wire.KBName(state.ID()), state.CreatedAt()) {
-			err = j.restoreKnowledgeBase(ctx, state, entries[i].ID)
-		}
+		err = j.restoreUnlessDeleted(ctx, entries[i].ID)
 	}
+
+	// Also after a failure, because the knowledge bases that are complete remain.
+	j.repeatLateDeletions(ctx)
 	if err != nil {
 		return nil, j.explainPartial(err, len(entries))
 	}
 	return j.finish(), nil
+}
+
+// restoreUnlessDeleted restores one of the tenant's knowledge bases.
+func (j *job) restoreUnlessDeleted(ctx context.Context, id string) error {
+	source, err := j.readKnowledgeBase(ctx, j.From, id)
+	if source == nil {
+		return err
+	}
+	if _, err := j.followKnowledgeBase(ctx, id); err != nil {
+		return err
+	}
+	if j.staysErased(wire.KBName(id), source.CreatedAt()) {
+		return nil
+	}
+	return j.restoreKnowledgeBase(ctx, source, id)
 }
 
 func (j *job) explainPartial(err error, total int) error {
@@ -162,7 +181,14 @@ func (j *job) restoreFile(ctx context.Context, row storeapi.File) error {
 			Archived: &granaryv1.File{Name: "files/" + f.ID, CreateTime: wire.Timestamp(f.Created), Creator: f.By},
 		}}},
 	)
-	return err
+	if err != nil {
+		return err
+	}
+
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.addedFiles[f.ID] = true
+	return nil
 }
 
 // copyBlob returns the id of the copy. It is garbage-collected unless a grain claims it.
