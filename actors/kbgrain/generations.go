@@ -397,6 +397,28 @@ func (g *kbGrain) decideRollBack(*nodev1.KnowledgeBaseCall) (decision, error) {
 		return decision{}, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonGenerationState,
 			"the previous generation uses model %q, which the server no longer offers", gen.Model)
 	}
+
 	events, err := g.kb.Generations.RollBack()
+	if err == nil {
+		err = g.checkFormerVectors()
+	}
 	return decision{events: events, reply: g.knowledgeBaseReply}, err
+}
+
+// checkFormerVectors rejects a rollback to an external model if some documents have no vectors of it. The server cannot
+// compute them, so semantic search would never find those documents.
+func (b *base) checkFormerVectors() error {
+	model := b.kb.Generations.Former().Model
+	if model == b.recordedModel() || !b.cfg.Models.Named(model).NeedsVectors() {
+		return nil
+	}
+
+	missing := b.kb.Generations.MissingFromFormer()
+	if missing == 0 {
+		return nil
+	}
+	return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonGenerationState,
+		"Documents that were added, replaced or reprocessed since the reindex, and have no vectors of %s: %d. "+
+			"The server cannot compute these vectors. Delete the documents and add them again after the rollback, "+
+			"or import all into a new knowledge base with that model.", model, missing)
 }

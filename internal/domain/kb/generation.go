@@ -216,6 +216,17 @@ func (gs *Generations) RollBack() ([]Event, error) {
 	return append(events, &GenerationRolledBack{ID: f.ID}), nil
 }
 
+// MissingFromFormer counts the documents with text that the previous generation lacks, because they were added,
+// replaced or reprocessed since it served. It includes those that are still being processed.
+func (gs *Generations) MissingFromFormer() (n int) {
+	for g := range gs.docs.View().Groups {
+		if d := g.Sample; d.State.Pending() || d.hasVectors() && d.Former == nil {
+			n += g.Documents
+		}
+	}
+	return n
+}
+
 // DocumentIsBuilt decides that a document is complete in a generation. It returns [ErrStale] if
 // either has changed since.
 func (gs *Generations) DocumentIsBuilt(e *DocumentBuilt) ([]Event, error) {
