@@ -7,6 +7,9 @@
 //   - each reader finds the current texts that they must be able to read;
 //   - the marker of an erased text is nowhere in the decrypted store.
 //
+// Some steps run while background work is held in progress, see [backgrounds]. Every fourth sequence brings its own
+// vectors. The thresholds of paged snapshots and sharded indexes are lowered to a few documents.
+//
 // A new feature adds its writes to [operations] and its reads to [routes]. A failure prints the steps
 // that led to it. Repeat one with -run 'Test.*/embedded/seed=7$' -seeds 7, and narrow it with -without.
 package combinations
@@ -17,7 +20,6 @@ import (
 	"math/rand/v2"
 	"regexp"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -25,13 +27,18 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"granary.dev/granary/cmd/testkit/nodetest"
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/testkit/testsize"
 	"granary.dev/granary/storage/pgtest"
 )
 
 var (
 	seeds   = flag.Int("seeds", 0, "run this many sequences on each store, instead of the tier's number")
-	without = flag.String("without", "", "leave out the operations and routes whose names match this `regexp`")
+	without = flag.String(
+		"without",
+		"",
+		"leave out the operations, routes and backgrounds (\"during NAME\") whose names match this `regexp`",
+	)
 )
 
 func isLeftOut(name string) bool {
@@ -43,7 +50,10 @@ var concurrency = map[string]int{"embedded": 3, "postgres": 7}
 
 var pg = pgtest.New(pgtest.Options{TCP: true, Migrate: nodetest.Prepare})
 
-func TestMain(m *testing.M) { nodetest.Main(m, pg.Close) }
+func TestMain(m *testing.M) {
+	kb.LowerTableThresholds()
+	nodetest.Main(m, pg.Close)
+}
 
 func TestPermissionsAndErasureHoldInAnyOrder_M4(t *testing.T) {
 	if testing.Short() {
@@ -66,7 +76,8 @@ func TestPermissionsAndErasureHoldInAnyOrder_M4(t *testing.T) {
 			for seed := 1; seed <= sequences; seed++ {
 				group.Go(func() error {
 					t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-						runSequence(newTestEnv(t, startServer(t, store == "postgres", &delivered), seed), steps)
+						s := startServer(t, store == "postgres", &delivered)
+						runSequence(newTestEnv(t, s, seed, seed%4 == 0), steps)
 						finished.Add(1)
 					})
 					return nil
@@ -80,24 +91,37 @@ func TestPermissionsAndErasureHoldInAnyOrder_M4(t *testing.T) {
 }
 
 func runSequence(env *testEnv, steps int) {
-	defer func() {
-		if env.Failed() {
-			env.Logf("steps:\n%s", strings.Join(env.steps, "\n"))
-		}
-	}()
-
 	table := slices.DeleteFunc(slices.Clone(operations), func(op operation) bool { return isLeftOut(op.name) })
 	for len(env.steps) < steps {
 		op := pickOperation(env.random, table)
-		if op.possible != nil && !op.possible(env) {
+		if !env.canRun(op) {
 			continue
 		}
-		env.steps = append(env.steps, fmt.Sprintf("%3d %s", len(env.steps)+1, op.name))
-		op.run(env)
-		env.settle()
-		env.checkRoutes()
-		env.checkStore()
+
+		bg := pick(env, backgrounds...)
+		if pick(env, true, false) && !isLeftOut("during "+bg.name) && bg.possible(env) && bg.accepts(op) {
+			env.overlap(bg, op)
+		} else {
+			env.step(op)
+		}
 	}
+}
+
+// step runs an operation, waits for its work, and checks the result.
+func (env *testEnv) step(op operation) {
+	env.beginStep(op.name)
+	op.run(env)
+	env.checkStep()
+}
+
+func (env *testEnv) beginStep(name string) {
+	env.steps = append(env.steps, fmt.Sprintf("%3d %s", len(env.steps)+1, name))
+}
+
+func (env *testEnv) checkStep() {
+	env.settle()
+	env.checkRoutes()
+	env.checkStore()
 }
 
 // pickOperation picks an operation by weight.
@@ -118,6 +142,11 @@ func checkCoverage(t *testing.T, delivered *sync.Map) {
 	for _, r := range routes {
 		if _, ok := delivered.Load(r.name); !ok && !r.neverHasText {
 			t.Errorf("the route %q never returned a marker", r.name)
+		}
+	}
+	for _, form := range []string{snapshotPage, indexShard} {
+		if _, ok := delivered.Load(form); !ok {
+			t.Errorf("no sequence has stored %s", form)
 		}
 	}
 }

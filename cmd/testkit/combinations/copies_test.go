@@ -70,19 +70,38 @@ func (env *testEnv) importKB(archive []byte) (*granaryv1.ImportKnowledgeBaseResp
 	return stream.CloseAndReceive()
 }
 
-// deleteKB deletes the knowledge base, and waits for the receipt.
+// deleteKB deletes the knowledge base, and waits for its erasure.
 func (env *testEnv) deleteKB() {
+	env.requestKBDeletion()
+	env.awaitKBErasure()
+}
+
+func (env *testEnv) requestKBDeletion() {
 	env.check(
 		env.admin.KBs.DeleteKnowledgeBase(env.Context(), &granaryv1.DeleteKnowledgeBaseRequest{Name: env.kbName()}),
 	)
+}
+
+// awaitKBErasure waits for the receipt of the knowledge base. Each document that was deleted before must have one too.
+func (env *testEnv) awaitKBErasure() {
+	uid, erased := env.bases[len(env.bases)-1].uid, map[string]bool{}
 	env.await("the receipt", func() bool {
 		res, err := env.admin.Erasures.ListErasureReceipts(env.Context(), &granaryv1.ListErasureReceiptsRequest{
 			KnowledgeBase: env.kbName(),
 			PageSize:      1000,
 		})
 		env.check(nil, err)
-		return slices.ContainsFunc(res.GetReceipts(), func(r *granaryv1.ErasureReceipt) bool {
-			return r.GetTarget() == env.kbName()
-		})
+		for _, r := range res.GetReceipts() {
+			if r.GetUid() == uid {
+				erased[r.GetTarget()] = true
+			}
+		}
+		return erased[env.kbName()]
 	})
+
+	for _, name := range env.deleted {
+		if !erased[name] && !isLeftOut("route receipts") {
+			env.Fatalf("%s was deleted, and has no receipt", name)
+		}
+	}
 }

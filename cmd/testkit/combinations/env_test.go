@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"path"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -37,6 +38,9 @@ type testEnv struct {
 	feedback      []*text // of ada
 	draft         *draft
 	backup        *backup
+	deleted       []string  // documents of this knowledge base whose deletion was acknowledged
+	ownVectors    bool      // the serving generation has an external model
+	held          *heldWork // nil unless the step overlaps background work
 
 	versionSample int64          // selects the previous version that the routes of this step ask for
 	changed       []*document    // by the last step
@@ -47,7 +51,7 @@ type testEnv struct {
 // kbRef identifies a knowledge base in the store.
 type kbRef struct{ tenant, id, uid string }
 
-func newTestEnv(t *testing.T, s *server, seed int) *testEnv {
+func newTestEnv(t *testing.T, s *server, seed int, ownVectors bool) *testEnv {
 	env := &testEnv{
 		T:       t,
 		server:  s,
@@ -57,12 +61,23 @@ func newTestEnv(t *testing.T, s *server, seed int) *testEnv {
 		tenant:  fmt.Sprint("t", seed),
 		kb:      "kb",
 	}
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("steps:\n%s", strings.Join(env.steps, "\n"))
+		}
+	})
+
+	var config *granaryv1.Config
+	if env.ownVectors = ownVectors; ownVectors {
+		config = &granaryv1.Config{Embedding: &granaryv1.EmbeddingConfig{Model: new(externalModel)}}
+	}
 	env.named = &rule{id: "shared", allow: []string{"group:hr"}}
 	s.CreateKB(t, env.kb) // of another tenant, whose text nobody here may get
 	s.AddText(t, env.kb, "a.txt", (&text{marker: "qxstrangerk"}).content())
 	env.connect()
 	env.check(env.admin.KBs.CreateKnowledgeBase(env.Context(), &granaryv1.CreateKnowledgeBaseRequest{
 		KnowledgeBaseId: env.kb,
+		Config:          config,
 		KeepVersions:    durationpb.New(24 * time.Hour),
 	}))
 	env.switchKB(env.kb)
@@ -120,6 +135,7 @@ func (env *testEnv) switchKB(kb string) {
 	res, err := env.admin.KBs.GetKnowledgeBase(env.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: kb})
 	env.check(nil, err)
 	env.kb, env.revisions, env.draft, env.backup = kb, nil, nil, nil
+	env.deleted = nil
 	env.bases = append(env.bases, kbRef{env.tenant, kb, res.GetKnowledgeBase().GetUid()})
 	for _, r := range env.readers {
 		if r.user == publicUser {
@@ -176,18 +192,32 @@ func (env *testEnv) await(what string, done func() bool) {
 	}
 }
 
-// awaitIdle waits until nothing is being processed, reindexed or erased. A document is counted until its receipt is issued.
+// awaitIdle waits until nothing is being processed, reindexed or erased, apart from the work that is held. A document
+// is counted until its receipt is issued.
 func (env *testEnv) awaitIdle() (k *granaryv1.KnowledgeBase) {
+	idle, mayBuild := []string{"READY", "READY_EMPTY", "FAILED", "CANCELLED"}, false
+	if env.held != nil {
+		switch env.held.blocks {
+		case blocksErasures:
+			idle = append(idle, "DELETING")
+		case blocksBuilds:
+			// The erasure of a document can wait for a build.
+			idle, mayBuild = append(idle, "DELETING"), true
+		case blocksProcessing:
+			env.held.release() // its documents cannot be told from those of the step
+		}
+	}
+
 	env.await("processing", func() bool {
 		res, err := env.admin.KBs.GetKnowledgeBase(env.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: env.kb})
 		env.check(nil, err)
 		k = res.GetKnowledgeBase()
 		for state, n := range k.GetDocumentCounts() {
-			if n > 0 && !slices.Contains([]string{"READY", "READY_EMPTY", "FAILED", "CANCELLED"}, state) {
+			if n > 0 && !slices.Contains(idle, state) {
 				return false
 			}
 		}
-		return !slices.ContainsFunc(k.GetGenerations(), func(g *granaryv1.Generation) bool {
+		return mayBuild || !slices.ContainsFunc(k.GetGenerations(), func(g *granaryv1.Generation) bool {
 			return g.GetState() == granaryv1.GenerationState_GENERATION_STATE_BUILDING
 		})
 	})
@@ -196,12 +226,18 @@ func (env *testEnv) awaitIdle() (k *granaryv1.KnowledgeBase) {
 
 // settle waits for the step's work, and reads as the admin which text each document has. It fails if a document is missing.
 func (env *testEnv) settle() {
-	env.revisions = append(env.revisions, env.awaitIdle().GetRevision())
+	k := env.awaitIdle()
+	env.revisions = append(env.revisions, k.GetRevision())
+	env.ownVectors = k.GetGenerations()[0].GetModel() == externalModel
+
 	list, err := env.admin.Documents.ListDocuments(env.Context(), &granaryv1.ListDocumentsRequest{Parent: env.kbName()})
 	env.check(nil, err)
 	seen := map[*document]bool{}
 	env.changed = nil
 	for _, listed := range list.GetDocuments() {
+		if listed.GetState() == granaryv1.DocumentState_DOCUMENT_STATE_DELETING {
+			continue
+		}
 		d := env.identify(listed)
 		if d.name != listed.GetName() || d.revision != listed.GetRevision() {
 			env.changed = append(env.changed, d)

@@ -185,6 +185,7 @@ const (
 	member   kind = "member"
 	file     kind = "file"
 	unsynced kind = "former file"
+	spare    kind = "spare document" // operations leave it to the background work
 )
 
 // model is the state that a backup captures.

@@ -22,8 +22,9 @@ type operation struct {
 
 var operations = []operation{
 	{"add", 5, func(env *testEnv) bool { return len(env.ofKind(plain)) < len(plainIDs) }, (*testEnv).add},
+	{"add spare", 6, func(env *testEnv) bool { return !has(spare)(env) }, (*testEnv).addSpare},
 	{"replace", 5, has(plain), (*testEnv).replace},
-	{"records: upsert", 3, nil, (*testEnv).upsertRecords},
+	{"records: upsert", 3, nil, func(env *testEnv) { env.upsertRecords(plainIDs, env.putVersion) }},
 	{"records: set metadata", 1, has(plain), (*testEnv).updateRecords},
 	{"bulk: set metadata", 1, has(plain), (*testEnv).changeMetadataByFilter},
 	{"bulk: erase", 1, has(plain, member), (*testEnv).deleteSeveral},
@@ -59,8 +60,8 @@ var operations = []operation{
 	{"feedback", 1, nil, (*testEnv).giveFeedback},
 	{"erase end user", 2, (*testEnv).hasFeedback, (*testEnv).eraseEndUser},
 
-	{"reindex", 1, has(plain, member, file), (*testEnv).reindex},
-	{"rollback", 1, nil, (*testEnv).rollBack},
+	{"reindex", 2, has(plain, member, file), (*testEnv).reindex},
+	{"rollback", 2, nil, (*testEnv).rollBack},
 	{"restore revision", 2, has(plain, member, file), (*testEnv).restoreRevision},
 	{"export and import", 1, has(plain, member), (*testEnv).moveToNewTenant},
 	{
@@ -71,7 +72,12 @@ var operations = []operation{
 	},
 	{"backup: restore", 1, func(env *testEnv) bool { return env.backup != nil }, (*testEnv).restoreBackup},
 	{"backup: full restore", 1, func(env *testEnv) bool { return env.backup != nil }, (*testEnv).restoreEverything},
-	{"restart", 1, has(plain, member, file), func(env *testEnv) { env.server.Restart(); env.connect() }},
+	{"restart", 1, has(plain, member, file), (*testEnv).restart},
+}
+
+// canRun reports whether an operation is possible now.
+func (env *testEnv) canRun(op operation) bool {
+	return (op.possible == nil || op.possible(env)) && (!env.ownVectors || op.allowsOwnVectors())
 }
 
 // plainIDs are few, so that ids are reused.
@@ -153,8 +159,26 @@ func (env *testEnv) replace() { env.addVersion(pick(env, env.ofKind(plain)...).k
 
 func (env *testEnv) addVersion(id string) {
 	e := env.newVersion(id)
-	env.check(env.admin.Documents.CreateDocument(env.Context(), upload(env.spec(id+".txt", e), e.text.content())))
-	env.put(env.document(plain, id), e.text, e.rule, e.public)
+	env.createDocument(e)
+	env.putVersion(e)
+}
+
+func (env *testEnv) addSpare() {
+	e := env.newVersion("spare")
+	env.createDocument(e)
+	env.put(env.document(spare, e.id), e.text, e.rule, e.public)
+}
+
+func (env *testEnv) createDocument(e docVersion) {
+	req := upload(env.spec(e.id+".txt", e), e.text.content())
+	if env.ownVectors {
+		req.Source = &granaryv1.CreateDocumentRequest_Chunks{Chunks: env.chunksOf(e.text)}
+	}
+	env.check(env.admin.Documents.CreateDocument(env.Context(), req))
+}
+
+func (env *testEnv) putVersion(e docVersion) {
+	env.put(env.document(plain, e.id), e.text, e.rule, e.public)
 }
 
 // putUnfinished models a version that does not become searchable. The document may have either guard.
@@ -226,6 +250,7 @@ func (env *testEnv) delete(k kind) {
 	d := pick(env, env.ofKind(k)...)
 	env.note("%s", d.key)
 	env.check(env.admin.Documents.DeleteDocument(env.Context(), &granaryv1.DeleteDocumentRequest{Name: d.name}))
+	env.deleted = append(env.deleted, d.name)
 	if env.erase(d); k == archive {
 		for _, m := range env.ofKind(member) {
 			env.erase(m)
@@ -368,11 +393,20 @@ func (env *testEnv) eraseEndUser() {
 	env.feedback = nil
 }
 
+// reindex rechunks the documents. A knowledge base with own vectors may also change to the server's model.
 func (env *testEnv) reindex() {
-	env.rejected(env.admin.KBs.RebuildKnowledgeBase(env.Context(), &granaryv1.RebuildKnowledgeBaseRequest{
-		Name:    env.kbName(),
-		Rechunk: true,
-	}))
+	req := &granaryv1.RebuildKnowledgeBaseRequest{Name: env.kbName(), Rechunk: true}
+	if env.ownVectors && pick(env, true, false) {
+		req.Model = env.serverModel()
+		env.note("to %s", req.GetModel())
+	}
+	env.rejected(env.admin.KBs.RebuildKnowledgeBase(env.Context(), req))
+}
+
+func (env *testEnv) restart() {
+	env.beforeStop()
+	env.server.Restart()
+	env.connect()
 }
 
 func (env *testEnv) rollBack() {

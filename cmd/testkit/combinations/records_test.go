@@ -2,11 +2,12 @@ package combinations
 
 import granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 
-// upsertRecords writes all plain documents in one call. The text of a rejected record must not be stored.
-func (env *testEnv) upsertRecords() {
+// upsertRecords writes plain documents in one call, and passes each version to put. The text of a rejected record must
+// not be stored.
+func (env *testEnv) upsertRecords(ids []string, put func(docVersion)) {
 	req := &granaryv1.BatchUpsertDocumentsRequest{Parent: env.kb}
 	var editions []docVersion
-	for _, id := range plainIDs {
+	for _, id := range ids {
 		e := env.newVersion(id)
 		editions = append(editions, e)
 		r := &granaryv1.Record{
@@ -15,20 +16,22 @@ func (env *testEnv) upsertRecords() {
 			Text:        e.text.content(),
 			Access:      e.rule.proto(),
 			Metadata:    metadata(e.public),
+			Vector:      env.newVector(),
 		}
 		if pick(env, true, false, false) {
-			r.Text, r.Chunks = "", &granaryv1.ChunkList{Chunks: []*granaryv1.SourceChunk{{Text: r.GetText()}}}
+			r.Text, r.Vector = "", nil
+			r.Chunks = env.chunksOf(e.text)
 		}
 		req.Records = append(req.Records, r)
 	}
 	rejected := env.newText()
 	rejected.erased = true
-	req.Records = append(req.Records, &granaryv1.Record{DocumentId: plainIDs[0], Text: rejected.content()})
+	req.Records = append(req.Records, &granaryv1.Record{DocumentId: ids[0], Text: rejected.content()})
 	res, err := env.admin.Documents.BatchUpsertDocuments(env.Context(), req)
 	env.check(nil, err)
 	for i, e := range editions {
 		env.checkAccepted(res.GetResults()[i])
-		env.put(env.document(plain, e.id), e.text, e.rule, e.public)
+		put(e)
 	}
 }
 
@@ -79,6 +82,7 @@ func (env *testEnv) deleteSeveral() {
 		env.erase(d)
 		names = append(names, d.name)
 	}
+	env.deleted = append(env.deleted, names...)
 	if pick(env, true, false) {
 		env.check(
 			env.admin.Documents.BatchDeleteDocuments(

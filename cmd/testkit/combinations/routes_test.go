@@ -23,6 +23,8 @@ type route struct {
 }
 
 const (
+	vectorRoute = "search by own vector"
+
 	rpc     = "/granary.v1."
 	keyword = `"retrieval": {"mode": "SEARCH_MODE_KEYWORD", "topN": 50}`
 )
@@ -32,6 +34,12 @@ var routes = []route{
 		name: "keyword search",
 		path: rpc + "SearchService/Search",
 		body: `{"knowledgeBase": "{kb}", "query": "dossier", ` + keyword + `}`,
+	},
+	{
+		name: vectorRoute,
+		path: rpc + "SearchService/Search",
+		body: `{"knowledgeBase": "{kb}", "query": "any", "vector": {vector}, ` +
+			`"retrieval": {"mode": "SEARCH_MODE_VECTOR", "topN": 50}}`,
 	},
 	{
 		name:    "hybrid search",
@@ -137,6 +145,10 @@ func (env *testEnv) placeholders(r *reader) map[string]string {
 		"{draft source}": "",
 		"{typo}":         "",
 		"{revision}":     "",
+		"{vector}":       "",
+	}
+	if env.ownVectors {
+		values["{vector}"] = queryVector
 	}
 	if env.draft != nil {
 		values["{draft source}"] = env.draft.source
@@ -202,7 +214,9 @@ func (env *testEnv) checkRoutes() {
 				path, body, _ := strings.Cut(request, "\n")
 				res := env.send(r, path, body)
 				env.checkResponse(r, rt.name, res)
-				if rt == routes[0] && !env.failingClosed {
+				// A reindex that the step did not wait for may have replaced the external model.
+				findsAll := rt == routes[0] || rt.name == vectorRoute && !res.contains("VECTOR_INVALID")
+				if findsAll && !env.failingClosed {
 					env.checkComplete(r, res)
 				}
 			}

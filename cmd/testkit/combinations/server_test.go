@@ -32,7 +32,8 @@ type server struct {
 	web       string      // serves the share below /dav/, and /missing
 	stalls    atomic.Bool // /missing does not respond
 	share     webdav.FileSystem
-	delivered *sync.Map // names of the routes that have returned a marker, in any sequence
+	delivered *sync.Map // the routes that have returned a marker and the stored forms that were seen, in any sequence
+	holds     holds
 
 	mu      sync.Mutex
 	prompts strings.Builder // since takePrompts
@@ -75,9 +76,16 @@ func startServer(t *testing.T, postgres bool, delivered *sync.Map) *server {
 	return s
 }
 
+// largeIndex is the number of documents from which an index is stored in shards. Most sequences cross it.
+const largeIndex = 3
+
 // start runs a node on a database URL or a data directory, or on a new directory for "".
 func (s *server) start(t *testing.T, store string) {
-	s.Server = nodetest.Start(t, s.configure, func(c *node.Config) {
+	replace := func(d *node.Doubles) {
+		d.LargeIndex = largeIndex
+		d.WrapStore = func(inner node.Store) node.Store { return holdingStore{inner, &s.holds} }
+	}
+	s.Server = nodetest.StartWithDoubles(t, replace, s.configure, func(c *node.Config) {
 		if s.postgres {
 			c.Store, c.Cluster = node.Secret(store), node.ClusterConfig{
 				Gossip: nodetest.FreeAddr(t),

@@ -34,6 +34,14 @@ func (env *testEnv) zip(members map[string]*text) string {
 
 // addArchive adds the archive, or adds it again with one member new or changed. Each other member is kept or left out.
 func (env *testEnv) addArchive() {
+	if !has(archive)(env) && pick(env, true, false) && !isLeftOut("connector: archive") {
+		env.archiveFile = "in/" + archiveName
+	}
+	env.writeArchive()
+}
+
+// writeArchive uploads the archive, or stores it in the share if the connector delivers it.
+func (env *testEnv) writeArchive() {
 	members := map[string]*text{}
 	for _, m := range env.ofKind(member) {
 		if pick(env, true, true, true, false) {
@@ -43,9 +51,6 @@ func (env *testEnv) addArchive() {
 	members[pick(env, memberPaths...)] = env.newText()
 	if env.find(archive, archiveID) == nil {
 		members[pick(env, memberPaths...)] = env.newText()
-		if pick(env, true, false) && !isLeftOut("connector: archive") {
-			env.archiveFile = "in/" + archiveName
-		}
 	}
 	if env.syncsArchive() {
 		env.note("synced")

@@ -13,6 +13,12 @@ import (
 // maxPageSize is a page size that no sequence reaches.
 const maxPageSize = 10_000
 
+// The forms in which only large knowledge bases are stored.
+const (
+	snapshotPage = "a page of a snapshot"
+	indexShard   = "a shard of an index"
+)
+
 // checkStore looks for erased texts in the decrypted store, if the step erased one. It reads journals,
 // snapshots, indexes, chunks, blobs, and the entries that hold conversations, drafts and search logs.
 func (env *testEnv) checkStore() {
@@ -59,6 +65,24 @@ func (env *testEnv) scanState(b kbRef) {
 	env.scan("the snapshot", snapshot.State, err)
 	index, err := storagetest.ReadIndex(env.Context(), store, id)
 	env.scan("the index", index, err)
+
+	pages, err := store.SnapshotParts(env.Context(), id)
+	env.check(nil, err)
+	for _, name := range pages {
+		page, err := store.LoadSnapshot(env.Context(), id.Shard(name))
+		env.scan(snapshotPage, page.State, err)
+		env.server.delivered.Store(snapshotPage, true)
+	}
+
+	shards, err := store.IndexShards(env.Context(), id)
+	env.check(nil, err)
+	for _, name := range shards {
+		shard, err := storagetest.ReadIndex(env.Context(), store, id.Shard(name))
+		env.scan(indexShard, shard, err)
+		if markerPattern.Match(shard) {
+			env.server.delivered.Store(indexShard, true)
+		}
+	}
 }
 
 func (env *testEnv) scanChunks(b kbRef) {
