@@ -144,9 +144,4 @@ func checkCoverage(t *testing.T, delivered *sync.Map) {
 			t.Errorf("the route %q never returned a marker", r.name)
 		}
 	}
-	for _, form := range []string{snapshotPage, indexShard} {
-		if _, ok := delivered.Load(form); !ok {
-			t.Errorf("no sequence has stored %s", form)
-		}
-	}
 }

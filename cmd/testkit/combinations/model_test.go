@@ -161,6 +161,14 @@ func (t *text) may(who *reader) bool {
 		!slices.ContainsFunc(t.held, func(p policy) bool { return !p.may(who) })
 }
 
+// widenHeld notes that rules were applied to the text deliberately, which may lift the rules that it is held to.
+func (t *text) widenHeld(rules ...*rule) {
+	t.held = slices.Clone(t.held)
+	for i, p := range t.held {
+		t.held[i] = p.or(rules...)
+	}
+}
+
 func (t *text) must(who *reader) bool { return t.guard.must(who) && t.doc.must(who) }
 
 // document is a plain document, an archive, a member of one, or a connector's file.
@@ -186,6 +194,7 @@ const (
 	file     kind = "file"
 	unsynced kind = "former file"
 	spare    kind = "spare document" // operations leave it to the background work
+	ballast  kind = "ballast"        // only makes the knowledge base larger
 )
 
 // model is the state that a backup captures.
@@ -238,10 +247,7 @@ func (m *model) put(d *document, t *text, r *rule, public bool) {
 func (m *model) setRule(d *document, r *rule) {
 	d.access = policy{r}
 	for _, t := range m.textsOf(d) {
-		t.held = slices.Clone(t.held)
-		for i, p := range t.held {
-			t.held[i] = p.or(r)
-		}
+		t.widenHeld(r)
 		if t.access = t.access.or(r); t == d.current && !t.copied {
 			t.access = d.access
 		}

@@ -163,10 +163,12 @@ func (env *testEnv) addVersion(id string) {
 	env.putVersion(e)
 }
 
-func (env *testEnv) addSpare() {
-	e := env.newVersion("spare")
+func (env *testEnv) addSpare() { env.addDocument(spare, "spare") }
+
+func (env *testEnv) addDocument(k kind, id string) {
+	e := env.newVersion(id)
 	env.createDocument(e)
-	env.put(env.document(spare, e.id), e.text, e.rule, e.public)
+	env.put(env.document(k, e.id), e.text, e.rule, e.public)
 }
 
 func (env *testEnv) createDocument(e docVersion) {

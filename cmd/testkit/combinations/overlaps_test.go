@@ -125,7 +125,22 @@ func (env *testEnv) prepareFor(op operation) {
 		env.prepare("replace", env.replace)
 	}
 
+	if pick(env, true, false) {
+		env.prepareLarge()
+	}
 	if op.name != "backup: create" {
 		env.prepare("backup: create", env.createBackup)
+	}
+}
+
+// prepareLarge takes the knowledge base over the thresholds, and has it store its snapshot in pages and its index in
+// shards.
+func (env *testEnv) prepareLarge() {
+	env.prepare("add ballast", func() { env.addDocument(ballast, "ballast") })
+	env.checkRoutes() // loads the index
+	env.prepare("restart", env.restart)
+
+	if pages, shards := env.scanLargeForms(env.bases[0]); pages == 0 || shards == 0 {
+		env.Fatalf("the store has %d pages and %d shards with a marker", pages, shards)
 	}
 }

@@ -32,7 +32,7 @@ type server struct {
 	web       string      // serves the share below /dav/, and /missing
 	stalls    atomic.Bool // /missing does not respond
 	share     webdav.FileSystem
-	delivered *sync.Map // the routes that have returned a marker and the stored forms that were seen, in any sequence
+	delivered *sync.Map // names of the routes that have returned a marker, in any sequence
 	holds     holds
 
 	mu      sync.Mutex

@@ -101,6 +101,7 @@ func (env *testEnv) putArchive(e docVersion, members map[string]*text, hidden ma
 				t.doc, t.guard = m, m.guard
 			} else {
 				t.guard, t.withdrawn = t.or(m.guard), false
+				t.widenHeld(m.access...)
 			}
 		}
 	}
@@ -120,6 +121,7 @@ func (env *testEnv) setArchiveRule(r *rule) {
 		m.access = m.access.or(r)
 		for _, t := range env.textsOf(m) {
 			t.access = t.access.or(r)
+			t.widenHeld(r)
 		}
 	}
 }

@@ -4,20 +4,16 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"strings"
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/internal/search/shard"
 	"granary.dev/granary/storage/storagetest"
 )
 
 // maxPageSize is a page size that no sequence reaches.
 const maxPageSize = 10_000
-
-// The forms in which only large knowledge bases are stored.
-const (
-	snapshotPage = "a page of a snapshot"
-	indexShard   = "a shard of an index"
-)
 
 // checkStore looks for erased texts in the decrypted store, if the step erased one. It reads journals,
 // snapshots, indexes, chunks, blobs, and the entries that hold conversations, drafts and search logs.
@@ -31,6 +27,7 @@ func (env *testEnv) checkStore() {
 	}
 	for i, b := range env.bases {
 		env.scanState(b)
+		env.scanLargeForms(b)
 		env.scanChunks(b)
 		if i == 0 || b.tenant != env.bases[i-1].tenant {
 			env.scanBlobs(b.tenant)
@@ -65,24 +62,34 @@ func (env *testEnv) scanState(b kbRef) {
 	env.scan("the snapshot", snapshot.State, err)
 	index, err := storagetest.ReadIndex(env.Context(), store, id)
 	env.scan("the index", index, err)
+}
 
-	pages, err := store.SnapshotParts(env.Context(), id)
+// scanLargeForms scans what only a large knowledge base stores. It counts the pages of the snapshot, and the shards of
+// the index that have a marker.
+func (env *testEnv) scanLargeForms(b kbRef) (pages, shards int) {
+	store, id := env.server.Store(), storeapi.Identity{Kind: grain.KindKB, Tenant: b.tenant, ID: b.id}
+	parts, err := store.SnapshotParts(env.Context(), id)
 	env.check(nil, err)
-	for _, name := range pages {
+	for _, name := range parts {
 		page, err := store.LoadSnapshot(env.Context(), id.Shard(name))
-		env.scan(snapshotPage, page.State, err)
-		env.server.delivered.Store(snapshotPage, true)
+		env.scan("a page of the snapshot", page.State, err)
 	}
 
-	shards, err := store.IndexShards(env.Context(), id)
+	names, err := store.IndexShards(env.Context(), id)
 	env.check(nil, err)
-	for _, name := range shards {
-		shard, err := storagetest.ReadIndex(env.Context(), store, id.Shard(name))
-		env.scan(indexShard, shard, err)
-		if markerPattern.Match(shard) {
-			env.server.delivered.Store(indexShard, true)
+	for _, name := range names {
+		data, err := storagetest.ReadIndex(env.Context(), store, id.Shard(name))
+		if isHead := !strings.Contains(name, "."); isHead && err == nil { // its terms are compressed
+			head, err := shard.DecodeHead(data)
+			env.check(nil, err)
+			data = head.Terms
+		}
+		env.scan("a shard of the index", data, err)
+		if markerPattern.Match(data) {
+			shards++
 		}
 	}
+	return len(parts), shards
 }
 
 func (env *testEnv) scanChunks(b kbRef) {
