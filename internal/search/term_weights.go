@@ -12,12 +12,6 @@ import (
 // longer a query is beyond that, the more of its words are incidental.
 const shortQueryWords = 12
 
-// codeWeight is the weight of an indexed code, such as a part number, relative to an equally rare word.
-const codeWeight = 1.4
-
-// jointWeight is the weight of a whole compound of letters, whose parts also score.
-const jointWeight = 0.6
-
 // weighTerms weights the query words. It returns those worth searching, in their order, and the
 // highest score that a passage can be expected to reach.
 //
@@ -29,54 +23,58 @@ const jointWeight = 0.6
 // named, 0..1, is how clearly the query names a long document. That settles the topic, so weights need not fall.
 func weighTerms(terms []wordTerm, named float64) ([]wordTerm, float64) {
 	terms = slices.DeleteFunc(terms, func(t wordTerm) bool { return t.Whole && t.df == 0 })
-	n, highest := 0, 0.0
+
+	words, highest := 0, 0.0
 	for i := range terms {
-		switch {
-		case terms[i].Code && terms[i].df > 0:
-			terms[i].idf *= codeWeight
-		case terms[i].Derived == analysis.DerivedCorrection, terms[i].Derived == analysis.DerivedVariant:
-			terms[i].idf *= correctionWeight
-		case terms[i].Joint:
-			terms[i].idf *= jointWeight
+		t := &terms[i]
+		if t.Derived == analysis.DerivedCorrection || t.Derived == analysis.DerivedVariant {
+			t.idf *= correctionWeight
 		}
-		if !terms[i].Whole {
-			n++
+		if !t.Whole {
+			words++
 		}
-		if terms[i].df > 0 {
-			highest = max(highest, terms[i].idf)
+		if t.df > 0 {
+			highest = max(highest, t.idf)
 		}
 	}
-	if n <= shortQueryWords || highest == 0 {
+	if words <= shortQueryWords || highest == 0 {
 		return terms, maxBM25(terms)
 	}
+
 	terms = slices.DeleteFunc(terms, func(t wordTerm) bool { return t.df == 0 })
-	return weighLongQuery(terms, highest, float64(n)/shortQueryWords, named)
+	return weighLongQuery(terms, highest, float64(words)/shortQueryWords, named)
 }
 
-// A long query in which no word stands out describes a subject, and repeats the important words.
 const (
-	subjectPower = 0.5 // scales the exponent by which weights fall
-	subjectWords = 6   // minimum number of words that a passage is expected to contain
-	maxRepeats   = 4   // repeats that count: a pasted log has some words in every line
+	maxPower         = 2 // of the exponent by which weights fall
+	minExpectedWords = 2 // that a passage is expected to contain
+
+	// A long query in which no word stands out describes a subject, so more of its words matter.
+	subjectPower = 0.5 // scales the exponent
+	subjectWords = 6   // replaces minExpectedWords
 )
 
 // weighLongQuery weights a query that is excess times as long as a short one. All terms must occur
 // in the index.
 func weighLongQuery(terms []wordTerm, highest, excess, named float64) ([]wordTerm, float64) {
-	power, few, repeats := min(2, math.Log2(excess)), max(2, int(math.Round(shortQueryWords/excess))), 0
+	power := min(maxPower, math.Log2(excess)) * (1 - named)
+	expectedWords := max(minExpectedWords, int(math.Round(shortQueryWords/excess)))
 	if !standsOut(terms, highest) {
-		power, few, repeats = power*subjectPower, max(few, subjectWords), maxRepeats
+		power *= subjectPower
+		expectedWords = max(expectedWords, subjectWords)
 	}
+
 	for i := range terms {
-		t := &terms[i]
-		t.idf *= math.Pow(t.idf/highest, power*(1-named)) * float64(1+min(t.Repeats, repeats))
+		terms[i].idf *= math.Pow(terms[i].idf/highest, power)
 	}
+
+	// Only the heaviest words are searched, which bounds the cost of a query.
 	byWeight := slices.SortedFunc(slices.Values(terms), func(a, b wordTerm) int { return cmp.Compare(b.idf, a.idf) })
 	if len(byWeight) > analysis.MaxQueryTerms {
 		least := byWeight[analysis.MaxQueryTerms-1].idf
 		terms = slices.DeleteFunc(terms, func(t wordTerm) bool { return t.idf < least })
 	}
-	return terms, maxBM25(byWeight[:min(few, len(byWeight))])
+	return terms, maxBM25(byWeight[:min(expectedWords, len(byWeight))])
 }
 
 // standsOut reports whether the rarest word is a code, or a few words are far rarer than all others.

@@ -11,16 +11,6 @@ import (
 
 const crops = "wheat rye oats barley millet maize rice spelt flax hemp lentil pea bean clover beet turnip"
 
-func TestWhatALongQuestionRepeatsCountsMore_K3(t *testing.T) {
-	var docs []search.SegmentDoc
-	for crop := range strings.FieldsSeq(crops) {
-		docs = append(docs, in("en", crop, crop))
-	}
-	if got := found(t, indexOf(t, docs...), crops+", but above all spelt"); got[0] != "spelt" {
-		t.Errorf("found %v", got)
-	}
-}
-
 func TestPassagesBeyondTheFullScoreKeepTheirOrder_K3(t *testing.T) {
 	v := indexOf(t, in("en", "a", strings.Repeat(crops+" ", 4)), in("en", "b", strings.Repeat(crops+" ", 9)))
 	hits := find(t, v, search.Query{Text: crops, Mode: search.ModeKeyword}).Hits

@@ -24,7 +24,6 @@ type QueryTerm struct {
 	Word    string // lower case
 	Forms   []Form // distinct
 	Stem    bool   // a plain word, to be stemmed
-	Repeats int    // how often the query repeats it
 	Prefix  bool   // a single character of a dense script, which also matches terms that begin with it
 	Code    bool   // letters and digits, or several numbers: the user wants an exact match
 	Part    bool   // a part of the preceding compound
@@ -62,9 +61,6 @@ type queryReader struct {
 // there is nothing else. languages are those of the index and of the query.
 func AnalyzeQuery(text string, languages []string) []QueryTerm {
 	q := readQuery(text, languages, false)
-	for i := range q.words {
-		q.words[i].Repeats = q.seen[q.words[i].Word] - 1
-	}
 	q.keepFinalLetter()
 	if len(q.words) == 0 {
 		return q.withForms(q.stops)
