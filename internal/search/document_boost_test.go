@@ -10,7 +10,7 @@ import (
 func TestAnOrdinaryWordNamesNoDocument_N7(t *testing.T) {
 	docs := contracts(6, 200)
 	docs[1].Chunks[0].Text = "let me summarize the annex 7 of Acme"
-	docs[2].Name = "final-report.pdf"
+	docs[2].Name = "u.s.-report.pdf"
 	for c := range 150 {
 		docs[3+c%3].Chunks[10+c].Text = "see the report"
 	}
@@ -21,6 +21,7 @@ func TestAnOrdinaryWordNamesNoDocument_N7(t *testing.T) {
 		"Which notice period has the annex in Paris": nil,
 		"what is the notice period in the annex":     nil,
 		"notice period 7":                            nil,
+		"notice period s":                            nil,
 		"What notice period has this report?":        nil,
 		"What is the notice period of Acme?":         {"acme"},
 		"acme notice period":                         {"acme"},

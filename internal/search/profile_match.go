@@ -204,7 +204,9 @@ func (r *searchRun) identifiedDocuments(words []profileWord, all profile.Collect
 func (r *searchRun) isIdentifier(w *profileWord, all profile.Collection) bool {
 	word := w.term.Word
 	switch {
-	case !all.SinglesOut(w.Counts), isSmallNumber(word):
+	case !all.SinglesOut(w.Counts):
+		return false
+	case isSmallNumber(word), len(word) == 1: // such as the s of "U.S."
 		return false
 	case isYear(word):
 		return true

@@ -16,9 +16,10 @@ const MaxDocuments = 128
 // These were chosen on the tuning half of the suite in docs/relevance.md.
 const (
 	maxSpan                = 0.7   // share of all chunks that the documents of an identifier may have
-	exclusiveConcentration = 0.75  // of a word that few other documents have
-	longConcentration      = 0.4   // that is enough to single out long documents
-	pervasiveShare         = 0.25  // of the chunks of its documents that have a word which runs through them
+	shortConcentration     = 0.75  // that singles out short documents
+	longConcentration      = 0.4   // the same for long ones
+	exclusiveConcentration = 0.9   // of a word that few other documents have
+	pervasiveShare         = 0.5   // of their chunks that have a word which runs through its documents
 	halfReachChunks        = 100   // length of the documents that get half the lift
 	minReach               = 0.005 // enough to break ties
 	shortChunks            = 4     // length of a document whose chunks need little context
@@ -89,7 +90,7 @@ func (c Collection) concentration(w Counts) float64 {
 // SinglesOut reports whether a word is concentrated enough in its documents to name them. Long documents need
 // less, because other documents mention their subjects.
 func (c Collection) SinglesOut(w Counts) bool {
-	return c.concentration(w) >= exclusiveConcentration+(longConcentration-exclusiveConcentration)*w.Reach()
+	return c.concentration(w) >= shortConcentration+(longConcentration-shortConcentration)*w.Reach()
 }
 
 // IsIdentifier reports whether a word that singles out documents names them. Ordinary words get into a title or
