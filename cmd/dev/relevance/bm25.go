@@ -43,8 +43,8 @@ func newPlainBM25(chunks []*granaryv1.Hit) *plainBM25 {
 	return index
 }
 
-// search returns the n best chunks.
-func (x *plainBM25) search(query string, n int) (hits []*granaryv1.Hit) {
+// search returns the matching chunks, best first.
+func (x *plainBM25) search(query string) (hits []*granaryv1.Hit) {
 	scores := make([]float64, len(x.chunks))
 	for _, word := range tokenize(query) {
 		df := float64(len(x.frequencies[word]))
@@ -63,7 +63,7 @@ func (x *plainBM25) search(query string, n int) (hits []*granaryv1.Hit) {
 	}
 	slices.SortFunc(matches, func(i, j int) int { return cmp.Or(cmp.Compare(scores[j], scores[i]), i-j) })
 
-	for _, chunk := range matches[:min(n, len(matches))] {
+	for _, chunk := range matches {
 		hits = append(hits, x.chunks[chunk])
 	}
 	return hits

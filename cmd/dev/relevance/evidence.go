@@ -85,7 +85,7 @@ func (s *set) judge(q question, hits []*granaryv1.Hit) verdict {
 func firstOfEachDocument(hits []*granaryv1.Hit) (out []*granaryv1.Hit) {
 	seen := make(map[string]bool)
 	for _, h := range hits {
-		if !seen[h.GetDocument()] {
+		if len(out) < ranks && !seen[h.GetDocument()] {
 			seen[h.GetDocument()] = true
 			out = append(out, h)
 		}

@@ -52,15 +52,6 @@ func measureBoost(ctx context.Context, out io.Writer, c *devserver.Client, sets 
 	return compare(ctx, out, c, sets, unboosted, defaultSearch, unnamed)
 }
 
-// hitsToJudge returns how many hits to ask for. Ten documents may take many chunks.
-func (s *set) hitsToJudge() int {
-	const maxTopN = 100
-	if s.judgesPassages() {
-		return ranks
-	}
-	return maxTopN
-}
-
 func rateBaseline(ctx context.Context, c *devserver.Client, s *set) (verdict, error) {
 	chunks, err := listChunks(ctx, c, s)
 	if err != nil {
@@ -70,7 +61,7 @@ func rateBaseline(ctx context.Context, c *devserver.Client, s *set) (verdict, er
 
 	var verdicts []verdict
 	for _, q := range s.questions {
-		verdicts = append(verdicts, s.judge(q, index.search(q.text, s.hitsToJudge())))
+		verdicts = append(verdicts, s.judge(q, index.search(q.text)))
 	}
 	return meanVerdict(verdicts), nil
 }
@@ -78,7 +69,10 @@ func rateBaseline(ctx context.Context, c *devserver.Client, s *set) (verdict, er
 // searchWith returns a ranker that searches with these settings, and without a reranker unless they ask for it.
 func searchWith(name string, settings *granaryv1.RetrievalConfig) ranker {
 	return ranker{name, func(ctx context.Context, c *devserver.Client, s *set) (verdict, error) {
-		retrieval := &granaryv1.RetrievalConfig{TopN: new(int32(s.hitsToJudge())), Rerank: new(false)}
+		retrieval := &granaryv1.RetrievalConfig{TopN: new(int32(ranks)), Rerank: new(false)}
+		if !s.judgesPassages() {
+			retrieval.MaxPerDocument = new(int32(1))
+		}
 		proto.Merge(retrieval, settings)
 
 		var verdicts []verdict

@@ -227,10 +227,13 @@ func TestTheBaselinePrefersRareWordsAndShortChunks(t *testing.T) {
 	}
 	index := newPlainBM25(chunks)
 
-	if got := index.search("WHEAT rye", 2); !slices.Equal(got, []*granaryv1.Hit{chunks[2], chunks[1]}) {
+	if got := index.search(
+		"WHEAT rye",
+	); len(got) != 4 ||
+		!slices.Equal(got[:2], []*granaryv1.Hit{chunks[2], chunks[1]}) {
 		t.Errorf("found %v", got)
 	}
-	if got := index.search("倉庫はどこ", 2); !slices.Equal(got, chunks[4:]) {
+	if got := index.search("倉庫はどこ"); !slices.Equal(got, chunks[4:]) {
 		t.Errorf("found %v", got)
 	}
 }
