@@ -21,19 +21,8 @@ type resourceFields struct {
 // resourceFieldNames are the fields that hold resource names, most specific first. They exclude display names, bodies,
 // queries, tokens and keys.
 var resourceFieldNames = []protoreflect.Name{
-	"name",
-	"document",
-	"parent",
-	"knowledge_base",
-	"knowledge_base_id",
-	"workspace",
-	"workspace_id",
-	"api_key",
-	"key_id",
-	"subject",
-	"node",
-	"tenant",
-	"tenant_id",
+	"name", "document", "parent", "knowledge_base", "knowledge_base_id", "workspace", "workspace_id", "api_key",
+	"key_id", "subject", "node", "tenant", "tenant_id",
 }
 
 // resourceFieldsOf finds the fields once, at start.

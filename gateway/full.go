@@ -15,38 +15,14 @@ import (
 
 // Verbs that add data.
 var adding = []string{
-	"AddDraft",
-	"Append",
-	"BatchCreate",
-	"BatchUpdate",
-	"BatchUpsert",
-	"Commit",
-	"Create",
-	"Give",
-	"Import",
-	"MoveSources",
-	"Rebuild",
-	"Reencrypt",
-	"Reprocess",
-	"Restore",
-	"Retry",
-	"RunConnector",
-	"RunSite",
-	"SetTest",
-	"Upload",
+	"AddDraft", "Append", "BatchCreate", "BatchUpdate", "BatchUpsert", "Commit", "Create", "Give", "Import",
+	"MoveSources", "Rebuild", "Reencrypt", "Reprocess", "Restore", "Retry", "RunConnector", "RunSite",
+	"SetTest", "Upload",
 }
 
 // Verbs that free space or revoke access. BatchChange checks its own action.
 var freeing = []string{
-	"BatchCancel",
-	"BatchChange",
-	"BatchDelete",
-	"Cancel",
-	"Delete",
-	"Erase",
-	"Remove",
-	"Revoke",
-	"Suspend",
+	"BatchCancel", "BatchChange", "BatchDelete", "Cancel", "Delete", "Erase", "Remove", "Revoke", "Suspend",
 	"Sweep",
 }
 

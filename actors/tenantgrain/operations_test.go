@@ -59,28 +59,15 @@ func TestExceptionsAreTheReviewedOnes(t *testing.T) {
 	slices.Sort(unleased)
 	slices.Sort(operatorOnly)
 	want := []protoreflect.Name{
-		"lease_storage",
-		"lease_tokens",
-		"recount_usage",
-		"register",
-		"report_events",
-		"report_key_use",
-		"unregister",
-		"wake",
+		"lease_storage", "lease_tokens", "recount_usage", "register", "report_events", "report_key_use",
+		"unregister", "wake",
 	}
 	if !slices.Equal(unleased, want) {
 		t.Errorf("without lease or idempotency key: %v, want %v", unleased, want)
 	}
 	want = []protoreflect.Name{
-		"create_tenant",
-		"delete_tenant",
-		"describe_tenant",
-		"onboard_tenant",
-		"restore_tenant",
-		"resume_tenant",
-		"suspend_tenant",
-		"undelete_tenant",
-		"update_tenant",
+		"create_tenant", "delete_tenant", "describe_tenant", "onboard_tenant", "restore_tenant",
+		"resume_tenant", "suspend_tenant", "undelete_tenant", "update_tenant",
 	}
 	if !slices.Equal(operatorOnly, want) {
 		t.Errorf("for operators only: %v, want %v", operatorOnly, want)

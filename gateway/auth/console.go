@@ -39,15 +39,8 @@ func (c *IssuerConfig) checkConsole() error {
 			return errors.New(
 				"console.parameters are public: register the console as a public client and remove client_secret",
 			)
-		case "client_id",
-			"redirect_uri",
-			"response_type",
-			"response_mode",
-			"scope",
-			"state",
-			"nonce",
-			"code_challenge",
-			"code_challenge_method":
+		case "client_id", "redirect_uri", "response_type", "response_mode", "scope", "state", "nonce",
+			"code_challenge", "code_challenge_method":
 			return fmt.Errorf("console.parameters: %q is reserved; the console sets it", name)
 		}
 	}

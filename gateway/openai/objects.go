@@ -193,15 +193,8 @@ func errorCode(reason string) string {
 	switch reason {
 	case "UNSUPPORTED_TYPE":
 		return "unsupported_file"
-	case "MALFORMED",
-		"ENCRYPTED",
-		"ENCRYPTED_PDF",
-		"TOO_LARGE",
-		"TEXT_TOO_LARGE",
-		"TOO_MANY_PAGES",
-		"TOO_DEEP",
-		"ARCHIVE_TOO_LARGE",
-		"INVALID_TEXT":
+	case "MALFORMED", "ENCRYPTED", "ENCRYPTED_PDF", "TOO_LARGE", "TEXT_TOO_LARGE", "TOO_MANY_PAGES", "TOO_DEEP",
+		"ARCHIVE_TOO_LARGE", "INVALID_TEXT":
 		return "invalid_file"
 	}
 	return "server_error"

@@ -37,39 +37,10 @@ func writesClosedCompounds(language string) bool {
 // derive another word instead of forming a compound.
 var (
 	partEndings = []string{
-		"erna",
-		"arna",
-		"orna",
-		"ern",
-		"ens",
-		"ene",
-		"en",
-		"er",
-		"es",
-		"ar",
-		"or",
-		"et",
-		"e",
-		"s",
-		"n",
-		"",
+		"erna", "arna", "orna", "ern", "ens", "ene", "en", "er", "es", "ar", "or", "et", "e", "s", "n", "",
 	}
 	derivationPrefixes = []string{
-		"ver",
-		"ent",
-		"zer",
-		"vor",
-		"aus",
-		"auf",
-		"ein",
-		"ont",
-		"her",
-		"uit",
-		"aan",
-		"for",
-		"pro",
-		"con",
-		"kon",
+		"ver", "ent", "zer", "vor", "aus", "auf", "ein", "ont", "her", "uit", "aan", "for", "pro", "con", "kon",
 	}
 )
 

@@ -14,16 +14,7 @@ func TestCachedListsAndNarrowFiltersChangeNoScore_P11(t *testing.T) {
 	r, words := rand.New(
 		rand.NewPCG(1, 1),
 	), []string{
-		"Arbeit",
-		"Zeit",
-		"Arbeitszeit",
-		"Arbeitszeit",
-		"Haus",
-		"Baum",
-		"Berg",
-		"Wald",
-		"Meer",
-		"Dorf",
+		"Arbeit", "Zeit", "Arbeitszeit", "Arbeitszeit", "Haus", "Baum", "Berg", "Wald", "Meer", "Dorf",
 	}
 	docs := make([]SegmentDoc, 600)
 	for i := range docs {

@@ -138,17 +138,8 @@ func TestSynonymsScoreAsOneTerm_K3(t *testing.T) {
 		t.Fatal(err)
 	}
 	list := []string{
-		"PTO rules for everybody",
-		"paid time off rules",
-		"the time that we need is paid",
-		"Kubernetes nodes",
-		"k8s nodes",
-		"laptop bag",
-		"notebooks bag",
-		"call IT",
-		"it works",
-		"中国粮仓",
-		"sign in first",
+		"PTO rules for everybody", "paid time off rules", "the time that we need is paid", "Kubernetes nodes",
+		"k8s nodes", "laptop bag", "notebooks bag", "call IT", "it works", "中国粮仓", "sign in first",
 		"sign here",
 	}
 	v := texts(t, "en", list...)

@@ -36,45 +36,21 @@ func TestMain(m *testing.M) {
 // leftOut lists the tables and columns that a backup omits on purpose.
 var leftOut = []string{
 	// The target of a restore has its own schema, and writes the newest format.
-	"schema_version",
-	"schema_sums",
-	"schema_floor",
-	"data_format",
+	"schema_version", "schema_sums", "schema_floor", "data_format",
 	// The result of a restore is a new, paused cluster. Development clusters keep plaintext keys in cluster_secret.
-	"boot",
-	"cluster_view",
-	"node_lease",
-	"cluster_secret",
-	"cluster_pause",
-	"cluster_home",
-	"node_heartbeat",
-	"rewind_reports",
-	"owner.view",
+	"boot", "cluster_view", "node_lease", "cluster_secret", "cluster_pause", "cluster_home", "node_heartbeat",
+	"rewind_reports", "owner.view",
 	// Short keys of the embedded store. A backup has the names that they stand for.
-	"scopes",
-	"models",
-	"attempts.number",
-	"chunks.row",
-	"chunks.scope",
-	"vectors.row",
-	"vectors.scope",
+	"scopes", "models", "attempts.number", "chunks.row", "chunks.scope", "vectors.row", "vectors.scope",
 	// Indexes of the embedded store, which a restore builds.
-	"chunk_hashes",
-	"vector_hashes",
+	"chunk_hashes", "vector_hashes",
 	// Unfinished writes and deletions.
-	"attempts.gen",
-	"attempts.pending",
-	"chunks.gen",
-	"blobs.ready",
-	"blobs.deleted",
-	"blobs.read_until",
+	"attempts.gen", "attempts.pending", "chunks.gen", "blobs.ready", "blobs.deleted", "blobs.read_until",
 	"index_parts.written",
 	// In the backup's blob_parts, and summed into one row.
-	"blobs.data",
-	"usage_days.part",
+	"blobs.data", "usage_days.part",
 	// A backup has the bytes of objects in blob_parts, and refers to no bucket.
-	"objects",
-	"object_namespaces",
+	"objects", "object_namespaces",
 }
 
 // tablesOf backs a store up and returns the columns of each table.

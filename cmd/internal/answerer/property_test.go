@@ -32,30 +32,13 @@ type unrulyLLM struct {
 
 var (
 	toolNames = []string{
-		"query",
-		"read",
-		"read",
-		"grep",
-		"list_documents",
-		"list_facets",
-		"fetch",
-		"list_knowledge_bases",
-		"delete",
-		"",
+		"query", "read", "read", "grep", "list_documents", "list_facets", "fetch", "list_knowledge_bases",
+		"delete", "",
 	}
 	arguments = [][]any{
 		{
-			"id",
-			"open",
-			"k/ruled",
-			"k/filtered@1#0",
-			"other/elsewhere",
-			"knowledgeBases/k/documents/filtered",
-			"k/../other/elsewhere",
-			"ruled@1",
-			"k/open@1",
-			"",
-			7,
+			"id", "open", "k/ruled", "k/filtered@1#0", "other/elsewhere", "knowledgeBases/k/documents/filtered",
+			"k/../other/elsewhere", "ruled@1", "k/open@1", "", 7,
 		},
 		{"query", "dossier", "dossier", `"dossier"`, "", strings.Repeat("dossier ", 3000)},
 		{"pattern", "dossier", "dossier", `"`, "\x00"},

@@ -19,16 +19,7 @@ func TestOutputOfTheAccessCommandsMatchesItsGoldenFiles_B1(t *testing.T) {
 	cases := map[string][]string{
 		"whoami": {"whoami"},
 		"key_create": {
-			"key",
-			"create",
-			"ci",
-			"--role",
-			"editor",
-			"--kb",
-			"handbook",
-			"--workspace",
-			"legal",
-			"--expires",
+			"key", "create", "ci", "--role", "editor", "--kb", "handbook", "--workspace", "legal", "--expires",
 			"2027-03-01",
 		},
 		"key_get":          {"key", "get", "jb2xg4tfmzuwk3lp"},

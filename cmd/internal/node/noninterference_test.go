@@ -123,17 +123,8 @@ func (pair *tenantPair) checkAdminSeesHidden() {
 	for _, rpc := range everyRPC() {
 		if slices.Contains(
 			[]protoreflect.Name{
-				"Search",
-				"Suggest",
-				"ListFacets",
-				"ListDocuments",
-				"GetDocumentText",
-				"ListChunks",
-				"DownloadDocument",
-				"ExportKnowledgeBase",
-				"WatchEvents",
-				"ListRevisions",
-				"ListFeedback",
+				"Search", "Suggest", "ListFacets", "ListDocuments", "GetDocumentText", "ListChunks",
+				"DownloadDocument", "ExportKnowledgeBase", "WatchEvents", "ListRevisions", "ListFeedback",
 			},
 			rpc.Name(),
 		) {

@@ -70,17 +70,8 @@ func TestAScopedTokenIsDeniedEveryOtherRoute_M2(t *testing.T) {
 
 func (m *matrix) deniesOtherRoutes(t *testing.T, token string) {
 	open := []string{
-		"Search",
-		"Suggest",
-		"ListFacets",
-		"Ask",
-		"GiveFeedback",
-		"GetDocument",
-		"GetDocumentText",
-		"ListChunks",
-		"DownloadDocument",
-		"GetAssistant",
-		"WhoAmI",
+		"Search", "Suggest", "ListFacets", "Ask", "GiveFeedback", "GetDocument", "GetDocumentText",
+		"ListChunks", "DownloadDocument", "GetAssistant", "WhoAmI",
 	}
 	for _, rpc := range everyRPC() {
 		want := connect.CodePermissionDenied

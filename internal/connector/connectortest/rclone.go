@@ -28,17 +28,8 @@ func Rclone(t testing.TB, args ...string) (address string, refresh func()) {
 		[]string{"serve"},
 		args,
 		[]string{
-			"--addr",
-			"127.0.0.1:0",
-			"--rc",
-			"--rc-addr",
-			"127.0.0.1:0",
-			"--rc-user",
-			"test",
-			"--rc-pass",
-			"test",
-			"--config",
-			"",
+			"--addr", "127.0.0.1:0", "--rc", "--rc-addr", "127.0.0.1:0", "--rc-user", "test", "--rc-pass",
+			"test", "--config", "",
 		},
 	)...)
 	cmd.Env = []string{"HOME=" + t.TempDir()}

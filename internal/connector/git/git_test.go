@@ -64,14 +64,8 @@ func (r repository) git(args ...string) []byte {
 		"git",
 		append(
 			[]string{
-				"-c",
-				"user.name=test",
-				"-c",
-				"user.email=test@example.com",
-				"-c",
-				"maintenance.auto=false",
-				"-c",
-				"gc.auto=0",
+				"-c", "user.name=test", "-c", "user.email=test@example.com", "-c", "maintenance.auto=false",
+				"-c", "gc.auto=0",
 			},
 			args...)...)
 	cmd.Dir, cmd.Env = r.dir, []string{"GIT_CONFIG_NOSYSTEM=1"}

@@ -123,18 +123,8 @@ func PageRules(settings map[string]string) pagerules.Rules {
 // Header returns the request headers of a website's secrets.
 func Header(secrets map[string]string) (http.Header, error) {
 	reserved := []string{
-		"Host",
-		"Connection",
-		"Upgrade",
-		"Te",
-		"Transfer-Encoding",
-		"Content-Length",
-		"Accept-Encoding",
-		"Range",
-		"User-Agent",
-		"If-None-Match",
-		"If-Modified-Since",
-		"Proxy-Authorization",
+		"Host", "Connection", "Upgrade", "Te", "Transfer-Encoding", "Content-Length", "Accept-Encoding",
+		"Range", "User-Agent", "If-None-Match", "If-Modified-Since", "Proxy-Authorization",
 	}
 	out := make(http.Header)
 	for line := range strings.Lines(secrets[headers]) {

@@ -16,13 +16,7 @@ import (
 
 // audited lists the tables that the audit chain covers.
 var audited = []string{
-	"events",
-	"owner",
-	"snapshots",
-	"accesses",
-	"access_blocks",
-	"audit_streams",
-	"audit_checkpoints",
+	"events", "owner", "snapshots", "accesses", "access_blocks", "audit_streams", "audit_checkpoints",
 }
 
 func (env *testEnv) exec(query string, args ...any) {

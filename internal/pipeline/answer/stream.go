@@ -142,15 +142,8 @@ func (s *stream) checkFinish() error {
 	switch finish, _, _ := strings.Cut(strings.ToLower(s.finish), ":"); finish { // Gemini appends its own reason after a colon
 	case "length", "model_length", "max_tokens":
 		s.truncated = true
-	case "content_filter",
-		"content_filtered",
-		"safety",
-		"recitation",
-		"sensitive",
-		"guardrail_intervened",
-		"prohibited_content",
-		"blocklist",
-		"spii":
+	case "content_filter", "content_filtered", "safety", "recitation", "sensitive", "guardrail_intervened",
+		"prohibited_content", "blocklist", "spii":
 		return filteredError(s.client, errNoOutage)
 	case "malformed_function_call":
 		return s.client.Error("EMPTY_REPLY", errEmptyReply, "made a malformed tool call.")

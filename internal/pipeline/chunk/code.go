@@ -167,20 +167,8 @@ func isClosing(code string) bool {
 		word = code[:end]
 	}
 	switch strings.ToLower(word) {
-	case "end",
-		"else",
-		"elif",
-		"elsif",
-		"elseif",
-		"except",
-		"catch",
-		"finally",
-		"rescue",
-		"ensure",
-		"then",
-		"fi",
-		"done",
-		"esac":
+	case "end", "else", "elif", "elsif", "elseif", "except", "catch", "finally", "rescue", "ensure", "then",
+		"fi", "done", "esac":
 		return true
 	}
 	return false

@@ -15,19 +15,8 @@ import (
 
 // columns are the names of the daily usage columns, in the order of [Values].
 var columns = [...]string{
-	"calls",
-	"failed",
-	"searches",
-	"users",
-	"month_users",
-	"kbs",
-	"kbs_begun",
-	"kbs_filled",
-	"fill_ms",
-	"documents",
-	"document_ms",
-	"ratings",
-	"rating_sum",
+	"calls", "failed", "searches", "users", "month_users", "kbs", "kbs_begun", "kbs_filled", "fill_ms",
+	"documents", "document_ms", "ratings", "rating_sum",
 }
 
 // Values returns pointers to the counters of u, in column order.

@@ -75,14 +75,7 @@ func newReceiptListCmd(a *cmdutil.App) *cobra.Command {
 				out.List(
 					"no erasure receipts",
 					[]string{
-						"RECEIPT",
-						"ERASED",
-						"TARGET",
-						"BY",
-						"REASON",
-						"DOCUMENTS",
-						"CHUNKS",
-						"VECTORS",
+						"RECEIPT", "ERASED", "TARGET", "BY", "REASON", "DOCUMENTS", "CHUNKS", "VECTORS",
 						"SOURCES",
 					},
 					rows,

@@ -76,20 +76,8 @@ func printReport(o *output.Printer, r *granaryv1.GetUsageReportResponse) {
 	}
 	o.Table(
 		[]string{
-			"DAY",
-			"USERS",
-			"30D",
-			"CALLS",
-			"FAILED",
-			"SEARCHES",
-			"SCORE",
-			"KBS",
-			"READY",
-			"DOCS",
-			"TIME",
-			"RATED",
-			"AVG",
-			"UP",
+			"DAY", "USERS", "30D", "CALLS", "FAILED", "SEARCHES", "SCORE", "KBS", "READY", "DOCS", "TIME",
+			"RATED", "AVG", "UP",
 		},
 		append(rows, total),
 	)

@@ -154,18 +154,8 @@ func printConnectorRuns(o *output.Printer, runs ...*granaryv1.ConnectorRun) {
 	}
 	o.Table(
 		[]string{
-			"RUN",
-			"STARTED",
-			"ENDED",
-			"NEW",
-			"CHANGED",
-			"UNCHANGED",
-			"MOVED",
-			"ACCESS",
-			"DELETED",
-			"SKIPPED",
-			"FAILED",
-			"OUTCOME",
+			"RUN", "STARTED", "ENDED", "NEW", "CHANGED", "UNCHANGED", "MOVED", "ACCESS", "DELETED", "SKIPPED",
+			"FAILED", "OUTCOME",
 		},
 		rows,
 	)

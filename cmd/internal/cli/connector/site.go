@@ -212,16 +212,7 @@ func printSiteRuns(o *output.Printer, runs ...*granaryv1.SiteRun) {
 	}
 	o.Table(
 		[]string{
-			"RUN",
-			"STARTED",
-			"ENDED",
-			"NEW",
-			"CHANGED",
-			"UNCHANGED",
-			"MOVED",
-			"GONE",
-			"FAILED",
-			"FORBIDDEN",
+			"RUN", "STARTED", "ENDED", "NEW", "CHANGED", "UNCHANGED", "MOVED", "GONE", "FAILED", "FORBIDDEN",
 			"OUTCOME",
 		},
 		rows,

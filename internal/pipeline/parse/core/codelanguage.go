@@ -3,27 +3,8 @@ package core
 // LanguageOfExtension returns the programming language of a file extension, or "" if there is none.
 func LanguageOfExtension(ext string) string {
 	switch ext {
-	case ".go",
-		".rs",
-		".swift",
-		".dart",
-		".zig",
-		".nim",
-		".lua",
-		".java",
-		".scala",
-		".groovy",
-		".php",
-		".sql",
-		".css",
-		".scss",
-		".less",
-		".vue",
-		".svelte",
-		".proto",
-		".graphql",
-		".r",
-		".m":
+	case ".go", ".rs", ".swift", ".dart", ".zig", ".nim", ".lua", ".java", ".scala", ".groovy", ".php", ".sql",
+		".css", ".scss", ".less", ".vue", ".svelte", ".proto", ".graphql", ".r", ".m":
 		return ext[1:]
 	case ".c", ".h":
 		return "c"
@@ -63,20 +44,8 @@ func LanguageOfExtension(ext string) string {
 		return "configuration"
 	case ".tf", ".hcl":
 		return "hcl"
-	case ".mk",
-		".cmake",
-		".gradle",
-		".bat",
-		".cmd",
-		".asm",
-		".s",
-		".vim",
-		".el",
-		".lisp",
-		".scm",
-		".f90",
-		".pas",
-		".vb":
+	case ".mk", ".cmake", ".gradle", ".bat", ".cmd", ".asm", ".s", ".vim", ".el", ".lisp", ".scm", ".f90",
+		".pas", ".vb":
 		return "source"
 	}
 	return ""

@@ -37,46 +37,12 @@ func isClearlyEnglish(sample string) bool {
 	for word := range strings.FieldsSeq(sample) {
 		words += max(1, (len(word)+8)/12) // scripts without spaces have many words in one
 		switch strings.ToLower(word) {
-		case "the",
-			"and",
-			"that",
-			"with",
-			"this",
-			"from",
-			"which",
-			"have",
-			"you",
-			"your",
-			"they",
-			"their",
-			"were",
-			"when":
+		case "the", "and", "that", "with", "this", "from", "which", "have", "you", "your", "they", "their",
+			"were", "when":
 			own++
 			common++
-		case "a",
-			"an",
-			"of",
-			"to",
-			"in",
-			"is",
-			"it",
-			"its",
-			"for",
-			"on",
-			"as",
-			"at",
-			"by",
-			"be",
-			"or",
-			"if",
-			"are",
-			"was",
-			"not",
-			"has",
-			"can",
-			"will",
-			"we",
-			"but":
+		case "a", "an", "of", "to", "in", "is", "it", "its", "for", "on", "as", "at", "by", "be", "or", "if",
+			"are", "was", "not", "has", "can", "will", "we", "but":
 			common++
 		}
 	}

@@ -43,14 +43,8 @@ func TestAnArticleLosesItsBoilerplate_K4(t *testing.T) {
 		t,
 		page,
 		[]string{
-			"A new wheel",
-			"After a summer",
-			"by the wheelwright from",
-			"Figure 2",
-			"Never reach",
-			"Related work",
-			"# oil weekly",
-			"Part: Axle; Wood: Oak",
+			"A new wheel", "After a summer", "by the wheelwright from", "Figure 2", "Never reach",
+			"Related work", "# oil weekly", "Part: Axle; Wood: Oak",
 		},
 		[]string{"Tell your friends", "Photo by", "Read on", "dark loaf", "Volunteers", "every Friday", "fine wheel"},
 	)

@@ -65,19 +65,9 @@ func isTechnicalMailField(name, value string) bool {
 		return strings.HasPrefix(value, "1.0")
 	case "content-type":
 		return strings.Contains(value, "/")
-	case "content-transfer-encoding",
-		"delivered-to",
-		"dkim-signature",
-		"arc-seal",
-		"authentication-results",
-		"received-spf",
-		"x-mailer",
-		"x-mozilla-status",
-		"x-original-to",
-		"x-received",
-		"x-unsent",
-		"thread-index",
-		"newsgroups":
+	case "content-transfer-encoding", "delivered-to", "dkim-signature", "arc-seal", "authentication-results",
+		"received-spf", "x-mailer", "x-mozilla-status", "x-original-to", "x-received", "x-unsent",
+		"thread-index", "newsgroups":
 		return true
 	}
 	return false
@@ -85,21 +75,8 @@ func isTechnicalMailField(name, value string) bool {
 
 func isKnownMailField(name string) bool {
 	return strings.HasPrefix(name, "content-") || slices.Contains([]string{
-		"from",
-		"to",
-		"cc",
-		"bcc",
-		"subject",
-		"date",
-		"sender",
-		"reply-to",
-		"message-id",
-		"return-path",
-		"in-reply-to",
-		"references",
-		"received",
-		"mime-version",
-		"delivered-to",
+		"from", "to", "cc", "bcc", "subject", "date", "sender", "reply-to", "message-id", "return-path",
+		"in-reply-to", "references", "received", "mime-version", "delivered-to",
 	}, name)
 }
 

@@ -86,31 +86,9 @@ func (r *rtfReader) destination(name string) bool {
 	case "pict":
 		r.skipped.pictures = true
 		r.skipGroup()
-	case "colortbl",
-		"nonshppict",
-		"nonesttables",
-		"shprslt",
-		"mmathPict",
-		"xe",
-		"tc",
-		"txe",
-		"rxe",
-		"pn",
-		"template",
-		"revtbl",
-		"filetbl",
-		"ftnsep",
-		"ftnsepc",
-		"ftncn",
-		"aftnsep",
-		"aftnsepc",
-		"aftncn",
-		"objclass",
-		"objname",
-		"bkmkstart",
-		"bkmkend",
-		"private",
-		"generator":
+	case "colortbl", "nonshppict", "nonesttables", "shprslt", "mmathPict", "xe", "tc", "txe", "rxe", "pn",
+		"template", "revtbl", "filetbl", "ftnsep", "ftnsepc", "ftncn", "aftnsep", "aftnsepc", "aftncn",
+		"objclass", "objname", "bkmkstart", "bkmkend", "private", "generator":
 		r.skipGroup()
 	case "shpinst", "do", "shppict", "ud", "moMath", "moMathPara", "formfield": // marked with \*, but read
 	case "upr": // the same text twice: in a code page, then in Unicode

@@ -195,16 +195,7 @@ func isGeneratorSetting(key string) bool {
 		strings.HasPrefix(key, "toc") ||
 		slices.Contains(
 			[]string{
-				"layout",
-				"template",
-				"slug",
-				"permalink",
-				"weight",
-				"draft",
-				"icon",
-				"image",
-				"lang",
-				"menu",
+				"layout", "template", "slug", "permalink", "weight", "draft", "icon", "image", "lang", "menu",
 				"redirect_from",
 			},
 			key,

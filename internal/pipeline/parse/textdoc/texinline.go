@@ -76,19 +76,8 @@ func (r *texReader) word(s string, depth int) (text, rest string) {
 // means that the command is unknown.
 func texFormat(name string) string {
 	switch name {
-	case "emph",
-		"textbf",
-		"textit",
-		"texttt",
-		"textsc",
-		"textsf",
-		"textrm",
-		"textsl",
-		"underline",
-		"mbox",
-		"url",
-		"caption",
-		"enquote":
+	case "emph", "textbf", "textit", "texttt", "textsc", "textsf", "textrm", "textsl", "underline", "mbox",
+		"url", "caption", "enquote":
 		return "*"
 	case "footnote", "thanks":
 		return " (*)"

@@ -154,20 +154,8 @@ func isTechnicalNamespace(space string) bool {
 // isInlineXML reports whether name is an inline formatting element in common XML formats.
 func isInlineXML(name string) bool {
 	switch name {
-	case "em",
-		"strong",
-		"emphasis",
-		"emph",
-		"italic",
-		"bold",
-		"underline",
-		"hi",
-		"sub",
-		"sup",
-		"subscript",
-		"superscript",
-		"span",
-		"literal":
+	case "em", "strong", "emphasis", "emph", "italic", "bold", "underline", "hi", "sub", "sup", "subscript",
+		"superscript", "span", "literal":
 		return true
 	}
 	return name == "b" || name == "i" || name == "u"
