@@ -38,24 +38,21 @@ func TestQueuedDocumentsShareCommitsAndEmbeddingCalls_N5(t *testing.T) {
 			c := env.createKB("notes")
 			for round := range 2 { // the second one knows that the model is fast
 				start := c.queueNotes(env, 100*round, 100*round+100)
-				commits, calls, pauses := env.faults.count(
-					"Append",
-				), env.faults.count(
-					"Passages",
-				), env.countEvents(
-					"notes",
-					"document.paused",
-				)
+				commits := env.faults.count("Append")
+				calls := env.faults.count("Passages")
+				pauses := env.countEvents("notes", "document.paused")
 				start()
 				time.Sleep(time.Minute)
-				commits, calls, pauses = env.faults.count(
+				commits = env.faults.count(
 					"Append",
-				)-commits, env.faults.count(
+				) - commits
+				calls = env.faults.count(
 					"Passages",
-				)-calls, env.countEvents(
+				) - calls
+				pauses = env.countEvents(
 					"notes",
 					"document.paused",
-				)-pauses
+				) - pauses
 				if commits > 50 || calls > 15 || round > 0 && pauses > 10 {
 					t.Errorf("round %d: %d commits, %d embedding calls and %d pauses for 100 documents",
 						round, commits, calls, pauses)

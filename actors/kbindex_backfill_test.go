@@ -21,13 +21,11 @@ func (fakeRescorer) Model() string                       { return rescorerModel 
 func (fakeRescorer) SupportsPassage(in embed.Input) bool { return in.Language == "en" }
 func (fakeRescorer) SupportsQuery(in embed.Input) bool   { return in.Text != "frage" }
 func (s fakeRescorer) Passage(ctx context.Context, _ string) (v []float32, err error) {
-	return []float32{
-			1,
-			0,
-		}, s.f.run(
-			op{ctx: ctx, name: "Second"},
-			func() error { s.f.increment("second", 1); return nil },
-		)
+	err = s.f.run(op{ctx: ctx, name: "Second"}, func() error {
+		s.f.increment("second", 1)
+		return nil
+	})
+	return []float32{1, 0}, err
 }
 func (fakeRescorer) Query(context.Context, string) ([]float32, error) { return []float32{1, 0}, nil }
 

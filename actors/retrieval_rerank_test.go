@@ -107,9 +107,9 @@ func TestALocalRerankerIsBlendedWithTheFirstStage_N4(t *testing.T) {
 		search := func(rerank bool, n int32) []*granaryv1.Hit {
 			t.Helper()
 			m := searchCall("alpha paragraph", 0)
-			m.GetSearch().Retrieval.TopN, m.GetSearch().Retrieval.Rerank, m.GetSearch().Retrieval.Diversity = &n, &rerank, ptr(
-				0.0,
-			)
+			m.GetSearch().Retrieval.TopN = &n
+			m.GetSearch().Retrieval.Rerank = &rerank
+			m.GetSearch().Retrieval.Diversity = ptr(0.0)
 			r, err := c.call(m)
 			if err != nil || len(r.GetSearch().GetHits()) != int(n) || r.GetSearch().GetFallbackUsed() != "" {
 				t.Fatalf("%v, %v", r, err)

@@ -30,9 +30,11 @@ func (s scriptedGenerations) GetKnowledgeBase(
 }
 
 func TestL3_WaitFinalPollsUntilNoVectorsAreInterim(t *testing.T) {
-	script, api, mux := scriptedGenerations{
+	script := scriptedGenerations{
 		next: make(chan *granaryv1.Generation, 3),
-	}, connect.NewServer(), http.NewServeMux()
+	}
+	api := connect.NewServer()
+	mux := http.NewServeMux()
 	for _, g := range []*granaryv1.Generation{{InterimCount: 2}, {}, {InterimCount: 1, WaitReason: "MODEL_MISSING"}} {
 		script.next <- g
 	}

@@ -457,12 +457,13 @@ func TestFaultyVerifierIsNotTrusted_B1(t *testing.T) {
 		res.Header.Get("Retry-After") != "2" {
 		t.Errorf("keys not available: %d %v", res.StatusCode, res.Header)
 	}
-	p, fail = caller.Principal{
+	p = caller.Principal{
 		Tenant:  "acme",
 		Subject: "ada",
 		Roles:   []string{"viewer"},
 		Expires: time.Now().Add(-time.Second),
-	}, nil
+	}
+	fail = nil
 	env.grains.setScript(
 		func(ctx context.Context, _ grainCall) (proto.Message, error) { <-ctx.Done(); return nil, ctx.Err() },
 	)

@@ -54,16 +54,13 @@ func (m *Manager) sourceProto(draft string, s *kb.DraftSource) *granaryv1.DraftS
 	}
 	if r := s.Reading; r != nil {
 		out.Read = r.Error == nil
-		out.MediaType, out.Language, out.Title, out.Pages = cmp.Or(
-			r.Content.MediaType,
-			s.MediaType,
-		), r.Content.Language, r.Content.Title, int32(
-			r.Content.Pages,
-		)
-		out.Warnings, out.TextBytes, out.Error = r.Content.Warnings, r.Text, wire.DocumentErrorProto(
-			r.Error,
-			time.Time{},
-		)
+		out.MediaType = cmp.Or(r.Content.MediaType, s.MediaType)
+		out.Language = r.Content.Language
+		out.Title = r.Content.Title
+		out.Pages = int32(r.Content.Pages)
+		out.Warnings = r.Content.Warnings
+		out.TextBytes = r.Text
+		out.Error = wire.DocumentErrorProto(r.Error, time.Time{})
 	}
 	return out
 }

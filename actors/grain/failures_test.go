@@ -11,7 +11,8 @@ func TestFailingGrainsAreReportedUntilTheyWork_O2(t *testing.T) {
 	var f Failures
 	now, never := time.Unix(1000, 0), time.Time{}
 	clock := func() time.Time { return now }
-	a, b := storeapi.Identity{Kind: KindKB, Tenant: "acme", ID: "a"}, storeapi.Identity{
+	a := storeapi.Identity{Kind: KindKB, Tenant: "acme", ID: "a"}
+	b := storeapi.Identity{
 		Kind:   KindKB,
 		Tenant: "acme",
 		ID:     "b",

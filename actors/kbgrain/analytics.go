@@ -104,17 +104,8 @@ func (g *kbGrain) getAnalytics(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	g.readAsync(c, func(ctx context.Context, _ storeapi.Scope) (*nodev1.KnowledgeBaseReply, error) {
 		l, err := searches.Read(ctx)
 		now := g.cfg.Now()
-		out.Hours, out.Days = searchCounts(
-			&l,
-			now,
-			time.Hour,
-			hourlyBuckets,
-		), searchCounts(
-			&l,
-			now,
-			24*time.Hour,
-			searchlog.Days,
-		)
+		out.Hours = searchCounts(&l, now, time.Hour, hourlyBuckets)
+		out.Days = searchCounts(&l, now, 24*time.Hour, searchlog.Days)
 		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Analytics{Analytics: out}}, err
 	})
 }

@@ -250,16 +250,9 @@ func listConnectorRuns(g *kbGrain, m *nodev1.KnowledgeBaseCall) *nodev1.Knowledg
 // connectorReply returns a connector as clients see it.
 func connectorReply(g *kbGrain, s *kb.Connector) *nodev1.KnowledgeBaseReply {
 	out := sourcesync.Describe(s)
-	out.Name, out.LastRun, out.DocumentCounts = wire.ConnectorName(
-		g.ID().ID,
-		s.ID,
-	), connectorRunProto(
-		g,
-		s.ID,
-		s.Last(),
-	), make(
-		map[string]int64,
-	)
+	out.Name = wire.ConnectorName(g.ID().ID, s.ID)
+	out.LastRun = connectorRunProto(g, s.ID, s.Last())
+	out.DocumentCounts = make(map[string]int64)
 	out.CreateTime, out.UpdateTime = wire.Timestamp(s.Created), wire.Timestamp(s.Updated)
 	out.NextRunTime, out.PermissionsSyncTime = wire.Timestamp(s.Next()), wire.Timestamp(s.Checkpoint.Permissions)
 	if s.Every > 0 {

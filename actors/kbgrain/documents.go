@@ -185,9 +185,11 @@ func (g *kbGrain) addRequest(spec *granaryv1.DocumentSpec, src *nodev1.SourceRef
 
 // completeRequest fills in a new id and the current time, limits and storage format.
 func (q *storageQuota) completeRequest(r kb.AddRequest) kb.AddRequest {
-	r.NewID, r.Limits, r.Now, r.Granted, r.Format = uuid.Must(
-		uuid.NewV7(),
-	).String(), q.settings.limits(), q.cfg.Now(), q.available(), q.cfg.Format()
+	r.NewID = uuid.Must(uuid.NewV7()).String()
+	r.Limits = q.settings.limits()
+	r.Now = q.cfg.Now()
+	r.Granted = q.available()
+	r.Format = q.cfg.Format()
 	return r
 }
 

@@ -90,13 +90,8 @@ func (b *base) withFiles(m *nodev1.KnowledgeBaseCall, files map[string]tenant.Fi
 		if b.kb.Document(id) != nil {
 			continue // an existing document keeps its name
 		}
-		spec.DisplayName, spec.MediaType = cmp.Or(
-			spec.GetDisplayName(),
-			f.Name,
-		), cmp.Or(
-			spec.GetMediaType(),
-			f.MediaType,
-		)
+		spec.DisplayName = cmp.Or(spec.GetDisplayName(), f.Name)
+		spec.MediaType = cmp.Or(spec.GetMediaType(), f.MediaType)
 		if spec.GetExpiration() == nil && !f.ExpireAt.IsZero() {
 			spec.Expiration = &granaryv1.DocumentSpec_ExpireTime{ExpireTime: wire.Timestamp(f.ExpireAt)}
 		}

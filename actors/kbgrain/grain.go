@@ -149,7 +149,9 @@ func (g *kbGrain) Restore(ctx context.Context, snapshot []byte) (grain.State, er
 // Adopt implements [grain.Behavior].
 func (g *kbGrain) Adopt(s grain.State, counters []storeapi.Counter) {
 	g.kb, g.activatedAt, g.lastUse = s.(kbState).KB, g.cfg.Now(), lastUseOf(counters)
-	g.grant, g.backlog, g.sweep = storageGrant{}, eventBacklog{}, sweepState{
+	g.grant = storageGrant{}
+	g.backlog = eventBacklog{}
+	g.sweep = sweepState{
 		done: g.kb.WasSwept() || g.kb.Revision() == 0,
 	}
 }

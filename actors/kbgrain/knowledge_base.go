@@ -59,13 +59,9 @@ func (g *kbGrain) knowledgeBaseProto() *granaryv1.KnowledgeBase {
 		out.KeepVersions = durationpb.New(keep)
 	}
 	if idle := g.kb.Idle(); idle > 0 {
-		out.ExpireAfterIdle, out.LastUseTime, out.ExpireTime = durationpb.New(
-			idle,
-		), wire.Timestamp(
-			g.lastUseTime(),
-		), wire.Timestamp(
-			g.kb.IdleUntil(g.lastUse),
-		)
+		out.ExpireAfterIdle = durationpb.New(idle)
+		out.LastUseTime = wire.Timestamp(g.lastUseTime())
+		out.ExpireTime = wire.Timestamp(g.kb.IdleUntil(g.lastUse))
 	}
 	for _, st := range kb.States() {
 		if n := g.kb.Documents.Count(st); n > 0 {

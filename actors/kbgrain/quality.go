@@ -109,9 +109,8 @@ func (ev evaluation) listFeedback(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 func (ev evaluation) listQuestions(*nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
 	reply := questionsReply(ev.kb.Evaluation.TestQuestions(), ev.existingDocument)
 	list := reply.GetTestQuestions()
-	list.Revision, list.QuestionsHash = ev.kb.Evaluation.ContentRevision(), quality.Hash(
-		ev.kb.Evaluation.TestQuestions(),
-	)
+	list.Revision = ev.kb.Evaluation.ContentRevision()
+	list.QuestionsHash = quality.Hash(ev.kb.Evaluation.TestQuestions())
 	return reply
 }
 

@@ -16,10 +16,8 @@ func decideUpsert(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, error) {
 		return decision{}, err
 	}
 	list := m.GetUpsertDocuments().GetDocuments()
-	records, out := kb.NewRecords(
-		g.kb,
-		len(list),
-	), &nodev1.RecordResults{
+	records := kb.NewRecords(g.kb, len(list))
+	out := &nodev1.RecordResults{
 		Results: make([]*granaryv1.RecordResult, len(list)),
 	}
 	for i, a := range list {

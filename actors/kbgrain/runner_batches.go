@@ -62,11 +62,14 @@ func (run *batchRun) drop() {
 // accepts reports whether a document may join a batch. One that was running during a crash may not, so that the next
 // crash is attributed to few documents. Nor may an archive, whose outcome changes its members.
 func (b *batcher) accepts(d *kb.Document, n kb.PendingStage) bool {
-	return d.PendingStage() == n && d.Source.Blob != "" && !d.Refetch && isSmall(d) && d.Chunking == nil && d.Trace == nil &&
-		!d.Running && d.Crashes == 0 && d.Error == nil &&
-		!b.rejected[d.ID] &&
-		b.runner.children[d.ID] == nil &&
-		!b.runner.kb.Documents.HasMembers(d.ID)
+	isStoredAndSmall := d.Source.Blob != "" && !d.Refetch && isSmall(d)
+	hasOwnOptions := d.Chunking != nil || d.Trace != nil
+	hadTrouble := d.Running || d.Crashes != 0 || d.Error != nil
+	if d.PendingStage() != n || !isStoredAndSmall || hasOwnOptions || hadTrouble {
+		return false
+	}
+
+	return !b.rejected[d.ID] && b.runner.children[d.ID] == nil && !b.runner.kb.Documents.HasMembers(d.ID)
 }
 
 // isDue reports whether the first document of a queue should start a batch. A few single uploads overtake a bulk

@@ -239,11 +239,8 @@ func (s *tenantSettings) chunkingOverride(c *granaryv1.ChunkingConfig) (*setting
 		return nil, nil
 	}
 	o := wire.ChunkingOf(c)
-	o.MaxTokens, o.OverlapTokens = wire.ConvertInt[int32, int](
-		c.MaxTokens,
-	), wire.ConvertInt[int32, int](
-		c.OverlapTokens,
-	)
+	o.MaxTokens = wire.ConvertInt[int32, int](c.MaxTokens)
+	o.OverlapTokens = wire.ConvertInt[int32, int](c.OverlapTokens)
 	call := settings.Config{Chunking: o}
 	if err := kb.ConfigError(call.Violations(nil)); err != nil {
 		return nil, err

@@ -129,8 +129,14 @@ func newWork(g *kbGrain) *kbWork {
 
 // idle reports whether no part has anything in progress.
 func (w *kbWork) idle() bool {
-	return w.tasks.idle() && w.index.Idle() && w.settings.idle() && w.quota.idle() && w.runner.idle() && !w.rebuilder.hasPendingWork() &&
-		!w.collector.isSweeping() && w.exports.idle() &&
+	return w.tasks.idle() &&
+		w.index.Idle() &&
+		w.settings.idle() &&
+		w.quota.idle() &&
+		w.runner.idle() &&
+		!w.rebuilder.hasPendingWork() &&
+		!w.collector.isSweeping() &&
+		w.exports.idle() &&
 		w.watchers.idle() &&
 		w.revisions.idle() &&
 		w.sites.idle()

@@ -117,11 +117,10 @@ func (m *Manager) Idle() bool {
 func (m *Manager) ReportHealth(h *granaryv1.IndexHealth) {
 	if ix := m.serving; ix != nil && ix.ready {
 		stats := ix.engine.View().Stats()
-		h.Loaded, h.MemoryBytes, h.Segments, h.DeadChunks = true, stats.Bytes, int32(
-			stats.Segments,
-		), int64(
-			stats.DeadChunks,
-		)
+		h.Loaded = true
+		h.MemoryBytes = stats.Bytes
+		h.Segments = int32(stats.Segments)
+		h.DeadChunks = int64(stats.DeadChunks)
 	}
 }
 

@@ -124,13 +124,9 @@ func (m *Manager) saveWithin(timeout time.Duration, done func()) {
 }
 
 func (m *Manager) write(s *saveJob) {
-	fence, view, header := m.core.Fence(), s.ix.engine.View(), headerOf(
-		m.host.State().UID(),
-		s.ix.model,
-		s.ix.Vectors != "",
-		s.ix.loaded,
-		s.ix.engine.View().Attempts,
-	)
+	fence := m.core.Fence()
+	view := s.ix.engine.View()
+	header := headerOf(m.host.State().UID(), s.ix.model, s.ix.Vectors != "", s.ix.loaded, s.ix.engine.View().Attempts)
 	s.changes = s.ix.changes
 	go func() {
 		began := time.Now()

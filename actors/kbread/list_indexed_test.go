@@ -102,12 +102,13 @@ func (k *indexedKB) list(r *granaryv1.ListDocumentsRequest, restricted bool) (in
 		Hides:     func(d *kb.Document) bool { read++; return restricted && d.Source.Size == 0 },
 	}
 	scanned = l.List(k.t.Context(), q)
-	l.Index, read = &Index{
+	l.Index = &Index{
 		View:        k.index.View(),
 		Committed:   k.Document,
 		Unindexed:   k.Documents.Unindexed(),
 		Uncommitted: k.uncommitted,
-	}, 0
+	}
+	read = 0
 	indexed = l.List(k.t.Context(), q)
 	return indexed, scanned, read
 }

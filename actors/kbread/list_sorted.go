@@ -111,12 +111,8 @@ func (l *Lister) sorted(
 	candidates iter.Seq[*kb.Document],
 	listed func(*kb.Document) bool,
 ) iter.Seq[*kb.Document] {
-	inState, top := l.stateFilter(
-		q.request.GetStates(),
-	), topk.New(
-		int(q.request.GetSkip())+q.pageSize()+1,
-		q.order.Compare,
-	)
+	inState := l.stateFilter(q.request.GetStates())
+	top := topk.New(int(q.request.GetSkip())+q.pageSize()+1, q.order.Compare)
 	for d := range candidates {
 		if !inState(d) || !listed(d) {
 			continue

@@ -65,8 +65,8 @@ func TestTheClosestCorrectionOfAnyKnowledgeBaseWins_L5(t *testing.T) {
 	f := newFixture(t)
 	f.add("a", "disks", "mount the generator")
 	f.add("b", "index", "the generation at that moment")
-	if got := f.search(request("Geeration moent",
-		"a", "b")).GetCorrectedQuery(); got != "Generation moment" { //nolint:misspell // the typo under test
+	misspelled := request("Geeration moent", "a", "b") //nolint:misspell // the typo under test
+	if got := f.search(misspelled).GetCorrectedQuery(); got != "Generation moment" {
 		t.Errorf("corrected to %q", got)
 	}
 }

@@ -56,13 +56,8 @@ func (r *run) mergeStatus() *granaryv1.SearchResponse {
 	}
 	for _, m := range members {
 		found := m.reply.GetSearch()
-		out.FallbackUsed, out.Message = cmp.Or(
-			out.GetFallbackUsed(),
-			found.GetFallbackUsed(),
-		), joinMessages(
-			out.GetMessage(),
-			found.GetMessage(),
-		)
+		out.FallbackUsed = cmp.Or(out.GetFallbackUsed(), found.GetFallbackUsed())
+		out.Message = joinMessages(out.GetMessage(), found.GetMessage())
 		out.InterimCount += found.GetInterimCount()
 		if left := found.GetInterimTimeLeft(); left.GetSeconds() > out.GetInterimTimeLeft().GetSeconds() {
 			out.InterimTimeLeft = left

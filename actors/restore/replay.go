@@ -134,15 +134,18 @@ func (r replayer) revoke(ctx context.Context, revocation kb.Event) {
 	item, call := "", &nodev1.TenantCall{}
 	switch e := revocation.(type) {
 	case *tenant.KeyRevoked:
-		item, call.Operation = "apiKeys/"+e.ID, &nodev1.TenantCall_RevokeKey{
+		item = "apiKeys/" + e.ID
+		call.Operation = &nodev1.TenantCall_RevokeKey{
 			RevokeKey: &granaryv1.RevokeApiKeyRequest{Name: e.ID},
 		}
 	case *tenant.WebhookRemoved:
-		item, call.Operation = "webhooks/"+e.ID, &nodev1.TenantCall_DeleteWebhook{
+		item = "webhooks/" + e.ID
+		call.Operation = &nodev1.TenantCall_DeleteWebhook{
 			DeleteWebhook: &granaryv1.DeleteWebhookRequest{Name: e.ID},
 		}
 	case *tenant.RoleUnbound:
-		item, call.Operation = "roles/"+e.Binding.Subject, &nodev1.TenantCall_UnbindRole{
+		item = "roles/" + e.Binding.Subject
+		call.Operation = &nodev1.TenantCall_UnbindRole{
 			UnbindRole: &granaryv1.RemoveRoleBindingRequest{
 				Subject:       e.Binding.Subject,
 				Workspace:     e.Binding.Grant.Workspace,
@@ -151,7 +154,8 @@ func (r replayer) revoke(ctx context.Context, revocation kb.Event) {
 		}
 	case *tenant.RoleBound:
 		g := e.Binding.Grant
-		item, call.Operation = "roles/"+e.Binding.Subject, &nodev1.TenantCall_BindRole{BindRole: &granaryv1.RoleBinding{
+		item = "roles/" + e.Binding.Subject
+		call.Operation = &nodev1.TenantCall_BindRole{BindRole: &granaryv1.RoleBinding{
 			Subject: e.Binding.Subject,
 			Grant: &granaryv1.AccessGrant{
 				Role:          string(g.Role),
@@ -161,13 +165,15 @@ func (r replayer) revoke(ctx context.Context, revocation kb.Event) {
 			},
 		}}
 	case *tenant.GroupChanged:
-		item, call.Operation = "groups/"+e.ID, &nodev1.TenantCall_ChangeGroup{ChangeGroup: &nodev1.ChangeGroup{
+		item = "groups/" + e.ID
+		call.Operation = &nodev1.TenantCall_ChangeGroup{ChangeGroup: &nodev1.ChangeGroup{
 			Group:  e.ID,
 			Add:    e.Add,
 			Remove: e.Remove,
 		}}
 	case *tenant.Suspended:
-		item, call.Operation = "access", &nodev1.TenantCall_SuspendTenant{
+		item = "access"
+		call.Operation = &nodev1.TenantCall_SuspendTenant{
 			SuspendTenant: &granaryv1.SuspendTenantRequest{Reason: e.Reason},
 		}
 	case *tenant.DeleteRequested:

@@ -15,9 +15,11 @@ import (
 func (q *Query) useOverlay(v *Overlay) {
 	ix, outdated := v.Index, false
 	v.Searches.Add(1)
-	q.overlay, q.index, q.vectorStore, q.model, q.config.Model = v, ix, ix.Vectors, q.searcher.Models.Named(
-		ix.Model,
-	), ix.Model
+	q.overlay = v
+	q.index = ix
+	q.vectorStore = ix.Vectors
+	q.model = q.searcher.Models.Named(ix.Model)
+	q.config.Model = ix.Model
 	q.wholeView = func() *search.View { return v.Merged }
 	q.isDropped = func() bool { return outdated || ix.Dropped.Load() }
 	q.docs = func(id string) *kb.Document {

@@ -67,7 +67,8 @@ func (q *Query) count(ctx context.Context) (*nodev1.SearchSurvey, error) {
 	}
 	q.detectLanguage()
 	c, err := q.view().Count(ctx, q.indexQuery(nil, nil))
-	out.Language, out.Corpus = q.language, &nodev1.CorpusStatistics{
+	out.Language = q.language
+	out.Corpus = &nodev1.CorpusStatistics{
 		Chunks:         c.Chunks,
 		Length:         c.Length,
 		Frequencies:    c.Frequencies,

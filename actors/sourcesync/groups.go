@@ -109,7 +109,8 @@ func (g *groupSync) store(id string) ([]string, error) {
 	}
 	refused, err := g.replace(id, members)
 	if refused != nil {
-		members, problem = nil, apierror.Errorf(
+		members = nil
+		problem = apierror.Errorf(
 			apierror.CodeFailedPrecondition,
 			describeError(refused).Reason,
 			"%s",

@@ -236,11 +236,8 @@ func (r *Run) countNoResponse(format string, err error) {
 	r.failedInARow++
 	if r.failedInARow == maxFailedInARow {
 		r.unreachable = describeError(err)
-		r.unreachable.Retryable, r.unreachable.Message = true, fmt.Sprintf(
-			format,
-			maxFailedInARow,
-			r.unreachable.Message,
-		)
+		r.unreachable.Retryable = true
+		r.unreachable.Message = fmt.Sprintf(format, maxFailedInARow, r.unreachable.Message)
 	}
 }
 

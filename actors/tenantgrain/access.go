@@ -37,12 +37,11 @@ func (g *tenantGrain) getAccess(_ *nodev1.Header, op *nodev1.TenantCall_GetAcces
 	}
 	if out.HasGroups = g.tenant.HasGroups(); len(q.GetPrincipals()) > 0 {
 		reader, grants := g.tenant.Expand(q.GetPrincipals())
-		out.Reader, out.Grants = &nodev1.Reader{
+		out.Reader = &nodev1.Reader{
 			Principals: reader.Principals,
 			Digest:     reader.Digest,
-		}, grantProtos(
-			grants,
-		)
+		}
+		out.Grants = grantProtos(grants)
 	}
 	if q.GetSubject() != "" {
 		out.Grants = grantProtos(g.tenant.GrantsOf(q.GetSubject()))

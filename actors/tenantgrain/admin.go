@@ -114,8 +114,8 @@ func (g *tenantGrain) describe() *nodev1.TenantReply {
 			"tenant %q does not exist", t.ID()).With("tenant", t.ID()))
 	}
 	out := g.tenantProto()
-	out.SuspendReason, out.PurgeTime, out.CreatedByOperator = t.SuspendReason(), wire.Timestamp(
-		t.PurgeAt(),
-	), t.Explicit()
+	out.SuspendReason = t.SuspendReason()
+	out.PurgeTime = wire.Timestamp(t.PurgeAt())
+	out.CreatedByOperator = t.Explicit()
 	return &nodev1.TenantReply{Result: &nodev1.TenantReply_Tenant{Tenant: out}}
 }

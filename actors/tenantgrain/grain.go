@@ -135,9 +135,12 @@ func (g *tenantGrain) Restore(_ context.Context, snapshot []byte) (grain.State, 
 // Adopt implements [grain.Behavior].
 func (g *tenantGrain) Adopt(s grain.State, counters []storeapi.Counter) {
 	g.tenant = s.(tenantState).Tenant
-	g.counters, g.rates, g.storage, g.permits, g.keyUses, g.drafts = counters, nil, nil, nil, parseKeyUses(
-		counters,
-	), nil
+	g.counters = counters
+	g.rates = nil
+	g.storage = nil
+	g.permits = nil
+	g.keyUses = parseKeyUses(counters)
+	g.drafts = nil
 	g.purge.running, g.purge.finishing = false, false
 	g.deliveries = nil
 	g.ensureDispatcher()

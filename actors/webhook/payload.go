@@ -103,10 +103,9 @@ func newPayload(tenantID, id, uid string, e *granaryv1.Event, d *granaryv1.Docum
 		p.subject = e.GetDocument()
 	}
 	if d != nil {
-		p.Data.DisplayName, p.Data.Origin, p.Data.Metadata = d.GetDisplayName(), d.GetOrigin(), typedmeta.MapToJSON(
-			d.GetMetadata(),
-			d.GetTypedMetadata(),
-		)
+		p.Data.DisplayName = d.GetDisplayName()
+		p.Data.Origin = d.GetOrigin()
+		p.Data.Metadata = typedmeta.MapToJSON(d.GetMetadata(), d.GetTypedMetadata())
 		if p.Data.Version == 0 {
 			p.Data.Version = d.GetVersion()
 		}
@@ -149,10 +148,10 @@ func samplePayload(tenantID, typ, id string, now time.Time) *payload {
 	data := payloadData{Tenant: tenantID, KnowledgeBase: wire.KBName("example"), Revision: 42}
 	subject := data.KnowledgeBase
 	if strings.HasPrefix(typ, "document.") {
-		data.Document, data.Version, data.DisplayName, data.Origin = wire.DocumentName(
-			"example",
-			"example.md",
-		), 1, "example.md", "docs/example.md"
+		data.Document = wire.DocumentName("example", "example.md")
+		data.Version = 1
+		data.DisplayName = "example.md"
+		data.Origin = "docs/example.md"
 		data.Metadata = map[string]any{"team": "search", "year": 2027}
 		subject = data.Document
 	}

@@ -59,7 +59,7 @@ func TestParseRetryAfterReadsSecondsAndDates(t *testing.T) {
 
 	for value, want := range map[string]time.Duration{
 		"12":                 12 * time.Second,
-		" 12 ":               12 * time.Second,
+		" 12 ":               12 * time.Second, //nolint:gocritic // the spaces are under test
 		"0":                  0,
 		"1.5":                1500 * time.Millisecond,
 		"99999999999":        time.Hour,

@@ -126,11 +126,11 @@ func TestDecisionsKeepTheirInvariants_G1_G2(t *testing.T) {
 		n := 1 + r.IntN(120)
 		s := busyAt(Groups()[r.IntN(3)], n, r.Float64())
 		s.Instances, s.Since = max(1, n+r.IntN(7)-3), time.Duration(r.IntN(60))*time.Minute
-		s.Now.Latency, s.Now.Queue, s.Now.Memory = time.Duration(
+		s.Now.Latency = time.Duration(
 			r.IntN(1500),
-		)*time.Millisecond, r.IntN(
-			150,
-		), r.Float64()*float64(
+		) * time.Millisecond
+		s.Now.Queue = r.IntN(150)
+		s.Now.Memory = r.Float64() * float64(
 			n,
 		)
 		s.Forecast.Load *= 2 * r.Float64()
@@ -139,7 +139,8 @@ func TestDecisionsKeepTheirInvariants_G1_G2(t *testing.T) {
 		}
 		d := Decide(s)
 		least, most := s.Group.Bounds()
-		leaves, over := d.Target < s.Instances, s.Now.Latency > 500*time.Millisecond && s.Group == VectorSearch ||
+		leaves := d.Target < s.Instances
+		over := s.Now.Latency > 500*time.Millisecond && s.Group == VectorSearch ||
 			s.Now.Latency > time.Second && s.Group == API || s.Now.Queue > 100 && s.Group == Processing
 		switch {
 		case d.Target < least, d.Target > max(most, s.Instances), len(d.Reasons) == 0:

@@ -170,9 +170,10 @@ func (w *testEnv) holder(name string) {
 // G3: a failure changes nothing and is retried. Outside Kubernetes, decisions are only logged.
 func TestFailuresAndDryRunsChangeNothing_G3(t *testing.T) {
 	w, c := newTestEnv(t)
-	w.plan, w.broken = []decision{
+	w.plan = []decision{
 		{Group: api, Instances: 3, Target: 6, Reasons: []reason{{"CPU_HIGH", "it is busy"}}},
-	}, true
+	}
+	w.broken = true
 	log, end := startAutoscaler(t, c, fastIntervals())
 	await(t, "the failure is told", func() bool { return strings.Contains(log.String(), "the store is away") })
 	if w.history() != "" {

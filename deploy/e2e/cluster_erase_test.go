@@ -29,13 +29,8 @@ func (c *cluster) parties(t *testing.T, tenant string) (operators, users []erasu
 	c.tenants(t, 1) // writes the key
 	operator, of := tokens(t, filepath.Join(c.dir, "key"), tenant)
 	for _, m := range c.members {
-		operators, users = append(
-			operators,
-			newErasureClient(m.api, operator),
-		), append(
-			users,
-			newErasureClient(m.api, of[tenant]),
-		)
+		operators = append(operators, newErasureClient(m.api, operator))
+		users = append(users, newErasureClient(m.api, of[tenant]))
 	}
 	return operators, users
 }

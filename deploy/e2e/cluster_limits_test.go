@@ -286,7 +286,8 @@ func (l *limitsEnv) work(ctx context.Context, who, k int) {
 		what := "add"
 		switch r.IntN(10) {
 		case 0:
-			what, t = "delete", c.send(
+			what = "delete"
+			t = c.send(
 				one,
 				node,
 				"DocumentService/DeleteDocument",
@@ -296,7 +297,8 @@ func (l *limitsEnv) work(ctx context.Context, who, k int) {
 				&emptypb.Empty{},
 			)
 		case 1, 2:
-			what, t = "cancel", c.send(
+			what = "cancel"
+			t = c.send(
 				one,
 				node,
 				"DocumentService/CancelDocument",
@@ -306,7 +308,8 @@ func (l *limitsEnv) work(ctx context.Context, who, k int) {
 				&v1.CancelDocumentResponse{},
 			)
 		case 3:
-			what, t = "process anew", c.send(
+			what = "process anew"
+			t = c.send(
 				one,
 				node,
 				"DocumentService/ReprocessDocument",

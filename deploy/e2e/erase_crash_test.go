@@ -44,16 +44,9 @@ func newCrashEnv(t *testing.T) *crashEnv {
 		<-c.ended
 	})
 	operator, of := tokens(t, filepath.Join(c.data, "dev-key"), "dev", "acme")
-	c.operator, c.dev, c.acme = newErasureClient(
-		c.api,
-		operator,
-	), newErasureClient(
-		c.api,
-		of["dev"],
-	), newErasureClient(
-		c.api,
-		of["acme"],
-	)
+	c.operator = newErasureClient(c.api, operator)
+	c.dev = newErasureClient(c.api, of["dev"])
+	c.acme = newErasureClient(c.api, of["acme"])
 	c.key = c.dev.receiptKey(t)
 	return c
 }

@@ -229,16 +229,9 @@ func TestI1_BacklogIsBoundedAndReported(t *testing.T) {
 		var all sync.WaitGroup
 		for range 64 {
 			a := call("acme", n)
-			a.Resource, a.Principal, a.Method = strings.Repeat(
-				"r",
-				maxFieldBytes,
-			), strings.Repeat(
-				"p",
-				maxFieldBytes,
-			), strings.Repeat(
-				"m",
-				maxFieldBytes,
-			)
+			a.Resource = strings.Repeat("r", maxFieldBytes)
+			a.Principal = strings.Repeat("p", maxFieldBytes)
+			a.Method = strings.Repeat("m", maxFieldBytes)
 			all.Go(func() {
 				if err := l.Record(a); err != nil {
 					t.Error(err)
@@ -260,16 +253,9 @@ func TestI1_BacklogIsBoundedAndReported(t *testing.T) {
 	}
 	for err == nil {
 		a := call("acme", n)
-		a.Resource, a.Principal, a.Method = strings.Repeat(
-			"r",
-			maxFieldBytes,
-		), strings.Repeat(
-			"p",
-			maxFieldBytes,
-		), strings.Repeat(
-			"m",
-			maxFieldBytes,
-		)
+		a.Resource = strings.Repeat("r", maxFieldBytes)
+		a.Principal = strings.Repeat("p", maxFieldBytes)
+		a.Method = strings.Repeat("m", maxFieldBytes)
 		err = l.Record(a)
 		n++
 	}

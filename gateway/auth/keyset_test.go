@@ -230,19 +230,8 @@ func TestTokensAreForgottenWithTheirKeys_B1(t *testing.T) {
 	k := testKeys()["ed"]
 	idp := newIDP(t, jwkOf("k", "", k.Public()))
 	a, clock := tokens(t, idp.config())
-	first, second := signed(
-		t,
-		"EdDSA",
-		"k",
-		k,
-		claimsOf(idp.URL, nil),
-	), signed(
-		t,
-		"EdDSA",
-		"k",
-		k,
-		claimsOf(idp.URL, jwt.MapClaims{"sub": "bob"}),
-	)
+	first := signed(t, "EdDSA", "k", k, claimsOf(idp.URL, nil))
+	second := signed(t, "EdDSA", "k", k, claimsOf(idp.URL, jwt.MapClaims{"sub": "bob"}))
 	verify := func(text string) error {
 		_, err := a.Verify(t.Context(), text)
 		return err

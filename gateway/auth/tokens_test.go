@@ -53,9 +53,11 @@ func TestAnIssuersKeysAndAudienceAreItsOwn_B1(t *testing.T) {
 	one, two := newIDP(t, jwkOf("k", "", k["ed"].Public())), newIDP(t, jwkOf("k", "", k["p256"].Public()))
 	ops := newIDP(t, jwkOf("k", "", k["ed"].Public()))
 	operators := ops.config()
-	operators.Operator, operators.Audiences, operators.Roles = true, []string{
+	operators.Operator = true
+	operators.Audiences = []string{
 		"ops",
-	}, map[string]string{
+	}
+	operators.Roles = map[string]string{
 		"sre": "operator",
 	}
 	a, _ := tokens(t, one.config(), two.config(), operators)
@@ -142,13 +144,15 @@ func TestClaimsMeanWhatTheConfigurationSays_B1(t *testing.T) {
 			Workspace: "ws",
 			Subject:   "email",
 		}
-		c.Roles, c.Tenants, c.SubjectPrefix = map[string]string{
+		c.Roles = map[string]string{
 			"kb-admin": "admin",
 			"kb-user":  "viewer",
-		}, []string{
+		}
+		c.Tenants = []string{
 			"umbrella",
 			"acme",
-		}, "idp:"
+		}
+		c.SubjectPrefix = "idp:"
 	}, jwt.MapClaims{
 		"https://example.com/org": "umbrella",
 		"realm_access":            map[string]any{"roles": []string{"kb-admin", "editor", "kb-admin"}},

@@ -121,9 +121,10 @@ func TestUnreachableTenantFailsClosed_B1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, o, k, known := newTestAuthenticator(t)
 		token := Principal{Tenant: "acme", Subject: "ada", Roles: []string{RoleEditor}}
-		read, search := connect.Spec{
+		read := connect.Spec{
 			IdempotencyLevel: connect.IdempotencyNoSideEffects,
-		}, connect.Spec{
+		}
+		search := connect.Spec{
 			Procedure: granaryv1connect.SearchServiceSearchProcedure,
 		}
 		if _, err := g.admitKey(t.Context(), k); err != nil {

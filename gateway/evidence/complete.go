@@ -87,11 +87,9 @@ func (e *Evidence) addCounts(ctx context.Context, c count, maxBytes int) error {
 		}
 		if s.Filter == "" || selected.Count > 1 || selected.Count == 1 && s.Words != "" {
 			r := selected.Result(maxBytes/len(selections), false)
-			hits, e.Listed, cut = append(
-				hits,
-				r.Hits...), append(
-				e.Listed,
-				r.Documents...), cut ||
+			hits = append(hits, r.Hits...)
+			e.Listed = append(e.Listed, r.Documents...)
+			cut = cut ||
 				len(r.Documents) < selected.Count
 		}
 	}

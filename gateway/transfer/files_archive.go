@@ -182,11 +182,8 @@ func (fi *fileImporter) add(d archive.Document) error {
 	if err != nil {
 		return err
 	}
-	h.Method, h.IdempotencyKey = granaryv1connect.ArchiveServiceImportTenantProcedure[1:], fmt.Sprintf(
-		"file/%s/%s",
-		d.ID,
-		fi.im.key,
-	)
+	h.Method = granaryv1connect.ArchiveServiceImportTenantProcedure[1:]
+	h.IdempotencyKey = fmt.Sprintf("file/%s/%s", d.ID, fi.im.key)
 	_, err = fi.im.AskTenantWith(
 		fi.im.ctx,
 		&nodev1.TenantCall{Operation: &nodev1.TenantCall_AddFile{AddFile: &nodev1.AddFile{

@@ -280,12 +280,8 @@ func (im *tenantImporter) ask(m *nodev1.ImportSettings, what string, n int) erro
 	if err != nil {
 		return err
 	}
-	h.Method, h.IdempotencyKey = granaryv1connect.ArchiveServiceImportTenantProcedure[1:], fmt.Sprintf(
-		"%s/%d/%s",
-		what,
-		n,
-		im.key,
-	)
+	h.Method = granaryv1connect.ArchiveServiceImportTenantProcedure[1:]
+	h.IdempotencyKey = fmt.Sprintf("%s/%d/%s", what, n, im.key)
 	_, err = im.AskTenantWith(
 		ctx,
 		&nodev1.TenantCall{Operation: &nodev1.TenantCall_ImportSettings{ImportSettings: m}},

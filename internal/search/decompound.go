@@ -91,15 +91,9 @@ func (c *compoundIndex) build(d *termDict) {
 	for i, word := range d.withPrefix(string(analysis.MarkSpelling)) {
 		if len(word) >= minPartLetters+minOtherLetters && (c.among == nil || c.among.has(uint32(i))) &&
 			c.occursIn(d.list(i), nil) {
-			terms, words, size = append(
-				terms,
-				uint32(i),
-			), append(
-				words,
-				analysis.StripAccents(string(word)),
-			), size+len(
-				word,
-			)
+			terms = append(terms, uint32(i))
+			words = append(words, analysis.StripAccents(string(word)))
+			size += len(word)
 		}
 	}
 	c.starts = make([]uint32, 1<<bits.Len(uint(size/16))+1)

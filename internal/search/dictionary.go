@@ -94,15 +94,9 @@ func (d *termDict) near(mark, word string, edits int, anyInitial bool, among bit
 		prefix += word[:size]
 	}
 	return func(yield func(int) bool) {
-		t, letters, target := analysis.NewEditTable(
-			word,
-		), []rune(
-			strings.Map(analysis.BaseLetter, word),
-		), make(
-			[]byte,
-			0,
-			32,
-		)
+		t := analysis.NewEditTable(word)
+		letters := []rune(strings.Map(analysis.BaseLetter, word))
+		target := make([]byte, 0, 32)
 		for i, end := d.search(prefix), d.search(prefix+"\xff"); i < end; {
 			if among != nil {
 				next, ok := among.next(uint32(i))

@@ -11,9 +11,8 @@ import (
 )
 
 func TestCachedListsAndNarrowFiltersChangeNoScore_P11(t *testing.T) {
-	r, words := rand.New(
-		rand.NewPCG(1, 1),
-	), []string{
+	r := rand.New(rand.NewPCG(1, 1))
+	words := []string{
 		"Arbeit", "Zeit", "Arbeitszeit", "Arbeitszeit", "Haus", "Baum", "Berg", "Wald", "Meer", "Dorf",
 	}
 	docs := make([]SegmentDoc, 600)

@@ -205,14 +205,9 @@ func countFacet(selections []selection, f filter.Field, q *FacetQuery) Facet {
 			}
 		})
 	}
-	out.Values, out.Distinct, out.Types = mostFrequent(
-		counts,
-		q.MaxValues,
-	), len(
-		counts,
-	), slices.Sorted(
-		maps.Keys(types),
-	)
+	out.Values = mostFrequent(counts, q.MaxValues)
+	out.Distinct = len(counts)
+	out.Types = slices.Sorted(maps.Keys(types))
 	return out
 }
 

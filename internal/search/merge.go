@@ -82,15 +82,10 @@ func (m *merger) mergeDocuments() {
 		}
 	}
 	slices.Sort(s.languages)
-	s.docs, s.docStart, s.lengths, s.pages = shrinkToFit(
-		s.docs,
-	), shrinkToFit(
-		s.docStart,
-	), shrinkToFit(
-		s.lengths,
-	), shrinkToFit(
-		s.pages,
-	)
+	s.docs = shrinkToFit(s.docs)
+	s.docStart = shrinkToFit(s.docStart)
+	s.lengths = shrinkToFit(s.lengths)
+	s.pages = shrinkToFit(s.pages)
 }
 
 func (s *Segment) page(chunk uint32) uint32 {
@@ -173,15 +168,10 @@ func (m *merger) mergeTerms(stop func() bool) bool {
 		out.offsets = append(out.offsets, uint32(len(out.blob)))
 		out.starts = append(out.starts, uint32(len(out.postings)))
 	}
-	out.blob, out.postings, out.offsets, out.starts = shrinkToFit(
-		out.blob,
-	), shrinkToFit(
-		out.postings,
-	), shrinkToFit(
-		out.offsets,
-	), shrinkToFit(
-		out.starts,
-	)
+	out.blob = shrinkToFit(out.blob)
+	out.postings = shrinkToFit(out.postings)
+	out.offsets = shrinkToFit(out.offsets)
+	out.starts = shrinkToFit(out.starts)
 	out.buildSparseIndex()
 	m.out.terms = out
 	return true

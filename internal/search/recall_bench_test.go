@@ -107,13 +107,8 @@ func grownIndex(tb testing.TB, n int, windows func(i int) [][]float32) *search.I
 			Metadata: map[string]string{"bucket": fmt.Sprint(from / 5 % 100), "tenth": fmt.Sprint(10 * from / n)},
 		}
 		for i := from; i < min(from+5, n); i++ {
-			d.Chunks, d.Embeddings = append(
-				d.Chunks,
-				pipeline.Chunk{},
-			), append(
-				d.Embeddings,
-				pipeline.Embedding{Vectors: windows(i)},
-			)
+			d.Chunks = append(d.Chunks, pipeline.Chunk{})
+			d.Embeddings = append(d.Embeddings, pipeline.Embedding{Vectors: windows(i)})
 		}
 		if docs = append(docs, d); len(docs) == 8 || from+5 >= n {
 			apply(tb, x, search.Batch{Add: []*search.Segment{segment(tb, docs...)}})

@@ -169,14 +169,8 @@ func (r *ShardReader) Add(d *shard.Document, now Description) {
 			r.nameKeys = append(r.nameKeys, word<<docBits|uint64(doc))
 		}
 	} else {
-		desc.name, r.nameKeys = strings.Clone(
-			now.Name,
-		), appendNameKeys(
-			r.nameKeys,
-			doc,
-			now.Name,
-			r.stemmers.of(d.Language),
-		)
+		desc.name = strings.Clone(now.Name)
+		r.nameKeys = appendNameKeys(r.nameKeys, doc, now.Name, r.stemmers.of(d.Language))
 	}
 	r.descs, r.metadata = append(r.descs, desc), now.packMetadata(r.metadata)
 	r.metadataEnds = append(r.metadataEnds, len(r.metadata))

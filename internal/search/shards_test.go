@@ -19,14 +19,12 @@ import (
 // variedDocument has a random selection of everything that a segment stores.
 func variedDocument(r *rand.Rand, n int) search.SegmentDoc {
 	d := doc(fmt.Sprint("doc", n), int64(n))
-	d.Name, d.Language, d.Created = []string{d.ID, "Report 2024.pdf", ""}[r.IntN(3)], "de", time.Unix(
-		int64(r.IntN(1e9)),
-		0,
-	)
-	d.Title, d.MediaType, d.Metadata = []string{"", d.Name, "Größe"}[r.IntN(3)], fmt.Sprint(
-		"text/",
-		r.IntN(2),
-	), map[string]string{
+	d.Name = []string{d.ID, "Report 2024.pdf", ""}[r.IntN(3)]
+	d.Language = "de"
+	d.Created = time.Unix(int64(r.IntN(1e9)), 0)
+	d.Title = []string{"", d.Name, "Größe"}[r.IntN(3)]
+	d.MediaType = fmt.Sprint("text/", r.IntN(2))
+	d.Metadata = map[string]string{
 		"n": d.ID,
 	}
 	vector := func(dims int) []float32 { // some need the low plane
@@ -46,16 +44,9 @@ func variedDocument(r *rand.Rand, n int) search.SegmentDoc {
 		for range r.IntN(3) {
 			e.Vectors = append(e.Vectors, vector(40))
 		}
-		d.Chunks, d.Embeddings, d.RescoringVectors = append(
-			d.Chunks,
-			c,
-		), append(
-			d.Embeddings,
-			e,
-		), append(
-			d.RescoringVectors,
-			vector(8),
-		)
+		d.Chunks = append(d.Chunks, c)
+		d.Embeddings = append(d.Embeddings, e)
+		d.RescoringVectors = append(d.RescoringVectors, vector(8))
 	}
 	return d
 }
@@ -155,8 +146,9 @@ func TestAShardLoadsAsTheSegmentOfItsRemainingDocuments_N5_I3(t *testing.T) {
 }
 
 func TestPagesOfAnotherShardAreRejected(t *testing.T) {
-	few, many := []search.SegmentDoc{doc("a", 1,
-		"barley oats")}, []search.SegmentDoc{doc("a", 1, "barley oats rye"), doc("b", 1, "barley")}
+	few := []search.SegmentDoc{doc("a", 1,
+		"barley oats")}
+	many := []search.SegmentDoc{doc("a", 1, "barley oats rye"), doc("b", 1, "barley")}
 	head, _ := storeShard(t, few, 1)
 	_, pages := storeShard(t, many, 1)
 	if _, err := loadShard(new(search.ShardReader), head, pages, many); !errors.Is(err, shard.ErrCorrupt) {

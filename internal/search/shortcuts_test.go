@@ -61,17 +61,8 @@ func TestC5_WordsThatAreSkippedChangeNoScoreAndNoHit(t *testing.T) {
 		question, limit := skewedText(r, 1+r.IntN(6)), 1+r.IntN(12)
 		terms := v.lookUp(analysis.AnalyzeQuery(question, nil))
 		average := (&searchRun{view: v}).averageLength()
-		all, some := v.scoreWords(
-			terms,
-			v.acquireAccumulator(),
-			average,
-			bm25B,
-		), v.scoreWords(
-			terms,
-			v.acquireAccumulator(),
-			average,
-			bm25B,
-		)
+		all := v.scoreWords(terms, v.acquireAccumulator(), average, bm25B)
+		some := v.scoreWords(terms, v.acquireAccumulator(), average, bm25B)
 		if err := all.read(t.Context(), len(terms)); err != nil {
 			t.Fatal(err)
 		}

@@ -30,10 +30,10 @@ func (s *Store) Owners(ctx context.Context, q storeapi.OwnerQuery) ([]storeapi.O
 		return nil, err
 	}
 	var from reader = s.crossTenant(forOwners)
-	query, args := `
+	query := `
 		SELECT tenant, kind, id, epoch, activation, node, head, released, since, hash, erased, anchor, former FROM owner
-		WHERE ($1::text = '' OR kind = $1) AND (tenant, kind, id) > ($2::text, $3::text, $4::text)`,
-		[]any{q.Kind, max(id.Tenant, q.Tenant), id.Kind, id.ID, q.Limit}
+		WHERE ($1::text = '' OR kind = $1) AND (tenant, kind, id) > ($2::text, $3::text, $4::text)`
+	args := []any{q.Kind, max(id.Tenant, q.Tenant), id.Kind, id.ID, q.Limit}
 	if q.Tenant != "" {
 		from = s.commits.forTenant(q.Tenant)
 		query, args = query+` AND tenant = $6`, append(args, q.Tenant)

@@ -123,10 +123,9 @@ func TestTLSClientRejectsAPlaintextServer(t *testing.T) {
 func TestDeletedCollectionIsRecreated(t *testing.T) {
 	onEachServer(t, "", func(t *testing.T, server server) {
 		prefix := uuid.NewString() // so that the test deletes only its own collections
-		s, a, model := open(
-			t,
-			qdrant.Config{Address: server.Addr(), Timeout: time.Minute, Prefix: prefix},
-		), attempt(), uuid.NewString()
+		s := open(t, qdrant.Config{Address: server.Addr(), Timeout: time.Minute, Prefix: prefix})
+		a := attempt()
+		model := uuid.NewString()
 		if err := s.PutPoints(t.Context(), a, model, twoPoints); err != nil {
 			t.Fatal(err)
 		}

@@ -99,13 +99,9 @@ func (b chunkBlock) fill(c *storeapi.Chunk) bool {
 	if !ok || !decodeChunk(c, fields[0]) {
 		return false
 	}
-	c.Hash, c.Layout, c.Model = hex.EncodeToString(
-		b.hashes[at*sha256.Size:][:sha256.Size],
-	), string(
-		fields[1],
-	), string(
-		fields[2],
-	)
+	c.Hash = hex.EncodeToString(b.hashes[at*sha256.Size:][:sha256.Size])
+	c.Layout = string(fields[1])
+	c.Model = string(fields[2])
 	return true
 }
 

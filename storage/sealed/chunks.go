@@ -202,14 +202,12 @@ func (s *Store) ChunksByRef(ctx context.Context, sc storeapi.Scope, refs []store
 	if err != nil {
 		return nil, err
 	}
-	o, found := chunkOpener{
+	o := chunkOpener{
 		s:     s,
 		scope: storedScope(sc),
 		rows:  rows,
-	}, make(
-		map[storeapi.ChunkRef]storeapi.Chunk,
-		len(refs),
-	)
+	}
+	found := make(map[storeapi.ChunkRef]storeapi.Chunk, len(refs))
 	if err := o.each(ctx, refs, func(ref storeapi.ChunkRef, c storeapi.Chunk) { found[ref] = c }); err != nil {
 		return nil, err
 	}

@@ -78,7 +78,8 @@ func TestShortFormsAreWrittenOnceTheUpgradeIsFinished(t *testing.T) {
 		chunks, vectors := passages(0, 1)
 		text := []byte(chunks[0].Text)
 		for _, tenant := range []string{"before", "after"} {
-			f, a := acquire(t, s, grain(tenant, "kb")), storeapi.Attempt{
+			f := acquire(t, s, grain(tenant, "kb"))
+			a := storeapi.Attempt{
 				Scope:    storeapi.Scope{Tenant: tenant, UID: "u"},
 				Document: "d",
 				ID:       "a",
@@ -110,7 +111,8 @@ func TestOnlyScopesOfFormat3HaveShortKeys(t *testing.T) {
 		chunks, vectors := passages(0, 2)
 		for uid, want := range map[string][2]int{"0198c3f0-7e5a-4bd4-9a21-0f2d7c8e1a44": {36, 64}, shortKeysUID: {11, 15}} {
 			sc := storeapi.Scope{Tenant: "acme", UID: uid}
-			a, b := storeapi.Attempt{Scope: sc, Document: "d", ID: "a"}, storeapi.Attempt{
+			a := storeapi.Attempt{Scope: sc, Document: "d", ID: "a"}
+			b := storeapi.Attempt{
 				Scope:    sc,
 				Document: "e",
 				ID:       "b",

@@ -46,22 +46,9 @@ func countCiphertexts(t *testing.T, dump []byte, key string) int {
 func TestI2_ReencryptedTenantNeedsItsLastKeyOnly(t *testing.T) {
 	forEachBackend(t, func(t *testing.T, w *testEnv) {
 		s := w.openOver(t, w.inner(t), sealed.Config{SingleNode: w.url == "", Settle: time.Millisecond})
-		p, q, other := writeFixture(
-			t,
-			s,
-			"acme",
-			"handbook",
-		), writeFixture(
-			t,
-			s,
-			"acme",
-			shortKeysUID,
-		), writeFixture(
-			t,
-			s,
-			"other",
-			"k",
-		)
+		p := writeFixture(t, s, "acme", "handbook")
+		q := writeFixture(t, s, "acme", shortKeysUID)
+		other := writeFixture(t, s, "other", "k")
 		first, err := s.Keys(t.Context(), "acme")
 		check(t, err)
 		_, err = s.Rotate(t.Context(), "acme")

@@ -164,25 +164,9 @@ func accessesListed(t *testing.T, s *suite) {
 }
 
 func accessesApart(t *testing.T, s *suite) {
-	nobody, acme, other := accesses(
-		"",
-		"n1#a",
-		0,
-		nil,
-		2,
-	), accesses(
-		"acme",
-		"n1#a",
-		0,
-		nil,
-		3,
-	), accesses(
-		"other",
-		"n1#a",
-		0,
-		nil,
-		1,
-	)
+	nobody := accesses("", "n1#a", 0, nil, 2)
+	acme := accesses("acme", "n1#a", 0, nil, 3)
+	other := accesses("other", "n1#a", 0, nil, 1)
 	must(t, s.Audit.PutAccesses(s.ctx, slices.Concat(nobody, acme, other)))
 	s.wantStream(t, "", "n1#a", nobody)
 	s.wantStream(t, "acme", "n1#a", acme)
@@ -356,17 +340,13 @@ func accessesOfIncarnations(t *testing.T, s *suite) {
 }
 
 func tenantEnds(t *testing.T, s *suite) {
-	self, one, foreign := storeapi.Identity{
+	self := storeapi.Identity{
 		Kind:   "tenant",
 		Tenant: "acme",
 		ID:     "acme",
-	}, grain(
-		"acme",
-		"k1",
-	), grain(
-		"other",
-		"k1",
-	)
+	}
+	one := grain("acme", "k1")
+	foreign := grain("other", "k1")
 	f, _ := s.acquire(t, self)
 	s.append(t, f, 0, 4)
 	k, _ := s.acquire(t, one)

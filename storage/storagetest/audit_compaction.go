@@ -30,15 +30,9 @@ func irregularAccesses(r *rand.Rand, tenant, stream string, n int) []storeapi.Ac
 	var prev []byte
 	for i := range list {
 		a := &list[i]
-		a.Time, a.Principal, a.Method = at(
-			time.Duration(i-r.IntN(13))*time.Hour,
-		), fmt.Sprint(
-			"u",
-			r.IntN(3),
-		), fmt.Sprint(
-			"m",
-			r.IntN(2),
-		)
+		a.Time = at(time.Duration(i-r.IntN(13)) * time.Hour)
+		a.Principal = fmt.Sprint("u", r.IntN(3))
+		a.Method = fmt.Sprint("m", r.IntN(2))
 		a.Hash = storeapi.LinkAccess(prev, *a)
 		prev = a.Hash
 	}

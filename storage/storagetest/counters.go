@@ -33,7 +33,8 @@ func countersAreUpdated(t *testing.T, s *suite) {
 	s.wantCounters(t, id)
 	f, _ := s.acquire(t, id)
 	s.wantCounters(t, id)
-	calls, stored := storeapi.Counter{Name: "calls", Epoch: 7, Value: 20}, storeapi.Counter{
+	calls := storeapi.Counter{Name: "calls", Epoch: 7, Value: 20}
+	stored := storeapi.Counter{
 		Name:  "storage/ŻÓŁĆ",
 		Value: -1,
 	}

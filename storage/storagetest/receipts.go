@@ -122,13 +122,9 @@ func tombstonesKeepTheChain(t *testing.T, s *suite) {
 			Data: []byte(`{"query":"secret"}`),
 		}
 		e.Hash = storeapi.Link(hash, id, e)
-		hash, b.Events, tombstones = e.Hash, append(
-			b.Events,
-			e,
-		), append(
-			tombstones,
-			storeapi.Tombstone(e.Seq, storeapi.DataHash(kind, e.Data)),
-		)
+		hash = e.Hash
+		b.Events = append(b.Events, e)
+		tombstones = append(tombstones, storeapi.Tombstone(e.Seq, storeapi.DataHash(kind, e.Data)))
 	}
 	must(t, s.Journal.Append(s.ctx, old, b))
 	f, head := s.acquire(t, id)

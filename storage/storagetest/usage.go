@@ -32,11 +32,11 @@ func (s *suite) wantUsage(t *testing.T, tenant string, from, to storeapi.Day, wa
 }
 
 func usageIsAtomicWithCommit(t *testing.T, s *suite) {
-	one, two := storeapi.DayUsage{
+	one := storeapi.DayUsage{
 		Day:   20_000,
 		Usage: storeapi.Usage{Documents: 2, DocumentMillis: 900, KnowledgeBases: 1},
-	},
-		storeapi.DayUsage{Day: 20_001, Usage: storeapi.Usage{Ratings: 1, RatingSum: 4}}
+	}
+	two := storeapi.DayUsage{Day: 20_001, Usage: storeapi.Usage{Ratings: 1, RatingSum: 4}}
 	f, _ := s.acquire(t, grain("acme", "k1"))
 	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Events: events(0, 1), Usage: []storeapi.DayUsage{one, two}}))
 	must(t, s.Journal.Append(s.ctx, f, storeapi.Batch{Head: 1, Usage: []storeapi.DayUsage{two}}))

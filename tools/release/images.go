@@ -151,13 +151,9 @@ func (r *release) image(k kind, processor string, layers ...v1.Layer) (v1.Image,
 	config = config.DeepCopy()
 	config.OS, config.Architecture, config.Created = "linux", processor, v1.Time{Time: r.time}
 	config.Config = k.config
-	config.Config.User, config.Config.WorkingDir, config.Config.Env = fmt.Sprintf(
-		"%d:%d",
-		user,
-		user,
-	), "/", append(
-		[]string{"PATH=/usr/bin"},
-		k.config.Env...)
+	config.Config.User = fmt.Sprintf("%d:%d", user, user)
+	config.Config.WorkingDir = "/"
+	config.Config.Env = append([]string{"PATH=/usr/bin"}, k.config.Env...)
 	config.Config.Labels = map[string]string{
 		"org.opencontainers.image.title":       k.name,
 		"org.opencontainers.image.description": k.about,

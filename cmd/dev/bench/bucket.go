@@ -84,12 +84,11 @@ func (r *bucketRig) restart(ctx context.Context, bucketURL string) error {
 
 // largePDF returns a page with one sentence, and size random bytes that stand in for images.
 func largePDF(n, size int) []byte {
-	text, random := fmt.Sprintf("BT /F1 11 Tf 72 700 Td (Report number %d describes the harvest of barley.) Tj ET",
-		n), make([]byte, size)
+	text := fmt.Sprintf("BT /F1 11 Tf 72 700 Td (Report number %d describes the harvest of barley.) Tj ET", n)
+	random := make([]byte, size)
 	_, _ = rand.NewChaCha8(sha256.Sum256([]byte(text))).Read(random) // never fails
-	pdf, xref := bytes.NewBuffer(
-		append(make([]byte, 0, size+1000), "%PDF-1.4\n"...),
-	), "xref\n0 7\n0000000000 65535 f \n"
+	pdf := bytes.NewBuffer(append(make([]byte, 0, size+1000), "%PDF-1.4\n"...))
+	xref := "xref\n0 7\n0000000000 65535 f \n"
 	for i, object := range []string{"<< /Type /Catalog /Pages 2 0 R >>", "<< /Type /Pages /Count 1 /Kids [4 0 R] >>", "<< /Type /Font /Subtype /Type1 /BaseFont /Helvetica >>",
 		"<< /Type /Page /Parent 2 0 R /MediaBox [0 0 612 792] /Contents 5 0 R /Resources << /Font << /F1 3 0 R >> >> >>"} {
 		xref += fmt.Sprintf("%010d 00000 n \n", pdf.Len())

@@ -133,8 +133,8 @@ func (b *lanceBench) compare(ctx context.Context, e *env) (err error) {
 	report := func(what string, goal int, of func(rounds []time.Duration) time.Duration) {
 		compared, ratio := "–", "–"
 		if b.python != "" {
-			compared, ratio = "LanceDB: "+ms(of(theirs))+" CPU", fmt.Sprintf("%s its searches per CPU-second (goal %d)",
-				times(of(theirs), of(ours)), goal)
+			compared = "LanceDB: " + ms(of(theirs)) + " CPU"
+			ratio = fmt.Sprintf("%s its searches per CPU-second (goal %d)", times(of(theirs), of(ours)), goal)
 		}
 		row(fmt.Sprintf("P11: hybrid search of %d chunks of documentation, %s",
 			len(texts), what), ms(of(ours))+" CPU", compared, ratio,

@@ -185,16 +185,9 @@ func TestAutoscalersOnARealAPIServer_G3(t *testing.T) {
 func starter(t *testing.T, c *kube.Cluster, user string, args ...string) func() *exec.Cmd {
 	t.Helper()
 	dir := t.TempDir()
-	program, token, conf := filepath.Join(
-		dir,
-		"granary-autoscaler",
-	), filepath.Join(
-		dir,
-		"token",
-	), filepath.Join(
-		dir,
-		"kubeconfig",
-	)
+	program := filepath.Join(dir, "granary-autoscaler")
+	token := filepath.Join(dir, "token")
+	conf := filepath.Join(dir, "kubeconfig")
 	build := exec.CommandContext(t.Context(), "go", "build", "-o", program, ".")
 	build.Dir = ".."
 	if out, err := build.CombinedOutput(); err != nil {

@@ -29,10 +29,10 @@ type testEnv struct {
 
 func start(t testing.TB, config node.AnswersConfig) *testEnv {
 	w := &testEnv{t: t, llm: answertest.Start(t, "It is so [1].")}
-	config.Provider, config.URL, config.Model, config.APIKeyFile = "openai", w.llm.URL, "small", filepath.Join(
-		t.TempDir(),
-		"key",
-	)
+	config.Provider = "openai"
+	config.URL = w.llm.URL
+	config.Model = "small"
+	config.APIKeyFile = filepath.Join(t.TempDir(), "key")
 	w.check(nil, os.WriteFile(config.APIKeyFile, []byte(answertest.Key), 0o600))
 	w.Server = nodetest.Start(t, func(c *node.Config) { c.Answers, c.LogLevel = config, "warn" })
 	w.CreateKB(t, "k")

@@ -103,10 +103,8 @@ func checkCallerClock(skew time.Duration) Check {
 func (s *Service) checkLimits(ctx context.Context, r *Report) {
 	tenants, err := s.tenantsToCheck(ctx)
 	if len(tenants) > maxTenants {
-		tenants, r.Subject = tenants[:maxTenants], fmt.Sprintf(
-			"none of the %d most recently used tenants is near a limit",
-			maxTenants,
-		)
+		tenants = tenants[:maxTenants]
+		r.Subject = fmt.Sprintf("none of the %d most recently used tenants is near a limit", maxTenants)
 	}
 	for _, tenant := range tenants {
 		quotas, quotaErr := s.Quotas(ctx, tenant)

@@ -99,7 +99,8 @@ func (env *backupEnv) start(store string, edit ...func(*node.Config)) *nodetest.
 	env.Helper()
 	return nodetest.Start(env.T, append([]func(*node.Config){env.configure, func(c *node.Config) {
 		if strings.HasPrefix(store, "postgres:") {
-			c.Store, c.Cluster = node.Secret(store), node.ClusterConfig{
+			c.Store = node.Secret(store)
+			c.Cluster = node.ClusterConfig{
 				Gossip: nodetest.FreeAddr(env),
 				Actors: nodetest.FreeAddr(env),
 				Lease:  nodetest.Lease,

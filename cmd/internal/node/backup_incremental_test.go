@@ -42,7 +42,9 @@ func newIncrementalEnv(t *testing.T, seed int) *incrementalEnv {
 		store, bucket = pg.Database(t), bucketSettings(t, s3test.Start(t))
 	}
 	env.s = env.start(store, builtInModel, func(c *node.Config) {
-		c.Bucket, c.LogLevel, c.Backup = bucket, "warn", node.BackupConfig{
+		c.Bucket = bucket
+		c.LogLevel = "warn"
+		c.Backup = node.BackupConfig{
 			Directory:   env.dir,
 			Keep:        2,
 			Incremental: true,

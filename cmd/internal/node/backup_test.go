@@ -356,15 +356,8 @@ func TestARestoreKeepsErasuresAndRevocations_M4(t *testing.T) {
 	expect(s.Clients, "second", "large mill silo tractor")
 	env.run(s, "restore", path, "--tenant", "dev", "--as", "acme", "--master-key-file", env.masterKey)
 	acme := env.admin(s, "acme")
-	bases, roles := ok(
-		acme.KBs.ListKnowledgeBases(ctx, &granaryv1.ListKnowledgeBasesRequest{}),
-	)(
-		t,
-	), ok(
-		acme.Access.ListRoleBindings(ctx, &granaryv1.ListRoleBindingsRequest{}),
-	)(
-		t,
-	)
+	bases := ok(acme.KBs.ListKnowledgeBases(ctx, &granaryv1.ListKnowledgeBasesRequest{}))(t)
+	roles := ok(acme.Access.ListRoleBindings(ctx, &granaryv1.ListRoleBindingsRequest{}))(t)
 	if len(bases.GetKnowledgeBases())+len(roles.GetBindings()) > 0 {
 		t.Errorf("the restored tenant has %v and %v", bases, roles)
 	}

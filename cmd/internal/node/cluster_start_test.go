@@ -166,16 +166,9 @@ func createDevCertificates(t *testing.T, nodes ...string) string {
 func withClusterTLS(dir string) func(*node.Config) {
 	return func(cfg *node.Config) {
 		k := &cfg.Cluster
-		k.CAFile, k.CertFile, k.KeyFile = filepath.Join(
-			dir,
-			"ca.pem",
-		), filepath.Join(
-			dir,
-			cfg.Node+".pem",
-		), filepath.Join(
-			dir,
-			cfg.Node+"-key.pem",
-		)
+		k.CAFile = filepath.Join(dir, "ca.pem")
+		k.CertFile = filepath.Join(dir, cfg.Node+".pem")
+		k.KeyFile = filepath.Join(dir, cfg.Node+"-key.pem")
 		k.GossipKeyFile = filepath.Join(dir, "gossip.key")
 	}
 }
@@ -268,16 +261,9 @@ func TestNodesSpeakPlainTextOnLoopbackOnly_A2(t *testing.T) {
 		return cfg
 	}
 	all := func(k *node.ClusterConfig) {
-		k.CAFile, k.CertFile, k.KeyFile = filepath.Join(
-			dir,
-			"ca.pem",
-		), filepath.Join(
-			dir,
-			"n1.pem",
-		), filepath.Join(
-			dir,
-			"n1-key.pem",
-		)
+		k.CAFile = filepath.Join(dir, "ca.pem")
+		k.CertFile = filepath.Join(dir, "n1.pem")
+		k.KeyFile = filepath.Join(dir, "n1-key.pem")
 		k.GossipKeyFile = filepath.Join(dir, "gossip.key")
 	}
 	for name, x := range map[string]struct {

@@ -139,15 +139,9 @@ func startHTTPServices(t *testing.T) (address string, broken *atomic.Bool) {
 func TestO4_DoctorNamesEachBrokenDependencyOfAConfiguration(t *testing.T) {
 	t.Parallel()
 	services, broken := startHTTPServices(t)
-	bucket, redis, qdrant := s3test.Start(
-		t,
-	), redistest.Start(
-		t,
-		redistest.Options{Password: "password"},
-	), qdranttest.New(
-		t,
-		"",
-	)
+	bucket := s3test.Start(t)
+	redis := redistest.Start(t, redistest.Options{Password: "password"})
+	qdrant := qdranttest.New(t, "")
 	var llm node.Config
 	model := answertest.Start(t, "")
 	model.CallTool("query", "{}", "A test [1].")

@@ -43,8 +43,9 @@ func checkRestoreRevision(t *testing.T, s *nodetest.Clients, kb string) {
 		UpdateMask:    &fieldmaskpb.FieldMask{Paths: []string{"keep_versions"}},
 	}))
 	const former = "Sabbaticals last one month."
-	erased, first, second := put("pay",
-		"Sabbaticals are paid."), put("leave", former), put("leave", "Sabbaticals last a year.")
+	erased := put("pay", "Sabbaticals are paid.")
+	first := put("leave", former)
+	second := put("leave", "Sabbaticals last a year.")
 	for _, d := range []*granaryv1.Document{erased, put("brief", "Came and went.")} {
 		do(s.Documents.DeleteDocument(ctx, &granaryv1.DeleteDocumentRequest{Name: d.GetName()}))
 	}

@@ -11,9 +11,10 @@ import (
 // H1: a small container on a large machine is not filled by parsers.
 func TestTheMemoryOfAContainerIsDivided_H1(t *testing.T) {
 	const mib = 1 << 20
-	host, gateway := ClusterConfig{
+	host := ClusterConfig{
 		Roles: []string{clusterops.RoleHost},
-	}, ClusterConfig{
+	}
+	gateway := ClusterConfig{
 		Roles: []string{clusterops.RoleGateway},
 	}
 	for name, c := range map[string]struct {

@@ -353,16 +353,9 @@ func TestBrokenFileFailsAlone(t *testing.T) {
 		}
 		return r.GetDocument().GetName()
 	}
-	good, bad, empty := add(
-		"good.txt",
-		[]byte("a good text about herons"),
-	), add(
-		"bad.docx",
-		[]byte("PK\x03\x04 broken"),
-	), add(
-		"empty.txt",
-		[]byte("  \n "),
-	)
+	good := add("good.txt", []byte("a good text about herons"))
+	bad := add("bad.docx", []byte("PK\x03\x04 broken"))
+	empty := add("empty.txt", []byte("  \n "))
 	if d := s.Settle(
 		t,
 		bad,

@@ -105,15 +105,9 @@ func (env *tenantEnv) build(seed uint64, stalled string) {
 				env.T,
 			).GetKnowledgeBase().GetRevision()
 		}
-		first, second, later := randomText(
-			random,
-			1+random.IntN(30),
-			extra,
-		), randomText(
-			random,
-			3,
-			extra,
-		), random.IntN(
+		first := randomText(random, 1+random.IntN(30), extra)
+		second := randomText(random, 3, extra)
+		later := random.IntN(
 			2,
 		) == 0
 		if hidden && !env.withHidden {

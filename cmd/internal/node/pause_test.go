@@ -63,7 +63,8 @@ func TestAPausedServerContactsNothingUntilItIsResumed_O2(t *testing.T) {
 	must(nil, store.Pause(t.Context(), storeapi.PausedByRestore))
 	must(nil, store.Close())
 	s := nodetest.Start(t, withQdrant(qdrant.Addr()), func(c *node.Config) {
-		c.Data, c.Redis = data, node.RedisConfig{
+		c.Data = data
+		c.Redis = node.RedisConfig{
 			Addresses:    []string{redis.Addr()},
 			PasswordFile: password,
 			Timeout:      time.Minute,

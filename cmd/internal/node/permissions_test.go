@@ -141,11 +141,8 @@ func TestNestedGroupsGiveRolesAndDocuments_M1(t *testing.T) {
 			Grant:   &granaryv1.AccessGrant{Role: "viewer", KnowledgeBase: env.kb},
 		},
 	}))(t)
-	eve, bob := env.clientsOf(
-		auth.Grant{Subject: "eve", Groups: []string{"ops"}},
-	), env.clientsOf(
-		auth.Grant{Subject: "bob"},
-	)
+	eve := env.clientsOf(auth.Grant{Subject: "eve", Groups: []string{"ops"}})
+	bob := env.clientsOf(auth.Grant{Subject: "bob"})
 	env.expect("a", eve)
 	env.expect("a", bob)
 	if got := env.found(

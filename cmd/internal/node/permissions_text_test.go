@@ -33,7 +33,8 @@ func TestReplacedTextKeepsItsRuleAndMetadataOnEveryRoute_M4(t *testing.T) {
 	t.Parallel()
 	env := newPermissionEnv(t)
 	everyone := inlineRule(nil, []string{"everyone"})
-	ada, bob := env.clientsOf(auth.Grant{Subject: "ada", Roles: []string{"viewer"}}), env.clientsOf(auth.Grant{
+	ada := env.clientsOf(auth.Grant{Subject: "ada", Roles: []string{"viewer"}})
+	bob := env.clientsOf(auth.Grant{
 		Subject: "bob",
 		Roles:   []string{"viewer"},
 	})

@@ -169,8 +169,8 @@ func TestOneVisitorCannotUseUpTheCallsOfOthers_M5(t *testing.T) {
 
 func TestTheChatBudgetIsSharedAndSurvivesARestart_M5(t *testing.T) {
 	t.Parallel()
-	env, day := newTeamEnv(t, withLLM(answertest.Start(t,
-		"It is approved [1].")), behindProxy), time.Now().UTC().Day()
+	env := newTeamEnv(t, withLLM(answertest.Start(t, "It is approved [1].")), behindProxy)
+	day := time.Now().UTC().Day()
 	key, name := env.publicKey("", &granaryv1.PublicKeyLimits{CallsPerMinute: 1_000_000})
 	got := []int{env.admitted(key, true, "192.0.2.1", apierror.ReasonChatDisabled)}
 	ok(env.Access.UpdatePublicKey(t.Context(), &granaryv1.UpdatePublicKeyRequest{
@@ -213,13 +213,8 @@ func TestTheAssistantIsConfiguredOnTheServer_M5(t *testing.T) {
 				Instructions: new("STORED"), StarterQuestions: new("Who?\r\n\n When? ")}},
 		},
 	}))(t)
-	public, token := nodetest.Dial(
-		t,
-		env.URL,
-		unlimitedPublicKey(t, env.Clients, teamKB),
-	), env.token(
-		&granaryv1.TokenScope{},
-	)
+	public := nodetest.Dial(t, env.URL, unlimitedPublicKey(t, env.Clients, teamKB))
+	token := env.token(&granaryv1.TokenScope{})
 	for i, c := range []struct {
 		who                          *nodetest.Clients
 		question, instructions, want string

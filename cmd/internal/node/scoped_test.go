@@ -406,12 +406,13 @@ func TestCredentialsHaveRateLimitsOfTheirOwn_M2(t *testing.T) {
 		Grants:         roleGrants("admin"),
 		CallsPerMinute: 10,
 	})
-	user, began := mint(
+	user := mint(
 		t,
 		env.URL,
 		backend,
 		&granaryv1.TokenScope{KnowledgeBases: []string{teamKB}, CallsPerMinute: 1_000_000},
-	), time.Now()
+	)
+	began := time.Now()
 	for admitted := 0; env.find(user, "") != apierror.ReasonCallLimit; admitted++ {
 		if admitted > 10*(2+int(time.Since(began)/time.Minute)) {
 			t.Fatalf("a token made %d calls, although its key may make 10 a minute", admitted)

@@ -64,9 +64,8 @@ func (s *standby) Ask(_ context.Context, _, tenant, _ string, m proto.Message) (
 func TestARecoveryRevokesAgainAndNamesLostRevisions_O2(t *testing.T) {
 	var beat int64
 	now, ledger := time.Unix(1000, 0), NewLedger(func() int64 { return beat })
-	primary, db := make(
-		map[storeapi.Identity][]storeapi.Event,
-	), &standby{
+	primary := make(map[storeapi.Identity][]storeapi.Event)
+	db := &standby{
 		journals: make(map[storeapi.Identity][]storeapi.Event),
 	}
 	commit := func(id storeapi.Identity, events ...kb.Event) {

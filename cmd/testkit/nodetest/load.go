@@ -107,8 +107,14 @@ func (l *Load) call(what string, f func(context.Context, *Clients) error) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if took := time.Since(start); took > l.worst {
-		l.worst, l.slow = took, fmt.Sprintf("%s, begun %s, %d tries, last refusal: %v",
-			what, start.UTC().Format(time.StampMilli), tries, last)
+		l.worst = took
+		l.slow = fmt.Sprintf(
+			"%s, begun %s, %d tries, last refusal: %v",
+			what,
+			start.UTC().Format(time.StampMilli),
+			tries,
+			last,
+		)
 	}
 	if err != nil {
 		l.failed = append(l.failed, err.Error())

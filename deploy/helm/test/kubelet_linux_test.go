@@ -125,10 +125,9 @@ func (k *kubelet) run(name string) *process {
 		k.Fatal(err)
 	}
 	defer log.Close()
-	out.cmd.Stdout, out.cmd.Stderr, out.cmd.SysProcAttr = log, log, attributes(
-		p.Spec.SecurityContext.RunAsUser,
-		p.Spec.SecurityContext.RunAsGroup,
-	)
+	out.cmd.Stdout = log
+	out.cmd.Stderr = log
+	out.cmd.SysProcAttr = attributes(p.Spec.SecurityContext.RunAsUser, p.Spec.SecurityContext.RunAsGroup)
 	if err := out.cmd.Start(); err != nil {
 		k.Fatal(err)
 	}

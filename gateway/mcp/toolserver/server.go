@@ -103,7 +103,8 @@ func (t *server) around(next mcp.MethodHandler) mcp.MethodHandler {
 					slog.String("method", method),
 					slog.String("error", fmt.Sprintf("panic: %v\n%s", v, debug.Stack())),
 				)
-				res, err = nil, &jsonrpc.Error{
+				res = nil
+				err = &jsonrpc.Error{
 					Code:    jsonrpc.CodeInternalError,
 					Message: "Internal error. The server log has details.",
 				}

@@ -194,10 +194,9 @@ func (b *builder) finish(end *v1.AnswerEnd) {
 	if end.GetCutShort() {
 		status, b.response.IncompleteDetails = incomplete, object{"reason": "max_output_tokens"}
 	}
-	b.response.Status, b.message.Status, b.response.Usage = status, status, usageOf(
-		end.GetInputTokens(),
-		end.GetOutputTokens(),
-	)
+	b.response.Status = status
+	b.message.Status = status
+	b.response.Usage = usageOf(end.GetInputTokens(), end.GetOutputTokens())
 	b.sendPart("response.output_text.done", object{"text": b.part.Text, "logprobs": b.part.Logprobs})
 	b.sendPart("response.content_part.done", object{"part": b.part})
 	b.sendItem("response.output_item.done", object{"item": b.message})
@@ -212,7 +211,9 @@ func (b *builder) fail(e *wire.Error) {
 		"param":   nil,
 		"error":   object{"type": wire.TypeServer, "code": e.Code, "message": e.Message},
 	})
-	b.response.Status, b.message.Status, b.response.Error = failed, incomplete, object{
+	b.response.Status = failed
+	b.message.Status = incomplete
+	b.response.Error = object{
 		"code":    wire.TypeServer,
 		"message": e.Message,
 	}

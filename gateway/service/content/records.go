@@ -167,13 +167,8 @@ func (u *upsert) admit(r *v1.Record, batch string) error {
 		}
 	}
 	source.SizeBytes, source.Sha256 = int64(len(content)), hashOf(content)
-	u.call.Documents, u.contents = append(
-		u.call.Documents,
-		&nodev1.AddDocument{Spec: spec, Source: source},
-	), append(
-		u.contents,
-		content,
-	)
+	u.call.Documents = append(u.call.Documents, &nodev1.AddDocument{Spec: spec, Source: source})
+	u.contents = append(u.contents, content)
 	return nil
 }
 

@@ -120,8 +120,8 @@ func (s answers) research(
 		return 0, err
 	}
 	if err = s.cfg.Answers.Research(ctx, req, r, used); apierror.Is(err, apierror.ReasonCallLimit) {
-		e.Gaps, err = append(e.Gaps,
-			"Research stopped at the rate limit of API calls, so the answer may be incomplete."), nil
+		e.Gaps = append(e.Gaps, "Research stopped at the rate limit of API calls, so the answer may be incomplete.")
+		err = nil
 	}
 	return r.Steps, cmp.Or(err, s.Auth.Reauthenticate(ctx))
 }

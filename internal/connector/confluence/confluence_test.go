@@ -127,7 +127,8 @@ func TestItemsAreVerifiedWithoutTheSearchIndex_K6(t *testing.T) {
 		parent := tree.Put(ct.Node{Parent: ct.SyncedID, Name: "HR", IsFolder: true, Readers: []string{"group:ops"}})
 		page := tree.Put(ct.Node{Parent: parent, Name: "Pay", IsFolder: true, Readers: []string{"user:u3@example.com"}})
 		attachment := "att" + tree.Put(ct.Node{Parent: page, Name: "bands.pdf"})
-		moved, deleted := tree.Put(ct.Node{Parent: ct.OtherID, Name: "moved"}), tree.Put(ct.Node{
+		moved := tree.Put(ct.Node{Parent: ct.OtherID, Name: "moved"})
+		deleted := tree.Put(ct.Node{
 			Parent:  ct.SyncedID,
 			Name:    "deleted",
 			Deleted: true,

@@ -93,7 +93,8 @@ func (r *reader) listSpace(ctx context.Context, condition string) error {
 	for _, kind := range []string{"page", "blogpost"} {
 		path, query := searchPath, r.search("type = "+kind+condition)
 		if !r.cloud && condition == "" { // unlike a search, this listing is whole while the index is rebuilt
-			path, query = "/rest/api/content", url.Values{
+			path = "/rest/api/content"
+			query = url.Values{
 				"spaceKey": {r.key},
 				"type":     {kind},
 				"expand":   query["expand"],

@@ -49,17 +49,8 @@ func TestConformance_K6(t *testing.T) {
 }
 
 func TestAClientSecretSufficesWithoutSiteGroups(t *testing.T) {
-	values, network := ct.With(
-		startFake(t, ct.NewTree()),
-		"certificate",
-		"",
-		"client_secret",
-		"correct-horse",
-		"library",
-		"",
-	), ct.Loopback(
-		t,
-	)
+	values := ct.With(startFake(t, ct.NewTree()), "certificate", "", "client_secret", "correct-horse", "library", "")
+	network := ct.Loopback(t)
 	if err := ct.Open(
 		t,
 		sharepoint.Type(),

@@ -153,11 +153,8 @@ func (k *KB) Add(r AddRequest) (Addition, error) {
 		return Addition{}, fileAccessError()
 	}
 	if d != nil && (r.Access != nil || r.replaceAccess) && r.Access.id() != d.Rule {
-		a.Events, a.Updated = slices.Insert(
-			a.Events,
-			0,
-			Event(&DocumentAccessChanged{ID: d.ID, Access: r.Access}),
-		), a.Exists
+		a.Events = slices.Insert(a.Events, 0, Event(&DocumentAccessChanged{ID: d.ID, Access: r.Access}))
+		a.Updated = a.Exists
 	}
 	a.Events = append(imported, a.Events...)
 	return a, nil

@@ -274,11 +274,8 @@ func (k *KB) applyVersionsExpired(at time.Time, bulk *BulkChange) {
 		if now := expire(old); now != old {
 			k.put(old, now)
 			left := GarbageBetween(old, now)
-			garbage.Attempts, garbage.Blobs = append(
-				garbage.Attempts,
-				left.Attempts...), append(
-				garbage.Blobs,
-				left.Blobs...)
+			garbage.Attempts = append(garbage.Attempts, left.Attempts...)
+			garbage.Blobs = append(garbage.Blobs, left.Blobs...)
 		}
 	}
 	if bulk.FreedBytes = stored - k.StoredBytes(); len(garbage.Attempts)+len(garbage.Blobs) > 0 {

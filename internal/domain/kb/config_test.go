@@ -265,9 +265,8 @@ func TestTheStrongestLayerThatHasAFieldDecidesItAndIsNamed_C7(t *testing.T) {
 			Research:            *c.Retrieval.Research,
 		}
 		for path := range effectiveLeaves(&c) {
-			expected.Sources[slices.Index(settings.SettingPaths[:], strings.TrimPrefix(path, "config."))] = settings.LayerBuiltIn + settings.Layer(
-				want,
-			)
+			at := slices.Index(settings.SettingPaths, strings.TrimPrefix(path, "config."))
+			expected.Sources[at] = settings.LayerBuiltIn + settings.Layer(want)
 		}
 		if !reflect.DeepEqual(e, expected) {
 			t.Errorf("layers %03b: %+v, wanted %+v", set, e, expected)

@@ -273,9 +273,9 @@ var monthNames = [12][]string{
 	{"october", "oktober", "octobre", "ottobre", "października", "outubro", "октября", "октябрь", "octubre", "ekim"},
 	{"november", "novembre", "listopada", "novembro", "ноября", "ноябрь", "noviembre", "kasım"},
 	{
-		"december", "desember", "décembre", "de\u0301cembre", "decembre", "dezember", "dicembre", "grudnia",
-		"dezembro", "декабря", "декабрь", "diciembre", "aralık",
-	}, //nolint:misspell // French
+		"december", "desember", "décembre", "de\u0301cembre", "decembre", //nolint:misspell // French
+		"dezember", "dicembre", "grudnia", "dezembro", "декабря", "декабрь", "diciembre", "aralık",
+	},
 }
 
 // monthNamed returns the number of a month by its name or abbreviation, or 0. Abbreviations in other

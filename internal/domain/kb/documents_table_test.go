@@ -77,13 +77,9 @@ func TestALargeTableBehavesLikeAList_N5_INV12(t *testing.T) {
 			k.revision++
 			at := r.IntN(len(want) >> (round % 3))
 			old, d := k.Document(want[at].ID), want[at].clone()
-			d.Batch, d.Origin, d.State = fmt.Sprint(
-				"b",
-				r.IntN(3),
-			), fmt.Sprint(
-				"o",
-				k.revision,
-			), []DocumentState{StateReady, StateFailed, StateQueued}[r.IntN(3)]
+			d.Batch = fmt.Sprint("b", r.IntN(3))
+			d.Origin = fmt.Sprint("o", k.revision)
+			d.State = []DocumentState{StateReady, StateFailed, StateQueued}[r.IntN(3)]
 			d.Metadata, d.Source.Size = map[string]string{"n": fmt.Sprint(r.Int())}, r.Int64N(999)
 			k.Access.assign(d, []*AccessRule{nil, {ID: "hr"}, {ID: "ops"}}[r.IntN(3)])
 			switch r.IntN(4) {

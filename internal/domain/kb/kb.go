@@ -238,10 +238,10 @@ func (k *KB) applyCreated(seq int64, e *Created, at time.Time) error {
 	k.ResetTo(k.revision)
 	k.phase, k.uid, k.name, k.descr = PhaseActive, e.UID, e.DisplayName, e.Description
 	k.config, k.configVersion, k.created, k.updated = e.Config, 1, at, at
-	k.Documents.retention, k.firstSeq, k.importing, k.Generations.state = e.Retention, seq, e.Importing, firstGeneration(
-		e.Model,
-		e.Vectors,
-	)
+	k.Documents.retention = e.Retention
+	k.firstSeq = seq
+	k.importing = e.Importing
+	k.Generations.state = firstGeneration(e.Model, e.Vectors)
 	k.Versions.retention = versionRetention{For: e.KeepVersions, Oldest: seq}
 	k.labels = cloneOrNil(e.Labels)
 	k.setIdle(e.Idle, at)

@@ -95,23 +95,16 @@ func (k *KB) AddMembers(
 		}
 		switch d := k.Documents.fromOrigin(r.Origin); {
 		case d == nil:
-			r.Name, r.Metadata, r.Types, r.Access = cmp.Or(
-				m.Name,
-				m.Path,
-			), archive.Metadata, archive.Types, k.Access.memberRule(
-				archive,
-				nil,
-				r,
-				follows,
-			)
+			r.Access = k.Access.memberRule(archive, nil, r, follows)
+			r.Name = cmp.Or(m.Name, m.Path)
+			r.Metadata = archive.Metadata
+			r.Types = archive.Types
 		case replaced:
 			is := d.following(archive.servedDescription(), archive.description())
-			r.Metadata, r.Types, r.replaceMetadata, r.Access = is.Metadata, is.Types, true, k.Access.memberRule(
-				archive,
-				d,
-				r,
-				follows,
-			)
+			r.Access = k.Access.memberRule(archive, d, r, follows)
+			r.Metadata = is.Metadata
+			r.Types = is.Types
+			r.replaceMetadata = true
 			r.replaceAccess = true
 		case d.Source.SHA256 != m.Source.SHA256:
 			continue // reprocessed or imported: the member was replaced by hand, perhaps to redact it

@@ -15,10 +15,11 @@ func (f ruleFixture) expandFiles(files ...string) {
 	var members []Member
 	paths := make(map[string]bool)
 	for file := range slices.Chunk(files, 2) {
-		members, paths[file[0]] = append(
+		members = append(
 			members,
 			Member{Path: file[0], ID: file[0], Source: Source{Blob: file[0] + file[1], SHA256: file[1]}},
-		), true
+		)
+		paths[file[0]] = true
 	}
 	f.cascade(f.AddMembers(d.ID, d.Version, d.Source.Blob, members, func(r AddRequest) AddRequest {
 		r.Limits, r.Format = ruleRequest("", nil).Limits, FormatNewest

@@ -70,13 +70,8 @@ func Compare(pairs []Pair) Comparison {
 	for _, p := range pairs {
 		counts[p.Verdict]++
 		if p.Scored {
-			before, after = append(
-				before,
-				kb.TestResult{Rank: p.Before.Rank},
-			), append(
-				after,
-				kb.TestResult{Rank: p.After.Rank},
-			)
+			before = append(before, kb.TestResult{Rank: p.Before.Rank})
+			after = append(after, kb.TestResult{Rank: p.After.Rank})
 		}
 	}
 	return Comparison{Counts: counts, Before: Score(before), After: Score(after), Questions: pairs}

@@ -93,11 +93,8 @@ func (t *Tenant) ChangeGroup(id string, add, remove []string, replace bool) ([]k
 			"must be an id of 1 to 256 bytes, without control characters and without the prefix "+kb.GroupPrefix,
 		)
 	}
-	add, remove = slices.Compact(
-		slices.Sorted(slices.Values(add)),
-	), slices.Compact(
-		slices.Sorted(slices.Values(remove)),
-	)
+	add = slices.Compact(slices.Sorted(slices.Values(add)))
+	remove = slices.Compact(slices.Sorted(slices.Values(remove)))
 	if err := kb.CheckPrincipals("members", slices.Concat(add, remove)); err != nil {
 		return nil, err
 	}

@@ -36,9 +36,9 @@ func (t *Tenant) MissedRevocations(newer *Tenant, missed []kb.Event) []kb.Event 
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(members)) { // a new member of a denied group is a revocation too
-		touched, have, want := slices.Compact(
-			slices.Sorted(slices.Values(members[id])),
-		), t.groups.members[id], newer.groups.members[id]
+		touched := slices.Compact(slices.Sorted(slices.Values(members[id])))
+		have := t.groups.members[id]
+		want := newer.groups.members[id]
 		e := &GroupChanged{
 			ID:     id,
 			Add:    without(without(touched, have), without(touched, want)),

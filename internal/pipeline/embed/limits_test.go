@@ -59,7 +59,8 @@ func (s *truncatingServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		read = append(read, words[:min(len(words), contextWords)]...)
-		vectors, items = append(vectors, []int{1, 2, 3}), append(items, map[string]any{
+		vectors = append(vectors, []int{1, 2, 3})
+		items = append(items, map[string]any{
 			"index":     i,
 			"embedding": []int{1, 2, 3},
 		})

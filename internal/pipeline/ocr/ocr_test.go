@@ -190,7 +190,8 @@ func TestWordBoxesOfAServiceGiveTheRowsOfATable_K4(t *testing.T) {
 }
 
 func TestASecondReadingKeepsTheLinesThatItLost_K4(t *testing.T) {
-	title, cell := parse.Word{Text: "Harvest", Box: image.Rect(0, 0, 90, 30), Line: 1}, parse.Word{
+	title := parse.Word{Text: "Harvest", Box: image.Rect(0, 0, 90, 30), Line: 1}
+	cell := parse.Word{
 		Text: "1,200",
 		Box:  image.Rect(0, 50, 40, 60),
 		Line: 2,

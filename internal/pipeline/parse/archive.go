@@ -28,13 +28,8 @@ func parseArchive(j *core.Job) (*pipeline.Parsed, error) {
 // warning.
 func parseAttachedArchive(j *core.Job) (*pipeline.Parsed, error) {
 	limits := unpack.DefaultLimits()
-	limits.Files, limits.TotalBytes = min(
-		1000,
-		j.Limits.ArchiveEntries,
-	), min(
-		j.Limits.ArchiveEntryBytes,
-		j.Limits.ArchiveTotalBytes-*j.EmbeddedBytes,
-	)
+	limits.Files = min(1000, j.Limits.ArchiveEntries)
+	limits.TotalBytes = min(j.Limits.ArchiveEntryBytes, j.Limits.ArchiveTotalBytes-*j.EmbeddedBytes)
 	archive, err := unpack.Open(j.Ctx, unpack.Source{
 		Name:       j.In.Name,
 		Data:       j.In.Data,

@@ -205,13 +205,8 @@ func (l loader) words(_ string, tokens, width int) ([]byte, []float32) {
 
 func (l loader) dense(shape denseShape, _ ...string) encoder.Dense {
 	packed := gemm.Packed{Rows: shape.inputs, Cols: shape.outputs}
-	packed.Panels, packed.Grains = section.Read[byte](
-		l.in,
-		shape.inputs*shape.outputs,
-	), section.Read[float32](
-		l.in,
-		section.AnyLength,
-	)
+	packed.Panels = section.Read[byte](l.in, shape.inputs*shape.outputs)
+	packed.Grains = section.Read[float32](l.in, section.AnyLength)
 	d := encoder.Dense{
 		Scale: section.Read[float32](l.in, shape.outputs),
 		Bias:  section.Read[float32](l.in, shape.outputs),

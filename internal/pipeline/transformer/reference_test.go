@@ -98,19 +98,13 @@ func TestTinyModelsMatchTheReference_N4(t *testing.T) {
 		for _, kind := range []transformer.Kind{transformer.Embedder, transformer.CrossEncoder} {
 			name := architecture + "-" + string(kind)
 			t.Run(name, func(t *testing.T) {
-				dir, options := transformertest.Write(
-					t,
-					architecture,
-					kind,
-				), transformer.Options{
+				dir := transformertest.Write(t, architecture, kind)
+				options := transformer.Options{
 					CompiledDir: t.TempDir(),
 				}
 				want := readJSON[reference](t, "testdata/tiny/"+name+".json")
-				fast, exact := must(
-					transformer.Open(dir, options),
-				), must(
-					transformer.Open(dir, options.WithKernel(gemm.Best().Exact())),
-				)
+				fast := must(transformer.Open(dir, options))
+				exact := must(transformer.Open(dir, options.WithKernel(gemm.Best().Exact())))
 				defer fast.Close()
 				defer exact.Close()
 				if info := fast.Info(); info.Kind != kind || info.Architecture != architecture {

@@ -33,8 +33,8 @@ func IsQuestionWord(word string) bool {
 	case "wer", "wem", "wessen", "wann", "warum", "wieso", "weshalb", "wie", "wieviel", "woher", "wohin",
 		"wofür", "womit", "wodurch", "worauf", "woraus", "wozu", "welche", "welcher", "welches", "welchen",
 		"welchem", // German
-		"qué", "quién", "quiénes", "cuál", "cuáles", "cuándo", "dónde", "cómo", "cuánto", "cuánta",
-		"cuántos", "cuántas", //nolint:misspell // Spanish
+		"qué", "quién", "quiénes", "cuál", "cuáles", "cuándo", "dónde", "cómo",
+		"cuánto", "cuánta", "cuántos", "cuántas", //nolint:misspell // Spanish
 		"кто", "кого", "кому", "кем", "что", "чего", "чем", "где", "куда",
 		"откуда", "когда", "почему", "зачем", "как", "сколько", "какой",
 		"какая", "какое", "какие", "какого", "каком", "какому", "какую",

@@ -40,12 +40,8 @@ func (h *Head) Encode() ([]byte, error) {
 		for shared < min(len(term), len(previous)) && term[shared] == previous[shared] {
 			shared++
 		}
-		lengths, suffixes = appendNumber(
-			appendNumber(lengths, shared),
-			len(term)-shared,
-		), append(
-			suffixes,
-			term[shared:]...)
+		lengths = appendNumber(appendNumber(lengths, shared), len(term)-shared)
+		suffixes = append(suffixes, term[shared:]...)
 		previous, size = term, size+len(term)
 	}
 	plain := appendNumber(appendNumber(appendText(nil, h.Owner), h.Analyzer), len(h.Languages))
@@ -88,11 +84,13 @@ func DecodeHead(data []byte) (*Head, error) {
 
 func (h *Head) readTerms(r *reader) (ok bool) {
 	size, n := r.uint32(), r.count()
-	counts, lengths, suffixes := reader{
+	counts := reader{
 		data: r.bytes(r.count()),
-	}, reader{
+	}
+	lengths := reader{
 		data: r.bytes(r.count()),
-	}, reader{
+	}
+	suffixes := reader{
 		data: r.bytes(r.count()),
 	}
 	if r.failed || size > maxHeadBytes {

@@ -107,22 +107,16 @@ func TestAlteredFiguresOfAnnualReportsAreMarked_L6(t *testing.T) {
 	if data, err := os.ReadFile(file); err != nil || json.Unmarshal(data, &reports) != nil {
 		t.Fatal("cannot read", file, err)
 	}
-	random, total, right, altered := rand.New(
-		rand.NewPCG(1, 1),
-	), map[string]float64{}, map[string]float64{}, map[string]float64{}
+	random := rand.New(rand.NewPCG(1, 1))
+	total := map[string]float64{}
+	right := map[string]float64{}
+	altered := map[string]float64{}
 	for _, r := range reports {
 		for _, s := range r.samples(random) {
 			sources := []*Source{NewSource(s.source)}
 			wrong := s.frame + alter(random, s.claim)
-			onRight, onAltered := Unsupported(
-				s.frame+s.claim,
-				sources,
-				Context{},
-			), Unsupported(
-				wrong,
-				sources,
-				Context{},
-			)
+			onRight := Unsupported(s.frame+s.claim, sources, Context{})
+			onAltered := Unsupported(wrong, sources, Context{})
 			for _, kind := range []string{s.kind, "all"} {
 				total[kind]++
 				right[kind] += float64(min(len(onRight), 1))

@@ -18,11 +18,8 @@ func genericRound(dst []block, src, grains []float32, unit float32) {
 		scale := max(math.Sqrt(squares)*float64(grains[i]), pair/mostPair, leastScale)
 		b, inverse := block{scale: float32(scale) * unit}, 1/scale
 		for j := range b.pairs {
-			v, w := int8(
-				math.RoundToEven(float64(values[2*j])*inverse),
-			), int8(
-				math.RoundToEven(float64(values[2*j+1])*inverse),
-			)
+			v := int8(math.RoundToEven(float64(values[2*j]) * inverse))
+			w := int8(math.RoundToEven(float64(values[2*j+1]) * inverse))
 			b.pairs[j] = [4]int8{v, w, v, w}
 			b.sum += int32(v) + int32(w)
 		}

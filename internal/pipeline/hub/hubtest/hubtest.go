@@ -107,12 +107,8 @@ func (h *Hub) serveTree(w http.ResponseWriter, r *http.Request) {
 			"oid":  fmt.Sprintf("%x", sha1.Sum(blob)),
 		}
 		if isLarge(path) {
-			entry["oid"], entry["lfs"] = strings.Repeat(
-				"0",
-				40,
-			), map[string]any{
-				"oid": fmt.Sprintf("%x", sha256.Sum256(content)),
-			}
+			entry["oid"] = strings.Repeat("0", 40)
+			entry["lfs"] = map[string]any{"oid": fmt.Sprintf("%x", sha256.Sum256(content))}
 		}
 		tree = append(tree, entry)
 	}

@@ -25,11 +25,10 @@ func (j *Job) ParseEmbedded(name, mediaType string, data []byte) (*pipeline.Pars
 		return nil, err
 	}
 	inner := *j
-	inner.In.Name, inner.In.MediaType, inner.In.Data, inner.In.Size = name, mediaType, bytes.NewReader(
-		data,
-	), int64(
-		len(data),
-	)
+	inner.In.Name = name
+	inner.In.MediaType = mediaType
+	inner.In.Data = bytes.NewReader(data)
+	inner.In.Size = int64(len(data))
 	inner.Zip, inner.OLE, inner.Depth = nil, nil, j.Depth+1
 	k, err := j.Detector(&inner)
 	if err != nil {

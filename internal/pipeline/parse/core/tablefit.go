@@ -21,13 +21,8 @@ func (f *tableFit) observe(header, cells []string) {
 	}
 	f.rows++
 	if f.rows == 1 {
-		f.numbers, f.words = make(
-			[]int,
-			min(len(header), HeaderScanColumns),
-		), make(
-			[]int,
-			min(len(header), HeaderScanColumns),
-		)
+		f.numbers = make([]int, min(len(header), HeaderScanColumns))
+		f.words = make([]int, min(len(header), HeaderScanColumns))
 	}
 	unnamed, first := 0, firstFilled(header)
 	for i, cell := range cells {

@@ -257,13 +257,8 @@ func isKeyValueTable(rows [][]string) bool {
 	case len(rows) < 2 || isLabel(first) || len(slices.Compact(slices.Sorted(slices.Values(keys)))) < len(keys):
 		return false
 	}
-	words, numbers := countOf(
-		values,
-		func(v string) bool { return shapeOf(v) == shapeWords },
-	), countOf(
-		values,
-		isNumeric,
-	)
+	words := countOf(values, func(v string) bool { return shapeOf(v) == shapeWords })
+	numbers := countOf(values, isNumeric)
 	valueTypes := map[string]bool{}
 	for _, v := range values {
 		valueTypes[valueTypeOf(v)] = true

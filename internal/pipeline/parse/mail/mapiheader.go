@@ -46,10 +46,8 @@ func (m *mapiMessage) head() mailHeader {
 	h.cc = cmp.Or(strings.Join(lists[2], ", "), m.text(m.props, pidTagDisplayCc), arrived.cc)
 	h.bcc = cmp.Or(strings.Join(lists[3], ", "), m.text(m.props, pidTagDisplayBcc))
 	if h.sent.IsZero() {
-		h.sent, h.date = cmp.Or(
-			m.props.time(pidTagClientSubmitTime),
-			m.props.time(pidTagMessageDeliveryTime),
-		), arrived.date
+		h.sent = cmp.Or(m.props.time(pidTagClientSubmitTime), m.props.time(pidTagMessageDeliveryTime))
+		h.date = arrived.date
 	}
 	return h
 }

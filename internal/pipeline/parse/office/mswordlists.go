@@ -99,13 +99,8 @@ func (d *docReader) word6Label(p docPara) string {
 		return ""
 	}
 	text := v.Part(20, 32)
-	before, after := d.pages.decode(
-		d.page,
-		text.Part(0, v.U8(1)),
-	), d.pages.decode(
-		d.page,
-		text.Part(v.U8(1), v.U8(2)-v.U8(1)),
-	)
+	before := d.pages.decode(d.page, text.Part(0, v.U8(1)))
+	after := d.pages.decode(d.page, text.Part(v.U8(1), v.U8(2)-v.U8(1)))
 	if v.U8(3)&withHigher != 0 && level > 0 {
 		before = strings.TrimSuffix(list.levels[level-1].pattern, ".") + "."
 	} else {

@@ -119,13 +119,8 @@ func (s *odsSheet) cell(w *core.XMLWalk, cell xml.StartElement) error {
 			return err
 		}
 	}
-	across, down := min(
-		odfCount(cell, "number-columns-spanned"),
-		odsEdge,
-	), min(
-		odfCount(cell, "number-rows-spanned"),
-		odsEdge,
-	)
+	across := min(odfCount(cell, "number-columns-spanned"), odsEdge)
+	down := min(odfCount(cell, "number-rows-spanned"), odsEdge)
 	if across == 1 && down == 1 {
 		return nil
 	}

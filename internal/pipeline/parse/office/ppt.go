@@ -86,12 +86,9 @@ func ParsePPT(j *core.Job) (*pipeline.Parsed, error) {
 		}
 	}
 	out := p.b.Done(core.TypePPT)
-	out.Metadata, out.Title, out.Warnings = summary(
-		j.OLE,
-	), p.title, slices.Concat(
-		p.warnings,
-		p.skipped.warnings(out.Text != ""),
-	)
+	out.Metadata = summary(j.OLE)
+	out.Title = p.title
+	out.Warnings = slices.Concat(p.warnings, p.skipped.warnings(out.Text != ""))
 	// PowerPoint writes these titles by default.
 	if t := out.Metadata["title"]; t != "" && !strings.Contains(t, "PowerPoint") && t != "Slide 1" &&
 		t != "No Slide Title" {

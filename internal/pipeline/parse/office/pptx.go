@@ -194,13 +194,8 @@ func (p *pptxReader) onSlide(tree *core.XMLNode) *core.XMLNode {
 	return &core.XMLNode{Kids: slices.DeleteFunc(tree.Children(), func(shape *core.XMLNode) bool {
 		place := cmp.Or(shape.At("spPr", "xfrm"), shape.At("grpSpPr", "xfrm"))
 		beside := func(axis string) bool {
-			from, size := core.XMLInt(
-				place.At("off").Attribute(axis),
-				0,
-			), core.XMLInt(
-				place.At("ext").Attribute("c"+axis),
-				1,
-			)
+			from := core.XMLInt(place.At("off").Attribute(axis), 0)
+			size := core.XMLInt(place.At("ext").Attribute("c"+axis), 1)
 			return from < 0 && from+size <= 0 || from >= core.XMLInt(p.size.Attribute("c"+axis), from+1)
 		}
 		return beside("x") || beside("y")

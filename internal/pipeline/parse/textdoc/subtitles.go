@@ -86,10 +86,8 @@ func (r *subtitleReader) read(text string) error {
 			skipping, first = false, first || strings.Trim(raw, "\r") == "" || len(r.cues[len(r.cues)-1].lines) > 0
 			continue
 		case times != nil:
-			r.cues, skipping = append(
-				r.cues,
-				subtitleCue{start: subtitleTime(times[1]), end: subtitleTime(times[2])},
-			), false
+			r.cues = append(r.cues, subtitleCue{start: subtitleTime(times[1]), end: subtitleTime(times[2])})
+			skipping = false
 		case skipping, styled && len(r.cues) == 1 && word != "NOTE": // a style may have empty lines
 		case r.vtt && first && slices.Contains([]string{"WEBVTT", "NOTE", "STYLE", "REGION", "Region:"}, word):
 			skipping, styled, r.notes = true, styled || word == "STYLE", r.notes || word == "NOTE"

@@ -44,16 +44,9 @@ func (ws *Workspace) reserve(n *Network, tokens int) {
 	ws.tokens = gemm.RoundUp(tokens, 64)
 	// Kernels may read and write whole tiles, which begin at any row.
 	rows, block := ws.tokens+gemm.TileRows, min(ws.tokens, blockRows)+gemm.TileRows
-	ws.hidden, ws.attended, ws.qkv = make(
-		[]float32,
-		rows*n.Width,
-	), make(
-		[]float32,
-		rows*n.Width,
-	), make(
-		[]float32,
-		3*rows*n.Width,
-	)
+	ws.hidden = make([]float32, rows*n.Width)
+	ws.attended = make([]float32, rows*n.Width)
+	ws.qkv = make([]float32, 3*rows*n.Width)
 	ws.narrow, ws.wide = make([]float32, block*n.Width), make([]float32, block*n.Layers[0].Expand.Cols)
 	ws.attention = attention.NewSpace(ws.tokens, n.Width/n.Heads)
 }

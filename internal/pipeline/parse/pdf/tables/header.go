@@ -139,13 +139,8 @@ func (g *grid) span(lines []row, i, k int) (from, to int) {
 		return 0, 0
 	}
 	if left, right, ok := g.enclosure(f); ok {
-		from, to = count(
-			g.columns,
-			func(c column) bool { return c.middle() < left },
-		), count(
-			g.columns,
-			func(c column) bool { return c.middle() < right },
-		)-1
+		from = count(g.columns, func(c column) bool { return c.middle() < left })
+		to = count(g.columns, func(c column) bool { return c.middle() < right }) - 1
 		if from > 0 && from <= to &&
 			count(r, func(o *piece) bool { return left < o.middle() && o.middle() < right }) == 1 &&
 			(i+1 < len(lines) || g.framed) {
