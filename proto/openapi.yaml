@@ -6311,7 +6311,9 @@ components:
         outcome:
           $ref: "#/components/schemas/AnswerOutcome"
         message:
-          description: Human-readable explanation, if the question was not answered or the answer is partial.
+          description: |-
+            Human-readable explanation, if the question was not answered, the answer is partial, or a step fell back
+            to a simpler method.
           type: string
         cutShort:
           description: The answer was truncated at the length limit.
@@ -10866,8 +10868,8 @@ components:
           description: |-
             A stable code: LEASE_MISSING, PARTITIONS_MOVING, STORE_UNAVAILABLE, NODE_UNREACHABLE, NODE_SICK
             (node unhealthy), HANDOVERS_PENDING, DEAD_LETTERS, DEPENDENCY_AWAY (dependency unavailable),
-            CLUSTER_PAUSED, DATABASE_REWOUND (the database went back in time) or GRAINS_FAILING.
-            Later versions may add values.
+            CLUSTER_PAUSED, DATABASE_REWOUND (the database went back in time), GRAINS_FAILING or
+            STORE_FULL. Later versions may add values.
           type: string
         message:
           description: Human-readable description.

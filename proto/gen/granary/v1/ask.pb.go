@@ -675,7 +675,8 @@ func (x *Citation) GetPage() int32 {
 type AnswerEnd struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Outcome AnswerOutcome          `protobuf:"varint,1,opt,name=outcome,proto3,enum=granary.v1.AnswerOutcome" json:"outcome,omitempty"`
-	// Human-readable explanation, if the question was not answered or the answer is partial.
+	// Human-readable explanation, if the question was not answered, the answer is partial, or a step fell back
+	// to a simpler method.
 	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
 	// The answer was truncated at the length limit.
 	CutShort bool `protobuf:"varint,3,opt,name=cut_short,json=cutShort,proto3" json:"cut_short,omitempty"`

@@ -1470,8 +1470,8 @@ type HealthProblem struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A stable code: LEASE_MISSING, PARTITIONS_MOVING, STORE_UNAVAILABLE, NODE_UNREACHABLE, NODE_SICK
 	// (node unhealthy), HANDOVERS_PENDING, DEAD_LETTERS, DEPENDENCY_AWAY (dependency unavailable),
-	// CLUSTER_PAUSED, DATABASE_REWOUND (the database went back in time) or GRAINS_FAILING.
-	// Later versions may add values.
+	// CLUSTER_PAUSED, DATABASE_REWOUND (the database went back in time), GRAINS_FAILING or
+	// STORE_FULL. Later versions may add values.
 	Reason string `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Human-readable description.
 	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`

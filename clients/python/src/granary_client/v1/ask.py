@@ -133,7 +133,8 @@ class AnswerEnd(Message):
     """The response of the method with this name."""
 
     outcome: AnswerOutcome = AnswerOutcome.UNSPECIFIED
-    # Human-readable explanation, if the question was not answered or the answer is partial.
+    # Human-readable explanation, if the question was not answered, the answer is partial, or a step fell back
+    # to a simpler method.
     message: str = ""
     # The answer was truncated at the length limit.
     cut_short: bool = False

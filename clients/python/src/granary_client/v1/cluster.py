@@ -287,8 +287,8 @@ class HealthProblem(Message):
 
     # A stable code: LEASE_MISSING, PARTITIONS_MOVING, STORE_UNAVAILABLE, NODE_UNREACHABLE, NODE_SICK
     # (node unhealthy), HANDOVERS_PENDING, DEAD_LETTERS, DEPENDENCY_AWAY (dependency unavailable),
-    # CLUSTER_PAUSED, DATABASE_REWOUND (the database went back in time) or GRAINS_FAILING.
-    # Later versions may add values.
+    # CLUSTER_PAUSED, DATABASE_REWOUND (the database went back in time), GRAINS_FAILING or
+    # STORE_FULL. Later versions may add values.
     reason: str = ""
     # Human-readable description.
     message: str = ""

@@ -377,7 +377,8 @@ export type AnswerEnd = Message<"granary.v1.AnswerEnd"> & {
   outcome: AnswerOutcome;
 
   /**
-   * Human-readable explanation, if the question was not answered or the answer is partial.
+   * Human-readable explanation, if the question was not answered, the answer is partial, or a step fell back
+   * to a simpler method.
    *
    * @generated from field: string message = 2;
    */
