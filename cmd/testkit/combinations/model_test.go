@@ -147,6 +147,8 @@ type text struct {
 	withdrawn bool
 	// held has the document's rule from before each later version. A wider rule for new content does not lift it.
 	held []policy
+	// narrowed has the rules by which a backup's restore may have narrowed this version. They return with it.
+	narrowed policy
 }
 
 // markerPattern matches markers, which are words that no stemmer changes.
@@ -316,6 +318,9 @@ func (m *model) snapshot() (restore func(keepRevoked bool)) {
 		for _, d := range m.docs {
 			*d = docs[d]
 			d.access = d.access.or(present[d]...)
+			for _, t := range m.textsOf(d) {
+				t.narrowed = t.narrowed.or(present[d]...)
+			}
 			switch t := d.current; {
 			case !keepRevoked:
 			case t == nil: // no text shows which metadata it gets

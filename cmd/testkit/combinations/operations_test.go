@@ -432,6 +432,7 @@ func (env *testEnv) restoreRevision() {
 	for _, t := range env.texts {
 		if t.doc != nil {
 			t.doc.guard, t.copied, t.withdrawn = t.doc.or(t.guard), true, false
+			t.doc.access = t.doc.access.or(t.narrowed...)
 		}
 	}
 }
