@@ -435,4 +435,11 @@ func (env *testEnv) restoreRevision() {
 			t.doc.access = t.doc.access.or(t.narrowed...)
 		}
 	}
+
+	// The intersection with another rule has the present lists of the named one, and gains no readers with it.
+	for _, d := range env.docs {
+		if len(d.access) > 1 && slices.Contains(d.access, env.named) {
+			d.access = d.access.or(nobody)
+		}
+	}
 }
