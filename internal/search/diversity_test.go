@@ -75,3 +75,16 @@ func TestDifferentPassagesOfADocumentStayTogether_C5(t *testing.T) {
 		t.Errorf("got %v", got)
 	}
 }
+
+func TestPassagesOnTheSameSubjectAreNoDuplicates_N7(t *testing.T) {
+	d := in("en", "long", "the wheat", .95, .312)
+	other := in("en", "long", "the wheat", .95, -.312) // at a cosine of 0.8
+	d.Chunks = append(d.Chunks, other.Chunks...)
+	d.Embeddings = append(d.Embeddings, other.Embeddings...)
+	v := indexOf(t, d, in("en", "short", "the wheat", .8, .6))
+
+	q := search.Query{Mode: search.ModeVector, Diversity: 0.5, Vectors: []pipeline.QueryVector{queryVector(1, 0)}}
+	if got := ids(find(t, v, q).Hits); !slices.Equal(got, []string{"long/0", "long/1", "short/0"}) {
+		t.Errorf("got %v", got)
+	}
+}
