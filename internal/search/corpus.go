@@ -70,6 +70,14 @@ func (r *searchRun) useCorpus(terms []wordTerm) []wordTerm {
 	return terms
 }
 
+// collection returns the size of all indexes of the search.
+func (r *searchRun) collection() profile.Collection {
+	if c := r.query.Corpus; c != nil {
+		return profile.Collection{Documents: c.Profiles.Documents, Chunks: c.Chunks}
+	}
+	return r.view.collection()
+}
+
 // averageLength returns the mean length of a chunk, in terms.
 func (r *searchRun) averageLength() float64 {
 	if c := r.query.Corpus; c != nil && c.Length > 0 && c.Chunks > 0 {

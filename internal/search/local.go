@@ -64,12 +64,16 @@ func (r *searchRun) similarity(c *candidate) float64 {
 	return squash(x)
 }
 
-// A local model ranks better than keywords, unless they single out a document.
+// A local model tells documents apart better than keywords, unless they single one out. It is less good at
+// telling apart the passages of a long document, which share a subject.
 const (
-	minLocalKeywordWeight = 0.1
+	shortDocumentsKeywordWeight = 0.1
+	longDocumentsKeywordWeight  = 0.4
+	halfLongChunks              = 10 // the mean length of documents that puts the weight halfway between the two
+
 	maxLocalKeywordWeight = 0.6
 
-	// Either lead puts the weight halfway between the two.
+	// Either lead puts the weight halfway between its minimum and its maximum.
 	leadOverSecond = 0.3 // in keyword score, over the second document: a code, a name, a rare word
 	leadOverFifth  = 6   // in keyword score times BM25, over the fifth: many rare words of the query
 )
@@ -97,9 +101,14 @@ func (r *searchRun) localKeywordWeight() (weight, share float64) {
 		lead = max((score(0)-score(1))/leadOverSecond, best[0]*(score(0)-score(4))/leadOverFifth)
 	}
 
-	weight = minLocalKeywordWeight + (maxLocalKeywordWeight-minLocalKeywordWeight)*saturate(lead)
-	return weight, float64(local) / float64(max(1, embedded))
+	all := r.collection()
+	length := float64(all.Chunks) / float64(max(1, all.Documents))
+	least := interpolate(shortDocumentsKeywordWeight, longDocumentsKeywordWeight, saturate(length/halfLongChunks))
+	return interpolate(least, maxLocalKeywordWeight, saturate(lead)), float64(local) / float64(max(1, embedded))
 }
+
+// interpolate returns the value at a share of the way from a to b.
+func interpolate(a, b, share float64) float64 { return a + (b-a)*share }
 
 // bestDocuments returns the BM25 scores of the five best documents among the candidates, highest
 // first. Names count as in [searchRun.bestKeywordScore].

@@ -27,6 +27,11 @@ func searchLocal(t *testing.T, mode Mode, text string, docs ...localDoc) (ids []
 		in = append(in, SegmentDoc{ID: d.id, Language: "en", Chunks: []pipeline.Chunk{{Text: d.text}},
 			Embeddings: []pipeline.Embedding{{Space: d.space, Vectors: [][]float32{withCosine(d.cosine)}}}})
 	}
+	return searchLocalDocs(t, mode, text, in)
+}
+
+func searchLocalDocs(t *testing.T, mode Mode, text string, in []SegmentDoc) (ids []string, res Result) {
+	t.Helper()
 	s, err := BuildSegment(in)
 	if err != nil {
 		t.Fatal(err)
@@ -89,5 +94,26 @@ func TestKeywordsOutweighALocalModelOnlyIfTheySingleOutADocument_N4_K3(t *testin
 		if got, _ := searchLocal(t, ModeHybrid, query, docs...); got[0] != want {
 			t.Errorf("%q: %q, want %s first", query, got, want)
 		}
+	}
+}
+
+func TestKeywordsWeighMoreAgainstALocalModelInLongDocuments_N7(t *testing.T) {
+	weightWith := func(chunks int) float64 {
+		t.Helper()
+		var docs []SegmentDoc
+		for _, id := range []string{"a", "b", "c", "d", "e"} { // equal, so that keywords single out none
+			embedding := pipeline.Embedding{Space: pipeline.SpaceLocal, Vectors: [][]float32{withCosine(0.8)}}
+			docs = append(docs, SegmentDoc{
+				ID:         id,
+				Chunks:     slices.Repeat([]pipeline.Chunk{{Text: "valve"}}, chunks),
+				Embeddings: slices.Repeat([]pipeline.Embedding{embedding}, chunks),
+			})
+		}
+		_, res := searchLocalDocs(t, ModeHybrid, "valve", docs)
+		return res.Plan.KeywordWeight
+	}
+
+	if short, long := weightWith(1), weightWith(20); short > 0.15 || long < 0.3 {
+		t.Errorf("the keyword weight is %.2f in short documents, and %.2f in long ones", short, long)
 	}
 }

@@ -62,9 +62,8 @@ func (r *searchRun) matchDocuments(terms []wordTerm) (m documentMatches) {
 	}
 
 	words := r.view.profileWords(terms)
-	all := r.view.collection()
+	all := r.collection()
 	if c := r.query.Corpus; c != nil { // all indexes of a search must come to the same decision
-		all = profile.Collection{Documents: c.Profiles.Documents, Chunks: c.Chunks}
 		m.best = maps.Clone(c.Profiles.Best)
 		for i := range words {
 			words[i].Counts = c.Profiles.Words[terms[i].Word]
