@@ -18,7 +18,13 @@ import (
 func TestReleasedCommandsAreAccepted_I5(t *testing.T) {
 	there := map[string][]string{}
 	listCommands(there, "granary", command(cmdutil.Env{}))
-	for line := range strings.Lines(string(read(t, "commands.txt")) + string(read(t, second+"commands.txt")) + string(read(t, third+"commands.txt"))) {
+
+	var released []byte
+	for _, release := range []string{"", second, third, fourth} {
+		released = append(released, read(t, release+"commands.txt")...)
+	}
+
+	for line := range strings.Lines(string(released)) {
 		name, flags, _ := strings.Cut(strings.TrimSpace(line), " -")
 		got, ok := there[name]
 		if !ok {

@@ -6,78 +6,19 @@ import (
 	"archive/zip"
 	"bytes"
 	"io"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
-
-	"golang.org/x/net/webdav"
-
-	"granary.dev/granary/internal/testkit/testsize"
 )
 
 // third is the prefix of the third release's fixtures; see the README there.
 const third = "../format3/"
 
-func openThirdFolder(t testing.TB, p program) *server   { return openFolderOf(t, p, third) }
-func openThirdDatabase(t testing.TB, p program) *server { return openDatabaseOf(t, p, third) }
-
-// openThirdArchive imports the exported tenant.
-func openThirdArchive(t testing.TB, p program) *server {
-	dir := t.TempDir()
-	s := serve(t, p, filepath.Join(dir, "dev-key"), "--dev", "--data", dir)
-	s.feed("acme", filepath.Join(fixtures, third, "tenant.tar.zst"), "tenant", "import")
-	s.settle()
-	return s
-}
-
-// openThirdBackup restores the backup of the database into an empty data directory.
-func openThirdBackup(t testing.TB, p program) *server {
-	dir, key := t.TempDir(), filepath.Join(fixtures, third, "master-key")
-	var out bytes.Buffer
-	if code := p(
-		t.Context(),
-		nil,
-		nil,
-		&out,
-		&out,
-		"backup",
-		"restore",
-		filepath.Join(fixtures, third, "granary.backup"),
-		"--master-key-file",
-		key,
-		"--data",
-		dir,
-	); code != 0 {
-		t.Fatalf("backup restore: %d: %s", code, &out)
-	}
-	check(t, os.WriteFile(filepath.Join(dir, "master-key"), read(t, third+"master-key"), 0o600))
-	return serve(t, p, filepath.Join(dir, "dev-key"), "--dev", "--data", dir)
-}
-
 // What the third release stored, exported and backed up opens with all that format 3 added, and
 // its access rules still hide the same documents.
 func TestThirdReleasesDataOpens_I5(t *testing.T) {
-	testsize.Large(t)
-	if *makeWith != "" {
-		makeThirdFixtures(t, binary(*makeWith))
-	}
-	for name, open := range map[string]openFunc{"folder": openThirdFolder, "database": openThirdDatabase, "archive": openThirdArchive, "backup": openThirdBackup} {
-		t.Run(name, func(t *testing.T) {
-			s := open(t, currentVersion)
-			s.compare(third + name)
-			s.checkAccessRules()
-			s.run("acme", "doc", "add", "handbook", zipFile(t, "The canteen opens at one."), "--id", "pack", "--wait")
-			s.finds("handbook", "canteen", "at one")
-			s.run("acme", "doc", "delete", "handbook", "pack")
-			s.await("the deletion of the members", func() bool {
-				return !strings.Contains(s.run("acme", "doc", "list", "handbook"), "pay.md")
-			})
-			s.run("acme", "audit", "verify")
-		})
-	}
+	releaseFixtures{prefix: third, fill: fillThird, ask: (*recorder).askThird}.test(t)
 }
 
 // checkAccessRules checks who finds the restricted documents: u1 is in the group hr, u2 in hr and temps, u3 in none.
@@ -106,71 +47,6 @@ func zipFile(t testing.TB, open string) string {
 	path := filepath.Join(t.TempDir(), "pack.zip")
 	check(t, w.Close(), os.WriteFile(path, b.Bytes(), 0o600))
 	return path
-}
-
-func makeThirdFixtures(t *testing.T, old program) {
-	mayChange := []string{"message", "doubtful", "snippetHtml"}
-	share := t.TempDir()
-	check(
-		t,
-		os.WriteFile(
-			filepath.Join(share, "keys.md"),
-			[]byte("---\nteam: ops\n---\nRotate the signing key on Mondays."),
-			0o600,
-		),
-	)
-	dav := httptest.NewServer(&webdav.Handler{FileSystem: webdav.Dir(share), LockSystem: webdav.NewMemLS()})
-	t.Cleanup(dav.Close)
-	config := "fetch: {allow_networks: [127.0.0.1/32], ports: [" + strings.TrimPrefix(
-		dav.URL,
-		"http://127.0.0.1:",
-	) + "]}\n"
-
-	dir, file := t.TempDir(), filepath.Join(t.TempDir(), "dav.yaml")
-	check(t, os.WriteFile(file, []byte(config), 0o600))
-	m := fillThird(dav.URL, func() *server {
-		return serve(t, old, filepath.Join(dir, "dev-key"), "--dev", "--data", dir, "--config", file)
-	})
-	m.end(errKill)
-	check(t, os.RemoveAll(filepath.Join(dir, "reserve"))) // empty space, which a server recreates
-	write(t, third+"folder.tar.zst", pack(t, dir))
-	saveQuestions(openThirdFolder(t, old), third+"folder", m.list, mayChange...)
-
-	keys, url := t.TempDir(), pg.EmptyDatabase(t)
-	if code := old(
-		t.Context(),
-		nil,
-		nil,
-		io.Discard,
-		io.Discard,
-		"master-key",
-		"new",
-		filepath.Join(keys, "master-key"),
-	); code != 0 {
-		t.Fatalf("master-key new: %d", code)
-	}
-	m = fillThird(dav.URL, func() *server { return serveDatabase(t, old, url, keys, config) })
-	m.run(asOperator, "backup", "create", filepath.Join(fixtures, third, "granary.backup"))
-	check(
-		t,
-		os.WriteFile(
-			filepath.Join(fixtures, third, "tenant.tar.zst"),
-			[]byte(m.run("acme", "tenant", "export")),
-			0o644,
-		),
-	)
-	m.end(nil)
-	dumpDatabase(t, third, url, keys)
-	saveQuestions(openThirdDatabase(t, old), third+"database", slices.Clone(m.list), mayChange...)
-	saveQuestions(openThirdBackup(t, old), third+"backup", m.list, mayChange...)
-
-	imported := recorder{server: openThirdArchive(t, old)}
-	imported.askThird()
-	saveQuestions(
-		openThirdArchive(t, old),
-		third+"archive",
-		imported.list,
-		append(mayChange, "revision", "chunkCount", "embeddedChunkCount", "chunks")...)
 }
 
 // fillThird uses what format 3 added, and returns the running server with questions about it.
