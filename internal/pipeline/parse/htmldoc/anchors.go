@@ -69,10 +69,11 @@ func markerBefore(n *html.Node) (id string, first bool) {
 	return id, before == nil
 }
 
-// isEmptyNode reports whether a node is or contains only white space and comments.
+// isEmptyNode reports whether a node is or contains only white space, comments and empty spans. Sphinx nests
+// the markers of one place.
 func isEmptyNode(n *html.Node) bool {
-	for child := range n.ChildNodes() {
-		if child.Type == html.ElementNode || isVisibleText(child) {
+	for child := range n.Descendants() {
+		if child.Type == html.ElementNode && child.DataAtom != atom.Span || isVisibleText(child) {
 			return false
 		}
 	}

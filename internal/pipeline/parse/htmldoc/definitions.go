@@ -1,6 +1,7 @@
 package htmldoc
 
 import (
+	"cmp"
 	"strings"
 	"unicode"
 
@@ -13,7 +14,7 @@ import (
 
 // addDefinition adds the <dt> element n as a heading if it has an anchor, and reports whether it did.
 func (w *htmlWalk) addDefinition(n *html.Node) (bool, error) {
-	id := ownAnchor(n)
+	id := cmp.Or(ownAnchor(n), listAnchor(n))
 	if w.b.Anchors == nil || id == "" || isFootnoteLabel(n) {
 		return false, nil
 	}
@@ -35,6 +36,25 @@ func (w *htmlWalk) addDefinition(n *html.Node) (bool, error) {
 	w.item, w.number = false, ""
 
 	return true, addHeading(w.b, level, text, id)
+}
+
+// listAnchor returns the id of an empty element before a list that defines nothing but the term n. Sphinx writes a
+// label that way. The marker before a list of several terms belongs to none of them.
+func listAnchor(n *html.Node) string {
+	if _, first := markerBefore(n); !first || n.Parent.DataAtom != atom.Dl {
+		return ""
+	}
+
+	described := false
+	for item := range n.Parent.ChildNodes() {
+		if described && item.DataAtom == atom.Dt {
+			return ""
+		}
+		described = described || item.DataAtom == atom.Dd
+	}
+
+	id, _ := markerBefore(n.Parent)
+	return id
 }
 
 // isFootnoteLabel reports whether a term is the label of a footnote or citation, as Docutils writes them.

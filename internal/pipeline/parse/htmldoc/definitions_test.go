@@ -15,6 +15,13 @@ func TestDefinitionsWithAnchorsAreSections_K4(t *testing.T) {
 			<dd><p>A mill.<dl><dt id="m.Mill.grind">grind()<dd>Grinds.</dl></dl><dl><dt id="m.sift">m.sift()<dd>Sifts.</dl>`,
 			"## Types#, ### class m.Mill(stone)#m.Mill, #### grind()#m.Mill.grind, ### m.sift()#m.sift",
 		},
+		"Sphinx with labels": {
+			`<h1>Types</h1><dl><dt id="sift">sift()<dd>Sifts.</dl>
+			<span class="target" id="func-mill"><span id="index-0"></span></span><dl>
+			<dt>class mill(stone)<dt>class mill()<dd>A mill.</dl>
+			<span id="index-1"></span><dl><dt>Rye<dd>A grain.<dt>Oat<dd>Another.</dl>`,
+			"# Types#, ## sift()#sift, ## class mill(stone)#func-mill",
+		},
 		"DocBook": {
 			`<h1>Options</h1><dl><dt><a id="opt-fine"></a>--fine<dd>Grinds finely.</dl>`,
 			"# Options#, ## --fine#opt-fine",
