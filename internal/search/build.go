@@ -186,7 +186,7 @@ func (b *builder) addChunk(d *SegmentDoc, c *pipeline.Chunk) {
 	}
 	b.analyze(norm.NFC.String(d.Title))
 	b.addRows()
-	b.addDefinedNames(c)
+	b.addSectionTitles(d.Title, c)
 	if c == &d.Chunks[0] {
 		b.addDocumentTitles(d.Title, c)
 	}

@@ -61,6 +61,7 @@ func (r *searchRun) searchKeywords(ctx context.Context) ([]scoredChunk, error) {
 	// The chunks that a rule will promote must be candidates, however low their scores are.
 	words = r.addSoleMatch(words)
 	words = r.addTitleMatches(words)
+	words = r.addPhraseMatches(words)
 	return r.addRowMatches(ctx, words)
 }
 

@@ -36,7 +36,10 @@ type completion struct {
 func (v *View) Complete(ctx context.Context, q Query) (string, error) {
 	before, typed := analysis.CutUnfinishedWord(q.Text)
 	word := lowerCase(typed)
-	if word == "" || analysis.IsStopWord(word) || analysis.IsQuestionWord(word) {
+
+	// After other words, a stop word is most likely finished. By itself it may begin any word: so, Sony.
+	isStopWord := analysis.IsStopWord(word) || analysis.IsQuestionWord(word)
+	if word == "" || isStopWord && analysis.HasWords(before) {
 		return q.Text, nil
 	}
 

@@ -52,9 +52,19 @@ func withSynonyms(t testing.TB, text, rules string) search.Query {
 }
 
 func TestTheLastWordIsCompleted_K3(t *testing.T) {
-	v := texts(t, "en",
-		"Sony WH-1000XM5 headphones", "Petzl headlamp", "Spare headlamp strap", "Shower head",
-		"Kubernetes runs kube proxy", "Permissions in SharePoint", "Send a résumé", "Call os.path.join in theory")
+	v := texts(
+		t,
+		"en",
+		"Sony WH-1000XM5 headphones",
+		"Petzl headlamp",
+		"Spare headlamp strap",
+		"Shower head",
+		"Kubernetes runs kube proxy",
+		"Permissions in SharePoint",
+		"Send a résumé",
+		"Call os.path.join in theory",
+		"Into the inbox",
+	)
 
 	for typed, want := range map[string]string{
 		"kuber":       "kubernetes",
@@ -75,10 +85,13 @@ func TestTheLastWordIsCompleted_K3(t *testing.T) {
 		"snoy hedph": "snoy headphones",
 		"headlmap":   "headlamp",
 
+		"so":       "sony",
+		"in":       "in", // a document has it
+		"sony the": "sony the",
+
 		"hea ":  "hea ",
 		`"hea"`: `"hea"`,
 		"h":     "h",
-		"the":   "the",
 		"10":    "10",
 		"xylop": "xylop",
 	} {
@@ -120,6 +133,9 @@ func TestTyposInNamesWithInnerCapitalsAreCorrected_K3(t *testing.T) {
 		"SharePiont":  "Sharepoint",
 		"yuotube":     "youtube",
 		"iphnoe":      "iphone",
+		"iPhnoe":      "iphone",
+		"iPhone":      "",
+		"getUsre":     "",
 		"postgressql": "postgresql",
 		"SetUser":     "",
 		"SharePoint":  "",
@@ -151,6 +167,31 @@ func TestWordsOfSynonymRulesAreCorrectedAndCompleted_K3(t *testing.T) {
 	for typed, want := range map[string]string{"kuber": "kubernetes", "dirigibel": "dirigibel", "annual": "annual"} {
 		if got := complete(t, v, withSynonyms(t, typed, rules)); got != want {
 			t.Errorf("%q became %q, want %q", typed, got, want)
+		}
+	}
+}
+
+func TestSynonymRulesIgnoreCapitals_K3(t *testing.T) {
+	const tv, lower, mixed = "A large television", "Our sharepoint site", "The OneDrive folder"
+	v := texts(t, "en", tv, lower, mixed)
+
+	for _, c := range []struct{ rules, typed, want string }{
+		{"YouTube, television", "youtube", tv},
+		{"youtube, television", "YouTube", tv},
+		{"MacBook => television", "MacBook", tv},
+		{"MacBook => television", "Macbook", tv},
+		{"MacBook => television", "MACBOOK", tv},
+		{"MacBook => television", "mac book", tv},
+		{"MacBook => television", "macboko", tv},
+		{"MacBook => television", "macb", tv},
+		{"MacBook ProMax => television", "macbook ProMax", tv},
+		{"intranet => SharePoint", "intranet", lower},
+		{"backups => onedrive folder", "backups", mixed},
+	} {
+		q := reading(withSynonyms(t, c.typed, c.rules))
+		q.Text = complete(t, v, q)
+		if got := fmt.Sprint(ids(find(t, v, q).Hits)); got != "["+c.want+"/0]" {
+			t.Errorf("with %q, %q finds %s, want %s", c.rules, c.typed, got, c.want)
 		}
 	}
 }

@@ -111,8 +111,22 @@ func (r *searchRun) promoteExactMatches() {
 		return
 	}
 	r.promoteRows()
+	r.promotePhraseMatches()
 	r.promoteSoleMatch()
 	r.promoteTitleMatches()
+}
+
+// candidatesAmong returns the candidates that are among some chunks, and the best score of the others.
+func (r *searchRun) candidatesAmong(chunks []uint32) (matches []*candidate, rival float64) {
+	for i := range r.found {
+		if c := &r.found[i]; slices.Contains(chunks, c.chunk) {
+			matches = append(matches, c)
+		} else {
+			rival = max(rival, c.score)
+		}
+	}
+
+	return matches, rival
 }
 
 func (c *candidate) overtake(rival float64) {

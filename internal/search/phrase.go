@@ -29,12 +29,14 @@ type phrase struct {
 const minQuestionWords = 6
 
 // applyPhrases applies the quoted phrases of the query. In a question, the chunks with the most phrases are
-// favoured. A shorter query is restricted to them, unless no chunk has a phrase and the query has other words.
+// favoured, and in a short one they also come first. Any other query is restricted to them, unless no chunk has a
+// phrase and the query has other words.
 func (r *searchRun) applyPhrases(ctx context.Context) error {
 	if r.query.Texts == nil {
 		return nil
 	}
-	quoted, rest := analysis.CutQuotes(analysis.Truncate(r.query.Text))
+	text := analysis.Truncate(r.query.Text)
+	quoted, rest := analysis.CutQuotes(text)
 	if len(quoted) == 0 {
 		return nil
 	}
@@ -46,6 +48,12 @@ func (r *searchRun) applyPhrases(ctx context.Context) error {
 
 	if analysis.CountWords(rest) >= minQuestionWords {
 		r.scorePhrases(matches, 1) // as much as one occurrence of a word
+		return nil
+	}
+
+	if analysis.HasWords(rest) && analysis.IsQuestion(text) {
+		r.scorePhrases(matches, bm25K1+1)
+		r.phrased = matches
 		return nil
 	}
 
@@ -206,6 +214,30 @@ func (r *searchRun) scorePhrases(matches []uint32, factor float64) {
 	r.bound += weight
 }
 
+// addPhraseMatches adds the best chunks with the phrase of a short question to the keyword candidates.
+func (r *searchRun) addPhraseMatches(words []scoredChunk) []scoredChunk {
+	slices.SortFunc(r.phrased, func(a, b uint32) int {
+		return cmp.Or(cmp.Compare(r.words.score(b), r.words.score(a)), r.view.compareChunks(a, b))
+	})
+	for _, chunk := range r.phrased[:min(len(r.phrased), r.query.Candidates)] {
+		words = r.withCandidate(words, chunk)
+	}
+
+	return words
+}
+
+// promotePhraseMatches moves the chunks with the phrase of a short question above all others.
+func (r *searchRun) promotePhraseMatches() {
+	if len(r.phrased) == 0 {
+		return
+	}
+
+	matches, rival := r.candidatesAmong(r.phrased)
+	for _, c := range matches {
+		c.overtake(rival)
+	}
+}
+
 // allowOnly restricts the search to chunks.
 func (r *searchRun) allowOnly(chunks []uint32) {
 	for i := range r.view.segs {
@@ -327,9 +359,11 @@ func (r *searchRun) chunksWithAll(words [][]string) (found []occurrence) {
 }
 
 func (r *searchRun) containsTerm(text string, term []analysis.Word) bool {
-	for words := analysis.Words(analysis.Excerpts(text, term)); len(words) > 0; words = words[1:] {
-		if r.startsWith(words, term) {
-			return true
+	for _, words := range analysis.Readings(analysis.Excerpts(text, term)) {
+		for i := range words {
+			if r.startsWith(words[i:], term) {
+				return true
+			}
 		}
 	}
 	return false

@@ -32,3 +32,31 @@ func TestAPhraseInAQuestionIsFavouredAndHidesNothing_N7(t *testing.T) {
 		}
 	}
 }
+
+func TestAShortQuestionPutsItsPhraseFirstAndHidesNothing_N7(t *testing.T) {
+	const (
+		exact = "config file not found" + filler + filler + filler
+		near  = "fix startup crashes: fix a missing config file"
+	)
+	v := texts(t, "en", exact, near, "lunch is at noon", "the bus is late")
+
+	for query, want := range map[string][]string{
+		`How do I fix "config file not found"?`:        {exact, near},
+		`fix startup crashes "config file not found"?`: {exact, near},
+		`why "config file not found"`:                  {exact, near},
+		`Warum "config file not found"`:                {exact, near},
+
+		`fix "config file not found"`:  {exact},
+		`"config file not found"?`:     {exact},
+		`fix "config file not found?"`: {exact},
+		`WHO "config file not found"`:  {exact},
+	} {
+		var got []string
+		for _, h := range find(t, v, reading(words(query))).Hits {
+			got = append(got, h.DocumentID)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: found %s", query, strings.Join(got, " | "))
+		}
+	}
+}

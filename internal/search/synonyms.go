@@ -1,6 +1,7 @@
 package search
 
 import (
+	"iter"
 	"slices"
 	"strings"
 
@@ -35,14 +36,26 @@ func NewSynonyms(rules []settings.SynonymRule) *Synonyms {
 	s := &Synonyms{byInitial: make(map[string][]synonymSource), targets: make(map[string][]string)}
 	for _, rule := range rules {
 		for _, text := range rule.From {
-			if words := analysis.Words(text); len(words) > 0 {
-				key := initialOf(words[0].Text)
-				s.byInitial[key] = append(s.byInitial[key], synonymSource{text, words, rule.To})
-				s.addWords(words, rule.To)
-			}
+			s.addSource(text, rule.To)
 		}
 	}
 	return s
+}
+
+// addSource makes a term trigger a rule, however a query capitalizes it.
+func (s *Synonyms) addSource(text string, targets []string) {
+	readings := analysis.Readings(text)
+	if len(readings[0]) == 0 {
+		return
+	}
+
+	for _, words := range readings {
+		key := initialOf(words[0].Text)
+		s.byInitial[key] = append(s.byInitial[key], synonymSource{text, words, targets})
+	}
+
+	// A part of a name triggers nothing by itself, so only whole words are corrected and completed.
+	s.addWords(readings[len(readings)-1], targets)
 }
 
 // initialOf returns the first bytes of a word, which its inflections share.
@@ -55,27 +68,44 @@ func (r *searchRun) synonymsOfQuery() map[string][]alternative {
 		return nil
 	}
 	_, text := analysis.CutQuotes(analysis.Truncate(r.query.Corrections.ForHighlights(r.query.Text)))
-	words := analysis.Words(text)
-	out, seen, count := make(map[string][]alternative), make(map[[2]string]bool), 0
-	for i, word := range words {
-		for _, source := range r.query.Synonyms.byInitial[initialOf(word.Text)] {
-			if !r.startsWith(words[i:], source.words) {
+
+	out := make(map[string][]alternative)
+	seen := make(map[[2]string]bool)
+	for span, source := range r.synonymSourcesIn(text) {
+		for _, target := range source.targets {
+			pair := [2]string{span, target}
+			if target == source.text || seen[pair] || len(seen) == maxSynonymsPerQuery {
 				continue
 			}
-			span := text[word.In.Start:words[i+len(source.words)-1].In.End]
-			for _, target := range source.targets {
-				if pair := [2]string{
-					span,
-					target,
-				}; target != source.text && !seen[pair] &&
-					count < maxSynonymsPerQuery {
-					seen[pair], count = true, count+1
-					r.addSynonym(out, span, target)
-				}
+
+			seen[pair] = true
+			r.addSynonym(out, span, target)
+
+			// Documents may write YouTube as youtube, which has no parts.
+			if len(analysis.Readings(target)) > 1 {
+				r.addSynonym(out, span, strings.ToLower(target))
 			}
 		}
 	}
 	return out
+}
+
+// synonymSourcesIn yields the spans of a text that trigger a rule, each with the term that it matches.
+func (r *searchRun) synonymSourcesIn(text string) iter.Seq2[string, synonymSource] {
+	return func(yield func(string, synonymSource) bool) {
+		for _, words := range analysis.Readings(text) {
+			for i, word := range words {
+				for _, source := range r.query.Synonyms.byInitial[initialOf(word.Text)] {
+					if !r.startsWith(words[i:], source.words) {
+						continue
+					}
+					if !yield(text[word.In.Start:words[i+len(source.words)-1].In.End], source) {
+						return
+					}
+				}
+			}
+		}
+	}
 }
 
 // addSynonym makes target an alternative of each word in a span of the query.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -14,7 +15,7 @@ import (
 )
 
 // A query that consists of a document's title, or of a name that a reference page defines, asks for that place. The
-// index has one term for each title and name, so the rule costs a search one lookup in each segment.
+// index has terms for each title and name, so the rule costs a search at most two lookups in each segment.
 
 const (
 	// maxTitleBytes is the length of the longest title that is indexed. Keyword search finds a longer one anyway.
@@ -23,6 +24,8 @@ const (
 	maxTitleMatches = 32
 	// maxPromotedTitles is how many of them come first. The other hits keep their order below these.
 	maxPromotedTitles = 3
+	// maxHeadingKeywords is how many other words a heading may have for its stop words to tell it from others.
+	maxHeadingKeywords = 2
 )
 
 // The grades of a title's term, which its postings hold as their frequency. Only the best grade found is promoted.
@@ -47,13 +50,43 @@ func titleTerm(title string) string {
 		return ""
 	}
 
+	// Javadoc writes Map#get for Map.get.
+	if class, member, ok := strings.Cut(title, "#"); ok && anchor.IsPath(class) && anchor.IsPath(member) {
+		return hashedTitle(key)
+	}
+
 	for _, sign := range [...]string{"+", "#", "__"} {
 		if strings.Contains(title, sign) {
 			key += sign
 		}
 	}
 
+	return hashedTitle(key)
+}
+
+// verbatimTerm returns a term for a name exactly as it is written, which tells Map from map and -V from -v. It is ""
+// for several words, and for a name that has no capital and is no option.
+func verbatimTerm(name string) string {
+	name = strings.TrimSuffix(strings.TrimSpace(name), "()")
+	isDistinct := strings.HasPrefix(name, "-") || strings.ContainsFunc(name, unicode.IsUpper)
+	if !isDistinct || len(name) > maxTitleBytes || strings.ContainsFunc(name, unicode.IsSpace) {
+		return ""
+	}
+
+	return hashedTitle("=" + name) // no key of titleTerm has this sign
+}
+
+func hashedTitle(key string) string {
 	return string(analysis.MarkTitle) + strconv.FormatUint(xxhash.Sum64String(key), 36)
+}
+
+// pageName returns the part of a title that names the page itself.
+func pageName(title string) string {
+	for _, separator := range titleSeparators {
+		title, _, _ = strings.Cut(title, separator)
+	}
+
+	return title
 }
 
 // addDocumentTitles indexes the title of a document, and the heading that it starts with, at its first chunk.
@@ -63,40 +96,95 @@ func (b *builder) addDocumentTitles(title string, first *pipeline.Chunk) {
 		b.addTitle(first.Headings[0], partialTitle)
 	}
 
-	own := title
-	for _, separator := range titleSeparators {
-		own, _, _ = strings.Cut(own, separator)
-	}
-	if own != title {
+	if own := pageName(title); own != title {
 		b.addTitle(own, partialTitle)
 	}
 }
 
-// addDefinedNames indexes the names that the headings in a chunk define.
-func (b *builder) addDefinedNames(c *pipeline.Chunk) {
-	if !markdown.HasAnchors(c.Layout) {
+// addSectionTitles indexes the names that the headings in a chunk define, and the headings that keywords cannot
+// find. title is that of the document.
+func (b *builder) addSectionTitles(title string, c *pipeline.Chunk) {
+	if !markdown.HasHeadings(c.Layout) {
 		return
 	}
 
 	for _, s := range markdown.Sections(*c) {
-		d, ok := anchor.Defines(strings.TrimSpace(c.Text[s.Start:s.BodyStart]), s.Anchor)
-		if !ok {
-			continue
+		if s.Start >= s.BodyStart || s.BodyStart > len(c.Text) {
+			continue // the section's heading is not in this text
 		}
 
-		b.addTitle(d.Name, partialTitle)
-		b.addTitle(d.Qualified, fullTitle)
+		heading := strings.TrimSpace(c.Text[s.Start:s.BodyStart])
+		d, defines := anchor.Defines(heading, s.Anchor)
 
-		// Readers leave out leading modules: Path.exists for pathlib.Path.exists.
-		for _, rest, more := strings.Cut(d.Qualified, "."); more; _, rest, more = strings.Cut(rest, ".") {
-			b.addTitle(rest, partialTitle)
+		switch options := anchor.Options(heading); {
+		case !defines:
+			b.addStopWordHeading(heading)
+		case len(options) > 0:
+			for _, option := range options {
+				b.addTitleTerm(verbatimTerm(option), fullTitle)
+			}
+		default:
+			b.addDefinition(d, pageName(title))
 		}
 	}
 }
 
-// addTitle adds the term of a title to the current chunk.
+// addDefinition indexes a name that a page defines.
+func (b *builder) addDefinition(d anchor.Definition, page string) {
+	b.addTitle(d.Name, partialTitle)
+	b.addQualifiedName(d.Qualified)
+
+	// Javadoc leaves the class out of a member's anchor, and names the page after it.
+	if d.Qualified == d.Name && anchor.IsPath(page) {
+		b.addQualifiedName(page + "." + d.Name)
+	}
+}
+
+// addQualifiedName indexes a name such as pathlib.Path.exists, also without the leading modules, which readers
+// leave out.
+func (b *builder) addQualifiedName(name string) {
+	b.addTitle(name, fullTitle)
+	for _, rest, more := strings.Cut(name, "."); more; _, rest, more = strings.Cut(rest, ".") {
+		b.addTitle(rest, partialTitle)
+	}
+}
+
+// addStopWordHeading indexes a short heading that depends on a stop word, such as "8.5. The with statement". Keyword
+// search drops stop words, so it cannot tell that from "The for statement".
+func (b *builder) addStopWordHeading(heading string) {
+	if len(heading) > maxTitleBytes || analysis.IsQuestion(heading) {
+		return
+	}
+
+	// The number of a section and its article are optional in a query.
+	words := strings.Fields(suggestionKey(heading))
+	start := slices.IndexFunc(words, func(w string) bool { return strings.ContainsFunc(w, unicode.IsLetter) })
+	if start < 0 {
+		return
+	}
+	core := start
+	if slices.Contains([]string{"the", "a", "an"}, words[start]) {
+		core++
+	}
+
+	keywords := len(slices.DeleteFunc(slices.Clone(words[core:]), analysis.IsStopWord))
+	if keywords == len(words[core:]) || keywords > maxHeadingKeywords {
+		return
+	}
+
+	for _, from := range [...]int{0, start, core} {
+		b.addTitle(strings.Join(words[from:], " "), partialTitle)
+	}
+}
+
+// addTitle adds the terms of a title to the current chunk.
 func (b *builder) addTitle(title string, grade uint32) {
-	term := titleTerm(title)
+	b.addTitleTerm(titleTerm(title), grade)
+	b.addTitleTerm(verbatimTerm(title), grade)
+}
+
+// addTitleTerm adds a term to the current chunk, unless it is "".
+func (b *builder) addTitleTerm(term string, grade uint32) {
 	if term == "" {
 		return
 	}
@@ -110,7 +198,11 @@ func (b *builder) addTitle(title string, grade uint32) {
 
 // addTitleMatches adds the chunks that the whole query is the title of to the keyword candidates.
 func (r *searchRun) addTitleMatches(words []scoredChunk) []scoredChunk {
-	r.titled = r.findTitle(titleTerm(r.query.Text))
+	r.titled = r.findTitle(verbatimTerm(r.query.Text))
+	if len(r.titled) == 0 {
+		r.titled = r.findTitle(titleTerm(r.query.Text))
+	}
+
 	for _, chunk := range r.titled {
 		words = r.withCandidate(words, chunk)
 	}
@@ -162,15 +254,7 @@ func (r *searchRun) promoteTitleMatches() {
 		return
 	}
 
-	var matches []*candidate
-	rival := 0.0
-	for i := range r.found {
-		if c := &r.found[i]; slices.Contains(r.titled, c.chunk) {
-			matches = append(matches, c)
-		} else {
-			rival = max(rival, c.score)
-		}
-	}
+	matches, rival := r.candidatesAmong(r.titled)
 	if len(matches) == 0 {
 		return
 	}

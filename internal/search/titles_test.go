@@ -109,3 +109,54 @@ func TestAHiddenDefinitionDoesNotDisplaceAVisibleOne_K3_INV17(t *testing.T) {
 		t.Errorf("found %v", got)
 	}
 }
+
+// member returns the Javadoc page of a class with one method.
+func member(class, method string) search.SegmentDoc {
+	d := defining(class+"."+method, method, method+"%28K%29")
+	d.Title = class + " (Mills 1.0 API)"
+
+	return d
+}
+
+func TestMembersOptionsAndHeadingsWithStopWordsComeFirst_K3(t *testing.T) {
+	v := indexOf(t, append(mentions("Map HashMap Entry get key v version debug statement"),
+		titled("class", "Stream (Mills 1.0 API)"),
+		member("Optional", "stream"),
+		member("Map", "get"),
+		member("HashMap", "get"),
+		member("Map.Entry", "key"),
+		defining("version", "-V, --version", "cmdoption-V"),
+		defining("verbose", "-v <level>", "cmdoption-1"),
+		defining("debug", "__debug__", "debug__"),
+		defining("with", "8.5. The with statement", "the-with-statement"),
+		defining("for", "## The `for` statement", ""),
+		defining("plain", "The debug statement", ""),
+	)...)
+
+	for query, want := range map[string]string{
+		"Map.get":            "Map.get",
+		"HashMap#get":        "HashMap.get",
+		"hashmap.get()":      "HashMap.get",
+		"Entry.key":          "Map.Entry.key",
+		"Stream":             "class",
+		"stream":             "Optional.stream",
+		"-V":                 "version",
+		"--version":          "version",
+		"-v":                 "verbose",
+		"__debug__":          "debug",
+		"the with statement": "with",
+		"with statement":     "with",
+		"The for statement":  "for",
+
+		"version":             "mention",
+		"the debug statement": "mention",
+	} {
+		if got := firstTen(t, v, query); !strings.HasPrefix(got[0], want) {
+			t.Errorf("%q finds %v, want %s first", query, got, want)
+		}
+	}
+
+	if got := firstTen(t, hiding(v, "class"), "Stream"); got[0] != "Optional.stream/0" {
+		t.Errorf("with the class hidden, found %v", got)
+	}
+}

@@ -21,31 +21,69 @@ type Definition struct {
 //
 //	heading                     anchor              written by
 //	os.path.join(path, *paths)  os.path.join        Sphinx
-//	PYTHONPATH                  envvar-PYTHONPATH   Sphinx, for options and glossaries
+//	PYTHONPATH                  envvar-PYTHONPATH   Sphinx, for variables and glossaries
+//	class dict(**kwarg)         func-dict           Sphinx, for a label
+//	-c <command>                cmdoption-c         Sphinx, for an option
 //	add                         add(int,E)          Javadoc
 //	add                         add-int-E-          Javadoc 8
 func Defines(heading, anchor string) (Definition, bool) {
 	anchor, err := url.PathUnescape(anchor)
-	if err != nil || heading == "" {
+	if err != nil || heading == "" || anchor == "" {
 		return Definition{}, false
+	}
+
+	// The anchor of an option may be a serial number, because -v and -V would have the same.
+	if options := Options(heading); len(options) > 0 {
+		return Definition{Name: options[0]}, true
 	}
 
 	path, _, _ := strings.Cut(anchor, "(")
 	name := path[strings.LastIndexByte(path, '.')+1:]
-	isPath := !strings.ContainsFunc(path, func(r rune) bool { return r != '.' && !isNameRune(r) })
-	if isPath && isName(name) && containsName(heading, name) {
+	if IsPath(path) && isName(name) && containsName(heading, name) {
 		return Definition{Name: name, Qualified: path}, true
+	}
+
+	// Sphinx drops the underscores that an anchor would begin with.
+	signature, _, _ := strings.Cut(strings.TrimPrefix(heading, "class "), "(")
+	if strings.HasPrefix(signature, "_") && IsPath(signature) && strings.TrimLeft(signature, "_") == anchor {
+		return Definition{Name: signature, Qualified: signature}, true
 	}
 
 	if isName(heading) && strings.HasPrefix(anchor, heading+"-") && strings.HasSuffix(anchor, "-") {
 		return Definition{Name: heading, Qualified: heading}, true
 	}
 
-	if _, term, _ := strings.Cut(anchor, "-"); term == strings.ReplaceAll(heading, " ", "-") {
+	_, term, _ := strings.Cut(anchor, "-")
+	if term == strings.ReplaceAll(heading, " ", "-") {
 		return Definition{Name: heading}, true
+	}
+	if term == signature && isName(term) {
+		return Definition{Name: term, Qualified: term}, true
 	}
 
 	return Definition{}, false
+}
+
+// Options returns the command-line options of a heading that starts with one, such as "-o FILE, --output=FILE".
+func Options(heading string) (options []string) {
+	if !strings.HasPrefix(heading, "-") {
+		return nil
+	}
+
+	isSeparator := func(r rune) bool { return r != '-' && !isNameRune(r) }
+	for word := range strings.FieldsFuncSeq(heading, isSeparator) {
+		first, _ := utf8.DecodeRuneInString(strings.TrimLeft(word, "-"))
+		if word[0] == '-' && unicode.IsLetter(first) {
+			options = append(options, word)
+		}
+	}
+
+	return options
+}
+
+// IsPath reports whether a text consists of identifiers and dots, such as Map or os.path.join.
+func IsPath(text string) bool {
+	return text != "" && !strings.ContainsFunc(text, func(r rune) bool { return r != '.' && !isNameRune(r) })
 }
 
 func isNameRune(r rune) bool { return r == '_' || unicode.IsLetter(r) || unicode.IsDigit(r) }

@@ -14,6 +14,12 @@ func TestDefinitionsAreToldFromOrdinaryHeadings_K3(t *testing.T) {
 		{"add", "add%28int%2Cjava.lang.Object%29", "add", "add"},
 		{"add", "add-int-E-", "add", "add"},
 		{"context manager", "term-context-manager", "context manager", ""},
+		{"class dict(**kwarg)", "func-dict", "dict", "dict"},
+		{"class list", "func-list", "list", "list"},
+		{"__debug__", "debug__", "__debug__", "__debug__"},
+		{"__import__(name)", "import__", "__import__", "__import__"},
+		{"-c <command>", "cmdoption-c", "-c", ""},
+		{"--check-hash=MODE", "cmdoption-2", "--check-hash", ""},
 
 		{"Installation", "installation", "", ""},
 		{"working with node.js", "working-with-node.js", "", ""},
@@ -21,6 +27,9 @@ func TestDefinitionsAreToldFromOrdinaryHeadings_K3(t *testing.T) {
 		{"unzip a file", "zip", "", ""},
 		{"usage", "usage-1", "", ""},
 		{"Cards", "", "", ""},
+		{"- Cards -", "cards", "", ""},
+		{"-5 degrees", "5-degrees", "", ""},
+		{"The list", "the-list", "", ""},
 		{"zip", "%zip", "", ""},
 	} {
 		got, ok := anchor.Defines(c.heading, c.anchor)

@@ -28,6 +28,12 @@ func SetAnchors(anchors map[int]string, chunks []pipeline.Chunk) {
 // HasAnchors reports whether [SetAnchors] has added to a layout.
 func HasAnchors(layout string) bool { return strings.Contains(layout, " ") }
 
+// HasHeadings reports whether a layout lists a heading.
+func HasHeadings(layout string) bool {
+	blocks, _, _ := strings.Cut(layout, " ")
+	return strings.ContainsAny(blocks, headingLetters)
+}
+
 // Section is a part of a chunk that ends where the next one starts. Offsets count bytes of the chunk's text.
 type Section struct {
 	Start, BodyStart int // the heading lies between them, if it is in this chunk

@@ -59,7 +59,7 @@ func appendPlainWords(words []Range, field string, offset int) []Range {
 	for word := range strings.FieldsFuncSeq(field, joinsWords) {
 		at := strings.Index(field, word)
 		n := CountLetters(word)
-		if n >= MinTypoLetters-1 && len(word) <= maxTypoBytes && (!HasInnerCapital(word) || isCapitalized(word)) {
+		if n >= MinTypoLetters-1 && len(word) <= maxTypoBytes && (!HasInnerCapital(word) || isWrittenLikeName(word)) {
 			words = append(words, Range{offset + at, offset + at + len(word)})
 		}
 		field, offset = field[at+len(word):], offset+at+len(word)
@@ -73,8 +73,13 @@ func HasInnerCapital(word string) bool {
 	return strings.ContainsFunc(word[first:], unicode.IsUpper)
 }
 
-// isCapitalized reports whether a word starts with a capital and a small letter, as names do.
-func isCapitalized(word string) bool {
+// isWrittenLikeName reports whether a word has a capital and a small letter at its start, or after its first
+// letter: SharePoint, iPhone.
+func isWrittenLikeName(word string) bool {
+	if first, size := utf8.DecodeRuneInString(word); unicode.IsLower(first) {
+		word = word[size:]
+	}
+
 	first, size := utf8.DecodeRuneInString(word)
 	second, _ := utf8.DecodeRuneInString(word[size:])
 	return unicode.IsUpper(first) && unicode.IsLower(second)

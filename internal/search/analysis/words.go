@@ -2,6 +2,7 @@ package analysis
 
 import (
 	"strings"
+	"unicode"
 	"unicode/utf8"
 )
 
@@ -21,6 +22,38 @@ func Words(text string) []Word {
 		words[i] = Word{p.Text[w.at:w.end], prefix, suffix, Range{w.In.Start - len(prefix), w.In.End + len(suffix)}}
 	}
 	return words
+}
+
+// Readings returns the [Words] of a text. If capitals divide some of them, as in YouTube, a second reading
+// has those undivided. Texts that differ only in case have the same last reading.
+func Readings(text string) [][]Word {
+	words := Words(text)
+
+	whole := make([]Word, 0, len(words))
+	for i, w := range words {
+		if i == 0 || !isDividedByCase(text, words[i-1], w) {
+			whole = append(whole, w)
+			continue
+		}
+
+		last := &whole[len(whole)-1]
+		last.Text += w.Text
+		last.Suffix = w.Suffix
+		last.In.End = w.In.End
+	}
+
+	if len(whole) == len(words) {
+		return [][]Word{words}
+	}
+	return [][]Word{words, whole}
+}
+
+// isDividedByCase reports whether only a capital separates two consecutive words of a text.
+func isDividedByCase(text string, first, second Word) bool {
+	before, _ := utf8.DecodeLastRuneInString(text[:first.In.End])
+	after, _ := utf8.DecodeRuneInString(text[second.In.Start:])
+
+	return first.In.End == second.In.Start && isWord(before) && unicode.IsUpper(after)
 }
 
 // symbolsBefore returns the symbol at the end of text, unless it continues a word or an ellipsis.
