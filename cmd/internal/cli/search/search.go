@@ -24,7 +24,8 @@ func NewCmd(a *cmdutil.App) *cobra.Command {
 		Short: "Run a hybrid, semantic or keyword search",
 		Long: `Returns the passages that best match a query. Hybrid search combines keyword search (BM25) with
 semantic (vector) search. Options that you omit come from the knowledge base's settings. Put a
-phrase in double quotes to require an exact match.
+phrase in double quotes to match it exactly: a short query returns only passages that have it, and
+a question ranks them higher. Vector mode ignores the quotes.
 
 KB may list up to 16 knowledge bases, separated by commas, each with an optional weight:
 handbook,tickets:0.5. They are searched as one.
