@@ -62,10 +62,14 @@ func (run *batchRun) drop() {
 // accepts reports whether a document may join a batch. One that was running during a crash may not, so that the next
 // crash is attributed to few documents. Nor may an archive, whose outcome changes its members.
 func (b *batcher) accepts(d *kb.Document, n kb.PendingStage) bool {
+	if d.PendingStage() != n { // also if d is nil
+		return false
+	}
+
 	isStoredAndSmall := d.Source.Blob != "" && !d.Refetch && isSmall(d)
 	hasOwnOptions := d.Chunking != nil || d.Trace != nil
 	hadTrouble := d.Running || d.Crashes != 0 || d.Error != nil
-	if d.PendingStage() != n || !isStoredAndSmall || hasOwnOptions || hadTrouble {
+	if !isStoredAndSmall || hasOwnOptions || hadTrouble {
 		return false
 	}
 
