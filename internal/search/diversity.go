@@ -1,6 +1,7 @@
 package search
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sort"
@@ -16,6 +17,10 @@ const (
 	defaultSimilarity  = 0.5 // for chunks without vectors in a common space
 	samePageSimilarity = 0.3 // in a long document that the query names, so that one page does not fill the hits
 )
+
+// assumedUnrelatedCosine stands in for the scale of a local model in a keyword search, which must work without
+// the model. It is on the high side, so that in doubt a chunk keeps its rank.
+const assumedUnrelatedCosine = 0.8
 
 // minDiverseDocuments is how many documents the candidates must span for a diverse result.
 const minDiverseDocuments = 20
@@ -94,7 +99,8 @@ func (r *Result) vectorSimilarity(a, b uint32) float64 {
 	for i := range s.seg.vectors {
 		if cosine, ok := s.seg.vectors[i].cosineBetween(a-s.base, b-s.base); ok {
 			if s.seg.vectors[i].space == pipeline.SpaceLocal {
-				cosine = (cosine - r.scale.Unrelated) / (1 - r.scale.Unrelated)
+				unrelated := cmp.Or(r.scale.Unrelated, assumedUnrelatedCosine)
+				cosine = (cosine - unrelated) / (1 - unrelated)
 			}
 			return max(0, min(1, (cosine-dissimilarCosine)/(duplicateCosine-dissimilarCosine)))
 		}

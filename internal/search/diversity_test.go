@@ -88,3 +88,18 @@ func TestPassagesOnTheSameSubjectAreNoDuplicates_N7(t *testing.T) {
 		t.Errorf("got %v", got)
 	}
 }
+
+func TestAKeywordSearchAllowsForTheHighCosinesOfALocalModel_N7(t *testing.T) {
+	for second, want := range map[[2]float32]string{{.95, .312}: "long/1", {1, 0}: "short/0"} {
+		d := doc("long", 1, "the wheat", "the wheat")
+		for _, vector := range [][]float32{{1, 0}, second[:]} {
+			embedding := pipeline.Embedding{Space: pipeline.SpaceLocal, Vectors: [][]float32{vector}}
+			d.Embeddings = append(d.Embeddings, embedding)
+		}
+		v := indexOf(t, d, doc("short", 1, "the wheat too"))
+
+		if got := ids(find(t, v, topTen("wheat")).Hits); got[1] != want {
+			t.Errorf("with a second vector of %v found %v, want %s second", second, got, want)
+		}
+	}
+}
