@@ -25,6 +25,8 @@ func flagValues() map[string][]string {
 	return map[string][]string{
 		"color":        {"auto", "always", "never"},
 		"compression":  {"zstd", "none"},
+		"date-order":   {"dmy", "mdy", "ymd"},
+		"json-layout":  {"columns", "keys", "record"},
 		"keep-from":    {"creation", "last-version"},
 		"log-format":   {"text", "json"},
 		"log-level":    {"debug", "info", "warn", "error"},
