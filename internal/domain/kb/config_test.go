@@ -85,7 +85,7 @@ func TestAMaskPathChangesItsFieldsAndClearsWhatIsUnset_C7(t *testing.T) {
 	for path := range leaves(&have) {
 		paths = append(paths, path)
 	}
-	if len(paths) != 5+23 {
+	if len(paths) != 5+24 {
 		t.Fatalf("%d paths: a field has no test", len(paths))
 	}
 	for _, path := range paths {
