@@ -37,7 +37,8 @@ func TestO1_RestoredTenantHasTheAccessOfTheBackup(t *testing.T) {
 		t.Fatal(err)
 	}
 	apply(to, events...)
-	if !reflect.DeepEqual(to.groups, from.groups) || !reflect.DeepEqual(to.bindings, from.bindings) || to.Tier() != settings.TierEnterprise ||
+	if !reflect.DeepEqual(to.groups, from.groups) || !reflect.DeepEqual(to.bindings, from.bindings) ||
+		to.Tier() != settings.TierEnterprise ||
 		len(to.keys) != 1 ||
 		to.keys[0].ID != "valid" ||
 		to.webhooks[0].Disabled == "" ||

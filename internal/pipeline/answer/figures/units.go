@@ -97,6 +97,8 @@ var scales = byWord(map[string]float64{
 })
 
 // periodWords state one unit of time without a number.
+//
+//nolint:misspell // the words are of many languages
 var periodWords = byWord(map[string]string{
 	"annual annually yearly jährlich annuel anual annuale jaarlijks 每年 毎年": "year",
 	"monthly monatlich mensuel mensual mensal mensile maandelijks 每月 毎月":   "month",

@@ -57,7 +57,7 @@ var vocabularies = []vocabulary{
 	{
 		language: french,
 		small:    "zéro un,une deux trois quatre cinq six sept huit neuf dix onze douze treize quatorze quinze seize",
-		tens:     "vingt,vingts trente quarante cinquante soixante septante huitante nonante",
+		tens:     "vingt,vingts trente quarante cinquante soixante septante huitante nonante", //nolint:misspell // French
 		hundreds: "cent,cents",
 		thousand: "mille",
 	},

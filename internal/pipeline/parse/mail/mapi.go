@@ -242,12 +242,7 @@ func parseMAPI(j *core.Job, m *mapiMessage, mediaType string) (*pipeline.Parsed,
 		}
 	}
 	head := m.head()
-	if m.props[pidTagSubject].kind == mapiString && m.props.number(pidTagMessageCodepage) == 0 &&
-		mediaType == core.TypeMSG &&
-		!utf8.Valid(
-			m.props[pidTagSubject].data,
-		) &&
-		m.charset != cmp.Or(mapiCharset(codePageOfLocale(m.props.number(pidTagMessageLocaleID))), core.CharsetWindows1252) {
+	if mediaType == core.TypeMSG && m.isSubjectCharsetGuessed() {
 		w.warn("the email declares no charset for its subject, which was read as %s",
 			m.decode(m.props[pidTagSubject]).Charset)
 	}
@@ -363,4 +358,16 @@ func (w *mailWriter) mapiSigned(c *mailContent, a mapiAttachment) error {
 	}
 	c.files, c.pictures = append(c.files, inner.files...), append(c.pictures, inner.pictures...)
 	return err
+}
+
+// isSubjectCharsetGuessed reports whether an 8-bit subject was read in a charset that neither the message nor its
+// locale names.
+func (m *mapiMessage) isSubjectCharsetGuessed() bool {
+	subject := m.props[pidTagSubject]
+	if subject.kind != mapiString || m.props.number(pidTagMessageCodepage) != 0 || utf8.Valid(subject.data) {
+		return false
+	}
+
+	ofLocale := mapiCharset(codePageOfLocale(m.props.number(pidTagMessageLocaleID)))
+	return m.charset != cmp.Or(ofLocale, core.CharsetWindows1252)
 }
