@@ -98,9 +98,7 @@ func checkInterruption(t *testing.T, c *client, decision string) {
 	t.Helper()
 	switch decision {
 	case "cancel":
-		if d, err := c.get(
-			"doc",
-		); err != nil || d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_CANCELLED ||
+		if d, err := c.get("doc"); err != nil || d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_CANCELLED ||
 			d.GetSearchableVersion() != 0 {
 			t.Errorf("after the cancellation: %v, %v", d, err)
 		}

@@ -20,9 +20,7 @@ func TestNoOutageIsLongEnoughToFailADocument_E3(t *testing.T) {
 		env.faults.on("Passages", func(op, func() error) error { return retryable("EMBEDDER_NOT_FOUND") })
 		c.mustAdd("doc", page("alpha", 3))
 		time.Sleep(20 * time.Hour)
-		if d, err := c.get(
-			"doc",
-		); err != nil || d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_QUEUED ||
+		if d, err := c.get("doc"); err != nil || d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_QUEUED ||
 			!d.GetKeywordSearchable() {
 			t.Fatalf("after 20 hours: %v, %v", d, err)
 		}

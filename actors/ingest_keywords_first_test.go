@@ -168,9 +168,7 @@ func TestDocumentReportsWaitingWithinItsKnowledgeBase_B4(t *testing.T) {
 		<-h.entered
 		<-second.entered
 		synctest.Wait()
-		if d, err := c.get(
-			"doc2",
-		); err != nil || d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_QUEUED ||
+		if d, err := c.get("doc2"); err != nil || d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_QUEUED ||
 			d.GetWaitReason() != apierror.ReasonConcurrencyLimit {
 			t.Errorf("waits as %v, %v", d, err)
 		}

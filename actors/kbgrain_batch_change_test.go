@@ -60,9 +60,7 @@ func TestJ1_DocumentListCountsAndSkips(t *testing.T) {
 			}
 		}
 		r.Count, r.States = true, []granaryv1.DocumentState{granaryv1.DocumentState_DOCUMENT_STATE_FAILED}
-		if got, err := c.list(
-			r,
-		); err != nil || len(got.GetDocuments()) > 0 ||
+		if got, err := c.list(r); err != nil || len(got.GetDocuments()) > 0 ||
 			!maps.Equal(got.GetStateCounts(), map[string]int64{"READY": 3}) {
 			t.Errorf("counted %v, %v", got, err)
 		}
@@ -148,9 +146,7 @@ func TestJ1_BatchMetadataEditIsPagedAndKeepsOtherKeys(t *testing.T) {
 			t.Fatalf("the first page: %v, %v", first, err)
 		}
 		c.mustChangeMany(large, 40-first.GetChangedCount(), 0)
-		if got := c.ready(
-			"d39",
-		).GetTypedMetadata(); got["kept"].GetNumber() != 5 || got["old"] != nil ||
+		if got := c.ready("d39").GetTypedMetadata(); got["kept"].GetNumber() != 5 || got["old"] != nil ||
 			len(got["k0"].GetText()) != 1024 {
 			t.Errorf("kept %v, old %v, k0 %v", got["kept"], got["old"], got["k0"])
 		}

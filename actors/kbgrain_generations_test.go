@@ -286,12 +286,8 @@ func TestRebuildRechunksAllDocuments_N1(t *testing.T) {
 		if err := c.promote(); err != nil {
 			t.Fatal(err)
 		}
-		if good, bad := c.ready(
-			"good",
-		), c.ready(
-			"bad",
-		); good.GetChunkCount() != 1 || bad.GetChunkCount() != 4 || good.GetVersion() != 1 ||
-			good.GetRevision() != before.GetRevision() {
+		if good, bad := c.ready("good"), c.ready("bad"); good.GetChunkCount() != 1 || bad.GetChunkCount() != 4 ||
+			good.GetVersion() != 1 || good.GetRevision() != before.GetRevision() {
 			t.Errorf("after it: %v and %v", good, bad)
 		}
 		for word, id := range map[string]string{"alpha": "good@1", "beta": "bad@1"} {

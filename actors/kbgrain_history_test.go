@@ -193,11 +193,7 @@ func TestPreviousVersionsCountUntilTheyAreCollected_N3(t *testing.T) {
 				)
 				notes.do(err)
 				blobs, err := notes.store().ClaimedBlobs(t.Context(), identity("notes"), "", 10)
-				if rows, vectors := env.countChunkRows(
-					uid,
-				), len(
-					known,
-				); err != nil || rows != n || vectors != n ||
+				if rows, vectors := env.countChunkRows(uid), len(known); err != nil || rows != n || vectors != n ||
 					len(blobs) != n {
 					t.Errorf("%s: %d chunks, %d vectors, %d sources, want %d: %v",
 						name, rows, vectors, len(blobs), n, err)
@@ -236,12 +232,8 @@ func TestWithoutKeptVersionsHistoryEndsAtTheLastReplacement_N3(t *testing.T) {
 		}
 		last := c.version("a", "harvest three")
 		for revision, reason := range map[int64]string{last - 1: apierror.ReasonRevisionNotKept, last + 1: apierror.ReasonRevisionNotReached} {
-			if _, err := c.searchFor(
-				&granaryv1.SearchRequest{Query: "harvest", AsOfRevision: revision},
-			); !apierror.Is(
-				err,
-				reason,
-			) {
+			_, err := c.searchFor(&granaryv1.SearchRequest{Query: "harvest", AsOfRevision: revision})
+			if !apierror.Is(err, reason) {
 				t.Errorf("as of %d of %d: %v", revision, last, err)
 			}
 		}

@@ -27,9 +27,7 @@ func TestL1_PreviousVersionStaysReadableForAWhile(t *testing.T) {
 		}
 		want := func(asked, version int64, word string) {
 			t.Helper()
-			if got := text(
-				asked,
-			); got.GetVersion() != version || !strings.Contains(got.GetText(), word) ||
+			if got := text(asked); got.GetVersion() != version || !strings.Contains(got.GetText(), word) ||
 				got.GetTotalBytes() == 0 {
 				t.Errorf("version %d is answered with %v, want version %d with %q", asked, got, version, word)
 			}

@@ -152,9 +152,8 @@ func TestEmbedderOutageFallsBackToKeywords_E3(t *testing.T) {
 		c.mustAdd("doc", page("alpha", 3))
 		d := c.waitFor("doc", func(d *granaryv1.Document) bool { return d.GetError() != nil })
 		if d.GetError().GetReason() != "EMBEDDER_UNAVAILABLE" || !d.GetError().GetRetryable() ||
-			!d.GetError().GetRetryTime().AsTime().After(
-				time.Now(),
-			) || !d.GetKeywordSearchable() || d.GetSearchableVersion() != 1 {
+			!d.GetError().GetRetryTime().AsTime().After(time.Now()) || !d.GetKeywordSearchable() ||
+			d.GetSearchableVersion() != 1 {
 			t.Errorf("while the embedder is down: %v", d)
 		}
 		r, err := c.search("alpha")
@@ -172,9 +171,7 @@ func TestEmbedderOutageFallsBackToKeywords_E3(t *testing.T) {
 		if d := c.ready("doc"); d.GetKeywordSearchable() || d.GetError() != nil {
 			t.Errorf("when it is back: %v", d)
 		}
-		if r, err := c.search(
-			"alpha",
-		); err != nil || r.GetFallbackUsed() != "" ||
+		if r, err := c.search("alpha"); err != nil || r.GetFallbackUsed() != "" ||
 			!r.GetHits()[0].GetParts().GetHasVector() {
 			t.Errorf("search when it is back: %v, %v", r, err)
 		}

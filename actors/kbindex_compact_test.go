@@ -26,11 +26,7 @@ func TestACompactSnapshotIsLoadedWithoutReadingChunks_O3(t *testing.T) {
 				env.restart()
 				notes.wantNearest("harvest of apples")
 				notes.wantNearest("harvest of beans")
-				if reads, lists := env.faults.count(
-					"Chunks",
-				), env.faults.count(
-					"ListVectors",
-				); reads != 0 ||
+				if reads, lists := env.faults.count("Chunks"), env.faults.count("ListVectors"); reads != 0 ||
 					lists != c.lists {
 					t.Errorf("%d reads of chunks and %d of vectors", reads, lists)
 				}

@@ -68,19 +68,15 @@ func TestRerankerOrdersHitsUnlessUnavailable_E4(t *testing.T) {
 		}
 		m := searchCall("alpha paragraph", 0)
 		m.GetSearch().Retrieval.Rerank = ptr(false)
-		if r, err := c.call(
-			m,
-		); err != nil || r.GetSearch().GetHits()[0].GetScore() == 0.9 ||
+		if r, err := c.call(m); err != nil || r.GetSearch().GetHits()[0].GetScore() == 0.9 ||
 			r.GetSearch().GetFallbackUsed() != "" {
 			t.Errorf("without it: %v, %v", r, err)
 		}
 		if asked := j.asked; search().GetHits()[0].GetScore() != 0.9 || j.asked != asked {
 			t.Error("the same search asked again")
 		}
-		if use := env.grains.Rerankings(
-			10,
-		); len(use) != 1 || use[0].KnowledgeBase != "notes" || use[0].Searches != 1 ||
-			use[0].Changed != 1 {
+		if use := env.grains.Rerankings(10); len(use) != 1 || use[0].KnowledgeBase != "notes" ||
+			use[0].Searches != 1 || use[0].Changed != 1 {
 			t.Errorf("what it brought: %+v", use)
 		}
 	})

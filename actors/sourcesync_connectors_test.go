@@ -157,14 +157,8 @@ func (c *client) wantMirror(when string) {
 			f.path, f.path, sha256.Sum256([]byte(f.text)), f.readers)
 		for queue := slices.Clone(f.readers); len(queue) > 0; queue = queue[1:] {
 			if group, ok := strings.CutPrefix(queue[0], "group:"); ok {
-				if queue = append(
-					queue,
-					d.groups[group]...); c.env.members(
-					group,
-				) != strings.Join(
-					d.groups[group],
-					" ",
-				) {
+				queue = append(queue, d.groups[group]...)
+				if c.env.members(group) != strings.Join(d.groups[group], " ") {
 					c.t.Fatalf("%s: group %s has %q, want %q", when, group, c.env.members(group), d.groups[group])
 				}
 			}
@@ -269,9 +263,7 @@ func TestTheNextCompleteRunMirrorsTheSourceAfterAnyFaults_K6(t *testing.T) {
 func TestConnectorSecretsAreCheckedRotatedAndNeverReturned_K6(t *testing.T) {
 	withEnv(t, envOptions{}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")
-		if err := c.connect(
-			"wrong",
-		); !apierror.Is(err, string(connector.WrongCredentials)) ||
+		if err := c.connect("wrong"); !apierror.Is(err, string(connector.WrongCredentials)) ||
 			env.countEvents("notes", "site.set") != 0 {
 			t.Fatalf("wrong credentials: %v", err)
 		}
@@ -304,10 +296,7 @@ func TestConnectorSecretsAreCheckedRotatedAndNeverReturned_K6(t *testing.T) {
 			t.Errorf("after the rotation: %v", run)
 		}
 		events, err := c.read(0, 0)
-		if shown := fmt.Sprint(
-			c.connector(),
-			events,
-		); err != nil || strings.Contains(shown, "hunter") ||
+		if shown := fmt.Sprint(c.connector(), events); err != nil || strings.Contains(shown, "hunter") ||
 			!slices.Equal(c.connector().GetSecretKeys(), []string{"password"}) {
 			t.Errorf("shown: %s, %v", shown, err)
 		}
@@ -332,10 +321,7 @@ func TestARunWritesOnlyChangesAndGuardsDeletionsAndPermissions_K6(t *testing.T) 
 		}
 		c.run(false, false)
 		before := len(env.events("notes"))
-		if run := c.run(
-			false,
-			false,
-		); run.GetUnchangedCount() != 5 || d.fetched != 5 ||
+		if run := c.run(false, false); run.GetUnchangedCount() != 5 || d.fetched != 5 ||
 			len(env.events("notes")) != before+2 {
 			t.Errorf(
 				"a run without changes: %v, %d fetches, %d events",
@@ -347,10 +333,7 @@ func TestARunWritesOnlyChangesAndGuardsDeletionsAndPermissions_K6(t *testing.T) 
 
 		d.put("0", driveFile{"docs/0.txt", "new text", []string{"user:bob"}})
 		d.failWith(failingAt("fetch", errOutage))
-		if run := c.run(
-			false,
-			true,
-		); run.GetFailedCount() != 1 || run.GetAccessChangedCount() != 1 ||
+		if run := c.run(false, true); run.GetFailedCount() != 1 || run.GetAccessChangedCount() != 1 ||
 			!strings.HasSuffix(c.mirrored()["0"], "[group:ops][user:bob]") {
 			t.Errorf("a revocation must not wait for the fetch, and a grant must: %v, %v", run, c.mirrored())
 		}
@@ -374,10 +357,7 @@ func TestARunWritesOnlyChangesAndGuardsDeletionsAndPermissions_K6(t *testing.T) 
 			d.remove(id)
 		}
 		for range 2 { // the cursor must not pass the withheld deletions
-			if run := c.run(
-				false,
-				true,
-			); run.GetError().GetReason() != kb.ReasonMassDeletion ||
+			if run := c.run(false, true); run.GetError().GetReason() != kb.ReasonMassDeletion ||
 				len(c.mirrored()) != 5 {
 				t.Errorf("without force: %v", run)
 			}

@@ -115,10 +115,7 @@ func TestAPIKeyLifecycleSurvivesRestarts_B1(t *testing.T) {
 			}
 		}
 		time.Sleep(time.Hour)
-		if a := env.accessOf(
-			"",
-			"k1",
-		); a.GetKey().GetExpireTime().AsTime().After(time.Now()) ||
+		if a := env.accessOf("", "k1"); a.GetKey().GetExpireTime().AsTime().After(time.Now()) ||
 			a.GetKey().GetExpireTime() == nil {
 			t.Errorf("the end of k1 is not told: %v", a) // gateways reject calls that start later
 		}

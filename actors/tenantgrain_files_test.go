@@ -90,10 +90,8 @@ func TestL1_FileIsStoredOnceAndDeletedWithItsDocuments(t *testing.T) {
 		f, size := env.addFile("alpha.txt", text), int64(len(text))
 		a, b := env.createKB("a"), env.createKB("b")
 		for _, c := range []*client{a, b} {
-			if r, err := c.attach(
-				f.ID,
-			); err != nil || r.GetDuplicate() || r.GetDocument().GetDisplayName() != "alpha.txt" ||
-				r.GetDocument().GetFile() != "files/"+f.ID {
+			if r, err := c.attach(f.ID); err != nil || r.GetDuplicate() ||
+				r.GetDocument().GetDisplayName() != "alpha.txt" || r.GetDocument().GetFile() != "files/"+f.ID {
 				t.Fatalf("%v, %v", r, err)
 			}
 			c.ready(f.ID)

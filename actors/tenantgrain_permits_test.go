@@ -105,9 +105,7 @@ func TestTenantNeverProcessesMoreThanItsLimit_B4_A5(t *testing.T) {
 		waits := 0
 		for i := range 10 {
 			for _, c := range clients {
-				if d, err := c.get(
-					fmt.Sprint("doc", i),
-				); err == nil &&
+				if d, err := c.get(fmt.Sprint("doc", i)); err == nil &&
 					d.GetWaitReason() == apierror.ReasonConcurrencyLimit {
 					waits++
 				}

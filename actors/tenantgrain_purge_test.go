@@ -166,10 +166,7 @@ func TestDeletedTenantIsPurgedOnSchedule_I3(t *testing.T) {
 				t.Fatal(err)
 			}
 			time.Sleep(30 * time.Minute) // passivated meanwhile
-			if a := env.accessOf(
-				"bob",
-				"",
-			); a.GetState() != granaryv1.TenantState_TENANT_STATE_DELETED ||
+			if a := env.accessOf("bob", ""); a.GetState() != granaryv1.TenantState_TENANT_STATE_DELETED ||
 				len(a.GetGrants()) != 1 {
 				t.Fatalf("before its time: %v", a)
 			}

@@ -268,9 +268,7 @@ func TestWebhooksReceiveEvents_C1(t *testing.T) {
 				t.Errorf("told of a document: %+v", h)
 			}
 		}
-		if d := env.deliveries(
-			"notes",
-		); len(d) != 1 || d[0].GetEventType() != tenancy.EventKBDeleted ||
+		if d := env.deliveries("notes"); len(d) != 1 || d[0].GetEventType() != tenancy.EventKBDeleted ||
 			d[0].GetStatusCode() != 200 {
 			t.Errorf("deliveries after the knowledge base is gone: %v", d)
 		}
@@ -304,9 +302,8 @@ func TestRecoveredEndpointGetsAllEventsInOrder(t *testing.T) {
 		if h := env.getWebhook("away"); h.GetFailingSince() == nil || h.GetDisabled() {
 			t.Errorf("%v", h)
 		}
-		if d := env.deliveries(
-			"away",
-		); len(d) != 3 || d[0].GetState() != granaryv1.WebhookDeliveryState_WEBHOOK_DELIVERY_STATE_RETRYING ||
+		if d := env.deliveries("away"); len(d) != 3 ||
+			d[0].GetState() != granaryv1.WebhookDeliveryState_WEBHOOK_DELIVERY_STATE_RETRYING ||
 			d[0].GetErrorReason() != "TIMEOUT" {
 			t.Errorf("deliveries: %v", d)
 		}
@@ -406,9 +403,7 @@ func TestDeadEndpointsAreDisabled(t *testing.T) {
 			c.settle(id)
 		}
 		waitBriefly()
-		if h := env.getWebhook(
-			"gone",
-		); h.GetDisabledReason() != tenancy.WebhookGone ||
+		if h := env.getWebhook("gone"); h.GetDisabledReason() != tenancy.WebhookGone ||
 			len(env.receiver.received(hooks+"gone")) != 1 {
 			t.Errorf("%v after %q", h, env.receiver.received(hooks+"gone"))
 		}
@@ -421,13 +416,8 @@ func TestDeadEndpointsAreDisabled(t *testing.T) {
 		if h.GetDisabledReason() != tenancy.WebhookFailing || h.GetFailingSince() == nil {
 			t.Errorf("after six days: %v", h)
 		}
-		if h, d := env.getWebhook(
-			"sole",
-		), env.deliveries(
-			"sole",
-		); h.GetDisabled() || h.GetFailingSince() != nil ||
-			len(d) != 1 ||
-			d[0].GetState() != granaryv1.WebhookDeliveryState_WEBHOOK_DELIVERY_STATE_FAILED {
+		if h, d := env.getWebhook("sole"), env.deliveries("sole"); h.GetDisabled() || h.GetFailingSince() != nil ||
+			len(d) != 1 || d[0].GetState() != granaryv1.WebhookDeliveryState_WEBHOOK_DELIVERY_STATE_FAILED {
 			t.Errorf("a single event that was refused: %v, %v", h, d)
 		}
 		env.receiver.clear()

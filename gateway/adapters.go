@@ -55,10 +55,8 @@ func (g *Gateway) withCitationTokens(adapter inprocess.Adapter) inprocess.Adapte
 		routes := adapter.Routes(api)
 		for pattern, next := range routes {
 			routes[pattern] = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				if token, _ := caller.BearerToken(
-					r.Header.Get("Authorization"),
-				); strings.HasPrefix(token, scopedtoken.Prefix) ||
-					caller.IsPublicKey(token) {
+				token, _ := caller.BearerToken(r.Header.Get("Authorization"))
+				if strings.HasPrefix(token, scopedtoken.Prefix) || caller.IsPublicKey(token) {
 					r = r.WithContext(inprocess.WithCitationTokens(r.Context(), func(document string) string {
 						return g.auth.CitationToken(token, document)
 					}))

@@ -298,11 +298,8 @@ func TestI1_CallThatCannotBeRecordedFails(t *testing.T) {
 	const deleteKB = "/granary.v1.KnowledgeBaseService/DeleteKnowledgeBase"
 	want := func(what, out, outcome string) {
 		t.Helper()
-		if code, reason, got := failure(
-			t,
-			out,
-		); code != "unavailable" || reason != apierror.ReasonAuditUnavailable || got != outcome ||
-			strings.Contains(out, "uid-") {
+		if code, reason, got := failure(t, out); code != "unavailable" || reason != apierror.ReasonAuditUnavailable ||
+			got != outcome || strings.Contains(out, "uid-") {
 			t.Errorf("%s: %s %s %q: %s", what, code, reason, got, out)
 		}
 	}

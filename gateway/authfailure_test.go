@@ -93,10 +93,7 @@ func TestTheAccessLogNamesWhyAuthenticationFailed_B1(t *testing.T) {
 		answers[answerOf(env.do(http.MethodPost, getHandbook, nameHandbook, headers...))] = true
 		text := log.String()[before:]
 		var line map[string]any
-		if err := json.Unmarshal(
-			[]byte(text),
-			&line,
-		); err != nil || line["msg"] != "call" ||
+		if err := json.Unmarshal([]byte(text), &line); err != nil || line["msg"] != "call" ||
 			line["auth_failure"] != want {
 			t.Errorf("want one line with auth_failure %s, got %s", want, text)
 		}

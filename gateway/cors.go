@@ -31,9 +31,7 @@ func (g *Gateway) cors(next http.Handler) http.Handler {
 		}
 		preflight := r.Method == http.MethodOptions && r.Header.Get("Access-Control-Request-Method") != ""
 		allowed, announced := g.originAllowed(origin), r.URL.Query().Has(publicParameter)
-		if token, _ := caller.BearerToken(
-			r.Header.Get("Authorization"),
-		); caller.IsPublicKey(token) ||
+		if token, _ := caller.BearerToken(r.Header.Get("Authorization")); caller.IsPublicKey(token) ||
 			preflight && announced {
 			allowed = true // the key's own origins decide
 		}

@@ -67,9 +67,7 @@ func TestFullDiskRejectsOnlyAdditions(t *testing.T) {
 			t.Errorf("%s: %s %s", procedure, res.Status, answer)
 		}
 	}
-	if code, answer := ready(
-		"",
-	); code != http.StatusOK || answer["status"] != "ready" ||
+	if code, answer := ready(""); code != http.StatusOK || answer["status"] != "ready" ||
 		!strings.HasPrefix(answer["writing"], "STORE_FULL: ") {
 		t.Errorf("%d %v", code, answer)
 	}

@@ -271,9 +271,7 @@ func TestEveryDocumentMethodAsksItsKnowledgeBase(t *testing.T) {
 		if compact := strings.ReplaceAll(body, " ", ""); res.StatusCode != 200 || compact != c.want {
 			t.Errorf("%s: %d %s", method, res.StatusCode, body)
 		}
-		if a := env.grains.last(
-			t,
-		); a.kind != "kb" || a.tenant != "acme" || a.id != "handbook" ||
+		if a := env.grains.last(t); a.kind != "kb" || a.tenant != "acme" || a.id != "handbook" ||
 			a.kb().GetOperation() == nil {
 			t.Errorf("%s asked %v", method, a)
 		}

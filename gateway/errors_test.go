@@ -110,10 +110,7 @@ func TestEveryCodeOfTheDomainHasItsCodeOnTheWire(t *testing.T) {
 	} {
 		env.grains.fail(fmt.Errorf("delivery: %w", apierror.Errorf(code, "SOME_REASON", "said so")))
 		err := env.get(t.Context())
-		if d := detailsOf(
-			t,
-			err,
-		); connect.CodeOf(err) != want || d.info.GetReason() != "SOME_REASON" ||
+		if d := detailsOf(t, err); connect.CodeOf(err) != want || d.info.GetReason() != "SOME_REASON" ||
 			d.quota != nil {
 			t.Errorf("%d: %v %v", code, err, d)
 		}
@@ -174,9 +171,7 @@ func TestAClientsDeadlineIsCapped_E2(t *testing.T) {
 	env := start(t)
 	env.grains.answer(knowledgeBaseReply("handbook", 1))
 	env.post(env.token("viewer"), getKB, `{"name":"handbook"}`, "Connect-Timeout-Ms", "3600000")
-	if left := env.grains.last(
-		t,
-	).kb().GetHeader().GetRemaining().AsDuration(); left > time.Minute ||
+	if left := env.grains.last(t).kb().GetHeader().GetRemaining().AsDuration(); left > time.Minute ||
 		left < 50*time.Second {
 		t.Errorf("remaining %v of an hour asked, want the cap of a minute", left)
 	}

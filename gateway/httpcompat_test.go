@@ -34,10 +34,7 @@ type errorBody struct {
 func wantErrorBody(t *testing.T, body, reason string, words ...string) {
 	t.Helper()
 	var e errorBody
-	if err := json.Unmarshal(
-		[]byte(body),
-		&e,
-	); err != nil || len(e.Details) == 0 ||
+	if err := json.Unmarshal([]byte(body), &e); err != nil || len(e.Details) == 0 ||
 		e.Details[0].Debug.Reason != reason {
 		t.Errorf("%q is no error with the reason %s: %v", body, reason, err)
 	}
@@ -248,10 +245,7 @@ func TestFormsAddFiles_J2_C3(t *testing.T) {
 	var answer struct {
 		Results []struct{ Document struct{ Name string } }
 	}
-	if err := json.Unmarshal(
-		[]byte(body),
-		&answer,
-	); err != nil || res.StatusCode != 200 || len(answer.Results) != 3 ||
+	if err := json.Unmarshal([]byte(body), &answer); err != nil || res.StatusCode != 200 || len(answer.Results) != 3 ||
 		answer.Results[2].Document.Name == "" {
 		t.Fatalf("%d %s", res.StatusCode, body)
 	}
@@ -400,9 +394,7 @@ func TestTheReferenceIsPublic_J2(t *testing.T) {
 	}
 	defer res.Body.Close()
 	var page bytes.Buffer
-	if _, err := page.ReadFrom(
-		res.Body,
-	); err != nil || strings.Contains(page.String(), "a;b") ||
+	if _, err := page.ReadFrom(res.Body); err != nil || strings.Contains(page.String(), "a;b") ||
 		!strings.Contains(page.String(), "127.0.0.1:8080") {
 		t.Errorf("%d %v", res.StatusCode, err)
 	}

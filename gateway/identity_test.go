@@ -35,12 +35,8 @@ func TestALargeTokenReadsAsItsSubjectAndAliases_M4(t *testing.T) {
 	); res.StatusCode != http.StatusOK {
 		t.Fatal(res.Status, body)
 	}
-	if got := env.grains.last(
-		t,
-	).kb().GetHeader().GetReader().GetPrincipals(); !slices.Equal(
-		got,
-		[]string{"user:Ada@x.org", "user:ada@x.org"},
-	) {
+	got := env.grains.last(t).kb().GetHeader().GetReader().GetPrincipals()
+	if !slices.Equal(got, []string{"user:Ada@x.org", "user:ada@x.org"}) {
 		t.Errorf("the reader is %q", got)
 	}
 }

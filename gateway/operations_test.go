@@ -355,10 +355,7 @@ func TestErrorsOfTheClusterReachTheOperator_A7(t *testing.T) {
 	} {
 		s.fail = want
 		_, err := c.DrainNode(t.Context(), &v1.DrainNodeRequest{Name: "n9"})
-		if d := detailsOf(
-			t,
-			err,
-		); int(connect.CodeOf(err)) != int(want.Code) || d.info.GetReason() != want.Reason ||
+		if d := detailsOf(t, err); int(connect.CodeOf(err)) != int(want.Code) || d.info.GetReason() != want.Reason ||
 			!strings.Contains(err.Error(), want.Message) {
 			t.Errorf("%v became %v", want, err)
 		}

@@ -132,9 +132,7 @@ func TestEveryRPCPassesItsOriginToGrains_I1(t *testing.T) {
 				a.tenant != "acme" {
 				t.Errorf("%s told %v", m.Name(), h)
 			}
-			if operators := isOperatorMethod(
-				procedure,
-			); h.GetInternal() != operators ||
+			if operators := isOperatorMethod(procedure); h.GetInternal() != operators ||
 				!operators && (h.GetRequiredRole() == "" || len(h.GetGrants()) == 0) {
 				t.Errorf("%s: the grain cannot tell what may be done: %v", m.Name(), h)
 			}

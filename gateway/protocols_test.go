@@ -94,9 +94,7 @@ func TestGRPC_A6(t *testing.T) {
 		t.Errorf("got %v", &out)
 	}
 	deadline, _ := ctx.Deadline()
-	if left := env.grains.last(
-		t,
-	).kb().GetHeader().GetRemaining().AsDuration(); left > 20*time.Second ||
+	if left := env.grains.last(t).kb().GetHeader().GetRemaining().AsDuration(); left > 20*time.Second ||
 		left < time.Until(deadline) {
 		t.Errorf("remaining %v, want the client's 20 s", left)
 	}

@@ -492,9 +492,7 @@ func TestCORS(t *testing.T) {
 	} {
 		res, _ := env.do(http.MethodOptions, getKB, "", "Origin", origin, "Access-Control-Request-Method", "POST",
 			"Access-Control-Request-Headers", "authorization,x-grpc-web")
-		if got := res.Header.Get(
-			"Access-Control-Allow-Origin",
-		) == origin; got != want ||
+		if got := res.Header.Get("Access-Control-Allow-Origin") == origin; got != want ||
 			got != (res.StatusCode == 204) {
 			t.Errorf("preflight of %s: %d %v", origin, res.StatusCode, res.Header)
 		}

@@ -310,10 +310,7 @@ func TestShutdownWithAnOpenWatch_H3(t *testing.T) {
 		done := make(chan error, 1)
 		go func() { done <- env.gateway.Shutdown(context.Background()) }()
 		_, err = stream.Receive()
-		if d := detailsOf(
-			t,
-			err,
-		); connect.CodeOf(err) != connect.CodeUnavailable ||
+		if d := detailsOf(t, err); connect.CodeOf(err) != connect.CodeUnavailable ||
 			d.retry.GetRetryDelay().AsDuration() <= 0 {
 			t.Errorf("the stream ended with %v", err)
 		}

@@ -48,9 +48,7 @@ func TestStoppingManyGrainsTimesOutNoSnapshot_P5(t *testing.T) {
 			})
 		}
 		grains.Wait()
-		if took := time.Since(
-			start,
-		); store.timedOut.Load() > 0 || store.saved.Load() < 500 ||
+		if took := time.Since(start); store.timedOut.Load() > 0 || store.saved.Load() < 500 ||
 			took > DrainTimeout-releaseTimeout {
 			t.Errorf("saved %d snapshots in %v, and %d timed out", store.saved.Load(), took, store.timedOut.Load())
 		}

@@ -42,10 +42,7 @@ func dateOf(properties map[string]string) time.Time {
 		text = pdfDate.ReplaceAllString(text, "$1$2$3")
 		for _, layout := range dateLayouts {
 			// Programs write the start of their epoch when they know no date.
-			if t, err := time.Parse(
-				layout,
-				text,
-			); err == nil && t.Year() > 1601 && t.Unix() != 0 &&
+			if t, err := time.Parse(layout, text); err == nil && t.Year() > 1601 && t.Unix() != 0 &&
 				t.UTC().Year() <= 9999 {
 				return t.UTC()
 			}

@@ -70,10 +70,7 @@ func countGarbage(w *grain.Write) (n int) {
 		case *kb.DocumentDeleteRequested, *kb.DocumentErasing, *kb.DocumentDeleted, *kb.DeleteRequested:
 			continue // the eraser removes this data
 		}
-		if garbage := kb.GarbageBetween(
-			e.Before,
-			e.After,
-		); len(garbage.Attempts) > 0 || len(garbage.Blobs) > 0 ||
+		if garbage := kb.GarbageBetween(e.Before, e.After); len(garbage.Attempts) > 0 || len(garbage.Blobs) > 0 ||
 			e.Bulk != nil && len(e.Bulk.Garbage) > 0 {
 			n++
 		}

@@ -226,9 +226,7 @@ func (r *rebuilder) decideRebuild(req *granaryv1.RebuildKnowledgeBaseRequest) ([
 	}
 	var events []kb.Event
 	own, want := r.kb.Config(), r.servingModel()
-	if initial := r.settings.initialModel(
-		own,
-	); r.cfg.Models.IsLocal(initial) && req.GetVectors() == "" &&
+	if initial := r.settings.initialModel(own); r.cfg.Models.IsLocal(initial) && req.GetVectors() == "" &&
 		!req.GetRechunk() {
 		want = initial
 	}

@@ -98,9 +98,7 @@ func (r *runner) discardSource(m *ingest.FetchedReport) {
 func (r *runner) receiveFetched(m *ingest.FetchedReport) {
 	id := m.RunID
 	err := r.kb.CheckStorage(id.Doc, m.Source.Size, r.settings.limits(), r.quota.available())
-	if d := r.kb.Document(
-		id.Doc,
-	); r.kb.Versions.KeptFor() > 0 && d != nil && d.Refetch &&
+	if d := r.kb.Document(id.Doc); r.kb.Versions.KeptFor() > 0 && d != nil && d.Refetch &&
 		d.Source.SHA256 == m.Source.SHA256 {
 		err = nil // an unchanged page is not stored twice
 	}

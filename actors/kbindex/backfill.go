@@ -77,9 +77,7 @@ func (b *backfill) run(ctx context.Context, engine *search.Index) {
 	for d := range b.ix.Docs.View().Where(func(d *kb.Document) bool {
 		return retrieval.IsSearchable(d) && HasVectors(d, b.ix.model) && d.Live.Language == embed.English
 	}) {
-		if _, skip := b.ix.backfill.skipped.Load(
-			d.Live.Attempt,
-		); skip || view.HasRescoringVectors(d.ID) ||
+		if _, skip := b.ix.backfill.skipped.Load(d.Live.Attempt); skip || view.HasRescoringVectors(d.ID) ||
 			!b.isCurrent(d) {
 			continue
 		}

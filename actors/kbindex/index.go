@@ -48,10 +48,7 @@ type segmentKey struct {
 
 // keyOf returns the content of a document that searches with this model see.
 func keyOf(d *kb.Document, model *models.Model) segmentKey {
-	if name := cmp.Or(
-		d.Live.Model,
-		model.Name(),
-	); d.Live.Embedded &&
+	if name := cmp.Or(d.Live.Model, model.Name()); d.Live.Embedded &&
 		(name == model.Name() || name == model.InterimName()) {
 		return segmentKey{d.Live.Attempt, name}
 	}

@@ -152,13 +152,8 @@ func TestAListIgnoresASortKeyThatChangedAfterItBegan_L5(t *testing.T) {
 		later[fmt.Sprint("d", i)] = search.Description{Version: 1, Name: fmt.Sprint(-i)}
 	}
 	k.index.Describe(later)
-	if got, want, _ := k.list(
-		&granaryv1.ListDocumentsRequest{OrderBy: "name", PageSize: 5},
-		false,
-	); !reflect.DeepEqual(
-		got,
-		want,
-	) {
+	got, want, _ := k.list(&granaryv1.ListDocumentsRequest{OrderBy: "name", PageSize: 5}, false)
+	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }

@@ -87,9 +87,7 @@ func TestATypoInOneKnowledgeBaseDoesNotHideTheRightSpellingInAnother_K3_L5(t *te
 	}
 	req := request("invoise", "handbook", "tickets")
 	req.Retrieval.Mode = v1.SearchMode_SEARCH_MODE_KEYWORD.Enum()
-	if got := f.search(
-		req,
-	); len(got.GetHits()) != 6 || !strings.HasPrefix(names(got), "typo") ||
+	if got := f.search(req); len(got.GetHits()) != 6 || !strings.HasPrefix(names(got), "typo") ||
 		got.GetCorrectedQuery() != "invoice" {
 		t.Errorf("found %s by %q", names(got), got.GetCorrectedQuery())
 	}

@@ -32,9 +32,7 @@ func TestB4_WithoutTheTenantABoundedNumberGoesOnAndIsCharged(t *testing.T) {
 		}
 		o.set(func() { o.unavailable = true })
 		n, err := spend(t, h, tenant.MeterCalls)
-		if e, ok := errors.AsType[*apierror.Error](
-			err,
-		); !ok || e.Code != apierror.CodeUnavailable ||
+		if e, ok := errors.AsType[*apierror.Error](err); !ok || e.Code != apierror.CodeUnavailable ||
 			e.RetryAfter == 0 {
 			t.Fatalf("refused with %v", err)
 		}

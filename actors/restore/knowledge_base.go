@@ -41,9 +41,7 @@ func KnowledgeBase(ctx context.Context, cfg Config, from, to string) (*granaryv1
 	if err != nil {
 		return nil, err
 	}
-	if state := tenant.State(
-		reply.GetTenant().GetState(),
-	); state == tenant.StateDeleted ||
+	if state := tenant.State(reply.GetTenant().GetState()); state == tenant.StateDeleted ||
 		state == tenant.StatePurging {
 		return nil, state.Admits()
 	}

@@ -70,9 +70,7 @@ func (j *job) readNewer(
 func (j *job) warnOfOmittedMetadata(restored, newer *kb.KB, changes kb.MetadataChanges) {
 	var ids []string
 	for d := range restored.Documents.All {
-		if now := newer.Document(
-			d.ID,
-		); now != nil && now.State != kb.StateDeleting && now.Created.Equal(d.Created) &&
+		if now := newer.Document(d.ID); now != nil && now.State != kb.StateDeleting && now.Created.Equal(d.Created) &&
 			changes.Omits(d, now) {
 			ids = append(ids, d.ID)
 		}

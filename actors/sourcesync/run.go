@@ -212,9 +212,7 @@ const maxFailures = 20
 // recordFailure records why an item was not synced. The caller holds r.mu.
 func (r *Run) recordFailure(address string, err error) {
 	e := describeError(err)
-	if kbErr, ok := errors.AsType[*apierror.Error](
-		err,
-	); ok && kbErr.Code == apierror.CodeResourceExhausted &&
+	if kbErr, ok := errors.AsType[*apierror.Error](err); ok && kbErr.Code == apierror.CodeResourceExhausted &&
 		r.quotaErr == nil {
 		r.quotaErr = e
 	}

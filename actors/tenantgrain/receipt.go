@@ -36,10 +36,8 @@ func (p *purger) signReceipt(
 		}
 		for _, row := range page {
 			// Only a purge deletes unexpired knowledge bases as the system principal.
-			if k, err := kb.ReadReceipt(
-				row.Body,
-			); err == nil && k.RequestedBy == grain.System.Principal && k.Counts.KnowledgeBases > 0 &&
-				k.Reason != kb.ErasedExpired {
+			if k, err := kb.ReadReceipt(row.Body); err == nil && k.RequestedBy == grain.System.Principal &&
+				k.Counts.KnowledgeBases > 0 && k.Reason != kb.ErasedExpired {
 				r.Counts.Add(k.Counts)
 			}
 			q.After = row

@@ -49,11 +49,7 @@ func TestNamesAreThoseThatAllClientsGive_L2(t *testing.T) {
 	}
 	for _, file := range names.Files {
 		raw, _ := hex.DecodeString(file.Hex)
-		if name, escaped := sources.Normalize(
-			string(raw),
-		), sources.EscapePath(
-			string(raw),
-		); name != file.Name ||
+		if name, escaped := sources.Normalize(string(raw)), sources.EscapePath(string(raw)); name != file.Name ||
 			escaped != file.Escaped {
 			t.Errorf("%q is named %q and escaped as %q", raw, name, escaped)
 		}

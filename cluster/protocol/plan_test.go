@@ -73,9 +73,7 @@ func TestPlanMovesFewTenantsForAReason_B2_B3(t *testing.T) {
 			}
 			slices.Reverse(in.Candidates)
 			slices.Reverse(in.Tenants)
-			if again := protocol.PlanMoves(
-				in,
-			); len(again) != len(got) ||
+			if again := protocol.PlanMoves(in); len(again) != len(got) ||
 				len(got) > 0 && again[0].Tenant != protocol.PlanMoves(in)[0].Tenant {
 				t.Fatalf("in another order %v", again)
 			}

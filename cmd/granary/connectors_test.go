@@ -81,14 +81,8 @@ func TestSourcesBehindCredentialsAreSynced_K6(t *testing.T) {
 	api, err := client.New(s.url, client.Token(strings.TrimSpace(string(token))))
 	check(t, err)
 	check(t, os.Remove(filepath.Join(share, "leave.md")))
-	if run, err := api.KB(
-		"wiki",
-	).RunConnector(
-		t.Context(),
-		"files",
-		false,
-	); err != nil || run.GetDeletedCount() != 1 || run.GetUnchangedCount() != 1 ||
-		run.GetSkippedCount() != 1 {
+	if run, err := api.KB("wiki").RunConnector(t.Context(), "files", false); err != nil ||
+		run.GetDeletedCount() != 1 || run.GetUnchangedCount() != 1 || run.GetSkippedCount() != 1 {
 		t.Errorf("the second run: %v, %v", run, err)
 	}
 	for reason, c := range map[string]*granaryv1.Connector{
@@ -103,13 +97,7 @@ func TestSourcesBehindCredentialsAreSynced_K6(t *testing.T) {
 		},
 		"use one of: w": {Type: "ftp"},
 	} {
-		if _, err := api.KB(
-			"wiki",
-		).CreateConnector(
-			t.Context(),
-			"other",
-			c,
-		); err == nil ||
+		if _, err := api.KB("wiki").CreateConnector(t.Context(), "other", c); err == nil ||
 			!strings.Contains(err.Error(), reason) {
 			t.Errorf("creating %v: %v, want a mention of %q", c.GetType(), err, reason)
 		}

@@ -38,17 +38,8 @@ func TestSecondReleasesDataOpens_I5(t *testing.T) {
 			s.run("acme", "doc", "restore", "handbook", "leave", firstLeave, "--wait")
 			text, err := os.ReadFile(source("leave-1.md"))
 			check(t, err)
-			if got := s.run(
-				"acme",
-				"doc",
-				"text",
-				"handbook",
-				"leave",
-			); strings.TrimSpace(
-				got,
-			) != strings.TrimSpace(
-				string(text),
-			) {
+			got := s.run("acme", "doc", "text", "handbook", "leave")
+			if strings.TrimSpace(got) != strings.TrimSpace(string(text)) {
 				t.Errorf("the restored version reads %q", got)
 			}
 			s.run("acme", "audit", "verify")

@@ -315,10 +315,7 @@ func (l *limitsEnv) check(all []*question) {
 func (l *limitsEnv) stillThere(all []*question) {
 	other := l.client(1)
 	for _, q := range all {
-		if get := strings.Contains(
-			q.method,
-			"/Get",
-		); get && q.theirs != "theirs" ||
+		if get := strings.Contains(q.method, "/Get"); get && q.theirs != "theirs" ||
 			q.method == "AccessService/GetWorkspace" {
 			other.insist(l.t, q.method, "", q.message(q.theirs), &emptypb.Empty{})
 		}

@@ -32,10 +32,7 @@ func TestAKeyIsReadAsItWasMadeAndFitsAHeader_B1(t *testing.T) {
 		if text, ok := caller.BearerToken("Bearer " + k.Reveal()); !ok || text != k.Reveal() {
 			t.Errorf("%s does not fit a header", tenant)
 		}
-		if other := newKey(
-			t,
-			tenant,
-		); other.ID == k.ID || other.Matches(k.MAC([]byte("p")), []byte("p")) ||
+		if other := newKey(t, tenant); other.ID == k.ID || other.Matches(k.MAC([]byte("p")), []byte("p")) ||
 			k.Matches(k.MAC([]byte("p")), []byte("q")) {
 			t.Error("another key, or another pepper, matches")
 		}

@@ -127,10 +127,7 @@ func TestTenantRoundTrip_I3(t *testing.T) {
 		t.Errorf("read %+v, %+v", got, sum)
 	}
 	var tenant map[string]string
-	if err := json.Unmarshal(
-		got.header.Tenant,
-		&tenant,
-	); err != nil || tenant["name"] != "tenants/acme" ||
+	if err := json.Unmarshal(got.header.Tenant, &tenant); err != nil || tenant["name"] != "tenants/acme" ||
 		!got.header.Created.Equal(at) {
 		t.Errorf("header %+v", got.header)
 	}

@@ -59,9 +59,7 @@ func (s *keySet) candidates(ctx context.Context, alg, kid string) ([]publicKey, 
 		}
 		// After an idle period the first calls wait, so that a key revoked meanwhile is not used again. During an
 		// outage none waits.
-		if reading := s.start(
-			now,
-		); reading == nil || s.failed || now.Sub(s.fresh) < 2*refreshAfter ||
+		if reading := s.start(now); reading == nil || s.failed || now.Sub(s.fresh) < 2*refreshAfter ||
 			s.waiting >= maxWaiters {
 			return found, s.generation, nil
 		} else if err := s.wait(

@@ -82,10 +82,7 @@ func TestAnIssuersKeysAndAudienceAreItsOwn_B1(t *testing.T) {
 	})
 	text := signed(t, "EdDSA", "k", k["ed"], operator)
 	for range 2 {
-		if o, err := a.VerifyOperator(
-			t.Context(),
-			text,
-		); err != nil || o.Subject != "olga" ||
+		if o, err := a.VerifyOperator(t.Context(), text); err != nil || o.Subject != "olga" ||
 			!slices.Equal(o.Roles, []string{caller.RoleOperator}) {
 			t.Fatalf("%+v %v", o, err)
 		}
@@ -341,9 +338,7 @@ func TestDiscoveryIsBelievedForItsOwnIssuerOnly_B1(t *testing.T) {
 		change(idp)
 		a, _ := tokens(t, idp.config())
 		_, err := a.Verify(t.Context(), signed(t, "EdDSA", "k", k, claimsOf(idp.URL, nil)))
-		if e, ok := errors.AsType[*apierror.Error](
-			err,
-		); !ok || e.Code != apierror.CodeUnavailable ||
+		if e, ok := errors.AsType[*apierror.Error](err); !ok || e.Code != apierror.CodeUnavailable ||
 			e.RetryAfter == 0 {
 			t.Errorf("%s: %v", name, err)
 		}

@@ -106,9 +106,7 @@ func (im *importer) addLine(uid string, line planLine) error {
 			Spec: spec, Source: source, Distinct: true}}},
 		"import/"+uid+"/"+spec.GetDocumentId(),
 	)
-	if e, ok := errors.AsType[*apierror.Error](
-		err,
-	); ok && len(e.Fields) == 1 &&
+	if e, ok := errors.AsType[*apierror.Error](err); ok && len(e.Fields) == 1 &&
 		e.Fields[0].Field == "spec.expire_time" {
 		im.documents, im.expired = im.documents-1, im.expired+1 // it has expired since it was read
 		return nil

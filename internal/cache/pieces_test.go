@@ -37,14 +37,8 @@ func TestRemovedPiecesDoNotComeBack_D1(t *testing.T) {
 	}
 	pieces.Remove("a", 2)
 	pieces.Put(PieceKey{"a", 1}, "read before the removal", 10, before)
-	if a0, a1, b := pieces.Get(
-		PieceKey{"a", 0},
-	), pieces.Get(
-		PieceKey{"a", 1},
-	), pieces.Get(
-		PieceKey{"b", 0},
-	); a0 != nil || a1 != nil ||
-		b != "b" {
+	a0, a1, b := pieces.Get(PieceKey{"a", 0}), pieces.Get(PieceKey{"a", 1}), pieces.Get(PieceKey{"b", 0})
+	if a0 != nil || a1 != nil || b != "b" {
 		t.Errorf("got %v, %v and %v; want only b", a0, a1, b)
 	}
 	if v := other.Get(PieceKey{"b", 0}); v != nil {

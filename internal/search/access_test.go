@@ -117,18 +117,8 @@ func TestARestrictedViewRanksLikeAnIndexOfTheVisibleDocuments_M1(t *testing.T) {
 			q.Text += " " + c.Text(i) // frequent words, whose lists are cached
 			synonyms, _ := settings.ParseSynonyms(strings.Fields(q.Text)[1] + ", " + strings.Trim(c.Text(1), ". "))
 			q.Synonyms = search.NewSynonyms(synonyms)
-			if got, want := rankingOf(
-				t,
-				whole.View().Restrict(cache, r),
-				q,
-			), rankingOf(
-				t,
-				alone,
-				q,
-			); !slices.Equal(
-				got,
-				want,
-			) {
+			got, want := rankingOf(t, whole.View().Restrict(cache, r), q), rankingOf(t, alone, q)
+			if !slices.Equal(got, want) {
 				t.Fatalf("%d rules passed, query %d:\ngot  %v\nwant %v", passes, i, got, want)
 			}
 		}

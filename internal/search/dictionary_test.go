@@ -36,12 +36,8 @@ func TestTheDictionaryWalkFindsEveryNearWord_K3(t *testing.T) {
 				want = append(want, at)
 			}
 		}
-		if got := slices.Collect(
-			s.terms.near(string(analysis.MarkSpelling), typed, edits, anyInitial, nil),
-		); !slices.Equal(
-			got,
-			want,
-		) {
+		got := slices.Collect(s.terms.near(string(analysis.MarkSpelling), typed, edits, anyInitial, nil))
+		if !slices.Equal(got, want) {
 			t.Fatalf("%s within %d: terms %v, want %v", typed, edits, got, want)
 		}
 	}

@@ -47,9 +47,7 @@ func TestOneDocumentDoesNotFillTheFirstPlaces_C5(t *testing.T) {
 			t.Errorf("mode %d without diversity: %v", mode, got)
 		}
 		q.Diversity = 0.5
-		if got := documentsOf(
-			find(t, v, q).Hits,
-		); len(got) < 3 ||
+		if got := documentsOf(find(t, v, q).Hits); len(got) < 3 ||
 			!slices.Equal(got[:3], []string{"long", "other", "third"}) {
 			t.Errorf("mode %d: %v", mode, got)
 		}

@@ -74,9 +74,7 @@ func (r *searchRun) findSoleMatch() {
 	for i := 0; i < len(t.named) && r.sole.documents < 2; i++ {
 		s := &r.view.segs[t.named[i].seg]
 		name := analysis.NewPhraseText(s.seg.descs[t.named[i].doc].Load().name)
-		if chunk, ok := r.firstAllowedOf(
-			t.named[i],
-		); ok &&
+		if chunk, ok := r.firstAllowedOf(t.named[i]); ok &&
 			len(name.Find(analysis.FoldSigma(analysis.StripAccents(t.Word)))) > 0 {
 			r.sole.add(r.view, s.base+chunk)
 		}

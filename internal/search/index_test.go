@@ -87,10 +87,8 @@ func TestC5_AnApplyIsSeenAtOnceAndOldViewsStayAsTheyWere(t *testing.T) {
 		t.Errorf("the old view changed: %v", got)
 	}
 	r := find(t, x.View(), words("wheat rye harvest storage"))
-	if got := ids(
-		r.Hits,
-	); !slices.Equal(got, []string{"a/0"}) || r.Hits[0].Version != 2 || r.Hits[0].Attempt != "attempt-2" ||
-		r.Revision != 2 {
+	if got := ids(r.Hits); !slices.Equal(got, []string{"a/0"}) || r.Hits[0].Version != 2 ||
+		r.Hits[0].Attempt != "attempt-2" || r.Revision != 2 {
 		t.Errorf("got %v at revision %d", r.Hits, r.Revision)
 	}
 	if version, attempt, ok := x.View().Live("a"); !ok || version != 2 || attempt != "attempt-2" {
@@ -118,9 +116,7 @@ func TestC4_LateVectorsAreAttachedAndNeverReviveADocument(t *testing.T) {
 	apply(t, x, search.Batch{Revision: 2, Attach: []*search.Segment{full}})
 	q := search.Query{Mode: search.ModeVector, Vectors: []pipeline.QueryVector{{Vector: []float32{0, 1}}}}
 	r := find(t, x.View(), q)
-	if got := ids(
-		r.Hits,
-	); !slices.Equal(got, []string{"a/1", "a/0"}) || x.View().Stats().Vectors != 3 ||
+	if got := ids(r.Hits); !slices.Equal(got, []string{"a/1", "a/0"}) || x.View().Stats().Vectors != 3 ||
 		x.View().Stats().Documents != 1 {
 		t.Fatalf("got %v, %+v", got, x.View().Stats())
 	}

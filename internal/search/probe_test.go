@@ -133,13 +133,8 @@ func TestN2_CodesWorkBesideNewSegmentsAndOtherSpaces(t *testing.T) {
 		}
 	}
 	for _, value := range []float32{0, 1e36, 1e-42} {
-		if hits := find(
-			t,
-			x.View(),
-			nearestTo(t, slices.Repeat([]float32{value}, len(questions[0])), ""),
-		).Hits; len(
-			hits,
-		) != 10 {
+		hits := find(t, x.View(), nearestTo(t, slices.Repeat([]float32{value}, len(questions[0])), "")).Hits
+		if len(hits) != 10 {
 			t.Errorf("a query of %v has %d hits", value, len(hits))
 		}
 	}

@@ -44,9 +44,7 @@ func TestAQueryThatNamesItsDocumentGetsIt_C5(t *testing.T) {
 		}
 		describe(&docs[140])
 		res := find(t, indexOf(t, docs...), topTen("notice period for termination "+query))
-		if got := ids(
-			res.Hits,
-		); got[0] != "c140/8" || res.Hits[0].Parts.Document == 0 ||
+		if got := ids(res.Hits); got[0] != "c140/8" || res.Hits[0].Parts.Document == 0 ||
 			len(res.Plan.Identifiers) == 0 {
 			t.Errorf("%s: hits %v, parts %+v, identifiers %v", query, got, res.Hits[0].Parts, res.Plan.Identifiers)
 		} else if !slices.Contains(

@@ -138,9 +138,7 @@ func (w *wordScores) contenders(allowed []bitmap, limit int) (near []scoredChunk
 		return nil, 0
 	}
 	blocks := w.sums.histogram(allowed)
-	if least := blocks.threshold(
-		limit,
-	) - next.maxRemaining; least <= 0 ||
+	if least := blocks.threshold(limit) - next.maxRemaining; least <= 0 ||
 		perBlock*blocks.countFrom(least) > affordable {
 		return nil, 0
 	}

@@ -47,9 +47,7 @@ func TestC5_RescoringSeparatesTiedCandidates(t *testing.T) {
 	check := func(v *search.View) {
 		t.Helper()
 		r := find(t, v, q)
-		if got := ids(
-			r.Hits,
-		); !slices.Equal(got, []string{"good/0", "other/0", "bad/0"}) ||
+		if got := ids(r.Hits); !slices.Equal(got, []string{"good/0", "other/0", "bad/0"}) ||
 			r.Plan.RescoringModelChunks != 2 {
 			t.Errorf("order %v, %d scored twice", got, r.Plan.RescoringModelChunks)
 		}

@@ -109,15 +109,8 @@ func TestDenseTermsScoreLikeTheirPostingLists_C5(t *testing.T) {
 				if l.dense != nil {
 					l.dense, dense = nil, dense+1
 				}
-				if doc := uint32(
-					r.IntN(len(seg.docs)),
-				); seg.countFromOpening(
-					l,
-					doc,
-				) != seg.countFromOpening(
-					&terms[i].lists[j],
-					doc,
-				) {
+				doc := uint32(r.IntN(len(seg.docs)))
+				if seg.countFromOpening(l, doc) != seg.countFromOpening(&terms[i].lists[j], doc) {
 					t.Fatalf("%q: the counts of document %d differ", plain[i].Word, doc)
 				}
 			}

@@ -95,9 +95,7 @@ func (r *searchRun) mayHaveJoined(first, second string) bool {
 	prefix := string(analysis.MarkSpelling) + first + second[:min(len(second), max(minHalfBytes, len(second)-ending))]
 	for i := range r.view.segs {
 		d := &r.view.segs[i].seg.terms
-		if at := d.search(
-			prefix,
-		); at < d.len() && len(d.term(at)) >= len(prefix) &&
+		if at := d.search(prefix); at < d.len() && len(d.term(at)) >= len(prefix) &&
 			string(d.term(at)[:len(prefix)]) == prefix {
 			return true
 		}

@@ -112,17 +112,12 @@ func (r *searchRun) synonymSourcesIn(text string) iter.Seq2[string, synonymSourc
 func (r *searchRun) addSynonym(to map[string][]alternative, span, target string) {
 	languages := r.view.languagesFor(r.query.Language)
 	words := analysis.AnalyzeQuery(target, languages)
-	if all := analysis.AnalyzeAll(
-		target,
-		languages,
-	); len(all) > 1 &&
+	if all := analysis.AnalyzeAll(target, languages); len(all) > 1 &&
 		!slices.ContainsFunc(all, func(w analysis.QueryTerm) bool { return w.Prefix }) {
 		words = all // stop words count, as in "sign in"; dense scripts need their bigrams instead
 	}
 	a := alternative{share: synonymShare}
-	if sequence := analysis.Words(
-		target,
-	); len(sequence) > 1 ||
+	if sequence := analysis.Words(target); len(sequence) > 1 ||
 		len(sequence) == 1 && sequence[0].Prefix+sequence[0].Suffix != "" {
 		a.phrase = target
 	}

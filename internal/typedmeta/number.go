@@ -39,9 +39,7 @@ func ParseNumber(text string) (*v1.MetadataValue, error) {
 func NumberText(v *v1.MetadataValue) string {
 	// A node of an earlier release forwards decimal without checking it.
 	if v.GetDecimal() != "" {
-		if exact, err := ParseNumber(
-			v.GetDecimal(),
-		); err == nil && exact.GetDecimal() != "" &&
+		if exact, err := ParseNumber(v.GetDecimal()); err == nil && exact.GetDecimal() != "" &&
 			exact.GetNumber() == v.GetNumber() {
 			return exact.GetDecimal()
 		}

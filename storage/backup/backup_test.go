@@ -125,10 +125,7 @@ func TestO1_BackupsOfNewerReleasesAreRefused(t *testing.T) {
 func FuzzVerify(f *testing.F) {
 	f.Add(encode(f, backup.Header{}, "tenant_keys", []any{int64(1), "one"}, []any{nil, "one"}))
 	f.Fuzz(func(t *testing.T, file []byte) {
-		if _, err := verify(
-			t.Context(),
-			file,
-		); err != nil && !errors.Is(err, backup.ErrInvalid) &&
+		if _, err := verify(t.Context(), file); err != nil && !errors.Is(err, backup.ErrInvalid) &&
 			!errors.Is(err, backup.ErrNewer) {
 			t.Fatal(err)
 		}

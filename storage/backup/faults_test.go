@@ -186,10 +186,7 @@ func TestO1_OnlyItsOwnerReplacesAnInterruptedBackupAtOnce(t *testing.T) {
 
 			restarted := newBlobStore(t, destination("original"))
 			restarted.expectWhole(restarted.backUp())
-			if files, busy, err := restarted.Directory.List(
-				t.Context(),
-				time.Now(),
-			); len(files) != 1 || busy ||
+			if files, busy, err := restarted.Directory.List(t.Context(), time.Now()); len(files) != 1 || busy ||
 				err != nil {
 				t.Errorf("after the next backup: %v, busy %v, %v", files, busy, err)
 			}

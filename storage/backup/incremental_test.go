@@ -252,10 +252,7 @@ func TestO4_OnlyTheHolderOfTheLockWritesABackup(t *testing.T) {
 		return nil
 	}
 	_, err = nodes[0].RunNow(ctx, false)
-	if files, _, _ := nodes[0].Directory.List(
-		ctx,
-		time.Now(),
-	); err == nil || len(files) > 0 ||
+	if files, _, _ := nodes[0].Directory.List(ctx, time.Now()); err == nil || len(files) > 0 ||
 		len(nodes[1].history) != 1 {
 		t.Errorf("after it lost the lock, the first writer published %v: %v", files, err)
 	}

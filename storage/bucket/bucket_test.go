@@ -148,11 +148,7 @@ func TestO3_MoveAndReencryptionKeepOpenReadersWorking(t *testing.T) {
 		w.uploads = false
 		id, small := w.put(parts), w.put(100)
 		fromDatabase := w.openBlob(id)
-		if p, again := w.move(
-			true,
-		), w.move(
-			true,
-		); p.Moved != 1 || p.Total != 1 || p.MovedBytes < parts ||
+		if p, again := w.move(true), w.move(true); p.Moved != 1 || p.Total != 1 || p.MovedBytes < parts ||
 			again.Total != 0 {
 			w.Errorf("to the bucket: %+v, and again: %+v", p, again)
 		}

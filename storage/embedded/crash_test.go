@@ -118,9 +118,7 @@ func TestINV4_AcknowledgedEventsSurviveKill9(t *testing.T) {
 			}
 		}
 		err = cmd.Wait()
-		if exit, ok := errors.AsType[*exec.ExitError](
-			err,
-		); !ok ||
+		if exit, ok := errors.AsType[*exec.ExitError](err); !ok ||
 			exit.Sys().(syscall.WaitStatus).Signal() != syscall.SIGKILL {
 			t.Fatalf("round %d: the child ended by itself after %d lines: %v", round, n, err)
 		}

@@ -303,9 +303,7 @@ func (q *queue) charge(group []*op, work, commit time.Duration) {
 	q.nanosPerWeight += (float64(work)/float64(weight) - q.nanosPerWeight) / 8
 	for tenant, l := range q.tenants {
 		// Forget idle tenants that owe nothing, or have been idle for long. They rejoin as new ones.
-		if idle := now.Sub(
-			l.last,
-		); !l.busy() && idle > activeWindow &&
+		if idle := now.Sub(l.last); !l.busy() && idle > activeWindow &&
 			(l.used <= q.clock-maxIdleCredit || idle > time.Second) {
 			delete(q.tenants, tenant)
 		}

@@ -217,9 +217,7 @@ func TestINV4_FullDatabaseWritesNothingOfTheGroup(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if written := len(
-		list,
-	) == 1; written != (smallErr == nil) ||
+	if written := len(list) == 1; written != (smallErr == nil) ||
 		!written && !errors.Is(smallErr, storeapi.ErrUnavailable) {
 		t.Fatalf("the small append answered %v with %d events written", smallErr, len(list))
 	}

@@ -136,9 +136,7 @@ func TestUnreachableHomeIsReported(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := &Server{as: &account{name: "somebody"}}
-	if err := s.checkReachable(
-		dir,
-	); err == nil || !strings.Contains(err.Error(), "somebody") ||
+	if err := s.checkReachable(dir); err == nil || !strings.Contains(err.Error(), "somebody") ||
 		!strings.Contains(err.Error(), dir) {
 		t.Fatal(err)
 	}

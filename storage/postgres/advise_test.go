@@ -70,9 +70,8 @@ func TestD3_AdviceFollowsFromServerStatistics(t *testing.T) {
 
 func TestO3_CompactedAuditRowsAreBloatOnlyWithoutAutovacuum(t *testing.T) {
 	for age, want := range map[time.Duration]int{time.Minute: 0, 2 * time.Hour: 1} {
-		if out := (tableRow{name: "accesses", live: 500, dead: 60_000, vacuumed: new(time.Now().Add(-age))}).advise(); len(
-			out,
-		) != want {
+		out := (tableRow{name: "accesses", live: 500, dead: 60_000, vacuumed: new(time.Now().Add(-age))}).advise()
+		if len(out) != want {
 			t.Errorf("vacuumed %v ago: %+v", age, out)
 		}
 	}

@@ -69,11 +69,8 @@ func checkUpgrade(t *testing.T, from int, undo string) {
 		}
 		for range 2 { // the second time nothing is due
 			f, err := s.StepFormat(t.Context(), kb.FormatNewest, all, keep)
-			if got := schemaFloor(
-				t,
-				db,
-			); err != nil || f.Version != version || f.Ready.IsZero() == ready || f.Closed.IsZero() == closed ||
-				got != floor {
+			if got := schemaFloor(t, db); err != nil || f.Version != version || f.Ready.IsZero() == ready ||
+				f.Closed.IsZero() == closed || got != floor {
 				t.Fatalf("%+v, floor %d, %v; want version %d, ready %v, closed %v, floor %d",
 					f, got, err, version, ready, closed, floor)
 			}

@@ -123,9 +123,7 @@ func TestO2_AStoreIsBoundToOneHistoryOfItsDatabase(t *testing.T) {
 	id, paused := claimAs(t, s, Witness{})
 	beatOnce(t, s)
 	check(t, standby.CatchUp(ctx, primary))
-	if advice, err := s.AdviseReplication(
-		ctx,
-	); paused || err != nil || len(advice) != 1 ||
+	if advice, err := s.AdviseReplication(ctx); paused || err != nil || len(advice) != 1 ||
 		advice[0].Reason != AdviceAsynchronous {
 		t.Errorf("paused %v, advice %v, %v", paused, advice, err)
 	}

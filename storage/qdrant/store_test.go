@@ -75,12 +75,8 @@ func TestWrongAPIKeyIsReported_E3(t *testing.T) {
 				storeapi.ReasonVectorsUnauthorized,
 			)
 		}
-		if err := open(
-			t,
-			qdrant.Config{Address: server.Addr(), APIKey: "secret", Timeout: time.Minute},
-		).Ping(
-			t.Context(),
-		); err != nil {
+		err := open(t, qdrant.Config{Address: server.Addr(), APIKey: "secret", Timeout: time.Minute}).Ping(t.Context())
+		if err != nil {
 			t.Error(err)
 		}
 	})

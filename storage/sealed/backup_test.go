@@ -46,9 +46,7 @@ func TestO1_BackupKeysOpenWithTheKMSBeforeAndAfterARotation(t *testing.T) {
 		for _, record := range slices.Concat(before, after) {
 			check(t, keys.Add(ctx, record))
 		}
-		if signature := store.SignBackup(
-			digest,
-		); !keys.Authenticates(digest, signature) ||
+		if signature := store.SignBackup(digest); !keys.Authenticates(digest, signature) ||
 			keys.Authenticates([]byte("other"), signature) {
 			t.Error("the signature does not authenticate exactly its digest")
 		}

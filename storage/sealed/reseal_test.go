@@ -91,9 +91,7 @@ func TestI2_ReencryptedTenantNeedsItsLastKeyOnly(t *testing.T) {
 			}
 		}
 		if w.url != "" {
-			if dump := w.dump(
-				t,
-			); countCiphertexts(t, dump, first.Primary) != 0 ||
+			if dump := w.dump(t); countCiphertexts(t, dump, first.Primary) != 0 ||
 				countCiphertexts(t, dump, last.Primary) == 0 {
 				t.Errorf("values are left under the first key, or there are none under the last")
 			}

@@ -227,9 +227,7 @@ func TestTheBaselinePrefersRareWordsAndShortChunks(t *testing.T) {
 	}
 	index := newPlainBM25(chunks)
 
-	if got := index.search(
-		"WHEAT rye",
-	); len(got) != 4 ||
+	if got := index.search("WHEAT rye"); len(got) != 4 ||
 		!slices.Equal(got[:2], []*granaryv1.Hit{chunks[2], chunks[1]}) {
 		t.Errorf("found %v", got)
 	}

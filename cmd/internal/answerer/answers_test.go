@@ -35,10 +35,7 @@ func TestAnswersGetTheContextThatTheQuestionNeeds_L6(t *testing.T) {
 	}
 	for _, question := range []string{"Summarize staff-guide.md.", "Give me a summary of the staff guide", "Which desks does staff-guide.md name?"} {
 		got := ask(question)
-		if n := strings.Count(
-			got.prompts,
-			"handles it",
-		); n < 20 || len(got.requests) < 3 || got.end.GetPartial() ||
+		if n := strings.Count(got.prompts, "handles it"); n < 20 || len(got.requests) < 3 || got.end.GetPartial() ||
 			got.end.GetOutputTokens() != int64(12*len(got.requests)) {
 			t.Fatalf("%s: %d sections in %d calls: %v", question, n, len(got.requests), got.end)
 		}
@@ -60,9 +57,7 @@ func TestAnswersGetTheContextThatTheQuestionNeeds_L6(t *testing.T) {
 		"How many documents mention zebras?":        ": 0.",
 		"Where are records kept?":                   "cabinet",
 	} {
-		if got := ask(
-			question,
-		); len(got.requests) != 1 || !strings.Contains(got.hits[0].GetText(), want) ||
+		if got := ask(question); len(got.requests) != 1 || !strings.Contains(got.hits[0].GetText(), want) ||
 			got.end.GetPartial() {
 			t.Errorf("%s: %d calls: %s", question, len(got.requests), got.all)
 		}
@@ -248,18 +243,8 @@ func TestResponsesAreRetrievedAndDeleted_L6(t *testing.T) {
 	}
 	path, created := create("billing")
 	when := regexp.MustCompile(`"created_at":\d+`)
-	if got := expect(
-		w.Clients,
-		http.MethodGet,
-		path,
-		200,
-	); when.ReplaceAllString(
-		got,
-		"",
-	) != when.ReplaceAllString(
-		created,
-		"",
-	) {
+	got := expect(w.Clients, http.MethodGet, path, 200)
+	if when.ReplaceAllString(got, "") != when.ReplaceAllString(created, "") {
 		t.Errorf("retrieved %s\ncreated   %s", got, created)
 	}
 	other := w.scoped(&v1.TokenScope{User: "eve"})

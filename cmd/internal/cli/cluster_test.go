@@ -421,10 +421,7 @@ func TestDrainWaitJSONIsTheNode_A7(t *testing.T) {
 	r := granary(t, (&fake{answer: d.answer}).serve(t, false), testEnv{}, "cluster", "drain", "n2", "--wait", "--json")
 	wantCode(t, r, cmdutil.ExitOK)
 	var node granaryv1.Node
-	if err := protojson.Unmarshal(
-		[]byte(r.stdout),
-		&node,
-	); err != nil || node.GetState() != left ||
+	if err := protojson.Unmarshal([]byte(r.stdout), &node); err != nil || node.GetState() != left ||
 		node.GetId() != "n2#b" {
 		t.Errorf("%v in %q", err, r.stdout)
 	}

@@ -445,13 +445,8 @@ func TestJSONParsesAsTheResponse(t *testing.T) {
 			if c.want != nil && !c.want(c.into) {
 				t.Errorf("unexpected content: %s", r.stdout)
 			}
-			if term := granary(
-				t,
-				url,
-				testEnv{terminal: true},
-				append(c.args, "--json")...); !json.Valid(
-				[]byte(term.stdout),
-			) {
+			term := granary(t, url, testEnv{terminal: true}, append(c.args, "--json")...)
+			if !json.Valid([]byte(term.stdout)) {
 				t.Errorf("not JSON on a terminal: %q", term.stdout)
 			}
 		})

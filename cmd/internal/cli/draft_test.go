@@ -158,15 +158,11 @@ func TestC3_PreviewShowsChunksAndLeavesNoDraft(t *testing.T) {
 	wantContains(t, r.stdout, "chunk 1 · page 1 · 6 words · Leave\n# Leave\n\nThirty days a year.\n",
 		"chunk 2 · 6 words\nAsk [31mearly.")
 	wantContains(t, r.stderr, "chunks: 2 (target 120 words, maximum 150). Preview only: nothing was added.")
-	if added := got[*granaryv1.AddDraftSourceRequest](
-		f,
-	); len(added) != 1 || string(added[0].GetData()) != "# Leave" ||
+	if added := got[*granaryv1.AddDraftSourceRequest](f); len(added) != 1 || string(added[0].GetData()) != "# Leave" ||
 		added[0].GetSpec().GetOrigin() == "" {
 		t.Errorf("added %v", added)
 	}
-	if p := got[*granaryv1.PreviewDraftRequest](
-		f,
-	); len(p) != 3 || p[0].GetChunking().GetTargetWords() != 90 ||
+	if p := got[*granaryv1.PreviewDraftRequest](f); len(p) != 3 || p[0].GetChunking().GetTargetWords() != 90 ||
 		p[2].GetPageToken() != "next" {
 		t.Errorf("asked %v", p)
 	}
@@ -192,17 +188,13 @@ func TestC3_DraftsAreMadeFilledAndCommitted(t *testing.T) {
 	url := f.serve(t, false)
 	r := granary(t, url, testEnv{}, "draft", "create", "handbook", "may", "--keep", "8h")
 	wantCode(t, r, 0)
-	if c := got[*granaryv1.CreateDraftRequest](
-		f,
-	); r.stdout != "d-1\n" || c[0].GetDraftId() != "may" || c[0].GetTtl().AsDuration() != 8*time.Hour ||
-		c[0].GetRequestId() == "" {
+	if c := got[*granaryv1.CreateDraftRequest](f); r.stdout != "d-1\n" || c[0].GetDraftId() != "may" ||
+		c[0].GetTtl().AsDuration() != 8*time.Hour || c[0].GetRequestId() == "" {
 		t.Errorf("created %v: %q", c, r.stdout)
 	}
 	r = granary(t, url, testEnv{stdin: "Thirty days."}, "draft", "add", "handbook", "may", "-", "--meta", "team=people")
 	wantCode(t, r, 0)
-	if a := got[*granaryv1.AddDraftSourceRequest](
-		f,
-	); a[0].GetParent() != "knowledgeBases/handbook/drafts/may" ||
+	if a := got[*granaryv1.AddDraftSourceRequest](f); a[0].GetParent() != "knowledgeBases/handbook/drafts/may" ||
 		a[0].GetSpec().GetMetadata()["team"] != "people" {
 		t.Errorf("added %v", a)
 	}

@@ -76,10 +76,7 @@ func TestTenantImportSendsTheArchive_I3(t *testing.T) {
 	f := &fake{answer: script, archives: s}
 	r := granary(t, f.serve(t, false), testEnv{stdin: text}, "tenant", "import", "--json")
 	var res granaryv1.ImportTenantResponse
-	if err := protojson.Unmarshal(
-		[]byte(r.stdout),
-		&res,
-	); err != nil || res.GetApiKeys() != 4 ||
+	if err := protojson.Unmarshal([]byte(r.stdout), &res); err != nil || res.GetApiKeys() != 4 ||
 		s.spec.GetRequestId() == "" {
 		t.Errorf("%v in %s", err, r.stdout)
 	}

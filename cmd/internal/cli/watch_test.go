@@ -158,10 +158,7 @@ func TestWatchJSONIsOneObjectALine(t *testing.T) {
 	wantCode(t, r, cmdutil.ExitFailed)
 	wantContains(t, r.stderr, "granary: NOT_FOUND: the knowledge base was deleted")
 	var msg granaryv1.WatchEventsResponse
-	if err := protojson.Unmarshal(
-		[]byte(r.stdout),
-		&msg,
-	); err != nil ||
+	if err := protojson.Unmarshal([]byte(r.stdout), &msg); err != nil ||
 		!proto.Equal(&msg, eventOf("a.md", 1, queued)) {
 		t.Errorf("%v in %q", err, r.stdout)
 	}

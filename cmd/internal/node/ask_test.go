@@ -183,9 +183,8 @@ func TestL3_AnswersCiteTheirPassages(t *testing.T) {
 		got, err = ask(t.Context(), s.Clients, &granaryv1.AskRequest{KnowledgeBase: "handbook", Question: question})
 		return inprocess.ProblemOf(err).Reason != apierror.ReasonAnswersBusy
 	})
-	if p := inprocess.ProblemOf(
-		err,
-	); p.Code != connect.CodeUnavailable || p.Reason != apierror.ReasonAnswersUnavailable || p.Metadata["cause"] != "ANSWERS_UNAVAILABLE" ||
+	if p := inprocess.ProblemOf(err); p.Code != connect.CodeUnavailable ||
+		p.Reason != apierror.ReasonAnswersUnavailable || p.Metadata["cause"] != "ANSWERS_UNAVAILABLE" ||
 		len(got.said) != 1 {
 		t.Errorf("%v after %v", err, got.said)
 	}
@@ -198,10 +197,8 @@ func TestL3_WithoutAModelTheOperatorsSettingIsNamed(t *testing.T) {
 	s := nodetest.Start(t)
 	createKB(t, s, "handbook")
 	_, err := ask(t.Context(), s.Clients, &granaryv1.AskRequest{KnowledgeBase: "handbook", Question: "When?"})
-	if p := inprocess.ProblemOf(
-		err,
-	); p.Code != connect.CodeFailedPrecondition || p.Reason != apierror.ReasonAnswersNotConfigured ||
-		p.Metadata["setting"] != "answers.provider" {
+	if p := inprocess.ProblemOf(err); p.Code != connect.CodeFailedPrecondition ||
+		p.Reason != apierror.ReasonAnswersNotConfigured || p.Metadata["setting"] != "answers.provider" {
 		t.Errorf("%v", err)
 	}
 	for _, c := range []node.AnswersConfig{{Model: "small"}, {Provider: "openai"}, {Provider: "other", Model: "small"}, {Provider: "ollama", Model: "small", URL: "localhost"},
@@ -281,10 +278,8 @@ func TestL3_ChatCompletionsAnswerFromKnowledgeBases(t *testing.T) {
 		`{"model":"handbook","temperature":0.7,`+messages+`}`,
 	)
 	var whole completion
-	if err := json.Unmarshal(
-		[]byte(body),
-		&whole,
-	); err != nil || status != 200 || len(whole.Choices) != 1 || whole.Choices[0].Finish != "stop" || whole.Usage.Total != 333 ||
+	if err := json.Unmarshal([]byte(body), &whole); err != nil || status != 200 || len(whole.Choices) != 1 ||
+		whole.Choices[0].Finish != "stop" || whole.Usage.Total != 333 ||
 		!strings.HasPrefix(whole.Choices[0].Message.Content, text) ||
 		!sources.MatchString(whole.Choices[0].Message.Content) ||
 		!strings.HasPrefix(whole.Sources[0].Metadata[0].Document, "knowledgeBases/handbook/documents/") {

@@ -62,9 +62,7 @@ func TestO1_BackupUnderWritesRestoresIntoEitherStore(t *testing.T) {
 		kb := fmt.Sprint("busy", i)
 		path, acknowledged := env.createUnderWrites(s, kb)
 		s.Stop()
-		if data, err := os.ReadFile(
-			path,
-		); err != nil || bytes.Contains(data, []byte("Grain is kept")) ||
+		if data, err := os.ReadFile(path); err != nil || bytes.Contains(data, []byte("Grain is kept")) ||
 			bytes.Contains(data, env.large[:32]) {
 			t.Fatalf("the backup has plaintext, or cannot be read: %v", err)
 		}
@@ -83,10 +81,7 @@ func TestO1_BackupUnderWritesRestoresIntoEitherStore(t *testing.T) {
 		env.awaitReceipts(s.Clients, 1)
 		env.expectAuditVerifies(s.Clients)
 		hooks, err := s.Webhooks.ListWebhooks(t.Context(), &granaryv1.ListWebhooksRequest{})
-		if env.must(
-			nil,
-			err,
-		); len(hooks.GetWebhooks()) != 1 ||
+		if env.must(nil, err); len(hooks.GetWebhooks()) != 1 ||
 			!slices.Contains(healthReasons(t, s), "CLUSTER_PAUSED") {
 			t.Errorf("%v: webhooks %v, health %v", target[0], hooks, healthReasons(t, s))
 		}

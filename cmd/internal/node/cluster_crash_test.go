@@ -126,14 +126,8 @@ func TestCrashedNodesWorkResumesElsewhere_E5_A4(t *testing.T) {
 	web.Release()
 	for _, name := range docs {
 		types := events(t, n2.Clients, name, "document.indexed")
-		if want := []string{
-			"document.added",
-			"document.started",
-			"document.started",
-		}; !slices.Equal(
-			types[:min(3, len(types))],
-			want,
-		) {
+		want := []string{"document.added", "document.started", "document.started"}
+		if !slices.Equal(types[:min(3, len(types))], want) {
 			t.Errorf("%s: %v", name, types)
 		}
 	}

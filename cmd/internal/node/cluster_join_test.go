@@ -210,15 +210,8 @@ func TestProcessingResumesElsewhereWhenANodeStops_A5_H3(t *testing.T) {
 	web.Release()
 	for _, name := range docs {
 		types := events(t, n1.Clients, name, "document.indexed")
-		if want := []string{
-			"document.added",
-			"document.started",
-			"document.paused",
-			"document.started",
-		}; !slices.Equal(
-			types[:min(4, len(types))],
-			want,
-		) {
+		want := []string{"document.added", "document.started", "document.paused", "document.started"}
+		if !slices.Equal(types[:min(4, len(types))], want) {
 			t.Errorf("%s: %v", name, types)
 		}
 		if d := n1.Settle(t, name); d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_READY {

@@ -195,10 +195,7 @@ func deadLetters(t *testing.T, c *nodetest.Cluster, web *nodetest.Web) {
 		d.GetError().GetReason() != kb.ReasonQuarantined {
 		t.Fatalf("after %d crashes: %v", kb.MaxCrashes, d)
 	}
-	if l := listDeadLetters(
-		t,
-		n3,
-	); len(l) != 1 || l[0].GetDocument() != doc || l[0].GetTenant() != "tenants/dev" ||
+	if l := listDeadLetters(t, n3); len(l) != 1 || l[0].GetDocument() != doc || l[0].GetTenant() != "tenants/dev" ||
 		l[0].GetReason() != kb.ReasonQuarantined {
 		t.Errorf("dead letters: %v", l)
 	}
@@ -245,10 +242,7 @@ func checkHealthWithoutStore(t *testing.T, c *nodetest.Cluster) {
 	n1, n2, n3 := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	first := n2.ID()
 	n2.Store.Cut()
-	if h := health(
-		t,
-		n2,
-	); h.GetHealth().GetState() != granaryv1.HealthState_HEALTH_STATE_UNAVAILABLE ||
+	if h := health(t, n2); h.GetHealth().GetState() != granaryv1.HealthState_HEALTH_STATE_UNAVAILABLE ||
 		!hasProblem(h, "STORE_UNAVAILABLE", "") {
 		t.Errorf("health as seen without the store: %v", h)
 	}

@@ -85,9 +85,7 @@ func TestIncompatibleNodesAreRejected_INV11(t *testing.T) {
 	); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.Make().Begin(
-		t.Context(),
-	); !errors.Is(err, protocol.ErrFingerprint) ||
+	if err := c.Make().Begin(t.Context()); !errors.Is(err, protocol.ErrFingerprint) ||
 		!strings.Contains(err.Error(), "other/lease=1m0s") {
 		t.Errorf("another partition table: %v", err)
 	}
@@ -115,15 +113,8 @@ func TestStoppedNodesLeaveNothing_A8(t *testing.T) {
 	}
 	slices.Sort(folders)
 	// The audit lock file stays, because removing it could let two processes hold the lock.
-	if want := []string{
-		"audit/LOCK",
-		"dev-operator-token",
-		"dev-token",
-		"membership",
-	}; !slices.Equal(
-		slices.Compact(folders),
-		want,
-	) {
+	want := []string{"audit/LOCK", "dev-operator-token", "dev-token", "membership"}
+	if !slices.Equal(slices.Compact(folders), want) {
 		t.Errorf("left in the data folders: %v", folders)
 	}
 }

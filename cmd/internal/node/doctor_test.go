@@ -208,15 +208,8 @@ auth: {issuers: [{issuer: idp, audiences: [api], algorithms: [EdDSA], tenant: ac
 		"ok certificates "+values["api"],
 		"ok certificates "+values["node"],
 	)
-	if left := s3test.Keys(
-		t,
-		s3test.Client(t, bucket.URL, ""),
-		"",
-	); len(
-		left,
-	)+len(
-		ok(os.ReadDir(values["data"]))(t),
-	) > 0 {
+	left := s3test.Keys(t, s3test.Client(t, bucket.URL, ""), "")
+	if len(left)+len(ok(os.ReadDir(values["data"]))(t)) > 0 {
 		t.Errorf("the checks left files, or the objects %v", left)
 	}
 

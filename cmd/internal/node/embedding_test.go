@@ -80,10 +80,7 @@ func TestNothingIsLostWhileTheEmbeddingServiceComesAndGoes_E3_E4(t *testing.T) {
 		})
 	}
 	for _, name := range documents {
-		if d := s.Settle(
-			t,
-			name,
-		); d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_READY ||
+		if d := s.Settle(t, name); d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_READY ||
 			d.GetEmbeddedChunkCount() != 1 {
 			t.Errorf("%v", d)
 		}

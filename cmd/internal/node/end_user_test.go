@@ -52,10 +52,8 @@ func TestAnEndUsersDataIsExportedAndErasedForGood_M4(t *testing.T) {
 	export := func(user string) *granaryv1.ExportEndUserResponse {
 		return ok(s.Erasures.ExportEndUser(ctx, &granaryv1.ExportEndUserRequest{User: user}))(t)
 	}
-	if got := export(
-		"u1",
-	); !strings.Contains(got.String(), "chemotherapy") || strings.Contains(got.String(), "wedding") ||
-		len(got.GetConversations()) != 1 ||
+	if got := export("u1"); !strings.Contains(got.String(), "chemotherapy") ||
+		strings.Contains(got.String(), "wedding") || len(got.GetConversations()) != 1 ||
 		!slices.Equal(got.GetGroups(), []string{"temps"}) {
 		t.Errorf("the export is %v", got)
 	}
@@ -68,12 +66,8 @@ func TestAnEndUsersDataIsExportedAndErasedForGood_M4(t *testing.T) {
 	env.run(s, "restore", path, "--kb", "handbook", "--as", "before")
 	env.run(s, "restore", env.create(s), "--kb", "handbook", "--as", "after")
 	s.Restart()
-	if got, other := export(
-		"u1",
-	), export(
-		"u2",
-	); len(got.GetFeedback())+len(got.GetConversations()) > 0 || len(other.GetFeedback()) != 3 ||
-		len(other.GetConversations()) != 1 {
+	if got, other := export("u1"), export("u2"); len(got.GetFeedback())+len(got.GetConversations()) > 0 ||
+		len(other.GetFeedback()) != 3 || len(other.GetConversations()) != 1 {
 		t.Errorf("after the erasure, the user has %v and another has %v", got, other)
 	}
 	for route, text := range map[string]string{

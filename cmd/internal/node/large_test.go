@@ -64,13 +64,8 @@ func TestALargeKnowledgeBaseSurvivesReencryptionAndRestores_N5_O1(t *testing.T) 
 		env.awaitReceipts(s.Clients, 1)
 		expect(s, "farm")
 		s.Restart()
-		if parts := ok(
-			s.Store().SnapshotParts(ctx, storeapi.Identity{Kind: "kb", Tenant: "dev", ID: "farm"}),
-		)(
-			t,
-		); len(
-			parts,
-		) != 9 {
+		parts := ok(s.Store().SnapshotParts(ctx, storeapi.Identity{Kind: "kb", Tenant: "dev", ID: "farm"}))(t)
+		if len(parts) != 9 {
 			t.Errorf("the snapshot has the parts %v", parts)
 		}
 		env.must(s.Operator.Keys.ReencryptTenant(ctx, &granaryv1.ReencryptTenantRequest{Tenant: "dev"}))

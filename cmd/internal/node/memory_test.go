@@ -42,10 +42,8 @@ func TestTheMemoryOfAContainerIsDivided_H1(t *testing.T) {
 
 func TestTheCapOnIndexesIsCheckedAndFollowsTheLimit_N2(t *testing.T) {
 	for bytes, good := range map[int64]bool{0: true, minIndexMemory: true, 512: false, -1: false} {
-		if _, err := (Config{Dev: true, Memory: MemoryConfig{Indexes: bytes}}).Complete(); errors.Is(
-			err,
-			ErrConfig,
-		) == good {
+		_, err := (Config{Dev: true, Memory: MemoryConfig{Indexes: bytes}}).Complete()
+		if errors.Is(err, ErrConfig) == good {
 			t.Errorf("%d bytes: %v", bytes, err)
 		}
 	}

@@ -245,9 +245,7 @@ func TestF1_NodesOfAClusterShowTheirPools_D4(t *testing.T) {
 		}
 	}
 	host := c.Add(func(cfg *node.Config) { cfg.Cluster.Roles = []string{"host"} })
-	if m := host.Metrics(
-		t,
-	); !m.Has("granary_activations") || m.Has("granary_audit_records_total") ||
+	if m := host.Metrics(t); !m.Has("granary_activations") || m.Has("granary_audit_records_total") ||
 		m.Has("granary_http_requests_in_flight") {
 		t.Error("a node without clients shows a door, or nothing")
 	}

@@ -71,10 +71,7 @@ func TestSearchesInSeveralKnowledgeBasesAndDocumentDates_L5(t *testing.T) {
 			"page_size":    {KnowledgeBase: "left", PageToken: "x"},
 		} {
 			req.Query = "pump"
-			if _, err := s.Search.Search(
-				t.Context(),
-				req,
-			); reasonOrNone(t, err) != apierror.ReasonRequestInvalid ||
+			if _, err := s.Search.Search(t.Context(), req); reasonOrNone(t, err) != apierror.ReasonRequestInvalid ||
 				!strings.Contains(err.Error(), want) {
 				t.Errorf("%s: got %v", want, err)
 			}

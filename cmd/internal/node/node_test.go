@@ -356,11 +356,8 @@ func TestBrokenFileFailsAlone(t *testing.T) {
 	good := add("good.txt", []byte("a good text about herons"))
 	bad := add("bad.docx", []byte("PK\x03\x04 broken"))
 	empty := add("empty.txt", []byte("  \n "))
-	if d := s.Settle(
-		t,
-		bad,
-	); d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_FAILED || d.GetError().GetReason() == "" ||
-		d.GetError().GetStage() != "parse" {
+	if d := s.Settle(t, bad); d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_FAILED ||
+		d.GetError().GetReason() == "" || d.GetError().GetStage() != "parse" {
 		t.Errorf("broken: %v", d)
 	}
 	if d := s.Settle(t, good); d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_READY {

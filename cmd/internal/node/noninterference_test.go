@@ -128,12 +128,8 @@ func (pair *tenantPair) checkAdminSeesHidden() {
 			},
 			rpc.Name(),
 		) {
-			if got := fmt.Sprint(
-				env.callJSON(rpc, "Bearer "+env.admin.Token, matrixRows[string(rpc.Name())](&env.matrix)),
-			); !strings.Contains(
-				got,
-				secretWord,
-			) {
+			got := fmt.Sprint(env.callJSON(rpc, "Bearer "+env.admin.Token, matrixRows[string(rpc.Name())](&env.matrix)))
+			if !strings.Contains(got, secretWord) {
 				pair.Fatalf("%s does not show the admin a hidden document: %s", rpc.Name(), got)
 			}
 		}

@@ -197,10 +197,7 @@ func TestFeedbackBecomesRunsByRevisionAndSetting_C6(t *testing.T) {
 		t.Errorf("by setting:\n%v\n%v", wide, narrow)
 	}
 	mustReply(j.Documents.DeleteDocument(t.Context(), &granaryv1.DeleteDocumentRequest{Name: j.parking}))(t)
-	if after := j.run(
-		10,
-		"",
-	); after.GetHitRate() != 0 || after.GetRevision() <= wide.GetRevision() ||
+	if after := j.run(10, ""); after.GetHitRate() != 0 || after.GetRevision() <= wide.GetRevision() ||
 		after.GetNumber() != 3 {
 		t.Errorf("without the document: %v", after)
 	}
@@ -219,9 +216,7 @@ func TestFeedbackBecomesRunsByRevisionAndSetting_C6(t *testing.T) {
 	)(
 		t,
 	)
-	if copied := j.questions(
-		"copy",
-	); copied.GetQuestionsHash() != wide.GetQuestionsHash() ||
+	if copied := j.questions("copy"); copied.GetQuestionsHash() != wide.GetQuestionsHash() ||
 		!copied.GetQuestions()[0].GetDocuments()[0].GetDeleted() {
 		t.Errorf("imported: %v", copied)
 	}
@@ -307,13 +302,8 @@ func everyQualityMethod(t *testing.T, c *nodetest.Clients, kb string) {
 	mustReply(q.ListTestQuestions(ctx, &granaryv1.ListTestQuestionsRequest{KnowledgeBase: kb}))(t)
 	mustReply(q.CreateTestRun(ctx, &granaryv1.CreateTestRunRequest{KnowledgeBase: kb}))(t)
 	mustReply(q.ListTestRuns(ctx, &granaryv1.ListTestRunsRequest{KnowledgeBase: kb}))(t)
-	if run := mustReply(
-		q.GetTestRun(ctx, &granaryv1.GetTestRunRequest{KnowledgeBase: kb, Number: 1}),
-	)(
-		t,
-	).GetRun(); len(
-		run.GetResults(),
-	) != 1 {
+	run := mustReply(q.GetTestRun(ctx, &granaryv1.GetTestRunRequest{KnowledgeBase: kb, Number: 1}))(t).GetRun()
+	if len(run.GetResults()) != 1 {
 		t.Errorf("the run: %v", run)
 	}
 }

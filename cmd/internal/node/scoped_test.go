@@ -329,13 +329,8 @@ func (env teamEnv) refusesBadScopes() {
 		{Groups: slices.Repeat([]string{strings.Repeat("g", 100)}, 100)}: apierror.ReasonRequestInvalid,
 	} {
 		scope.KnowledgeBases = []string{teamKB}
-		if _, err := env.Access.CreateScopedToken(
-			env.t.Context(),
-			&granaryv1.CreateScopedTokenRequest{Scope: scope},
-		); reasonOrNone(
-			env.t,
-			err,
-		) != want {
+		_, err := env.Access.CreateScopedToken(env.t.Context(), &granaryv1.CreateScopedTokenRequest{Scope: scope})
+		if reasonOrNone(env.t, err) != want {
 			env.t.Errorf("%.100v: %v, want %s", scope, err, want)
 		}
 	}

@@ -301,10 +301,7 @@ func TestInvalidTenantArchiveGrantsNoRoles_I3(t *testing.T) {
 			t.Errorf("%s was taken", name)
 			continue
 		}
-		if why := reason(
-			t,
-			err,
-		); why != "ARCHIVE_INVALID" &&
+		if why := reason(t, err); why != "ARCHIVE_INVALID" &&
 			(name != "a config of nothing" || why != "CONFIG_INVALID" && why != "REQUEST_INVALID") &&
 			why != "KNOWLEDGE_BASE_EXISTS" { // left by an earlier archive in which that part was valid
 			t.Errorf("%s: %v", name, err)

@@ -58,13 +58,8 @@ func TestExportsAndImportsKeepPermissions_M4(t *testing.T) {
 		}},
 	}))(t)
 	ok(importKB(t, editor, "own", "", export(editor, "canteen bonus")))(t)
-	if docs := ok(
-		viewer.Documents.ListDocuments(ctx, &granaryv1.ListDocumentsRequest{Parent: "own"}),
-	)(
-		t,
-	).GetDocuments(); len(
-		docs,
-	) != 1 {
+	docs := ok(viewer.Documents.ListDocuments(ctx, &granaryv1.ListDocumentsRequest{Parent: "own"}))(t).GetDocuments()
+	if len(docs) != 1 {
 		t.Errorf("a viewer sees %d documents of an editor's copy, want only the one without a rule", len(docs))
 	}
 

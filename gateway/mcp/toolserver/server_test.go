@@ -172,9 +172,7 @@ func TestResultsAreCappedAndSayHowToContinue_L1(t *testing.T) {
 		{"list_knowledge_bases", nil, 8000, "page_token next"},
 	} {
 		out := w.call(t, "", c.tool, c.args)
-		if n := utf8.RuneCountInString(
-			read(out),
-		); out.IsError || n > c.most || n < c.most/4 ||
+		if n := utf8.RuneCountInString(read(out)); out.IsError || n > c.most || n < c.most/4 ||
 			!strings.Contains(read(out), c.next) {
 			t.Errorf("%s %v: %d characters, ending in %q", c.tool, c.args, n, read(out)[max(0, len(read(out))-300):])
 		}

@@ -59,9 +59,8 @@ func TestL1_ErrorsSayWhetherToComeBack(t *testing.T) {
 			t.Fatal(err)
 		}
 		if w.Code != c.status || got.Error.Type != c.kind || w.Header().Get("X-Should-Retry") != c.retry ||
-			w.Header().Get(
-				"Retry-After-Ms",
-			) != c.waitMS || strings.Contains(w.Body.String(), "secret") || got.Error.Code == "" {
+			w.Header().Get("Retry-After-Ms") != c.waitMS || strings.Contains(w.Body.String(), "secret") ||
+			got.Error.Code == "" {
 			t.Errorf("%v: %d %v %s", c.err, w.Code, w.Header(), w.Body)
 		}
 	}

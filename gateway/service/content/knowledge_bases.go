@@ -35,10 +35,7 @@ func (s knowledgeBases) CreateKnowledgeBase(
 	)
 	return &v1.CreateKnowledgeBaseResponse{
 		KnowledgeBase: reply.GetKnowledgeBase(),
-	}, rpc.Check(
-		reply.GetKnowledgeBase(),
-		err,
-	)
+	}, rpc.Check(reply.GetKnowledgeBase(), err)
 }
 
 // GetKnowledgeBase implements the service.
@@ -50,10 +47,7 @@ func (s knowledgeBases) GetKnowledgeBase(
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_Get{Get: req}}, "")
 	return &v1.GetKnowledgeBaseResponse{
 		KnowledgeBase: reply.GetKnowledgeBase(),
-	}, rpc.Check(
-		reply.GetKnowledgeBase(),
-		err,
-	)
+	}, rpc.Check(reply.GetKnowledgeBase(), err)
 }
 
 // CheckKnowledgeBase implements the service.
@@ -139,10 +133,7 @@ func (s knowledgeBases) UpdateKnowledgeBase(
 	)
 	return &v1.UpdateKnowledgeBaseResponse{
 		KnowledgeBase: reply.GetKnowledgeBase(),
-	}, rpc.Check(
-		reply.GetKnowledgeBase(),
-		err,
-	)
+	}, rpc.Check(reply.GetKnowledgeBase(), err)
 }
 
 // DeleteKnowledgeBase implements the service.

@@ -44,10 +44,7 @@ func (s documents) BatchUpsertDocuments(
 	return &v1.BatchUpsertDocumentsResponse{
 		Results:      results,
 		PendingCount: decided.GetPendingCount(),
-	}, fillResults(
-		results,
-		decided,
-	)
+	}, fillResults(results, decided)
 }
 
 // BatchUpdateDocuments implements the service.

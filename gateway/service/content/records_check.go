@@ -40,12 +40,9 @@ func (s documents) checkRecord(r *v1.Record) (*v1.ChunkList, error) {
 			"A text with a vector is one chunk of at most %d bytes, but this one has %d.",
 			maxChunkBytes, len(r.GetText()))
 	}
-	return &v1.ChunkList{
-		Chunks: []*v1.SourceChunk{{Text: r.GetText(), Vector: r.GetVector()}},
-	}, kb.CheckVector(
-		"vector",
-		r.GetVector(),
-	)
+
+	chunk := &v1.SourceChunk{Text: r.GetText(), Vector: r.GetVector()}
+	return &v1.ChunkList{Chunks: []*v1.SourceChunk{chunk}}, kb.CheckVector("vector", r.GetVector())
 }
 
 // isOrdinary reports whether a record is valid and in canonical form for certain. It spares most records the

@@ -158,9 +158,7 @@ func (w *watcher) read(ctx context.Context) (*nodev1.ReadEventsResult, error) {
 		if err := w.Auth.Reauthenticate(ctx); err != nil {
 			return nil, err
 		}
-		if now := caller.FromContext(
-			ctx,
-		).Principal; slices.Equal(before.Grants, now.Grants) &&
+		if now := caller.FromContext(ctx).Principal; slices.Equal(before.Grants, now.Grants) &&
 			slices.Equal(before.Reader.GetDigest(), now.Reader.GetDigest()) {
 			return reply.GetEvents(), nil
 		}

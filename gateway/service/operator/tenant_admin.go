@@ -161,10 +161,7 @@ func (s tenantAdmin) RecountTenantUsage(
 	)
 	return &v1.RecountTenantUsageResponse{
 		Recounts: reply.GetRecount().GetRecounts(),
-	}, rpc.Check(
-		reply.GetRecount(),
-		err,
-	)
+	}, rpc.Check(reply.GetRecount(), err)
 }
 
 // UpdateTenant implements the service.

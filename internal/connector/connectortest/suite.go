@@ -143,9 +143,7 @@ func (s Suite) testThrottling(t *testing.T, server Server) {
 	}
 	retryAfter = "3600"
 	_, err = c.List(t.Context(), func(connector.Item) error { return nil })
-	if e, ok := errors.AsType[*connector.Error](
-		err,
-	); !ok || e.Kind != connector.Throttled ||
+	if e, ok := errors.AsType[*connector.Error](err); !ok || e.Kind != connector.Throttled ||
 		e.RetryAfter != time.Hour {
 		t.Errorf("a long wait is not left to the caller: %#v", err)
 	}

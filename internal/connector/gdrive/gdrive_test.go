@@ -49,16 +49,8 @@ func TestGoogleDocumentsAreExported(t *testing.T) {
 	}
 	c := ct.Open(t, gdrive.Type(), startFake(t, tree, ""), ct.Loopback(t))
 	items := ct.List(t, c)
-	if got, want := slices.Sorted(
-		maps.Keys(items),
-	), []string{
-		"Q1∕Q2 plan.docx",
-		"huge.docx",
-		"readme.txt",
-	}; !slices.Equal(
-		got,
-		want,
-	) {
+	got, want := slices.Sorted(maps.Keys(items)), []string{"Q1∕Q2 plan.docx", "huge.docx", "readme.txt"}
+	if !slices.Equal(got, want) {
 		t.Fatalf("got %q, want %q", got, want)
 	}
 	if content, err := ct.Read(t.Context(), c, items["Q1∕Q2 plan.docx"]); content == "" {

@@ -131,17 +131,8 @@ func TestTagsDeltasLinksAndLFS(t *testing.T) {
 	r.commit()
 	c := connectortest.Open(t, Type(), connectortest.With(r.values(), "branch", "v1"), connectortest.Loopback(t))
 	items := connectortest.List(t, c)
-	if got, want := slices.Sorted(
-		maps.Keys(items),
-	), []string{
-		"a.txt",
-		"b.txt",
-		"big.pdf",
-		"readme.txt",
-	}; !slices.Equal(
-		got,
-		want,
-	) {
+	got, want := slices.Sorted(maps.Keys(items)), []string{"a.txt", "b.txt", "big.pdf", "readme.txt"}
+	if !slices.Equal(got, want) {
 		t.Fatalf("got %q, want %q", got, want)
 	}
 	for _, name := range []string{"a", "b"} {

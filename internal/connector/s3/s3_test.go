@@ -154,10 +154,7 @@ func TestStoresWithOnlyTheFirstListingAndEncodedKeys(t *testing.T) {
 			listing("<EncodingType>url</EncodingType><IsTruncated>true</IsTruncated>", "Docs/a+b%2B.txt"),
 		)
 	})
-	if items := connectortest.List(
-		t,
-		c,
-	); len(items) != 2 || items["a b+.txt"].Fingerprint != "e" ||
+	if items := connectortest.List(t, c); len(items) != 2 || items["a b+.txt"].Fingerprint != "e" ||
 		items["menü.txt"].ID != "Docs/men%FC.txt" {
 		t.Error(items)
 	}

@@ -103,13 +103,8 @@ func TestADraftThatIsSavedDuringARunIsNotFetched_K6(t *testing.T) {
 func TestACursorThatDoesNotReportDraftsHasExpired_K6(t *testing.T) {
 	values := startFake(t, ct.NewTree())
 	c := ct.Open(t, sharepoint.Type(), values, ct.Loopback(t)).(connector.ChangeLister)
-	if _, err := c.Changes(
-		t.Context(),
-		ct.SyncedID+" "+values["api_url"]+"/v1.0/drives/b!1/root/delta?token=4",
-		nil,
-	); connector.KindOf(
-		err,
-	) != connector.CursorExpired {
+	_, err := c.Changes(t.Context(), ct.SyncedID+" "+values["api_url"]+"/v1.0/drives/b!1/root/delta?token=4", nil)
+	if connector.KindOf(err) != connector.CursorExpired {
 		t.Error(err)
 	}
 }

@@ -100,16 +100,8 @@ func TestSystemFilesAreSkippedAndNamesAreReadable(t *testing.T) {
 		connectortest.Loopback(t),
 	)
 	items := connectortest.List(t, c)
-	if got, want := slices.Sorted(
-		maps.Keys(items),
-	), []string{
-		"Café.md",
-		"Café.txt",
-		"Grüße/menü.txt",
-	}; !slices.Equal(
-		got,
-		want,
-	) {
+	got, want := slices.Sorted(maps.Keys(items)), []string{"Café.md", "Café.txt", "Grüße/menü.txt"}
+	if !slices.Equal(got, want) {
 		t.Fatalf("got %q, want %q", got, want)
 	}
 	for _, item := range items {

@@ -76,9 +76,7 @@ func TestI1_RetiredRecordsAreDeletedAndTheRestVerifies(t *testing.T) {
 			!r.FirstTime.Before(between) {
 			env.Fatalf("%+v", r)
 		}
-		if n := env.count(
-			"audit_checkpoints",
-		); int64(n) != r.Checkpoints || r.Checkpoints >= whole.Checkpoints ||
+		if n := env.count("audit_checkpoints"); int64(n) != r.Checkpoints || r.Checkpoints >= whole.Checkpoints ||
 			r.Last-r.First+1 != r.Checkpoints {
 			env.Fatalf("%d checkpoints, %+v", n, r)
 		}

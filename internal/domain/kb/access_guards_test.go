@@ -177,12 +177,8 @@ func TestIntersectedRulesAdmitOnlyWhoPassesBoth_M4(t *testing.T) {
 	for _, a := range rules {
 		for _, b := range rules {
 			for _, user := range []string{"user:a", "user:b", "user:c", "user:d"} {
-				if r := NewReader(
-					[]string{user},
-				); p.Allows(
-					&r,
-					p.intersect(a, b),
-				) != (p.Allows(&r, a) && p.Allows(&r, b)) {
+				r := NewReader([]string{user})
+				if p.Allows(&r, p.intersect(a, b)) != (p.Allows(&r, a) && p.Allows(&r, b)) {
 					t.Errorf("%s under %+v and %+v", user, a, b)
 				}
 			}

@@ -65,15 +65,8 @@ func TestAddRefusesABadIDAndABadURL_C3(t *testing.T) {
 	for _, u := range []string{"ftp://example.com/", "file:///etc/passwd", "example.com", "http://", "http://:80/", "//example.com/",
 		"http://user:secret@example.com/", "http://user@example.com/", "http://[::1", "javascript:alert(1)"} {
 		_, err := env.k.Add(kb.AddRequest{NewID: "x", Source: kb.Source{URL: u}, Limits: unlimited})
-		if e := refused(
-			t,
-			err,
-			apierror.CodeInvalidArgument,
-			apierror.ReasonURLNotValid,
-		); strings.Contains(
-			e.Message,
-			"secret",
-		) {
+		e := refused(t, err, apierror.CodeInvalidArgument, apierror.ReasonURLNotValid)
+		if strings.Contains(e.Message, "secret") {
 			t.Errorf("the message tells the password: %s", e.Message)
 		}
 	}
@@ -298,16 +291,8 @@ func TestDocumentsAreListedInOrderAfterARevision_C1(t *testing.T) {
 		}
 		return ids
 	}
-	if got := list(
-		0,
-		2,
-	) + "|" + list(
-		env.k.Document("b").CreatedSeq,
-		2,
-	) + "|" + list(
-		env.k.Revision(),
-		2,
-	); got != "cb|d|" {
+	got := list(0, 2) + "|" + list(env.k.Document("b").CreatedSeq, 2) + "|" + list(env.k.Revision(), 2)
+	if got != "cb|d|" {
 		t.Errorf("pages %s", got)
 	}
 }

@@ -126,9 +126,7 @@ func dayAfterYear(s string) dayOfYear {
 			return dayOfYear{}
 		}
 		s = s[len("月"):]
-		if _, day := next(
-			isASCIIDigit,
-		); strings.HasPrefix(s, "日") || strings.HasPrefix(s, "号") ||
+		if _, day := next(isASCIIDigit); strings.HasPrefix(s, "日") || strings.HasPrefix(s, "号") ||
 			strings.HasPrefix(s, "일") {
 			return dayOfYear{numberOf(month), numberOf(day), 2}
 		}

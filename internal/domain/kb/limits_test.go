@@ -93,14 +93,8 @@ func TestTheLastByteOfATierFitsAndOneMoreDoesNot_B4_C2(t *testing.T) {
 		env.add(kb.AddRequest{ID: "a", Source: kb.Source{SHA256: "a", Size: limits.StorageBytes - 10}, Limits: limits})
 		env.add(kb.AddRequest{ID: "b", Source: kb.Source{SHA256: "b", Size: 10}, Limits: limits})
 		_, err := env.k.Add(kb.AddRequest{NewID: "c", Source: kb.Source{SHA256: "c", Size: 1}, Limits: limits})
-		if e := refused(
-			t,
-			err,
-			apierror.CodeResourceExhausted,
-			apierror.ReasonStorageLimit,
-		); e.Metadata["limit"] != fmt.Sprint(
-			limits.StorageBytes,
-		) {
+		e := refused(t, err, apierror.CodeResourceExhausted, apierror.ReasonStorageLimit)
+		if e.Metadata["limit"] != fmt.Sprint(limits.StorageBytes) {
 			t.Errorf("%s: the error names limit %q", tier, e.Metadata["limit"])
 		}
 		// A new version frees the previous version's bytes.

@@ -139,10 +139,7 @@ func (ds *Documents) DropMembers(id string, paths map[string]bool) (events []Eve
 	}
 	prefix := MemberOrigin(id, "")
 	for d := range ds.Where(func(d *Document) bool { return d.Archive() == id }) {
-		if path, ok := strings.CutPrefix(
-			d.Origin,
-			prefix,
-		); ok && !paths[path] && d.State != StateDeleting &&
+		if path, ok := strings.CutPrefix(d.Origin, prefix); ok && !paths[path] && d.State != StateDeleting &&
 			d.ID != id {
 			events = append(events, &DocumentDeleteRequested{ID: d.ID})
 		}

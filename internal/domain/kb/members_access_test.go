@@ -139,10 +139,7 @@ func TestADeletedMemberIsErasedFromEveryVersionOfItsArchive_M4_I3(t *testing.T) 
 	}
 	f.cascade(f.DeleteDocument("b"))
 	wantErased("b", "b2", "zip3")
-	if _, err := f.Reprocess(
-		"export",
-		nil,
-	); !apierror.Is(err, apierror.ReasonDocumentState) ||
+	if _, err := f.Reprocess("export", nil); !apierror.Is(err, apierror.ReasonDocumentState) ||
 		f.Document("export").Stored() != 0 {
 		t.Errorf("reprocessing the archive: %v", err)
 	}

@@ -127,9 +127,7 @@ func TestFrontMatterIsMetadataUnderItsOwnKeys_K4(t *testing.T) {
 		Literals: map[string]string{"tags": `["x","y"]`, "due": "2025-03-14"}}), nil)
 	f.apply(f.UpdateDocument(UpdateRequest{ID: "a", Paths: []string{"metadata"}}))
 	f.wantDocuments(`a::map[front_matter.due:2025-03-14T00:00:00Z front_matter.tags:["x","y"]]`)
-	if types := f.Document(
-		"a",
-	).Types; types["front_matter.tags"] != ValueList ||
+	if types := f.Document("a").Types; types["front_matter.tags"] != ValueList ||
 		types["front_matter.due"] != ValueTime {
 		t.Errorf("the types are %v", types)
 	}

@@ -67,10 +67,7 @@ func NumberOf(text string) (Number, bool) {
 
 // Compare returns -1, 0 or +1. Integers of any length compare exactly, and fractions as doubles.
 func (n Number) Compare(o Number) int {
-	if order := cmp.Compare(
-		n.nearest,
-		o.nearest,
-	); order != 0 || n.text == o.text ||
+	if order := cmp.Compare(n.nearest, o.nearest); order != 0 || n.text == o.text ||
 		n.nearest != math.Trunc(n.nearest) {
 		return order
 	}

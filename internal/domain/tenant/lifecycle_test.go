@@ -125,11 +125,8 @@ func TestErasedTenantIsUnknown_I3_INV12(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, state := range map[string]*tenant.Tenant{"reset": w.t, "restored": again} {
-		if _, ok := state.Key(
-			"k",
-		); ok || state.Known() || state.Explicit() || state.State() != tenant.StateActive || state.Tier() != settings.TierStarter ||
-			len(state.GrantsOf("jane")) > 0 ||
-			state.Revision() == 0 {
+		if _, ok := state.Key("k"); ok || state.Known() || state.Explicit() || state.State() != tenant.StateActive ||
+			state.Tier() != settings.TierStarter || len(state.GrantsOf("jane")) > 0 || state.Revision() == 0 {
 			t.Errorf("%s: something is left", name)
 		}
 		if page, _ := state.Workspaces(owner(), "", 10); len(page) != 1 {

@@ -58,11 +58,8 @@ func TestAGrantHoldsWhereItSaysAndNowhereElse_B1(t *testing.T) {
 			}
 		}
 		for _, need := range []tenant.Role{tenant.RoleViewer, tenant.RoleEditor, tenant.RoleAdmin} {
-			if got, want := tenant.AllowsTenant(
-				c.grants,
-				need,
-			), c.tenants != "" &&
-				c.tenants.Covers(need); got != want {
+			got, want := tenant.AllowsTenant(c.grants, need), c.tenants != "" && c.tenants.Covers(need)
+			if got != want {
 				t.Errorf("%s, %s in the whole tenant: %v, want %v", name, need, got, want)
 			}
 		}

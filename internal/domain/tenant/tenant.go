@@ -93,9 +93,7 @@ func (t *Tenant) Configure(etag string, c settings.Config) ([]kb.Event, error) {
 // Register decides the listing of a knowledge base; no events when it is listed
 // under this display name and workspace.
 func (t *Tenant) Register(e KBEntry) []kb.Event {
-	if at, listed := t.find(
-		e.ID,
-	); listed && t.kbs[at].UID == e.UID && t.kbs[at].DisplayName == e.DisplayName &&
+	if at, listed := t.find(e.ID); listed && t.kbs[at].UID == e.UID && t.kbs[at].DisplayName == e.DisplayName &&
 		kb.WorkspaceOr(t.kbs[at].Workspace) == kb.WorkspaceOr(e.Workspace) {
 		return nil
 	}

@@ -80,9 +80,7 @@ func TestRulesOfWebhooks_C1(t *testing.T) {
 		t.Errorf("no change: %v %v", events, err)
 	}
 	w.do(w.UpdateWebhook("a", func(h *tenant.Webhook) { h.Disable(tenant.WebhookGone, epoch) }))
-	if h, err := w.Webhook(
-		"a",
-	); err != nil || h.Disabled != tenant.WebhookGone || !h.DisabledAt.Equal(epoch) ||
+	if h, err := w.Webhook("a"); err != nil || h.Disabled != tenant.WebhookGone || !h.DisabledAt.Equal(epoch) ||
 		!reflect.DeepEqual(h.WebhookFilter, hook.WebhookFilter) {
 		t.Errorf("%+v %v", h, err)
 	}

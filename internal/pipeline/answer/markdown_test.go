@@ -68,9 +68,7 @@ func TestL3_CitationsAreReadInTheFormsThatModelsWrite(t *testing.T) {
 	for mark, want := range map[string][]int{"[[1]]": {1}, "[^2]": {2}, "[Source 1]": {1}, "[sources: 1 and 2]": {1, 2},
 		"[Passage 2, Passage 1]": {2, 1}, "[1-2]": {1, 2}, "[ID:2]": {2}, "[doc1][#2]": {1, 2},
 		"(Passage 2)": {2}, "(sources: 1 and 2)": {1, 2}, "［1］［2］": {1, 2}} {
-		if got := statements(
-			"It opens at 8 " + mark + ".",
-		); len(got) != 1 || got[0].Text != "It opens at 8." ||
+		if got := statements("It opens at 8 " + mark + "."); len(got) != 1 || got[0].Text != "It opens at 8." ||
 			!slices.Equal(got[0].Passages, want) {
 			t.Errorf("%s: %#v", mark, got)
 		}
@@ -112,9 +110,7 @@ func TestL3_FormulasStayWhole(t *testing.T) {
 		`$\href{/x}{y}$ [2]`:             `$\\href{/x}{y}$`,
 		`$\text{www\.evil.example}$ [2]`: `$\\text{www\\.evil.example}$`,
 	} {
-		if got := statements(
-			written,
-		); len(got) != 1 || got[0].Text != want ||
+		if got := statements(written); len(got) != 1 || got[0].Text != want ||
 			!slices.Equal(got[0].Passages, []int{2}) {
 			t.Errorf("%s: %#v", written, got)
 		}
@@ -170,11 +166,7 @@ func TestL3_BracketsQuotedFromAPassageStayText(t *testing.T) {
 		"Use (1) or (ID 2) [1].":   {"Use (1) or (ID 2).", []int{1}},
 		"[^1]: keys.md\n":          {"", nil},
 	} {
-		if got := newChecker(
-			passages,
-		).statement(
-			written,
-		); got.Text != want.Text ||
+		if got := newChecker(passages).statement(written); got.Text != want.Text ||
 			!slices.Equal(got.Passages, want.Passages) {
 			t.Errorf("%q: got %#v, want %#v", written, got, want)
 		}

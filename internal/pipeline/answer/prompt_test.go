@@ -122,9 +122,7 @@ func TestL3_APromptShrinksToTheContextWindow(t *testing.T) {
 		})
 		before := len(s.Requests())
 		got, _, err := write(t.Context(), writer(t, s), q)
-		if calls := len(
-			s.Requests(),
-		) - before; strings.TrimSpace(got) != want || calls > 4 ||
+		if calls := len(s.Requests()) - before; strings.TrimSpace(got) != want || calls > 4 ||
 			(want == "") != strings.Contains(fmt.Sprint(err), "context window") {
 			t.Errorf("a window of %d bytes: %q after %d calls, %v", window, got, calls, err)
 		}

@@ -111,15 +111,8 @@ func TestAModelThatRepeatsThePromptEndsTheResearch_L6(t *testing.T) {
 		answertest.Piece(w, q.Messages[1].Content[:40])
 		<-r.Context().Done()
 	})
-	if found, err := writer(
-		t,
-		s,
-	).Research(
-		t.Context(),
-		Question{Passages: make([]Passage, 1)},
-		&recordingBox{},
-	); err != nil ||
-		found.Limit != LimitFormat {
+	found, err := writer(t, s).Research(t.Context(), Question{Passages: make([]Passage, 1)}, &recordingBox{})
+	if err != nil || found.Limit != LimitFormat {
 		t.Errorf("%+v, %v", found, err)
 	}
 }

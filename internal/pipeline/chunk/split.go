@@ -190,11 +190,7 @@ func withoutMarks(s string) string {
 	if text, under, ok := strings.Cut(s, "\n"); ok && strings.Trim(strings.TrimSpace(under), "=-") == "" {
 		s = text
 	}
-	if marks := len(
-		s,
-	) - len(
-		strings.TrimLeft(s, "#"),
-	); marks >= 1 && marks <= 6 && len(s) > marks &&
+	if marks := len(s) - len(strings.TrimLeft(s, "#")); marks >= 1 && marks <= 6 && len(s) > marks &&
 		(s[marks] == ' ' || s[marks] == '\t') {
 		s = strings.TrimSpace(s[marks:])
 		if closed := strings.TrimRight(s, "#"); closed == "" || strings.HasSuffix(closed, " ") {

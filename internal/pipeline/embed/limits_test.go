@@ -118,13 +118,8 @@ func TestOllamaAndTEIReadEveryWordOfALongChunk(t *testing.T) {
 		if err != nil || len(got[0].Vectors) < 4 {
 			t.Fatalf("%s: %v, %v", service, got, err)
 		}
-		if read := slices.DeleteFunc(
-			server.read,
-			func(w string) bool { return w == probeText },
-		); !slices.Equal(
-			read,
-			words,
-		) {
+		read := slices.DeleteFunc(server.read, func(w string) bool { return w == probeText })
+		if !slices.Equal(read, words) {
 			t.Errorf("%s read %d of %d words", service, len(read), len(words))
 		}
 	}

@@ -116,11 +116,8 @@ func (c *RemoteConfig) fillPrefixes() {
 func (c *RemoteConfig) id() string {
 	id := fmt.Sprintf("%s/%d", c.Model, c.Dims)
 	task := roles[c.Service][passage]
-	if defaults := (RemoteConfig{Service: c.Service, Model: c.Model}); c.roleName(
-		passage,
-	) != defaults.roleName(
-		passage,
-	) {
+	defaults := RemoteConfig{Service: c.Service, Model: c.Model}
+	if c.roleName(passage) != defaults.roleName(passage) {
 		task = c.PassageTask
 	}
 	mark := task + strings.Trim(strings.ToLower(*c.PassagePrefix), " :\n")

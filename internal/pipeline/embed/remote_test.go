@@ -154,12 +154,8 @@ func TestRemoteDoubledIndexIsRefused(t *testing.T) {
 	o := serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write([]byte(`{"data":[{"index":0,"embedding":[1,2,3]},{"index":0,"embedding":[1,2,3]}]}`))
 	})
-	if _, err := o.Passages(
-		t.Context(),
-		[]Input{{Text: "x"}, {Text: "y"}},
-	); pipeline.ReasonOf(
-		err,
-	) != ReasonBadResponse {
+	_, err := o.Passages(t.Context(), []Input{{Text: "x"}, {Text: "y"}})
+	if pipeline.ReasonOf(err) != ReasonBadResponse {
 		t.Errorf("got %v", err)
 	}
 }

@@ -183,12 +183,7 @@ func TestShortRateLimitsAreWaitedOut_E2(t *testing.T) {
 		}
 		return 0, ""
 	}}
-	if got, err := f.start(
-		RemoteConfig{},
-	).Passages(
-		t.Context(),
-		passages(8, "oil"),
-	); err != nil || len(got) != 8 ||
+	if got, err := f.start(RemoteConfig{}).Passages(t.Context(), passages(8, "oil")); err != nil || len(got) != 8 ||
 		f.embedded != 8 {
 		t.Errorf("%d, %v, %d embedded", len(got), err, f.embedded)
 	}

@@ -199,11 +199,8 @@ func TestAFailedUpdateKeepsTheCachedModel_N4(t *testing.T) {
 	}
 	f.onWeights(nil)
 	second := f.mustPull()
-	if files := strings.Join(
-		f.files(),
-		" ",
-	); second.Fingerprint == first.Fingerprint || strings.Contains(files, first.Fingerprint) ||
-		strings.Contains(files, "1_Pooling") {
+	if files := strings.Join(f.files(), " "); second.Fingerprint == first.Fingerprint ||
+		strings.Contains(files, first.Fingerprint) || strings.Contains(files, "1_Pooling") {
 		t.Errorf("after the update: %s", files)
 	}
 	if pinned, err := f.Pull(
@@ -221,9 +218,7 @@ func TestAPullRepairsADamagedModel_N4(t *testing.T) {
 	m := f.mustPull()
 	f.check(os.RemoveAll(filepath.Join(f.Dir, ".compiled")))
 	f.check(os.Truncate(filepath.Join(m.Dir, weights), 5000))
-	if _, err := m.Open(
-		1,
-	); !errors.Is(err, transformer.ErrDamaged) ||
+	if _, err := m.Open(1); !errors.Is(err, transformer.ErrDamaged) ||
 		!strings.Contains(err.Error(), "granary model pull "+name) {
 		t.Errorf("truncated weights: %v", err)
 	}

@@ -68,9 +68,7 @@ func read(t *testing.T, p *sandbox.Pool, by parse.Recognizer, data []byte) (*pip
 
 func wantFailure(t *testing.T, err error, reason string, retryable bool) {
 	t.Helper()
-	if e, ok := errors.AsType[*pipeline.Error](
-		err,
-	); !ok || e.Reason != reason || e.Retryable != retryable ||
+	if e, ok := errors.AsType[*pipeline.Error](err); !ok || e.Reason != reason || e.Retryable != retryable ||
 		strings.Contains(err.Error(), "hush") {
 		t.Errorf("%v, want %s, retryable %t", err, reason, retryable)
 	}
@@ -120,12 +118,8 @@ func TestAServiceReadsAScanOrIsWaitedFor_K4(t *testing.T) {
 	var status atomic.Int64
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var q request
-		if err := json.NewDecoder(
-			r.Body,
-		).Decode(
-			&q,
-		); err != nil || !bytes.Equal(q.Image, data) || q.MediaType != "image/tiff" ||
-			!slices.Equal(q.Languages, []string{"deu"}) ||
+		if err := json.NewDecoder(r.Body).Decode(&q); err != nil || !bytes.Equal(q.Image, data) ||
+			q.MediaType != "image/tiff" || !slices.Equal(q.Languages, []string{"deu"}) ||
 			r.Header.Get("Authorization") != "Bearer hush" {
 			t.Errorf("asked for %s in %q: %v", q.MediaType, q.Languages, err)
 		}

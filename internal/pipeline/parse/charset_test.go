@@ -119,10 +119,7 @@ func FuzzCharset(f *testing.F) {
 	f.Add([]byte("M\xB3yn \x90\x85\x8E\xD4 \x81\x30"), "")
 	f.Add([]byte("\x1B$B?e\x1B(B\r"), "hz-gb-2312")
 	f.Fuzz(func(t *testing.T, raw []byte, label string) {
-		if d := core.DecodeText(
-			raw,
-			label,
-		); d.Text != core.StripControl(strings.ToValidUTF8(d.Text, "")) ||
+		if d := core.DecodeText(raw, label); d.Text != core.StripControl(strings.ToValidUTF8(d.Text, "")) ||
 			d.Charset == "" {
 			t.Errorf("%+v", d)
 		}
@@ -152,11 +149,8 @@ func TestMojibakeIsRepairedOrReported_K4(t *testing.T) {
 		"about mistakes": {[]byte("Müller becomes MÃ¼ller."), "", "", ""},
 	} {
 		d := core.DecodeText(c.raw, c.declared)
-		if got := strings.Join(
-			d.Warnings,
-			"; ",
-		); d.Text != cmp.Or(c.want, string(c.raw)) || !strings.Contains(got, c.warning) ||
-			c.warning == "" && got != "" {
+		if got := strings.Join(d.Warnings, "; "); d.Text != cmp.Or(c.want, string(c.raw)) ||
+			!strings.Contains(got, c.warning) || c.warning == "" && got != "" {
 			t.Errorf("%s: %q, %q", name, d.Text, got)
 		}
 	}

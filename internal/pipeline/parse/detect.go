@@ -66,10 +66,7 @@ func IsShortText(ctx context.Context, in Input) bool {
 		return false
 	}
 	text := make([]byte, in.Size)
-	if n, _ := in.Data.ReadAt(
-		text,
-		0,
-	); n < len(text) || !utf8.Valid(text) ||
+	if n, _ := in.Data.ReadAt(text, 0); n < len(text) || !utf8.Valid(text) ||
 		slices.ContainsFunc(text, func(b byte) bool { return b < '\t' }) {
 		return false // checked first, because detecting a binary format already parses it
 	}

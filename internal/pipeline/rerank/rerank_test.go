@@ -40,12 +40,8 @@ func TestEachServiceGetsItsRequestFormat(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				var got map[string]any
-				if err := json.NewDecoder(
-					r.Body,
-				).Decode(
-					&got,
-				); err != nil || !reflect.DeepEqual(got, c.want) || r.URL.Path != c.path ||
-					r.Header.Get("Authorization") != "Bearer key" {
+				if err := json.NewDecoder(r.Body).Decode(&got); err != nil || !reflect.DeepEqual(got, c.want) ||
+					r.URL.Path != c.path || r.Header.Get("Authorization") != "Bearer key" {
 					t.Errorf("%s: %v, %v, want %v", r.URL, got, err, c.want)
 				}
 				_, _ = w.Write([]byte(c.answer))

@@ -321,10 +321,7 @@ func TestASiteIsListedByItsSitemaps_K2(t *testing.T) {
 				}
 				return
 			}
-			if got := paths(
-				s,
-				l.Pages,
-			); got != c.want || paths(s, l.Forbidden) != c.forbidden ||
+			if got := paths(s, l.Pages); got != c.want || paths(s, l.Forbidden) != c.forbidden ||
 				l.Partial != c.partial {
 				t.Errorf("%q, forbidden %q, partial %v; want %+v", got, paths(s, l.Forbidden), l.Partial, c)
 			}

@@ -220,9 +220,7 @@ func FuzzArchive(f *testing.F) {
 	f.Add(gzipOf(tarOf("a.gz", gzipOf("A"))))
 	f.Fuzz(func(t *testing.T, data string) {
 		out, members, err := list(t, "a.gz", data)
-		if _, clear := errors.AsType[*pipeline.Error](
-			err,
-		); err != nil && !clear || members > limits.Files ||
+		if _, clear := errors.AsType[*pipeline.Error](err); err != nil && !clear || members > limits.Files ||
 			len(out) > 1<<20 {
 			t.Errorf("%d members, %d bytes, %v", members, len(out), err)
 		}

@@ -292,10 +292,7 @@ func (t *Tokenizer) emitWithSigns(text string, end int) int {
 		to++
 	}
 	if to < len(text) {
-		if follow, _ := decode(
-			text,
-			to,
-		); classOf(follow) == classWord ||
+		if follow, _ := decode(text, to); classOf(follow) == classWord ||
 			text[end] == '#' && classOf(follow) != classBreak {
 			return end
 		}

@@ -166,9 +166,7 @@ func (q *queryReader) addDerived(t Token) {
 	if q.all || t.derived == DerivedPrefix {
 		return
 	}
-	if n := len(
-		q.words,
-	); t.derived == DerivedPiece && n > 0 && q.words[n-1].Word == q.last.Word && q.last.Code &&
+	if n := len(q.words); t.derived == DerivedPiece && n > 0 && q.words[n-1].Word == q.last.Word && q.last.Code &&
 		q.lastStart <= t.Start {
 		q.words[n-1].Whole = true // the pieces stand in for a code that the index lacks
 	}

@@ -289,9 +289,7 @@ func (w *word) stripSuffixes() {
 			if !w.ends(r.ending) {
 				continue
 			}
-			if at := w.n - len(
-				r.ending,
-			); at >= w.r1 && (!r.inR2 || at >= w.r2) &&
+			if at := w.n - len(r.ending); at >= w.r1 && (!r.inR2 || at >= w.r2) &&
 				(r.after == "" || w.follows(at, r.after)) {
 				w.replace(at, r.by)
 			}

@@ -15,9 +15,8 @@ var today = time.Date(2026, 6, 1, 12, 0, 0, 0, time.UTC)
 func TestTheBoostHalvesWithEachHalfLife_L5(t *testing.T) {
 	ranking := recency.Ranking{Weight: 0.4, HalfLifeDays: 10, Now: today}
 	for age, want := range map[int]float64{-5: 1, 0: 1, 10: 0.8, 20: 0.7, 10_000: 0.6} {
-		if got := ranking.Factors([]recency.Document{{ID: "a", Date: today.AddDate(0, 0, -age)}})["a"]; math.Abs(
-			got-want,
-		) > 1e-9 {
+		got := ranking.Factors([]recency.Document{{ID: "a", Date: today.AddDate(0, 0, -age)}})["a"]
+		if math.Abs(got-want) > 1e-9 {
 			t.Errorf("%d days: got %v, want %v", age, got, want)
 		}
 	}

@@ -139,9 +139,7 @@ func saveLogin(
 	answer, who, err := checkToken(ctx, s, operator)
 	if err != nil {
 		err = s.Explain(ctx, err)
-		if f, ok := errors.AsType[*cmdutil.Failure](
-			err,
-		); ok && connect.CodeOf(err) == connect.CodeUnauthenticated &&
+		if f, ok := errors.AsType[*cmdutil.Failure](err); ok && connect.CodeOf(err) == connect.CodeUnauthenticated &&
 			!operator {
 			f.Notes = append(f.Notes, "for an operator token, use: granary login --operator")
 		}

@@ -71,10 +71,7 @@ func (s *Source) addRow(text string, firstColumn int) {
 	r := row{text: text}
 	for i, cell := range strings.Split(text, "|") {
 		for _, f := range parse(cell) {
-			if parts := strings.FieldsFunc(
-				f.text,
-				isSeparator,
-			); f.dates == nil && len(parts) > 1 &&
+			if parts := strings.FieldsFunc(f.text, isSeparator); f.dates == nil && len(parts) > 1 &&
 				(f.amounts == nil || spacedDigits.MatchString(f.text)) {
 				for _, part := range parts { // several numbers, as in a table without bars
 					f.amounts = append(f.amounts, readNumber(strings.Trim(part, "$€£%"))...)
@@ -261,10 +258,8 @@ func lettersOf(text string) string {
 // states reports whether the source has a figure.
 func (s *Source) states(claimed figure) bool {
 	return s.has(func(f figure, _ bool) bool { return f.text == claimed.text }) ||
-		slices.ContainsFunc(
-			claimed.dates,
-			s.statesDate,
-		) || slices.ContainsFunc(claimed.amounts[:min(len(claimed.amounts), 1)], s.statesAmount) ||
+		slices.ContainsFunc(claimed.dates, s.statesDate) ||
+		slices.ContainsFunc(claimed.amounts[:min(len(claimed.amounts), 1)], s.statesAmount) ||
 		slices.ContainsFunc(claimed.amounts, func(a amount) bool { a.step = 0; return s.statesAmount(a) })
 }
 

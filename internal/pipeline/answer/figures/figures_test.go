@@ -130,13 +130,8 @@ func TestDatesAreReadFromFileNames_L6(t *testing.T) {
 func FuzzUnsupported(f *testing.F) {
 	f.Add(table, `Up 17.6% on 3 May 2025 at 6 pm, "so" about $0m.`)
 	f.Fuzz(func(t *testing.T, source, statement string) {
-		if got := Unsupported(
-			statement,
-			[]*Source{NewSource(source)},
-			Context{Question: statement},
-		); len(
-			got,
-		) > maxReported {
+		got := Unsupported(statement, []*Source{NewSource(source)}, Context{Question: statement})
+		if len(got) > maxReported {
 			t.Errorf("%d figures", len(got))
 		}
 	})

@@ -150,11 +150,8 @@ func readNumber(word string) (out []amount) {
 	}
 	for _, n := range notations {
 		plain := n.plain.Replace(word)
-		if value, err := strconv.ParseFloat(
-			plain,
-			64,
-		); err == nil && len(plain) <= maxDigits && (out == nil || out[0].value != value) &&
-			n.pattern.MatchString(word) {
+		if value, err := strconv.ParseFloat(plain, 64); err == nil && len(plain) <= maxDigits &&
+			(out == nil || out[0].value != value) && n.pattern.MatchString(word) {
 			_, decimals, _ := strings.Cut(plain, ".")
 			out = append(out, amount{value: value, step: math.Pow10(-len(decimals))})
 		}

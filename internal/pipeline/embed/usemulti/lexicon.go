@@ -39,10 +39,7 @@ func (l Lexicon) Contains(word string) bool {
 		return true
 	}
 	for _, ending := range inflections {
-		if base, ok := strings.CutSuffix(
-			word,
-			ending[0],
-		); ok && len(base+ending[1]) >= minBase &&
+		if base, ok := strings.CutSuffix(word, ending[0]); ok && len(base+ending[1]) >= minBase &&
 			l.hasWord(base+ending[1]) {
 			return true
 		}

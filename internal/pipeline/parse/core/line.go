@@ -68,10 +68,8 @@ func (l *Line) separator(run string, style RunStyle) string {
 	switch {
 	case style.Struck != l.last.Struck:
 		last, _ := utf8.DecodeLastRuneInString(before)
-		if next, _ := utf8.DecodeRuneInString(
-			run,
-		); unicode.IsSpace(last) || strings.ContainsRune(".,;:!?)]”’", next) ||
-			strings.ContainsRune("([“‘", last) {
+		if next, _ := utf8.DecodeRuneInString(run); unicode.IsSpace(last) ||
+			strings.ContainsRune(".,;:!?)]”’", next) || strings.ContainsRune("([“‘", last) {
 			return ""
 		}
 		return " "

@@ -32,12 +32,8 @@ func repairMojibake(text, declared string) (_, warning string) {
 		return text, ""
 	}
 	if name := CanonicalCharset(declared); name != "" && name != CharsetUTF8 && name != CharsetWindows1252 {
-		if out, err := EncodingOf(
-			name,
-		).NewDecoder().Bytes(
-			raw,
-		); err == nil && !bytes.ContainsRune(out, utf8.RuneError) &&
-			!isLatin(out) {
+		if out, err := EncodingOf(name).NewDecoder().Bytes(raw); err == nil &&
+			!bytes.ContainsRune(out, utf8.RuneError) && !isLatin(out) {
 			return string(out), fmt.Sprintf(warnMojibake, name)
 		}
 	}

@@ -53,10 +53,7 @@ func FindHeader(all [][]string) headerInfo {
 			continue
 		}
 		// A header below rows that may be data needs strong evidence.
-		if score, plain := headerScore(
-			rows[i],
-			rows[i+1:],
-		); score > best &&
+		if score, plain := headerScore(rows[i], rows[i+1:]); score > best &&
 			(score >= certainHeaderScore || i == titles && namesAllColumns(rows[i])) {
 			best = score
 			h.From, h.To, h.Doubtful, h.startsTable = i, i+1, score < certainHeaderScore, plain
@@ -145,12 +142,7 @@ func headerScore(row []string, below [][]string) (score int, plain bool) {
 		}
 		against = against || s < 0
 	}
-	if named := len(
-		row,
-	) - countOf(
-		row,
-		func(s string) bool { return s == "" },
-	); never > 1 ||
+	if named := len(row) - countOf(row, func(s string) bool { return s == "" }); never > 1 ||
 		named*2 <= Filled(slices.MaxFunc(below, byFilled)) {
 		return -1, false // values, or a line above a wider table
 	}

@@ -140,10 +140,7 @@ func TestTheFilesOfAnAttachedArchiveArePartOfTheEmail_K4(t *testing.T) {
 	}
 	in := core.FromBytes("a.eml", "", mail)
 	in.Limits.ArchiveEntryBytes = 100
-	if p, err := parsetest.Parser.Parse(
-		t.Context(),
-		in,
-	); err != nil || strings.Contains(p.Text, "Rye") ||
+	if p, err := parsetest.Parser.Parse(t.Context(), in); err != nil || strings.Contains(p.Text, "Rye") ||
 		len(p.Warnings) != 1 {
 		t.Errorf("an archive beyond the limit gives %+v, %v", p, err)
 	}

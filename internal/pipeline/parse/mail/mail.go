@@ -57,9 +57,7 @@ func Parse(j *core.Job) (*pipeline.Parsed, error) {
 	if IsTNEF(j.Head) {
 		return parseTNEF(j)
 	}
-	if line, rest := cutMailLine(
-		trimMailStart(j.Head),
-	); len(rest) > 0 && isMboxLine(line) &&
+	if line, rest := cutMailLine(trimMailStart(j.Head)); len(rest) > 0 && isMboxLine(line) &&
 		(hasTimeOfDay(line) || readMIME(rest).isMail()) {
 		return parseMbox(j)
 	}
@@ -132,9 +130,8 @@ func (w *mailWriter) mime(root mimePart) (mailHeader, error) {
 	if err := w.collect(&c, root, mimePosition{}); err != nil {
 		return mailHeader{}, err
 	}
-	if raw := root.fields["subject"] + " " + root.fields["from"] + " " + root.fields["to"]; !core.IsSevenBit(
-		[]byte(raw),
-	) {
+	raw := root.fields["subject"] + " " + root.fields["from"] + " " + root.fields["to"]
+	if !core.IsSevenBit([]byte(raw)) {
 		w.decode([]byte(raw), w.charset) // picks one charset for all fields, and warns if it is a guess
 	}
 	head := root.head(w.charset)

@@ -92,9 +92,7 @@ func (w *mailWriter) mimeFile(p mimePart, name string, at mimePosition) mailFile
 		f.mediaType != core.TypeMail {
 		f.mediaType = "application/octet-stream"
 	}
-	if charset := core.CanonicalCharset(
-		p.params["charset"],
-	); charset != "" &&
+	if charset := core.CanonicalCharset(p.params["charset"]); charset != "" &&
 		!strings.Contains(strings.ToLower(p.params["charset"]), "ascii") {
 		f.mediaType += "; charset=" + charset
 	}

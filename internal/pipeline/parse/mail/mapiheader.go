@@ -21,15 +21,8 @@ func (m *mapiMessage) head() mailHeader {
 		pidTagSentRepresentingSMTPAddress,
 		pidTagSentRepresentingEmailAddress,
 	)
-	if sender := m.person(
-		m.props,
-		pidTagSenderName,
-		pidTagSenderSMTPAddress,
-		pidTagSenderEmailAddress,
-	); strings.HasPrefix(
-		sender,
-		h.from,
-	) {
+	sender := m.person(m.props, pidTagSenderName, pidTagSenderSMTPAddress, pidTagSenderEmailAddress)
+	if strings.HasPrefix(sender, h.from) {
 		h.from = sender // the same person, possibly with an address
 	}
 	if !strings.Contains(h.from, "@") {

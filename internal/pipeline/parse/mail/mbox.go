@@ -40,9 +40,7 @@ func parseMbox(j *core.Job) (*pipeline.Parsed, error) {
 			return nil, fmt.Errorf("parse: read source: %w", err)
 		}
 		head, err = w.mime(readMIME(unquoteMbox(normalizeMail(data))))
-		if reason := pipeline.ReasonOf(
-			err,
-		); count > 1 &&
+		if reason := pipeline.ReasonOf(err); count > 1 &&
 			(reason == core.ReasonTooDeep || reason == core.ReasonArchiveTooLarge) {
 			w.warn("email %d was skipped: %s", i+1, messageOfFailure(err))
 		} else if err != nil {
@@ -74,9 +72,7 @@ func mboxStarts(j *core.Job) ([]int64, error) {
 		blank = len(bytes.TrimRight(line, "\r\n")) == 0
 		if isFrom {
 			next, _ := r.Peek(2048) // shorter at the end of the file
-			if p := readMIME(
-				next,
-			); dated && (p.isMail() || wasBlank && len(p.fields) > 1) ||
+			if p := readMIME(next); dated && (p.isMail() || wasBlank && len(p.fields) > 1) ||
 				wasBlank && p.isMail() && LooksLikeMail(next) {
 				starts = append(starts, at)
 			}

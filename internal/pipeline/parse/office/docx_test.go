@@ -198,10 +198,7 @@ func TestDOCXGivesTheTextThatWordShows_K4(t *testing.T) {
 		"lost chart": {docxRun("", "See") + `<w:r><w:drawing><c:chart r:id="gone"/></w:drawing></w:r>`, "See", "a chart was skipped"},
 	} {
 		p := parsetest.MustParse(t, "a.docx", "", docxWith(t, "<w:p>"+c.runs+"</w:p>"))
-		if warnings := strings.Join(
-			p.Warnings,
-			"\n",
-		); p.Text != c.want || !strings.Contains(warnings, c.warning) ||
+		if warnings := strings.Join(p.Warnings, "\n"); p.Text != c.want || !strings.Contains(warnings, c.warning) ||
 			c.warning == "" && warnings != "" {
 			t.Errorf("%s: %q with %q, want %q with %q", name, p.Text, warnings, c.want, c.warning)
 		}

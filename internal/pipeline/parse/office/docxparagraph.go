@@ -153,10 +153,7 @@ func (d *docxReader) inline(w *core.XMLWalk, e xml.StartElement, p *docxParagrap
 func (d *docxReader) specialText(e xml.StartElement, p *docxParagraph) string {
 	switch e.Name.Local {
 	case "tab", "ptab":
-		if code := strings.Contains(
-			p.format.name,
-			"code",
-		); code ||
+		if code := strings.Contains(p.format.name, "code"); code ||
 			p.text.Len() > 0 && !strings.HasSuffix(p.text.String(), "\t") {
 			return "\t"
 		}

@@ -128,14 +128,8 @@ func TestDOCThatCannotBeReadSaysWhy_K4(t *testing.T) {
 		core.FromBytes("same-bytes.doc", "", makeWord97(0, strings.Repeat("a", 3000), same...)),
 		core.ReasonMalformed,
 	)
-	if out := parsetest.MustParse(
-		t,
-		"cut.doc",
-		"",
-		makeWord97(0, "a\r", narrowPiece(0, 2), narrowPiece(1<<20, 2)),
-	); len(
-		out.Warnings,
-	) != 1 {
+	out := parsetest.MustParse(t, "cut.doc", "", makeWord97(0, "a\r", narrowPiece(0, 2), narrowPiece(1<<20, 2)))
+	if len(out.Warnings) != 1 {
 		t.Errorf("warnings %q", out.Warnings)
 	}
 }

@@ -51,10 +51,7 @@ func (r *odfReader) block(w *core.XMLWalk, e xml.StartElement, b *core.Builder, 
 			return nil
 		}
 	case "frame":
-		if class := core.Attr(
-			e,
-			"class",
-		); class == "page-number" || class == "date-time" ||
+		if class := core.Attr(e, "class"); class == "page-number" || class == "date-time" ||
 			core.Attr(e, "placeholder") == "true" {
 			return nil
 		}

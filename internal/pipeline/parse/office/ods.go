@@ -136,10 +136,7 @@ func odsValue(cell xml.StartElement, shown string) string {
 	switch core.Attr(cell, "value-type") {
 	case "date":
 		value := core.Attr(cell, "date-value")
-		if at, err := time.Parse(
-			"2006-01-02T15:04:05",
-			value,
-		); err == nil &&
+		if at, err := time.Parse("2006-01-02T15:04:05", value); err == nil &&
 			len(value) > len("2006-01-02T15:04:05.000") {
 			value = at.Round(
 				time.Second,
@@ -155,10 +152,7 @@ func odsValue(cell xml.StartElement, shown string) string {
 	case "float", "currency":
 		return odsNumber(core.Attr(cell, "value"), shown)
 	case "percentage":
-		if value, err := strconv.ParseFloat(
-			core.Attr(cell, "value"),
-			64,
-		); err == nil &&
+		if value, err := strconv.ParseFloat(core.Attr(cell, "value"), 64); err == nil &&
 			!strings.ContainsAny(shown, "0123456789") {
 			return plainNumber(value*100) + "%"
 		}

@@ -65,9 +65,7 @@ func unwrapObject(j *core.Job, name string, data []byte) (string, []byte) {
 		return name, data
 	}
 	for _, stream := range []string{"package", "contents"} {
-		if file, err := wrapper.OLE.Read(
-			stream,
-		); err == nil &&
+		if file, err := wrapper.OLE.Read(stream); err == nil &&
 			(bytes.HasPrefix(file, []byte("PK")) || bytes.HasPrefix(file, []byte("%PDF"))) {
 			return name, file
 		}

@@ -41,12 +41,7 @@ func (s *pptShapeWalk) group(g artRecord, depth int) error {
 	if depth > s.job.Limits.Depth {
 		return core.TooDeep(s.job.Limits)
 	}
-	if flags, _ := g.child(
-		artSpContainer,
-		artTertiaryFOPT,
-	).option(
-		propTableProperties,
-	); g.kind == artSpgrContainer &&
+	if flags, _ := g.child(artSpContainer, artTertiaryFOPT).option(propTableProperties); g.kind == artSpgrContainer &&
 		flags&1 != 0 {
 		if s.titles {
 			return nil

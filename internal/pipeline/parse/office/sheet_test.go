@@ -262,10 +262,7 @@ func TestBIFF5AndBIFF8AreReadOrRejectedWithAReason_K4(t *testing.T) {
 		core.ReasonEncrypted:                            biffBook(0x600, "", biffRecord(biffFilePass, 1), ""),
 		core.ReasonMalformed:                            biff8Sample()[:80],
 	} {
-		if p, err := readTestBIFF(
-			t,
-			stream,
-		); err != nil && pipeline.ReasonOf(err) != want ||
+		if p, err := readTestBIFF(t, stream); err != nil && pipeline.ReasonOf(err) != want ||
 			err == nil && p.Text != want {
 			t.Errorf("%v %v, want %q", p, err, want)
 		}

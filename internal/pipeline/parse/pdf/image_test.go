@@ -45,10 +45,8 @@ func TestImagesAreDetectedByContentAndNeedOCR_K4(t *testing.T) {
 		"BM123456789012\x28": "image/bmp",
 	} {
 		_, err := parsetest.Parser.Parse(t.Context(), core.FromBytes("a.txt", "", []byte(head+rest)))
-		if got := core.PictureType(
-			[]byte(head + rest),
-		); got != want || pipeline.ReasonOf(err) != core.ReasonUnsupported ||
-			!strings.Contains(err.Error(), "tesseract") {
+		if got := core.PictureType([]byte(head + rest)); got != want ||
+			pipeline.ReasonOf(err) != core.ReasonUnsupported || !strings.Contains(err.Error(), "tesseract") {
 			t.Errorf("%s is %q: %v", want, got, err)
 		}
 	}
@@ -140,9 +138,7 @@ func TestPicturesBesideTextAreReadOrReported_K4(t *testing.T) {
 	}
 	for doubtful, want := range map[bool]string{false: "Our prices:\n\nRye costs 7\n\nThey include tax.", true: "Our prices:\n\nThey include tax."} {
 		p, err := withOCR(t, page, func(p core.Picture) ([]core.Recognized, error) {
-			if c, err := png.DecodeConfig(
-				bytes.NewReader(p.Data),
-			); err != nil ||
+			if c, err := png.DecodeConfig(bytes.NewReader(p.Data)); err != nil ||
 				c.Width/10 != 100 && c.Width/10 != 99 {
 				t.Errorf("OCR got %+v, want the picture alone: %v", c, err)
 			}

@@ -139,9 +139,7 @@ func (w objectWalk) readPath(o references.FPDF_PAGEOBJECT) {
 		if err1 != nil || err2 != nil || t.Type == enums.FPDF_SEGMENT_BEZIERTO {
 			return // a drawing
 		}
-		if b := w.onPage(
-			pdfBox{x, y, to.X, to.Y},
-		); t.Type == enums.FPDF_SEGMENT_LINETO &&
+		if b := w.onPage(pdfBox{x, y, to.X, to.Y}); t.Type == enums.FPDF_SEGMENT_LINETO &&
 			min(b.right-b.left, b.top-b.bottom) < 1 {
 			w.rules = append(w.rules, b)
 		}

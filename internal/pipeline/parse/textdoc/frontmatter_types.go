@@ -27,9 +27,7 @@ func frontMatterLiterals(src string) map[string]string {
 	}
 	literals := make(map[string]string)
 	for name, value := range lines {
-		if literal := literalOf(
-			value,
-		); literal != "" && len(literal) <= core.MaxMetadataValue &&
+		if literal := literalOf(value); literal != "" && len(literal) <= core.MaxMetadataValue &&
 			len(literals) < core.MaxMetadata {
 			literals[name] = literal
 		}
@@ -109,10 +107,7 @@ func numberOrBoolean(scalar string) string {
 	if n, err := strconv.ParseInt(scalar, 10, 64); err == nil && strconv.FormatInt(n, 10) == scalar {
 		return scalar
 	}
-	if x, err := strconv.ParseFloat(
-		scalar,
-		64,
-	); err == nil && math.Abs(x) >= 1e-6 && math.Abs(x) < 1<<53 &&
+	if x, err := strconv.ParseFloat(scalar, 64); err == nil && math.Abs(x) >= 1e-6 && math.Abs(x) < 1<<53 &&
 		strconv.FormatFloat(x, 'f', -1, 64) == scalar {
 		return scalar
 	}

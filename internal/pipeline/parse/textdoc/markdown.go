@@ -105,10 +105,7 @@ func (m *markdown) visit(n ast.Node, entering bool) (ast.WalkStatus, error) {
 			m.add(leafKind(n), 0, start, end) // a nested heading does not start a section
 			break
 		}
-		if after := nextLine(
-			m.src,
-			end,
-		); isSetextLine(after) &&
+		if after := nextLine(m.src, end); isSetextLine(after) &&
 			!strings.HasPrefix(strings.TrimLeft(m.src[m.lineStart(start):end], " >\t"), "#") {
 			end += 1 + len(after)
 		}

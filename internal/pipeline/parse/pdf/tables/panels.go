@@ -26,9 +26,7 @@ func (p *page) takePanels(frame rules) bool {
 			continue
 		}
 		g := newGrid(pieces, rules{}, false)
-		if box := boxOf(
-			pieces,
-		); g == nil || box.Left < edges[i-1]-touchDistance ||
+		if box := boxOf(pieces); g == nil || box.Left < edges[i-1]-touchDistance ||
 			box.Right > edges[i]+touchDistance ||
 			3*count(g.rows, func(r row) bool { return r[0].kind == kindText && r.hasValue() }) < len(g.rows) {
 			return false

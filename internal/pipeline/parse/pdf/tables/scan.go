@@ -126,9 +126,8 @@ func isFootnote(r, widest row) bool {
 // isTail reports whether r is another line of a cell in the last row.
 func isTail(last, r, widest row) bool {
 	return len(r) == 1 && last.base()-r.base() < wrapPitch*r.size() && crossed(r[0], widest) == 1 &&
-		!caption.MatchString(
-			r[0].Text,
-		) && (r[0].startsLower() || r[0].Left > widest[0].Right || last.base()-r.base() < 0.8*r.size())
+		!caption.MatchString(r[0].Text) &&
+		(r[0].startsLower() || r[0].Left > widest[0].Right || last.base()-r.base() < 0.8*r.size())
 }
 
 // startsNewTable reports whether row k is the header of a new table, below a table of numbers.
