@@ -97,6 +97,7 @@ isolatedTest(
       `${fact} [1]\n\n[1] Security ${home}/security#s-2`,
     );
     expect(requests.splice(0).join()).not.toContain("math");
+    await page.clock.runFor(2000); // choosing the chat has cancelled the search that was due at the pause
 
     await page.goto(`${home}/billing`);
     await expect(log).toContainText(fact);

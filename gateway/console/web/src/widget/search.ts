@@ -92,6 +92,12 @@ export class SearchView {
     this.choosing ||= this.shown === this.query;
   }
 
+  /** Passes the query to the chat. The full search that is still due would cost a call for results that nobody sees. */
+  private askInstead(): void {
+    this.typing.cancel();
+    this.onAsk?.(this.query);
+  }
+
   /** Replaces the results with a message. */
   private clear(message?: HTMLElement): void {
     this.stop();
@@ -165,7 +171,7 @@ export class SearchView {
       caveat ? note(caveat) : element("span", { className: "unseen" }, `${labels.results}: ${pages.flat().length}`),
     );
     const text = [icon("chat"), element("b", {}, labels.askInstead), element("span", {}, query)];
-    const ask = this.onAsk ? [button("ask", () => this.onAsk?.(this.query), ...text)] : [];
+    const ask = this.onAsk ? [button("ask", () => this.askInstead(), ...text)] : [];
     this.setOptions([...ask, ...pages.map((page) => this.group(page))], pages.length && ask.length);
     fill(this.footer, thumbs(this.context, query, pages[0]?.[0]?.hit));
     return true;
