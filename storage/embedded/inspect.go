@@ -68,6 +68,12 @@ func openReadOnly(path string) (*sql.DB, error) {
 	return sql.OpenDB(connector), nil
 }
 
+// IsTruncated reports whether dir has a database file of 0 bytes, which SQLite opens as a new database.
+func IsTruncated(dir string) bool {
+	info, err := os.Stat(filepath.Join(dir, databaseFile))
+	return err == nil && info.Size() == 0
+}
+
 // IsFull reports whether a server in dir would reject writes for lack of disk space, see [Store.Full].
 func IsFull(dir string) bool {
 	path, size := Reserve(dir)

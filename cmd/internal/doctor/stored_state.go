@@ -58,6 +58,10 @@ func EmbeddedStore(store *Store) Check {
 			r.Failed("Restore a backup into an empty data directory; see docs/guides/backup.md.", err)
 		}
 
+		if embedded.IsTruncated(store.dir) {
+			r.Warnf("Unless the first start was interrupted, restore a backup; see docs/guides/backup.md.",
+				"the database in %s has 0 bytes, so the server would start without any data", store.dir)
+		}
 		if embedded.IsLocked(store.dir) {
 			r.Warnf("Unless that is the server of this configuration, stop it or use another data directory.",
 				"a running server uses %s", store.dir)

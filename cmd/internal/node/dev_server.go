@@ -18,8 +18,14 @@ import (
 
 const devTokenTTL = 365 * 24 * time.Hour
 
+// The files in the data directory to which a development server writes its tokens.
+const (
+	devTokenFile         = "dev-token"
+	devOperatorTokenFile = "dev-operator-token"
+)
+
 // devToken returns the file with the token of the tenant dev.
-func (n *Node) devToken() string { return filepath.Join(n.cfg.Data, "dev-token") }
+func (n *Node) devToken() string { return filepath.Join(n.cfg.Data, devTokenFile) }
 
 // writeDevTokens writes the tokens of a development server before it serves. The tenant's token comes last, so
 // that a script that waits for it finds both.
@@ -31,7 +37,7 @@ func (n *Node) writeDevTokens(context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := n.writeDevToken(filepath.Join(n.cfg.Data, "dev-operator-token"), operator); err != nil {
+	if err := n.writeDevToken(filepath.Join(n.cfg.Data, devOperatorTokenFile), operator); err != nil {
 		return err
 	}
 	return n.writeDevToken(n.devToken(), tenant)

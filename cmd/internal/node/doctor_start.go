@@ -30,6 +30,9 @@ func (c *Completed) checksBeforeStart(store *doctor.Store) []doctor.Check {
 		doctor.DataDirectory(c.Data, []string{"granary.db", "LOCK"}, subdirectories),
 		c.masterKeyCheck(store),
 	}
+	if c.Dev && c.hasRole(clusterops.RoleGateway) {
+		checks = append(checks, c.devTokenCheck())
+	}
 	if !c.isCluster() {
 		checks = append(checks, doctor.EmbeddedStore(store))
 	} else if embedded.Exists(c.Data) {
@@ -46,6 +49,22 @@ func (c *Completed) checksBeforeStart(store *doctor.Store) []doctor.Check {
 	checks = append(checks, doctor.SourceFiles(store, openBucket))
 
 	return slices.Concat(checks, c.signingKeyChecks(), c.portChecks())
+}
+
+// devTokenCheck checks that a start could replace the token files. Docker creates a directory in place of a
+// mounted file that does not exist yet.
+func (c *Completed) devTokenCheck() doctor.Check {
+	return doctor.Probe("disk", "development tokens in "+c.Data,
+		"Remove the directory. The server writes a token file there when it starts.",
+		func(context.Context) error {
+			for _, name := range []string{devTokenFile, devOperatorTokenFile} {
+				path := filepath.Join(c.Data, name)
+				if info, err := os.Lstat(path); err == nil && info.IsDir() {
+					return fmt.Errorf("%s is a directory", path)
+				}
+			}
+			return nil
+		})
 }
 
 func (c *Completed) abandonedStoreCheck(store *doctor.Store) doctor.Check {

@@ -199,6 +199,9 @@ func TestO4_DoctorFailsWhenASingleServerWouldNotStart(t *testing.T) {
 		"disk tmp":                            func(in *installation) { in.write("tmp", "") },
 		"disk cache":                          func(in *installation) { in.write("cache", "") },
 		"disk blobs is a link to .*unmounted": func(in *installation) { in.linkToNothing("blobs") },
+		"disk dev-token is a directory": func(in *installation) {
+			ok(0, os.Mkdir(filepath.Join(in.data, "dev-token"), 0o700))(in.T)
+		},
 		"disk volume is a link to .*unmounted": func(in *installation) {
 			in.settings["data"] = filepath.Join(in.linkToNothing("volume"), "data")
 		},
@@ -234,6 +237,11 @@ func TestO4_DoctorFailsWhenASingleServerWouldNotStart(t *testing.T) {
 	in := copyInstallation(t, files)
 	in.exec("UPDATE tenant_keys SET master = 'retired' WHERE tenant = 'dev'")
 	expectFindings(t, runDoctor(t, nil, "--config", in.configFile()), "error keys some tenants need key retired")
+
+	// The server starts, but has lost its data.
+	in = copyInstallation(t, files)
+	in.write("granary.db", "")
+	expectFindings(t, runDoctor(t, nil, "--config", in.configFile()), "warning database has 0 bytes")
 }
 
 func TestO4_DoctorFailsIfBackupsWouldGoToAFolderNamedLikeAURL(t *testing.T) {
