@@ -187,6 +187,8 @@ func claimedBlob(e kb.Event) string {
 		return e.Blob
 	case *kb.DocumentFetched:
 		return e.Source.Blob
+	case *kb.DocumentDerived:
+		return e.Blob
 	}
 	return ""
 }

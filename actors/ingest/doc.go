@@ -6,6 +6,8 @@
 //
 // The run of an archive stores its files and sends them in [MembersReport]s, instead of chunks.
 //
+// Text that a paid service derives from a source is stored as it arrives, and sent in [DerivedReport]s.
+//
 // A [Batch] does the same for many small documents at once.
 //
 // A [Build] reindexes a document for another generation. [Job.Forecast] predicts processing time from

@@ -48,11 +48,12 @@ type Job struct {
 
 	members    map[string]bool // paths of the files of an archive
 	supplied   [][]float32     // the vectors that came with the chunks; nil: none
+	derived    *derivedText    // nil until it is opened
 	began      time.Time
 	watch      *stopwatch
 	overhead   sample  // time that belongs to no other phase
 	prepaid    bool    // embedding is not charged to the rate limit
-	progressed bool    // this run has stored vectors
+	progressed bool    // this run has stored vectors or derived text
 	fraction   float64 // fraction of the chunks that are embedded
 }
 

@@ -72,6 +72,8 @@ func (g *kbGrain) ReceiveOwn(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case ingest.Report:
 		g.ensureWork().runner.receiveReport(m)
+	case *ingest.DerivedReport:
+		g.ensureWork().runner.receiveDerived(m)
 	case *settingsMsg:
 		g.ensureWork().settings.receive(m)
 	case *grain.LongLoad:

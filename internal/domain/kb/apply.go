@@ -25,6 +25,8 @@ func (k *KB) applyDocument(seq int64, at time.Time, e Event) error {
 		return k.edit(seq, at, e.ID, func(old, d *Document) { k.Access.applyChanged(old, d, e, seq, at) })
 	case *DocumentSynced:
 		return k.edit(seq, at, e.ID, func(_, d *Document) { d.Site, d.Item = e.Site, new(e.Item) })
+	case *DocumentDerived:
+		return k.edit(seq, at, e.ID, func(_, d *Document) { d.setDerived(e.Derived) })
 	case *DocumentStarted:
 		return k.applyStarted(seq, at, e)
 	case *DocumentFetched:
@@ -173,6 +175,7 @@ func (k *KB) applyAdded(seq int64, at time.Time, e *DocumentAdded) error {
 		if e.Refetch {
 			d.inheritWork(old)
 		}
+		d.inheritDerived(old)
 		k.Access.applyVersion(old, d, seq, at)
 		d.rememberReplaced(old, e.Site != "")
 	})
@@ -263,6 +266,7 @@ func (k *KB) applyDeleted(seq int64, at time.Time, id string) error {
 // put replaces old with now in all parts. old is nil for a new document, and now for one that is removed.
 func (k *KB) put(old, now *Document) {
 	now.refreshGuards()
+	now.pruneDerived()
 	k.Documents.put(old, now)
 	k.Versions.account(old, now)
 	k.Access.account(old, now)

@@ -197,6 +197,7 @@ type Document struct {
 	Item        *SourceItem              `json:"item,omitempty"`    // what it mirrors, if a connector other than a website added it
 	Guards      *Guards                  `json:"guards,omitempty"`  // protects older text
 	Edited      bool                     `json:"edited,omitempty"`  // a record's text lacks a change of its name or metadata
+	Derived     []Derived                `json:"derived,omitempty"` // text that services derived from its sources
 	access      *AccessRule              // the rule with the id Rule
 }
 

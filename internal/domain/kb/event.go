@@ -231,6 +231,8 @@ func Subject(e Event) string {
 		return e.ID
 	case *DocumentAccessChanged:
 		return e.ID
+	case *DocumentDerived:
+		return e.ID
 	}
 	return ""
 }
@@ -242,6 +244,7 @@ func Events() []Event {
 		&AccessRuleDeleted{},
 		&DocumentAccessChanged{},
 		&DocumentSynced{},
+		&DocumentDerived{},
 		&DocumentErasing{},
 		&Erasing{},
 		&Created{},

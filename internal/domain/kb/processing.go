@@ -239,7 +239,7 @@ func GarbageBetween(before, after *Document) Garbage {
 	if before == nil {
 		return Garbage{}
 	}
-	if before.Past != nil || after != nil && after.Past != nil {
+	if before.hasManyRefs() || after.hasManyRefs() {
 		was, is := before.bulkRefs(), after.bulkRefs()
 		return Garbage{Attempts: except(was.Attempts, is.Attempts), Blobs: except(was.Blobs, is.Blobs)}
 	}
@@ -247,6 +247,9 @@ func GarbageBetween(before, after *Document) Garbage {
 	attempts, blobs := after.refs()
 	return Garbage{Attempts: wasAttempts.without(&attempts), Blobs: wasBlobs.without(&blobs)}
 }
+
+// hasManyRefs reports whether a document may refer to more bulk data than [Document.refs] lists. It accepts nil.
+func (d *Document) hasManyRefs() bool { return d != nil && (d.Past != nil || d.Derived != nil) }
 
 // refs are ids of bulk data that a document needs, each once.
 type refs [4]string

@@ -161,7 +161,15 @@ func (d *Document) Stored() int64 { return d.Source.Stored() + d.formerBytes() }
 
 // bulkRefs lists the bulk data that a document and its previous versions refer to, possibly with duplicates.
 func (d *Document) bulkRefs() Garbage {
-	all := GarbageBetween(d.WithoutHistory(), nil)
+	if d == nil {
+		return Garbage{}
+	}
+
+	attempts, blobs := d.refs()
+	all := Garbage{Attempts: attempts.without(&refs{}), Blobs: blobs.without(&refs{})}
+	for _, derived := range d.Derived {
+		all.Blobs = append(all.Blobs, derived.Blob)
+	}
 	for _, v := range d.past().Versions {
 		if v.Live != nil {
 			all.Attempts = append(all.Attempts, v.Live.Attempt)
