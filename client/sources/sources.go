@@ -151,16 +151,31 @@ func ID(name string) string {
 }
 
 // Unsupported reports whether files of this extension are left out of a folder: they hold no text
-// that Granary can read or, as pictures, seldom do. Anything else is left to the server, which looks inside.
+// that Granary can read or, as pictures, seldom do. So are recordings, whose transcription may cost money.
+// Anything else is left to the server, which looks inside.
 func Unsupported(name string) bool {
+	if IsRecording(name) {
+		return true
+	}
+
 	switch strings.ToLower(filepath.Ext(name)) {
 	case ".png", ".jpg", ".jpeg", ".gif", ".bmp", ".ico", ".tif", ".tiff", ".webp", ".heic", ".avif", ".psd",
-		".ai", ".eps", ".raw", ".mp3", ".wav", ".flac", ".ogg", ".m4a", ".aac", ".mp4", ".m4v", ".mov", ".avi",
-		".mkv", ".webm", ".wmv", ".xz", ".7z", ".rar", ".jar", ".war", ".whl", ".deb", ".rpm", ".apk", ".dmg",
+		".ai", ".eps", ".raw", ".xz", ".7z", ".rar", ".jar", ".war", ".whl", ".deb", ".rpm", ".apk", ".dmg",
 		".iso", ".img", ".cab", ".msi", ".exe", ".dll", ".so", ".dylib", ".a", ".o", ".obj", ".lib", ".class",
 		".pyc", ".pyo", ".wasm", ".bin", ".dat", ".ttf", ".otf", ".woff", ".woff2", ".eot", ".db", ".sqlite",
 		".sqlite3", ".mdb", ".parquet", ".arrow", ".npy", ".npz", ".pkl", ".pt", ".onnx", ".safetensors",
 		".gguf", ".pages", ".numbers", ".key", ".one", ".vsd", ".p12", ".pfx", ".jks", ".der":
+		return true
+	}
+	return false
+}
+
+// IsRecording reports whether the extension is that of an audio or video file.
+func IsRecording(name string) bool {
+	switch strings.ToLower(filepath.Ext(name)) {
+	case ".mp3", ".mpga", ".wav", ".flac", ".ogg", ".oga", ".opus", ".m4a", ".m4b", ".aac", ".wma", ".aif", ".aiff",
+		".amr", ".caf", ".mka",
+		".mp4", ".m4v", ".mov", ".avi", ".mkv", ".webm", ".wmv", ".ogv", ".mpg", ".mpeg", ".3gp", ".flv":
 		return true
 	}
 	return false

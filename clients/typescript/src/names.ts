@@ -23,10 +23,11 @@ export function hidden(name: string): boolean {
   return name.startsWith(".") || name === "node_modules" || system.test(name);
 }
 
-/** Extensions of files without extractable text. The server decides about all other files. */
+/** Extensions of recordings, and of files without extractable text. The server decides about all other files. */
 export const noText = new Set(
   `.png .jpg .jpeg .gif .bmp .ico .tif .tiff .webp .heic .avif .psd .ai .eps .raw
   .mp3 .wav .flac .ogg .m4a .aac .mp4 .m4v .mov .avi .mkv .webm .wmv
+  .opus .oga .ogv .m4b .wma .aif .aiff .amr .caf .mka .mpg .mpeg .mpga .3gp .flv
   .xz .7z .rar .jar .war .whl .deb .rpm .apk
   .dmg .iso .img .cab .msi
   .exe .dll .so .dylib .a .o .obj .lib .class .pyc .pyo .wasm .bin .dat
