@@ -11,7 +11,10 @@ import (
 
 // The addresses of an invoice or a letter stand side by side like the columns of a table, but are read downwards.
 
-const maxAddressLines = 10
+const (
+	maxAddressLines   = 10
+	maxAddressColumns = 4
+)
 
 var (
 	// postalLine matches a town with its postal code, as written in Europe, North America and Australia.
@@ -19,39 +22,102 @@ var (
 		`^([A-Z]{1,2}-)?(\d{5}|[1-9]\d{3}( ?[A-Z]{2})?|\d\d-\d{3}|\d{3} \d\d|\d{4}-\d{3}) \p{Lu}\pL+|` +
 			`\b([A-Z]{1,2}\d[A-Z\d]? \d[A-Z]{2}|[A-Z]\d[A-Z] \d[A-Z]\d)$|\pL,? \p{Lu}\pL+\.?,? \d{5}(-\d{4})?$|\b(NSW|VIC|QLD|WA|SA|TAS|ACT|NT) \d{4}$`,
 	)
+	// townAndCode matches any other name with a number, such as "Pune 411001". That is an address only below
+	// a street.
+	townAndCode = regexp.MustCompile(`^(\p{Lu}[\pL .,'’-]+ )?(\d{4,7}|\d{3}[ -]\d{3,4})(,? \p{Lu}[\pL .'’-]+)?$`)
+	endsInYear  = regexp.MustCompile(`\b(19|20)\d\d$`)
+	// streetLine matches a house number before a name, a street's name in the languages that put the number
+	// last, and a post office box.
+	streetLine = regexp.MustCompile(
+		`^\d{1,5}\pL?([/-]\d+)?,? \p{Lu}\pL|` +
+			`(?i:(straße|strasse|str\.|weg|platz|gasse|allee|laan|straat|gatan|vägen|vej|gade|veien|katu) \d)|` +
+			`(?i:^(\d+,? )?(rue|avenue|boulevard|via|piazza|calle|avenida|rua|ul\.) \pL)|` +
+			`(?i:\b(p\.? ?o\.? box|postfach|postbus) \d)`,
+	)
+	// addressLabel matches the usual captions of the addresses on an invoice or a delivery note.
+	addressLabel = regexp.MustCompile(
+		`^(?i)(from|to|(bill|ship|sold|deliver|invoice|remit)(ed|ped)?[ -](to|from)|\pL* ?(address|adresse|anschrift)|` +
+			`supplier|vendor|seller|buyer|customer|shipper|consignee|sender|recipient):?$`,
+	)
 	labeledValue = regexp.MustCompile(`\pL: \S`)
 )
 
 // column lists the indexes of a column's fragments, from top to bottom.
 type column []int
 
+// textLines are the texts of a column.
+type textLines []string
+
+func (c column) texts(fragments []tables.Fragment) textLines {
+	texts := make(textLines, len(c))
+	for k, i := range c {
+		texts[k] = fragments[i].Text
+	}
+	return texts
+}
+
+func (lines textLines) count(matches func(string) bool) (n int) {
+	for _, line := range lines {
+		if matches(line) {
+			n++
+		}
+	}
+	return n
+}
+
+func (lines textLines) mostly(matches func(string) bool) bool {
+	return 2*lines.count(matches) > len(lines)
+}
+
+// isAddress reports whether the lines are exactly one postal address. A column with several is a table's.
+func (lines textLines) isAddress() bool {
+	const (
+		minLines   = 3 // name, street and town
+		maxStreets = 2 // a building or a box may have a line of its own
+	)
+	if len(lines) < minLines || lines.count(hasLetter) < len(lines)-1 {
+		return false
+	}
+	if lines.count(postalLine.MatchString) == 1 && lines[:minLines-1].count(postalLine.MatchString) == 0 {
+		return true
+	}
+
+	// Without a well-known form of postal code, it takes a street and a second sign.
+	street := slices.IndexFunc(lines, streetLine.MatchString)
+	if street < 1 || lines.count(streetLine.MatchString) > maxStreets {
+		return false
+	}
+	isTown := func(line string) bool { return townAndCode.MatchString(line) && !endsInYear.MatchString(line) }
+	towns := lines[street+1:].count(isTown)
+	endsInStreet := streetLine.MatchString(lines[len(lines)-1])
+	return towns == 1 || towns == 0 && addressLabel.MatchString(lines[0]) && !endsInStreet
+}
+
 // sideBySideBlocks returns the blocks of text that were mistaken for a table, or nil for a real table.
 // It also claims the lines by which a block is longer than the others.
 func sideBySideBlocks(t tables.Table, fragments []tables.Fragment, taken []bool) (blocks []column) {
-	if len(t.Rows) > maxAddressLines || len(t.Edges) > 4 {
+	if len(t.Rows) > maxAddressLines || len(t.Edges) > maxAddressColumns {
 		return nil
 	}
-	columns := columnsOf(t, fragments, taken)
-	countIn := func(c column, matches func(string) bool) (n int) {
-		for _, i := range c {
-			if matches(fragments[i].Text) {
-				n++
-			}
-		}
-		return n
-	}
-	isAddress := func(c column) bool {
-		return len(c) >= 3 && countIn(c, postalLine.MatchString) == 1 && countIn(c[:2], postalLine.MatchString) == 0 &&
-			countIn(c, hasLetter) >= len(c)-1
-	}
-	// An address beside its labels, or beside amounts, is part of a table.
-	if len(columns) < 2 || !slices.ContainsFunc(columns, isAddress) ||
-		2*countIn(columns[1], hasLetter) <= len(columns[1]) ||
-		!isAddress(columns[0]) && 2*countIn(columns[0], labeledValue.MatchString) <= len(columns[0]) {
+	columns := joinLabels(columnsOf(t, fragments, taken), fragments)
+	if len(columns) < 2 {
 		return nil
 	}
+
+	isAddress := make([]bool, len(columns))
 	for i, c := range columns {
-		if i == 0 || isAddress(c) || isAddress(columns[i-1]) {
+		isAddress[i] = c.texts(fragments).isAddress()
+	}
+
+	// An address beside its labels, or beside amounts, is part of a table.
+	besideLabels := !isAddress[0] && !columns[0].texts(fragments).mostly(labeledValue.MatchString)
+	besideAmounts := !columns[1].texts(fragments).mostly(hasLetter)
+	if !slices.Contains(isAddress, true) || besideLabels || besideAmounts {
+		return nil
+	}
+
+	for i, c := range columns {
+		if i == 0 || isAddress[i] || isAddress[i-1] {
 			blocks = append(blocks, nil)
 		}
 		blocks[len(blocks)-1] = append(blocks[len(blocks)-1], c...)
@@ -60,6 +126,21 @@ func sideBySideBlocks(t tables.Table, fragments []tables.Fragment, taken []bool)
 		}
 	}
 	return blocks
+}
+
+// joinLabels merges each column that has only a caption, such as "Ship to:", into the column on its right.
+func joinLabels(columns []column, fragments []tables.Fragment) (out []column) {
+	var label column
+	for i, c := range columns {
+		isLabel := len(c) == 1 && addressLabel.MatchString(fragments[c[0]].Text)
+		if isLabel && label == nil && i+1 < len(columns) {
+			label = c
+			continue
+		}
+		out = append(out, slices.Concat(label, c))
+		label = nil
+	}
+	return out
 }
 
 // columnsOf returns the columns of a table, each with the unclaimed lines that continue it.
