@@ -11,7 +11,7 @@
 //
 // The remaining steps need all pages, and start in layout.go:
 //
-//  4. Running headers, page numbers and the table of contents are removed (runningheaders.go).
+//  4. Running headers, page numbers and the table of contents are removed (runningheaders.go, headerfields.go).
 //  5. Tables, sentences and words that a page break interrupts are joined (table.go, footnotes.go,
 //     hyphenation.go).
 //  6. Lines become paragraphs, list items and headings (layout.go, headings.go).

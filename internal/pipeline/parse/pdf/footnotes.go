@@ -14,7 +14,8 @@ var (
 	footnoteMark = regexp.MustCompile(`[\^ ]?\d{1,3}$`)
 )
 
-// finishSentence completes a sentence that the footnotes of page interrupt, by moving its end from the next page.
+// finishSentence completes a sentence that the footnotes of page or a header of the next page interrupt, by moving
+// its end from the next page.
 func (w spellingCounts) finishSentence(page, next []pdfLine) {
 	const maxLines = 8 // searched for the end of the sentence
 
@@ -25,7 +26,7 @@ func (w spellingCounts) finishSentence(page, next []pdfLine) {
 	}
 	rest := next[start:min(len(next), start+maxLines)]
 
-	last := interruptedLine(page, rest[0])
+	last := interruptedLine(page, rest[0], start > 0)
 	if last == nil {
 		return
 	}
@@ -58,8 +59,8 @@ func isRunningText(l pdfLine, size float32) bool {
 }
 
 // interruptedLine returns the last line above the footnotes of a page, if its sentence continues with the line
-// next. Otherwise it returns nil.
-func interruptedLine(page []pdfLine, next pdfLine) *pdfLine {
+// next, and footnotes or a header are between them. Otherwise it returns nil.
+func interruptedLine(page []pdfLine, next pdfLine, belowHeader bool) *pdfLine {
 	const (
 		maxFootnoteSize = 0.93 // relative to the body's font
 		// A line that was wrapped at the margin is about as wide as the next, and wider than a label.
@@ -73,15 +74,19 @@ func interruptedLine(page []pdfLine, next pdfLine) *pdfLine {
 	for notes > 0 && isNote(page[notes-1]) {
 		notes--
 	}
-	if notes == 0 || notes == len(page) {
+	hasNotes := notes < len(page)
+	if notes == 0 || !hasNotes && !belowHeader {
 		return nil
 	}
 
-	firstNote, last := page[notes], &page[notes-1]
-	if !firstNote.notHeading && !footnoteStart.MatchString(firstNote.text) {
-		return nil
+	last := &page[notes-1]
+	if hasNotes {
+		firstNote := page[notes]
+		if !firstNote.notHeading && !footnoteStart.MatchString(firstNote.text) || firstNote.base > last.lastBase {
+			return nil
+		}
 	}
-	if !isRunningText(*last, next.size) || firstNote.base > last.lastBase {
+	if last.isEmpty() || !isRunningText(*last, next.size) {
 		return nil
 	}
 	if endsSentence(footnoteMark.ReplaceAllString(last.text, "")) || isBullet(next.text) {

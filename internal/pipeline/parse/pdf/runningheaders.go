@@ -115,16 +115,25 @@ func margins(lines []pdfLine) (m pageMargins) {
 // marginCounts counts the occurrences of each key in the margins of a document.
 type marginCounts map[marginKey]int
 
-// add counts the margin lines of one page.
+// add counts the margin lines of one page, and their fields.
 func (c marginCounts) add(m pageMargins, page int) {
-	for i, l := range slices.Concat(m.top, m.bottom) {
-		counted := i >= len(m.top) && slices.Contains(m.top, l)
-		if counted || l.table != nil {
+	onPage := map[marginKey]bool{}
+	for _, l := range slices.Concat(m.top, m.bottom) {
+		if l.table != nil {
 			continue
 		}
 		for _, key := range keysOf(l, page) {
-			c[key]++
+			onPage[key] = true
 		}
+		for _, field := range fieldsOf(l) {
+			for _, key := range keysOf(field, page) {
+				onPage[key] = true
+			}
+		}
+	}
+
+	for key := range onPage {
+		c[key]++
 	}
 }
 
@@ -133,39 +142,82 @@ func (c marginCounts) bestKey(l *pdfLine, page int) marginKey {
 	return slices.MaxFunc(keysOf(l, page), func(a, b marginKey) int { return c[a] - c[b] })
 }
 
+// runningHeaders is the state of [dropRunningHeaders].
+type runningHeaders struct {
+	counts          marginCounts
+	seen            map[marginKey]bool
+	bodySize        float32
+	requiredRepeats int
+	page            int // index of the current page
+}
+
 // dropRunningHeaders removes page numbers, and running headers and footers. These are lines that repeat at the
 // same height on several pages, and are set off from the body. The first occurrence of a header stays, because
-// its text may appear nowhere else.
+// its text may appear nowhere else. So does a part of it that changes from page to page.
 func dropRunningHeaders(pages [][]pdfLine) {
-	counts := marginCounts{}
+	h := runningHeaders{
+		counts:          marginCounts{},
+		seen:            map[marginKey]bool{},
+		bodySize:        rankFontSizes(pages).body,
+		requiredRepeats: max(minRepeats, min(len(pages)/4, maxRequiredRepeats)),
+	}
 	allMargins := make([]pageMargins, len(pages))
 	for i, lines := range pages {
 		allMargins[i] = margins(lines)
-		counts.add(allMargins[i], i)
+		h.counts.add(allMargins[i], i)
 	}
 
-	bodySize := rankFontSizes(pages).body
-	requiredRepeats := max(minRepeats, min(len(pages)/4, maxRequiredRepeats))
-	seen := map[marginKey]bool{}
 	for i, m := range allMargins {
-		repeats := func(l *pdfLine) bool {
-			// Each table needs its own "in millions", however often that repeats.
-			isTitle := !l.scanned && l.size > maxRunningSize*bodySize
-			if isTitle || l.table != nil || unitWords.MatchString(l.text) {
-				return false
-			}
-			return counts[counts.bestKey(l, i)] >= requiredRepeats
-		}
-
-		for _, l := range slices.Concat(separatedFromBody(m.top, repeats), separatedFromBody(m.bottom, repeats)) {
-			key := counts.bestKey(l, i)
-			l.notHeading = true
-			if seen[key] || pageNumber.MatchString(l.text) {
-				l.text, l.cells = "", nil
-			}
-			seen[key] = true
+		h.page = i
+		for _, l := range slices.Concat(h.find(m.top), h.find(m.bottom)) {
+			h.drop(l)
 		}
 		pages[i] = slices.DeleteFunc(pages[i], pdfLine.isEmpty)
+	}
+}
+
+// repeats reports whether a line or a field is on enough pages.
+func (h *runningHeaders) repeats(l *pdfLine) bool {
+	return h.counts[h.counts.bestKey(l, h.page)] >= h.requiredRepeats
+}
+
+// find returns the lines of a margin that belong to its running header.
+func (h *runningHeaders) find(margin []*pdfLine) []*pdfLine {
+	return separatedFromBody(margin, func(l *pdfLine) bool {
+		// Each table needs its own "in millions", however often that repeats.
+		isTitle := !l.scanned && l.size > maxRunningSize*h.bodySize
+		if isTitle || l.table != nil || unitWords.MatchString(l.text) {
+			return false
+		}
+		return h.repeats(l) || batesNumber.MatchString(l.text) || h.repeatsInPart(l, margin)
+	})
+}
+
+// drop removes what an earlier page has had of a running header.
+func (h *runningHeaders) drop(l *pdfLine) {
+	l.notHeading = true
+	isRedundant := func(part *pdfLine) bool {
+		return h.repeats(part) && (h.seen[h.counts.bestKey(part, h.page)] || pageNumber.MatchString(part.text))
+	}
+
+	fields := fieldsOf(l)
+	var rest []string
+	for _, field := range fields {
+		if !isRedundant(field) {
+			rest = append(rest, field.text)
+		}
+	}
+	dropsAll := isRedundant(l)
+	dropsFields := !h.repeats(l) && len(rest) < len(fields)
+
+	for _, part := range append(fields, l) {
+		h.seen[h.counts.bestKey(part, h.page)] = true
+	}
+	switch {
+	case dropsAll:
+		l.text, l.cells = "", nil
+	case dropsFields:
+		l.text, l.cells = strings.Join(rest, " "), nil
 	}
 }
 

@@ -1,0 +1,81 @@
+package pdf
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// A running header often has fields, of which only some repeat: the book's title on the left, and the current
+// section or a serial number on the right. A row of a form looks alike, but its value needs its label.
+
+const (
+	// maxHeaderFields is the number of fields above which a line is a row of data.
+	maxHeaderFields = 4
+	// minFieldGap is the distance in ems that separates the fields of a header. A value is nearer to its label.
+	minFieldGap = 10
+	// maxPartialSize is the largest font of a header that repeats in part, relative to the body. A larger line
+	// is a heading with a page number or a logo's text beside it.
+	maxPartialSize = 1.1
+)
+
+var (
+	fieldSeparator = regexp.MustCompile(` [|·•] `)
+	// batesNumber matches the serial number that is stamped on each page of legal and archived documents.
+	batesNumber = regexp.MustCompile(`^([A-Z][A-Z_ .-]{0,20})?0\d{4,}$|^[A-Z][A-Z_.-]{1,20}\d{6,}$`)
+	amount      = regexp.MustCompile(`^[-(]?(\p{Sc} ?|[A-Z]{3} )?(0|[1-9]\d*)([.,' ]\d+)* ?(\p{Sc}|%|\pL{1,3})?\)?$`)
+)
+
+// fieldsOf splits a line at wide gaps and at separators such as "|". The fields of one cell have its position.
+func fieldsOf(l *pdfLine) (fields []*pdfLine) {
+	for _, c := range l.allCells() {
+		for _, text := range fieldSeparator.Split(c.text, maxHeaderFields+1) {
+			if len(fields) > maxHeaderFields {
+				return fields
+			}
+			fields = append(
+				fields,
+				&pdfLine{text: text, left: c.left, right: c.right, base: l.base, scanned: l.scanned},
+			)
+		}
+	}
+	return fields
+}
+
+// repeatsInPart reports whether a line is in a row of a margin of which some fields repeat. Text that was
+// stamped on the page later is a line of its own in that row.
+func (h *runningHeaders) repeatsInPart(l *pdfLine, margin []*pdfLine) bool {
+	if l.level > 0 || l.size > maxPartialSize*h.bodySize {
+		return false
+	}
+
+	var row []*pdfLine
+	for _, other := range margin {
+		if other.table == nil && distance(other.base, l.base) <= maxFragmentShift*l.size {
+			row = append(row, fieldsOf(other)...)
+		}
+	}
+	if len(row) > maxHeaderFields || !slices.ContainsFunc(row, h.repeats) {
+		return false
+	}
+
+	slices.SortStableFunc(row, func(a, b *pdfLine) int { return cmp.Compare(a.left, b.left) })
+	if l.rtl {
+		slices.Reverse(row)
+	}
+	for i := 1; i < len(row); i++ {
+		if h.repeats(row[i-1]) && !h.repeats(row[i]) && isLabelOf(row[i-1], row[i], l.size) {
+			return false
+		}
+	}
+	return true
+}
+
+// isLabelOf reports whether a field names the value that follows it, as in "Customer: Ann" or "Total 12.50".
+func isLabelOf(label, value *pdfLine, size float32) bool {
+	inOneCell := label.left == value.left
+	gap := max(value.left-label.right, label.left-value.right)
+	isNear := !inOneCell && gap < minFieldGap*size
+	return isNear || strings.HasSuffix(label.text, ":") || amount.MatchString(value.text)
+}
