@@ -9,7 +9,7 @@ import (
 	"golang.org/x/net/html/atom"
 )
 
-// Main-content extraction applies only to pages that declare themselves articles: the content of
+// Main-content extraction applies only to pages whose markup says that they are articles: the content of
 // forum, product and listing pages looks like an article's boilerplate.
 
 // articleEvidence is how strongly a page's markup indicates that it is a single article.
@@ -27,10 +27,13 @@ var (
 	forumEngine   = regexp.MustCompile(`discourse|vbulletin|phpbb|xenforo|mybb|nodebb|flarum|invision|bbpress`)
 )
 
-// articleEvidenceOf reads Open Graph, schema.org and the page's structure.
+// articleEvidenceOf reads Open Graph, schema.org, class names and the page's structure.
 func articleEvidenceOf(doc *html.Node) articleEvidence {
 	evidence := noArticle
+	var template templateSigns
 	for n := range doc.Descendants() {
+		template.note(n)
+
 		schema := ""
 		switch {
 		case n.Type != html.ElementNode:
@@ -61,8 +64,41 @@ func articleEvidenceOf(doc *html.Node) articleEvidence {
 		if evidence != declaredArticle && articleSchema.MatchString(schema) {
 			evidence = declaredArticle
 		}
+		template.otherPage = template.otherPage || strings.Contains(schema, `Product"`)
+	}
+
+	if template.bodies == 1 && !template.otherPage {
+		return max(evidence, possibleArticle)
 	}
 	return evidence
+}
+
+// templateSigns is what the class names of blog and news templates say about a page.
+type templateSigns struct {
+	bodies    int  // an article has one, but a thread or an index of posts has several
+	otherPage bool // the same templates also render products, forums and pages such as "Contact"
+}
+
+var (
+	bodyClass = regexp.MustCompile(
+		`(?i)(^| )((entry|post|article|story)(-|__?)?(content|body|text)|e-content)( |$)`,
+	)
+	otherPageClass = regexp.MustCompile(`(^| )(page|home|archive)( |$)|product|forum|topic`)
+)
+
+func (s *templateSigns) note(n *html.Node) {
+	switch n.DataAtom {
+	case atom.Body:
+		s.otherPage = s.otherPage || otherPageClass.MatchString(attribute(n, "class"))
+	case atom.Div, atom.Section, atom.Article:
+		if isTemplateBody(n) && !isTemplateBody(n.Parent) {
+			s.bodies++
+		}
+	}
+}
+
+func isTemplateBody(n *html.Node) bool {
+	return bodyClass.MatchString(attribute(n, "class")) || bodyClass.MatchString(attribute(n, "id"))
 }
 
 func isArticleBody(n *html.Node) bool { return attribute(n, "itemprop") == "articleBody" }

@@ -44,7 +44,7 @@ func (s selection) apply(doc *html.Node, head *Head) (guessed bool) {
 	if !s.mainContent {
 		return false
 	}
-	guessed = keepArticle(doc, *head)
+	guessed = keepArticle(doc, *head) || dropSideTeasers(doc)
 	return dropNavigation(doc) || guessed
 }
 
