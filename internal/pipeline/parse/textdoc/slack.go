@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse/core"
@@ -31,7 +32,9 @@ type slackMessage struct {
 		Name string `json:"name"`
 	} `json:"bot_profile"`
 	Files []struct {
-		Name string `json:"name"`
+		Name    string `json:"name"`
+		Email   string `json:"plain_text"` // of an email that was sent to the channel
+		Preview string `json:"preview"`    // the first lines of a snippet
 	} `json:"files"`
 	Blocks      any `json:"blocks"`
 	Attachments any `json:"attachments"`
@@ -117,29 +120,49 @@ func slackTitle(name string, at time.Time) string {
 	return title
 }
 
-// bodyLines returns the text and the blocks of a message. A person's blocks repeat the text, and an app's
-// text often summarizes its blocks.
+// bodyLines returns the text and the blocks of a message, or only one of them if it has all words of the other.
+// A person's blocks repeat the text. An app's text may repeat its blocks, summarize them, or say something else.
 func (m slackMessage) bodyLines() []string {
-	blocks, _ := m.Blocks.([]any)
-	if m.Text != "" && len(blocks) == 1 {
-		if block, _ := blocks[0].(map[string]any); block["type"] == "rich_text" {
-			return []string{m.Text}
-		}
-	}
 	lines := slackLines(nil, m.Blocks)
-	if strings.Contains(core.Collapse(strings.Join(lines, " ")), core.Collapse(m.Text)) {
+	textWords := slackWords(m.Text)
+	blockWords := slackWords(strings.Join(lines, " "))
+
+	switch {
+	case m.Text != "" && isSubsequence(blockWords, textWords):
+		return []string{m.Text}
+	case isSubsequence(textWords, blockWords):
 		return lines
 	}
 	return append([]string{m.Text}, lines...)
 }
 
-// content returns the message's text, blocks, attachments and file names without Slack's markup.
+// slackStyles removes the marks of bold, italic, struck and code text, which may be inside a word.
+var slackStyles = strings.NewReplacer("*", "", "_", "", "~", "", "`", "")
+
+func slackWords(text string) []string {
+	return strings.FieldsFunc(slackStyles.Replace(html.UnescapeString(text)), func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r)
+	})
+}
+
+// isSubsequence reports whether whole has all words of part, in their order.
+func isSubsequence(part, whole []string) bool {
+	for _, word := range whole {
+		if len(part) > 0 && part[0] == word {
+			part = part[1:]
+		}
+	}
+	return len(part) == 0
+}
+
+// content returns the message's text, blocks, attachments and files without Slack's markup.
 func (m slackMessage) content(names map[string]string) string {
 	parts := slackLines(m.bodyLines(), m.Attachments)
 	for _, f := range m.Files {
 		if f.Name != "" {
 			parts = append(parts, "File: "+f.Name)
 		}
+		parts = slackLines(parts, slackEscapes.Replace(cmp.Or(f.Email, f.Preview)))
 	}
 	text := slackReference.ReplaceAllStringFunc(
 		strings.TrimSpace(strings.Join(parts, "\n")),

@@ -2,16 +2,31 @@ package textdoc
 
 import (
 	"cmp"
+	"strconv"
 	"strings"
 )
+
+// slackEscapes turns plain text into the markup of a message's text.
+var slackEscapes = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
+
+// slackTextKeys are the keys of blocks and attachments that have text, in the order in which Slack shows them.
+var slackTextKeys = []string{
+	"pretext", "author_name", "title", "text", "description", "value", "fields", "elements", "blocks", "footer",
+}
 
 // slackObject is a Block Kit block or element, or a legacy attachment. Apps fill them loosely, so
 // a value of an unexpected type is ignored.
 type slackObject map[string]any
 
+// str returns a string or a number as text.
 func (o slackObject) str(key string) string {
-	s, _ := o[key].(string)
-	return s
+	switch v := o[key].(type) {
+	case string:
+		return v
+	case float64:
+		return strconv.FormatFloat(v, 'f', -1, 64)
+	}
+	return ""
 }
 
 // slackLines appends the lines of text in a value of a message's blocks or attachments.
@@ -48,7 +63,7 @@ func (o slackObject) appendLines(lines []string) []string {
 		return append(lines, title+": "+value)
 	}
 	before := len(lines)
-	for _, key := range []string{"pretext", "author_name", "title", "text", "value", "fields", "elements", "blocks", "footer"} {
+	for _, key := range slackTextKeys {
 		lines = slackLines(lines, o[key])
 	}
 	if len(lines) == before {
@@ -60,7 +75,6 @@ func (o slackObject) appendLines(lines []string) []string {
 // inlineText writes the elements of rich text in the markup of a message's text.
 func (o slackObject) inlineText() string {
 	var b strings.Builder
-	escape := strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
 	elements, _ := o["elements"].([]any)
 	for _, element := range elements {
 		fields, _ := element.(map[string]any)
@@ -70,11 +84,17 @@ func (o slackObject) inlineText() string {
 		case "channel":
 			b.WriteString("<#" + e.str("channel_id") + ">")
 		case "link":
-			b.WriteString("<" + e.str("url") + "|" + escape.Replace(e.str("text")) + ">")
+			b.WriteString("<" + e.str("url") + "|" + slackEscapes.Replace(e.str("text")) + ">")
+		case "broadcast":
+			b.WriteString("<!" + e.str("range") + ">")
+		case "date":
+			b.WriteString(
+				slackEscapes.Replace(cmp.Or(e.str("fallback"), slackTime(e.str("timestamp")).Format(slackTimeFormat))),
+			)
 		case "emoji":
 			b.WriteString(":" + e.str("name") + ":")
 		default:
-			b.WriteString(escape.Replace(e.str("text")))
+			b.WriteString(slackEscapes.Replace(e.str("text")))
 		}
 	}
 	return b.String()
