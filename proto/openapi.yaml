@@ -1233,6 +1233,76 @@ paths:
                 $ref: "#/components/schemas/GetDocumentTextResponse"
         default:
           $ref: "#/components/responses/Error"
+  /granary.v1.DocumentService/LocatePassage:
+    post:
+      tags:
+        - DocumentService
+      operationId: locatePassage
+      summary: Returns where a passage is on the pages of a PDF or image file
+      description: |-
+        Returns where a passage is on the pages of a PDF or image file. Whoever may download the
+        document may call it.
+
+        Errors: those of DownloadDocument; FAILED_PRECONDITION (NO_PAGES) for other
+        formats; INVALID_ARGUMENT if the passage is too long or outside the text; RESOURCE_EXHAUSTED
+        (IMAGE_LIMIT).
+
+        Required role: viewer.
+      x-granary-role: viewer
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/LocatePassageRequest"
+            example:
+              name: knowledgeBases/handbook/documents/hours
+              start: 0
+              end: 20
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LocatePassageResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.DocumentService/GetImage:
+    post:
+      tags:
+        - DocumentService
+      operationId: getImage
+      summary: Returns an image of a page, of a region of it, or of a figure
+      description: |-
+        Returns an image of a page, of a region of it, or of a figure. It is rendered from the source
+        for each call. Whoever may download the document may call it.
+
+        Errors: those of DownloadDocument;
+        NOT_FOUND (IMAGE_NOT_FOUND); FAILED_PRECONDITION (NO_PAGES, IMAGE_TOO_LARGE, IMAGE_UNREADABLE);
+        RESOURCE_EXHAUSTED (IMAGE_LIMIT) if too many images are requested at once.
+
+        Required role: viewer.
+      x-granary-role: viewer
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/GetImageRequest"
+            example:
+              name: knowledgeBases/handbook/documents/hours
+              page: 1
+              maxSize: 800
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/GetImageResponse"
+        default:
+          $ref: "#/components/responses/Error"
   /granary.v1.DocumentService/DownloadDocument:
     post:
       tags:
@@ -7055,6 +7125,12 @@ components:
         tokensEstimated:
           description: The LLM did not report the usage of some call, which was estimated at four bytes per token.
           type: boolean
+        imageHits:
+          description: The hits whose figures the LLM got as images, as positions in found.hits, starting at 1.
+          type: array
+          items:
+            type: integer
+            format: int32
     AnswerOutcome:
       description: |-
         The outcome of a question.
@@ -7791,6 +7867,28 @@ components:
             it keeps growing.
           type: string
           format: int64
+    Box:
+      description: |-
+        A rectangle on a page, in fractions of the page's width and height as it is displayed: after
+        rotation and cropping. The origin is at the top left.
+      type: object
+      properties:
+        left:
+          description: At least 0. At most 1.
+          type: number
+          format: float
+        top:
+          description: At least 0. At most 1.
+          type: number
+          format: float
+        right:
+          description: At least 0. At most 1.
+          type: number
+          format: float
+        bottom:
+          description: At least 0. At most 1.
+          type: number
+          format: float
     Breaker:
       description: A circuit breaker that a node opened because a dependency failed.
       type: object
@@ -7990,6 +8088,12 @@ components:
         embedded:
           description: Whether the chunk has been embedded.
           type: boolean
+        figure:
+          $ref: "#/components/schemas/Figure"
+          description: Set if the chunk is about a figure. GetImage returns its picture.
+        time:
+          $ref: "#/components/schemas/TimeRange"
+          description: "Set for recordings and subtitles: when the text is spoken."
     ChunkList:
       description: The content of a document that is already parsed and chunked.
       type: object
@@ -8076,6 +8180,14 @@ components:
           items:
             type: integer
             format: int32
+        figure:
+          $ref: "#/components/schemas/Figure"
+          description: Set if the passage is about a figure. GetImage returns its picture.
+        time:
+          $ref: "#/components/schemas/TimeRange"
+          description: |-
+            Set for recordings and subtitles: the part of the passage that is closest to the statement in
+            wording, or else all of it.
     ClusterHealth:
       description: The cluster's health.
       type: object
@@ -8209,6 +8321,9 @@ components:
             Which fields of records are searched, and which fields are hidden. A tenant has no defaults for
             these. In a knowledge base's effective configuration, it is set if the server accepts
             Record.fields.
+        figures:
+          $ref: "#/components/schemas/FiguresConfig"
+          description: Whether an LLM describes figures.
     ConfigLayer:
       description: The configuration layer that a setting comes from, in order of increasing precedence.
       type: string
@@ -9849,6 +9964,20 @@ components:
             At least 0.
           type: string
           format: int64
+        offset:
+          description: |-
+            The first byte to download. An offset at or after the end returns no data.
+
+            At least 0.
+          type: string
+          format: int64
+        length:
+          description: |-
+            Maximum number of bytes to download. Default: all. sizeBytes is always that of the whole source.
+
+            At least 0.
+          type: string
+          format: int64
     DownloadDocumentResponse:
       type: object
       properties:
@@ -10414,6 +10543,17 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/DraftSource"
+        descriptionCount:
+          description: Number of figures that the LLM would describe, at most. 0 unless figures.describe is set.
+          type: integer
+          format: int32
+        llmInputTokens:
+          description: Estimated LLM tokens of these descriptions, which count against the tenant's daily limit.
+          type: string
+          format: int64
+        llmOutputTokens:
+          type: string
+          format: int64
     Event:
       description: An event in the journal (change log) of a knowledge base.
       type: object
@@ -10883,6 +11023,35 @@ components:
 
             At most 2 KiB in UTF-8.
           type: string
+    Figure:
+      description: A picture, chart or diagram in a document. The text of its chunk has its caption and labels.
+      type: object
+      properties:
+        id:
+          description: Pass it to GetImage as figureId, with the version of the document.
+          type: string
+        box:
+          $ref: "#/components/schemas/Box"
+          description: The figure's position on its page. Set for PDFs and image files.
+        descriptionStart:
+          description: The byte offset in the chunk's text at which a description by an LLM starts. 0 if there is none.
+          type: integer
+          format: int32
+    FiguresConfig:
+      description: |-
+        Settings for the descriptions that an LLM generates of figures and picture files. A change applies
+        to documents processed afterwards, and to the others when they are reindexed.
+      type: object
+      properties:
+        describe:
+          description: "Whether the LLM describes each figure, so that searches find what it shows. Default: false."
+          type: boolean
+        maxDescriptions:
+          description: "Maximum number of different pictures that are described in one document. Default: 100."
+          type: integer
+          format: int32
+          minimum: 1
+          maximum: 1000
     File:
       description: A stored file.
       type: object
@@ -11668,6 +11837,66 @@ components:
       properties:
         file:
           $ref: "#/components/schemas/File"
+    GetImageRequest:
+      type: object
+      required:
+        - name
+      properties:
+        name:
+          description: "Format: knowledgeBases/{kb}/documents/{doc}."
+          type: string
+          pattern: ^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
+          minLength: 1
+          maxLength: 256
+        version:
+          description: |-
+            The version of the document. Default: the searchable one.
+
+            At least 0.
+          type: string
+          format: int64
+        page:
+          description: A page of a PDF or image file, starting at 1. Set either page or figureId.
+          type: integer
+          format: int32
+          minimum: 0
+        region:
+          $ref: "#/components/schemas/Box"
+          description: "With page: the part of it to return. Default: the whole page."
+        figureId:
+          description: The id of a Figure.
+          type: string
+          pattern: ^[A-Za-z0-9._-]*$
+          maxLength: 64
+        maxSize:
+          description: "Maximum width and height in pixels. A picture is never enlarged. Default: 1568."
+          type: integer
+          format: int32
+          minimum: 0
+          maximum: 4096
+        asUser:
+          $ref: "#/components/schemas/EndUser"
+          description: Fails unless this user may see the document, as in SearchRequest.
+    GetImageResponse:
+      type: object
+      properties:
+        data:
+          description: The image file. It is always newly encoded, and has none of the source's metadata.
+          type: string
+          contentEncoding: base64
+        mediaType:
+          description: image/png or image/jpeg.
+          type: string
+        width:
+          description: Width and height in pixels.
+          type: integer
+          format: int32
+        height:
+          type: integer
+          format: int32
+        version:
+          type: string
+          format: int64
     GetInvitationRequest:
       type: object
       properties:
@@ -12145,6 +12374,12 @@ components:
           format: date-time
           examples:
             - "2027-01-01T09:00:00Z"
+        figure:
+          $ref: "#/components/schemas/Figure"
+          description: Set if the chunk is about a figure. GetImage returns its picture.
+        time:
+          $ref: "#/components/schemas/TimeRange"
+          description: "Set for recordings and subtitles: when the text is spoken."
     ImportKnowledgeBaseRequest:
       description: Exactly one of `spec` and `data` is set.
       type: object
@@ -13759,6 +13994,12 @@ components:
           format: date-time
           examples:
             - "2027-01-01T09:00:00Z"
+        maxImages:
+          description: "How many figures the LLM gets as images with a question. Default: 0, for a model without vision."
+          type: integer
+          format: int32
+          minimum: 0
+          maximum: 10
     LlmFailure:
       description: A failed call of an LLM.
       type: object
@@ -13776,6 +14017,52 @@ components:
         providerMessage:
           description: The provider's own message, with the API key redacted.
           type: string
+    LocatePassageRequest:
+      type: object
+      required:
+        - name
+      properties:
+        name:
+          description: "Format: knowledgeBases/{kb}/documents/{doc}."
+          type: string
+          pattern: ^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$
+          minLength: 1
+          maxLength: 256
+        version:
+          description: |-
+            The version that start and end refer to. Default: the searchable one.
+
+            At least 0.
+          type: string
+          format: int64
+        start:
+          description: |-
+            Start and end of the passage, as byte offsets into the document's extracted text. Hits, chunks
+            and citations have them. A passage can have up to 64 KiB on up to 8 pages.
+
+            At least 0.
+          type: string
+          format: int64
+        end:
+          description: More than 0.
+          type: string
+          format: int64
+        asUser:
+          $ref: "#/components/schemas/EndUser"
+          description: Fails unless this user may see the document, as in SearchRequest.
+    LocatePassageResponse:
+      type: object
+      properties:
+        boxes:
+          description: |-
+            One box for each line of the passage, and one for each figure in it. Empty if the text was not
+            found on its page.
+          type: array
+          items:
+            $ref: "#/components/schemas/PageBox"
+        version:
+          type: string
+          format: int64
     MappedNode:
       description: A node and its current work.
       type: object
@@ -14067,6 +14354,16 @@ components:
         - ON_DUPLICATE_RETURN
         - ON_DUPLICATE_NEW_VERSION
         - ON_DUPLICATE_FAIL
+    PageBox:
+      description: A rectangle and its page.
+      type: object
+      properties:
+        page:
+          description: Page number, starting at 1.
+          type: integer
+          format: int32
+        box:
+          $ref: "#/components/schemas/Box"
     Placement:
       description: The assigned node and the current owner of a grain.
       type: object
@@ -16882,6 +17179,9 @@ components:
         toolsFailure:
           $ref: "#/components/schemas/LlmFailure"
           description: Why the LLM, although it answered, did not call a tool. Only research mode needs tools.
+        imagesFailure:
+          $ref: "#/components/schemas/LlmFailure"
+          description: Why the LLM, although it answered, did not read an image. Tested only if maxImages is set.
     TestQuestion:
       description: A query with a known correct result, used for evaluation. A knowledge base can have up to 200.
       type: object
@@ -17024,6 +17324,33 @@ components:
         - TEXT_FORMAT_UNSPECIFIED
         - TEXT_FORMAT_PLAIN
         - TEXT_FORMAT_MARKDOWN
+    TimeMark:
+      description: The time at which a part of a chunk's text starts.
+      type: object
+      properties:
+        offset:
+          description: Byte offset in the chunk's text.
+          type: integer
+          format: int32
+        seconds:
+          description: Seconds from the beginning of the recording.
+          type: number
+          format: double
+    TimeRange:
+      description: A part of a recording or of subtitles, in seconds from the beginning.
+      type: object
+      properties:
+        startSeconds:
+          type: number
+          format: double
+        endSeconds:
+          type: number
+          format: double
+        marks:
+          description: "In a chunk or hit: when each part of its text starts, in order."
+          type: array
+          items:
+            $ref: "#/components/schemas/TimeMark"
     TokenScope:
       description: The end user of a scoped token, and the token's restrictions.
       type: object

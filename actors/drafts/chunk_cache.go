@@ -10,6 +10,7 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/chunk"
+	"granary.dev/granary/internal/pipeline/markdown"
 )
 
 // chunkCache holds a summary of each source for each set of chunking settings. It also holds the chunks of
@@ -108,6 +109,7 @@ func (r *Reader) split(
 	}
 	defer release()
 	if chunks, err = chunk.Split(parsed, o); err == nil {
+		markdown.SetMedia(parsed.Blocks, chunks)
 		r.cacheChunks(s, o, chunks, s.Reading.Content.Title)
 	}
 	return chunks, err

@@ -56,6 +56,8 @@ func (r *Reader) Preview(ctx context.Context, q *granaryv1.PreviewDraftRequest) 
 			Page:     int32(c.Page),
 			Headings: c.Headings,
 			Language: c.Language,
+			Figure:   wire.FigureProto(c.Layout),
+			Time:     wire.TimeProto(c.Layout),
 		})
 		out.WordCounts = append(out.WordCounts, int32(chunk.Words(c.Text)))
 	}

@@ -206,9 +206,10 @@ func (j *Job) split(
 
 	markdown.SetLayouts(parsed.Blocks, chunks)
 	markdown.SetFields(parsed.Fields, chunks)
-	mayStoreAnchors := j.Pipeline.Format == nil || j.Pipeline.Format() >= kb.FormatFourth
-	if mayStoreAnchors {
+	mayAnnotate := j.Pipeline.Format == nil || j.Pipeline.Format() >= kb.FormatFourth
+	if mayAnnotate {
 		markdown.SetAnchors(parsed.Anchors, chunks)
+		markdown.SetMedia(parsed.Blocks, chunks)
 	}
 	j.Pipeline.ObserveStep(ctx, StepParse, start)
 

@@ -109,6 +109,8 @@ func (q *Query) buildHit(h search.Hit, d *kb.Document, row *cachedChunk) *granar
 		Start:         int64(row.Start),
 		End:           int64(row.End),
 		Page:          int32(row.Page),
+		Figure:        wire.FigureProto(row.Layout),
+		Time:          wire.TimeProto(row.Layout),
 		Language:      row.Language,
 		MediaType:     d.Live.MediaType,
 		Metadata:      metadata,

@@ -141,7 +141,7 @@ func asUserOf(msg *nodev1.KnowledgeBaseCall) *v1.EndUser {
 	return cmp.Or(searchUserOf(msg), msg.GetExplainAccess().GetAsUser())
 }
 
-// searchUserOf returns the user on whose behalf a call reads the index, or nil.
+// searchUserOf returns the user on whose behalf a call reads the index or a document, or nil.
 func searchUserOf(msg *nodev1.KnowledgeBaseCall) *v1.EndUser {
 	return cmp.Or(
 		msg.GetSearch().GetAsUser(),
@@ -149,6 +149,8 @@ func searchUserOf(msg *nodev1.KnowledgeBaseCall) *v1.EndUser {
 		msg.GetListFacets().GetRequest().GetAsUser(),
 		msg.GetListTables().GetRequest().GetAsUser(),
 		msg.GetQueryTables().GetAsUser(),
+		msg.GetLocatePassage().GetAsUser(),
+		msg.GetGetImage().GetAsUser(),
 	)
 }
 

@@ -87,6 +87,8 @@ func (t *Set) chunks(ctx context.Context, name string, in extent, maxBytes int) 
 				End:           c.GetEnd(),
 				Page:          c.GetPage(),
 				Language:      c.GetLanguage(),
+				Figure:        c.GetFigure(),
+				Time:          c.GetTime(),
 			})
 		}
 		if token = page.GetNextPageToken(); token == "" {

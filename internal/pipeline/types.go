@@ -22,6 +22,7 @@ const (
 	BlockTable                      // kept whole when it fits, else split by rows
 	BlockCode                       // kept whole when it fits, else split by lines
 	BlockQuote                      // quotation, split like a paragraph
+	BlockFigure                     // a figure's caption, labels and nearby text
 )
 
 // Block is one structural piece of [Parsed].Text.
@@ -36,6 +37,9 @@ type Block struct {
 	// Header is the byte offset into Parsed.Text at which a table's header lines end, or 0 if it
 	// has none. Parsers of all formats but Markdown name the columns in each row instead.
 	Header int
+
+	Figure *Figure    `json:",omitempty"` // of a BlockFigure
+	Time   *TimeRange `json:",omitempty"` // when the text is spoken; nil unless it is a transcript or subtitles
 }
 
 // Parsed is a parser's output.
@@ -90,6 +94,10 @@ type Chunk struct {
 	Language string   // ISO 639-1 code of this chunk, "" when unknown
 	Kind     BlockKind
 	Layout   string // where its blocks begin, for package markdown; "" when unknown
+
+	// Figure and Time are set during ingestion. A stored chunk has them in its Layout; see markdown.SetMedia.
+	Figure *Figure
+	Time   *TimeRange
 
 	Vector []float32 // supplied with the chunk, or nil
 }

@@ -67,7 +67,7 @@ func (s *Store) sealChunks(
 	return out, nil
 }
 
-// anchorSeparator precedes the anchors in a chunk's layout. Unlike the rest of the layout they are content, so
+// anchorSeparator precedes the anchors, figure and times in a chunk's layout. Unlike the rest they are content, so
 // a chunk outside a block encrypts them, appended to its language field.
 const anchorSeparator = " "
 

@@ -91,5 +91,7 @@ func ChunkProto(c storeapi.Chunk, d *kb.Document) *granaryv1.Chunk {
 		Headings: c.Headings,
 		Language: c.Language,
 		Embedded: d.Live.Embedded,
+		Figure:   FigureProto(c.Layout),
+		Time:     TimeProto(c.Layout),
 	}
 }

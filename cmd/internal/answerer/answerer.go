@@ -81,6 +81,8 @@ func statementOf(s answer.Statement, hits []*v1.Hit) *v1.AnswerStatement {
 			End:      h.GetEnd(),
 			Page:     h.GetPage(),
 			Rows:     s.RowsCiting(n),
+			Figure:   h.GetFigure(),
+			Time:     citedTime(h, s.Text),
 		})
 	}
 	return out

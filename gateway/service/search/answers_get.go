@@ -79,6 +79,8 @@ func citedPlaces(whole *v1.GetAnswerResponse) *v1.SearchResponse {
 				Start:       h.GetStart(),
 				End:         h.GetEnd(),
 				Page:        h.GetPage(),
+				Figure:      h.GetFigure(),
+				Time:        h.GetTime(),
 				SourceUrl:   h.GetSourceUrl(),
 			}
 		}

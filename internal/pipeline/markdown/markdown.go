@@ -18,8 +18,8 @@ import (
 
 // Letters of a layout. They are stored, so their meaning never changes.
 const (
-	kindLetters    = "p-ltcq" // by pipeline.BlockKind
-	headingLetters = "ABCDEF" // by level
+	kindLetters    = "p-ltcqp" // by pipeline.BlockKind; the text of a figure is a paragraph
+	headingLetters = "ABCDEF"  // by level
 )
 
 // SetLayouts records in each chunk the blocks that it overlaps. A layout has a letter for each block,

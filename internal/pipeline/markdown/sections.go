@@ -26,7 +26,7 @@ func SetAnchors(anchors map[int]string, chunks []pipeline.Chunk) {
 }
 
 // HasAnchors reports whether [SetAnchors] has added to a layout.
-func HasAnchors(layout string) bool { return strings.Contains(layout, " ") }
+func HasAnchors(layout string) bool { return strings.Contains(layout, "#") }
 
 // HasHeadings reports whether a layout lists a heading.
 func HasHeadings(layout string) bool {

@@ -48,6 +48,8 @@ type answerFrame struct {
 	Parsed *pipeline.Parsed `json:"parsed,omitempty"`
 	Text   int              `json:"text"`   // bytes
 	Blocks int              `json:"blocks"` // count
+	// Media is the number of blocks with a figure or a time. Unless it is 0, a frame with them follows the blocks.
+	Media int `json:"media,omitempty"`
 	// Chunked announces one more frame, with Parsed.ChunkHeadings as JSON.
 	Chunked bool `json:"chunked,omitempty"`
 
@@ -115,6 +117,7 @@ func writeAnswer(w io.Writer, id uint64, out *pipeline.Parsed, err error) error 
 	}
 	meta := *out
 	meta.Text, meta.Blocks = "", nil
+	media := mediaOf(out.Blocks)
 	if err := writeJSON(
 		w,
 		answerFrame{
@@ -122,6 +125,7 @@ func writeAnswer(w io.Writer, id uint64, out *pipeline.Parsed, err error) error 
 			Parsed:  &meta,
 			Text:    len(out.Text),
 			Blocks:  len(out.Blocks),
+			Media:   len(media),
 			Chunked: out.ChunkHeadings != nil,
 		},
 	); err != nil {
@@ -130,9 +134,18 @@ func writeAnswer(w io.Writer, id uint64, out *pipeline.Parsed, err error) error 
 	if err := writeFrame(w, []byte(out.Text)); err != nil {
 		return err
 	}
-	if err := writeFrame(w, encodeBlocks(out.Blocks)); err != nil || out.ChunkHeadings == nil {
+	if err := writeFrame(w, encodeBlocks(out.Blocks)); err != nil {
 		return err
 	}
+	if len(media) > 0 {
+		if err := writeJSON(w, media); err != nil {
+			return err
+		}
+	}
+	if out.ChunkHeadings == nil {
+		return nil
+	}
+
 	headings, err := json.Marshal(out.ChunkHeadings)
 	if err != nil {
 		return err
@@ -191,6 +204,11 @@ func readAnswer(
 	out.Text = string(text)
 	if out.Blocks, err = decodeBlocks(raw, a.Blocks); err != nil {
 		return nil, nil, err
+	}
+	if a.Media > 0 {
+		if err := readMedia(r, out.Blocks); err != nil {
+			return nil, nil, err
+		}
 	}
 	if a.Chunked {
 		if err := readChunkHeadings(r, out, lim); err != nil {
@@ -260,7 +278,7 @@ func decodeBlocks(b []byte, count int) ([]pipeline.Block, error) {
 			}
 			v[i], b = int(u), b[n:]
 		}
-		if v[0] > int(pipeline.BlockQuote) {
+		if v[0] > int(pipeline.BlockFigure) {
 			return nil, fmt.Errorf("%w: bad kind of block", errProtocol)
 		}
 		start := end + v[2]

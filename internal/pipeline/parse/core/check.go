@@ -26,7 +26,7 @@ func Check(p *pipeline.Parsed) error {
 			return fmt.Errorf("text outside of blocks before block %d", i)
 		case !utf8.RuneStart(p.Text[b.Start]) || b.End < len(p.Text) && !utf8.RuneStart(p.Text[b.End]):
 			return fmt.Errorf("block %d splits a character", i)
-		case b.Kind > pipeline.BlockQuote:
+		case b.Kind > pipeline.BlockFigure:
 			return fmt.Errorf("block %d is of unknown kind %d", i, b.Kind)
 		case (b.Kind == pipeline.BlockHeading) != (b.Level > 0) || b.Level < 0 || b.Level > 6:
 			return fmt.Errorf("block %d has level %d", i, b.Level)
@@ -34,6 +34,10 @@ func Check(p *pipeline.Parsed) error {
 			return fmt.Errorf("block %d has a header that ends at %d", i, b.Header)
 		case b.Page < 0 || b.Page > p.Pages:
 			return fmt.Errorf("block %d is on page %d of %d", i, b.Page, p.Pages)
+		case b.Figure != nil && !isValidFigure(b):
+			return fmt.Errorf("block %d has an invalid figure", i)
+		case b.Time != nil && (b.Time.Start < 0 || b.Time.End < b.Time.Start):
+			return fmt.Errorf("block %d lasts from %v to %v", i, b.Time.Start, b.Time.End)
 		}
 		end = b.End
 	}
@@ -41,4 +45,11 @@ func Check(p *pipeline.Parsed) error {
 		return fmt.Errorf("text outside of blocks at the end")
 	}
 	return nil
+}
+
+func isValidFigure(b pipeline.Block) bool {
+	f := b.Figure
+	hasValidBox := f.Box.IsZero() || f.Box.IsValid()
+	describedInside := 0 <= f.Described && f.Described < b.End-b.Start
+	return pipeline.IsFigureID(f.ID) && hasValidBox && describedInside
 }

@@ -619,7 +619,12 @@ type Citation struct {
 	Page int32 `protobuf:"varint,6,opt,name=page,proto3" json:"page,omitempty"`
 	// In a table, the rows that cite this passage, as line numbers in the statement's text, starting
 	// at 1. Empty if the citation applies to the whole statement.
-	Rows          []int32 `protobuf:"varint,80,rep,packed,name=rows,proto3" json:"rows,omitempty"`
+	Rows []int32 `protobuf:"varint,80,rep,packed,name=rows,proto3" json:"rows,omitempty"`
+	// Set if the passage is about a figure. GetImage returns its picture.
+	Figure *Figure `protobuf:"bytes,500,opt,name=figure,proto3" json:"figure,omitempty"`
+	// Set for recordings and subtitles: the part of the passage that is closest to the statement in
+	// wording, or else all of it.
+	Time          *TimeRange `protobuf:"bytes,501,opt,name=time,proto3" json:"time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -703,6 +708,20 @@ func (x *Citation) GetRows() []int32 {
 	return nil
 }
 
+func (x *Citation) GetFigure() *Figure {
+	if x != nil {
+		return x.Figure
+	}
+	return nil
+}
+
+func (x *Citation) GetTime() *TimeRange {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
 type AnswerEnd struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Outcome AnswerOutcome          `protobuf:"varint,1,opt,name=outcome,proto3,enum=granary.v1.AnswerOutcome" json:"outcome,omitempty"`
@@ -725,8 +744,10 @@ type AnswerEnd struct {
 	StepCount int32 `protobuf:"varint,322,opt,name=step_count,json=stepCount,proto3" json:"step_count,omitempty"`
 	// The LLM did not report the usage of some call, which was estimated at four bytes per token.
 	TokensEstimated bool `protobuf:"varint,323,opt,name=tokens_estimated,json=tokensEstimated,proto3" json:"tokens_estimated,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The hits whose figures the LLM got as images, as positions in found.hits, starting at 1.
+	ImageHits     []int32 `protobuf:"varint,550,rep,packed,name=image_hits,json=imageHits,proto3" json:"image_hits,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AnswerEnd) Reset() {
@@ -827,6 +848,13 @@ func (x *AnswerEnd) GetTokensEstimated() bool {
 		return x.TokensEstimated
 	}
 	return false
+}
+
+func (x *AnswerEnd) GetImageHits() []int32 {
+	if x != nil {
+		return x.ImageHits
+	}
+	return nil
 }
 
 // A completed tool call of research mode.
@@ -1138,7 +1166,7 @@ var File_granary_v1_ask_proto protoreflect.FileDescriptor
 const file_granary_v1_ask_proto_rawDesc = "" +
 	"\n" +
 	"\x14granary/v1/ask.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/config.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xbc\b\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/config.proto\x1a\x16granary/v1/media.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xbc\b\n" +
 	"\n" +
 	"AskRequest\x12d\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB=\xbaH:r8\x18N24^((knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?)?$R\rknowledgeBase\x12&\n" +
@@ -1185,7 +1213,7 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x122\n" +
 	"\tcitations\x18\x02 \x03(\v2\x14.granary.v1.CitationR\tcitations\x12\x18\n" +
 	"\auncited\x18\x03 \x01(\bR\auncited\x120\n" +
-	"\x13unsupported_figures\x18\xc0\x02 \x03(\tR\x12unsupportedFigures\"\xa2\x01\n" +
+	"\x13unsupported_figures\x18\xc0\x02 \x03(\tR\x12unsupportedFigures\"\xfb\x01\n" +
 	"\bCitation\x12\x10\n" +
 	"\x03hit\x18\x01 \x01(\x05R\x03hit\x12\x1a\n" +
 	"\bdocument\x18\x02 \x01(\tR\bdocument\x12\x18\n" +
@@ -1193,7 +1221,9 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"\x05start\x18\x04 \x01(\x03R\x05start\x12\x10\n" +
 	"\x03end\x18\x05 \x01(\x03R\x03end\x12\x12\n" +
 	"\x04page\x18\x06 \x01(\x05R\x04page\x12\x12\n" +
-	"\x04rows\x18P \x03(\x05R\x04rows\"\xd9\x02\n" +
+	"\x04rows\x18P \x03(\x05R\x04rows\x12+\n" +
+	"\x06figure\x18\xf4\x03 \x01(\v2\x12.granary.v1.FigureR\x06figure\x12*\n" +
+	"\x04time\x18\xf5\x03 \x01(\v2\x15.granary.v1.TimeRangeR\x04time\"\xf9\x02\n" +
 	"\tAnswerEnd\x123\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2\x19.granary.v1.AnswerOutcomeR\aoutcome\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1b\n" +
@@ -1205,7 +1235,9 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"\bresearch\x18\xc1\x02 \x01(\bR\bresearch\x12\x1e\n" +
 	"\n" +
 	"step_count\x18\xc2\x02 \x01(\x05R\tstepCount\x12*\n" +
-	"\x10tokens_estimated\x18\xc3\x02 \x01(\bR\x0ftokensEstimated\"\x7f\n" +
+	"\x10tokens_estimated\x18\xc3\x02 \x01(\bR\x0ftokensEstimated\x12\x1e\n" +
+	"\n" +
+	"image_hits\x18\xa6\x04 \x03(\x05R\timageHits\"\x7f\n" +
 	"\fResearchStep\x12\x12\n" +
 	"\x04tool\x18\x01 \x01(\tR\x04tool\x12 \n" +
 	"\vdescription\x18\x02 \x01(\tR\vdescription\x12#\n" +
@@ -1273,7 +1305,9 @@ var file_granary_v1_ask_proto_goTypes = []any{
 	(*EndUser)(nil),               // 13: granary.v1.EndUser
 	(*SearchTarget)(nil),          // 14: granary.v1.SearchTarget
 	(*SearchResponse)(nil),        // 15: granary.v1.SearchResponse
-	(*timestamppb.Timestamp)(nil), // 16: google.protobuf.Timestamp
+	(*Figure)(nil),                // 16: granary.v1.Figure
+	(*TimeRange)(nil),             // 17: granary.v1.TimeRange
+	(*timestamppb.Timestamp)(nil), // 18: google.protobuf.Timestamp
 }
 var file_granary_v1_ask_proto_depIdxs = []int32{
 	12, // 0: granary.v1.AskRequest.retrieval:type_name -> granary.v1.RetrievalConfig
@@ -1285,24 +1319,26 @@ var file_granary_v1_ask_proto_depIdxs = []int32{
 	6,  // 6: granary.v1.AskResponse.end:type_name -> granary.v1.AnswerEnd
 	7,  // 7: granary.v1.AskResponse.step:type_name -> granary.v1.ResearchStep
 	5,  // 8: granary.v1.AnswerStatement.citations:type_name -> granary.v1.Citation
-	0,  // 9: granary.v1.AnswerEnd.outcome:type_name -> granary.v1.AnswerOutcome
-	13, // 10: granary.v1.GetAnswerRequest.as_user:type_name -> granary.v1.EndUser
-	15, // 11: granary.v1.GetAnswerResponse.found:type_name -> granary.v1.SearchResponse
-	4,  // 12: granary.v1.GetAnswerResponse.statements:type_name -> granary.v1.AnswerStatement
-	6,  // 13: granary.v1.GetAnswerResponse.end:type_name -> granary.v1.AnswerEnd
-	16, // 14: granary.v1.GetAnswerResponse.create_time:type_name -> google.protobuf.Timestamp
-	13, // 15: granary.v1.DeleteAnswerRequest.as_user:type_name -> granary.v1.EndUser
-	1,  // 16: granary.v1.AskService.Ask:input_type -> granary.v1.AskRequest
-	8,  // 17: granary.v1.AskService.GetAnswer:input_type -> granary.v1.GetAnswerRequest
-	10, // 18: granary.v1.AskService.DeleteAnswer:input_type -> granary.v1.DeleteAnswerRequest
-	3,  // 19: granary.v1.AskService.Ask:output_type -> granary.v1.AskResponse
-	9,  // 20: granary.v1.AskService.GetAnswer:output_type -> granary.v1.GetAnswerResponse
-	11, // 21: granary.v1.AskService.DeleteAnswer:output_type -> granary.v1.DeleteAnswerResponse
-	19, // [19:22] is the sub-list for method output_type
-	16, // [16:19] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	16, // 9: granary.v1.Citation.figure:type_name -> granary.v1.Figure
+	17, // 10: granary.v1.Citation.time:type_name -> granary.v1.TimeRange
+	0,  // 11: granary.v1.AnswerEnd.outcome:type_name -> granary.v1.AnswerOutcome
+	13, // 12: granary.v1.GetAnswerRequest.as_user:type_name -> granary.v1.EndUser
+	15, // 13: granary.v1.GetAnswerResponse.found:type_name -> granary.v1.SearchResponse
+	4,  // 14: granary.v1.GetAnswerResponse.statements:type_name -> granary.v1.AnswerStatement
+	6,  // 15: granary.v1.GetAnswerResponse.end:type_name -> granary.v1.AnswerEnd
+	18, // 16: granary.v1.GetAnswerResponse.create_time:type_name -> google.protobuf.Timestamp
+	13, // 17: granary.v1.DeleteAnswerRequest.as_user:type_name -> granary.v1.EndUser
+	1,  // 18: granary.v1.AskService.Ask:input_type -> granary.v1.AskRequest
+	8,  // 19: granary.v1.AskService.GetAnswer:input_type -> granary.v1.GetAnswerRequest
+	10, // 20: granary.v1.AskService.DeleteAnswer:input_type -> granary.v1.DeleteAnswerRequest
+	3,  // 21: granary.v1.AskService.Ask:output_type -> granary.v1.AskResponse
+	9,  // 22: granary.v1.AskService.GetAnswer:output_type -> granary.v1.GetAnswerResponse
+	11, // 23: granary.v1.AskService.DeleteAnswer:output_type -> granary.v1.DeleteAnswerResponse
+	21, // [21:24] is the sub-list for method output_type
+	18, // [18:21] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_ask_proto_init() }
@@ -1312,6 +1348,7 @@ func file_granary_v1_ask_proto_init() {
 	}
 	file_granary_v1_access_rule_proto_init()
 	file_granary_v1_config_proto_init()
+	file_granary_v1_media_proto_init()
 	file_granary_v1_permission_proto_init()
 	file_granary_v1_search_proto_init()
 	file_granary_v1_ask_proto_msgTypes[0].OneofWrappers = []any{}

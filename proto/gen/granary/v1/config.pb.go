@@ -202,7 +202,9 @@ type Config struct {
 	// Which fields of records are searched, and which fields are hidden. A tenant has no defaults for
 	// these. In a knowledge base's effective configuration, it is set if the server accepts
 	// Record.fields.
-	Fields        *FieldsConfig `protobuf:"bytes,4,opt,name=fields,proto3" json:"fields,omitempty"`
+	Fields *FieldsConfig `protobuf:"bytes,4,opt,name=fields,proto3" json:"fields,omitempty"`
+	// Whether an LLM describes figures.
+	Figures       *FiguresConfig `protobuf:"bytes,550,opt,name=figures,proto3" json:"figures,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -268,6 +270,13 @@ func (x *Config) GetRetrieval() *RetrievalConfig {
 func (x *Config) GetFields() *FieldsConfig {
 	if x != nil {
 		return x.Fields
+	}
+	return nil
+}
+
+func (x *Config) GetFigures() *FiguresConfig {
+	if x != nil {
+		return x.Figures
 	}
 	return nil
 }
@@ -797,18 +806,75 @@ func (x *EffectiveConfig) GetTenantVersion() int64 {
 	return 0
 }
 
+// Settings for the descriptions that an LLM generates of figures and picture files. A change applies
+// to documents processed afterwards, and to the others when they are reindexed.
+type FiguresConfig struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Whether the LLM describes each figure, so that searches find what it shows. Default: false.
+	Describe *bool `protobuf:"varint,1,opt,name=describe,proto3,oneof" json:"describe,omitempty"`
+	// Maximum number of different pictures that are described in one document. Default: 100.
+	MaxDescriptions *int32 `protobuf:"varint,2,opt,name=max_descriptions,json=maxDescriptions,proto3,oneof" json:"max_descriptions,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *FiguresConfig) Reset() {
+	*x = FiguresConfig{}
+	mi := &file_granary_v1_config_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FiguresConfig) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FiguresConfig) ProtoMessage() {}
+
+func (x *FiguresConfig) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_config_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FiguresConfig.ProtoReflect.Descriptor instead.
+func (*FiguresConfig) Descriptor() ([]byte, []int) {
+	return file_granary_v1_config_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *FiguresConfig) GetDescribe() bool {
+	if x != nil && x.Describe != nil {
+		return *x.Describe
+	}
+	return false
+}
+
+func (x *FiguresConfig) GetMaxDescriptions() int32 {
+	if x != nil && x.MaxDescriptions != nil {
+		return *x.MaxDescriptions
+	}
+	return 0
+}
+
 var File_granary_v1_config_proto protoreflect.FileDescriptor
 
 const file_granary_v1_config_proto_rawDesc = "" +
 	"\n" +
 	"\x17granary/v1/config.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\"\xa4\x02\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\"\xda\x02\n" +
 	"\x06Config\x126\n" +
 	"\bchunking\x18\x01 \x01(\v2\x1a.granary.v1.ChunkingConfigR\bchunking\x129\n" +
 	"\tembedding\x18\x02 \x01(\v2\x1b.granary.v1.EmbeddingConfigR\tembedding\x12:\n" +
 	"\tassistant\x18\xc8\x01 \x01(\v2\x1b.granary.v1.AssistantConfigR\tassistant\x129\n" +
 	"\tretrieval\x18\x03 \x01(\v2\x1b.granary.v1.RetrievalConfigR\tretrieval\x120\n" +
-	"\x06fields\x18\x04 \x01(\v2\x18.granary.v1.FieldsConfigR\x06fields\"x\n" +
+	"\x06fields\x18\x04 \x01(\v2\x18.granary.v1.FieldsConfigR\x06fields\x124\n" +
+	"\afigures\x18\xa6\x04 \x01(\v2\x19.granary.v1.FiguresConfigR\afigures\"x\n" +
 	"\fFieldsConfig\x12)\n" +
 	"\bsearched\x18\x01 \x01(\tB\b\xbaH\x05r\x03(\x80\x10H\x00R\bsearched\x88\x01\x01\x12%\n" +
 	"\x06hidden\x18\x02 \x01(\tB\b\xbaH\x05r\x03(\x80\x10H\x01R\x06hidden\x88\x01\x01B\v\n" +
@@ -893,7 +959,13 @@ const file_granary_v1_config_proto_rawDesc = "" +
 	"\x0etenant_version\x18\x04 \x01(\x03R\rtenantVersion\x1aS\n" +
 	"\fSourcesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12-\n" +
-	"\x05value\x18\x02 \x01(\x0e2\x17.granary.v1.ConfigLayerR\x05value:\x028\x01*r\n" +
+	"\x05value\x18\x02 \x01(\x0e2\x17.granary.v1.ConfigLayerR\x05value:\x028\x01\"\x8e\x01\n" +
+	"\rFiguresConfig\x12\x1f\n" +
+	"\bdescribe\x18\x01 \x01(\bH\x00R\bdescribe\x88\x01\x01\x12:\n" +
+	"\x10max_descriptions\x18\x02 \x01(\x05B\n" +
+	"\xbaH\a\x1a\x05\x18\xe8\a(\x01H\x01R\x0fmaxDescriptions\x88\x01\x01B\v\n" +
+	"\t_describeB\x13\n" +
+	"\x11_max_descriptions*r\n" +
 	"\n" +
 	"SearchMode\x12\x1b\n" +
 	"\x17SEARCH_MODE_UNSPECIFIED\x10\x00\x12\x16\n" +
@@ -924,7 +996,7 @@ func file_granary_v1_config_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_v1_config_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_granary_v1_config_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_granary_v1_config_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_granary_v1_config_proto_goTypes = []any{
 	(SearchMode)(0),         // 0: granary.v1.SearchMode
 	(Fusion)(0),             // 1: granary.v1.Fusion
@@ -936,7 +1008,8 @@ var file_granary_v1_config_proto_goTypes = []any{
 	(*EmbeddingConfig)(nil), // 7: granary.v1.EmbeddingConfig
 	(*RetrievalConfig)(nil), // 8: granary.v1.RetrievalConfig
 	(*EffectiveConfig)(nil), // 9: granary.v1.EffectiveConfig
-	nil,                     // 10: granary.v1.EffectiveConfig.SourcesEntry
+	(*FiguresConfig)(nil),   // 10: granary.v1.FiguresConfig
+	nil,                     // 11: granary.v1.EffectiveConfig.SourcesEntry
 }
 var file_granary_v1_config_proto_depIdxs = []int32{
 	5,  // 0: granary.v1.Config.chunking:type_name -> granary.v1.ChunkingConfig
@@ -944,16 +1017,17 @@ var file_granary_v1_config_proto_depIdxs = []int32{
 	6,  // 2: granary.v1.Config.assistant:type_name -> granary.v1.AssistantConfig
 	8,  // 3: granary.v1.Config.retrieval:type_name -> granary.v1.RetrievalConfig
 	4,  // 4: granary.v1.Config.fields:type_name -> granary.v1.FieldsConfig
-	0,  // 5: granary.v1.RetrievalConfig.mode:type_name -> granary.v1.SearchMode
-	1,  // 6: granary.v1.RetrievalConfig.fusion:type_name -> granary.v1.Fusion
-	3,  // 7: granary.v1.EffectiveConfig.config:type_name -> granary.v1.Config
-	10, // 8: granary.v1.EffectiveConfig.sources:type_name -> granary.v1.EffectiveConfig.SourcesEntry
-	2,  // 9: granary.v1.EffectiveConfig.SourcesEntry.value:type_name -> granary.v1.ConfigLayer
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	10, // 5: granary.v1.Config.figures:type_name -> granary.v1.FiguresConfig
+	0,  // 6: granary.v1.RetrievalConfig.mode:type_name -> granary.v1.SearchMode
+	1,  // 7: granary.v1.RetrievalConfig.fusion:type_name -> granary.v1.Fusion
+	3,  // 8: granary.v1.EffectiveConfig.config:type_name -> granary.v1.Config
+	11, // 9: granary.v1.EffectiveConfig.sources:type_name -> granary.v1.EffectiveConfig.SourcesEntry
+	2,  // 10: granary.v1.EffectiveConfig.SourcesEntry.value:type_name -> granary.v1.ConfigLayer
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_config_proto_init() }
@@ -966,13 +1040,14 @@ func file_granary_v1_config_proto_init() {
 	file_granary_v1_config_proto_msgTypes[3].OneofWrappers = []any{}
 	file_granary_v1_config_proto_msgTypes[4].OneofWrappers = []any{}
 	file_granary_v1_config_proto_msgTypes[5].OneofWrappers = []any{}
+	file_granary_v1_config_proto_msgTypes[7].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_config_proto_rawDesc), len(file_granary_v1_config_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   8,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -3847,7 +3847,11 @@ type Chunk struct {
 	Headings []string `protobuf:"bytes,6,rep,name=headings,proto3" json:"headings,omitempty"`
 	Language string   `protobuf:"bytes,7,opt,name=language,proto3" json:"language,omitempty"`
 	// Whether the chunk has been embedded.
-	Embedded      bool `protobuf:"varint,8,opt,name=embedded,proto3" json:"embedded,omitempty"`
+	Embedded bool `protobuf:"varint,8,opt,name=embedded,proto3" json:"embedded,omitempty"`
+	// Set if the chunk is about a figure. GetImage returns its picture.
+	Figure *Figure `protobuf:"bytes,500,opt,name=figure,proto3" json:"figure,omitempty"`
+	// Set for recordings and subtitles: when the text is spoken.
+	Time          *TimeRange `protobuf:"bytes,501,opt,name=time,proto3" json:"time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3936,6 +3940,20 @@ func (x *Chunk) GetEmbedded() bool {
 		return x.Embedded
 	}
 	return false
+}
+
+func (x *Chunk) GetFigure() *Figure {
+	if x != nil {
+		return x.Figure
+	}
+	return nil
+}
+
+func (x *Chunk) GetTime() *TimeRange {
+	if x != nil {
+		return x.Time
+	}
+	return nil
 }
 
 type ListChunksRequest struct {
@@ -4314,7 +4332,11 @@ type DownloadDocumentRequest struct {
 	// Format: knowledgeBases/{kb}/documents/{doc}.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The version to download: the latest or the searchable one. Default: the latest.
-	Version       int64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	Version int64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	// The first byte to download. An offset at or after the end returns no data.
+	Offset int64 `protobuf:"varint,530,opt,name=offset,proto3" json:"offset,omitempty"`
+	// Maximum number of bytes to download. Default: all. size_bytes is always that of the whole source.
+	Length        int64 `protobuf:"varint,531,opt,name=length,proto3" json:"length,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4359,6 +4381,20 @@ func (x *DownloadDocumentRequest) GetName() string {
 func (x *DownloadDocumentRequest) GetVersion() int64 {
 	if x != nil {
 		return x.Version
+	}
+	return 0
+}
+
+func (x *DownloadDocumentRequest) GetOffset() int64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *DownloadDocumentRequest) GetLength() int64 {
+	if x != nil {
+		return x.Length
 	}
 	return 0
 }
@@ -4439,7 +4475,7 @@ var File_granary_v1_document_proto protoreflect.FileDescriptor
 const file_granary_v1_document_proto_rawDesc = "" +
 	"\n" +
 	"\x19granary/v1/document.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/browse.proto\x1a\x17granary/v1/config.proto\x1a\x16granary/v1/order.proto\x1a\x1bgranary/v1/permission.proto\"\xfa\x01\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/browse.proto\x1a\x17granary/v1/config.proto\x1a\x16granary/v1/media.proto\x1a\x16granary/v1/order.proto\x1a\x1bgranary/v1/permission.proto\"\xfa\x01\n" +
 	"\rMetadataValue\x12\x1e\n" +
 	"\x04text\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bH\x00R\x04text\x12!\n" +
 	"\x06number\x18\x02 \x01(\x01B\a\xbaH\x04\x12\x02@\x01H\x00R\x06number\x12\x1a\n" +
@@ -4777,7 +4813,7 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"M\n" +
 	"\x19ReprocessDocumentResponse\x120\n" +
-	"\bdocument\x18\x01 \x01(\v2\x14.granary.v1.DocumentR\bdocument\"\xc5\x01\n" +
+	"\bdocument\x18\x01 \x01(\v2\x14.granary.v1.DocumentR\bdocument\"\x9e\x02\n" +
 	"\x05Chunk\x12\x18\n" +
 	"\aordinal\x18\x01 \x01(\x05R\aordinal\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x14\n" +
@@ -4786,7 +4822,9 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x04page\x18\x05 \x01(\x05R\x04page\x12\x1a\n" +
 	"\bheadings\x18\x06 \x03(\tR\bheadings\x12\x1a\n" +
 	"\blanguage\x18\a \x01(\tR\blanguage\x12\x1a\n" +
-	"\bembedded\x18\b \x01(\bR\bembedded\"\xf7\x02\n" +
+	"\bembedded\x18\b \x01(\bR\bembedded\x12+\n" +
+	"\x06figure\x18\xf4\x03 \x01(\v2\x12.granary.v1.FigureR\x06figure\x12*\n" +
+	"\x04time\x18\xf5\x03 \x01(\v2\x15.granary.v1.TimeRangeR\x04time\"\xf7\x02\n" +
 	"\x11ListChunksRequest\x12\x85\x01\n" +
 	"\x06parent\x18\x01 \x01(\tBm\xbaHjrh\x10\x01\x18\x80\x022a^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x06parent\x12'\n" +
 	"\tpage_size\x18\x02 \x01(\x05B\n" +
@@ -4818,10 +4856,12 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\aversion\x18\x04 \x01(\x03R\aversion\x12 \n" +
 	"\vnext_offset\x18\xa0\x01 \x01(\x03R\n" +
 	"nextOffset\x12/\n" +
-	"\x06format\x18\xa1\x01 \x01(\x0e2\x16.granary.v1.TextFormatR\x06format\"\xc0\x01\n" +
+	"\x06format\x18\xa1\x01 \x01(\x0e2\x16.granary.v1.TextFormatR\x06format\"\x84\x02\n" +
 	"\x17DownloadDocumentRequest\x12\x81\x01\n" +
 	"\x04name\x18\x01 \x01(\tBm\xbaHjrh\x10\x01\x18\x80\x022a^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x04name\x12!\n" +
-	"\aversion\x18\x02 \x01(\x03B\a\xbaH\x04\"\x02(\x00R\aversion\"\x86\x01\n" +
+	"\aversion\x18\x02 \x01(\x03B\a\xbaH\x04\"\x02(\x00R\aversion\x12 \n" +
+	"\x06offset\x18\x92\x04 \x01(\x03B\a\xbaH\x04\"\x02(\x00R\x06offset\x12 \n" +
+	"\x06length\x18\x93\x04 \x01(\x03B\a\xbaH\x04\"\x02(\x00R\x06length\"\x86\x01\n" +
 	"\x18DownloadDocumentResponse\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x03R\aversion\x12\x1d\n" +
@@ -4865,7 +4905,7 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"TextFormat\x12\x1b\n" +
 	"\x17TEXT_FORMAT_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11TEXT_FORMAT_PLAIN\x10\x01\x12\x18\n" +
-	"\x14TEXT_FORMAT_MARKDOWN\x10\x022\x97\x0f\n" +
+	"\x14TEXT_FORMAT_MARKDOWN\x10\x022\xd2\x10\n" +
 	"\x0fDocumentService\x12d\n" +
 	"\x0eCreateDocument\x12!.granary.v1.CreateDocumentRequest\x1a\".granary.v1.CreateDocumentResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12v\n" +
 	"\x14BatchCreateDocuments\x12'.granary.v1.BatchCreateDocumentsRequest\x1a(.granary.v1.BatchCreateDocumentsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12v\n" +
@@ -4884,7 +4924,9 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x11ReprocessDocument\x12$.granary.v1.ReprocessDocumentRequest\x1a%.granary.v1.ReprocessDocumentResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12Z\n" +
 	"\n" +
 	"ListChunks\x12\x1d.granary.v1.ListChunksRequest\x1a\x1e.granary.v1.ListChunksResponse\"\r\xda\xd4\x18\x06\b\x01\x10\x01P\x01\x90\x02\x01\x12i\n" +
-	"\x0fGetDocumentText\x12\".granary.v1.GetDocumentTextRequest\x1a#.granary.v1.GetDocumentTextResponse\"\r\xda\xd4\x18\x06\b\x01\x10\x01P\x01\x90\x02\x01\x12k\n" +
+	"\x0fGetDocumentText\x12\".granary.v1.GetDocumentTextRequest\x1a#.granary.v1.GetDocumentTextResponse\"\r\xda\xd4\x18\x06\b\x01\x10\x01P\x01\x90\x02\x01\x12c\n" +
+	"\rLocatePassage\x12 .granary.v1.LocatePassageRequest\x1a!.granary.v1.LocatePassageResponse\"\r\xda\xd4\x18\x06\b\x01\x10\x01P\x01\x90\x02\x01\x12T\n" +
+	"\bGetImage\x12\x1b.granary.v1.GetImageRequest\x1a\x1c.granary.v1.GetImageResponse\"\r\xda\xd4\x18\x06\b\x01\x10\x01P\x01\x90\x02\x01\x12k\n" +
 	"\x10DownloadDocument\x12#.granary.v1.DownloadDocumentRequest\x1a$.granary.v1.DownloadDocumentResponse\"\n" +
 	"\xda\xd4\x18\x06\b\x01\x10\x01P\x010\x01B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
 
@@ -4978,7 +5020,13 @@ var file_granary_v1_document_proto_goTypes = []any{
 	(ListOrder)(0),                       // 72: granary.v1.ListOrder
 	(*UnknownKey)(nil),                   // 73: granary.v1.UnknownKey
 	(*fieldmaskpb.FieldMask)(nil),        // 74: google.protobuf.FieldMask
-	(*emptypb.Empty)(nil),                // 75: google.protobuf.Empty
+	(*Figure)(nil),                       // 75: granary.v1.Figure
+	(*TimeRange)(nil),                    // 76: granary.v1.TimeRange
+	(*LocatePassageRequest)(nil),         // 77: granary.v1.LocatePassageRequest
+	(*GetImageRequest)(nil),              // 78: granary.v1.GetImageRequest
+	(*emptypb.Empty)(nil),                // 79: google.protobuf.Empty
+	(*LocatePassageResponse)(nil),        // 80: granary.v1.LocatePassageResponse
+	(*GetImageResponse)(nil),             // 81: granary.v1.GetImageResponse
 }
 var file_granary_v1_document_proto_depIdxs = []int32{
 	67, // 0: granary.v1.MetadataValue.time:type_name -> google.protobuf.Timestamp
@@ -5046,56 +5094,62 @@ var file_granary_v1_document_proto_depIdxs = []int32{
 	8,  // 62: granary.v1.CancelDocumentResponse.document:type_name -> granary.v1.Document
 	68, // 63: granary.v1.ReprocessDocumentRequest.chunking:type_name -> granary.v1.ChunkingConfig
 	8,  // 64: granary.v1.ReprocessDocumentResponse.document:type_name -> granary.v1.Document
-	47, // 65: granary.v1.ListChunksResponse.chunks:type_name -> granary.v1.Chunk
-	4,  // 66: granary.v1.GetDocumentTextRequest.format:type_name -> granary.v1.TextFormat
-	4,  // 67: granary.v1.GetDocumentTextResponse.format:type_name -> granary.v1.TextFormat
-	5,  // 68: granary.v1.Document.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	5,  // 69: granary.v1.DocumentSpec.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	5,  // 70: granary.v1.FileDocument.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	5,  // 71: granary.v1.Record.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	5,  // 72: granary.v1.MetadataUpdate.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	5,  // 73: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	10, // 74: granary.v1.DocumentService.CreateDocument:input_type -> granary.v1.CreateDocumentRequest
-	14, // 75: granary.v1.DocumentService.BatchCreateDocuments:input_type -> granary.v1.BatchCreateDocumentsRequest
-	20, // 76: granary.v1.DocumentService.BatchUpsertDocuments:input_type -> granary.v1.BatchUpsertDocumentsRequest
-	23, // 77: granary.v1.DocumentService.BatchUpdateDocuments:input_type -> granary.v1.BatchUpdateDocumentsRequest
-	27, // 78: granary.v1.DocumentService.UploadDocument:input_type -> granary.v1.UploadDocumentRequest
-	29, // 79: granary.v1.DocumentService.AppendUpload:input_type -> granary.v1.AppendUploadRequest
-	31, // 80: granary.v1.DocumentService.GetDocument:input_type -> granary.v1.GetDocumentRequest
-	33, // 81: granary.v1.DocumentService.ListDocuments:input_type -> granary.v1.ListDocumentsRequest
-	35, // 82: granary.v1.DocumentService.UpdateDocument:input_type -> granary.v1.UpdateDocumentRequest
-	37, // 83: granary.v1.DocumentService.DeleteDocument:input_type -> granary.v1.DeleteDocumentRequest
-	38, // 84: granary.v1.DocumentService.BatchDeleteDocuments:input_type -> granary.v1.BatchDeleteDocumentsRequest
-	41, // 85: granary.v1.DocumentService.BatchChangeDocuments:input_type -> granary.v1.BatchChangeDocumentsRequest
-	43, // 86: granary.v1.DocumentService.CancelDocument:input_type -> granary.v1.CancelDocumentRequest
-	25, // 87: granary.v1.DocumentService.BatchCancelDocuments:input_type -> granary.v1.BatchCancelDocumentsRequest
-	45, // 88: granary.v1.DocumentService.ReprocessDocument:input_type -> granary.v1.ReprocessDocumentRequest
-	48, // 89: granary.v1.DocumentService.ListChunks:input_type -> granary.v1.ListChunksRequest
-	50, // 90: granary.v1.DocumentService.GetDocumentText:input_type -> granary.v1.GetDocumentTextRequest
-	52, // 91: granary.v1.DocumentService.DownloadDocument:input_type -> granary.v1.DownloadDocumentRequest
-	13, // 92: granary.v1.DocumentService.CreateDocument:output_type -> granary.v1.CreateDocumentResponse
-	16, // 93: granary.v1.DocumentService.BatchCreateDocuments:output_type -> granary.v1.BatchCreateDocumentsResponse
-	21, // 94: granary.v1.DocumentService.BatchUpsertDocuments:output_type -> granary.v1.BatchUpsertDocumentsResponse
-	24, // 95: granary.v1.DocumentService.BatchUpdateDocuments:output_type -> granary.v1.BatchUpdateDocumentsResponse
-	28, // 96: granary.v1.DocumentService.UploadDocument:output_type -> granary.v1.UploadDocumentResponse
-	30, // 97: granary.v1.DocumentService.AppendUpload:output_type -> granary.v1.AppendUploadResponse
-	32, // 98: granary.v1.DocumentService.GetDocument:output_type -> granary.v1.GetDocumentResponse
-	34, // 99: granary.v1.DocumentService.ListDocuments:output_type -> granary.v1.ListDocumentsResponse
-	36, // 100: granary.v1.DocumentService.UpdateDocument:output_type -> granary.v1.UpdateDocumentResponse
-	75, // 101: granary.v1.DocumentService.DeleteDocument:output_type -> google.protobuf.Empty
-	39, // 102: granary.v1.DocumentService.BatchDeleteDocuments:output_type -> granary.v1.BatchDeleteDocumentsResponse
-	42, // 103: granary.v1.DocumentService.BatchChangeDocuments:output_type -> granary.v1.BatchChangeDocumentsResponse
-	44, // 104: granary.v1.DocumentService.CancelDocument:output_type -> granary.v1.CancelDocumentResponse
-	26, // 105: granary.v1.DocumentService.BatchCancelDocuments:output_type -> granary.v1.BatchCancelDocumentsResponse
-	46, // 106: granary.v1.DocumentService.ReprocessDocument:output_type -> granary.v1.ReprocessDocumentResponse
-	49, // 107: granary.v1.DocumentService.ListChunks:output_type -> granary.v1.ListChunksResponse
-	51, // 108: granary.v1.DocumentService.GetDocumentText:output_type -> granary.v1.GetDocumentTextResponse
-	53, // 109: granary.v1.DocumentService.DownloadDocument:output_type -> granary.v1.DownloadDocumentResponse
-	92, // [92:110] is the sub-list for method output_type
-	74, // [74:92] is the sub-list for method input_type
-	74, // [74:74] is the sub-list for extension type_name
-	74, // [74:74] is the sub-list for extension extendee
-	0,  // [0:74] is the sub-list for field type_name
+	75, // 65: granary.v1.Chunk.figure:type_name -> granary.v1.Figure
+	76, // 66: granary.v1.Chunk.time:type_name -> granary.v1.TimeRange
+	47, // 67: granary.v1.ListChunksResponse.chunks:type_name -> granary.v1.Chunk
+	4,  // 68: granary.v1.GetDocumentTextRequest.format:type_name -> granary.v1.TextFormat
+	4,  // 69: granary.v1.GetDocumentTextResponse.format:type_name -> granary.v1.TextFormat
+	5,  // 70: granary.v1.Document.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	5,  // 71: granary.v1.DocumentSpec.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	5,  // 72: granary.v1.FileDocument.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	5,  // 73: granary.v1.Record.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	5,  // 74: granary.v1.MetadataUpdate.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	5,  // 75: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	10, // 76: granary.v1.DocumentService.CreateDocument:input_type -> granary.v1.CreateDocumentRequest
+	14, // 77: granary.v1.DocumentService.BatchCreateDocuments:input_type -> granary.v1.BatchCreateDocumentsRequest
+	20, // 78: granary.v1.DocumentService.BatchUpsertDocuments:input_type -> granary.v1.BatchUpsertDocumentsRequest
+	23, // 79: granary.v1.DocumentService.BatchUpdateDocuments:input_type -> granary.v1.BatchUpdateDocumentsRequest
+	27, // 80: granary.v1.DocumentService.UploadDocument:input_type -> granary.v1.UploadDocumentRequest
+	29, // 81: granary.v1.DocumentService.AppendUpload:input_type -> granary.v1.AppendUploadRequest
+	31, // 82: granary.v1.DocumentService.GetDocument:input_type -> granary.v1.GetDocumentRequest
+	33, // 83: granary.v1.DocumentService.ListDocuments:input_type -> granary.v1.ListDocumentsRequest
+	35, // 84: granary.v1.DocumentService.UpdateDocument:input_type -> granary.v1.UpdateDocumentRequest
+	37, // 85: granary.v1.DocumentService.DeleteDocument:input_type -> granary.v1.DeleteDocumentRequest
+	38, // 86: granary.v1.DocumentService.BatchDeleteDocuments:input_type -> granary.v1.BatchDeleteDocumentsRequest
+	41, // 87: granary.v1.DocumentService.BatchChangeDocuments:input_type -> granary.v1.BatchChangeDocumentsRequest
+	43, // 88: granary.v1.DocumentService.CancelDocument:input_type -> granary.v1.CancelDocumentRequest
+	25, // 89: granary.v1.DocumentService.BatchCancelDocuments:input_type -> granary.v1.BatchCancelDocumentsRequest
+	45, // 90: granary.v1.DocumentService.ReprocessDocument:input_type -> granary.v1.ReprocessDocumentRequest
+	48, // 91: granary.v1.DocumentService.ListChunks:input_type -> granary.v1.ListChunksRequest
+	50, // 92: granary.v1.DocumentService.GetDocumentText:input_type -> granary.v1.GetDocumentTextRequest
+	77, // 93: granary.v1.DocumentService.LocatePassage:input_type -> granary.v1.LocatePassageRequest
+	78, // 94: granary.v1.DocumentService.GetImage:input_type -> granary.v1.GetImageRequest
+	52, // 95: granary.v1.DocumentService.DownloadDocument:input_type -> granary.v1.DownloadDocumentRequest
+	13, // 96: granary.v1.DocumentService.CreateDocument:output_type -> granary.v1.CreateDocumentResponse
+	16, // 97: granary.v1.DocumentService.BatchCreateDocuments:output_type -> granary.v1.BatchCreateDocumentsResponse
+	21, // 98: granary.v1.DocumentService.BatchUpsertDocuments:output_type -> granary.v1.BatchUpsertDocumentsResponse
+	24, // 99: granary.v1.DocumentService.BatchUpdateDocuments:output_type -> granary.v1.BatchUpdateDocumentsResponse
+	28, // 100: granary.v1.DocumentService.UploadDocument:output_type -> granary.v1.UploadDocumentResponse
+	30, // 101: granary.v1.DocumentService.AppendUpload:output_type -> granary.v1.AppendUploadResponse
+	32, // 102: granary.v1.DocumentService.GetDocument:output_type -> granary.v1.GetDocumentResponse
+	34, // 103: granary.v1.DocumentService.ListDocuments:output_type -> granary.v1.ListDocumentsResponse
+	36, // 104: granary.v1.DocumentService.UpdateDocument:output_type -> granary.v1.UpdateDocumentResponse
+	79, // 105: granary.v1.DocumentService.DeleteDocument:output_type -> google.protobuf.Empty
+	39, // 106: granary.v1.DocumentService.BatchDeleteDocuments:output_type -> granary.v1.BatchDeleteDocumentsResponse
+	42, // 107: granary.v1.DocumentService.BatchChangeDocuments:output_type -> granary.v1.BatchChangeDocumentsResponse
+	44, // 108: granary.v1.DocumentService.CancelDocument:output_type -> granary.v1.CancelDocumentResponse
+	26, // 109: granary.v1.DocumentService.BatchCancelDocuments:output_type -> granary.v1.BatchCancelDocumentsResponse
+	46, // 110: granary.v1.DocumentService.ReprocessDocument:output_type -> granary.v1.ReprocessDocumentResponse
+	49, // 111: granary.v1.DocumentService.ListChunks:output_type -> granary.v1.ListChunksResponse
+	51, // 112: granary.v1.DocumentService.GetDocumentText:output_type -> granary.v1.GetDocumentTextResponse
+	80, // 113: granary.v1.DocumentService.LocatePassage:output_type -> granary.v1.LocatePassageResponse
+	81, // 114: granary.v1.DocumentService.GetImage:output_type -> granary.v1.GetImageResponse
+	53, // 115: granary.v1.DocumentService.DownloadDocument:output_type -> granary.v1.DownloadDocumentResponse
+	96, // [96:116] is the sub-list for method output_type
+	76, // [76:96] is the sub-list for method input_type
+	76, // [76:76] is the sub-list for extension type_name
+	76, // [76:76] is the sub-list for extension extendee
+	0,  // [0:76] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_document_proto_init() }
@@ -5106,6 +5160,7 @@ func file_granary_v1_document_proto_init() {
 	file_granary_v1_access_rule_proto_init()
 	file_granary_v1_browse_proto_init()
 	file_granary_v1_config_proto_init()
+	file_granary_v1_media_proto_init()
 	file_granary_v1_order_proto_init()
 	file_granary_v1_permission_proto_init()
 	file_granary_v1_document_proto_msgTypes[0].OneofWrappers = []any{

@@ -1174,9 +1174,14 @@ type EstimateDraftResponse struct {
 	RefusalReason  string `protobuf:"bytes,13,opt,name=refusal_reason,json=refusalReason,proto3" json:"refusal_reason,omitempty"`
 	RefusalMessage string `protobuf:"bytes,14,opt,name=refusal_message,json=refusalMessage,proto3" json:"refusal_message,omitempty"`
 	// The draft's sources, with chunk_count and effect set.
-	Sources       []*DraftSource `protobuf:"bytes,15,rep,name=sources,proto3" json:"sources,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Sources []*DraftSource `protobuf:"bytes,15,rep,name=sources,proto3" json:"sources,omitempty"`
+	// Number of figures that the LLM would describe, at most. 0 unless figures.describe is set.
+	DescriptionCount int32 `protobuf:"varint,550,opt,name=description_count,json=descriptionCount,proto3" json:"description_count,omitempty"`
+	// Estimated LLM tokens of these descriptions, which count against the tenant's daily limit.
+	LlmInputTokens  int64 `protobuf:"varint,551,opt,name=llm_input_tokens,json=llmInputTokens,proto3" json:"llm_input_tokens,omitempty"`
+	LlmOutputTokens int64 `protobuf:"varint,552,opt,name=llm_output_tokens,json=llmOutputTokens,proto3" json:"llm_output_tokens,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *EstimateDraftResponse) Reset() {
@@ -1312,6 +1317,27 @@ func (x *EstimateDraftResponse) GetSources() []*DraftSource {
 		return x.Sources
 	}
 	return nil
+}
+
+func (x *EstimateDraftResponse) GetDescriptionCount() int32 {
+	if x != nil {
+		return x.DescriptionCount
+	}
+	return 0
+}
+
+func (x *EstimateDraftResponse) GetLlmInputTokens() int64 {
+	if x != nil {
+		return x.LlmInputTokens
+	}
+	return 0
+}
+
+func (x *EstimateDraftResponse) GetLlmOutputTokens() int64 {
+	if x != nil {
+		return x.LlmOutputTokens
+	}
+	return 0
 }
 
 type CommitDraftRequest struct {
@@ -1629,7 +1655,7 @@ const file_granary_v1_draft_proto_rawDesc = "" +
 	"wordCounts\"\xc0\x01\n" +
 	"\x14EstimateDraftRequest\x12p\n" +
 	"\x04name\x18\x01 \x01(\tB\\\xbaHYrW\x10\x01\x18\xa0\x012P^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/drafts/[a-z]([a-z0-9-]*[a-z0-9])?$R\x04name\x126\n" +
-	"\bchunking\x18\x02 \x01(\v2\x1a.granary.v1.ChunkingConfigR\bchunking\"\xf5\x04\n" +
+	"\bchunking\x18\x02 \x01(\v2\x1a.granary.v1.ChunkingConfigR\bchunking\"\xfb\x05\n" +
 	"\x15EstimateDraftResponse\x12#\n" +
 	"\rpending_count\x18\x01 \x01(\x05R\fpendingCount\x12\x1b\n" +
 	"\tnew_count\x18\x02 \x01(\x05R\bnewCount\x12#\n" +
@@ -1648,7 +1674,10 @@ const file_granary_v1_draft_proto_rawDesc = "" +
 	"\arefused\x18\f \x01(\bR\arefused\x12%\n" +
 	"\x0erefusal_reason\x18\r \x01(\tR\rrefusalReason\x12'\n" +
 	"\x0frefusal_message\x18\x0e \x01(\tR\x0erefusalMessage\x121\n" +
-	"\asources\x18\x0f \x03(\v2\x17.granary.v1.DraftSourceR\asources\"\xe7\x01\n" +
+	"\asources\x18\x0f \x03(\v2\x17.granary.v1.DraftSourceR\asources\x12,\n" +
+	"\x11description_count\x18\xa6\x04 \x01(\x05R\x10descriptionCount\x12)\n" +
+	"\x10llm_input_tokens\x18\xa7\x04 \x01(\x03R\x0ellmInputTokens\x12+\n" +
+	"\x11llm_output_tokens\x18\xa8\x04 \x01(\x03R\x0fllmOutputTokens\"\xe7\x01\n" +
 	"\x12CommitDraftRequest\x12p\n" +
 	"\x04name\x18\x01 \x01(\tB\\\xbaHYrW\x10\x01\x18\xa0\x012P^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/drafts/[a-z]([a-z0-9-]*[a-z0-9])?$R\x04name\x126\n" +
 	"\bchunking\x18\x02 \x01(\v2\x1a.granary.v1.ChunkingConfigR\bchunking\x12'\n" +

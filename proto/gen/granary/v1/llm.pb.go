@@ -43,7 +43,9 @@ type Llm struct {
 	// Whether an API key is stored. Output only.
 	HasApiKey bool `protobuf:"varint,7,opt,name=has_api_key,json=hasApiKey,proto3" json:"has_api_key,omitempty"`
 	// When the LLM was last set. Output only.
-	UpdateTime    *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=update_time,json=updateTime,proto3" json:"update_time,omitempty"`
+	UpdateTime *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=update_time,json=updateTime,proto3" json:"update_time,omitempty"`
+	// How many figures the LLM gets as images with a question. Default: 0, for a model without vision.
+	MaxImages     int32 `protobuf:"varint,550,opt,name=max_images,json=maxImages,proto3" json:"max_images,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -132,6 +134,13 @@ func (x *Llm) GetUpdateTime() *timestamppb.Timestamp {
 		return x.UpdateTime
 	}
 	return nil
+}
+
+func (x *Llm) GetMaxImages() int32 {
+	if x != nil {
+		return x.MaxImages
+	}
+	return 0
 }
 
 // The request of GetLlm.
@@ -406,7 +415,9 @@ type TestLlmResponse struct {
 	// Why the LLM did not answer. Unset if it did.
 	Failure *LlmFailure `protobuf:"bytes,1,opt,name=failure,proto3" json:"failure,omitempty"`
 	// Why the LLM, although it answered, did not call a tool. Only research mode needs tools.
-	ToolsFailure  *LlmFailure `protobuf:"bytes,2,opt,name=tools_failure,json=toolsFailure,proto3" json:"tools_failure,omitempty"`
+	ToolsFailure *LlmFailure `protobuf:"bytes,2,opt,name=tools_failure,json=toolsFailure,proto3" json:"tools_failure,omitempty"`
+	// Why the LLM, although it answered, did not read an image. Tested only if max_images is set.
+	ImagesFailure *LlmFailure `protobuf:"bytes,550,opt,name=images_failure,json=imagesFailure,proto3" json:"images_failure,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -451,6 +462,13 @@ func (x *TestLlmResponse) GetFailure() *LlmFailure {
 func (x *TestLlmResponse) GetToolsFailure() *LlmFailure {
 	if x != nil {
 		return x.ToolsFailure
+	}
+	return nil
+}
+
+func (x *TestLlmResponse) GetImagesFailure() *LlmFailure {
+	if x != nil {
+		return x.ImagesFailure
 	}
 	return nil
 }
@@ -579,7 +597,7 @@ var File_granary_v1_llm_proto protoreflect.FileDescriptor
 const file_granary_v1_llm_proto_rawDesc = "" +
 	"\n" +
 	"\x14granary/v1/llm.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bgranary/v1/permission.proto\"\xe5\x02\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bgranary/v1/permission.proto\"\x90\x03\n" +
 	"\x03Llm\x12#\n" +
 	"\bprovider\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18 R\bprovider\x12\x1a\n" +
 	"\x03url\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x10R\x03url\x12)\n" +
@@ -590,7 +608,10 @@ const file_granary_v1_llm_proto_rawDesc = "" +
 	"\x10reasoning_effort\x18\x06 \x01(\tB\a\xbaH\x04r\x02\x18 R\x0freasoningEffort\x12\x1e\n" +
 	"\vhas_api_key\x18\a \x01(\bR\thasApiKey\x12;\n" +
 	"\vupdate_time\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\n" +
-	"updateTime\"\x0f\n" +
+	"updateTime\x12)\n" +
+	"\n" +
+	"max_images\x18\xa6\x04 \x01(\x05B\t\xbaH\x06\x1a\x04\x18\n" +
+	"(\x00R\tmaxImages\"\x0f\n" +
 	"\rGetLlmRequest\"w\n" +
 	"\x0eGetLlmResponse\x12!\n" +
 	"\x03llm\x18\x01 \x01(\v2\x0f.granary.v1.LlmR\x03llm\x12$\n" +
@@ -609,10 +630,11 @@ const file_granary_v1_llm_proto_rawDesc = "" +
 	"\x03llm\x18\x01 \x01(\v2\x0f.granary.v1.LlmR\x03llm\x123\n" +
 	"\aapi_key\x18\x02 \x01(\tB\x15\xbaH\x0fr\r\x18\x80@2\b^[!-~]*$\x80\x01\x01H\x00R\x06apiKey\x88\x01\x01B\n" +
 	"\n" +
-	"\b_api_key\"\x80\x01\n" +
+	"\b_api_key\"\xc0\x01\n" +
 	"\x0fTestLlmResponse\x120\n" +
 	"\afailure\x18\x01 \x01(\v2\x16.granary.v1.LlmFailureR\afailure\x12;\n" +
-	"\rtools_failure\x18\x02 \x01(\v2\x16.granary.v1.LlmFailureR\ftoolsFailure\"\x92\x01\n" +
+	"\rtools_failure\x18\x02 \x01(\v2\x16.granary.v1.LlmFailureR\ftoolsFailure\x12>\n" +
+	"\x0eimages_failure\x18\xa6\x04 \x01(\v2\x16.granary.v1.LlmFailureR\rimagesFailure\"\x92\x01\n" +
 	"\n" +
 	"LlmFailure\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x18\n" +
@@ -663,19 +685,20 @@ var file_granary_v1_llm_proto_depIdxs = []int32{
 	0,  // 4: granary.v1.TestLlmRequest.llm:type_name -> granary.v1.Llm
 	7,  // 5: granary.v1.TestLlmResponse.failure:type_name -> granary.v1.LlmFailure
 	7,  // 6: granary.v1.TestLlmResponse.tools_failure:type_name -> granary.v1.LlmFailure
-	1,  // 7: granary.v1.LlmService.GetLlm:input_type -> granary.v1.GetLlmRequest
-	3,  // 8: granary.v1.LlmService.SetLlm:input_type -> granary.v1.SetLlmRequest
-	5,  // 9: granary.v1.LlmService.TestLlm:input_type -> granary.v1.TestLlmRequest
-	8,  // 10: granary.v1.LlmService.DeleteLlm:input_type -> granary.v1.DeleteLlmRequest
-	2,  // 11: granary.v1.LlmService.GetLlm:output_type -> granary.v1.GetLlmResponse
-	4,  // 12: granary.v1.LlmService.SetLlm:output_type -> granary.v1.SetLlmResponse
-	6,  // 13: granary.v1.LlmService.TestLlm:output_type -> granary.v1.TestLlmResponse
-	10, // 14: granary.v1.LlmService.DeleteLlm:output_type -> google.protobuf.Empty
-	11, // [11:15] is the sub-list for method output_type
-	7,  // [7:11] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	7,  // 7: granary.v1.TestLlmResponse.images_failure:type_name -> granary.v1.LlmFailure
+	1,  // 8: granary.v1.LlmService.GetLlm:input_type -> granary.v1.GetLlmRequest
+	3,  // 9: granary.v1.LlmService.SetLlm:input_type -> granary.v1.SetLlmRequest
+	5,  // 10: granary.v1.LlmService.TestLlm:input_type -> granary.v1.TestLlmRequest
+	8,  // 11: granary.v1.LlmService.DeleteLlm:input_type -> granary.v1.DeleteLlmRequest
+	2,  // 12: granary.v1.LlmService.GetLlm:output_type -> granary.v1.GetLlmResponse
+	4,  // 13: granary.v1.LlmService.SetLlm:output_type -> granary.v1.SetLlmResponse
+	6,  // 14: granary.v1.LlmService.TestLlm:output_type -> granary.v1.TestLlmResponse
+	10, // 15: granary.v1.LlmService.DeleteLlm:output_type -> google.protobuf.Empty
+	12, // [12:16] is the sub-list for method output_type
+	8,  // [8:12] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_llm_proto_init() }

@@ -1338,7 +1338,11 @@ type Hit struct {
 	// The document has an access rule.
 	Restricted bool `protobuf:"varint,201,opt,name=restricted,proto3" json:"restricted,omitempty"`
 	// The document's date: the metadata value that retrieval.date_key names, or else as in Document.
-	DocumentTime  *timestamppb.Timestamp `protobuf:"bytes,110,opt,name=document_time,json=documentTime,proto3" json:"document_time,omitempty"`
+	DocumentTime *timestamppb.Timestamp `protobuf:"bytes,110,opt,name=document_time,json=documentTime,proto3" json:"document_time,omitempty"`
+	// Set if the chunk is about a figure. GetImage returns its picture.
+	Figure *Figure `protobuf:"bytes,500,opt,name=figure,proto3" json:"figure,omitempty"`
+	// Set for recordings and subtitles: when the text is spoken.
+	Time          *TimeRange `protobuf:"bytes,501,opt,name=time,proto3" json:"time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1558,6 +1562,20 @@ func (x *Hit) GetRestricted() bool {
 func (x *Hit) GetDocumentTime() *timestamppb.Timestamp {
 	if x != nil {
 		return x.DocumentTime
+	}
+	return nil
+}
+
+func (x *Hit) GetFigure() *Figure {
+	if x != nil {
+		return x.Figure
+	}
+	return nil
+}
+
+func (x *Hit) GetTime() *TimeRange {
+	if x != nil {
+		return x.Time
 	}
 	return nil
 }
@@ -1976,7 +1994,7 @@ var File_granary_v1_search_proto protoreflect.FileDescriptor
 const file_granary_v1_search_proto_rawDesc = "" +
 	"\n" +
 	"\x17granary/v1/search.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/browse.proto\x1a\x17granary/v1/config.proto\x1a\x19granary/v1/document.proto\x1a\x1bgranary/v1/permission.proto\x1a\x16granary/v1/table.proto\"\xf1\x03\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/browse.proto\x1a\x17granary/v1/config.proto\x1a\x19granary/v1/document.proto\x1a\x16granary/v1/media.proto\x1a\x1bgranary/v1/permission.proto\x1a\x16granary/v1/table.proto\"\xf1\x03\n" +
 	"\bFeedback\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
 	"\x06rating\x18\x02 \x01(\x05B\t\xbaH\x06\x1a\x04\x18\x05(\x00R\x06rating\x126\n" +
@@ -2095,7 +2113,7 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\thit_count\x18\b \x01(\x05R\bhitCount\"V\n" +
 	"\x11DocumentsOnTheWay\x12\x1b\n" +
 	"\tnot_found\x18\x01 \x01(\x05R\bnotFound\x12$\n" +
-	"\x0efound_by_words\x18\x02 \x01(\x05R\ffoundByWords\"\xdc\b\n" +
+	"\x0efound_by_words\x18\x02 \x01(\x05R\ffoundByWords\"\xb5\t\n" +
 	"\x03Hit\x12\x1a\n" +
 	"\bdocument\x18\x01 \x01(\tR\bdocument\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12\x18\n" +
@@ -2131,7 +2149,9 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\n" +
 	"restricted\x18\xc9\x01 \x01(\bR\n" +
 	"restricted\x12?\n" +
-	"\rdocument_time\x18n \x01(\v2\x1a.google.protobuf.TimestampR\fdocumentTime\x1a;\n" +
+	"\rdocument_time\x18n \x01(\v2\x1a.google.protobuf.TimestampR\fdocumentTime\x12+\n" +
+	"\x06figure\x18\xf4\x03 \x01(\v2\x12.granary.v1.FigureR\x06figure\x12*\n" +
+	"\x04time\x18\xf5\x03 \x01(\v2\x15.granary.v1.TimeRangeR\x04time\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a[\n" +
@@ -2243,15 +2263,17 @@ var file_granary_v1_search_proto_goTypes = []any{
 	(*UnknownKey)(nil),            // 30: granary.v1.UnknownKey
 	(*Chunk)(nil),                 // 31: granary.v1.Chunk
 	(*structpb.Struct)(nil),       // 32: google.protobuf.Struct
-	(*MetadataValue)(nil),         // 33: granary.v1.MetadataValue
-	(*SuggestRequest)(nil),        // 34: granary.v1.SuggestRequest
-	(*ListFacetsRequest)(nil),     // 35: granary.v1.ListFacetsRequest
-	(*ListTablesRequest)(nil),     // 36: granary.v1.ListTablesRequest
-	(*QueryTablesRequest)(nil),    // 37: granary.v1.QueryTablesRequest
-	(*SuggestResponse)(nil),       // 38: granary.v1.SuggestResponse
-	(*ListFacetsResponse)(nil),    // 39: granary.v1.ListFacetsResponse
-	(*ListTablesResponse)(nil),    // 40: granary.v1.ListTablesResponse
-	(*QueryTablesResponse)(nil),   // 41: granary.v1.QueryTablesResponse
+	(*Figure)(nil),                // 33: granary.v1.Figure
+	(*TimeRange)(nil),             // 34: granary.v1.TimeRange
+	(*MetadataValue)(nil),         // 35: granary.v1.MetadataValue
+	(*SuggestRequest)(nil),        // 36: granary.v1.SuggestRequest
+	(*ListFacetsRequest)(nil),     // 37: granary.v1.ListFacetsRequest
+	(*ListTablesRequest)(nil),     // 38: granary.v1.ListTablesRequest
+	(*QueryTablesRequest)(nil),    // 39: granary.v1.QueryTablesRequest
+	(*SuggestResponse)(nil),       // 40: granary.v1.SuggestResponse
+	(*ListFacetsResponse)(nil),    // 41: granary.v1.ListFacetsResponse
+	(*ListTablesResponse)(nil),    // 42: granary.v1.ListTablesResponse
+	(*QueryTablesResponse)(nil),   // 43: granary.v1.QueryTablesResponse
 }
 var file_granary_v1_search_proto_depIdxs = []int32{
 	0,  // 0: granary.v1.Feedback.kind:type_name -> granary.v1.FeedbackKind
@@ -2286,30 +2308,32 @@ var file_granary_v1_search_proto_depIdxs = []int32{
 	32, // 29: granary.v1.Hit.record:type_name -> google.protobuf.Struct
 	14, // 30: granary.v1.Hit.sections:type_name -> granary.v1.Section
 	21, // 31: granary.v1.Hit.document_time:type_name -> google.protobuf.Timestamp
-	18, // 32: granary.v1.Explain.steps:type_name -> granary.v1.ExplainStep
-	27, // 33: granary.v1.ExplainStep.took:type_name -> google.protobuf.Duration
-	33, // 34: granary.v1.Hit.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	6,  // 35: granary.v1.SearchService.Search:input_type -> granary.v1.SearchRequest
-	6,  // 36: granary.v1.SearchService.ExplainSearch:input_type -> granary.v1.SearchRequest
-	34, // 37: granary.v1.SearchService.Suggest:input_type -> granary.v1.SuggestRequest
-	35, // 38: granary.v1.SearchService.ListFacets:input_type -> granary.v1.ListFacetsRequest
-	36, // 39: granary.v1.SearchService.ListTables:input_type -> granary.v1.ListTablesRequest
-	37, // 40: granary.v1.SearchService.QueryTables:input_type -> granary.v1.QueryTablesRequest
-	2,  // 41: granary.v1.SearchService.GiveFeedback:input_type -> granary.v1.GiveFeedbackRequest
-	4,  // 42: granary.v1.SearchService.ListFeedback:input_type -> granary.v1.ListFeedbackRequest
-	9,  // 43: granary.v1.SearchService.Search:output_type -> granary.v1.SearchResponse
-	11, // 44: granary.v1.SearchService.ExplainSearch:output_type -> granary.v1.ExplainSearchResponse
-	38, // 45: granary.v1.SearchService.Suggest:output_type -> granary.v1.SuggestResponse
-	39, // 46: granary.v1.SearchService.ListFacets:output_type -> granary.v1.ListFacetsResponse
-	40, // 47: granary.v1.SearchService.ListTables:output_type -> granary.v1.ListTablesResponse
-	41, // 48: granary.v1.SearchService.QueryTables:output_type -> granary.v1.QueryTablesResponse
-	3,  // 49: granary.v1.SearchService.GiveFeedback:output_type -> granary.v1.GiveFeedbackResponse
-	5,  // 50: granary.v1.SearchService.ListFeedback:output_type -> granary.v1.ListFeedbackResponse
-	43, // [43:51] is the sub-list for method output_type
-	35, // [35:43] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	33, // 32: granary.v1.Hit.figure:type_name -> granary.v1.Figure
+	34, // 33: granary.v1.Hit.time:type_name -> granary.v1.TimeRange
+	18, // 34: granary.v1.Explain.steps:type_name -> granary.v1.ExplainStep
+	27, // 35: granary.v1.ExplainStep.took:type_name -> google.protobuf.Duration
+	35, // 36: granary.v1.Hit.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	6,  // 37: granary.v1.SearchService.Search:input_type -> granary.v1.SearchRequest
+	6,  // 38: granary.v1.SearchService.ExplainSearch:input_type -> granary.v1.SearchRequest
+	36, // 39: granary.v1.SearchService.Suggest:input_type -> granary.v1.SuggestRequest
+	37, // 40: granary.v1.SearchService.ListFacets:input_type -> granary.v1.ListFacetsRequest
+	38, // 41: granary.v1.SearchService.ListTables:input_type -> granary.v1.ListTablesRequest
+	39, // 42: granary.v1.SearchService.QueryTables:input_type -> granary.v1.QueryTablesRequest
+	2,  // 43: granary.v1.SearchService.GiveFeedback:input_type -> granary.v1.GiveFeedbackRequest
+	4,  // 44: granary.v1.SearchService.ListFeedback:input_type -> granary.v1.ListFeedbackRequest
+	9,  // 45: granary.v1.SearchService.Search:output_type -> granary.v1.SearchResponse
+	11, // 46: granary.v1.SearchService.ExplainSearch:output_type -> granary.v1.ExplainSearchResponse
+	40, // 47: granary.v1.SearchService.Suggest:output_type -> granary.v1.SuggestResponse
+	41, // 48: granary.v1.SearchService.ListFacets:output_type -> granary.v1.ListFacetsResponse
+	42, // 49: granary.v1.SearchService.ListTables:output_type -> granary.v1.ListTablesResponse
+	43, // 50: granary.v1.SearchService.QueryTables:output_type -> granary.v1.QueryTablesResponse
+	3,  // 51: granary.v1.SearchService.GiveFeedback:output_type -> granary.v1.GiveFeedbackResponse
+	5,  // 52: granary.v1.SearchService.ListFeedback:output_type -> granary.v1.ListFeedbackResponse
+	45, // [45:53] is the sub-list for method output_type
+	37, // [37:45] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_search_proto_init() }
@@ -2321,6 +2345,7 @@ func file_granary_v1_search_proto_init() {
 	file_granary_v1_browse_proto_init()
 	file_granary_v1_config_proto_init()
 	file_granary_v1_document_proto_init()
+	file_granary_v1_media_proto_init()
 	file_granary_v1_permission_proto_init()
 	file_granary_v1_table_proto_init()
 	file_granary_v1_search_proto_msgTypes[0].OneofWrappers = []any{}

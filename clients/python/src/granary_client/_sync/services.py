@@ -270,6 +270,22 @@ class DocumentService:
         """
         return self._connection.call("granary.v1.DocumentService/GetDocumentText", request, v1.GetDocumentTextResponse, timeout)
 
+    def locate_passage(self, request: v1.LocatePassageRequest, *, timeout: float | None = None) -> v1.LocatePassageResponse:
+        """Returns where a passage is on the pages of a PDF or image file. Whoever may download the
+        document may call it. Errors: those of DownloadDocument; FAILED_PRECONDITION (NO_PAGES) for other
+        formats; INVALID_ARGUMENT if the passage is too long or outside the text; RESOURCE_EXHAUSTED
+        (IMAGE_LIMIT).
+        """
+        return self._connection.call("granary.v1.DocumentService/LocatePassage", request, v1.LocatePassageResponse, timeout)
+
+    def get_image(self, request: v1.GetImageRequest, *, timeout: float | None = None) -> v1.GetImageResponse:
+        """Returns an image of a page, of a region of it, or of a figure. It is rendered from the source
+        for each call. Whoever may download the document may call it. Errors: those of DownloadDocument;
+        NOT_FOUND (IMAGE_NOT_FOUND); FAILED_PRECONDITION (NO_PAGES, IMAGE_TOO_LARGE, IMAGE_UNREADABLE);
+        RESOURCE_EXHAUSTED (IMAGE_LIMIT) if too many images are requested at once.
+        """
+        return self._connection.call("granary.v1.DocumentService/GetImage", request, v1.GetImageResponse, timeout)
+
     def download_document(self, request: v1.DownloadDocumentRequest, *, silence: float | None = None) -> Generator[v1.DownloadDocumentResponse, None]:
         """Downloads the source of a document, as it was uploaded or fetched. Errors: NOT_FOUND
         (DOCUMENT_NOT_FOUND); FAILED_PRECONDITION (DOCUMENT_STATE) if the version was replaced or its

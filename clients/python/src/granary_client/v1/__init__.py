@@ -5,7 +5,8 @@ from .access import AccessGrant, WhoAmIRequest, WhoAmIResponse, ApiKey, CreateAp
 from .access_rule import AccessRule, AllowList, EndUser, SetAccessRuleRequest, SetAccessRuleResponse, GetAccessRuleRequest, GetAccessRuleResponse, ListAccessRulesRequest, ListAccessRulesResponse, DeleteAccessRuleRequest, ExplainAccessRequest, ExplainAccessResponse
 from .browse import SuggestionKind, Matching, SuggestRequest, SuggestResponse, Suggestion, ListFacetsRequest, ListFacetsResponse, Facet, FacetValue, CountedDocument, FacetRequest, Total, UnknownKey
 from .check import CheckKnowledgeBaseRequest, CheckKnowledgeBaseResponse
-from .config import SearchMode, Fusion, ConfigLayer, Config, FieldsConfig, ChunkingConfig, AssistantConfig, EmbeddingConfig, RetrievalConfig, EffectiveConfig
+from .config import SearchMode, Fusion, ConfigLayer, Config, FieldsConfig, ChunkingConfig, AssistantConfig, EmbeddingConfig, RetrievalConfig, EffectiveConfig, FiguresConfig
+from .media import Box, Figure, TimeRange, TimeMark, PageBox, LocatePassageRequest, LocatePassageResponse, GetImageRequest, GetImageResponse
 from .order import ListOrder
 from .document import DocumentState, OnDuplicate, RecordOutcome, DocumentAction, TextFormat, MetadataValue, MetadataList, DocumentError, Document, DocumentSpec, CreateDocumentRequest, ChunkList, SourceChunk, CreateDocumentResponse, BatchCreateDocumentsRequest, FileDocument, BatchCreateDocumentsResponse, Record, FieldRoles, RecordResult, BatchUpsertDocumentsRequest, BatchUpsertDocumentsResponse, MetadataUpdate, BatchUpdateDocumentsRequest, BatchUpdateDocumentsResponse, BatchCancelDocumentsRequest, BatchCancelDocumentsResponse, UploadDocumentRequest, UploadDocumentResponse, AppendUploadRequest, AppendUploadResponse, GetDocumentRequest, GetDocumentResponse, ListDocumentsRequest, ListDocumentsResponse, UpdateDocumentRequest, UpdateDocumentResponse, DeleteDocumentRequest, BatchDeleteDocumentsRequest, BatchDeleteDocumentsResponse, DocumentFilter, BatchChangeDocumentsRequest, BatchChangeDocumentsResponse, CancelDocumentRequest, CancelDocumentResponse, ReprocessDocumentRequest, ReprocessDocumentResponse, Chunk, ListChunksRequest, ListChunksResponse, GetDocumentTextRequest, GetDocumentTextResponse, DownloadDocumentRequest, DownloadDocumentResponse
 from .connector import ConnectorType, ConnectorSetting, Connector, ConnectorRun, ConnectorItemFailure, ListConnectorTypesRequest, ListConnectorTypesResponse, CreateConnectorRequest, CreateConnectorResponse, GetConnectorRequest, GetConnectorResponse, ListConnectorsRequest, ListConnectorsResponse, UpdateConnectorRequest, UpdateConnectorResponse, DeleteConnectorRequest, RunConnectorRequest, RunConnectorResponse, ListConnectorRunsRequest, ListConnectorRunsResponse, CheckConnectorRequest, CheckConnectorResponse, PreviewConnectorRequest, PreviewConnectorResponse
@@ -110,6 +111,16 @@ __all__ = [
     "EmbeddingConfig",
     "RetrievalConfig",
     "EffectiveConfig",
+    "FiguresConfig",
+    "Box",
+    "Figure",
+    "TimeRange",
+    "TimeMark",
+    "PageBox",
+    "LocatePassageRequest",
+    "LocatePassageResponse",
+    "GetImageRequest",
+    "GetImageResponse",
     "ListOrder",
     "DocumentState",
     "OnDuplicate",

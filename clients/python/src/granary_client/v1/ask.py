@@ -7,6 +7,7 @@ import datetime
 from .._message import Enum, Message
 from .access_rule import EndUser
 from .config import RetrievalConfig
+from .media import Figure, TimeRange
 from .search import SearchResponse, SearchTarget
 
 
@@ -137,6 +138,11 @@ class Citation(Message):
     # In a table, the rows that cite this passage, as line numbers in the statement's text, starting
     # at 1. Empty if the citation applies to the whole statement.
     rows: list[int] = []
+    # Set if the passage is about a figure. GetImage returns its picture.
+    figure: Figure | None = None
+    # Set for recordings and subtitles: the part of the passage that is closest to the statement in
+    # wording, or else all of it.
+    time: TimeRange | None = None
 
 
 class AnswerEnd(Message):
@@ -162,6 +168,8 @@ class AnswerEnd(Message):
     step_count: int = 0
     # The LLM did not report the usage of some call, which was estimated at four bytes per token.
     tokens_estimated: bool = False
+    # The hits whose figures the LLM got as images, as positions in found.hits, starting at 1.
+    image_hits: list[int] = []
 
 
 class ResearchStep(Message):

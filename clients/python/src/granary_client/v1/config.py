@@ -55,6 +55,8 @@ class Config(Message):
     # these. In a knowledge base's effective configuration, it is set if the server accepts
     # Record.fields.
     fields: FieldsConfig | None = None
+    # Whether an LLM describes figures.
+    figures: FiguresConfig | None = None
 
 
 class FieldsConfig(Message):
@@ -165,3 +167,14 @@ class EffectiveConfig(Message):
     config_version: int = 0
     # Version of the tenant defaults that were applied. 0 if the tenant has never set any.
     tenant_version: int = 0
+
+
+class FiguresConfig(Message):
+    """Settings for the descriptions that an LLM generates of figures and picture files. A change applies
+    to documents processed afterwards, and to the others when they are reindexed.
+    """
+
+    # Whether the LLM describes each figure, so that searches find what it shows. Default: false.
+    describe: bool | None = None
+    # Maximum number of different pictures that are described in one document. Default: 100.
+    max_descriptions: int | None = None

@@ -9,6 +9,7 @@ from .._hits import Identified
 from .access_rule import AccessRule
 from .browse import UnknownKey
 from .config import ChunkingConfig
+from .media import Figure, TimeRange
 from .order import ListOrder
 
 
@@ -716,6 +717,10 @@ class Chunk(Message):
     language: str = ""
     # Whether the chunk has been embedded.
     embedded: bool = False
+    # Set if the chunk is about a figure. GetImage returns its picture.
+    figure: Figure | None = None
+    # Set for recordings and subtitles: when the text is spoken.
+    time: TimeRange | None = None
 
 
 class ListChunksRequest(Message):
@@ -785,6 +790,10 @@ class DownloadDocumentRequest(Message):
     name: str = ""
     # The version to download: the latest or the searchable one. Default: the latest.
     version: int = 0
+    # The first byte to download. An offset at or after the end returns no data.
+    offset: int = 0
+    # Maximum number of bytes to download. Default: all. size_bytes is always that of the whole source.
+    length: int = 0
 
 
 class DownloadDocumentResponse(Message):

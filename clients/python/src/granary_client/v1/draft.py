@@ -228,6 +228,11 @@ class EstimateDraftResponse(Message):
     refusal_message: str = ""
     # The draft's sources, with chunk_count and effect set.
     sources: list[DraftSource] = []
+    # Number of figures that the LLM would describe, at most. 0 unless figures.describe is set.
+    description_count: int = 0
+    # Estimated LLM tokens of these descriptions, which count against the tenant's daily limit.
+    llm_input_tokens: int = 0
+    llm_output_tokens: int = 0
 
 
 class CommitDraftRequest(Message):

@@ -27,6 +27,8 @@ class Llm(Message):
     has_api_key: bool = False
     # When the LLM was last set. Output only.
     update_time: datetime.datetime | None = None
+    # How many figures the LLM gets as images with a question. Default: 0, for a model without vision.
+    max_images: int = 0
 
 
 class GetLlmRequest(Message):
@@ -78,6 +80,8 @@ class TestLlmResponse(Message):
     failure: LlmFailure | None = None
     # Why the LLM, although it answered, did not call a tool. Only research mode needs tools.
     tools_failure: LlmFailure | None = None
+    # Why the LLM, although it answered, did not read an image. Tested only if max_images is set.
+    images_failure: LlmFailure | None = None
 
 
 class LlmFailure(Message):

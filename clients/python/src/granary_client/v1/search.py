@@ -10,6 +10,7 @@ from .access_rule import EndUser
 from .browse import Facet, FacetRequest, Matching, Total, UnknownKey
 from .config import EffectiveConfig, RetrievalConfig
 from .document import Chunk, MetadataValue
+from .media import Figure, TimeRange
 
 
 class FeedbackKind(Enum):
@@ -317,6 +318,10 @@ class Hit(Cited, Message):
     restricted: bool = False
     # The document's date: the metadata value that retrieval.date_key names, or else as in Document.
     document_time: datetime.datetime | None = None
+    # Set if the chunk is about a figure. GetImage returns its picture.
+    figure: Figure | None = None
+    # Set for recordings and subtitles: when the text is spoken.
+    time: TimeRange | None = None
 
 
 class Section(Message):

@@ -871,8 +871,10 @@ type SourceRef struct {
 	File string `protobuf:"bytes,8,opt,name=file,proto3" json:"file,omitempty"`
 	// Set for a list of chunks that the gateway has read: the length of their vectors, or 0.
 	VectorDimensions *int32 `protobuf:"varint,340,opt,name=vector_dimensions,json=vectorDimensions,proto3,oneof" json:"vector_dimensions,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Of an export or import: the blob with the text that services derived from the source, such as a transcript.
+	DerivedBlob   string `protobuf:"bytes,530,opt,name=derived_blob,json=derivedBlob,proto3" json:"derived_blob,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SourceRef) Reset() {
@@ -966,6 +968,13 @@ func (x *SourceRef) GetVectorDimensions() int32 {
 		return *x.VectorDimensions
 	}
 	return 0
+}
+
+func (x *SourceRef) GetDerivedBlob() string {
+	if x != nil {
+		return x.DerivedBlob
+	}
+	return ""
 }
 
 type AddDocument struct {
@@ -2387,6 +2396,8 @@ type KnowledgeBaseCall struct {
 	//	*KnowledgeBaseCall_ListChunks
 	//	*KnowledgeBaseCall_GetText
 	//	*KnowledgeBaseCall_FindSource
+	//	*KnowledgeBaseCall_LocatePassage
+	//	*KnowledgeBaseCall_GetImage
 	//	*KnowledgeBaseCall_ListDocumentEvents
 	//	*KnowledgeBaseCall_Search
 	//	*KnowledgeBaseCall_Suggest
@@ -2650,6 +2661,24 @@ func (x *KnowledgeBaseCall) GetFindSource() *v1.DownloadDocumentRequest {
 	if x != nil {
 		if x, ok := x.Operation.(*KnowledgeBaseCall_FindSource); ok {
 			return x.FindSource
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetLocatePassage() *v1.LocatePassageRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_LocatePassage); ok {
+			return x.LocatePassage
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetGetImage() *v1.GetImageRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_GetImage); ok {
+			return x.GetImage
 		}
 	}
 	return nil
@@ -3440,6 +3469,14 @@ type KnowledgeBaseCall_FindSource struct {
 	FindSource *v1.DownloadDocumentRequest `protobuf:"bytes,140,opt,name=find_source,json=findSource,proto3,oneof"`
 }
 
+type KnowledgeBaseCall_LocatePassage struct {
+	LocatePassage *v1.LocatePassageRequest `protobuf:"bytes,500,opt,name=locate_passage,json=locatePassage,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_GetImage struct {
+	GetImage *v1.GetImageRequest `protobuf:"bytes,501,opt,name=get_image,json=getImage,proto3,oneof"`
+}
+
 type KnowledgeBaseCall_ListDocumentEvents struct {
 	ListDocumentEvents *v1.ListDocumentEventsRequest `protobuf:"bytes,141,opt,name=list_document_events,json=listDocumentEvents,proto3,oneof"`
 }
@@ -3789,6 +3826,10 @@ func (*KnowledgeBaseCall_ListChunks) isKnowledgeBaseCall_Operation() {}
 func (*KnowledgeBaseCall_GetText) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_FindSource) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_LocatePassage) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_GetImage) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_ListDocumentEvents) isKnowledgeBaseCall_Operation() {}
 
@@ -4469,6 +4510,8 @@ type KnowledgeBaseReply struct {
 	//	*KnowledgeBaseReply_Chunks
 	//	*KnowledgeBaseReply_Text
 	//	*KnowledgeBaseReply_Source
+	//	*KnowledgeBaseReply_PassageBoxes
+	//	*KnowledgeBaseReply_Image
 	//	*KnowledgeBaseReply_DocumentEvents
 	//	*KnowledgeBaseReply_Search
 	//	*KnowledgeBaseReply_Suggestions
@@ -4658,6 +4701,24 @@ func (x *KnowledgeBaseReply) GetSource() *FoundSource {
 	if x != nil {
 		if x, ok := x.Result.(*KnowledgeBaseReply_Source); ok {
 			return x.Source
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseReply) GetPassageBoxes() *v1.LocatePassageResponse {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_PassageBoxes); ok {
+			return x.PassageBoxes
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseReply) GetImage() *v1.GetImageResponse {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_Image); ok {
+			return x.Image
 		}
 	}
 	return nil
@@ -5156,6 +5217,14 @@ type KnowledgeBaseReply_Source struct {
 	Source *FoundSource `protobuf:"bytes,140,opt,name=source,proto3,oneof"`
 }
 
+type KnowledgeBaseReply_PassageBoxes struct {
+	PassageBoxes *v1.LocatePassageResponse `protobuf:"bytes,500,opt,name=passage_boxes,json=passageBoxes,proto3,oneof"`
+}
+
+type KnowledgeBaseReply_Image struct {
+	Image *v1.GetImageResponse `protobuf:"bytes,501,opt,name=image,proto3,oneof"`
+}
+
 type KnowledgeBaseReply_DocumentEvents struct {
 	DocumentEvents *v1.ListDocumentEventsResponse `protobuf:"bytes,141,opt,name=document_events,json=documentEvents,proto3,oneof"`
 }
@@ -5371,6 +5440,10 @@ func (*KnowledgeBaseReply_Chunks) isKnowledgeBaseReply_Result() {}
 func (*KnowledgeBaseReply_Text) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_Source) isKnowledgeBaseReply_Result() {}
+
+func (*KnowledgeBaseReply_PassageBoxes) isKnowledgeBaseReply_Result() {}
+
+func (*KnowledgeBaseReply_Image) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_DocumentEvents) isKnowledgeBaseReply_Result() {}
 
@@ -11202,7 +11275,7 @@ var File_granary_node_v1_node_proto protoreflect.FileDescriptor
 
 const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\n" +
-	"\x1agranary/node/v1/node.proto\x12\x0fgranary.node.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/access.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/browse.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x1agranary/v1/connector.proto\x1a\x1dgranary/v1/conversation.proto\x1a\x19granary/v1/document.proto\x1a\x16granary/v1/draft.proto\x1a\x16granary/v1/event.proto\x1a\x15granary/v1/file.proto\x1a\x16granary/v1/group.proto\x1a\x18granary/v1/history.proto\x1a\x1fgranary/v1/knowledge_base.proto\x1a\x14granary/v1/llm.proto\x1a\x17granary/v1/member.proto\x1a\x18granary/v1/quality.proto\x1a\x17granary/v1/search.proto\x1a\x15granary/v1/site.proto\x1a\x16granary/v1/table.proto\x1a\x17granary/v1/tenant.proto\x1a\x1dgranary/v1/tenant_admin.proto\x1a\x18granary/v1/webhook.proto\"\xb9\x04\n" +
+	"\x1agranary/node/v1/node.proto\x12\x0fgranary.node.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/access.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/browse.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x1agranary/v1/connector.proto\x1a\x1dgranary/v1/conversation.proto\x1a\x19granary/v1/document.proto\x1a\x16granary/v1/draft.proto\x1a\x16granary/v1/event.proto\x1a\x15granary/v1/file.proto\x1a\x16granary/v1/group.proto\x1a\x18granary/v1/history.proto\x1a\x1fgranary/v1/knowledge_base.proto\x1a\x14granary/v1/llm.proto\x1a\x16granary/v1/media.proto\x1a\x17granary/v1/member.proto\x1a\x18granary/v1/quality.proto\x1a\x17granary/v1/search.proto\x1a\x15granary/v1/site.proto\x1a\x16granary/v1/table.proto\x1a\x17granary/v1/tenant.proto\x1a\x1dgranary/v1/tenant_admin.proto\x1a\x18granary/v1/webhook.proto\"\xb9\x04\n" +
 	"\x06Header\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x14\n" +
@@ -11268,7 +11341,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"H\n" +
 	"\x0eFieldViolation\x12\x14\n" +
 	"\x05field\x18\x01 \x01(\tR\x05field\x12 \n" +
-	"\vdescription\x18\x02 \x01(\tR\vdescription\"\x9d\x02\n" +
+	"\vdescription\x18\x02 \x01(\tR\vdescription\"\xc1\x02\n" +
 	"\tSourceRef\x12\x12\n" +
 	"\x04blob\x18\x01 \x01(\tR\x04blob\x12\x1d\n" +
 	"\n" +
@@ -11280,7 +11353,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x04etag\x18\x06 \x01(\tR\x04etag\x12#\n" +
 	"\rlast_modified\x18\a \x01(\tR\flastModified\x12\x12\n" +
 	"\x04file\x18\b \x01(\tR\x04file\x121\n" +
-	"\x11vector_dimensions\x18\xd4\x02 \x01(\x05H\x00R\x10vectorDimensions\x88\x01\x01B\x14\n" +
+	"\x11vector_dimensions\x18\xd4\x02 \x01(\x05H\x00R\x10vectorDimensions\x88\x01\x01\x12\"\n" +
+	"\fderived_blob\x18\x92\x04 \x01(\tR\vderivedBlobB\x14\n" +
 	"\x12_vector_dimensions\"\xdf\x01\n" +
 	"\vAddDocument\x12,\n" +
 	"\x04spec\x18\x01 \x01(\v2\x18.granary.v1.DocumentSpecR\x04spec\x122\n" +
@@ -11381,7 +11455,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rRecordTestRun\x12:\n" +
 	"\arequest\x18\x01 \x01(\v2 .granary.v1.CreateTestRunRequestR\arequest\x12%\n" +
 	"\x03run\x18\x02 \x01(\v2\x13.granary.v1.TestRunR\x03run\"\x06\n" +
-	"\x04Done\"\x887\n" +
+	"\x04Done\"\x918\n" +
 	"\x11KnowledgeBaseCall\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x12\x14\n" +
 	"\x05trial\x18w \x01(\bR\x05trial\x12K\n" +
@@ -11403,7 +11477,9 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"listChunks\x12?\n" +
 	"\bget_text\x18\r \x01(\v2\".granary.v1.GetDocumentTextRequestH\x00R\agetText\x12G\n" +
 	"\vfind_source\x18\x8c\x01 \x01(\v2#.granary.v1.DownloadDocumentRequestH\x00R\n" +
-	"findSource\x12Z\n" +
+	"findSource\x12J\n" +
+	"\x0elocate_passage\x18\xf4\x03 \x01(\v2 .granary.v1.LocatePassageRequestH\x00R\rlocatePassage\x12;\n" +
+	"\tget_image\x18\xf5\x03 \x01(\v2\x1b.granary.v1.GetImageRequestH\x00R\bgetImage\x12Z\n" +
 	"\x14list_document_events\x18\x8d\x01 \x01(\v2%.granary.v1.ListDocumentEventsRequestH\x00R\x12listDocumentEvents\x123\n" +
 	"\x06search\x18\x0e \x01(\v2\x19.granary.v1.SearchRequestH\x00R\x06search\x127\n" +
 	"\asuggest\x18\xec\x01 \x01(\v2\x1a.granary.v1.SuggestRequestH\x00R\asuggest\x12?\n" +
@@ -11534,7 +11610,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rblobs_missing\x18\b \x01(\x03R\fblobsMissing\x12\x1a\n" +
 	"\bdeleting\x18\t \x01(\bR\bdeleting\x12)\n" +
 	"\x10hidden_documents\x182 \x01(\x03R\x0fhiddenDocuments\x12!\n" +
-	"\fhidden_bytes\x183 \x01(\x03R\vhiddenBytes\"\xd5\x1f\n" +
+	"\fhidden_bytes\x183 \x01(\x03R\vhiddenBytes\"\xd7 \n" +
 	"\x12KnowledgeBaseReply\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\"\n" +
 	"\fquery_models\x18\xd2\x01 \x03(\tR\vqueryModels\x12C\n" +
@@ -11548,7 +11624,9 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\tdocuments\x18\x06 \x01(\v2!.granary.v1.ListDocumentsResponseH\x00R\tdocuments\x128\n" +
 	"\x06chunks\x18\a \x01(\v2\x1e.granary.v1.ListChunksResponseH\x00R\x06chunks\x129\n" +
 	"\x04text\x18\b \x01(\v2#.granary.v1.GetDocumentTextResponseH\x00R\x04text\x127\n" +
-	"\x06source\x18\x8c\x01 \x01(\v2\x1c.granary.node.v1.FoundSourceH\x00R\x06source\x12R\n" +
+	"\x06source\x18\x8c\x01 \x01(\v2\x1c.granary.node.v1.FoundSourceH\x00R\x06source\x12I\n" +
+	"\rpassage_boxes\x18\xf4\x03 \x01(\v2!.granary.v1.LocatePassageResponseH\x00R\fpassageBoxes\x125\n" +
+	"\x05image\x18\xf5\x03 \x01(\v2\x1c.granary.v1.GetImageResponseH\x00R\x05image\x12R\n" +
 	"\x0fdocument_events\x18\x8d\x01 \x01(\v2&.granary.v1.ListDocumentEventsResponseH\x00R\x0edocumentEvents\x124\n" +
 	"\x06search\x18\t \x01(\v2\x1a.granary.v1.SearchResponseH\x00R\x06search\x12@\n" +
 	"\vsuggestions\x18\xec\x01 \x01(\v2\x1b.granary.v1.SuggestResponseH\x00R\vsuggestions\x129\n" +
@@ -12227,183 +12305,187 @@ var file_granary_node_v1_node_proto_goTypes = []any{
 	(*v1.ListChunksRequest)(nil),                // 134: granary.v1.ListChunksRequest
 	(*v1.GetDocumentTextRequest)(nil),           // 135: granary.v1.GetDocumentTextRequest
 	(*v1.DownloadDocumentRequest)(nil),          // 136: granary.v1.DownloadDocumentRequest
-	(*v1.ListDocumentEventsRequest)(nil),        // 137: granary.v1.ListDocumentEventsRequest
-	(*v1.SearchRequest)(nil),                    // 138: granary.v1.SearchRequest
-	(*v1.SuggestRequest)(nil),                   // 139: granary.v1.SuggestRequest
-	(*v1.QueryTablesRequest)(nil),               // 140: granary.v1.QueryTablesRequest
-	(*v1.SetAccessRuleRequest)(nil),             // 141: granary.v1.SetAccessRuleRequest
-	(*v1.GetAccessRuleRequest)(nil),             // 142: granary.v1.GetAccessRuleRequest
-	(*v1.ListAccessRulesRequest)(nil),           // 143: granary.v1.ListAccessRulesRequest
-	(*v1.DeleteAccessRuleRequest)(nil),          // 144: granary.v1.DeleteAccessRuleRequest
-	(*v1.ExplainAccessRequest)(nil),             // 145: granary.v1.ExplainAccessRequest
-	(*v1.UpdateDocumentRequest)(nil),            // 146: granary.v1.UpdateDocumentRequest
-	(*v1.BatchDeleteDocumentsRequest)(nil),      // 147: granary.v1.BatchDeleteDocumentsRequest
-	(*v1.BatchChangeDocumentsRequest)(nil),      // 148: granary.v1.BatchChangeDocumentsRequest
-	(*v1.CreateSiteRequest)(nil),                // 149: granary.v1.CreateSiteRequest
-	(*v1.GetSiteRequest)(nil),                   // 150: granary.v1.GetSiteRequest
-	(*v1.ListSitesRequest)(nil),                 // 151: granary.v1.ListSitesRequest
-	(*v1.UpdateSiteRequest)(nil),                // 152: granary.v1.UpdateSiteRequest
-	(*v1.DeleteSiteRequest)(nil),                // 153: granary.v1.DeleteSiteRequest
-	(*v1.RunSiteRequest)(nil),                   // 154: granary.v1.RunSiteRequest
-	(*v1.ListSiteRunsRequest)(nil),              // 155: granary.v1.ListSiteRunsRequest
-	(*v1.PreviewSiteRequest)(nil),               // 156: granary.v1.PreviewSiteRequest
-	(*v1.CreateConnectorRequest)(nil),           // 157: granary.v1.CreateConnectorRequest
-	(*v1.GetConnectorRequest)(nil),              // 158: granary.v1.GetConnectorRequest
-	(*v1.ListConnectorsRequest)(nil),            // 159: granary.v1.ListConnectorsRequest
-	(*v1.UpdateConnectorRequest)(nil),           // 160: granary.v1.UpdateConnectorRequest
-	(*v1.DeleteConnectorRequest)(nil),           // 161: granary.v1.DeleteConnectorRequest
-	(*v1.RunConnectorRequest)(nil),              // 162: granary.v1.RunConnectorRequest
-	(*v1.ListConnectorRunsRequest)(nil),         // 163: granary.v1.ListConnectorRunsRequest
-	(*v1.CheckConnectorRequest)(nil),            // 164: granary.v1.CheckConnectorRequest
-	(*v1.PreviewConnectorRequest)(nil),          // 165: granary.v1.PreviewConnectorRequest
-	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 166: granary.v1.RebuildKnowledgeBaseRequest
-	(*v1.ControlRebuildRequest)(nil),            // 167: granary.v1.ControlRebuildRequest
-	(*v1.PromoteRebuildRequest)(nil),            // 168: granary.v1.PromoteRebuildRequest
-	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 169: granary.v1.RollBackKnowledgeBaseRequest
-	(*v1.CheckKnowledgeBaseRequest)(nil),        // 170: granary.v1.CheckKnowledgeBaseRequest
-	(*v1.ListFeedbackRequest)(nil),              // 171: granary.v1.ListFeedbackRequest
-	(*v1.GetAnalyticsRequest)(nil),              // 172: granary.v1.GetAnalyticsRequest
-	(*v1.ListUnansweredQuestionsRequest)(nil),   // 173: granary.v1.ListUnansweredQuestionsRequest
-	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 174: granary.v1.DeleteUnansweredQuestionsRequest
-	(*v1.ListFrequentQueriesRequest)(nil),       // 175: granary.v1.ListFrequentQueriesRequest
-	(*v1.GetAssistantRequest)(nil),              // 176: granary.v1.GetAssistantRequest
-	(*v1.ListTestQuestionsRequest)(nil),         // 177: granary.v1.ListTestQuestionsRequest
-	(*v1.SuggestTestQuestionsRequest)(nil),      // 178: granary.v1.SuggestTestQuestionsRequest
-	(*v1.DeleteTestQuestionsRequest)(nil),       // 179: granary.v1.DeleteTestQuestionsRequest
-	(*v1.ListTestRunsRequest)(nil),              // 180: granary.v1.ListTestRunsRequest
-	(*v1.GetTestRunRequest)(nil),                // 181: granary.v1.GetTestRunRequest
-	(*v1.CreateDraftRequest)(nil),               // 182: granary.v1.CreateDraftRequest
-	(*v1.GetDraftRequest)(nil),                  // 183: granary.v1.GetDraftRequest
-	(*v1.ListDraftsRequest)(nil),                // 184: granary.v1.ListDraftsRequest
-	(*v1.RemoveDraftSourceRequest)(nil),         // 185: granary.v1.RemoveDraftSourceRequest
-	(*v1.PreviewDraftRequest)(nil),              // 186: granary.v1.PreviewDraftRequest
-	(*v1.EstimateDraftRequest)(nil),             // 187: granary.v1.EstimateDraftRequest
-	(*v1.CommitDraftRequest)(nil),               // 188: granary.v1.CommitDraftRequest
-	(*v1.DeleteDraftRequest)(nil),               // 189: granary.v1.DeleteDraftRequest
-	(*v1.BatchUpdateDocumentsRequest)(nil),      // 190: granary.v1.BatchUpdateDocumentsRequest
-	(*v1.BatchCancelDocumentsRequest)(nil),      // 191: granary.v1.BatchCancelDocumentsRequest
-	(*v1.ListRevisionsRequest)(nil),             // 192: granary.v1.ListRevisionsRequest
-	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 193: granary.v1.RestoreKnowledgeBaseRequest
-	(*v1.ListFacetsRequest)(nil),                // 194: granary.v1.ListFacetsRequest
-	(*v1.ListTablesRequest)(nil),                // 195: granary.v1.ListTablesRequest
-	(*v1.ListDocumentsResponse)(nil),            // 196: granary.v1.ListDocumentsResponse
-	(*v1.ListChunksResponse)(nil),               // 197: granary.v1.ListChunksResponse
-	(*v1.GetDocumentTextResponse)(nil),          // 198: granary.v1.GetDocumentTextResponse
-	(*v1.ListDocumentEventsResponse)(nil),       // 199: granary.v1.ListDocumentEventsResponse
-	(*v1.SearchResponse)(nil),                   // 200: granary.v1.SearchResponse
-	(*v1.SuggestResponse)(nil),                  // 201: granary.v1.SuggestResponse
-	(*v1.ListFacetsResponse)(nil),               // 202: granary.v1.ListFacetsResponse
-	(*v1.ListTablesResponse)(nil),               // 203: granary.v1.ListTablesResponse
-	(*v1.QueryTablesResponse)(nil),              // 204: granary.v1.QueryTablesResponse
-	(*v1.AccessRule)(nil),                       // 205: granary.v1.AccessRule
-	(*v1.ListAccessRulesResponse)(nil),          // 206: granary.v1.ListAccessRulesResponse
-	(*v1.ExplainAccessResponse)(nil),            // 207: granary.v1.ExplainAccessResponse
-	(*v1.BatchDeleteDocumentsResponse)(nil),     // 208: granary.v1.BatchDeleteDocumentsResponse
-	(*v1.BatchChangeDocumentsResponse)(nil),     // 209: granary.v1.BatchChangeDocumentsResponse
-	(*v1.Site)(nil),                             // 210: granary.v1.Site
-	(*v1.ListSitesResponse)(nil),                // 211: granary.v1.ListSitesResponse
-	(*v1.SiteRun)(nil),                          // 212: granary.v1.SiteRun
-	(*v1.ListSiteRunsResponse)(nil),             // 213: granary.v1.ListSiteRunsResponse
-	(*v1.PreviewSiteResponse)(nil),              // 214: granary.v1.PreviewSiteResponse
-	(*v1.Connector)(nil),                        // 215: granary.v1.Connector
-	(*v1.ListConnectorsResponse)(nil),           // 216: granary.v1.ListConnectorsResponse
-	(*v1.ConnectorRun)(nil),                     // 217: granary.v1.ConnectorRun
-	(*v1.ListConnectorRunsResponse)(nil),        // 218: granary.v1.ListConnectorRunsResponse
-	(*v1.PreviewConnectorResponse)(nil),         // 219: granary.v1.PreviewConnectorResponse
-	(*v1.CheckKnowledgeBaseResponse)(nil),       // 220: granary.v1.CheckKnowledgeBaseResponse
-	(*v1.ListFeedbackResponse)(nil),             // 221: granary.v1.ListFeedbackResponse
-	(*v1.GetAnalyticsResponse)(nil),             // 222: granary.v1.GetAnalyticsResponse
-	(*v1.ListUnansweredQuestionsResponse)(nil),  // 223: granary.v1.ListUnansweredQuestionsResponse
-	(*v1.ListFrequentQueriesResponse)(nil),      // 224: granary.v1.ListFrequentQueriesResponse
-	(*v1.ListTestQuestionsResponse)(nil),        // 225: granary.v1.ListTestQuestionsResponse
-	(*v1.ListTestRunsResponse)(nil),             // 226: granary.v1.ListTestRunsResponse
-	(*v1.Draft)(nil),                            // 227: granary.v1.Draft
-	(*v1.ListDraftsResponse)(nil),               // 228: granary.v1.ListDraftsResponse
-	(*v1.AddDraftSourceResponse)(nil),           // 229: granary.v1.AddDraftSourceResponse
-	(*v1.PreviewDraftResponse)(nil),             // 230: granary.v1.PreviewDraftResponse
-	(*v1.EstimateDraftResponse)(nil),            // 231: granary.v1.EstimateDraftResponse
-	(*v1.CommitDraftResponse)(nil),              // 232: granary.v1.CommitDraftResponse
-	(*v1.BatchCreateDocumentsResponse)(nil),     // 233: granary.v1.BatchCreateDocumentsResponse
-	(*v1.BatchCancelDocumentsResponse)(nil),     // 234: granary.v1.BatchCancelDocumentsResponse
-	(*v1.ListRevisionsResponse)(nil),            // 235: granary.v1.ListRevisionsResponse
-	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 236: granary.v1.RestoreKnowledgeBaseResponse
-	(*v1.Config)(nil),                           // 237: granary.v1.Config
-	(*v1.TenantLimits)(nil),                     // 238: granary.v1.TenantLimits
-	(v1.TenantState)(0),                         // 239: granary.v1.TenantState
-	(*v1.CreateWebhookRequest)(nil),             // 240: granary.v1.CreateWebhookRequest
-	(*v1.RotateWebhookSecretRequest)(nil),       // 241: granary.v1.RotateWebhookSecretRequest
-	(*v1.Webhook)(nil),                          // 242: granary.v1.Webhook
-	(*v1.CreateMemberRequest)(nil),              // 243: granary.v1.CreateMemberRequest
-	(*v1.Member)(nil),                           // 244: granary.v1.Member
-	(*v1.PublicKey)(nil),                        // 245: granary.v1.PublicKey
-	(*v1.CreateTenantRequest)(nil),              // 246: granary.v1.CreateTenantRequest
-	(*v1.CreateApiKeyRequest)(nil),              // 247: granary.v1.CreateApiKeyRequest
-	(*v1.CreatePublicKeyRequest)(nil),           // 248: granary.v1.CreatePublicKeyRequest
-	(*v1.GetAssistantResponse)(nil),             // 249: granary.v1.GetAssistantResponse
-	(*v1.GetTenantRequest)(nil),                 // 250: granary.v1.GetTenantRequest
-	(*v1.UpdateTenantConfigRequest)(nil),        // 251: granary.v1.UpdateTenantConfigRequest
-	(*v1.ListKnowledgeBasesRequest)(nil),        // 252: granary.v1.ListKnowledgeBasesRequest
-	(*v1.GetApiKeyRequest)(nil),                 // 253: granary.v1.GetApiKeyRequest
-	(*v1.ListApiKeysRequest)(nil),               // 254: granary.v1.ListApiKeysRequest
-	(*v1.RevokeApiKeyRequest)(nil),              // 255: granary.v1.RevokeApiKeyRequest
-	(*v1.UpdatePublicKeyRequest)(nil),           // 256: granary.v1.UpdatePublicKeyRequest
-	(*v1.RoleBinding)(nil),                      // 257: granary.v1.RoleBinding
-	(*v1.DeleteGroupRequest)(nil),               // 258: granary.v1.DeleteGroupRequest
-	(*v1.ListGroupsRequest)(nil),                // 259: granary.v1.ListGroupsRequest
-	(*v1.ListGroupMembersRequest)(nil),          // 260: granary.v1.ListGroupMembersRequest
-	(*v1.GetMemberRequest)(nil),                 // 261: granary.v1.GetMemberRequest
-	(*v1.ListMembersRequest)(nil),               // 262: granary.v1.ListMembersRequest
-	(*v1.UpdateMemberRequest)(nil),              // 263: granary.v1.UpdateMemberRequest
-	(*v1.DeleteMemberRequest)(nil),              // 264: granary.v1.DeleteMemberRequest
-	(*v1.RemoveRoleBindingRequest)(nil),         // 265: granary.v1.RemoveRoleBindingRequest
-	(*v1.ListRoleBindingsRequest)(nil),          // 266: granary.v1.ListRoleBindingsRequest
-	(*v1.CreateWorkspaceRequest)(nil),           // 267: granary.v1.CreateWorkspaceRequest
-	(*v1.ListWorkspacesRequest)(nil),            // 268: granary.v1.ListWorkspacesRequest
-	(*v1.Workspace)(nil),                        // 269: granary.v1.Workspace
-	(*v1.DeleteWorkspaceRequest)(nil),           // 270: granary.v1.DeleteWorkspaceRequest
-	(*v1.UpdateTenantRequest)(nil),              // 271: granary.v1.UpdateTenantRequest
-	(*v1.SuspendTenantRequest)(nil),             // 272: granary.v1.SuspendTenantRequest
-	(*v1.ResumeTenantRequest)(nil),              // 273: granary.v1.ResumeTenantRequest
-	(*v1.DeleteTenantRequest)(nil),              // 274: granary.v1.DeleteTenantRequest
-	(*v1.UndeleteTenantRequest)(nil),            // 275: granary.v1.UndeleteTenantRequest
-	(*v1.DescribeTenantRequest)(nil),            // 276: granary.v1.DescribeTenantRequest
-	(*v1.GetWorkspaceRequest)(nil),              // 277: granary.v1.GetWorkspaceRequest
-	(*v1.GetUsageRequest)(nil),                  // 278: granary.v1.GetUsageRequest
-	(*v1.RecountUsageRequest)(nil),              // 279: granary.v1.RecountUsageRequest
-	(*v1.GetLlmRequest)(nil),                    // 280: granary.v1.GetLlmRequest
-	(*v1.SetLlmRequest)(nil),                    // 281: granary.v1.SetLlmRequest
-	(*v1.DeleteLlmRequest)(nil),                 // 282: granary.v1.DeleteLlmRequest
-	(*v1.GetConversationSettingsRequest)(nil),   // 283: granary.v1.GetConversationSettingsRequest
-	(*v1.ConversationSettings)(nil),             // 284: granary.v1.ConversationSettings
-	(*v1.DeleteFileRequest)(nil),                // 285: granary.v1.DeleteFileRequest
-	(*v1.GetWebhookRequest)(nil),                // 286: granary.v1.GetWebhookRequest
-	(*v1.ListWebhooksRequest)(nil),              // 287: granary.v1.ListWebhooksRequest
-	(*v1.UpdateWebhookRequest)(nil),             // 288: granary.v1.UpdateWebhookRequest
-	(*v1.DeleteWebhookRequest)(nil),             // 289: granary.v1.DeleteWebhookRequest
-	(*v1.TestWebhookRequest)(nil),               // 290: granary.v1.TestWebhookRequest
-	(*v1.ListWebhookDeliveriesRequest)(nil),     // 291: granary.v1.ListWebhookDeliveriesRequest
-	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 292: granary.v1.ResendWebhookDeliveriesRequest
-	(*v1.FileSpec)(nil),                         // 293: granary.v1.FileSpec
-	(*v1.File)(nil),                             // 294: granary.v1.File
-	(*v1.Tenant)(nil),                           // 295: granary.v1.Tenant
-	(*v1.ListKnowledgeBasesResponse)(nil),       // 296: granary.v1.ListKnowledgeBasesResponse
-	(*v1.ApiKey)(nil),                           // 297: granary.v1.ApiKey
-	(*v1.ListApiKeysResponse)(nil),              // 298: granary.v1.ListApiKeysResponse
-	(*v1.ListRoleBindingsResponse)(nil),         // 299: granary.v1.ListRoleBindingsResponse
-	(*v1.Group)(nil),                            // 300: granary.v1.Group
-	(*v1.ListGroupsResponse)(nil),               // 301: granary.v1.ListGroupsResponse
-	(*v1.ListGroupMembersResponse)(nil),         // 302: granary.v1.ListGroupMembersResponse
-	(*v1.ListMembersResponse)(nil),              // 303: granary.v1.ListMembersResponse
-	(*v1.ListWorkspacesResponse)(nil),           // 304: granary.v1.ListWorkspacesResponse
-	(*v1.CreateTenantResponse)(nil),             // 305: granary.v1.CreateTenantResponse
-	(*v1.Usage)(nil),                            // 306: granary.v1.Usage
-	(*v1.Quota)(nil),                            // 307: granary.v1.Quota
-	(*v1.RecountUsageResponse)(nil),             // 308: granary.v1.RecountUsageResponse
-	(*v1.ListWebhooksResponse)(nil),             // 309: granary.v1.ListWebhooksResponse
-	(*v1.WebhookDelivery)(nil),                  // 310: granary.v1.WebhookDelivery
-	(*v1.ListWebhookDeliveriesResponse)(nil),    // 311: granary.v1.ListWebhookDeliveriesResponse
-	(*v1.TestLlmRequest)(nil),                   // 312: granary.v1.TestLlmRequest
-	(*v1.Llm)(nil),                              // 313: granary.v1.Llm
+	(*v1.LocatePassageRequest)(nil),             // 137: granary.v1.LocatePassageRequest
+	(*v1.GetImageRequest)(nil),                  // 138: granary.v1.GetImageRequest
+	(*v1.ListDocumentEventsRequest)(nil),        // 139: granary.v1.ListDocumentEventsRequest
+	(*v1.SearchRequest)(nil),                    // 140: granary.v1.SearchRequest
+	(*v1.SuggestRequest)(nil),                   // 141: granary.v1.SuggestRequest
+	(*v1.QueryTablesRequest)(nil),               // 142: granary.v1.QueryTablesRequest
+	(*v1.SetAccessRuleRequest)(nil),             // 143: granary.v1.SetAccessRuleRequest
+	(*v1.GetAccessRuleRequest)(nil),             // 144: granary.v1.GetAccessRuleRequest
+	(*v1.ListAccessRulesRequest)(nil),           // 145: granary.v1.ListAccessRulesRequest
+	(*v1.DeleteAccessRuleRequest)(nil),          // 146: granary.v1.DeleteAccessRuleRequest
+	(*v1.ExplainAccessRequest)(nil),             // 147: granary.v1.ExplainAccessRequest
+	(*v1.UpdateDocumentRequest)(nil),            // 148: granary.v1.UpdateDocumentRequest
+	(*v1.BatchDeleteDocumentsRequest)(nil),      // 149: granary.v1.BatchDeleteDocumentsRequest
+	(*v1.BatchChangeDocumentsRequest)(nil),      // 150: granary.v1.BatchChangeDocumentsRequest
+	(*v1.CreateSiteRequest)(nil),                // 151: granary.v1.CreateSiteRequest
+	(*v1.GetSiteRequest)(nil),                   // 152: granary.v1.GetSiteRequest
+	(*v1.ListSitesRequest)(nil),                 // 153: granary.v1.ListSitesRequest
+	(*v1.UpdateSiteRequest)(nil),                // 154: granary.v1.UpdateSiteRequest
+	(*v1.DeleteSiteRequest)(nil),                // 155: granary.v1.DeleteSiteRequest
+	(*v1.RunSiteRequest)(nil),                   // 156: granary.v1.RunSiteRequest
+	(*v1.ListSiteRunsRequest)(nil),              // 157: granary.v1.ListSiteRunsRequest
+	(*v1.PreviewSiteRequest)(nil),               // 158: granary.v1.PreviewSiteRequest
+	(*v1.CreateConnectorRequest)(nil),           // 159: granary.v1.CreateConnectorRequest
+	(*v1.GetConnectorRequest)(nil),              // 160: granary.v1.GetConnectorRequest
+	(*v1.ListConnectorsRequest)(nil),            // 161: granary.v1.ListConnectorsRequest
+	(*v1.UpdateConnectorRequest)(nil),           // 162: granary.v1.UpdateConnectorRequest
+	(*v1.DeleteConnectorRequest)(nil),           // 163: granary.v1.DeleteConnectorRequest
+	(*v1.RunConnectorRequest)(nil),              // 164: granary.v1.RunConnectorRequest
+	(*v1.ListConnectorRunsRequest)(nil),         // 165: granary.v1.ListConnectorRunsRequest
+	(*v1.CheckConnectorRequest)(nil),            // 166: granary.v1.CheckConnectorRequest
+	(*v1.PreviewConnectorRequest)(nil),          // 167: granary.v1.PreviewConnectorRequest
+	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 168: granary.v1.RebuildKnowledgeBaseRequest
+	(*v1.ControlRebuildRequest)(nil),            // 169: granary.v1.ControlRebuildRequest
+	(*v1.PromoteRebuildRequest)(nil),            // 170: granary.v1.PromoteRebuildRequest
+	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 171: granary.v1.RollBackKnowledgeBaseRequest
+	(*v1.CheckKnowledgeBaseRequest)(nil),        // 172: granary.v1.CheckKnowledgeBaseRequest
+	(*v1.ListFeedbackRequest)(nil),              // 173: granary.v1.ListFeedbackRequest
+	(*v1.GetAnalyticsRequest)(nil),              // 174: granary.v1.GetAnalyticsRequest
+	(*v1.ListUnansweredQuestionsRequest)(nil),   // 175: granary.v1.ListUnansweredQuestionsRequest
+	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 176: granary.v1.DeleteUnansweredQuestionsRequest
+	(*v1.ListFrequentQueriesRequest)(nil),       // 177: granary.v1.ListFrequentQueriesRequest
+	(*v1.GetAssistantRequest)(nil),              // 178: granary.v1.GetAssistantRequest
+	(*v1.ListTestQuestionsRequest)(nil),         // 179: granary.v1.ListTestQuestionsRequest
+	(*v1.SuggestTestQuestionsRequest)(nil),      // 180: granary.v1.SuggestTestQuestionsRequest
+	(*v1.DeleteTestQuestionsRequest)(nil),       // 181: granary.v1.DeleteTestQuestionsRequest
+	(*v1.ListTestRunsRequest)(nil),              // 182: granary.v1.ListTestRunsRequest
+	(*v1.GetTestRunRequest)(nil),                // 183: granary.v1.GetTestRunRequest
+	(*v1.CreateDraftRequest)(nil),               // 184: granary.v1.CreateDraftRequest
+	(*v1.GetDraftRequest)(nil),                  // 185: granary.v1.GetDraftRequest
+	(*v1.ListDraftsRequest)(nil),                // 186: granary.v1.ListDraftsRequest
+	(*v1.RemoveDraftSourceRequest)(nil),         // 187: granary.v1.RemoveDraftSourceRequest
+	(*v1.PreviewDraftRequest)(nil),              // 188: granary.v1.PreviewDraftRequest
+	(*v1.EstimateDraftRequest)(nil),             // 189: granary.v1.EstimateDraftRequest
+	(*v1.CommitDraftRequest)(nil),               // 190: granary.v1.CommitDraftRequest
+	(*v1.DeleteDraftRequest)(nil),               // 191: granary.v1.DeleteDraftRequest
+	(*v1.BatchUpdateDocumentsRequest)(nil),      // 192: granary.v1.BatchUpdateDocumentsRequest
+	(*v1.BatchCancelDocumentsRequest)(nil),      // 193: granary.v1.BatchCancelDocumentsRequest
+	(*v1.ListRevisionsRequest)(nil),             // 194: granary.v1.ListRevisionsRequest
+	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 195: granary.v1.RestoreKnowledgeBaseRequest
+	(*v1.ListFacetsRequest)(nil),                // 196: granary.v1.ListFacetsRequest
+	(*v1.ListTablesRequest)(nil),                // 197: granary.v1.ListTablesRequest
+	(*v1.ListDocumentsResponse)(nil),            // 198: granary.v1.ListDocumentsResponse
+	(*v1.ListChunksResponse)(nil),               // 199: granary.v1.ListChunksResponse
+	(*v1.GetDocumentTextResponse)(nil),          // 200: granary.v1.GetDocumentTextResponse
+	(*v1.LocatePassageResponse)(nil),            // 201: granary.v1.LocatePassageResponse
+	(*v1.GetImageResponse)(nil),                 // 202: granary.v1.GetImageResponse
+	(*v1.ListDocumentEventsResponse)(nil),       // 203: granary.v1.ListDocumentEventsResponse
+	(*v1.SearchResponse)(nil),                   // 204: granary.v1.SearchResponse
+	(*v1.SuggestResponse)(nil),                  // 205: granary.v1.SuggestResponse
+	(*v1.ListFacetsResponse)(nil),               // 206: granary.v1.ListFacetsResponse
+	(*v1.ListTablesResponse)(nil),               // 207: granary.v1.ListTablesResponse
+	(*v1.QueryTablesResponse)(nil),              // 208: granary.v1.QueryTablesResponse
+	(*v1.AccessRule)(nil),                       // 209: granary.v1.AccessRule
+	(*v1.ListAccessRulesResponse)(nil),          // 210: granary.v1.ListAccessRulesResponse
+	(*v1.ExplainAccessResponse)(nil),            // 211: granary.v1.ExplainAccessResponse
+	(*v1.BatchDeleteDocumentsResponse)(nil),     // 212: granary.v1.BatchDeleteDocumentsResponse
+	(*v1.BatchChangeDocumentsResponse)(nil),     // 213: granary.v1.BatchChangeDocumentsResponse
+	(*v1.Site)(nil),                             // 214: granary.v1.Site
+	(*v1.ListSitesResponse)(nil),                // 215: granary.v1.ListSitesResponse
+	(*v1.SiteRun)(nil),                          // 216: granary.v1.SiteRun
+	(*v1.ListSiteRunsResponse)(nil),             // 217: granary.v1.ListSiteRunsResponse
+	(*v1.PreviewSiteResponse)(nil),              // 218: granary.v1.PreviewSiteResponse
+	(*v1.Connector)(nil),                        // 219: granary.v1.Connector
+	(*v1.ListConnectorsResponse)(nil),           // 220: granary.v1.ListConnectorsResponse
+	(*v1.ConnectorRun)(nil),                     // 221: granary.v1.ConnectorRun
+	(*v1.ListConnectorRunsResponse)(nil),        // 222: granary.v1.ListConnectorRunsResponse
+	(*v1.PreviewConnectorResponse)(nil),         // 223: granary.v1.PreviewConnectorResponse
+	(*v1.CheckKnowledgeBaseResponse)(nil),       // 224: granary.v1.CheckKnowledgeBaseResponse
+	(*v1.ListFeedbackResponse)(nil),             // 225: granary.v1.ListFeedbackResponse
+	(*v1.GetAnalyticsResponse)(nil),             // 226: granary.v1.GetAnalyticsResponse
+	(*v1.ListUnansweredQuestionsResponse)(nil),  // 227: granary.v1.ListUnansweredQuestionsResponse
+	(*v1.ListFrequentQueriesResponse)(nil),      // 228: granary.v1.ListFrequentQueriesResponse
+	(*v1.ListTestQuestionsResponse)(nil),        // 229: granary.v1.ListTestQuestionsResponse
+	(*v1.ListTestRunsResponse)(nil),             // 230: granary.v1.ListTestRunsResponse
+	(*v1.Draft)(nil),                            // 231: granary.v1.Draft
+	(*v1.ListDraftsResponse)(nil),               // 232: granary.v1.ListDraftsResponse
+	(*v1.AddDraftSourceResponse)(nil),           // 233: granary.v1.AddDraftSourceResponse
+	(*v1.PreviewDraftResponse)(nil),             // 234: granary.v1.PreviewDraftResponse
+	(*v1.EstimateDraftResponse)(nil),            // 235: granary.v1.EstimateDraftResponse
+	(*v1.CommitDraftResponse)(nil),              // 236: granary.v1.CommitDraftResponse
+	(*v1.BatchCreateDocumentsResponse)(nil),     // 237: granary.v1.BatchCreateDocumentsResponse
+	(*v1.BatchCancelDocumentsResponse)(nil),     // 238: granary.v1.BatchCancelDocumentsResponse
+	(*v1.ListRevisionsResponse)(nil),            // 239: granary.v1.ListRevisionsResponse
+	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 240: granary.v1.RestoreKnowledgeBaseResponse
+	(*v1.Config)(nil),                           // 241: granary.v1.Config
+	(*v1.TenantLimits)(nil),                     // 242: granary.v1.TenantLimits
+	(v1.TenantState)(0),                         // 243: granary.v1.TenantState
+	(*v1.CreateWebhookRequest)(nil),             // 244: granary.v1.CreateWebhookRequest
+	(*v1.RotateWebhookSecretRequest)(nil),       // 245: granary.v1.RotateWebhookSecretRequest
+	(*v1.Webhook)(nil),                          // 246: granary.v1.Webhook
+	(*v1.CreateMemberRequest)(nil),              // 247: granary.v1.CreateMemberRequest
+	(*v1.Member)(nil),                           // 248: granary.v1.Member
+	(*v1.PublicKey)(nil),                        // 249: granary.v1.PublicKey
+	(*v1.CreateTenantRequest)(nil),              // 250: granary.v1.CreateTenantRequest
+	(*v1.CreateApiKeyRequest)(nil),              // 251: granary.v1.CreateApiKeyRequest
+	(*v1.CreatePublicKeyRequest)(nil),           // 252: granary.v1.CreatePublicKeyRequest
+	(*v1.GetAssistantResponse)(nil),             // 253: granary.v1.GetAssistantResponse
+	(*v1.GetTenantRequest)(nil),                 // 254: granary.v1.GetTenantRequest
+	(*v1.UpdateTenantConfigRequest)(nil),        // 255: granary.v1.UpdateTenantConfigRequest
+	(*v1.ListKnowledgeBasesRequest)(nil),        // 256: granary.v1.ListKnowledgeBasesRequest
+	(*v1.GetApiKeyRequest)(nil),                 // 257: granary.v1.GetApiKeyRequest
+	(*v1.ListApiKeysRequest)(nil),               // 258: granary.v1.ListApiKeysRequest
+	(*v1.RevokeApiKeyRequest)(nil),              // 259: granary.v1.RevokeApiKeyRequest
+	(*v1.UpdatePublicKeyRequest)(nil),           // 260: granary.v1.UpdatePublicKeyRequest
+	(*v1.RoleBinding)(nil),                      // 261: granary.v1.RoleBinding
+	(*v1.DeleteGroupRequest)(nil),               // 262: granary.v1.DeleteGroupRequest
+	(*v1.ListGroupsRequest)(nil),                // 263: granary.v1.ListGroupsRequest
+	(*v1.ListGroupMembersRequest)(nil),          // 264: granary.v1.ListGroupMembersRequest
+	(*v1.GetMemberRequest)(nil),                 // 265: granary.v1.GetMemberRequest
+	(*v1.ListMembersRequest)(nil),               // 266: granary.v1.ListMembersRequest
+	(*v1.UpdateMemberRequest)(nil),              // 267: granary.v1.UpdateMemberRequest
+	(*v1.DeleteMemberRequest)(nil),              // 268: granary.v1.DeleteMemberRequest
+	(*v1.RemoveRoleBindingRequest)(nil),         // 269: granary.v1.RemoveRoleBindingRequest
+	(*v1.ListRoleBindingsRequest)(nil),          // 270: granary.v1.ListRoleBindingsRequest
+	(*v1.CreateWorkspaceRequest)(nil),           // 271: granary.v1.CreateWorkspaceRequest
+	(*v1.ListWorkspacesRequest)(nil),            // 272: granary.v1.ListWorkspacesRequest
+	(*v1.Workspace)(nil),                        // 273: granary.v1.Workspace
+	(*v1.DeleteWorkspaceRequest)(nil),           // 274: granary.v1.DeleteWorkspaceRequest
+	(*v1.UpdateTenantRequest)(nil),              // 275: granary.v1.UpdateTenantRequest
+	(*v1.SuspendTenantRequest)(nil),             // 276: granary.v1.SuspendTenantRequest
+	(*v1.ResumeTenantRequest)(nil),              // 277: granary.v1.ResumeTenantRequest
+	(*v1.DeleteTenantRequest)(nil),              // 278: granary.v1.DeleteTenantRequest
+	(*v1.UndeleteTenantRequest)(nil),            // 279: granary.v1.UndeleteTenantRequest
+	(*v1.DescribeTenantRequest)(nil),            // 280: granary.v1.DescribeTenantRequest
+	(*v1.GetWorkspaceRequest)(nil),              // 281: granary.v1.GetWorkspaceRequest
+	(*v1.GetUsageRequest)(nil),                  // 282: granary.v1.GetUsageRequest
+	(*v1.RecountUsageRequest)(nil),              // 283: granary.v1.RecountUsageRequest
+	(*v1.GetLlmRequest)(nil),                    // 284: granary.v1.GetLlmRequest
+	(*v1.SetLlmRequest)(nil),                    // 285: granary.v1.SetLlmRequest
+	(*v1.DeleteLlmRequest)(nil),                 // 286: granary.v1.DeleteLlmRequest
+	(*v1.GetConversationSettingsRequest)(nil),   // 287: granary.v1.GetConversationSettingsRequest
+	(*v1.ConversationSettings)(nil),             // 288: granary.v1.ConversationSettings
+	(*v1.DeleteFileRequest)(nil),                // 289: granary.v1.DeleteFileRequest
+	(*v1.GetWebhookRequest)(nil),                // 290: granary.v1.GetWebhookRequest
+	(*v1.ListWebhooksRequest)(nil),              // 291: granary.v1.ListWebhooksRequest
+	(*v1.UpdateWebhookRequest)(nil),             // 292: granary.v1.UpdateWebhookRequest
+	(*v1.DeleteWebhookRequest)(nil),             // 293: granary.v1.DeleteWebhookRequest
+	(*v1.TestWebhookRequest)(nil),               // 294: granary.v1.TestWebhookRequest
+	(*v1.ListWebhookDeliveriesRequest)(nil),     // 295: granary.v1.ListWebhookDeliveriesRequest
+	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 296: granary.v1.ResendWebhookDeliveriesRequest
+	(*v1.FileSpec)(nil),                         // 297: granary.v1.FileSpec
+	(*v1.File)(nil),                             // 298: granary.v1.File
+	(*v1.Tenant)(nil),                           // 299: granary.v1.Tenant
+	(*v1.ListKnowledgeBasesResponse)(nil),       // 300: granary.v1.ListKnowledgeBasesResponse
+	(*v1.ApiKey)(nil),                           // 301: granary.v1.ApiKey
+	(*v1.ListApiKeysResponse)(nil),              // 302: granary.v1.ListApiKeysResponse
+	(*v1.ListRoleBindingsResponse)(nil),         // 303: granary.v1.ListRoleBindingsResponse
+	(*v1.Group)(nil),                            // 304: granary.v1.Group
+	(*v1.ListGroupsResponse)(nil),               // 305: granary.v1.ListGroupsResponse
+	(*v1.ListGroupMembersResponse)(nil),         // 306: granary.v1.ListGroupMembersResponse
+	(*v1.ListMembersResponse)(nil),              // 307: granary.v1.ListMembersResponse
+	(*v1.ListWorkspacesResponse)(nil),           // 308: granary.v1.ListWorkspacesResponse
+	(*v1.CreateTenantResponse)(nil),             // 309: granary.v1.CreateTenantResponse
+	(*v1.Usage)(nil),                            // 310: granary.v1.Usage
+	(*v1.Quota)(nil),                            // 311: granary.v1.Quota
+	(*v1.RecountUsageResponse)(nil),             // 312: granary.v1.RecountUsageResponse
+	(*v1.ListWebhooksResponse)(nil),             // 313: granary.v1.ListWebhooksResponse
+	(*v1.WebhookDelivery)(nil),                  // 314: granary.v1.WebhookDelivery
+	(*v1.ListWebhookDeliveriesResponse)(nil),    // 315: granary.v1.ListWebhookDeliveriesResponse
+	(*v1.TestLlmRequest)(nil),                   // 316: granary.v1.TestLlmRequest
+	(*v1.Llm)(nil),                              // 317: granary.v1.Llm
 }
 var file_granary_node_v1_node_proto_depIdxs = []int32{
 	112, // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
@@ -12456,324 +12538,328 @@ var file_granary_node_v1_node_proto_depIdxs = []int32{
 	134, // 47: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
 	135, // 48: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
 	136, // 49: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
-	137, // 50: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
-	138, // 51: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
-	139, // 52: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
-	35,  // 53: granary.node.v1.KnowledgeBaseCall.list_facets:type_name -> granary.node.v1.ListFacets
-	36,  // 54: granary.node.v1.KnowledgeBaseCall.list_tables:type_name -> granary.node.v1.ListTables
-	140, // 55: granary.node.v1.KnowledgeBaseCall.query_tables:type_name -> granary.v1.QueryTablesRequest
-	141, // 56: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
-	142, // 57: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
-	143, // 58: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
-	144, // 59: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
-	145, // 60: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
-	7,   // 61: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
-	21,  // 62: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
-	24,  // 63: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
-	43,  // 64: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
-	25,  // 65: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
-	28,  // 66: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
-	81,  // 67: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
-	82,  // 68: granary.node.v1.KnowledgeBaseCall.find_feedback:type_name -> granary.node.v1.FindFeedback
-	85,  // 69: granary.node.v1.KnowledgeBaseCall.erase_feedback:type_name -> granary.node.v1.EraseFeedback
-	29,  // 70: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
-	23,  // 71: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
-	146, // 72: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
-	147, // 73: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
-	148, // 74: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
-	149, // 75: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
-	150, // 76: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
-	151, // 77: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
-	152, // 78: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
-	153, // 79: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
-	154, // 80: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
-	155, // 81: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
-	156, // 82: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
-	17,  // 83: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
-	157, // 84: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
-	158, // 85: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
-	159, // 86: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
-	160, // 87: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
-	161, // 88: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
-	162, // 89: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
-	163, // 90: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
-	164, // 91: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
-	165, // 92: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
-	18,  // 93: granary.node.v1.KnowledgeBaseCall.sync_item:type_name -> granary.node.v1.SyncItem
-	166, // 94: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
-	167, // 95: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
-	168, // 96: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
-	169, // 97: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
-	170, // 98: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
-	30,  // 99: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
-	171, // 100: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
-	172, // 101: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
-	173, // 102: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
-	174, // 103: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
-	175, // 104: granary.node.v1.KnowledgeBaseCall.list_frequent:type_name -> granary.v1.ListFrequentQueriesRequest
-	176, // 105: granary.node.v1.KnowledgeBaseCall.get_assistant:type_name -> granary.v1.GetAssistantRequest
-	177, // 106: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
-	178, // 107: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
-	31,  // 108: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
-	179, // 109: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
-	32,  // 110: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
-	180, // 111: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
-	181, // 112: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
-	38,  // 113: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
-	40,  // 114: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
-	182, // 115: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
-	183, // 116: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
-	184, // 117: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
-	20,  // 118: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
-	185, // 119: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
-	186, // 120: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
-	187, // 121: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
-	188, // 122: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
-	189, // 123: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
-	13,  // 124: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
-	14,  // 125: granary.node.v1.KnowledgeBaseCall.upsert_documents:type_name -> granary.node.v1.UpsertDocuments
-	190, // 126: granary.node.v1.KnowledgeBaseCall.batch_update:type_name -> granary.v1.BatchUpdateDocumentsRequest
-	191, // 127: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
-	16,  // 128: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
-	192, // 129: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
-	193, // 130: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
-	194, // 131: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
-	195, // 132: granary.node.v1.ListTables.request:type_name -> granary.v1.ListTablesRequest
-	1,   // 133: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
-	100, // 134: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
-	101, // 135: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
-	9,   // 136: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
-	120, // 137: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	19,  // 138: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
-	117, // 139: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
-	196, // 140: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
-	197, // 141: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
-	198, // 142: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
-	37,  // 143: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
-	199, // 144: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
-	200, // 145: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
-	201, // 146: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
-	202, // 147: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
-	203, // 148: granary.node.v1.KnowledgeBaseReply.tables:type_name -> granary.v1.ListTablesResponse
-	204, // 149: granary.node.v1.KnowledgeBaseReply.table_result:type_name -> granary.v1.QueryTablesResponse
-	205, // 150: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
-	206, // 151: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
-	207, // 152: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
-	8,   // 153: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
-	22,  // 154: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
-	33,  // 155: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
-	208, // 156: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
-	209, // 157: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
-	210, // 158: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
-	211, // 159: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
-	212, // 160: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
-	213, // 161: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
-	214, // 162: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
-	215, // 163: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
-	216, // 164: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
-	217, // 165: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
-	218, // 166: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
-	219, // 167: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
-	220, // 168: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
-	122, // 169: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
-	221, // 170: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
-	222, // 171: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
-	223, // 172: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
-	224, // 173: granary.node.v1.KnowledgeBaseReply.frequent:type_name -> granary.v1.ListFrequentQueriesResponse
-	65,  // 174: granary.node.v1.KnowledgeBaseReply.assistant:type_name -> granary.node.v1.Assistant
-	225, // 175: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
-	125, // 176: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
-	226, // 177: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
-	26,  // 178: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
-	87,  // 179: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
-	83,  // 180: granary.node.v1.KnowledgeBaseReply.found_feedback:type_name -> granary.node.v1.FoundFeedback
-	39,  // 181: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
-	41,  // 182: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
-	227, // 183: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
-	228, // 184: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
-	229, // 185: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
-	230, // 186: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
-	231, // 187: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
-	232, // 188: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
-	233, // 189: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
-	15,  // 190: granary.node.v1.KnowledgeBaseReply.records:type_name -> granary.node.v1.RecordResults
-	234, // 191: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
-	235, // 192: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
-	236, // 193: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
-	237, // 194: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
-	238, // 195: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
-	239, // 196: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
-	44,  // 197: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
-	240, // 198: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
-	241, // 199: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
-	242, // 200: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
-	239, // 201: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
-	4,   // 202: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
-	114, // 203: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
-	61,  // 204: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
-	5,   // 205: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
-	114, // 206: granary.node.v1.Access.session_expire_time:type_name -> google.protobuf.Timestamp
-	112, // 207: granary.node.v1.NewInvitation.ttl:type_name -> google.protobuf.Duration
-	243, // 208: granary.node.v1.CreateMember.request:type_name -> granary.v1.CreateMemberRequest
-	51,  // 209: granary.node.v1.CreateMember.invitation:type_name -> granary.node.v1.NewInvitation
-	51,  // 210: granary.node.v1.ResetMemberPassword.invitation:type_name -> granary.node.v1.NewInvitation
-	244, // 211: granary.node.v1.MemberRecord.member:type_name -> granary.v1.Member
-	114, // 212: granary.node.v1.SignInCandidate.since:type_name -> google.protobuf.Timestamp
-	114, // 213: granary.node.v1.StartSession.expire_time:type_name -> google.protobuf.Timestamp
-	112, // 214: granary.node.v1.StartSession.idle_timeout:type_name -> google.protobuf.Duration
-	114, // 215: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
-	245, // 216: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
-	246, // 217: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
-	247, // 218: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
-	248, // 219: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
-	249, // 220: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
-	67,  // 221: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
-	114, // 222: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
-	114, // 223: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	112, // 224: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
-	112, // 225: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
-	1,   // 226: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
-	250, // 227: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
-	251, // 228: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
-	68,  // 229: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
-	69,  // 230: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
-	70,  // 231: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
-	252, // 232: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
-	24,  // 233: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
-	49,  // 234: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
-	66,  // 235: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
-	63,  // 236: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
-	253, // 237: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
-	254, // 238: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
-	255, // 239: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
-	64,  // 240: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
-	256, // 241: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
-	257, // 242: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
-	6,   // 243: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
-	258, // 244: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
-	259, // 245: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
-	260, // 246: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
-	52,  // 247: granary.node.v1.TenantCall.create_member:type_name -> granary.node.v1.CreateMember
-	261, // 248: granary.node.v1.TenantCall.get_member:type_name -> granary.v1.GetMemberRequest
-	262, // 249: granary.node.v1.TenantCall.list_members:type_name -> granary.v1.ListMembersRequest
-	263, // 250: granary.node.v1.TenantCall.update_member:type_name -> granary.v1.UpdateMemberRequest
-	53,  // 251: granary.node.v1.TenantCall.reset_member_password:type_name -> granary.node.v1.ResetMemberPassword
-	264, // 252: granary.node.v1.TenantCall.delete_member:type_name -> granary.v1.DeleteMemberRequest
-	55,  // 253: granary.node.v1.TenantCall.begin_sign_in:type_name -> granary.node.v1.BeginSignIn
-	57,  // 254: granary.node.v1.TenantCall.start_session:type_name -> granary.node.v1.StartSession
-	58,  // 255: granary.node.v1.TenantCall.renew_session:type_name -> granary.node.v1.RenewSession
-	59,  // 256: granary.node.v1.TenantCall.end_session:type_name -> granary.node.v1.EndSession
-	60,  // 257: granary.node.v1.TenantCall.repeat_member_revocation:type_name -> granary.node.v1.RepeatMemberRevocation
-	265, // 258: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
-	266, // 259: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
-	267, // 260: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
-	268, // 261: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
-	269, // 262: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
-	270, // 263: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
-	246, // 264: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
-	271, // 265: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
-	272, // 266: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
-	273, // 267: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
-	274, // 268: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
-	275, // 269: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
-	276, // 270: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
-	62,  // 271: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
-	277, // 272: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
-	71,  // 273: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
-	278, // 274: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
-	76,  // 275: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
-	89,  // 276: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
-	279, // 277: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
-	80,  // 278: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
-	75,  // 279: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
-	88,  // 280: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
-	86,  // 281: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
-	94,  // 282: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
-	280, // 283: granary.node.v1.TenantCall.get_llm:type_name -> granary.v1.GetLlmRequest
-	281, // 284: granary.node.v1.TenantCall.set_llm:type_name -> granary.v1.SetLlmRequest
-	282, // 285: granary.node.v1.TenantCall.delete_llm:type_name -> granary.v1.DeleteLlmRequest
-	92,  // 286: granary.node.v1.TenantCall.resolve_llm:type_name -> granary.node.v1.ResolveLlm
-	283, // 287: granary.node.v1.TenantCall.get_conversation_settings:type_name -> granary.v1.GetConversationSettingsRequest
-	284, // 288: granary.node.v1.TenantCall.update_conversation_settings:type_name -> granary.v1.ConversationSettings
-	78,  // 289: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
-	74,  // 290: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
-	285, // 291: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
-	46,  // 292: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
-	286, // 293: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
-	287, // 294: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
-	288, // 295: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
-	289, // 296: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
-	47,  // 297: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
-	290, // 298: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
-	291, // 299: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
-	292, // 300: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
-	45,  // 301: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
-	293, // 302: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
-	11,  // 303: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
-	294, // 304: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
-	237, // 305: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
-	269, // 306: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
-	257, // 307: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
-	9,   // 308: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
-	114, // 309: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
-	122, // 310: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
-	84,  // 311: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	84,  // 312: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	114, // 313: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
-	112, // 314: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
-	9,   // 315: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
-	295, // 316: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
-	43,  // 317: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
-	296, // 318: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
-	33,  // 319: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
-	50,  // 320: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
-	297, // 321: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
-	298, // 322: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
-	299, // 323: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
-	300, // 324: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
-	301, // 325: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
-	302, // 326: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
-	54,  // 327: granary.node.v1.TenantReply.member:type_name -> granary.node.v1.MemberRecord
-	303, // 328: granary.node.v1.TenantReply.members:type_name -> granary.v1.ListMembersResponse
-	56,  // 329: granary.node.v1.TenantReply.sign_in_candidate:type_name -> granary.node.v1.SignInCandidate
-	269, // 330: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
-	304, // 331: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
-	305, // 332: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
-	72,  // 333: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
-	306, // 334: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
-	307, // 335: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
-	93,  // 336: granary.node.v1.TenantReply.llm:type_name -> granary.node.v1.TenantLlm
-	77,  // 337: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
-	90,  // 338: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
-	308, // 339: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
-	284, // 340: granary.node.v1.TenantReply.conversation_settings:type_name -> granary.v1.ConversationSettings
-	79,  // 341: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
-	48,  // 342: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
-	309, // 343: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
-	310, // 344: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
-	311, // 345: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
-	312, // 346: granary.node.v1.ResolveLlm.trial:type_name -> granary.v1.TestLlmRequest
-	313, // 347: granary.node.v1.TenantLlm.settings:type_name -> granary.v1.Llm
-	0,   // 348: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
-	98,  // 349: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
-	97,  // 350: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
-	105, // 351: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
-	106, // 352: granary.node.v1.CorpusStatistics.profile_words:type_name -> granary.node.v1.CorpusStatistics.ProfileWordsEntry
-	107, // 353: granary.node.v1.CorpusStatistics.profile_best:type_name -> granary.node.v1.CorpusStatistics.ProfileBestEntry
-	98,  // 354: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
-	108, // 355: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
-	95,  // 356: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
-	109, // 357: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
-	110, // 358: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	114, // 359: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
-	111, // 360: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
-	117, // 361: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
-	99,  // 362: granary.node.v1.CorpusStatistics.ProfileWordsEntry.value:type_name -> granary.node.v1.ProfileCounts
-	363, // [363:363] is the sub-list for method output_type
-	363, // [363:363] is the sub-list for method input_type
-	363, // [363:363] is the sub-list for extension type_name
-	363, // [363:363] is the sub-list for extension extendee
-	0,   // [0:363] is the sub-list for field type_name
+	137, // 50: granary.node.v1.KnowledgeBaseCall.locate_passage:type_name -> granary.v1.LocatePassageRequest
+	138, // 51: granary.node.v1.KnowledgeBaseCall.get_image:type_name -> granary.v1.GetImageRequest
+	139, // 52: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
+	140, // 53: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
+	141, // 54: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
+	35,  // 55: granary.node.v1.KnowledgeBaseCall.list_facets:type_name -> granary.node.v1.ListFacets
+	36,  // 56: granary.node.v1.KnowledgeBaseCall.list_tables:type_name -> granary.node.v1.ListTables
+	142, // 57: granary.node.v1.KnowledgeBaseCall.query_tables:type_name -> granary.v1.QueryTablesRequest
+	143, // 58: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
+	144, // 59: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
+	145, // 60: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
+	146, // 61: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
+	147, // 62: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
+	7,   // 63: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
+	21,  // 64: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
+	24,  // 65: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
+	43,  // 66: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
+	25,  // 67: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
+	28,  // 68: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
+	81,  // 69: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
+	82,  // 70: granary.node.v1.KnowledgeBaseCall.find_feedback:type_name -> granary.node.v1.FindFeedback
+	85,  // 71: granary.node.v1.KnowledgeBaseCall.erase_feedback:type_name -> granary.node.v1.EraseFeedback
+	29,  // 72: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
+	23,  // 73: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
+	148, // 74: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
+	149, // 75: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
+	150, // 76: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
+	151, // 77: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
+	152, // 78: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
+	153, // 79: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
+	154, // 80: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
+	155, // 81: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
+	156, // 82: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
+	157, // 83: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
+	158, // 84: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
+	17,  // 85: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
+	159, // 86: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
+	160, // 87: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
+	161, // 88: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
+	162, // 89: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
+	163, // 90: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
+	164, // 91: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
+	165, // 92: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
+	166, // 93: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
+	167, // 94: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
+	18,  // 95: granary.node.v1.KnowledgeBaseCall.sync_item:type_name -> granary.node.v1.SyncItem
+	168, // 96: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
+	169, // 97: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
+	170, // 98: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
+	171, // 99: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
+	172, // 100: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
+	30,  // 101: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
+	173, // 102: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
+	174, // 103: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
+	175, // 104: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
+	176, // 105: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
+	177, // 106: granary.node.v1.KnowledgeBaseCall.list_frequent:type_name -> granary.v1.ListFrequentQueriesRequest
+	178, // 107: granary.node.v1.KnowledgeBaseCall.get_assistant:type_name -> granary.v1.GetAssistantRequest
+	179, // 108: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
+	180, // 109: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
+	31,  // 110: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
+	181, // 111: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
+	32,  // 112: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
+	182, // 113: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
+	183, // 114: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
+	38,  // 115: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
+	40,  // 116: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
+	184, // 117: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
+	185, // 118: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
+	186, // 119: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
+	20,  // 120: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
+	187, // 121: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
+	188, // 122: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
+	189, // 123: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
+	190, // 124: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
+	191, // 125: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
+	13,  // 126: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
+	14,  // 127: granary.node.v1.KnowledgeBaseCall.upsert_documents:type_name -> granary.node.v1.UpsertDocuments
+	192, // 128: granary.node.v1.KnowledgeBaseCall.batch_update:type_name -> granary.v1.BatchUpdateDocumentsRequest
+	193, // 129: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
+	16,  // 130: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
+	194, // 131: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
+	195, // 132: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
+	196, // 133: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
+	197, // 134: granary.node.v1.ListTables.request:type_name -> granary.v1.ListTablesRequest
+	1,   // 135: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
+	100, // 136: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
+	101, // 137: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
+	9,   // 138: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
+	120, // 139: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	19,  // 140: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
+	117, // 141: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
+	198, // 142: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
+	199, // 143: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
+	200, // 144: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
+	37,  // 145: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
+	201, // 146: granary.node.v1.KnowledgeBaseReply.passage_boxes:type_name -> granary.v1.LocatePassageResponse
+	202, // 147: granary.node.v1.KnowledgeBaseReply.image:type_name -> granary.v1.GetImageResponse
+	203, // 148: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
+	204, // 149: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
+	205, // 150: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
+	206, // 151: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
+	207, // 152: granary.node.v1.KnowledgeBaseReply.tables:type_name -> granary.v1.ListTablesResponse
+	208, // 153: granary.node.v1.KnowledgeBaseReply.table_result:type_name -> granary.v1.QueryTablesResponse
+	209, // 154: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
+	210, // 155: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
+	211, // 156: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
+	8,   // 157: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
+	22,  // 158: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
+	33,  // 159: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
+	212, // 160: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
+	213, // 161: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
+	214, // 162: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
+	215, // 163: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
+	216, // 164: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
+	217, // 165: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
+	218, // 166: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
+	219, // 167: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
+	220, // 168: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
+	221, // 169: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
+	222, // 170: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
+	223, // 171: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
+	224, // 172: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
+	122, // 173: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
+	225, // 174: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
+	226, // 175: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
+	227, // 176: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
+	228, // 177: granary.node.v1.KnowledgeBaseReply.frequent:type_name -> granary.v1.ListFrequentQueriesResponse
+	65,  // 178: granary.node.v1.KnowledgeBaseReply.assistant:type_name -> granary.node.v1.Assistant
+	229, // 179: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
+	125, // 180: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
+	230, // 181: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
+	26,  // 182: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
+	87,  // 183: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
+	83,  // 184: granary.node.v1.KnowledgeBaseReply.found_feedback:type_name -> granary.node.v1.FoundFeedback
+	39,  // 185: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
+	41,  // 186: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
+	231, // 187: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
+	232, // 188: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
+	233, // 189: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
+	234, // 190: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
+	235, // 191: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
+	236, // 192: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
+	237, // 193: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
+	15,  // 194: granary.node.v1.KnowledgeBaseReply.records:type_name -> granary.node.v1.RecordResults
+	238, // 195: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
+	239, // 196: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
+	240, // 197: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
+	241, // 198: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
+	242, // 199: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
+	243, // 200: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
+	44,  // 201: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
+	244, // 202: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
+	245, // 203: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
+	246, // 204: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
+	243, // 205: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
+	4,   // 206: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
+	114, // 207: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
+	61,  // 208: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
+	5,   // 209: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
+	114, // 210: granary.node.v1.Access.session_expire_time:type_name -> google.protobuf.Timestamp
+	112, // 211: granary.node.v1.NewInvitation.ttl:type_name -> google.protobuf.Duration
+	247, // 212: granary.node.v1.CreateMember.request:type_name -> granary.v1.CreateMemberRequest
+	51,  // 213: granary.node.v1.CreateMember.invitation:type_name -> granary.node.v1.NewInvitation
+	51,  // 214: granary.node.v1.ResetMemberPassword.invitation:type_name -> granary.node.v1.NewInvitation
+	248, // 215: granary.node.v1.MemberRecord.member:type_name -> granary.v1.Member
+	114, // 216: granary.node.v1.SignInCandidate.since:type_name -> google.protobuf.Timestamp
+	114, // 217: granary.node.v1.StartSession.expire_time:type_name -> google.protobuf.Timestamp
+	112, // 218: granary.node.v1.StartSession.idle_timeout:type_name -> google.protobuf.Duration
+	114, // 219: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
+	249, // 220: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
+	250, // 221: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
+	251, // 222: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
+	252, // 223: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
+	253, // 224: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
+	67,  // 225: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
+	114, // 226: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
+	114, // 227: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	112, // 228: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
+	112, // 229: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
+	1,   // 230: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
+	254, // 231: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
+	255, // 232: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
+	68,  // 233: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
+	69,  // 234: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
+	70,  // 235: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
+	256, // 236: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
+	24,  // 237: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
+	49,  // 238: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
+	66,  // 239: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
+	63,  // 240: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
+	257, // 241: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
+	258, // 242: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
+	259, // 243: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
+	64,  // 244: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
+	260, // 245: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
+	261, // 246: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
+	6,   // 247: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
+	262, // 248: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
+	263, // 249: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
+	264, // 250: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
+	52,  // 251: granary.node.v1.TenantCall.create_member:type_name -> granary.node.v1.CreateMember
+	265, // 252: granary.node.v1.TenantCall.get_member:type_name -> granary.v1.GetMemberRequest
+	266, // 253: granary.node.v1.TenantCall.list_members:type_name -> granary.v1.ListMembersRequest
+	267, // 254: granary.node.v1.TenantCall.update_member:type_name -> granary.v1.UpdateMemberRequest
+	53,  // 255: granary.node.v1.TenantCall.reset_member_password:type_name -> granary.node.v1.ResetMemberPassword
+	268, // 256: granary.node.v1.TenantCall.delete_member:type_name -> granary.v1.DeleteMemberRequest
+	55,  // 257: granary.node.v1.TenantCall.begin_sign_in:type_name -> granary.node.v1.BeginSignIn
+	57,  // 258: granary.node.v1.TenantCall.start_session:type_name -> granary.node.v1.StartSession
+	58,  // 259: granary.node.v1.TenantCall.renew_session:type_name -> granary.node.v1.RenewSession
+	59,  // 260: granary.node.v1.TenantCall.end_session:type_name -> granary.node.v1.EndSession
+	60,  // 261: granary.node.v1.TenantCall.repeat_member_revocation:type_name -> granary.node.v1.RepeatMemberRevocation
+	269, // 262: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
+	270, // 263: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
+	271, // 264: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
+	272, // 265: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
+	273, // 266: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
+	274, // 267: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
+	250, // 268: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
+	275, // 269: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
+	276, // 270: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
+	277, // 271: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
+	278, // 272: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
+	279, // 273: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
+	280, // 274: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
+	62,  // 275: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
+	281, // 276: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
+	71,  // 277: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
+	282, // 278: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
+	76,  // 279: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
+	89,  // 280: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
+	283, // 281: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
+	80,  // 282: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
+	75,  // 283: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
+	88,  // 284: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
+	86,  // 285: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
+	94,  // 286: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
+	284, // 287: granary.node.v1.TenantCall.get_llm:type_name -> granary.v1.GetLlmRequest
+	285, // 288: granary.node.v1.TenantCall.set_llm:type_name -> granary.v1.SetLlmRequest
+	286, // 289: granary.node.v1.TenantCall.delete_llm:type_name -> granary.v1.DeleteLlmRequest
+	92,  // 290: granary.node.v1.TenantCall.resolve_llm:type_name -> granary.node.v1.ResolveLlm
+	287, // 291: granary.node.v1.TenantCall.get_conversation_settings:type_name -> granary.v1.GetConversationSettingsRequest
+	288, // 292: granary.node.v1.TenantCall.update_conversation_settings:type_name -> granary.v1.ConversationSettings
+	78,  // 293: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
+	74,  // 294: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
+	289, // 295: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
+	46,  // 296: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
+	290, // 297: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
+	291, // 298: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
+	292, // 299: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
+	293, // 300: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
+	47,  // 301: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
+	294, // 302: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
+	295, // 303: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
+	296, // 304: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
+	45,  // 305: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
+	297, // 306: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
+	11,  // 307: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
+	298, // 308: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
+	241, // 309: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
+	273, // 310: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
+	261, // 311: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
+	9,   // 312: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
+	114, // 313: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
+	122, // 314: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
+	84,  // 315: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	84,  // 316: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	114, // 317: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
+	112, // 318: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
+	9,   // 319: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
+	299, // 320: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
+	43,  // 321: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
+	300, // 322: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
+	33,  // 323: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
+	50,  // 324: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
+	301, // 325: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
+	302, // 326: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
+	303, // 327: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
+	304, // 328: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
+	305, // 329: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
+	306, // 330: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
+	54,  // 331: granary.node.v1.TenantReply.member:type_name -> granary.node.v1.MemberRecord
+	307, // 332: granary.node.v1.TenantReply.members:type_name -> granary.v1.ListMembersResponse
+	56,  // 333: granary.node.v1.TenantReply.sign_in_candidate:type_name -> granary.node.v1.SignInCandidate
+	273, // 334: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
+	308, // 335: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
+	309, // 336: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
+	72,  // 337: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
+	310, // 338: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
+	311, // 339: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
+	93,  // 340: granary.node.v1.TenantReply.llm:type_name -> granary.node.v1.TenantLlm
+	77,  // 341: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
+	90,  // 342: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
+	312, // 343: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
+	288, // 344: granary.node.v1.TenantReply.conversation_settings:type_name -> granary.v1.ConversationSettings
+	79,  // 345: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
+	48,  // 346: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
+	313, // 347: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
+	314, // 348: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
+	315, // 349: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
+	316, // 350: granary.node.v1.ResolveLlm.trial:type_name -> granary.v1.TestLlmRequest
+	317, // 351: granary.node.v1.TenantLlm.settings:type_name -> granary.v1.Llm
+	0,   // 352: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
+	98,  // 353: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
+	97,  // 354: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
+	105, // 355: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
+	106, // 356: granary.node.v1.CorpusStatistics.profile_words:type_name -> granary.node.v1.CorpusStatistics.ProfileWordsEntry
+	107, // 357: granary.node.v1.CorpusStatistics.profile_best:type_name -> granary.node.v1.CorpusStatistics.ProfileBestEntry
+	98,  // 358: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
+	108, // 359: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
+	95,  // 360: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
+	109, // 361: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
+	110, // 362: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	114, // 363: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
+	111, // 364: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
+	117, // 365: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
+	99,  // 366: granary.node.v1.CorpusStatistics.ProfileWordsEntry.value:type_name -> granary.node.v1.ProfileCounts
+	367, // [367:367] is the sub-list for method output_type
+	367, // [367:367] is the sub-list for method input_type
+	367, // [367:367] is the sub-list for extension type_name
+	367, // [367:367] is the sub-list for extension extendee
+	0,   // [0:367] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_node_proto_init() }
@@ -12796,6 +12882,8 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseCall_ListChunks)(nil),
 		(*KnowledgeBaseCall_GetText)(nil),
 		(*KnowledgeBaseCall_FindSource)(nil),
+		(*KnowledgeBaseCall_LocatePassage)(nil),
+		(*KnowledgeBaseCall_GetImage)(nil),
 		(*KnowledgeBaseCall_ListDocumentEvents)(nil),
 		(*KnowledgeBaseCall_Search)(nil),
 		(*KnowledgeBaseCall_Suggest)(nil),
@@ -12887,6 +12975,8 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseReply_Chunks)(nil),
 		(*KnowledgeBaseReply_Text)(nil),
 		(*KnowledgeBaseReply_Source)(nil),
+		(*KnowledgeBaseReply_PassageBoxes)(nil),
+		(*KnowledgeBaseReply_Image)(nil),
 		(*KnowledgeBaseReply_DocumentEvents)(nil),
 		(*KnowledgeBaseReply_Search)(nil),
 		(*KnowledgeBaseReply_Suggestions)(nil),

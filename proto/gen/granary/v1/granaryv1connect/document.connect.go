@@ -75,6 +75,11 @@ const (
 	// DocumentServiceGetDocumentTextProcedure is the procedure name of the DocumentService's
 	// GetDocumentText RPC.
 	DocumentServiceGetDocumentTextProcedure = "/granary.v1.DocumentService/GetDocumentText"
+	// DocumentServiceLocatePassageProcedure is the procedure name of the DocumentService's
+	// LocatePassage RPC.
+	DocumentServiceLocatePassageProcedure = "/granary.v1.DocumentService/LocatePassage"
+	// DocumentServiceGetImageProcedure is the procedure name of the DocumentService's GetImage RPC.
+	DocumentServiceGetImageProcedure = "/granary.v1.DocumentService/GetImage"
 	// DocumentServiceDownloadDocumentProcedure is the procedure name of the DocumentService's
 	// DownloadDocument RPC.
 	DocumentServiceDownloadDocumentProcedure = "/granary.v1.DocumentService/DownloadDocument"
@@ -216,6 +221,22 @@ var (
 			IdempotencyLevel: connect.IdempotencyNoSideEffects,
 		}
 	})
+	documentServiceLocatePassageSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_document_proto.Services().ByName("DocumentService").Methods().ByName("LocatePassage"),
+			Procedure:        DocumentServiceLocatePassageProcedure,
+			IdempotencyLevel: connect.IdempotencyNoSideEffects,
+		}
+	})
+	documentServiceGetImageSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_document_proto.Services().ByName("DocumentService").Methods().ByName("GetImage"),
+			Procedure:        DocumentServiceGetImageProcedure,
+			IdempotencyLevel: connect.IdempotencyNoSideEffects,
+		}
+	})
 	documentServiceDownloadDocumentSpec = sync.OnceValue(func() connect.Spec {
 		return connect.Spec{
 			StreamType: connect.StreamTypeServer,
@@ -302,6 +323,16 @@ type DocumentServiceClient interface {
 	// Returns the extracted text of a document, as plain text or Markdown. The byte offsets of chunks
 	// and hits refer to the plain text.
 	GetDocumentText(context.Context, *v1.GetDocumentTextRequest) (*v1.GetDocumentTextResponse, error)
+	// Returns where a passage is on the pages of a PDF or image file. Whoever may download the
+	// document may call it. Errors: those of DownloadDocument; FAILED_PRECONDITION (NO_PAGES) for other
+	// formats; INVALID_ARGUMENT if the passage is too long or outside the text; RESOURCE_EXHAUSTED
+	// (IMAGE_LIMIT).
+	LocatePassage(context.Context, *v1.LocatePassageRequest) (*v1.LocatePassageResponse, error)
+	// Returns an image of a page, of a region of it, or of a figure. It is rendered from the source
+	// for each call. Whoever may download the document may call it. Errors: those of DownloadDocument;
+	// NOT_FOUND (IMAGE_NOT_FOUND); FAILED_PRECONDITION (NO_PAGES, IMAGE_TOO_LARGE, IMAGE_UNREADABLE);
+	// RESOURCE_EXHAUSTED (IMAGE_LIMIT) if too many images are requested at once.
+	GetImage(context.Context, *v1.GetImageRequest) (*v1.GetImageResponse, error)
 	// Downloads the source of a document, as it was uploaded or fetched. Errors: NOT_FOUND
 	// (DOCUMENT_NOT_FOUND); FAILED_PRECONDITION (DOCUMENT_STATE) if the version was replaced or its
 	// URL has not been fetched.
@@ -442,6 +473,16 @@ type DocumentServiceHandler interface {
 	// Returns the extracted text of a document, as plain text or Markdown. The byte offsets of chunks
 	// and hits refer to the plain text.
 	GetDocumentText(context.Context, *v1.GetDocumentTextRequest) (*v1.GetDocumentTextResponse, error)
+	// Returns where a passage is on the pages of a PDF or image file. Whoever may download the
+	// document may call it. Errors: those of DownloadDocument; FAILED_PRECONDITION (NO_PAGES) for other
+	// formats; INVALID_ARGUMENT if the passage is too long or outside the text; RESOURCE_EXHAUSTED
+	// (IMAGE_LIMIT).
+	LocatePassage(context.Context, *v1.LocatePassageRequest) (*v1.LocatePassageResponse, error)
+	// Returns an image of a page, of a region of it, or of a figure. It is rendered from the source
+	// for each call. Whoever may download the document may call it. Errors: those of DownloadDocument;
+	// NOT_FOUND (IMAGE_NOT_FOUND); FAILED_PRECONDITION (NO_PAGES, IMAGE_TOO_LARGE, IMAGE_UNREADABLE);
+	// RESOURCE_EXHAUSTED (IMAGE_LIMIT) if too many images are requested at once.
+	GetImage(context.Context, *v1.GetImageRequest) (*v1.GetImageResponse, error)
 	// Downloads the source of a document, as it was uploaded or fetched. Errors: NOT_FOUND
 	// (DOCUMENT_NOT_FOUND); FAILED_PRECONDITION (DOCUMENT_STATE) if the version was replaced or its
 	// URL has not been fetched.
@@ -470,6 +511,8 @@ func RegisterDocumentServiceHandler(server *connect.Server, svc DocumentServiceH
 		connect.Method{Spec: documentServiceReprocessDocumentSpec(), Handler: adapter.reprocessDocument},
 		connect.Method{Spec: documentServiceListChunksSpec(), Handler: adapter.listChunks},
 		connect.Method{Spec: documentServiceGetDocumentTextSpec(), Handler: adapter.getDocumentText},
+		connect.Method{Spec: documentServiceLocatePassageSpec(), Handler: adapter.locatePassage},
+		connect.Method{Spec: documentServiceGetImageSpec(), Handler: adapter.getImage},
 		connect.Method{Spec: documentServiceDownloadDocumentSpec(), Handler: adapter.downloadDocument},
 	)
 }
@@ -574,6 +617,14 @@ func (UnimplementedDocumentServiceHandler) ListChunks(context.Context, *v1.ListC
 
 func (UnimplementedDocumentServiceHandler) GetDocumentText(context.Context, *v1.GetDocumentTextRequest) (*v1.GetDocumentTextResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.DocumentService.GetDocumentText is not implemented")
+}
+
+func (UnimplementedDocumentServiceHandler) LocatePassage(context.Context, *v1.LocatePassageRequest) (*v1.LocatePassageResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.DocumentService.LocatePassage is not implemented")
+}
+
+func (UnimplementedDocumentServiceHandler) GetImage(context.Context, *v1.GetImageRequest) (*v1.GetImageResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.DocumentService.GetImage is not implemented")
 }
 
 func (UnimplementedDocumentServiceHandler) DownloadDocument(context.Context, *v1.DownloadDocumentRequest, DocumentServiceDownloadDocumentServerStream) error {
@@ -715,6 +766,22 @@ func (c *documentServiceClient) ListChunks(ctx context.Context, req *v1.ListChun
 func (c *documentServiceClient) GetDocumentText(ctx context.Context, req *v1.GetDocumentTextRequest) (*v1.GetDocumentTextResponse, error) {
 	var res v1.GetDocumentTextResponse
 	if err := c.client.CallUnary(ctx, documentServiceGetDocumentTextSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *documentServiceClient) LocatePassage(ctx context.Context, req *v1.LocatePassageRequest) (*v1.LocatePassageResponse, error) {
+	var res v1.LocatePassageResponse
+	if err := c.client.CallUnary(ctx, documentServiceLocatePassageSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *documentServiceClient) GetImage(ctx context.Context, req *v1.GetImageRequest) (*v1.GetImageResponse, error) {
+	var res v1.GetImageResponse
+	if err := c.client.CallUnary(ctx, documentServiceGetImageSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -924,6 +991,30 @@ func (h documentServiceHandler) getDocumentText(ctx context.Context, _ connect.S
 		return err
 	}
 	res, err := h.svc.GetDocumentText(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h documentServiceHandler) locatePassage(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.LocatePassageRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.LocatePassage(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h documentServiceHandler) getImage(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.GetImageRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.GetImage(ctx, &req)
 	if err != nil {
 		return err
 	}
