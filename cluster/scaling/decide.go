@@ -196,18 +196,18 @@ func (s *State) shrink(d *Decision, l limits) {
 	least, _ := s.bounds()
 	held := min(ceil(s.Now.Memory/memoryFull), s.Instances)
 	if to < s.Instances && s.Instances <= least {
-		d.because(ReasonBounds, "%d instances would suffice, but the minimum is %d", to, least)
+		d.because(ReasonBounds, "%d would suffice, but the minimum is %d", to, least)
 		return
 	}
 	switch to = max(to, least); {
 	case to >= s.Instances:
 	case s.Unsettled != "":
-		d.because(ReasonUnsettled, "%d instances would suffice, but %s", to, s.Unsettled)
+		d.because(ReasonUnsettled, "%d would suffice, but %s", to, s.Unsettled)
 	case s.Since < l.coolDown:
-		d.because(ReasonCoolDown, "%d instances would suffice, but the last change was %v ago",
+		d.because(ReasonCoolDown, "%d would suffice, but the last change was %v ago",
 			to, s.Since.Round(time.Second))
 	case held > to:
-		d.because(ReasonMemory, "%d instances would suffice, but memory usage requires %d", to, held)
+		d.because(ReasonMemory, "%d would suffice, but memory usage requires %d", to, held)
 		d.Target = held
 	default:
 		d.because(code, "the load equals %.1f fully used instances and requires %d", load, to)

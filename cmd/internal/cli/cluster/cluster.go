@@ -83,10 +83,6 @@ func printNodes(o *output.Printer, nodes []*granaryv1.Node) {
 		if n.GetSelf() {
 			name.Style = output.Bold
 		}
-		health := output.Cell{Text: "ok", Style: output.Green}
-		if !n.GetHealthy() {
-			health = output.Cell{Text: cmp.Or(strings.Join(n.GetProblems(), "; "), "unhealthy"), Style: output.Red}
-		}
 		row := []output.Cell{name, {Text: output.Enum(n.GetState()), Style: nodeStateStyle(n.GetState())}}
 		row = append(
 			row,
@@ -100,12 +96,23 @@ func printNodes(o *output.Printer, nodes []*granaryv1.Node) {
 				output.Dash(output.ShortDuration(n.GetLeaseAge())),
 				output.Dash(n.GetApiAddress()),
 			)...)
-		rows = append(rows, append(row, health))
+		rows = append(rows, append(row, healthCell(n)))
 	}
 	o.Table(
 		[]string{"NAME", "STATE", "GOSSIP", "ZONE", "ROLES", "LOAD", "PARTITIONS", "GRAINS", "LEASE", "API", "HEALTH"},
 		rows,
 	)
+}
+
+func healthCell(n *granaryv1.Node) output.Cell {
+	switch {
+	case !n.GetHealthy():
+		return output.Cell{Text: cmp.Or(strings.Join(n.GetProblems(), "; "), "unhealthy"), Style: output.Red}
+	case n.GetState() == granaryv1.NodeState_NODE_STATE_DEAD:
+		// The API repeats what the node last reported about itself.
+		return output.Cell{Text: "-"}
+	}
+	return output.Cell{Text: "ok", Style: output.Green}
 }
 
 func newViewCmd(a *cmdutil.App) *cobra.Command {
