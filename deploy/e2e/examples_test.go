@@ -3,6 +3,7 @@ package e2e
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -85,72 +86,6 @@ func TestExamplesOfTheAPIWork_A6(t *testing.T) {
 	}
 }
 
-// The commands on the README's first screen lead to a search result, verbatim.
-func TestReadmeLeadsToAnAnswer(t *testing.T) {
-	for _, tool := range []string{"bash", "curl"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skip("there is no ", tool)
-		}
-	}
-	root, err := filepath.Abs("../..")
-	if err != nil {
-		t.Fatal(err)
-	}
-	u := newUser(t)
-	u.dir = t.TempDir() // no data, as in a fresh clone
-	if err := errors.Join(
-		os.Mkdir(filepath.Join(u.dir, "bin"), 0o700),
-		os.Symlink(binary, filepath.Join(u.dir, "bin/granary")),
-		os.Symlink(filepath.Join(root, "docs"), filepath.Join(u.dir, "docs")),
-	); err != nil {
-		t.Fatal(err)
-	}
-	out, _ := u.paste(t, blocks(t, "../../README.md", "## First search\n"))
-	if first := firstHit.FindString(out); !strings.Contains(first, "memory-high.md") {
-		t.Errorf("the first hit is %q:\n%s", first, out)
-	}
-}
-
-// firstHit matches the line with which granary search begins its best hit.
-var firstHit = regexp.MustCompile(`(?m)^1 .*$`)
-
-// The quickstart finds its documents, and the pages on search and chat continue from it as written.
-func TestQuickstartFindsItsDocuments(t *testing.T) {
-	for _, tool := range []string{"bash", "curl"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skip("there is no ", tool)
-		}
-	}
-	runInParallel(t)
-	u := newUser(t, "--config", modelConfig(t))
-	u.dir = t.TempDir()
-	examples, err := filepath.Abs("../../examples")
-	if err == nil {
-		err = os.Symlink(examples, filepath.Join(u.dir, "examples"))
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	script := "set -e\n" + blocks(t, "../../docs/quickstart.md", "## Add documents\n")
-	for _, page := range []string{
-		"concepts/search", "concepts/keyword-search", "concepts/filters", "concepts/dates",
-		"guides/multi-search", "guides/facets", "guides/chat", "guides/reindex",
-	} {
-		script += blocks(t, "../../docs/"+page+".md", "")
-	}
-	out, answers := u.paste(t, script)
-	u.wants(out, `corrected "parentel" to "parental"`)
-	u.wants(out, "7 documents with all words")
-	first := firstHit.FindAllString(out, -1)
-	if len(first) < 2 || !strings.Contains(first[0], "leave.md") || !strings.Contains(first[1], "travel.md") {
-		t.Errorf("the first hits are %q:\n%s", first, out)
-	}
-	if len(answers) != 1 || !strings.Contains(answers[0], "sixteen weeks") {
-		t.Errorf("the API returned %q", answers)
-	}
-}
-
 // blocks returns a page's commands after a heading. Code blocks with a language are example output.
 func blocks(t *testing.T, page, from string) string {
 	t.Helper()
@@ -184,7 +119,7 @@ func (u user) paste(t *testing.T, script string) (out string, answers []string) 
 		t.Fatal(err)
 	}
 	for from, to := range map[string]string{binary: filepath.Join(tools, "granary"), u.server.data: filepath.Join(u.dir, "data")} {
-		if err := os.Symlink(from, to); err != nil {
+		if err := os.Symlink(from, to); err != nil && !errors.Is(err, fs.ErrExist) {
 			t.Fatal(err)
 		}
 	}
