@@ -65,6 +65,12 @@ test-mcp: ## Test the server with each MCP client library, including those for P
 test-console: ## Run the browser tests at both widths in both colour schemes, with screenshots
 	GRANARY_TEST_LONG=1 CONSOLE_TEST_QUICK=0 $(GO) test -count 1 -vet=off -timeout 30m -v -run TestTheConsole ./deploy/e2e
 
+.PHONY: screenshots
+screenshots: build ## Take the screenshots in docs/images from the browser tests
+	@deploy/console.sh tools
+	cd gateway/console/web && CONSOLE_TEST_BINARY=$(CURDIR)/bin/granary CONSOLE_TEST_MANUAL=1 CONSOLE_TEST_QUICK=1 \
+		node node_modules/@playwright/test/cli.js test --grep @manual
+
 .PHONY: test-short
 test-short: ## Run the quick tests: no cluster, database or second program, no race detector
 	@deploy/test.sh short

@@ -5,6 +5,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { checkAppearance, expect, root, test } from "./harness";
 import { button } from "./harness/controls";
+import { saveForManual } from "./harness/manual";
 
 const example = join(root, "examples/shop");
 const files: Record<string, [name: string, type: string]> = {
@@ -30,7 +31,7 @@ const site = createServer(({ url = "" }, response) => {
 test.beforeAll(() => once(site.listen(0, "127.0.0.1"), "listening"));
 test.afterAll(() => site.close());
 
-test("L7: the example shop browses, searches, sorts, pages and counts with a public key", async ({ page, server }) => {
+test("L7: the example shop searches, sorts, pages and counts with a public key @manual", async ({ page, server }) => {
   const home = `http://127.0.0.1:${(site.address() as AddressInfo).port}`;
   await server.cli("kb", "create", "shop");
   await server.cli("doc", "import", "shop", join(example, "products.csv"), "--wait");
@@ -50,6 +51,7 @@ test("L7: the example shop browses, searches, sorts, pages and counts with a pub
 
   await page.getByRole("searchbox").fill("kett");
   await expect(status).toHaveText("7 products");
+  await saveForManual(page, "shop");
   await expect(button(page, "Next")).toBeDisabled();
 
   // The other brands keep their counts, and the other facets follow.

@@ -1,6 +1,7 @@
 import type { Page } from "@playwright/test";
 import { checkAppearance, expect, test } from "./harness";
 import { button, confirm, rows } from "./harness/controls";
+import { saveForManual } from "./harness/manual";
 import { cite, Model } from "./harness/model";
 import { buildPdf } from "./harness/pdf";
 import { withStubService } from "./harness/stubService";
@@ -35,7 +36,7 @@ async function ask(page: Page): Promise<void> {
 }
 
 // These are the steps of the tutorial docs/tutorials/team-assistant.md.
-test("M6: an admin gets from an empty server to a colleague's cited answer in the browser", async ({ page, open }) => {
+test("M6: an admin gets from an empty server to a colleague's cited answer @manual", async ({ page, open }) => {
   // The LLM repeats each of the two sentences that it is given, so that a leak would show.
   const model = new Model();
   let prompts: string[] = [];
@@ -57,6 +58,7 @@ test("M6: an admin gets from an empty server to a colleague's cited answer in th
         await page.getByLabel("Model", { exact: true }).fill("small");
         await button(page, "Save").click();
         await expect(page.getByText("Chat uses your LLM, small.")).toBeVisible();
+        await saveForManual(page, "console-llm");
       });
 
       await test.step("upload two documents, and restrict one", async () => {
@@ -86,7 +88,9 @@ test("M6: an admin gets from an empty server to a colleague's cited answer in th
         await button(page, "Add member").click();
         await page.getByLabel("Email address").fill(email);
         await confirm(page, "Add");
-        return page.getByText("/console/invitation#").innerText();
+        const link = await page.getByText("/console/invitation#").innerText();
+        await saveForManual(page, "console-members");
+        return link;
       });
 
       await button(page, "Sign out").click();
@@ -117,6 +121,7 @@ test("M6: an admin gets from an empty server to a colleague's cited answer in th
         await expect(page.locator(".pdf-page mark").first()).toBeInViewport();
         await expect(page.locator("body")).not.toContainText(/board|900/i);
         await checkAppearance(page, "team-answer");
+        await saveForManual(page, "home", { width: 1440, height: 900 });
       });
 
       await test.step("neither a search nor the LLM gets the restricted text", async () => {
