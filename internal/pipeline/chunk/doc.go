@@ -6,7 +6,8 @@
 // whole when they fit and are cut between rows or statements when they do not;
 // later parts of a table repeat its header, and code keeps its indentation. Inside
 // a section a chunk begins with the last sentence of the one before it, so that
-// an answer that straddles a cut is still found.
+// an answer that straddles a cut is still found. A figure shares its chunk with
+// the text next to it, and with no other figure.
 //
 // Invariants, each held by a property test and a fuzz target:
 //
@@ -17,7 +18,8 @@
 //   - starts and ends rise strictly, ordinals count from 0;
 //   - every byte outside all chunks is white space, so no text is lost;
 //   - Words(Chunk.Text) ≤ Options.MaxBlockWords, and ≤ MaxWords for anything but
-//     a table, a row or code kept whole;
+//     a table, a row, a figure or code kept whole. A figure with a generated
+//     description may be longer;
 //   - time and memory are linear in the length of the text.
 //
 // The package is pure: no clock, no store, no state.

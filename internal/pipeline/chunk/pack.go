@@ -67,14 +67,19 @@ func (p *packer) fill(start, fresh int) (from, end int) {
 	}
 	room := p.maxPlain - p.heads[p.units[start].head].cost
 	end = fresh
+	hasFigure := false
 	for ; end < len(p.units); end++ {
 		u := p.units[end]
+		if hasFigure && endsFigureChunk(u) {
+			break
+		}
 		if end > fresh &&
 			(p.startsPage(end) || p.shouldClose(u, size, room, body) || size+u.cost > p.limit(u, room, body)) {
 			break
 		}
 		size += u.cost
 		body = body || u.kind != pipeline.BlockHeading
+		hasFigure = hasFigure || u.figure != nil
 	}
 	return start, p.withoutTrailingHeadings(fresh, p.bestCodeCut(fresh, end, size))
 }
@@ -96,6 +101,8 @@ func (p *packer) shouldClose(u unit, size, room int, body bool) bool {
 	switch {
 	case u.startsChunk:
 		return true
+	case u.keepsChunk:
+		return false
 	case !body:
 		return false // headings stay with the text that follows
 	case u.kind == pipeline.BlockHeading:
@@ -129,7 +136,7 @@ func (p *packer) withoutTrailingHeadings(fresh, end int) int {
 // overlapStart returns the start of the chunk after [start, end). It goes back by up to overlap
 // sentences if both sides are prose of the same section.
 func (p *packer) overlapStart(start, end int) int {
-	if end == len(p.units) || !p.units[end].prose {
+	if end == len(p.units) || !p.units[end].prose && !p.figureNeedsLead(start, end) {
 		return end
 	}
 	from, size := end, 0
@@ -157,6 +164,7 @@ func (p *packer) emit(start, end int) {
 		Language: p.doc.Language,
 		Kind:     kindOf(p.units[start:end]),
 	}
+	setFigure(&c, p.units[start:end])
 	p.chunks = append(p.chunks, c)
 }
 

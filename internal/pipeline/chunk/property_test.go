@@ -40,12 +40,13 @@ func check(fail func(string, ...any), doc *pipeline.Parsed, opt chunk.Options) {
 		case strings.TrimSpace(c.Text) != strings.TrimLeft(c.Text, " \t"):
 			fail("chunk %d has white space around it", i)
 		case strings.TrimLeft(c.Text,
-			" \t") != c.Text && c.Kind != pipeline.BlockCode && c.Kind != pipeline.BlockParagraph:
+			" \t") != c.Text && c.Kind != pipeline.BlockCode && c.Kind != pipeline.BlockParagraph &&
+			c.Kind != pipeline.BlockFigure:
 			fail("chunk %d of kind %d is indented", i, c.Kind)
 		}
 		repeated += len(c.Text) - (c.End - c.Start)
 		words, limit := chunk.Words(c.Text), opt.MaxWords
-		if c.Kind == pipeline.BlockTable || c.Kind == pipeline.BlockCode {
+		if c.Kind == pipeline.BlockTable || c.Kind == pipeline.BlockCode || c.Kind == pipeline.BlockFigure {
 			limit = opt.MaxBlockWords
 		}
 		if words > limit {
@@ -116,9 +117,12 @@ func TestC4_InvariantsHoldForAnyDocument(t *testing.T) {
 				doc.Blocks = append(doc.Blocks, pipeline.Block{
 					Header: header,
 					Page:   len(doc.Blocks) / 3,
-					Kind:   pipeline.BlockKind(rapid.IntRange(0, 5).Draw(t, "kind")),
+					Kind:   pipeline.BlockKind(rapid.IntRange(0, 6).Draw(t, "kind")),
 					Level:  rapid.IntRange(0, 7).Draw(t, "level"), Start: start, End: b.Len(),
 				})
+				if last := &doc.Blocks[len(doc.Blocks)-1]; last.Kind == pipeline.BlockFigure {
+					last.Figure = &pipeline.Figure{ID: "f"}
+				}
 			}
 			b.WriteString(rapid.SampledFrom([]string{"", " ", "\n", "\n\n"}).Draw(t, "gap"))
 		}

@@ -35,6 +35,7 @@ func Split(doc *pipeline.Parsed, opt Options) ([]pipeline.Chunk, error) {
 			p.addBlock(b)
 		}
 	}
+	p.planFigures()
 	p.pack()
 	return p.chunks, nil
 }
@@ -109,6 +110,9 @@ type unit struct {
 	first       bool // begins a block
 	prose       bool // a whole sentence: may be repeated as overlap
 	startsChunk bool // always begins a chunk
+	keepsChunk  bool // joins the chunk before it if there is room, whatever the target size
+
+	figure *pipeline.Figure
 }
 
 func (p *packer) addBlock(b pipeline.Block) {
@@ -126,6 +130,8 @@ func (p *packer) addBlock(b pipeline.Block) {
 		p.addCode(b)
 	case pipeline.BlockHeading:
 		p.addSpans(b, []span{whole}, false)
+	case pipeline.BlockFigure:
+		p.addFigure(b, size)
 	case pipeline.BlockListItem:
 		if size <= p.target {
 			p.addUnit(b, whole, size, true)
