@@ -1,13 +1,14 @@
 // Package unpack lists the files of a ZIP or tar archive that can become documents.
 //
 // Authority: none. It reads the archive and temporary files, and never uses a member's name as a
-// path. Memory does not depend on the size of the members.
+// path. It holds at most one page or picture in memory, whatever the size of the members.
 //
 // Invariants:
 //   - An archive that exceeds a [Limits] field is refused by [Open], before any member is delivered.
 //   - Nested archives are expanded in place, and count toward the limits of the outermost one.
 //   - Member paths are unique, relative, valid UTF-8 and free of control characters.
 //   - A file that is left out is named in [Archive.Warnings], unless it is hidden or a system file.
+//   - The pictures that an HTML or Markdown file in a ZIP archive shows are attached to that file.
 package unpack
 
 import (

@@ -40,6 +40,7 @@ type walker struct {
 	files, members int
 	declared       int64 // sizes of the entries that may be read
 	decompressed   int64 // output of gzip, bzip2 and Zstandard, which includes skipped entries
+	pictureBytes   int64 // see [walker.chargePictures]
 	seen           map[string]bool
 	skipped        skipList
 }
@@ -160,12 +161,15 @@ func (w *walker) zip(l level) error {
 	}
 	directory.lifted = true
 	codePage := codePageOf(r.File)
+	pictures := w.findPictures(r.File, func(f *zip.File) string { return cleanPath(zipName(f, codePage).text) })
 	for _, f := range r.File {
 		entry := zipName(f, codePage)
 		name := entry.text
 		switch {
 		case f.Mode().IsDir(), strings.HasSuffix(name, `\`):
 			continue
+		case pictures.attached[f]:
+			err = w.countFile()
 		case !f.Mode().IsRegular():
 			err = w.skip("not a regular file", l.prefix+cleanPath(name))
 		case f.Flags&1 != 0:
@@ -173,7 +177,7 @@ func (w *walker) zip(l level) error {
 		case f.Method != zip.Store && f.Method != zip.Deflate:
 			err = w.skip("not compressed with Deflate", l.prefix+cleanPath(name))
 		default: // the ZIP reader fails if an entry is longer than it declares
-			err = w.entry(l, entry, int64(min(f.UncompressedSize64, 1<<60)), f.Open)
+			err = w.entry(l, entry, int64(min(f.UncompressedSize64, 1<<60)), pictures.opener(f))
 		}
 		if err != nil {
 			return err

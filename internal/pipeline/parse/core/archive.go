@@ -19,6 +19,9 @@ type Archive struct {
 	Main   string               // the main part of an Office Open XML file
 	types  map[string]string    // its media types, by "/part" and ".extension"
 	total  int64                // bytes unpacked so far, over all entries
+
+	pictures     map[*zip.File]EmbeddedPicture // see [Archive.InspectPicture]
+	pictureBytes int64
 }
 
 // DetectArchive opens the source as a ZIP file and detects its format.

@@ -19,6 +19,8 @@ type Builder struct {
 
 	Anchors map[int]string // see [pipeline.Parsed]; nil if they are not wanted
 
+	Pictures *Pictures // receives the pictures of a web page; nil if they are not wanted
+
 	listing bool // a code block that follows another continues it on the next line
 }
 

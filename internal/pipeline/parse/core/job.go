@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/picturelink"
 )
 
 // DeclaredKind returns the format that the declared media type indicates, or else the file name.
@@ -86,6 +87,9 @@ type Job struct {
 	Depth         int    // 0 for the top-level source, 1 for a file embedded in it, and so on
 	EmbeddedBytes *int64 // total size of the embedded files parsed so far
 	Uneven        *bool  // a table's rows did not match its header, in the source or an embedded file
+
+	attachments    picturelink.Attachments // the pictures of a page that came in an archive
+	linkedPictures map[string]EmbeddedPicture
 }
 
 // CheckContext returns an error if the job was canceled or has timed out.
@@ -132,6 +136,9 @@ func (j *Job) Run(k Kind) (*pipeline.Parsed, error) {
 	raw, err := j.ReadAll()
 	if err != nil {
 		return nil, err
+	}
+	if k == KindHTML || k == KindMarkdown {
+		raw, j.attachments = picturelink.CutAttachments(raw)
 	}
 	t := DecodeText(raw, j.DeclaredCharset(k, raw))
 	if allText && len(t.Text) > j.Limits.TextBytes {

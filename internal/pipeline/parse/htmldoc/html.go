@@ -28,6 +28,7 @@ func Parse(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	}
 	b := j.NewBuilder()
 	b.Anchors = make(map[int]string)
+	b.Pictures = &core.Pictures{}
 	head, err := styledPage(b, t.Text, selected, nil)
 	if err != nil {
 		return nil, err
@@ -44,6 +45,9 @@ func Parse(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 		if len(out.Blocks) == 1 && len(out.Text) <= maxPlaceholder && placeholder.MatchString(out.Text) {
 			out.Text, out.Blocks = "", nil
 		}
+	}
+	if len(out.Blocks) == len(b.Blocks) {
+		b.Pictures.AddFigures(out, j.Limits)
 	}
 	head.Describe(out)
 	return out, nil
@@ -62,8 +66,9 @@ func styledPage(b *core.Builder, src string, selected selection, styles classSty
 	}
 	styles.apply(doc)
 	head, before := readHead(doc), len(b.Blocks)
+	figures := findImages(b, doc, selected)
 	pruned := selected.apply(doc, &head)
-	if err := (&htmlWalk{b: b}).blocks(doc); err != nil {
+	if err := (&htmlWalk{b: b, figures: figures}).blocks(doc); err != nil {
 		return Head{}, err
 	}
 	if pruned && len(b.Blocks) == before {

@@ -22,6 +22,8 @@ type htmlWalk struct {
 	quote  int      // nesting depth of block quotes
 	level  int      // of the last heading element
 	inNav  bool
+
+	figures *pageFigures // nil if the page has no pictures of its own
 }
 
 // blocks walks the children of n; nesting is bounded by parseDOM.
@@ -74,6 +76,7 @@ func (w *htmlWalk) element(n *html.Node) error {
 		return err
 	}
 	if done, err := w.addWholeBlock(n); done || err != nil {
+		w.figures.visitInside(n)
 		return err
 	}
 	switch n.DataAtom {
@@ -100,6 +103,8 @@ func (w *htmlWalk) inlineElement(n *html.Node) error {
 	switch {
 	case n.DataAtom == atom.Br:
 		w.inline.Add(lineBreak, core.RunStyle{})
+	case n.DataAtom == atom.Img:
+		w.figures.visit(n)
 	case n.DataAtom == atom.Input, n.DataAtom == atom.Select:
 		w.write(" " + enteredValue(n) + " ")
 		return nil
@@ -157,6 +162,7 @@ func (w *htmlWalk) flush() error {
 		w.space()
 		return nil
 	}
+	defer w.figures.place()
 	if w.inline.Len() == 0 {
 		return nil
 	}

@@ -15,6 +15,7 @@ type docxReader struct {
 	styles    docxStyles
 	numbering docxNumbering
 	title     officeTitle
+	figures   docxFigures
 	rels      map[string]core.Relation // relationships of the current part
 
 	marks   map[string]string // reference marks of the notes, by kind and id
@@ -57,6 +58,7 @@ func ParseDOCX(j *core.Job) (*pipeline.Parsed, error) {
 	out := b.Done(core.TypeDOCX)
 	out.Metadata, out.Warnings = meta, d.warnings
 	out.Title = cmp.Or(meta["title"], d.title.styled, d.title.heading)
+	d.figures.AddFigures(out, j.Limits)
 	return out, nil
 }
 
@@ -75,9 +77,13 @@ func (d *docxReader) document(b *core.Builder) error {
 	if err := side("numbering", "list numbering", d.numbering.read); err != nil {
 		return err
 	}
+	if d.job.FindsFigures() {
+		d.figures.body = b
+	}
 	if err := d.part(a.Main, func(w *core.XMLWalk, _ xml.StartElement) error { return d.story(w, b) }); err != nil {
 		return err
 	}
+	d.figures.body = nil
 	d.inside++
 	for _, kind := range []string{"footnotes", "endnotes", "comments"} {
 		if err := side(
@@ -131,8 +137,10 @@ func (d *docxReader) blocks(w *core.XMLWalk, b *core.Builder) error {
 	return w.Children(func(e xml.StartElement) error {
 		switch e.Name.Local {
 		case "p":
+			defer d.figures.place(b, len(b.Blocks))
 			return d.paragraph(w, b)
 		case "tbl":
+			defer d.figures.place(b, len(b.Blocks))
 			return d.table(w, b)
 		case "altChunk":
 			return d.chunk(b, core.Attr(e, "id"))

@@ -69,6 +69,7 @@ func (d *docxReader) endParagraph(p *docxParagraph, b *core.Builder) error {
 	if err := out.addTo(b); err != nil {
 		return err
 	}
+	d.figures.noteStyle(b, out)
 	return b.Include(contentOf(p.after), 0)
 }
 
@@ -133,6 +134,7 @@ func (d *docxReader) inline(w *core.XMLWalk, e xml.StartElement, p *docxParagrap
 	case "AlternateContent":
 		return d.alternatives(w, func() error { return d.inlines(w, p) })
 	case "drawing", "pict", "object":
+		d.figures.startDrawing(e)
 		return d.drawing(w, p)
 	case "p":
 		return d.paragraph(w, p.after)
@@ -227,6 +229,8 @@ func docxFormValue(form *core.XMLNode) string {
 // drawing extracts the text of DrawingML and VML shapes, and of the charts and objects that they refer to.
 func (d *docxReader) drawing(w *core.XMLWalk, p *docxParagraph) error {
 	return w.Children(func(e xml.StartElement) error {
+		d.notePicture(e)
+
 		text := ""
 		switch e.Name.Local {
 		case "txbxContent":

@@ -19,6 +19,8 @@ type pptxReader struct {
 	authors map[string]string     // of comments, by id
 	layouts map[string]pptxLayout // by part
 
+	pictures core.Pictures
+
 	rels   map[string]core.Relation // of the open slide
 	layout pptxLayout
 	notes  bool // the page of notes is being read
@@ -46,6 +48,7 @@ func ParsePPTX(j *core.Job) (*pipeline.Parsed, error) {
 	if t := meta["title"]; t != "" && !strings.Contains(t, "PowerPoint") && t != "Slide 1" {
 		out.Title = t
 	}
+	p.pictures.AddFigures(out, j.Limits)
 	return out, nil
 }
 
@@ -157,6 +160,7 @@ func (p *pptxReader) page(part string) (err error) {
 	if err := p.shapes(root); err != nil || p.notes {
 		return err
 	}
+	p.dropBackgrounds()
 	return p.skipOnError("the text of a layout", p.addInheritedText(root, p.rels, "slideLayout"))
 }
 
@@ -217,7 +221,7 @@ func (p *pptxReader) shapes(parent *core.XMLNode) error {
 		case "sp":
 			err = p.shape(n)
 		case "pic":
-			err = p.b.Paragraph(officeAltText(n.At("nvPicPr", "cNvPr").Attribute("descr")))
+			err = p.picture(n)
 		case "tbl":
 			err = p.table(n)
 		case "chart", "relIds", "oleObj":

@@ -84,6 +84,7 @@ func MustParse(t *testing.T, name, mediaType string, data []byte) *pipeline.Pars
 var kindNames = map[pipeline.BlockKind]string{
 	pipeline.BlockParagraph: "p", pipeline.BlockHeading: "h", pipeline.BlockListItem: "li",
 	pipeline.BlockTable: "table", pipeline.BlockCode: "code", pipeline.BlockQuote: "quote",
+	pipeline.BlockFigure: "figure",
 }
 
 // Outline shows the blocks one per line, as "kind[level][@page] text".

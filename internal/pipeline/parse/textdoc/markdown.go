@@ -22,7 +22,8 @@ import (
 // inline parsers are where hostile input costs quadratic time (unclosed brackets, runs of emphasis). Nesting of
 // quotations and lists, which costs lines × depth, is capped before the parser sees it.
 func ParseMarkdown(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
-	if t.Text = withoutEmbeddedData(t.Text); len(t.Text) > j.Limits.TextBytes {
+	var pictures markdownPictures
+	if t.Text = withoutEmbeddedData(pictures.mark(j, t.Text)); len(t.Text) > j.Limits.TextBytes {
 		return nil, core.TextTooLarge(j.Limits)
 	}
 	front := frontMatterEnd(t.Text)
@@ -34,6 +35,7 @@ func ParseMarkdown(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 		body = strings.Repeat(" ", max(0, front-len(fields))) + t.Text[front:] // keeps the offsets of what follows
 	}
 	t.Text, front = fields+withoutMarkup(body, j.Extension() == ".mdx"), len(fields)
+	t.Text = pictures.unmark(t.Text)
 	m, err := markdownBlocks(j, t.Text, front)
 	if err != nil {
 		return nil, err
@@ -42,6 +44,7 @@ func ParseMarkdown(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	if err != nil {
 		return nil, err
 	}
+	pictures.addFigures(j, out)
 	out.Metadata, out.MetadataLiterals = meta, literals
 	out.Title = cmp.Or(out.Metadata["title"], m.title)
 	out.Language = cmp.Or(

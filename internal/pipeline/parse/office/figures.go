@@ -1,0 +1,164 @@
+package office
+
+import (
+	"encoding/xml"
+	"image"
+	"regexp"
+
+	"granary.dev/granary/internal/pipeline/parse/core"
+)
+
+const (
+	// emusPerPixel converts English Metric Units, the lengths of DrawingML, to CSS pixels.
+	emusPerPixel = 9525
+	// minBackgroundShare is the share of a slide from which a picture behind its text is a background.
+	minBackgroundShare = 0.9
+)
+
+// tableCaption matches the caption of a table, which has the same style as that of a figure.
+var tableCaption = regexp.MustCompile(`^(?i:tab|tau|табл|πίνακ|表|표|جدول)`)
+
+// extentOf returns the size that an element with the attributes cx and cy gives, in CSS pixels.
+func extentOf(cx, cy string) image.Point {
+	return image.Pt(core.XMLInt(cx, 0)/emusPerPixel, core.XMLInt(cy, 0)/emusPerPixel)
+}
+
+// docxFigures finds the pictures in the body of a Word document. Those of headers, footers and notes are no figures.
+type docxFigures struct {
+	core.Pictures
+
+	body     *core.Builder     // nil unless the body is being read, and may have figures
+	drawing  core.PictureUse   // the size and alternative text of the open drawing
+	inObject bool              // the drawing is the preview of an embedded object, such as a formula
+	pending  []core.PictureUse // in the open paragraph or table
+}
+
+// startDrawing resets the state for a <drawing>, <pict> or <object>.
+func (f *docxFigures) startDrawing(e xml.StartElement) {
+	f.drawing = core.PictureUse{}
+	f.inObject = e.Name.Local == "object"
+}
+
+// notePicture handles an element inside a drawing. DrawingML has a <blip> for a picture, and VML <imagedata>.
+func (d *docxReader) notePicture(e xml.StartElement) {
+	f := &d.figures
+	if f.body == nil || f.inObject {
+		return
+	}
+
+	var relation string
+	switch e.Name.Local {
+	case "extent":
+		f.drawing.Shown = extentOf(core.Attr(e, "cx"), core.Attr(e, "cy"))
+	case "docPr":
+		f.drawing.Alt = officeAltText(core.Attr(e, "descr"))
+	case "blip":
+		relation = core.Attr(e, "embed")
+	case "imagedata":
+		relation = core.Attr(e, "id")
+	}
+	if relation == "" {
+		return
+	}
+
+	picture, ok := d.job.Zip.InspectPicture(d.rels[relation].Target)
+	if !ok || f.isPending(picture) {
+		return
+	}
+	use := f.drawing
+	use.EmbeddedPicture = picture
+	f.pending = append(f.pending, use)
+	f.drawing.Alt = "" // the other pictures of a group do not repeat it
+}
+
+// isPending reports whether a picture has just been seen, because AlternateContent has it again as VML.
+func (f *docxFigures) isPending(picture core.EmbeddedPicture) bool {
+	const maxGroupSize = 16
+
+	for _, use := range f.pending[max(0, len(f.pending)-maxGroupSize):] {
+		if use.ID == picture.ID && f.drawing.Shown == (image.Point{}) {
+			return true
+		}
+	}
+	return false
+}
+
+// noteStyle records that the last block of b is a caption, if its style says so. Word stores the English name.
+func (f *docxFigures) noteStyle(b *core.Builder, p officeParagraph) {
+	if b != f.body || p.style != "caption" || !core.HasText(p.text) || tableCaption.MatchString(p.text) {
+		return
+	}
+	if f.Captions == nil {
+		f.Captions = map[int]bool{}
+	}
+	f.Captions[len(b.Blocks)-1] = true
+}
+
+// place puts the pending pictures after the paragraph or table that has just been added to b, whose blocks begin
+// at the index from. A picture with alternative text goes after the block with that text.
+func (f *docxFigures) place(b *core.Builder, from int) {
+	if b != f.body {
+		return
+	}
+
+	text, at := b.Text.String(), from
+	for _, use := range f.pending {
+		for i := at; i < len(b.Blocks) && use.Alt != ""; i++ {
+			if text[b.Blocks[i].Start:b.Blocks[i].End] == use.Alt {
+				use.At = i + 1
+				break
+			}
+		}
+		if use.At == 0 {
+			use.At = max(at, min(from+1, len(b.Blocks))) // after the paragraph's own text
+		}
+		at = use.At
+		f.Add(use)
+	}
+	f.pending = nil
+}
+
+// picture adds the alternative text of a <pic>, and records the picture if it is on a slide.
+func (p *pptxReader) picture(pic *core.XMLNode) error {
+	alt := officeAltText(pic.At("nvPicPr", "cNvPr").Attribute("descr"))
+	if err := p.b.Paragraph(alt); err != nil || p.notes || !p.job.FindsFigures() {
+		return err
+	}
+
+	picture, ok := p.job.Zip.InspectPicture(p.rels[pic.At("blipFill", "blip").Attribute("embed")].Target)
+	if !ok {
+		return nil
+	}
+
+	// A picture in a placeholder has the size of that, and none of its own.
+	extent := pic.At("spPr", "xfrm", "ext")
+	p.pictures.Add(core.PictureUse{
+		EmbeddedPicture: picture,
+		Shown:           extentOf(extent.Attribute("cx"), extent.Attribute("cy")),
+		Page:            p.b.Page,
+		Alt:             alt,
+		At:              len(p.b.Blocks),
+	})
+	return nil
+}
+
+// dropBackgrounds forgets the pictures of the current slide that fill it, if text is drawn over them.
+func (p *pptxReader) dropBackgrounds() {
+	slide := extentOf(p.size.Attribute("cx"), p.size.Attribute("cy"))
+	slideArea := float64(slide.X) * float64(slide.Y)
+
+	uses := p.pictures.Uses
+	first := len(uses)
+	for first > 0 && uses[first-1].Page == p.b.Page {
+		first--
+	}
+
+	p.pictures.Uses = uses[:first]
+	for _, use := range uses[first:] {
+		fillsSlide := slideArea > 0 && float64(use.Shown.X)*float64(use.Shown.Y) >= minBackgroundShare*slideArea
+		hasTextOnTop := use.At < len(p.b.Blocks)
+		if !fillsSlide || !hasTextOnTop {
+			p.pictures.Uses = append(p.pictures.Uses, use)
+		}
+	}
+}
