@@ -12,9 +12,10 @@
 // The remaining steps need all pages, and start in layout.go:
 //
 //  4. Running headers, page numbers and the table of contents are removed (runningheaders.go, headerfields.go).
-//  5. Tables, sentences and words that a page break interrupts are joined (table.go, footnotes.go,
+//  5. Pictures and drawings become figures, which take their captions and labels out of the lines (figures.go).
+//  6. Tables, sentences and words that a page break interrupts are joined (table.go, footnotes.go,
 //     hyphenation.go).
-//  6. Lines become paragraphs, list items and headings (layout.go, headings.go).
+//  7. Lines become paragraphs, list items and headings (layout.go, headings.go).
 //
 // Coordinates are in points, rotated so that text runs to the right, and y grows upwards. Most thresholds are
 // in ems, which are multiples of the font size. They are heuristics: their comments say which cases they

@@ -10,13 +10,10 @@ import (
 
 const warnNotCleaned = "the image is too large, or has an unusual encoding, so text in ruled tables or on shading may be missing; convert it to PDF"
 
-// ParsePicture runs OCR on an image. Images embedded in other files are mostly logos, so they are skipped.
+// ParsePicture makes a figure of an image, and runs OCR on it. Images embedded in other files are mostly logos, so they are skipped.
 func ParsePicture(j *core.Job) (*pipeline.Parsed, error) {
-	switch {
-	case j.Depth > 0:
+	if j.Depth > 0 {
 		return nil, core.Failf(core.ReasonUnsupported, "images embedded in other files are not extracted")
-	case j.In.OCR == nil:
-		return nil, core.Failf(core.ReasonUnsupported, "the file is an image; %s", needsOCR)
 	}
 	data, err := j.ReadAll()
 	if err != nil {
@@ -27,6 +24,9 @@ func ParsePicture(j *core.Job) (*pipeline.Parsed, error) {
 		if f.directories, err = tiffDirectories(data, j.Limits); err != nil {
 			return nil, err
 		}
+	}
+	if j.In.OCR == nil {
+		return f.withoutText()
 	}
 	pages, err := f.read()
 	if err != nil {
@@ -39,10 +39,15 @@ func ParsePicture(j *core.Job) (*pipeline.Parsed, error) {
 		return nil, e
 	}
 	b := j.NewBuilder()
-	if err := layoutPages(b, pages); err != nil {
+	if err := layoutPages(b, pages, nil); err != nil {
 		return nil, err
 	}
 	b.Page = f.pages()
+	if f.isFigure() {
+		if err := addPictureFigure(b); err != nil {
+			return nil, err
+		}
+	}
 	out := b.Done(f.mediaType)
 	f.ocrPages.report(out)
 	if f.undecoded {
@@ -61,6 +66,28 @@ type imageFile struct {
 }
 
 func (f *imageFile) pages() int { return max(len(f.directories), 1) }
+
+// isFigure reports whether the file is a picture that can be shown. A TIFF of several pages is a scan.
+func (f *imageFile) isFigure() bool {
+	return f.pages() == 1 && core.InspectPicture(f.data).Pixels != image.Point{}
+}
+
+// withoutText returns the figure of a picture when there is no OCR. It is found by its name, or by a description.
+func (f *imageFile) withoutText() (*pipeline.Parsed, error) {
+	if !f.isFigure() {
+		return nil, core.Failf(core.ReasonUnsupported, "the file is an image; %s", needsOCR)
+	}
+
+	b := f.ocrPages.job.NewBuilder()
+	b.Page = 1
+	if err := addPictureFigure(b); err != nil {
+		return nil, err
+	}
+
+	out := b.Done(f.mediaType)
+	out.Warnings = []string{"text in the image, if any, was not extracted; " + needsOCR}
+	return out, nil
+}
 
 // decode decodes a page, or returns nil. It also returns the file's bytes if that is its only page.
 func (f *imageFile) decode(page int) (decoded image.Image, file []byte) {

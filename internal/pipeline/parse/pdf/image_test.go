@@ -136,7 +136,7 @@ func TestPicturesBesideTextAreReadOrReported_K4(t *testing.T) {
 		"text in the images on page 1") {
 		t.Errorf("without OCR: %q", p.Warnings)
 	}
-	for doubtful, want := range map[bool]string{false: "Our prices:\n\nRye costs 7\n\nThey include tax.", true: "Our prices:\n\nThey include tax."} {
+	for doubtful, want := range map[bool]string{false: "Our prices:\n\nRye costs 7\n\nThey include tax.", true: "Our prices:\n\n[Figure]\n\nThey include tax."} {
 		p, err := withOCR(t, page, func(p core.Picture) ([]core.Recognized, error) {
 			if c, err := png.DecodeConfig(bytes.NewReader(p.Data)); err != nil ||
 				c.Width/10 != 100 && c.Width/10 != 99 {

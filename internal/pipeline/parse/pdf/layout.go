@@ -42,13 +42,18 @@ type pdfLayout struct {
 }
 
 // layoutPages adds the blocks of all pages to b. It modifies the lines.
-func layoutPages(b *core.Builder, pages [][]pdfLine) error {
+func layoutPages(b *core.Builder, pages [][]pdfLine, finder *figureFinder) error {
 	// Running headers go first, because they interrupt the tables and sentences that are joined below.
 	dropRunningHeaders(pages)
 	dropTableOfContents(pages)
 	continueTables(pages)
 
 	y := &pdfLayout{b: b, sizes: rankFontSizes(pages), words: countSpellings(pages)}
+	figures, err := finder.extract(y, pages)
+	if err != nil {
+		return err
+	}
+
 	for i, lines := range pages {
 		b.Page = i + 1
 		if i+1 < len(pages) {
@@ -57,6 +62,7 @@ func layoutPages(b *core.Builder, pages [][]pdfLine) error {
 		}
 
 		// The steps above remove a line by clearing its text.
+		lines = y.withFigures(lines, figures[i])
 		if err := y.page(slices.DeleteFunc(lines, pdfLine.isEmpty)); err != nil {
 			return err
 		}
@@ -66,24 +72,31 @@ func layoutPages(b *core.Builder, pages [][]pdfLine) error {
 
 func (l pdfLine) isEmpty() bool { return l.text == "" }
 
-// page adds the blocks of one page: its tables, and the text between them.
+// page adds the blocks of one page: its tables and figures, and the text between them.
 func (y *pdfLayout) page(lines []pdfLine) error {
 	y.pitch = typicalPitch(lines)
 
 	from := 0
 	for i, l := range lines {
-		if l.table == nil {
+		if l.table == nil && l.figure == nil {
 			continue
 		}
 		if err := y.addText(lines[from:i]); err != nil {
 			return err
 		}
-		if err := y.table(l.table); err != nil {
+		if err := y.addTableOrFigure(l); err != nil {
 			return err
 		}
 		from = i + 1
 	}
 	return y.addText(lines[from:])
+}
+
+func (y *pdfLayout) addTableOrFigure(l pdfLine) error {
+	if l.figure != nil {
+		return y.figure(l.figure)
+	}
+	return y.table(l.table)
 }
 
 // addText groups lines into paragraphs, and adds a block for each.

@@ -34,6 +34,7 @@ type pdfPage struct {
 	verticalRules []pdfBox
 	strokes       []pdfBox // thin horizontal rules, from the bottom up, which may strike through text
 	images        []pdfBox
+	shapes        []pageShape // everything but text, for finding figures
 
 	// Statistics for [pdfPage.garbledShare].
 	words         int
@@ -48,6 +49,9 @@ type pdfLine struct {
 	cells []pdfCell // in reading order; nil for a line without wide gaps
 	words []pdfCell // only for a line without cells, and only until the page is arranged
 	table *pdfTable
+
+	figure  *pdfFigure // the line stands for a figure
+	ocrArea int8       // the number from 1 of the image that OCR found the line in; 0 for none
 
 	left, right    float32
 	base, lastBase float32 // first and last baseline, which differ for a table or an address block
@@ -133,6 +137,7 @@ func (d *pdfDoc) page(i int) (lines []pdfLine, err error) {
 		return nil, err
 	}
 
+	d.keepGraphics(p, i)
 	return arrange(lines, p.rotatedRules()), nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/klippa-app/go-pdfium"
 	"github.com/klippa-app/go-pdfium/enums"
@@ -50,7 +51,8 @@ func (e *Engine) Parse(j *core.Job) (*pipeline.Parsed, error) {
 	d.markBookmarks()
 
 	b := j.NewBuilder()
-	if err := layoutPages(b, d.pages); err != nil {
+	figures := newFigureFinder(d.graphics, len(d.pages))
+	if err := layoutPages(b, d.pages, figures); err != nil {
 		return nil, err
 	}
 	b.Page = len(d.pages)
@@ -58,7 +60,7 @@ func (e *Engine) Parse(j *core.Job) (*pipeline.Parsed, error) {
 	out := b.Done(core.TypePDF)
 	out.Metadata = d.metadata()
 	out.Title = out.Metadata["title"]
-	out.Warnings = append(d.pageWarnings(len(out.Blocks) == 0), d.skippedContentWarnings()...)
+	out.Warnings = slices.Concat(d.pageWarnings(len(out.Blocks) == 0), d.skippedContentWarnings(), figures.warnings())
 	d.ocrPages.report(out)
 	return out, nil
 }
@@ -93,6 +95,9 @@ type pdfDoc struct {
 	form     references.FPDF_FORMHANDLE // "" without a form
 	pages    [][]pdfLine
 	ocrPages ocrPages
+
+	graphics   map[int]*pageGraphics // by index, of the pages that may have figures
+	shapeCount int
 
 	// Page numbers with missing text, by cause.
 	damaged, pictures, mostlyPictures, unreadPictures, drawings, garbled, tooManyAnnotations []int

@@ -31,7 +31,11 @@ type objectWalk struct {
 // readObjects finds the rules and pictures of the page.
 func (p *pdfPage) readObjects() {
 	n, err := p.inst.FPDFPage_CountObjects(&requests.FPDFPage_CountObjects{Page: p.page})
-	if err != nil || n.Count > maxObjects || len(p.chars) == 0 {
+	if err != nil {
+		return
+	}
+	if n.Count > maxObjects || len(p.chars) == 0 {
+		p.readShapesOnly(n.Count)
 		return
 	}
 	left := maxObjects
@@ -67,11 +71,15 @@ func (w objectWalk) read(o references.FPDF_PAGEOBJECT) {
 		return
 	}
 	box := w.onPage(pdfBox{b.Left, b.Bottom, b.Right, b.Top})
+	if t.Type == enums.FPDF_PAGEOBJ_IMAGE {
+		w.addPicture(o, box)
+	}
 	switch width, height := box.right-box.left, box.top-box.bottom; {
 	case min(width, height) <= ruleWidth:
 		w.rules = append(w.rules, box)
+		w.shapes = append(w.shapes, pageShape{box: box, kind: shapeRule})
 	case t.Type == enums.FPDF_PAGEOBJ_PATH:
-		w.readPath(o)
+		w.addPath(w.visiblePart(o, box), w.readPath(o, box))
 	case t.Type == enums.FPDF_PAGEOBJ_IMAGE && min(width, height) >= minPictureSide && width*height >= minPictureArea:
 		w.images = append(w.images, box)
 	}
@@ -80,7 +88,11 @@ func (w objectWalk) read(o references.FPDF_PAGEOBJECT) {
 func (w objectWalk) readForm(o references.FPDF_PAGEOBJECT) {
 	const maxDepth = 4
 	n, err := w.inst.FPDFFormObj_CountObjects(&requests.FPDFFormObj_CountObjects{PageObject: o})
-	if err != nil || n.Count > *w.left || len(w.forms) == maxDepth {
+	if err != nil || len(w.forms) == maxDepth {
+		return
+	}
+	if n.Count > *w.left {
+		w.addDenseForm(o)
 		return
 	}
 	*w.left -= n.Count
@@ -115,16 +127,16 @@ func (w objectWalk) onPage(b pdfBox) pdfBox {
 	return rotation(0).box(b)
 }
 
-// readPath takes the straight lines of a path as rules. A filled rectangle is a background.
-func (w objectWalk) readPath(o references.FPDF_PAGEOBJECT) {
+// readPath takes the straight lines of a path as rules, and returns its outline. A filled rectangle is a background.
+func (w objectWalk) readPath(o references.FPDF_PAGEOBJECT, box pdfBox) (outline pathOutline) {
 	const rectangle = 5 // segments
 	n, err := w.inst.FPDFPath_CountSegments(&requests.FPDFPath_CountSegments{PageObject: o})
 	if err != nil || n.Count > min(maxSegments, *w.left) {
-		return
+		return pathOutline{isCurved: err == nil && n.Count > rectangle+1}
 	}
 	mode, err := w.inst.FPDFPath_GetDrawMode(&requests.FPDFPath_GetDrawMode{PageObject: o})
 	if err != nil || !mode.Stroke && n.Count <= rectangle+1 {
-		return
+		return filledOutline(n.Count, box)
 	}
 	w = w.within(o)
 	var x, y float32
@@ -132,19 +144,21 @@ func (w objectWalk) readPath(o references.FPDF_PAGEOBJECT) {
 		*w.left--
 		s, err := w.inst.FPDFPath_GetPathSegment(&requests.FPDFPath_GetPathSegment{PageObject: o, Index: i})
 		if err != nil {
-			return
+			return outline
 		}
 		to, err1 := w.inst.FPDFPathSegment_GetPoint(&requests.FPDFPathSegment_GetPoint{PathSegment: s.PathSegment})
 		t, err2 := w.inst.FPDFPathSegment_GetType(&requests.FPDFPathSegment_GetType{PathSegment: s.PathSegment})
 		if err1 != nil || err2 != nil || t.Type == enums.FPDF_SEGMENT_BEZIERTO {
-			return // a drawing
+			return pathOutline{isCurved: true} // a drawing
 		}
-		if b := w.onPage(pdfBox{x, y, to.X, to.Y}); t.Type == enums.FPDF_SEGMENT_LINETO &&
-			min(b.right-b.left, b.top-b.bottom) < 1 {
+		b := w.onPage(pdfBox{x, y, to.X, to.Y})
+		if t.Type == enums.FPDF_SEGMENT_LINETO && min(b.right-b.left, b.top-b.bottom) < 1 {
 			w.rules = append(w.rules, b)
 		}
+		outline.add(b, w.onPage(pdfBox{to.X, to.Y, to.X, to.Y}), t.Type == enums.FPDF_SEGMENT_MOVETO)
 		x, y = to.X, to.Y
 	}
+	return outline
 }
 
 // rotatedRules returns the rules in the coordinates of the page's lines.

@@ -84,7 +84,7 @@ func withoutKnown(recognized, lines []pdfLine) []pdfLine {
 // page for a warning.
 func (d *pdfDoc) withPictures(p *pdfPage, number int, lines []pdfLine) ([]pdfLine, error) {
 	const maxImages = 8 // for each page
-	for _, area := range p.images[:min(len(p.images), maxImages)] {
+	for n, area := range p.images[:min(len(p.images), maxImages)] {
 		box := p.rot.box(area)
 		under := func(l pdfLine) bool {
 			return l.base > box.bottom && l.base < box.top && l.left < box.right && l.right > box.left
@@ -108,6 +108,7 @@ func (d *pdfDoc) withPictures(p *pdfPage, number int, lines []pdfLine) ([]pdfLin
 		}
 		for i := range found {
 			found[i].notHeading = true
+			found[i].ocrArea = int8(n + 1)
 		}
 		lines = slices.Insert(lines, at, withoutKnown(found, lines)...)
 	}
