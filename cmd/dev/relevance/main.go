@@ -45,6 +45,7 @@ var measurements = map[string]measurement{
 	"reranker":   measureReranker,
 	"typos":      measureTypos,
 	"confidence": measureConfidence,
+	"figures":    measureFigures,
 }
 
 func main() {
@@ -67,7 +68,7 @@ func parseFlags() (o options) {
 		"data folder of the server, which keeps the embeddings (default a temporary one)",
 	)
 	flag.StringVar(&o.config, "config", "", "configuration file of the server")
-	flag.StringVar(&o.measurement, "measure", "ranking", "ranking, boost, reranker, typos or confidence")
+	flag.StringVar(&o.measurement, "measure", "ranking", "ranking, boost, reranker, typos, confidence or figures")
 	flag.StringVar(&o.selection.half, "half", "", "use half of the suite's sets: tune or report (default both)")
 	flag.IntVar(&o.selection.maxQuestions, "questions", 400, "maximum number of questions of a set, evenly spaced")
 	flag.Func("sets", "use only the sets whose names match this regular expression", func(pattern string) (err error) {
@@ -86,9 +87,13 @@ func run(ctx context.Context, o options) error {
 	}
 	measure, ok := measurements[o.measurement]
 	if !ok {
-		return fmt.Errorf("-measure must be ranking, boost, reranker, typos or confidence, not %q", o.measurement)
+		return fmt.Errorf(
+			"-measure must be ranking, boost, reranker, typos, confidence or figures, not %q",
+			o.measurement,
+		)
 	}
 
+	o.selection.figures = o.measurement == "figures"
 	sets, err := readSets(o.folder, o.selection, os.Stderr)
 	if err != nil {
 		return err

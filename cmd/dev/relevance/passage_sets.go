@@ -58,6 +58,11 @@ func (q mmLongBenchQuestion) isAboutText() bool {
 
 // readMMLongBench reads the manuals, brochures, surveys and official files of MMLongBench-Doc.
 func readMMLongBench(folder string) (*set, error) {
+	return readMMLongBenchQuestions(folder, mmLongBenchQuestion.isAboutText)
+}
+
+// readMMLongBenchQuestions reads the wanted questions of MMLongBench-Doc, and their documents.
+func readMMLongBenchQuestions(folder string, wanted func(mmLongBenchQuestion) bool) (*set, error) {
 	var all []mmLongBenchQuestion
 	err := readJSON(filepath.Join(folder, "data", "samples.json"), func(list []mmLongBenchQuestion) { all = list })
 	if err != nil {
@@ -66,7 +71,7 @@ func readMMLongBench(folder string) (*set, error) {
 
 	s := &set{}
 	for _, entry := range all {
-		if !entry.isAboutText() {
+		if !wanted(entry) {
 			continue
 		}
 		var pages []int

@@ -71,6 +71,7 @@ type selection struct {
 	half         string         // "": both, and the sets that are not of the suite
 	names        *regexp.Regexp // nil: all
 	maxQuestions int
+	figures      bool // the sets of figureSuite, instead of all others
 }
 
 func (s selection) validate() error {
@@ -84,6 +85,11 @@ func (s selection) validate() error {
 }
 
 func (s selection) includes(name, half string) bool {
+	isOwnSet := half == ""
+	if s.figures && isOwnSet {
+		return false
+	}
+
 	inHalf := s.half == "" || s.half == half
 	return inHalf && (s.names == nil || s.names.MatchString(name))
 }
@@ -115,7 +121,12 @@ func readSets(root string, selected selection, notes io.Writer) ([]*set, error) 
 }
 
 func readSuite(root string, selected selection, notes io.Writer) (sets []*set, err error) {
-	for _, entry := range suite {
+	entries := suite
+	if selected.figures {
+		entries = figureSuite
+	}
+
+	for _, entry := range entries {
 		if !selected.includes(entry.name, entry.half) {
 			continue
 		}
