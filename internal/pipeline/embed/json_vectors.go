@@ -2,42 +2,61 @@ package embed
 
 import (
 	"encoding/json"
+	"fmt"
 	"math"
 	"slices"
 	"strconv"
 )
 
-// jsonVectors holds the lists of numbers of a service response. encoding/json would read their digits
+// jsonVectors holds the vectors of a service response. encoding/json would read their digits
 // three times, which for a query's vector can cost as much as searching the index.
 type jsonVectors [][]float32
 
-// vectorRef stands in for a list of numbers. Its only element is a position in [jsonVectors], counted from 1.
+// vectorRef stands in for a vector. Its only element is a position in [jsonVectors], counted from 1.
 type vectorRef []int
 
-// unmarshalVectors parses each list of numbers in data, and decodes the rest into response. There, those
-// lists have the type [vectorRef].
+// unmarshalVectors parses each list of numbers and each Base64 embedding in data, and decodes the rest into
+// response. There, both have the type [vectorRef].
 func unmarshalVectors(data []byte, response any) (vectors jsonVectors, err error) {
 	var rest []byte
-	buf, copied, inString := make([]float32, 0, min(len(data)/2, maxDims)), 0, false
+	copied := 0
+	extract := func(vector []float32, from, to int) {
+		vectors = append(vectors, vector)
+		rest = append(rest, data[copied:from]...)
+		rest = fmt.Appendf(rest, "[%d]", len(vectors))
+		copied = to
+	}
+
+	numbers := make([]float32, 0, min(len(data)/2, maxDims))
+	inString := false
 	for at := 0; at < len(data); at++ {
 		switch c := data[at]; {
-		case c == '"':
-			inString = !inString
 		case c == '\\':
 			at++
+
+		case c == '"' && !inString:
+			if vector, from, to := parseBase64Member(data, at); vector != nil {
+				extract(vector, from, to)
+				at = to - 1
+			} else {
+				inString = true
+			}
+
+		case c == '"':
+			inString = false
+
 		case c == '[' && !inString:
 			var end int
-			if buf, end = appendNumbers(buf[:0], data, at+1); end > 0 {
-				vectors = append(vectors, slices.Clone(buf))
-				rest = strconv.AppendInt(append(rest, data[copied:at+1]...), int64(len(vectors)), 10)
-				at, copied = end, end
+			if numbers, end = appendNumbers(numbers[:0], data, at+1); end > 0 {
+				extract(slices.Clone(numbers), at, end+1)
+				at = end
 			}
 		}
 	}
 	return vectors, json.Unmarshal(append(rest, data[copied:]...), response)
 }
 
-// resolve returns the vectors of refs, with nil where the response has no list of numbers.
+// resolve returns the vectors of refs, with nil where the response has none.
 func (v jsonVectors) resolve(refs []vectorRef) [][]float32 {
 	out := make([][]float32, len(refs))
 	for i, ref := range refs {

@@ -24,10 +24,27 @@ func (r *Remote) renegotiate(ctx context.Context, f requestVariant, err error) (
 			err = probeErr
 		}
 	}
-	if pipeline.ReasonOf(err) != ReasonWrongDims && !lacksNativeAPI(f, err) {
+	if pipeline.ReasonOf(err) != ReasonWrongDims && !lacksNativeAPI(f, err) && !r.garblesBase64(ctx, f, err) {
 		return false, err
 	}
 	return r.currentVariant() != f || r.negotiateVariant(ctx, f, err), err
+}
+
+// garblesBase64 reports whether a response to a request for Base64 was invalid, and that of a probe is too.
+func (r *Remote) garblesBase64(ctx context.Context, f requestVariant, err error) bool {
+	if !r.asksForBase64(f) || pipeline.ReasonOf(err) != ReasonBadResponse {
+		return false
+	}
+	return mayLackBase64(r.sendProbe(ctx, f))
+}
+
+func (r *Remote) asksForBase64(f requestVariant) bool { return r.config.encodingFormat(f) == "base64" }
+
+// mayLackBase64 reports whether err could be the result of asking for Base64: the service rejects it, or
+// encodes something else than float32 values.
+func mayLackBase64(err error) bool {
+	reason := pipeline.ReasonOf(err)
+	return service.IsRejection(err) || reason == ReasonBadResponse || reason == ReasonWrongDims
 }
 
 // lacksNativeAPI reports whether err suggests that only the OpenAI-compatible API is reachable.
@@ -39,14 +56,19 @@ func lacksNativeAPI(f requestVariant, err error) bool {
 // and must not be the fault of the texts.
 func (r *Remote) negotiateVariant(ctx context.Context, f requestVariant, err error) bool {
 	wasNative := f.native
+	wasShortened := f.shorten
 	for err != nil {
 		switch {
 		case pipeline.ReasonOf(err) == ReasonWrongDims && !f.shorten:
 			f.shorten = true
 		case f.native && (lacksNativeAPI(f, err) || service.IsRejection(err)):
 			f.native = false
-		case service.IsRejection(err) && !f.plain:
-			f.plain = true
+		case r.asksForBase64(f) && mayLackBase64(err):
+			// The length may have been wrong only because of the encoding.
+			f.encoding = encodingFloat
+			f.shorten = wasShortened
+		case service.IsRejection(err) && f.encoding != encodingOmitted:
+			f.encoding = encodingOmitted
 		default:
 			return false
 		}

@@ -145,14 +145,37 @@ type embeddingRequest struct {
 
 // requestVariant holds the request options negotiated with a service.
 type requestVariant struct {
-	native  bool // use the API in nativePaths
-	plain   bool // omit encoding_format
-	shorten bool // request the dimension explicitly, because the default is larger
+	native   bool // use the API in nativePaths
+	encoding vectorEncoding
+	shorten  bool // request the dimension explicitly, because the default is larger
+}
+
+// vectorEncoding is the encoding_format of a request. A response may have either encoding, whichever was requested.
+type vectorEncoding uint8
+
+// The encodings, in the order in which they are tried.
+const (
+	encodingBase64 vectorEncoding = iota
+	encodingFloat
+	encodingOmitted
+)
+
+// encodingFormat returns the value of encoding_format in a variant, or "" if the request has none.
+func (c *RemoteConfig) encodingFormat(f requestVariant) string {
+	switch {
+	case f.native || c.Service == Cohere || c.Service == Jina:
+		return ""
+	case f.encoding == encodingBase64:
+		return "base64"
+	case f.encoding == encodingFloat && c.Service != Voyage: // Voyage has no name for its default
+		return "float"
+	}
+	return ""
 }
 
 // body encodes a request in the service's format.
 func (c *RemoteConfig) body(texts []string, as role, f requestVariant) ([]byte, error) {
-	r := embeddingRequest{Model: c.Model, Input: texts}
+	r := embeddingRequest{Model: c.Model, Input: texts, Encoding: c.encodingFormat(f)}
 	length := 0
 	if f.shorten {
 		length = c.Dims
@@ -172,9 +195,6 @@ func (c *RemoteConfig) body(texts []string, as role, f requestVariant) ([]byte, 
 		r.Task, r.Dimensions = name, length
 	default:
 		r.Dimensions = length
-		if !f.plain {
-			r.Encoding = "float"
-		}
 	}
 	return json.Marshal(r)
 }

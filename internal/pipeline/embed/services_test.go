@@ -156,7 +156,7 @@ func TestServiceThatRejectsEverythingIsUnavailableAndRecovers_E4(t *testing.T) {
 			t.Fatalf("%d: %d embeddings, %v", status, len(got), err)
 		}
 	}
-	if n := len(f.requests); n > 3 {
+	if n := len(f.requests); n > 4 { // the texts, and a probe in each encoding
 		t.Errorf("asked %d times although it is away", n)
 	}
 	f.mu.Lock()
@@ -263,20 +263,20 @@ func TestRequestsHaveTheFormOfTheService(t *testing.T) {
 			seen{"/v1/embeddings", "Authorization: Bearer " + string(testKey), map[string]any{
 				"model":           "intfloat/e5-base",
 				"input":           []any{"oil"},
-				"encoding_format": "float",
+				"encoding_format": "base64",
 			}},
 			nil, "intfloat/e5-base/2"},
 		"Azure, a deployment": {RemoteConfig{Service: Azure, BaseURL: "", Model: "my-embeddings"}, openAI,
-			seen{"/openai/deployments/my-embeddings/embeddings?api-version=2024-10-21", "Api-Key: " + string(testKey), map[string]any{"model": "my-embeddings", "input": []any{"oil"}, "encoding_format": "float"}},
+			seen{"/openai/deployments/my-embeddings/embeddings?api-version=2024-10-21", "Api-Key: " + string(testKey), map[string]any{"model": "my-embeddings", "input": []any{"oil"}, "encoding_format": "base64"}},
 			nil, "my-embeddings/2"},
 		"Azure, the address that it shows": {RemoteConfig{Service: Azure, BaseURL: "/openai/deployments/d/embeddings?api-version=2023-05-15", Model: "m"}, openAI,
-			seen{"/openai/deployments/d/embeddings?api-version=2023-05-15", "Api-Key: " + string(testKey), map[string]any{"model": "m", "input": []any{"oil"}, "encoding_format": "float"}},
+			seen{"/openai/deployments/d/embeddings?api-version=2023-05-15", "Api-Key: " + string(testKey), map[string]any{"model": "m", "input": []any{"oil"}, "encoding_format": "base64"}},
 			nil, "m/2"},
 		"Azure, v1": {RemoteConfig{Service: Azure, BaseURL: "/openai/v1/", Model: "m"}, openAI,
 			seen{"/openai/v1/embeddings", "Api-Key: " + string(testKey), map[string]any{
 				"model":           "m",
 				"input":           []any{"oil"},
-				"encoding_format": "float",
+				"encoding_format": "base64",
 			}},
 			nil, "m/2"},
 		"Ollama": {RemoteConfig{Service: Ollama, BaseURL: "/v1", Model: "nomic-embed-text"}, `{"model":"nomic-embed-text","embeddings":[[1,2]]}`,
@@ -294,10 +294,11 @@ func TestRequestsHaveTheFormOfTheService(t *testing.T) {
 			map[string]any{"inputs": []any{"oil"}}, "intfloat/e5-base/2"},
 		"Voyage": {RemoteConfig{Service: Voyage, BaseURL: "/v1", Model: "voyage-3.5"}, openAI,
 			seen{"/v1/embeddings", "Authorization: Bearer " + string(testKey), map[string]any{
-				"model":      "voyage-3.5",
-				"input":      []any{"oil"},
-				"input_type": "query",
-				"truncation": false,
+				"model":           "voyage-3.5",
+				"input":           []any{"oil"},
+				"input_type":      "query",
+				"truncation":      false,
+				"encoding_format": "base64",
 			}},
 			map[string]any{"input_type": "document"}, "voyage-3.5/2/document"},
 		"Jina": {RemoteConfig{Service: Jina, BaseURL: "/v1", Model: "jina-embeddings-v3"}, openAI,
