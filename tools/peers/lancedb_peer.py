@@ -1,64 +1,123 @@
-"""Runs hybrid searches in LanceDB, as the peer of `bench lancedb` and `bench documents`.
+"""Loads and searches LanceDB, as the peer of `bench lancedb` and `bench documents`.
 
-The only argument is the folder of the database. Each line of standard input is a JSON object with
-an action ("add", "index" or "search"), texts, vectors and metadata. Each line of standard output answers one
-with the nanoseconds of CPU time that all threads used for it. That of "add" includes decoding.
+The only argument is the folder of the database. Each line of standard input is a JSON request, whose
+"action" names a method of Peer. Each line of standard output is a JSON response. Its "cpu" has the
+nanoseconds of CPU time that all threads used for the request. Only that of "add" includes decoding.
+
+Indexes and searches have LanceDB's default settings.
 """
 
 import json
 import sys
 import time
+from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 import lancedb
 import numpy as np
 import numpy.typing as npt
 import pyarrow as pa
-from lancedb.index import FTS, HnswSq
+from lancedb.index import FTS, Bitmap, HnswSq, IvfSq
 from lancedb.table import Table
 
 HITS = 10
 
-
-def add(folder: str, table: Table | None, request: dict[str, Any]) -> Table:
-    vectors = unit_vectors(request)
-    columns = {"text": request["texts"], "vector": pa.FixedSizeListArray.from_arrays(pa.array(vectors.ravel()), vectors.shape[1])}
-    if metadata := request["metadata"]:
-        columns |= {key: [values[key] for values in metadata] for key in metadata[0]}
-    if table is None:
-        return lancedb.connect(folder).create_table("chunks", pa.table(columns))
-    table.add(pa.table(columns))
-    return table
+Message = dict[str, Any]
+Vectors = npt.NDArray[np.float32]
 
 
-def unit_vectors(request: dict[str, Any]) -> npt.NDArray[np.float32]:
-    vectors = np.array(request["vectors"], dtype=np.float32)
+class Peer:
+    """One table of texts, vectors and metadata."""
+
+    table: Table
+
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+        self.replaced_bytes = 0  # of vector indexes that were replaced, whose files stay
+        self.index_bytes = 0  # of the current vector index
+
+    def add(self, request: Message) -> None:
+        vectors = request["vectors"]
+        columns = {
+            "text": request["texts"],
+            "vector": pa.FixedSizeListArray.from_arrays(pa.array(vectors.ravel()), vectors.shape[1]),
+        }
+        if metadata := request["metadata"]:
+            columns |= {key: [values[key] for values in metadata] for key in metadata[0]}
+
+        if hasattr(self, "table"):
+            self.table.add(pa.table(columns))
+        else:
+            self.table = lancedb.connect(self.folder).create_table("chunks", pa.table(columns))
+
+    def index_text(self, _: Message) -> None:
+        self.table.create_index("text", config=FTS())
+
+    def index_column(self, request: Message) -> None:
+        self.table.create_index(request["column"], config=Bitmap())
+
+    def index_vectors(self, request: Message) -> Message:
+        """Replaces the vector index, and responds with the size of the database."""
+        config = IvfSq(distance_type="cosine") if request["index"] == "IVF_SQ" else HnswSq(distance_type="cosine")
+        before = self.size()
+        self.table.create_index("vector", config=config, replace=True)
+
+        after = self.size()
+        self.replaced_bytes += self.index_bytes
+        self.index_bytes = after - before
+        return {"bytes": after - self.replaced_bytes}
+
+    def hybrid(self, request: Message) -> None:
+        for text, vector in queries(request):
+            query = self.table.search(query_type="hybrid").vector(vector).text(text).distance_type("cosine")
+            if request["filter"]:
+                query = query.where(request["filter"], prefilter=True)
+            hits(query, text)
+
+    def keyword(self, request: Message) -> None:
+        for text in request["texts"]:
+            hits(self.table.search(text, query_type="fts"), text)
+
+    def nearest(self, request: Message) -> Message:
+        """Responds with the texts that a semantic search for one query finds."""
+        text, vector = next(queries(request))
+        query: Any = self.table.search(vector)
+        return {"texts": hits(query.distance_type("cosine"), text)["text"].to_pylist()}
+
+    def size(self) -> int:
+        return sum(file.stat().st_size for file in self.folder.rglob("*") if file.is_file())
+
+
+def queries(request: Message) -> Iterator[tuple[str, Vectors]]:
+    return zip(request["texts"], request["vectors"], strict=True)
+
+
+def hits(query: Any, text: str) -> pa.Table:
+    found = query.select(["text"]).limit(HITS).to_arrow()
+    if found.num_rows != HITS:
+        raise RuntimeError(f"too few hits for {text!r}")
+    return found
+
+
+def unit_vectors(numbers: list[list[int]]) -> Vectors:
+    vectors = np.array(numbers, dtype=np.float32)
     vectors /= np.linalg.norm(vectors, axis=1, keepdims=True)
     return vectors
 
 
-def search(table: Table, texts: list[str], vectors: npt.NDArray[np.float32]) -> None:
-    for text, vector in zip(texts, vectors, strict=True):
-        query = table.search(query_type="hybrid").vector(vector).text(text).distance_type("cosine")
-        if query.select(["text"]).limit(HITS).to_arrow().num_rows != HITS:
-            raise RuntimeError(f"too few hits for {text!r}")
-
-
 def main() -> None:
-    table = None
+    peer = Peer(Path(sys.argv[1]))
     for line in sys.stdin:
         start = time.process_time_ns()
         request = json.loads(line)
-        if table is None or request["action"] == "add":
-            table = add(sys.argv[1], table, request)
-        elif request["action"] == "index":
-            table.create_index("text", config=FTS())
-            table.create_index("vector", config=HnswSq(distance_type="cosine"))
-        else:
-            vectors = unit_vectors(request)
+        if request["vectors"]:
+            request["vectors"] = unit_vectors(request["vectors"])
+        if request["action"] != "add":
             start = time.process_time_ns()
-            search(table, request["texts"], vectors)
-        print(time.process_time_ns() - start, flush=True)
+
+        response = getattr(peer, request["action"])(request) or {}
+        print(json.dumps(response | {"cpu": time.process_time_ns() - start}), flush=True)
 
 
 if __name__ == "__main__":

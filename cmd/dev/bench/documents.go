@@ -18,58 +18,76 @@ type documentsBench struct {
 	documents, singles int
 	python, store      string
 	reindex            bool
+	steps              []string
+	peerIndexes        []string
 
 	corpus *corpus
 	env    *env
 	fleet  *fleet // nil with the embedded store
 	server *server
 	slow   slowMessages
-	asked  int // number of queries so far; none is repeated, because results are cached
+	asked  int          // number of queries so far; none is repeated, because results are cached
+	exact  *groundTruth // see groundTruth
+
+	// Granary's results, for the comparison with LanceDB. They are zero if their step was left out.
+	importCPU time.Duration
+	searchCPU map[string]time.Duration // by name of the search
 }
 
 func documentsMode(fs *flag.FlagSet) measurement {
-	b := &documentsBench{corpus: newCorpus(1, 5, false)}
+	b := &documentsBench{corpus: newCorpus(1, 5, false), searchCPU: make(map[string]time.Duration)}
 	fs.IntVar(&b.documents, "documents", 50_000, "records to import; a multiple of 10,000")
 	fs.IntVar(&b.singles, "singles", 5000, "documents to add with one call each")
 	fs.StringVar(&b.python, "python", "", pythonUsage)
 	fs.StringVar(&b.store, "store", "embedded", "embedded or postgres")
 	fs.BoolVar(&b.reindex, "reindex", false, "also measure a reindex with its promotion and rollback")
+	choicesVar(fs, &b.peerIndexes, "lancedb-indexes", []string{indexIVF, indexHNSW}, "LanceDB's vector indexes")
+
+	var names []string
+	for _, step := range b.allSteps() {
+		names = append(names, step.name)
+	}
+	choicesVar(fs, &b.steps, "steps", names, "the steps to run")
 	return b.run
+}
+
+// documentsStep is a part of the benchmark that -steps can select.
+type documentsStep struct {
+	name string
+	run  func(context.Context) error
+}
+
+func (b *documentsBench) allSteps() []documentsStep {
+	return []documentsStep{
+		{"import", b.load},
+		{"start", b.restart},
+		{"search", b.search},
+		{"erase", b.erase},
+		{"singles", b.addSingles},
+		{"reindex", b.changeAll},
+		{"failover", b.failOver},
+		{"lancedb", b.runPeer},
+	}
 }
 
 func (b *documentsBench) run(ctx context.Context, e *env) (err error) {
 	if b.documents%(10*importBatch) != 0 {
 		return errors.New("-documents must be a multiple of 10,000")
 	}
-	b.env, b.server = e, e.newServer("granary", e.embedding)
-	if b.store == "postgres" {
-		if b.fleet, err = e.newFleet(ctx, "documents", e.embedding, defaultWAL()...); err != nil {
-			return err
-		}
-		b.server = b.fleet.add()
-	}
-	b.server.log = &b.slow
-	create := func(ctx context.Context) error { return b.server.create(ctx) }
-	steps := []func(context.Context) error{
-		b.server.start,
-		create,
-		b.load,
-		b.restart,
-		b.search,
-		b.erase,
-		b.addSingles,
-		b.changeAll,
-		b.failOver,
-		b.runPeer,
-	}
-	if b.server.hasData() {
-		steps = steps[3:]
-	}
 	if b.documents == 0 {
-		steps = append(steps[:2], b.addSingles)
+		b.steps = []string{"singles"}
 	}
-	for _, step := range steps {
-		if err := step(ctx); err != nil {
+
+	b.env = e
+	if err := b.startServer(ctx); err != nil {
+		return err
+	}
+
+	for _, step := range b.allSteps() {
+		if !slices.Contains(b.steps, step.name) {
+			continue
+		}
+		if err := step.run(ctx); err != nil {
 			return err
 		}
 		if slow := b.slow.take(); len(slow) > 0 {
@@ -78,6 +96,31 @@ func (b *documentsBench) run(ctx context.Context, e *env) (err error) {
 		}
 	}
 	return nil
+}
+
+// startServer starts Granary with a new knowledge base, or with the one that an earlier run has imported.
+func (b *documentsBench) startServer(ctx context.Context) (err error) {
+	b.server = b.env.newServer("granary", b.env.embedding)
+	if b.store == "postgres" {
+		if b.fleet, err = b.env.newFleet(ctx, "documents", b.env.embedding, defaultWAL()...); err != nil {
+			return err
+		}
+		b.server = b.fleet.add()
+	}
+	b.server.log = &b.slow
+
+	if !b.server.hasData() {
+		if err := b.server.start(ctx); err != nil {
+			return err
+		}
+		return b.server.create(ctx)
+	}
+
+	b.steps = slices.DeleteFunc(b.steps, func(name string) bool { return name == "import" })
+	if slices.Contains(b.steps, "start") {
+		return nil
+	}
+	return b.server.start(ctx)
 }
 
 func (b *documentsBench) row(workload, format string, args ...any) {
@@ -147,17 +190,16 @@ func (b *documentsBench) load(ctx context.Context) error {
 	if b.fleet != nil {
 		size, _, err = b.fleet.size(ctx)
 	}
-	b.row(
-		"P15: import",
-		"%.0f documents per CPU second; the last tenth at %.2f of the first; %s; stored %s",
-		float64(
-			b.documents,
-		)/total.cpu.Seconds(),
-		float64(tenths[1].since(tenths[0]).cpu)/float64(tenths[10].since(tenths[9]).cpu),
-		total,
-		megabytes(size),
-	)
-	return err
+
+	k, stateErr := b.server.state(ctx)
+	b.row("P15: journal", "%.2f events per document", float64(k.GetRevision())/float64(b.documents))
+
+	b.importCPU = total.cpu
+	first := tenths[1].since(tenths[0])
+	last := tenths[10].since(tenths[9])
+	b.row("P15: import", "%.0f documents per CPU second; the last tenth at %.2f of the first; %s; stored %s",
+		float64(b.documents)/total.cpu.Seconds(), float64(first.cpu)/float64(last.cpu), total, megabytes(size))
+	return errors.Join(err, stateErr)
 }
 
 func (b *documentsBench) addSingles(ctx context.Context) error {
@@ -188,16 +230,6 @@ func (b *documentsBench) addSingles(ctx context.Context) error {
 	return err
 }
 
-func (b *documentsBench) ask(ctx context.Context, filter string) error {
-	b.asked++
-	_, err := b.server.search(ctx, &granaryv1.SearchRequest{
-		KnowledgeBase: "kb",
-		Query:         b.corpus.question(b.asked, b.documents),
-		Filter:        filter,
-	})
-	return err
-}
-
 // restart stops the server, unless it was killed, and measures its next start.
 func (b *documentsBench) restart(ctx context.Context) error {
 	s := b.server
@@ -205,7 +237,7 @@ func (b *documentsBench) restart(ctx context.Context) error {
 		return err
 	}
 	began := time.Now()
-	err := b.ask(ctx, "")
+	err := b.ask(ctx, hybridSearch)
 	waited := time.Since(began)
 	first, _ := s.cpu()
 	err = errors.Join(err, s.awaitIdle(ctx))
@@ -219,50 +251,6 @@ func (b *documentsBench) restart(ctx context.Context) error {
 		s.resident(),
 		megabytes(s.peak),
 	)
-	return err
-}
-
-const searchRounds = 200
-
-func (b *documentsBench) search(ctx context.Context) error {
-	measure := func(name string, rounds int, call func() error) error {
-		warmUp := call()
-		load, err := underLoad(1, rounds, b.server.cpu, call)
-		b.row("P16: "+name, "%s CPU", ms(load.cpu))
-		return errors.Join(warmUp, err)
-	}
-	const rare, common = `metadata.team = "t7"`, `metadata.status = "open"`
-	list := func(order string) error {
-		return b.server.call(
-			ctx,
-			"DocumentService/ListDocuments",
-			&granaryv1.ListDocumentsRequest{Parent: "kb", Filter: rare, OrderBy: order, PageSize: 20},
-			nil,
-		)
-	}
-	return errors.Join(b.recall(ctx),
-		measure("hybrid search", searchRounds, func() error { return b.ask(ctx, "") }),
-		measure("hybrid search, filter of 3 %", searchRounds, func() error { return b.ask(ctx, rare) }),
-		measure("hybrid search, filter of 50 %", searchRounds, func() error { return b.ask(ctx, common) }),
-		measure("filtered page", 10, func() error { return list("") }),
-		measure("filtered and sorted page", 10, func() error { return list("metadata.price") }))
-}
-
-// recall compares semantic search with an exact search for the query as it was typed. Typo tolerance embeds
-// another text if the records lack a word, so only the figure without it is that of the index.
-func (b *documentsBench) recall(ctx context.Context) (err error) {
-	exact := newGroundTruth(b.env.synthetic, b.corpus, b.documents, func(int) bool { return true })
-	var recall [2]float64
-	for i := 0; i < len(recall) && err == nil; i++ {
-		config := &granaryv1.RetrievalConfig{
-			Mode:          granaryv1.SearchMode_SEARCH_MODE_VECTOR.Enum(),
-			TypoTolerance: new(i == 0),
-		}
-		recall[i], err = exact.recall(func(q string) ([]string, error) {
-			return textsOf(b.server.search(ctx, &granaryv1.SearchRequest{Query: q, Retrieval: config}))
-		})
-	}
-	b.row("P16: semantic search", "recall@10 %.3f; %.3f without typo tolerance", recall[0], recall[1])
 	return err
 }
 
@@ -284,42 +272,4 @@ func (b *documentsBench) erase(ctx context.Context) error {
 	}
 	b.server.kill()
 	return b.restart(ctx)
-}
-
-// runPeer gives LanceDB the same records, with the vectors in JSON as the embedding service sends them.
-func (b *documentsBench) runPeer(ctx context.Context) error {
-	b.server.stop()
-	if b.python == "" {
-		return nil
-	}
-	peer, err := b.env.startLanceDB(ctx, b.python)
-	if err != nil {
-		return err
-	}
-	var load time.Duration
-	for from, step := 0, 10*importBatch; from < b.documents; from += step {
-		texts, metadata := make([]string, step), make([]map[string]string, step)
-		for i := range texts {
-			texts[i], metadata[i] = b.corpus.passage(from+i), recordMetadata(from+i)
-		}
-		cpu, err := peer.ask("add", texts, metadata...)
-		load += cpu
-		if err != nil {
-			return err
-		}
-	}
-	questions := make([]string, 2*searchRounds)
-	for i := range questions {
-		questions[i] = b.corpus.question(i, b.documents)
-	}
-	indexing, err := peer.ask("index", nil)
-	_, warmErr := peer.ask("search", questions[searchRounds:])
-	searching, searchErr := peer.ask("search", questions[:searchRounds])
-	b.row(
-		"P15, P16: LanceDB",
-		"%.0f documents per CPU second; hybrid search %s CPU",
-		float64(b.documents)/(load+indexing).Seconds(),
-		ms(searching/searchRounds),
-	)
-	return errors.Join(err, warmErr, searchErr)
 }

@@ -72,7 +72,7 @@ func (b *documentsBench) failOver(ctx context.Context) error {
 	if err := other.start(ctx); err != nil {
 		return err
 	}
-	if err := errors.Join(ctxtime.Sleep(ctx, 10*time.Second), b.ask(ctx, "")); err != nil {
+	if err := errors.Join(ctxtime.Sleep(ctx, 10*time.Second), b.ask(ctx, hybridSearch)); err != nil {
 		return err
 	}
 	if other.resident().own > 50e6+500*int64(b.documents) { // the knowledge base has moved to the new node
@@ -81,7 +81,7 @@ func (b *documentsBench) failOver(ctx context.Context) error {
 	began := time.Now()
 	b.server = other
 	owner.kill()
-	err := b.ask(ctx, "")
+	err := b.ask(ctx, hybridSearch)
 	b.row("P16: failover", "first hit %.1f s after kill -9 of its node", time.Since(began).Seconds())
 	return err
 }

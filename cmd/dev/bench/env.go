@@ -87,6 +87,21 @@ func intsVar(fs *flag.FlagSet, p *[]int, name string, value []int, lowest int, u
 	})
 }
 
+// choicesVar defines a flag for a comma-separated list of some of the choices. The default is all of them.
+func choicesVar(fs *flag.FlagSet, p *[]string, name string, choices []string, usage string) {
+	*p = slices.Clone(choices)
+	all := strings.Join(choices, ",")
+	fs.Func(name, fmt.Sprintf("%s, comma-separated (default %s)", usage, all), func(list string) error {
+		*p = strings.Split(list, ",")
+		for _, choice := range *p {
+			if !slices.Contains(choices, choice) {
+				return fmt.Errorf("%q is not one of %s", choice, all)
+			}
+		}
+		return nil
+	})
+}
+
 func parseAtLeast(text string, lowest int) (int, error) {
 	n, err := strconv.Atoi(text)
 	if err != nil || n < lowest {

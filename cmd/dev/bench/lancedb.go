@@ -1,25 +1,16 @@
 package main
 
 import (
-	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"math"
 	"math/rand/v2"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
-
-	"granary.dev/granary/internal/testkit/childproc"
 )
 
 // lanceBench compares hybrid search over real documentation with LanceDB's (P11). Both get the same
@@ -109,9 +100,14 @@ func (b *lanceBench) compare(ctx context.Context, e *env) (err error) {
 		if peer, err = e.startLanceDB(ctx, b.python); err != nil {
 			return err
 		}
-		_, err := peer.ask("add", texts)
-		if _, indexErr := peer.ask("index", nil); err != nil || indexErr != nil {
-			return errors.Join(err, indexErr)
+		for _, req := range []lanceRequest{
+			{Action: "add", Texts: texts},
+			{Action: "index_text"},
+			{Action: "index_vectors", Index: indexHNSW},
+		} {
+			if _, err := peer.ask(req); err != nil {
+				return err
+			}
 		}
 	}
 	var ours, theirs []time.Duration
@@ -122,8 +118,9 @@ func (b *lanceBench) compare(ctx context.Context, e *env) (err error) {
 			return b.server.find(ctx, queries[next-1])
 		})
 		if ours = append(ours, load.cpu); err == nil && b.python != "" {
-			load.cpu, err = peer.ask("search", queries)
-			theirs = append(theirs, load.cpu/time.Duration(len(queries)))
+			var searched lanceResponse
+			searched, err = peer.ask(lanceRequest{Action: "hybrid", Texts: queries})
+			theirs = append(theirs, searched.CPU/time.Duration(len(queries)))
 		}
 		if err != nil {
 			return err
@@ -148,43 +145,4 @@ func (b *lanceBench) compare(ctx context.Context, e *env) (err error) {
 		return quantile(slices.Clone(r[1:]), 0.5)
 	})
 	return nil
-}
-
-// lancePeer is the process of tools/peers/lancedb_peer.py, which describes the protocol.
-type lancePeer struct {
-	synthetic *syntheticEmbedder
-	in        io.Writer
-	out       *bufio.Reader
-}
-
-func (e *env) startLanceDB(ctx context.Context, python string) (*lancePeer, error) {
-	cmd := exec.CommandContext(ctx, python, "tools/peers/lancedb_peer.py", filepath.Join(e.dir, "lancedb"))
-	cmd.Stderr, cmd.SysProcAttr = os.Stderr, childproc.Attributes(syscall.SIGKILL)
-	cmd.Env = append(os.Environ(), "LANCEDB_LOG=error") // it warns twice for each query that selects columns
-	in, inErr := cmd.StdinPipe()
-	out, outErr := cmd.StdoutPipe()
-	if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
-		return nil, err
-	}
-	e.onExit(func() error { return errors.Join(in.Close(), cmd.Wait(), os.RemoveAll(cmd.Args[2])) })
-	return &lancePeer{e.synthetic, in, bufio.NewReader(out)}, nil
-}
-
-// ask sends texts with their vectors, and returns the CPU time of the action.
-func (p *lancePeer) ask(action string, texts []string, metadata ...map[string]string) (cpu time.Duration, err error) {
-	vectors := make([][dims]int32, len(texts))
-	for i, text := range texts {
-		vectors[i] = p.synthetic.of(text)
-	}
-	if err := json.NewEncoder(
-		p.in,
-	).Encode(
-		map[string]any{"action": action, "texts": texts, "vectors": vectors, "metadata": metadata},
-	); err != nil {
-		return 0, err
-	}
-	if _, err := fmt.Fscanln(p.out, &cpu); err != nil {
-		return 0, fmt.Errorf("read the answer of LanceDB: %w", err)
-	}
-	return cpu, nil
 }

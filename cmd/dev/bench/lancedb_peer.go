@@ -1,0 +1,76 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"granary.dev/granary/internal/testkit/childproc"
+)
+
+// LanceDB's vector indexes. Both quantize the vectors to one byte per dimension, as Granary does.
+const (
+	indexIVF  = "IVF_SQ"
+	indexHNSW = "HNSW"
+)
+
+// lancePeer is the process of tools/peers/lancedb_peer.py, which describes the protocol.
+type lancePeer struct {
+	synthetic *syntheticEmbedder
+	in        *json.Encoder
+	out       *json.Decoder
+}
+
+type lanceRequest struct {
+	Action   string              `json:"action"`
+	Texts    []string            `json:"texts"`
+	Vectors  [][dims]int32       `json:"vectors"` // of Texts; set by ask
+	Metadata []map[string]string `json:"metadata"`
+	Index    string              `json:"index"`
+	Column   string              `json:"column"`
+	Filter   string              `json:"filter"`
+}
+
+type lanceResponse struct {
+	CPU   time.Duration `json:"cpu"`
+	Texts []string      `json:"texts"`
+	Bytes int64         `json:"bytes"`
+}
+
+func (e *env) startLanceDB(ctx context.Context, python string) (*lancePeer, error) {
+	dir := filepath.Join(e.dir, "lancedb")
+	cmd := exec.CommandContext(ctx, python, "tools/peers/lancedb_peer.py", dir)
+	cmd.Stderr = os.Stderr
+	cmd.SysProcAttr = childproc.Attributes(syscall.SIGKILL)
+	cmd.Env = append(os.Environ(), "LANCEDB_LOG=error") // it warns twice for each query that selects columns
+
+	in, inErr := cmd.StdinPipe()
+	out, outErr := cmd.StdoutPipe()
+	if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
+		return nil, err
+	}
+	e.onExit(func() error { return errors.Join(in.Close(), cmd.Wait(), os.RemoveAll(dir)) })
+	return &lancePeer{synthetic: e.synthetic, in: json.NewEncoder(in), out: json.NewDecoder(out)}, nil
+}
+
+// ask sends a request with the vectors of its texts, and waits for the response.
+func (p *lancePeer) ask(req lanceRequest) (res lanceResponse, err error) {
+	req.Vectors = make([][dims]int32, len(req.Texts))
+	for i, text := range req.Texts {
+		req.Vectors[i] = p.synthetic.of(text)
+	}
+
+	if err := p.in.Encode(req); err != nil {
+		return res, err
+	}
+	if err := p.out.Decode(&res); err != nil {
+		return res, fmt.Errorf("read the response of LanceDB: %w", err)
+	}
+	return res, nil
+}
