@@ -26,7 +26,6 @@ package parse
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse/core"
@@ -66,29 +65,9 @@ func Parse(ctx context.Context, in Input) (*pipeline.Parsed, error) {
 // Errors are *pipeline.Error with Stage "parse" and one of the Reason constants, or wrap ctx.Err() if the
 // caller canceled. A panic in a parser library is recovered and reported as CRASHED.
 func (p *Parser) Parse(ctx context.Context, in Input) (out *pipeline.Parsed, err error) {
-	defer func() {
-		if r := recover(); r != nil {
-			out, err = nil, core.Fail(core.ReasonCrashed, "the parser failed on this file", fmt.Errorf("panic: %v", r))
-		}
-	}()
-	in.Limits = in.Limits.OrDefaults()
-	if in.Size > in.Limits.SourceBytes {
-		return nil, core.Failf(core.ReasonTooLarge, "the file is %d bytes; the limit is %d",
-			in.Size, in.Limits.SourceBytes)
-	}
-	j := &core.Job{
-		Ctx:           ctx,
-		In:            in,
-		Limits:        in.Limits,
-		Formats:       formats(p.pdf),
-		Detector:      detect,
-		EmbeddedBytes: new(int64),
-		Uneven:        new(bool),
-	}
-	if err := j.CheckContext(); err != nil {
-		return nil, err
-	}
-	k, err := detect(j)
+	defer recoverAsCrash(&err)
+
+	j, k, err := p.startJob(ctx, in)
 	if err != nil {
 		return nil, err
 	}
@@ -113,6 +92,30 @@ func (p *Parser) Parse(ctx context.Context, in Input) (out *pipeline.Parsed, err
 		out.Warnings = append(out.Warnings, "the file has no text")
 	}
 	return out, nil
+}
+
+// startJob checks the size of a source, and detects its format.
+func (p *Parser) startJob(ctx context.Context, in Input) (*core.Job, core.Kind, error) {
+	in.Limits = in.Limits.OrDefaults()
+	if in.Size > in.Limits.SourceBytes {
+		return nil, core.KindUnknown, core.Failf(core.ReasonTooLarge, "the file is %d bytes; the limit is %d",
+			in.Size, in.Limits.SourceBytes)
+	}
+
+	j := &core.Job{
+		Ctx:           ctx,
+		In:            in,
+		Limits:        in.Limits,
+		Formats:       formats(p.pdf),
+		Detector:      detect,
+		EmbeddedBytes: new(int64),
+		Uneven:        new(bool),
+	}
+	if err := j.CheckContext(); err != nil {
+		return nil, core.KindUnknown, err
+	}
+	k, err := detect(j)
+	return j, k, err
 }
 
 // isSheet reports whether a kind may hold a table whose text is too large only because each row names its columns.

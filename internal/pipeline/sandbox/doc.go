@@ -21,7 +21,8 @@
 // service. It hands the picture to its parent, and its clocks stand meanwhile.
 // [Pool.Run] runs such a program under the same limits, and it writes no file.
 //
-// [Pool.QueryTables] runs SQL over tables in a worker, under the same limits.
+// [Pool.QueryTables] runs SQL over tables in a worker, under the same limits. So do [Pool.Render] and [Pool.Locate]
+// for images of pages and figures, and for the boxes of passages.
 //
 // On systems other than Linux what is missing of these is left out: the
 // wall-clock deadline, the environment and GOMEMLIMIT always hold.

@@ -36,6 +36,9 @@ type jobFrame struct {
 	Limits    parse.Limits `json:"limits"`
 	OCR       bool         `json:"ocr"` // the parent recognises pictures
 
+	// View replaces the parse. See [writeView] for its answer.
+	View *viewFrame `json:"view,omitempty"`
+
 	// Tables means that a job of package tablequery follows instead of a source. Its answer is one frame.
 	Tables bool `json:"tables,omitempty"`
 }
@@ -172,20 +175,11 @@ func readAnswer(
 	lim parse.Limits,
 	asked func(pages int) (failed, broken error),
 ) (out *pipeline.Parsed, failed, broken error) {
-	var a answerFrame
-	for {
-		a = answerFrame{}
-		if err := readJSON(r, &a); err != nil {
-			return nil, nil, err
-		}
-		if asked == nil || a.ID != id || a.Pages <= 0 || a.Pages > lim.Pages {
-			break
-		}
-		if failed, broken = asked(a.Pages); broken != nil {
-			return nil, failed, broken
-		}
+	a, failed, broken := readHeader(r, id, lim, asked)
+	if broken != nil {
+		return nil, failed, broken
 	}
-	if a.ID != id || (a.Error == nil) == (a.Parsed == nil) || a.Text < 0 || a.Text > lim.TextBytes || a.Blocks < 0 ||
+	if (a.Error == nil) == (a.Parsed == nil) || a.Text < 0 || a.Text > lim.TextBytes || a.Blocks < 0 ||
 		a.Blocks > lim.Blocks {
 		return nil, nil, fmt.Errorf("%w: invalid response", errProtocol)
 	}
@@ -219,6 +213,30 @@ func readAnswer(
 		return nil, nil, fmt.Errorf("%w: %w", errProtocol, err)
 	}
 	return out, nil, nil
+}
+
+// readHeader is the part of [readAnswer] that ends with the header of the answer.
+func readHeader(
+	r io.Reader,
+	id uint64,
+	lim parse.Limits,
+	asked func(pages int) (failed, broken error),
+) (a answerFrame, failed, broken error) {
+	for {
+		a = answerFrame{}
+		if err := readJSON(r, &a); err != nil {
+			return a, nil, err
+		}
+		if a.ID != id {
+			return a, nil, fmt.Errorf("%w: invalid response", errProtocol)
+		}
+		if asked == nil || a.Pages <= 0 || a.Pages > lim.Pages {
+			return a, nil, nil
+		}
+		if failed, broken = asked(a.Pages); broken != nil {
+			return a, failed, broken
+		}
+	}
 }
 
 func toErrorFrame(err error) *errorFrame {

@@ -60,6 +60,10 @@ type Request struct {
 	OCR parse.Recognizer
 	// Yield wraps a wait for a parser, so that the caller can free its processing slot meanwhile. It may be nil.
 	Yield func(wait func() error) error
+	// Load, if it is not nil, sets the source once a worker is free. Only [Pool.Render] and [Pool.Locate] call it.
+	Load func(*Request) (unload func(), err error)
+
+	view *viewFrame // nil for a parse
 }
 
 // Parse parses a source in a worker. It waits for a free worker as long as ctx
@@ -92,11 +96,17 @@ func (p *Pool) Parse(ctx context.Context, r Request) (out *pipeline.Parsed, err 
 	}
 	defer release()
 	span.Event("parser_taken") // the wait for it is over
-	out, used, err := p.attempt(ctx, r, false)
+	a, err := p.run(ctx, r)
+	return a.parsed, err
+}
+
+// run runs a job that may use a worker, and once more if it has crashed one that served other jobs before.
+func (p *Pool) run(ctx context.Context, r Request) (answer, error) {
+	a, used, err := p.attempt(ctx, r, false)
 	if used && pipeline.ReasonOf(err) == parse.ReasonCrashed {
-		out, _, err = p.attempt(ctx, r, true)
+		a, _, err = p.attempt(ctx, r, true)
 	}
-	return out, err
+	return a, err
 }
 
 // acquire waits until the tenant may use a worker, ctx is done or the pool is closed.
@@ -149,16 +159,17 @@ func (p *Pool) Close() error {
 // answer is the outcome of a job on a worker.
 type answer struct {
 	parsed *pipeline.Parsed
+	view   view
 	failed error // of the job
 	broken error // the worker cannot be used any more; without failed, it is the cause
 }
 
 // attempt runs the job on one worker. used tells that the worker had served
 // other jobs before.
-func (p *Pool) attempt(ctx context.Context, r Request, fresh bool) (out *pipeline.Parsed, used bool, err error) {
+func (p *Pool) attempt(ctx context.Context, r Request, fresh bool) (_ answer, used bool, err error) {
 	w, err := p.worker(fresh)
 	if err != nil {
-		return nil, false, fmt.Errorf("start parse worker: %w", err)
+		return answer{}, false, fmt.Errorf("start parse worker: %w", err)
 	}
 	used = w.jobs > 0
 	w.stderr.take() // of earlier jobs: it would be taken for a sign of this one
@@ -169,6 +180,7 @@ func (p *Pool) attempt(ctx context.Context, r Request, fresh bool) (out *pipelin
 		Size:      r.Size,
 		Limits:    p.cfg.Limits,
 		OCR:       r.OCR != nil,
+		View:      r.view,
 	}
 	if r.Scratch != nil {
 		job.Path, job.Key = r.Scratch.f.Name(), r.Scratch.key
@@ -181,16 +193,16 @@ func (p *Pool) attempt(ctx context.Context, r Request, fresh bool) (out *pipelin
 
 	if a.broken == nil && v == verdictNone && pipeline.ReasonOf(a.failed) != parse.ReasonCrashed {
 		p.release(w)
-		return a.parsed, used, a.failed
+		return a, used, a.failed
 	}
 	starved := w.stop(p.cfg)
 	if a.broken == nil && a.failed != nil && starved && v == verdictNone {
-		return nil, false, outOfMemory(p.cfg, a.failed) // the parser panicked for want of memory
+		return answer{}, false, outOfMemory(p.cfg, a.failed) // the parser panicked for want of memory
 	}
 	if a.broken == nil || a.failed != nil { // the answer came before the axe, the parser panicked, or the source failed
-		return a.parsed, false, a.failed
+		return a, false, a.failed
 	}
-	return nil, used, p.causeOf(ctx, v, a.broken, starved)
+	return answer{}, used, p.causeOf(ctx, v, a.broken, starved)
 }
 
 // watched runs a job under the eyes of the watchdog.
@@ -199,7 +211,9 @@ func (p *Pool) watched(ctx context.Context, w *process, job jobFrame, r Request)
 	var asked func(int) (error, error)
 	source := sourceKey{r.Tenant, r.Name, r.Size}
 	if job.OCR {
-		pictures.done = p.resume.take(source)
+		if r.view == nil {
+			pictures.done = p.resume.take(source)
+		}
 		asked = func(pages int) (error, error) { return pictures.reply(ctx, pages) }
 	}
 	stop, judged := make(chan struct{}), make(chan verdict, 1)
@@ -210,7 +224,7 @@ func (p *Pool) watched(ctx context.Context, w *process, job jobFrame, r Request)
 	if v == verdictNone && a.broken != nil && ctx.Err() != nil {
 		v = verdictCancelled // recognition has seen it before the watchdog
 	}
-	if pictures.interrupted {
+	if pictures.interrupted && r.view == nil { // only a parse is resumed
 		p.resume.keep(source, pictures.done)
 	}
 	if pictures.pages > 0 {

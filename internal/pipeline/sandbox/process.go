@@ -152,6 +152,9 @@ func (p *process) do(j jobFrame, data io.ReaderAt, asked func(pages int) (failed
 			return answer{broken: err}
 		}
 	}
+	if j.View != nil {
+		return readView(p.stdout, j, asked)
+	}
 	parsed, failed, broken := readAnswer(p.stdout, j.ID, j.Limits, asked)
 	return answer{parsed: parsed, failed: failed, broken: broken}
 }

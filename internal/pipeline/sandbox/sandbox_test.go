@@ -31,13 +31,9 @@ func TestMain(m *testing.M) {
 		case "parse-worker":
 			exitWith(WorkerMain(context.Background(), os.Stdin, os.Stdout))
 		case "hostile-worker":
-			exitWith(workerMain(context.Background(), os.Stdin, os.Stdout, func(hello) (parseFunc, func() error) {
-				jobs := 0
-				return func(_ context.Context, in parse.Input) (*pipeline.Parsed, error) {
-					jobs++
-					return misbehave(in, jobs)
-				}, func() error { return nil }
-			}))
+			exitWith(
+				workerMain(context.Background(), os.Stdin, os.Stdout, func(hello) engine { return &hostileEngine{} }),
+			)
 		case "deaf-worker":
 			os.Exit(0)
 		case "orphan-maker":

@@ -13,21 +13,22 @@ import (
 	"granary.dev/granary/internal/pipeline/parse"
 )
 
-// parseFunc parses one source.
-type parseFunc func(ctx context.Context, in parse.Input) (*pipeline.Parsed, error)
+// engine is the part of [parse.Parser] that a worker uses.
+type engine interface {
+	viewer
+	Parse(ctx context.Context, in parse.Input) (*pipeline.Parsed, error)
+	Close() error
+}
 
 // WorkerMain is the main function of a worker process: it confines the process,
 // then answers jobs read from in on out until in ends. Nothing else may write
 // to out. It must run in a process of its own: its limits are for good.
 func WorkerMain(ctx context.Context, in io.Reader, out io.Writer) error {
-	return workerMain(ctx, in, out, func(h hello) (parseFunc, func() error) {
-		p := parse.New(parse.Options{CacheDir: h.CacheDir})
-		return p.Parse, p.Close
-	})
+	return workerMain(ctx, in, out, func(h hello) engine { return parse.New(parse.Options{CacheDir: h.CacheDir}) })
 }
 
 // workerMain is WorkerMain for any parser.
-func workerMain(ctx context.Context, in io.Reader, out io.Writer, open func(hello) (parseFunc, func() error)) error {
+func workerMain(ctx context.Context, in io.Reader, out io.Writer, open func(hello) engine) error {
 	var h hello
 	if err := readJSON(in, &h); err != nil { // without a buffer: what follows may be a program's
 		if errors.Is(err, io.EOF) {
@@ -46,13 +47,13 @@ func workerMain(ctx context.Context, in io.Reader, out io.Writer, open func(hell
 	if err := confine(h); err != nil {
 		return fmt.Errorf("confine worker: %w", err)
 	}
-	run, closeParser := open(h)
-	err := serve(ctx, r, w, run)
-	return errors.Join(err, closeParser())
+	e := open(h)
+	err := serve(ctx, r, w, e)
+	return errors.Join(err, e.Close())
 }
 
 // serve answers jobs until the input ends.
-func serve(ctx context.Context, r *bufio.Reader, w *bufio.Writer, run parseFunc) error {
+func serve(ctx context.Context, r *bufio.Reader, w *bufio.Writer, e engine) error {
 	for {
 		var j jobFrame
 		if err := readJSON(r, &j); err != nil {
@@ -68,8 +69,7 @@ func serve(ctx context.Context, r *bufio.Reader, w *bufio.Writer, run parseFunc)
 			continue
 		}
 
-		parsed, err := runJob(ctx, r, w, j, run)
-		if err := writeAnswer(w, j.ID, parsed, err); err != nil {
+		if err := answerJob(ctx, r, w, j, e); err != nil {
 			return err
 		}
 		if err := w.Flush(); err != nil {
@@ -78,8 +78,27 @@ func serve(ctx context.Context, r *bufio.Reader, w *bufio.Writer, run parseFunc)
 	}
 }
 
-// runJob reads the source of a job and parses it.
-func runJob(ctx context.Context, r io.Reader, w *bufio.Writer, j jobFrame, run parseFunc) (*pipeline.Parsed, error) {
+// answerJob runs a job on its source, and writes the answer.
+func answerJob(ctx context.Context, r io.Reader, w *bufio.Writer, j jobFrame, e engine) error {
+	var parsed *pipeline.Parsed
+	var viewed view
+	err := withSource(r, w, j, func(in parse.Input) (err error) {
+		if j.View != nil {
+			viewed, err = j.View.run(ctx, e, in)
+		} else {
+			parsed, err = e.Parse(ctx, in)
+		}
+		return err
+	})
+
+	if j.View != nil && err == nil {
+		return writeView(w, j.ID, viewed)
+	}
+	return writeAnswer(w, j.ID, parsed, err)
+}
+
+// withSource reads or opens the source of a job, and passes it to run.
+func withSource(r io.Reader, w *bufio.Writer, j jobFrame, run func(parse.Input) error) error {
 	in := parse.Input{Name: j.Name, MediaType: j.MediaType, Size: j.Size, Limits: j.Limits}
 	if j.OCR {
 		in.OCR = parent{id: j.ID, r: r, w: w}
@@ -87,16 +106,16 @@ func runJob(ctx context.Context, r io.Reader, w *bufio.Writer, j jobFrame, run p
 	if j.Path == "" {
 		data := make([]byte, j.Size)
 		if _, err := io.ReadFull(r, data); err != nil {
-			return nil, fmt.Errorf("read source: %w", err)
+			return fmt.Errorf("read source: %w", err)
 		}
 		in.Data = bytes.NewReader(data)
-		return run(ctx, in)
+		return run(in)
 	}
 	s, err := openScratch(j.Path, j.Key)
 	if err != nil {
-		return nil, fmt.Errorf("open source: %w", err)
+		return fmt.Errorf("open source: %w", err)
 	}
 	in.Data = s
-	out, err := run(ctx, in)
-	return out, errors.Join(err, s.f.Close())
+	err = run(in)
+	return errors.Join(err, s.f.Close())
 }

@@ -110,12 +110,12 @@ func scanOfImage(decoded image.Image, file []byte) (scan, error) {
 		draw.Draw(grey, grey.Rect, decoded, decoded.Bounds().Min, draw.Over)
 	}
 	before := crc32.ChecksumIEEE(grey.Pix)
-	grey = deskew(grey)
+	grey, turned := deskew(grey)
 	dpi := max(max(grey.Rect.Dx(), grey.Rect.Dy())/pageInches, 150)
 	rules := clean(grey, dpi)
 	if file != nil && crc32.ChecksumIEEE(grey.Pix) == before {
 		return scan{data: file}, nil
 	}
 	data, err := encodeGrey(grey)
-	return scan{data, rules, filledRows(grey, rules, dpi)}, err
+	return scan{data: data, rules: rules, rows: filledRows(grey, rules, dpi), skew: turned}, err
 }

@@ -133,7 +133,7 @@ func FuzzClean(f *testing.F) {
 			Stride: int(width),
 			Rect:   image.Rect(0, 0, int(width), len(pixels)/int(width)),
 		}
-		grey = deskew(grey)
+		grey, _ = deskew(grey)
 		for _, rule := range clean(grey, 150) {
 			if !rule.In(grey.Rect) {
 				t.Errorf("rule %v is outside of %v", rule, grey.Rect)

@@ -15,6 +15,7 @@ type scan struct {
 	data  []byte
 	rules []image.Rectangle
 	rows  []image.Rectangle // see [filledRows]
+	skew  skew
 }
 
 // darkBelow is the shade of grey below which a pixel may be part of a rule or a background.

@@ -6,6 +6,8 @@ import (
 
 	"golang.org/x/image/draw"
 	"golang.org/x/image/math/f64"
+
+	"granary.dev/granary/internal/pipeline/parse/locate"
 )
 
 // Slopes of a scan's lines. Below minSkew, about a degree, rules are detected without deskewing.
@@ -17,20 +19,41 @@ const (
 
 // deskew returns a scan with level lines. The rules of a tilted table are not erased, and OCR may then skip all
 // of it.
-func deskew(grey *image.Gray) *image.Gray {
+func deskew(grey *image.Gray) (*image.Gray, skew) {
+	none := skew{size: grey.Rect.Size(), turn: f64.Aff3{1, 0, 0, 0, 1, 0}}
 	width, height := float64(grey.Rect.Dx()), float64(grey.Rect.Dy())
 	if max(width, height) > 4*min(width, height) { // rotating a long strip would multiply its pixels
-		return grey
+		return grey, none
 	}
 	slope := skewOf(grey)
 	if math.Abs(slope) < minSkew {
-		return grey
+		return grey, none
 	}
 	sin, cos := math.Sincos(math.Atan(slope))
 	level := whitePage(image.Pt(int(width*cos+height*math.Abs(sin)), int(height*cos+width*math.Abs(sin))))
 	rot := f64.Aff3{cos, sin, max(0, -height*sin), -sin, cos, max(0, width*sin)}
 	draw.ApproxBiLinear.Transform(level, rot, grey, grey.Rect, draw.Src, nil)
-	return level
+	return level, skew{size: grey.Rect.Size(), turn: rot}
+}
+
+// skew records what [deskew] has done to a picture of a size.
+type skew struct {
+	size image.Point
+	turn f64.Aff3
+}
+
+// undo returns the pixels of the original picture that enclose a rectangle of the deskewed one.
+func (s skew) undo(r locate.Rect) (bounds image.Rectangle) {
+	m := s.turn
+	for _, x := range []float32{r.MinX, r.MaxX} {
+		for _, y := range []float32{r.MinY, r.MaxY} {
+			// The inverse of a rotation is its transpose.
+			u, v := float64(x)-m[2], float64(y)-m[5]
+			corner := image.Pt(int(m[0]*u+m[3]*v), int(m[1]*u+m[4]*v))
+			bounds = bounds.Union(image.Rectangle{Min: corner, Max: corner.Add(image.Pt(1, 1))})
+		}
+	}
+	return bounds
 }
 
 func whitePage(size image.Point) *image.Gray {

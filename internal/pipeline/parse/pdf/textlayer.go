@@ -295,11 +295,12 @@ func (p *pdfPage) picture(area *pdfBox) (out scan, err error) {
 	if len(pixels.Buffer) < width*height {
 		return out, errors.New("not enough memory to render the page")
 	}
-	grey := deskew(&image.Gray{
+	grey, turned := deskew(&image.Gray{
 		Pix:    pixels.Buffer,
 		Stride: len(pixels.Buffer) / height,
 		Rect:   image.Rect(0, 0, width, height),
 	})
+	out.skew = turned
 	out.rules = clean(grey, scanDPI)
 	out.rows = filledRows(grey, out.rules, scanDPI)
 	out.data, err = encodeGrey(grey)
