@@ -61,7 +61,7 @@ linters:
         parse-pdf:
           files: ["**/pipeline/parse/pdf/*.go", "!$test"]
           list-mode: lax
-          allow: [granary.dev/granary/internal/pipeline/parse/pdf/tables, granary.dev/granary/internal/pipeline/parse/core]
+          allow: [granary.dev/granary/internal/pipeline/parse/pdf/tables, granary.dev/granary/internal/pipeline/parse/locate, granary.dev/granary/internal/pipeline/parse/imaging, granary.dev/granary/internal/pipeline/parse/core]
           deny: [{pkg: granary.dev/granary/internal/pipeline/parse, desc: "see the readers in ARCHITECTURE.md"}]
         parse-htmldoc:
           files: ["**/pipeline/parse/htmldoc/*.go", "!$test"]
@@ -141,6 +141,11 @@ linters:
           list-mode: lax
           allow: [granary.dev/granary/actors/grain, granary.dev/granary/actors/internal]
           deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
+        actors-kbimages:
+          files: ["**/actors/kbimages/*.go", "!$test"]
+          list-mode: lax
+          allow: [granary.dev/granary/actors/grain, granary.dev/granary/actors/kbread, granary.dev/granary/actors/internal]
+          deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
         actors-kbtables:
           files: ["**/actors/kbtables/*.go", "!$test"]
           list-mode: lax
@@ -169,7 +174,7 @@ linters:
         actors-kbgrain:
           files: ["**/actors/kbgrain/*.go", "!$test"]
           list-mode: lax
-          allow: [granary.dev/granary/actors/drafts, granary.dev/granary/actors/grain, granary.dev/granary/actors/ingest, granary.dev/granary/actors/kbindex, granary.dev/granary/actors/models, granary.dev/granary/actors/retrieval, granary.dev/granary/actors/sched, granary.dev/granary/actors/sourcesync, granary.dev/granary/actors/supervise, granary.dev/granary/actors/kbread, granary.dev/granary/actors/kbtables, granary.dev/granary/actors/vectorcheck, granary.dev/granary/actors/internal]
+          allow: [granary.dev/granary/actors/drafts, granary.dev/granary/actors/grain, granary.dev/granary/actors/ingest, granary.dev/granary/actors/kbindex, granary.dev/granary/actors/models, granary.dev/granary/actors/retrieval, granary.dev/granary/actors/sched, granary.dev/granary/actors/sourcesync, granary.dev/granary/actors/supervise, granary.dev/granary/actors/kbread, granary.dev/granary/actors/kbtables, granary.dev/granary/actors/kbimages, granary.dev/granary/actors/vectorcheck, granary.dev/granary/actors/internal]
           deny: [{pkg: granary.dev/granary/actors, desc: "see the import order in ARCHITECTURE.md"}]
         actors-restore:
           files: ["**/actors/restore/*.go", "!$test"]

@@ -9,6 +9,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/ingest"
+	"granary.dev/granary/actors/kbimages"
 	"granary.dev/granary/actors/kbtables"
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/retrieval"
@@ -76,6 +77,8 @@ type Storage struct {
 // Ingestion fetches and parses sources, and shares the CPU among tenants.
 type Ingestion struct {
 	Parser     ingest.Parser
+	Renderer   ingest.Renderer // for ingestion
+	Images     kbimages.Engine // for requests
 	Tables     kbtables.Engine
 	NewScratch func() (unpack.Scratch, error) // temporary files for archives; nil: archives are refused
 	Fetcher    ingest.Fetcher

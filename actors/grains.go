@@ -10,6 +10,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/actors/kbgrain"
+	"granary.dev/granary/actors/kbimages"
 	"granary.dev/granary/actors/kbindex"
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/multisearch"
@@ -68,6 +69,7 @@ func New(d Config) *Grains {
 		Chunks:      d.Chunks,
 		Vectors:     d.Vectors,
 		Parser:      d.Parser,
+		Renderer:    d.Renderer,
 		NewScratch:  d.NewScratch,
 		Fetcher:     d.Fetcher,
 		Slots:       d.Slots,
@@ -125,6 +127,7 @@ func New(d Config) *Grains {
 		Pipeline: g.pipeline,
 		Searcher: g.searcher,
 		Tables:   d.Tables,
+		Images:   &kbimages.Config{Engine: d.Images, Blobs: d.Blobs, Chunks: d.Chunks},
 		Drafts: &drafts.Config{
 			TTLStore:  d.TTLStore,
 			Blobs:     d.Blobs,

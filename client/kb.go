@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"iter"
 	"path"
 	"strconv"
@@ -103,11 +104,22 @@ func (k *KB) name(id string) string {
 	return "knowledgeBases/" + k.ID + "/documents/" + id
 }
 
-// Citation formats the source of a hit, such as "keys.md › Signing keys, page 3".
+// Citation formats the source of a hit, such as "keys.md › Signing keys, page 3" or "call.mp3, at 2:05".
 func Citation(hit *granaryv1.Hit) string {
 	place := strings.Join(append([]string{hit.GetDisplayName()}, hit.GetHeadings()...), " › ")
 	if hit.GetPage() > 0 {
 		place += ", page " + strconv.Itoa(int(hit.GetPage()))
 	}
+	if t := hit.GetTime(); t != nil {
+		place += ", at " + clock(int(t.GetStartSeconds()))
+	}
 	return place
+}
+
+// clock formats a time in a recording as players do.
+func clock(seconds int) string {
+	if seconds < 3600 {
+		return fmt.Sprintf("%d:%02d", seconds/60, seconds%60)
+	}
+	return fmt.Sprintf("%d:%02d:%02d", seconds/3600, seconds/60%60, seconds%60)
 }

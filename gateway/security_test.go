@@ -58,6 +58,8 @@ func unaryMethods(t *testing.T) map[string]string {
 		"ReprocessDocument":     "",
 		"ListChunks":            `{"parent":"knowledgeBases/handbook/documents/d1"}`,
 		"GetDocumentText":       "",
+		"LocatePassage":         `{"name":"knowledgeBases/handbook/documents/d1","end":5}`,
+		"GetImage":              "",
 		"ListDocumentEvents":    "",
 		"CreateSite":            `{"parent":"handbook","site":{"address":"https://example.com/"}}`,
 		"GetSite":               site,

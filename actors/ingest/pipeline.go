@@ -84,12 +84,13 @@ type ChunkStore interface {
 
 // Config is what the runs of a node share.
 type Config struct {
-	Blobs   BlobStore
-	Chunks  ChunkStore
-	Vectors storeapi.VectorStore // external vector store; nil: none
-	Parser  Parser
-	Fetcher Fetcher
-	Slots   *sched.Scheduler
+	Blobs    BlobStore
+	Chunks   ChunkStore
+	Vectors  storeapi.VectorStore // external vector store; nil: none
+	Parser   Parser
+	Renderer Renderer // nil: none
+	Fetcher  Fetcher
+	Slots    *sched.Scheduler
 	// NewScratch creates the temporary files for unpacking an archive. If it is nil, archives are refused.
 	NewScratch func() (unpack.Scratch, error)
 	// EmbedSlots limit embedding. They differ from Slots if the embedder does not use this node's CPUs.

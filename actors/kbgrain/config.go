@@ -14,6 +14,7 @@ import (
 	"granary.dev/granary/actors/drafts"
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/ingest"
+	"granary.dev/granary/actors/kbimages"
 	"granary.dev/granary/actors/kbindex"
 	"granary.dev/granary/actors/kbtables"
 	"granary.dev/granary/actors/models"
@@ -42,6 +43,7 @@ type Config struct {
 	Pipeline *ingest.Pipeline
 	Searcher *retrieval.Searcher
 	Tables   kbtables.Engine
+	Images   *kbimages.Config
 	Drafts   *drafts.Config
 	Sites    *sourcesync.Config
 

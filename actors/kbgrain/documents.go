@@ -96,17 +96,26 @@ func (g *kbGrain) findSource(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseR
 	if err != nil {
 		return wire.ErrorReply(err)
 	}
+	found, err := g.sourceOf(m, d, r.GetVersion())
+	if err != nil {
+		return wire.ErrorReply(err)
+	}
+	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Source{Source: found}}
+}
+
+// sourceOf returns the source of a version, if the caller may read it. It must run as the caller.
+func (g *kbGrain) sourceOf(m *nodev1.KnowledgeBaseCall, d *kb.Document, version int64) (*nodev1.FoundSource, error) {
 	var found *nodev1.FoundSource
-	v := readableVersion(m, d, r.GetVersion())
+	v := readableVersion(m, d, version)
 	previous := d.FormerContent(v)
 	switch {
 	case d.IsRecord() && !g.hiddenFields(m.GetHeader()).IsZero():
-		return wire.ErrorReply(apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonPermission,
-			"A public key or scoped token cannot download the source of a record; GetDocument returns its fields."))
+		return nil, apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonPermission,
+			"A public key or scoped token cannot download the source of a record; GetDocument returns its fields.")
 	case d.Source.Erased() && (v == 0 || v == d.Version):
-		return wire.ErrorReply(kb.ErasedSourceError(d))
+		return nil, kb.ErasedSourceError(d)
 	case g.kb.Documents.HasMembers(d.ID) && g.kb.Access.ClosedArchives()[d.ID]:
-		return wire.ErrorReply(kb.ClosedArchiveError(d.ID))
+		return nil, kb.ClosedArchiveError(d.ID)
 	case v == 0 || v == d.Version:
 		found = &nodev1.FoundSource{
 			Blob:      d.Source.Blob,
@@ -118,14 +127,14 @@ func (g *kbGrain) findSource(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseR
 	case previous.Input != nil && !previous.Input.Source.Erased() && !g.kb.Access.HidesVersion(d, v):
 		found = &nodev1.FoundSource{Blob: previous.Input.Source.Blob, Version: v, MediaType: previous.Live.MediaType}
 	default:
-		return wire.ErrorReply(apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonDocumentState,
-			"document %q is at version %d, and has no source of version %d", d.ID, d.Version, v))
+		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonDocumentState,
+			"document %q is at version %d, and has no source of version %d", d.ID, d.Version, v)
 	}
 	if found.GetBlob() == "" {
-		return wire.ErrorReply(apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonDocumentState,
-			"document %q has not been fetched", d.ID))
+		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonDocumentState,
+			"document %q has not been fetched", d.ID)
 	}
-	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Source{Source: found}}
+	return found, nil
 }
 
 func (g *kbGrain) decideAddDocument(m *nodev1.KnowledgeBaseCall) (decision, error) {

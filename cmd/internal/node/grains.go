@@ -117,11 +117,18 @@ func (n *Node) newIngestion() (actors.Ingestion, error) {
 		return actors.Ingestion{}, err
 	}
 
+	images, err := n.newImageWorkers(parser)
+	if err != nil {
+		return actors.Ingestion{}, err
+	}
+
 	// URL sources, websites and connectors share one fetcher, and so one address guard.
 	guarded := n.newFetcher()
 	return actors.Ingestion{
 		Parser:     parser,
+		Renderer:   parser,
 		Tables:     tables,
+		Images:     images,
 		NewScratch: parser.newScratch,
 		Fetcher:    fetcher{guarded},
 		Sites:      site.New(guarded),

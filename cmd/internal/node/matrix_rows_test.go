@@ -125,6 +125,10 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	"DownloadDocument": one(
 		func(m *matrix) proto.Message { return &granaryv1.DownloadDocumentRequest{Name: m.docName()} },
 	),
+	"LocatePassage": one(func(m *matrix) proto.Message {
+		return &granaryv1.LocatePassageRequest{Name: m.docName(), End: 5}
+	}),
+	"GetImage": one(func(m *matrix) proto.Message { return &granaryv1.GetImageRequest{Name: m.docName(), Page: 1} }),
 	"ListDocumentEvents": one(
 		func(m *matrix) proto.Message { return &granaryv1.ListDocumentEventsRequest{Name: m.docName()} },
 	),

@@ -354,6 +354,8 @@ func listVariants(env *tenantEnv) []proto.Message {
 		&granaryv1.ListErasureReceiptsRequest{PageSize: 1},
 		&granaryv1.GetDocumentTextRequest{Name: env.name() + "/documents/doc1", Version: 1},
 		&granaryv1.DownloadDocumentRequest{Name: env.name() + "/documents/doc1", Version: 1},
+		&granaryv1.GetImageRequest{Name: env.name() + "/documents/doc1", Version: 1, Page: 1},
+		&granaryv1.LocatePassageRequest{Name: env.name() + "/documents/doc1", Version: 1, End: 5},
 		&granaryv1.GetAnalyticsRequest{KnowledgeBase: env.kb},
 	}
 }

@@ -26,7 +26,7 @@ func (n *Node) newParser() (*parser, error) {
 	if err := os.RemoveAll(tmp); err != nil { // left by a process that was killed
 		return nil, err
 	}
-	cache := filepath.Join(n.cfg.Data, "cache", "pdf")
+	cache := n.pdfCacheDir()
 	for _, dir := range []string{tmp, cache} {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return nil, err
@@ -54,6 +54,9 @@ func (n *Node) newParser() (*parser, error) {
 	n.push("OCR", func(context.Context) error { closeOCR(); return nil })
 	return &parser{pool: pool, ocr: recognizer, dir: tmp}, nil
 }
+
+// pdfCacheDir holds the compiled PDF module.
+func (n *Node) pdfCacheDir() string { return filepath.Join(n.cfg.Data, "cache", "pdf") }
 
 func (n *Node) newFetcher() *fetch.Fetcher {
 	f := n.cfg.Fetch
@@ -99,32 +102,45 @@ type parser struct {
 
 // Parse implements ingest.Parser.
 func (p *parser) Parse(ctx context.Context, r ingest.ParseRequest) (*pipeline.Parsed, error) {
-	req := sandbox.Request{
-		Tenant:    r.Tenant,
-		Name:      r.Name,
-		MediaType: r.MediaType,
-		Size:      r.Size,
-		OCR:       p.ocr,
-		Yield:     r.Yield,
+	req := sandbox.Request{Tenant: r.Tenant, Name: r.Name, MediaType: r.MediaType, OCR: p.ocr, Yield: r.Yield}
+	unload, err := p.load(&req, r.Body, r.Size)
+	if err != nil {
+		return nil, err
 	}
-	if r.Size <= maxInMemorySource {
-		data, err := io.ReadAll(io.LimitReader(r.Body, r.Size+1))
-		if err != nil {
-			return nil, err
-		}
+	defer unload()
+	return p.pool.Parse(ctx, req)
+}
+
+// Render implements ingest.Renderer.
+func (p *parser) Render(
+	ctx context.Context,
+	r ingest.ParseRequest,
+	images []pipeline.ImageRequest,
+) ([]pipeline.Rendered, error) {
+	req := sandbox.Request{Tenant: r.Tenant, Name: r.Name, MediaType: r.MediaType, Yield: r.Yield}
+	req.Load = func(req *sandbox.Request) (func(), error) { return p.load(req, r.Body, r.Size) }
+	return p.pool.Render(ctx, req, images)
+}
+
+// load makes body the source of a request: in memory if it is small, and otherwise in a temporary file.
+func (p *parser) load(req *sandbox.Request, body io.Reader, size int64) (unload func(), err error) {
+	if size <= maxInMemorySource {
+		data, err := io.ReadAll(io.LimitReader(body, size+1))
 		req.Data, req.Size = bytes.NewReader(data), int64(len(data))
-		return p.pool.Parse(ctx, req)
+		return func() {}, err
 	}
+
 	f, err := sandbox.NewScratch(p.dir, "source-*")
 	if err != nil {
 		return nil, wrapDiskFull(err)
 	}
-	defer func() { _ = f.Remove() }() // the next start removes leftovers
-	if req.Size, err = f.ReadFrom(io.LimitReader(r.Body, r.Size+1)); err != nil {
+	unload = func() { _ = f.Remove() } // the next start removes leftovers
+	if req.Size, err = f.ReadFrom(io.LimitReader(body, size+1)); err != nil {
+		unload()
 		return nil, wrapDiskFull(err)
 	}
 	req.Scratch = f
-	return p.pool.Parse(ctx, req)
+	return unload, nil
 }
 
 // newScratch creates an encrypted temporary file for unpacking an archive.

@@ -80,6 +80,8 @@ func (m *matrix) deniesOtherRoutes(t *testing.T, token string) {
 			want = connect.CodeUnauthenticated
 		case rpc.Name() == "GetAnswer", rpc.Name() == "DeleteAnswer":
 			want = connect.CodeNotFound
+		case rpc.Name() == "LocatePassage", rpc.Name() == "GetImage":
+			want = connect.CodeFailedPrecondition // it is allowed, but the document has no pages
 		case slices.Contains(open, string(rpc.Name())):
 			want = 0
 		}
