@@ -46,6 +46,7 @@ func Adapter(cfg Config) inprocess.Adapter {
 			Tools: tools.Set{
 				Documents:      documents,
 				Texts:          documents,
+				Images:         documents,
 				KnowledgeBases: granaryv1connect.NewKnowledgeBaseServiceClient(api),
 				Searches:       granaryv1connect.NewSearchServiceClient(api),
 				Tables:         granaryv1connect.NewSearchServiceClient(api),

@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"granary.dev/granary/gateway/inprocess"
+	"granary.dev/granary/internal/citemarks"
 	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/typedmeta"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -57,6 +58,7 @@ func (t *Set) query(ctx context.Context, in queryIn) (*Result, error) {
 		out.WriteString(note + "\n")
 	}
 	room := max(200, capped(in.MaxChars, queryChars, maxQueryChars)-out.Len())
+	shown := 0
 	for i, hit := range r.GetHits() {
 		one := passage(ctx, i+1, hit)
 		if i == 0 && utf8.RuneCountInString(one) > room {
@@ -70,8 +72,15 @@ func (t *Set) query(ctx context.Context, in queryIn) (*Result, error) {
 			break
 		}
 		out.WriteString(one)
+		shown++
 	}
-	return &Result{Text: strings.TrimSpace(out.String()), Hits: r.GetHits(), Note: strings.Join(notes(r), " ")}, nil
+
+	return &Result{
+		Text:   strings.TrimSpace(out.String()),
+		Hits:   r.GetHits(),
+		Images: t.figuresOf(ctx, r.GetHits()[:shown]),
+		Note:   strings.Join(notes(r), " "),
+	}, nil
 }
 
 // notes returns the caveats of a search response.
@@ -100,11 +109,17 @@ func notes(r *v1.SearchResponse) []string {
 // passage formats a hit for a model.
 func passage(ctx context.Context, n int, hit *v1.Hit) string {
 	head := fmt.Sprintf("\n%d. %s\nid: %s", n, Title(hit), ID(hit)) + pageSuffix(hit)
+	if hit.GetFigure() != nil {
+		head += ", figure"
+	}
 	return head + ", " + hitLink(ctx, hit) + "\n" + strings.TrimSpace(typedmeta.PassageOf(hit)) + "\n"
 }
 
-// pageSuffix returns the page of a hit as the end of a label, or "" if its format has no pages.
+// pageSuffix returns the page or the time of a hit as the end of a label, or "" if its format has neither.
 func pageSuffix(hit *v1.Hit) string {
+	if t := hit.GetTime(); t != nil {
+		return ", " + citemarks.Clock(t.GetStartSeconds()) + " to " + citemarks.Clock(t.GetEndSeconds())
+	}
 	if hit.GetPage() == 0 {
 		return ""
 	}

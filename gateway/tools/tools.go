@@ -36,6 +36,8 @@ type Set struct {
 	Tables    Tables
 	// Texts may be nil. Then read returns whole chunks, which can be cited, and fetch must not be called.
 	Texts Texts
+	// Images may be nil. Then results have only the text of figures.
+	Images Images
 	// KnowledgeBases may be nil if each scope names its own.
 	KnowledgeBases granaryv1connect.KnowledgeBaseServiceClient
 }
@@ -67,6 +69,7 @@ type Result struct {
 	Text      string                // all of it, for a model
 	Object    any                   // Text as a JSON object, or nil
 	Hits      []*v1.Hit             // the passages of Text, for citations
+	Images    []Image               // of the first figures in Text
 	Note      string                // what Text says besides Hits
 	Documents []*v1.CountedDocument // that Text lists without quoting them
 	// QuotesUnlisted means that Text may quote documents that neither Hits nor Documents name.

@@ -83,11 +83,23 @@ func (t *server) add(s *mcp.Server, tool tools.Tool) {
 			out = &tools.Result{Text: t.Explain(ctx, err)}
 		}
 		return &mcp.CallToolResult{
-			Content:           []mcp.Content{&mcp.TextContent{Text: out.Text}},
+			Content:           contentOf(out),
 			StructuredContent: out.Object,
 			IsError:           err != nil,
 		}, nil
 	})
+}
+
+// contentOf returns the text of a result, and then each image after its label.
+func contentOf(r *tools.Result) []mcp.Content {
+	content := []mcp.Content{&mcp.TextContent{Text: r.Text}}
+	for _, image := range r.Images {
+		content = append(content,
+			&mcp.TextContent{Text: image.Label},
+			&mcp.ImageContent{Data: image.Data, MIMEType: image.MediaType},
+		)
+	}
+	return content
 }
 
 // around sets each request's timeout and recovers its panics. Requests run outside their HTTP handler's goroutine, so

@@ -112,7 +112,10 @@ func (w *fakeAPI) Search(_ context.Context, r *v1.SearchRequest) (*v1.SearchResp
 // call calls a tool as a client does.
 func (w *fakeAPI) call(t *testing.T, one, tool string, args map[string]any) *mcp.CallToolResult {
 	t.Helper()
-	server := New(Config{Tools: tools.Set{KnowledgeBases: w, Documents: w, Texts: w, Searches: w}}, one != "")
+	server := New(
+		Config{Tools: tools.Set{KnowledgeBases: w, Documents: w, Texts: w, Images: w, Searches: w}},
+		one != "",
+	)
 	ctx := tools.Within(t.Context(), tools.Scope{KnowledgeBase: one, Server: "https://kb.example.com"})
 	here, there := mcp.NewInMemoryTransports()
 	s, err := server.Connect(ctx, here, nil)
@@ -128,7 +131,7 @@ func (w *fakeAPI) call(t *testing.T, one, tool string, args map[string]any) *mcp
 	if err != nil {
 		t.Fatalf("%s: %v", tool, err)
 	}
-	if len(out.Content) != 1 {
+	if len(out.Content) != 1 && tool != tools.Query {
 		t.Fatalf("%s answers with %d parts", tool, len(out.Content))
 	}
 	return out

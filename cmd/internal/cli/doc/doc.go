@@ -44,6 +44,7 @@ func NewCmd(a *cmdutil.App) *cobra.Command {
 		newReprocessCmd(a),
 		newChunksCmd(a),
 		newTextCmd(a),
+		newImageCmd(a),
 		newPreviewCmd(a),
 		newSetAccessCmd(a),
 	)

@@ -139,7 +139,7 @@ func (r *answerPrinter) show(m *granaryv1.AskResponse) error {
 // statement prints one statement, followed by its citation numbers.
 func (r *answerPrinter) statement(s *granaryv1.AnswerStatement) {
 	r.begun = true
-	text, marks := citemarks.Place(s, func(hit int32) string { return fmt.Sprintf("[%d]", r.cite(hit)) })
+	text, marks := citemarks.Place(s, func(hit int32) string { return r.mark(s, hit) })
 	text = output.Sanitize(html.UnescapeString(text))
 	trimmed, between := strings.TrimRight(text, " \t\n"), " "
 	if s.GetUncited() {
@@ -162,6 +162,16 @@ func (r *answerPrinter) statement(s *granaryv1.AnswerStatement) {
 	trailing := text[len(strings.TrimRight(text, " \t\n")):]
 	r.joined = trailing == ""
 	r.Printf("%s%s%s%s", trimmed, between, marks, trailing)
+}
+
+// mark returns the mark by which a statement cites a hit. In a recording, it has the time to listen from.
+func (r *answerPrinter) mark(s *granaryv1.AnswerStatement, hit int32) string {
+	for _, c := range s.GetCitations() {
+		if c.GetHit() == hit && c.GetTime() != nil {
+			return fmt.Sprintf("[%d at %s]", r.cite(hit), citemarks.Clock(c.GetTime().GetStartSeconds()))
+		}
+	}
+	return fmt.Sprintf("[%d]", r.cite(hit))
 }
 
 // cite returns the citation number of a hit, which it assigns on first use.

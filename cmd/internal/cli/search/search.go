@@ -14,6 +14,7 @@ import (
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/cmd/internal/cli/output"
 	"granary.dev/granary/cmd/internal/cli/resource"
+	"granary.dev/granary/internal/citemarks"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -174,6 +175,10 @@ func printHitRows(o *output.Printer, hits []*granaryv1.Hit, explain bool) {
 	if around {
 		header = append(header, "BEFORE", "AFTER")
 	}
+	hasMedia := slices.ContainsFunc(hits, func(h *granaryv1.Hit) bool { return mediaOf(h) != nil })
+	if hasMedia {
+		header = append(header, "MEDIA")
+	}
 	header = append(header, "TEXT")
 	var rows [][]output.Cell
 	for i, h := range hits {
@@ -185,6 +190,9 @@ func printHitRows(o *output.Printer, hits []*granaryv1.Hit, explain bool) {
 		}
 		if around {
 			row = append(row, output.Cell{Text: chunkTexts(h.GetBefore())}, output.Cell{Text: chunkTexts(h.GetAfter())})
+		}
+		if hasMedia {
+			row = append(row, output.Cell{Text: output.Dash(strings.Join(mediaOf(h), " "))})
 		}
 		rows = append(rows, append(row, output.Cell{Text: h.GetText()}))
 	}
@@ -226,10 +234,22 @@ func hitLocation(h *granaryv1.Hit) []string {
 	if h.GetPage() > 0 {
 		parts = append(parts, fmt.Sprintf("page %d", h.GetPage()))
 	}
+	parts = append(parts, mediaOf(h)...)
 	if t := h.GetDocumentTime(); t != nil {
 		parts = append(parts, t.AsTime().Format(time.DateOnly))
 	}
 	return append(parts, fmt.Sprintf("bytes %d–%d", h.GetStart(), h.GetEnd()), resource.DocID(h.GetDocument()))
+}
+
+// mediaOf describes the figure and the time of a hit, if it has them.
+func mediaOf(h *granaryv1.Hit) (parts []string) {
+	if f := h.GetFigure(); f != nil {
+		parts = append(parts, "figure "+output.OneLine(f.GetId()))
+	}
+	if t := h.GetTime(); t != nil {
+		parts = append(parts, citemarks.Clock(t.GetStartSeconds())+"–"+citemarks.Clock(t.GetEndSeconds()))
+	}
+	return parts
 }
 
 func scoreText(score float64) string { return fmt.Sprintf("%.3f", score) }
