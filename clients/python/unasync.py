@@ -14,7 +14,7 @@ WORDS = [
     ("AsyncGenerator", "Generator"),
     ("AsyncIter", "Iter"),
     ("AsyncClient", "Client"),
-    ("Async(Granary|KnowledgeBase|Asking|Records|AnswerStream)", r"\1"),
+    ("Async(Granary|KnowledgeBase|Asking|Images|Records|AnswerStream)", r"\1"),
     ("async (def|for|with)", r"\1"),
     ("await ", ""),
     ("__a(enter|exit|iter)__", r"__\1__"),

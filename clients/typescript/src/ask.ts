@@ -3,7 +3,7 @@ import type { Granary } from "./client.js";
 import { GranaryError, Unavailable } from "./errors.js";
 import { budgetMs, pauseAfter, sleep } from "./retry.js";
 import { type Hit, hitOf, type KnowledgeBases, targetsOf } from "./search.js";
-import { type AnswerEnd, type AskRequestSchema, type AskResponse, AskService, type ResearchStep } from "./v1.js";
+import { type AnswerEnd, type AskRequestSchema, type AskResponse, AskService, type ResearchStep, type TimeRange } from "./v1.js";
 
 type Request = MessageInitShape<typeof AskRequestSchema>;
 
@@ -17,6 +17,8 @@ export interface Statement {
   unsupportedFigures: string[];
   /** In a table, the hits that each row cites, by its line number in `text`, starting at 1. */
   rowSources?: Record<number, Hit[]>;
+  /** If it cites a recording: for each of `sources`, the part of it to listen to. */
+  times?: (TimeRange | undefined)[];
 }
 
 /** An LLM's answer to a question. Pass it in `history` to ask a follow-up. */
@@ -101,6 +103,9 @@ export class AnswerStream implements AsyncIterable<Statement> {
           const sources = item.value.citations.flatMap((citation) => this.answer.hits[citation.hit - 1] ?? []);
           const { text, unsupportedFigures, citations } = item.value;
           const statement: Statement = { text, sources, unsupportedFigures };
+          if (citations.some((citation) => citation.time)) {
+            statement.times = citations.map((citation) => citation.time);
+          }
           for (const { hit, rows } of citations) {
             for (const row of rows) {
               statement.rowSources ??= {};

@@ -14,6 +14,7 @@ import {
   Unauthenticated,
   Unavailable,
 } from "./errors.js";
+import { type BoxesOptions, boxesOf, getImage, type Image, type ImageOptions, imageOf, type Passage } from "./images.js";
 import { type DocumentRecord, type Many, type MetadataChanges, updateMetadata, upsert } from "./records.js";
 import { sleep } from "./retry.js";
 import { type Answer, type SearchOptions, search } from "./search.js";
@@ -31,6 +32,7 @@ import {
   KnowledgeBaseService,
   type ListFacetsRequestSchema,
   type ListFacetsResponse,
+  type PageBox,
   type RecordResult,
   SearchService,
   type Suggestion,
@@ -366,6 +368,21 @@ export class KnowledgeBase {
         return all;
       }
     }
+  }
+
+  /** Returns the figure of a hit as a PNG or JPEG file or, if it has none, its page. */
+  image(passage: Passage, options: ImageOptions = {}): Promise<Image> {
+    return imageOf(this.granary, passage, options);
+  }
+
+  /** Returns a page of a PDF or image file, or a region of it. Pages count from 1. */
+  pageImage(id: string, page: number, options: ImageOptions = {}): Promise<Image> {
+    return getImage(this.granary, { name: this.name(id), page }, options);
+  }
+
+  /** Returns where a hit in a PDF or image file is on its page: a box for each line, and one for its figure. */
+  boxes(passage: Passage, options: BoxesOptions = {}): Promise<PageBox[]> {
+    return boxesOf(this.granary, passage, options);
   }
 
   /** Deletes documents by id or resource name. Documents that do not exist are ignored. */

@@ -11,7 +11,7 @@ import {
 
 /** A search result: a chunk that matches the query. */
 export type Hit = WireHit & {
-  /** A human-readable source reference, such as "keys.md › Signing keys › Rotation, page 3". */
+  /** A human-readable source reference, such as "keys.md › Signing keys › Rotation, page 3" or "call.mp3, at 2:05". */
   citation: string;
 };
 
@@ -66,5 +66,15 @@ export async function search(
 export function hitOf(hit: WireHit): Hit {
   const name = hit.displayName || hit.title || hit.document.slice(hit.document.lastIndexOf("/") + 1);
   const place = [name, ...hit.headings].join(" › ");
-  return serializable({ ...hit, citation: hit.page ? `${place}, page ${hit.page}` : place });
+  const page = hit.page ? `, page ${hit.page}` : "";
+  const time = hit.time ? `, at ${clock(hit.time.startSeconds)}` : "";
+  return serializable({ ...hit, citation: place + page + time });
+}
+
+/** Formats a time in a recording as players do. */
+function clock(seconds: number): string {
+  const twoDigits = (n: number) => String(Math.floor(n) % 60).padStart(2, "0");
+  const minutes = Math.floor(seconds / 60);
+  const head = minutes < 60 ? minutes : `${Math.floor(minutes / 60)}:${twoDigits(minutes)}`;
+  return `${head}:${twoDigits(seconds)}`;
 }

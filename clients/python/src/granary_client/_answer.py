@@ -25,6 +25,8 @@ class Statement:
     """Its numbers, dates and quotations that the sources do not support."""
     row_sources: dict[int, list[v1.Hit]] = field(default_factory=dict)
     """In a table, the hits that each row cites, by its line number in ``text``, starting at 1."""
+    times: list[v1.TimeRange | None] = field(default_factory=list)
+    """If it cites a recording: for each of ``sources``, the part of it to listen to."""
 
 
 @dataclass
@@ -76,5 +78,7 @@ def extend(answer: Answer, message: v1.AskResponse) -> Statement | None:
     for citation, hit in zip(message.statement.citations, sources, strict=True):
         for row in citation.rows:
             statement.row_sources.setdefault(row, []).append(hit)
+    if any(citation.time for citation in message.statement.citations):
+        statement.times = [citation.time for citation in message.statement.citations]
     answer.statements.append(statement)
     return statement

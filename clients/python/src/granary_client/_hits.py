@@ -33,10 +33,18 @@ class Cited:
 
     @property
     def citation(self) -> str:
-        """A human-readable source reference, such as ``keys.md › Signing keys › Rotation, page 3``."""
+        """A human-readable source reference, such as ``keys.md › Signing keys › Rotation, page 3`` or ``call.mp3, at 2:05``."""
         hit = cast("Hit", self)
         place = " › ".join([hit.display_name or hit.title or hit.document.rpartition("/")[2], *hit.headings])
+        if hit.time:
+            return f"{place}, at {_clock(int(hit.time.start_seconds))}"
         return f"{place}, page {hit.page}" if hit.page else place
+
+
+def _clock(seconds: int) -> str:
+    """Formats a time in a recording as players do."""
+    hours, minutes = divmod(seconds // 60, 60)
+    return f"{hours}:{minutes:02}:{seconds % 60:02}" if hours else f"{minutes}:{seconds % 60:02}"
 
 
 class Hits:

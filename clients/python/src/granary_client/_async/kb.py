@@ -20,11 +20,12 @@ from .._watched import HEARTBEAT, SILENCE, WatchedEvent, goes_on, hopeless
 from ..errors import AddFailed, FailedPrecondition, GranaryError
 from .ask import AsyncAsking
 from .each import each
+from .images import AsyncImages
 from .records import AsyncRecords
 from .services import Services
 
 
-class AsyncKnowledgeBase(AsyncAsking, AsyncRecords):
+class AsyncKnowledgeBase(AsyncAsking, AsyncImages, AsyncRecords):
     """A handle to a knowledge base."""
 
     def __init__(self, api: Services, id: str) -> None:

@@ -20,11 +20,12 @@ from .._watched import HEARTBEAT, SILENCE, WatchedEvent, goes_on, hopeless
 from ..errors import AddFailed, FailedPrecondition, GranaryError
 from .ask import Asking
 from .each import each
+from .images import Images
 from .records import Records
 from .services import Services
 
 
-class KnowledgeBase(Asking, Records):
+class KnowledgeBase(Asking, Images, Records):
     """A handle to a knowledge base."""
 
     def __init__(self, api: Services, id: str) -> None:
