@@ -1256,9 +1256,9 @@ paths:
             schema:
               $ref: "#/components/schemas/LocatePassageRequest"
             example:
-              name: knowledgeBases/handbook/documents/hours
+              name: knowledgeBases/handbook/documents/pump
               start: 0
-              end: 20
+              end: 17
       responses:
         "200":
           description: Success.
@@ -1291,7 +1291,7 @@ paths:
             schema:
               $ref: "#/components/schemas/GetImageRequest"
             example:
-              name: knowledgeBases/handbook/documents/hours
+              name: knowledgeBases/handbook/documents/pump
               page: 1
               maxSize: 800
       responses:
@@ -10392,6 +10392,10 @@ components:
                       - GENERATION_STATE
                       - GROUP_NOT_FOUND
                       - IDEMPOTENCY_KEY_REUSED
+                      - IMAGE_LIMIT
+                      - IMAGE_NOT_FOUND
+                      - IMAGE_TOO_LARGE
+                      - IMAGE_UNREADABLE
                       - INTERNAL
                       - INVITATION_EXISTS
                       - INVITATION_INVALID
@@ -10408,6 +10412,7 @@ components:
                       - NODE_NOT_FOUND
                       - NODE_STATE
                       - NODE_UNREACHABLE
+                      - NO_PAGES
                       - ORIGIN_NOT_ALLOWED
                       - OUTCOME_UNKNOWN
                       - PAGE_TOKEN_INVALID

@@ -63,6 +63,11 @@ func TestExamplesOfTheAPIWork_A6(t *testing.T) {
 	// The page adds it too, and reads it before a busy machine might have processed it.
 	u.run(0, "# Hours\n\nThe office is open from 8 to 18.",
 		"doc", "add", "handbook", "-", "--name", "hours.md", "--id", "hours", "--wait")
+	manual, err := os.ReadFile("../../examples/figures/pump.pdf")
+	if err != nil {
+		t.Fatal(err)
+	}
+	u.run(0, string(manual), "doc", "add", "handbook", "-", "--name", "pump.pdf", "--id", "pump", "--wait")
 	// Replace the page's example hosts with the test's server.
 	page := strings.NewReplacer(
 		"https://docs.example.com",
