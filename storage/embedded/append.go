@@ -162,29 +162,19 @@ func lastHash(b storeapi.Batch) []byte {
 	return blob(b.Events[len(b.Events)-1].Hash)
 }
 
+var insertEvent = newInsert("events",
+	[]string{"tenant", "kind", "id"},
+	[]string{"seq", "time", "type", "principal", "request_id", "data", "remote", "hash"})
+
 func insertEvents(t *txn, id storeapi.Identity, events []storeapi.Event) error {
+	w := t.inserter(insertEvent, id.Tenant, id.Kind, id.ID)
 	for _, e := range events {
-		err := t.exec(
-			`
-			INSERT INTO events (tenant, kind, id, seq, time, type, principal, request_id, data, remote, hash)
-			VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
-			id.Tenant,
-			id.Kind,
-			id.ID,
-			e.Seq,
-			micros(e.Time),
-			e.Type,
-			e.Principal,
-			e.RequestID,
-			blob(e.Data),
-			e.Remote,
-			blob(e.Hash),
-		)
+		err := w.add(e.Seq, micros(e.Time), e.Type, e.Principal, e.RequestID, blob(e.Data), e.Remote, blob(e.Hash))
 		if err != nil {
 			return err
 		}
 	}
-	return nil
+	return w.flush()
 }
 
 // recordKey stores the first response for an idempotency key. It replaces only an expired or erased record.

@@ -48,6 +48,12 @@ func (s *Store) ReadBlobs(ctx context.Context, tenant string, ids []string) (map
 	return smallblob.Read(ctx, s, tenant, ids)
 }
 
+var insertSmallBlob = newInsert(
+	"blobs",
+	[]string{"tenant", "created"},
+	[]string{"id", "size", "sha256", "data", "note"},
+)
+
 // PutSmallBlobs implements storeapi.SealedStore.
 func (s *Store) PutSmallBlobs(ctx context.Context, tenant string, blobs []storeapi.SmallBlob) error {
 	if err := checkKeys("tenant", tenant); err != nil {
@@ -55,12 +61,13 @@ func (s *Store) PutSmallBlobs(ctx context.Context, tenant string, blobs []storea
 	}
 	created, size := micros(s.now()), func(b storeapi.SmallBlob) int { return len(b.Data) }
 	return writeInParts(ctx, s, tenant, blobs, size, func(t *txn, part []storeapi.SmallBlob) error {
+		w := t.inserter(insertSmallBlob, tenant, created)
 		for _, b := range part {
-			if err := t.exec(insertBlob, tenant, b.ID, b.Size, b.SHA256, created, blob(b.Data), b.Note); err != nil {
+			if err := w.add(b.ID, b.Size, b.SHA256, blob(b.Data), b.Note); err != nil {
 				return err
 			}
 		}
-		return nil
+		return w.flush()
 	})
 }
 
@@ -105,27 +112,32 @@ func (s *Store) AddAttempts(
 		if err := checkFence(t, f); err != nil {
 			return err
 		}
-		w, rows := chunkInserter{t: t, scope: sc}, 0
-		for _, a := range part {
-			gen := s.newGen()
-			err := t.exec(
-				`INSERT INTO attempts (tenant, uid, attempt, document, version, gen, pending, number) VALUES (?, ?, ?, ?, ?, ?, 0, ?)`,
-				sc.Tenant,
-				sc.UID,
-				a.ID,
-				a.Document,
-				a.Version,
-				gen,
-				gen,
-			)
-			if err == nil {
-				err = w.insert(gen, gen, a.Chunks)
-			}
-			if err != nil {
-				return err
-			}
-			rows += len(a.Chunks)
-		}
-		return t.w.chunkHashes.add(t, rows)
+		return s.insertAttempts(t, sc, part)
 	})
+}
+
+var insertAttempt = newInsert("attempts",
+	[]string{"tenant", "uid", "pending"},
+	[]string{"attempt", "document", "version", "gen", "number"})
+
+// insertAttempts inserts new attempts with all their chunks.
+func (s *Store) insertAttempts(t *txn, sc storeapi.Scope, list []storeapi.AttemptChunks) error {
+	const notPending = 0
+	attempts := t.inserter(insertAttempt, sc.Tenant, sc.UID, notPending)
+	chunks := newChunkInserter(t, sc)
+
+	for _, a := range list {
+		gen := s.newGen()
+		if err := attempts.add(a.ID, a.Document, a.Version, gen, gen); err != nil {
+			return err
+		}
+		if err := chunks.add(gen, gen, a.Chunks); err != nil {
+			return err
+		}
+	}
+
+	if err := attempts.flush(); err != nil {
+		return err
+	}
+	return chunks.flush()
 }

@@ -131,10 +131,11 @@ func (p *chunkPut) writePart(t *txn, chunks []storeapi.Chunk, whole, last bool) 
 	} else if err := p.checkNotSuperseded(t); err != nil {
 		return err
 	}
-	if err := (&chunkInserter{t: t, scope: a.Scope}).insert(p.number, p.gen, chunks); err != nil {
+	w := newChunkInserter(t, a.Scope)
+	if err := w.add(p.number, p.gen, chunks); err != nil {
 		return err
 	}
-	if err := t.w.chunkHashes.add(t, len(chunks)); err != nil {
+	if err := w.flush(); err != nil {
 		return err
 	}
 	p.begun = true // only now, because a part that fails is rolled back
@@ -151,6 +152,11 @@ func (p *chunkPut) writePart(t *txn, chunks []storeapi.Chunk, whole, last bool) 
 		a.Tenant, a.UID, a.ID, a.Document, a.Version, p.gen, pending)
 }
 
+var insertChunk = newInsert("chunks", []string{"tenant"}, []string{
+	"scope", "attempt", "gen", "ordinal", "hash", "model", "start_at", "end_at",
+	"page", "kind", "language", "headings", "text", "layout",
+})
+
 // chunkInserter inserts the chunk rows of one operation. It looks the numbers of scope and model up only when they change.
 type chunkInserter struct {
 	t                        *txn
@@ -158,6 +164,12 @@ type chunkInserter struct {
 	model                    string
 	known                    bool
 	scopeNumber, modelNumber int64
+	rows                     *inserter
+	count                    int
+}
+
+func newChunkInserter(t *txn, scope storeapi.Scope) *chunkInserter {
+	return &chunkInserter{t: t, scope: scope, rows: t.inserter(insertChunk, scope.Tenant)}
 }
 
 func (w *chunkInserter) useModel(model string) (err error) {
@@ -171,22 +183,27 @@ func (w *chunkInserter) useModel(model string) (err error) {
 	return err
 }
 
-func (w *chunkInserter) insert(attempt, gen int64, chunks []storeapi.Chunk) error {
+func (w *chunkInserter) add(attempt, gen int64, chunks []storeapi.Chunk) error {
 	for _, c := range chunks {
 		if err := w.useModel(c.Model); err != nil {
 			return err
 		}
-		err := w.t.exec(`
-			INSERT INTO chunks (tenant, scope, attempt, gen, ordinal, hash, model, start_at, end_at,
-			                    page, kind, language, headings, text, layout)
-			VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
-			w.scope.Tenant, w.scopeNumber, attempt, gen, c.Ordinal, shortHash(c.Hash), w.modelNumber, c.Start, c.End,
+		err := w.rows.add(w.scopeNumber, attempt, gen, c.Ordinal, shortHash(c.Hash), w.modelNumber, c.Start, c.End,
 			c.Page, int64(c.Kind), c.Language, codec.PackHeadings(c.Headings), c.Text, c.Layout)
 		if err != nil {
 			return err
 		}
 	}
+	w.count += len(chunks)
 	return nil
+}
+
+// flush inserts the remaining rows, and indexes the hashes of all.
+func (w *chunkInserter) flush() error {
+	if err := w.rows.flush(); err != nil {
+		return err
+	}
+	return w.t.w.chunkHashes.add(w.t, w.count)
 }
 
 func (p *chunkPut) begin(t *txn) error {

@@ -58,6 +58,8 @@ type vectorRow struct {
 	data  []byte
 }
 
+var insertVector = newInsert("vectors", []string{"tenant", "scope", "model"}, []string{"hash", "space", "data"})
+
 // insertVectors inserts the rows whose hashes are new.
 func insertVectors(t *txn, sc storeapi.Scope, model string, rows []vectorRow) error {
 	scope, err := scopeNumber(t, sc)
@@ -72,17 +74,20 @@ func insertVectors(t *txn, sc storeapi.Scope, model string, rows []vectorRow) er
 	if err != nil {
 		return err
 	}
+
 	before := len(stored)
+	w := t.inserter(insertVector, sc.Tenant, scope, number)
 	for _, r := range rows {
 		if stored[r.hash] {
 			continue
 		}
 		stored[r.hash] = true
-		err := t.exec(`INSERT INTO vectors (tenant, scope, hash, model, space, data) VALUES (?, ?, ?, ?, ?, ?)`,
-			sc.Tenant, scope, shortHash(r.hash), number, r.space, r.data)
-		if err != nil {
+		if err := w.add(shortHash(r.hash), r.space, r.data); err != nil {
 			return err
 		}
+	}
+	if err := w.flush(); err != nil {
+		return err
 	}
 	return t.w.vectorHashes.add(t, len(stored)-before)
 }
