@@ -69,6 +69,28 @@ func TestQueuedDocumentsShareCommitsAndEmbeddingCalls_N5(t *testing.T) {
 	}
 }
 
+// A slow store does not pass for a slow model, whose documents are read and indexed twice.
+func TestASlowStoreCausesNoSecondPass_N5_P15(t *testing.T) {
+	t.Parallel()
+	withEnv(t, envOptions{children: 4, slots: 8}, func(t *testing.T, env *testEnv) {
+		env.faults.on("PutVectors", func(_ op, do func() error) error {
+			time.Sleep(3 * time.Second)
+			return do()
+		})
+		c := env.createKB("notes")
+		c.queueNotes(env, 0, 100)() // shows that the model is fast
+		time.Sleep(5 * time.Minute)
+
+		before := env.countEvents("notes", "document.paused")
+		c.queueNotes(env, 100, 200)()
+		time.Sleep(5 * time.Minute)
+		if pauses := env.countEvents("notes", "document.paused") - before; pauses > 10 {
+			t.Errorf("%d of 100 documents were paused", pauses)
+		}
+		c.wantNotes(0, 200)
+	})
+}
+
 func TestAStreamOfSingleUploadsIsProcessedInFewBatches_N5_K5(t *testing.T) {
 	t.Parallel()
 	withEnv(t, envOptions{children: 4, slots: 8}, func(t *testing.T, env *testEnv) {

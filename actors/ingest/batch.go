@@ -196,17 +196,24 @@ func embedItems(ctx context.Context, lead *Job, items []*batchItem) (err error) 
 			rows, titles = append(rows, row), append(titles, item.outcome.Content.Title)
 		}
 	}
-	began, model, all := time.Now(), lead.Model.Name(), make([]pipeline.Embedding, len(rows))
-	defer func() { lead.Pipeline.recordEmbedding(model, len(rows), time.Since(began), err) }()
+	all := make([]pipeline.Embedding, len(rows))
+
+	// Waits for the store do not count. A busy store would pass for a slow model, and get more work from the second
+	// pass that a slow model needs.
+	lead.serviceTime = 0
+	defer func() { lead.Pipeline.recordEmbedding(lead.Model.Name(), len(rows), lead.serviceTime, err) }()
+
 	if err := storeItemVectors(ctx, lead, items); err != nil {
 		return err
 	}
 	if _, err := lead.embedRows(ctx, rows, all, func(i int) string { return titles[i] }); err != nil {
 		return err
 	}
-	if err := verifyVectors(ctx, lead, rows); err != nil {
+	if err := verifyVectors(context.WithoutCancel(ctx), lead, rows); err != nil { // see tryEmbedding's timeout
 		return err
 	}
+
+	began := time.Now()
 	const pointWriters = 16
 	var writes errgroup.Group
 	writes.SetLimit(pointWriters)
@@ -219,6 +226,8 @@ func embedItems(ctx context.Context, lead *Job, items []*batchItem) (err error) 
 	if err := writes.Wait(); err != nil {
 		return err
 	}
+	lead.serviceTime += time.Since(began)
+
 	for i, item := range items {
 		if content, refused := &item.outcome.Content, refusedChunksWarning(perItem[i]); refused != "" {
 			content.Warnings = append(slices.Clip(content.Warnings), refused)

@@ -248,6 +248,7 @@ func (j *Job) embedAndStore(
 	in []embed.Input,
 	hashes []string,
 ) ([]storeapi.Vectors, error) {
+	began := time.Now()
 	for range slices.Chunk(in, EmbedBatch) {
 		if err := j.awaitRateLimit(ctx); err != nil {
 			return nil, err
@@ -255,6 +256,8 @@ func (j *Job) embedAndStore(
 	}
 
 	got, embedErr := j.embedWithSlot(ctx, in)
+	j.serviceTime += time.Since(began)
+
 	computed := make([]storeapi.Vectors, len(got))
 	for i, e := range got {
 		computed[i] = storeapi.Vectors{Hash: hashes[i], Space: uint8(e.Space), Data: storeapi.Quantize(e.Vectors)}

@@ -55,6 +55,9 @@ type Job struct {
 	prepaid    bool    // embedding is not charged to the rate limit
 	progressed bool    // this run has stored vectors or derived text
 	fraction   float64 // fraction of the chunks that are embedded
+
+	// serviceTime is how long a batch has waited for the embedder, its rate limit and the external vector store.
+	serviceTime time.Duration
 }
 
 // runAndReport runs the job and reports its failure, if any. It passes a panic to crash.
