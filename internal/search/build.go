@@ -98,7 +98,7 @@ type indexedWord struct {
 
 // newBuilder sizes its buffers for documents of typical prose.
 func newBuilder(docs []SegmentDoc) *builder {
-	const bytesPerHit, hitsPerTerm, maxHits, maxTerms = 4, 4, 1 << 18, 1<<14 - 1
+	const bytesPerHit, hitsPerTerm, maxHits, maxTerms = 4, 4, 1 << 18, 1<<15 - 1
 	hits := 0
 	for i := range docs {
 		for j := range docs[i].Chunks {
@@ -206,7 +206,16 @@ func (b *builder) addChunk(d *SegmentDoc, c *pipeline.Chunk) {
 func (b *builder) setLanguage(language string) {
 	b.words = b.vocabularies[language]
 	if b.words == nil {
-		b.words = &vocabulary{stemmer: analysis.NewStemmer(language), known: termset.New(64)}
+		// Most segments have one language, whose words give about two terms each.
+		words := 64
+		if len(b.vocabularies) == 0 {
+			words = cap(b.freq) / 2
+		}
+		b.words = &vocabulary{
+			stemmer: analysis.NewStemmer(language),
+			known:   termset.New(words),
+			indexed: make([]indexedWord, 0, words),
+		}
 		b.vocabularies[language] = b.words
 	}
 }

@@ -2,6 +2,7 @@ package search
 
 import (
 	"bytes"
+	"math"
 	"slices"
 )
 
@@ -126,10 +127,13 @@ func (c *cursor) before(o *cursor) bool {
 // mergeTerms merges the dictionaries and postings. It returns false if stop interrupted it.
 func (m *merger) mergeTerms(stop func() bool) bool {
 	h := make([]cursor, 0, len(m.segs))
-	blob, postings := 0, 0
+	var terms, blob, largest, postings int
 	for i := range m.segs {
 		d := &m.segs[i].seg.terms
-		blob, postings = max(blob, len(d.blob)), postings+len(d.postings)
+		terms = max(terms, d.len())
+		blob = max(blob, len(d.blob))
+		largest = max(largest, len(d.postings))
+		postings += len(d.postings)
 		if d.len() > 0 {
 			h = append(h, cursor{source: i, text: d.term(0), prefix: prefixKey(d.term(0))})
 		}
@@ -137,11 +141,15 @@ func (m *merger) mergeTerms(stop func() bool) bool {
 	for i := len(h)/2 - 1; i >= 0; i-- {
 		siftDown(h, i)
 	}
+
+	// A vocabulary grows with about the square root of its text (Heaps' law).
+	growth := math.Sqrt(float64(postings) / float64(max(1, largest)))
+	terms = int(float64(terms) * growth)
 	out := termDict{
-		blob:     make([]byte, 0, blob),
+		blob:     make([]byte, 0, int(float64(blob)*growth)),
 		postings: make([]byte, 0, postings+postings/32),
-		offsets:  []uint32{0},
-		starts:   []uint32{0},
+		offsets:  make([]uint32, 1, terms+1),
+		starts:   make([]uint32, 1, terms+1),
 	}
 	var group []cursor
 	var hits []occurrence

@@ -8,8 +8,10 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"hash"
 	"io"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 
 	"github.com/tink-crypto/tink-go/v2/aead"
@@ -30,6 +32,7 @@ type keys struct {
 	handle  *keyset.Handle
 	aead    tink.AEAD
 	hashKey []byte
+	macs    sync.Pool // of hash.Hash with hashKey; creating one costs more than hashing a short value
 
 	lastUsed   int64        // keyCache.ticks at the last use; guarded by keyCache.mu
 	destroyed  atomic.Bool  // makes seal and open fail for callers that still hold the keys
@@ -58,20 +61,20 @@ func newKeys(tenant string) (*keys, error) {
 		return nil, fmt.Errorf("sealed: new keyset: %w", err)
 	}
 
-	hash := make([]byte, hashKeyLen)
-	if _, err := rand.Read(hash); err != nil {
+	hashKey := make([]byte, hashKeyLen)
+	if _, err := rand.Read(hashKey); err != nil {
 		return nil, fmt.Errorf("sealed: new key of hashes: %w", err)
 	}
-	return keysFromHandle(tenant, h, hash)
+	return keysFromHandle(tenant, h, hashKey)
 }
 
-func keysFromHandle(tenant string, h *keyset.Handle, hash []byte) (*keys, error) {
+func keysFromHandle(tenant string, h *keyset.Handle, hashKey []byte) (*keys, error) {
 	a, err := aead.New(h)
 	if err != nil {
 		return nil, fmt.Errorf("sealed: keyset: %w", err)
 	}
 
-	k := &keys{tenant: tenant, handle: h, aead: a, hashKey: hash}
+	k := &keys{tenant: tenant, handle: h, aead: a, hashKey: hashKey}
 	for i := range h.Len() {
 		e, err := h.Entry(i)
 		if err != nil {
@@ -134,7 +137,18 @@ func (k *keys) hash(what string, parts ...string) string {
 }
 
 func (k *keys) mac(what string, parts ...string) []byte {
-	h := hmac.New(sha256.New, k.hashKey)
-	h.Write(encodeAAD(what, parts...)) // never fails
+	return k.macOf(encodeAAD(what, parts...))
+}
+
+// macOf returns the HMAC of a message.
+func (k *keys) macOf(message []byte) []byte {
+	h, ok := k.macs.Get().(hash.Hash)
+	if !ok {
+		h = hmac.New(sha256.New, k.hashKey)
+	}
+	defer k.macs.Put(h)
+
+	h.Reset()
+	h.Write(message) // never fails
 	return h.Sum(nil)
 }

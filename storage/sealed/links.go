@@ -2,8 +2,6 @@ package sealed
 
 import (
 	"context"
-	"crypto/hmac"
-	"crypto/sha256"
 	"crypto/subtle"
 
 	"granary.dev/granary/internal/domain/storeapi"
@@ -19,9 +17,7 @@ import (
 
 // maskLink XORs a link with its pad. Applying it twice restores the link.
 func (s *Store) maskLink(id storeapi.Identity, seq int64, link []byte) []byte {
-	h := hmac.New(sha256.New, s.storeKeys.hashKey)
-	h.Write(grainAAD("link", id, formatInt(seq))) // never fails
-	pad := h.Sum(nil)
+	pad := s.storeKeys.macOf(grainAAD("link", id, formatInt(seq)))
 	subtle.XORBytes(pad, pad, link)
 	return pad
 }

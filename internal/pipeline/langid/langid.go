@@ -40,6 +40,18 @@ func loadProfiles(script string) profiles {
 	return p
 }
 
+// codes has the result of [whatlanggo.Lang.Iso6391], which builds a map of all languages for each call.
+var codes = sync.OnceValue(func() map[whatlanggo.Lang]string {
+	all := make(map[whatlanggo.Lang]string)
+	for language := range whatlanggo.Langs {
+		all[language] = language.Iso6391()
+	}
+	return all
+})
+
+// Code returns the ISO 639-1 code of a language, or "" if it has none.
+func Code(language whatlanggo.Lang) string { return codes()[language] }
+
 // shortText is the length up to which working buffers stay on the stack.
 const shortText = 1024
 
@@ -51,61 +63,29 @@ func Detect(text string) whatlanggo.Info {
 		switch {
 		case 'a' <= r && r <= 'z':
 			latin++
-		case unicode.IsSpace(r) || unicode.IsPunct(r) || unicode.IsDigit(r) || unicode.IsSymbol(r):
+		case r == ' ' || unicode.IsSpace(r) || unicode.IsPunct(r) || unicode.IsDigit(r) || unicode.IsSymbol(r):
 			r = ' '
 		case unicode.Is(unicode.Latin, r):
 			latin++
+			r = unicode.ToLower(r)
 		case unicode.Is(unicode.Cyrillic, r):
 			cyrillic++
+			r = unicode.ToLower(r)
 		default:
 			other++
+			r = unicode.ToLower(r)
 		}
-		letters = append(letters, unicode.ToLower(r))
+		letters = append(letters, r)
 	}
+
+	buffer := make([]trigram, 0, 2*shortText)
 	switch {
 	case latin > cyrillic+other:
-		return latinIndex().match(rankTrigrams(letters), unicode.Latin)
+		return latinIndex().match(rankTrigrams(letters, buffer), unicode.Latin)
 	case cyrillic > latin+other:
-		return cyrillicIndex().match(rankTrigrams(letters), unicode.Cyrillic)
+		return cyrillicIndex().match(rankTrigrams(letters, buffer), unicode.Cyrillic)
 	}
 	return whatlanggo.Detect(text)
-}
-
-// trigram packs three runes, and sorts as their text does.
-type trigram uint64
-
-func newTrigram(a, b, c rune) trigram { return trigram(a)<<42 | trigram(b)<<21 | trigram(c) }
-
-// rankTrigrams returns the distinct trigrams of a text by falling frequency, and then in reverse order.
-func rankTrigrams(letters []rune) []trigram {
-	all, before := make([]trigram, 0, len(letters)), ' '
-	letters = append(letters, ' ')
-	for i, next := range letters[1:] {
-		if letters[i] != ' ' || before != ' ' && next != ' ' {
-			all = append(all, newTrigram(before, letters[i], next))
-		}
-		before = letters[i]
-	}
-	slices.Sort(all)
-	// Most trigrams occur once, and are in order already.
-	ranked, repeated, order := all[:0], make([]trigram, 0, shortText/4), make([]uint64, 0, shortText/4)
-	for from, to := 0, 0; from < len(all); from = to {
-		for to < len(all) && all[to] == all[from] {
-			to++
-		}
-		if to == from+1 {
-			ranked = append(ranked, all[from])
-		} else {
-			order = append(order, uint64(to-from)<<32|uint64(len(repeated)))
-			repeated = append(repeated, all[from])
-		}
-	}
-	slices.Sort(order)
-	for _, countAndPosition := range order {
-		ranked = append(ranked, repeated[uint32(countAndPosition)])
-	}
-	slices.Reverse(ranked)
-	return ranked
 }
 
 // profileLength is the usual number of trigrams in a profile, and the distance of one that a text lacks.
@@ -118,7 +98,13 @@ type index struct {
 	postings  map[trigram][]posting
 }
 
-type posting struct{ language, rank uint16 }
+// maxLanguages bounds the languages of a script, so that an array of their scores needs no bounds check.
+const maxLanguages = 256
+
+type posting struct {
+	language uint8
+	rank     uint16
+}
 
 func newIndex(p profiles) *index {
 	x := &index{languages: slices.Sorted(maps.Keys(p)), postings: make(map[trigram][]posting)}
@@ -127,7 +113,7 @@ func newIndex(p profiles) *index {
 		for rank, text := range p[language] {
 			if r := []rune(text); len(r) == 3 {
 				t := newTrigram(r[0], r[1], r[2])
-				x.postings[t] = append(x.postings[t], posting{uint16(i), uint16(rank)})
+				x.postings[t] = append(x.postings[t], posting{uint8(i), uint16(rank)})
 			}
 		}
 	}
@@ -137,11 +123,12 @@ func newIndex(p profiles) *index {
 // match returns the language whose ranks differ least from the text's. The confidence is its lead over the next one,
 // relative to the lead that the library requires of a text of this length.
 func (x *index) match(ranked []trigram, script *unicode.RangeTable) whatlanggo.Info {
-	scores := slices.Clone(x.baseline)
+	var all [maxLanguages]int
+	scores := all[:copy(all[:], x.baseline)]
 	for rank, t := range ranked {
 		for _, p := range x.postings[t] {
 			distance := rank - int(p.rank)
-			scores[p.language] += profileLength - max(distance, -distance)
+			all[p.language] += profileLength - max(distance, -distance)
 		}
 	}
 	best := slices.Max(scores)

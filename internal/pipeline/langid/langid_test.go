@@ -40,7 +40,7 @@ func FuzzDetectAgreesWithTheLibrary_K4(f *testing.F) {
 		if want.Confidence == 0 && want.Lang >= 0 && got.Lang >= 0 { // the library breaks a tie at random
 			got.Lang = want.Lang
 		}
-		if got != want {
+		if got != want || Code(got.Lang) != want.Lang.Iso6391() {
 			t.Errorf("%q: %v, want %v", text, got, want)
 		}
 	})

@@ -57,7 +57,7 @@ func detect(j *core.Job) (core.Kind, error) {
 
 // IsShortText reports whether a source is plain text of up to 16 KiB, or a list of chunks of up to 64 KiB, in
 // UTF-8. Their readers only split lines or decode JSON as the API does, so they need no sandbox.
-func IsShortText(ctx context.Context, in Input) bool {
+func (p *Parser) IsShortText(ctx context.Context, in Input) bool {
 	kind, limit := core.KindText, int64(16<<10)
 	if in.MediaType == core.TypeChunks {
 		kind, limit = core.KindChunks, 64<<10
@@ -74,7 +74,7 @@ func IsShortText(ctx context.Context, in Input) bool {
 		Ctx:           ctx,
 		In:            in,
 		Limits:        in.Limits.OrDefaults(),
-		Formats:       formats(nil),
+		Formats:       p.formats,
 		EmbeddedBytes: new(int64),
 	})
 	return err == nil && k == kind

@@ -21,7 +21,7 @@ func TestOnlyShortTextAndChunkListsSkipTheSandbox(t *testing.T) {
 		{core.TypeJSON, list, false},
 	} {
 		in := Input{MediaType: c.mediaType, Data: strings.NewReader(c.source), Size: int64(len(c.source))}
-		if got := IsShortText(t.Context(), in); got != c.want {
+		if got := New(Options{}).IsShortText(t.Context(), in); got != c.want {
 			t.Errorf("%s, %d bytes, %.20q: %v", c.mediaType, in.Size, c.source, got)
 		}
 	}

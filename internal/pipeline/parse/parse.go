@@ -20,7 +20,7 @@
 // into packages by family, and share package core. To add a format, write a reader and add a row to that table.
 //
 // A goroutine cannot be killed and its memory cannot be limited, so servers do not call this package directly.
-// They use package sandbox, which runs it in a child process. [IsShortText] identifies the one exception.
+// They use package sandbox, which runs it in a child process. [Parser.IsShortText] identifies the one exception.
 package parse
 
 import (
@@ -42,12 +42,14 @@ type Options struct {
 // Parser parses sources, and is safe for concurrent use. It holds the PDF module, which is compiled for the
 // first PDF, and must be closed.
 type Parser struct {
-	pdf *pdf.Engine
+	pdf     *pdf.Engine
+	formats []core.Format
 }
 
 // New returns a Parser. It is cheap: the PDF module is loaded only when a PDF is parsed.
 func New(o Options) *Parser {
-	return &Parser{pdf: pdf.NewEngine(o.CacheDir)}
+	engine := pdf.NewEngine(o.CacheDir)
+	return &Parser{pdf: engine, formats: formats(engine)}
 }
 
 // Close releases the PDF module. No parse may be running.
@@ -106,7 +108,7 @@ func (p *Parser) startJob(ctx context.Context, in Input) (*core.Job, core.Kind, 
 		Ctx:           ctx,
 		In:            in,
 		Limits:        in.Limits,
-		Formats:       formats(p.pdf),
+		Formats:       p.formats,
 		Detector:      detect,
 		EmbeddedBytes: new(int64),
 		Uneven:        new(bool),

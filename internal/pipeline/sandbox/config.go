@@ -12,7 +12,8 @@ import (
 
 // Config configures a [Pool]. Zero fields take the defaults named here.
 type Config struct {
-	// InlineText parses short plain text and chunk lists in this process, see [parse.IsShortText]. A worker would cost several times as much.
+	// InlineText parses short plain text and chunk lists in this process, see [parse.Parser.IsShortText].
+	// A worker would cost several times as much.
 	InlineText bool
 	// Command is the argv of a worker: a program that calls [WorkerMain] on its
 	// standard input and output. Default: this executable with "parse-worker".

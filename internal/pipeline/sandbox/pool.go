@@ -28,6 +28,7 @@ type Pool struct {
 	cancel  context.CancelFunc
 	jobIDs  atomic.Uint64
 	resume  resumable
+	inline  *parse.Parser // see Config.InlineText
 
 	mu     sync.Mutex
 	idle   []*process // the last used is at the end, and used next
@@ -41,7 +42,7 @@ func NewPool(c Config) (*Pool, error) {
 	if err != nil {
 		return nil, fmt.Errorf("parse pool: %w", err)
 	}
-	p := &Pool{cfg: c, spawner: startSpawner(), limit: newWorkerLimit(c.Size)}
+	p := &Pool{cfg: c, spawner: startSpawner(), limit: newWorkerLimit(c.Size), inline: parse.New(parse.Options{})}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	return p, nil
 }
@@ -86,8 +87,8 @@ func (p *Pool) Parse(ctx context.Context, r Request) (out *pipeline.Parsed, err 
 	defer p.users.Done()
 	if r.Data != nil {
 		in := parse.Input{Name: r.Name, MediaType: r.MediaType, Data: r.Data, Size: r.Size, Limits: p.cfg.Limits}
-		if p.cfg.InlineText && parse.IsShortText(ctx, in) {
-			return parse.Parse(ctx, in)
+		if p.cfg.InlineText && p.inline.IsShortText(ctx, in) {
+			return p.inline.Parse(ctx, in)
 		}
 	}
 	release, err := p.acquire(ctx, r)
@@ -150,10 +151,11 @@ func (p *Pool) Close() error {
 		w.stop(p.cfg)
 	}
 	p.users.Wait()
-	if first {
-		p.spawner.stop()
+	if !first {
+		return nil
 	}
-	return nil
+	p.spawner.stop()
+	return p.inline.Close()
 }
 
 // answer is the outcome of a job on a worker.

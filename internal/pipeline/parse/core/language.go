@@ -66,7 +66,7 @@ func detectLanguage(sample string) string {
 	if !info.IsReliable() && letters < sureLanguageLetters {
 		return ""
 	}
-	return info.Lang.Iso6391()
+	return langid.Code(info.Lang)
 }
 
 // languageSampleOf returns the start and the middle of a long text, because documents often begin with titles
