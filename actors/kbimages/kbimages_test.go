@@ -13,11 +13,11 @@ func TestK8_PassageHasOnlyWhatIsPrinted(t *testing.T) {
 		{Page: 1, Start: 100, End: 109, Text: "One. Two."},
 		{Page: 1, Start: 105, End: 116, Text: "Two. Three."},
 		{Page: 1, Start: 118, End: 121, Text: "Header\nRow"},
-		{Page: 2, Start: 123, End: 135, Text: "Fig. A graph", Layout: "p0 f=i1,0,0,0,0,5"},
+		{Page: 2, Start: 123, End: 144, Text: "See [Figure]: A graph", Layout: "p0 f=i1,0,0,0,0,14"},
 	}
 	want := []pipeline.Passage{
 		{Page: 1, Context: "One. Two. Three.  Row", Start: 5, End: 27},
-		{Page: 2, Context: "Fig.        ", Start: -18, End: 4},
+		{Page: 2, Context: "See         :        ", Start: -18, End: 4},
 	}
 	if got := passagesOf(chunks, 105, 127); !slices.Equal(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)

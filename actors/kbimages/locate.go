@@ -47,15 +47,9 @@ func (r *Reader) Locate(
 		return nil, apierror.InvalidField("end", "must be within 8 pages of start")
 	}
 
-	done, err := r.calls.admit(r.Tenant, r.Scoped)
+	boxes, err := r.locateLines(ctx, passages)
 	if err != nil {
 		return nil, err
-	}
-	defer done()
-
-	boxes, err := r.Engine.Locate(ctx, r.source(ctx), passages)
-	if err != nil {
-		return nil, explain(err)
 	}
 
 	out := &granaryv1.LocatePassageResponse{Version: r.Live.Version}
@@ -63,6 +57,24 @@ func (r *Reader) Locate(
 		out.Boxes = append(out.Boxes, &granaryv1.PageBox{Page: int32(b.Page), Box: wire.BoxProto(b.Box)})
 	}
 	return out, nil
+}
+
+// locateLines returns the boxes of the passages' text. It does not look for a figure without any, because text that
+// is not found costs a run of OCR.
+func (r *Reader) locateLines(ctx context.Context, passages []pipeline.Passage) ([]pipeline.PageBox, error) {
+	passages = slices.DeleteFunc(passages, func(p pipeline.Passage) bool { return strings.TrimSpace(p.Context) == "" })
+	if len(passages) == 0 {
+		return nil, nil
+	}
+
+	done, err := r.calls.admit(r.Tenant, r.Scoped)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+
+	boxes, err := r.Engine.Locate(ctx, r.source(ctx), passages)
+	return boxes, explain(err)
 }
 
 // readChunks returns the chunks that overlap a range of the text.
@@ -119,13 +131,20 @@ func passagesOf(chunks []storeapi.Chunk, start, end int) (passages []pipeline.Pa
 	return passages
 }
 
-// printedText returns the text of a chunk with blanks for a generated description, which is not on the page.
+// printedText returns the text of a chunk with blanks for what is not on the page: the marker of a figure, and its
+// generated description.
 func printedText(c storeapi.Chunk) string {
 	f := markdown.FigureOf(c.Layout)
-	if f == nil || f.Described <= 0 || f.Described >= len(c.Text) {
+	if f == nil {
 		return c.Text
 	}
-	return c.Text[:f.Described] + strings.Repeat(" ", len(c.Text)-f.Described)
+
+	blanks := func(text string) string { return strings.Repeat(" ", len(text)) }
+	text := strings.Replace(c.Text, pipeline.FigureMarker, blanks(pipeline.FigureMarker), 1)
+	if 0 < f.Described && f.Described < len(text) {
+		text = text[:f.Described] + blanks(text[f.Described:])
+	}
+	return text
 }
 
 // withFigures adds the boxes of the chunks' figures. A figure that fills its page, as in an image file, would only

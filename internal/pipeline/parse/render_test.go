@@ -229,6 +229,7 @@ func pngClaiming(t *testing.T, width, height uint32) []byte {
 func TestK8_RenderingRefusesWithAReason(t *testing.T) {
 	p := newRenderer(t)
 	firstPage := pipeline.ImageRequest{Page: 1}
+	const hugeInlinePicture = "q 99 0 0 99 0 0 cm BI /W 40000 /H 40000 /BPC 1 /CS /G /F /AHx ID 00> EI Q"
 	for name, c := range map[string]struct {
 		data    []byte
 		request pipeline.ImageRequest
@@ -238,6 +239,7 @@ func TestK8_RenderingRefusesWithAReason(t *testing.T) {
 		"strip.png":    {pngClaiming(t, math.MaxInt32/8, 1), firstPage, pipeline.ReasonImageTooLarge},
 		"short.png":    {pngClaiming(t, 80, 40), firstPage, ReasonMalformed},
 		"one.png":      {pngClaiming(t, 8, 4), pipeline.ImageRequest{Page: 2}, pipeline.ReasonImageNotFound},
+		"bomb.pdf":     {parsetest.MakePDF("", nil, hugeInlinePicture), firstPage, pipeline.ReasonImageTooLarge},
 		"two.pdf":      {parsetest.SamplePDF(), pipeline.ImageRequest{Page: 3}, pipeline.ReasonImageNotFound},
 		"figure.pdf":   {parsetest.SamplePDF(), pipeline.ImageRequest{FigureID: "p1-9-9-1-1"}, pipeline.ReasonImageNotFound},
 		"drawing.svg":  {[]byte(`<svg onload="alert(1)"/>`), firstPage, pipeline.ReasonNoPages},
@@ -248,6 +250,12 @@ func TestK8_RenderingRefusesWithAReason(t *testing.T) {
 			t.Errorf("%s: got %v, want %s", name, err, c.reason)
 		}
 	}
+}
+
+func TestK8_HugePictureDoesNotReachOCR(t *testing.T) {
+	in := FromBytes("bomb.png", "", pngClaiming(t, 30_000, 30_000))
+	in.OCR = inkReader{}
+	parsetest.WantReason(t, in, ReasonTooLarge)
 }
 
 func TestK8_PicturesAreEncodedAnew(t *testing.T) {

@@ -75,15 +75,23 @@ func (p *Pool) runView(ctx context.Context, spanName string, r Request) (_ view,
 	}
 
 	a, err := p.run(ctx, r)
-	if e, ok := errors.AsType[*pipeline.Error](err); ok && !e.Retryable {
-		switch e.Reason {
-		case parse.ReasonOutOfMemory:
-			err = parseError(pipeline.ReasonImageTooLarge, "rendering it takes too much memory", false, err)
-		case parse.ReasonTimeout:
-			err = parseError(pipeline.ReasonImageTooLarge, "rendering it takes too much CPU time", false, err)
-		}
+	return a.view, asRenderError(err)
+}
+
+// asRenderError restates the limits that a worker has exceeded, whose errors speak of parsing.
+func asRenderError(err error) error {
+	e, ok := errors.AsType[*pipeline.Error](err)
+	switch {
+	case !ok:
+		return err
+	case e.Reason == parse.ReasonOutOfMemory:
+		return parseError(pipeline.ReasonImageTooLarge, "rendering it takes too much memory", false, err)
+	case e.Reason == parse.ReasonTimeout && e.Retryable:
+		return parseError(parse.ReasonTimeout, "rendering it has timed out", true, err)
+	case e.Reason == parse.ReasonTimeout:
+		return parseError(pipeline.ReasonImageTooLarge, "rendering it takes too much CPU time", false, err)
 	}
-	return a.view, err
+	return err
 }
 
 // viewer is the part of [parse.Parser] that such jobs use.

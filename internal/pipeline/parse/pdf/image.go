@@ -19,6 +19,11 @@ func ParsePicture(j *core.Job) (*pipeline.Parsed, error) {
 	if err != nil {
 		return nil, err
 	}
+	if size := core.InspectPicture(data).Pixels; int64(size.X)*int64(size.Y) > maxSourcePixels {
+		return nil, core.Failf(core.ReasonTooLarge, "the image has %d by %d pixels; the limit is %d megapixels",
+			size.X, size.Y, maxSourcePixels/1_000_000)
+	}
+
 	f := &imageFile{data: data, mediaType: core.PictureType(data), ocrPages: ocrPages{job: j}}
 	if f.mediaType == core.TypeTIFF {
 		if f.directories, err = tiffDirectories(data, j.Limits); err != nil {

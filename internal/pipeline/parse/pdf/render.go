@@ -84,6 +84,10 @@ func (ps *Pages) withPage(number int, use func(*pdfPage) error) (err error) {
 // Render returns an image of a region of a page, with at most maxSize pixels on each side.
 func (ps *Pages) Render(number int, region pipeline.Box, maxSize int) (out pipeline.Image, err error) {
 	err = ps.withPage(number, func(p *pdfPage) error {
+		if err := p.checkPictureSizes(); err != nil {
+			return err
+		}
+
 		width, height := p.size()
 		longest := max(width*float64(region.Right-region.Left), height*float64(region.Bottom-region.Top))
 		scale := min(float64(maxSize)/longest, maxRenderDPI/72.0, math.MaxInt32/2/max(width, height))
@@ -178,7 +182,7 @@ func (ps *Pages) Locate(passage pipeline.Passage) (boxes []pipeline.Box, err err
 		}
 		match := locate.Find(glyphs, passage.Context, passage.Start, passage.End)
 
-		if match.Share < minTextLayerShare && j.In.OCR != nil {
+		if match.Share < minTextLayerShare && j.In.OCR != nil && p.checkPictureSizes() == nil {
 			picture, err := p.picture(nil)
 			if err != nil {
 				return err
