@@ -180,6 +180,8 @@ const tableName = "table.csv"
 func (env *testEnv) createDocument(e docVersion) {
 	req := upload(env.spec(e.id+".txt", e), e.text.content())
 	switch {
+	case e.id == plainIDs[1] && !env.ownVectors && e.text.isPrinted():
+		req = upload(env.spec(e.id+".pdf", e), env.printed(e.text))
 	case e.id == plainIDs[0] && !env.ownVectors:
 		req = upload(env.spec(tableName, e), "summary\n"+e.text.content())
 	case env.ownVectors:

@@ -149,6 +149,18 @@ var routes = []route{
 
 	{name: "text", path: rpc + "DocumentService/GetDocumentText", body: `{"name": "{doc}", "version": {version}}`},
 	{name: "download", path: rpc + "DocumentService/DownloadDocument", body: `{"name": "{doc}", "version": {version}}`},
+	{
+		name:    "page image",
+		sampled: true,
+		path:    rpc + "DocumentService/GetImage",
+		body:    fmt.Sprintf(`{"name": "{doc}", "version": {version}, "page": 1, "maxSize": %d}`, pageWidth),
+	},
+	{
+		name:    "boxes",
+		sampled: true,
+		path:    rpc + "DocumentService/LocatePassage",
+		body:    `{"name": "{doc}", "version": {version}, "end": 20}`,
+	},
 	{name: "chunks", path: rpc + "DocumentService/ListChunks", body: `{"parent": "{doc}"}`},
 	{
 		name:    "research",
@@ -255,7 +267,8 @@ func (env *testEnv) checkRoutes() {
 
 // checkResponse fails if the response, or a prompt that was sent for it, has a marker that the reader may not read.
 func (env *testEnv) checkResponse(r *reader, route string, res response) {
-	for _, got := range [][2]string{{"the LLM of " + r.user, env.server.takePrompts()}, {r.user, string(res.body) + string(unpack(res.data()))}} {
+	received := string(res.body) + string(unpack(res.data())) + env.markerOfPage(res)
+	for _, got := range [][2]string{{"the LLM of " + r.user, env.server.takePrompts()}, {r.user, received}} {
 		for _, marker := range markerPattern.FindAllString(got[1], -1) {
 			env.server.delivered.LoadOrStore(route, true)
 			if t := env.textOf(marker); !t.may(r) {

@@ -95,7 +95,7 @@ func (s *server) start(t *testing.T, store string) {
 		} else if store != "" {
 			c.Data = store
 		}
-	})
+	}, nodetest.SharePDFModule)
 }
 
 func writeKey(t *testing.T, key []byte) string {
