@@ -3,7 +3,14 @@ import type { Granary } from "./client.js";
 import { GranaryError, Unavailable } from "./errors.js";
 import { budgetMs, pauseAfter, sleep } from "./retry.js";
 import { type Hit, hitOf, type KnowledgeBases, targetsOf } from "./search.js";
-import { type AnswerEnd, type AskRequestSchema, type AskResponse, AskService, type ResearchStep, type TimeRange } from "./v1.js";
+import {
+  type AnswerEnd,
+  type AskRequestSchema,
+  type AskResponse,
+  AskService,
+  type ResearchStep,
+  type TimeRange,
+} from "./v1.js";
 
 type Request = MessageInitShape<typeof AskRequestSchema>;
 

@@ -14,7 +14,15 @@ import {
   Unauthenticated,
   Unavailable,
 } from "./errors.js";
-import { type BoxesOptions, boxesOf, getImage, type Image, type ImageOptions, imageOf, type Passage } from "./images.js";
+import {
+  type BoxesOptions,
+  boxesOf,
+  getImage,
+  type Image,
+  type ImageOptions,
+  imageOf,
+  type Passage,
+} from "./images.js";
 import { type DocumentRecord, type Many, type MetadataChanges, updateMetadata, upsert } from "./records.js";
 import { sleep } from "./retry.js";
 import { type Answer, type SearchOptions, search } from "./search.js";
