@@ -3,6 +3,8 @@ package postgres
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 	"unicode/utf8"
 
@@ -71,23 +73,28 @@ func (s *Store) ShortenEntries(ctx context.Context, tenant string, ttls map[stri
 		return err
 	}
 
-	var removed, shortened []string
-	var limits []time.Duration
-	for key, ttl := range ttls {
-		if ttl <= 0 {
-			removed = append(removed, key)
-			continue
+	return s.bulk.forTenant(tenant).transact(ctx, func(ctx context.Context, tx querier) error {
+		// Two transactions that lock their rows in the same order cannot deadlock.
+		for _, key := range slices.Sorted(maps.Keys(ttls)) {
+			if err := shortenEntry(ctx, tx, tenant, key, ttls[key]); err != nil {
+				return err
+			}
 		}
-		shortened = append(shortened, key)
-		limits = append(limits, ttl)
+		return nil
+	})
+}
+
+func shortenEntry(ctx context.Context, tx querier, tenant, key string, ttl time.Duration) error {
+	if ttl <= 0 {
+		_, err := tx.Exec(ctx, `DELETE FROM shelf WHERE tenant = $1 AND key = $2`, tenant, key)
+		return err
 	}
 
-	return execute(ctx, s.bulk.forTenant(tenant), `
-		WITH removed AS (DELETE FROM shelf WHERE tenant = $1 AND key = ANY ($2::text[]))
-		UPDATE shelf SET expires = now() + ($4::interval[])[array_position($3::text[], key)]
-		WHERE tenant = $1 AND key = ANY ($3::text[])
-			AND expires > now() + ($4::interval[])[array_position($3::text[], key)]`,
-		tenant, removed, shortened, limits)
+	_, err := tx.Exec(ctx, `
+		UPDATE shelf SET expires = now() + $3::interval
+		WHERE tenant = $1 AND key = $2 AND (expires > now() + $3::interval) IS TRUE`,
+		tenant, key, ttl)
+	return err
 }
 
 // ClearEntries implements storeapi.TTLStore.
