@@ -237,7 +237,7 @@ func (q *Query) retrieve(
 	rescoring []float32,
 ) (res search.Result, hits []*granaryv1.Hit, err error) {
 	sq := q.indexQuery(vectors, rescoring)
-	q.addBooster(&sq)
+	boost := q.rankByDate(&sq)
 
 	start := time.Now()
 	for attempt, replaced := 1, true; replaced && attempt <= maxAttempts; attempt++ {
@@ -246,7 +246,7 @@ func (q *Query) retrieve(
 		}
 		q.stats.addScan(res.Plan)
 
-		if res.Hits, err = q.selectHits(ctx, res, sq.Boost); err != nil {
+		if res.Hits, err = q.selectHits(ctx, res, boost); err != nil {
 			return res, nil, err
 		}
 

@@ -7,6 +7,7 @@ import (
 
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/search"
+	"granary.dev/granary/internal/search/filter"
 	"granary.dev/granary/internal/search/recency"
 )
 
@@ -35,14 +36,27 @@ func (q *Query) dateOf(d *kb.Document) time.Time {
 	return d.OwnDate(&d.Live.Content)
 }
 
-// addBooster makes an index query rank by date, if the settings or the query ask for that.
-func (q *Query) addBooster(sq *search.Query) {
+// rankByDate makes an index query rank by date, if the settings or the query ask for that. It returns a booster
+// that does the same to reranked hits, or nil.
+func (q *Query) rankByDate(sq *search.Query) search.Booster {
 	ranking := q.dateRanking()
 	if !ranking.Applies() {
-		return
+		return nil
 	}
 	sq.Candidates = max(sq.Candidates, recencyCandidates)
-	sq.Boost = func(best map[string]float64) map[string]float64 {
+
+	// Only the ordering of editions has to see all candidates together.
+	boost := q.booster(ranking)
+	if ranking.Latest {
+		sq.Boost = boost
+	} else {
+		sq.Decay = func(d *filter.Document) float64 { return ranking.Decay(q.indexedDate(d)) }
+	}
+	return boost
+}
+
+func (q *Query) booster(ranking recency.Ranking) search.Booster {
+	return func(best map[string]float64) map[string]float64 {
 		docs := make([]recency.Document, 0, len(best))
 		for id, score := range best {
 			if d := q.docs(id); IsSearchable(d) {
@@ -58,6 +72,27 @@ func (q *Query) addBooster(sq *search.Query) {
 		}
 		return ranking.Factors(docs)
 	}
+}
+
+// indexedDate is [Query.rankingDate] for a document of the index. It reads the document table, which takes several
+// cache misses, only for a document without a date.
+func (q *Query) indexedDate(indexed *filter.Document) time.Time {
+	for _, entry := range indexed.Metadata {
+		if entry.Key != q.config.DateKey {
+			continue
+		}
+		if t := kb.ParseMetadataDate(entry.Value); !t.IsZero() {
+			return t
+		}
+	}
+	if indexed.Date != 0 {
+		return time.Unix(0, indexed.Date)
+	}
+
+	if d := q.docs(indexed.ID); IsSearchable(d) {
+		return q.rankingDate(d)
+	}
+	return time.Time{} // it was deleted meanwhile, and will not be returned
 }
 
 // rankingDate is dateOf, or else the time when the document's content was added.

@@ -13,8 +13,9 @@ type candidate struct {
 	embedded bool // near is real, not an estimate
 
 	score    float64
-	promoted bool // by a rule that overrides scores
-	sole     bool // see [Hit.SoleMatch]
+	boost    float64 // see [Parts.Boost]
+	promoted bool    // by a rule that overrides scores
+	sole     bool    // see [Hit.SoleMatch]
 
 	// The document boost.
 	implied       float64 // added to bm25 for the words that name its document
@@ -68,7 +69,8 @@ func (r *searchRun) searchKeywords(ctx context.Context) ([]scoredChunk, error) {
 // bestByWords returns the best chunks by BM25. The fewer it asks for, the more postings are skipped.
 func (r *searchRun) bestByWords(ctx context.Context) ([]scoredChunk, error) {
 	q := &r.query
-	anyMayRise := q.Mode != ModeKeyword || q.Boost != nil || q.MaxPerDocument > 0
+	isBoosted := q.Boost != nil || q.Decay != nil
+	anyMayRise := q.Mode != ModeKeyword || isBoosted || q.MaxPerDocument > 0
 	if anyMayRise {
 		return r.words.best(ctx, r.allowed, q.Candidates)
 	}

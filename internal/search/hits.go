@@ -97,7 +97,7 @@ func (r *searchRun) buildHits(order []*candidate) {
 				HasVector: c.embedded,
 				Space:     c.near.space,
 				Window:    c.near.window,
-				Boost:     r.boosts[c.doc.id],
+				Boost:     c.boost,
 				Document:  c.lift,
 			},
 		})

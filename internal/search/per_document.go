@@ -82,25 +82,3 @@ func (r *searchRun) limitPerDocument(order []*candidate) []*candidate {
 		return counts[c.doc] > r.query.MaxPerDocument
 	})
 }
-
-// Booster returns a factor for the scores of each document, given the best score of each, by id.
-type Booster func(best map[string]float64) map[string]float64
-
-// boost applies [Query.Boost] to the fused scores.
-func (r *searchRun) boost() {
-	if r.query.Boost == nil {
-		return
-	}
-	best := make(map[string]float64)
-	for i := range r.found {
-		c := &r.found[i]
-		r.locate(c)
-		best[c.doc.id] = max(best[c.doc.id], c.score)
-	}
-	r.boosts = r.query.Boost(best)
-	for i := range r.found {
-		if factor, ok := r.boosts[r.found[i].doc.id]; ok {
-			r.found[i].score *= factor
-		}
-	}
-}

@@ -75,6 +75,7 @@ type Query struct {
 	NoDocumentBoost bool                 // do not favour the documents that Text names
 	MaxPerDocument  int                  // hits from one document; 0: any number
 	Boost           Booster              // scales fused scores; may be nil
+	Decay           Decay                // a cheaper alternative to Boost that only lowers scores; may be nil
 	Exclude         func(id string) bool // names further documents to leave out; may be nil
 	// ExcludeAmong returns the only documents that Exclude may name, or false if all must be tested. It is set with Exclude.
 	ExcludeAmong func() (ids []string, ok bool)
@@ -162,7 +163,7 @@ type Parts struct {
 	HasVector bool           // the chunk has a vector in a space of the query
 	Space     pipeline.Space // space of the best window
 	Window    int            // index of the best window in the chunk
-	Boost     float64        `json:",omitempty"` // factor from [Query.Boost]; 0: none
+	Boost     float64        `json:",omitempty"` // factor from [Query.Boost] or [Query.Decay]; 0: none
 	Document  float64        `json:",omitempty"` // the lift of a document that the query names, 0..1; see package profile
 }
 

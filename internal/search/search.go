@@ -52,9 +52,8 @@ type searchRun struct {
 	foundID        bool     // titled are records, and the query is their id
 	phrased        []uint32 // the chunks with the phrase of a short question
 
-	boosts  map[string]float64 // from [Query.Boost]
-	probing bool               // see [View.BestScores]
-	best    []float64          // the result of probing
+	probing bool      // see [View.BestScores]
+	best    []float64 // the result of probing
 }
 
 // execute runs the search with a pooled accumulator. After a panic that may hold stray scores, and is not reused.
@@ -145,6 +144,7 @@ func (r *searchRun) rank() {
 	r.liftMatchedDocuments()
 	r.promoteExactMatches()
 	r.boost()
+	r.decay()
 
 	order := r.topCandidates()
 	r.result.LowConfidence = r.isLowConfidence(order)

@@ -35,12 +35,18 @@ func (d *Document) dateIn(name string) time.Time {
 
 // MetadataDate returns the date in a metadata value: an RFC 3339 time, a day, a month or a year. It
 // returns zero for any other value.
-func (d *Document) MetadataDate(key string) time.Time {
-	if text := d.Metadata[key]; text != "" {
-		for _, layout := range [...]string{time.RFC3339, time.DateOnly, time.DateTime, "2006-01-02T15:04:05", "2006-01", "2006"} {
-			if t, err := time.Parse(layout, text); err == nil && checkDate(key, t) == nil {
-				return t.UTC()
-			}
+func (d *Document) MetadataDate(key string) time.Time { return ParseMetadataDate(d.Metadata[key]) }
+
+// ParseMetadataDate returns the date that a metadata value spells, or zero.
+func ParseMetadataDate(text string) time.Time {
+	if text == "" {
+		return time.Time{}
+	}
+
+	layouts := [...]string{time.RFC3339, time.DateOnly, time.DateTime, "2006-01-02T15:04:05", "2006-01", "2006"}
+	for _, layout := range layouts {
+		if t, err := time.Parse(layout, text); err == nil && checkDate("", t) == nil {
+			return t.UTC()
 		}
 	}
 	return time.Time{}
