@@ -127,7 +127,7 @@ func TestGrepCountsMentionsAndPagesThroughLines_L6(t *testing.T) {
 }
 
 func TestAPageIsReadByItsNumber_L6(t *testing.T) {
-	w := start(t, node.AnswersConfig{})
+	w := start(t, node.AnswersConfig{}, nodetest.SharePDFModule)
 	w.upload("manual.pdf", pdfOf("Unpack it.", "Mount it.", "Wire it."))
 
 	for _, question := range []string{"What is on page 2?", "What does page 2 of manual.pdf say?"} {
