@@ -70,8 +70,8 @@ func BenchmarkReplay_I4(b *testing.B) {
 	})
 }
 
-// measure reports two figures that are comparable across machines: the allocations of a step, and its minimum
-// CPU time divided by that of sorting 100,000 numbers.
+// measure reports the allocations of a step, and its minimum CPU time divided by that of sorting 100,000 numbers.
+// Only the allocations are the same on every machine: a sort depends less on memory than these steps do.
 func measure(b *testing.B, step func() error) {
 	run := func() {
 		if err := step(); err != nil {
