@@ -77,6 +77,9 @@ func (p *packer) fill(start, fresh int) (from, end int) {
 			(p.startsPage(end) || p.shouldClose(u, size, room, body) || size+u.cost > p.limit(u, room, body)) {
 			break
 		}
+		if end > fresh && p.isTooLate(start, end) {
+			break
+		}
 		size += u.cost
 		body = body || u.kind != pipeline.BlockHeading
 		hasFigure = hasFigure || u.figure != nil
@@ -143,6 +146,9 @@ func (p *packer) overlapStart(start, end int) int {
 	for n := 0; n < p.overlap && from-1 > start; n++ {
 		u := p.units[from-1]
 		if !u.prose || p.startsPage(from) || u.section != p.units[end].section || size+u.cost > p.target/2 {
+			break
+		}
+		if p.isTooLate(from-1, end) || p.followsPause(from) {
 			break
 		}
 		size += u.cost

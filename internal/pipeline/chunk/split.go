@@ -104,6 +104,7 @@ type unit struct {
 	rest        int // cost from here to the end of the section
 	section     int // index into packer.paths
 	page        int
+	time        *pipeline.TimeRange // of its block; nil unless it is speech
 	kind        pipeline.BlockKind
 	head        int  // index into packer.heads: the header repeated by a chunk that starts here
 	depth       int  // code lines only: the penalty for a cut before the line
@@ -162,6 +163,7 @@ func (p *packer) addUnit(b pipeline.Block, s span, size int, prose bool) *unit {
 		cost:    size,
 		section: len(p.paths) - 1,
 		page:    b.Page,
+		time:    b.Time,
 		kind:    b.Kind,
 		first:   b.Start == s.start,
 		prose:   prose,

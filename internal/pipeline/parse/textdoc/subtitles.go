@@ -8,17 +8,15 @@ import (
 	"strings"
 	"time"
 	"unicode"
-	"unicode/utf8"
 
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
 const (
-	subtitlePause     = 2 * time.Second        // a longer pause after a sentence ends a paragraph
-	maxRollUpGap      = 500 * time.Millisecond // maximum gap between roll-up captions
-	subtitleParagraph = 600                    // bytes after which a sentence ends the paragraph
-	maxRollUpLines    = 4                      // maximum lines of a roll-up caption
+	maxRollUpGap    = 500 * time.Millisecond // maximum gap between roll-up captions
+	maxSubtitleTime = 1000 * time.Hour       // later times are mistakes, and could overflow
+	maxRollUpLines  = 4                      // maximum lines of a roll-up caption
 )
 
 // subtitleCue is the text that is displayed during one time range.
@@ -38,7 +36,8 @@ type subtitleReader struct {
 	notes       bool
 }
 
-// ParseSubtitles extracts the spoken text, in paragraphs that end at pauses and when the speaker changes.
+// ParseSubtitles extracts the spoken text, in paragraphs that end at pauses and when the speaker changes. Each
+// sentence is a block with its time.
 func ParseSubtitles(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	const clock = `(-?\d+(?:[:.,] ?\d+){1,3})`
 	r := &subtitleReader{
@@ -166,7 +165,7 @@ func subtitleTime(s string) time.Duration {
 			seconds = seconds*60 + n
 		}
 	}
-	return time.Duration(seconds * float64(time.Second))
+	return time.Duration(min(max(seconds, 0), maxSubtitleTime.Seconds()) * float64(time.Second)).Round(time.Millisecond)
 }
 
 // withoutRepeats removes the text that roll-up and word-by-word captions repeat from the previous cue. If only a
@@ -193,34 +192,4 @@ func withoutRepeats(cues []subtitleCue) []subtitleCue {
 		return cues
 	}
 	return fresh
-}
-
-// addTranscript joins cues into paragraphs, and adds them to b.
-func addTranscript(b *core.Builder, cues []subtitleCue) error {
-	var para strings.Builder
-	var before subtitleCue
-	for _, cue := range cues {
-		last, _ := utf8.DecodeLastRuneInString(para.String())
-		ended, pause := strings.ContainsRune(`.!?…。!?"”)]♪`, last), cue.start-before.end
-		if cue.voice != before.voice || pause > 3*subtitlePause || para.Len() > 2*subtitleParagraph ||
-			ended && (pause > subtitlePause || para.Len() > subtitleParagraph) {
-			if err := b.Paragraph(para.String()); err != nil {
-				return err
-			}
-			para.Reset()
-		}
-		for _, line := range cue.lines {
-			switch {
-			case line == "":
-			case para.Len() > 0:
-				para.WriteString(" " + line)
-			case cue.voice != "":
-				para.WriteString(cue.voice + ": " + line)
-			default:
-				para.WriteString(line)
-			}
-		}
-		before = cue
-	}
-	return b.Paragraph(para.String())
 }

@@ -1,6 +1,8 @@
 package textdoc
 
 import (
+	"fmt"
+	"slices"
 	"testing"
 
 	"granary.dev/granary/internal/pipeline/parse/parsetest"
@@ -31,3 +33,31 @@ func TestRollingCaptionsAreNotRepeated_K4(t *testing.T) {
 }
 
 func FuzzSubtitles(f *testing.F) { fuzzTextFormat(f, "a.vtt", sampleSRT, sampleVTT, sampleRollingVTT) }
+
+func TestEachSentenceOfSubtitlesHasItsTime_K8(t *testing.T) {
+	const srt = "00:00:01,000 --> 00:00:03,000\nThe wheel has turned\n\n" +
+		"00:00:03,000 --> 00:00:07,000\nsince the year 1850. Dr. Rye repaired it.\n\n" +
+		"01:00:09,000 --> 01:00:02,000\n磨坊的水轮转了一整天。面粉已经准备好了。\n\n" +
+		"02:00:00,000 --> 02:00:06,000\nno marks here\n\n02:00:06,000 --> 02:00:12,000\nnor here\n\n" +
+		"02:00:12,000 --> 02:00:14,000\nnor later\n"
+	p := parsetest.MustParse(t, "a.srt", "", []byte(srt))
+
+	var got []string
+	for _, b := range p.Blocks {
+		got = append(
+			got,
+			fmt.Sprintf("%.0f-%.0f %s", b.Time.Start.Seconds(), b.Time.End.Seconds(), p.Text[b.Start:b.End]),
+		)
+	}
+	want := []string{
+		"1-5 The wheel has turned since the year 1850.",
+		"5-7 Dr. Rye repaired it.",
+		"3609-3609 磨坊的水轮转了一整天。", // its cue ends before it starts
+		"3609-3609 面粉已经准备好了。",
+		"7200-7212 no marks here nor here",
+		"7212-7214 nor later",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q", got)
+	}
+}
