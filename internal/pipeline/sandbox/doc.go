@@ -19,7 +19,7 @@
 //
 // A worker cannot recognise the text of a picture, which takes a program or a
 // service. It hands the picture to its parent, and its clocks stand meanwhile.
-// [Pool.Run] runs such a program under the same limits, and it writes no file.
+// [Pool.Run] runs such a program, or ffmpeg, under the same limits, and it writes no file.
 //
 // [Pool.QueryTables] runs SQL over tables in a worker, under the same limits. So do [Pool.Render] and [Pool.Locate]
 // for images of pages and figures, and for the boxes of passages.

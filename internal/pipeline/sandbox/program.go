@@ -2,6 +2,7 @@ package sandbox
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,10 @@ type Program struct {
 	Input   []byte
 	CPUTime time.Duration // it may take thrice as long by the clock
 	Output  int           // most bytes
+
+	// Stdin replaces Input, and Stdout replaces the result of Run and its limit, for data that does not fit in memory.
+	Stdin  io.Reader
+	Stdout io.Writer
 }
 
 // ErrProgramFailed is wrapped by the error of a program that has ended by itself, and not well.
@@ -82,7 +87,9 @@ func (p *Pool) startProgram(ctx context.Context, program Program, out io.Writer)
 	w := &process{cmd: exec.CommandContext(ctx, args[0], args[1:]...), stderr: &headBuffer{}}
 	w.cmd.Env = append(workerEnv(), program.Env...)
 	w.cmd.SysProcAttr, w.cmd.WaitDelay = workerAttr(), 5*time.Second
-	w.cmd.Stdin, w.cmd.Stdout, w.cmd.Stderr = io.MultiReader(&greeting, bytes.NewReader(program.Input)), out, w.stderr
+	w.cmd.Stdin = io.MultiReader(&greeting, cmp.Or[io.Reader](program.Stdin, bytes.NewReader(program.Input)))
+	w.cmd.Stdout = cmp.Or(program.Stdout, out)
+	w.cmd.Stderr = w.stderr
 	return w, p.spawner.start(w.cmd)
 }
 

@@ -55,9 +55,10 @@ func (s *Scratch) at(block int64) cipher.Stream {
 }
 
 // ReadFrom implements io.ReaderFrom, for an empty file.
-func (s *Scratch) ReadFrom(r io.Reader) (int64, error) {
-	return io.Copy(cipher.StreamWriter{S: s.at(0), W: s.f}, r)
-}
+func (s *Scratch) ReadFrom(r io.Reader) (int64, error) { return io.Copy(s.Writer(), r) }
+
+// Writer returns the writer of an empty file.
+func (s *Scratch) Writer() io.Writer { return cipher.StreamWriter{S: s.at(0), W: s.f} }
 
 // ReadAt implements io.ReaderAt.
 func (s *Scratch) ReadAt(p []byte, offset int64) (int, error) {
