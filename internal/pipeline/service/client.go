@@ -4,6 +4,7 @@ package service
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,7 +35,8 @@ type Client struct {
 	// and errors do not refer to the server's configuration.
 	TenantTransport http.RoundTripper
 
-	http *http.Client
+	http        *http.Client
+	contentType string // of requests; "" is JSON
 }
 
 // Open makes a client ready.
@@ -62,6 +64,12 @@ func (c *Client) isTenants() bool { return c.TenantTransport != nil }
 // At returns a client of another endpoint of the same service. It shares the connections of c.
 func (c Client) At(endpoint string) *Client {
 	c.Endpoint = endpoint
+	return &c
+}
+
+// WithContentType returns a client whose requests have another body than JSON. It shares the connections of c.
+func (c Client) WithContentType(contentType string) *Client {
+	c.contentType = contentType
 	return &c
 }
 
@@ -103,7 +111,7 @@ func (c *Client) Send(parent, within context.Context, body []byte) (*http.Respon
 	if err != nil {
 		return nil, err
 	}
-	req.Header.Set("Content-Type", "application/json")
+	req.Header.Set("Content-Type", cmp.Or(c.contentType, "application/json"))
 	resp, err := c.http.Do(req)
 	if err != nil {
 		return nil, c.TransportError(parent, within, err)
