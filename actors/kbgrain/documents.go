@@ -155,6 +155,9 @@ func (g *kbGrain) decideAddDocument(m *nodev1.KnowledgeBaseCall) (decision, erro
 	if err != nil {
 		return decision{}, err
 	}
+	if src.GetDerivedBlob() != "" && q.Format >= kb.FormatFifth {
+		added.Events = kb.WithDerived(added.Events, src.GetDerivedBlob())
+	}
 	return decision{events: added.Events, reply: func() *nodev1.KnowledgeBaseReply {
 		res := &nodev1.AddDocumentResult{Duplicate: added.Exists, Updated: added.Updated}
 		if d := g.kb.Document(added.ID); d != nil {

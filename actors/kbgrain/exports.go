@@ -215,6 +215,8 @@ func exportDocument(d *kb.Document, shown *granaryv1.Document) *nodev1.ExportDoc
 			Sha256:    d.Source.SHA256,
 			Url:       d.Link(),
 			File:      d.Source.File,
+
+			DerivedBlob: d.DerivedBlob(d.Source.Blob),
 		},
 	}
 	if d.IsRecord() && d.Item == nil { // its link is one of its fields, and nothing to fetch

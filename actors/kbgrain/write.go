@@ -198,6 +198,7 @@ func requestHash(m *nodev1.KnowledgeBaseCall) string {
 	m.Header = nil
 	if s := m.GetAddDocument().GetSource(); s != nil {
 		s.Blob, s.VectorDimensions = "", nil
+		s.DerivedBlob = ""
 	}
 	if r := m.GetRecordTestRun(); r != nil {
 		r.Run = nil // a retry may get different results

@@ -85,6 +85,8 @@ type Document struct {
 	DocumentTime  time.Time                  `json:"document_time,omitzero"` // the date that was set
 	File          string                     `json:"file,omitempty"`         // id of the tenant's file that it is made of
 	Access        json.RawMessage            `json:"access,omitempty"`       // its access rule with id and lists, in protobuf JSON
+	// Derived is the SHA-256 of a further entry in sources/, with the text that services derived from the source.
+	Derived string `json:"derived,omitempty"`
 	// TokenGroups are the groups that Access denies and that were not in the directory, so only tokens name them.
 	TokenGroups []string `json:"token_groups,omitempty"`
 

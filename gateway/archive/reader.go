@@ -24,6 +24,9 @@ type Limits struct {
 // most metadata allowed each.
 const maxPage = 64 << 20
 
+// sourcesPerDocument counts a document's file and its derived text.
+const sourcesPerDocument = 2
+
 // Sink receives an archive's entries. Each is validated on its own; the archive as a whole is valid only once [Read]
 // succeeds.
 type Sink interface {
@@ -253,7 +256,8 @@ func (r *reader) source(sha string, size int64) error {
 	if _, there := r.stored[sha]; there {
 		r.again += size
 	}
-	if size > r.lim.SourceSize || r.bytes+size-r.again > r.lim.SourceBytes || int64(len(r.sources)) >= r.lim.Documents {
+	tooMany := int64(len(r.sources))/sourcesPerDocument >= r.lim.Documents
+	if size > r.lim.SourceSize || r.bytes+size-r.again > r.lim.SourceBytes || tooMany {
 		return invalidf("the source files exceed the size or count limit")
 	}
 	r.sources[sha] = size
@@ -294,11 +298,14 @@ func (r *reader) page(h *tar.Header) error {
 
 func (r *reader) document(d Document) error {
 	size, there := r.sources[d.SHA256]
+	_, hasDerived := r.sources[d.Derived]
 	switch {
 	case d.SHA256 == "" && d.URL == "":
 		return invalidf("document %.128q has no source file", d.ID)
 	case d.SHA256 != "" && (!there || size != d.Size):
 		return invalidf("the source file of document %.128q is missing or out of order", d.ID)
+	case d.Derived != "" && (!hasDerived || d.SHA256 == ""):
+		return invalidf("the derived text of document %.128q is missing or out of order", d.ID)
 	case r.ids[d.ID] || d.ID == "":
 		return invalidf("document id %.128q is duplicated or empty", d.ID)
 	}

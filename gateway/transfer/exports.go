@@ -270,6 +270,9 @@ func (e *exporter) write(w *archive.Writer, page *nodev1.ExportPage) (erased int
 			if err != nil {
 				return erased, err
 			}
+			if line.Derived, err = e.derivedText(w, d.GetSource()); err != nil {
+				return erased, err
+			}
 			lines = append(lines, line)
 		}
 		if err := w.Documents(lines); err != nil {
@@ -305,6 +308,29 @@ func (e *exporter) source(w *archive.Writer, s *nodev1.SourceRef) (there bool, e
 			"A document was erased while it was being exported. Start the export again.")
 	}
 	return true, err
+}
+
+// derivedText writes the text that services derived from a source, and returns its hash. It returns "" if there is
+// none, or if it was replaced meanwhile. An import then derives it again.
+func (e *exporter) derivedText(w *archive.Writer, s *nodev1.SourceRef) (sha string, err error) {
+	if s.GetDerivedBlob() == "" {
+		return "", nil
+	}
+
+	body, info, err := e.Blobs.OpenBlob(e.ctx, caller.FromContext(e.ctx).Principal.Tenant, s.GetDerivedBlob())
+	if errors.Is(err, storeapi.ErrNotFound) {
+		return "", nil
+	}
+	if err != nil {
+		return "", err
+	}
+	_ = body.Close() // only its hash is needed here
+
+	there, err := e.source(w, &nodev1.SourceRef{Blob: info.ID, Sha256: info.SHA256})
+	if !there {
+		return "", err
+	}
+	return info.SHA256, err
 }
 
 // isOmitted reports whether err means that an export goes without a section, because the caller may not read it or

@@ -101,6 +101,13 @@ func (im *importer) addLine(uid string, line planLine) error {
 		}
 		source.Blob, source.SizeBytes, source.Sha256 = info.ID, info.Size, info.SHA256
 	}
+	if line.Derived != "" {
+		info, err := im.claim(line.Derived)
+		if err != nil {
+			return err
+		}
+		source.DerivedBlob = info.ID
+	}
 	_, err := im.ask(
 		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_AddDocument{AddDocument: &nodev1.AddDocument{
 			Spec: spec, Source: source, Distinct: true}}},

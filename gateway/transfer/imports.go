@@ -267,6 +267,8 @@ type planLine struct {
 	SHA256 string          `json:"sha256,omitempty"`
 	URL    string          `json:"url,omitempty"`
 	File   string          `json:"file,omitempty"`
+	// Derived is the hash of its derived text.
+	Derived string `json:"derived,omitempty"`
 	// Feedback has a line of its own.
 	Feedback json.RawMessage `json:"feedback,omitempty"`
 	// So do the test questions.
@@ -312,7 +314,7 @@ func (im *importer) Document(d archive.Document) error {
 		}
 		im.archives[id] = true
 	}
-	plan := planLine{ID: d.ID, Spec: text, SHA256: d.SHA256, URL: d.URL}
+	plan := planLine{ID: d.ID, Spec: text, SHA256: d.SHA256, URL: d.URL, Derived: d.Derived}
 	if im.files[d.File] && d.File == d.ID {
 		plan.File = d.File
 	}

@@ -33,6 +33,17 @@ func (ds *Documents) Derive(id, source, blob string) ([]Event, error) {
 	return []Event{&DocumentDerived{ID: id, Derived: Derived{Source: Source{Blob: source}, Blob: blob}}}, nil
 }
 
+// WithDerived extends the events that add an imported document, so that it has its derived text from the start.
+func WithDerived(events []Event, blob string) []Event {
+	for _, e := range events {
+		if added, ok := e.(*DocumentAdded); ok && added.Source.Blob != "" {
+			entry := Derived{Source: Source{Blob: added.Source.Blob}, Blob: blob}
+			return append(events, &DocumentDerived{ID: added.ID, Derived: entry})
+		}
+	}
+	return events
+}
+
 // DerivedBlob returns the blob with the derived text of a source, or "".
 func (d *Document) DerivedBlob(source string) string {
 	for _, derived := range d.Derived {
