@@ -40,7 +40,7 @@ func (s documents) DownloadDocument(
 	body, info, err := s.Blobs.OpenBlob(ctx, caller.FromContext(ctx).Principal.Tenant, source.GetBlob())
 	if err == nil {
 		defer func() { _ = body.Close() }()
-		err = sendPieces(ctx, body, func(piece []byte, first bool) error {
+		err = sendPieces(ctx, byteRange(body, req.GetOffset(), req.GetLength()), func(piece []byte, first bool) error {
 			next := &v1.DownloadDocumentResponse{Data: piece}
 			if first {
 				next.Version, next.SizeBytes, next.MediaType = source.GetVersion(), info.Size, source.GetMediaType()
@@ -53,6 +53,33 @@ func (s documents) DownloadDocument(
 			"The document was replaced or deleted during the request.")
 	}
 	return err
+}
+
+// byteRange returns up to length bytes of a body from an offset on, or all of the rest for a length of 0.
+func byteRange(body io.Reader, offset, length int64) io.Reader {
+	rest := io.Reader(&skippingReader{body: body, skip: offset})
+	if length > 0 {
+		rest = io.LimitReader(rest, length)
+	}
+	return rest
+}
+
+// skippingReader discards the first bytes of a body. Blobs are compressed in blocks of varying size, so they cannot seek.
+type skippingReader struct {
+	body io.Reader
+	skip int64
+}
+
+// Read implements io.Reader.
+func (r *skippingReader) Read(p []byte) (int, error) {
+	if r.skip > 0 {
+		skipped, err := io.CopyN(io.Discard, r.body, r.skip)
+		r.skip -= skipped
+		if err != nil {
+			return 0, err
+		}
+	}
+	return r.body.Read(p)
 }
 
 // sendPieces streams a body. An empty one has a first piece, too.
