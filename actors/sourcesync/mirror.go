@@ -75,6 +75,8 @@ func (m *mirror) open() (closeIdle func(), err error) {
 		Sleep:     m.sleep,
 		Warn:      m.warn,
 		WillFetch: m.willFetch,
+
+		Recordings: m.patterns.recordings(),
 	})
 	return func() {
 		guarded.CloseIdleConnections()

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
+	"granary.dev/granary/client/sources"
 	"granary.dev/granary/internal/domain/apierror"
 )
 
@@ -52,6 +53,17 @@ func (p patterns) selects(name string) bool {
 	segments := strings.Split(strings.ToLower(name), "/")
 	matches := func(pattern []string) bool { return matchesPrefix(pattern, segments) }
 	return (len(p.include) == 0 || slices.ContainsFunc(p.include, matches)) && !slices.ContainsFunc(p.exclude, matches)
+}
+
+// recordings returns the extensions of recordings that the include patterns end in. Transcription may cost money, so a
+// connector syncs only the types that were asked for by name.
+func (p patterns) recordings() (extensions []string) {
+	for _, pattern := range p.include {
+		if name := pattern[len(pattern)-1]; sources.IsRecording(name) {
+			extensions = append(extensions, path.Ext(name))
+		}
+	}
+	return extensions
 }
 
 // matchesPrefix reports whether a pattern matches a path or one of its folders. It backtracks only to the last **.

@@ -45,3 +45,10 @@ func TestThePacerSpacesAndPausesRequests_K6(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyRecordingsOfANamedTypeAreSynced_K8(t *testing.T) {
+	got := newPatterns([]string{"*", "calls/", "*.pdf", "calls/**/*.MP3"}, []string{"*.mp4"}).recordings()
+	if len(got) != 1 || got[0] != ".mp3" {
+		t.Errorf("got %q", got)
+	}
+}

@@ -66,6 +66,8 @@ type Config struct {
 	// WillFetch reports whether the caller is going to fetch a listed item, so that a connector can download
 	// several at once. Nil means all items.
 	WillFetch func(Item) bool
+	// Recordings has the extensions, such as ".mp3", of the audio and video files to list. Others are left out.
+	Recordings []string
 }
 
 // MaxWait is the longest Retry-After that is waited for. A longer one is returned as [Throttled].

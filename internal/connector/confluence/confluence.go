@@ -65,6 +65,8 @@ type source struct {
 	required                                 acl.RequiredGroups
 	warn                                     func(string)
 	users                                    sync.Map // principals, by what a response names a user
+
+	recordings []string // see [connector.Config]
 }
 
 // spaceKey also keeps keys from changing a CQL query.
@@ -83,6 +85,7 @@ func open(cfg connector.Config) (connector.Connector, error) {
 		byEmail:     atlassian.IsByEmail(v),
 		warn:        cfg.Warn,
 		cloud:       atlassian.IsCloud(v, api),
+		recordings:  cfg.Recordings,
 	}
 	if s.required, err = acl.ParseRequiredGroups(v); err != nil {
 		return nil, err

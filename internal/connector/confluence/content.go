@@ -151,7 +151,7 @@ func (r *reader) yieldPage(ctx context.Context, c content) error {
 
 func (r *reader) yieldAttachment(ctx context.Context, c content) error {
 	page, _ := c.Container.ID.(string)
-	if _, err := strconv.ParseUint(page, 10, 64); err != nil || filepaths.Skips(c.Title) {
+	if _, err := strconv.ParseUint(page, 10, 64); err != nil || filepaths.Skips(c.Title, r.recordings) {
 		return nil
 	}
 	if _, ok := r.places[page]; !ok {

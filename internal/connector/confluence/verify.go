@@ -70,7 +70,7 @@ func (s *source) findPage(ctx context.Context, id string) (*record, error) {
 	switch {
 	case c == nil || c.Type != "attachment" && c.container() == "":
 		return c, err
-	case !s.attachments || filepaths.Skips(c.Title) || c.container() == "":
+	case !s.attachments || filepaths.Skips(c.Title, s.recordings) || c.container() == "":
 		return nil, nil
 	}
 	return s.getRecord(ctx, c.container())

@@ -251,7 +251,7 @@ func (r *reader) yieldFile(ctx context.Context, f file, folder string) error {
 	if mediaType == "" {
 		item.Size = f.Size
 	}
-	if filepaths.Skips(item.Path) || mediaType == "" && strings.HasPrefix(f.MimeType, nativePrefix) {
+	if filepaths.Skips(item.Path, r.recordings) || mediaType == "" && strings.HasPrefix(f.MimeType, nativePrefix) {
 		return r.yield(connector.Item{ID: f.ID, Deleted: true})
 	}
 	if r.permissions {

@@ -74,6 +74,8 @@ type source struct {
 	folder           string
 	permissions      bool
 	warn             func(string)
+
+	recordings []string // see [connector.Config]
 }
 
 // folderID matches an id, alone or in a link.
@@ -90,7 +92,7 @@ func open(cfg connector.Config) (connector.Connector, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &source{folder: match[1], permissions: acl.IsSynced(v), warn: cfg.Warn}
+	s := &source{folder: match[1], permissions: acl.IsSynced(v), warn: cfg.Warn, recordings: cfg.Recordings}
 	s.drive, err = key.newClient(cfg, strings.TrimRight(v["api_url"], "/")+"/drive/v3", v["username"], driveScope)
 	if err != nil {
 		return nil, err

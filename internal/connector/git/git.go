@@ -75,6 +75,8 @@ type source struct {
 	branch, folder, link string
 	willFetch            func(connector.Item) bool
 	listed               atomic.Pointer[snapshot]
+
+	recordings []string // see [connector.Config]
 }
 
 // snapshot is what a listing has downloaded.
@@ -99,11 +101,12 @@ func open(cfg connector.Config) (connector.Connector, error) {
 	}
 	api.Classify = func(e *connector.Error, resp *http.Response, _ []byte) { classify(e, resp, api.Base) }
 	return &source{
-		remote:    remote{api},
-		willFetch: cfg.WillFetch,
-		branch:    v["branch"],
-		folder:    strings.Trim(path.Clean("/"+v["folder"]), "/"),
-		link:      strings.TrimRight(v["link_url"], "/"),
+		remote:     remote{api},
+		willFetch:  cfg.WillFetch,
+		branch:     v["branch"],
+		folder:     strings.Trim(path.Clean("/"+v["folder"]), "/"),
+		link:       strings.TrimRight(v["link_url"], "/"),
+		recordings: cfg.Recordings,
 	}, nil
 }
 
@@ -185,6 +188,10 @@ func (s *source) walk(
 ) error {
 	link, budget := s.linkPrefix(h), maxEntries
 	return objs.walk(ctx, root, "", &budget, func(name string, blob plumbing.Hash) error {
+		if filepaths.Skips(name, s.recordings) {
+			return nil
+		}
+
 		item := connector.Item{
 			ID:          filepaths.ID(path.Join(s.folder, name)),
 			Path:        filepaths.Display(name),

@@ -161,7 +161,7 @@ func (o objects) walk(
 			err = ctx.Err()
 		case e.mode == filemode.Dir && !filepaths.SkipsFolder(e.name):
 			err = o.walk(ctx, e.hash, name, budget, yield)
-		case e.mode.IsFile() && e.mode != filemode.Symlink && !filepaths.Skips(e.name):
+		case e.mode.IsFile() && e.mode != filemode.Symlink:
 			err = yield(name, e.hash)
 		}
 		if err != nil {

@@ -66,6 +66,8 @@ func Type() connector.Type {
 type source struct {
 	api          *httpapi.Client
 	prefix, link string
+
+	recordings []string // see [connector.Config]
 }
 
 func open(cfg connector.Config) (connector.Connector, error) {
@@ -95,7 +97,7 @@ func open(cfg connector.Config) (connector.Connector, error) {
 			SessionToken:    v["session_token"],
 		})
 	}
-	s := &source{api: api, link: strings.TrimRight(v["link_url"], "/")}
+	s := &source{api: api, link: strings.TrimRight(v["link_url"], "/"), recordings: cfg.Recordings}
 	if folder := strings.Trim(v["folder"], "/"); folder != "" {
 		s.prefix = folder + "/"
 	}
@@ -176,7 +178,7 @@ func (s *source) List(ctx context.Context, yield func(connector.Item) error) (st
 func (s *source) item(o s3.Object) (connector.Item, bool) {
 	name, below := strings.CutPrefix(o.Key, s.prefix)
 	if !below || name == "" || strings.HasSuffix(name, "/") || strings.HasSuffix(name, "_$folder$") ||
-		filepaths.Skips(name) {
+		filepaths.Skips(name, s.recordings) {
 		return connector.Item{}, false
 	}
 	item := connector.Item{

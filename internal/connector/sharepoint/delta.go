@@ -171,7 +171,7 @@ func (r *reader) yieldFile(ctx context.Context, d driveItem, yield func(connecto
 	if err != nil {
 		return err
 	}
-	if path = filepaths.Join(path, d.Name); !inside || filepaths.Skips(path) {
+	if path = filepaths.Join(path, d.Name); !inside || filepaths.Skips(path, r.recordings) {
 		return yield(connector.Item{ID: d.ID, Deleted: true})
 	}
 	item := connector.Item{

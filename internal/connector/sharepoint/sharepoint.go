@@ -105,6 +105,8 @@ type source struct {
 
 	mu    sync.Mutex
 	scope scope
+
+	recordings []string // see [connector.Config]
 }
 
 // scope is what the settings name.
@@ -121,6 +123,7 @@ func open(cfg connector.Config) (connector.Connector, error) {
 		permissions: acl.IsSynced(v),
 		drafts:      v["drafts"] == "sync",
 		warn:        cfg.Warn,
+		recordings:  cfg.Recordings,
 	}
 	var err error
 	if s.required, err = acl.ParseRequiredGroups(v); err != nil {

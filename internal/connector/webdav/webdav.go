@@ -58,6 +58,8 @@ type source struct {
 	api     *httpapi.Client
 	skipped map[string]bool // by displayed path
 	warn    func(string)
+
+	recordings []string // see [connector.Config]
 }
 
 func open(cfg connector.Config) (connector.Connector, error) {
@@ -75,7 +77,7 @@ func open(cfg connector.Config) (connector.Connector, error) {
 		api.Authorize = httpapi.Basic(user, password)
 	}
 	api.Classify = classify
-	s := &source{api: api, skipped: map[string]bool{}, warn: cfg.Warn}
+	s := &source{api: api, skipped: map[string]bool{}, warn: cfg.Warn, recordings: cfg.Recordings}
 	for folder := range strings.SplitSeq(cfg.Values["skip_folders"], ",") {
 		s.skipped[filepaths.Display(strings.Trim(folder, " /"))] = true
 	}
@@ -179,7 +181,7 @@ func (w *walker) walk(ctx context.Context, folder string) error {
 			w.skip(name, connector.Errorf(connector.Unavailable, "the server lists it with an error status"))
 		case e.isFolder:
 			err = w.walk(ctx, name)
-		case !filepaths.Skips(e.name):
+		case !filepaths.Skips(e.name, w.recordings):
 			err = w.yield(connector.Item{
 				ID:          filepaths.ID(name),
 				Path:        filepaths.Display(name),

@@ -3,6 +3,8 @@ package filepaths
 
 import (
 	"net/url"
+	"path/filepath"
+	"slices"
 	"strings"
 
 	"granary.dev/granary/client/sources"
@@ -13,14 +15,14 @@ func SkipsFolder(name string) bool {
 	return strings.HasPrefix(name, ".") || name == "node_modules" || sources.IsSystem(name)
 }
 
-// Skips reports whether the file at a relative path is left out.
-func Skips(path string) bool {
+// Skips reports whether the file at a relative path is left out. recordings is connector.Config.Recordings.
+func Skips(path string, recordings []string) bool {
 	for name := range strings.SplitSeq(path, "/") {
 		if SkipsFolder(name) {
 			return true
 		}
 	}
-	return sources.Unsupported(path)
+	return sources.Unsupported(path) && !slices.Contains(recordings, strings.ToLower(filepath.Ext(path)))
 }
 
 // ID returns the id of a file that is known only by its path. Unlike [Display], it keeps apart paths that
