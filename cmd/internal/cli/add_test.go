@@ -403,3 +403,22 @@ func watchOf(
 		return ctx.Err()
 	}
 }
+
+func TestAFolderGivesItsRecordingsOnlyOnRequest_K8(t *testing.T) {
+	dir := t.TempDir()
+	for _, name := range []string{"a.md", "call.opus", "talk.MP4"} {
+		write(t, dir, name, "content of "+name)
+	}
+
+	f := &fake{upload: accept(nil)}
+	r := granary(t, f.serve(t, false), testEnv{}, "doc", "add", "handbook", dir)
+	if n := names(f); len(n) != 1 || !strings.Contains(r.stderr, "skipped 2 recordings; pass --recordings") {
+		t.Errorf("added %q: %s", n, r.stderr)
+	}
+
+	f = &fake{upload: accept(nil)}
+	r = granary(t, f.serve(t, false), testEnv{}, "doc", "add", "handbook", dir, "--recordings")
+	if n := names(f); len(n) != 3 {
+		t.Errorf("added %q: %s", n, r.stderr)
+	}
+}

@@ -290,7 +290,7 @@ func printChunks(o *output.Printer, chunks []*granaryv1.Chunk) {
 			rows,
 			output.Cells(
 				fmt.Sprint(c.GetOrdinal()),
-				output.DashZero(c.GetPage()),
+				output.PageOrTime(c.GetPage(), c.GetTime()),
 				fmt.Sprintf("%d-%d", c.GetStart(), c.GetEnd()),
 				output.Dash(c.GetLanguage()),
 				output.YesNo(c.GetEmbedded()),

@@ -33,6 +33,12 @@ time, and whether they fit your quotas. Nothing is added.`,
 	cmd.Flags().StringVar(&o.mediaType, "type", "", "media type (default: detected from name and content)")
 	cmd.Flags().StringVar(&o.name, "name", "", "display name (single source only)")
 	cmd.Flags().BoolVar(&o.noRecursive, "no-recursive", false, "skip subfolders")
+	cmd.Flags().BoolVar(
+		&o.recordings,
+		"recordings",
+		false,
+		"also show the length of the audio and video files in folders",
+	)
 	set := cmdutil.AddSettings(cmd, "chunking.")
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) (err error) {
 		template, err := o.spec(args[0])
@@ -214,6 +220,9 @@ func callUntilParsed[Req, Res any](
 func printPreviewChunks(o *output.Printer, page *granaryv1.PreviewDraftResponse) {
 	for i, c := range page.GetChunks() {
 		parts := []string{fmt.Sprintf("chunk %d", c.GetOrdinal()+1)}
+		if c.GetTime() != nil {
+			parts = append(parts, output.TimeRange(c.GetTime()))
+		}
 		if c.GetPage() > 0 {
 			parts = append(parts, fmt.Sprintf("page %d", c.GetPage()))
 		}

@@ -44,6 +44,8 @@ type sourceSet struct {
 	roots          []sourceRoot // folders that files are read from
 	hidden         int          // number of skipped hidden and system files
 	unsupported    int          // number of skipped links, devices and unsupported file types
+	withRecordings bool         // add the audio and video files in folders
+	recordings     int          // number of those that were skipped
 	seen           map[string]bool
 	slack          slackExports
 	origin         string // --origin, which replaces the path as the origin
@@ -179,11 +181,13 @@ func (set *sourceSet) addFolder(root string, recursive bool) {
 			}
 			return nil
 		}
-		switch {
+		switch isRecording := sources.IsRecording(entry.Name()); {
 		case isHidden(entry.Name()), sources.IsSystem(entry.Name()):
 			set.hidden++
-		case !entry.Type().IsRegular(), sources.Unsupported(entry.Name()):
+		case !entry.Type().IsRegular(), sources.Unsupported(entry.Name()) && !isRecording:
 			set.unsupported++
+		case isRecording && !set.withRecordings:
+			set.recordings++
 		default:
 			set.addFile(p, rel, name)
 		}

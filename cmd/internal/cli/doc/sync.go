@@ -214,7 +214,7 @@ func runSync(a *cmdutil.App, o *addOptions, f *connector.SiteFlags) func(*cobra.
 				return err
 			}
 		}
-		for _, name := range []string{"type", "meta", "on-duplicate", "ttl", "expires", "origin", "no-recursive", "wait-final"} {
+		for _, name := range []string{"type", "meta", "on-duplicate", "ttl", "expires", "origin", "no-recursive", "recordings", "wait-final"} {
 			if len(dirs) == 1 && cmd.Flags().Changed(name) {
 				return cmdutil.Usagef("--%s applies only to folders", name)
 			}
