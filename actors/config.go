@@ -85,6 +85,8 @@ type Ingestion struct {
 	Sites      *site.Crawler
 	Sources    sourcesync.Sources // the other types of connectors
 	Slots      *sched.Scheduler
+
+	Transcription *ingest.Transcription // nil: recordings are refused
 }
 
 // Models embeds and reranks.

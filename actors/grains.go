@@ -79,6 +79,8 @@ func New(d Config) *Grains {
 		Tracer:      d.Tracer,
 		OnStep:      d.OnStep,
 		Format:      g.core.Format,
+
+		Transcription: d.Transcription,
 	})
 	g.searcher = retrieval.NewSearcher(retrieval.Config{
 		Node:     d.Node,

@@ -76,6 +76,13 @@ if [ "$(id -u)" -eq 0 ] && command -v apt-get >/dev/null 2>&1; then
 		install "no tesseract for scanned pages" --no-install-recommends tesseract-ocr
 	fi
 	export GRANARY_TEST_REQUIRE_TESSERACT=1
+	if ! command -v ffmpeg >/dev/null 2>&1; then
+		install "no ffmpeg for recordings" --no-install-recommends ffmpeg
+	fi
+	export GRANARY_TEST_REQUIRE_FFMPEG=1
+	if [ -n "${GRANARY_TEST_LONG:-}" ] && ! command -v espeak-ng >/dev/null 2>&1; then
+		install "no speech synthesizer" --no-install-recommends espeak-ng
+	fi
 	if ! command -v ip >/dev/null 2>&1; then
 		install "no ip command for network namespaces" iproute2 || echo "test: not installed; the tests in network namespaces will be skipped"
 	fi
@@ -134,6 +141,23 @@ else
 	echo "test: no Node.js 20, no Python with pip, or no registry for them; tests that need their packages will be skipped"
 fi
 rm -rf "$scratch"
+
+# The long tier transcribes synthesized speech with whisper.cpp and the smallest Whisper model.
+take_whisper() {
+	echo "test: no whisper.cpp, installing it from conda-forge into build/, with openai/whisper-tiny from Hugging Face"
+	micromamba create -y -q -p "$1" -c conda-forge whisper.cpp=1.8.3 >/dev/null &&
+		python3 -m pip install --quiet --disable-pip-version-check --target "$1/numpy" numpy &&
+		PYTHONPATH=$1/numpy python3 deploy/whisper-model.py openai/whisper-tiny "$1/ggml-tiny.bin"
+}
+
+if [ -n "${GRANARY_TEST_LONG:-}" ] && [ -z "${GRANARY_TEST_WHISPER:-}" ]; then
+	whisper=$PWD/build/whisper
+	if [ -f "$whisper/ggml-tiny.bin" ] || { command -v micromamba >/dev/null 2>&1 && take_whisper "$whisper"; }; then
+		export GRANARY_TEST_WHISPER=$whisper
+	else
+		echo "test: no whisper.cpp; recordings are tested against a fake service only"
+	fi
+fi
 
 # The long tier measures vector search against Qdrant's own engine. This version is that of Qdrant 1.17.1.
 if [ -n "${GRANARY_TEST_LONG:-}" ] && [ -z "${GRANARY_TEST_QDRANT_ENGINE:-}" ]; then

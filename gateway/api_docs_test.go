@@ -56,7 +56,7 @@ func TestAPIReferenceHasEveryReason(t *testing.T) {
 	for heading, files := range map[string][]string{
 		"Reasons": {"../internal/domain/apierror/reasons.go"},
 		"Document errors": {"../actors/ingest/errors.go", "../actors/ingest/embed.go", "../internal/domain/kb/processing.go", "../internal/pipeline/fetch/*.go", "../internal/pipeline/parse/core/*.go", "../internal/pipeline/parse/pdf/*.go",
-			"../internal/pipeline/ocr/doc.go", "../internal/pipeline/chunk/*.go", "../internal/pipeline/embed/remote_errors.go", "../internal/pipeline/embed/local.go", "../internal/domain/storeapi/vectors.go"},
+			"../internal/pipeline/ocr/doc.go", "../internal/pipeline/transcribe/doc.go", "../internal/pipeline/chunk/*.go", "../internal/pipeline/embed/remote_errors.go", "../internal/pipeline/embed/local.go", "../internal/domain/storeapi/vectors.go"},
 	} {
 		known, told := reasonsOf(t, files), documentedReasons(page, heading)
 		for _, reason := range slices.Sorted(maps.Keys(known)) {

@@ -128,6 +128,7 @@ func (b *Build) rechunk(ctx context.Context) error {
 		return nil
 	}
 	live := b.Doc.Live
+	b.reindexing = true
 	parsed, chunks, err := b.parse(ctx, kb.Source{Blob: live.Blob, Size: b.Doc.Source.Size})
 	if err == nil && len(chunks) == 0 {
 		err = &pipeline.Error{

@@ -49,6 +49,7 @@ type Job struct {
 	members    map[string]bool // paths of the files of an archive
 	supplied   [][]float32     // the vectors that came with the chunks; nil: none
 	derived    *derivedText    // nil until it is opened
+	reindexing bool            // the job is part of a [Build]
 	began      time.Time
 	watch      *stopwatch
 	overhead   sample  // time that belongs to no other phase

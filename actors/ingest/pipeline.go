@@ -93,6 +93,8 @@ type Config struct {
 	Slots    *sched.Scheduler
 	// NewScratch creates the temporary files for unpacking an archive. If it is nil, archives are refused.
 	NewScratch func() (unpack.Scratch, error)
+	// Transcription turns recordings into text. If it is nil, they are refused.
+	Transcription *Transcription
 	// EmbedSlots limit embedding. They differ from Slots if the embedder does not use this node's CPUs.
 	EmbedSlots *sched.Scheduler
 	Meters     Meters // nil: vector operations are not limited

@@ -17,7 +17,7 @@ import (
 // A record needs no sandbox: its size is bounded, and it is only decoded as the API has decoded it before.
 func (j *Job) parseSource(ctx context.Context, r ParseRequest, blob string) (*pipeline.Parsed, error) {
 	if r.MediaType != kb.RecordType {
-		return j.Pipeline.Parser.Parse(ctx, r)
+		return j.parseFile(ctx, r, blob)
 	}
 
 	if r.Size > record.MaxSourceBytes {

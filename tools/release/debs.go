@@ -70,6 +70,7 @@ func (r *release) debInfo(processor string) *nfpm.Info {
 		Overridables: nfpm.Overridables{
 			Depends:    []string{"adduser", "init-system-helpers (>= 1.54)"},
 			Recommends: []string{"ca-certificates", "tesseract-ocr"},
+			Suggests:   []string{"ffmpeg"},
 			Scripts: nfpm.Scripts{
 				PostInstall: script("postinst"),
 				PreRemove:   script("prerm"),

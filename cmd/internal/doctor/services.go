@@ -15,6 +15,7 @@ import (
 	"granary.dev/granary/internal/pipeline/hub"
 	"granary.dev/granary/internal/pipeline/parse"
 	"granary.dev/granary/internal/pipeline/rerank"
+	"granary.dev/granary/internal/pipeline/transcribe"
 	"granary.dev/granary/internal/pipeline/transformer"
 )
 
@@ -127,6 +128,29 @@ func OCR(open func() (_ parse.Recognizer, closeIt func(), _ error)) Check {
 			_, err = recognizer.Recognize(ctx, parse.Picture{Data: blank.Bytes(), Pages: 1})
 		}
 		r.Failed(fix, err)
+	}}
+}
+
+// Transcription has ffmpeg decode a short silence, and sends one to the transcription service.
+func Transcription(open func() (_ *transcribe.Transcriber, closeIt func(), _ error)) Check {
+	const (
+		fix       = "Start the service, or correct transcription.url, model and api_key_file."
+		ffmpegFix = "Install ffmpeg on this node, or correct transcription.ffmpeg."
+		timesFix  = "For exact times, use a model that supports verbose_json, such as whisper-1."
+	)
+	return Check{"transcription", "transcription service and ffmpeg", func(ctx context.Context, r *Report) {
+		transcriber, closeIt, err := open()
+		if r.Failed(fix, err) {
+			return
+		}
+		defer closeIt()
+
+		r.Failed(ffmpegFix, transcriber.CheckFFmpeg(ctx))
+
+		timed, err := transcriber.CheckService(ctx)
+		if !r.Failed(fix, err) && !timed {
+			r.Warnf(timesFix, "the transcription model gives no times, so they are estimated")
+		}
 	}}
 }
 

@@ -75,27 +75,28 @@ type Config struct {
 	AllowedOrigins []string `yaml:"allowed_origins"`
 	// TrustedProxies are address ranges (CIDR) of proxies whose X-Forwarded-For header is trusted to name the
 	// client. Default: none.
-	TrustedProxies []string       `yaml:"trusted_proxies"`
-	Auth           AuthConfig     `yaml:"auth"`
-	Tenants        TenantsConfig  `yaml:"tenants"`
-	Receipts       ReceiptConfig  `yaml:"receipts"`
-	Audit          AuditConfig    `yaml:"audit"`
-	TLS            TLSConfig      `yaml:"tls"`
-	Fetch          FetchConfig    `yaml:"fetch"`
-	Parse          ParseConfig    `yaml:"parse"`
-	OCR            OCRConfig      `yaml:"ocr"`
-	Embedding      EmbedderConfig `yaml:"embedding"`
-	Qdrant         QdrantConfig   `yaml:"qdrant"`
-	Rerank         RerankConfig   `yaml:"rerank"`
-	Answers        AnswersConfig  `yaml:"answers"`
-	Memory         MemoryConfig   `yaml:"memory"`
-	Cache          CacheConfig    `yaml:"cache"`
-	Redis          RedisConfig    `yaml:"redis"`
-	Cluster        ClusterConfig  `yaml:"cluster"`
-	Metrics        MetricsConfig  `yaml:"metrics"`
-	Tracing        TracingConfig  `yaml:"tracing"`
-	Bucket         BucketConfig   `yaml:"bucket"`
-	Backup         BackupConfig   `yaml:"backup"`
+	TrustedProxies []string            `yaml:"trusted_proxies"`
+	Auth           AuthConfig          `yaml:"auth"`
+	Tenants        TenantsConfig       `yaml:"tenants"`
+	Receipts       ReceiptConfig       `yaml:"receipts"`
+	Audit          AuditConfig         `yaml:"audit"`
+	TLS            TLSConfig           `yaml:"tls"`
+	Fetch          FetchConfig         `yaml:"fetch"`
+	Parse          ParseConfig         `yaml:"parse"`
+	OCR            OCRConfig           `yaml:"ocr"`
+	Transcription  TranscriptionConfig `yaml:"transcription"`
+	Embedding      EmbedderConfig      `yaml:"embedding"`
+	Qdrant         QdrantConfig        `yaml:"qdrant"`
+	Rerank         RerankConfig        `yaml:"rerank"`
+	Answers        AnswersConfig       `yaml:"answers"`
+	Memory         MemoryConfig        `yaml:"memory"`
+	Cache          CacheConfig         `yaml:"cache"`
+	Redis          RedisConfig         `yaml:"redis"`
+	Cluster        ClusterConfig       `yaml:"cluster"`
+	Metrics        MetricsConfig       `yaml:"metrics"`
+	Tracing        TracingConfig       `yaml:"tracing"`
+	Bucket         BucketConfig        `yaml:"bucket"`
+	Backup         BackupConfig        `yaml:"backup"`
 	// Breakers by service (bucket, cache, database, external_api, vector_store) or service:operation.
 	Breakers map[string]BreakerConfig `yaml:"breakers"`
 	// Encryption of everything that is stored. It is always on.
@@ -227,6 +228,7 @@ type Completed struct {
 	apiKey    string // of the embedding service
 	rerankKey string
 	ocrKey    string
+	speechKey string // of the transcription service
 	answerKey string
 	qdrant    qdrant.Config
 	gossip    [][]byte // keys
@@ -305,6 +307,7 @@ func (c Config) Complete() (Completed, error) {
 		out.checkQdrant(),
 		out.checkRerank(),
 		out.checkOCR(),
+		out.checkTranscription(),
 		out.checkAnswers(),
 		out.checkMemory(),
 		out.checkCache(),
@@ -334,6 +337,7 @@ func (c *Completed) setDefaultLimits() {
 	c.OCR.DocumentTime = cmp.Or(c.OCR.DocumentTime, sandbox.DefaultOCRTime)
 	c.Rerank.Timeout = cmp.Or(c.Rerank.Timeout, rerank.DefaultTimeout)
 	c.defaultAnswers()
+	c.defaultTranscription()
 	c.Qdrant.Timeout = cmp.Or(c.Qdrant.Timeout, qdrant.DefaultTimeout)
 	c.Embedding.Timeout = cmp.Or(c.Embedding.Timeout, embed.DefaultTimeout)
 	c.Memory.TrimAfter = cmp.Or(c.Memory.TrimAfter, 5*time.Minute)

@@ -104,6 +104,7 @@ func (c *Completed) checks(store *doctor.Store, loadModels bool) (out []doctor.C
 	add(c.Rerank.Provider != localReranker && c.Rerank.Provider != "", doctor.Reranking(c.rerankerConfig()))
 	add(c.Answers.Provider != "" && c.hasRole(clusterops.RoleGateway), doctor.LLM(c.llmConfig()))
 	add(c.OCR.Provider != ocrNone && c.hasRole(clusterops.RoleHost), doctor.OCR(c.openOwnRecognizer))
+	add(c.Transcription.URL != "" && c.hasRole(clusterops.RoleHost), doctor.Transcription(c.openOwnTranscriber))
 	add(c.TLS.CertFile != "", doctor.Certificate(c.TLS.CertFile, c.TLS.KeyFile, ""))
 	add(c.Cluster.CertFile != "", doctor.Certificate(c.Cluster.CertFile, c.Cluster.KeyFile, c.Cluster.CAFile))
 	for _, issuer := range c.Auth.Issuers {
@@ -118,13 +119,17 @@ func (c *Completed) bucketCheck(name, bucket, prefix string) doctor.Check {
 	})
 }
 
-// openOwnRecognizer uses a sandbox of its own, so that it does not wait behind documents.
-func (c *Completed) openOwnRecognizer() (parse.Recognizer, func(), error) {
-	pool, err := sandbox.NewPool(sandbox.Config{
+// newOwnSandbox returns a sandbox for one check, so that it does not wait behind documents.
+func (c *Completed) newOwnSandbox() (*sandbox.Pool, error) {
+	return sandbox.NewPool(sandbox.Config{
 		Size:        1,
 		MemoryBytes: c.Parse.MemoryBytes,
 		Logger:      slog.New(slog.DiscardHandler),
 	})
+}
+
+func (c *Completed) openOwnRecognizer() (parse.Recognizer, func(), error) {
+	pool, err := c.newOwnSandbox()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -143,6 +148,7 @@ func (c *Completed) redactor() doctor.Redactor {
 		c.apiKey,
 		c.rerankKey,
 		c.ocrKey,
+		c.speechKey,
 		c.answerKey,
 		c.qdrant.APIKey,
 		bucket.AccessKeyID,

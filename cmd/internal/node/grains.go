@@ -122,6 +122,11 @@ func (n *Node) newIngestion() (actors.Ingestion, error) {
 		return actors.Ingestion{}, err
 	}
 
+	transcription, err := n.newTranscription(parser)
+	if err != nil {
+		return actors.Ingestion{}, err
+	}
+
 	// URL sources, websites and connectors share one fetcher, and so one address guard.
 	guarded := n.newFetcher()
 	return actors.Ingestion{
@@ -138,7 +143,8 @@ func (n *Node) newIngestion() (actors.Ingestion, error) {
 			Dial:      guarded.Dialer().Dial,
 			MaxBytes:  guarded.MaxBytes(),
 		},
-		Slots: sched.NewScheduler(0),
+		Slots:         sched.NewScheduler(0),
+		Transcription: transcription,
 	}, nil
 }
 

@@ -24,6 +24,7 @@ var operations = []operation{
 	{"add", 5, func(env *testEnv) bool { return len(env.ofKind(plain)) < len(plainIDs) }, (*testEnv).add},
 	{"add spare", 6, func(env *testEnv) bool { return !has(spare)(env) }, (*testEnv).addSpare},
 	{"replace", 5, has(plain), (*testEnv).replace},
+	{"recording: add", 4, (*testEnv).canRecord, (*testEnv).addRecording},
 	{"records: upsert", 3, nil, func(env *testEnv) { env.upsertRecords(plainIDs, env.putVersion) }},
 	{"records: set metadata", 1, has(plain), (*testEnv).updateRecords},
 	{"bulk: set metadata", 1, has(plain), (*testEnv).changeMetadataByFilter},

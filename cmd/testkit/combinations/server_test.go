@@ -19,6 +19,7 @@ import (
 	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/gateway/auth"
 	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/pipeline/transcribe/transcribetest"
 	"granary.dev/granary/storage/sealed"
 )
 
@@ -34,6 +35,7 @@ type server struct {
 	share     webdav.FileSystem
 	delivered *sync.Map // names of the routes that have returned a marker, in any sequence
 	holds     holds
+	speech    *transcribetest.Server
 
 	mu      sync.Mutex
 	prompts strings.Builder // since takePrompts
@@ -59,7 +61,10 @@ func startServer(t *testing.T, postgres bool, delivered *sync.Map) *server {
 	}
 	signingKey, llmKey := filepath.Join(t.TempDir(), "signing-key"), writeKey(t, []byte(answertest.Key))
 	s.web, s.masterKey = web.URL, writeKey(t, masterKey)
+	s.speech = transcribetest.Start(t)
+	speechKey := writeKey(t, []byte(transcribetest.Key))
 	s.configure = func(c *node.Config) {
+		c.Transcription = node.TranscriptionConfig{URL: s.speech.URL, APIKeyFile: speechKey}
 		c.LogLevel, c.Auth.KeyFile, c.Encryption.MasterKeyFile = "warn", signingKey, s.masterKey
 		c.Fetch.Ports = []uint16{web.Listener.Addr().(*net.TCPAddr).AddrPort().Port()}
 		c.Answers = node.AnswersConfig{Provider: "openai", URL: llm.URL, Model: "small", APIKeyFile: llmKey}

@@ -25,6 +25,7 @@ func (env *testEnv) checkStore() {
 	for _, t := range env.texts {
 		env.scanned[t] = t.erased
 	}
+	env.checkDecodedSound()
 	for i, b := range env.bases {
 		env.scanState(b)
 		env.scanLargeForms(b)

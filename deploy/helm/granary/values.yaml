@@ -1,5 +1,6 @@
 # Default values. See docs/guides/kubernetes.md for installation.
 
+# To transcribe recordings, use an image with ffmpeg (deploy/ffmpeg.Dockerfile) and set config.transcription.url.
 image:
   repository: granary
   tag: ""       # default: the chart's appVersion

@@ -67,14 +67,14 @@ func unsupportedFormats() []unsupportedFormat {
 			".ico .emf .wmf .jxl .raw",
 		},
 		{
-			"a video or audio file",
+			"an embedded or unrecognized recording",
 			core.AdviceTranscribe,
 			4,
 			[]string{"ftypisom", "ftypmp4", "ftypM4", "ftypqt"},
 			".mp4 .m4a .m4v .mov .wmv .wma .mpg",
 		},
 		{
-			"a video or audio file",
+			"an embedded or unrecognized recording",
 			core.AdviceTranscribe,
 			0,
 			[]string{"ID3\x02", "ID3\x03", "ID3\x04", "OggS\x00", "fLaC\x00", "\x1A\x45\xDF\xA3"},

@@ -220,6 +220,8 @@ func (w *walker) entry(l level, entry entryName, size int64, open func() (io.Rea
 		return w.skip("", full)
 	case max(len(full), len(key)) > maxPathBytes:
 		return w.skip("path too long", full)
+	case sources.IsRecording(name):
+		return w.skip("recording; add it separately to have it transcribed", full)
 	case sources.Unsupported(name):
 		return w.skip("image or unsupported type", full)
 	case !nested && size > limits.MemberBytes:

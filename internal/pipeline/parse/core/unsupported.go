@@ -7,7 +7,7 @@ const (
 	AdviceUnpack     = "extract it and add its files"
 	AdviceExport     = "export it as PDF"
 	AdviceTable      = "export its tables as CSV"
-	AdviceTranscribe = "add a transcript or subtitles (vtt, srt) instead"
+	AdviceTranscribe = "add it on its own as MP3 or MP4 to have it transcribed, or add its transcript"
 	AdviceImage      = "convert it to PNG or JPEG for OCR"
 	AdviceNone       = "it contains no searchable text"
 )
