@@ -154,17 +154,23 @@ func hasHorizontalBars(boxes []pdfBox) bool {
 		}
 
 		// A few cells of a table are unique too, because they are merged.
-		mostlyUnique := 2*len(rows) > equallyThick
-		if mostlyUnique && countDistinct(rows) >= minBars && countDistinct(lengths) >= minBars {
+		if mostlyUnique := 2*len(rows) > equallyThick; !mostlyUnique {
+			continue
+		}
+
+		// Two stacked bars are a chart too. Unlike two rows of a table's header, they do not touch.
+		rows, lengths = distinct(rows), distinct(lengths)
+		areTwoApart := len(rows) == 2 && float32(rows[1]-rows[0]) > first.height()+ruleWidth
+		if len(rows) >= minBars && len(lengths) >= minBars || areTwoApart && len(lengths) > minBars {
 			return true
 		}
 	}
 	return false
 }
 
-func countDistinct(values []int) int {
+func distinct(values []int) []int {
 	slices.Sort(values)
-	return len(slices.Compact(values))
+	return slices.Compact(values)
 }
 
 // isFlowchart reports whether a region has arrows between boxes. The check boxes and icons of a form lie inside

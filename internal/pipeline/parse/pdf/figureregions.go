@@ -12,6 +12,8 @@ const (
 	// partGap is the distance up to which groups of shapes are parts of one figure, such as bars and their legend,
 	// unless text separates them.
 	partGap = 36
+	// panelGap replaces partGap for parts with the same caption.
+	panelGap = 150
 	// maxCaptionGap is the largest distance between a figure's shapes and its caption. Labels lie between them.
 	maxCaptionGap = 64
 	// minFigureSide is the width and height below which shapes are a banner or an icon.
@@ -214,12 +216,12 @@ func (p *figurePage) mergeParts(regions []*region) []*region {
 }
 
 func (p *figurePage) belongTogether(a, b pdfBox) bool {
-	gap := a.gapTo(b)
-	if gap > partGap*p.scale {
-		return false
-	}
-	if gap <= 0 {
+	gap, maxGap := a.gapTo(b), partGap*p.scale
+	switch {
+	case gap <= 0:
 		return true
+	case gap > maxGap && (len(p.captions) == 0 || gap > panelGap*p.scale):
+		return false
 	}
 
 	p.budget -= len(p.lines)
@@ -227,10 +229,12 @@ func (p *figurePage) belongTogether(a, b pdfBox) bool {
 		return false
 	}
 
-	// Figures in two columns have a caption each.
+	// Figures in two columns have a caption each, and the panels of one figure share theirs.
 	first, second := p.nearestCaption(a), p.nearestCaption(b)
-	sideBySide := a.intersection(b).width() < 0
-	return !sideBySide || first < 0 || second < 0 || first == second
+	if sideBySide := a.intersection(b).width() < 0; sideBySide && first >= 0 && second >= 0 {
+		return first == second
+	}
+	return gap <= maxGap
 }
 
 // addRules extends a region by the axes, grid lines and connectors that touch it.

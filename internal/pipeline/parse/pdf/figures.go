@@ -72,7 +72,8 @@ func newFigureFinder(graphics map[int]*pageGraphics, pages int) *figureFinder {
 		g.shapes = slices.DeleteFunc(g.shapes, func(s pageShape) bool {
 			repeats := int(counts[s.templateKey()].pages)
 			isSmallPicture := s.checksum != 0 && s.box.area() < maxLogoShare*g.bounds.area()
-			return repeats >= required || isSmallPicture && repeats >= minRepeats
+			isRepeated := repeats >= required || isSmallPicture && repeats >= minRepeats
+			return isRepeated && s.checksum != uniquePicture
 		})
 	}
 	return &figureFinder{graphics: graphics}

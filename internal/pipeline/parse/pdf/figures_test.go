@@ -136,6 +136,10 @@ func TestPDFTellsFiguresFromOtherGraphics_K8(t *testing.T) {
 	twoCaptioned := photo(40, 150, 100, 100, 1) + pdfAt("F1", 40, 135, "Fig. 1. Silo") +
 		photo(150, 150, 100, 100, 2) + pdfAt("F1", 150, 120, "Fig. 2. Mill")
 
+	stacked := "0.5 g 40 230 90 20 re 130 230 110 20 re 40 195 130 20 re 170 195 70 20 re f 0 g\n"
+	panels := photo(40, 150, 100, 100, 1) + photo(200, 150, 100, 100, 2) +
+		pdfAt("F1", 60, 135, "Figure 1: The silo on the left, and the mill")
+
 	var logos, photos []string
 	for i := range 4 {
 		logos = append(logos, text+photo(20*i, 100, 120, 100, 1))
@@ -148,6 +152,8 @@ func TestPDFTellsFiguresFromOtherGraphics_K8(t *testing.T) {
 		want   int
 	}{
 		"bar chart":                  {pdfSample{pages: []string{text + barChart(100)}}, 1},
+		"two stacked bars":           {pdfSample{pages: []string{text + stacked}}, 1},
+		"panels with one caption":    {pdfSample{pages: []string{text + panels}}, 1},
 		"line chart":                 {pdfSample{pages: []string{text + plot}}, 1},
 		"flowchart":                  {pdfSample{pages: []string{text + flowchart}}, 1},
 		"photos with a caption each": {pdfSample{pages: []string{text + twoCaptioned}}, 2},

@@ -398,7 +398,7 @@ func (p *figurePage) takeRotatedLines(t *figureText, taken []bool) {
 func (p *figurePage) findTitle(t *figureText, taken []bool) {
 	for i, l := range slices.Backward(p.lines) {
 		isHeading := p.roles[i] == roleHeading || l.level > 0 && l.hasPosition()
-		isSmallHeading := isHeading && !taken[i] && l.size < headingFactor*p.sizes.body
+		isSmallHeading := isHeading && !taken[i] && l.size < sentenceHeadingFactor*p.sizes.body
 		above := p.boxes[i].middle() > t.box.top && t.box.intersection(p.boxes[i]).width() > l.width()/2
 		isNear := t.box.gapTo(p.boxes[i]) <= maxLabelGap*l.size
 		if !isSmallHeading || !above || !isNear || t.caption != nil {

@@ -4,6 +4,7 @@ import (
 	"hash/crc32"
 	"math"
 	"slices"
+	"unicode"
 
 	"github.com/klippa-app/go-pdfium/references"
 	"github.com/klippa-app/go-pdfium/requests"
@@ -16,8 +17,12 @@ const (
 	maxDocumentShapes = 400_000
 	// sampledObjects is the number of objects that are inspected on a page with more than maxObjects.
 	sampledObjects = 1000
-	// maxPagePictures is the number of those pictures on each page.
-	maxPagePictures = 32
+	// maxPagePictures is the number of pictures on a page that get a checksum.
+	maxPagePictures = 64
+	// maxLogoPixels is the size above which a picture is taken to be no logo. Copies of its data could exhaust
+	// the memory of the PDF module, so it gets the checksum uniquePicture.
+	maxLogoPixels = 8_000_000
+	uniquePicture = 1
 	// maxPageShare is the share of a page from which a picture or shape is as large as the page.
 	maxPageShare = 0.8
 	// minClippedSide is the width and height in points from which a path's clipping is read.
@@ -127,23 +132,44 @@ func filledOutline(segments int, box pdfBox) pathOutline {
 // addPicture records an image object.
 func (w objectWalk) addPicture(o references.FPDF_PAGEOBJECT, box pdfBox) {
 	s := pageShape{box: box, kind: shapePicture}
-	if min(box.width(), box.height()) < minPictureSide {
-		w.shapes = append(w.shapes, s) // an icon, or a strip of a larger picture
-		return
-	}
 
-	// Copying the data of scans would cost time, and they are no logos.
-	width, height := w.size()
-	isScan := height > width && float64(box.area()) >= maxPageShare*width*height
-	if !isScan {
-		raw, err := w.inst.FPDFImageObj_GetImageDataRaw(&requests.FPDFImageObj_GetImageDataRaw{ImageObject: o})
-		if err == nil {
-			s.checksum = crc32.ChecksumIEEE(raw.Data)
+	// Smaller ones are icons, or the strips of a larger picture. More are the tiles of a pattern.
+	if min(box.width(), box.height()) >= minPictureSide && w.pictures < maxPagePictures {
+		w.pictures++
+		s.box = w.clipped(o, box)
+		if !w.isScanOrBackground(s.box) {
+			s.checksum = w.checksum(o)
 		}
 	}
-
-	s.box = w.clipped(o, box)
 	w.shapes = append(w.shapes, s)
+}
+
+// isScanOrBackground reports whether a picture fills a page that is more than a slide with just that picture.
+// It will be no figure, so its data is not copied.
+func (p *pdfPage) isScanOrBackground(box pdfBox) bool {
+	width, height := p.size()
+	page := pdfBox{right: float32(width), top: float32(height)}
+	if box.area() < maxPageShare*page.area() {
+		return false
+	}
+	return !isSlideFormat(page) || slices.ContainsFunc(p.chars, unicode.IsLetter)
+}
+
+// checksum identifies a picture by its encoded data. It returns 0 if that cannot be read.
+func (w objectWalk) checksum(o references.FPDF_PAGEOBJECT) uint32 {
+	size, err := w.inst.FPDFImageObj_GetImagePixelSize(&requests.FPDFImageObj_GetImagePixelSize{ImageObject: o})
+	if err != nil {
+		return 0
+	}
+	if uint64(size.Width)*uint64(size.Height) > maxLogoPixels {
+		return uniquePicture
+	}
+
+	raw, err := w.inst.FPDFImageObj_GetImageDataRaw(&requests.FPDFImageObj_GetImageDataRaw{ImageObject: o})
+	if err != nil {
+		return 0
+	}
+	return crc32.ChecksumIEEE(raw.Data)
 }
 
 // clipped returns the part of an object's box that its clipping paths leave visible. Programs crop pictures so.
@@ -212,7 +238,7 @@ func (p *pdfPage) readShapesOnly(objects int) {
 		step = objects / sampledObjects
 	}
 
-	scratch, left := &pdfPage{inst: p.inst, page: p.page}, maxObjects
+	scratch, left := &pdfPage{inst: p.inst, page: p.page, chars: p.chars}, maxObjects
 	for i := 0; i < objects; i += step {
 		if o, err := p.inst.FPDFPage_GetObject(&requests.FPDFPage_GetObject{Page: p.page, Index: i}); err == nil {
 			objectWalk{pdfPage: scratch, left: &left}.read(o.PageObject)
@@ -225,7 +251,6 @@ func (p *pdfPage) readShapesOnly(objects int) {
 func (d *pdfDoc) keepGraphics(p *pdfPage, i int) {
 	if d.shapeCount+len(p.shapes) > maxDocumentShapes {
 		p.shapes = slices.DeleteFunc(p.shapes, func(s pageShape) bool { return s.checksum == 0 })
-		p.shapes = p.shapes[:min(len(p.shapes), maxPagePictures)]
 	}
 	onlyRules := !slices.ContainsFunc(p.shapes, func(s pageShape) bool { return s.kind != shapeRule })
 	if onlyRules || !d.job.FindsFigures() {

@@ -35,6 +35,7 @@ type pdfPage struct {
 	strokes       []pdfBox // thin horizontal rules, from the bottom up, which may strike through text
 	images        []pdfBox
 	shapes        []pageShape // everything but text, for finding figures
+	pictures      int         // among the shapes, without icons
 
 	// Statistics for [pdfPage.garbledShare].
 	words         int
