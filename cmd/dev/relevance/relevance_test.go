@@ -61,6 +61,20 @@ func read(t *testing.T, selected selection, files ...string) []*set {
 	return sets
 }
 
+func TestK8_FigureTallyCountsOnlyFiguresOnTheEvidencePage(t *testing.T) {
+	q := question{evidence: []evidence{{page: 2}, {page: 5}}}
+	figure := &granaryv1.Figure{Id: "f"}
+
+	var tally figureTally
+	tally.add(q, []*granaryv1.Hit{{Page: 1, Figure: figure}, {Page: 2}})
+	tally.add(q, []*granaryv1.Hit{{Page: 2, Figure: figure}, {Page: 5, Figure: figure}})
+	tally.add(q, []*granaryv1.Hit{{Page: 3}})
+
+	if want := (figureTally{questions: 3, pageFound: 2, figureOnIt: 1, figureHits: 3}); tally != want {
+		t.Errorf("the tally is %+v, want %+v", tally, want)
+	}
+}
+
 func TestN7_SetsAreMeasuredThroughTheAPIBesideBM25(t *testing.T) {
 	sets := read(t, everything,
 		"kitchen/corpus.jsonl", `{"_id": "x/1", "title": "Bread", "text": "Knead the dough for ten minutes."}

@@ -120,7 +120,7 @@ func OCR(open func() (_ parse.Recognizer, closeIt func(), _ error)) Check {
 		}
 		defer closeIt()
 		if recognizer == nil {
-			r.Warnf(fix, "tesseract is not installed, so scans and images cannot be indexed")
+			r.Warnf(fix, "tesseract is not installed, so the text in scans and images is not extracted")
 			return
 		}
 		var blank bytes.Buffer
