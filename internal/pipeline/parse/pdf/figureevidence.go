@@ -133,27 +133,32 @@ func (p *figurePage) isHighlight(box pdfBox) bool {
 func hasHorizontalBars(boxes []pdfBox) bool {
 	type extent struct{ left, right int }
 	points := func(v float32) int { return int(math.Round(float64(v))) }
+	extentOf := func(b pdfBox) extent { return extent{points(b.left), points(b.right)} }
 
 	repeats := map[extent]int{}
 	for _, b := range boxes {
-		repeats[extent{points(b.left), points(b.right)}]++
+		repeats[extentOf(b)]++
 	}
+	unique := slices.DeleteFunc(slices.Clone(boxes), func(b pdfBox) bool { return repeats[extentOf(b)] > 1 })
 
-	for _, first := range boxes {
+	for _, first := range unique {
+		isAsThick := func(b pdfBox) bool { return distance(b.height(), first.height()) <= 0.5 }
+
 		var rows, lengths []int
-		equallyThick := 0
-		for _, b := range boxes {
-			if distance(b.height(), first.height()) > 0.5 {
-				continue
-			}
-			equallyThick++
-			if repeats[extent{points(b.left), points(b.right)}] == 1 {
+		for _, b := range unique {
+			if isAsThick(b) {
 				rows = append(rows, points(b.bottom))
 				lengths = append(lengths, points(b.width()))
 			}
 		}
 
 		// A few cells of a table are unique too, because they are merged.
+		equallyThick := 0
+		for _, b := range boxes {
+			if isAsThick(b) {
+				equallyThick++
+			}
+		}
 		if mostlyUnique := 2*len(rows) > equallyThick; !mostlyUnique {
 			continue
 		}
