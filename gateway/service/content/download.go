@@ -64,7 +64,8 @@ func byteRange(body io.Reader, offset, length int64) io.Reader {
 	return rest
 }
 
-// skippingReader discards the first bytes of a body. Blobs are compressed in blocks of varying size, so they cannot seek.
+// skippingReader discards the first bytes of a body. Blobs are compressed in blocks of varying size, so they
+// cannot seek.
 type skippingReader struct {
 	body io.Reader
 	skip int64
