@@ -31,7 +31,7 @@ func newChatAPI(base *service.Client) *api {
 // chatRequest has the fields of all variants.
 type chatRequest struct {
 	Model               string           `json:"model"`
-	Messages            []message        `json:"messages"`
+	Messages            []any            `json:"messages"`
 	Tools               []toolDefinition `json:"tools,omitempty"`
 	Stream              bool             `json:"stream"`
 	StreamOptions       *streamOptions   `json:"stream_options,omitempty"`
@@ -51,11 +51,13 @@ const defaultTemperature = 0.2
 func encodeChat(c Config, v variant, req request, maxTokens int) any {
 	out := chatRequest{
 		Model:           c.Model,
-		Messages:        req.Messages,
 		Tools:           req.Tools,
 		Stream:          v.stream,
 		Temperature:     c.Temperature,
 		ReasoningEffort: c.ReasoningEffort,
+	}
+	for _, m := range req.Messages {
+		out.Messages = append(out.Messages, chatMessage(m))
 	}
 	if v.streamUsage {
 		out.StreamOptions = &streamOptions{IncludeUsage: true}
@@ -73,6 +75,24 @@ func encodeChat(c Config, v variant, req request, maxTokens int) any {
 		out.Temperature = new(defaultTemperature)
 	}
 	return out
+}
+
+// chatMessage returns a message in its form for the API. Its content is a list of parts only if it has images,
+// because some servers take only a string. The images come first, so that the instructions end the prompt.
+func chatMessage(m message) any {
+	if len(m.attachments) == 0 {
+		return m
+	}
+
+	var parts []map[string]any
+	for _, a := range m.attachments {
+		if a.label != "" {
+			parts = append(parts, map[string]any{"type": "text", "text": a.label})
+		}
+		parts = append(parts, map[string]any{"type": "image_url", "image_url": map[string]string{"url": a.dataURL()}})
+	}
+	parts = append(parts, map[string]any{"type": "text", "text": m.Content})
+	return map[string]any{"role": m.Role, "content": parts}
 }
 
 // completion is an event of a stream, or a whole answer.

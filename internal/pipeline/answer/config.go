@@ -79,6 +79,7 @@ type Config struct {
 	IdleTimeout time.Duration // idle timeout, including the time to the first token
 	MaxTokens   int           // maximum answer length
 	MaxPrompt   int           // maximum bytes of passages, history, style and question
+	MaxImages   int           // figures that the model gets as images with a question
 	Breakers    *breaker.Set  // nil disables the circuit breaker
 	Log         *slog.Logger  // receives retries and fallbacks; may be nil
 
@@ -131,6 +132,8 @@ func (c Config) complete() (Config, error) {
 	case c.MaxPrompt < minPromptLimit || c.MaxPrompt > maxPromptLimit:
 		return c, fmt.Errorf("the prompt limit is %d bytes; it must be between %d and %d",
 			c.MaxPrompt, minPromptLimit, maxPromptLimit)
+	case c.MaxImages < 0 || c.MaxImages > maxImagesLimit:
+		return c, fmt.Errorf("the image limit is %d; it must be between 0 and %d", c.MaxImages, maxImagesLimit)
 	case c.Temperature != nil && !isValidTemperature(*c.Temperature):
 		return c, fmt.Errorf("the temperature is %v; it must be between 0 and %d", *c.Temperature, maxTemperature)
 	case c.ReasoningEffort != "" && !slices.Contains(reasoningEfforts, c.ReasoningEffort):

@@ -21,6 +21,7 @@ const (
 	queriesByRules    = "Rules wrote the search queries"
 	researchByQueries = "Research could only search, and not read, count or list documents"
 	shorterPrompt     = "The prompt was shortened"
+	withoutImages     = "The figures were not sent as images"
 )
 
 // replyError is a reply that is of no use. Its text continues the sentence "The language model".

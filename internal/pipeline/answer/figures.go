@@ -70,7 +70,7 @@ func (c *figureChecker) source(index int) *figures.Source {
 	if !p.Date.IsZero() {
 		header += "\n" + p.Date.Format(time.DateOnly)
 	}
-	s := figures.NewSource(header + "\n" + p.Text)
+	s := figures.NewSource(header + "\n" + p.ownText())
 	s.AddName(clip.Bytes(p.Title, maxTitleBytes))
 
 	c.sources[index] = s

@@ -3,10 +3,12 @@ package answer
 import (
 	"crypto/rand"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"granary.dev/granary/internal/clip"
+	"granary.dev/granary/internal/domain/kb"
 )
 
 // Question is the input for an answer.
@@ -27,7 +29,10 @@ type Question struct {
 	// MayLackRows means that the passages may be only some rows of a table, or some items of a list.
 	MayLackRows bool
 
-	continues bool // earlier calls have read the passages before these
+	Figures Figures // the model gets the best of them as images, up to [Config.MaxImages]
+
+	offset    int  // how many passages before these earlier calls have read
+	hasImages bool // images go with the prompt
 
 	Instructions string // of the knowledge base's owner, and so part of the system message
 }
@@ -42,6 +47,7 @@ type Passage struct {
 	ID    string    // by which tools read on; may be empty
 
 	FromTool bool // it is a count or a list, and no piece of a document
+	IsFigure bool // it has a picture
 }
 
 // Turn is a previous question and its answer.
@@ -75,6 +81,11 @@ const someRowsNote = "A search finds only some rows of a table, records or items
 	" or list those in the passages, say in the same sentence that there may be more. This does not " +
 	"apply to a figure that a passage or a calculation states. "
 
+// descriptionNote precedes the reminder if a passage has the generated description of a picture.
+const descriptionNote = "A line that begins with " + kb.DescriptionMark + "was written by a model that saw a " +
+	"picture. It is not the document's own text and may be wrong, so trust the rest of the passage and its image " +
+	"more, and never present it as a quotation. "
+
 // Shares of the prompt.
 const (
 	historyShare = 4 // history gets 1/historyShare of the prompt
@@ -93,6 +104,8 @@ type message struct {
 	ToolCalls  []toolCall `json:"tool_calls,omitempty"`
 	ToolCallID string     `json:"tool_call_id,omitempty"`
 	reasoning
+
+	attachments []attachment // only of a user message
 }
 
 func newMessages(system, user string) []message {
@@ -113,6 +126,9 @@ func prompt(q Question, mark string, maxBytes int) (messages []message, passages
 	if q.MayLackRows {
 		asked += someRowsNote
 	}
+	if slices.ContainsFunc(q.Passages, Passage.hasDescription) {
+		asked += descriptionNote
+	}
 	instructions := clip.Bytes(strings.TrimSpace(sanitize(q.Instructions)), maxBytes/2)
 	if instructions != "" {
 		instructions = instructionsIntro + instructions
@@ -132,10 +148,15 @@ func prompt(q Question, mark string, maxBytes int) (messages []message, passages
 		passages++
 	}
 	b.WriteString(asked)
-	if q.continues || passages < q.Required {
+	if q.offset > 0 || passages < q.Required {
 		b.WriteString(partNote)
 	}
-	return newMessages(fmt.Sprintf(rules, mark, q.today())+instructions, b.String()+reminder), passages
+
+	system := fmt.Sprintf(rules, mark, q.today())
+	if q.hasImages {
+		system += imageRule
+	}
+	return newMessages(system+instructions, b.String()+reminder), passages
 }
 
 func (q Question) today() string { return q.Today.Format("Monday, " + time.DateOnly) }
@@ -152,6 +173,9 @@ func (p Passage) in(zone *time.Location) Passage {
 // passageBlock renders a passage with at most maxBytes of its text.
 func passageBlock(mark string, number int, p Passage, maxBytes int) string {
 	about := ""
+	if p.IsFigure {
+		about += ", a figure"
+	}
 	if p.Page > 0 {
 		about += fmt.Sprintf(", page %d", p.Page)
 	}

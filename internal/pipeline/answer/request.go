@@ -29,7 +29,8 @@ func (r request) estimateTokens() int {
 			size += len(item.raw)
 		}
 	}
-	return estimateTokens(size)
+	images, _ := r.imageSizes()
+	return estimateTokens(size) + images
 }
 
 // api is a protocol of LLM services.
@@ -126,7 +127,8 @@ func (w *Writer) negotiateVariant(
 		}
 
 		got, err := w.send(ctx, to, body, r)
-		used.add(got, len(body), r.read, maxTokens)
+		images, imageBytes := req.imageSizes()
+		used.add(got, estimateTokens(len(body)-imageBytes)+images, r.read, maxTokens)
 		if err == nil {
 			to.variant.Store(int32(index))
 			to.accepted.Store(true)

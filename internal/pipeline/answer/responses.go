@@ -72,6 +72,9 @@ func inputItems(m message) (items []any) {
 	if m.Role == "tool" {
 		return []any{map[string]string{"type": "function_call_output", "call_id": m.ToolCallID, "output": m.Content}}
 	}
+	if len(m.attachments) > 0 {
+		return []any{imageItem(m)}
+	}
 	if m.items == nil && m.Content != "" {
 		items = append(items, map[string]string{"role": m.Role, "content": m.Content})
 	}
@@ -95,6 +98,19 @@ func inputItems(m message) (items []any) {
 		items = append(items, callItem("", c))
 	}
 	return items
+}
+
+// imageItem converts a message with images, in the order of [chatMessage].
+func imageItem(m message) map[string]any {
+	var parts []map[string]string
+	for _, a := range m.attachments {
+		if a.label != "" {
+			parts = append(parts, map[string]string{"type": "input_text", "text": a.label})
+		}
+		parts = append(parts, map[string]string{"type": "input_image", "image_url": a.dataURL(), "detail": "auto"})
+	}
+	parts = append(parts, map[string]string{"type": "input_text", "text": m.Content})
+	return map[string]any{"role": m.Role, "content": parts}
 }
 
 func callItem(itemID string, c toolCall) map[string]string {

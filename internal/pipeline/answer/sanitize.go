@@ -23,7 +23,13 @@ var (
 // sanitize makes untrusted text safe to include in a prompt. The text stays readable, but special
 // tokens are broken up with a space, and invisible characters are removed.
 func sanitize(text string) string {
-	text = strings.Map(func(r rune) rune {
+	text = marks.ReplaceAllString(tags.ReplaceAllString(withoutControls(text), "< $1"), "$1$3 $2$4")
+	return strings.ReplaceAll(text, noAnswer, "NO ANSWER")
+}
+
+// withoutControls removes invisible characters.
+func withoutControls(text string) string {
+	return strings.Map(func(r rune) rune {
 		switch {
 		case r == '\n' || r == '\t':
 			return r
@@ -36,8 +42,6 @@ func sanitize(text string) string {
 		}
 		return r
 	}, text)
-	text = marks.ReplaceAllString(tags.ReplaceAllString(text, "< $1"), "$1$3 $2$4")
-	return strings.ReplaceAll(text, noAnswer, "NO ANSWER")
 }
 
 // sanitizeLine returns the sanitized text on one line of at most n bytes.

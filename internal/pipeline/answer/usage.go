@@ -10,12 +10,12 @@ type Usage struct {
 func estimateTokens(bytes int) int { return (bytes + 3) / 4 }
 
 // add counts a call. Services report usage last, so one that was broken off is estimated. It accepts nil.
-func (u *Usage) add(got outcome, sentBytes, readBytes, maxTokens int) {
+func (u *Usage) add(got outcome, sentTokens, readBytes, maxTokens int) {
 	if u == nil || !got.accepted {
 		return
 	}
 	if got.input <= 0 && got.output <= 0 {
-		got.input, u.Estimated = estimateTokens(sentBytes), true
+		got.input, u.Estimated = sentTokens, true
 		got.output = min(estimateTokens(readBytes+got.reasoning.textBytes()+got.calls.bytes), maxTokens)
 	}
 	const plausible = 1 << 24

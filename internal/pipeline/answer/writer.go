@@ -85,7 +85,10 @@ type End struct {
 	Unread int    // required passages that the model did not get
 	Model  string // as reported by the service
 
-	Fallback Fallback
+	Images []int // the passages whose pictures the model got, numbered from 1
+
+	Fallback      Fallback
+	ImageFallback Fallback
 }
 
 // maxParts is the most calls in which the model reads required passages.
@@ -105,11 +108,13 @@ func (w *Writer) Budget() (prompt, required int) {
 func (w *Writer) Write(ctx context.Context, q Question, emit func(Statement) error) (End, error) {
 	q.Usage = cmp.Or(q.Usage, &Usage{})
 	all, checker, limit, before := End{Refused: true}, newFigureChecker(q), q.MaxTokens, q.Usage.Output
-	for offset, parts := 0, 1; ; parts++ {
+	images := newImagePicker(q, w.config.MaxImages)
+
+	for parts := 1; ; parts++ {
 		separate := all.Cited+all.Uncited > 0
-		end, given, err := w.writePart(ctx, q, func(s Statement) error {
-			s.Unsupported = checker.unsupported(s, offset)
-			s.renumber(offset)
+		end, given, err := w.writePart(ctx, q, images, func(s Statement) error {
+			s.Unsupported = checker.unsupported(s, q.offset)
+			s.renumber(q.offset)
 			if separate {
 				s.startParagraph()
 				separate = false
@@ -119,7 +124,10 @@ func (w *Writer) Write(ctx context.Context, q Question, emit func(Statement) err
 		if err != nil {
 			return End{}, err
 		}
-		offset, q.Passages, q.Required, q.continues = offset+given, q.Passages[given:], q.Required-given, true
+
+		q.offset += given
+		q.Passages = q.Passages[given:]
+		q.Required -= given
 		all = End{
 			Refused:   all.Refused && end.Refused,
 			Cited:     all.Cited + end.Cited,
@@ -131,14 +139,29 @@ func (w *Writer) Write(ctx context.Context, q Question, emit func(Statement) err
 		}
 		q.MaxTokens = limit - int(q.Usage.Output-before)
 		if all.Unread == 0 || parts == maxParts || limit > 0 && q.MaxTokens <= 0 || !q.Usage.allows(1) {
+			all.Images = images.sent
+			all.ImageFallback = w.reportImages(ctx, images)
 			return all, nil
 		}
 	}
 }
 
+// builtPrompt is the prompt of one call.
+type builtPrompt struct {
+	mark     string
+	maxBytes int
+	messages []message
+	given    int // how many of the first passages it holds
+}
+
 // writePart answers from the first passages, and returns their number. If the prompt exceeds the model's
 // context window, it halves the prompt and tries again.
-func (w *Writer) writePart(ctx context.Context, q Question, emit func(Statement) error) (End, int, error) {
+func (w *Writer) writePart(
+	ctx context.Context,
+	q Question,
+	images *imagePicker,
+	emit func(Statement) error,
+) (End, int, error) {
 	var overflow error
 	var intended int // passages of the first prompt
 
@@ -147,7 +170,8 @@ func (w *Writer) writePart(ctx context.Context, q Question, emit func(Statement)
 		messages, given := prompt(q, mark, maxPrompt)
 		intended = max(intended, given)
 
-		end, err := w.write(ctx, q, mark, messages, given, emit)
+		call := builtPrompt{mark: mark, maxBytes: maxPrompt, messages: messages, given: given}
+		end, err := w.writeWithImages(ctx, q, call, images, emit)
 		if err == nil && overflow != nil {
 			end.Fallback = w.reportFallback(ctx, shorterPrompt, overflow)
 			// The next part has the required passages that did not fit, but not the others.
@@ -168,15 +192,8 @@ func exceedsContext(err error) bool {
 	return ok && status.ContextOverflow
 }
 
-// write answers from a prompt that holds the first given passages.
-func (w *Writer) write(
-	ctx context.Context,
-	q Question,
-	mark string,
-	messages []message,
-	given int,
-	emit func(Statement) error,
-) (End, error) {
+// write answers from a prompt.
+func (w *Writer) write(ctx context.Context, q Question, built builtPrompt, emit func(Statement) error) (End, error) {
 	maxTokens := w.config.MaxTokens
 	if q.MaxTokens > 0 {
 		maxTokens = min(maxTokens, q.MaxTokens)
@@ -184,25 +201,28 @@ func (w *Writer) write(
 	var r *reader
 	var got outcome
 	var emitErr error // returned by emit
+
+	// A rejection of images is no outage, and the retry is the call without them.
+	blamesImages := func(err error) bool { return q.hasImages && rejectsImages(err) }
 	rules := breaker.Rules{
 		Kind:      pipeline.ReasonOf,
 		Slow:      w.config.IdleTimeout,
-		IsFailure: func(err error) bool { return emitErr == nil && isOutage(err) },
+		IsFailure: func(err error) bool { return emitErr == nil && isOutage(err) && !blamesImages(err) },
 	}
 	// Statements that the caller has received cannot be taken back.
-	canRepeat := func(err error) bool { return r.read == 0 || errors.Is(err, errEmptyReply) }
+	canRepeat := func(err error) bool { return !blamesImages(err) && (r.read == 0 || errors.Is(err, errEmptyReply)) }
 	err := w.retry(ctx, rules, canRepeat, func(ctx context.Context) (err error) {
 		r = &reader{
-			mark:     mark,
+			mark:     built.mark,
 			style:    style(w.style.Load()),
-			check:    newChecker(q.Passages[:given]),
+			check:    newChecker(q.Passages[:built.given]),
 			maxBytes: maxTokens*bytesPerToken + maxHeadBytes,
 			emit: func(s Statement) error {
 				emitErr = emit(s)
 				return emitErr
 			},
 		}
-		got, err = w.negotiateAndSend(ctx, request{Messages: messages}, maxTokens, r, q.Usage)
+		got, err = w.negotiateAndSend(ctx, request{Messages: built.messages}, maxTokens, r, q.Usage)
 		return err
 	})
 	if emitErr != nil {

@@ -4,6 +4,7 @@ package answertest
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -37,6 +38,8 @@ type Message struct {
 		Function struct{ Name, Arguments string }
 		Extra    json.RawMessage `json:"extra_content"`
 	} `json:"tool_calls"`
+
+	Images []Image `json:"-"`
 }
 
 // Prompt returns all messages of the request as one text.
@@ -71,7 +74,12 @@ func Start(t testing.TB, text string) *Server {
 	mux.HandleFunc("POST /v1/chat/completions", func(w http.ResponseWriter, r *http.Request) {
 		q := Request{Header: r.Header}
 		q.Body, _ = io.ReadAll(r.Body) // a partial body fails to decode
-		if err := json.Unmarshal(q.Body, &q); err != nil || r.Header.Get("Authorization") != "Bearer "+Key {
+		err := json.Unmarshal(q.Body, &q)
+		if errors.Is(err, errInvalidImage) {
+			http.Error(w, `{"error":{"type":"invalid_request_error","code":"invalid_image"}}`, http.StatusBadRequest)
+			return
+		}
+		if err != nil || r.Header.Get("Authorization") != "Bearer "+Key {
 			http.Error(
 				w,
 				`{"error":{"message":"bad key `+r.Header.Get("Authorization")+`","code":"invalid_api_key"}}`,
