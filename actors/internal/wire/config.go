@@ -29,6 +29,7 @@ func ConfigOf(c *granaryv1.Config) settings.Config {
 		Assistant: groupOf("assistant", c.GetAssistant()).Assistant,
 		Retrieval: RetrievalOf(c.GetRetrieval()),
 		Fields:    groupOf("fields", c.GetFields()).Fields,
+		Figures:   groupOf("figures", c.GetFigures()).Figures,
 	}
 }
 
@@ -79,7 +80,8 @@ func groupOf(group string, m proto.Message) settings.Config {
 	return out
 }
 
-// ConfigProto converts a configuration into its API form. The groups assistant and fields are nil if they set nothing.
+// ConfigProto converts a configuration into its API form. The groups assistant, fields and figures are nil
+// if they set nothing.
 func ConfigProto(c settings.Config) *granaryv1.Config {
 	out := &granaryv1.Config{
 		Chunking: &granaryv1.ChunkingConfig{

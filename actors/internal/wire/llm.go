@@ -13,6 +13,7 @@ func LLMOf(l *granaryv1.Llm) tenant.LLM {
 		Model:           l.GetModel(),
 		MaxTokens:       int(l.GetMaxTokens()),
 		MaxPromptBytes:  int(l.GetMaxPromptBytes()),
+		MaxImages:       int(l.GetMaxImages()),
 		ReasoningEffort: l.GetReasoningEffort(),
 	}
 }
@@ -28,6 +29,7 @@ func LLMProto(l *tenant.LLM) *granaryv1.Llm {
 		Model:           l.Model,
 		MaxTokens:       int32(l.MaxTokens),
 		MaxPromptBytes:  int32(l.MaxPromptBytes),
+		MaxImages:       int32(l.MaxImages),
 		ReasoningEffort: l.ReasoningEffort,
 		HasApiKey:       l.Key != "",
 		UpdateTime:      Timestamp(l.Updated),

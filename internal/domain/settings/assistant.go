@@ -10,19 +10,6 @@ type AssistantConfig struct {
 
 // ResolveAssistant lays a knowledge base's settings over its tenant's. It also returns the layer of each that is set.
 func ResolveAssistant(tenant, own AssistantConfig) (AssistantConfig, map[string]Layer) {
-	inherited := Config{Assistant: tenant}
-	overrides := Config{Assistant: own}
-
-	var resolved Config
-	sources := make(map[string]Layer)
-	for _, d := range assistantDescriptors {
-		if _, isSet := d.get(&overrides); isSet {
-			d.copy(&resolved, &overrides)
-			sources[d.name()] = LayerKB
-		} else if _, isSet := d.get(&inherited); isSet {
-			d.copy(&resolved, &inherited)
-			sources[d.name()] = LayerTenant
-		}
-	}
+	resolved, sources := resolveGroup(assistantDescriptors, layers{{}, {Assistant: tenant}, {Assistant: own}})
 	return resolved.Assistant, sources
 }

@@ -36,6 +36,7 @@ type Config struct {
 	Assistant AssistantConfig `json:"assistant,omitzero"`
 	Retrieval RetrievalConfig `json:"retrieval,omitzero"`
 	Fields    FieldsConfig    `json:"fields,omitzero"`
+	Figures   FiguresConfig   `json:"figures,omitzero"`
 }
 
 // ChunkingConfig configures chunking. Sizes are in words.
@@ -170,6 +171,20 @@ func Resolve(builtIn, tenant, own, call Config) Effective {
 	return e
 }
 
+// resolveGroup decides settings that are not part of [Effective]. It also returns the layer of each that is set.
+func resolveGroup(group []descriptor, all layers) (resolved Config, sources map[string]Layer) {
+	sources = make(map[string]Layer)
+	for _, d := range group {
+		for i := range all {
+			if _, isSet := d.get(&all[i]); isSet {
+				d.copy(&resolved, &all[i])
+				sources[d.name()] = LayerBuiltIn + Layer(i)
+			}
+		}
+	}
+	return resolved, sources
+}
+
 // Config returns a layer that sets every field of e.
 func (e Effective) Config() Config {
 	var c Config
@@ -219,6 +234,8 @@ func (c *Config) CopyField(path string, src *Config) bool {
 		c.Retrieval = src.Retrieval
 	case "config.fields":
 		c.Fields = src.Fields
+	case "config.figures":
+		c.Figures = src.Figures
 	default:
 		path, hasPrefix := strings.CutPrefix(path, maskPrefix)
 		d, known := descriptorByPath[path]

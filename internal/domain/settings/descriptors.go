@@ -200,8 +200,23 @@ var fieldsDescriptors = []descriptor{
 	},
 }
 
+// figuresDescriptors describes the settings of [FiguresConfig].
+var figuresDescriptors = []descriptor{
+	&setting[bool]{
+		path:    "figures.describe",
+		field:   func(c *Config) **bool { return &c.Figures.Describe },
+		builtIn: false,
+	},
+	&setting[int]{
+		path:    "figures.max_descriptions",
+		field:   func(c *Config) **int { return &c.Figures.MaxDescriptions },
+		builtIn: 100,
+		check:   between(1, MaxDescriptions),
+	},
+}
+
 // descriptors describes every setting.
-var descriptors = slices.Concat(effectiveDescriptors, assistantDescriptors, fieldsDescriptors)
+var descriptors = slices.Concat(effectiveDescriptors, assistantDescriptors, fieldsDescriptors, figuresDescriptors)
 
 var descriptorByPath = func() map[string]descriptor {
 	index := make(map[string]descriptor, len(descriptors))

@@ -15,6 +15,7 @@ type LLM struct {
 	Key             LLMKey    `json:"key,omitempty"`
 	MaxTokens       int       `json:"max_tokens,omitempty"`
 	MaxPromptBytes  int       `json:"max_prompt_bytes,omitempty"`
+	MaxImages       int       `json:"max_images,omitempty"`
 	ReasoningEffort string    `json:"reasoning_effort,omitempty"`
 	Updated         time.Time `json:"updated"`
 }

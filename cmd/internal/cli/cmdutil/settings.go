@@ -31,6 +31,16 @@ func SettingFlags() []Setting {
 		{"starter-questions", "assistant.starter_questions", "questions that an empty chat offers, one per line"},
 		{"searched-fields", "fields.searched", `fields of records to search, with weights, such as "name^3, brand, *"`},
 		{"hidden-fields", "fields.hidden", "fields and metadata keys to hide from public keys and scoped tokens"},
+		{
+			"describe-figures",
+			"figures.describe",
+			"have the LLM describe figures and picture files, which uses its tokens",
+		},
+		{
+			"max-descriptions",
+			"figures.max_descriptions",
+			"maximum number of figures that are described in one document",
+		},
 		{"mode", "retrieval.mode", "search mode: hybrid, vector (semantic) or keyword"},
 		{"top", "retrieval.top_n", "maximum number of hits"},
 		{"keyword-weight", "retrieval.keyword_weight", "weight of the keyword score in hybrid search, 0 to 1"},

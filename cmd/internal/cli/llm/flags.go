@@ -30,6 +30,8 @@ func addFlags(cmd *cobra.Command, a *cmdutil.App) *llmFlags {
 	f.set.Int32Var(&f.passed.MaxTokens, "max-tokens", 0, "maximum output tokens, including reasoning (default 2048)")
 	f.set.Int32Var(&f.passed.MaxPromptBytes, "max-prompt-bytes", 0,
 		"budget for the passages and history in a prompt (default 24576, for Ollama 8192)")
+	f.set.Int32Var(&f.passed.MaxImages, "max-images", 0,
+		"number of figures that a vision model gets as images with a question, up to 10 (default 0)")
 	f.set.StringVar(&f.passed.ReasoningEffort, "reasoning-effort", "",
 		"none, minimal, low, medium, high, xhigh or max (default: the model's own)")
 
@@ -66,6 +68,7 @@ func (f *llmFlags) apply(ctx context.Context, s *cmdutil.Session) (*granaryv1.Ll
 	override(f.set, "model", &llm.Model, f.passed.GetModel())
 	override(f.set, "max-tokens", &llm.MaxTokens, f.passed.GetMaxTokens())
 	override(f.set, "max-prompt-bytes", &llm.MaxPromptBytes, f.passed.GetMaxPromptBytes())
+	override(f.set, "max-images", &llm.MaxImages, f.passed.GetMaxImages())
 	override(f.set, "reasoning-effort", &llm.ReasoningEffort, f.passed.GetReasoningEffort())
 	return llm, key, nil
 }

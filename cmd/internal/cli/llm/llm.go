@@ -100,7 +100,8 @@ func newTestCmd(a *cmdutil.App) *cobra.Command {
 		Use:   "test",
 		Short: "Ask the LLM for a short answer, and show the provider's error",
 		Long: `Tests the connected LLM. The flags change its settings for this test only. The exit code is 1 if the
-LLM does not answer. An LLM that cannot call tools gets a warning, because only research mode needs them.`,
+LLM does not answer. An LLM that cannot call tools gets a warning, because only research mode needs them.
+So does one that has --max-images and cannot read an image.`,
 		Example: `  granary llm test
   granary llm test --model gpt-6-luna --api-key-file key.txt`,
 		Args: cobra.NoArgs,
@@ -135,6 +136,10 @@ func printTest(o *output.Printer, res *granaryv1.TestLlmResponse) {
 		o.Notef("warning: research mode cannot call tools. %s", describeFailure(res.GetToolsFailure()))
 	default:
 		o.Printf("the LLM answered, and called a tool\n")
+	}
+
+	if failure := res.GetImagesFailure(); failure != nil {
+		o.Notef("warning: the LLM does not read images. %s", describeFailure(failure))
 	}
 }
 
@@ -174,6 +179,7 @@ func printLLM(o *output.Printer, llm *granaryv1.Llm) {
 		{"api key", key},
 		{"max tokens", unlessDefault(llm.GetMaxTokens())},
 		{"max prompt bytes", unlessDefault(llm.GetMaxPromptBytes())},
+		{"max images", unlessDefault(llm.GetMaxImages())},
 		{"reasoning effort", llm.GetReasoningEffort()},
 		{"updated", output.Time(llm.GetUpdateTime())},
 	})
