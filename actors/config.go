@@ -87,6 +87,7 @@ type Ingestion struct {
 	Slots      *sched.Scheduler
 
 	Transcription *ingest.Transcription // nil: recordings are refused
+	Describer     ingest.Describer      // nil: figures are not described
 }
 
 // Models embeds and reranks.

@@ -75,6 +75,7 @@ func New(d Config) *Grains {
 		Slots:       d.Slots,
 		EmbedSlots:  d.EmbedSlots,
 		Meters:      d.Meters,
+		Describer:   d.Describer,
 		VerifyFence: g.core.VerifyFence,
 		Tracer:      d.Tracer,
 		OnStep:      d.OnStep,

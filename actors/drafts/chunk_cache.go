@@ -33,6 +33,7 @@ type chunkSummary struct {
 	chunks        int
 	words, tokens int64        // tokens as estimated by ingest.EstimateTokens
 	stats         []chunkStats // nil if the cache is full
+	figureTokens  []int32      // for each figure, the LLM's input tokens to describe it
 }
 
 // chunkStats describes one chunk.
@@ -54,8 +55,11 @@ func chunkingKeyOf(s *kb.DraftSource, o chunk.Options) chunkingKey {
 }
 
 // cacheChunks caches the chunks of a source and their summary.
-func (m *Manager) cacheChunks(s *kb.DraftSource, o chunk.Options, chunks []pipeline.Chunk, title string) {
+func (m *Manager) cacheChunks(s *kb.DraftSource, o chunk.Options, chunks []pipeline.Chunk, parsed *pipeline.Parsed) {
+	title := ingest.ContentOf(parsed).Title
 	c := &chunkSummary{chunks: len(chunks), stats: make([]chunkStats, len(chunks))}
+	c.figureTokens = ingest.DescriptionTokens(parsed)
+
 	for i, x := range chunks {
 		text := chunk.EmbedText(x, title)
 		p := chunkStats{
@@ -110,7 +114,7 @@ func (r *Reader) split(
 	defer release()
 	if chunks, err = chunk.Split(parsed, o); err == nil {
 		markdown.SetMedia(parsed.Blocks, chunks)
-		r.cacheChunks(s, o, chunks, s.Reading.Content.Title)
+		r.cacheChunks(s, o, chunks, parsed)
 	}
 	return chunks, err
 }

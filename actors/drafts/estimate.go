@@ -12,6 +12,7 @@ import (
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/pipeline/answer"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -161,6 +162,7 @@ func (r *Reader) total(draft string, e *estimate, j *DryRun) *granaryv1.Estimate
 		}
 		p.ChunkCount = int32(c.chunks)
 		out.ChunkCount += int64(c.chunks)
+		c.addDescriptions(out, r.maxDescriptions)
 		load := c.unembedded(seen)
 		out.WordCount += load.words
 		out.VectorOperations += int64(load.batches)
@@ -185,6 +187,15 @@ func (r *Reader) markEmbedded(attempt string, seen map[uint64]bool) {
 	}
 	for _, row := range rows {
 		seen[shortHash(row.Hash)] = true
+	}
+}
+
+// addDescriptions adds the cost of describing up to limit of the source's figures to an estimate.
+func (c *chunkSummary) addDescriptions(out *granaryv1.EstimateDraftResponse, limit int) {
+	for _, tokens := range c.figureTokens[:min(len(c.figureTokens), limit)] {
+		out.DescriptionCount++
+		out.LlmInputTokens += int64(tokens)
+		out.LlmOutputTokens += answer.TypicalDescriptionTokens
 	}
 }
 

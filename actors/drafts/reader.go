@@ -33,6 +33,8 @@ type Reader struct {
 	resolve   func(settings.Config) settings.Effective
 	maxRuns   int // sources read at a time
 
+	maxDescriptions int // for estimates only: a draft never calls the LLM
+
 	judge   func(context.Context, []*kb.DraftSource) (*DryRun, error)
 	started sync.WaitGroup
 }
@@ -56,6 +58,8 @@ type ReaderOptions struct {
 	Resolve func(settings.Config) settings.Effective
 	// Judge asks the knowledge base what committing these sources would do.
 	Judge func(ctx context.Context, sources []*kb.DraftSource) (*DryRun, error)
+
+	MaxDescriptions int // as in [ingest.Job]
 }
 
 // NewReader returns a reader for one call. Call [Reader.Finish] after the reply.
@@ -66,6 +70,9 @@ func (m Session) NewReader(o ReaderOptions) *Reader {
 		resolve:   o.Resolve,
 		maxRuns:   o.MaxRuns,
 		judge:     o.Judge,
+
+		maxDescriptions: o.MaxDescriptions,
+
 		job: ingest.Job{
 			Pipeline: m.cfg.Pipeline,
 			Model:    o.Model,
@@ -179,7 +186,7 @@ func (r *Reader) parse(ctx context.Context, s *kb.DraftSource) (*pipeline.Parsed
 	parsed, chunks, cost, err := j.MeasureParse(ctx, s.Source)
 	s.Reading.Took = cost
 	if err == nil {
-		r.cacheChunks(s, opt, chunks, ingest.ContentOf(parsed).Title)
+		r.cacheChunks(s, opt, chunks, parsed)
 	}
 	return parsed, err
 }

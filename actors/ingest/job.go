@@ -42,6 +42,8 @@ type Job struct {
 	Vectors  string    // external vector store; empty: vectors are stored with the chunks only
 	Report   func(any) // sends a message to the knowledge base
 
+	MaxDescriptions int // pictures that the LLM describes; 0: none
+
 	Chunked     *Chunked // from an earlier run of the attempt; nil: read from the store
 	LowPriority bool     // no user is waiting for the document
 	Batchable   bool     // the document is part of a backlog, so its writes may be batched

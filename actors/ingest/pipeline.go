@@ -97,7 +97,8 @@ type Config struct {
 	Transcription *Transcription
 	// EmbedSlots limit embedding. They differ from Slots if the embedder does not use this node's CPUs.
 	EmbedSlots *sched.Scheduler
-	Meters     Meters // nil: vector operations are not limited
+	Meters     Meters    // nil: vector operations are not limited
+	Describer  Describer // nil: figures are not described
 	// VerifyFence returns [storeapi.ErrFenced] if the knowledge base has another owner by now.
 	VerifyFence func(context.Context, storeapi.Fence) error
 

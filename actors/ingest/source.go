@@ -198,6 +198,13 @@ func (j *Job) split(
 		return nil, nil, err
 	}
 
+	// The wait for the LLM is no part of the step's duration.
+	parseTime := time.Since(start)
+	if err := j.describeFigures(ctx, parsed, vectors.blob, r.Yield); err != nil {
+		return nil, nil, err
+	}
+	start = time.Now().Add(-parseTime)
+
 	j.reportStage(kb.StateChunking, 0)
 	chunks, err := chunk.Split(parsed, j.Options)
 	if err != nil {

@@ -102,6 +102,8 @@ func (s *draftSessions) read(
 		MaxSlots:  int(s.settings.limits().ConcurrentProcessing),
 		Resolve:   s.settings.resolver(),
 		Judge:     s.judge,
+
+		MaxDescriptions: s.settings.maxDescriptions(),
 	}
 	if override != nil {
 		o.Chunking = *override

@@ -55,6 +55,7 @@ func (g *kbGrain) knowledgeBaseProto() *granaryv1.KnowledgeBase {
 		History:         historyProto(g.kb),
 	}
 	s.addAssistant(out.GetEffectiveConfig())
+	s.addFigures(out.GetEffectiveConfig())
 	g.addFields(out)
 	if keep := g.kb.Versions.KeptFor(); keep > 0 {
 		out.KeepVersions = durationpb.New(keep)

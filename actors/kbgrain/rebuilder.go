@@ -248,6 +248,7 @@ func (r *rebuilder) newJob(d *kb.Document, gen kb.Generation, permit *sched.Perm
 	live.MediaType = d.LiveType()
 	j := newJob(r.base, r.settings.limits(), &live, r.modelOf(gen), r.settings.resolve(own, call), permit)
 	j.Report, j.LowPriority, j.Vectors = r.forwardDerived, true, gen.Vectors
+	j.MaxDescriptions = r.settings.maxDescriptions()
 	return j
 }
 

@@ -245,6 +245,7 @@ func (r *runner) runID(d *kb.Document, attempt string) ingest.RunID {
 func (r *runner) newJob(d *kb.Document, call settings.Config, permit *sched.Permit) ingest.Job {
 	model := r.cfg.Models.Of(r.kb)
 	j := newJob(r.base, r.settings.limits(), d, model.Ingest(), r.settings.effective(call), permit)
+	j.MaxDescriptions = r.settings.maxDescriptions()
 	if model.Interim != nil {
 		j.Vectors = "" // interim vectors stay in the index
 	}

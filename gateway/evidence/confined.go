@@ -29,6 +29,7 @@ type API interface {
 	tools.Documents
 	tools.Searches
 	Tables
+	Images
 }
 
 // confined narrows an API to the scope of one question.

@@ -33,11 +33,14 @@ type Evidence struct {
 	api   confined
 	tools tools.Set
 	found *v1.SearchResponse
+
+	searched []*v1.Hit // the hits of the question's search
 }
 
 // New starts from the hits of a question's search.
 func New(api API, req *v1.AskRequest, found *v1.SearchResponse) *Evidence {
 	e := &Evidence{Hits: slices.Clone(found.GetHits()), found: found, api: confined{api: api, req: req}}
+	e.searched = found.GetHits()
 	e.now, _ = Now(req) // Ask has rejected an invalid zone
 	for _, k := range found.GetKnowledgeBases() {
 		if id := path.Base(k.GetKnowledgeBase()); k.GetErrorReason() == "" {

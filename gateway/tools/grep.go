@@ -11,6 +11,7 @@ import (
 
 	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/internal/clip"
+	"granary.dev/granary/internal/domain/kb"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -121,6 +122,9 @@ func (g grepped) result() *Result {
 		hit := proto.CloneOf(l.hit)
 		hit.Text, hit.Start, hit.End = l.text, l.start, l.end
 		hit.Highlights, hit.Sections, hit.SnippetHtml = nil, nil, "" // they describe the whole chunk
+		if hit.GetFigure() != nil {
+			hit.Figure.DescriptionStart = int32(max(strings.Index(l.text, kb.DescriptionMark), 0))
+		}
 		out.Hits = append(out.Hits, hit)
 		fmt.Fprintf(&body, "%s%s: %s\n", ID(hit), pageSuffix(hit), l.text)
 	}

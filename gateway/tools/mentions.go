@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"granary.dev/granary/internal/clip"
+	"granary.dev/granary/internal/domain/kb"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -58,8 +59,19 @@ func linesOf(hits []*v1.Hit, pattern string) (lines []line) {
 
 			shown[key], previousEnd = true, excerpt.to
 			lines = append(lines, line{
-				hit:      hit,
-				text:     ellipsisIf(cutBefore) + strings.ReplaceAll(key.text, "\n", " ") + ellipsisIf(cutAfter),
+				hit: hit,
+				text: markIfGenerated(
+					hit,
+					excerpt,
+				) + ellipsisIf(
+					cutBefore,
+				) + strings.ReplaceAll(
+					key.text,
+					"\n",
+					" ",
+				) + ellipsisIf(
+					cutAfter,
+				),
 				start:    offsetOf(excerpt.from),
 				end:      offsetOf(excerpt.to),
 				mentions: 1,
@@ -78,6 +90,15 @@ func inDocumentOrder(hits []*v1.Hit) []*v1.Hit {
 			cmp.Compare(a.GetStart(), b.GetStart()),
 		)
 	})
+}
+
+// markIfGenerated returns the mark of a figure's description for an excerpt that begins after that mark.
+func markIfGenerated(hit *v1.Hit, excerpt span) string {
+	start := int(hit.GetFigure().GetDescriptionStart())
+	if start == 0 || excerpt.from <= start {
+		return ""
+	}
+	return kb.DescriptionMark
 }
 
 func ellipsisIf(cut bool) string {

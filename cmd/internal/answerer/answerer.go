@@ -1,5 +1,6 @@
 // Package answerer adapts the LLM client, which knows nothing of the API's protobuf messages, to the gateway's
 // Answerer interface. It also records the metrics of answers, and keeps the clients of tenants' own LLMs.
+// Its [Describer] offers the same LLMs to ingestion.
 package answerer
 
 import (
@@ -65,6 +66,7 @@ func passageOf(h *v1.Hit) answer.Passage {
 	if h.GetDocument() != "" {
 		p.ID = tools.ID(h)
 	}
+	p.IsFigure = h.GetFigure() != nil
 	p.FromTool = h.GetDocument() == ""
 	return p
 }
@@ -166,6 +168,7 @@ func (a answerer) Answer(
 	q.Required = e.Required
 	q.Conclusions = e.Conclusions
 	q.MayLackRows = e.MayLackRows()
+	q.Figures = figuresOf(e)
 	end, err := a.writer.Write(ctx, q, func(s answer.Statement) error { return emit(statementOf(s, e.Hits)) })
 	if err != nil {
 		if failed, ok := errors.AsType[*pipeline.Error](err); ok {
@@ -175,11 +178,16 @@ func (a answerer) Answer(
 		return nil, answerError(err)
 	}
 	reportFallback(e, end.Fallback)
+	reportFallback(e, end.ImageFallback)
 	if end.Unread > 0 {
 		e.Gaps = append(e.Gaps, fmt.Sprintf("A limit was reached before the last %d of %d passages were read.",
 			end.Unread, e.Required))
 	}
 	out := &v1.AnswerEnd{Outcome: v1.AnswerOutcome_ANSWER_OUTCOME_ANSWERED, CutShort: end.Truncated, Model: end.Model}
+	for _, hit := range end.Images {
+		out.ImageHits = append(out.ImageHits, int32(hit))
+	}
+
 	outcome := metrics.AnswerCited
 	switch {
 	case end.Refused || end.Cited+end.Uncited == 0:

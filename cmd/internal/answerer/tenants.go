@@ -3,11 +3,13 @@ package answerer
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"maps"
 	"net/http"
 	"sync"
 	"time"
 
+	"golang.org/x/sync/semaphore"
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/gateway/service/search"
@@ -40,9 +42,12 @@ type Tenants struct {
 }
 
 type tenantClient struct {
-	llm      *nodev1.TenantLlm // what the answerer was made from
-	answerer search.Answerer
+	llm      *nodev1.TenantLlm // what the writer was made from
+	writer   *answer.Writer
+	log      *slog.Logger
 	lastUsed time.Time
+
+	descriptions *semaphore.Weighted // limits those in flight
 }
 
 // NewTenants returns clients whose requests pass guard. They take their time limits, their research limits and their
@@ -63,6 +68,7 @@ func (t *Tenants) configOf(llm *v1.Llm, key string) answer.Config {
 		APIKey:          service.Secret(key),
 		MaxTokens:       int(llm.GetMaxTokens()),
 		MaxPrompt:       int(llm.GetMaxPromptBytes()),
+		MaxImages:       int(llm.GetMaxImages()),
 		ReasoningEffort: llm.GetReasoningEffort(),
 		TenantTransport: t.http.Transport,
 
@@ -94,16 +100,27 @@ func invalidError(why string) *apierror.Error {
 	return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonLLMInvalid, "The LLM cannot be used: %s.", why)
 }
 
-// Answerer implements [search.TenantLLMs]. Any change of the LLM replaces the client, so neither an open circuit
-// breaker nor what was learned about the previous model survives it.
+// Answerer implements [search.TenantLLMs].
 func (t *Tenants) Answerer(tenant string, llm *nodev1.TenantLlm) (search.Answerer, error) {
+	c, err := t.client(tenant, llm)
+	if err != nil {
+		return nil, err
+	}
+
+	// The node's metrics describe the server's LLM, whose failures and costs are the operator's.
+	return New(c.writer, nil, c.log), nil
+}
+
+// client returns the client of a tenant's LLM. Any change of the LLM replaces it, so neither an open circuit
+// breaker nor what was learned about the previous model survives that.
+func (t *Tenants) client(tenant string, llm *nodev1.TenantLlm) (*tenantClient, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
 	now := time.Now()
 	if c := t.clients[tenant]; c != nil && proto.Equal(c.llm, llm) {
 		c.lastUsed = now
-		return c.answerer, nil
+		return c, nil
 	}
 
 	config := t.configOf(llm.GetSettings(), llm.GetApiKey())
@@ -119,20 +136,30 @@ func (t *Tenants) Answerer(tenant string, llm *nodev1.TenantLlm) (search.Answere
 
 	maps.DeleteFunc(t.clients, func(_ string, c *tenantClient) bool { return now.Sub(c.lastUsed) > idleClientTTL })
 
-	// The node's metrics describe the server's LLM, whose failures and costs are the operator's.
-	c := &tenantClient{llm: llm, answerer: New(writer, nil, config.Log), lastUsed: now}
+	c := &tenantClient{
+		llm:          llm,
+		writer:       writer,
+		log:          config.Log,
+		lastUsed:     now,
+		descriptions: semaphore.NewWeighted(tenantDescriptions),
+	}
 	t.clients[tenant] = c
-	return c.answerer, nil
+	return c, nil
 }
 
 // Test implements [search.TenantLLMs]. It uses a client of its own, which no circuit breaker stops.
 func (t *Tenants) Test(ctx context.Context, llm *nodev1.TenantLlm) (*v1.TestLlmResponse, error) {
 	config := t.configOf(llm.GetSettings(), llm.GetApiKey())
 
-	// The LLM must time out before the caller does, so that there is a result to show. Each of the two checks gets
-	// less than half of the time.
+	checks := time.Duration(2)
+	if config.MaxImages > 0 {
+		checks++
+	}
+
+	// The LLM must time out before the caller does, so that there is a result to show. The checks share most of
+	// the time.
 	if deadline, ok := ctx.Deadline(); ok {
-		share := max(time.Until(deadline)*9/20, time.Millisecond)
+		share := max(time.Until(deadline)*9/10/checks, time.Millisecond)
 		config.Timeout = share
 		config.ResearchTimeout = share
 	}
@@ -144,10 +171,17 @@ func (t *Tenants) Test(ctx context.Context, llm *nodev1.TenantLlm) (*v1.TestLlmR
 	if err := checkWithin(ctx, config.Timeout, writer.CheckAnswer); err != nil {
 		return &v1.TestLlmResponse{Failure: failureOf(err)}, nil
 	}
+
+	out := &v1.TestLlmResponse{}
 	if err := checkWithin(ctx, config.Timeout, writer.CheckTools); err != nil {
-		return &v1.TestLlmResponse{ToolsFailure: failureOf(err)}, nil
+		out.ToolsFailure = failureOf(err)
 	}
-	return &v1.TestLlmResponse{}, nil
+	if config.MaxImages > 0 {
+		if err := checkWithin(ctx, config.Timeout, writer.CheckImages); err != nil {
+			out.ImagesFailure = failureOf(err)
+		}
+	}
+	return out, nil
 }
 
 // checkWithin limits the time of a check, which may make several requests.

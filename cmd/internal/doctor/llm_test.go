@@ -18,3 +18,23 @@ func TestAModelWithoutToolCallsIsAWarning_L6(t *testing.T) {
 		t.Errorf("findings: %v", r.findings)
 	}
 }
+
+func TestAModelThatGetsImagesMustReadOne_K8(t *testing.T) {
+	for reply, warnings := range map[string]int{"Green [1].": 0, "I see no image [1].": 1} {
+		model := answertest.Start(t, "")
+		model.CallTool("query", `{"query": "test"}`, reply)
+		check := LLM(answer.Config{
+			Provider:  answer.OpenAI,
+			BaseURL:   model.URL,
+			Model:     "m",
+			APIKey:    answertest.Key,
+			MaxImages: 3,
+		})
+
+		r := &Report{Check: check}
+		check.Run(t.Context(), r)
+		if len(r.findings) != warnings {
+			t.Errorf("%q: %v", reply, r.findings)
+		}
+	}
+}

@@ -80,11 +80,12 @@ func LocalModel(cache hub.Cache, name string, kind transformer.Kind, load bool) 
 	})
 }
 
-// LLM requests one short answer from the language model, and has it call a tool.
+// LLM requests one short answer from the language model, has it call a tool, and read an image if it gets any.
 func LLM(cfg answer.Config) Check {
 	const (
 		fix      = "Start the service, or correct answers.url, model and api_key_file."
 		toolsFix = "Use a model with tool calls, and enable them in its server. Answers without research mode are not affected."
+		imageFix = "Use a model with vision, or remove answers.max_images. Until then, answers use only the text of figures."
 	)
 	return Check{"llm", "language model " + cfg.Model, func(ctx context.Context, r *Report) {
 		writer, err := answer.New(cfg)
@@ -106,6 +107,13 @@ func LLM(cfg answer.Config) Check {
 			)
 		case err != nil:
 			r.Warnf(toolsFix, "%s: research mode cannot call tools: %v", r.Subject, err)
+		}
+
+		if cfg.MaxImages == 0 {
+			return
+		}
+		if err := writer.CheckImages(ctx); err != nil {
+			r.Warnf(imageFix, "%s: the test with an image failed: %v", r.Subject, err)
 		}
 	}}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/cmd/internal/answerer"
 	"granary.dev/granary/gateway/service/search"
 	"granary.dev/granary/internal/breaker"
@@ -36,6 +37,9 @@ type AnswersConfig struct {
 	ReasoningEffort string `yaml:"reasoning_effort"`
 	// MaxPromptBytes limits the passages and history in a prompt. Default 24 KiB, for Ollama 8 KiB.
 	MaxPromptBytes int `yaml:"max_prompt_bytes"`
+	// MaxImages is how many figures the model gets as images with a question, up to 10. Default 0, which suits a
+	// model without vision.
+	MaxImages int `yaml:"max_images"`
 	// Rewrite says what turns follow-ups into standalone queries: model (the default) or rules.
 	Rewrite string `yaml:"rewrite"`
 	// RewriteTimeout is how long the model may take for that before the rules take over. Default 5s.
@@ -114,6 +118,7 @@ func (c *Completed) llmConfig() answer.Config {
 		IdleTimeout:     a.IdleTimeout,
 		MaxTokens:       a.MaxTokens,
 		MaxPrompt:       a.MaxPromptBytes,
+		MaxImages:       a.MaxImages,
 		Temperature:     a.Temperature,
 		ReasoningEffort: a.ReasoningEffort,
 		RulesOnly:       a.Rewrite == rewriteByRules,
@@ -130,39 +135,70 @@ func (a AnswersConfig) breakerSettings(set breaker.Settings) breaker.Settings {
 	return set
 }
 
-// newAnswers returns the answer generator, or nil if no LLM is configured.
-func (n *Node) newAnswers() (search.Answerer, error) {
-	if n.cfg.Answers.Provider == "" {
-		return nil, nil
-	}
-	config := n.cfg.llmConfig()
-	config.Breakers = n.breakers
-	config.Log = n.log
-	w, err := answer.New(config)
-	if err != nil {
-		return nil, err
-	}
-	n.push("language model", func(context.Context) error { w.Close(); return nil })
-	return answerer.New(w, n.metrics.Answers, n.log), nil
+// llms are the clients of the LLMs, which answers and ingestion share.
+type llms struct {
+	server  *answer.Writer    // nil: none is configured
+	tenants *answerer.Tenants // nil: the operator forbids tenants' own LLMs
 }
 
-// newTenantLLMs returns the clients of tenants' own LLMs, or nil if the operator forbids them.
-func (n *Node) newTenantLLMs() search.TenantLLMs {
-	if n.cfg.Answers.ForbidTenantLLMs {
-		return nil
+// openLLMs creates the clients of the server's LLM and of the tenants' own.
+func (n *Node) openLLMs(context.Context) error {
+	config := n.cfg.llmConfig()
+	config.Log = n.log
+
+	if !n.cfg.Answers.ForbidTenantLLMs {
+		// The guard is that of connectors, but a model may take longer to respond than a source.
+		guard := n.cfg.fetchConfig()
+		guard.Timeout = n.cfg.Answers.Timeout
+
+		n.llms.tenants = answerer.NewTenants(config, fetch.New(guard))
+		n.push("language models of tenants", func(context.Context) error {
+			n.llms.tenants.Close()
+			return nil
+		})
 	}
 
-	// The guard is that of connectors, but a model may take longer to respond than a source.
-	guard := n.cfg.fetchConfig()
-	guard.Timeout = n.cfg.Answers.Timeout
+	if n.cfg.Answers.Provider == "" {
+		return nil
+	}
+	config.Breakers = n.breakers
+	server, err := answer.New(config)
+	if err != nil {
+		return err
+	}
 
-	server := n.cfg.llmConfig()
-	server.Log = n.log
-
-	tenants := answerer.NewTenants(server, fetch.New(guard))
-	n.push("language models of tenants", func(context.Context) error {
-		tenants.Close()
+	n.llms.server = server
+	n.push("language model", func(context.Context) error {
+		server.Close()
 		return nil
 	})
-	return tenants
+	return nil
+}
+
+// newAnswers returns the answer generator, or nil if no LLM is configured.
+func (n *Node) newAnswers() search.Answerer {
+	if n.llms.server == nil {
+		return nil
+	}
+	return answerer.New(n.llms.server, n.metrics.Answers, n.log)
+}
+
+// tenantLLMs returns the clients of tenants' own LLMs, or nil if the operator forbids them.
+func (n *Node) tenantLLMs() search.TenantLLMs {
+	if n.llms.tenants == nil {
+		return nil
+	}
+	return n.llms.tenants
+}
+
+// newDescriber returns what describes figures at ingestion.
+func (n *Node) newDescriber() *answerer.Describer {
+	return answerer.NewDescriber(answerer.DescriberConfig{
+		Server:      n.llms.server,
+		Concurrency: n.cfg.Answers.Concurrency,
+		Tenants:     n.llms.tenants,
+		AskTenant:   (&grain.Config{Asker: n.asker}).AskTenant,
+		Metrics:     n.metrics.Answers,
+		Log:         n.log,
+	})
 }

@@ -21,11 +21,8 @@ func (n *Node) startGateway(ctx context.Context) error {
 		return nil // the node has no gateway role
 	}
 
-	config, err := n.newGatewayConfig()
-	if err != nil {
-		return err
-	}
-	if n.gateway, err = gateway.New(config); err != nil {
+	var err error
+	if n.gateway, err = gateway.New(n.newGatewayConfig()); err != nil {
 		return err
 	}
 
@@ -48,11 +45,7 @@ func (n *Node) startGateway(ctx context.Context) error {
 	return nil
 }
 
-func (n *Node) newGatewayConfig() (gateway.Config, error) {
-	answers, err := n.newAnswers()
-	if err != nil {
-		return gateway.Config{}, err
-	}
+func (n *Node) newGatewayConfig() gateway.Config {
 	issuers, scopes := n.cfg.loginIssuers()
 
 	return gateway.Config{
@@ -77,8 +70,8 @@ func (n *Node) newGatewayConfig() (gateway.Config, error) {
 			Files:          n.store,
 			ConnectorTypes: (&sourcesync.Sources{Types: registry.Types()}).DescribeTypes(),
 			MultiSearcher:  n.grains.MultiSearcher(),
-			Answers:        answers,
-			TenantLLMs:     n.newTenantLLMs(),
+			Answers:        n.newAnswers(),
+			TenantLLMs:     n.tenantLLMs(),
 			AnswersAtOnce:  n.cfg.Answers.PerTenant,
 			Conversations:  n.store,
 			Receipts:       n.store,
@@ -108,7 +101,7 @@ func (n *Node) newGatewayConfig() (gateway.Config, error) {
 			Observer: observers{n.metrics.Calls, n.load},
 			Reads:    &n.reads,
 		},
-	}, nil
+	}
 }
 
 func (n *Node) newOperatorAPI() gateway.OperatorAPI {

@@ -136,6 +136,7 @@ func (n *Node) newIngestion() (actors.Ingestion, error) {
 		Images:     images,
 		NewScratch: parser.newScratch,
 		Fetcher:    fetcher{guarded},
+		Describer:  n.newDescriber(),
 		Sites:      site.New(guarded),
 		Sources: sourcesync.Sources{
 			Types:     registry.Types(),

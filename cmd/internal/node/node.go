@@ -66,6 +66,8 @@ type Node struct {
 	format     atomic.Int64                    // the stored format that may be written; only with PostgreSQL
 	schedule   atomic.Pointer[backup.Schedule] // nil without backup.directory
 
+	llms llms
+
 	// Caches.
 	cache *cache.Cache  // nil: caching is off
 	redis *redis.Client // nil: nodes share no cache
@@ -155,6 +157,7 @@ func (n *Node) startParts(ctx context.Context) error {
 		n.pullModel,
 		n.startBreakers,
 		n.startCache,
+		n.openLLMs,
 
 		// A restored copy must know that it is paused before it touches the original's bucket or Redis.
 		n.openStore,

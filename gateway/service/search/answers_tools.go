@@ -63,6 +63,17 @@ func (a toolAPI) ListChunks(ctx context.Context, req *v1.ListChunksRequest) (*v1
 	return rpc.Result(reply.GetChunks(), err)
 }
 
+// GetImage implements evidence.Images.
+func (a toolAPI) GetImage(ctx context.Context, req *v1.GetImageRequest) (*v1.GetImageResponse, error) {
+	// The deadline of an answer is too far away for a picture that the answer can do without.
+	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultUnaryTime)
+	defer cancel()
+
+	call := &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GetImage{GetImage: req}}
+	reply, err := a.askOwner(ctx, req, req.GetName(), call)
+	return rpc.Result(reply.GetImage(), err)
+}
+
 func (a toolAPI) askOwner(
 	ctx context.Context,
 	req proto.Message,

@@ -290,6 +290,13 @@ func printEstimate(o *output.Printer, e *granaryv1.EstimateDraftResponse) {
 		documents += fmt.Sprintf(", %d unreadable", e.GetFailedCount())
 	}
 
+	var descriptions string
+	if n := e.GetDescriptionCount(); n > 0 {
+		descriptions = fmt.Sprintf("up to %d, about %d input and %d output tokens of the LLM",
+			n, e.GetLlmInputTokens(), e.GetLlmOutputTokens())
+		took += ", plus the LLM's time"
+	}
+
 	o.Pairs(map[string]output.Style{"can be added": output.StateStyle(map[bool]granaryv1.DocumentState{
 		true:  granaryv1.DocumentState_DOCUMENT_STATE_FAILED,
 		false: granaryv1.DocumentState_DOCUMENT_STATE_READY,
@@ -297,6 +304,7 @@ func printEstimate(o *output.Printer, e *granaryv1.EstimateDraftResponse) {
 		{"documents", documents},
 		{"chunks", fmt.Sprint(e.GetChunkCount())},
 		{"words to embed", fmt.Sprint(e.GetWordCount())},
+		{"figures to describe", descriptions},
 		{"storage", o.Size(e.GetStorageBytes())},
 		{"vector operations", fmt.Sprint(e.GetVectorOperations())},
 		{"processing time", took},
