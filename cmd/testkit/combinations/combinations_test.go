@@ -145,4 +145,7 @@ func checkCoverage(t *testing.T, delivered *sync.Map) {
 			t.Errorf("the route %q never returned a marker", r.name)
 		}
 	}
+	if _, ok := delivered.Load(imagesInPrompts); !ok {
+		t.Error("no prompt had an image")
+	}
 }

@@ -68,9 +68,9 @@ func newTestEnv(t *testing.T, s *server, seed int, ownVectors bool) *testEnv {
 		}
 	})
 
-	var config *granaryv1.Config
+	config := &granaryv1.Config{Figures: &granaryv1.FiguresConfig{Describe: new(true)}}
 	if env.ownVectors = ownVectors; ownVectors {
-		config = &granaryv1.Config{Embedding: &granaryv1.EmbeddingConfig{Model: new(externalModel)}}
+		config.Embedding = &granaryv1.EmbeddingConfig{Model: new(externalModel)}
 	}
 	env.named = &rule{id: "shared", allow: []string{"group:hr"}}
 	s.CreateKB(t, env.kb) // of another tenant, whose text nobody here may get

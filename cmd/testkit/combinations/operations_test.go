@@ -187,6 +187,8 @@ func (env *testEnv) createDocument(e docVersion) {
 		req = upload(env.spec(tableName, e), "summary\n"+e.text.content())
 	case env.ownVectors:
 		req.Source = &granaryv1.CreateDocumentRequest_Chunks{Chunks: env.chunksOf(e.text)}
+	case e.id == plainIDs[1] && e.text.isPictured():
+		req = upload(env.spec(e.id+".md", e), env.illustrated(e.text))
 	}
 	env.check(env.admin.Documents.CreateDocument(env.Context(), req))
 }

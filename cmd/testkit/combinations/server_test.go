@@ -67,7 +67,13 @@ func startServer(t *testing.T, postgres bool, delivered *sync.Map) *server {
 		c.Transcription = node.TranscriptionConfig{URL: s.speech.URL, APIKeyFile: speechKey}
 		c.LogLevel, c.Auth.KeyFile, c.Encryption.MasterKeyFile = "warn", signingKey, s.masterKey
 		c.Fetch.Ports = []uint16{web.Listener.Addr().(*net.TCPAddr).AddrPort().Port()}
-		c.Answers = node.AnswersConfig{Provider: "openai", URL: llm.URL, Model: "small", APIKeyFile: llmKey}
+		c.Answers = node.AnswersConfig{
+			Provider:   "openai",
+			URL:        llm.URL,
+			Model:      "small",
+			APIKeyFile: llmKey,
+			MaxImages:  2,
+		}
 		c.Backup = node.BackupConfig{Directory: t.TempDir(), Keep: 2, Incremental: true}
 	}
 	store := ""
@@ -118,8 +124,17 @@ var openPattern = regexp.MustCompile(`Open (\S+)!`)
 
 // answer is an LLM that records its prompt, and repeats the marker of each passage with a citation.
 func (s *server) answer(w http.ResponseWriter, _ *http.Request, q answertest.Request) {
+	if asksForDescription(q) { // on behalf of no reader
+		describePicture(w, q)
+		return
+	}
+
 	s.mu.Lock()
 	s.prompts.WriteString(q.Prompt())
+	for _, picture := range q.Images() {
+		s.prompts.WriteString(markerOfPicture(picture) + "\n")
+		s.delivered.Store(imagesInPrompts, true)
+	}
 	s.mu.Unlock()
 	if !q.Stream { // rewrites a follow-up question
 		answertest.Whole(w, `["dossier"]`)
