@@ -88,6 +88,10 @@ func (lines textLines) isAddress() bool {
 		return false
 	}
 	isTown := func(line string) bool { return townAndCode.MatchString(line) && !endsInYear.MatchString(line) }
+	if lines[1:street].count(isTown) > 0 {
+		return false // the end of an earlier address
+	}
+
 	towns := lines[street+1:].count(isTown)
 	endsInStreet := streetLine.MatchString(lines[len(lines)-1])
 	return towns == 1 || towns == 0 && addressLabel.MatchString(lines[0]) && !endsInStreet

@@ -65,6 +65,9 @@ func TestPDFTablesThatResembleAddressesStayTables_K4(t *testing.T) {
 		"an address in each row": {
 			"Address/14 Weir Road/2 Oven Lane/9 Long Acre", "Town/Pune 411001/Agra 282001/Goa 403001",
 		},
+		"two addresses in a column": {
+			"Shop/Upper Mill/Pune 411001/Bakery/2 Oven Lane/Agra 282001", "Owner/Ann/Sales/Bob/Desk/Yard",
+		},
 		"routes":        {"From/14 Weir Road/2 Oven Lane", "To/9 Long Acre/5 Mill Walk", "Driver/Ann/Bob"},
 		"order numbers": {"Item/Rye flour/Order 40211", "State/Sent/Batch 55102", "Clerk/Ann/Bob"},
 		"years":         {"Small mill/2 Stones/Built 1950", "Large mill/6 Stones/Built 2004", "Hand mill/1 Stone/Built 1921"},
