@@ -1,9 +1,10 @@
 import { Button, Group, Text } from "@mantine/core";
 import { useWindowEvent } from "@mantine/hooks";
 import { type ChangeEvent, type ReactNode, useRef, useState } from "react";
+import { count } from "../../ui/format";
 import { ErrorAlert } from "../../ui/QueryResult";
 import "./drop-zone.css";
-import { filesFromDrop, filesFromInput, type PickResult } from "./filePicker";
+import { filesFromDrop, filesFromInput, type PickedFile, type PickResult } from "./filePicker";
 
 interface Props {
   onPick(picking: PickResult): void;
@@ -17,9 +18,16 @@ interface Props {
 export function DropZone({ onPick, slim, children }: Props): ReactNode {
   const files = useRef<HTMLInputElement>(null);
   const folder = useRef<HTMLInputElement>(null);
-  const { over, error } = useDrop(onPick);
+  const [skippedMedia, setSkippedMedia] = useState<PickedFile[]>([]);
+  const { over, error } = useDrop(pick);
+
+  function pick(picking: PickResult): void {
+    setSkippedMedia(picking.media);
+    onPick(picking);
+  }
+
   function take({ target }: ChangeEvent<HTMLInputElement>): void {
-    onPick(filesFromInput([...(target.files ?? [])]));
+    pick(filesFromInput([...(target.files ?? [])]));
     // Reset the input, or choosing the same file again would fire no event.
     target.value = "";
   }
@@ -29,7 +37,7 @@ export function DropZone({ onPick, slim, children }: Props): ReactNode {
         <div>
           <Text fw={600}>{over ? "Drop to add" : "Drop files or folders here"}</Text>
           <Text size="sm" c="dimmed">
-            PDF, Office documents, email, HTML, Markdown or text
+            PDF, Office documents, email, HTML, text, pictures or recordings
           </Text>
         </div>
         <Group gap="xs" justify={slim ? "start" : "center"}>
@@ -42,6 +50,17 @@ export function DropZone({ onPick, slim, children }: Props): ReactNode {
         <input ref={files} type="file" hidden multiple onChange={take} />
         <input ref={folder} type="file" hidden onChange={take} {...{ webkitdirectory: "" }} />
       </div>
+      {skippedMedia.length > 0 && (
+        <Group gap="xs">
+          <Text size="sm">
+            Pictures and recordings in folders are skipped, because an LLM or a transcription service may charge for
+            them.
+          </Text>
+          <Button size="xs" variant="default" onClick={() => pick({ files: skippedMedia, leftOut: 0, media: [] })}>
+            Add {count(skippedMedia.length, "media file")}
+          </Button>
+        </Group>
+      )}
       <ErrorAlert error={error} />
     </>
   );

@@ -11,26 +11,57 @@ export interface PickedFile {
 export interface PickResult {
   files: PickedFile[];
   leftOut: number;
+  /** Those of the skipped files that are pictures or recordings. The user may add them afterwards. */
+  media: PickedFile[];
+}
+
+function extensionOf(path: string): string {
+  return path.slice(path.lastIndexOf(".")).toLowerCase();
 }
 
 /** Within a folder, hidden files and types without text are skipped, as in the other clients. */
 function shouldUpload(path: string): boolean {
   const below = path.split("/").slice(1);
-  return !below.length || !(below.some(hidden) || noText.has(path.slice(path.lastIndexOf(".")).toLowerCase()));
+  return !below.length || !(below.some(hidden) || noText.has(extensionOf(path)));
+}
+
+/** The pictures and recordings that the server can read. */
+const mediaExtensions = new Set(
+  `.png .jpg .jpeg .gif .bmp .tif .tiff .webp
+  .mp3 .wav .flac .ogg .oga .opus .m4a .m4b .aac .wma .aif .aiff .amr .caf .mka .mpga
+  .mp4 .m4v .mov .avi .mkv .webm .wmv .ogv .mpg .mpeg .3gp .flv`.split(/\s+/),
+);
+
+/** Reports whether a path is that of a picture or a recording, and is not hidden. */
+function isMedia(path: string): boolean {
+  return mediaExtensions.has(extensionOf(path)) && !path.split("/").slice(1).some(hidden);
+}
+
+/** Sorts a file into a result. */
+function addTo(picking: PickResult, picked: PickedFile): void {
+  if (shouldUpload(picked.path)) {
+    picking.files.push(picked);
+    return;
+  }
+  picking.leftOut++;
+  if (isMedia(picked.path)) {
+    picking.media.push(picked);
+  }
 }
 
 /** Converts the value of a file or folder input. */
 export function filesFromInput(all: File[]): PickResult {
-  const files = all
-    .map((file) => ({ file, path: file.webkitRelativePath || file.name }))
-    .filter((f) => shouldUpload(f.path));
-  return { files, leftOut: all.length - files.length };
+  const picking: PickResult = { files: [], leftOut: 0, media: [] };
+  for (const file of all) {
+    addTo(picking, { file, path: file.webkitRelativePath || file.name });
+  }
+  return picking;
 }
 
 export async function filesFromDrop(transfer: DataTransfer): Promise<PickResult> {
   // The browser clears the list when the event handler returns, so copy it before the first await.
   const items = [...transfer.items].map((item) => ({ entry: item.webkitGetAsEntry(), file: item.getAsFile() }));
-  const picking: PickResult = { files: [], leftOut: 0 };
+  const picking: PickResult = { files: [], leftOut: 0, media: [] };
   for (const { entry, file } of items) {
     if (entry?.isDirectory) {
       await walk(entry as FileSystemDirectoryEntry, entry.name, picking);
@@ -49,9 +80,9 @@ async function walk(folder: FileSystemDirectoryEntry, way: string, picking: Pick
       const path = `${way}/${entry.name}`;
       if (entry.isDirectory && !hidden(entry.name)) {
         await walk(entry as FileSystemDirectoryEntry, path, picking);
-      } else if (shouldUpload(path)) {
+      } else if (entry.isFile && (shouldUpload(path) || isMedia(path))) {
         const file = await new Promise<File>((read, failed) => (entry as FileSystemFileEntry).file(read, failed));
-        picking.files.push({ file, path });
+        addTo(picking, { file, path });
       } else {
         picking.leftOut++;
       }
