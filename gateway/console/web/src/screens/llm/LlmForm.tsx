@@ -40,6 +40,7 @@ export function LlmForm({ stored }: { stored?: Llm }): ReactNode {
       model: fieldValue(form, "model"),
       maxTokens: Number(fieldValue(form, "maxTokens")),
       maxPromptBytes: Number(fieldValue(form, "maxPromptBytes")),
+      maxImages: Number(fieldValue(form, "maxImages")),
       reasoningEffort: fieldValue(form, "reasoningEffort"),
     };
     const apiKey = fieldValue(form, "apiKey") || (keepsKey ? undefined : "");
@@ -86,6 +87,16 @@ export function LlmForm({ stored }: { stored?: Llm }): ReactNode {
             description={describeKey(stored, keepsKey)}
           />
           <Limits stored={stored} />
+          <TextInput
+            label="Max images"
+            description="How many figures are sent with a question. It needs a model with vision."
+            name="maxImages"
+            type="number"
+            min={0}
+            max={10}
+            placeholder="0"
+            defaultValue={stored?.maxImages || ""}
+          />
           <ErrorAlert error={save.error ?? test.error} />
           {test.data && <TestResult result={test.data} />}
           <Group gap="sm">
@@ -142,12 +153,21 @@ function Limits({ stored }: { stored?: Llm }): ReactNode {
   );
 }
 
-function TestResult({ result: { failure, toolsFailure } }: { result: TestLlmResponse }): ReactNode {
+function TestResult({ result: { failure, toolsFailure, imagesFailure } }: { result: TestLlmResponse }): ReactNode {
   if (failure) {
     return <Failure color="red" title="The LLM did not answer" failure={failure} />;
   }
-  if (toolsFailure) {
-    return <Failure color="yellow" title="The LLM answered, but research mode will not work" failure={toolsFailure} />;
+  if (toolsFailure || imagesFailure) {
+    return (
+      <>
+        {toolsFailure && (
+          <Failure color="yellow" title="The LLM answered, but research mode will not work" failure={toolsFailure} />
+        )}
+        {imagesFailure && (
+          <Failure color="yellow" title="The LLM answered, but does not accept images" failure={imagesFailure} />
+        )}
+      </>
+    );
   }
   return <Alert color="green">The LLM answered, and called a tool.</Alert>;
 }

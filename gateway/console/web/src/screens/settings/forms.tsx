@@ -1,5 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import {
+  Anchor,
   Button,
   Fieldset,
   Group,
@@ -14,6 +15,7 @@ import {
 import { SearchMode } from "@v1/config_pb";
 import { type KnowledgeBase, type KnowledgeBaseSchema, KnowledgeBaseService } from "@v1/knowledge_base_pb";
 import { type FormEvent, type ReactNode, useState } from "react";
+import { Link } from "wouter";
 import { useHasRole } from "../../api/caller";
 import { useCallMutation } from "../../api/calls";
 import { idOf } from "../../ui/format";
@@ -259,6 +261,44 @@ export function Chunking({ base }: { base: KnowledgeBase }): ReactNode {
           {...numberField(path("overlap_sentences"), own?.overlapSentences, effective?.overlapSentences, 0, 5)}
         />
       </SimpleGrid>
+    </SettingsForm>
+  );
+}
+
+export function Figures({ base }: { base: KnowledgeBase }): ReactNode {
+  const [own, effective] = [base.config?.figures, base.effectiveConfig?.config?.figures];
+  const path = (name: string): string => `config.figures.${name}`;
+  const figuresIn = (form: FormData) => ({
+    describe: { true: true, false: false }[fieldValue(form, path("describe"))],
+    maxDescriptions: numberIn(form, path("max_descriptions")),
+  });
+  return (
+    <SettingsForm
+      base={base}
+      title="Figures"
+      about="An LLM with vision can describe charts and pictures, so that searches find what they show. Applies to documents that are added or reprocessed later."
+      values={(form) => ({ config: { figures: figuresIn(form) } })}
+    >
+      <SimpleGrid cols={{ base: 1, sm: 2 }}>
+        <NativeSelect
+          name={path("describe")}
+          label="Describe figures"
+          data={switches}
+          defaultValue={String(own?.describe ?? "")}
+        />
+        <TextInput
+          label="Max descriptions per document"
+          {...numberField(path("max_descriptions"), own?.maxDescriptions, effective?.maxDescriptions, 1, 1000)}
+        />
+      </SimpleGrid>
+      <Text size="sm" c="dimmed">
+        Each figure is sent to the LLM once, and counts against the daily token limit. To see the cost first, add your
+        files to a{" "}
+        <Anchor component={Link} to={`/kbs/${idOf(base.name)}/documents?drafts=1`} inherit underline="always">
+          draft
+        </Anchor>
+        : its estimate has the number of descriptions and tokens.
+      </Text>
     </SettingsForm>
   );
 }

@@ -13,6 +13,8 @@ export function Estimate({ of }: { of: EstimateDraftResponse }): ReactNode {
     count(of.chunkCount, "chunk"),
     of.storageBytes < 0 ? `${bytes(-of.storageBytes)} freed` : bytes(of.storageBytes),
     count(of.vectorOperations, "vector operation"),
+    of.descriptionCount &&
+      `up to ${count(of.descriptionCount, "figure description")} (about ${count(of.llmInputTokens + of.llmOutputTokens, "LLM token")})`,
     of.processingTime && `ready in about ${formatDuration(of.processingTime)}`,
     of.pendingCount && `${count(of.pendingCount)} still being parsed`,
   ];
