@@ -22,7 +22,8 @@ const Path = "/console/"
 
 // policy is the content security policy, with the origins that pages may call and a nonce for components' style sheets.
 const policy = "default-src 'none'; script-src 'self'; worker-src 'self'; connect-src %s; style-src 'self' 'nonce-%s'; " +
-	"img-src 'self' data: blob:; font-src 'self'; base-uri 'self'; form-action 'none'; frame-ancestors 'none'"
+	"img-src 'self' data: blob:; media-src 'self' blob:; font-src 'self'; " +
+	"base-uri 'self'; form-action 'none'; frame-ancestors 'none'"
 
 // Options configures a [Console].
 type Options struct {
@@ -50,7 +51,8 @@ func (c *Console) Routes() map[string]http.Handler {
 		"GET " + Path + "assets/{file...}": &c.assets,
 		"GET /widget.js":                   c.script("dist/widget.js"),
 		"GET /widget-math.js":              c.script("dist/widget-math.js"),
-		"GET " + Path + "widget-pdf.js":    c.script("dist/widget-pdf.js"), // it loads files of the console's assets
+		"GET " + Path + "widget-pdf.js":    c.script("dist/widget-pdf.js"),   // it loads files of the console's assets
+		"GET " + Path + "media-worker.js":  c.script("dist/media-worker.js"), // its path is its scope
 		"GET /share/{key}":                 widgetPage("Search", "../", "granary-share-page"),
 		"GET /viewer":                      widgetPage("Cited passage", "", "granary-viewer-page"),
 	}

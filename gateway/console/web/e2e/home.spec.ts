@@ -1,4 +1,4 @@
-import type { Page } from "@playwright/test";
+import type { Locator, Page } from "@playwright/test";
 import { type Caller, checkAppearance, expect, markup, Server, test } from "./harness";
 import { button, confirm } from "./harness/controls";
 import { cite, Model } from "./harness/model";
@@ -164,4 +164,33 @@ test("M6: the hosted page of a public key shows a cited PDF as pages @long", asy
   await button(viewer, "Show as text").click();
   await expect(viewer.locator("mark").filter({ hasText: hotels })).toBeVisible();
   await expect(viewer.locator("canvas")).toHaveCount(0);
+});
+
+test("J3: on a phone, a cited PDF opens as text, and its page at a readable size @long", async ({ page, open }) => {
+  const admin = await newTeam("phone");
+  await page.setViewportSize({ width: 390, height: 800 });
+
+  async function expectReadable(viewer: Locator): Promise<void> {
+    await expect(viewer.locator(".prose mark").filter({ hasText: hotels })).toBeInViewport({ ratio: 1 });
+
+    await button(viewer, "Show pages").click();
+    const line = viewer.locator(".pdf-page mark").first();
+    const lineHeight = async (): Promise<number | undefined> => (await line.boundingBox())?.height;
+    await expect(line).toBeInViewport();
+    expect(await lineHeight()).toBeGreaterThan(16);
+
+    await button(viewer, "Fit width").click();
+    await expect.poll(lineHeight).toBeLessThan(12);
+  }
+
+  await open("/home", { tenant: admin });
+  await ask(page, "How much is refunded for hotels?");
+  await button(page, "Citation 1: travel.pdf").click();
+  await expectReadable(page.getByRole("complementary", { name: "Cited passage" }));
+
+  const { apiKey } = await admin.call("AccessService/CreatePublicKey", { knowledgeBase: "handbook" });
+  await page.goto(`${server.url}/share/${apiKey.publicKey.key}`);
+  await page.getByRole("combobox").fill("hotels refunded");
+  await page.getByRole("option").first().click();
+  await expectReadable(page.getByRole("dialog"));
 });

@@ -2,11 +2,12 @@ import { element } from "./dom";
 import { renderFormula, replaceFormulas } from "./formulas";
 import { renderMarkdown } from "./markdown";
 import { nodeMark, replaceText, unmarked } from "./marks";
+import type { TimeRange } from "./time";
 
 /** An AnswerStatement, from protobuf or JSON. */
 export interface Statement {
   text?: string;
-  citations?: { hit: number; rows?: number[] }[];
+  citations?: { hit: number; rows?: number[]; time?: TimeRange }[];
   uncited?: boolean;
   unsupportedFigures?: string[];
 }
@@ -14,6 +15,11 @@ export interface Statement {
 /** The positions of the cited hits, in the order of their first citation. The reader sees them numbered from 1. */
 export function citedHits(statements: Statement[]): number[] {
   return [...new Set(statements.flatMap(({ citations = [] }) => citations.map(({ hit }) => hit)))];
+}
+
+/** The time at which an answer first cites a hit. It is more exact than the hit's own time. */
+export function citedTime(statements: Statement[], position: number): TimeRange | undefined {
+  return statements.flatMap(({ citations = [] }) => citations).find(({ hit }) => hit === position)?.time;
 }
 
 /** The answer as a turn of the history, which has a size limit. */
@@ -40,7 +46,7 @@ function warningOf({ uncited, unsupportedFigures = [] }: Statement, labels: type
 /** Renders an answer, with the control from `cite` for each citation. `server` provides the typesetter of formulas. */
 export function renderAnswer(
   statements: Statement[],
-  cite: (hit: number, number: number) => Node,
+  cite: (hit: number, number: number, time?: TimeRange) => Node,
   server: string,
   labels = warnings,
 ): HTMLElement {
@@ -49,7 +55,8 @@ export function renderAnswer(
   const embed = (node: Node): string => nodeMark + (nodes.push(node) - 1) + nodeMark;
   const parts = statements.map((statement) => {
     const { text = "", citations = [], uncited } = statement;
-    const [cited, marks] = placeMarks(unmarked(text), citations, (hit) => embed(cite(hit, order.indexOf(hit) + 1)));
+    const mark = (hit: number): string => embed(cite(hit, order.indexOf(hit) + 1, citedTime([statement], hit)));
+    const [cited, marks] = placeMarks(unmarked(text), citations, mark);
     const warning = warningOf(statement, labels);
     const note = warning && embed(element("span", { className: uncited ? "uncited" : "unsupported" }, warning));
     const said = replaceFormulas(cited, (written) => embed(renderFormula(written, server)));

@@ -43,3 +43,8 @@ export async function copyText(text: string): Promise<boolean> {
     return copied;
   }
 }
+
+/** Reports whether the window is too narrow to read a page of a PDF that is fitted to it. */
+export function isPhone(): boolean {
+  return matchMedia("(max-width: 600px)").matches;
+}

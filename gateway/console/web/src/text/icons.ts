@@ -24,6 +24,8 @@ const fileTypes: [RegExp, string, string, string][] = [
   [/html/, "Web page", "#1098ad", "M3 12a9 9 0 1 0 18 0a9 9 0 1 0-18 0h18M12 3c-5 5-5 13 0 18c5-5 5-13 0-18"],
   [/^message|outlook|mbox/, "Email", "#845ef7", "M3 5h18v14H3zM3 7l9 6 9-6"],
   [/^image/, "Image", "#d6336c", "M4 4h16v16H4zM4 17l5-5 8 8M15 9h.01"],
+  [/^audio/, "Audio", "#0ca678", "M4 10v4M8 7v10M12 4v16M16 8v8M20 11v2"],
+  [/^video/, "Video", "#7048e8", "M3 5h18v14H3zM10 9l5 3-5 3z"],
   [/zip|tar\b/, "Archive", "#b8860b", `${sheet}M10 7v1M10 11v1M10 15v2`],
   [/json|xml|yaml|script|^text\/x-/, "Code", "#868e96", "M8 7l-5 5 5 5M16 7l5 5-5 5"],
   [/^text/, "Text", "#868e96", `${sheet}M9 13h6M9 17h4`],

@@ -1,5 +1,6 @@
 import type { Matched } from "../text/marks";
 import type { Source } from "../text/passage";
+import type { TimeRange } from "../text/time";
 
 // The widget speaks Connect's JSON with fetch alone. The generated client would take most of its size budget.
 
@@ -14,6 +15,8 @@ export interface Hit extends Source, Matched {
   sourceUrl?: string;
   origin?: string;
   score?: number;
+  figure?: { id: string; descriptionStart?: number };
+  time?: TimeRange;
   sections?: { start?: number; bodyStart?: number; anchor?: string }[];
 }
 

@@ -1,10 +1,11 @@
 import { warnings } from "../text/answer";
+import { generatedLabel } from "../text/excerpt";
+import { figureLabels } from "../text/figure";
 
 /** Every text of the widget. A page replaces any of them with the element's `labels` property. */
 export const defaultLabels = {
   heading: "How can we help?",
   open: "Help",
-  close: "Close",
   search: "Search",
   searchPlaceholder: "Search the documentation",
   searchHint: "Enter a question or keywords.",
@@ -44,12 +45,13 @@ export const defaultLabels = {
   nextPage: "Next page",
   showText: "Show as text",
   showPages: "Show pages",
+  ...figureLabels,
+  generated: generatedLabel,
   loading: "Loading",
   earlier: "Show earlier text",
   later: "Show more",
   download: "Download",
   changed: "This document has changed since it was cited, so the passage is not marked.",
-  retry: "Try again",
   unavailable: "The service is unavailable.",
   tooManyRequests: "Too many requests. Try again later.",
   signedOut: "Your session has expired. Sign in again.",

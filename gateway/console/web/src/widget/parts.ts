@@ -1,5 +1,6 @@
 import { type Child, element, webAddress } from "../text/dom";
 import { fileType, icons } from "../text/icons";
+import { clockRange, isRecording } from "../text/time";
 import { type Api, ApiError, type Hit } from "./api";
 import type { Labels } from "./labels";
 import { sectionsOf } from "./sections";
@@ -56,11 +57,26 @@ export function progress(text: string): HTMLElement {
 /** A hit, and optionally the section of it that is meant. The default is the one that matches best. */
 export type Target = Hit & { anchor?: string };
 
-/** The document's own address, with the section's anchor or the page of a PDF. */
+/** Says where in its document a hit is, by page or time. */
+export function placeOf(labels: Labels, { page, time }: Pick<Hit, "page" | "time">): string {
+  return clockRange(time) || (page ? `${labels.page} ${page}` : "");
+}
+
+/** Warns that a hit's text has a description by an LLM. */
+export function generatedNote(labels: Labels, { figure }: Hit): HTMLElement | false {
+  return !!figure?.descriptionStart && element("span", { className: "generated-label" }, labels.generated);
+}
+
+function anchorOf(hit: Target): string | undefined {
+  if (hit.mediaType === "application/pdf" && hit.page) return `page=${hit.page}`;
+  if (hit.time && isRecording(hit.mediaType)) return `t=${Math.floor(hit.time.startSeconds ?? 0)}`;
+  return hit.anchor ?? sectionsOf(hit)[0]?.anchor;
+}
+
+/** The document's own address, with the section's anchor, the page of a PDF or the time in a recording. */
 export function addressOf(hit: Target): string | undefined {
   const href = webAddress(hit.sourceUrl) ?? webAddress(hit.origin);
-  const isPage = hit.mediaType === "application/pdf" && hit.page;
-  const anchor = isPage ? `page=${hit.page}` : (hit.anchor ?? sectionsOf(hit)[0]?.anchor);
+  const anchor = anchorOf(hit);
   return href && anchor && !href.includes("#") ? `${href}#${anchor}` : href;
 }
 

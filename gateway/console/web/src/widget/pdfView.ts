@@ -1,4 +1,4 @@
-import { element, fill } from "../text/dom";
+import { element, fill, isPhone } from "../text/dom";
 import type { Labels } from "./labels";
 import { button } from "./parts";
 import type { Pages, Passage } from "./pdfPages";
@@ -22,11 +22,12 @@ export class PdfView {
     private readonly onFailure: (error: unknown) => void,
   ) {}
 
-  /** Shows the page of the passage, and returns the controls that turn the pages. */
+  /** Shows the page of the passage, and returns the controls that turn and zoom the pages. */
   async open(server: string, source: Promise<Blob>, passage: Passage): Promise<HTMLElement> {
     const renderer: Promise<typeof import("./pdfPages")> = import(/* @vite-ignore */ `${server}/console/widget-pdf.js`);
     const [{ openPages }, file] = await Promise.all([renderer, source]);
     this.pages = await openPages(this.host, await file.arrayBuffer(), passage, this.closed.signal);
+    this.host.classList.toggle("zoomed", isPhone());
     await this.show(passage.page);
     addEventListener("resize", this.onResize, { signal: this.closed.signal });
 
@@ -35,7 +36,19 @@ export class PdfView {
       return Object.assign(turn, { ariaLabel });
     };
     const [previous, next] = [step("‹", this.labels.previousPage, -1), step("›", this.labels.nextPage, 1)];
-    return element("div", { className: "pager" }, previous, this.position, next);
+    return element("div", { className: "pager" }, previous, this.position, next, this.zoomButton());
+  }
+
+  private zoomButton(): HTMLElement {
+    const { classList } = this.host;
+    const label = (): string => (classList.contains("zoomed") ? this.labels.fitWidth : this.labels.zoomIn);
+    const toggle = (): void => {
+      classList.toggle("zoomed");
+      fill(control, label());
+      this.turnTo(this.page);
+    };
+    const control = button("plain", toggle, label());
+    return control;
   }
 
   close(): void {
@@ -74,5 +87,6 @@ export class PdfView {
     this.width = this.host.clientWidth;
     const mark = this.host.querySelector("mark");
     this.host.scrollTop = mark ? mark.offsetTop - this.host.clientHeight / 4 : 0;
+    this.host.scrollLeft = mark?.offsetLeft ?? 0;
   }
 }

@@ -2,7 +2,21 @@ import { element, fill } from "../text/dom";
 import { highlight } from "../text/marks";
 import { titleOf } from "../text/passage";
 import type { Hit } from "./api";
-import { button, type Context, fileIcon, icon, note, opener, problem, progress, shortcutHint, thumbs } from "./parts";
+import { figureOf } from "./figures";
+import {
+  button,
+  type Context,
+  fileIcon,
+  generatedNote,
+  icon,
+  note,
+  opener,
+  placeOf,
+  problem,
+  progress,
+  shortcutHint,
+  thumbs,
+} from "./parts";
 import { pagesOf, type Section, snippetOf } from "./sections";
 import { Typing } from "./typing";
 
@@ -204,11 +218,12 @@ export class SearchView {
 
   private row(section: Section): HTMLElement {
     const { hit, heading, anchor } = section;
-    const page = hit.page && `${this.context.labels.page} ${hit.page}`;
-    const place = [heading, page].filter(Boolean).join(" · ");
+    const { labels } = this.context;
+    const place = [heading, placeOf(labels, hit)].filter(Boolean).join(" · ");
     const snippet = element("span", { className: "snippet", dir: "auto" }, snippetOf(section));
     const name = place && element("b", { dir: "auto" }, place);
-    return highlight(opener(this.context, { ...hit, anchor }, "hit", name, snippet));
+    const parts = [name, figureOf(this.context, hit, true), generatedNote(labels, hit), snippet];
+    return highlight(opener(this.context, { ...hit, anchor }, "hit", ...parts));
   }
 }
 

@@ -104,6 +104,8 @@ export function pagesOf(hits: Hit[], doubtful: boolean, query: string): Section[
 }
 
 function isSame(a: Section, b: Section): boolean {
+  // Each figure and each time is a result of its own, also below one heading.
+  if (a.hit.figure?.id !== b.hit.figure?.id || a.hit.time?.startSeconds !== b.hit.time?.startSeconds) return false;
   if (a.anchor || b.anchor) return a.anchor === b.anchor;
   return unmarked(a.heading) === unmarked(b.heading) && (a.heading !== "" || a.hit.page === b.hit.page);
 }

@@ -1,8 +1,23 @@
-import { citedHits, copyOf, renderAnswer, type Statement } from "../text/answer";
+import { citedHits, citedTime, copyOf, renderAnswer, type Statement } from "../text/answer";
 import { copyText, element, fill } from "../text/dom";
 import { titleOf, trailOf } from "../text/passage";
+import type { TimeRange } from "../text/time";
 import type { Hit } from "./api";
-import { addressOf, type Context, fileIcon, icon, iconButton, note, opener, problem, progress, thumbs } from "./parts";
+import { figureOf } from "./figures";
+import {
+  addressOf,
+  type Context,
+  fileIcon,
+  generatedNote,
+  icon,
+  iconButton,
+  note,
+  opener,
+  placeOf,
+  problem,
+  progress,
+  thumbs,
+} from "./parts";
 import { correctionNote, type Found } from "./search";
 
 interface End {
@@ -84,7 +99,7 @@ export class Turn {
     this.root.ariaBusy = "false";
     const { labels } = this.context;
     const { question, statements, end } = this.exchange;
-    const cited = citedHits(statements).map((position) => this.hit(position));
+    const cited = citedHits(statements).map((position) => this.citedHit(position, citedTime(statements, position)));
     const sources = cited.length === 0 && end ? closest.flatMap((position) => this.hit(position) ?? []) : cited;
     const rows = sources.map((hit, i) => this.source(hit, cited.length && i + 1));
     const title = cited.length > 0 ? labels.sources : labels.closestSources;
@@ -111,12 +126,18 @@ export class Turn {
     return this.exchange.hits[position - 1] as Hit;
   }
 
+  /** A citation of a recording has a more exact time than its hit. */
+  private citedHit(position: number, time?: TimeRange): Hit {
+    return time ? { ...this.hit(position), time } : this.hit(position);
+  }
+
   private renderStatements(): void {
     const { api, labels } = this.context;
-    const cite = (position: number, number: number): Node => {
-      const title = titleOf(this.hit(position));
+    const cite = (position: number, number: number, time?: TimeRange): Node => {
+      const hit = this.citedHit(position, time);
+      const title = titleOf(hit);
       const ariaLabel = `${labels.source} ${number}: ${title}`;
-      return Object.assign(opener(this.context, this.hit(position), "citation", String(number)), { title, ariaLabel });
+      return Object.assign(opener(this.context, hit, "citation", String(number)), { title, ariaLabel });
     };
     fill(this.answer, renderAnswer(this.exchange.statements, cite, api.server, labels));
   }
@@ -124,12 +145,12 @@ export class Turn {
   /** `number` is 0 for a hit that is not cited. */
   private source(hit: Hit, number: number): HTMLElement {
     const name = titleOf(hit);
-    const place = [trailOf(hit, name), hit.page && `${this.context.labels.page} ${hit.page}`]
-      .filter(Boolean)
-      .join(" · ");
+    const { labels } = this.context;
+    const place = [trailOf(hit, name), placeOf(labels, hit)].filter(Boolean).join(" · ");
     const text = element("span", {}, element("b", { dir: "auto" }, name), element("small", { dir: "auto" }, place));
     const badge = number > 0 && element("span", { className: "citation" }, String(number));
-    return element("li", {}, opener(this.context, hit, "source", fileIcon(hit.mediaType), text, badge));
+    const row = opener(this.context, hit, "source", fileIcon(hit.mediaType), text, badge);
+    return element("li", {}, row, figureOf(this.context, hit), generatedNote(labels, hit));
   }
 
   private copyButton(): HTMLElement {

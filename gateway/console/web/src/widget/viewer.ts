@@ -1,14 +1,16 @@
-import { element, fill } from "../text/dom";
+import { element, fill, isPhone } from "../text/dom";
 import { renderExcerpt } from "../text/excerpt";
+import { insertAtMark } from "../text/figure";
 import { nameOf, titleOf } from "../text/passage";
 import { saveFile } from "../ui/saveFile";
 import type { Api, Hit } from "./api";
+import { figureOf } from "./figures";
 import type { Labels } from "./labels";
-import { button, fileIcon, iconButton, note, problem, progress } from "./parts";
+import { button, fileIcon, iconButton, note, placeOf, problem, progress } from "./parts";
 import { PdfView } from "./pdfView";
 
 /** The part of a hit that locates a passage. */
-export type Citation = Pick<Hit, "document" | "version" | "start" | "end" | "page">;
+export type Citation = Pick<Hit, "document" | "version" | "start" | "end" | "page" | "time" | "figure" | "text">;
 
 interface Stored {
   displayName?: string;
@@ -57,7 +59,8 @@ export class Viewer {
     private readonly options: Options,
   ) {
     const { onClose, rendersPdf } = options;
-    this.wantsPages = rendersPdf;
+    // A phone cannot show the lines of a page at a readable size, so it starts with the text.
+    this.wantsPages = rendersPdf && !isPhone();
     const download = iconButton("download", labels.download, () => void this.download());
     const close = onClose && Object.assign(iconButton("close", labels.close, onClose), { autofocus: true });
     this.body = element("div", { className: "scroll", role: "region", ariaLabel: labels.source, tabIndex: 0 });
@@ -72,7 +75,7 @@ export class Viewer {
   }
 
   private async open(): Promise<void> {
-    const { document: name, page } = this.citation;
+    const { document: name } = this.citation;
     this.close();
     fill(this.tools);
     fill(this.body, progress(this.labels.loading));
@@ -80,7 +83,7 @@ export class Viewer {
       this.stored = (await this.api.call<{ document: Stored }>("DocumentService/GetDocument", { name })).document;
       const file = nameOf({ ...this.stored, document: name });
       const title = titleOf({ ...this.stored, document: name });
-      const details = [title !== file && file, page && `${this.labels.page} ${page}`].filter(Boolean).join(" · ");
+      const details = [title !== file && file, placeOf(this.labels, this.citation)].filter(Boolean).join(" · ");
       const text = element("span", {}, element("b", { dir: "auto" }, title), element("small", {}, details));
       fill(this.heading, fileIcon(this.stored.mediaType), text);
       fill(this.notice, !this.isCurrent() && note(this.labels.changed));
@@ -108,7 +111,7 @@ export class Viewer {
     await this.read();
     fill(this.tools, this.hasPages() && button("plain", () => this.switchTo(true), this.labels.showPages));
 
-    const top = this.body.querySelector("mark")?.getBoundingClientRect().top;
+    const top = this.body.querySelector(".figure, mark")?.getBoundingClientRect().top;
     if (top) this.body.scrollTop = top - this.body.getBoundingClientRect().top - this.body.clientHeight / 4;
   }
 
@@ -163,7 +166,11 @@ export class Viewer {
     // Lines that the range cuts through are left out.
     const head = hasEarlier ? part(0, first).replace(/^.*\n/, "") : part(0, first);
     const tail = hasLater ? part(last).replace(/\n.*$/, "") : part(last);
-    const prose = renderExcerpt(head, part(first, last), tail, this.stored.mediaType);
+    const prose = renderExcerpt(head, part(first, last), tail, this.stored.mediaType, this.labels.generated);
+    const figure =
+      this.isCurrent() && figureOf({ api: this.api, labels: this.labels }, { ...this.stored, ...this.citation });
+    if (figure) insertAtMark(prose, figure);
+
     const more = (side: "before" | "after", label: string): HTMLElement | false =>
       2 * maxBytes <= most && button("plain", () => void this.widen(side), label);
     fill(

@@ -1,4 +1,5 @@
 import { element, fill } from "../text/dom";
+import figures from "../text/figure.css?inline";
 import prose from "../text/prose.css?inline";
 import { Api, type Hit, publicKeyPrefix, tokenFrom } from "./api";
 import { defaultLabels, type Labels } from "./labels";
@@ -18,7 +19,7 @@ export const home = new URL(".", (document.currentScript as HTMLScriptElement | 
 /** Gives an element a shadow root with the widget's styles. A constructed style sheet passes any content security policy. */
 export function attachStyledShadow(host: HTMLElement): ShadowRoot {
   const sheet = new CSSStyleSheet();
-  sheet.replaceSync(styles + views + prose);
+  sheet.replaceSync(styles + views + prose + figures);
   const shadow = host.attachShadow({ mode: "open" });
   shadow.adoptedStyleSheets = [sheet];
   return shadow;

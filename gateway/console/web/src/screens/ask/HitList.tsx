@@ -7,6 +7,8 @@ import { renderMarked } from "../../text/excerpt";
 import { markedText } from "../../text/marks";
 import "../../text/prose.css";
 import { nameOf, trailOf, withoutHeadings } from "../../text/passage";
+import { clockRange, type TimeRange } from "../../text/time";
+import { Figure } from "../../ui/Figure";
 import { FileIcon } from "../../ui/FileIcon";
 import { Restricted } from "../../ui/Restricted";
 import { documentPath } from "../../ui/urlParams";
@@ -24,7 +26,7 @@ export function HitList({ hits, below }: { hits: Hit[]; below?: (hit: Hit) => Re
             <FileIcon mediaType={hit.mediaType} />
             <Anchor component={Link} to={citationPath(hit)} fw={600} underline="always">
               {nameOf(hit)}
-              {hit.page > 0 && `, page ${hit.page}`}
+              {placeOf(hit)}
             </Anchor>
             {hit.restricted && <Restricted />}
             {/^https?:\/\//.test(hit.sourceUrl) && (
@@ -58,12 +60,34 @@ function citationPath({ document, version, chunk, page, start, end }: Hit): stri
   return documentPath(document, { version, chunk, page: page || undefined, from: start, to: end });
 }
 
-/** The text of a hit, with the words of the query marked. */
+/** Returns the page or the time of a hit, to follow its name. */
+export function placeOf(hit: Hit, time: TimeRange | undefined = hit.time): string {
+  if (time) return `, ${clockRange(time)}`;
+  return hit.page > 0 ? `, page ${hit.page}` : "";
+}
+
+/** The figure of a hit, if it has one. */
+export function HitFigure({ hit }: { hit: Hit }): ReactNode {
+  const { document, version, figure, text } = hit;
+  return figure && <Figure document={document} version={version} figureId={figure.id} name={nameOf(hit)} text={text} />;
+}
+
+/** What stands for a figure without a caption or labels in the extracted text. */
+const figureMarker = /^\[\uFDD0?Figure\uFDD1?\]$/m;
+
+/** The figure and the text of a hit, with the words of the query marked. */
 export function Passage({ hit }: { hit: Hit }): ReactNode {
   const render = useCallback(
-    (box: HTMLElement | null) =>
-      box?.replaceChildren(renderMarked(withoutHeadings(markedText(hit), hit.headings), hit.mediaType)),
+    (box: HTMLElement | null) => {
+      const text = withoutHeadings(markedText(hit), hit.headings);
+      box?.replaceChildren(renderMarked(hit.figure ? text.replace(figureMarker, "") : text, hit.mediaType));
+    },
     [hit],
   );
-  return <Text ref={render} component="div" size="sm" my="xs" maw="100ch" />;
+  return (
+    <>
+      <HitFigure hit={hit} />
+      <Text ref={render} component="div" size="sm" my="xs" maw="100ch" />
+    </>
+  );
 }

@@ -1,17 +1,19 @@
 import { Button, Group, Loader, Stack, Text } from "@mantine/core";
 import { AnswerOutcome } from "@v1/ask_pb";
 import { FeedbackKind, type Hit } from "@v1/search_pb";
-import { type ReactNode, useLayoutEffect, useRef } from "react";
+import { Fragment, type ReactNode, useLayoutEffect, useRef } from "react";
 import { serverUrl } from "../../api/connection";
-import { citedHits, copyOf, renderAnswer } from "../../text/answer";
+import { citedHits, citedTime, copyOf, renderAnswer } from "../../text/answer";
 import { element } from "../../text/dom";
 import { nameOf, trailOf } from "../../text/passage";
+import type { TimeRange } from "../../text/time";
 import { CopyButton } from "../../ui/Copyable";
 import { FileIcon } from "../../ui/FileIcon";
 import { kbOf } from "../../ui/format";
 import { ErrorAlert } from "../../ui/QueryResult";
 import { useUrlParams } from "../../ui/urlParams";
 import { FeedbackButtons } from "../ask/Feedback";
+import { HitFigure, placeOf } from "../ask/HitList";
 import { citationOf, citedDocument } from "./CitationPane";
 import { caveatOf, type Turn } from "./conversation";
 
@@ -22,6 +24,7 @@ export function ChatTurn({ kb, turn, onRetry }: { kb: string; turn: Turn; onRetr
   const { question, hits, statements, streaming, end } = turn;
   const cited = citedHits(statements).flatMap((hit) => hits[hit - 1] ?? []);
   const sources = cited.length === 0 && end ? hits.slice(0, fallbackHitCount) : cited;
+  const timeOf = (hit: Hit): TimeRange | undefined => citedTime(statements, hits.indexOf(hit) + 1);
   const about = {
     query: question,
     document: cited[0]?.document,
@@ -48,7 +51,9 @@ export function ChatTurn({ kb, turn, onRetry }: { kb: string; turn: Turn; onRetr
         </Button>
       )}
       <ErrorAlert error={turn.error} retry={onRetry} />
-      {sources.length > 0 && <Sources hits={sources} title={cited.length ? "Citations" : "Closest passages"} />}
+      {sources.length > 0 && (
+        <Sources hits={sources} timeOf={timeOf} title={cited.length ? "Citations" : "Closest passages"} />
+      )}
       {end && end.outcome !== AnswerOutcome.COURTESY && (
         <Group gap="xs">
           {statements.length > 0 && (
@@ -97,11 +102,11 @@ function Statements({ turn: { statements, hits, streaming } }: { turn: Turn }): 
   const box = useRef<HTMLDivElement>(null);
   const [, go] = useUrlParams();
   useLayoutEffect(() => {
-    function cite(position: number, number: number): Node {
+    function cite(position: number, number: number, time?: TimeRange): Node {
       const hit = hits[position - 1] as Hit;
       if (!hit.document) return element("span", { className: "citation", title: nameOf(hit) }, String(number));
       const ariaLabel = `Citation ${number}: ${nameOf(hit)}`;
-      const onclick = (): void => go(citationOf(hit));
+      const onclick = (): void => go(citationOf(hit, time));
       return element("button", { className: "citation", ariaLabel, title: nameOf(hit), onclick }, String(number));
     }
     box.current?.replaceChildren(renderAnswer(statements, cite, serverUrl));
@@ -109,7 +114,14 @@ function Statements({ turn: { statements, hits, streaming } }: { turn: Turn }): 
   return <div ref={box} aria-busy={streaming} />;
 }
 
-function Sources({ hits, title }: { hits: Hit[]; title: string }): ReactNode {
+interface SourcesProps {
+  hits: Hit[];
+  title: string;
+  /** Returns the time at which the answer cites a hit. */
+  timeOf(hit: Hit): TimeRange | undefined;
+}
+
+function Sources({ hits, title, timeOf }: SourcesProps): ReactNode {
   const [address, go] = useUrlParams();
   return (
     <Stack gap={4} role="group" aria-label={title}>
@@ -131,18 +143,26 @@ function Sources({ hits, title }: { hits: Hit[]; title: string }): ReactNode {
             </details>
           );
         }
-        const place = citationOf(hit);
+        const place = citationOf(hit, timeOf(hit));
         const open =
           citedDocument(address, String(place.kb)) === hit.document && address.get("from") === String(place.from);
         return (
-          <button key={String(i)} type="button" className="chat-source" aria-current={open} onClick={() => go(place)}>
-            <span className="citation">{i + 1}</span>
-            <FileIcon mediaType={hit.mediaType} />
-            <span>
-              <b>{nameOf(hit)}</b>
-              {hit.page > 0 && `, page ${hit.page}`} <small>{trailOf(hit, nameOf(hit))}</small>
-            </span>
-          </button>
+          <Fragment key={String(i)}>
+            <button type="button" className="chat-source" aria-current={open} onClick={() => go(place)}>
+              <span className="citation">{i + 1}</span>
+              <FileIcon mediaType={hit.mediaType} />
+              <span>
+                <b>{nameOf(hit)}</b>
+                {placeOf(hit, timeOf(hit))} <small>{trailOf(hit, nameOf(hit))}</small>
+              </span>
+            </button>
+            {!!hit.figure?.descriptionStart && (
+              <Text size="xs" c="dimmed">
+                This source includes an AI-generated description of the figure.
+              </Text>
+            )}
+            <HitFigure hit={hit} />
+          </Fragment>
         );
       })}
     </Stack>

@@ -1,10 +1,12 @@
 import { Anchor, Button, Group, Stack, Text } from "@mantine/core";
 import { DocumentService } from "@v1/document_pb";
 import type { Hit } from "@v1/search_pb";
-import { type ReactNode, useEffect, useRef } from "react";
+import { type ReactNode, useEffect, useRef, useState } from "react";
 import { Link } from "wouter";
 import { useIsReader } from "../../api/caller";
 import { useCallQuery } from "../../api/calls";
+import { isPhone } from "../../text/dom";
+import type { TimeRange } from "../../text/time";
 import { idOf, kbOf } from "../../ui/format";
 import { QueryResult } from "../../ui/QueryResult";
 import { documentPath, type ParamChanges, useUrlParams } from "../../ui/urlParams";
@@ -14,9 +16,16 @@ import { noLocation } from "../document/location";
 
 export const noCitation: ParamChanges = { ...noLocation, kb: "", document: "" };
 
-/** Returns the URL parameters that open a hit beside the chat. */
-export function citationOf({ document, version, chunk, page, start, end }: Hit): ParamChanges {
-  const place = { version, chunk, page: page || "", from: start, to: end };
+/** Returns the URL parameters that open a hit beside the chat. `time` is the cited part of a recording. */
+export function citationOf({ document, version, chunk, page, start, end }: Hit, time?: TimeRange): ParamChanges {
+  const place = {
+    version,
+    chunk,
+    page: page || "",
+    from: start,
+    to: end,
+    t: time ? String(Math.floor(time.startSeconds ?? 0)) : "",
+  };
   return { ...noLocation, kb: kbOf(document), document: idOf(document), ...place };
 }
 
@@ -36,26 +45,34 @@ export function CitationPane({ name }: { name: string }): ReactNode {
   const title = document?.displayName || idOf(name);
   const place = Object.fromEntries([...address].filter(([key]) => key in noLocation));
   const isReader = useIsReader();
+  // A phone cannot show the lines of a page at a readable size, so it starts with the text.
+  const [wantsText, setWantsText] = useState(isPhone);
+  const hasPages = document !== undefined && opensAsPages(document);
   // On a phone the pane is below the chat, and the focus scrolls to it.
   useEffect(() => (from === null ? undefined : pane.current?.focus()), [from]);
   return (
     <Stack ref={pane} component="aside" className="chat-cited" aria-label="Cited passage" tabIndex={-1} gap="xs">
-      <Group justify="space-between" wrap="nowrap">
+      <Group gap="xs" wrap="nowrap">
         {isReader ? (
-          <Text fw={600} className="written">
+          <Text fw={600} mr="auto" className="written">
             {title}
           </Text>
         ) : (
-          <Anchor component={Link} to={documentPath(name, place)} fw={600} className="written">
+          <Anchor component={Link} to={documentPath(name, place)} fw={600} mr="auto" className="written">
             {title}
           </Anchor>
+        )}
+        {hasPages && (
+          <Button size="xs" variant="default" flex="none" onClick={() => setWantsText(!wantsText)}>
+            {wantsText ? "Show pages" : "Show as text"}
+          </Button>
         )}
         <Button size="xs" variant="default" flex="none" onClick={() => go(noCitation)}>
           Close
         </Button>
       </Group>
       <QueryResult of={read}>
-        {() => document && <Content document={document} asPages={opensAsPages(document)} alone />}
+        {() => document && <Content document={document} asPages={hasPages && !wantsText} alone />}
       </QueryResult>
     </Stack>
   );

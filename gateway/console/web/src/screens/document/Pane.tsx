@@ -2,8 +2,16 @@ import { ActionIcon, Group, NativeSelect, Paper, Title } from "@mantine/core";
 import { type ReactNode, useMemo } from "react";
 import { count } from "../../ui/format";
 
+interface PaneProps {
+  title: string;
+  tools?: ReactNode;
+  /** Stays in place above the part that scrolls. */
+  pinned?: ReactNode;
+  children: ReactNode;
+}
+
 /** One of the two side-by-side panes, which scroll independently. */
-export function Pane({ title, tools, children }: { title: string; tools?: ReactNode; children: ReactNode }): ReactNode {
+export function Pane({ title, tools, pinned, children }: PaneProps): ReactNode {
   return (
     <Paper className="pane">
       <Group className="pane-head" gap="xs">
@@ -12,6 +20,7 @@ export function Pane({ title, tools, children }: { title: string; tools?: ReactN
         </Title>
         {tools}
       </Group>
+      {pinned}
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard has to reach what scrolls */}
       <section className="pane-body" aria-label={title} tabIndex={0}>
         {children}
@@ -25,9 +34,11 @@ export function reveal(element: Element | null | undefined): void {
   const pane = element?.closest(".pane-body");
   if (!element || !pane) return;
   const frame = pane.getBoundingClientRect();
-  const { top, height } = element.getBoundingClientRect();
+  const { top, height, left, right } = element.getBoundingClientRect();
   if (top < frame.top || top + Math.max(height, frame.height / 5) > frame.bottom)
     pane.scrollTop += top - frame.top - frame.height / 8;
+  // Only a zoomed page scrolls sideways.
+  if (left < frame.left || right > frame.right) pane.scrollLeft += left - frame.left - 8;
 }
 
 interface PagerProps {

@@ -11,14 +11,16 @@ import { type Span, textOf } from "./text";
 
 type Frame = RefObject<HTMLDivElement | null>;
 
-/** Renders a page at the width of its frame, and again when the window is resized. */
+/** Renders a page at the width of its frame, and again when the window is resized or the zoom changes. */
 export function useRenderedPage(
   pdf: PDFDocumentProxy | undefined,
   page: number,
+  zoomed: boolean,
 ): { frame: Frame; drawn?: RenderedPage; failed?: boolean } {
   const frame = useRef<HTMLDivElement>(null);
   const [windowWidth] = useDebouncedValue(useViewportSize().width, 100);
   const [result, setResult] = useState<{ page: number; drawn?: RenderedPage; failed?: boolean }>();
+  // biome-ignore lint/correctness/useExhaustiveDependencies: the zoom changes the width of the frame
   useEffect(() => {
     const into = frame.current;
     if (!pdf || !into || !windowWidth) return;
@@ -35,7 +37,7 @@ export function useRenderedPage(
         },
       );
     return () => over.abort();
-  }, [pdf, page, windowWidth]);
+  }, [pdf, page, windowWidth, zoomed]);
   return { frame, ...(result?.page === page && result) };
 }
 
@@ -44,11 +46,12 @@ interface Props {
   drawn?: RenderedPage;
   chunks: Chunk[];
   mark?: Span;
+  zoomed: boolean;
   onSelect(chunk: Chunk): void;
   onNext?(): void;
 }
 
-export function PdfPage({ frame, drawn, chunks, mark, onSelect, onNext }: Props): ReactNode {
+export function PdfPage({ frame, drawn, chunks, mark, zoomed, onSelect, onNext }: Props): ReactNode {
   const marked = drawn && mark ? findMark(drawn, chunks, mark) : undefined;
   const boxes = drawn && marked ? boxesOf(drawn, marked.runs) : [];
   const top = boxes[0]?.top;
@@ -69,7 +72,7 @@ export function PdfPage({ frame, drawn, chunks, mark, onSelect, onNext }: Props)
 
   return (
     <>
-      <div className="pdf-page">
+      <div className={zoomed ? "pdf-page zoomed" : "pdf-page"}>
         {/* biome-ignore lint/a11y: the keyboard selects in the list of chunks, and this stays text to read */}
         <div ref={frame} className="pdf-frame" onClick={pick} />
         {boxes.map((box) => (

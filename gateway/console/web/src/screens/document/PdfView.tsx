@@ -1,8 +1,9 @@
-import { Alert, Group, Loader } from "@mantine/core";
+import { Alert, Button, Group, Loader } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import type { Chunk, Document } from "@v1/document_pb";
 import type { PDFDocumentProxy } from "pdfjs-dist";
 import { type ReactNode, useEffect, useState } from "react";
+import { isPhone } from "../../text/dom";
 import { ErrorAlert } from "../../ui/QueryResult";
 import { ChunkList } from "./ChunkList";
 import { runsOf } from "./locate";
@@ -18,14 +19,23 @@ export default function PdfView({ document, place, alone, go, select }: View): R
   const { pdf, source, unreadable } = usePdf(document);
   const pages = pdf?.numPages ?? document.pages;
   const page = Math.max(1, Math.min(place.page ?? 1, pages));
-  const { frame, drawn, failed } = useRenderedPage(pdf, page);
+  const [zoomed, setZoomed] = useState(() => isPhone() && place.cited !== undefined);
+  const { frame, drawn, failed } = useRenderedPage(pdf, page, zoomed);
   const { near, total, error } = useChunksNear(document, page);
   const chunks = near.filter((chunk) => chunk.page === page || (drawn && runsOf(drawn, chunk).length > 0));
   const onSelect = (chunk: Chunk): void => select(chunk, page);
   const broken = unreadable || failed;
+  const tools = (
+    <>
+      <Button size="xs" variant="default" onClick={() => setZoomed(!zoomed)}>
+        {zoomed ? "Fit width" : "Zoom in"}
+      </Button>
+      <Pager noun="page" at={page} of={pages} onChange={(page) => go({ page })} />
+    </>
+  );
   return (
     <div className="panes">
-      <Pane title="Page" tools={<Pager noun="page" at={page} of={pages} onChange={(page) => go({ page })} />}>
+      <Pane title="Page" tools={tools}>
         <ErrorAlert error={source.error} retry={source.refetch} />
         <ErrorAlert error={error} />
         {broken && (
@@ -44,11 +54,21 @@ export default function PdfView({ document, place, alone, go, select }: View): R
           drawn={drawn}
           chunks={chunks}
           mark={markOf(chunks, place)}
+          zoomed={zoomed}
           onSelect={onSelect}
           onNext={page < pages ? () => go({ page: page + 1 }) : undefined}
         />
       </Pane>
-      {!alone && <ChunkList key={page} chunks={chunks} total={total} selected={place.chunk} onSelect={onSelect} />}
+      {!alone && (
+        <ChunkList
+          key={page}
+          document={document}
+          chunks={chunks}
+          total={total}
+          selected={place.chunk}
+          onSelect={onSelect}
+        />
+      )}
     </div>
   );
 }

@@ -1,11 +1,16 @@
 import { Text } from "@mantine/core";
-import type { Chunk } from "@v1/document_pb";
+import type { Chunk, Document } from "@v1/document_pb";
 import { type ReactNode, useEffect, useRef } from "react";
 import { renderExcerpt } from "../../text/excerpt";
+import { insertAtMark } from "../../text/figure";
+import { isRecording } from "../../text/time";
+import { figureElement } from "../../ui/Figure";
 import { QueryResult } from "../../ui/QueryResult";
 import { ChunkList } from "./ChunkList";
-import { CHUNKS_PER_PART, useChunks, type View } from "./location";
+import { figureOf } from "./figure";
+import { CHUNKS_PER_PART, type DocumentLocation, useChunks, type View } from "./location";
 import { Pager, Pane, reveal } from "./Pane";
+import { Player } from "./Player";
 import { markOf, piecesOf, type Span } from "./text";
 
 /** A part of the extracted text beside its chunks. */
@@ -21,6 +26,9 @@ export function TextView({ document, place, alone, go, select }: View): ReactNod
         <div className="panes">
           <Pane
             title="Text"
+            pinned={
+              isRecording(document.mediaType) && <Player document={document} seconds={secondsOf(chunks, place)} />
+            }
             tools={
               <Pager
                 noun="part"
@@ -36,7 +44,7 @@ export function TextView({ document, place, alone, go, select }: View): ReactNod
               </Text>
             )}
             {alone ? (
-              <Excerpt chunks={chunks} mark={markOf(chunks, place)} mediaType={document.mediaType} />
+              <Excerpt document={document} chunks={chunks} mark={markOf(chunks, place)} />
             ) : (
               <RunningText key={chunks[0]?.ordinal} chunks={chunks} mark={markOf(chunks, place)} onSelect={select} />
             )}
@@ -44,6 +52,7 @@ export function TextView({ document, place, alone, go, select }: View): ReactNod
           {!alone && (
             <ChunkList
               key={chunks[0]?.ordinal}
+              document={document}
               chunks={chunks}
               total={totalSize}
               selected={place.chunk}
@@ -54,6 +63,11 @@ export function TextView({ document, place, alone, go, select }: View): ReactNod
       )}
     </QueryResult>
   );
+}
+
+/** The position in a recording that a location refers to. */
+function secondsOf(chunks: Chunk[], { seconds, chunk }: DocumentLocation): number {
+  return seconds ?? chunks.find(({ ordinal }) => ordinal === chunk)?.time?.startSeconds ?? 0;
 }
 
 function RunningText({
@@ -82,8 +96,8 @@ function RunningText({
   );
 }
 
-/** The text with its Markdown rendered, for reading a citation. */
-function Excerpt({ chunks, mark, mediaType }: { chunks: Chunk[]; mark?: Span; mediaType: string }): ReactNode {
+/** The text with its Markdown rendered and the cited figure, for reading a citation. */
+function Excerpt({ document, chunks, mark }: { document: Document; chunks: Chunk[]; mark?: Span }): ReactNode {
   const box = useRef<HTMLDivElement>(null);
   const { from = 0, to = 0 } = mark ?? {};
   useEffect(() => {
@@ -95,8 +109,13 @@ function Excerpt({ chunks, mark, mediaType }: { chunks: Chunk[]; mark?: Span; me
       parts.marked += marked;
       parts[parts.marked ? "after" : "before"] += after;
     }
-    box.current?.replaceChildren(renderExcerpt(parts.before, parts.marked, parts.after, mediaType));
-    reveal(box.current?.querySelector("mark") ?? box.current);
-  }, [chunks, from, to, mediaType]);
+    const prose = renderExcerpt(parts.before, parts.marked, parts.after, document.mediaType);
+
+    const cited = chunks.find(({ figure, start, end }) => figure && start >= from && end <= to);
+    if (cited) insertAtMark(prose, figureElement(figureOf(document, cited)));
+
+    box.current?.replaceChildren(prose);
+    reveal(prose.querySelector(".figure, mark") ?? box.current);
+  }, [document, chunks, from, to]);
   return <div ref={box} className="running-text" />;
 }

@@ -46,18 +46,22 @@ export interface DocumentLocation {
   page?: number;
   part?: number;
   cited?: Span;
+  /** The cited position in a recording. Without it, the time of the chunk applies. */
+  seconds?: number;
 }
 
 export function locationFromUrl(address: URLSearchParams): DocumentLocation {
-  const [version, chunk, page, part, from, to] = ["version", "chunk", "page", "part", "from", "to"].map((name) => {
-    const digits = address.get(name) ?? "";
-    return /^\d{1,9}$/.test(digits) ? Number(digits) : undefined;
-  });
+  const [version, chunk, page, part, from, to, seconds] = ["version", "chunk", "page", "part", "from", "to", "t"].map(
+    (name) => {
+      const digits = address.get(name) ?? "";
+      return /^\d{1,9}$/.test(digits) ? Number(digits) : undefined;
+    },
+  );
   const cited = to && to > (from ?? 0) ? { from: from ?? 0, to } : undefined;
-  return { version: version || undefined, chunk, page: page || undefined, part: part || undefined, cited };
+  return { version: version || undefined, chunk, page: page || undefined, part: part || undefined, cited, seconds };
 }
 
-export const noLocation: ParamChanges = { version: "", chunk: "", page: "", part: "", from: "", to: "" };
+export const noLocation: ParamChanges = { version: "", chunk: "", page: "", part: "", from: "", to: "", t: "" };
 
 /** The props of both the PDF view and the text view. */
 export interface View {

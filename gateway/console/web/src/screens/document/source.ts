@@ -1,10 +1,22 @@
 import { DocumentService } from "@v1/document_pb";
 import { api } from "../../api/calls";
 
-/** Downloads the source file of a version. */
-export async function downloadSource(name: string, version: bigint, signal?: AbortSignal): Promise<Blob> {
+/** A range of bytes. A length of 0 reaches to the end. */
+export interface ByteRange {
+  offset: number;
+  length: number;
+}
+
+/** Downloads the source file of a version, or a range of it. */
+export async function downloadSource(
+  name: string,
+  version: bigint,
+  signal?: AbortSignal,
+  { offset, length }: ByteRange = { offset: 0, length: 0 },
+): Promise<Blob> {
+  const request = { name, version, offset: BigInt(offset), length: BigInt(length) };
   const pieces: Blob[] = [];
-  for await (const { data } of api(DocumentService).downloadDocument({ name, version }, { signal, timeoutMs: 0 })) {
+  for await (const { data } of api(DocumentService).downloadDocument(request, { signal, timeoutMs: 0 })) {
     pieces.push(new Blob([data as BlobPart]));
   }
   return new Blob(pieces);

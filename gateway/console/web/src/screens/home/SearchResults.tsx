@@ -7,7 +7,7 @@ import { FileIcon } from "../../ui/FileIcon";
 import { idOf, kbOf } from "../../ui/format";
 import { QueryResult } from "../../ui/QueryResult";
 import { useUrlParams } from "../../ui/urlParams";
-import { Passage } from "../ask/HitList";
+import { Passage, placeOf } from "../ask/HitList";
 import { citationOf } from "../chat/CitationPane";
 import { searchAll } from "./scope";
 
@@ -40,7 +40,7 @@ export function SearchResults({ kbs, query }: { kbs: KnowledgeBase[]; query: str
                 <Anchor component="button" fw={600} ta="start" className="written" onClick={() => go(citationOf(hit))}>
                   <FileIcon mediaType={hit.mediaType} />
                   {nameOf(hit)}
-                  {hit.page > 0 && `, page ${hit.page}`}
+                  {placeOf(hit)}
                 </Anchor>
                 <Text size="xs" c="dimmed" className="written">
                   {[names.get(kbOf(hit.document)), trailOf(hit, nameOf(hit))].filter(Boolean).join(" › ")}

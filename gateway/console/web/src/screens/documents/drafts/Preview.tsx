@@ -5,6 +5,7 @@ import { DraftService, type DraftSource, type PreviewDraftResponse } from "@v1/d
 import type { ReactNode } from "react";
 import { api } from "../../../api/calls";
 import { offline } from "../../../api/connection";
+import { clockRange } from "../../../text/time";
 import { count } from "../../../ui/format";
 import { EmptyState, QueryResult } from "../../../ui/QueryResult";
 import { useChunking } from "./ChunkSizes";
@@ -49,6 +50,8 @@ function Chunks({ page }: { page: PreviewDraftResponse }): ReactNode {
       <Text size="xs" c="dimmed" mb={4}>
         Chunk {count(chunk.ordinal + 1)} of {count(page.chunkCount)} · {count(page.wordCounts[index] ?? 0, "word")}
         {chunk.page > 0 && ` · page ${chunk.page}`}
+        {chunk.time && ` · ${clockRange(chunk.time)}`}
+        {chunk.figure && " · figure"}
         {chunk.headings.length > 0 && ` · ${chunk.headings.join(" › ")}`}
       </Text>
       <Text size="sm">{chunk.text}</Text>
