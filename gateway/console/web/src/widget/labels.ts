@@ -47,6 +47,7 @@ export const defaultLabels = {
   showPages: "Show pages",
   ...figureLabels,
   generated: generatedLabel,
+  includesGenerated: "Includes an AI-generated description",
   loading: "Loading",
   earlier: "Show earlier text",
   later: "Show more",

@@ -64,7 +64,7 @@ export function placeOf(labels: Labels, { page, time }: Pick<Hit, "page" | "time
 
 /** Warns that a hit's text has a description by an LLM. */
 export function generatedNote(labels: Labels, { figure }: Hit): HTMLElement | false {
-  return !!figure?.descriptionStart && element("span", { className: "generated-label" }, labels.generated);
+  return !!figure?.descriptionStart && element("span", { className: "generated-label" }, labels.includesGenerated);
 }
 
 function anchorOf(hit: Target): string | undefined {

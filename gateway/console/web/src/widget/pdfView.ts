@@ -4,6 +4,7 @@ import { button } from "./parts";
 import type { Pages, Passage } from "./pdfPages";
 
 const RESIZE_DELAY_MS = 100;
+const MARK_MARGIN_PX = 8;
 
 /** The pages of a PDF, one at a time. It works only on the server's own pages, because pdf.js needs a worker from there. */
 export class PdfView {
@@ -87,6 +88,6 @@ export class PdfView {
     this.width = this.host.clientWidth;
     const mark = this.host.querySelector("mark");
     this.host.scrollTop = mark ? mark.offsetTop - this.host.clientHeight / 4 : 0;
-    this.host.scrollLeft = mark?.offsetLeft ?? 0;
+    this.host.scrollLeft = mark ? mark.offsetLeft - MARK_MARGIN_PX : 0;
   }
 }
