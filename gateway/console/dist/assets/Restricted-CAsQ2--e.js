@@ -1,1 +1,0 @@
-import{t as e}from"./Badge-BDYQtLgs.js";import{in as t}from"./index-CAWvRjYr.js";var n=t();function r(){return n.jsx(e,{component:`span`,color:`violet`,ml:6,flex:`none`,title:`An access rule decides who sees this document`,children:`restricted`})}export{r as t};

@@ -1,3 +1,0 @@
-import{a as e}from"./excerpt-igqdRjJJ.js";function t({displayName:e,title:t,document:n}){return e||t||n.slice(n.lastIndexOf(`/`)+1)}function n({headings:e=[]},t){return e.filter((n,r)=>n!==(e[r-1]??t)).join(` › `)}function r(t,n=[]){if(n.length===0)return t;let r=t.split(`
-`),i=e=>e.replace(/^#{1,6} +/,``),a=r.findIndex(t=>t.trim()&&!n.includes(e(i(t)).trim()));return r.slice(Math.max(0,a)).join(`
-`)}export{n,r,t};

@@ -1,1 +1,0 @@
-import{n as e}from"./document_pb-BXyNsdX7.js";import{A as t}from"./index-CAWvRjYr.js";async function n(n,r,i){let a=[];for await(let{data:o}of t(e).downloadDocument({name:n,version:r},{signal:i,timeoutMs:0}))a.push(new Blob([o]));return new Blob(a)}export{n as t};

@@ -1,0 +1,1 @@
+function e(e=0){let t=Math.floor(e),n=Math.floor(t/3600),r=Math.floor(t/60)%60,i=e=>String(e).padStart(2,`0`);return`${n?`${n}:${i(r)}`:r}:${i(t%60)}`}function t(t){return t?`${e(t.startSeconds)}–${e(t.endSeconds)}`:``}function n(e=``){return/^(audio|video)\//.test(e)}export{e as n,n as r,t};
