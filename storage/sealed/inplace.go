@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/tink-crypto/tink-go/v2/aead/aesgcm"
 	"github.com/tink-crypto/tink-go/v2/insecuresecretdataaccess"
 )
 
@@ -37,18 +36,10 @@ func (p *inPlaceOpener) openBody(k *keys, body, aad []byte) ([]byte, error) {
 	return plain, nil
 }
 
-// gcm returns the AES-GCM cipher of one of the keys. It returns nil if the key material is not available or the
-// key has another type.
+// gcm returns the AES-GCM cipher of one of the keys. It returns nil if the key has another type.
 func (k *keys) gcm(id uint32) cipher.AEAD {
-	entry, err := k.handle.Entry(slices.Index(k.ids, id))
-	if err != nil {
-		return nil
-	}
-	key, ok := entry.Key().(*aesgcm.Key)
-	if !ok {
-		return nil
-	}
-	block, err := aes.NewCipher(key.KeyBytes().Data(insecuresecretdataaccess.Token{}))
+	key := k.aesKeys[slices.Index(k.ids, id)]
+	block, err := aes.NewCipher(key.Data(insecuresecretdataaccess.Token{}))
 	if err != nil {
 		return nil
 	}

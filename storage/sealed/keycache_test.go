@@ -215,3 +215,13 @@ func TestF4_FailuresAreCountedAndLoggedOnceAMinute(t *testing.T) {
 		}
 	}
 }
+
+func TestCachedKeysDecryptStreamsInPlace_N5(t *testing.T) {
+	k, err := newTestKeyCache(t, &fakeKeyStore{}, true).getOrCreate(t.Context(), "acme")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if k.gcm(k.ids[0]) == nil {
+		t.Error("every frame would be decrypted into a new buffer")
+	}
+}

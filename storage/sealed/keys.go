@@ -15,8 +15,10 @@ import (
 	"sync/atomic"
 
 	"github.com/tink-crypto/tink-go/v2/aead"
+	"github.com/tink-crypto/tink-go/v2/aead/aesgcm"
 	"github.com/tink-crypto/tink-go/v2/insecurecleartextkeyset"
 	"github.com/tink-crypto/tink-go/v2/keyset"
+	"github.com/tink-crypto/tink-go/v2/secretdata"
 	"github.com/tink-crypto/tink-go/v2/tink"
 )
 
@@ -29,6 +31,7 @@ type keys struct {
 	version int64
 	primary string // ID of the key that encrypts new data
 	ids     []uint32
+	aesKeys []secretdata.Bytes // parallel to ids, for [inPlaceOpener]; empty for a key of another type
 	handle  *keyset.Handle
 	aead    tink.AEAD
 	hashKey []byte
@@ -80,7 +83,14 @@ func keysFromHandle(tenant string, h *keyset.Handle, hashKey []byte) (*keys, err
 		if err != nil {
 			return nil, fmt.Errorf("sealed: keyset: %w", err)
 		}
+
+		var material secretdata.Bytes
+		if key, ok := e.Key().(*aesgcm.Key); ok {
+			material = key.KeyBytes()
+		}
 		k.ids = append(k.ids, e.KeyID())
+		k.aesKeys = append(k.aesKeys, material)
+
 		if e.IsPrimary() {
 			k.primary = keyName(e.KeyID())
 		}
