@@ -27,6 +27,7 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline/service"
 	"granary.dev/granary/internal/pipeline/site"
+	"granary.dev/granary/internal/search"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	"granary.dev/granary/storage/embedded"
 	"granary.dev/granary/storage/embeddedtest"
@@ -46,6 +47,7 @@ type testEnv struct {
 	node      *cluster.Node
 	grains    *actors.Grains
 	cache     *cache.Cache
+	memory    *search.Memory // of the indexes; nil without envOptions.indexBytes
 	unshare   func()
 	web       *fakeWeb // the site that crawls fetch from
 	drive     *fakeDrive
@@ -85,6 +87,7 @@ type envOptions struct {
 	reranker        retrieval.Reranker
 	indexBytes      int64 // memory limit of all indexes; 0: none
 
+	format      int   // that the node may write; 0: the newest
 	largeIndex  int   // in chunks
 	compactFrom int64 // in bytes
 }
@@ -178,7 +181,10 @@ func (env *testEnv) start() {
 		},
 	}
 	deps.Indexes, deps.LargeIndex, deps.LongJournal = env.capIndexes(log), env.opts.largeIndex, env.opts.longJournal
-	deps.CompactFrom = env.opts.compactFrom
+	deps.CompactFrom, env.memory = env.opts.compactFrom, deps.Indexes
+	if format := env.opts.format; format != 0 {
+		deps.Format = func() int { return format }
+	}
 	if env.opts.externalVectors {
 		deps.Vectors, deps.NewVectors = &faultyPoints{env.points, f}, kb.VectorsQdrant
 	}

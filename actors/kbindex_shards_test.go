@@ -10,19 +10,22 @@ import (
 	"testing"
 	"time"
 
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/internal/search"
 	"granary.dev/granary/internal/search/shard"
 	"granary.dev/granary/internal/testkit/testsize"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/storage/storagetest"
 )
 
-// shards returns the stored heads and pages of the index, by name. A head is given as its terms.
+// shards returns the stored heads and pages of the index, by name. The head of a forward shard is given as its terms.
 func (env *testEnv) shards() map[string]string {
 	names, err := env.store.IndexShards(env.t.Context(), identity("notes"))
 	out := make(map[string]string)
 	for _, name := range names {
 		data, readErr := storagetest.ReadIndex(env.t.Context(), env.store, identity("notes").Shard(name))
-		if err = errors.Join(err, readErr); !isPage(name) {
+		if err = errors.Join(err, readErr); !isPage(name) && data[0] != search.ShardHeadMark {
 			head, decodeErr := shard.DecodeHead(data)
 			if decodeErr != nil {
 				env.t.Fatal(name, decodeErr)
@@ -56,7 +59,13 @@ func (env *testEnv) shardsWith(word string) (n int) {
 
 func TestErasureRewritesOnePageAndOneHead_N5_I3(t *testing.T) {
 	t.Parallel()
-	withEnv(t, envOptions{children: 4, slots: 8, largeIndex: 40}, func(t *testing.T, env *testEnv) {
+	for _, format := range []int{kb.FormatFourth, kb.FormatFifth} {
+		t.Run(fmt.Sprint("format ", format), func(t *testing.T) { testErasureFromShard(t, format) })
+	}
+}
+
+func testErasureFromShard(t *testing.T, format int) {
+	withEnv(t, envOptions{children: 4, slots: 8, largeIndex: 40, format: format}, func(t *testing.T, env *testEnv) {
 		c := env.createKB("notes")
 		c.queueNotes(env, 10, 130)()
 		time.Sleep(20 * time.Second)
@@ -96,10 +105,7 @@ func TestErasureRewritesOnePageAndOneHead_N5_I3(t *testing.T) {
 // Re-encryption removes single values, and a crash leaves pages without their head.
 func TestAnIncompleteShardIsErasedAndRebuilt_I3_INV8(t *testing.T) {
 	t.Parallel()
-	for name, lost := range map[string]func(name, content string) bool{
-		"its page": func(_, content string) bool { return strings.Contains(content, "note30") },
-		"its head": func(_, content string) bool { return strings.Contains(content, "day30x") },
-	} {
+	for name, suffix := range map[string]string{"a page": ".0000000000000000", "its head": ""} {
 		t.Run(name, func(t *testing.T) {
 			withEnv(t, envOptions{children: 4, slots: 8, largeIndex: 16}, func(t *testing.T, env *testEnv) {
 				c := env.createKB("notes")
@@ -109,12 +115,12 @@ func TestAnIncompleteShardIsErasedAndRebuilt_I3_INV8(t *testing.T) {
 				env.faults.on("Append", func(o op, do func() error) error { fence = o.fence; return do() })
 				c.version("note10", "the note of day10y")
 				for name, content := range env.shards() {
-					if lost(name, content) {
+					if strings.Contains(content, "day30x") {
 						c.do(
 							env.store.ChangeIndexShards(
 								t.Context(),
 								fence,
-								storeapi.ShardChange{Remove: []string{name}},
+								storeapi.ShardChange{Remove: []string{name + suffix}},
 							),
 						)
 					}
@@ -224,4 +230,88 @@ func TestErasingACancelledDocumentClearsTheStoredIndex_I3(t *testing.T) {
 			t.Error("the document is not erased")
 		}
 	})
+}
+
+// forwardShards counts the shards that are in the form of format 4.
+func (env *testEnv) forwardShards() (n int) {
+	for _, name := range env.shardHeads() {
+		if head, err := storagetest.ReadIndex(env.t.Context(), env.store, identity("notes").Shard(name)); err != nil {
+			env.t.Fatal(err)
+		} else if head[0] != search.ShardHeadMark {
+			n++
+		}
+	}
+	return n
+}
+
+func TestForwardShardsAreWrittenUntilTheUpgradeEndsAndThenReplaced_N5_I3(t *testing.T) {
+	t.Parallel()
+	withEnv(
+		t,
+		envOptions{children: 4, slots: 8, largeIndex: 16, format: kb.FormatFourth},
+		func(t *testing.T, env *testEnv) {
+			c := env.createKB("notes")
+			c.queueNotes(env, 10, 58)()
+			time.Sleep(20 * time.Second)
+			if all := len(env.shardHeads()); all != 3 || env.forwardShards() != all {
+				t.Fatalf("the previous release can read %d of %d shards", env.forwardShards(), all)
+			}
+
+			env.opts.format = kb.FormatFifth
+			env.restart()
+			c.do(c.remove("note30"))
+			if time.Sleep(time.Second); env.forwardShards() != 3 || env.shardsWith("day30x") > 0 {
+				t.Error("the document is not erased from its forward shard")
+			}
+
+			reads := env.faults.count("VectorsByHash")
+			c.wantNotes(10, 58, 30)
+			time.Sleep(20 * time.Second)
+			if env.forwardShards() > 0 || env.shardsWith("day31x") != 1 {
+				t.Errorf("%d forward shards are left", env.forwardShards())
+			}
+			if n := env.faults.count("VectorsByHash") - reads; n > 0 {
+				t.Errorf("the load and the save read vectors %d times", n)
+			}
+
+			env.crash()
+			c.wantNotes(10, 58, 30)
+		},
+	)
+}
+
+// A shard has the descriptions of its documents, and is not rewritten when one changes.
+func TestALoadUpdatesTheDescriptionsInAShard_INV8(t *testing.T) {
+	t.Parallel()
+	withEnv(t, envOptions{children: 4, slots: 8, largeIndex: 16}, func(t *testing.T, env *testEnv) {
+		c := env.createKB("notes")
+		start := c.queueNotes(env, 10, 58)
+		c.setTeam("note20", "crimson")
+		c.setTeam("note50", "crimson")
+		start()
+		time.Sleep(20 * time.Second)
+
+		c.setTeam("note20", "blue")
+		if env.crash(); env.shardsWith("crimson") != 2 {
+			t.Fatal("the shards lack the metadata")
+		}
+
+		c.wantTeam("crimson", 1)
+		c.wantTeam("blue", 1)
+	})
+}
+
+// wantTeam checks which notes have a value of the metadata key "team".
+func (c *client) wantTeam(team string, want int) {
+	c.t.Helper()
+	r, err := c.searchFor(&granaryv1.SearchRequest{Query: "note", Filter: `metadata.team = "` + team + `"`})
+	if err != nil || len(r.GetHits()) != want {
+		c.t.Errorf("team %s has %v, %v; want %d", team, documentsOf(r), err, want)
+	}
+}
+
+func (c *client) setTeam(id, team string) {
+	c.t.Helper()
+	name := "knowledgeBases/notes/documents/" + id
+	c.updateDocument(&granaryv1.Document{Name: name, Metadata: map[string]string{"team": team}}, "metadata")
 }

@@ -19,6 +19,7 @@ type loader struct {
 	fence           storeapi.Fence
 	wanted          selection
 	revision        uint64
+	generation      string              // see [Manager.committedGeneration]
 	externalVectors bool                // the index holds interim vectors only
 	rescored        *search.View        // source of rescoring vectors, which are stored nowhere else; may be nil
 	useSnapshot     bool                // start from the stored snapshot
@@ -48,6 +49,8 @@ func (m *Manager) newLoader(model *models.Model, wanted selection) *loader {
 		fence:    m.core.Fence(),
 		wanted:   wanted,
 		revision: uint64(m.core.Committed()),
+
+		generation: m.committedGeneration(),
 	}
 }
 

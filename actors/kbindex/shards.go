@@ -1,6 +1,7 @@
 package kbindex
 
 import (
+	"bufio"
 	"bytes"
 	"cmp"
 	"context"
@@ -11,15 +12,15 @@ import (
 
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/internal/search"
 )
 
 // The index of a knowledge base with many documents is stored in shards instead of one snapshot. A shard has documents
-// that were created one after another, so a save writes only what changed. Package shard describes the format.
+// that were created one after another, so a save writes only what changed. [search.Shard] describes the format.
 //
 // The store has a value for the head of a shard, and one for each page. The head is written last. Values that do not
 // make a complete shard are leftovers of an interrupted write or removal, or of re-encryption.
 const (
-	pagesPerShard = 32
 	// staleShare is the inverse of the share of changed documents from which a shard is rewritten. Until then, a load
 	// reads them from their rows.
 	staleShare = 16
@@ -33,7 +34,7 @@ type storedShard struct {
 	documents, chunks int
 	build             uint64 // random; tells the pages of two builds apart
 	pageCount         int
-	pages             []int64 // CreatedSeq of the first document of each, ascending
+	pages             []int64 // the number of each, ascending
 }
 
 const headName = "%016x-%016x-%d-%d-%016x-%d"
@@ -42,11 +43,11 @@ func (s storedShard) name() string {
 	return fmt.Sprintf(headName, s.first, s.last, s.documents, s.chunks, s.build, s.pageCount)
 }
 
-func (s storedShard) pageName(first int64) string { return fmt.Sprintf("%s.%016x", s.name(), first) }
+func (s storedShard) pageName(page int64) string { return fmt.Sprintf("%s.%016x", s.name(), page) }
 
 func (s storedShard) pageNames() (names []string) {
-	for _, first := range s.pages {
-		names = append(names, s.pageName(first))
+	for _, page := range s.pages {
+		names = append(names, s.pageName(page))
 	}
 	return names
 }
@@ -68,8 +69,8 @@ func (st shardStore) list(ctx context.Context) (shards []storedShard, leftovers 
 	current := "" // name of the last head
 	for _, name := range names {
 		head, page, isPage := strings.Cut(name, ".")
-		if first, err := strconv.ParseInt(page, 16, 64); isPage && head == current && err == nil {
-			shards[len(shards)-1].pages = append(shards[len(shards)-1].pages, first)
+		if number, err := strconv.ParseInt(page, 16, 64); isPage && head == current && err == nil {
+			shards[len(shards)-1].pages = append(shards[len(shards)-1].pages, number)
 		} else if s, ok := parseHeadName(name); ok && !isPage {
 			shards, current = append(shards, s), name
 		} else {
@@ -111,6 +112,40 @@ func (st shardStore) read(ctx context.Context, name string, buffer *bytes.Buffer
 	return buffer.Bytes(), err
 }
 
+// readHead returns a shard without its vectors, or errForward.
+func (st shardStore) readHead(ctx context.Context, s storedShard) (*search.Shard, error) {
+	value, err := st.store.OpenIndex(ctx, st.fence.Identity.Shard(s.name()))
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = value.Close() }() // read-only
+
+	r := bufio.NewReader(value)
+	mark, err := r.Peek(1)
+	if err != nil {
+		return nil, err
+	}
+	if mark[0] < search.ShardHeadMark {
+		return nil, errForward
+	}
+	return search.ReadShardHead(r)
+}
+
+// readPage adds the vectors of a page to a shard.
+func (st shardStore) readPage(ctx context.Context, s storedShard, into *search.Shard, page int) error {
+	value, err := st.store.OpenIndex(ctx, st.fence.Identity.Shard(s.pageName(int64(page))))
+	if err != nil {
+		return err
+	}
+	defer func() { _ = value.Close() }() // read-only
+
+	return into.ReadPage(page, value)
+}
+
+func (st shardStore) put(ctx context.Context, name string, value []byte) error {
+	return st.change(ctx, storeapi.ShardChange{Put: map[string][]byte{name: value}})
+}
+
 func (st shardStore) change(ctx context.Context, c storeapi.ShardChange) error {
 	return st.store.ChangeIndexShards(ctx, st.fence, c)
 }
@@ -128,9 +163,28 @@ func (st shardStore) remove(ctx context.Context, names []string) error {
 // largeIndex is the number of documents from which an index is sharded, and the usual number of chunks in a shard.
 func (c *Config) largeIndex() int { return cmp.Or(c.LargeIndex, checkpointChunks) }
 
-// shardOwner returns the [shard.Head.Owner] of the loader's index: the incarnation and its vectors.
+// shardOwner returns the [search.ShardLabel.Owner] of the loader's index: the incarnation and its vectors.
 func (l *loader) shardOwner() string {
 	return l.scope.UID + " " + vectorsLabel(l.model.Name(), l.externalVectors)
+}
+
+// descriptionRules is the version of [descriptionOf] and of the methods that it calls. Raise it when a stored document
+// gets another description, so that loads stop relying on those in the shards.
+const descriptionRules = 1
+
+// generationLabel returns the [search.ShardLabel.Generation] of a knowledge base. Under one label, a document's content
+// and description change only together with its page of the table.
+func generationLabel(k *kb.KB) string {
+	serving := k.Generations.Serving()
+	return fmt.Sprint(descriptionRules, serving.ID, serving.Promoted.UnixMicro())
+}
+
+// committedGeneration returns the label of [Manager.Documents], or "" while a switch of generations is being committed.
+func (m *Manager) committedGeneration() string {
+	if switchedGeneration(m.core.Uncommitted()) != 0 {
+		return ""
+	}
+	return generationLabel(m.host.State())
 }
 
 // shardState relates an index to its stored shards.

@@ -1,17 +1,17 @@
 package kbindex
 
 import (
-	"bytes"
 	"context"
+	"errors"
 	"slices"
 
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
-// erasuresPerBuild is how many erasures from a shard cost as much as building it. With that many waiting for each
-// shard, an erasure removes the shards of its documents, and a later save builds them from what is left.
-const erasuresPerBuild = 16
+// erasuresPerBuild is how many erasures from a shard cost as much as writing it again. With that many waiting
+// for each shard, an erasure removes the shards of its documents, and a later save writes them from what is left.
+const erasuresPerBuild = 4
 
 // EraseStored removes whatever the stored index has of some documents. waiting is the number of further ones. It runs
 // off the mailbox, after the save that was in progress when they were deleted. It reports whether it removed a shard,
@@ -48,32 +48,34 @@ func (m *Manager) EraseStored(
 	return removed, nil
 }
 
-// erase rewrites the pages that have some documents, and the head, in one commit.
+// erase rewrites the head of a shard, and the pages that have some documents, in one commit.
 func (st shardStore) erase(ctx context.Context, s storedShard, docs []*kb.Document) error {
-	var buffer bytes.Buffer
-	head, err := st.readHead(ctx, s, &buffer)
+	shard, err := st.readHead(ctx, s)
+	if errors.Is(err, errForward) {
+		return st.eraseForward(ctx, s, docs)
+	}
 	if err != nil {
 		return err
 	}
-	ids := make(map[string][]string) // by page
-	for _, d := range docs {
-		if after, _ := slices.BinarySearch(s.pages, d.CreatedSeq+1); s.has(d.CreatedSeq) && after > 0 {
-			name := s.pageName(s.pages[after-1])
-			ids[name] = append(ids[name], d.ID)
-		}
+
+	ids := make([]string, len(docs))
+	for i, d := range docs {
+		ids[i] = d.ID
 	}
-	put := make(map[string][]byte)
-	for name := range ids {
-		page, err := st.read(ctx, name, &buffer)
-		if err == nil {
-			put[name], err = head.Erase(page, ids[name])
-		}
-		if err != nil {
+	pages, found := shard.PagesOf(ids)
+	if !found {
+		return nil
+	}
+	for _, page := range pages {
+		if err := st.readPage(ctx, s, shard, page); err != nil {
 			return err
 		}
 	}
-	if put[s.name()], err = head.Encode(); err != nil {
-		return err
+
+	rest := shard.Without(ids)
+	put := map[string][]byte{s.name(): rest.EncodeHead()}
+	for _, page := range pages {
+		put[s.pageName(int64(page))] = rest.EncodePage(page)
 	}
 	return st.change(ctx, storeapi.ShardChange{Put: put})
 }

@@ -5,25 +5,42 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"runtime"
+	"slices"
 	"time"
 
+	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/search"
-	"granary.dev/granary/internal/search/shard"
 )
 
-// mergeDelay is how long merges wait after a shard was read. It is shorter than the time after which an index is idle.
-const mergeDelay = 900 * time.Millisecond
+const (
+	// mergeDelay is how long merges wait after the last shard. It is shorter than the time after which an index is idle.
+	mergeDelay = 900 * time.Millisecond
+	// maxMergeDeferral is longer than any load of shards.
+	maxMergeDeferral = time.Hour
+	// maxShardReads is how many shards one load reads at a time. Each takes a database connection.
+	maxShardReads = 4
+)
 
 // shardLoader reads shards into segments. It skips the documents that have changed since, so the index needs no
 // comparison with the state afterwards.
 type shardLoader struct {
 	*loader
-	store  shardStore
-	docs   *kb.Cursor
-	reader search.ShardReader
+	store shardStore
+	docs  *kb.Cursor
+
+	// For forward shards.
+	reader search.ForwardReader
 	buffer bytes.Buffer
+}
+
+// shardRead is the result of reading one shard.
+type shardRead struct {
+	stored storedShard
+	shard  *search.Shard
+	err    error
 }
 
 // readShards adds the usable shards to the loader's empty index, and sets l.present.
@@ -33,78 +50,105 @@ func (l *loader) readShards(ctx context.Context) error {
 	if err != nil || len(shards) == 0 {
 		return err
 	}
+
 	documents := l.wanted.view.Len()
-	l.shards.inUse, l.loaded, l.present = true, make(contents, documents), make([]int64, 0, documents)
-	for _, stored := range shards {
-		before := len(l.present)
-		segment, err := s.read(ctx, stored)
-		switch {
-		case ctx.Err() != nil:
-			return ctx.Err()
-		case err != nil:
-			s.discard(before, err)
-			continue
+	l.shards.inUse = true
+	l.loaded = make(contents, documents)
+	l.present = make([]int64, 0, documents)
+
+	// However slow the store is, a merge must not start between two shards: the load would wait for it.
+	l.engine.DeferMerges(maxMergeDeferral)
+	defer l.engine.DeferMerges(mergeDelay)
+
+	for some := range slices.Chunk(shards, min(maxShardReads, runtime.GOMAXPROCS(0))) {
+		reads := make([]*shardRead, len(some))
+		for i := range some {
+			reads[i] = &shardRead{stored: some[i]}
 		}
-		l.engine.Touch()
-		l.engine.DeferMerges(mergeDelay)
-		// Merges run only if memory is short. They make shards smaller, so the load must not outrun them.
-		if err := cmp.Or(
-			l.engine.AwaitMerges(ctx),
-			l.engine.Apply(search.Batch{Append: []*search.Segment{segment}}),
-		); err != nil {
-			return err
+		grain.ForEach(reads, len(reads), func(r *shardRead) { r.shard, r.err = s.read(ctx, r.stored) })
+
+		for _, r := range reads {
+			if err := s.add(ctx, r); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
 }
 
-// discard forgets the documents of a shard that failed. They are l.present[from:].
-func (s *shardLoader) discard(from int, err error) {
-	if !errors.Is(err, storeapi.ErrNotFound) {
-		s.cfg.Logger.Warn("index shard is unusable; rebuilding it from chunks", "grain", s.id.String(), "error", err)
-	}
-	for _, created := range s.present[from:] {
-		s.loaded.remove(s.wanted.view.At(created).ID)
-	}
-	s.present = s.present[:from]
-}
-
-// read also returns storeapi.ErrNotFound for a shard of another incarnation or model.
-func (s *shardLoader) read(ctx context.Context, stored storedShard) (*search.Segment, error) {
-	head, err := s.store.readHead(ctx, stored, &s.buffer)
-	if err != nil || head.Owner != s.shardOwner() {
-		return nil, cmp.Or(err, storeapi.ErrNotFound)
-	}
-	if err := s.reader.Begin(head, stored.documents, stored.chunks); err != nil {
-		return nil, err
-	}
-	for _, name := range stored.pageNames() {
-		page, err := s.store.read(ctx, name, &s.buffer)
-		if err == nil {
-			err = shard.ReadPage(page, s.addIfCurrent)
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-	return s.reader.Finish()
-}
-
-func (st shardStore) readHead(ctx context.Context, stored storedShard, buffer *bytes.Buffer) (*shard.Head, error) {
-	data, err := st.read(ctx, stored.name(), buffer)
+// read is safe for concurrent use. It returns storeapi.ErrNotFound for a shard of another incarnation or model, and
+// errForward for a forward shard.
+func (s *shardLoader) read(ctx context.Context, stored storedShard) (*search.Shard, error) {
+	shard, err := s.store.readHead(ctx, stored)
 	if err != nil {
 		return nil, err
 	}
-	return shard.DecodeHead(data)
+	if shard.Owner != s.shardOwner() {
+		return nil, storeapi.ErrNotFound
+	}
+
+	for page := range shard.Pages() {
+		if err := s.store.readPage(ctx, stored, shard, page); err != nil {
+			return nil, err
+		}
+	}
+	return shard, nil
 }
 
-// addIfCurrent takes documents only in order of creation. So present is sorted, and none is added twice.
-func (s *shardLoader) addIfCurrent(stored *shard.Document) {
-	d, key := s.wanted.selected(s.docs.Get(stored.ID)), segmentKey{stored.Attempt, stored.Model}
-	if d == nil || keyOf(d, s.model) != key || len(s.present) > 0 && d.CreatedSeq <= s.present[len(s.present)-1] {
-		return
+// add adds a shard to the index. The documents of an unusable one are later read from their rows.
+func (s *shardLoader) add(ctx context.Context, r *shardRead) error {
+	var b search.Batch
+	err := r.err
+	if errors.Is(err, errForward) {
+		err = s.addForward(ctx, &b, r.stored)
+	} else if err == nil {
+		s.reconcile(r.stored, r.shard)
+		b.Shards = []*search.Shard{r.shard}
 	}
-	s.reader.Add(stored, descriptionOf(d))
-	s.loaded.set(d.ID, key)
-	s.present = append(s.present, d.CreatedSeq)
+
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case errors.Is(err, storeapi.ErrNotFound):
+		return nil
+	case err != nil:
+		s.cfg.Logger.Warn("index shard is unusable; rebuilding it from chunks", "grain", s.id.String(), "error", err)
+		return nil
+	}
+
+	s.engine.Touch()
+	// Merges run only if memory is short. They make shards smaller, so the load must not outrun them.
+	return cmp.Or(s.engine.AwaitMerges(ctx), s.engine.Apply(b))
+}
+
+// reconcile drops the outdated documents of a shard, and records the others as present. Decoding a document costs as
+// much as the rest of its load, so those that cannot have changed since the shard was written are not compared.
+func (s *shardLoader) reconcile(stored storedShard, shard *search.Shard) {
+	// A shard is ahead of a preload if the owner has just written it.
+	unchangedUpTo := int64(-1)
+	if s.generation != "" && shard.Generation == s.generation && shard.Revision <= int64(s.revision) {
+		unchangedUpTo = shard.Revision
+	}
+
+	before := len(s.present)
+	for i, d := range shard.Documents {
+		key := segmentKey{d.Attempt, d.Model}
+		created, changed, found := s.docs.Locate(d.ID)
+		current := found && stored.has(created)
+
+		if current && changed > unchangedUpTo {
+			now := s.wanted.selected(s.docs.Current())
+			if current = now != nil && keyOf(now, s.model) == key; current {
+				shard.Describe(i, descriptionOf(now))
+			}
+		}
+
+		if !current {
+			shard.Drop(i)
+			continue
+		}
+		s.loaded.set(d.ID, key)
+		s.present = append(s.present, created)
+	}
+	slices.Sort(s.present[before:])
 }

@@ -16,7 +16,6 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/search"
-	"granary.dev/granary/internal/search/shard"
 )
 
 // shardWriter is one save of a sharded index. It runs off the mailbox.
@@ -27,10 +26,20 @@ type shardWriter struct {
 	docs   kb.View
 	stop   *atomic.Bool
 	stored []storedShard // in order
+
+	source *search.Index // that the shards are cut from; nil: forward shards are built from the chunk rows
+	chunks int           // in a shard, usually
 }
 
-// buildBytesPerChunk is roughly the memory that building a shard needs for a time.
-const buildBytesPerChunk = 4 << 10
+const (
+	// buildBytesPerChunk is roughly the memory that building a shard needs for a time.
+	buildBytesPerChunk = 4 << 10
+
+	// An erasure rewrites a head and a page, and the store's log repeats them. These sizes, for each chunk of a usual
+	// shard, keep that within 25 MB: by default, 4 MiB of posting lists with their terms, and 1 MiB of vectors.
+	postingBytesPerChunk = 256
+	pageBytesPerChunk    = 64
+)
 
 var errInterrupted = errors.New("the save was interrupted")
 
@@ -42,11 +51,16 @@ func (m *Manager) writeShards(s *saveJob) {
 		turn:   m.shardsTurn,
 		docs:   m.Documents(),
 		stop:   &s.interrupted,
+		chunks: m.cfg.largeIndex(),
 	}
 	w.store, w.externalVectors = shardStore{m.cfg.Store, w.fence}, ix.Vectors != ""
-	if view := ix.engine.View(); view.UsesRescoringModel() {
+
+	if view := ix.engine.View(); m.cfg.Format() >= kb.FormatFifth && !view.HasLegacyTerms() {
+		w.source, w.chunks = ix.engine, m.cfg.chunksPerShard(view)
+	} else if view.UsesRescoringModel() {
 		w.rescored = view
 	}
+
 	before := ix.shards
 	ix.shards, s.changes = shardState{inUse: true}, ix.changes
 	go func() {
@@ -63,6 +77,12 @@ func (m *Manager) writeShards(s *saveJob) {
 			m.scheduleCheckpoint()
 		})
 	}()
+}
+
+// chunksPerShard returns the usual size of a shard. It is smaller if chunks are long.
+func (c *Config) chunksPerShard(v *search.View) int {
+	bytesPerChunk := v.PostingBytes() / int64(max(1, v.Chunks()))
+	return max(1, int(int64(c.largeIndex())*postingBytesPerChunk/max(postingBytesPerChunk, bytesPerChunk)))
 }
 
 // save rewrites the shards that need it, and returns the documents that stay dirty.
@@ -127,7 +147,7 @@ func (w *shardWriter) rangeAround(created int64) (part storedShard, lacking int)
 		part.first = w.stored[at-1].last + 1
 	}
 	lacking = w.docs.Between(part.first, part.last).Len()
-	if at > 0 && w.stored[at-1].chunks < w.cfg.largeIndex()/2 {
+	if at > 0 && w.stored[at-1].chunks < w.chunks/2 {
 		part.first, part.documents = w.stored[at-1].first, w.stored[at-1].documents
 	}
 	return part, lacking
@@ -143,7 +163,7 @@ func shardedChunks(d *kb.Document) int {
 
 // writeRange stores the documents of a range in shards of equal size. After an error, next is where to go on.
 func (w *shardWriter) writeRange(ctx context.Context, part storedShard) (next int64, err error) {
-	view, total, usual := w.docs.Between(part.first, part.last), 0, w.cfg.largeIndex()
+	view, total, usual := w.docs.Between(part.first, part.last), 0, w.chunks
 	for d := range view.Scan {
 		total += shardedChunks(d)
 	}
@@ -175,55 +195,42 @@ func (w *shardWriter) write(ctx context.Context, s storedShard, docs []*kb.Docum
 	}
 	s.build = rand.Uint64()
 	defer w.cfg.Memory.AddGarbage(int64(s.chunks) * buildBytesPerChunk)
-	head, pages, err := w.build(ctx, &s, docs)
-	for i := 0; i < len(pages) && err == nil; i++ {
-		var page shard.PageWriter
-		for j := range pages[i] {
-			page.Add(&pages[i][j])
-		}
-		err = w.store.change(ctx, storeapi.ShardChange{Put: map[string][]byte{s.pageName(s.pages[i]): page.Bytes()}})
+
+	writePages := w.writePages
+	if w.source == nil {
+		writePages = w.writeForwardPages
 	}
+	head, err := writePages(ctx, &s, docs)
 	if err != nil {
 		return err
 	}
-	data, err := head.Encode()
-	if err != nil {
-		return err
-	}
-	return w.replace(ctx, s, data)
+	return w.replace(ctx, s, head)
 }
 
-// build analyses the chunk rows of a shard's documents, and sets its pages.
-func (w *shardWriter) build(
-	ctx context.Context,
-	s *storedShard,
-	docs []*kb.Document,
-) (*shard.Head, [][]shard.Document, error) {
-	var b search.ShardBuilder
-	models := make(map[string]string, len(docs))
-	w.loaded, w.corrupt = make(contents, len(docs)), make(map[string]segmentKey) // a load reads the corrupt ones again
-	for len(docs) > 0 {
-		n := 0
-		for chunks := 0; n < len(docs) && chunks*pagesPerShard < w.cfg.largeIndex(); n++ {
-			models[docs[n].ID], chunks = keyOf(docs[n], w.model).model, chunks+shardedChunks(docs[n])
-		}
-		read, err := w.readDocuments(ctx, docs[:n])
-		if err == nil {
-			err = b.AddPage(read)
-		}
-		if err != nil {
-			return nil, nil, err
-		}
-		s.pages, docs = append(s.pages, docs[0].CreatedSeq), docs[n:]
+// writePages cuts a shard out of the index, stores its pages, and returns its head.
+func (w *shardWriter) writePages(ctx context.Context, s *storedShard, docs []*kb.Document) ([]byte, error) {
+	wanted := make([]search.ShardDocument, len(docs))
+	for i, d := range docs {
+		key := keyOf(d, w.model)
+		wanted[i] = search.ShardDocument{ID: d.ID, Attempt: key.attempt, Model: key.model}
 	}
-	head, pages := b.Finish()
-	head.Owner, s.pageCount = w.shardOwner(), len(pages)
-	for _, page := range pages {
-		for i := range page {
-			page[i].Model = models[page[i].ID]
+
+	// One view for the whole save would keep the segments in memory that merges replace meanwhile. What a newer view has
+	// of a document that changed does no harm, because a load compares that document.
+	shard, err := w.source.View().CutShard(wanted, w.cfg.largeIndex()*pageBytesPerChunk)
+	if err != nil {
+		return nil, err
+	}
+	shard.ShardLabel = search.ShardLabel{Owner: w.shardOwner(), Generation: w.generation, Revision: int64(w.revision)}
+
+	s.pageCount = shard.Pages()
+	for page := range shard.Pages() {
+		s.pages = append(s.pages, int64(page))
+		if err := w.store.put(ctx, s.pageName(int64(page)), shard.EncodePage(page)); err != nil {
+			return nil, err
 		}
 	}
-	return head, pages, nil
+	return shard.EncodeHead(), nil
 }
 
 // replace stores the head of a shard, and removes the shards that it overlaps.

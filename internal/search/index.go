@@ -68,6 +68,7 @@ type Batch struct {
 	Revision uint64     // of the knowledge base after the change
 	Add      []*Segment // each document replaces the live one with its id
 	Append   []*Segment // like Add, and much faster, for documents that the index does not have
+	Shards   []*Shard   // like Append, without the documents that were dropped; the index takes them over
 	// Partial is like Add, for only some documents of each segment, by id.
 	Partial map[*Segment][]string
 	// Attach replaces a document only if its live version and attempt are the same, and is ignored
@@ -91,7 +92,7 @@ func (b *Batch) AddDocument(s *Segment, id string) {
 
 // Changes counts the segments and documents that the batch lists.
 func (b *Batch) Changes() int {
-	n := len(b.Add) + len(b.Append) + len(b.Attach) + len(b.Remove)
+	n := len(b.Add) + len(b.Append) + len(b.Shards) + len(b.Attach) + len(b.Remove)
 	for _, ids := range b.Partial {
 		n += len(ids)
 	}
@@ -119,6 +120,9 @@ func (x *Index) Apply(b Batch) error {
 	}
 	for _, s := range b.Append {
 		e.add(segView{seg: s})
+	}
+	for _, s := range b.Shards {
+		e.add(s.part)
 	}
 	for s, ids := range b.Partial {
 		e.addPartial(s, ids)
@@ -239,11 +243,7 @@ func (e *edit) removeAt(i int, doc uint32) {
 		s.deadChunks = cloneBitmap(s.deadChunks, s.seg.Chunks())
 		e.owned[i] = true
 	}
-	from, to := s.seg.docStart[doc], s.seg.docStart[doc+1]
-	s.deadDocs.set(doc)
-	s.deadChunks.setRange(from, to)
-	s.dead += int(to - from)
-	s.deadCount++
+	s.markDead(doc)
 }
 
 // attach adds the documents of s whose live version and attempt are the same.

@@ -10,13 +10,7 @@ import (
 // source's documents to their new indexes, or to -1 if they are dead. The result is nil if no
 // document is live or if stop interrupted the merge.
 func mergeSegments(segs []segView, reserved *reservation, stop func() bool) (out *Segment, moved [][]int) {
-	m := merger{
-		segs:     segs,
-		reserved: reserved,
-		out:      &Segment{},
-		chunkAt:  make([][]int32, len(segs)),
-		moved:    make([][]int, len(segs)),
-	}
+	m := newMerger(segs, reserved)
 	m.mergeDocuments()
 	if len(m.out.docs) == 0 {
 		return nil, m.moved
@@ -44,6 +38,18 @@ type merger struct {
 	reserved *reservation
 	// out is a pointer: embedded in the merger, it would keep its sources alive, and they theirs.
 	out *Segment
+
+	omitCodes bool
+}
+
+func newMerger(segs []segView, reserved *reservation) *merger {
+	return &merger{
+		segs:     segs,
+		reserved: reserved,
+		out:      &Segment{},
+		chunkAt:  make([][]int32, len(segs)),
+		moved:    make([][]int, len(segs)),
+	}
 }
 
 // mergeDocuments lays out documents and chunks.
@@ -234,7 +240,7 @@ func siftDown(h []cursor, i int) {
 
 // mergeVectors copies the quantised rows unchanged. It returns false if stop interrupted it.
 func (m *merger) mergeVectors(stop func() bool) bool {
-	var b vectorBuilder
+	b := vectorBuilder{omitCodes: m.omitCodes}
 	for i := range m.segs {
 		for j := range m.segs[i].seg.vectors {
 			if from := &m.segs[i].seg.vectors[j]; findVectors(b.sets, from.space, from.dims) == nil {

@@ -8,6 +8,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/internal/search"
 	"granary.dev/granary/internal/search/shard"
 	"granary.dev/granary/storage/storagetest"
 )
@@ -80,7 +81,8 @@ func (env *testEnv) scanLargeForms(b kbRef) (pages, shards int) {
 	env.check(nil, err)
 	for _, name := range names {
 		data, err := storagetest.ReadIndex(env.Context(), store, id.Shard(name))
-		if isHead := !strings.Contains(name, "."); isHead && err == nil { // its terms are compressed
+		isHead := err == nil && !strings.Contains(name, ".")
+		if isHead && data[0] != search.ShardHeadMark { // the terms of a forward shard are compressed
 			head, err := shard.DecodeHead(data)
 			env.check(nil, err)
 			data = head.Terms

@@ -118,6 +118,15 @@ func (v View) Except(created []int64) iter.Seq[*Document] {
 	}
 }
 
+// RemovedSince visits the documents of an earlier view that v no longer has.
+func (v View) RemovedSince(earlier View) iter.Seq[*Document] {
+	created := make([]int64, 0, v.Len())
+	for _, r := range v.rows {
+		created = append(created, r.seq)
+	}
+	return earlier.Except(created)
+}
+
 // Group is some documents that are alike.
 type Group struct {
 	// Sample has what they share: state, error, access rule, connector, batch, archive, media types, languages, and the
@@ -238,6 +247,7 @@ type Cursor struct {
 	view    View
 	page    *page
 	next    []row // the rest of page
+	located row   // of page
 	scratch scratch
 	sample  *Document
 }
@@ -267,6 +277,18 @@ func (c *Cursor) Get(id string) *Document {
 	}
 	return nil
 }
+
+// Locate finds a document without decoding it. It returns its CreatedSeq, and a revision after which only a switch of
+// generations can have changed it.
+func (c *Cursor) Locate(id string) (created, changed int64, found bool) {
+	if c.located, found = c.seek(id); !found {
+		return 0, 0, false
+	}
+	return c.located.seq, c.page.changed, true
+}
+
+// Current returns the document that [Cursor.Locate] has just found.
+func (c *Cursor) Current() *Document { return c.page.document(c.located, &c.scratch) }
 
 // Sample returns the [Group.Sample] of a document, or nil.
 func (c *Cursor) Sample(id string) *Document {

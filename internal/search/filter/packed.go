@@ -7,7 +7,7 @@ import (
 	"granary.dev/granary/internal/domain/kb"
 )
 
-// Packed is a list of entries in one string, which takes a quarter of the memory of a slice. It is not a stored format.
+// Packed is a list of entries in one string, which takes a quarter of the memory of a slice. Shards store it as it is.
 type Packed string
 
 // AppendPacked appends an entry in the form of [Packed].

@@ -1,4 +1,4 @@
-// Package shard is the stored form of a part of a large search index. It makes both a load and an erasure cheap.
+// Package shard is the forward shard: the form in which format 4 stores a part of a large search index.
 //
 // A shard is a [Head] and some pages. The head has the sorted terms of the whole shard. A page has consecutive
 // documents, whose chunks list their terms by number (a forward index). So a load inverts all pages into one segment

@@ -13,15 +13,18 @@ import (
 // shardAnalyzer is the stored number of analyzerCurrent. Shards with another are rebuilt.
 const shardAnalyzer = 4
 
-// ShardBuilder analyses the documents of one shard, page by page. The zero value is ready to use.
-type ShardBuilder struct {
+// Format 4 stores forward shards, which package shard describes. They are written until an upgrade is finished, and
+// read until a save has replaced each with a [Shard].
+
+// ForwardBuilder analyses the documents of one forward shard, page by page. The zero value is ready to use.
+type ForwardBuilder struct {
 	builder  *builder
 	pages    [][]shard.Document
 	stemmers stemmerCache
 }
 
 // AddPage analyses the documents of the next page. Errors are those of [BuildSegment].
-func (s *ShardBuilder) AddPage(docs []SegmentDoc) error {
+func (s *ForwardBuilder) AddPage(docs []SegmentDoc) error {
 	if s.builder == nil {
 		s.builder = newBuilder(docs)
 	}
@@ -83,7 +86,7 @@ func (b *builder) shardChunks(first uint32) []shard.Chunk {
 }
 
 // Finish returns the head and the pages, of which there must be at least one.
-func (s *ShardBuilder) Finish() (*shard.Head, [][]shard.Document) {
+func (s *ForwardBuilder) Finish() (*shard.Head, [][]shard.Document) {
 	terms := s.builder.terms
 	h := &shard.Head{
 		Analyzer:  shardAnalyzer,
@@ -114,8 +117,8 @@ func (s *ShardBuilder) Finish() (*shard.Head, [][]shard.Document) {
 	return h, s.pages
 }
 
-// ShardReader turns stored shards into segments, one after another. The zero value is ready to use.
-type ShardReader struct {
+// ForwardReader turns forward shards into segments, one after another. The zero value is ready to use.
+type ForwardReader struct {
 	head     *shard.Head
 	seg      *Segment
 	nameKeys []uint64
@@ -137,7 +140,7 @@ type ShardReader struct {
 
 // Begin starts a segment, with room for some documents and chunks. It takes ownership of the head. Errors wrap
 // [ErrVersion] or [shard.ErrCorrupt].
-func (r *ShardReader) Begin(h *shard.Head, documents, chunks int) error {
+func (r *ForwardReader) Begin(h *shard.Head, documents, chunks int) error {
 	if h.Analyzer != shardAnalyzer {
 		return fmt.Errorf("%w: analyzer %d", ErrVersion, h.Analyzer)
 	}
@@ -154,7 +157,7 @@ func (r *ShardReader) Begin(h *shard.Head, documents, chunks int) error {
 }
 
 // Add adds a document of the shard, with its current description. Documents may be left out.
-func (r *ShardReader) Add(d *shard.Document, now Description) {
+func (r *ForwardReader) Add(d *shard.Document, now Description) {
 	s, doc := r.seg, uint32(len(r.seg.docs))
 	s.docs = append(s.docs, docMeta{
 		id:        d.ID,
@@ -189,7 +192,7 @@ func (r *ShardReader) Add(d *shard.Document, now Description) {
 	s.docStart = append(s.docStart, uint32(len(s.lengths)))
 }
 
-func (r *ShardReader) addVector(chunk uint32, v shard.Vector) {
+func (r *ForwardReader) addVector(chunk uint32, v shard.Vector) {
 	space, dims := pipeline.Space(v.Space), len(v.High)
 	if dims == 0 || dims > MaxDims {
 		r.misfit = true
@@ -209,7 +212,7 @@ func (r *ShardReader) addVector(chunk uint32, v shard.Vector) {
 }
 
 // Finish returns the segment, which has no vector codes until it is merged. The only error is [shard.ErrCorrupt].
-func (r *ShardReader) Finish() (_ *Segment, err error) {
+func (r *ForwardReader) Finish() (_ *Segment, err error) {
 	s := r.seg
 	if s.terms, err = r.dictionary(); err != nil || r.misfit || !s.orderByID() {
 		return nil, shard.ErrCorrupt
@@ -227,7 +230,7 @@ func (r *ShardReader) Finish() (_ *Segment, err error) {
 }
 
 // dictionary encodes the posting lists. It reuses the memory of the head's terms.
-func (r *ShardReader) dictionary() (termDict, error) {
+func (r *ForwardReader) dictionary() (termDict, error) {
 	h, postings := r.head, r.postings[:0]
 	d := termDict{
 		blob:    h.Terms[:0],

@@ -53,7 +53,7 @@ func variedDocument(r *rand.Rand, n int) search.SegmentDoc {
 
 // storeShard returns the stored head and pages of documents.
 func storeShard(t *testing.T, docs []search.SegmentDoc, perPage int) (*shard.Head, [][]byte) {
-	var b search.ShardBuilder
+	var b search.ForwardBuilder
 	for page := range slices.Chunk(docs, perPage) {
 		if err := b.AddPage(page); err != nil {
 			t.Fatal(err)
@@ -73,7 +73,7 @@ func storeShard(t *testing.T, docs []search.SegmentDoc, perPage int) (*shard.Hea
 
 // loadShard reads the wanted documents of a shard.
 func loadShard(
-	r *search.ShardReader,
+	r *search.ForwardReader,
 	head *shard.Head,
 	pages [][]byte,
 	wanted []search.SegmentDoc,
@@ -114,8 +114,8 @@ func snapshotOfSegment(t *testing.T, s *search.Segment) []byte {
 	return out.Bytes()
 }
 
-func TestAShardLoadsAsTheSegmentOfItsRemainingDocuments_N5_I3(t *testing.T) {
-	var reader search.ShardReader
+func TestAForwardShardLoadsAsTheSegmentOfItsRemainingDocuments_N5_I3(t *testing.T) {
+	var reader search.ForwardReader
 	for seed := range uint64(testsize.Of(100, 5)) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		var docs, wanted []search.SegmentDoc
@@ -151,16 +151,16 @@ func TestPagesOfAnotherShardAreRejected(t *testing.T) {
 	many := []search.SegmentDoc{doc("a", 1, "barley oats rye"), doc("b", 1, "barley")}
 	head, _ := storeShard(t, few, 1)
 	_, pages := storeShard(t, many, 1)
-	if _, err := loadShard(new(search.ShardReader), head, pages, many); !errors.Is(err, shard.ErrCorrupt) {
+	if _, err := loadShard(new(search.ForwardReader), head, pages, many); !errors.Is(err, shard.ErrCorrupt) {
 		t.Errorf("got %v", err)
 	}
 	head.Analyzer--
-	if _, err := loadShard(new(search.ShardReader), head, nil, nil); !errors.Is(err, search.ErrVersion) {
+	if _, err := loadShard(new(search.ForwardReader), head, nil, nil); !errors.Is(err, search.ErrVersion) {
 		t.Errorf("terms of another analyzer give %v", err)
 	}
 }
 
-func TestAShardFindsCompoundsAndGetsVectorCodes_N5(t *testing.T) {
+func TestAForwardShardFindsCompoundsAndGetsVectorCodes_N5(t *testing.T) {
 	var docs []search.SegmentDoc
 	r := rand.New(rand.NewPCG(1, 0))
 	for n := range 600 {
@@ -173,7 +173,7 @@ func TestAShardFindsCompoundsAndGetsVectorCodes_N5(t *testing.T) {
 	}
 	docs[7].Language, docs[7].Chunks[0].Text = "de", "Der Urlaubsantrag"
 	head, pages := storeShard(t, docs, 100)
-	s, err := loadShard(new(search.ShardReader), head, pages, docs[1:])
+	s, err := loadShard(new(search.ForwardReader), head, pages, docs[1:])
 	if err != nil {
 		t.Fatal(err)
 	}

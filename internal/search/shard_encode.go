@@ -1,0 +1,197 @@
+package search
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+
+	"granary.dev/granary/internal/search/analysis"
+)
+
+// The head of a shard is [ShardHeadMark] and five sections, each after its length as a little-endian uint32:
+//
+//	numbers   varints for everything but the three sections that follow, in the order of [Shard.EncodeHead]
+//	texts     the strings that the numbers give the lengths of
+//	terms     [termDict.blob]
+//	postings  [termDict.postings]
+//	compounds a bit for each term, see [compoundIndex.among]
+//
+// A reader allocates each section once, and the segment keeps pointing into it. A page has, for each vector set with
+// rows in it, a byte that says whether there is a low plane, and then the rows of each plane.
+//
+// Nothing is compressed, since that would double the time of a load. There is no checksum, because the store
+// authenticates its values.
+
+// ShardHeadMark is the first byte of a head. That of a forward shard is 1.
+const ShardHeadMark = 2
+
+// headWriter collects the first two sections of a head.
+type headWriter struct{ numbers, texts []byte }
+
+func (w *headWriter) number(n uint64) { w.numbers = binary.AppendUvarint(w.numbers, n) }
+
+func (w *headWriter) count(n int) { w.number(uint64(n)) }
+
+// text writes a string. One that equals its likely value takes a byte.
+func (w *headWriter) text(s, likely string) {
+	if s == likely {
+		w.count(0)
+		return
+	}
+	w.count(len(s) + 1)
+	w.texts = append(w.texts, s...)
+}
+
+// ascending writes a sorted list as its differences.
+func (w *headWriter) ascending(list []uint32) {
+	w.count(len(list))
+	previous := uint32(0)
+	for _, n := range list {
+		w.number(uint64(n - previous))
+		previous = n
+	}
+}
+
+// EncodeHead returns the stored form of the head.
+func (s *Shard) EncodeHead() []byte {
+	seg := s.part.seg
+	w := new(headWriter)
+
+	w.count(shardAnalyzer)
+	w.text(s.Owner, "")
+	w.text(s.Generation, "")
+	w.number(uint64(s.Revision))
+	w.ascending(s.pageEnds)
+
+	w.documents(seg, s.models)
+	w.chunks(seg)
+	w.ascending(seg.terms.offsets)
+	w.ascending(seg.terms.starts)
+	w.vectorSets(seg.vectors)
+
+	sections := [][]byte{w.numbers, w.texts, seg.terms.blob, seg.terms.postings, seg.compoundingTerms()}
+	size := 1
+	for _, section := range sections {
+		size += 4 + len(section)
+	}
+
+	out := append(make([]byte, 0, size), ShardHeadMark)
+	for _, section := range sections {
+		out = binary.LittleEndian.AppendUint32(out, uint32(len(section)))
+		out = append(out, section...)
+	}
+	return out
+}
+
+// documents writes the documents, and their orders by id and by the words of their names.
+func (w *headWriter) documents(s *Segment, models []string) {
+	w.count(len(s.docs))
+	previous, model := &docMeta{docTraits: new(docTraits)}, ""
+	for i := range s.docs {
+		d, desc := &s.docs[i], s.descs[i].Load()
+		w.text(d.id, "")
+		w.text(d.attempt, "")
+		w.text(models[i], model)
+		w.text(desc.name, d.id)
+		w.text(d.title, desc.name)
+		w.text(d.mediaType, previous.mediaType)
+		w.text(d.language, previous.language)
+		w.text(d.outline, "")
+		w.text(string(desc.metadata), "")
+		w.number(uint64(d.created ^ previous.created))
+		w.number(uint64(desc.version))
+		w.number(uint64(desc.date))
+		previous, model = d, models[i]
+	}
+
+	for _, doc := range s.byID {
+		w.number(uint64(doc))
+	}
+
+	keys, last := s.names.all(), uint64(0)
+	w.count(len(keys))
+	for _, key := range keys {
+		w.number(key - last)
+		last = key
+	}
+}
+
+func (w *headWriter) chunks(s *Segment) {
+	w.ascending(s.docStart)
+	for chunk, length := range s.lengths {
+		w.number(uint64(length))
+		w.number(uint64(s.page(uint32(chunk))))
+	}
+
+	w.count(len(s.languages))
+	for _, language := range s.languages {
+		w.text(language, "")
+	}
+}
+
+// vectorSets writes everything of the vectors but their rows.
+func (w *headWriter) vectorSets(sets []vectorSet) {
+	w.count(len(sets))
+	for i := range sets {
+		w.number(uint64(sets[i].space))
+		w.count(sets[i].dims)
+		w.ascending(sets[i].chunks)
+		for _, scale := range sets[i].scales {
+			w.number(uint64(math.Float32bits(scale)))
+		}
+	}
+}
+
+// compoundingTerms returns the stored form of [compoundIndex.among]. It spares the first search after a load from
+// reading the posting list of every spelling.
+func (s *Segment) compoundingTerms() (stored []byte) {
+	c := compoundIndex{chunks: s.compoundingChunks()}
+	if c.chunks == nil {
+		return nil
+	}
+
+	terms := newBitmap(s.terms.len())
+	for i := range s.terms.withPrefix(string(analysis.MarkSpelling)) {
+		if c.occursIn(s.terms.list(i), nil) {
+			terms.set(uint32(i))
+		}
+	}
+
+	for _, word := range terms {
+		stored = binary.LittleEndian.AppendUint64(stored, word)
+	}
+	return stored
+}
+
+// pageRows returns the rows that a page has of a set.
+func (s *Shard) pageRows(set *vectorSet, page int) (from, to int) {
+	first := uint32(0)
+	if page > 0 {
+		first = s.pageEnds[page-1]
+	}
+	return s.part.seg.rowsOf(set, first, s.pageEnds[page])
+}
+
+// EncodePage returns the stored form of a page.
+func (s *Shard) EncodePage(page int) (out []byte) {
+	sets := s.part.seg.vectors
+	for i := range sets {
+		from, to := s.pageRows(&sets[i], page)
+		if from == to {
+			continue
+		}
+
+		var low []int8
+		if sets[i].low != nil {
+			low = sets[i].low.rows(from, to, nil)
+		}
+		hasLow := slices.ContainsFunc(low, func(x int8) bool { return x != 0 })
+
+		out = append(out, byte(flagIf(hasLow, 1)))
+		out = append(out, asBytes(sets[i].high.rows(from, to, nil))...)
+		if hasLow {
+			out = append(out, asBytes(low)...)
+		}
+	}
+	return out
+}
