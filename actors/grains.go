@@ -210,6 +210,11 @@ func (g *Grains) New(kind, tenant, id string) actor.Actor {
 	return nil
 }
 
+// Preload loads a knowledge base that this node is expected to own soon, see [kbgrain.Preload].
+func (g *Grains) Preload(ctx context.Context, kind, tenant, id string, loaded func()) error {
+	return kbgrain.Preload(ctx, g.kbs, storeapi.Identity{Kind: kind, Tenant: tenant, ID: id}, loaded)
+}
+
 // Failures returns the tracker of grains that cannot be loaded or written.
 func (g *Grains) Failures() *grain.Failures { return &g.core.Failures }
 

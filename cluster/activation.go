@@ -43,6 +43,7 @@ type activation struct {
 	trimmed   bool   // asked to trim since lastUsed
 
 	vacant atomic.Bool // the result of the grain's Vacant method after its last message
+	slow   atomic.Bool // likewise of SlowToLoad
 
 	counted uint32        // served when the tenants' loads were last sampled
 	moving  bool          // being handed off to another node
@@ -160,6 +161,9 @@ func (a *activation) deliver(ctx actor.Context) {
 	}
 	if g, ok := a.grain.(interface{ Vacant() bool }); ok {
 		a.vacant.Store(g.Vacant())
+	}
+	if g, ok := a.grain.(interface{ SlowToLoad() bool }); ok {
+		a.slow.Store(g.SlowToLoad())
 	}
 }
 

@@ -144,6 +144,13 @@ func (n *Node) serveAdmin(ctx context.Context, r *nodev1.AdminRequest) (*nodev1.
 		if err := n.Relocate(ctx, op.Relocate.GetTenant(), op.Relocate.GetNode()); err != nil {
 			return nil, err
 		}
+	case *nodev1.AdminRequest_Preload:
+		if n.membership == nil {
+			return nil, ErrSingleNode
+		}
+		if err := n.membership.preloads.serve(ctx, op.Preload); err != nil {
+			return nil, err
+		}
 	default:
 		return nil, &Error{Reason: ReasonMalformed}
 	}
@@ -178,6 +185,9 @@ func (n *Node) listActivations(r *nodev1.ListNodeActivations) *nodev1.NodeActiva
 		if r.GetTenant() != "" && i.Identity.Tenant != r.GetTenant() || r.GetSkipVacant() && i.Vacant {
 			return
 		}
+		if r.GetOnlySlowToLoad() && !i.Slow {
+			return
+		}
 		if key := i.Identity.String(); key > r.GetAfter() && (beyond == "" || key < beyond) {
 			all = append(all, entry{key, i})
 		}
@@ -199,6 +209,7 @@ func (n *Node) listActivations(r *nodev1.ListNodeActivations) *nodev1.NodeActiva
 			Pending:    int32(e.Pending),
 			Served:     e.Served,
 			Stopping:   e.Stopping || e.Moving,
+			SlowToLoad: e.Slow,
 		})
 	}
 	return out

@@ -28,6 +28,9 @@ type Kind struct {
 	// Request and Reply create empty messages for decoding remote calls and replies. They are required with
 	// Config.Shared.
 	Request, Reply func() proto.Message
+	// Preload, if not nil, loads a grain that this node is expected to own soon, without acquiring it, and then calls
+	// loaded. It returns when the grain's next activation has taken what it loaded, or when ctx ends.
+	Preload func(ctx context.Context, kind, tenant, id string, loaded func()) error
 }
 
 // Config configures a [Node]. Zero durations and sizes mean the default.

@@ -32,7 +32,8 @@
 //     last two is never passivated, and delays Stop by the drain timeout.
 //   - Its own and its children's messages, unchanged and ahead of queued calls. They have no order relative to calls.
 //
-// A grain with a method Vacant() bool tells operators whether its subject exists.
+// A grain with a method Vacant() bool tells operators whether its subject exists. One whose method SlowToLoad() bool
+// returns true is loaded by its next owner before a planned hand-off, see [Kind].Preload.
 //
 // A grain that implements actor.SupervisorStrategy supervises its children; otherwise protoactor's default does. An
 // escalated failure stops the grain.

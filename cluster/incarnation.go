@@ -75,13 +75,26 @@ func (s *membership) runIncarnation() error {
 			l.postGossipHints()
 		case <-drain:
 			drain = nil
-			l.step(protocol.StartDrain{})
+			l.startDrain()
 		case <-s.ctx.Done():
 			l.over, l.why = true, s.ctx.Err()
 		}
 		l.reportHandoffs()
 	}
 	return l.why
+}
+
+// startDrain begins to leave once the next owners have loaded this node's slow grains.
+func (l *incarnation) startDrain() {
+	if l.m.Phase() != protocol.Inside {
+		l.step(protocol.StartDrain{})
+		return
+	}
+
+	l.s.wg.Go(func() {
+		l.s.preloads.beforeDrain(l.ctx, l.id)
+		l.post(protocol.StartDrain{})
+	})
 }
 
 func (s *membership) newID() protocol.NodeID {

@@ -18,6 +18,7 @@ type ActivationInfo struct {
 	Stopping bool          // it accepts no more calls; queued ones wait for the next activation
 	Moving   bool          // it is being handed off to another node
 	Vacant   bool          // its subject does not exist, such as a deleted knowledge base
+	Slow     bool          // it is slow to load, so its next owner preloads it
 }
 
 // Activations lists the grains active on this node, unordered. The result is a copy: a million take about 150 MB.
@@ -41,6 +42,7 @@ func (n *Node) eachActivation(f func(ActivationInfo)) {
 			Stopping: a.box.stopping,
 			Moving:   a.moving,
 			Vacant:   a.vacant.Load(),
+			Slow:     a.slow.Load(),
 		}
 		gone := a.stopped
 		a.mu.Unlock()

@@ -34,6 +34,7 @@ type membership struct {
 	stats       *processStats
 	latencies   latencies
 	dim         dialFailures
+	preloads    preloader
 	// lastTenantLoads is each tenant's load in the last round.
 	lastTenantLoads atomic.Pointer[map[string]float64]
 	lastView        atomic.Int64 // when the view changed last, Unix nanoseconds
@@ -77,6 +78,7 @@ func newMembership(n *Node) (*membership, error) {
 		done:        make(chan struct{}),
 		stats:       new(processStats),
 	}
+	s.preloads.s = s
 	s.lease.Store(&protocol.Lease{})
 	return s, nil
 }
@@ -159,6 +161,7 @@ func (s *membership) close(ctx context.Context) error {
 	<-s.done
 	err := s.server.Stop(ctx)
 	s.client.Close()
+	s.preloads.awaitSpawns()
 	s.wg.Wait()
 	return err
 }
@@ -166,6 +169,9 @@ func (s *membership) close(ctx context.Context) error {
 // run runs incarnations in sequence. An eviction starts a new one; after a graceful leave the node only routes.
 func (s *membership) run() {
 	defer close(s.done)
+	if !s.cfg.Routes {
+		s.preloads.beforeJoin()
+	}
 	for !s.cfg.Routes && s.ctx.Err() == nil {
 		why := s.runIncarnation()
 		if why == nil {

@@ -33,6 +33,9 @@ func (s *membership) relocate(ctx context.Context, want protocol.Relocate) error
 	if l == nil {
 		return s.relocateViaMember(ctx, v, want)
 	}
+
+	s.preloads.beforeRelocation(ctx, want)
+
 	r := relocation{Relocate: want, done: make(chan error, 1)}
 	select {
 	case l.signals <- r:

@@ -64,6 +64,10 @@ func (n *Node) attemptRemote(
 		n.membership.dim.record(owner, err)
 	}
 
+	if !relay && kind.Preload != nil && errors.Is(err, transport.ErrNotSent) {
+		n.membership.preloads.beforeFailover(s.view, owner, *id)
+	}
+
 	if err != nil {
 		return n.classifyFailure(ctx, id, err)
 	}

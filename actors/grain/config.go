@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -63,6 +64,7 @@ type Config struct {
 	Failures     Failures // of this node's grains
 	brokenChains atomic.Int64
 	smallSaves   saveSlots
+	preloads     sync.Map // storeapi.Identity → *preload
 }
 
 // BrokenChains counts the loads that failed because a journal's hash chain did not verify.

@@ -62,10 +62,13 @@ func (c *Core) read(ctx context.Context) *loadedMsg {
 		return m
 	}
 	m.owned = true
-	if m.head >= cmp.Or(c.cfg.LongJournal, longJournal) {
-		c.Tell(&LongLoad{})
+	if !c.continuePreload(ctx, m) {
+		if m.head >= cmp.Or(c.cfg.LongJournal, longJournal) {
+			c.Tell(&LongLoad{})
+		}
+		m.err = c.fold(ctx, m)
 	}
-	if m.err = c.fold(ctx, m); m.err == nil && m.state.NeedsCounters() {
+	if m.err == nil && m.state.NeedsCounters() {
 		m.counters, m.err = c.cfg.Counters.Counters(ctx, c.id)
 	}
 	if m.err != nil {

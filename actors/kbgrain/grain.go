@@ -151,7 +151,14 @@ func (g *kbGrain) Restore(ctx context.Context, snapshot []byte) (grain.State, er
 
 // Adopt implements [grain.Behavior].
 func (g *kbGrain) Adopt(s grain.State, counters []storeapi.Counter) {
-	g.kb, g.activatedAt, g.lastUse = s.(kbState).KB, g.cfg.Now(), lastUseOf(counters)
+	if preloaded, ok := s.(preloadedState); ok {
+		g.kb = preloaded.KB
+		g.ensureWork().index.Adopt(preloaded.index)
+	} else {
+		g.kb = s.(kbState).KB
+	}
+
+	g.activatedAt, g.lastUse = g.cfg.Now(), lastUseOf(counters)
 	g.grant = storageGrant{}
 	g.backlog = eventBacklog{}
 	g.sweep = sweepState{

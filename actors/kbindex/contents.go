@@ -25,9 +25,14 @@ func (c contents) has(id string, key segmentKey) bool {
 	return c[hashID(id)] == maphash.Comparable(contentSeed, key)
 }
 
+func (c contents) contains(id string) bool {
+	_, found := c[hashID(id)]
+	return found
+}
+
 // remove forgets a document, and reports whether it was there.
 func (c contents) remove(id string) bool {
-	_, had := c[hashID(id)]
+	had := c.contains(id)
 	delete(c, hashID(id))
 	return had
 }
@@ -71,6 +76,8 @@ func (s selection) of(docs iter.Seq[*kb.Document]) iter.Seq[*kb.Document] {
 func (l *loader) compare() (missing iter.Seq[*kb.Document], unwanted []string) {
 	s := l.wanted
 	switch {
+	case l.earlier != nil:
+		return l.compareSince(l.earlier)
 	case l.present != nil: // the shards were compared while they were read
 		return s.of(s.view.Except(l.present)), nil
 	case s.partial:

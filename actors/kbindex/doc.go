@@ -10,7 +10,9 @@
 //	standby   served before, and is kept for a quick rollback                  shadow.go
 //	overlays  of past revisions and other generations, while they are searched overlay.go
 //
-// All methods run on the grain's mailbox. Loads, snapshots, renewals and the rescoring backfill run on
+// A [Preload] is an index that is loaded before this node owns the knowledge base. It then becomes the serving one.
+//
+// All methods of a Manager run on the grain's mailbox. Loads, snapshots, renewals and the rescoring backfill run on
 // goroutines of their own and report back with a [Message] or through [Host.Post]. A result that arrives
 // after its index was dropped is discarded.
 //

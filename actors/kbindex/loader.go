@@ -24,6 +24,8 @@ type loader struct {
 	rescored        *search.View        // source of rescoring vectors, which are stored nowhere else; may be nil
 	useSnapshot     bool                // start from the stored snapshot
 	early           *earlyRead          // nil: the snapshot is not being read yet
+	preload         *Preload            // nil: the index was not preloaded
+	earlier         *loader             // of the preload, while this load continues it
 	onEvict         func(*search.Index) // see [search.Options]
 
 	// Inputs that the load updates. If engine is nil, the load creates both.
@@ -55,7 +57,7 @@ func (m *Manager) newLoader(model *models.Model, wanted selection) *loader {
 }
 
 func (l *loader) run(ctx context.Context) error {
-	if l.engine == nil {
+	if l.engine == nil && !l.continuePreload(ctx) {
 		if err := l.restore(ctx); err != nil {
 			return err
 		}
@@ -147,9 +149,12 @@ func (m *Manager) ReadEarly() {
 	}()
 }
 
-// Resume continues an early read as a regular load, or discards it if the knowledge base does not exist.
+// Resume continues an early read or a preload as a regular load. It discards the former if the knowledge base does
+// not exist.
 func (m *Manager) Resume() {
 	switch {
+	case m.preload != nil:
+		m.Load()
 	case m.early == nil:
 	case m.host.State().Exists() == nil:
 		m.Load()

@@ -66,6 +66,7 @@ type Manager struct {
 	closed       bool
 
 	early     *earlyRead       // non-nil only while the grain loads
+	preload   *Preload         // non-nil only from Adopt to Resume
 	serving   *index           // nil until the first search or ingestion
 	shadow    *generationIndex // nil: no generation is being prepared
 	standby   *generationIndex // nil: a rollback reads the chunk rows

@@ -97,6 +97,7 @@ func (m *Manager) startLoad(wanted selection) {
 	l.engine, l.loaded, l.externalVectors, l.onEvict = ix.engine, ix.loaded, ix.Vectors != "", m.requestEviction
 	l.shards.inUse = ix.shards.inUse
 	l.useSnapshot, l.early = ix.engine == nil && m.host.State().UID() != "", m.takeEarly()
+	l.preload, m.preload = m.preload, nil
 	go func() {
 		err := l.run(ctx)
 		m.send(func(ctx actor.Context) { m.finishLoad(ctx, ix, l, err) })

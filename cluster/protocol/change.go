@@ -156,6 +156,30 @@ func (v View) Place(o Override) (View, error) {
 	return next, nil
 }
 
+// Settled predicts the view after all joins and drains have ended, and after some members were replaced or added. It
+// is for computing a placement, and must not be committed.
+func (v View) Settled(changed ...Member) View {
+	next := v.next()
+	next.Round = 0
+	for i, m := range next.Members {
+		switch m.State {
+		case Joining:
+			next.Members[i].State = Live
+		case Draining:
+			next.Members[i].State = Left
+		}
+	}
+
+	for _, m := range changed {
+		if at, there := next.index(m.Name); there {
+			next.Members[at] = m
+		} else {
+			next.Members = slices.Insert(next.Members, at, m)
+		}
+	}
+	return next
+}
+
 // next copies v for a change.
 func (v View) next() View {
 	v.Version++

@@ -28,6 +28,7 @@ func (n *Node) kinds() []cluster.Kind {
 		{
 			Name:    grain.KindKB,
 			New:     n.grains.New,
+			Preload: n.grains.Preload,
 			Request: func() proto.Message { return &nodev1.KnowledgeBaseCall{} },
 			Reply:   func() proto.Message { return &nodev1.KnowledgeBaseReply{} },
 		},

@@ -659,6 +659,7 @@ type AdminRequest struct {
 	//	*AdminRequest_Rebalance
 	//	*AdminRequest_DropCache
 	//	*AdminRequest_Diagnose
+	//	*AdminRequest_Preload
 	Operation     isAdminRequest_Operation `protobuf_oneof:"operation"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -764,6 +765,15 @@ func (x *AdminRequest) GetDiagnose() *DiagnoseNode {
 	return nil
 }
 
+func (x *AdminRequest) GetPreload() *PreloadGrain {
+	if x != nil {
+		if x, ok := x.Operation.(*AdminRequest_Preload); ok {
+			return x.Preload
+		}
+	}
+	return nil
+}
+
 type isAdminRequest_Operation interface {
 	isAdminRequest_Operation()
 }
@@ -796,6 +806,10 @@ type AdminRequest_Diagnose struct {
 	Diagnose *DiagnoseNode `protobuf:"bytes,7,opt,name=diagnose,proto3,oneof"`
 }
 
+type AdminRequest_Preload struct {
+	Preload *PreloadGrain `protobuf:"bytes,600,opt,name=preload,proto3,oneof"`
+}
+
 func (*AdminRequest_ListActivations) isAdminRequest_Operation() {}
 
 func (*AdminRequest_Drain) isAdminRequest_Operation() {}
@@ -809,6 +823,8 @@ func (*AdminRequest_Rebalance) isAdminRequest_Operation() {}
 func (*AdminRequest_DropCache) isAdminRequest_Operation() {}
 
 func (*AdminRequest_Diagnose) isAdminRequest_Operation() {}
+
+func (*AdminRequest_Preload) isAdminRequest_Operation() {}
 
 type AdminResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -981,9 +997,11 @@ type ListNodeActivations struct {
 	// Only of this tenant; empty: of all.
 	Tenant string `protobuf:"bytes,3,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	// Omits grains whose subject does not exist, such as a deleted knowledge base.
-	SkipVacant    bool `protobuf:"varint,140,opt,name=skip_vacant,json=skipVacant,proto3" json:"skip_vacant,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	SkipVacant bool `protobuf:"varint,140,opt,name=skip_vacant,json=skipVacant,proto3" json:"skip_vacant,omitempty"`
+	// Omits grains that load quickly. Earlier releases ignore it.
+	OnlySlowToLoad bool `protobuf:"varint,600,opt,name=only_slow_to_load,json=onlySlowToLoad,proto3" json:"only_slow_to_load,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ListNodeActivations) Reset() {
@@ -1044,6 +1062,13 @@ func (x *ListNodeActivations) GetSkipVacant() bool {
 	return false
 }
 
+func (x *ListNodeActivations) GetOnlySlowToLoad() bool {
+	if x != nil {
+		return x.OnlySlowToLoad
+	}
+	return false
+}
+
 type NodeActivations struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Activations   []*NodeActivation      `protobuf:"bytes,1,rep,name=activations,proto3" json:"activations,omitempty"`
@@ -1097,16 +1122,18 @@ func (x *NodeActivations) GetMore() bool {
 }
 
 type NodeActivation struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
-	Tenant        string                 `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Grain         string                 `protobuf:"bytes,3,opt,name=grain,proto3" json:"grain,omitempty"`
-	Since         *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=since,proto3" json:"since,omitempty"`
-	IdleMillis    int64                  `protobuf:"varint,5,opt,name=idle_millis,json=idleMillis,proto3" json:"idle_millis,omitempty"`
-	Queued        int32                  `protobuf:"varint,6,opt,name=queued,proto3" json:"queued,omitempty"`
-	Pending       int32                  `protobuf:"varint,7,opt,name=pending,proto3" json:"pending,omitempty"`
-	Served        uint32                 `protobuf:"varint,8,opt,name=served,proto3" json:"served,omitempty"`
-	Stopping      bool                   `protobuf:"varint,9,opt,name=stopping,proto3" json:"stopping,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Kind       string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Tenant     string                 `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Grain      string                 `protobuf:"bytes,3,opt,name=grain,proto3" json:"grain,omitempty"`
+	Since      *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=since,proto3" json:"since,omitempty"`
+	IdleMillis int64                  `protobuf:"varint,5,opt,name=idle_millis,json=idleMillis,proto3" json:"idle_millis,omitempty"`
+	Queued     int32                  `protobuf:"varint,6,opt,name=queued,proto3" json:"queued,omitempty"`
+	Pending    int32                  `protobuf:"varint,7,opt,name=pending,proto3" json:"pending,omitempty"`
+	Served     uint32                 `protobuf:"varint,8,opt,name=served,proto3" json:"served,omitempty"`
+	Stopping   bool                   `protobuf:"varint,9,opt,name=stopping,proto3" json:"stopping,omitempty"`
+	// Its next owner should preload it.
+	SlowToLoad    bool `protobuf:"varint,600,opt,name=slow_to_load,json=slowToLoad,proto3" json:"slow_to_load,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1204,6 +1231,74 @@ func (x *NodeActivation) GetStopping() bool {
 	return false
 }
 
+func (x *NodeActivation) GetSlowToLoad() bool {
+	if x != nil {
+		return x.SlowToLoad
+	}
+	return false
+}
+
+// The node loads a grain that it is expected to own soon. Answered when the load has ended.
+type PreloadGrain struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Tenant        string                 `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Grain         string                 `protobuf:"bytes,3,opt,name=grain,proto3" json:"grain,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PreloadGrain) Reset() {
+	*x = PreloadGrain{}
+	mi := &file_granary_node_v1_transport_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PreloadGrain) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PreloadGrain) ProtoMessage() {}
+
+func (x *PreloadGrain) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_transport_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PreloadGrain.ProtoReflect.Descriptor instead.
+func (*PreloadGrain) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *PreloadGrain) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *PreloadGrain) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *PreloadGrain) GetGrain() string {
+	if x != nil {
+		return x.Grain
+	}
+	return ""
+}
+
 // The node gives its share away and leaves. Answered when it has begun.
 type DrainNode struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1213,7 +1308,7 @@ type DrainNode struct {
 
 func (x *DrainNode) Reset() {
 	*x = DrainNode{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[12]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1225,7 +1320,7 @@ func (x *DrainNode) String() string {
 func (*DrainNode) ProtoMessage() {}
 
 func (x *DrainNode) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[12]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1238,7 +1333,7 @@ func (x *DrainNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainNode.ProtoReflect.Descriptor instead.
 func (*DrainNode) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{12}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{13}
 }
 
 // Places a tenant on a node; the asked node proposes it.
@@ -1253,7 +1348,7 @@ type RelocateTenant struct {
 
 func (x *RelocateTenant) Reset() {
 	*x = RelocateTenant{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[13]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1265,7 +1360,7 @@ func (x *RelocateTenant) String() string {
 func (*RelocateTenant) ProtoMessage() {}
 
 func (x *RelocateTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[13]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1278,7 +1373,7 @@ func (x *RelocateTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelocateTenant.ProtoReflect.Descriptor instead.
 func (*RelocateTenant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{13}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RelocateTenant) GetTenant() string {
@@ -1303,7 +1398,7 @@ type DescribeNode struct {
 
 func (x *DescribeNode) Reset() {
 	*x = DescribeNode{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[14]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1315,7 +1410,7 @@ func (x *DescribeNode) String() string {
 func (*DescribeNode) ProtoMessage() {}
 
 func (x *DescribeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[14]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1328,7 +1423,7 @@ func (x *DescribeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeNode.ProtoReflect.Descriptor instead.
 func (*DescribeNode) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{14}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{15}
 }
 
 // Runs the node's checks or, if file is set, returns that instead.
@@ -1341,7 +1436,7 @@ type DiagnoseNode struct {
 
 func (x *DiagnoseNode) Reset() {
 	*x = DiagnoseNode{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[15]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1353,7 +1448,7 @@ func (x *DiagnoseNode) String() string {
 func (*DiagnoseNode) ProtoMessage() {}
 
 func (x *DiagnoseNode) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[15]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1366,7 +1461,7 @@ func (x *DiagnoseNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiagnoseNode.ProtoReflect.Descriptor instead.
 func (*DiagnoseNode) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{15}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DiagnoseNode) GetFile() *v1.GetDiagnosticFileRequest {
@@ -1388,7 +1483,7 @@ type NodeDiagnosis struct {
 
 func (x *NodeDiagnosis) Reset() {
 	*x = NodeDiagnosis{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[16]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1400,7 +1495,7 @@ func (x *NodeDiagnosis) String() string {
 func (*NodeDiagnosis) ProtoMessage() {}
 
 func (x *NodeDiagnosis) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[16]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1413,7 +1508,7 @@ func (x *NodeDiagnosis) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDiagnosis.ProtoReflect.Descriptor instead.
 func (*NodeDiagnosis) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{16}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *NodeDiagnosis) GetFindings() []*v1.Finding {
@@ -1450,7 +1545,7 @@ type DropCache struct {
 
 func (x *DropCache) Reset() {
 	*x = DropCache{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[17]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1462,7 +1557,7 @@ func (x *DropCache) String() string {
 func (*DropCache) ProtoMessage() {}
 
 func (x *DropCache) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[17]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1475,7 +1570,7 @@ func (x *DropCache) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropCache.ProtoReflect.Descriptor instead.
 func (*DropCache) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{17}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DropCache) GetKind() string {
@@ -1508,7 +1603,7 @@ type CacheDropped struct {
 
 func (x *CacheDropped) Reset() {
 	*x = CacheDropped{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[18]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1520,7 +1615,7 @@ func (x *CacheDropped) String() string {
 func (*CacheDropped) ProtoMessage() {}
 
 func (x *CacheDropped) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[18]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1533,7 +1628,7 @@ func (x *CacheDropped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheDropped.ProtoReflect.Descriptor instead.
 func (*CacheDropped) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{18}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CacheDropped) GetValues() int64 {
@@ -1553,7 +1648,7 @@ type RebalanceNode struct {
 
 func (x *RebalanceNode) Reset() {
 	*x = RebalanceNode{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[19]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1565,7 +1660,7 @@ func (x *RebalanceNode) String() string {
 func (*RebalanceNode) ProtoMessage() {}
 
 func (x *RebalanceNode) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[19]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1578,7 +1673,7 @@ func (x *RebalanceNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceNode.ProtoReflect.Descriptor instead.
 func (*RebalanceNode) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{19}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RebalanceNode) GetDryRun() bool {
@@ -1597,7 +1692,7 @@ type NodeMoves struct {
 
 func (x *NodeMoves) Reset() {
 	*x = NodeMoves{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[20]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1609,7 +1704,7 @@ func (x *NodeMoves) String() string {
 func (*NodeMoves) ProtoMessage() {}
 
 func (x *NodeMoves) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[20]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1622,7 +1717,7 @@ func (x *NodeMoves) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeMoves.ProtoReflect.Descriptor instead.
 func (*NodeMoves) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{20}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *NodeMoves) GetMoves() []*NodeMove {
@@ -1649,7 +1744,7 @@ type NodeMove struct {
 
 func (x *NodeMove) Reset() {
 	*x = NodeMove{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[21]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1661,7 +1756,7 @@ func (x *NodeMove) String() string {
 func (*NodeMove) ProtoMessage() {}
 
 func (x *NodeMove) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[21]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1674,7 +1769,7 @@ func (x *NodeMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeMove.ProtoReflect.Descriptor instead.
 func (*NodeMove) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{21}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *NodeMove) GetTenant() string {
@@ -1732,7 +1827,7 @@ type NodeScore struct {
 
 func (x *NodeScore) Reset() {
 	*x = NodeScore{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[22]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1744,7 +1839,7 @@ func (x *NodeScore) String() string {
 func (*NodeScore) ProtoMessage() {}
 
 func (x *NodeScore) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[22]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1757,7 +1852,7 @@ func (x *NodeScore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeScore.ProtoReflect.Descriptor instead.
 func (*NodeScore) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{22}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *NodeScore) GetTotal() float64 {
@@ -1827,7 +1922,7 @@ type NodeDescription struct {
 
 func (x *NodeDescription) Reset() {
 	*x = NodeDescription{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[23]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1839,7 +1934,7 @@ func (x *NodeDescription) String() string {
 func (*NodeDescription) ProtoMessage() {}
 
 func (x *NodeDescription) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[23]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1852,7 +1947,7 @@ func (x *NodeDescription) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDescription.ProtoReflect.Descriptor instead.
 func (*NodeDescription) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{23}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *NodeDescription) GetNode() string {
@@ -2031,7 +2126,7 @@ type NodeWork struct {
 
 func (x *NodeWork) Reset() {
 	*x = NodeWork{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[24]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2043,7 +2138,7 @@ func (x *NodeWork) String() string {
 func (*NodeWork) ProtoMessage() {}
 
 func (x *NodeWork) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[24]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2056,7 +2151,7 @@ func (x *NodeWork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeWork.ProtoReflect.Descriptor instead.
 func (*NodeWork) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{24}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *NodeWork) GetUsed() []float32 {
@@ -2122,7 +2217,7 @@ type NodePool struct {
 
 func (x *NodePool) Reset() {
 	*x = NodePool{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[25]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2134,7 +2229,7 @@ func (x *NodePool) String() string {
 func (*NodePool) ProtoMessage() {}
 
 func (x *NodePool) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[25]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2147,7 +2242,7 @@ func (x *NodePool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodePool.ProtoReflect.Descriptor instead.
 func (*NodePool) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{25}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *NodePool) GetName() string {
@@ -2200,7 +2295,7 @@ type NodeReranking struct {
 
 func (x *NodeReranking) Reset() {
 	*x = NodeReranking{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[26]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2212,7 +2307,7 @@ func (x *NodeReranking) String() string {
 func (*NodeReranking) ProtoMessage() {}
 
 func (x *NodeReranking) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[26]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2225,7 +2320,7 @@ func (x *NodeReranking) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeReranking.ProtoReflect.Descriptor instead.
 func (*NodeReranking) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{26}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *NodeReranking) GetTenant() string {
@@ -2281,7 +2376,7 @@ type NodeBreaker struct {
 
 func (x *NodeBreaker) Reset() {
 	*x = NodeBreaker{}
-	mi := &file_granary_node_v1_transport_proto_msgTypes[27]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2293,7 +2388,7 @@ func (x *NodeBreaker) String() string {
 func (*NodeBreaker) ProtoMessage() {}
 
 func (x *NodeBreaker) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_transport_proto_msgTypes[27]
+	mi := &file_granary_node_v1_transport_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2306,7 +2401,7 @@ func (x *NodeBreaker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeBreaker.ProtoReflect.Descriptor instead.
 func (*NodeBreaker) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{27}
+	return file_granary_node_v1_transport_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *NodeBreaker) GetService() string {
@@ -2404,7 +2499,7 @@ const file_granary_node_v1_transport_proto_rawDesc = "" +
 	"\fPingResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04view\x18\x02 \x01(\x03R\x04view\x12\x18\n" +
-	"\areached\x18\x03 \x01(\bR\areached\"\xd8\x03\n" +
+	"\areached\x18\x03 \x01(\bR\areached\"\x94\x04\n" +
 	"\fAdminRequest\x12Q\n" +
 	"\x10list_activations\x18\x01 \x01(\v2$.granary.node.v1.ListNodeActivationsH\x00R\x0flistActivations\x122\n" +
 	"\x05drain\x18\x02 \x01(\v2\x1a.granary.node.v1.DrainNodeH\x00R\x05drain\x12;\n" +
@@ -2413,7 +2508,8 @@ const file_granary_node_v1_transport_proto_rawDesc = "" +
 	"\trebalance\x18\x05 \x01(\v2\x1e.granary.node.v1.RebalanceNodeH\x00R\trebalance\x12;\n" +
 	"\n" +
 	"drop_cache\x18\x06 \x01(\v2\x1a.granary.node.v1.DropCacheH\x00R\tdropCache\x12;\n" +
-	"\bdiagnose\x18\a \x01(\v2\x1d.granary.node.v1.DiagnoseNodeH\x00R\bdiagnoseB\v\n" +
+	"\bdiagnose\x18\a \x01(\v2\x1d.granary.node.v1.DiagnoseNodeH\x00R\bdiagnose\x12:\n" +
+	"\apreload\x18\xd8\x04 \x01(\v2\x1d.granary.node.v1.PreloadGrainH\x00R\apreloadB\v\n" +
 	"\toperation\"\xbc\x03\n" +
 	"\rAdminResponse\x12.\n" +
 	"\x05error\x18\x01 \x01(\v2\x16.granary.node.v1.ErrorH\x00R\x05error\x12D\n" +
@@ -2423,16 +2519,17 @@ const file_granary_node_v1_transport_proto_rawDesc = "" +
 	"\x05moves\x18\x05 \x01(\v2\x1a.granary.node.v1.NodeMovesH\x00R\x05moves\x12D\n" +
 	"\rcache_dropped\x18\x06 \x01(\v2\x1d.granary.node.v1.CacheDroppedH\x00R\fcacheDropped\x12>\n" +
 	"\tdiagnosis\x18\a \x01(\v2\x1e.granary.node.v1.NodeDiagnosisH\x00R\tdiagnosisB\b\n" +
-	"\x06result\"{\n" +
+	"\x06result\"\xa7\x01\n" +
 	"\x13ListNodeActivations\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\tR\x05after\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x05R\x05limit\x12\x16\n" +
 	"\x06tenant\x18\x03 \x01(\tR\x06tenant\x12 \n" +
 	"\vskip_vacant\x18\x8c\x01 \x01(\bR\n" +
-	"skipVacant\"h\n" +
+	"skipVacant\x12*\n" +
+	"\x11only_slow_to_load\x18\xd8\x04 \x01(\bR\x0eonlySlowToLoad\"h\n" +
 	"\x0fNodeActivations\x12A\n" +
 	"\vactivations\x18\x01 \x03(\v2\x1f.granary.node.v1.NodeActivationR\vactivations\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\"\x8b\x02\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\"\xae\x02\n" +
 	"\x0eNodeActivation\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x14\n" +
@@ -2443,7 +2540,13 @@ const file_granary_node_v1_transport_proto_rawDesc = "" +
 	"\x06queued\x18\x06 \x01(\x05R\x06queued\x12\x18\n" +
 	"\apending\x18\a \x01(\x05R\apending\x12\x16\n" +
 	"\x06served\x18\b \x01(\rR\x06served\x12\x1a\n" +
-	"\bstopping\x18\t \x01(\bR\bstopping\"\v\n" +
+	"\bstopping\x18\t \x01(\bR\bstopping\x12!\n" +
+	"\fslow_to_load\x18\xd8\x04 \x01(\bR\n" +
+	"slowToLoad\"P\n" +
+	"\fPreloadGrain\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
+	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x14\n" +
+	"\x05grain\x18\x03 \x01(\tR\x05grain\"\v\n" +
 	"\tDrainNode\"<\n" +
 	"\x0eRelocateTenant\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
@@ -2563,7 +2666,7 @@ func file_granary_node_v1_transport_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_node_v1_transport_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_granary_node_v1_transport_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_granary_node_v1_transport_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_granary_node_v1_transport_proto_goTypes = []any{
 	(Outcome)(0),                        // 0: granary.node.v1.Outcome
 	(*CallBatch)(nil),                   // 1: granary.node.v1.CallBatch
@@ -2578,28 +2681,29 @@ var file_granary_node_v1_transport_proto_goTypes = []any{
 	(*ListNodeActivations)(nil),         // 10: granary.node.v1.ListNodeActivations
 	(*NodeActivations)(nil),             // 11: granary.node.v1.NodeActivations
 	(*NodeActivation)(nil),              // 12: granary.node.v1.NodeActivation
-	(*DrainNode)(nil),                   // 13: granary.node.v1.DrainNode
-	(*RelocateTenant)(nil),              // 14: granary.node.v1.RelocateTenant
-	(*DescribeNode)(nil),                // 15: granary.node.v1.DescribeNode
-	(*DiagnoseNode)(nil),                // 16: granary.node.v1.DiagnoseNode
-	(*NodeDiagnosis)(nil),               // 17: granary.node.v1.NodeDiagnosis
-	(*DropCache)(nil),                   // 18: granary.node.v1.DropCache
-	(*CacheDropped)(nil),                // 19: granary.node.v1.CacheDropped
-	(*RebalanceNode)(nil),               // 20: granary.node.v1.RebalanceNode
-	(*NodeMoves)(nil),                   // 21: granary.node.v1.NodeMoves
-	(*NodeMove)(nil),                    // 22: granary.node.v1.NodeMove
-	(*NodeScore)(nil),                   // 23: granary.node.v1.NodeScore
-	(*NodeDescription)(nil),             // 24: granary.node.v1.NodeDescription
-	(*NodeWork)(nil),                    // 25: granary.node.v1.NodeWork
-	(*NodePool)(nil),                    // 26: granary.node.v1.NodePool
-	(*NodeReranking)(nil),               // 27: granary.node.v1.NodeReranking
-	(*NodeBreaker)(nil),                 // 28: granary.node.v1.NodeBreaker
-	(*Error)(nil),                       // 29: granary.node.v1.Error
-	(*Done)(nil),                        // 30: granary.node.v1.Done
-	(*timestamppb.Timestamp)(nil),       // 31: google.protobuf.Timestamp
-	(*v1.GetDiagnosticFileRequest)(nil), // 32: granary.v1.GetDiagnosticFileRequest
-	(*v1.Finding)(nil),                  // 33: granary.v1.Finding
-	(*v1.GenerationBuild)(nil),          // 34: granary.v1.GenerationBuild
+	(*PreloadGrain)(nil),                // 13: granary.node.v1.PreloadGrain
+	(*DrainNode)(nil),                   // 14: granary.node.v1.DrainNode
+	(*RelocateTenant)(nil),              // 15: granary.node.v1.RelocateTenant
+	(*DescribeNode)(nil),                // 16: granary.node.v1.DescribeNode
+	(*DiagnoseNode)(nil),                // 17: granary.node.v1.DiagnoseNode
+	(*NodeDiagnosis)(nil),               // 18: granary.node.v1.NodeDiagnosis
+	(*DropCache)(nil),                   // 19: granary.node.v1.DropCache
+	(*CacheDropped)(nil),                // 20: granary.node.v1.CacheDropped
+	(*RebalanceNode)(nil),               // 21: granary.node.v1.RebalanceNode
+	(*NodeMoves)(nil),                   // 22: granary.node.v1.NodeMoves
+	(*NodeMove)(nil),                    // 23: granary.node.v1.NodeMove
+	(*NodeScore)(nil),                   // 24: granary.node.v1.NodeScore
+	(*NodeDescription)(nil),             // 25: granary.node.v1.NodeDescription
+	(*NodeWork)(nil),                    // 26: granary.node.v1.NodeWork
+	(*NodePool)(nil),                    // 27: granary.node.v1.NodePool
+	(*NodeReranking)(nil),               // 28: granary.node.v1.NodeReranking
+	(*NodeBreaker)(nil),                 // 29: granary.node.v1.NodeBreaker
+	(*Error)(nil),                       // 30: granary.node.v1.Error
+	(*Done)(nil),                        // 31: granary.node.v1.Done
+	(*timestamppb.Timestamp)(nil),       // 32: google.protobuf.Timestamp
+	(*v1.GetDiagnosticFileRequest)(nil), // 33: granary.v1.GetDiagnosticFileRequest
+	(*v1.Finding)(nil),                  // 34: granary.v1.Finding
+	(*v1.GenerationBuild)(nil),          // 35: granary.v1.GenerationBuild
 }
 var file_granary_node_v1_transport_proto_depIdxs = []int32{
 	3,  // 0: granary.node.v1.CallBatch.calls:type_name -> granary.node.v1.Call
@@ -2607,42 +2711,43 @@ var file_granary_node_v1_transport_proto_depIdxs = []int32{
 	5,  // 2: granary.node.v1.ReplyBatch.replies:type_name -> granary.node.v1.Reply
 	2,  // 3: granary.node.v1.ReplyBatch.parts:type_name -> granary.node.v1.Part
 	0,  // 4: granary.node.v1.Reply.outcome:type_name -> granary.node.v1.Outcome
-	29, // 5: granary.node.v1.Reply.error:type_name -> granary.node.v1.Error
+	30, // 5: granary.node.v1.Reply.error:type_name -> granary.node.v1.Error
 	10, // 6: granary.node.v1.AdminRequest.list_activations:type_name -> granary.node.v1.ListNodeActivations
-	13, // 7: granary.node.v1.AdminRequest.drain:type_name -> granary.node.v1.DrainNode
-	15, // 8: granary.node.v1.AdminRequest.describe:type_name -> granary.node.v1.DescribeNode
-	14, // 9: granary.node.v1.AdminRequest.relocate:type_name -> granary.node.v1.RelocateTenant
-	20, // 10: granary.node.v1.AdminRequest.rebalance:type_name -> granary.node.v1.RebalanceNode
-	18, // 11: granary.node.v1.AdminRequest.drop_cache:type_name -> granary.node.v1.DropCache
-	16, // 12: granary.node.v1.AdminRequest.diagnose:type_name -> granary.node.v1.DiagnoseNode
-	29, // 13: granary.node.v1.AdminResponse.error:type_name -> granary.node.v1.Error
-	11, // 14: granary.node.v1.AdminResponse.activations:type_name -> granary.node.v1.NodeActivations
-	24, // 15: granary.node.v1.AdminResponse.description:type_name -> granary.node.v1.NodeDescription
-	30, // 16: granary.node.v1.AdminResponse.done:type_name -> granary.node.v1.Done
-	21, // 17: granary.node.v1.AdminResponse.moves:type_name -> granary.node.v1.NodeMoves
-	19, // 18: granary.node.v1.AdminResponse.cache_dropped:type_name -> granary.node.v1.CacheDropped
-	17, // 19: granary.node.v1.AdminResponse.diagnosis:type_name -> granary.node.v1.NodeDiagnosis
-	12, // 20: granary.node.v1.NodeActivations.activations:type_name -> granary.node.v1.NodeActivation
-	31, // 21: granary.node.v1.NodeActivation.since:type_name -> google.protobuf.Timestamp
-	32, // 22: granary.node.v1.DiagnoseNode.file:type_name -> granary.v1.GetDiagnosticFileRequest
-	33, // 23: granary.node.v1.NodeDiagnosis.findings:type_name -> granary.v1.Finding
-	22, // 24: granary.node.v1.NodeMoves.moves:type_name -> granary.node.v1.NodeMove
-	23, // 25: granary.node.v1.NodeMove.from_score:type_name -> granary.node.v1.NodeScore
-	23, // 26: granary.node.v1.NodeMove.to_score:type_name -> granary.node.v1.NodeScore
-	31, // 27: granary.node.v1.NodeDescription.started:type_name -> google.protobuf.Timestamp
-	28, // 28: granary.node.v1.NodeDescription.breakers:type_name -> granary.node.v1.NodeBreaker
-	26, // 29: granary.node.v1.NodeDescription.pools:type_name -> granary.node.v1.NodePool
-	27, // 30: granary.node.v1.NodeDescription.rerankings:type_name -> granary.node.v1.NodeReranking
-	25, // 31: granary.node.v1.NodeDescription.work:type_name -> granary.node.v1.NodeWork
-	34, // 32: granary.node.v1.NodeDescription.builds:type_name -> granary.v1.GenerationBuild
-	31, // 33: granary.node.v1.NodeBreaker.since:type_name -> google.protobuf.Timestamp
-	31, // 34: granary.node.v1.NodeBreaker.again:type_name -> google.protobuf.Timestamp
-	31, // 35: granary.node.v1.NodeBreaker.failed:type_name -> google.protobuf.Timestamp
-	36, // [36:36] is the sub-list for method output_type
-	36, // [36:36] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	14, // 7: granary.node.v1.AdminRequest.drain:type_name -> granary.node.v1.DrainNode
+	16, // 8: granary.node.v1.AdminRequest.describe:type_name -> granary.node.v1.DescribeNode
+	15, // 9: granary.node.v1.AdminRequest.relocate:type_name -> granary.node.v1.RelocateTenant
+	21, // 10: granary.node.v1.AdminRequest.rebalance:type_name -> granary.node.v1.RebalanceNode
+	19, // 11: granary.node.v1.AdminRequest.drop_cache:type_name -> granary.node.v1.DropCache
+	17, // 12: granary.node.v1.AdminRequest.diagnose:type_name -> granary.node.v1.DiagnoseNode
+	13, // 13: granary.node.v1.AdminRequest.preload:type_name -> granary.node.v1.PreloadGrain
+	30, // 14: granary.node.v1.AdminResponse.error:type_name -> granary.node.v1.Error
+	11, // 15: granary.node.v1.AdminResponse.activations:type_name -> granary.node.v1.NodeActivations
+	25, // 16: granary.node.v1.AdminResponse.description:type_name -> granary.node.v1.NodeDescription
+	31, // 17: granary.node.v1.AdminResponse.done:type_name -> granary.node.v1.Done
+	22, // 18: granary.node.v1.AdminResponse.moves:type_name -> granary.node.v1.NodeMoves
+	20, // 19: granary.node.v1.AdminResponse.cache_dropped:type_name -> granary.node.v1.CacheDropped
+	18, // 20: granary.node.v1.AdminResponse.diagnosis:type_name -> granary.node.v1.NodeDiagnosis
+	12, // 21: granary.node.v1.NodeActivations.activations:type_name -> granary.node.v1.NodeActivation
+	32, // 22: granary.node.v1.NodeActivation.since:type_name -> google.protobuf.Timestamp
+	33, // 23: granary.node.v1.DiagnoseNode.file:type_name -> granary.v1.GetDiagnosticFileRequest
+	34, // 24: granary.node.v1.NodeDiagnosis.findings:type_name -> granary.v1.Finding
+	23, // 25: granary.node.v1.NodeMoves.moves:type_name -> granary.node.v1.NodeMove
+	24, // 26: granary.node.v1.NodeMove.from_score:type_name -> granary.node.v1.NodeScore
+	24, // 27: granary.node.v1.NodeMove.to_score:type_name -> granary.node.v1.NodeScore
+	32, // 28: granary.node.v1.NodeDescription.started:type_name -> google.protobuf.Timestamp
+	29, // 29: granary.node.v1.NodeDescription.breakers:type_name -> granary.node.v1.NodeBreaker
+	27, // 30: granary.node.v1.NodeDescription.pools:type_name -> granary.node.v1.NodePool
+	28, // 31: granary.node.v1.NodeDescription.rerankings:type_name -> granary.node.v1.NodeReranking
+	26, // 32: granary.node.v1.NodeDescription.work:type_name -> granary.node.v1.NodeWork
+	35, // 33: granary.node.v1.NodeDescription.builds:type_name -> granary.v1.GenerationBuild
+	32, // 34: granary.node.v1.NodeBreaker.since:type_name -> google.protobuf.Timestamp
+	32, // 35: granary.node.v1.NodeBreaker.again:type_name -> google.protobuf.Timestamp
+	32, // 36: granary.node.v1.NodeBreaker.failed:type_name -> google.protobuf.Timestamp
+	37, // [37:37] is the sub-list for method output_type
+	37, // [37:37] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_transport_proto_init() }
@@ -2659,6 +2764,7 @@ func file_granary_node_v1_transport_proto_init() {
 		(*AdminRequest_Rebalance)(nil),
 		(*AdminRequest_DropCache)(nil),
 		(*AdminRequest_Diagnose)(nil),
+		(*AdminRequest_Preload)(nil),
 	}
 	file_granary_node_v1_transport_proto_msgTypes[8].OneofWrappers = []any{
 		(*AdminResponse_Error)(nil),
@@ -2675,7 +2781,7 @@ func file_granary_node_v1_transport_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_node_v1_transport_proto_rawDesc), len(file_granary_node_v1_transport_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   28,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,180 @@
+package kbindex
+
+import (
+	"context"
+	"iter"
+	"slices"
+	"sync"
+
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/internal/search"
+)
+
+// Preload is the index of a knowledge base that this node expects to own soon. It serves no search. The manager that
+// adopts it first applies what was committed since. It is safe for concurrent use.
+type Preload struct {
+	cancel   context.CancelFunc
+	loaded   chan struct{}
+	released chan struct{}
+
+	// Valid once loaded is closed.
+	loader *loader
+	err    error
+
+	mu    sync.Mutex
+	owner *Manager // nil until it is adopted
+}
+
+// IsLarge reports whether the index of a knowledge base takes long enough to load that it should be preloaded.
+func (f *Factory) IsLarge(k *kb.KB) bool { return k.Documents.Chunks() >= int64(f.cfg.largeIndex()) }
+
+// Preload starts loading the index of a state that has no uncommitted events. Call [Preload.Close] afterwards.
+func (f *Factory) Preload(id storeapi.Identity, k *kb.KB) *Preload {
+	ctx, cancel := context.WithCancel(context.Background())
+	p := &Preload{cancel: cancel, loaded: make(chan struct{}), released: make(chan struct{})}
+	p.loader = &loader{
+		cfg:             &f.cfg,
+		model:           f.cfg.Models.Of(k),
+		id:              id,
+		scope:           storeapi.Scope{Tenant: id.Tenant, UID: k.UID()},
+		fence:           storeapi.Fence{Identity: id},
+		wanted:          selection{view: k.Documents.View()},
+		revision:        uint64(k.Revision()),
+		generation:      generationLabel(k),
+		externalVectors: k.Generations.Serving().Vectors != "",
+		useSnapshot:     true,
+		onEvict:         p.evict,
+	}
+
+	go func() {
+		defer close(p.loaded)
+		defer cancel()
+		if p.err = p.loader.run(ctx); p.err == nil {
+			p.loader.engine.View().Warm()
+		}
+	}()
+	return p
+}
+
+// Wait returns when the index is loaded, or with the error of the load or of ctx.
+func (p *Preload) Wait(ctx context.Context) error {
+	select {
+	case <-p.loaded:
+		return p.err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Released is closed when the preload has been adopted or discarded.
+func (p *Preload) Released() <-chan struct{} { return p.released }
+
+// Discard prevents an adoption and cancels the load. It does nothing after an adoption.
+func (p *Preload) Discard() { p.release(nil) }
+
+// Close discards the preload and frees its index, unless it was adopted.
+func (p *Preload) Close() {
+	if p.release(nil) == nil {
+		p.free()
+	}
+}
+
+// release gives the index to a manager, or with nil to nobody. The first call decides. It returns the owner.
+func (p *Preload) release(to *Manager) *Manager {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	select {
+	case <-p.released:
+	default:
+		p.owner = to
+		close(p.released)
+	}
+
+	if p.owner == nil {
+		p.cancel()
+	}
+	return p.owner
+}
+
+func (p *Preload) free() {
+	p.cancel()
+	<-p.loaded
+	if p.loader.engine != nil {
+		p.loader.engine.Close()
+	}
+}
+
+// evict gives up the preload if other indexes need its memory. After an adoption, the manager decides.
+func (p *Preload) evict(engine *search.Index) {
+	if m := p.release(nil); m != nil {
+		m.requestEviction(engine)
+	}
+}
+
+// Adopt makes a preload the start of the serving index, unless it was discarded. The manager's state must continue
+// that of the preload. Call [Manager.Resume] next.
+func (m *Manager) Adopt(p *Preload) {
+	if m.host.State().Exists() != nil {
+		p.Discard()
+	} else if p.release(m) == m {
+		m.preload = p
+	}
+}
+
+// continuePreload takes over the preloaded index, and reports whether it did.
+func (l *loader) continuePreload(ctx context.Context) bool {
+	p := l.preload
+	if p == nil {
+		return false
+	}
+
+	sameIndex := p.loader.generation == l.generation && p.loader.shardOwner() == l.shardOwner()
+	if !sameIndex || p.Wait(ctx) != nil {
+		p.free()
+		return false
+	}
+
+	l.engine = p.loader.engine
+	l.loaded = p.loader.loaded
+	l.shards = p.loader.shards
+	l.changes = p.loader.changes
+
+	// The index refers to p for as long as it lives, and must not keep the earlier state in memory.
+	l.earlier = p.loader
+	p.loader = nil
+	return true
+}
+
+// compareSince is [loader.compare] for the index of an earlier load. It visits only what may have changed since.
+func (l *loader) compareSince(earlier *loader) (missing iter.Seq[*kb.Document], unwanted []string) {
+	view := l.wanted.view
+	suspects := make(map[string]*kb.Document)
+	for d := range view.RemovedSince(earlier.wanted.view) {
+		suspects[d.ID] = nil
+	}
+	for id := range earlier.corrupt {
+		suspects[id] = view.Get(id)
+	}
+	for d := range view.ChangedAfter(int64(earlier.revision)).All {
+		suspects[d.ID] = d
+	}
+
+	var lacking []*kb.Document
+	described := make(map[string]search.Description, len(suspects))
+	for id, d := range suspects {
+		switch d = l.wanted.selected(d); {
+		case d == nil && l.loaded.contains(id):
+			unwanted = append(unwanted, id)
+		case d == nil:
+		case l.loaded.has(id, keyOf(d, l.model)):
+			described[id] = descriptionOf(d)
+		default:
+			lacking = append(lacking, d)
+		}
+	}
+
+	l.engine.Describe(described)
+	return kb.ViewOf(slices.Values(lacking)).All, unwanted
+}

@@ -1,0 +1,148 @@
+package actors_test
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"granary.dev/granary/actors/grain"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// preloadOptions make the end of an activation stand in for a hand-off: the next one continues the preload.
+var preloadOptions = envOptions{children: 4, slots: 8, largeIndex: 16, idleTimeout: time.Minute, indexBytes: 1 << 30}
+
+// preload preloads the knowledge base "notes", and reports whether anything was kept. end waits until it is released.
+func (env *testEnv) preload() (kept bool, end func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	loaded, done := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(done)
+		id := identity("notes")
+		if err := env.grains.Preload(ctx, grain.KindKB, id.Tenant, id.ID, func() { close(loaded) }); err != nil {
+			env.t.Error(err)
+		}
+	}()
+
+	select {
+	case <-loaded:
+		kept = true
+	case <-done:
+	}
+	return kept, func() {
+		cancel()
+		<-done
+	}
+}
+
+func (env *testEnv) awaitPassivation() {
+	env.t.Helper()
+	if time.Sleep(5 * time.Minute); !env.owner("notes").Released {
+		env.t.Fatal("the knowledge base is still active")
+	}
+}
+
+func (env *testEnv) createNotes(from, to int) *client {
+	c := env.createKB("notes")
+	c.queueNotes(env, from, to)()
+	time.Sleep(20 * time.Second)
+	return c
+}
+
+func TestAPreloadCatchesUpWithThePreviousOwner_A4_INV8(t *testing.T) {
+	t.Parallel()
+	withEnv(t, preloadOptions, func(t *testing.T, env *testEnv) {
+		c := env.createNotes(10, 60)
+		c.setTeam("note14", "red")
+		epoch := env.owner("notes").Epoch
+		kept, end := env.preload()
+		defer end()
+		if !kept || env.owner("notes").Epoch != epoch {
+			t.Fatalf("kept: %v; a preload must not acquire", kept)
+		}
+
+		c.do(c.remove("note11"))
+		c.do(c.remove("note12"))
+		time.Sleep(5 * time.Second)
+		c.version("note12", "the note of recreated")
+		c.version("note13", "the note of replaced")
+		c.version("note60", "the note of day60x")
+		c.setTeam("note14", "blue")
+		env.awaitPassivation()
+
+		states, shards := env.faults.count("LoadSnapshot"), env.faults.count("LoadIndex")
+		c.wantNotes(14, 61)
+		for _, word := range []string{"day11x", "day12x", "day13x"} {
+			c.wantWord(word)
+		}
+		c.wantWord("recreated", "note12@1")
+		c.wantWord("replaced", "note13@2")
+		c.wantTeam("red", 0)
+		c.wantTeam("blue", 1)
+		c.wantNearest("the note of day60x")
+
+		// The tenant was passivated too, and reads its snapshot.
+		states, shards = env.faults.count("LoadSnapshot")-states, env.faults.count("LoadIndex")-shards
+		if states > 1 || shards > 0 {
+			t.Errorf("the activation read %d snapshots and %d values of the index", states, shards)
+		}
+	})
+}
+
+func TestAPreloadOfAnotherIncarnationOrGenerationIsNotUsed_INV8(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(*testEnv, *client){
+		"deleted": func(env *testEnv, c *client) {
+			c.do(c.deleteKB())
+			time.Sleep(20 * time.Second)
+			env.createNotes(20, 60)
+		},
+		"reindexed": func(_ *testEnv, c *client) {
+			for _, id := range []string{"note10", "note11"} {
+				c.do(c.remove(id))
+			}
+			c.do(c.rebuild(&granaryv1.RebuildKnowledgeBaseRequest{}))
+			time.Sleep(20 * time.Second)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withEnv(t, preloadOptions, func(t *testing.T, env *testEnv) {
+				c := env.createNotes(10, 60)
+				_, end := env.preload()
+				defer end()
+
+				change(env, c)
+				env.awaitPassivation()
+
+				shards := env.faults.count("LoadIndex")
+				c.wantWord("day10x")
+				c.wantNotes(20, 60)
+				if env.faults.count("LoadIndex") == shards {
+					t.Error("the index was not loaded again")
+				}
+			})
+		})
+	}
+}
+
+func TestAnUnusedPreloadIsFreed_A4(t *testing.T) {
+	t.Parallel()
+	withEnv(t, preloadOptions, func(t *testing.T, env *testEnv) {
+		c := env.createNotes(10, 15)
+		if kept, end := env.preload(); kept {
+			end()
+			t.Fatal("a small knowledge base was preloaded")
+		}
+
+		c.queueNotes(env, 15, 40)()
+		env.awaitPassivation()
+		_, end := env.preload()
+		held := env.memory.Stats().Held
+		end()
+		if synctest.Wait(); held == 0 || env.memory.Stats().Held != 0 {
+			t.Errorf("the preload held %d bytes, and %d afterwards", held, env.memory.Stats().Held)
+		}
+		c.wantNotes(10, 40)
+	})
+}
