@@ -65,6 +65,7 @@ func (b *documentsBench) allSteps() []documentsStep {
 		{"erase", b.erase},
 		{"singles", b.addSingles},
 		{"reindex", b.changeAll},
+		{"rolling", b.rollingRestart},
 		{"failover", b.failOver},
 		{"lancedb", b.runPeer},
 	}

@@ -62,26 +62,3 @@ func (b *documentsBench) uploadAndFind(ctx context.Context, n int) (time.Duratio
 	}
 	return time.Since(began), err
 }
-
-// failOver adds a second node, kills the one that has the knowledge base, and searches through the other.
-func (b *documentsBench) failOver(ctx context.Context) error {
-	if b.fleet == nil {
-		return nil
-	}
-	owner, other := b.server, b.fleet.add()
-	if err := other.start(ctx); err != nil {
-		return err
-	}
-	if err := errors.Join(ctxtime.Sleep(ctx, 10*time.Second), b.ask(ctx, hybridSearch)); err != nil {
-		return err
-	}
-	if other.resident().own > 50e6+500*int64(b.documents) { // the knowledge base has moved to the new node
-		owner, other = other, owner
-	}
-	began := time.Now()
-	b.server = other
-	owner.kill()
-	err := b.ask(ctx, hybridSearch)
-	b.row("P16: failover", "first hit %.1f s after kill -9 of its node", time.Since(began).Seconds())
-	return err
-}
