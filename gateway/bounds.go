@@ -5,16 +5,11 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"maps"
-	"slices"
 
 	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
-
-	"granary.dev/granary/internal/clip"
-	"granary.dev/granary/internal/domain/apierror"
 )
 
 // maxRequestValues bounds the fields, list items and map entries of one request message. Two bytes on
@@ -92,30 +87,4 @@ func countWireValues(data []byte, message protoreflect.MessageDescriptor, depth 
 		data = data[size:]
 	}
 	return n
-}
-
-// The bounds of what an error repeats of a request.
-const (
-	maxErrorText   = 2048
-	maxErrorDetail = 400
-	maxErrorFields = 32
-)
-
-// boundError returns a copy of e whose size does not depend on the request. Texts are shortened in
-// the middle, because their end often says what to do.
-func boundError(e *apierror.Error) *apierror.Error {
-	out := *e
-	out.Message = clip.Middle(e.Message, maxErrorText, "…")
-	out.Fields = slices.Clone(e.Fields[:min(len(e.Fields), maxErrorFields)])
-	for i, f := range out.Fields {
-		out.Fields[i] = apierror.FieldViolation{
-			Field:       clip.Middle(f.Field, maxErrorDetail, "…"),
-			Description: clip.Middle(f.Description, maxErrorDetail, "…"),
-		}
-	}
-	out.Metadata = maps.Clone(e.Metadata)
-	for key, value := range out.Metadata {
-		out.Metadata[key] = clip.Middle(value, maxErrorText, "…")
-	}
-	return &out
 }

@@ -20,14 +20,6 @@ import (
 // errorDomain is the domain of every ErrorInfo.
 const errorDomain = "granary.dev"
 
-// quotaReasons are the errors that get a QuotaFailure detail. BUSY is not one: a full mailbox is not caused by a quota.
-var quotaReasons = map[string]bool{
-	apierror.ReasonDocumentLimit: true,
-	apierror.ReasonStorageLimit:  true,
-	apierror.ReasonCallLimit:     true,
-	apierror.ReasonVectorLimit:   true,
-}
-
 // encodeErrors converts every error of an RPC to its client-facing form.
 func (g *Gateway) encodeErrors(next connect.ServerFunc) connect.ServerFunc {
 	return func(ctx context.Context, spec connect.Spec, stream connect.ServerStream) error {
@@ -57,7 +49,7 @@ func setErrorHeaders(info *connect.CallInfo, e *apierror.Error) {
 }
 
 func wireError(e *apierror.Error, c *caller.Call) *connect.Error {
-	e = boundError(e)
+	e = rpc.BoundError(e)
 	out := connect.NewError(rpc.Codes[e.Code], e.Message).WithCause(e)
 	details := []proto.Message{&errdetails.ErrorInfo{Reason: e.Reason, Domain: errorDomain, Metadata: e.Metadata}}
 	if len(e.Fields) > 0 {
@@ -68,9 +60,9 @@ func wireError(e *apierror.Error, c *caller.Call) *connect.Error {
 		}
 		details = append(details, bad)
 	}
-	if e.Code == apierror.CodeResourceExhausted && quotaReasons[e.Reason] {
+	if subject := rpc.QuotaSubject(e, c.Principal.Tenant); subject != "" {
 		details = append(details, &errdetails.QuotaFailure{Violations: []*errdetails.QuotaFailure_Violation{{
-			Subject:     "tenants/" + c.Principal.Tenant,
+			Subject:     subject,
 			Description: e.Message,
 		}}})
 	}

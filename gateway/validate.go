@@ -14,6 +14,7 @@ import (
 	"connectrpc.com/connect/v2/connectproto"
 	"google.golang.org/protobuf/proto"
 
+	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/domain/apierror"
 )
 
@@ -56,7 +57,7 @@ func (g *Gateway) valid(m proto.Message) error {
 		err = g.validator.Validate(m)
 	}
 	if failed, ok := errors.AsType[*protovalidate.ValidationError](err); ok {
-		return boundError(violations(failed))
+		return rpc.BoundError(violations(failed))
 	}
 	return err
 }
