@@ -118,12 +118,25 @@ func (c *faultyChunks) DeleteAttempts(ctx context.Context, s storeapi.Scope, att
 	return n, err
 }
 
-func (c *faultyChunks) CountAttempts(ctx context.Context, s storeapi.Scope, attempts []string) (n, v int, err error) {
+func (c *faultyChunks) CountAttempts(
+	ctx context.Context,
+	s storeapi.Scope,
+	attempts []string,
+) (n []storeapi.RowCounts, err error) {
 	err = c.f.run(op{ctx: ctx, name: "CountAttempts"}, func() (e error) {
-		n, v, e = c.ChunkStore.CountAttempts(ctx, s, attempts)
+		n, e = c.ChunkStore.CountAttempts(ctx, s, attempts)
 		return e
 	})
-	return n, v, err
+	return n, err
+}
+
+// CountScope has the faults of CountAttempts, so that one fault holds any erasure while it counts.
+func (c *faultyChunks) CountScope(ctx context.Context, s storeapi.Scope) (n storeapi.RowCounts, err error) {
+	err = c.f.run(op{ctx: ctx, name: "CountAttempts"}, func() (e error) {
+		n, e = c.ChunkStore.CountScope(ctx, s)
+		return e
+	})
+	return n, err
 }
 
 func (c *faultyChunks) DeleteScope(ctx context.Context, s storeapi.Scope) (n, v int, err error) {

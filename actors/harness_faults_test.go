@@ -463,6 +463,11 @@ func (b *faultyBlobs) DeleteBlob(ctx context.Context, tenant, id string) error {
 	return b.f.run(op{ctx: ctx, name: "DeleteBlob"}, func() error { return b.BlobStore.DeleteBlob(ctx, tenant, id) })
 }
 
+// DeleteBlobs has the faults of DeleteBlob.
+func (b *faultyBlobs) DeleteBlobs(ctx context.Context, tenant string, ids []string) error {
+	return b.f.run(op{ctx: ctx, name: "DeleteBlob"}, func() error { return b.BlobStore.DeleteBlobs(ctx, tenant, ids) })
+}
+
 func (b *faultyBlobs) ClaimedBlobs(
 	ctx context.Context,
 	id storeapi.Identity,

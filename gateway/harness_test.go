@@ -192,10 +192,12 @@ func (b *fakeBlobs) OpenBlob(_ context.Context, tenant, id string) (io.ReadClose
 	return io.NopCloser(bytes.NewReader(body)), b.info[tenant+"/"+id], nil
 }
 
-func (b *fakeBlobs) DeleteBlob(_ context.Context, tenant, id string) error {
+func (b *fakeBlobs) DeleteBlobs(_ context.Context, tenant string, ids []string) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	delete(b.kept, tenant+"/"+id)
+	for _, id := range ids {
+		delete(b.kept, tenant+"/"+id)
+	}
 	return nil
 }
 

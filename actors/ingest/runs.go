@@ -79,9 +79,14 @@ func (r *Runs) matching(match func(*activeRun) bool) []*activeRun {
 
 // MatchAttempts matches the runs of these attempts.
 func MatchAttempts(s storeapi.Scope, attempts []string) func(*activeRun) bool {
+	wanted := make(map[string]bool, len(attempts))
+	for _, a := range attempts {
+		wanted[a] = true
+	}
+
 	return func(l *activeRun) bool {
-		return l.scope == s && len(attempts) > 0 && slices.ContainsFunc(l.attempts, func(a string) bool {
-			return a == AnyAttempt || slices.Contains(attempts, a)
+		return l.scope == s && len(wanted) > 0 && slices.ContainsFunc(l.attempts, func(a string) bool {
+			return a == AnyAttempt || wanted[a]
 		})
 	}
 }

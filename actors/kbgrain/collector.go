@@ -161,10 +161,8 @@ func (c *collector) remove(ctx context.Context, scope storeapi.Scope, garbage kb
 			return err
 		}
 	}
-	for _, b := range garbage.Blobs {
-		if err := c.cfg.Blobs.DeleteBlob(ctx, scope.Tenant, b); err != nil {
-			return err
-		}
+	if len(garbage.Blobs) == 0 {
+		return nil
 	}
-	return nil
+	return c.cfg.Blobs.DeleteBlobs(ctx, scope.Tenant, garbage.Blobs)
 }

@@ -20,6 +20,9 @@ const (
 	// eraseBatch is how many documents are erased at a time, so that a knowledge base whose documents expire by
 	// the thousand does not starve others.
 	eraseBatch = 64
+	// A batch of small documents grows up to these bounds, because its commits would cost more than its rows.
+	maxEraseBatch      = 256
+	maxEraseBatchBytes = 4 << 20
 	// snapshotPoll is the interval between checks whether an index snapshot has been saved.
 	snapshotPoll = 100 * time.Millisecond
 )
@@ -90,11 +93,26 @@ func (e *eraser) takeBatch() {
 		e.counted = nil
 		e.removeBatch(batch)
 	default:
-		n := min(len(e.queue), eraseBatch)
+		n := e.nextBatchSize()
 		batch := e.queue[:n:n]
 		e.queue = e.queue[n:]
 		e.countBatch(batch)
 	}
+}
+
+// nextBatchSize returns how many documents from the start of the queue are erased together.
+func (e *eraser) nextBatchSize() int {
+	var bytes int64
+	candidates := e.queue[:min(len(e.queue), maxEraseBatch)]
+	for n, next := range candidates {
+		if d := e.kb.Document(next.id); d != nil {
+			bytes += d.Source.Size
+		}
+		if n >= eraseBatch && bytes > maxEraseBatchBytes {
+			return n
+		}
+	}
+	return len(candidates)
 }
 
 // stillDeleting returns the documents of a batch that are still being deleted, without duplicates. There are none
@@ -153,29 +171,38 @@ func (e *eraser) countDocuments(
 ) ([]kb.Event, error) {
 	var events []kb.Event
 	var attempts []string
-	chunks, vectors := 0, 0
+	var owners []*kb.ErasureCounts // of each attempt
 	for _, d := range docs {
 		del := d.Deletion()
 		if del.Counts != nil {
 			continue
 		}
-		if err := e.cfg.Pipeline.Runs.Wait(ctx, ingest.MatchAttempts(scope, del.Garbage.Attempts)); err != nil {
-			return nil, err
-		}
+
 		ev := &kb.DocumentErasing{
 			ID:     d.ID,
 			Counts: kb.ErasureCounts{Documents: 1, Blobs: int64(len(del.Garbage.Blobs)), CachedChunks: cached[d.ID]},
 		}
-		if len(del.Garbage.Attempts) > 0 {
-			attempts = append(attempts, del.Garbage.Attempts...)
-			c, v, err := e.cfg.Chunks.CountAttempts(ctx, scope, attempts)
-			if err != nil {
-				return nil, err
-			}
-			ev.Counts.Chunks, ev.Counts.Vectors = int64(c-chunks), int64(v-vectors)
-			chunks, vectors = c, v
-		}
 		events = append(events, ev)
+		for _, attempt := range del.Garbage.Attempts {
+			attempts = append(attempts, attempt)
+			owners = append(owners, &ev.Counts)
+		}
+	}
+	if len(attempts) == 0 {
+		return events, nil
+	}
+
+	if err := e.cfg.Pipeline.Runs.Wait(ctx, ingest.MatchAttempts(scope, attempts)); err != nil {
+		return nil, err
+	}
+	rows, err := e.cfg.Chunks.CountAttempts(ctx, scope, attempts)
+	if err != nil {
+		return nil, err
+	}
+
+	for i, n := range rows {
+		owners[i].Chunks += int64(n.Chunks)
+		owners[i].Vectors += int64(n.Vectors)
 	}
 	return events, nil
 }
@@ -204,11 +231,8 @@ func (e *eraser) removeBatch(batch []deletion) {
 	}
 	e.tasks.run(func(ctx context.Context) error {
 		err := e.collector.remove(ctx, scope, garbage)
-		for i := 0; i < len(ids) && err == nil; i++ {
-			err = e.eraseAnswers(ctx, scope.Tenant, wire.DocumentName(fence.Identity.ID, ids[i]))
-		}
 		if err == nil && len(ids) > 0 {
-			err = e.eraseAnswers(ctx, scope.Tenant, answertext.AnyDocument(wire.KBName(fence.Identity.ID)))
+			err = e.eraseAnswers(ctx, scope.Tenant, citedNames(fence.Identity.ID, ids)...)
 		}
 		if err == nil && external && len(ids) > 0 {
 			err = e.erasePoints(ctx, scope, activatedAt, ids)
@@ -256,9 +280,17 @@ func (e *eraser) finishBatch(batch []deletion) {
 	e.startBatch()
 }
 
-// eraseAnswers erases the stored answers that cite a document or a knowledge base. It runs off the mailbox.
-func (e *eraser) eraseAnswers(ctx context.Context, tenant, resource string) error {
-	return answertext.Store{Entries: e.cfg.TTLStore, Tenant: tenant}.EraseCiting(ctx, resource)
+// citedNames returns the names by which an answer can cite some documents.
+func citedNames(knowledgeBase string, ids []string) (names []string) {
+	for _, id := range ids {
+		names = append(names, wire.DocumentName(knowledgeBase, id))
+	}
+	return append(names, answertext.AnyDocument(wire.KBName(knowledgeBase)))
+}
+
+// eraseAnswers erases the stored answers that cite some documents or a knowledge base. It runs off the mailbox.
+func (e *eraser) eraseAnswers(ctx context.Context, tenant string, resources ...string) error {
+	return answertext.Store{Entries: e.cfg.TTLStore, Tenant: tenant}.EraseCiting(ctx, resources...)
 }
 
 // erasePoints removes the vectors of some documents from the external store, or all vectors if documents is nil.

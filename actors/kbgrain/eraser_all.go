@@ -52,8 +52,10 @@ func (e *eraser) countAll() {
 		if err != nil {
 			return err
 		}
-		chunks, vectors, err := e.cfg.Chunks.CountAttempts(ctx, scope, nil)
-		ev.Counts.Chunks, ev.Counts.Vectors, ev.Counts.Blobs = int64(chunks), int64(vectors), int64(len(blobs))
+		rows, err := e.cfg.Chunks.CountScope(ctx, scope)
+		ev.Counts.Chunks = int64(rows.Chunks)
+		ev.Counts.Vectors = int64(rows.Vectors)
+		ev.Counts.Blobs = int64(len(blobs))
 		return err
 	}, func(err error) {
 		switch {

@@ -241,10 +241,8 @@ func (p *purger) purgeUploads(ctx context.Context) error {
 		blobs, err := storeio.ListAll(func(after string) ([]string, error) {
 			return p.cfg.Blobs.ClaimedBlobs(ctx, owner, after, storeio.PageSize)
 		})
-		for _, b := range blobs {
-			if err == nil {
-				err = p.cfg.Blobs.DeleteBlob(ctx, p.ID().Tenant, b)
-			}
+		if err == nil {
+			err = p.cfg.Blobs.DeleteBlobs(ctx, p.ID().Tenant, blobs)
 		}
 		if err != nil {
 			return err

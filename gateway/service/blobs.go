@@ -2,7 +2,6 @@ package service
 
 import (
 	"context"
-	"errors"
 	"io"
 	"log/slog"
 	"time"
@@ -39,11 +38,7 @@ func (b *Backend) DeleteBlobs(ctx context.Context, ids ...string) {
 	c := caller.FromContext(ctx)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), CleanupTime)
 	defer cancel()
-	var failed []error
-	for _, id := range ids {
-		failed = append(failed, b.Blobs.DeleteBlob(ctx, c.Principal.Tenant, id))
-	}
-	if err := errors.Join(failed...); err != nil {
+	if err := b.Blobs.DeleteBlobs(ctx, c.Principal.Tenant, ids); err != nil {
 		b.Log.WarnContext(ctx, "failed to delete blobs; garbage collection will remove them",
 			slog.String("request_id", c.RequestID), slog.Any("error", err))
 	}
@@ -55,7 +50,7 @@ type Blobs interface {
 	CreateBlob(ctx context.Context, tenant string) (storeapi.BlobWriter, error)
 	PutBlobs(ctx context.Context, tenant string, contents [][]byte) ([]storeapi.BlobInfo, error)
 	OpenBlob(ctx context.Context, tenant, id string) (io.ReadCloser, storeapi.BlobInfo, error)
-	DeleteBlob(ctx context.Context, tenant, id string) error
+	DeleteBlobs(ctx context.Context, tenant string, ids []string) error
 	// ClaimedBlobs lists the unclaimed blobs if the identity has only a tenant.
 	ClaimedBlobs(ctx context.Context, id storeapi.Identity, after string, limit int) ([]string, error)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
+	"slices"
 
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/smallblob"
@@ -46,6 +47,45 @@ func (s *Store) PutBlobs(ctx context.Context, tenant string, contents [][]byte) 
 // ReadBlobs implements storeapi.BlobStore.
 func (s *Store) ReadBlobs(ctx context.Context, tenant string, ids []string) (map[string][]byte, error) {
 	return smallblob.Read(ctx, s, tenant, ids)
+}
+
+// DeleteBlobs implements storeapi.BlobStore.
+func (s *Store) DeleteBlobs(ctx context.Context, tenant string, ids []string) error {
+	if err := checkKeys("tenant", tenant); err != nil {
+		return err
+	}
+
+	for part := range slices.Chunk(ids, deleteRows) {
+		deleted, err := s.deleteInlineBlobs(ctx, tenant, part)
+		for _, id := range part {
+			if err == nil && !deleted[id] {
+				err = s.DeleteBlob(ctx, tenant, id)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// deleteInlineBlobs deletes those of some blobs that have no file, in one commit, and returns their ids.
+func (s *Store) deleteInlineBlobs(ctx context.Context, tenant string, ids []string) (map[string]bool, error) {
+	deleted := make(map[string]bool, len(ids))
+	err := s.write(ctx, tenant, len(ids)*stepCost/deleteRows, func(t *txn) error {
+		return t.each(`
+			DELETE FROM blobs WHERE rowid IN (
+				SELECT b.rowid FROM json_each(?2) j CROSS JOIN blobs b ON b.tenant = ?1 AND b.id = j.value
+				WHERE b.data IS NOT NULL)
+			RETURNING id`,
+			[]any{tenant, jsonList(ids)}, func(rows *sql.Rows) error {
+				var id string
+				err := rows.Scan(&id)
+				deleted[id] = true
+				return err
+			})
+	})
+	return deleted, err
 }
 
 var insertSmallBlob = newInsert(

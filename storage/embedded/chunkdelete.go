@@ -3,29 +3,101 @@ package embedded
 import (
 	"context"
 	"database/sql"
+	"slices"
 
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/storage/internal/rowgroup"
 )
 
 // deleteRows bounds what one step of a deletion removes.
 const deleteRows = 128
 
-// DeleteAttempts implements storeapi.ChunkStore. One commit hides each attempt. Its rows, and the vectors that
-// no remaining chunk of the scope refers to, are then deleted in batches. After a crash, AttemptsOf still lists
-// the attempt, and the next start finishes the deletion.
-func (s *Store) DeleteAttempts(ctx context.Context, sc storeapi.Scope, attempts []string) (int, error) {
+// listedAttempts selects the attempts of the scope (?1, ?2) that the JSON list ?3 names, with their last positions in it.
+const listedAttempts = `
+	SELECT a.number, a.gen, max(j.key) AS position FROM json_each(?3) j
+	CROSS JOIN attempts a ON a.tenant = ?1 AND a.uid = ?2 AND a.attempt = j.value GROUP BY a.number`
+
+// DeleteAttempts implements storeapi.ChunkStore. Attempts that fit into one step are deleted together.
+//
+// A larger attempt is first hidden by one commit. Its rows, and the vectors that no remaining chunk of the scope
+// refers to, are then deleted in steps. After a crash, AttemptsOf still lists the attempt, and the next start
+// finishes the deletion.
+func (s *Store) DeleteAttempts(ctx context.Context, sc storeapi.Scope, attempts []string) (removed int, err error) {
 	if err := checkScope(sc); err != nil {
 		return 0, err
 	}
-	removed := 0
-	for _, a := range attempts {
-		n, err := s.deleteAttempt(ctx, sc, a, func(*txn) error { return nil })
-		removed += n
+
+	for part := range slices.Chunk(attempts, deleteRows) {
+		rows, err := s.countAttemptRows(ctx, sc, part)
 		if err != nil {
 			return removed, err
 		}
+
+		for _, group := range rowgroup.Split(part, rows, deleteRows) {
+			n, err := s.deleteGroup(ctx, sc, group)
+			removed += n
+			if err != nil {
+				return removed, err
+			}
+		}
 	}
 	return removed, nil
+}
+
+// countAttemptRows counts the chunk rows of each attempt, including those that are not visible.
+func (s *Store) countAttemptRows(ctx context.Context, sc storeapi.Scope, attempts []string) ([]int, error) {
+	return queryAll(ctx, s.read, `
+		SELECT (SELECT count(*) FROM attempts a CROSS JOIN chunks c ON c.attempt = a.number
+		        WHERE a.tenant = ?1 AND a.uid = ?2 AND a.attempt = j.value)
+		FROM json_each(?3) j ORDER BY j.key`,
+		[]any{sc.Tenant, sc.UID, jsonList(attempts)}, oneColumn[int])
+}
+
+func (s *Store) deleteGroup(ctx context.Context, sc storeapi.Scope, group rowgroup.Group) (removed int, err error) {
+	if group.Rows > deleteRows {
+		return s.deleteAttempt(ctx, sc, group.Attempts[0], func(*txn) error { return nil })
+	}
+
+	cost := 256 + group.Rows*stepCost/deleteRows
+	err = s.write(ctx, sc.Tenant, cost, func(t *txn) (err error) {
+		removed, err = deleteWholeAttempts(t, sc, group.Attempts)
+		return err
+	})
+	if err != nil {
+		return 0, err
+	}
+	return removed, nil
+}
+
+// deleteWholeAttempts deletes attempts with all their rows, and returns the number of visible ones. A write of one of
+// them that is in progress fails, because its row in attempts is gone.
+func deleteWholeAttempts(t *txn, sc storeapi.Scope, attempts []string) (visible int, err error) {
+	const withGoing = `WITH going AS MATERIALIZED (` + listedAttempts + `) `
+	args := []any{sc.Tenant, sc.UID, jsonList(attempts)}
+
+	_, err = t.row(
+		withGoing+`SELECT count(*) FROM going a CROSS JOIN chunks c ON c.attempt = a.number AND c.gen = a.gen`,
+		args,
+		&visible,
+	)
+	if err != nil {
+		return 0, err
+	}
+
+	// Each statement finds its rows through those that the next one deletes.
+	for _, statement := range []string{
+		withGoing + `DELETE FROM vectors WHERE row IN (
+			SELECT v.row FROM going a CROSS JOIN chunks own ON own.attempt = a.number
+			CROSS JOIN vector_hashes v ON v.level IN (0, 1) AND v.scope = own.scope AND v.hash = own.hash
+			WHERE NOT EXISTS (` + chunksOfVector + ` AND c.attempt NOT IN (SELECT number FROM going)))`,
+		withGoing + `DELETE FROM chunks WHERE attempt IN (SELECT number FROM going)`,
+		`DELETE FROM attempts WHERE tenant = ?1 AND uid = ?2 AND attempt IN (SELECT value FROM json_each(?3))`,
+	} {
+		if err := t.exec(statement, args...); err != nil {
+			return 0, err
+		}
+	}
+	return visible, nil
 }
 
 // deleteAttempt deletes one attempt, unless allowed returns an error in the first transaction.
@@ -186,30 +258,49 @@ func (s *Store) DeleteScope(ctx context.Context, sc storeapi.Scope) (chunks, vec
 	return chunks, vectors, err
 }
 
-// CountAttempts implements storeapi.ChunkStore.
-func (s *Store) CountAttempts(
-	ctx context.Context,
-	sc storeapi.Scope,
-	attempts []string,
-) (chunks, vectors int, err error) {
+// CountScope implements storeapi.ChunkStore.
+func (s *Store) CountScope(ctx context.Context, sc storeapi.Scope) (n storeapi.RowCounts, err error) {
 	if err := checkScope(sc); err != nil {
-		return 0, 0, err
+		return n, err
 	}
-	query := `
+
+	err = s.read.row(ctx, `
 		SELECT (SELECT count(*) FROM attempts a CROSS JOIN chunks c ON c.attempt = a.number AND c.gen = a.gen
 		        WHERE a.tenant = ?1 AND a.uid = ?2),
-		       (SELECT count(*) FROM ` + vectorKeys + ` WHERE scope = ` + scopeNumberSQL + `)`
-	args := []any{sc.Tenant, sc.UID}
-	if attempts != nil {
-		args = append(args, jsonList(attempts))
-		query = `
-		WITH going AS (SELECT number, gen FROM attempts WHERE tenant = ?1 AND uid = ?2 AND attempt IN (SELECT value FROM json_each(?3)))
-		SELECT (SELECT count(*) FROM going a CROSS JOIN chunks c ON c.attempt = a.number AND c.gen = a.gen),
-		       (SELECT count(*) FROM ` + vectorKeys + ` v
-		        WHERE v.scope = ` + scopeNumberSQL + `
-		          AND v.hash IN (SELECT hash FROM chunks WHERE attempt IN (SELECT number FROM going))
-		          AND NOT EXISTS (` + chunksOfVector + ` AND c.attempt NOT IN (SELECT number FROM going)))`
+		       (SELECT count(*) FROM `+vectorKeys+` WHERE scope = `+scopeNumberSQL+`)`,
+		[]any{sc.Tenant, sc.UID}, &n.Chunks, &n.Vectors)
+	return n, err
+}
+
+// CountAttempts implements storeapi.ChunkStore.
+func (s *Store) CountAttempts(ctx context.Context, sc storeapi.Scope, attempts []string) ([]storeapi.RowCounts, error) {
+	if err := checkScope(sc); err != nil || len(attempts) == 0 {
+		return nil, err
 	}
-	err = s.read.row(ctx, query, args, &chunks, &vectors)
-	return chunks, vectors, err
+
+	// An attempt has one row for its chunks, and one for its vectors if it has any.
+	type row struct{ position, chunks, vectors int }
+	rows, err := queryAll(ctx, s.read, `
+		WITH going AS MATERIALIZED (`+listedAttempts+`),
+		hashes AS MATERIALIZED (
+			SELECT c.scope, c.hash, max(a.position) AS position
+			FROM going a CROSS JOIN chunks c ON c.attempt = a.number GROUP BY c.scope, c.hash)
+		SELECT a.position, (SELECT count(*) FROM chunks c WHERE c.attempt = a.number AND c.gen = a.gen), 0 FROM going a
+		UNION ALL
+		SELECT own.position, 0, count(*) FROM hashes own
+		CROSS JOIN vector_hashes v ON v.level IN (0, 1) AND v.scope = own.scope AND v.hash = own.hash
+		WHERE NOT EXISTS (`+chunksOfVector+` AND c.attempt NOT IN (SELECT number FROM going))
+		GROUP BY own.position`,
+		[]any{sc.Tenant, sc.UID, jsonList(attempts)},
+		func(r *row) []any { return []any{&r.position, &r.chunks, &r.vectors} })
+	if err != nil {
+		return nil, err
+	}
+
+	counts := make([]storeapi.RowCounts, len(attempts))
+	for _, r := range rows {
+		counts[r.position].Chunks += r.chunks
+		counts[r.position].Vectors += r.vectors
+	}
+	return counts, nil
 }

@@ -48,6 +48,20 @@ func (s *Store) ListEntries(ctx context.Context, tenant, prefix string) ([]strin
 		[]any{tenant, prefix, prefix + string(utf8.MaxRune)}, oneColumn[string])
 }
 
+// ListEntriesByPrefixes implements storeapi.TTLStore.
+func (s *Store) ListEntriesByPrefixes(ctx context.Context, tenant string, prefixes []string) ([]string, error) {
+	for _, prefix := range prefixes {
+		if err := checkKeys("tenant", tenant, "prefix", prefix); err != nil {
+			return nil, err
+		}
+	}
+
+	return queryAll(ctx, s.read, `
+		SELECT s.key FROM json_each(?2) j
+		CROSS JOIN shelf s ON s.tenant = ?1 AND s.key >= j.value AND s.key < j.value || ?3`,
+		[]any{tenant, jsonList(prefixes), string(utf8.MaxRune)}, oneColumn[string])
+}
+
 // DeleteEntry implements storeapi.TTLStore.
 func (s *Store) DeleteEntry(ctx context.Context, tenant, key string) error {
 	if err := checkKeys("tenant", tenant, "key", key); err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
 	"granary.dev/granary/internal/domain/storeapi"
@@ -18,6 +19,59 @@ func (s *Store) PutBlobs(ctx context.Context, tenant string, contents [][]byte) 
 // ReadBlobs implements storeapi.BlobStore.
 func (s *Store) ReadBlobs(ctx context.Context, tenant string, ids []string) (map[string][]byte, error) {
 	return smallblob.Read(ctx, s, tenant, ids)
+}
+
+// DeleteBlobs implements storeapi.BlobStore.
+func (s *Store) DeleteBlobs(ctx context.Context, tenant string, ids []string) error {
+	if err := checkKeys("tenant", tenant); err != nil {
+		return err
+	}
+
+	// In order, so that concurrent deletions cannot deadlock. No blob has an id that is not a UUID.
+	ids = slices.DeleteFunc(slices.Sorted(slices.Values(ids)), func(id string) bool { return uuid.Validate(id) != nil })
+
+	for part := range slices.Chunk(ids, partRows) {
+		var deleted []string
+		err := s.bulk.forTenant(tenant).transact(ctx, func(ctx context.Context, tx querier) (err error) {
+			deleted, err = dropSmallBlobs(ctx, tx, tenant, part)
+			return err
+		})
+
+		slices.Sort(deleted)
+		for _, id := range part {
+			if _, isDeleted := slices.BinarySearch(deleted, id); err == nil && !isDeleted {
+				err = s.DeleteBlob(ctx, tenant, id)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// dropSmallBlobs removes those of some blobs that are small, complete and without a read lease, and returns their ids.
+func dropSmallBlobs(ctx context.Context, tx querier, tenant string, ids []string) ([]string, error) {
+	ctids, small, err := lockRows(ctx, tx, `
+		SELECT b.* FROM unnest($2::text[]) AS i (id), LATERAL (
+			SELECT ctid, id FROM blobs
+			WHERE tenant = $1 AND id = i.id AND (ready AND parts = 1 AND size <= $3 AND read_until <= now()) IS TRUE
+			FOR UPDATE) AS b`,
+		tenant, ids, storeapi.MaxSmallBlob)
+	if err != nil || len(small) == 0 {
+		return nil, err
+	}
+
+	_, err = deleteRows(ctx, tx, "blob_parts", `
+		SELECT p.* FROM unnest($2::text[]) AS i (id), LATERAL (
+			SELECT ctid, id FROM blob_parts WHERE tenant = $1 AND id = i.id FOR UPDATE) AS p`,
+		tenant, small)
+	if err != nil {
+		return nil, err
+	}
+
+	_, err = tx.Exec(ctx, `DELETE FROM blobs WHERE ctid = ANY ($1::tid[])`, ctids)
+	return small, err
 }
 
 // PutSmallBlobs implements storeapi.SealedStore.

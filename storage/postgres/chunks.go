@@ -140,7 +140,7 @@ func replaceChunks(ctx context.Context, tx querier, f storeapi.Fence, a storeapi
 		return err
 	}
 	if len(rows) == 0 {
-		_, err := dropAttempt(ctx, tx, a.Scope, a.ID)
+		_, err := dropAttempts(ctx, tx, a.Scope, a.ID)
 		return err
 	}
 	_, err = tx.Exec(ctx, `

@@ -150,7 +150,8 @@ func TestINV9_WriterAndDeletionOfTheSameTextWaitForEachOther(t *testing.T) {
 
 		// The deletion is uncommitted: the writer waits, and then finds no vectors.
 		old, tx := begin("old")
-		check(t, deleteAttemptOn(t.Context(), tx, sc, old.ID, new(int)))
+		_, err := deleteAttemptsOn(t.Context(), tx, sc, old.ID)
+		check(t, err)
 		next := storeapi.Attempt{Scope: sc, Document: "d", ID: "next"}
 		go func() { ended <- s.PutChunks(context.WithoutCancel(t.Context()), f, next, testChunks(n, 0)) }()
 		if waits, err := waitsFor(t, s, tx, ended); !waits {
@@ -166,7 +167,7 @@ func TestINV9_WriterAndDeletionOfTheSameTextWaitForEachOther(t *testing.T) {
 		second, tx := begin("second")
 		last := storeapi.Attempt{Scope: sc, Document: "d", ID: "last"}
 		rows := testChunks(n, 0)
-		err := checkAttempt(f, last, rows)
+		err = checkAttempt(f, last, rows)
 		check(t, err)
 		if n <= partRows {
 			_, err = putNewChunksOn(t.Context(), tx, f, last, rows)

@@ -155,6 +155,9 @@ func useBuiltStatements(t *testing.T, s *Store) {
 	a := storeapi.Attempt{Scope: storeapi.Scope{Tenant: "acme", UID: "u"}, Document: "d", ID: "a"}
 	check(t, err, s.PutChunks(ctx, f, a, testChunks(2, 0)), putTestVectors(ctx, s, f, a.Scope, 0, 2))
 	must(s.DeleteAttempts(ctx, a.Scope, []string{a.ID}))
+	small, err := s.PutBlobs(ctx, "acme", [][]byte{{1}})
+	check(t, err)
+	check(t, s.DeleteBlobs(ctx, "acme", []string{small[0].ID}))
 	for kind, table := range sealedTables {
 		key := slices.Repeat([]string{"1"}, len(table.key))
 		must(s.SealedRows(ctx, "acme", kind, nil, nil, 1))

@@ -59,6 +59,20 @@ func (s *Store) ListEntries(ctx context.Context, tenant, prefix string) ([]strin
 	)
 }
 
+// ListEntriesByPrefixes implements storeapi.TTLStore.
+func (s *Store) ListEntriesByPrefixes(ctx context.Context, tenant string, prefixes []string) ([]string, error) {
+	for _, prefix := range prefixes {
+		if err := checkKeys("tenant", tenant, "prefix", prefix); err != nil {
+			return nil, err
+		}
+	}
+
+	return collect(ctx, s.commits.forTenant(tenant), `
+		SELECT e.key FROM (SELECT prefix, prefix || $3::text AS bound FROM unnest($2::text[]) AS prefix OFFSET 0) AS p,
+		LATERAL (SELECT key FROM shelf WHERE tenant = $1 AND key >= p.prefix AND key < p.bound ORDER BY key) AS e`,
+		[]any{tenant, prefixes, string(utf8.MaxRune)}, pgx.RowTo[string])
+}
+
 // DeleteEntry implements storeapi.TTLStore.
 func (s *Store) DeleteEntry(ctx context.Context, tenant, key string) error {
 	if err := checkKeys("tenant", tenant, "key", key); err != nil {

@@ -140,14 +140,14 @@ func TestOnlyScopesOfFormat3HaveShortKeys(t *testing.T) {
 			}
 			_, embedded, err1 := s.CountChunks(ctx, sc, "a", "m")
 			ofModel, err2 := s.DeleteVectors(ctx, f, sc, "other")
-			_, unshared, err3 := s.CountAttempts(ctx, sc, []string{"a"})
+			unshared, err3 := s.CountAttempts(ctx, sc, []string{"a"})
 			ofAttempt, err4 := s.DeleteAttempts(ctx, sc, []string{"a"})
 			lastChunks, lastVectors, err5 := s.DeleteScope(ctx, sc)
 			check(t, err1, err2, err3, err4, err5)
 			if got := [...]int{
 				embedded,
 				ofModel,
-				unshared,
+				unshared[0].Vectors,
 				ofAttempt,
 				lastChunks,
 				lastVectors,

@@ -41,12 +41,13 @@ func (s *Store) CountChunks(
 	return s.Inner.CountChunks(ctx, storedScope(sc), attempt, model)
 }
 
+// CountScope implements storeapi.ChunkStore.
+func (s *Store) CountScope(ctx context.Context, sc storeapi.Scope) (storeapi.RowCounts, error) {
+	return s.Inner.CountScope(ctx, storedScope(sc))
+}
+
 // CountAttempts implements storeapi.ChunkStore.
-func (s *Store) CountAttempts(
-	ctx context.Context,
-	sc storeapi.Scope,
-	attempts []string,
-) (chunks, vectors int, err error) {
+func (s *Store) CountAttempts(ctx context.Context, sc storeapi.Scope, attempts []string) ([]storeapi.RowCounts, error) {
 	return s.Inner.CountAttempts(ctx, storedScope(sc), attempts)
 }
 

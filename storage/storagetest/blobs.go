@@ -297,4 +297,12 @@ func blobBatches(t *testing.T, s *suite) {
 	if foreign, err := s.Blobs.ReadBlobs(s.ctx, "other", ids); err != nil || len(foreign) > 0 {
 		t.Errorf("another tenant read %d blobs: %v", len(foreign), err)
 	}
+
+	// The list has small blobs, a large one, one that is gone, a repetition and an impossible id.
+	must(t, s.Blobs.DeleteBlobs(s.ctx, "other", ids))
+	must(t, s.Blobs.DeleteBlobs(s.ctx, "acme", append([]string{ids[1], "../nothing"}, ids[1:]...)))
+	left, err := s.Blobs.ClaimedBlobs(s.ctx, storeapi.Identity{Tenant: "acme"}, "", 10)
+	if err != nil || len(left) != 1 || left[0] != ids[0] {
+		t.Errorf("the blobs %v are left, want only %s: %v", left, ids[0], err)
+	}
 }

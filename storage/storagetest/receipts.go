@@ -3,6 +3,7 @@ package storagetest
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -17,6 +18,7 @@ func receiptTests() []testCase {
 		{"M4_ATombstoneReplacesOnlyItsEventAndKeepsTheChain", tombstonesKeepTheChain},
 		{"INV1_FencedBatchAddsNoReceipt", fencedAddsNoReceipt},
 		{"I3_AttemptsAreCountedAsTheyAreDeleted", attemptsAreCounted},
+		{"P18_ManyAttemptsOfMixedSizesAreDeletedAsCounted", manyAttemptsAreDeleted},
 		{"I3_ErasureLeavesTheWakeUpOfItsOwnEnd", eraseKeepsItsWakeup},
 	}
 }
@@ -174,24 +176,83 @@ func attemptsAreCounted(t *testing.T, s *suite) {
 	put("a1", "h1", "h2", "h3")
 	put("a1", "h1", "h2") // replaced
 	put("a2", "h2", "h4")
-	want := func(attempts []string, chunks, vectors int) {
+	want := func(attempts []string, counts ...storeapi.RowCounts) {
 		t.Helper()
-		c, v, err := s.Chunks.CountAttempts(s.ctx, sc, attempts)
+		got, err := s.Chunks.CountAttempts(s.ctx, sc, attempts)
 		must(t, err)
-		if c != chunks || v != vectors {
-			t.Errorf("%v has %d chunks and %d vectors, want %d and %d", attempts, c, v, chunks, vectors)
+		if !slices.Equal(got, counts) {
+			t.Errorf("%v have %+v, want %+v", attempts, got, counts)
 		}
 	}
-	want([]string{"a1"}, 2, 1)
-	want([]string{"a1", "a2"}, 4, 3)
-	want([]string{}, 0, 0)
-	want([]string{"nothing"}, 0, 0)
-	c, v, err := s.Chunks.CountAttempts(s.ctx, sc, nil)
+
+	// The vector of h2 goes only with both attempts, and is counted with the later one.
+	alone, withShared := storeapi.RowCounts{Chunks: 2, Vectors: 1}, storeapi.RowCounts{Chunks: 2, Vectors: 2}
+	want([]string{"a1"}, alone)
+	want([]string{"a1", "a2"}, alone, withShared)
+	want([]string{"a2", "a1"}, alone, withShared)
+	want([]string{"a1", "nothing", "a1"}, storeapi.RowCounts{}, storeapi.RowCounts{}, alone)
+	want(nil)
+
+	counted, err := s.Chunks.CountScope(s.ctx, sc)
 	must(t, err)
-	dc, dv, err := s.Chunks.DeleteScope(s.ctx, sc)
+	chunks, vectors, err := s.Chunks.DeleteScope(s.ctx, sc)
 	must(t, err)
-	if c != dc || v != dv || c != 4 {
-		t.Errorf("counted %d chunks and %d vectors, deleted %d and %d", c, v, dc, dv)
+	if counted != (storeapi.RowCounts{Chunks: chunks, Vectors: vectors}) || chunks != 4 {
+		t.Errorf("counted %+v, deleted %d chunks and %d vectors", counted, chunks, vectors)
+	}
+}
+
+// manyAttemptsAreDeleted spans several transactions of a deletion, with an attempt that exceeds one.
+func manyAttemptsAreDeleted(t *testing.T, s *suite) {
+	const small, large = 600, 700
+	f, _ := s.acquire(t, grain("acme", "k1"))
+	sc := storeapi.Scope{Tenant: "acme", UID: "uid-1"}
+
+	// Every attempt has a text of its own, and one that it shares with the attempt that stays.
+	var attempts []storeapi.AttemptChunks
+	var ids []string
+	vectors := []storeapi.Vectors{{Hash: "shared", Data: [][]float32{{1, 2}}}}
+	add := func(id string, own int) {
+		a := storeapi.AttemptChunks{
+			ID:       id,
+			Document: id,
+			Version:  1,
+			Chunks:   []storeapi.Chunk{{Text: "x", Hash: "shared"}},
+		}
+		for i := range own {
+			hash := fmt.Sprint(id, "-", i)
+			a.Chunks = append(a.Chunks, storeapi.Chunk{Ordinal: 1 + i, Text: hash, Hash: hash})
+			vectors = append(vectors, storeapi.Vectors{Hash: hash, Data: [][]float32{{1, 2}}})
+		}
+		attempts = append(attempts, a)
+		ids = append(ids, id)
+	}
+	add("stays", 1)
+	for i := range small {
+		add(fmt.Sprint("a", i), 1)
+		if i == small/3 {
+			add("large", large)
+		}
+	}
+	must(t, s.Chunks.AddAttempts(s.ctx, f, sc, attempts))
+	must(t, s.Chunks.PutVectors(s.ctx, f, sc, "m", vectors))
+
+	counts, err := s.Chunks.CountAttempts(s.ctx, sc, ids[1:])
+	must(t, err)
+	for i, a := range attempts[1:] {
+		if want := (storeapi.RowCounts{Chunks: len(a.Chunks), Vectors: len(a.Chunks) - 1}); counts[i] != want {
+			t.Fatalf("%s has %+v, want %+v", a.ID, counts[i], want)
+		}
+	}
+
+	removed, err := s.Chunks.DeleteAttempts(s.ctx, sc, append(ids[1:], "a0", "unknown"))
+	must(t, err)
+	rows, err := s.Chunks.CountScope(s.ctx, sc)
+	must(t, err)
+	listed, err := s.Chunks.AttemptsOf(s.ctx, sc)
+	must(t, err)
+	if removed != 2*small+large+1 || rows != (storeapi.RowCounts{Chunks: 2, Vectors: 2}) || len(listed) != 1 {
+		t.Errorf("removed %d chunks; %+v in %d attempts are left", removed, rows, len(listed))
 	}
 }
 

@@ -60,6 +60,10 @@ func ttlEntriesAreStored(ctx context.Context, t *testing.T, s storeapi.TTLStore)
 	if keys, err := s.ListEntries(ctx, "acme", "draft/"); err != nil || !slices.Equal(keys, []string{"draft/żółć 1"}) {
 		t.Errorf("the keys with a prefix are %q: %v", keys, err)
 	}
+	keys, err := s.ListEntriesByPrefixes(ctx, "acme", []string{"draft/", "none", "k"})
+	if slices.Sort(keys); err != nil || !slices.Equal(keys, []string{"draft/żółć 1", "k"}) {
+		t.Errorf("the keys with some prefixes are %q: %v", keys, err)
+	}
 	must(t, s.PutEntry(ctx, "acme", "k", []byte("two"), 30*24*time.Hour))
 	wantEntry(ctx, t, s, "acme", "k", []byte("two"))
 	must(t, s.DeleteEntry(ctx, "acme", "k"))

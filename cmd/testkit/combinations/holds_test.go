@@ -95,11 +95,22 @@ type holdingStore struct {
 	holds *holds
 }
 
-func (s holdingStore) CountAttempts(ctx context.Context, scope storeapi.Scope, ids []string) (int, int, error) {
+func (s holdingStore) CountAttempts(
+	ctx context.Context,
+	scope storeapi.Scope,
+	ids []string,
+) ([]storeapi.RowCounts, error) {
 	if err := s.holds.pass(ctx, countingChunks, scope.Tenant); err != nil {
-		return 0, 0, err
+		return nil, err
 	}
 	return s.Store.CountAttempts(ctx, scope, ids)
+}
+
+func (s holdingStore) CountScope(ctx context.Context, scope storeapi.Scope) (storeapi.RowCounts, error) {
+	if err := s.holds.pass(ctx, countingChunks, scope.Tenant); err != nil {
+		return storeapi.RowCounts{}, err
+	}
+	return s.Store.CountScope(ctx, scope)
 }
 
 func (s holdingStore) PurgeDeleted(ctx context.Context, id storeapi.Identity) error {

@@ -19,7 +19,7 @@ import (
 type Entries interface {
 	PutEntry(ctx context.Context, tenant, key string, value []byte, ttl time.Duration) error
 	GetEntry(ctx context.Context, tenant, key string) ([]byte, error)
-	ListEntries(ctx context.Context, tenant, prefix string) ([]string, error)
+	ListEntriesByPrefixes(ctx context.Context, tenant string, prefixes []string) ([]string, error)
 	DeleteEntry(ctx context.Context, tenant, key string) error
 }
 
@@ -113,9 +113,15 @@ func (s Store) Delete(ctx context.Context, key string) error {
 	)
 }
 
-// EraseCiting erases the answers that cite a document or a knowledge base, given its resource name. Repeat it after an error.
-func (s Store) EraseCiting(ctx context.Context, resource string) error {
-	citations, err := s.Entries.ListEntries(ctx, s.Tenant, citationPrefix(resource))
+// EraseCiting erases the answers that cite some documents or knowledge bases, given their resource names. Repeat it
+// after an error.
+func (s Store) EraseCiting(ctx context.Context, resources ...string) error {
+	prefixes := make([]string, len(resources))
+	for i, resource := range resources {
+		prefixes[i] = citationPrefix(resource)
+	}
+
+	citations, err := s.Entries.ListEntriesByPrefixes(ctx, s.Tenant, prefixes)
 	if err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package answertext
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -30,9 +31,9 @@ func (e *racingEntries) GetEntry(_ context.Context, _, key string) ([]byte, erro
 	return nil, storeapi.ErrNotFound
 }
 
-func (e *racingEntries) ListEntries(_ context.Context, _, prefix string) (keys []string, _ error) {
+func (e *racingEntries) ListEntriesByPrefixes(_ context.Context, _ string, prefixes []string) (keys []string, _ error) {
 	for key := range e.values {
-		if strings.HasPrefix(key, prefix) {
+		if slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) }) {
 			keys = append(keys, key)
 		}
 	}

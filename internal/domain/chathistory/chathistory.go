@@ -42,6 +42,7 @@ const (
 // Entries is the part of a [storeapi.TTLStore] that conversations need.
 type Entries interface {
 	answertext.Entries
+	ListEntries(ctx context.Context, tenant, prefix string) ([]string, error)
 	ShortenEntries(ctx context.Context, tenant string, ttls map[string]time.Duration) error
 }
 

@@ -45,6 +45,8 @@ type BlobStore interface {
 	// DeleteBlob deletes a blob. Unknown ids are ignored. Open readers can finish, so the bytes may
 	// remain until [Store.PurgeDeleted] or garbage collection removes them.
 	DeleteBlob(ctx context.Context, tenant, id string) error
+	// DeleteBlobs is DeleteBlob for many blobs. Small ones share commits. After an error, some may be deleted.
+	DeleteBlobs(ctx context.Context, tenant string, ids []string) error
 	// ClaimedBlobs lists up to limit blobs claimed by the grain, ordered by id, starting after the
 	// given id. For an identity with only a tenant, it lists the tenant's unclaimed blobs.
 	ClaimedBlobs(ctx context.Context, id Identity, after string, limit int) ([]string, error)
@@ -108,6 +110,9 @@ type Vectors struct {
 	Sealed []byte // replaces Data between the encryption layer and the underlying store
 }
 
+// RowCounts counts chunks and vectors.
+type RowCounts struct{ Chunks, Vectors int }
+
 // ChunkStore stores chunks and vectors. Vectors are keyed by (scope, model, chunk hash) and shared
 // by all attempts of a knowledge base. They act as the embedding checkpoint: no chunk is embedded
 // twice after a crash or for a new version.
@@ -137,13 +142,16 @@ type ChunkStore interface {
 	DeleteVectors(ctx context.Context, f Fence, s Scope, model string) (int, error)
 	// DeleteAttempts removes the chunks of these attempts and the vectors that
 	// no remaining chunk of the scope refers to. Returns the number of chunks removed.
+	// Small attempts share commits.
 	DeleteAttempts(ctx context.Context, s Scope, attempts []string) (int, error)
 	// DeleteScope deletes every chunk and vector of the scope. It first waits for in-flight writes
 	// of a previous owner, so that none commits afterwards.
 	DeleteScope(ctx context.Context, s Scope) (chunks, vectors int, err error)
-	// CountAttempts counts the chunks and vectors that DeleteAttempts would delete. A nil attempts
-	// counts the whole scope.
-	CountAttempts(ctx context.Context, s Scope, attempts []string) (chunks, vectors int, err error)
+	// CountScope counts the chunks and vectors that DeleteScope would delete.
+	CountScope(ctx context.Context, s Scope) (RowCounts, error)
+	// CountAttempts counts the chunks and vectors that DeleteAttempts would delete, for each attempt. What several
+	// entries of the list share is counted with the last one.
+	CountAttempts(ctx context.Context, s Scope, attempts []string) ([]RowCounts, error)
 	// AttemptsOf lists the attempts that have chunks in the scope, for garbage collection. Like
 	// DeleteScope, it waits for in-flight writes.
 	AttemptsOf(ctx context.Context, s Scope) ([]Attempt, error)

@@ -18,6 +18,8 @@ type TTLStore interface {
 	GetEntry(ctx context.Context, tenant, key string) ([]byte, error)
 	// ListEntries returns the keys that start with prefix, in order. It may include expired ones.
 	ListEntries(ctx context.Context, tenant, prefix string) ([]string, error)
+	// ListEntriesByPrefixes is ListEntries for many prefixes in one query. The keys are in no particular order.
+	ListEntriesByPrefixes(ctx context.Context, tenant string, prefixes []string) ([]string, error)
 	// DeleteEntry removes a value; unknown keys are no error.
 	DeleteEntry(ctx context.Context, tenant, key string) error
 	// ShortenEntries makes each of some values expire after its TTL at the latest, in one transaction. It removes a
