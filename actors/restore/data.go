@@ -1,19 +1,15 @@
 package restore
 
 import (
-	"cmp"
 	"context"
 	"maps"
-	"math"
 	"slices"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
 
-	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/actors/kbindex"
 	"granary.dev/granary/internal/domain/kb"
-	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
 )
 
@@ -40,10 +36,7 @@ func (c *copier) copyData(ctx context.Context) error {
 	if err := c.copySources(ctx); err != nil {
 		return err
 	}
-	attempts, err := c.From.AttemptsOf(ctx, storeapi.Scope{Tenant: c.SourceTenant, UID: c.source.UID()})
-	if err == nil {
-		err = inParallel(ctx, attempts, c.copyAttempt)
-	}
+	err := c.copyAttempts(ctx)
 	if err != nil || c.shift < 0 { // the index would be ahead of the journal, so it is rebuilt
 		return err
 	}
@@ -56,25 +49,54 @@ func (c *copier) copySources(ctx context.Context) error {
 		if err != nil || len(ids) == 0 {
 			return err
 		}
-		var mu sync.Mutex
-		err = inParallel(ctx, ids, func(ctx context.Context, id string) error {
-			copied, err := c.copyBlob(ctx, id)
-			if err != nil {
-				return err
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			c.blobs[id], c.pending.ClaimBlobs = copied, append(c.pending.ClaimBlobs, copied)
-			return nil
-		})
-		if err == nil {
-			err = c.flush(ctx)
+
+		if err := c.copyBlobs(ctx, ids); err != nil {
+			return err
 		}
-		if err != nil {
+		for _, id := range ids {
+			c.pending.ClaimBlobs = append(c.pending.ClaimBlobs, c.blobs[id])
+		}
+		if err := c.flush(ctx); err != nil {
 			return err
 		}
 		after = ids[len(ids)-1]
 	}
+}
+
+// copyBlobs copies the small ones of some blobs together, and streams the others. It notes their new ids.
+func (c *copier) copyBlobs(ctx context.Context, ids []string) error {
+	found, err := c.From.ReadBlobs(ctx, c.SourceTenant, ids)
+	if err != nil {
+		return err
+	}
+
+	var small, large []string
+	var contents [][]byte
+	for _, id := range ids {
+		if content, ok := found[id]; ok {
+			small = append(small, id)
+			contents = append(contents, content)
+		} else {
+			large = append(large, id) // or damaged, which reading it reports
+		}
+	}
+
+	stored, err := c.To.PutBlobs(ctx, c.tenant(), contents)
+	if err != nil {
+		return err
+	}
+	for i, blob := range stored {
+		c.blobs[small[i]] = blob.ID
+	}
+
+	var mu sync.Mutex
+	return inParallel(ctx, large, func(ctx context.Context, id string) error {
+		copied, err := c.copyBlob(ctx, id)
+		mu.Lock()
+		defer mu.Unlock()
+		c.blobs[id] = copied
+		return err
+	})
 }
 
 // copyFiles points the documents that were created from files to the target tenant's files.
@@ -106,34 +128,5 @@ func (c *copier) copyFiles(ctx context.Context) error {
 		}
 	}
 	c.missingFiles = slices.Sorted(maps.Keys(blobs))
-	return nil
-}
-
-func (c *copier) copyAttempt(ctx context.Context, from storeapi.Attempt) error {
-	chunks, err := c.From.Chunks(ctx, from.Scope, from.ID, -1, math.MaxInt32)
-	if err != nil {
-		return err
-	}
-	to := from
-	to.Scope = storeapi.Scope{Tenant: c.tenant(), UID: c.uid}
-	if err := c.To.PutChunks(ctx, c.fence, to, chunks); err != nil {
-		return err
-	}
-	for page := range slices.Chunk(chunks, pageSize) {
-		hashes := storeio.Hashes(page)
-		for _, model := range c.Models {
-			vectors, err := c.From.VectorsByHash(ctx, from.Scope, model, hashes)
-			if err == nil && len(vectors) > 0 {
-				// In order, so that concurrent writers of the same vectors cannot deadlock.
-				sorted := slices.SortedFunc(maps.Values(vectors), func(a, b storeapi.Vectors) int {
-					return cmp.Compare(a.Hash, b.Hash)
-				})
-				err = c.To.PutVectors(ctx, c.fence, to.Scope, model, sorted)
-			}
-			if err != nil {
-				return err
-			}
-		}
-	}
 	return nil
 }

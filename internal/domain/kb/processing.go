@@ -272,6 +272,28 @@ func (r *refs) without(others *refs) (rest []string) {
 	return rest
 }
 
+// ChunksOf returns how many chunks one of the document's searchable or previous attempts has, and 0 for any other
+// attempt. It accepts nil.
+func (d *Document) ChunksOf(attempt string) int {
+	if d == nil {
+		return 0
+	}
+
+	contents := []*Live{d.Live, d.Next, d.Former}
+	if d.Past != nil {
+		for _, v := range d.Past.Versions {
+			contents = append(contents, v.Live)
+		}
+	}
+
+	for _, l := range contents {
+		if l != nil && l.Attempt == attempt {
+			return l.Chunks
+		}
+	}
+	return 0
+}
+
 // refs lists the attempts and blobs a document needs.
 func (d *Document) refs() (attempts, blobs refs) {
 	if d == nil {
