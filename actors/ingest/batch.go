@@ -109,7 +109,10 @@ func chunkItems(ctx context.Context, lead *Job, items []*batchItem) (chunked []*
 	const perSlot = 32 // documents between two turns in the fair queue
 	var attempts []storeapi.AttemptChunks
 	for part := range slices.Chunk(items, perSlot) {
-		held, err := lead.holdSlot(ctx, sched.Work{Stage: sched.StageParse, Bytes: sourceBytes(part)})
+		held, err := lead.holdSlot(
+			ctx,
+			sched.Work{Stage: sched.StageParse, Bytes: sourceBytes(part), LowPriority: lead.LowPriority},
+		)
 		if err != nil {
 			return nil, err
 		}
@@ -250,8 +253,9 @@ func verifyVectors(ctx context.Context, lead *Job, rows []storeapi.Chunk) error 
 
 func buildBatchSegment(ctx context.Context, lead *Job, items []*batchItem) (*search.Segment, error) {
 	release, err := lead.acquireSlot(ctx, lead.Pipeline.Slots, sched.Work{
-		Stage: sched.StageAnalyze,
-		Bytes: sourceBytes(items),
+		Stage:       sched.StageAnalyze,
+		Bytes:       sourceBytes(items),
+		LowPriority: lead.LowPriority,
 	})
 	if err != nil {
 		return nil, err

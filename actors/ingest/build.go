@@ -36,6 +36,7 @@ type Rechunked struct {
 	From       string // attempt of the live version
 	Attempt    string
 	content    kb.Content
+	chunks     int
 }
 
 // BuildResult is the outcome of [Build.Run]. Event and Segment are valid only if Err is nil.
@@ -67,10 +68,7 @@ func (b *Build) Run(ctx context.Context) (m *BuildResult) {
 	if m.Err = b.rechunk(ctx); m.Err != nil {
 		return m
 	}
-	live := *b.Doc.Live
-	if b.Rechunked != nil {
-		live.Attempt, live.Content = b.Rechunked.Attempt, b.Rechunked.content
-	}
+	live := b.target()
 	rows, err := storeio.ReadChunks(ctx, b.Pipeline.Chunks, b.Scope, live.Attempt)
 	if len(rows) == 0 {
 		b.Rechunked = nil
@@ -83,8 +81,7 @@ func (b *Build) Run(ctx context.Context) (m *BuildResult) {
 		m.Err = err
 		return m
 	}
-	live.Chunks, live.Embedded, live.Generation = len(rows), true, b.Generation.ID
-	live.Model, live.Vectors = b.Model.Name(), b.Generation.Vectors
+	live.Chunks = len(rows)
 	embeddings, err := b.embedAll(ctx, rows, live.Title, live.Attempt)
 	refused := refusedChunksWarning(embeddings)
 	if err == nil && b.Vectors != "" {
@@ -110,21 +107,56 @@ func (b *Build) Run(ctx context.Context) (m *BuildResult) {
 	if err == nil && refused != "" && !slices.Contains(live.Warnings, refused) {
 		live.Warnings = append(slices.Clip(live.Warnings), refused)
 	}
-	m.Event = &kb.DocumentBuilt{
+	m.Event, m.Err = b.event(live), err
+	return m
+}
+
+// target returns the content that the document gets in the generation, once it has its chunks.
+func (b *Build) target() kb.Live {
+	live := *b.Doc.Live
+	if r := b.Rechunked; r != nil {
+		live.Attempt = r.Attempt
+		live.Content = r.content
+		live.Chunks = r.chunks
+	}
+
+	live.Embedded = true
+	live.Generation = b.Generation.ID
+	live.Model = b.Model.Name()
+	live.Vectors = b.Generation.Vectors
+	return live
+}
+
+func (b *Build) event(live kb.Live) *kb.DocumentBuilt {
+	return &kb.DocumentBuilt{
 		ID:         b.Doc.ID,
 		Generation: b.Generation.ID,
 		From:       b.Doc.Live.Attempt,
 		Live:       live,
 		Kept:       b.rechunkErr,
 	}
-	m.Err = err
-	return m
+}
+
+// needsChunks reports whether the source must be parsed and chunked again.
+func (b *Build) needsChunks() bool {
+	return b.Rechunked == nil && !b.Serving && b.Generation.Chunking != nil
+}
+
+// newRechunked describes the chunks of NewAttempt.
+func (b *Build) newRechunked(content kb.Content, chunks int) *Rechunked {
+	return &Rechunked{
+		Generation: b.Generation.ID,
+		From:       b.Doc.Live.Attempt,
+		Attempt:    b.NewAttempt,
+		content:    content,
+		chunks:     chunks,
+	}
 }
 
 // rechunk parses the source again and stores chunks with the generation's settings, if that is needed. If
 // the source fails permanently or yields no text, the document keeps its current chunks.
 func (b *Build) rechunk(ctx context.Context) error {
-	if b.Rechunked != nil || b.Serving || b.Generation.Chunking == nil {
+	if !b.needsChunks() {
 		return nil
 	}
 	live := b.Doc.Live
@@ -145,7 +177,7 @@ func (b *Build) rechunk(ctx context.Context) error {
 		b.rechunkErr = &why
 		return nil
 	}
-	r := &Rechunked{Generation: b.Generation.ID, From: live.Attempt, Attempt: b.NewAttempt, content: ContentOf(parsed)}
+	r := b.newRechunked(ContentOf(parsed), len(chunks))
 	ended := b.Pipeline.Runs.Begin(b.Scope, r.Attempt)
 	defer ended()
 	attempt := storeapi.Attempt{Scope: b.Scope, Document: b.Doc.ID, Version: live.Version, ID: r.Attempt}

@@ -249,14 +249,16 @@ func (j *Job) embedAndStore(
 	hashes []string,
 ) ([]storeapi.Vectors, error) {
 	began := time.Now()
-	for range slices.Chunk(in, EmbedBatch) {
-		if err := j.awaitRateLimit(ctx); err != nil {
-			return nil, err
-		}
+	admitted, err := j.admit(ctx, len(in))
+	if err != nil {
+		return nil, err
 	}
 
-	got, embedErr := j.embedWithSlot(ctx, in)
+	got, embedErr := j.embedWithSlot(ctx, in[:admitted])
 	j.serviceTime += time.Since(began)
+	if embedErr == nil && admitted < len(in) {
+		embedErr = ErrYielded
+	}
 
 	computed := make([]storeapi.Vectors, len(got))
 	for i, e := range got {
@@ -272,6 +274,20 @@ func (j *Job) embedAndStore(
 		j.progressed = true
 	}
 	return computed, embedErr
+}
+
+// admit charges texts to the rate limit, and returns how many may be embedded. That can take long, so a reindex
+// stops short if a new document needs its permit.
+func (j *Job) admit(ctx context.Context, texts int) (int, error) {
+	for admitted := 0; admitted < texts; admitted += EmbedBatch {
+		if admitted > 0 && j.LowPriority && !j.Permit.Retain(kb.PendingReindex) {
+			return admitted, nil
+		}
+		if err := j.awaitRateLimit(ctx); err != nil {
+			return 0, err
+		}
+	}
+	return texts, nil
 }
 
 // embedWithSlot embeds texts while holding a slot. The embedder may yield the slot during a long batch.

@@ -56,6 +56,7 @@ type Job struct {
 	watch      *stopwatch
 	overhead   sample  // time that belongs to no other phase
 	prepaid    bool    // embedding is not charged to the rate limit
+	shared     bool    // another generation uses the attempt too
 	progressed bool    // this run has stored vectors or derived text
 	fraction   float64 // fraction of the chunks that are embedded
 

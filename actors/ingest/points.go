@@ -12,7 +12,7 @@ import (
 // putPoints writes the attempt's vectors to the external vector store. Searches ignore them until the
 // attempt is committed.
 func (j *Job) putPoints(ctx context.Context, embeddings []pipeline.Embedding) error {
-	return j.writePoints(ctx, j.attempt(), false, embeddings)
+	return j.writePoints(ctx, j.attempt(), j.shared, embeddings)
 }
 
 // writePoints is putPoints for any attempt. shared means that another generation uses it too.

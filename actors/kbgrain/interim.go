@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"granary.dev/granary/actors/retrieval"
+	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline"
 )
@@ -23,13 +24,14 @@ func (r *rebuilder) resume() {
 // interimTimeLeft estimates how long replacing the interim vectors will take, or returns nil if that is unknown.
 func (r *rebuilder) interimTimeLeft() *durationpb.Duration {
 	b := &r.plan
-	chunks, runs := int(r.countUnbuilt().interimChunks), 0
+	chunks, permits := int(r.countUnbuilt().interimChunks), make(map[*sched.Permit]bool)
 	for _, run := range b.runs {
 		if run.ReplacesInterim {
-			chunks, runs = chunks-run.ChunksDone(), runs+1
+			chunks -= run.ChunksDone()
+			permits[run.Permit] = true // the builds of a batch are one run
 		}
 	}
-	left := b.speed.TimeFor(max(0, chunks) / max(1, runs))
+	left := b.speed.TimeFor(max(0, chunks) / max(1, len(permits)))
 	if left == 0 || r.waitReason(r.kb.Generations.Serving()) != "" {
 		return nil
 	}
@@ -56,7 +58,7 @@ func (r *rebuilder) visibleInterim(access *retrieval.Access) (out retrieval.Inte
 // a CPU and a permit free, because a new document would otherwise wait for a whole batch of theirs.
 func (r *rebuilder) hasSpareCapacity(gen kb.Generation) bool {
 	return r.modelOf(gen).Interim == nil ||
-		len(r.plan.runs) < max(1, min(runtime.GOMAXPROCS(0), r.settings.maxRuns())-1)
+		r.plan.permits < max(1, min(runtime.GOMAXPROCS(0), r.settings.maxRuns())-1)
 }
 
 // waitReason returns why the builds of a generation do not advance, or "".

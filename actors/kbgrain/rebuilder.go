@@ -30,6 +30,7 @@ type rebuilder struct {
 	switcher  *switcher
 
 	plan       buildPlan
+	batches    buildBatcher
 	collecting string // model whose vectors are being deleted
 	published  bool   // the node's buildBoard has an entry for this knowledge base
 }
@@ -39,16 +40,18 @@ type buildPlan struct {
 	lastStarted [buildKinds]int64            // CreatedSeq, after which the search for the next document begins
 	runs        map[string]*ingest.Build     // by document id
 	rechunked   map[string]*ingest.Rechunked // by document id: chunked again, but not embedded yet
+	permits     int                          // held by the runs; a batch has one for all its documents
 	retryAt     time.Time                    // when building continues after a failure
 	failures    int                          // consecutive
 	waitReason  string                       // of the last failure
 	speed       ingest.Speed                 // of replacing interim vectors
 }
 
-// builtMsg carries the result of a build to the mailbox.
+// builtMsg carries the results of a build, or of a batch of them, to the mailbox.
 type builtMsg struct {
-	*ingest.BuildResult
-	owner *rebuilder
+	owner   *rebuilder
+	results []*ingest.BuildResult
+	isBatch bool
 }
 
 // hasUncommittedGeneration reports whether a pending commit changes the set of generations. A build would then write data
@@ -76,6 +79,7 @@ func (r *rebuilder) replan() {
 		}
 	}
 	b.lastStarted, b.retryAt, b.failures, b.waitReason = [buildKinds]int64{}, time.Time{}, 0, ""
+	r.batches.failures = nil
 }
 
 func (r *rebuilder) discardRechunked(id string, chunks *ingest.Rechunked) {
@@ -150,7 +154,7 @@ func (r *rebuilder) startBuilds() (waiting int) {
 	}
 	for {
 		gen, kind, waiting := r.mostUrgent()
-		if waiting == 0 {
+		if waiting == 0 || len(b.runs) >= maxRunningBuilds {
 			return 0
 		}
 		ctx, cancel := context.WithCancel(r.tasks.ctx)
@@ -165,24 +169,43 @@ func (r *rebuilder) startBuilds() (waiting int) {
 			cancel()
 			return waiting
 		}
-		d := r.nextWaiting(kind)
-		run := &ingest.Build{
-			Job:             r.newJob(d, gen, permit),
+
+		docs := r.takeNext(gen, kind, waiting)
+		r.launch(ctx, r.newBuilds(docs, gen, kind, permit, cancel))
+	}
+}
+
+// newBuilds describes the builds of documents that share a permit and their chunking settings.
+func (r *rebuilder) newBuilds(
+	docs []*kb.Document,
+	gen kb.Generation,
+	kind buildKind,
+	permit *sched.Permit,
+	cancel context.CancelFunc,
+) (builds ingest.BuildBatch) {
+	job, nextAttempt := r.newJob(docs[0], gen, permit), ids.NewAttempts(r.scope())
+	for _, d := range docs {
+		live := *d
+		live.MediaType = d.LiveType()
+		job.Doc = &live
+
+		build := &ingest.Build{
+			Job:             job,
 			Generation:      gen,
 			Serving:         kind != buildNext,
 			ReplacesInterim: kind == buildInterim,
-			NewAttempt:      ids.NewAttempt(r.scope()),
+			NewAttempt:      nextAttempt(),
 			Cancel:          cancel,
 		}
-		if !run.Serving {
-			run.Rechunked = b.rechunked[d.ID]
+		if !build.Serving {
+			build.Rechunked = r.plan.rechunked[d.ID]
 		}
-		if run.ReplacesInterim {
-			run.Speed = &b.speed
+		if build.ReplacesInterim {
+			build.Speed = &r.plan.speed
 		}
-		b.runs[d.ID] = run
-		r.launch(ctx, run)
+		builds = append(builds, build)
 	}
+	return builds
 }
 
 // mostUrgent returns the first kind of build that can start, and how many documents wait for it.
@@ -221,21 +244,37 @@ func (r *rebuilder) mayBuild(gen kb.Generation) bool {
 	return true
 }
 
-func (r *rebuilder) launch(ctx context.Context, b *ingest.Build) {
-	ended := r.cfg.Pipeline.Runs.Begin(b.Scope, b.Doc.Live.Attempt)
+// launch runs one build, or several as a batch.
+func (r *rebuilder) launch(ctx context.Context, builds ingest.BuildBatch) {
+	lead, m := builds[0], &builtMsg{owner: r, isBatch: len(builds) > 1}
+	attempts := make([]string, len(builds))
+	for i, b := range builds {
+		r.plan.runs[b.Doc.ID] = b
+		attempts[i] = b.Doc.Live.Attempt
+	}
+	r.plan.permits++
+
+	ended := r.cfg.Pipeline.Runs.Begin(lead.Scope, attempts...)
 	go func() {
-		defer b.Cancel()
-		m := &builtMsg{owner: r, BuildResult: b.Run(ctx)}
-		if m.Err != nil && ctx.Err() != nil {
-			m.Err = ctx.Err()
+		defer lead.Cancel()
+		if m.isBatch {
+			m.results = builds.Run(ctx)
+		} else {
+			m.results = []*ingest.BuildResult{lead.Run(ctx)}
 		}
-		b.Permit.Release()
+
+		for _, result := range m.results {
+			if result.Err != nil && ctx.Err() != nil {
+				result.Err = ctx.Err()
+			}
+		}
+		lead.Permit.Release()
 		ended()
 		r.Tell(m)
 	}()
 }
 
-// newJob describes the build of one document for a generation.
+// newJob describes a build for a generation, with the chunking settings of a document.
 func (r *rebuilder) newJob(d *kb.Document, gen kb.Generation, permit *sched.Permit) ingest.Job {
 	var own, call settings.Config
 	if gen.Chunking != nil {
@@ -244,60 +283,92 @@ func (r *rebuilder) newJob(d *kb.Document, gen kb.Generation, permit *sched.Perm
 	if d.Chunking != nil {
 		call.Chunking = *d.Chunking
 	}
-	live := *d
-	live.MediaType = d.LiveType()
-	j := newJob(r.base, r.settings.limits(), &live, r.modelOf(gen), r.settings.resolve(own, call), permit)
+	j := newJob(r.base, r.settings.limits(), d, r.modelOf(gen), r.settings.resolve(own, call), permit)
 	j.Report, j.LowPriority, j.Vectors = r.forwardDerived, true, gen.Vectors
 	j.MaxDescriptions = r.settings.maxDescriptions()
 	return j
 }
 
-// finish records the result of a build.
+// finish records the results of a build or a batch, in one commit.
 func (r *rebuilder) finish(m *builtMsg) {
+	r.plan.permits--
+
+	var events []kb.Event
+	var failed *ingest.BuildResult
+	for _, result := range m.results {
+		events = append(events, r.settle(result)...)
+
+		isFailure := r.isFailure(result)
+		if isFailure {
+			failed = result
+		}
+		if m.isBatch {
+			r.batches.observe(result, isFailure, r.cfg.Now())
+		}
+		if errors.Is(result.Err, storeapi.ErrFenced) {
+			r.Tell(&grain.FenceLost{Fence: r.Fence()})
+		}
+	}
+
+	r.host.record(events, nil)
+	if failed != nil {
+		r.backOff(failed)
+	}
+}
+
+// settle ends one build. It returns its events, or else keeps or discards what it has stored.
+func (r *rebuilder) settle(m *ingest.BuildResult) (events []kb.Event) {
 	b, id := &r.plan, m.Build.Doc.ID
 	delete(b.runs, id)
-	var events []kb.Event
 	if m.Err == nil {
 		events, m.Err = r.kb.Generations.DocumentIsBuilt(m.Event)
 	}
-	current := m.Build.Matches(r.kb.Document(id)) &&
-		(m.Build.Serving || r.kb.Generations.Building() != nil && r.kb.Generations.Building().ID == m.Build.Generation.ID)
+
 	switch {
 	case m.Err == nil:
 		b.failures, b.waitReason = 0, ""
+		delete(r.batches.failures, id)
 		if !m.Build.Serving {
 			delete(b.rechunked, id)
 		}
 		if m.Segment != nil {
 			r.index.AddSegment(m.Event.Live.Attempt, m.Event.Live.Model, m.Segment)
 		}
-		r.host.record(events, nil)
-	case m.Rechunked != nil && !current:
+	case m.Rechunked != nil && !r.isCurrent(m.Build):
 		r.discardRechunked(id, m.Rechunked)
 	case m.Rechunked != nil:
 		b.rechunked[id] = m.Rechunked
 	}
-	if m.Err != nil {
-		r.backOff(m, current)
-	}
+	return events
 }
 
-// backOff delays all building after a build has failed, unless it was only obsolete or interrupted.
-func (r *rebuilder) backOff(m *builtMsg, current bool) {
-	b, id := &r.plan, m.Build.Doc.ID
-	switch {
-	case errors.Is(m.Err, storeapi.ErrFenced):
-		r.Tell(&grain.FenceLost{Fence: r.Fence()})
-	case !current,
-		errors.Is(m.Err, ingest.ErrYielded),
-		errors.Is(m.Err, kb.ErrStale),
-		errors.Is(m.Err, context.Canceled):
-	default:
-		b.failures++
-		b.waitReason = ingest.DocumentError(m.Err).Reason
-		b.retryAt = r.cfg.Now().Add(max(r.cfg.Retry.Delay(b.failures, r.cfg.Jitter()), ingest.RetryAfter(m.Err)))
-		r.Log().Warn("failed to reindex a document; will retry", "document", id, "reason", b.waitReason, "error", m.Err)
+// isCurrent reports whether the version and the generation of a build still exist.
+func (r *rebuilder) isCurrent(b *ingest.Build) bool {
+	next := r.kb.Generations.Building()
+	return b.Matches(r.kb.Document(b.Doc.ID)) && (b.Serving || next != nil && next.ID == b.Generation.ID)
+}
+
+// isFailure reports whether a build has failed, and was not only obsolete, interrupted or left out of its batch.
+func (r *rebuilder) isFailure(m *ingest.BuildResult) bool {
+	harmless := []error{
+		nil,
+		ingest.ErrYielded,
+		ingest.ErrNeedsOwnBuild,
+		kb.ErrStale,
+		context.Canceled,
+		storeapi.ErrFenced,
 	}
+	return !slices.ContainsFunc(harmless, func(err error) bool { return errors.Is(m.Err, err) }) && r.isCurrent(m.Build)
+}
+
+// backOff delays all building after a failure.
+func (r *rebuilder) backOff(m *ingest.BuildResult) {
+	b := &r.plan
+	b.failures++
+	b.waitReason = ingest.DocumentError(m.Err).Reason
+	b.retryAt = r.cfg.Now().Add(max(r.cfg.Retry.Delay(b.failures, r.cfg.Jitter()), ingest.RetryAfter(m.Err)))
+	r.Log().Warn("failed to reindex a document; will retry",
+		"document", m.Build.Doc.ID, "reason", b.waitReason, "error", m.Err)
 }
 
 // uncommittedAttempts returns the attempts that builds are writing, which the journal does not know yet.

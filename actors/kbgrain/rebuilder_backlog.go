@@ -1,6 +1,7 @@
 package kbgrain
 
 import (
+	"iter"
 	"math"
 
 	"granary.dev/granary/internal/domain/kb"
@@ -59,8 +60,13 @@ func (r *rebuilder) matcher(kind buildKind) func(*kb.Document) bool {
 	}
 }
 
-// countWaiting subtracts from all documents of a kind those that are being built.
+// countWaiting subtracts from all documents of a kind those that are being built. A large result may be too low, which
+// spares each commit a lookup of every document in the running batches.
 func (r *rebuilder) countWaiting(kind buildKind, all int) int {
+	if atLeast := all - len(r.plan.runs); atLeast >= longQueue {
+		return atLeast
+	}
+
 	for id := range r.plan.runs {
 		if all > 0 && r.matcher(kind)(r.kb.Document(id)) {
 			all--
@@ -69,16 +75,16 @@ func (r *rebuilder) countWaiting(kind buildKind, all int) int {
 	return all
 }
 
-// nextWaiting returns a document that waits for a build. Documents take turns, so one that fails blocks no other.
-func (r *rebuilder) nextWaiting(kind buildKind) *kb.Document {
-	docs, last := r.kb.Documents.View(), &r.plan.lastStarted[kind]
-	for _, part := range [...]kb.View{docs.Between(*last+1, math.MaxInt64), docs.Between(0, *last)} {
-		for d := range part.Where(r.matcher(kind)) {
-			if r.plan.runs[d.ID] == nil {
-				*last = d.CreatedSeq
-				return d
+// waiting yields the documents that wait for a build. They take turns, so one that fails blocks no other.
+func (r *rebuilder) waiting(kind buildKind) iter.Seq[*kb.Document] {
+	docs, last := r.kb.Documents.View(), r.plan.lastStarted[kind]
+	return func(yield func(*kb.Document) bool) {
+		for _, part := range [...]kb.View{docs.Between(last+1, math.MaxInt64), docs.Between(0, last)} {
+			for d := range part.Where(r.matcher(kind)) {
+				if r.plan.runs[d.ID] == nil && !yield(d) {
+					return
+				}
 			}
 		}
 	}
-	return nil
 }
