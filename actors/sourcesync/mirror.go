@@ -21,8 +21,11 @@ import (
 )
 
 const (
-	workers   = 4  // items that a run syncs concurrently
-	queueSize = 64 // items that wait for one worker
+	// A run reads maxReads items from its source at a time. Its other workers store what they have read, which
+	// lets the store and the knowledge base group their commits.
+	maxReads  = 4
+	workers   = 64
+	queueSize = 4 // items that wait for one worker
 	// maxListed ends a listing that never would.
 	maxListed = 10_000_000
 	// throttleAttempts is how often a listing or a fetch starts while the source keeps throttling.
@@ -42,6 +45,7 @@ type mirror struct {
 	typ    connector.Type
 	source connector.Connector
 	groups *groupSync
+	reads  chan struct{} // a semaphore of maxReads
 
 	// Guarded by Run.mu.
 	present        map[string]bool        // by origin: whether a document's item was last listed as existing
@@ -55,7 +59,12 @@ type mirror struct {
 }
 
 func newMirror(r *Run) *mirror {
-	return &mirror{Run: r, present: make(map[string]bool), held: make(map[string]heldArchive)}
+	return &mirror{
+		Run:     r,
+		reads:   make(chan struct{}, maxReads),
+		present: make(map[string]bool),
+		held:    make(map[string]heldArchive),
+	}
 }
 
 // open makes the connector. The caller closes its connections with the returned function.

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 	"unicode"
 	"unicode/utf8"
 
@@ -116,6 +117,10 @@ func (m *mirror) syncItem(item connector.Item) { m.sync(item, true) }
 func (m *mirror) syncAccess(item connector.Item) { m.sync(item, false) }
 
 func (m *mirror) sync(item connector.Item, withContent bool) {
+	m.reads <- struct{}{}
+	endRead := sync.OnceFunc(func() { <-m.reads })
+	defer endRead()
+
 	if m.ctx.Err() != nil || m.isUnreachable() {
 		return
 	}
@@ -140,7 +145,7 @@ func (m *mirror) sync(item connector.Item, withContent bool) {
 		if described = err == nil; !described || !withContent || hasContent(d, item) {
 			return err
 		}
-		return m.fetchWithRetries(item, w, d == nil)
+		return m.fetchWithRetries(item, w, d == nil, endRead)
 	})
 	if !errors.Is(err, errHeld) {
 		m.record(w.name, err, described)
@@ -190,12 +195,13 @@ func (m *mirror) note(format string, args ...any) {
 	m.result.Notes = append(m.result.Notes, fmt.Sprintf(format, args...))
 }
 
-func (m *mirror) fetchWithRetries(item connector.Item, w *wanted, isNew bool) error {
+// fetchWithRetries stores an item with its content. It calls endRead once it no longer needs the source.
+func (m *mirror) fetchWithRetries(item connector.Item, w *wanted, isNew bool, endRead func()) error {
 	if full := m.quotaError(); full != nil && isNew {
 		return full
 	}
 	for attempt := 1; ; attempt++ {
-		content, err := m.fetch(item)
+		content, err := m.fetch(item, endRead)
 		if err == nil && isNew && m.holdArchive(item, content.blob.SHA256) {
 			_ = m.cfg.Blobs.DeleteBlob(m.ctx, m.scope.Tenant, content.blob.ID) // on failure it is garbage-collected
 			return errHeld
@@ -216,7 +222,7 @@ type fetchedContent struct {
 }
 
 // fetch copies an item's content into a blob.
-func (m *mirror) fetch(item connector.Item) (*fetchedContent, error) {
+func (m *mirror) fetch(item connector.Item, endRead func()) (*fetchedContent, error) {
 	limit := min(cmp.Or(m.cfg.MaxBytes, settings.MaxFileBytes), settings.MaxFileBytes)
 	tooLarge := connector.Errorf(connector.TooLarge,
 		"the item exceeds the size limit of %d bytes; exclude it, or ask an operator to raise fetch.max_bytes", limit)
@@ -228,7 +234,8 @@ func (m *mirror) fetch(item connector.Item) (*fetchedContent, error) {
 	if err != nil {
 		return nil, sourceError(err)
 	}
-	defer func() { _ = body.Close() }()
+	closeBody := sync.OnceFunc(func() { _ = body.Close() })
+	defer closeBody()
 
 	source, fields, err := convertContent(item, sourceReader{body})
 	if err != nil {
@@ -251,6 +258,9 @@ func (m *mirror) fetch(item connector.Item) (*fetchedContent, error) {
 	m.mu.Lock()
 	m.failedInARow = 0
 	m.mu.Unlock()
+
+	closeBody()
+	endRead()
 
 	blob, err := w.Commit(m.ctx)
 	return &fetchedContent{contentFields: fields, blob: blob}, err
