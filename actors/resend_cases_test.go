@@ -73,6 +73,10 @@ var resendCases = []resendCase{
 	},
 	{
 		before: []string{createKBText},
+		write:  `kb.add_each {request_hash: "h" documents {spec {display_name: "a.txt"} source {$source}}}`,
+	},
+	{
+		before: []string{createKBText},
 		write:  `kb.upsert_documents {request_hash: "h" documents {spec {document_id: "a"} source {$source}}}`,
 	},
 	{

@@ -15,8 +15,8 @@ import (
 
 // Verbs that add data.
 var adding = []string{
-	"AddDraft", "Append", "BatchCreate", "BatchUpdate", "BatchUpsert", "Commit", "Create", "Give", "Import",
-	"MoveSources", "Rebuild", "Reencrypt", "Reprocess", "Restore", "Retry", "RunConnector", "RunSite",
+	"AddDraft", "Append", "BatchCreate", "BatchUpdate", "BatchUpload", "BatchUpsert", "Commit", "Create", "Give",
+	"Import", "MoveSources", "Rebuild", "Reencrypt", "Reprocess", "Restore", "Retry", "RunConnector", "RunSite",
 	"SetTest", "Upload",
 }
 

@@ -198,6 +198,7 @@ func (g *Gateway) newHandler(api, ops, open *connect.Server) (http.Handler, erro
 				granaryv1connect.DraftServiceAddDraftSourceProcedure,
 				granaryv1connect.FileServiceCreateFileProcedure,
 				granaryv1connect.DocumentServiceBatchCreateDocumentsProcedure,
+				granaryv1connect.DocumentServiceBatchUploadDocumentsProcedure,
 				granaryv1connect.DocumentServiceBatchUpsertDocumentsProcedure,
 				granaryv1connect.DocumentServiceBatchUpdateDocumentsProcedure:
 				// 4 MiB of inline content, which JSON escapes and base64 expand.

@@ -84,8 +84,8 @@ func TestEveryMethodKnowsWhatItDoesToAFullDisk(t *testing.T) {
 		"AcceptInvitation", "ChangePassword", "SignIn",
 	}
 	reading := []string{
-		"Ask", "Describe", "Diagnose", "Download", "Estimate", "Explain", "Export", "Get", "List", "Preview",
-		"Query", "RunBackup", "Search", "StreamBackup", "Suggest", "Verify", "Watch", "WhoAmI",
+		"Ask", "Describe", "Diagnose", "Download", "Estimate", "Explain", "Export", "Get", "List", "Locate",
+		"Preview", "Query", "RunBackup", "Search", "StreamBackup", "Suggest", "Verify", "Watch", "WhoAmI",
 	}
 	g := &Gateway{}
 	for _, server := range []*connect.Server{g.apiServer(), g.operatorServer()} {

@@ -19,7 +19,7 @@ import (
 // During a rolling upgrade it rejects values that an older node would lose.
 func (g *Gateway) normalizeNumbers(request proto.Message) error {
 	switch request.(type) {
-	case *v1.BatchUpsertDocumentsRequest, *v1.BatchUpdateDocumentsRequest:
+	case *v1.BatchUpsertDocumentsRequest, *v1.BatchUpdateDocumentsRequest, *v1.BatchUploadDocumentsRequest:
 		return nil // the handler validates each record, so that a bad one fails alone
 	}
 	needsUpgrade, err := typedmeta.Normalize(request)

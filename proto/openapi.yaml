@@ -857,6 +857,40 @@ paths:
                 $ref: "#/components/schemas/UploadDocumentResponse"
         default:
           $ref: "#/components/responses/Error"
+  /granary.v1.DocumentService/BatchUploadDocuments:
+    post:
+      tags:
+        - DocumentService
+      operationId: batchUploadDocuments
+      summary: Uploads up to 250 small files in one call and one commit
+      description: |-
+        Uploads up to 250 small files in one call and one commit. Each is added as by UploadDocument, in
+        order, and has its own result: one that fails does not affect the others. Errors:
+        RESOURCE_EXHAUSTED (STORAGE_LIMIT) if the tenant has no room for the files together.
+
+        Required role: editor.
+      x-granary-role: editor
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/BatchUploadDocumentsRequest"
+            example:
+              parent: handbook
+              uploads:
+                - spec:
+                    displayName: bikes.md
+                  data: QmlrZXMgZ28gaW4gdGhlIHlhcmQu
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/BatchUploadDocumentsResponse"
+        default:
+          $ref: "#/components/responses/Error"
   /granary.v1.DocumentService/AppendUpload:
     post:
       tags:
@@ -7825,6 +7859,37 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/RecordResult"
+    BatchUploadDocumentsRequest:
+      type: object
+      required:
+        - parent
+        - uploads
+      properties:
+        parent:
+          description: "Format: knowledgeBases/{id} or {id}."
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+        uploads:
+          description: The files. An invalid one fails in its result.
+          type: array
+          items:
+            $ref: "#/components/schemas/DocumentUpload"
+          minItems: 1
+          maxItems: 250
+        requestId:
+          description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
+          type: string
+          maxLength: 128
+    BatchUploadDocumentsResponse:
+      type: object
+      properties:
+        results:
+          description: One result for each upload, in the same order.
+          type: array
+          items:
+            $ref: "#/components/schemas/UploadResult"
     BatchUpsertDocumentsRequest:
       type: object
       required:
@@ -9930,6 +9995,22 @@ components:
         - DOCUMENT_STATE_FAILED
         - DOCUMENT_STATE_CANCELLED
         - DOCUMENT_STATE_DELETING
+    DocumentUpload:
+      description: One file of BatchUploadDocuments.
+      type: object
+      required:
+        - spec
+      properties:
+        spec:
+          $ref: "#/components/schemas/DocumentSpec"
+          description: Its knowledgeBase can be left out, and its requestId is ignored.
+        data:
+          description: |-
+            The content, up to 4 MiB.
+
+            At most 4 MiB.
+          type: string
+          contentEncoding: base64
     DocumentsOnTheWay:
       description: |-
         Counts of pending documents: those that are queued or being processed. Failed documents are not
@@ -17841,6 +17922,32 @@ components:
           type: boolean
         updated:
           type: boolean
+    UploadError:
+      description: The error that UploadDocument would have returned for a file, with its details.
+      type: object
+      properties:
+        code:
+          description: The gRPC status code, such as 6 for ALREADY_EXISTS.
+          type: integer
+          format: int32
+        reason:
+          description: The stable reason, such as DOCUMENT_DUPLICATE.
+          type: string
+        message:
+          type: string
+        metadata:
+          description: The metadata of the error, such as the name of the existing document.
+          type: object
+          additionalProperties:
+            type: string
+        violations:
+          description: The invalid fields of the upload.
+          type: array
+          items:
+            $ref: "#/components/schemas/UploadViolation"
+        quotaSubject:
+          description: "Whose quota is used up, if that is the reason. Format: tenants/{id}."
+          type: string
     UploadFileRequest:
       description: Exactly one of `spec` and `data` is set.
       type: object
@@ -17875,6 +17982,29 @@ components:
         sizeBytes:
           type: string
           format: int64
+    UploadResult:
+      description: "The outcome of one upload: a document or an error."
+      type: object
+      properties:
+        document:
+          $ref: "#/components/schemas/Document"
+          description: The document after the call.
+        duplicate:
+          description: This field and updated are the same as in CreateDocumentResponse.
+          type: boolean
+        updated:
+          type: boolean
+        error:
+          $ref: "#/components/schemas/UploadError"
+    UploadViolation:
+      description: An invalid field of an upload.
+      type: object
+      properties:
+        field:
+          description: The path of the field, such as spec.metadata.
+          type: string
+        description:
+          type: string
     Usage:
       description: A tenant's usage of its quotas and rate limits.
       type: object

@@ -137,28 +137,40 @@ func (g *kbGrain) sourceOf(m *nodev1.KnowledgeBaseCall, d *kb.Document, version 
 	return found, nil
 }
 
-func (g *kbGrain) decideAddDocument(m *nodev1.KnowledgeBaseCall) (decision, error) {
-	r := m.GetAddDocument()
+// admitAddition checks the source of an addition and converts it. One of an import counts as progress of that.
+func (g *kbGrain) admitAddition(r *nodev1.AddDocument) (kb.AddRequest, error) {
 	if r.GetDistinct() {
 		g.ensureWork().lastImport = g.cfg.Now()
 	}
-	spec, src := r.GetSpec(), r.GetSource()
-	if err := cmp.Or(g.checkFileExists(src), checkSourceVectors(&g.base, r)); err != nil {
-		return decision{}, err
+	if err := cmp.Or(g.checkFileExists(r.GetSource()), checkSourceVectors(&g.base, r)); err != nil {
+		return kb.AddRequest{}, err
 	}
-	q, err := g.addRequest(spec, src)
+
+	q, err := g.addRequest(r.GetSpec(), r.GetSource())
+	q.Distinct, q.Site, q.SiteRun = r.GetDistinct(), r.GetSite(), r.GetSiteRun()
+	return q, err
+}
+
+// withDerived extends the events of an addition by the derived text that an archive has brought with its source.
+func (b *base) withDerived(events []kb.Event, src *nodev1.SourceRef) []kb.Event {
+	if src.GetDerivedBlob() == "" || b.cfg.Format() < kb.FormatFifth {
+		return events
+	}
+	return kb.WithDerived(events, src.GetDerivedBlob())
+}
+
+func (g *kbGrain) decideAddDocument(m *nodev1.KnowledgeBaseCall) (decision, error) {
+	r := m.GetAddDocument()
+	spec, src := r.GetSpec(), r.GetSource()
+	q, err := g.admitAddition(r)
 	if err != nil {
 		return decision{}, err
 	}
-	q.Distinct, q.Site, q.SiteRun = r.GetDistinct(), r.GetSite(), r.GetSiteRun()
 	added, err := g.kb.Add(q)
 	if err != nil {
 		return decision{}, err
 	}
-	if src.GetDerivedBlob() != "" && q.Format >= kb.FormatFifth {
-		added.Events = kb.WithDerived(added.Events, src.GetDerivedBlob())
-	}
-	return decision{events: added.Events, reply: func() *nodev1.KnowledgeBaseReply {
+	return decision{events: g.withDerived(added.Events, src), reply: func() *nodev1.KnowledgeBaseReply {
 		res := &nodev1.AddDocumentResult{Duplicate: added.Exists, Updated: added.Updated}
 		if d := g.kb.Document(added.ID); d != nil {
 			res.Document = g.documentProto(d)

@@ -238,6 +238,13 @@ func (g *kbGrain) decideBeginImport(m *nodev1.KnowledgeBaseCall) (decision, erro
 		}
 	}
 	g.ensureWork().lastImport = g.cfg.Now()
+
+	describe := d.reply
+	d.reply = func() *nodev1.KnowledgeBaseReply {
+		reply := describe()
+		reply.ImportInBatches = g.cfg.Format() >= kb.FormatFifth
+		return reply
+	}
 	return d, err
 }
 

@@ -23,6 +23,9 @@ func additionsOf(m *nodev1.KnowledgeBaseCall) []*nodev1.AddDocument {
 	if a := m.GetAddDocument(); a != nil {
 		return []*nodev1.AddDocument{a}
 	}
+	if each := m.GetAddEach(); each != nil {
+		return each.GetDocuments()
+	}
 	return m.GetAddDocuments().GetDocuments()
 }
 

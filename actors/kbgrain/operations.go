@@ -244,6 +244,13 @@ func newOperations() map[reflect.Type]*operation {
 			countsAsUse: true,
 			restricted:  filtersItself,
 		},
+		key[nodev1.KnowledgeBaseCall_AddEach](): {
+			kind:        kindWrite,
+			handle:      decided(decideAddEach),
+			resend:      grain.ResendWithKey,
+			countsAsUse: true,
+			restricted:  filtersItself,
+		},
 		key[nodev1.KnowledgeBaseCall_UpsertDocuments](): {
 			kind:        kindWrite,
 			handle:      decided(decideUpsert),

@@ -194,6 +194,9 @@ func requestHash(m *nodev1.KnowledgeBaseCall) string {
 	if u := m.GetUpsertDocuments(); u != nil {
 		return u.GetRequestHash()
 	}
+	if each := m.GetAddEach(); each != nil {
+		return each.GetRequestHash()
+	}
 	m = proto.CloneOf(m)
 	m.Header = nil
 	if s := m.GetAddDocument().GetSource(); s != nil {

@@ -88,6 +88,7 @@ var permissions = map[string]permission{
 	"/granary.v1.DocumentService/BatchCreateDocuments":           {RoleEditor, scopeKnowledgeBase},
 	"/granary.v1.DocumentService/BatchDeleteDocuments":           {RoleEditor, scopeKnowledgeBase},
 	"/granary.v1.DocumentService/BatchUpdateDocuments":           {RoleEditor, scopeKnowledgeBase},
+	"/granary.v1.DocumentService/BatchUploadDocuments":           {RoleEditor, scopeKnowledgeBase},
 	"/granary.v1.DocumentService/BatchUpsertDocuments":           {RoleEditor, scopeKnowledgeBase},
 	"/granary.v1.DocumentService/CancelDocument":                 {RoleEditor, scopeKnowledgeBase},
 	"/granary.v1.DocumentService/CreateDocument":                 {RoleEditor, scopeKnowledgeBase},

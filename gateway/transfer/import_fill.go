@@ -5,11 +5,12 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/client/backoff"
 	"granary.dev/granary/gateway/caller"
@@ -31,9 +32,10 @@ func (im *importer) fill(hash string) (*v1.KnowledgeBase, error) {
 		return nil, err
 	}
 	uid := begun.GetKnowledgeBase().GetUid()
+	f := &filler{importer: im, uid: uid, hash: hash, inBatches: begun.GetImportInBatches()}
 	// ZIP and tar documents come last. Otherwise they could add their members first, without the members' own settings.
-	if err = im.addAll(uid, false); err == nil && len(im.archives) > 0 {
-		err = im.addAll(uid, true)
+	if err = f.addAll(false); err == nil && len(im.archives) > 0 {
+		err = f.addAll(true)
 	}
 	if err != nil {
 		im.undo(uid)
@@ -51,74 +53,153 @@ func (im *importer) fill(hash string) (*v1.KnowledgeBase, error) {
 
 func (im *importer) beginKey() string { return "import/" + im.key }
 
+// filler adds the lines of a plan to the knowledge base.
+type filler struct {
+	*importer
+	uid, hash string // of the knowledge base and the archive
+	inBatches bool   // false while a node of an earlier release may own the knowledge base
+
+	pending    []*nodev1.AddDocument // of one group, and not sent yet
+	pendingKey string                // their idempotency key
+}
+
 // addAll adds either the ZIP and tar documents of the plan, or everything else.
-func (im *importer) addAll(uid string, archives bool) error {
-	r, _, err := im.Blobs.OpenBlob(im.ctx, caller.FromContext(im.ctx).Principal.Tenant, im.planID)
+func (f *filler) addAll(archives bool) error {
+	r, _, err := f.Blobs.OpenBlob(f.ctx, caller.FromContext(f.ctx).Principal.Tenant, f.planID)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = r.Close() }()
+
 	lines := bufio.NewReader(r)
 	for {
 		text, err := lines.ReadBytes('\n')
 		if errors.Is(err, io.EOF) {
-			return nil
+			return f.sendPending()
 		}
 		if err != nil {
 			return err
 		}
+
 		var line planLine
 		if err := json.Unmarshal(text, &line); err != nil {
 			return err
 		}
-		if im.archives[line.ID] != archives {
+		if f.archives[line.ID] != archives {
 			continue
 		}
-		if err := im.addLine(uid, line); err != nil {
+		if err := f.addLine(line); err != nil {
 			return err
 		}
 	}
 }
 
-func (im *importer) addLine(uid string, line planLine) error {
-	if line.TestQuestions != nil {
-		return im.setTestQuestions(uid, line.TestQuestions)
+func (f *filler) addLine(line planLine) error {
+	// Document ids have no colon, so the key of a group is never that of a single document.
+	key := fmt.Sprintf("import/%s/%d:%t", f.uid, line.Group, f.archives[line.ID])
+	if key != f.pendingKey {
+		if err := f.sendPending(); err != nil {
+			return err
+		}
 	}
-	if line.Feedback != nil {
-		return im.addFeedback(uid, line.Feedback)
+
+	switch {
+	case line.TestQuestions != nil:
+		return f.setTestQuestions(f.uid, line.TestQuestions)
+	case line.Feedback != nil:
+		return f.addFeedback(f.uid, line.Feedback)
 	}
-	spec := &v1.DocumentSpec{}
-	if err := protojson.Unmarshal(line.Spec, spec); err != nil {
+
+	add, err := f.additionOf(line)
+	if err != nil {
 		return err
 	}
+	if !f.inBatches {
+		call := &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_AddDocument{AddDocument: add}}
+		_, err := f.ask(call, "import/"+f.uid+"/"+line.ID)
+		return f.skipIfExpired(err)
+	}
+
+	f.pending = append(f.pending, add)
+	f.pendingKey = key
+	return nil
+}
+
+func (f *filler) additionOf(line planLine) (*nodev1.AddDocument, error) {
+	spec := &v1.DocumentSpec{}
+	if err := proto.Unmarshal(line.Spec, spec); err != nil {
+		return nil, err
+	}
+
 	source := &nodev1.SourceRef{Url: line.URL}
 	if line.File != "" {
 		source.File = line.File
 	} else if line.SHA256 != "" {
-		info, err := im.claim(line.SHA256)
+		info, err := f.claim(line.SHA256)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		source.Blob, source.SizeBytes, source.Sha256 = info.ID, info.Size, info.SHA256
 	}
 	if line.Derived != "" {
-		info, err := im.claim(line.Derived)
+		info, err := f.claim(line.Derived)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		source.DerivedBlob = info.ID
 	}
-	_, err := im.ask(
-		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_AddDocument{AddDocument: &nodev1.AddDocument{
-			Spec: spec, Source: source, Distinct: true}}},
-		"import/"+uid+"/"+spec.GetDocumentId(),
-	)
-	if e, ok := errors.AsType[*apierror.Error](err); ok && len(e.Fields) == 1 &&
-		e.Fields[0].Field == "spec.expire_time" {
-		im.documents, im.expired = im.documents-1, im.expired+1 // it has expired since it was read
+	return &nodev1.AddDocument{Spec: spec, Source: source, Distinct: true}, nil
+}
+
+// sendPending adds the documents of a group in one commit.
+func (f *filler) sendPending() error {
+	if len(f.pending) == 0 {
 		return nil
 	}
-	return err
+
+	// A repeated import lacks the documents that have expired meanwhile, so they must not be part of the hash.
+	each := &nodev1.AddEach{Documents: f.pending, RequestHash: f.hash}
+	f.pending = nil
+	reply, err := f.ask(
+		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_AddEach{AddEach: each}},
+		f.pendingKey,
+	)
+	if err := rpc.Check(reply.GetAddEach(), err); err != nil {
+		return err
+	}
+
+	// The recorded reply of an earlier attempt may also cover documents that this one has counted as expired.
+	results := reply.GetAddEach().GetResults()
+	counted := len(results) - len(each.GetDocuments())
+	for _, result := range results {
+		if result.GetError() == nil {
+			continue
+		}
+
+		err := rpc.DomainError(result.GetError())
+		if isExpiry(err) && counted > 0 {
+			counted--
+		} else if err := f.skipIfExpired(err); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// skipIfExpired returns the error of an addition, unless its document has expired since it was read.
+func (f *filler) skipIfExpired(err error) error {
+	if !isExpiry(err) {
+		return err
+	}
+
+	f.documents--
+	f.expired++
+	return nil
+}
+
+func isExpiry(err error) bool {
+	e, ok := errors.AsType[*apierror.Error](err)
+	return ok && len(e.Fields) == 1 && e.Fields[0].Field == "spec.expire_time"
 }
 
 // claim returns a blob for one document. Each has its own, which is erased with it.
@@ -144,7 +225,7 @@ func (im *importer) claim(sha string) (storeapi.BlobInfo, error) {
 func (im *importer) ask(m *nodev1.KnowledgeBaseCall, key string) (*nodev1.KnowledgeBaseReply, error) {
 	since := time.Now()
 	from := im.ctx
-	if m.GetAddDocument() != nil {
+	if m.GetAddDocument() != nil || m.GetAddEach() != nil {
 		var span tracing.Span
 		from, span = im.Tracer.StartLinked(im.ctx, "import_document")
 		defer span.End("")

@@ -86,6 +86,8 @@ type importer struct {
 	plan      storeapi.BlobWriter          // lines of documents to add
 	planID    string                       // its blob
 	archives  map[string]bool              // ids of the ZIP and tar documents that have members
+	small     smallSources                 // read, but not stored yet
+	groups    grouper
 	documents int64
 	expired   int64
 	checked   bool // validate only; nothing is stored
@@ -151,6 +153,10 @@ func (im *importer) planned() error {
 	if im.checked {
 		return nil
 	}
+	if err := im.storeSmallSources(); err != nil {
+		return err
+	}
+
 	info, err := im.plan.Commit(im.ctx)
 	im.planID = info.ID
 	return err
@@ -251,6 +257,10 @@ func (im *importer) Source(sha string, size int64, r io.Reader) error {
 	if err := im.checkQuota(size); err != nil {
 		return err
 	}
+	if size <= storeapi.MaxSmallBlob {
+		return im.addSmallSource(sha, r)
+	}
+
 	info, err := im.StoreBlob(im.ctx, r)
 	if err == nil {
 		im.blobs[sha] = info
@@ -262,11 +272,12 @@ var documentID = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]{0,126}[A-Za-z0-
 
 // planLine is a document to add.
 type planLine struct {
-	ID     string          `json:"id,omitempty"`
-	Spec   json.RawMessage `json:"spec"`
-	SHA256 string          `json:"sha256,omitempty"`
-	URL    string          `json:"url,omitempty"`
-	File   string          `json:"file,omitempty"`
+	ID     string `json:"id,omitempty"`
+	Group  int    `json:"group,omitempty"` // see grouper
+	Spec   []byte `json:"spec,omitempty"`  // in the binary encoding
+	SHA256 string `json:"sha256,omitempty"`
+	URL    string `json:"url,omitempty"`
+	File   string `json:"file,omitempty"`
 	// Derived is the hash of its derived text.
 	Derived string `json:"derived,omitempty"`
 	// Feedback has a line of its own.
@@ -277,6 +288,7 @@ type planLine struct {
 
 // Document implements archive.Sink. It validates the document like a request, and adds it to the plan.
 func (im *importer) Document(d archive.Document) error {
+	group := im.groups.place(&d)
 	if !d.ExpireTime.IsZero() && !d.ExpireTime.After(time.Now()) {
 		im.expired++
 		return nil
@@ -304,7 +316,7 @@ func (im *importer) Document(d archive.Document) error {
 	if im.checked {
 		return nil
 	}
-	text, err := protojson.Marshal(spec)
+	encoded, err := proto.Marshal(spec)
 	if err != nil {
 		return err
 	}
@@ -314,7 +326,7 @@ func (im *importer) Document(d archive.Document) error {
 		}
 		im.archives[id] = true
 	}
-	plan := planLine{ID: d.ID, Spec: text, SHA256: d.SHA256, URL: d.URL, Derived: d.Derived}
+	plan := planLine{ID: d.ID, Group: group, Spec: encoded, SHA256: d.SHA256, URL: d.URL, Derived: d.Derived}
 	if im.files[d.File] && d.File == d.ID {
 		plan.File = d.File
 	}

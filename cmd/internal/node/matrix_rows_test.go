@@ -133,6 +133,14 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 		func(m *matrix) proto.Message { return &granaryv1.ListDocumentEventsRequest{Name: m.docName()} },
 	),
 
+	"BatchUploadDocuments": one(func(m *matrix) proto.Message {
+		return &granaryv1.BatchUploadDocumentsRequest{
+			Parent: m.name(),
+			Uploads: []*granaryv1.DocumentUpload{
+				{Spec: &granaryv1.DocumentSpec{DisplayName: "small.txt"}, Data: []byte("A small file.")},
+			},
+		}
+	}),
 	"BatchUpsertDocuments": one(func(m *matrix) proto.Message {
 		return &granaryv1.BatchUpsertDocumentsRequest{
 			Parent:  m.name(),

@@ -24,14 +24,7 @@ func (e *BatchAddError) Unwrap() error { return e.Err }
 // The events must be applied together. The error is a *[BatchAddError], or a *[AllotmentShortfall] with the
 // storage that the whole list needs beyond the allotment.
 func (k *KB) AddAll(list []AddRequest) ([]Addition, error) {
-	t := dryRun{
-		k:        k,
-		revision: k.revision,
-		bytes:    k.StoredBytes(),
-		versions: k.Versions.retention,
-		changed:  k.changed,
-		policy:   k.Access.Policy(),
-	}
+	t := k.beginDryRun()
 	defer t.rollBack()
 	out := make([]Addition, len(list))
 	for i, r := range list {
@@ -44,8 +37,44 @@ func (k *KB) AddAll(list []AddRequest) ([]Addition, error) {
 			return nil, &BatchAddError{i, err}
 		}
 	}
-	if len(list) > 0 && list[0].Granted != nil && k.StoredBytes() > t.bytes && k.StoredBytes() > *list[0].Granted {
-		return nil, &AllotmentShortfall{More: k.StoredBytes() - *list[0].Granted}
+	if err := t.checkAllotment(list); err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// AddOutcome is the outcome of one addition of a list. Addition is valid only if Err is nil.
+type AddOutcome struct {
+	Addition
+	Err error
+}
+
+// AddEach is like [KB.AddAll], but an addition that is rejected does not affect the others. The error is a
+// *[AllotmentShortfall] for all accepted ones together.
+func (k *KB) AddEach(list []AddRequest) ([]AddOutcome, error) {
+	t := k.beginDryRun()
+	defer t.rollBack()
+
+	out, limit := make([]AddOutcome, len(list)), Records{kb: k}
+	for i, r := range list {
+		r.Granted = nil // checked below for the whole list
+		added, err := k.Add(r)
+		if err == nil {
+			err = limit.accept(added.Events)
+		}
+		if err != nil {
+			out[i].Err = err
+			continue
+		}
+
+		out[i].Addition = added
+		if err := t.apply(added.Events, r); err != nil {
+			return nil, err
+		}
+	}
+
+	if err := t.checkAllotment(list); err != nil {
+		return nil, err
 	}
 	return out, nil
 }
@@ -59,10 +88,35 @@ type dryRun struct {
 	versions versionRetention
 	changed  time.Time
 	policy   Policy
+	load     InitialLoad
 	done     []dryRunStep
 }
 
 type dryRunStep struct{ before, after *Document }
+
+func (k *KB) beginDryRun() *dryRun {
+	return &dryRun{
+		k:        k,
+		revision: k.revision,
+		bytes:    k.StoredBytes(),
+		versions: k.Versions.retention,
+		changed:  k.changed,
+		policy:   k.Access.Policy(),
+		load:     k.initialLoad,
+	}
+}
+
+// checkAllotment checks the storage that the applied additions take against what their requests were granted.
+func (t *dryRun) checkAllotment(list []AddRequest) error {
+	if len(list) == 0 || list[0].Granted == nil {
+		return nil
+	}
+
+	if stored, granted := t.k.StoredBytes(), *list[0].Granted; stored > t.bytes && stored > granted {
+		return &AllotmentShortfall{More: stored - granted}
+	}
+	return nil
+}
 
 func (t *dryRun) apply(events []Event, r AddRequest) error {
 	for _, e := range events {
@@ -71,7 +125,9 @@ func (t *dryRun) apply(events []Event, r AddRequest) error {
 		if err := t.k.Apply(t.k.revision+1, r.Now, e); err != nil {
 			return err
 		}
-		t.done = append(t.done, dryRunStep{before, t.k.Document(id)})
+		if id != "" { // an import also creates named rules, which belong to the policy
+			t.done = append(t.done, dryRunStep{before, t.k.Document(id)})
+		}
 	}
 	return nil
 }
@@ -81,6 +137,7 @@ func (t *dryRun) rollBack() {
 		t.k.put(t.done[i].after, t.done[i].before)
 	}
 	t.k.revision, t.k.Versions.retention, t.k.changed = t.revision, t.versions, t.changed
+	t.k.initialLoad = t.load
 	if t.k.Access.state != nil {
 		t.k.Access.state.policy, t.k.Access.state.lastChange = t.policy, ruleChange{}
 	}

@@ -2634,6 +2634,384 @@ func (x *UploadDocumentResponse) GetUpdated() bool {
 	return false
 }
 
+type BatchUploadDocumentsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Format: knowledgeBases/{id} or {id}.
+	Parent string `protobuf:"bytes,1,opt,name=parent,proto3" json:"parent,omitempty"`
+	// The files. An invalid one fails in its result.
+	Uploads []*DocumentUpload `protobuf:"bytes,2,rep,name=uploads,proto3" json:"uploads,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BatchUploadDocumentsRequest) Reset() {
+	*x = BatchUploadDocumentsRequest{}
+	mi := &file_granary_v1_document_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BatchUploadDocumentsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BatchUploadDocumentsRequest) ProtoMessage() {}
+
+func (x *BatchUploadDocumentsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_document_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BatchUploadDocumentsRequest.ProtoReflect.Descriptor instead.
+func (*BatchUploadDocumentsRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *BatchUploadDocumentsRequest) GetParent() string {
+	if x != nil {
+		return x.Parent
+	}
+	return ""
+}
+
+func (x *BatchUploadDocumentsRequest) GetUploads() []*DocumentUpload {
+	if x != nil {
+		return x.Uploads
+	}
+	return nil
+}
+
+func (x *BatchUploadDocumentsRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+// One file of BatchUploadDocuments.
+type DocumentUpload struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its knowledge_base can be left out, and its request_id is ignored.
+	Spec *DocumentSpec `protobuf:"bytes,1,opt,name=spec,proto3" json:"spec,omitempty"`
+	// The content, up to 4 MiB.
+	Data          []byte `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DocumentUpload) Reset() {
+	*x = DocumentUpload{}
+	mi := &file_granary_v1_document_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DocumentUpload) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DocumentUpload) ProtoMessage() {}
+
+func (x *DocumentUpload) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_document_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DocumentUpload.ProtoReflect.Descriptor instead.
+func (*DocumentUpload) Descriptor() ([]byte, []int) {
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *DocumentUpload) GetSpec() *DocumentSpec {
+	if x != nil {
+		return x.Spec
+	}
+	return nil
+}
+
+func (x *DocumentUpload) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
+type BatchUploadDocumentsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One result for each upload, in the same order.
+	Results       []*UploadResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BatchUploadDocumentsResponse) Reset() {
+	*x = BatchUploadDocumentsResponse{}
+	mi := &file_granary_v1_document_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BatchUploadDocumentsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BatchUploadDocumentsResponse) ProtoMessage() {}
+
+func (x *BatchUploadDocumentsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_document_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BatchUploadDocumentsResponse.ProtoReflect.Descriptor instead.
+func (*BatchUploadDocumentsResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *BatchUploadDocumentsResponse) GetResults() []*UploadResult {
+	if x != nil {
+		return x.Results
+	}
+	return nil
+}
+
+// The outcome of one upload: a document or an error.
+type UploadResult struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The document after the call.
+	Document *Document `protobuf:"bytes,1,opt,name=document,proto3" json:"document,omitempty"`
+	// This field and updated are the same as in CreateDocumentResponse.
+	Duplicate     bool         `protobuf:"varint,2,opt,name=duplicate,proto3" json:"duplicate,omitempty"`
+	Updated       bool         `protobuf:"varint,3,opt,name=updated,proto3" json:"updated,omitempty"`
+	Error         *UploadError `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UploadResult) Reset() {
+	*x = UploadResult{}
+	mi := &file_granary_v1_document_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UploadResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UploadResult) ProtoMessage() {}
+
+func (x *UploadResult) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_document_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UploadResult.ProtoReflect.Descriptor instead.
+func (*UploadResult) Descriptor() ([]byte, []int) {
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *UploadResult) GetDocument() *Document {
+	if x != nil {
+		return x.Document
+	}
+	return nil
+}
+
+func (x *UploadResult) GetDuplicate() bool {
+	if x != nil {
+		return x.Duplicate
+	}
+	return false
+}
+
+func (x *UploadResult) GetUpdated() bool {
+	if x != nil {
+		return x.Updated
+	}
+	return false
+}
+
+func (x *UploadResult) GetError() *UploadError {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
+
+// The error that UploadDocument would have returned for a file, with its details.
+type UploadError struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The gRPC status code, such as 6 for ALREADY_EXISTS.
+	Code int32 `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
+	// The stable reason, such as DOCUMENT_DUPLICATE.
+	Reason  string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	Message string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
+	// The metadata of the error, such as the name of the existing document.
+	Metadata map[string]string `protobuf:"bytes,4,rep,name=metadata,proto3" json:"metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The invalid fields of the upload.
+	Violations []*UploadViolation `protobuf:"bytes,5,rep,name=violations,proto3" json:"violations,omitempty"`
+	// Whose quota is used up, if that is the reason. Format: tenants/{id}.
+	QuotaSubject  string `protobuf:"bytes,6,opt,name=quota_subject,json=quotaSubject,proto3" json:"quota_subject,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UploadError) Reset() {
+	*x = UploadError{}
+	mi := &file_granary_v1_document_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UploadError) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UploadError) ProtoMessage() {}
+
+func (x *UploadError) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_document_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UploadError.ProtoReflect.Descriptor instead.
+func (*UploadError) Descriptor() ([]byte, []int) {
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *UploadError) GetCode() int32 {
+	if x != nil {
+		return x.Code
+	}
+	return 0
+}
+
+func (x *UploadError) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *UploadError) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *UploadError) GetMetadata() map[string]string {
+	if x != nil {
+		return x.Metadata
+	}
+	return nil
+}
+
+func (x *UploadError) GetViolations() []*UploadViolation {
+	if x != nil {
+		return x.Violations
+	}
+	return nil
+}
+
+func (x *UploadError) GetQuotaSubject() string {
+	if x != nil {
+		return x.QuotaSubject
+	}
+	return ""
+}
+
+// An invalid field of an upload.
+type UploadViolation struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The path of the field, such as spec.metadata.
+	Field         string `protobuf:"bytes,1,opt,name=field,proto3" json:"field,omitempty"`
+	Description   string `protobuf:"bytes,2,opt,name=description,proto3" json:"description,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UploadViolation) Reset() {
+	*x = UploadViolation{}
+	mi := &file_granary_v1_document_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UploadViolation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UploadViolation) ProtoMessage() {}
+
+func (x *UploadViolation) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_document_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UploadViolation.ProtoReflect.Descriptor instead.
+func (*UploadViolation) Descriptor() ([]byte, []int) {
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *UploadViolation) GetField() string {
+	if x != nil {
+		return x.Field
+	}
+	return ""
+}
+
+func (x *UploadViolation) GetDescription() string {
+	if x != nil {
+		return x.Description
+	}
+	return ""
+}
+
 type AppendUploadRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The token from the previous response. Empty in the first call.
@@ -2646,7 +3024,7 @@ type AppendUploadRequest struct {
 
 func (x *AppendUploadRequest) Reset() {
 	*x = AppendUploadRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[24]
+	mi := &file_granary_v1_document_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2658,7 +3036,7 @@ func (x *AppendUploadRequest) String() string {
 func (*AppendUploadRequest) ProtoMessage() {}
 
 func (x *AppendUploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[24]
+	mi := &file_granary_v1_document_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2671,7 +3049,7 @@ func (x *AppendUploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendUploadRequest.ProtoReflect.Descriptor instead.
 func (*AppendUploadRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{24}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *AppendUploadRequest) GetUploadToken() string {
@@ -2699,7 +3077,7 @@ type AppendUploadResponse struct {
 
 func (x *AppendUploadResponse) Reset() {
 	*x = AppendUploadResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[25]
+	mi := &file_granary_v1_document_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2711,7 +3089,7 @@ func (x *AppendUploadResponse) String() string {
 func (*AppendUploadResponse) ProtoMessage() {}
 
 func (x *AppendUploadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[25]
+	mi := &file_granary_v1_document_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2724,7 +3102,7 @@ func (x *AppendUploadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendUploadResponse.ProtoReflect.Descriptor instead.
 func (*AppendUploadResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{25}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *AppendUploadResponse) GetUploadToken() string {
@@ -2751,7 +3129,7 @@ type GetDocumentRequest struct {
 
 func (x *GetDocumentRequest) Reset() {
 	*x = GetDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[26]
+	mi := &file_granary_v1_document_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2763,7 +3141,7 @@ func (x *GetDocumentRequest) String() string {
 func (*GetDocumentRequest) ProtoMessage() {}
 
 func (x *GetDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[26]
+	mi := &file_granary_v1_document_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2776,7 +3154,7 @@ func (x *GetDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDocumentRequest.ProtoReflect.Descriptor instead.
 func (*GetDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{26}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *GetDocumentRequest) GetName() string {
@@ -2795,7 +3173,7 @@ type GetDocumentResponse struct {
 
 func (x *GetDocumentResponse) Reset() {
 	*x = GetDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[27]
+	mi := &file_granary_v1_document_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2807,7 +3185,7 @@ func (x *GetDocumentResponse) String() string {
 func (*GetDocumentResponse) ProtoMessage() {}
 
 func (x *GetDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[27]
+	mi := &file_granary_v1_document_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2820,7 +3198,7 @@ func (x *GetDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDocumentResponse.ProtoReflect.Descriptor instead.
 func (*GetDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{27}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *GetDocumentResponse) GetDocument() *Document {
@@ -2875,7 +3253,7 @@ type ListDocumentsRequest struct {
 
 func (x *ListDocumentsRequest) Reset() {
 	*x = ListDocumentsRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[28]
+	mi := &file_granary_v1_document_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2887,7 +3265,7 @@ func (x *ListDocumentsRequest) String() string {
 func (*ListDocumentsRequest) ProtoMessage() {}
 
 func (x *ListDocumentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[28]
+	mi := &file_granary_v1_document_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2900,7 +3278,7 @@ func (x *ListDocumentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDocumentsRequest.ProtoReflect.Descriptor instead.
 func (*ListDocumentsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{28}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ListDocumentsRequest) GetParent() string {
@@ -3033,7 +3411,7 @@ type ListDocumentsResponse struct {
 
 func (x *ListDocumentsResponse) Reset() {
 	*x = ListDocumentsResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[29]
+	mi := &file_granary_v1_document_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3045,7 +3423,7 @@ func (x *ListDocumentsResponse) String() string {
 func (*ListDocumentsResponse) ProtoMessage() {}
 
 func (x *ListDocumentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[29]
+	mi := &file_granary_v1_document_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3058,7 +3436,7 @@ func (x *ListDocumentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDocumentsResponse.ProtoReflect.Descriptor instead.
 func (*ListDocumentsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{29}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ListDocumentsResponse) GetDocuments() []*Document {
@@ -3115,7 +3493,7 @@ type UpdateDocumentRequest struct {
 
 func (x *UpdateDocumentRequest) Reset() {
 	*x = UpdateDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[30]
+	mi := &file_granary_v1_document_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3127,7 +3505,7 @@ func (x *UpdateDocumentRequest) String() string {
 func (*UpdateDocumentRequest) ProtoMessage() {}
 
 func (x *UpdateDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[30]
+	mi := &file_granary_v1_document_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3140,7 +3518,7 @@ func (x *UpdateDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateDocumentRequest.ProtoReflect.Descriptor instead.
 func (*UpdateDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{30}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *UpdateDocumentRequest) GetDocument() *Document {
@@ -3180,7 +3558,7 @@ type UpdateDocumentResponse struct {
 
 func (x *UpdateDocumentResponse) Reset() {
 	*x = UpdateDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[31]
+	mi := &file_granary_v1_document_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3192,7 +3570,7 @@ func (x *UpdateDocumentResponse) String() string {
 func (*UpdateDocumentResponse) ProtoMessage() {}
 
 func (x *UpdateDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[31]
+	mi := &file_granary_v1_document_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3205,7 +3583,7 @@ func (x *UpdateDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateDocumentResponse.ProtoReflect.Descriptor instead.
 func (*UpdateDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{31}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *UpdateDocumentResponse) GetDocument() *Document {
@@ -3226,7 +3604,7 @@ type DeleteDocumentRequest struct {
 
 func (x *DeleteDocumentRequest) Reset() {
 	*x = DeleteDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[32]
+	mi := &file_granary_v1_document_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3238,7 +3616,7 @@ func (x *DeleteDocumentRequest) String() string {
 func (*DeleteDocumentRequest) ProtoMessage() {}
 
 func (x *DeleteDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[32]
+	mi := &file_granary_v1_document_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3251,7 +3629,7 @@ func (x *DeleteDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteDocumentRequest.ProtoReflect.Descriptor instead.
 func (*DeleteDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{32}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *DeleteDocumentRequest) GetName() string {
@@ -3282,7 +3660,7 @@ type BatchDeleteDocumentsRequest struct {
 
 func (x *BatchDeleteDocumentsRequest) Reset() {
 	*x = BatchDeleteDocumentsRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[33]
+	mi := &file_granary_v1_document_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3294,7 +3672,7 @@ func (x *BatchDeleteDocumentsRequest) String() string {
 func (*BatchDeleteDocumentsRequest) ProtoMessage() {}
 
 func (x *BatchDeleteDocumentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[33]
+	mi := &file_granary_v1_document_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3307,7 +3685,7 @@ func (x *BatchDeleteDocumentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchDeleteDocumentsRequest.ProtoReflect.Descriptor instead.
 func (*BatchDeleteDocumentsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{33}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *BatchDeleteDocumentsRequest) GetParent() string {
@@ -3341,7 +3719,7 @@ type BatchDeleteDocumentsResponse struct {
 
 func (x *BatchDeleteDocumentsResponse) Reset() {
 	*x = BatchDeleteDocumentsResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[34]
+	mi := &file_granary_v1_document_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3353,7 +3731,7 @@ func (x *BatchDeleteDocumentsResponse) String() string {
 func (*BatchDeleteDocumentsResponse) ProtoMessage() {}
 
 func (x *BatchDeleteDocumentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[34]
+	mi := &file_granary_v1_document_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3366,7 +3744,7 @@ func (x *BatchDeleteDocumentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchDeleteDocumentsResponse.ProtoReflect.Descriptor instead.
 func (*BatchDeleteDocumentsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{34}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *BatchDeleteDocumentsResponse) GetMissing() []string {
@@ -3395,7 +3773,7 @@ type DocumentFilter struct {
 
 func (x *DocumentFilter) Reset() {
 	*x = DocumentFilter{}
-	mi := &file_granary_v1_document_proto_msgTypes[35]
+	mi := &file_granary_v1_document_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3407,7 +3785,7 @@ func (x *DocumentFilter) String() string {
 func (*DocumentFilter) ProtoMessage() {}
 
 func (x *DocumentFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[35]
+	mi := &file_granary_v1_document_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3420,7 +3798,7 @@ func (x *DocumentFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentFilter.ProtoReflect.Descriptor instead.
 func (*DocumentFilter) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{35}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *DocumentFilter) GetStates() []DocumentState {
@@ -3483,7 +3861,7 @@ type BatchChangeDocumentsRequest struct {
 
 func (x *BatchChangeDocumentsRequest) Reset() {
 	*x = BatchChangeDocumentsRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[36]
+	mi := &file_granary_v1_document_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3495,7 +3873,7 @@ func (x *BatchChangeDocumentsRequest) String() string {
 func (*BatchChangeDocumentsRequest) ProtoMessage() {}
 
 func (x *BatchChangeDocumentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[36]
+	mi := &file_granary_v1_document_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3508,7 +3886,7 @@ func (x *BatchChangeDocumentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchChangeDocumentsRequest.ProtoReflect.Descriptor instead.
 func (*BatchChangeDocumentsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{36}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *BatchChangeDocumentsRequest) GetParent() string {
@@ -3580,7 +3958,7 @@ type BatchChangeDocumentsResponse struct {
 
 func (x *BatchChangeDocumentsResponse) Reset() {
 	*x = BatchChangeDocumentsResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[37]
+	mi := &file_granary_v1_document_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3592,7 +3970,7 @@ func (x *BatchChangeDocumentsResponse) String() string {
 func (*BatchChangeDocumentsResponse) ProtoMessage() {}
 
 func (x *BatchChangeDocumentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[37]
+	mi := &file_granary_v1_document_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3605,7 +3983,7 @@ func (x *BatchChangeDocumentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchChangeDocumentsResponse.ProtoReflect.Descriptor instead.
 func (*BatchChangeDocumentsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{37}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *BatchChangeDocumentsResponse) GetChangedCount() int32 {
@@ -3640,7 +4018,7 @@ type CancelDocumentRequest struct {
 
 func (x *CancelDocumentRequest) Reset() {
 	*x = CancelDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[38]
+	mi := &file_granary_v1_document_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3652,7 +4030,7 @@ func (x *CancelDocumentRequest) String() string {
 func (*CancelDocumentRequest) ProtoMessage() {}
 
 func (x *CancelDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[38]
+	mi := &file_granary_v1_document_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3665,7 +4043,7 @@ func (x *CancelDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelDocumentRequest.ProtoReflect.Descriptor instead.
 func (*CancelDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{38}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *CancelDocumentRequest) GetName() string {
@@ -3691,7 +4069,7 @@ type CancelDocumentResponse struct {
 
 func (x *CancelDocumentResponse) Reset() {
 	*x = CancelDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[39]
+	mi := &file_granary_v1_document_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3703,7 +4081,7 @@ func (x *CancelDocumentResponse) String() string {
 func (*CancelDocumentResponse) ProtoMessage() {}
 
 func (x *CancelDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[39]
+	mi := &file_granary_v1_document_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3716,7 +4094,7 @@ func (x *CancelDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelDocumentResponse.ProtoReflect.Descriptor instead.
 func (*CancelDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{39}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *CancelDocumentResponse) GetDocument() *Document {
@@ -3739,7 +4117,7 @@ type ReprocessDocumentRequest struct {
 
 func (x *ReprocessDocumentRequest) Reset() {
 	*x = ReprocessDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[40]
+	mi := &file_granary_v1_document_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3751,7 +4129,7 @@ func (x *ReprocessDocumentRequest) String() string {
 func (*ReprocessDocumentRequest) ProtoMessage() {}
 
 func (x *ReprocessDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[40]
+	mi := &file_granary_v1_document_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3764,7 +4142,7 @@ func (x *ReprocessDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReprocessDocumentRequest.ProtoReflect.Descriptor instead.
 func (*ReprocessDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{40}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ReprocessDocumentRequest) GetName() string {
@@ -3797,7 +4175,7 @@ type ReprocessDocumentResponse struct {
 
 func (x *ReprocessDocumentResponse) Reset() {
 	*x = ReprocessDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[41]
+	mi := &file_granary_v1_document_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3809,7 +4187,7 @@ func (x *ReprocessDocumentResponse) String() string {
 func (*ReprocessDocumentResponse) ProtoMessage() {}
 
 func (x *ReprocessDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[41]
+	mi := &file_granary_v1_document_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3822,7 +4200,7 @@ func (x *ReprocessDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReprocessDocumentResponse.ProtoReflect.Descriptor instead.
 func (*ReprocessDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{41}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ReprocessDocumentResponse) GetDocument() *Document {
@@ -3858,7 +4236,7 @@ type Chunk struct {
 
 func (x *Chunk) Reset() {
 	*x = Chunk{}
-	mi := &file_granary_v1_document_proto_msgTypes[42]
+	mi := &file_granary_v1_document_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3870,7 +4248,7 @@ func (x *Chunk) String() string {
 func (*Chunk) ProtoMessage() {}
 
 func (x *Chunk) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[42]
+	mi := &file_granary_v1_document_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3883,7 +4261,7 @@ func (x *Chunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chunk.ProtoReflect.Descriptor instead.
 func (*Chunk) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{42}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Chunk) GetOrdinal() int32 {
@@ -3978,7 +4356,7 @@ type ListChunksRequest struct {
 
 func (x *ListChunksRequest) Reset() {
 	*x = ListChunksRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[43]
+	mi := &file_granary_v1_document_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3990,7 +4368,7 @@ func (x *ListChunksRequest) String() string {
 func (*ListChunksRequest) ProtoMessage() {}
 
 func (x *ListChunksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[43]
+	mi := &file_granary_v1_document_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4003,7 +4381,7 @@ func (x *ListChunksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChunksRequest.ProtoReflect.Descriptor instead.
 func (*ListChunksRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{43}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ListChunksRequest) GetParent() string {
@@ -4101,7 +4479,7 @@ type ListChunksResponse struct {
 
 func (x *ListChunksResponse) Reset() {
 	*x = ListChunksResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[44]
+	mi := &file_granary_v1_document_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4113,7 +4491,7 @@ func (x *ListChunksResponse) String() string {
 func (*ListChunksResponse) ProtoMessage() {}
 
 func (x *ListChunksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[44]
+	mi := &file_granary_v1_document_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4126,7 +4504,7 @@ func (x *ListChunksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChunksResponse.ProtoReflect.Descriptor instead.
 func (*ListChunksResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{44}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ListChunksResponse) GetChunks() []*Chunk {
@@ -4175,7 +4553,7 @@ type GetDocumentTextRequest struct {
 
 func (x *GetDocumentTextRequest) Reset() {
 	*x = GetDocumentTextRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[45]
+	mi := &file_granary_v1_document_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4187,7 +4565,7 @@ func (x *GetDocumentTextRequest) String() string {
 func (*GetDocumentTextRequest) ProtoMessage() {}
 
 func (x *GetDocumentTextRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[45]
+	mi := &file_granary_v1_document_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4200,7 +4578,7 @@ func (x *GetDocumentTextRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDocumentTextRequest.ProtoReflect.Descriptor instead.
 func (*GetDocumentTextRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{45}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *GetDocumentTextRequest) GetName() string {
@@ -4257,7 +4635,7 @@ type GetDocumentTextResponse struct {
 
 func (x *GetDocumentTextResponse) Reset() {
 	*x = GetDocumentTextResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[46]
+	mi := &file_granary_v1_document_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4269,7 +4647,7 @@ func (x *GetDocumentTextResponse) String() string {
 func (*GetDocumentTextResponse) ProtoMessage() {}
 
 func (x *GetDocumentTextResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[46]
+	mi := &file_granary_v1_document_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4282,7 +4660,7 @@ func (x *GetDocumentTextResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDocumentTextResponse.ProtoReflect.Descriptor instead.
 func (*GetDocumentTextResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{46}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *GetDocumentTextResponse) GetText() string {
@@ -4343,7 +4721,7 @@ type DownloadDocumentRequest struct {
 
 func (x *DownloadDocumentRequest) Reset() {
 	*x = DownloadDocumentRequest{}
-	mi := &file_granary_v1_document_proto_msgTypes[47]
+	mi := &file_granary_v1_document_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4355,7 +4733,7 @@ func (x *DownloadDocumentRequest) String() string {
 func (*DownloadDocumentRequest) ProtoMessage() {}
 
 func (x *DownloadDocumentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[47]
+	mi := &file_granary_v1_document_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4368,7 +4746,7 @@ func (x *DownloadDocumentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadDocumentRequest.ProtoReflect.Descriptor instead.
 func (*DownloadDocumentRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{47}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *DownloadDocumentRequest) GetName() string {
@@ -4414,7 +4792,7 @@ type DownloadDocumentResponse struct {
 
 func (x *DownloadDocumentResponse) Reset() {
 	*x = DownloadDocumentResponse{}
-	mi := &file_granary_v1_document_proto_msgTypes[48]
+	mi := &file_granary_v1_document_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4426,7 +4804,7 @@ func (x *DownloadDocumentResponse) String() string {
 func (*DownloadDocumentResponse) ProtoMessage() {}
 
 func (x *DownloadDocumentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_document_proto_msgTypes[48]
+	mi := &file_granary_v1_document_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4439,7 +4817,7 @@ func (x *DownloadDocumentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DownloadDocumentResponse.ProtoReflect.Descriptor instead.
 func (*DownloadDocumentResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_document_proto_rawDescGZIP(), []int{48}
+	return file_granary_v1_document_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *DownloadDocumentResponse) GetData() []byte {
@@ -4711,7 +5089,39 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x16UploadDocumentResponse\x120\n" +
 	"\bdocument\x18\x01 \x01(\v2\x14.granary.v1.DocumentR\bdocument\x12\x1c\n" +
 	"\tduplicate\x18\x02 \x01(\bR\tduplicate\x12\x18\n" +
-	"\aupdated\x18\x03 \x01(\bR\aupdated\"c\n" +
+	"\aupdated\x18\x03 \x01(\bR\aupdated\"\xe4\x01\n" +
+	"\x1bBatchUploadDocumentsRequest\x12T\n" +
+	"\x06parent\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x06parent\x12F\n" +
+	"\auploads\x18\x02 \x03(\v2\x1a.granary.v1.DocumentUploadB\x10\xbaH\r\x92\x01\n" +
+	"\b\x01\x10\xfa\x01\"\x03\xd8\x01\x03R\auploads\x12'\n" +
+	"\n" +
+	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"f\n" +
+	"\x0eDocumentUpload\x124\n" +
+	"\x04spec\x18\x01 \x01(\v2\x18.granary.v1.DocumentSpecB\x06\xbaH\x03\xc8\x01\x01R\x04spec\x12\x1e\n" +
+	"\x04data\x18\x02 \x01(\fB\n" +
+	"\xbaH\az\x05\x18\x80\x80\x80\x02R\x04data\"R\n" +
+	"\x1cBatchUploadDocumentsResponse\x122\n" +
+	"\aresults\x18\x01 \x03(\v2\x18.granary.v1.UploadResultR\aresults\"\xa7\x01\n" +
+	"\fUploadResult\x120\n" +
+	"\bdocument\x18\x01 \x01(\v2\x14.granary.v1.DocumentR\bdocument\x12\x1c\n" +
+	"\tduplicate\x18\x02 \x01(\bR\tduplicate\x12\x18\n" +
+	"\aupdated\x18\x03 \x01(\bR\aupdated\x12-\n" +
+	"\x05error\x18\x04 \x01(\v2\x17.granary.v1.UploadErrorR\x05error\"\xb5\x02\n" +
+	"\vUploadError\x12\x12\n" +
+	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x18\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage\x12A\n" +
+	"\bmetadata\x18\x04 \x03(\v2%.granary.v1.UploadError.MetadataEntryR\bmetadata\x12;\n" +
+	"\n" +
+	"violations\x18\x05 \x03(\v2\x1b.granary.v1.UploadViolationR\n" +
+	"violations\x12#\n" +
+	"\rquota_subject\x18\x06 \x01(\tR\fquotaSubject\x1a;\n" +
+	"\rMetadataEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"I\n" +
+	"\x0fUploadViolation\x12\x14\n" +
+	"\x05field\x18\x01 \x01(\tR\x05field\x12 \n" +
+	"\vdescription\x18\x02 \x01(\tR\vdescription\"c\n" +
 	"\x13AppendUploadRequest\x12,\n" +
 	"\fupload_token\x18\x01 \x01(\tB\t\xbaH\x06r\x04\x18\x80\x80\x04R\vuploadToken\x12\x1e\n" +
 	"\x04data\x18\x02 \x01(\fB\n" +
@@ -4905,13 +5315,14 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"TextFormat\x12\x1b\n" +
 	"\x17TEXT_FORMAT_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11TEXT_FORMAT_PLAIN\x10\x01\x12\x18\n" +
-	"\x14TEXT_FORMAT_MARKDOWN\x10\x022\xd2\x10\n" +
+	"\x14TEXT_FORMAT_MARKDOWN\x10\x022\xca\x11\n" +
 	"\x0fDocumentService\x12d\n" +
 	"\x0eCreateDocument\x12!.granary.v1.CreateDocumentRequest\x1a\".granary.v1.CreateDocumentResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12v\n" +
 	"\x14BatchCreateDocuments\x12'.granary.v1.BatchCreateDocumentsRequest\x1a(.granary.v1.BatchCreateDocumentsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12v\n" +
 	"\x14BatchUpsertDocuments\x12'.granary.v1.BatchUpsertDocumentsRequest\x1a(.granary.v1.BatchUpsertDocumentsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12v\n" +
 	"\x14BatchUpdateDocuments\x12'.granary.v1.BatchUpdateDocumentsRequest\x1a(.granary.v1.BatchUpdateDocumentsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12c\n" +
-	"\x0eUploadDocument\x12!.granary.v1.UploadDocumentRequest\x1a\".granary.v1.UploadDocumentResponse\"\b\xda\xd4\x18\x04\b\x02\x10\x01(\x01\x12^\n" +
+	"\x0eUploadDocument\x12!.granary.v1.UploadDocumentRequest\x1a\".granary.v1.UploadDocumentResponse\"\b\xda\xd4\x18\x04\b\x02\x10\x01(\x01\x12v\n" +
+	"\x14BatchUploadDocuments\x12'.granary.v1.BatchUploadDocumentsRequest\x1a(.granary.v1.BatchUploadDocumentsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12^\n" +
 	"\fAppendUpload\x12\x1f.granary.v1.AppendUploadRequest\x1a .granary.v1.AppendUploadResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x03\x90\x02\x02\x12]\n" +
 	"\vGetDocument\x12\x1e.granary.v1.GetDocumentRequest\x1a\x1f.granary.v1.GetDocumentResponse\"\r\xda\xd4\x18\x06\b\x01\x10\x01P\x01\x90\x02\x01\x12a\n" +
 	"\rListDocuments\x12 .granary.v1.ListDocumentsRequest\x1a!.granary.v1.ListDocumentsResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x01\x90\x02\x01\x12d\n" +
@@ -4943,7 +5354,7 @@ func file_granary_v1_document_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_v1_document_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_granary_v1_document_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
+var file_granary_v1_document_proto_msgTypes = make([]protoimpl.MessageInfo, 69)
 var file_granary_v1_document_proto_goTypes = []any{
 	(DocumentState)(0),                   // 0: granary.v1.DocumentState
 	(OnDuplicate)(0),                     // 1: granary.v1.OnDuplicate
@@ -4974,182 +5385,198 @@ var file_granary_v1_document_proto_goTypes = []any{
 	(*BatchCancelDocumentsResponse)(nil), // 26: granary.v1.BatchCancelDocumentsResponse
 	(*UploadDocumentRequest)(nil),        // 27: granary.v1.UploadDocumentRequest
 	(*UploadDocumentResponse)(nil),       // 28: granary.v1.UploadDocumentResponse
-	(*AppendUploadRequest)(nil),          // 29: granary.v1.AppendUploadRequest
-	(*AppendUploadResponse)(nil),         // 30: granary.v1.AppendUploadResponse
-	(*GetDocumentRequest)(nil),           // 31: granary.v1.GetDocumentRequest
-	(*GetDocumentResponse)(nil),          // 32: granary.v1.GetDocumentResponse
-	(*ListDocumentsRequest)(nil),         // 33: granary.v1.ListDocumentsRequest
-	(*ListDocumentsResponse)(nil),        // 34: granary.v1.ListDocumentsResponse
-	(*UpdateDocumentRequest)(nil),        // 35: granary.v1.UpdateDocumentRequest
-	(*UpdateDocumentResponse)(nil),       // 36: granary.v1.UpdateDocumentResponse
-	(*DeleteDocumentRequest)(nil),        // 37: granary.v1.DeleteDocumentRequest
-	(*BatchDeleteDocumentsRequest)(nil),  // 38: granary.v1.BatchDeleteDocumentsRequest
-	(*BatchDeleteDocumentsResponse)(nil), // 39: granary.v1.BatchDeleteDocumentsResponse
-	(*DocumentFilter)(nil),               // 40: granary.v1.DocumentFilter
-	(*BatchChangeDocumentsRequest)(nil),  // 41: granary.v1.BatchChangeDocumentsRequest
-	(*BatchChangeDocumentsResponse)(nil), // 42: granary.v1.BatchChangeDocumentsResponse
-	(*CancelDocumentRequest)(nil),        // 43: granary.v1.CancelDocumentRequest
-	(*CancelDocumentResponse)(nil),       // 44: granary.v1.CancelDocumentResponse
-	(*ReprocessDocumentRequest)(nil),     // 45: granary.v1.ReprocessDocumentRequest
-	(*ReprocessDocumentResponse)(nil),    // 46: granary.v1.ReprocessDocumentResponse
-	(*Chunk)(nil),                        // 47: granary.v1.Chunk
-	(*ListChunksRequest)(nil),            // 48: granary.v1.ListChunksRequest
-	(*ListChunksResponse)(nil),           // 49: granary.v1.ListChunksResponse
-	(*GetDocumentTextRequest)(nil),       // 50: granary.v1.GetDocumentTextRequest
-	(*GetDocumentTextResponse)(nil),      // 51: granary.v1.GetDocumentTextResponse
-	(*DownloadDocumentRequest)(nil),      // 52: granary.v1.DownloadDocumentRequest
-	(*DownloadDocumentResponse)(nil),     // 53: granary.v1.DownloadDocumentResponse
-	nil,                                  // 54: granary.v1.Document.MetadataEntry
-	nil,                                  // 55: granary.v1.Document.TypedMetadataEntry
-	nil,                                  // 56: granary.v1.DocumentSpec.MetadataEntry
-	nil,                                  // 57: granary.v1.DocumentSpec.TypedMetadataEntry
-	nil,                                  // 58: granary.v1.FileDocument.MetadataEntry
-	nil,                                  // 59: granary.v1.FileDocument.TypedMetadataEntry
-	nil,                                  // 60: granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
-	nil,                                  // 61: granary.v1.Record.MetadataEntry
-	nil,                                  // 62: granary.v1.Record.TypedMetadataEntry
-	nil,                                  // 63: granary.v1.MetadataUpdate.SetMetadataEntry
-	nil,                                  // 64: granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
-	nil,                                  // 65: granary.v1.ListDocumentsResponse.StateCountsEntry
-	nil,                                  // 66: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
-	(*timestamppb.Timestamp)(nil),        // 67: google.protobuf.Timestamp
-	(*ChunkingConfig)(nil),               // 68: granary.v1.ChunkingConfig
-	(*structpb.Struct)(nil),              // 69: google.protobuf.Struct
-	(*AccessRule)(nil),                   // 70: granary.v1.AccessRule
-	(*durationpb.Duration)(nil),          // 71: google.protobuf.Duration
-	(ListOrder)(0),                       // 72: granary.v1.ListOrder
-	(*UnknownKey)(nil),                   // 73: granary.v1.UnknownKey
-	(*fieldmaskpb.FieldMask)(nil),        // 74: google.protobuf.FieldMask
-	(*Figure)(nil),                       // 75: granary.v1.Figure
-	(*TimeRange)(nil),                    // 76: granary.v1.TimeRange
-	(*LocatePassageRequest)(nil),         // 77: granary.v1.LocatePassageRequest
-	(*GetImageRequest)(nil),              // 78: granary.v1.GetImageRequest
-	(*emptypb.Empty)(nil),                // 79: google.protobuf.Empty
-	(*LocatePassageResponse)(nil),        // 80: granary.v1.LocatePassageResponse
-	(*GetImageResponse)(nil),             // 81: granary.v1.GetImageResponse
+	(*BatchUploadDocumentsRequest)(nil),  // 29: granary.v1.BatchUploadDocumentsRequest
+	(*DocumentUpload)(nil),               // 30: granary.v1.DocumentUpload
+	(*BatchUploadDocumentsResponse)(nil), // 31: granary.v1.BatchUploadDocumentsResponse
+	(*UploadResult)(nil),                 // 32: granary.v1.UploadResult
+	(*UploadError)(nil),                  // 33: granary.v1.UploadError
+	(*UploadViolation)(nil),              // 34: granary.v1.UploadViolation
+	(*AppendUploadRequest)(nil),          // 35: granary.v1.AppendUploadRequest
+	(*AppendUploadResponse)(nil),         // 36: granary.v1.AppendUploadResponse
+	(*GetDocumentRequest)(nil),           // 37: granary.v1.GetDocumentRequest
+	(*GetDocumentResponse)(nil),          // 38: granary.v1.GetDocumentResponse
+	(*ListDocumentsRequest)(nil),         // 39: granary.v1.ListDocumentsRequest
+	(*ListDocumentsResponse)(nil),        // 40: granary.v1.ListDocumentsResponse
+	(*UpdateDocumentRequest)(nil),        // 41: granary.v1.UpdateDocumentRequest
+	(*UpdateDocumentResponse)(nil),       // 42: granary.v1.UpdateDocumentResponse
+	(*DeleteDocumentRequest)(nil),        // 43: granary.v1.DeleteDocumentRequest
+	(*BatchDeleteDocumentsRequest)(nil),  // 44: granary.v1.BatchDeleteDocumentsRequest
+	(*BatchDeleteDocumentsResponse)(nil), // 45: granary.v1.BatchDeleteDocumentsResponse
+	(*DocumentFilter)(nil),               // 46: granary.v1.DocumentFilter
+	(*BatchChangeDocumentsRequest)(nil),  // 47: granary.v1.BatchChangeDocumentsRequest
+	(*BatchChangeDocumentsResponse)(nil), // 48: granary.v1.BatchChangeDocumentsResponse
+	(*CancelDocumentRequest)(nil),        // 49: granary.v1.CancelDocumentRequest
+	(*CancelDocumentResponse)(nil),       // 50: granary.v1.CancelDocumentResponse
+	(*ReprocessDocumentRequest)(nil),     // 51: granary.v1.ReprocessDocumentRequest
+	(*ReprocessDocumentResponse)(nil),    // 52: granary.v1.ReprocessDocumentResponse
+	(*Chunk)(nil),                        // 53: granary.v1.Chunk
+	(*ListChunksRequest)(nil),            // 54: granary.v1.ListChunksRequest
+	(*ListChunksResponse)(nil),           // 55: granary.v1.ListChunksResponse
+	(*GetDocumentTextRequest)(nil),       // 56: granary.v1.GetDocumentTextRequest
+	(*GetDocumentTextResponse)(nil),      // 57: granary.v1.GetDocumentTextResponse
+	(*DownloadDocumentRequest)(nil),      // 58: granary.v1.DownloadDocumentRequest
+	(*DownloadDocumentResponse)(nil),     // 59: granary.v1.DownloadDocumentResponse
+	nil,                                  // 60: granary.v1.Document.MetadataEntry
+	nil,                                  // 61: granary.v1.Document.TypedMetadataEntry
+	nil,                                  // 62: granary.v1.DocumentSpec.MetadataEntry
+	nil,                                  // 63: granary.v1.DocumentSpec.TypedMetadataEntry
+	nil,                                  // 64: granary.v1.FileDocument.MetadataEntry
+	nil,                                  // 65: granary.v1.FileDocument.TypedMetadataEntry
+	nil,                                  // 66: granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
+	nil,                                  // 67: granary.v1.Record.MetadataEntry
+	nil,                                  // 68: granary.v1.Record.TypedMetadataEntry
+	nil,                                  // 69: granary.v1.MetadataUpdate.SetMetadataEntry
+	nil,                                  // 70: granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
+	nil,                                  // 71: granary.v1.UploadError.MetadataEntry
+	nil,                                  // 72: granary.v1.ListDocumentsResponse.StateCountsEntry
+	nil,                                  // 73: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
+	(*timestamppb.Timestamp)(nil),        // 74: google.protobuf.Timestamp
+	(*ChunkingConfig)(nil),               // 75: granary.v1.ChunkingConfig
+	(*structpb.Struct)(nil),              // 76: google.protobuf.Struct
+	(*AccessRule)(nil),                   // 77: granary.v1.AccessRule
+	(*durationpb.Duration)(nil),          // 78: google.protobuf.Duration
+	(ListOrder)(0),                       // 79: granary.v1.ListOrder
+	(*UnknownKey)(nil),                   // 80: granary.v1.UnknownKey
+	(*fieldmaskpb.FieldMask)(nil),        // 81: google.protobuf.FieldMask
+	(*Figure)(nil),                       // 82: granary.v1.Figure
+	(*TimeRange)(nil),                    // 83: granary.v1.TimeRange
+	(*LocatePassageRequest)(nil),         // 84: granary.v1.LocatePassageRequest
+	(*GetImageRequest)(nil),              // 85: granary.v1.GetImageRequest
+	(*emptypb.Empty)(nil),                // 86: google.protobuf.Empty
+	(*LocatePassageResponse)(nil),        // 87: granary.v1.LocatePassageResponse
+	(*GetImageResponse)(nil),             // 88: granary.v1.GetImageResponse
 }
 var file_granary_v1_document_proto_depIdxs = []int32{
-	67, // 0: granary.v1.MetadataValue.time:type_name -> google.protobuf.Timestamp
-	6,  // 1: granary.v1.MetadataValue.list:type_name -> granary.v1.MetadataList
-	5,  // 2: granary.v1.MetadataList.values:type_name -> granary.v1.MetadataValue
-	67, // 3: granary.v1.DocumentError.retry_time:type_name -> google.protobuf.Timestamp
-	0,  // 4: granary.v1.Document.state:type_name -> granary.v1.DocumentState
-	7,  // 5: granary.v1.Document.error:type_name -> granary.v1.DocumentError
-	54, // 6: granary.v1.Document.metadata:type_name -> granary.v1.Document.MetadataEntry
-	67, // 7: granary.v1.Document.create_time:type_name -> google.protobuf.Timestamp
-	67, // 8: granary.v1.Document.update_time:type_name -> google.protobuf.Timestamp
-	67, // 9: granary.v1.Document.expire_time:type_name -> google.protobuf.Timestamp
-	67, // 10: granary.v1.Document.wait_until:type_name -> google.protobuf.Timestamp
-	55, // 11: granary.v1.Document.typed_metadata:type_name -> granary.v1.Document.TypedMetadataEntry
-	68, // 12: granary.v1.Document.chunking:type_name -> granary.v1.ChunkingConfig
-	69, // 13: granary.v1.Document.record:type_name -> google.protobuf.Struct
-	70, // 14: granary.v1.Document.access:type_name -> granary.v1.AccessRule
-	67, // 15: granary.v1.Document.document_time:type_name -> google.protobuf.Timestamp
-	56, // 16: granary.v1.DocumentSpec.metadata:type_name -> granary.v1.DocumentSpec.MetadataEntry
-	1,  // 17: granary.v1.DocumentSpec.on_duplicate:type_name -> granary.v1.OnDuplicate
-	68, // 18: granary.v1.DocumentSpec.chunking:type_name -> granary.v1.ChunkingConfig
-	67, // 19: granary.v1.DocumentSpec.expire_time:type_name -> google.protobuf.Timestamp
-	71, // 20: granary.v1.DocumentSpec.ttl:type_name -> google.protobuf.Duration
-	57, // 21: granary.v1.DocumentSpec.typed_metadata:type_name -> granary.v1.DocumentSpec.TypedMetadataEntry
-	70, // 22: granary.v1.DocumentSpec.access:type_name -> granary.v1.AccessRule
-	67, // 23: granary.v1.DocumentSpec.document_time:type_name -> google.protobuf.Timestamp
-	9,  // 24: granary.v1.CreateDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
-	11, // 25: granary.v1.CreateDocumentRequest.chunks:type_name -> granary.v1.ChunkList
-	12, // 26: granary.v1.ChunkList.chunks:type_name -> granary.v1.SourceChunk
-	8,  // 27: granary.v1.CreateDocumentResponse.document:type_name -> granary.v1.Document
-	15, // 28: granary.v1.BatchCreateDocumentsRequest.documents:type_name -> granary.v1.FileDocument
-	58, // 29: granary.v1.FileDocument.metadata:type_name -> granary.v1.FileDocument.MetadataEntry
-	59, // 30: granary.v1.FileDocument.typed_metadata:type_name -> granary.v1.FileDocument.TypedMetadataEntry
-	68, // 31: granary.v1.FileDocument.chunking:type_name -> granary.v1.ChunkingConfig
-	60, // 32: granary.v1.BatchCreateDocumentsResponse.state_counts:type_name -> granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
-	69, // 33: granary.v1.Record.fields:type_name -> google.protobuf.Struct
-	18, // 34: granary.v1.Record.roles:type_name -> granary.v1.FieldRoles
-	61, // 35: granary.v1.Record.metadata:type_name -> granary.v1.Record.MetadataEntry
-	62, // 36: granary.v1.Record.typed_metadata:type_name -> granary.v1.Record.TypedMetadataEntry
-	67, // 37: granary.v1.Record.document_time:type_name -> google.protobuf.Timestamp
-	70, // 38: granary.v1.Record.access:type_name -> granary.v1.AccessRule
-	11, // 39: granary.v1.Record.chunks:type_name -> granary.v1.ChunkList
-	2,  // 40: granary.v1.RecordResult.outcome:type_name -> granary.v1.RecordOutcome
-	17, // 41: granary.v1.BatchUpsertDocumentsRequest.records:type_name -> granary.v1.Record
-	19, // 42: granary.v1.BatchUpsertDocumentsResponse.results:type_name -> granary.v1.RecordResult
-	63, // 43: granary.v1.MetadataUpdate.set_metadata:type_name -> granary.v1.MetadataUpdate.SetMetadataEntry
-	22, // 44: granary.v1.BatchUpdateDocumentsRequest.updates:type_name -> granary.v1.MetadataUpdate
-	19, // 45: granary.v1.BatchUpdateDocumentsResponse.results:type_name -> granary.v1.RecordResult
-	64, // 46: granary.v1.BatchCancelDocumentsResponse.state_counts:type_name -> granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
-	9,  // 47: granary.v1.UploadDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
-	8,  // 48: granary.v1.UploadDocumentResponse.document:type_name -> granary.v1.Document
-	8,  // 49: granary.v1.GetDocumentResponse.document:type_name -> granary.v1.Document
-	0,  // 50: granary.v1.ListDocumentsRequest.states:type_name -> granary.v1.DocumentState
-	72, // 51: granary.v1.ListDocumentsRequest.order:type_name -> granary.v1.ListOrder
-	8,  // 52: granary.v1.ListDocumentsResponse.documents:type_name -> granary.v1.Document
-	65, // 53: granary.v1.ListDocumentsResponse.state_counts:type_name -> granary.v1.ListDocumentsResponse.StateCountsEntry
-	73, // 54: granary.v1.ListDocumentsResponse.unknown_keys:type_name -> granary.v1.UnknownKey
-	8,  // 55: granary.v1.UpdateDocumentRequest.document:type_name -> granary.v1.Document
-	74, // 56: granary.v1.UpdateDocumentRequest.update_mask:type_name -> google.protobuf.FieldMask
-	8,  // 57: granary.v1.UpdateDocumentResponse.document:type_name -> granary.v1.Document
-	0,  // 58: granary.v1.DocumentFilter.states:type_name -> granary.v1.DocumentState
-	40, // 59: granary.v1.BatchChangeDocumentsRequest.filter:type_name -> granary.v1.DocumentFilter
-	3,  // 60: granary.v1.BatchChangeDocumentsRequest.action:type_name -> granary.v1.DocumentAction
-	66, // 61: granary.v1.BatchChangeDocumentsRequest.set_metadata:type_name -> granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
-	8,  // 62: granary.v1.CancelDocumentResponse.document:type_name -> granary.v1.Document
-	68, // 63: granary.v1.ReprocessDocumentRequest.chunking:type_name -> granary.v1.ChunkingConfig
-	8,  // 64: granary.v1.ReprocessDocumentResponse.document:type_name -> granary.v1.Document
-	75, // 65: granary.v1.Chunk.figure:type_name -> granary.v1.Figure
-	76, // 66: granary.v1.Chunk.time:type_name -> granary.v1.TimeRange
-	47, // 67: granary.v1.ListChunksResponse.chunks:type_name -> granary.v1.Chunk
-	4,  // 68: granary.v1.GetDocumentTextRequest.format:type_name -> granary.v1.TextFormat
-	4,  // 69: granary.v1.GetDocumentTextResponse.format:type_name -> granary.v1.TextFormat
-	5,  // 70: granary.v1.Document.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	5,  // 71: granary.v1.DocumentSpec.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	5,  // 72: granary.v1.FileDocument.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	5,  // 73: granary.v1.Record.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	5,  // 74: granary.v1.MetadataUpdate.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	5,  // 75: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	10, // 76: granary.v1.DocumentService.CreateDocument:input_type -> granary.v1.CreateDocumentRequest
-	14, // 77: granary.v1.DocumentService.BatchCreateDocuments:input_type -> granary.v1.BatchCreateDocumentsRequest
-	20, // 78: granary.v1.DocumentService.BatchUpsertDocuments:input_type -> granary.v1.BatchUpsertDocumentsRequest
-	23, // 79: granary.v1.DocumentService.BatchUpdateDocuments:input_type -> granary.v1.BatchUpdateDocumentsRequest
-	27, // 80: granary.v1.DocumentService.UploadDocument:input_type -> granary.v1.UploadDocumentRequest
-	29, // 81: granary.v1.DocumentService.AppendUpload:input_type -> granary.v1.AppendUploadRequest
-	31, // 82: granary.v1.DocumentService.GetDocument:input_type -> granary.v1.GetDocumentRequest
-	33, // 83: granary.v1.DocumentService.ListDocuments:input_type -> granary.v1.ListDocumentsRequest
-	35, // 84: granary.v1.DocumentService.UpdateDocument:input_type -> granary.v1.UpdateDocumentRequest
-	37, // 85: granary.v1.DocumentService.DeleteDocument:input_type -> granary.v1.DeleteDocumentRequest
-	38, // 86: granary.v1.DocumentService.BatchDeleteDocuments:input_type -> granary.v1.BatchDeleteDocumentsRequest
-	41, // 87: granary.v1.DocumentService.BatchChangeDocuments:input_type -> granary.v1.BatchChangeDocumentsRequest
-	43, // 88: granary.v1.DocumentService.CancelDocument:input_type -> granary.v1.CancelDocumentRequest
-	25, // 89: granary.v1.DocumentService.BatchCancelDocuments:input_type -> granary.v1.BatchCancelDocumentsRequest
-	45, // 90: granary.v1.DocumentService.ReprocessDocument:input_type -> granary.v1.ReprocessDocumentRequest
-	48, // 91: granary.v1.DocumentService.ListChunks:input_type -> granary.v1.ListChunksRequest
-	50, // 92: granary.v1.DocumentService.GetDocumentText:input_type -> granary.v1.GetDocumentTextRequest
-	77, // 93: granary.v1.DocumentService.LocatePassage:input_type -> granary.v1.LocatePassageRequest
-	78, // 94: granary.v1.DocumentService.GetImage:input_type -> granary.v1.GetImageRequest
-	52, // 95: granary.v1.DocumentService.DownloadDocument:input_type -> granary.v1.DownloadDocumentRequest
-	13, // 96: granary.v1.DocumentService.CreateDocument:output_type -> granary.v1.CreateDocumentResponse
-	16, // 97: granary.v1.DocumentService.BatchCreateDocuments:output_type -> granary.v1.BatchCreateDocumentsResponse
-	21, // 98: granary.v1.DocumentService.BatchUpsertDocuments:output_type -> granary.v1.BatchUpsertDocumentsResponse
-	24, // 99: granary.v1.DocumentService.BatchUpdateDocuments:output_type -> granary.v1.BatchUpdateDocumentsResponse
-	28, // 100: granary.v1.DocumentService.UploadDocument:output_type -> granary.v1.UploadDocumentResponse
-	30, // 101: granary.v1.DocumentService.AppendUpload:output_type -> granary.v1.AppendUploadResponse
-	32, // 102: granary.v1.DocumentService.GetDocument:output_type -> granary.v1.GetDocumentResponse
-	34, // 103: granary.v1.DocumentService.ListDocuments:output_type -> granary.v1.ListDocumentsResponse
-	36, // 104: granary.v1.DocumentService.UpdateDocument:output_type -> granary.v1.UpdateDocumentResponse
-	79, // 105: granary.v1.DocumentService.DeleteDocument:output_type -> google.protobuf.Empty
-	39, // 106: granary.v1.DocumentService.BatchDeleteDocuments:output_type -> granary.v1.BatchDeleteDocumentsResponse
-	42, // 107: granary.v1.DocumentService.BatchChangeDocuments:output_type -> granary.v1.BatchChangeDocumentsResponse
-	44, // 108: granary.v1.DocumentService.CancelDocument:output_type -> granary.v1.CancelDocumentResponse
-	26, // 109: granary.v1.DocumentService.BatchCancelDocuments:output_type -> granary.v1.BatchCancelDocumentsResponse
-	46, // 110: granary.v1.DocumentService.ReprocessDocument:output_type -> granary.v1.ReprocessDocumentResponse
-	49, // 111: granary.v1.DocumentService.ListChunks:output_type -> granary.v1.ListChunksResponse
-	51, // 112: granary.v1.DocumentService.GetDocumentText:output_type -> granary.v1.GetDocumentTextResponse
-	80, // 113: granary.v1.DocumentService.LocatePassage:output_type -> granary.v1.LocatePassageResponse
-	81, // 114: granary.v1.DocumentService.GetImage:output_type -> granary.v1.GetImageResponse
-	53, // 115: granary.v1.DocumentService.DownloadDocument:output_type -> granary.v1.DownloadDocumentResponse
-	96, // [96:116] is the sub-list for method output_type
-	76, // [76:96] is the sub-list for method input_type
-	76, // [76:76] is the sub-list for extension type_name
-	76, // [76:76] is the sub-list for extension extendee
-	0,  // [0:76] is the sub-list for field type_name
+	74,  // 0: granary.v1.MetadataValue.time:type_name -> google.protobuf.Timestamp
+	6,   // 1: granary.v1.MetadataValue.list:type_name -> granary.v1.MetadataList
+	5,   // 2: granary.v1.MetadataList.values:type_name -> granary.v1.MetadataValue
+	74,  // 3: granary.v1.DocumentError.retry_time:type_name -> google.protobuf.Timestamp
+	0,   // 4: granary.v1.Document.state:type_name -> granary.v1.DocumentState
+	7,   // 5: granary.v1.Document.error:type_name -> granary.v1.DocumentError
+	60,  // 6: granary.v1.Document.metadata:type_name -> granary.v1.Document.MetadataEntry
+	74,  // 7: granary.v1.Document.create_time:type_name -> google.protobuf.Timestamp
+	74,  // 8: granary.v1.Document.update_time:type_name -> google.protobuf.Timestamp
+	74,  // 9: granary.v1.Document.expire_time:type_name -> google.protobuf.Timestamp
+	74,  // 10: granary.v1.Document.wait_until:type_name -> google.protobuf.Timestamp
+	61,  // 11: granary.v1.Document.typed_metadata:type_name -> granary.v1.Document.TypedMetadataEntry
+	75,  // 12: granary.v1.Document.chunking:type_name -> granary.v1.ChunkingConfig
+	76,  // 13: granary.v1.Document.record:type_name -> google.protobuf.Struct
+	77,  // 14: granary.v1.Document.access:type_name -> granary.v1.AccessRule
+	74,  // 15: granary.v1.Document.document_time:type_name -> google.protobuf.Timestamp
+	62,  // 16: granary.v1.DocumentSpec.metadata:type_name -> granary.v1.DocumentSpec.MetadataEntry
+	1,   // 17: granary.v1.DocumentSpec.on_duplicate:type_name -> granary.v1.OnDuplicate
+	75,  // 18: granary.v1.DocumentSpec.chunking:type_name -> granary.v1.ChunkingConfig
+	74,  // 19: granary.v1.DocumentSpec.expire_time:type_name -> google.protobuf.Timestamp
+	78,  // 20: granary.v1.DocumentSpec.ttl:type_name -> google.protobuf.Duration
+	63,  // 21: granary.v1.DocumentSpec.typed_metadata:type_name -> granary.v1.DocumentSpec.TypedMetadataEntry
+	77,  // 22: granary.v1.DocumentSpec.access:type_name -> granary.v1.AccessRule
+	74,  // 23: granary.v1.DocumentSpec.document_time:type_name -> google.protobuf.Timestamp
+	9,   // 24: granary.v1.CreateDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
+	11,  // 25: granary.v1.CreateDocumentRequest.chunks:type_name -> granary.v1.ChunkList
+	12,  // 26: granary.v1.ChunkList.chunks:type_name -> granary.v1.SourceChunk
+	8,   // 27: granary.v1.CreateDocumentResponse.document:type_name -> granary.v1.Document
+	15,  // 28: granary.v1.BatchCreateDocumentsRequest.documents:type_name -> granary.v1.FileDocument
+	64,  // 29: granary.v1.FileDocument.metadata:type_name -> granary.v1.FileDocument.MetadataEntry
+	65,  // 30: granary.v1.FileDocument.typed_metadata:type_name -> granary.v1.FileDocument.TypedMetadataEntry
+	75,  // 31: granary.v1.FileDocument.chunking:type_name -> granary.v1.ChunkingConfig
+	66,  // 32: granary.v1.BatchCreateDocumentsResponse.state_counts:type_name -> granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
+	76,  // 33: granary.v1.Record.fields:type_name -> google.protobuf.Struct
+	18,  // 34: granary.v1.Record.roles:type_name -> granary.v1.FieldRoles
+	67,  // 35: granary.v1.Record.metadata:type_name -> granary.v1.Record.MetadataEntry
+	68,  // 36: granary.v1.Record.typed_metadata:type_name -> granary.v1.Record.TypedMetadataEntry
+	74,  // 37: granary.v1.Record.document_time:type_name -> google.protobuf.Timestamp
+	77,  // 38: granary.v1.Record.access:type_name -> granary.v1.AccessRule
+	11,  // 39: granary.v1.Record.chunks:type_name -> granary.v1.ChunkList
+	2,   // 40: granary.v1.RecordResult.outcome:type_name -> granary.v1.RecordOutcome
+	17,  // 41: granary.v1.BatchUpsertDocumentsRequest.records:type_name -> granary.v1.Record
+	19,  // 42: granary.v1.BatchUpsertDocumentsResponse.results:type_name -> granary.v1.RecordResult
+	69,  // 43: granary.v1.MetadataUpdate.set_metadata:type_name -> granary.v1.MetadataUpdate.SetMetadataEntry
+	22,  // 44: granary.v1.BatchUpdateDocumentsRequest.updates:type_name -> granary.v1.MetadataUpdate
+	19,  // 45: granary.v1.BatchUpdateDocumentsResponse.results:type_name -> granary.v1.RecordResult
+	70,  // 46: granary.v1.BatchCancelDocumentsResponse.state_counts:type_name -> granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
+	9,   // 47: granary.v1.UploadDocumentRequest.spec:type_name -> granary.v1.DocumentSpec
+	8,   // 48: granary.v1.UploadDocumentResponse.document:type_name -> granary.v1.Document
+	30,  // 49: granary.v1.BatchUploadDocumentsRequest.uploads:type_name -> granary.v1.DocumentUpload
+	9,   // 50: granary.v1.DocumentUpload.spec:type_name -> granary.v1.DocumentSpec
+	32,  // 51: granary.v1.BatchUploadDocumentsResponse.results:type_name -> granary.v1.UploadResult
+	8,   // 52: granary.v1.UploadResult.document:type_name -> granary.v1.Document
+	33,  // 53: granary.v1.UploadResult.error:type_name -> granary.v1.UploadError
+	71,  // 54: granary.v1.UploadError.metadata:type_name -> granary.v1.UploadError.MetadataEntry
+	34,  // 55: granary.v1.UploadError.violations:type_name -> granary.v1.UploadViolation
+	8,   // 56: granary.v1.GetDocumentResponse.document:type_name -> granary.v1.Document
+	0,   // 57: granary.v1.ListDocumentsRequest.states:type_name -> granary.v1.DocumentState
+	79,  // 58: granary.v1.ListDocumentsRequest.order:type_name -> granary.v1.ListOrder
+	8,   // 59: granary.v1.ListDocumentsResponse.documents:type_name -> granary.v1.Document
+	72,  // 60: granary.v1.ListDocumentsResponse.state_counts:type_name -> granary.v1.ListDocumentsResponse.StateCountsEntry
+	80,  // 61: granary.v1.ListDocumentsResponse.unknown_keys:type_name -> granary.v1.UnknownKey
+	8,   // 62: granary.v1.UpdateDocumentRequest.document:type_name -> granary.v1.Document
+	81,  // 63: granary.v1.UpdateDocumentRequest.update_mask:type_name -> google.protobuf.FieldMask
+	8,   // 64: granary.v1.UpdateDocumentResponse.document:type_name -> granary.v1.Document
+	0,   // 65: granary.v1.DocumentFilter.states:type_name -> granary.v1.DocumentState
+	46,  // 66: granary.v1.BatchChangeDocumentsRequest.filter:type_name -> granary.v1.DocumentFilter
+	3,   // 67: granary.v1.BatchChangeDocumentsRequest.action:type_name -> granary.v1.DocumentAction
+	73,  // 68: granary.v1.BatchChangeDocumentsRequest.set_metadata:type_name -> granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
+	8,   // 69: granary.v1.CancelDocumentResponse.document:type_name -> granary.v1.Document
+	75,  // 70: granary.v1.ReprocessDocumentRequest.chunking:type_name -> granary.v1.ChunkingConfig
+	8,   // 71: granary.v1.ReprocessDocumentResponse.document:type_name -> granary.v1.Document
+	82,  // 72: granary.v1.Chunk.figure:type_name -> granary.v1.Figure
+	83,  // 73: granary.v1.Chunk.time:type_name -> granary.v1.TimeRange
+	53,  // 74: granary.v1.ListChunksResponse.chunks:type_name -> granary.v1.Chunk
+	4,   // 75: granary.v1.GetDocumentTextRequest.format:type_name -> granary.v1.TextFormat
+	4,   // 76: granary.v1.GetDocumentTextResponse.format:type_name -> granary.v1.TextFormat
+	5,   // 77: granary.v1.Document.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	5,   // 78: granary.v1.DocumentSpec.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	5,   // 79: granary.v1.FileDocument.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	5,   // 80: granary.v1.Record.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	5,   // 81: granary.v1.MetadataUpdate.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	5,   // 82: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	10,  // 83: granary.v1.DocumentService.CreateDocument:input_type -> granary.v1.CreateDocumentRequest
+	14,  // 84: granary.v1.DocumentService.BatchCreateDocuments:input_type -> granary.v1.BatchCreateDocumentsRequest
+	20,  // 85: granary.v1.DocumentService.BatchUpsertDocuments:input_type -> granary.v1.BatchUpsertDocumentsRequest
+	23,  // 86: granary.v1.DocumentService.BatchUpdateDocuments:input_type -> granary.v1.BatchUpdateDocumentsRequest
+	27,  // 87: granary.v1.DocumentService.UploadDocument:input_type -> granary.v1.UploadDocumentRequest
+	29,  // 88: granary.v1.DocumentService.BatchUploadDocuments:input_type -> granary.v1.BatchUploadDocumentsRequest
+	35,  // 89: granary.v1.DocumentService.AppendUpload:input_type -> granary.v1.AppendUploadRequest
+	37,  // 90: granary.v1.DocumentService.GetDocument:input_type -> granary.v1.GetDocumentRequest
+	39,  // 91: granary.v1.DocumentService.ListDocuments:input_type -> granary.v1.ListDocumentsRequest
+	41,  // 92: granary.v1.DocumentService.UpdateDocument:input_type -> granary.v1.UpdateDocumentRequest
+	43,  // 93: granary.v1.DocumentService.DeleteDocument:input_type -> granary.v1.DeleteDocumentRequest
+	44,  // 94: granary.v1.DocumentService.BatchDeleteDocuments:input_type -> granary.v1.BatchDeleteDocumentsRequest
+	47,  // 95: granary.v1.DocumentService.BatchChangeDocuments:input_type -> granary.v1.BatchChangeDocumentsRequest
+	49,  // 96: granary.v1.DocumentService.CancelDocument:input_type -> granary.v1.CancelDocumentRequest
+	25,  // 97: granary.v1.DocumentService.BatchCancelDocuments:input_type -> granary.v1.BatchCancelDocumentsRequest
+	51,  // 98: granary.v1.DocumentService.ReprocessDocument:input_type -> granary.v1.ReprocessDocumentRequest
+	54,  // 99: granary.v1.DocumentService.ListChunks:input_type -> granary.v1.ListChunksRequest
+	56,  // 100: granary.v1.DocumentService.GetDocumentText:input_type -> granary.v1.GetDocumentTextRequest
+	84,  // 101: granary.v1.DocumentService.LocatePassage:input_type -> granary.v1.LocatePassageRequest
+	85,  // 102: granary.v1.DocumentService.GetImage:input_type -> granary.v1.GetImageRequest
+	58,  // 103: granary.v1.DocumentService.DownloadDocument:input_type -> granary.v1.DownloadDocumentRequest
+	13,  // 104: granary.v1.DocumentService.CreateDocument:output_type -> granary.v1.CreateDocumentResponse
+	16,  // 105: granary.v1.DocumentService.BatchCreateDocuments:output_type -> granary.v1.BatchCreateDocumentsResponse
+	21,  // 106: granary.v1.DocumentService.BatchUpsertDocuments:output_type -> granary.v1.BatchUpsertDocumentsResponse
+	24,  // 107: granary.v1.DocumentService.BatchUpdateDocuments:output_type -> granary.v1.BatchUpdateDocumentsResponse
+	28,  // 108: granary.v1.DocumentService.UploadDocument:output_type -> granary.v1.UploadDocumentResponse
+	31,  // 109: granary.v1.DocumentService.BatchUploadDocuments:output_type -> granary.v1.BatchUploadDocumentsResponse
+	36,  // 110: granary.v1.DocumentService.AppendUpload:output_type -> granary.v1.AppendUploadResponse
+	38,  // 111: granary.v1.DocumentService.GetDocument:output_type -> granary.v1.GetDocumentResponse
+	40,  // 112: granary.v1.DocumentService.ListDocuments:output_type -> granary.v1.ListDocumentsResponse
+	42,  // 113: granary.v1.DocumentService.UpdateDocument:output_type -> granary.v1.UpdateDocumentResponse
+	86,  // 114: granary.v1.DocumentService.DeleteDocument:output_type -> google.protobuf.Empty
+	45,  // 115: granary.v1.DocumentService.BatchDeleteDocuments:output_type -> granary.v1.BatchDeleteDocumentsResponse
+	48,  // 116: granary.v1.DocumentService.BatchChangeDocuments:output_type -> granary.v1.BatchChangeDocumentsResponse
+	50,  // 117: granary.v1.DocumentService.CancelDocument:output_type -> granary.v1.CancelDocumentResponse
+	26,  // 118: granary.v1.DocumentService.BatchCancelDocuments:output_type -> granary.v1.BatchCancelDocumentsResponse
+	52,  // 119: granary.v1.DocumentService.ReprocessDocument:output_type -> granary.v1.ReprocessDocumentResponse
+	55,  // 120: granary.v1.DocumentService.ListChunks:output_type -> granary.v1.ListChunksResponse
+	57,  // 121: granary.v1.DocumentService.GetDocumentText:output_type -> granary.v1.GetDocumentTextResponse
+	87,  // 122: granary.v1.DocumentService.LocatePassage:output_type -> granary.v1.LocatePassageResponse
+	88,  // 123: granary.v1.DocumentService.GetImage:output_type -> granary.v1.GetImageResponse
+	59,  // 124: granary.v1.DocumentService.DownloadDocument:output_type -> granary.v1.DownloadDocumentResponse
+	104, // [104:125] is the sub-list for method output_type
+	83,  // [83:104] is the sub-list for method input_type
+	83,  // [83:83] is the sub-list for extension type_name
+	83,  // [83:83] is the sub-list for extension extendee
+	0,   // [0:83] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_document_proto_init() }
@@ -5186,7 +5613,7 @@ func file_granary_v1_document_proto_init() {
 		(*UploadDocumentRequest_Spec)(nil),
 		(*UploadDocumentRequest_Data)(nil),
 	}
-	file_granary_v1_document_proto_msgTypes[43].OneofWrappers = []any{
+	file_granary_v1_document_proto_msgTypes[49].OneofWrappers = []any{
 		(*ListChunksRequest_FromOrdinal)(nil),
 		(*ListChunksRequest_FromOffset)(nil),
 		(*ListChunksRequest_FromPage)(nil),
@@ -5197,7 +5624,7 @@ func file_granary_v1_document_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_document_proto_rawDesc), len(file_granary_v1_document_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   62,
+			NumMessages:   69,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -202,6 +202,13 @@ class DocumentService:
         """
         return self._connection.send("granary.v1.DocumentService/UploadDocument", requests, v1.UploadDocumentResponse, timeout)
 
+    def batch_upload_documents(self, request: v1.BatchUploadDocumentsRequest, *, timeout: float | None = None) -> v1.BatchUploadDocumentsResponse:
+        """Uploads up to 250 small files in one call and one commit. Each is added as by UploadDocument, in
+        order, and has its own result: one that fails does not affect the others. Errors:
+        RESOURCE_EXHAUSTED (STORAGE_LIMIT) if the tenant has no room for the files together.
+        """
+        return self._connection.call("granary.v1.DocumentService/BatchUploadDocuments", request, v1.BatchUploadDocumentsResponse, timeout)
+
     def append_upload(self, request: v1.AppendUploadRequest, *, timeout: float | None = None) -> v1.AppendUploadResponse:
         """Uploads a document in parts, for clients that cannot stream. Omit the token in the first call;
         each response returns the token for the next call. An upload that CreateDocument does not use

@@ -489,6 +489,68 @@ class UploadDocumentResponse(Message):
     updated: bool = False
 
 
+class BatchUploadDocumentsRequest(Message):
+    """The request of the method with this name."""
+
+    # Format: knowledgeBases/{id} or {id}.
+    parent: str = ""
+    # The files. An invalid one fails in its result.
+    uploads: list[DocumentUpload] = []
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+    request_id: str = ""
+
+
+class DocumentUpload(Message):
+    """One file of BatchUploadDocuments."""
+
+    # Its knowledge_base can be left out, and its request_id is ignored.
+    spec: DocumentSpec | None = None
+    # The content, up to 4 MiB.
+    data: bytes = b""
+
+
+class BatchUploadDocumentsResponse(Message):
+    """The response of the method with this name."""
+
+    # One result for each upload, in the same order.
+    results: list[UploadResult] = []
+
+
+class UploadResult(Message):
+    """The outcome of one upload: a document or an error."""
+
+    # The document after the call.
+    document: Document | None = None
+    # This field and updated are the same as in CreateDocumentResponse.
+    duplicate: bool = False
+    updated: bool = False
+    error: UploadError | None = None
+
+
+class UploadError(Message):
+    """The error that UploadDocument would have returned for a file, with its details."""
+
+    # The gRPC status code, such as 6 for ALREADY_EXISTS.
+    code: int = 0
+    # The stable reason, such as DOCUMENT_DUPLICATE.
+    reason: str = ""
+    message: str = ""
+    # The metadata of the error, such as the name of the existing document.
+    metadata: dict[str, str] = {}
+    # The invalid fields of the upload.
+    violations: list[UploadViolation] = []
+    # Whose quota is used up, if that is the reason. Format: tenants/{id}.
+    quota_subject: str = ""
+
+
+class UploadViolation(Message):
+    """An invalid field of an upload."""
+
+    # The path of the field, such as spec.metadata.
+    field: str = ""
+    description: str = ""
+
+
 class AppendUploadRequest(Message):
     """The request of the method with this name."""
 

@@ -1240,6 +1240,157 @@ func (x *RecordResults) GetUnusedBlobs() []string {
 	return nil
 }
 
+// Adds documents in order and in one commit. Each is accepted or rejected by itself.
+type AddEach struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Documents []*AddDocument         `protobuf:"bytes,1,rep,name=documents,proto3" json:"documents,omitempty"`
+	// Identifies the client's request, if that has an idempotency key.
+	RequestHash   string `protobuf:"bytes,2,opt,name=request_hash,json=requestHash,proto3" json:"request_hash,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AddEach) Reset() {
+	*x = AddEach{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AddEach) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AddEach) ProtoMessage() {}
+
+func (x *AddEach) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AddEach.ProtoReflect.Descriptor instead.
+func (*AddEach) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *AddEach) GetDocuments() []*AddDocument {
+	if x != nil {
+		return x.Documents
+	}
+	return nil
+}
+
+func (x *AddEach) GetRequestHash() string {
+	if x != nil {
+		return x.RequestHash
+	}
+	return ""
+}
+
+type AddEachResults struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One for each document. That of an import is empty unless it has an error.
+	Results       []*AddEachResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AddEachResults) Reset() {
+	*x = AddEachResults{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AddEachResults) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AddEachResults) ProtoMessage() {}
+
+func (x *AddEachResults) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AddEachResults.ProtoReflect.Descriptor instead.
+func (*AddEachResults) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *AddEachResults) GetResults() []*AddEachResult {
+	if x != nil {
+		return x.Results
+	}
+	return nil
+}
+
+type AddEachResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Added         *AddDocumentResult     `protobuf:"bytes,1,opt,name=added,proto3" json:"added,omitempty"`
+	Error         *Error                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AddEachResult) Reset() {
+	*x = AddEachResult{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AddEachResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AddEachResult) ProtoMessage() {}
+
+func (x *AddEachResult) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AddEachResult.ProtoReflect.Descriptor instead.
+func (*AddEachResult) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *AddEachResult) GetAdded() *AddDocumentResult {
+	if x != nil {
+		return x.Added
+	}
+	return nil
+}
+
+func (x *AddEachResult) GetError() *Error {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
+
 // Deletes the document that is made of a file of the tenant, which is being deleted.
 type DropFile struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1254,7 +1405,7 @@ type DropFile struct {
 
 func (x *DropFile) Reset() {
 	*x = DropFile{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[15]
+	mi := &file_granary_node_v1_node_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1266,7 +1417,7 @@ func (x *DropFile) String() string {
 func (*DropFile) ProtoMessage() {}
 
 func (x *DropFile) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[15]
+	mi := &file_granary_node_v1_node_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1279,7 +1430,7 @@ func (x *DropFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropFile.ProtoReflect.Descriptor instead.
 func (*DropFile) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{15}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DropFile) GetFile() string {
@@ -1318,7 +1469,7 @@ type MoveDocument struct {
 
 func (x *MoveDocument) Reset() {
 	*x = MoveDocument{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[16]
+	mi := &file_granary_node_v1_node_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1330,7 +1481,7 @@ func (x *MoveDocument) String() string {
 func (*MoveDocument) ProtoMessage() {}
 
 func (x *MoveDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[16]
+	mi := &file_granary_node_v1_node_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1343,7 +1494,7 @@ func (x *MoveDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveDocument.ProtoReflect.Descriptor instead.
 func (*MoveDocument) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{16}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *MoveDocument) GetDocumentId() string {
@@ -1397,7 +1548,7 @@ type SyncItem struct {
 
 func (x *SyncItem) Reset() {
 	*x = SyncItem{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[17]
+	mi := &file_granary_node_v1_node_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1409,7 +1560,7 @@ func (x *SyncItem) String() string {
 func (*SyncItem) ProtoMessage() {}
 
 func (x *SyncItem) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[17]
+	mi := &file_granary_node_v1_node_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1422,7 +1573,7 @@ func (x *SyncItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncItem.ProtoReflect.Descriptor instead.
 func (*SyncItem) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{17}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SyncItem) GetDocument() *AddDocument {
@@ -1464,7 +1615,7 @@ type AddDocumentResult struct {
 
 func (x *AddDocumentResult) Reset() {
 	*x = AddDocumentResult{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[18]
+	mi := &file_granary_node_v1_node_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1476,7 +1627,7 @@ func (x *AddDocumentResult) String() string {
 func (*AddDocumentResult) ProtoMessage() {}
 
 func (x *AddDocumentResult) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[18]
+	mi := &file_granary_node_v1_node_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1489,7 +1640,7 @@ func (x *AddDocumentResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDocumentResult.ProtoReflect.Descriptor instead.
 func (*AddDocumentResult) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{18}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *AddDocumentResult) GetDocument() *v1.Document {
@@ -1526,7 +1677,7 @@ type AddDraftSource struct {
 
 func (x *AddDraftSource) Reset() {
 	*x = AddDraftSource{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[19]
+	mi := &file_granary_node_v1_node_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1538,7 +1689,7 @@ func (x *AddDraftSource) String() string {
 func (*AddDraftSource) ProtoMessage() {}
 
 func (x *AddDraftSource) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[19]
+	mi := &file_granary_node_v1_node_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1551,7 +1702,7 @@ func (x *AddDraftSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDraftSource.ProtoReflect.Descriptor instead.
 func (*AddDraftSource) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{19}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AddDraftSource) GetParent() string {
@@ -1595,7 +1746,7 @@ type ReadEvents struct {
 
 func (x *ReadEvents) Reset() {
 	*x = ReadEvents{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[20]
+	mi := &file_granary_node_v1_node_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1607,7 +1758,7 @@ func (x *ReadEvents) String() string {
 func (*ReadEvents) ProtoMessage() {}
 
 func (x *ReadEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[20]
+	mi := &file_granary_node_v1_node_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1620,7 +1771,7 @@ func (x *ReadEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadEvents.ProtoReflect.Descriptor instead.
 func (*ReadEvents) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{20}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ReadEvents) GetAfterRevision() int64 {
@@ -1690,7 +1841,7 @@ type ReadEventsResult struct {
 
 func (x *ReadEventsResult) Reset() {
 	*x = ReadEventsResult{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[21]
+	mi := &file_granary_node_v1_node_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1702,7 +1853,7 @@ func (x *ReadEventsResult) String() string {
 func (*ReadEventsResult) ProtoMessage() {}
 
 func (x *ReadEventsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[21]
+	mi := &file_granary_node_v1_node_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1715,7 +1866,7 @@ func (x *ReadEventsResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadEventsResult.ProtoReflect.Descriptor instead.
 func (*ReadEventsResult) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{21}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ReadEventsResult) GetEvents() []*v1.Event {
@@ -1776,7 +1927,7 @@ type CheckErased struct {
 
 func (x *CheckErased) Reset() {
 	*x = CheckErased{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[22]
+	mi := &file_granary_node_v1_node_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1788,7 +1939,7 @@ func (x *CheckErased) String() string {
 func (*CheckErased) ProtoMessage() {}
 
 func (x *CheckErased) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[22]
+	mi := &file_granary_node_v1_node_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1801,7 +1952,7 @@ func (x *CheckErased) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckErased.ProtoReflect.Descriptor instead.
 func (*CheckErased) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{22}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{25}
 }
 
 // Work is due; sent by the owner's scan of wake-ups.
@@ -1814,7 +1965,7 @@ type Wake struct {
 
 func (x *Wake) Reset() {
 	*x = Wake{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[23]
+	mi := &file_granary_node_v1_node_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1826,7 +1977,7 @@ func (x *Wake) String() string {
 func (*Wake) ProtoMessage() {}
 
 func (x *Wake) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[23]
+	mi := &file_granary_node_v1_node_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1839,7 +1990,7 @@ func (x *Wake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wake.ProtoReflect.Descriptor instead.
 func (*Wake) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{23}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Wake) GetKeys() []string {
@@ -1865,7 +2016,7 @@ type ReadExport struct {
 
 func (x *ReadExport) Reset() {
 	*x = ReadExport{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[24]
+	mi := &file_granary_node_v1_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1877,7 +2028,7 @@ func (x *ReadExport) String() string {
 func (*ReadExport) ProtoMessage() {}
 
 func (x *ReadExport) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[24]
+	mi := &file_granary_node_v1_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1890,7 +2041,7 @@ func (x *ReadExport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadExport.ProtoReflect.Descriptor instead.
 func (*ReadExport) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{24}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ReadExport) GetExport() string {
@@ -1937,7 +2088,7 @@ type ExportPage struct {
 
 func (x *ExportPage) Reset() {
 	*x = ExportPage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[25]
+	mi := &file_granary_node_v1_node_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1949,7 +2100,7 @@ func (x *ExportPage) String() string {
 func (*ExportPage) ProtoMessage() {}
 
 func (x *ExportPage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[25]
+	mi := &file_granary_node_v1_node_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1962,7 +2113,7 @@ func (x *ExportPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportPage.ProtoReflect.Descriptor instead.
 func (*ExportPage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{25}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ExportPage) GetExport() string {
@@ -2021,7 +2172,7 @@ type ExportDocument struct {
 
 func (x *ExportDocument) Reset() {
 	*x = ExportDocument{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[26]
+	mi := &file_granary_node_v1_node_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2033,7 +2184,7 @@ func (x *ExportDocument) String() string {
 func (*ExportDocument) ProtoMessage() {}
 
 func (x *ExportDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[26]
+	mi := &file_granary_node_v1_node_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2046,7 +2197,7 @@ func (x *ExportDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportDocument.ProtoReflect.Descriptor instead.
 func (*ExportDocument) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{26}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ExportDocument) GetSpec() *v1.DocumentSpec {
@@ -2090,7 +2241,7 @@ type BeginImport struct {
 
 func (x *BeginImport) Reset() {
 	*x = BeginImport{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[27]
+	mi := &file_granary_node_v1_node_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2102,7 +2253,7 @@ func (x *BeginImport) String() string {
 func (*BeginImport) ProtoMessage() {}
 
 func (x *BeginImport) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[27]
+	mi := &file_granary_node_v1_node_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2115,7 +2266,7 @@ func (x *BeginImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginImport.ProtoReflect.Descriptor instead.
 func (*BeginImport) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{27}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *BeginImport) GetCreate() *v1.CreateKnowledgeBaseRequest {
@@ -2142,7 +2293,7 @@ type EndImport struct {
 
 func (x *EndImport) Reset() {
 	*x = EndImport{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[28]
+	mi := &file_granary_node_v1_node_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2154,7 +2305,7 @@ func (x *EndImport) String() string {
 func (*EndImport) ProtoMessage() {}
 
 func (x *EndImport) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[28]
+	mi := &file_granary_node_v1_node_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2167,7 +2318,7 @@ func (x *EndImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndImport.ProtoReflect.Descriptor instead.
 func (*EndImport) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{28}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *EndImport) GetUid() string {
@@ -2188,7 +2339,7 @@ type GiveFeedback struct {
 
 func (x *GiveFeedback) Reset() {
 	*x = GiveFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[29]
+	mi := &file_granary_node_v1_node_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2200,7 +2351,7 @@ func (x *GiveFeedback) String() string {
 func (*GiveFeedback) ProtoMessage() {}
 
 func (x *GiveFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[29]
+	mi := &file_granary_node_v1_node_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2213,7 +2364,7 @@ func (x *GiveFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveFeedback.ProtoReflect.Descriptor instead.
 func (*GiveFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{29}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *GiveFeedback) GetFeedback() *v1.Feedback {
@@ -2241,7 +2392,7 @@ type SetTestQuestions struct {
 
 func (x *SetTestQuestions) Reset() {
 	*x = SetTestQuestions{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[30]
+	mi := &file_granary_node_v1_node_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2253,7 +2404,7 @@ func (x *SetTestQuestions) String() string {
 func (*SetTestQuestions) ProtoMessage() {}
 
 func (x *SetTestQuestions) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[30]
+	mi := &file_granary_node_v1_node_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2266,7 +2417,7 @@ func (x *SetTestQuestions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTestQuestions.ProtoReflect.Descriptor instead.
 func (*SetTestQuestions) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{30}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *SetTestQuestions) GetQuestions() []*v1.TestQuestion {
@@ -2294,7 +2445,7 @@ type RecordTestRun struct {
 
 func (x *RecordTestRun) Reset() {
 	*x = RecordTestRun{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[31]
+	mi := &file_granary_node_v1_node_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2306,7 +2457,7 @@ func (x *RecordTestRun) String() string {
 func (*RecordTestRun) ProtoMessage() {}
 
 func (x *RecordTestRun) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[31]
+	mi := &file_granary_node_v1_node_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2319,7 +2470,7 @@ func (x *RecordTestRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordTestRun.ProtoReflect.Descriptor instead.
 func (*RecordTestRun) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{31}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *RecordTestRun) GetRequest() *v1.CreateTestRunRequest {
@@ -2344,7 +2495,7 @@ type Done struct {
 
 func (x *Done) Reset() {
 	*x = Done{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[32]
+	mi := &file_granary_node_v1_node_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2356,7 +2507,7 @@ func (x *Done) String() string {
 func (*Done) ProtoMessage() {}
 
 func (x *Done) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[32]
+	mi := &file_granary_node_v1_node_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2369,7 +2520,7 @@ func (x *Done) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Done.ProtoReflect.Descriptor instead.
 func (*Done) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{32}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{35}
 }
 
 type KnowledgeBaseCall struct {
@@ -2474,6 +2625,7 @@ type KnowledgeBaseCall struct {
 	//	*KnowledgeBaseCall_DeleteDraft
 	//	*KnowledgeBaseCall_AddDocuments
 	//	*KnowledgeBaseCall_UpsertDocuments
+	//	*KnowledgeBaseCall_AddEach
 	//	*KnowledgeBaseCall_BatchUpdate
 	//	*KnowledgeBaseCall_BatchCancel
 	//	*KnowledgeBaseCall_DropFile
@@ -2486,7 +2638,7 @@ type KnowledgeBaseCall struct {
 
 func (x *KnowledgeBaseCall) Reset() {
 	*x = KnowledgeBaseCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[33]
+	mi := &file_granary_node_v1_node_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2498,7 +2650,7 @@ func (x *KnowledgeBaseCall) String() string {
 func (*KnowledgeBaseCall) ProtoMessage() {}
 
 func (x *KnowledgeBaseCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[33]
+	mi := &file_granary_node_v1_node_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2511,7 +2663,7 @@ func (x *KnowledgeBaseCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnowledgeBaseCall.ProtoReflect.Descriptor instead.
 func (*KnowledgeBaseCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{33}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *KnowledgeBaseCall) GetHeader() *Header {
@@ -3368,6 +3520,15 @@ func (x *KnowledgeBaseCall) GetUpsertDocuments() *UpsertDocuments {
 	return nil
 }
 
+func (x *KnowledgeBaseCall) GetAddEach() *AddEach {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_AddEach); ok {
+			return x.AddEach
+		}
+	}
+	return nil
+}
+
 func (x *KnowledgeBaseCall) GetBatchUpdate() *v1.BatchUpdateDocumentsRequest {
 	if x != nil {
 		if x, ok := x.Operation.(*KnowledgeBaseCall_BatchUpdate); ok {
@@ -3781,6 +3942,10 @@ type KnowledgeBaseCall_UpsertDocuments struct {
 	UpsertDocuments *UpsertDocuments `protobuf:"bytes,340,opt,name=upsert_documents,json=upsertDocuments,proto3,oneof"`
 }
 
+type KnowledgeBaseCall_AddEach struct {
+	AddEach *AddEach `protobuf:"bytes,620,opt,name=add_each,json=addEach,proto3,oneof"`
+}
+
 type KnowledgeBaseCall_BatchUpdate struct {
 	BatchUpdate *v1.BatchUpdateDocumentsRequest `protobuf:"bytes,341,opt,name=batch_update,json=batchUpdate,proto3,oneof"`
 }
@@ -3983,6 +4148,8 @@ func (*KnowledgeBaseCall_AddDocuments) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_UpsertDocuments) isKnowledgeBaseCall_Operation() {}
 
+func (*KnowledgeBaseCall_AddEach) isKnowledgeBaseCall_Operation() {}
+
 func (*KnowledgeBaseCall_BatchUpdate) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_BatchCancel) isKnowledgeBaseCall_Operation() {}
@@ -4005,7 +4172,7 @@ type ListFacets struct {
 
 func (x *ListFacets) Reset() {
 	*x = ListFacets{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[34]
+	mi := &file_granary_node_v1_node_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4017,7 +4184,7 @@ func (x *ListFacets) String() string {
 func (*ListFacets) ProtoMessage() {}
 
 func (x *ListFacets) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[34]
+	mi := &file_granary_node_v1_node_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4030,7 +4197,7 @@ func (x *ListFacets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFacets.ProtoReflect.Descriptor instead.
 func (*ListFacets) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{34}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ListFacets) GetRequest() *v1.ListFacetsRequest {
@@ -4061,7 +4228,7 @@ type ListTables struct {
 
 func (x *ListTables) Reset() {
 	*x = ListTables{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[35]
+	mi := &file_granary_node_v1_node_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4073,7 +4240,7 @@ func (x *ListTables) String() string {
 func (*ListTables) ProtoMessage() {}
 
 func (x *ListTables) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[35]
+	mi := &file_granary_node_v1_node_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4086,7 +4253,7 @@ func (x *ListTables) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTables.ProtoReflect.Descriptor instead.
 func (*ListTables) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{35}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ListTables) GetRequest() *v1.ListTablesRequest {
@@ -4122,7 +4289,7 @@ type FoundSource struct {
 
 func (x *FoundSource) Reset() {
 	*x = FoundSource{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[36]
+	mi := &file_granary_node_v1_node_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4134,7 +4301,7 @@ func (x *FoundSource) String() string {
 func (*FoundSource) ProtoMessage() {}
 
 func (x *FoundSource) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[36]
+	mi := &file_granary_node_v1_node_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4147,7 +4314,7 @@ func (x *FoundSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundSource.ProtoReflect.Descriptor instead.
 func (*FoundSource) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{36}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *FoundSource) GetBlob() string {
@@ -4188,7 +4355,7 @@ type StorageCall struct {
 
 func (x *StorageCall) Reset() {
 	*x = StorageCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[37]
+	mi := &file_granary_node_v1_node_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4200,7 +4367,7 @@ func (x *StorageCall) String() string {
 func (*StorageCall) ProtoMessage() {}
 
 func (x *StorageCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[37]
+	mi := &file_granary_node_v1_node_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4213,7 +4380,7 @@ func (x *StorageCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageCall.ProtoReflect.Descriptor instead.
 func (*StorageCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{37}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *StorageCall) GetGiveBack() bool {
@@ -4256,7 +4423,7 @@ type StorageHeld struct {
 
 func (x *StorageHeld) Reset() {
 	*x = StorageHeld{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[38]
+	mi := &file_granary_node_v1_node_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4268,7 +4435,7 @@ func (x *StorageHeld) String() string {
 func (*StorageHeld) ProtoMessage() {}
 
 func (x *StorageHeld) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[38]
+	mi := &file_granary_node_v1_node_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4281,7 +4448,7 @@ func (x *StorageHeld) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageHeld.ProtoReflect.Descriptor instead.
 func (*StorageHeld) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{38}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *StorageHeld) GetVersion() int64 {
@@ -4318,7 +4485,7 @@ type GetUse struct {
 
 func (x *GetUse) Reset() {
 	*x = GetUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[39]
+	mi := &file_granary_node_v1_node_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4330,7 +4497,7 @@ func (x *GetUse) String() string {
 func (*GetUse) ProtoMessage() {}
 
 func (x *GetUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[39]
+	mi := &file_granary_node_v1_node_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4343,7 +4510,7 @@ func (x *GetUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUse.ProtoReflect.Descriptor instead.
 func (*GetUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{39}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *GetUse) GetRecount() bool {
@@ -4385,7 +4552,7 @@ type Use struct {
 
 func (x *Use) Reset() {
 	*x = Use{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[40]
+	mi := &file_granary_node_v1_node_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4397,7 +4564,7 @@ func (x *Use) String() string {
 func (*Use) ProtoMessage() {}
 
 func (x *Use) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[40]
+	mi := &file_granary_node_v1_node_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4410,7 +4577,7 @@ func (x *Use) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Use.ProtoReflect.Descriptor instead.
 func (*Use) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{40}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Use) GetUid() string {
@@ -4559,19 +4726,23 @@ type KnowledgeBaseReply struct {
 	//	*KnowledgeBaseReply_DraftCommitted
 	//	*KnowledgeBaseReply_Added
 	//	*KnowledgeBaseReply_Records
+	//	*KnowledgeBaseReply_AddEach
 	//	*KnowledgeBaseReply_Cancelled
 	//	*KnowledgeBaseReply_Revisions
 	//	*KnowledgeBaseReply_Restored
 	Result isKnowledgeBaseReply_Result `protobuf_oneof:"result"`
 	// The caller's permission to see all documents bypassed access rules.
 	UsedAllDocuments bool `protobuf:"varint,239,opt,name=used_all_documents,json=usedAllDocuments,proto3" json:"used_all_documents,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// In the reply to BeginImport: every node knows AddEach. A repeated import gets the recorded
+	// value, and so repeats the same calls.
+	ImportInBatches bool `protobuf:"varint,621,opt,name=import_in_batches,json=importInBatches,proto3" json:"import_in_batches,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *KnowledgeBaseReply) Reset() {
 	*x = KnowledgeBaseReply{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[41]
+	mi := &file_granary_node_v1_node_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4583,7 +4754,7 @@ func (x *KnowledgeBaseReply) String() string {
 func (*KnowledgeBaseReply) ProtoMessage() {}
 
 func (x *KnowledgeBaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[41]
+	mi := &file_granary_node_v1_node_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4596,7 +4767,7 @@ func (x *KnowledgeBaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnowledgeBaseReply.ProtoReflect.Descriptor instead.
 func (*KnowledgeBaseReply) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{41}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *KnowledgeBaseReply) GetRevision() int64 {
@@ -5147,6 +5318,15 @@ func (x *KnowledgeBaseReply) GetRecords() *RecordResults {
 	return nil
 }
 
+func (x *KnowledgeBaseReply) GetAddEach() *AddEachResults {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_AddEach); ok {
+			return x.AddEach
+		}
+	}
+	return nil
+}
+
 func (x *KnowledgeBaseReply) GetCancelled() *v1.BatchCancelDocumentsResponse {
 	if x != nil {
 		if x, ok := x.Result.(*KnowledgeBaseReply_Cancelled); ok {
@@ -5177,6 +5357,13 @@ func (x *KnowledgeBaseReply) GetRestored() *v1.RestoreKnowledgeBaseResponse {
 func (x *KnowledgeBaseReply) GetUsedAllDocuments() bool {
 	if x != nil {
 		return x.UsedAllDocuments
+	}
+	return false
+}
+
+func (x *KnowledgeBaseReply) GetImportInBatches() bool {
+	if x != nil {
+		return x.ImportInBatches
 	}
 	return false
 }
@@ -5413,6 +5600,10 @@ type KnowledgeBaseReply_Records struct {
 	Records *RecordResults `protobuf:"bytes,340,opt,name=records,proto3,oneof"`
 }
 
+type KnowledgeBaseReply_AddEach struct {
+	AddEach *AddEachResults `protobuf:"bytes,620,opt,name=add_each,json=addEach,proto3,oneof"`
+}
+
 type KnowledgeBaseReply_Cancelled struct {
 	Cancelled *v1.BatchCancelDocumentsResponse `protobuf:"bytes,81,opt,name=cancelled,proto3,oneof"`
 }
@@ -5539,6 +5730,8 @@ func (*KnowledgeBaseReply_Added) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_Records) isKnowledgeBaseReply_Result() {}
 
+func (*KnowledgeBaseReply_AddEach) isKnowledgeBaseReply_Result() {}
+
 func (*KnowledgeBaseReply_Cancelled) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_Revisions) isKnowledgeBaseReply_Result() {}
@@ -5563,7 +5756,7 @@ type TenantSettings struct {
 
 func (x *TenantSettings) Reset() {
 	*x = TenantSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[42]
+	mi := &file_granary_node_v1_node_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5575,7 +5768,7 @@ func (x *TenantSettings) String() string {
 func (*TenantSettings) ProtoMessage() {}
 
 func (x *TenantSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[42]
+	mi := &file_granary_node_v1_node_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5588,7 +5781,7 @@ func (x *TenantSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantSettings.ProtoReflect.Descriptor instead.
 func (*TenantSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{42}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *TenantSettings) GetVersion() int64 {
@@ -5644,7 +5837,7 @@ type WebhookWish struct {
 
 func (x *WebhookWish) Reset() {
 	*x = WebhookWish{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[43]
+	mi := &file_granary_node_v1_node_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5656,7 +5849,7 @@ func (x *WebhookWish) String() string {
 func (*WebhookWish) ProtoMessage() {}
 
 func (x *WebhookWish) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[43]
+	mi := &file_granary_node_v1_node_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5669,7 +5862,7 @@ func (x *WebhookWish) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookWish.ProtoReflect.Descriptor instead.
 func (*WebhookWish) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{43}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *WebhookWish) GetEventTypes() []string {
@@ -5703,7 +5896,7 @@ type ReportEvents struct {
 
 func (x *ReportEvents) Reset() {
 	*x = ReportEvents{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[44]
+	mi := &file_granary_node_v1_node_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5715,7 +5908,7 @@ func (x *ReportEvents) String() string {
 func (*ReportEvents) ProtoMessage() {}
 
 func (x *ReportEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[44]
+	mi := &file_granary_node_v1_node_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5728,7 +5921,7 @@ func (x *ReportEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportEvents.ProtoReflect.Descriptor instead.
 func (*ReportEvents) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{44}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ReportEvents) GetKnowledgeBase() string {
@@ -5771,7 +5964,7 @@ type CreateWebhook struct {
 
 func (x *CreateWebhook) Reset() {
 	*x = CreateWebhook{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[45]
+	mi := &file_granary_node_v1_node_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5783,7 +5976,7 @@ func (x *CreateWebhook) String() string {
 func (*CreateWebhook) ProtoMessage() {}
 
 func (x *CreateWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[45]
+	mi := &file_granary_node_v1_node_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5796,7 +5989,7 @@ func (x *CreateWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateWebhook.ProtoReflect.Descriptor instead.
 func (*CreateWebhook) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{45}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CreateWebhook) GetRequest() *v1.CreateWebhookRequest {
@@ -5830,7 +6023,7 @@ type RotateWebhookSecret struct {
 
 func (x *RotateWebhookSecret) Reset() {
 	*x = RotateWebhookSecret{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[46]
+	mi := &file_granary_node_v1_node_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5842,7 +6035,7 @@ func (x *RotateWebhookSecret) String() string {
 func (*RotateWebhookSecret) ProtoMessage() {}
 
 func (x *RotateWebhookSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[46]
+	mi := &file_granary_node_v1_node_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5855,7 +6048,7 @@ func (x *RotateWebhookSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateWebhookSecret.ProtoReflect.Descriptor instead.
 func (*RotateWebhookSecret) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{46}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *RotateWebhookSecret) GetRequest() *v1.RotateWebhookSecretRequest {
@@ -5883,7 +6076,7 @@ type WebhookRecord struct {
 
 func (x *WebhookRecord) Reset() {
 	*x = WebhookRecord{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[47]
+	mi := &file_granary_node_v1_node_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5895,7 +6088,7 @@ func (x *WebhookRecord) String() string {
 func (*WebhookRecord) ProtoMessage() {}
 
 func (x *WebhookRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[47]
+	mi := &file_granary_node_v1_node_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5908,7 +6101,7 @@ func (x *WebhookRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookRecord.ProtoReflect.Descriptor instead.
 func (*WebhookRecord) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{47}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *WebhookRecord) GetWebhook() *v1.Webhook {
@@ -5943,7 +6136,7 @@ type GetAccess struct {
 
 func (x *GetAccess) Reset() {
 	*x = GetAccess{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[48]
+	mi := &file_granary_node_v1_node_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5955,7 +6148,7 @@ func (x *GetAccess) String() string {
 func (*GetAccess) ProtoMessage() {}
 
 func (x *GetAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[48]
+	mi := &file_granary_node_v1_node_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5968,7 +6161,7 @@ func (x *GetAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccess.ProtoReflect.Descriptor instead.
 func (*GetAccess) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{48}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *GetAccess) GetKeyId() string {
@@ -6033,7 +6226,7 @@ type Access struct {
 
 func (x *Access) Reset() {
 	*x = Access{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[49]
+	mi := &file_granary_node_v1_node_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6045,7 +6238,7 @@ func (x *Access) String() string {
 func (*Access) ProtoMessage() {}
 
 func (x *Access) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[49]
+	mi := &file_granary_node_v1_node_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6058,7 +6251,7 @@ func (x *Access) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Access.ProtoReflect.Descriptor instead.
 func (*Access) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{49}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Access) GetState() v1.TenantState {
@@ -6142,7 +6335,7 @@ type NewInvitation struct {
 
 func (x *NewInvitation) Reset() {
 	*x = NewInvitation{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[50]
+	mi := &file_granary_node_v1_node_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6154,7 +6347,7 @@ func (x *NewInvitation) String() string {
 func (*NewInvitation) ProtoMessage() {}
 
 func (x *NewInvitation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[50]
+	mi := &file_granary_node_v1_node_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6167,7 +6360,7 @@ func (x *NewInvitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewInvitation.ProtoReflect.Descriptor instead.
 func (*NewInvitation) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{50}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *NewInvitation) GetDigest() string {
@@ -6196,7 +6389,7 @@ type CreateMember struct {
 
 func (x *CreateMember) Reset() {
 	*x = CreateMember{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[51]
+	mi := &file_granary_node_v1_node_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6208,7 +6401,7 @@ func (x *CreateMember) String() string {
 func (*CreateMember) ProtoMessage() {}
 
 func (x *CreateMember) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[51]
+	mi := &file_granary_node_v1_node_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6221,7 +6414,7 @@ func (x *CreateMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateMember.ProtoReflect.Descriptor instead.
 func (*CreateMember) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{51}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *CreateMember) GetRequest() *v1.CreateMemberRequest {
@@ -6255,7 +6448,7 @@ type ResetMemberPassword struct {
 
 func (x *ResetMemberPassword) Reset() {
 	*x = ResetMemberPassword{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[52]
+	mi := &file_granary_node_v1_node_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6267,7 +6460,7 @@ func (x *ResetMemberPassword) String() string {
 func (*ResetMemberPassword) ProtoMessage() {}
 
 func (x *ResetMemberPassword) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[52]
+	mi := &file_granary_node_v1_node_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6280,7 +6473,7 @@ func (x *ResetMemberPassword) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetMemberPassword.ProtoReflect.Descriptor instead.
 func (*ResetMemberPassword) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{52}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ResetMemberPassword) GetName() string {
@@ -6308,7 +6501,7 @@ type MemberRecord struct {
 
 func (x *MemberRecord) Reset() {
 	*x = MemberRecord{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[53]
+	mi := &file_granary_node_v1_node_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6320,7 +6513,7 @@ func (x *MemberRecord) String() string {
 func (*MemberRecord) ProtoMessage() {}
 
 func (x *MemberRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[53]
+	mi := &file_granary_node_v1_node_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6333,7 +6526,7 @@ func (x *MemberRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRecord.ProtoReflect.Descriptor instead.
 func (*MemberRecord) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{53}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *MemberRecord) GetMember() *v1.Member {
@@ -6363,7 +6556,7 @@ type BeginSignIn struct {
 
 func (x *BeginSignIn) Reset() {
 	*x = BeginSignIn{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[54]
+	mi := &file_granary_node_v1_node_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6375,7 +6568,7 @@ func (x *BeginSignIn) String() string {
 func (*BeginSignIn) ProtoMessage() {}
 
 func (x *BeginSignIn) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[54]
+	mi := &file_granary_node_v1_node_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6388,7 +6581,7 @@ func (x *BeginSignIn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginSignIn.ProtoReflect.Descriptor instead.
 func (*BeginSignIn) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{54}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *BeginSignIn) GetEmail() string {
@@ -6419,7 +6612,7 @@ type SignInCandidate struct {
 
 func (x *SignInCandidate) Reset() {
 	*x = SignInCandidate{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[55]
+	mi := &file_granary_node_v1_node_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6431,7 +6624,7 @@ func (x *SignInCandidate) String() string {
 func (*SignInCandidate) ProtoMessage() {}
 
 func (x *SignInCandidate) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[55]
+	mi := &file_granary_node_v1_node_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6444,7 +6637,7 @@ func (x *SignInCandidate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignInCandidate.ProtoReflect.Descriptor instead.
 func (*SignInCandidate) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{55}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *SignInCandidate) GetEmail() string {
@@ -6487,7 +6680,7 @@ type StartSession struct {
 
 func (x *StartSession) Reset() {
 	*x = StartSession{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[56]
+	mi := &file_granary_node_v1_node_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6499,7 +6692,7 @@ func (x *StartSession) String() string {
 func (*StartSession) ProtoMessage() {}
 
 func (x *StartSession) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[56]
+	mi := &file_granary_node_v1_node_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6512,7 +6705,7 @@ func (x *StartSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSession.ProtoReflect.Descriptor instead.
 func (*StartSession) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{56}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *StartSession) GetEmail() string {
@@ -6574,7 +6767,7 @@ type RenewSession struct {
 
 func (x *RenewSession) Reset() {
 	*x = RenewSession{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[57]
+	mi := &file_granary_node_v1_node_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6586,7 +6779,7 @@ func (x *RenewSession) String() string {
 func (*RenewSession) ProtoMessage() {}
 
 func (x *RenewSession) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[57]
+	mi := &file_granary_node_v1_node_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6599,7 +6792,7 @@ func (x *RenewSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewSession.ProtoReflect.Descriptor instead.
 func (*RenewSession) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{57}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *RenewSession) GetSession() string {
@@ -6618,7 +6811,7 @@ type EndSession struct {
 
 func (x *EndSession) Reset() {
 	*x = EndSession{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[58]
+	mi := &file_granary_node_v1_node_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6630,7 +6823,7 @@ func (x *EndSession) String() string {
 func (*EndSession) ProtoMessage() {}
 
 func (x *EndSession) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[58]
+	mi := &file_granary_node_v1_node_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6643,7 +6836,7 @@ func (x *EndSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSession.ProtoReflect.Descriptor instead.
 func (*EndSession) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{58}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *EndSession) GetSession() string {
@@ -6666,7 +6859,7 @@ type RepeatMemberRevocation struct {
 
 func (x *RepeatMemberRevocation) Reset() {
 	*x = RepeatMemberRevocation{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[59]
+	mi := &file_granary_node_v1_node_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6678,7 +6871,7 @@ func (x *RepeatMemberRevocation) String() string {
 func (*RepeatMemberRevocation) ProtoMessage() {}
 
 func (x *RepeatMemberRevocation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[59]
+	mi := &file_granary_node_v1_node_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6691,7 +6884,7 @@ func (x *RepeatMemberRevocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepeatMemberRevocation.ProtoReflect.Descriptor instead.
 func (*RepeatMemberRevocation) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{59}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RepeatMemberRevocation) GetType() string {
@@ -6728,7 +6921,7 @@ type KeyRecord struct {
 
 func (x *KeyRecord) Reset() {
 	*x = KeyRecord{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[60]
+	mi := &file_granary_node_v1_node_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6740,7 +6933,7 @@ func (x *KeyRecord) String() string {
 func (*KeyRecord) ProtoMessage() {}
 
 func (x *KeyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[60]
+	mi := &file_granary_node_v1_node_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6753,7 +6946,7 @@ func (x *KeyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRecord.ProtoReflect.Descriptor instead.
 func (*KeyRecord) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{60}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *KeyRecord) GetId() string {
@@ -6817,7 +7010,7 @@ type OnboardTenant struct {
 
 func (x *OnboardTenant) Reset() {
 	*x = OnboardTenant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[61]
+	mi := &file_granary_node_v1_node_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6829,7 +7022,7 @@ func (x *OnboardTenant) String() string {
 func (*OnboardTenant) ProtoMessage() {}
 
 func (x *OnboardTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[61]
+	mi := &file_granary_node_v1_node_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6842,7 +7035,7 @@ func (x *OnboardTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OnboardTenant.ProtoReflect.Descriptor instead.
 func (*OnboardTenant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{61}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *OnboardTenant) GetRequest() *v1.CreateTenantRequest {
@@ -6878,7 +7071,7 @@ type CreateKey struct {
 
 func (x *CreateKey) Reset() {
 	*x = CreateKey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[62]
+	mi := &file_granary_node_v1_node_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6890,7 +7083,7 @@ func (x *CreateKey) String() string {
 func (*CreateKey) ProtoMessage() {}
 
 func (x *CreateKey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[62]
+	mi := &file_granary_node_v1_node_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6903,7 +7096,7 @@ func (x *CreateKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateKey.ProtoReflect.Descriptor instead.
 func (*CreateKey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{62}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *CreateKey) GetRequest() *v1.CreateApiKeyRequest {
@@ -6937,7 +7130,7 @@ type CreatePublicKey struct {
 
 func (x *CreatePublicKey) Reset() {
 	*x = CreatePublicKey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[63]
+	mi := &file_granary_node_v1_node_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6949,7 +7142,7 @@ func (x *CreatePublicKey) String() string {
 func (*CreatePublicKey) ProtoMessage() {}
 
 func (x *CreatePublicKey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[63]
+	mi := &file_granary_node_v1_node_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6962,7 +7155,7 @@ func (x *CreatePublicKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePublicKey.ProtoReflect.Descriptor instead.
 func (*CreatePublicKey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{63}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *CreatePublicKey) GetRequest() *v1.CreatePublicKeyRequest {
@@ -6990,7 +7183,7 @@ type Assistant struct {
 
 func (x *Assistant) Reset() {
 	*x = Assistant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[64]
+	mi := &file_granary_node_v1_node_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7002,7 +7195,7 @@ func (x *Assistant) String() string {
 func (*Assistant) ProtoMessage() {}
 
 func (x *Assistant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[64]
+	mi := &file_granary_node_v1_node_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7015,7 +7208,7 @@ func (x *Assistant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assistant.ProtoReflect.Descriptor instead.
 func (*Assistant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{64}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Assistant) GetShown() *v1.GetAssistantResponse {
@@ -7042,7 +7235,7 @@ type ReportKeyUse struct {
 
 func (x *ReportKeyUse) Reset() {
 	*x = ReportKeyUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[65]
+	mi := &file_granary_node_v1_node_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7054,7 +7247,7 @@ func (x *ReportKeyUse) String() string {
 func (*ReportKeyUse) ProtoMessage() {}
 
 func (x *ReportKeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[65]
+	mi := &file_granary_node_v1_node_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7067,7 +7260,7 @@ func (x *ReportKeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportKeyUse.ProtoReflect.Descriptor instead.
 func (*ReportKeyUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{65}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ReportKeyUse) GetUses() []*KeyUse {
@@ -7088,7 +7281,7 @@ type KeyUse struct {
 
 func (x *KeyUse) Reset() {
 	*x = KeyUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[66]
+	mi := &file_granary_node_v1_node_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7100,7 +7293,7 @@ func (x *KeyUse) String() string {
 func (*KeyUse) ProtoMessage() {}
 
 func (x *KeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[66]
+	mi := &file_granary_node_v1_node_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7113,7 +7306,7 @@ func (x *KeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyUse.ProtoReflect.Descriptor instead.
 func (*KeyUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{66}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *KeyUse) GetKeyId() string {
@@ -7148,7 +7341,7 @@ type GetSettings struct {
 
 func (x *GetSettings) Reset() {
 	*x = GetSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[67]
+	mi := &file_granary_node_v1_node_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7160,7 +7353,7 @@ func (x *GetSettings) String() string {
 func (*GetSettings) ProtoMessage() {}
 
 func (x *GetSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[67]
+	mi := &file_granary_node_v1_node_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7173,7 +7366,7 @@ func (x *GetSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSettings.ProtoReflect.Descriptor instead.
 func (*GetSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{67}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *GetSettings) GetSubscriber() string {
@@ -7196,7 +7389,7 @@ type RegisterKnowledgeBase struct {
 
 func (x *RegisterKnowledgeBase) Reset() {
 	*x = RegisterKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[68]
+	mi := &file_granary_node_v1_node_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7208,7 +7401,7 @@ func (x *RegisterKnowledgeBase) String() string {
 func (*RegisterKnowledgeBase) ProtoMessage() {}
 
 func (x *RegisterKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[68]
+	mi := &file_granary_node_v1_node_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7221,7 +7414,7 @@ func (x *RegisterKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*RegisterKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{68}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RegisterKnowledgeBase) GetId() string {
@@ -7269,7 +7462,7 @@ type UnregisterKnowledgeBase struct {
 
 func (x *UnregisterKnowledgeBase) Reset() {
 	*x = UnregisterKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[69]
+	mi := &file_granary_node_v1_node_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7281,7 +7474,7 @@ func (x *UnregisterKnowledgeBase) String() string {
 func (*UnregisterKnowledgeBase) ProtoMessage() {}
 
 func (x *UnregisterKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[69]
+	mi := &file_granary_node_v1_node_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7294,7 +7487,7 @@ func (x *UnregisterKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*UnregisterKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{69}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *UnregisterKnowledgeBase) GetId() string {
@@ -7342,7 +7535,7 @@ type LeaseTokens struct {
 
 func (x *LeaseTokens) Reset() {
 	*x = LeaseTokens{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[70]
+	mi := &file_granary_node_v1_node_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7354,7 +7547,7 @@ func (x *LeaseTokens) String() string {
 func (*LeaseTokens) ProtoMessage() {}
 
 func (x *LeaseTokens) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[70]
+	mi := &file_granary_node_v1_node_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7367,7 +7560,7 @@ func (x *LeaseTokens) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseTokens.ProtoReflect.Descriptor instead.
 func (*LeaseTokens) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{70}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *LeaseTokens) GetMeter() string {
@@ -7470,7 +7663,7 @@ type TokenLease struct {
 
 func (x *TokenLease) Reset() {
 	*x = TokenLease{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[71]
+	mi := &file_granary_node_v1_node_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7482,7 +7675,7 @@ func (x *TokenLease) String() string {
 func (*TokenLease) ProtoMessage() {}
 
 func (x *TokenLease) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[71]
+	mi := &file_granary_node_v1_node_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7495,7 +7688,7 @@ func (x *TokenLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenLease.ProtoReflect.Descriptor instead.
 func (*TokenLease) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{71}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *TokenLease) GetLessor() string {
@@ -7648,7 +7841,7 @@ type TenantCall struct {
 
 func (x *TenantCall) Reset() {
 	*x = TenantCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[72]
+	mi := &file_granary_node_v1_node_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7660,7 +7853,7 @@ func (x *TenantCall) String() string {
 func (*TenantCall) ProtoMessage() {}
 
 func (x *TenantCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[72]
+	mi := &file_granary_node_v1_node_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7673,7 +7866,7 @@ func (x *TenantCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantCall.ProtoReflect.Descriptor instead.
 func (*TenantCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{72}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *TenantCall) GetHeader() *Header {
@@ -8835,7 +9028,7 @@ type AddFile struct {
 
 func (x *AddFile) Reset() {
 	*x = AddFile{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[73]
+	mi := &file_granary_node_v1_node_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8847,7 +9040,7 @@ func (x *AddFile) String() string {
 func (*AddFile) ProtoMessage() {}
 
 func (x *AddFile) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[73]
+	mi := &file_granary_node_v1_node_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8860,7 +9053,7 @@ func (x *AddFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddFile.ProtoReflect.Descriptor instead.
 func (*AddFile) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{73}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *AddFile) GetSpec() *v1.FileSpec {
@@ -8898,7 +9091,7 @@ type ImportSettings struct {
 
 func (x *ImportSettings) Reset() {
 	*x = ImportSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[74]
+	mi := &file_granary_node_v1_node_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8910,7 +9103,7 @@ func (x *ImportSettings) String() string {
 func (*ImportSettings) ProtoMessage() {}
 
 func (x *ImportSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[74]
+	mi := &file_granary_node_v1_node_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8923,7 +9116,7 @@ func (x *ImportSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportSettings.ProtoReflect.Descriptor instead.
 func (*ImportSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{74}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ImportSettings) GetDefaultConfig() *v1.Config {
@@ -8978,7 +9171,7 @@ type LeaseStorage struct {
 
 func (x *LeaseStorage) Reset() {
 	*x = LeaseStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[75]
+	mi := &file_granary_node_v1_node_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8990,7 +9183,7 @@ func (x *LeaseStorage) String() string {
 func (*LeaseStorage) ProtoMessage() {}
 
 func (x *LeaseStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[75]
+	mi := &file_granary_node_v1_node_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9003,7 +9196,7 @@ func (x *LeaseStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseStorage.ProtoReflect.Descriptor instead.
 func (*LeaseStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{75}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *LeaseStorage) GetId() string {
@@ -9069,7 +9262,7 @@ type StorageGrant struct {
 
 func (x *StorageGrant) Reset() {
 	*x = StorageGrant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[76]
+	mi := &file_granary_node_v1_node_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9081,7 +9274,7 @@ func (x *StorageGrant) String() string {
 func (*StorageGrant) ProtoMessage() {}
 
 func (x *StorageGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[76]
+	mi := &file_granary_node_v1_node_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9094,7 +9287,7 @@ func (x *StorageGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageGrant.ProtoReflect.Descriptor instead.
 func (*StorageGrant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{76}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *StorageGrant) GetVersion() int64 {
@@ -9134,7 +9327,7 @@ type HoldDraft struct {
 
 func (x *HoldDraft) Reset() {
 	*x = HoldDraft{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[77]
+	mi := &file_granary_node_v1_node_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9146,7 +9339,7 @@ func (x *HoldDraft) String() string {
 func (*HoldDraft) ProtoMessage() {}
 
 func (x *HoldDraft) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[77]
+	mi := &file_granary_node_v1_node_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9159,7 +9352,7 @@ func (x *HoldDraft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldDraft.ProtoReflect.Descriptor instead.
 func (*HoldDraft) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{77}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *HoldDraft) GetUid() string {
@@ -9193,7 +9386,7 @@ type HeldDrafts struct {
 
 func (x *HeldDrafts) Reset() {
 	*x = HeldDrafts{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[78]
+	mi := &file_granary_node_v1_node_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9205,7 +9398,7 @@ func (x *HeldDrafts) String() string {
 func (*HeldDrafts) ProtoMessage() {}
 
 func (x *HeldDrafts) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[78]
+	mi := &file_granary_node_v1_node_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9218,7 +9411,7 @@ func (x *HeldDrafts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldDrafts.ProtoReflect.Descriptor instead.
 func (*HeldDrafts) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{78}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *HeldDrafts) GetDrafts() []string {
@@ -9237,7 +9430,7 @@ type CheckStorage struct {
 
 func (x *CheckStorage) Reset() {
 	*x = CheckStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[79]
+	mi := &file_granary_node_v1_node_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9249,7 +9442,7 @@ func (x *CheckStorage) String() string {
 func (*CheckStorage) ProtoMessage() {}
 
 func (x *CheckStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[79]
+	mi := &file_granary_node_v1_node_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9262,7 +9455,7 @@ func (x *CheckStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStorage.ProtoReflect.Descriptor instead.
 func (*CheckStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{79}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *CheckStorage) GetBytes() int64 {
@@ -9286,7 +9479,7 @@ type ReserveForRestore struct {
 
 func (x *ReserveForRestore) Reset() {
 	*x = ReserveForRestore{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[80]
+	mi := &file_granary_node_v1_node_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9298,7 +9491,7 @@ func (x *ReserveForRestore) String() string {
 func (*ReserveForRestore) ProtoMessage() {}
 
 func (x *ReserveForRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[80]
+	mi := &file_granary_node_v1_node_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9311,7 +9504,7 @@ func (x *ReserveForRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveForRestore.ProtoReflect.Descriptor instead.
 func (*ReserveForRestore) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{80}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ReserveForRestore) GetId() string {
@@ -9338,7 +9531,7 @@ type FindFeedback struct {
 
 func (x *FindFeedback) Reset() {
 	*x = FindFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[81]
+	mi := &file_granary_node_v1_node_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9350,7 +9543,7 @@ func (x *FindFeedback) String() string {
 func (*FindFeedback) ProtoMessage() {}
 
 func (x *FindFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[81]
+	mi := &file_granary_node_v1_node_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9363,7 +9556,7 @@ func (x *FindFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindFeedback.ProtoReflect.Descriptor instead.
 func (*FindFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{81}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *FindFeedback) GetUser() string {
@@ -9384,7 +9577,7 @@ type FoundFeedback struct {
 
 func (x *FoundFeedback) Reset() {
 	*x = FoundFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[82]
+	mi := &file_granary_node_v1_node_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9396,7 +9589,7 @@ func (x *FoundFeedback) String() string {
 func (*FoundFeedback) ProtoMessage() {}
 
 func (x *FoundFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[82]
+	mi := &file_granary_node_v1_node_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9409,7 +9602,7 @@ func (x *FoundFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundFeedback.ProtoReflect.Descriptor instead.
 func (*FoundFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{82}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *FoundFeedback) GetFeedback() []*v1.Feedback {
@@ -9436,7 +9629,7 @@ type FeedbackEvent struct {
 
 func (x *FeedbackEvent) Reset() {
 	*x = FeedbackEvent{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[83]
+	mi := &file_granary_node_v1_node_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9448,7 +9641,7 @@ func (x *FeedbackEvent) String() string {
 func (*FeedbackEvent) ProtoMessage() {}
 
 func (x *FeedbackEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[83]
+	mi := &file_granary_node_v1_node_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9461,7 +9654,7 @@ func (x *FeedbackEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedbackEvent.ProtoReflect.Descriptor instead.
 func (*FeedbackEvent) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{83}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *FeedbackEvent) GetRevision() int64 {
@@ -9488,7 +9681,7 @@ type EraseFeedback struct {
 
 func (x *EraseFeedback) Reset() {
 	*x = EraseFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[84]
+	mi := &file_granary_node_v1_node_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9500,7 +9693,7 @@ func (x *EraseFeedback) String() string {
 func (*EraseFeedback) ProtoMessage() {}
 
 func (x *EraseFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[84]
+	mi := &file_granary_node_v1_node_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9513,7 +9706,7 @@ func (x *EraseFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseFeedback.ProtoReflect.Descriptor instead.
 func (*EraseFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{84}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *EraseFeedback) GetEvents() []*FeedbackEvent {
@@ -9536,7 +9729,7 @@ type IssueUserReceipt struct {
 
 func (x *IssueUserReceipt) Reset() {
 	*x = IssueUserReceipt{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[85]
+	mi := &file_granary_node_v1_node_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9548,7 +9741,7 @@ func (x *IssueUserReceipt) String() string {
 func (*IssueUserReceipt) ProtoMessage() {}
 
 func (x *IssueUserReceipt) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[85]
+	mi := &file_granary_node_v1_node_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9561,7 +9754,7 @@ func (x *IssueUserReceipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IssueUserReceipt.ProtoReflect.Descriptor instead.
 func (*IssueUserReceipt) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{85}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *IssueUserReceipt) GetUser() string {
@@ -9606,7 +9799,7 @@ type RestoreReservation struct {
 
 func (x *RestoreReservation) Reset() {
 	*x = RestoreReservation{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[86]
+	mi := &file_granary_node_v1_node_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9618,7 +9811,7 @@ func (x *RestoreReservation) String() string {
 func (*RestoreReservation) ProtoMessage() {}
 
 func (x *RestoreReservation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[86]
+	mi := &file_granary_node_v1_node_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9631,7 +9824,7 @@ func (x *RestoreReservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreReservation.ProtoReflect.Descriptor instead.
 func (*RestoreReservation) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{86}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *RestoreReservation) GetEpoch() int64 {
@@ -9675,7 +9868,7 @@ type RestoreTenant struct {
 
 func (x *RestoreTenant) Reset() {
 	*x = RestoreTenant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[87]
+	mi := &file_granary_node_v1_node_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9687,7 +9880,7 @@ func (x *RestoreTenant) String() string {
 func (*RestoreTenant) ProtoMessage() {}
 
 func (x *RestoreTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[87]
+	mi := &file_granary_node_v1_node_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9700,7 +9893,7 @@ func (x *RestoreTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreTenant.ProtoReflect.Descriptor instead.
 func (*RestoreTenant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{87}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *RestoreTenant) GetState() []byte {
@@ -9735,7 +9928,7 @@ type LeasePlaces struct {
 
 func (x *LeasePlaces) Reset() {
 	*x = LeasePlaces{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[88]
+	mi := &file_granary_node_v1_node_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9747,7 +9940,7 @@ func (x *LeasePlaces) String() string {
 func (*LeasePlaces) ProtoMessage() {}
 
 func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[88]
+	mi := &file_granary_node_v1_node_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9760,7 +9953,7 @@ func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeasePlaces.ProtoReflect.Descriptor instead.
 func (*LeasePlaces) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{88}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *LeasePlaces) GetHolder() string {
@@ -9813,7 +10006,7 @@ type PlaceLease struct {
 
 func (x *PlaceLease) Reset() {
 	*x = PlaceLease{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[89]
+	mi := &file_granary_node_v1_node_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9825,7 +10018,7 @@ func (x *PlaceLease) String() string {
 func (*PlaceLease) ProtoMessage() {}
 
 func (x *PlaceLease) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[89]
+	mi := &file_granary_node_v1_node_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9838,7 +10031,7 @@ func (x *PlaceLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceLease.ProtoReflect.Descriptor instead.
 func (*PlaceLease) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{89}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *PlaceLease) GetVersion() int64 {
@@ -9920,7 +10113,7 @@ type TenantReply struct {
 
 func (x *TenantReply) Reset() {
 	*x = TenantReply{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[90]
+	mi := &file_granary_node_v1_node_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9932,7 +10125,7 @@ func (x *TenantReply) String() string {
 func (*TenantReply) ProtoMessage() {}
 
 func (x *TenantReply) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[90]
+	mi := &file_granary_node_v1_node_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9945,7 +10138,7 @@ func (x *TenantReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantReply.ProtoReflect.Descriptor instead.
 func (*TenantReply) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{90}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *TenantReply) GetResult() isTenantReply_Result {
@@ -10468,7 +10661,7 @@ type ResolveLlm struct {
 
 func (x *ResolveLlm) Reset() {
 	*x = ResolveLlm{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[91]
+	mi := &file_granary_node_v1_node_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10480,7 +10673,7 @@ func (x *ResolveLlm) String() string {
 func (*ResolveLlm) ProtoMessage() {}
 
 func (x *ResolveLlm) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[91]
+	mi := &file_granary_node_v1_node_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10493,7 +10686,7 @@ func (x *ResolveLlm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveLlm.ProtoReflect.Descriptor instead.
 func (*ResolveLlm) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{91}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ResolveLlm) GetTrial() *v1.TestLlmRequest {
@@ -10516,7 +10709,7 @@ type TenantLlm struct {
 
 func (x *TenantLlm) Reset() {
 	*x = TenantLlm{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[92]
+	mi := &file_granary_node_v1_node_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10528,7 +10721,7 @@ func (x *TenantLlm) String() string {
 func (*TenantLlm) ProtoMessage() {}
 
 func (x *TenantLlm) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[92]
+	mi := &file_granary_node_v1_node_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10541,7 +10734,7 @@ func (x *TenantLlm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantLlm.ProtoReflect.Descriptor instead.
 func (*TenantLlm) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{92}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *TenantLlm) GetSettings() *v1.Llm {
@@ -10568,7 +10761,7 @@ type ChargeLlmTokens struct {
 
 func (x *ChargeLlmTokens) Reset() {
 	*x = ChargeLlmTokens{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[93]
+	mi := &file_granary_node_v1_node_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10580,7 +10773,7 @@ func (x *ChargeLlmTokens) String() string {
 func (*ChargeLlmTokens) ProtoMessage() {}
 
 func (x *ChargeLlmTokens) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[93]
+	mi := &file_granary_node_v1_node_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10593,7 +10786,7 @@ func (x *ChargeLlmTokens) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChargeLlmTokens.ProtoReflect.Descriptor instead.
 func (*ChargeLlmTokens) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{93}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ChargeLlmTokens) GetTokens() int64 {
@@ -10615,7 +10808,7 @@ type QueryEmbedding struct {
 
 func (x *QueryEmbedding) Reset() {
 	*x = QueryEmbedding{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[94]
+	mi := &file_granary_node_v1_node_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10627,7 +10820,7 @@ func (x *QueryEmbedding) String() string {
 func (*QueryEmbedding) ProtoMessage() {}
 
 func (x *QueryEmbedding) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[94]
+	mi := &file_granary_node_v1_node_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10640,7 +10833,7 @@ func (x *QueryEmbedding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryEmbedding.ProtoReflect.Descriptor instead.
 func (*QueryEmbedding) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{94}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *QueryEmbedding) GetModel() string {
@@ -10678,7 +10871,7 @@ type SearchPart struct {
 
 func (x *SearchPart) Reset() {
 	*x = SearchPart{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[95]
+	mi := &file_granary_node_v1_node_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10690,7 +10883,7 @@ func (x *SearchPart) String() string {
 func (*SearchPart) ProtoMessage() {}
 
 func (x *SearchPart) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[95]
+	mi := &file_granary_node_v1_node_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10703,7 +10896,7 @@ func (x *SearchPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchPart.ProtoReflect.Descriptor instead.
 func (*SearchPart) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{95}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *SearchPart) GetStage() SearchStage {
@@ -10768,7 +10961,7 @@ type AddedCorrection struct {
 
 func (x *AddedCorrection) Reset() {
 	*x = AddedCorrection{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[96]
+	mi := &file_granary_node_v1_node_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10780,7 +10973,7 @@ func (x *AddedCorrection) String() string {
 func (*AddedCorrection) ProtoMessage() {}
 
 func (x *AddedCorrection) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[96]
+	mi := &file_granary_node_v1_node_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10793,7 +10986,7 @@ func (x *AddedCorrection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddedCorrection.ProtoReflect.Descriptor instead.
 func (*AddedCorrection) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{96}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *AddedCorrection) GetOriginal() string {
@@ -10840,7 +11033,7 @@ type CorpusStatistics struct {
 
 func (x *CorpusStatistics) Reset() {
 	*x = CorpusStatistics{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[97]
+	mi := &file_granary_node_v1_node_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10852,7 +11045,7 @@ func (x *CorpusStatistics) String() string {
 func (*CorpusStatistics) ProtoMessage() {}
 
 func (x *CorpusStatistics) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[97]
+	mi := &file_granary_node_v1_node_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10865,7 +11058,7 @@ func (x *CorpusStatistics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CorpusStatistics.ProtoReflect.Descriptor instead.
 func (*CorpusStatistics) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{97}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *CorpusStatistics) GetChunks() int64 {
@@ -10937,7 +11130,7 @@ type ProfileCounts struct {
 
 func (x *ProfileCounts) Reset() {
 	*x = ProfileCounts{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[98]
+	mi := &file_granary_node_v1_node_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10949,7 +11142,7 @@ func (x *ProfileCounts) String() string {
 func (*ProfileCounts) ProtoMessage() {}
 
 func (x *ProfileCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[98]
+	mi := &file_granary_node_v1_node_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10962,7 +11155,7 @@ func (x *ProfileCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProfileCounts.ProtoReflect.Descriptor instead.
 func (*ProfileCounts) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{98}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ProfileCounts) GetTotal() int64 {
@@ -11015,7 +11208,7 @@ type SearchSurvey struct {
 
 func (x *SearchSurvey) Reset() {
 	*x = SearchSurvey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[99]
+	mi := &file_granary_node_v1_node_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11027,7 +11220,7 @@ func (x *SearchSurvey) String() string {
 func (*SearchSurvey) ProtoMessage() {}
 
 func (x *SearchSurvey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[99]
+	mi := &file_granary_node_v1_node_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11040,7 +11233,7 @@ func (x *SearchSurvey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchSurvey.ProtoReflect.Descriptor instead.
 func (*SearchSurvey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{99}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *SearchSurvey) GetCorpus() *CorpusStatistics {
@@ -11124,7 +11317,7 @@ type HitSignals struct {
 
 func (x *HitSignals) Reset() {
 	*x = HitSignals{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[100]
+	mi := &file_granary_node_v1_node_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11136,7 +11329,7 @@ func (x *HitSignals) String() string {
 func (*HitSignals) ProtoMessage() {}
 
 func (x *HitSignals) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[100]
+	mi := &file_granary_node_v1_node_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11149,7 +11342,7 @@ func (x *HitSignals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HitSignals.ProtoReflect.Descriptor instead.
 func (*HitSignals) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{100}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *HitSignals) GetDate() *timestamppb.Timestamp {
@@ -11222,7 +11415,7 @@ type SearchPageToken struct {
 
 func (x *SearchPageToken) Reset() {
 	*x = SearchPageToken{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[101]
+	mi := &file_granary_node_v1_node_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11234,7 +11427,7 @@ func (x *SearchPageToken) String() string {
 func (*SearchPageToken) ProtoMessage() {}
 
 func (x *SearchPageToken) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[101]
+	mi := &file_granary_node_v1_node_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11247,7 +11440,7 @@ func (x *SearchPageToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchPageToken.ProtoReflect.Descriptor instead.
 func (*SearchPageToken) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{101}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *SearchPageToken) GetRequest() uint64 {
@@ -11374,7 +11567,15 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\aresults\x18\x01 \x03(\v2\x18.granary.v1.RecordResultR\aresults\x12#\n" +
 	"\rpending_count\x18\x02 \x01(\x03R\fpendingCount\x12'\n" +
 	"\x0fmissing_sources\x18\x03 \x03(\x05R\x0emissingSources\x12!\n" +
-	"\funused_blobs\x18\x04 \x03(\tR\vunusedBlobs\"V\n" +
+	"\funused_blobs\x18\x04 \x03(\tR\vunusedBlobs\"h\n" +
+	"\aAddEach\x12:\n" +
+	"\tdocuments\x18\x01 \x03(\v2\x1c.granary.node.v1.AddDocumentR\tdocuments\x12!\n" +
+	"\frequest_hash\x18\x02 \x01(\tR\vrequestHash\"J\n" +
+	"\x0eAddEachResults\x128\n" +
+	"\aresults\x18\x01 \x03(\v2\x1e.granary.node.v1.AddEachResultR\aresults\"w\n" +
+	"\rAddEachResult\x128\n" +
+	"\x05added\x18\x01 \x01(\v2\".granary.node.v1.AddDocumentResultR\x05added\x12,\n" +
+	"\x05error\x18\x02 \x01(\v2\x16.granary.node.v1.ErrorR\x05error\"V\n" +
 	"\bDropFile\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x18\n" +
@@ -11455,7 +11656,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rRecordTestRun\x12:\n" +
 	"\arequest\x18\x01 \x01(\v2 .granary.v1.CreateTestRunRequestR\arequest\x12%\n" +
 	"\x03run\x18\x02 \x01(\v2\x13.granary.v1.TestRunR\x03run\"\x06\n" +
-	"\x04Done\"\x918\n" +
+	"\x04Done\"\xc98\n" +
 	"\x11KnowledgeBaseCall\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x12\x14\n" +
 	"\x05trial\x18w \x01(\bR\x05trial\x12K\n" +
@@ -11566,7 +11767,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\fcommit_draft\x18N \x01(\v2\x1e.granary.v1.CommitDraftRequestH\x00R\vcommitDraft\x12C\n" +
 	"\fdelete_draft\x18O \x01(\v2\x1e.granary.v1.DeleteDraftRequestH\x00R\vdeleteDraft\x12D\n" +
 	"\radd_documents\x18P \x01(\v2\x1d.granary.node.v1.AddDocumentsH\x00R\faddDocuments\x12N\n" +
-	"\x10upsert_documents\x18\xd4\x02 \x01(\v2 .granary.node.v1.UpsertDocumentsH\x00R\x0fupsertDocuments\x12M\n" +
+	"\x10upsert_documents\x18\xd4\x02 \x01(\v2 .granary.node.v1.UpsertDocumentsH\x00R\x0fupsertDocuments\x126\n" +
+	"\badd_each\x18\xec\x04 \x01(\v2\x18.granary.node.v1.AddEachH\x00R\aaddEach\x12M\n" +
 	"\fbatch_update\x18\xd5\x02 \x01(\v2'.granary.v1.BatchUpdateDocumentsRequestH\x00R\vbatchUpdate\x12L\n" +
 	"\fbatch_cancel\x18Q \x01(\v2'.granary.v1.BatchCancelDocumentsRequestH\x00R\vbatchCancel\x128\n" +
 	"\tdrop_file\x18R \x01(\v2\x19.granary.node.v1.DropFileH\x00R\bdropFile\x12J\n" +
@@ -11610,7 +11812,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rblobs_missing\x18\b \x01(\x03R\fblobsMissing\x12\x1a\n" +
 	"\bdeleting\x18\t \x01(\bR\bdeleting\x12)\n" +
 	"\x10hidden_documents\x182 \x01(\x03R\x0fhiddenDocuments\x12!\n" +
-	"\fhidden_bytes\x183 \x01(\x03R\vhiddenBytes\"\xd7 \n" +
+	"\fhidden_bytes\x183 \x01(\x03R\vhiddenBytes\"\xc3!\n" +
 	"\x12KnowledgeBaseReply\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\"\n" +
 	"\fquery_models\x18\xd2\x01 \x03(\tR\vqueryModels\x12C\n" +
@@ -11680,11 +11882,13 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x0edraft_estimate\x18K \x01(\v2!.granary.v1.EstimateDraftResponseH\x00R\rdraftEstimate\x12J\n" +
 	"\x0fdraft_committed\x18L \x01(\v2\x1f.granary.v1.CommitDraftResponseH\x00R\x0edraftCommitted\x12@\n" +
 	"\x05added\x18P \x01(\v2(.granary.v1.BatchCreateDocumentsResponseH\x00R\x05added\x12;\n" +
-	"\arecords\x18\xd4\x02 \x01(\v2\x1e.granary.node.v1.RecordResultsH\x00R\arecords\x12H\n" +
+	"\arecords\x18\xd4\x02 \x01(\v2\x1e.granary.node.v1.RecordResultsH\x00R\arecords\x12=\n" +
+	"\badd_each\x18\xec\x04 \x01(\v2\x1f.granary.node.v1.AddEachResultsH\x00R\aaddEach\x12H\n" +
 	"\tcancelled\x18Q \x01(\v2(.granary.v1.BatchCancelDocumentsResponseH\x00R\tcancelled\x12B\n" +
 	"\trevisions\x18\x96\x01 \x01(\v2!.granary.v1.ListRevisionsResponseH\x00R\trevisions\x12G\n" +
 	"\brestored\x18\x97\x01 \x01(\v2(.granary.v1.RestoreKnowledgeBaseResponseH\x00R\brestored\x12-\n" +
-	"\x12used_all_documents\x18\xef\x01 \x01(\bR\x10usedAllDocumentsB\b\n" +
+	"\x12used_all_documents\x18\xef\x01 \x01(\bR\x10usedAllDocuments\x12+\n" +
+	"\x11import_in_batches\x18\xed\x04 \x01(\bR\x0fimportInBatchesB\b\n" +
 	"\x06result\"\x9c\x02\n" +
 	"\x0eTenantSettings\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x03R\aversion\x129\n" +
@@ -12166,7 +12370,7 @@ func file_granary_node_v1_node_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_node_v1_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 111)
+var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 114)
 var file_granary_node_v1_node_proto_goTypes = []any{
 	(SearchStage)(0),                            // 0: granary.node.v1.SearchStage
 	(*Header)(nil),                              // 1: granary.node.v1.Header
@@ -12184,682 +12388,691 @@ var file_granary_node_v1_node_proto_goTypes = []any{
 	(*AddDocuments)(nil),                        // 13: granary.node.v1.AddDocuments
 	(*UpsertDocuments)(nil),                     // 14: granary.node.v1.UpsertDocuments
 	(*RecordResults)(nil),                       // 15: granary.node.v1.RecordResults
-	(*DropFile)(nil),                            // 16: granary.node.v1.DropFile
-	(*MoveDocument)(nil),                        // 17: granary.node.v1.MoveDocument
-	(*SyncItem)(nil),                            // 18: granary.node.v1.SyncItem
-	(*AddDocumentResult)(nil),                   // 19: granary.node.v1.AddDocumentResult
-	(*AddDraftSource)(nil),                      // 20: granary.node.v1.AddDraftSource
-	(*ReadEvents)(nil),                          // 21: granary.node.v1.ReadEvents
-	(*ReadEventsResult)(nil),                    // 22: granary.node.v1.ReadEventsResult
-	(*CheckErased)(nil),                         // 23: granary.node.v1.CheckErased
-	(*Wake)(nil),                                // 24: granary.node.v1.Wake
-	(*ReadExport)(nil),                          // 25: granary.node.v1.ReadExport
-	(*ExportPage)(nil),                          // 26: granary.node.v1.ExportPage
-	(*ExportDocument)(nil),                      // 27: granary.node.v1.ExportDocument
-	(*BeginImport)(nil),                         // 28: granary.node.v1.BeginImport
-	(*EndImport)(nil),                           // 29: granary.node.v1.EndImport
-	(*GiveFeedback)(nil),                        // 30: granary.node.v1.GiveFeedback
-	(*SetTestQuestions)(nil),                    // 31: granary.node.v1.SetTestQuestions
-	(*RecordTestRun)(nil),                       // 32: granary.node.v1.RecordTestRun
-	(*Done)(nil),                                // 33: granary.node.v1.Done
-	(*KnowledgeBaseCall)(nil),                   // 34: granary.node.v1.KnowledgeBaseCall
-	(*ListFacets)(nil),                          // 35: granary.node.v1.ListFacets
-	(*ListTables)(nil),                          // 36: granary.node.v1.ListTables
-	(*FoundSource)(nil),                         // 37: granary.node.v1.FoundSource
-	(*StorageCall)(nil),                         // 38: granary.node.v1.StorageCall
-	(*StorageHeld)(nil),                         // 39: granary.node.v1.StorageHeld
-	(*GetUse)(nil),                              // 40: granary.node.v1.GetUse
-	(*Use)(nil),                                 // 41: granary.node.v1.Use
-	(*KnowledgeBaseReply)(nil),                  // 42: granary.node.v1.KnowledgeBaseReply
-	(*TenantSettings)(nil),                      // 43: granary.node.v1.TenantSettings
-	(*WebhookWish)(nil),                         // 44: granary.node.v1.WebhookWish
-	(*ReportEvents)(nil),                        // 45: granary.node.v1.ReportEvents
-	(*CreateWebhook)(nil),                       // 46: granary.node.v1.CreateWebhook
-	(*RotateWebhookSecret)(nil),                 // 47: granary.node.v1.RotateWebhookSecret
-	(*WebhookRecord)(nil),                       // 48: granary.node.v1.WebhookRecord
-	(*GetAccess)(nil),                           // 49: granary.node.v1.GetAccess
-	(*Access)(nil),                              // 50: granary.node.v1.Access
-	(*NewInvitation)(nil),                       // 51: granary.node.v1.NewInvitation
-	(*CreateMember)(nil),                        // 52: granary.node.v1.CreateMember
-	(*ResetMemberPassword)(nil),                 // 53: granary.node.v1.ResetMemberPassword
-	(*MemberRecord)(nil),                        // 54: granary.node.v1.MemberRecord
-	(*BeginSignIn)(nil),                         // 55: granary.node.v1.BeginSignIn
-	(*SignInCandidate)(nil),                     // 56: granary.node.v1.SignInCandidate
-	(*StartSession)(nil),                        // 57: granary.node.v1.StartSession
-	(*RenewSession)(nil),                        // 58: granary.node.v1.RenewSession
-	(*EndSession)(nil),                          // 59: granary.node.v1.EndSession
-	(*RepeatMemberRevocation)(nil),              // 60: granary.node.v1.RepeatMemberRevocation
-	(*KeyRecord)(nil),                           // 61: granary.node.v1.KeyRecord
-	(*OnboardTenant)(nil),                       // 62: granary.node.v1.OnboardTenant
-	(*CreateKey)(nil),                           // 63: granary.node.v1.CreateKey
-	(*CreatePublicKey)(nil),                     // 64: granary.node.v1.CreatePublicKey
-	(*Assistant)(nil),                           // 65: granary.node.v1.Assistant
-	(*ReportKeyUse)(nil),                        // 66: granary.node.v1.ReportKeyUse
-	(*KeyUse)(nil),                              // 67: granary.node.v1.KeyUse
-	(*GetSettings)(nil),                         // 68: granary.node.v1.GetSettings
-	(*RegisterKnowledgeBase)(nil),               // 69: granary.node.v1.RegisterKnowledgeBase
-	(*UnregisterKnowledgeBase)(nil),             // 70: granary.node.v1.UnregisterKnowledgeBase
-	(*LeaseTokens)(nil),                         // 71: granary.node.v1.LeaseTokens
-	(*TokenLease)(nil),                          // 72: granary.node.v1.TokenLease
-	(*TenantCall)(nil),                          // 73: granary.node.v1.TenantCall
-	(*AddFile)(nil),                             // 74: granary.node.v1.AddFile
-	(*ImportSettings)(nil),                      // 75: granary.node.v1.ImportSettings
-	(*LeaseStorage)(nil),                        // 76: granary.node.v1.LeaseStorage
-	(*StorageGrant)(nil),                        // 77: granary.node.v1.StorageGrant
-	(*HoldDraft)(nil),                           // 78: granary.node.v1.HoldDraft
-	(*HeldDrafts)(nil),                          // 79: granary.node.v1.HeldDrafts
-	(*CheckStorage)(nil),                        // 80: granary.node.v1.CheckStorage
-	(*ReserveForRestore)(nil),                   // 81: granary.node.v1.ReserveForRestore
-	(*FindFeedback)(nil),                        // 82: granary.node.v1.FindFeedback
-	(*FoundFeedback)(nil),                       // 83: granary.node.v1.FoundFeedback
-	(*FeedbackEvent)(nil),                       // 84: granary.node.v1.FeedbackEvent
-	(*EraseFeedback)(nil),                       // 85: granary.node.v1.EraseFeedback
-	(*IssueUserReceipt)(nil),                    // 86: granary.node.v1.IssueUserReceipt
-	(*RestoreReservation)(nil),                  // 87: granary.node.v1.RestoreReservation
-	(*RestoreTenant)(nil),                       // 88: granary.node.v1.RestoreTenant
-	(*LeasePlaces)(nil),                         // 89: granary.node.v1.LeasePlaces
-	(*PlaceLease)(nil),                          // 90: granary.node.v1.PlaceLease
-	(*TenantReply)(nil),                         // 91: granary.node.v1.TenantReply
-	(*ResolveLlm)(nil),                          // 92: granary.node.v1.ResolveLlm
-	(*TenantLlm)(nil),                           // 93: granary.node.v1.TenantLlm
-	(*ChargeLlmTokens)(nil),                     // 94: granary.node.v1.ChargeLlmTokens
-	(*QueryEmbedding)(nil),                      // 95: granary.node.v1.QueryEmbedding
-	(*SearchPart)(nil),                          // 96: granary.node.v1.SearchPart
-	(*AddedCorrection)(nil),                     // 97: granary.node.v1.AddedCorrection
-	(*CorpusStatistics)(nil),                    // 98: granary.node.v1.CorpusStatistics
-	(*ProfileCounts)(nil),                       // 99: granary.node.v1.ProfileCounts
-	(*SearchSurvey)(nil),                        // 100: granary.node.v1.SearchSurvey
-	(*HitSignals)(nil),                          // 101: granary.node.v1.HitSignals
-	(*SearchPageToken)(nil),                     // 102: granary.node.v1.SearchPageToken
-	nil,                                         // 103: granary.node.v1.Error.MetadataEntry
-	nil,                                         // 104: granary.node.v1.ReadEventsResult.DocumentsEntry
-	nil,                                         // 105: granary.node.v1.CorpusStatistics.FrequenciesEntry
-	nil,                                         // 106: granary.node.v1.CorpusStatistics.ProfileWordsEntry
-	nil,                                         // 107: granary.node.v1.CorpusStatistics.ProfileBestEntry
-	nil,                                         // 108: granary.node.v1.SearchSurvey.UnknownWordsEntry
-	nil,                                         // 109: granary.node.v1.SearchSurvey.RareWordsEntry
-	nil,                                         // 110: granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	nil,                                         // 111: granary.node.v1.HitSignals.SimilaritiesEntry
-	(*durationpb.Duration)(nil),                 // 112: google.protobuf.Duration
-	(*v1.TokenScope)(nil),                       // 113: granary.v1.TokenScope
-	(*timestamppb.Timestamp)(nil),               // 114: google.protobuf.Timestamp
-	(*v1.DocumentSpec)(nil),                     // 115: granary.v1.DocumentSpec
-	(*v1.RecordResult)(nil),                     // 116: granary.v1.RecordResult
-	(*v1.Document)(nil),                         // 117: granary.v1.Document
-	(*v1.Event)(nil),                            // 118: granary.v1.Event
-	(*v1.Progress)(nil),                         // 119: granary.v1.Progress
-	(*v1.KnowledgeBase)(nil),                    // 120: granary.v1.KnowledgeBase
-	(*v1.CreateKnowledgeBaseRequest)(nil),       // 121: granary.v1.CreateKnowledgeBaseRequest
-	(*v1.Feedback)(nil),                         // 122: granary.v1.Feedback
-	(*v1.TestQuestion)(nil),                     // 123: granary.v1.TestQuestion
-	(*v1.CreateTestRunRequest)(nil),             // 124: granary.v1.CreateTestRunRequest
-	(*v1.TestRun)(nil),                          // 125: granary.v1.TestRun
-	(*v1.GetKnowledgeBaseRequest)(nil),          // 126: granary.v1.GetKnowledgeBaseRequest
-	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 127: granary.v1.UpdateKnowledgeBaseRequest
-	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 128: granary.v1.DeleteKnowledgeBaseRequest
-	(*v1.GetDocumentRequest)(nil),               // 129: granary.v1.GetDocumentRequest
-	(*v1.ListDocumentsRequest)(nil),             // 130: granary.v1.ListDocumentsRequest
-	(*v1.DeleteDocumentRequest)(nil),            // 131: granary.v1.DeleteDocumentRequest
-	(*v1.CancelDocumentRequest)(nil),            // 132: granary.v1.CancelDocumentRequest
-	(*v1.ReprocessDocumentRequest)(nil),         // 133: granary.v1.ReprocessDocumentRequest
-	(*v1.ListChunksRequest)(nil),                // 134: granary.v1.ListChunksRequest
-	(*v1.GetDocumentTextRequest)(nil),           // 135: granary.v1.GetDocumentTextRequest
-	(*v1.DownloadDocumentRequest)(nil),          // 136: granary.v1.DownloadDocumentRequest
-	(*v1.LocatePassageRequest)(nil),             // 137: granary.v1.LocatePassageRequest
-	(*v1.GetImageRequest)(nil),                  // 138: granary.v1.GetImageRequest
-	(*v1.ListDocumentEventsRequest)(nil),        // 139: granary.v1.ListDocumentEventsRequest
-	(*v1.SearchRequest)(nil),                    // 140: granary.v1.SearchRequest
-	(*v1.SuggestRequest)(nil),                   // 141: granary.v1.SuggestRequest
-	(*v1.QueryTablesRequest)(nil),               // 142: granary.v1.QueryTablesRequest
-	(*v1.SetAccessRuleRequest)(nil),             // 143: granary.v1.SetAccessRuleRequest
-	(*v1.GetAccessRuleRequest)(nil),             // 144: granary.v1.GetAccessRuleRequest
-	(*v1.ListAccessRulesRequest)(nil),           // 145: granary.v1.ListAccessRulesRequest
-	(*v1.DeleteAccessRuleRequest)(nil),          // 146: granary.v1.DeleteAccessRuleRequest
-	(*v1.ExplainAccessRequest)(nil),             // 147: granary.v1.ExplainAccessRequest
-	(*v1.UpdateDocumentRequest)(nil),            // 148: granary.v1.UpdateDocumentRequest
-	(*v1.BatchDeleteDocumentsRequest)(nil),      // 149: granary.v1.BatchDeleteDocumentsRequest
-	(*v1.BatchChangeDocumentsRequest)(nil),      // 150: granary.v1.BatchChangeDocumentsRequest
-	(*v1.CreateSiteRequest)(nil),                // 151: granary.v1.CreateSiteRequest
-	(*v1.GetSiteRequest)(nil),                   // 152: granary.v1.GetSiteRequest
-	(*v1.ListSitesRequest)(nil),                 // 153: granary.v1.ListSitesRequest
-	(*v1.UpdateSiteRequest)(nil),                // 154: granary.v1.UpdateSiteRequest
-	(*v1.DeleteSiteRequest)(nil),                // 155: granary.v1.DeleteSiteRequest
-	(*v1.RunSiteRequest)(nil),                   // 156: granary.v1.RunSiteRequest
-	(*v1.ListSiteRunsRequest)(nil),              // 157: granary.v1.ListSiteRunsRequest
-	(*v1.PreviewSiteRequest)(nil),               // 158: granary.v1.PreviewSiteRequest
-	(*v1.CreateConnectorRequest)(nil),           // 159: granary.v1.CreateConnectorRequest
-	(*v1.GetConnectorRequest)(nil),              // 160: granary.v1.GetConnectorRequest
-	(*v1.ListConnectorsRequest)(nil),            // 161: granary.v1.ListConnectorsRequest
-	(*v1.UpdateConnectorRequest)(nil),           // 162: granary.v1.UpdateConnectorRequest
-	(*v1.DeleteConnectorRequest)(nil),           // 163: granary.v1.DeleteConnectorRequest
-	(*v1.RunConnectorRequest)(nil),              // 164: granary.v1.RunConnectorRequest
-	(*v1.ListConnectorRunsRequest)(nil),         // 165: granary.v1.ListConnectorRunsRequest
-	(*v1.CheckConnectorRequest)(nil),            // 166: granary.v1.CheckConnectorRequest
-	(*v1.PreviewConnectorRequest)(nil),          // 167: granary.v1.PreviewConnectorRequest
-	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 168: granary.v1.RebuildKnowledgeBaseRequest
-	(*v1.ControlRebuildRequest)(nil),            // 169: granary.v1.ControlRebuildRequest
-	(*v1.PromoteRebuildRequest)(nil),            // 170: granary.v1.PromoteRebuildRequest
-	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 171: granary.v1.RollBackKnowledgeBaseRequest
-	(*v1.CheckKnowledgeBaseRequest)(nil),        // 172: granary.v1.CheckKnowledgeBaseRequest
-	(*v1.ListFeedbackRequest)(nil),              // 173: granary.v1.ListFeedbackRequest
-	(*v1.GetAnalyticsRequest)(nil),              // 174: granary.v1.GetAnalyticsRequest
-	(*v1.ListUnansweredQuestionsRequest)(nil),   // 175: granary.v1.ListUnansweredQuestionsRequest
-	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 176: granary.v1.DeleteUnansweredQuestionsRequest
-	(*v1.ListFrequentQueriesRequest)(nil),       // 177: granary.v1.ListFrequentQueriesRequest
-	(*v1.GetAssistantRequest)(nil),              // 178: granary.v1.GetAssistantRequest
-	(*v1.ListTestQuestionsRequest)(nil),         // 179: granary.v1.ListTestQuestionsRequest
-	(*v1.SuggestTestQuestionsRequest)(nil),      // 180: granary.v1.SuggestTestQuestionsRequest
-	(*v1.DeleteTestQuestionsRequest)(nil),       // 181: granary.v1.DeleteTestQuestionsRequest
-	(*v1.ListTestRunsRequest)(nil),              // 182: granary.v1.ListTestRunsRequest
-	(*v1.GetTestRunRequest)(nil),                // 183: granary.v1.GetTestRunRequest
-	(*v1.CreateDraftRequest)(nil),               // 184: granary.v1.CreateDraftRequest
-	(*v1.GetDraftRequest)(nil),                  // 185: granary.v1.GetDraftRequest
-	(*v1.ListDraftsRequest)(nil),                // 186: granary.v1.ListDraftsRequest
-	(*v1.RemoveDraftSourceRequest)(nil),         // 187: granary.v1.RemoveDraftSourceRequest
-	(*v1.PreviewDraftRequest)(nil),              // 188: granary.v1.PreviewDraftRequest
-	(*v1.EstimateDraftRequest)(nil),             // 189: granary.v1.EstimateDraftRequest
-	(*v1.CommitDraftRequest)(nil),               // 190: granary.v1.CommitDraftRequest
-	(*v1.DeleteDraftRequest)(nil),               // 191: granary.v1.DeleteDraftRequest
-	(*v1.BatchUpdateDocumentsRequest)(nil),      // 192: granary.v1.BatchUpdateDocumentsRequest
-	(*v1.BatchCancelDocumentsRequest)(nil),      // 193: granary.v1.BatchCancelDocumentsRequest
-	(*v1.ListRevisionsRequest)(nil),             // 194: granary.v1.ListRevisionsRequest
-	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 195: granary.v1.RestoreKnowledgeBaseRequest
-	(*v1.ListFacetsRequest)(nil),                // 196: granary.v1.ListFacetsRequest
-	(*v1.ListTablesRequest)(nil),                // 197: granary.v1.ListTablesRequest
-	(*v1.ListDocumentsResponse)(nil),            // 198: granary.v1.ListDocumentsResponse
-	(*v1.ListChunksResponse)(nil),               // 199: granary.v1.ListChunksResponse
-	(*v1.GetDocumentTextResponse)(nil),          // 200: granary.v1.GetDocumentTextResponse
-	(*v1.LocatePassageResponse)(nil),            // 201: granary.v1.LocatePassageResponse
-	(*v1.GetImageResponse)(nil),                 // 202: granary.v1.GetImageResponse
-	(*v1.ListDocumentEventsResponse)(nil),       // 203: granary.v1.ListDocumentEventsResponse
-	(*v1.SearchResponse)(nil),                   // 204: granary.v1.SearchResponse
-	(*v1.SuggestResponse)(nil),                  // 205: granary.v1.SuggestResponse
-	(*v1.ListFacetsResponse)(nil),               // 206: granary.v1.ListFacetsResponse
-	(*v1.ListTablesResponse)(nil),               // 207: granary.v1.ListTablesResponse
-	(*v1.QueryTablesResponse)(nil),              // 208: granary.v1.QueryTablesResponse
-	(*v1.AccessRule)(nil),                       // 209: granary.v1.AccessRule
-	(*v1.ListAccessRulesResponse)(nil),          // 210: granary.v1.ListAccessRulesResponse
-	(*v1.ExplainAccessResponse)(nil),            // 211: granary.v1.ExplainAccessResponse
-	(*v1.BatchDeleteDocumentsResponse)(nil),     // 212: granary.v1.BatchDeleteDocumentsResponse
-	(*v1.BatchChangeDocumentsResponse)(nil),     // 213: granary.v1.BatchChangeDocumentsResponse
-	(*v1.Site)(nil),                             // 214: granary.v1.Site
-	(*v1.ListSitesResponse)(nil),                // 215: granary.v1.ListSitesResponse
-	(*v1.SiteRun)(nil),                          // 216: granary.v1.SiteRun
-	(*v1.ListSiteRunsResponse)(nil),             // 217: granary.v1.ListSiteRunsResponse
-	(*v1.PreviewSiteResponse)(nil),              // 218: granary.v1.PreviewSiteResponse
-	(*v1.Connector)(nil),                        // 219: granary.v1.Connector
-	(*v1.ListConnectorsResponse)(nil),           // 220: granary.v1.ListConnectorsResponse
-	(*v1.ConnectorRun)(nil),                     // 221: granary.v1.ConnectorRun
-	(*v1.ListConnectorRunsResponse)(nil),        // 222: granary.v1.ListConnectorRunsResponse
-	(*v1.PreviewConnectorResponse)(nil),         // 223: granary.v1.PreviewConnectorResponse
-	(*v1.CheckKnowledgeBaseResponse)(nil),       // 224: granary.v1.CheckKnowledgeBaseResponse
-	(*v1.ListFeedbackResponse)(nil),             // 225: granary.v1.ListFeedbackResponse
-	(*v1.GetAnalyticsResponse)(nil),             // 226: granary.v1.GetAnalyticsResponse
-	(*v1.ListUnansweredQuestionsResponse)(nil),  // 227: granary.v1.ListUnansweredQuestionsResponse
-	(*v1.ListFrequentQueriesResponse)(nil),      // 228: granary.v1.ListFrequentQueriesResponse
-	(*v1.ListTestQuestionsResponse)(nil),        // 229: granary.v1.ListTestQuestionsResponse
-	(*v1.ListTestRunsResponse)(nil),             // 230: granary.v1.ListTestRunsResponse
-	(*v1.Draft)(nil),                            // 231: granary.v1.Draft
-	(*v1.ListDraftsResponse)(nil),               // 232: granary.v1.ListDraftsResponse
-	(*v1.AddDraftSourceResponse)(nil),           // 233: granary.v1.AddDraftSourceResponse
-	(*v1.PreviewDraftResponse)(nil),             // 234: granary.v1.PreviewDraftResponse
-	(*v1.EstimateDraftResponse)(nil),            // 235: granary.v1.EstimateDraftResponse
-	(*v1.CommitDraftResponse)(nil),              // 236: granary.v1.CommitDraftResponse
-	(*v1.BatchCreateDocumentsResponse)(nil),     // 237: granary.v1.BatchCreateDocumentsResponse
-	(*v1.BatchCancelDocumentsResponse)(nil),     // 238: granary.v1.BatchCancelDocumentsResponse
-	(*v1.ListRevisionsResponse)(nil),            // 239: granary.v1.ListRevisionsResponse
-	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 240: granary.v1.RestoreKnowledgeBaseResponse
-	(*v1.Config)(nil),                           // 241: granary.v1.Config
-	(*v1.TenantLimits)(nil),                     // 242: granary.v1.TenantLimits
-	(v1.TenantState)(0),                         // 243: granary.v1.TenantState
-	(*v1.CreateWebhookRequest)(nil),             // 244: granary.v1.CreateWebhookRequest
-	(*v1.RotateWebhookSecretRequest)(nil),       // 245: granary.v1.RotateWebhookSecretRequest
-	(*v1.Webhook)(nil),                          // 246: granary.v1.Webhook
-	(*v1.CreateMemberRequest)(nil),              // 247: granary.v1.CreateMemberRequest
-	(*v1.Member)(nil),                           // 248: granary.v1.Member
-	(*v1.PublicKey)(nil),                        // 249: granary.v1.PublicKey
-	(*v1.CreateTenantRequest)(nil),              // 250: granary.v1.CreateTenantRequest
-	(*v1.CreateApiKeyRequest)(nil),              // 251: granary.v1.CreateApiKeyRequest
-	(*v1.CreatePublicKeyRequest)(nil),           // 252: granary.v1.CreatePublicKeyRequest
-	(*v1.GetAssistantResponse)(nil),             // 253: granary.v1.GetAssistantResponse
-	(*v1.GetTenantRequest)(nil),                 // 254: granary.v1.GetTenantRequest
-	(*v1.UpdateTenantConfigRequest)(nil),        // 255: granary.v1.UpdateTenantConfigRequest
-	(*v1.ListKnowledgeBasesRequest)(nil),        // 256: granary.v1.ListKnowledgeBasesRequest
-	(*v1.GetApiKeyRequest)(nil),                 // 257: granary.v1.GetApiKeyRequest
-	(*v1.ListApiKeysRequest)(nil),               // 258: granary.v1.ListApiKeysRequest
-	(*v1.RevokeApiKeyRequest)(nil),              // 259: granary.v1.RevokeApiKeyRequest
-	(*v1.UpdatePublicKeyRequest)(nil),           // 260: granary.v1.UpdatePublicKeyRequest
-	(*v1.RoleBinding)(nil),                      // 261: granary.v1.RoleBinding
-	(*v1.DeleteGroupRequest)(nil),               // 262: granary.v1.DeleteGroupRequest
-	(*v1.ListGroupsRequest)(nil),                // 263: granary.v1.ListGroupsRequest
-	(*v1.ListGroupMembersRequest)(nil),          // 264: granary.v1.ListGroupMembersRequest
-	(*v1.GetMemberRequest)(nil),                 // 265: granary.v1.GetMemberRequest
-	(*v1.ListMembersRequest)(nil),               // 266: granary.v1.ListMembersRequest
-	(*v1.UpdateMemberRequest)(nil),              // 267: granary.v1.UpdateMemberRequest
-	(*v1.DeleteMemberRequest)(nil),              // 268: granary.v1.DeleteMemberRequest
-	(*v1.RemoveRoleBindingRequest)(nil),         // 269: granary.v1.RemoveRoleBindingRequest
-	(*v1.ListRoleBindingsRequest)(nil),          // 270: granary.v1.ListRoleBindingsRequest
-	(*v1.CreateWorkspaceRequest)(nil),           // 271: granary.v1.CreateWorkspaceRequest
-	(*v1.ListWorkspacesRequest)(nil),            // 272: granary.v1.ListWorkspacesRequest
-	(*v1.Workspace)(nil),                        // 273: granary.v1.Workspace
-	(*v1.DeleteWorkspaceRequest)(nil),           // 274: granary.v1.DeleteWorkspaceRequest
-	(*v1.UpdateTenantRequest)(nil),              // 275: granary.v1.UpdateTenantRequest
-	(*v1.SuspendTenantRequest)(nil),             // 276: granary.v1.SuspendTenantRequest
-	(*v1.ResumeTenantRequest)(nil),              // 277: granary.v1.ResumeTenantRequest
-	(*v1.DeleteTenantRequest)(nil),              // 278: granary.v1.DeleteTenantRequest
-	(*v1.UndeleteTenantRequest)(nil),            // 279: granary.v1.UndeleteTenantRequest
-	(*v1.DescribeTenantRequest)(nil),            // 280: granary.v1.DescribeTenantRequest
-	(*v1.GetWorkspaceRequest)(nil),              // 281: granary.v1.GetWorkspaceRequest
-	(*v1.GetUsageRequest)(nil),                  // 282: granary.v1.GetUsageRequest
-	(*v1.RecountUsageRequest)(nil),              // 283: granary.v1.RecountUsageRequest
-	(*v1.GetLlmRequest)(nil),                    // 284: granary.v1.GetLlmRequest
-	(*v1.SetLlmRequest)(nil),                    // 285: granary.v1.SetLlmRequest
-	(*v1.DeleteLlmRequest)(nil),                 // 286: granary.v1.DeleteLlmRequest
-	(*v1.GetConversationSettingsRequest)(nil),   // 287: granary.v1.GetConversationSettingsRequest
-	(*v1.ConversationSettings)(nil),             // 288: granary.v1.ConversationSettings
-	(*v1.DeleteFileRequest)(nil),                // 289: granary.v1.DeleteFileRequest
-	(*v1.GetWebhookRequest)(nil),                // 290: granary.v1.GetWebhookRequest
-	(*v1.ListWebhooksRequest)(nil),              // 291: granary.v1.ListWebhooksRequest
-	(*v1.UpdateWebhookRequest)(nil),             // 292: granary.v1.UpdateWebhookRequest
-	(*v1.DeleteWebhookRequest)(nil),             // 293: granary.v1.DeleteWebhookRequest
-	(*v1.TestWebhookRequest)(nil),               // 294: granary.v1.TestWebhookRequest
-	(*v1.ListWebhookDeliveriesRequest)(nil),     // 295: granary.v1.ListWebhookDeliveriesRequest
-	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 296: granary.v1.ResendWebhookDeliveriesRequest
-	(*v1.FileSpec)(nil),                         // 297: granary.v1.FileSpec
-	(*v1.File)(nil),                             // 298: granary.v1.File
-	(*v1.Tenant)(nil),                           // 299: granary.v1.Tenant
-	(*v1.ListKnowledgeBasesResponse)(nil),       // 300: granary.v1.ListKnowledgeBasesResponse
-	(*v1.ApiKey)(nil),                           // 301: granary.v1.ApiKey
-	(*v1.ListApiKeysResponse)(nil),              // 302: granary.v1.ListApiKeysResponse
-	(*v1.ListRoleBindingsResponse)(nil),         // 303: granary.v1.ListRoleBindingsResponse
-	(*v1.Group)(nil),                            // 304: granary.v1.Group
-	(*v1.ListGroupsResponse)(nil),               // 305: granary.v1.ListGroupsResponse
-	(*v1.ListGroupMembersResponse)(nil),         // 306: granary.v1.ListGroupMembersResponse
-	(*v1.ListMembersResponse)(nil),              // 307: granary.v1.ListMembersResponse
-	(*v1.ListWorkspacesResponse)(nil),           // 308: granary.v1.ListWorkspacesResponse
-	(*v1.CreateTenantResponse)(nil),             // 309: granary.v1.CreateTenantResponse
-	(*v1.Usage)(nil),                            // 310: granary.v1.Usage
-	(*v1.Quota)(nil),                            // 311: granary.v1.Quota
-	(*v1.RecountUsageResponse)(nil),             // 312: granary.v1.RecountUsageResponse
-	(*v1.ListWebhooksResponse)(nil),             // 313: granary.v1.ListWebhooksResponse
-	(*v1.WebhookDelivery)(nil),                  // 314: granary.v1.WebhookDelivery
-	(*v1.ListWebhookDeliveriesResponse)(nil),    // 315: granary.v1.ListWebhookDeliveriesResponse
-	(*v1.TestLlmRequest)(nil),                   // 316: granary.v1.TestLlmRequest
-	(*v1.Llm)(nil),                              // 317: granary.v1.Llm
+	(*AddEach)(nil),                             // 16: granary.node.v1.AddEach
+	(*AddEachResults)(nil),                      // 17: granary.node.v1.AddEachResults
+	(*AddEachResult)(nil),                       // 18: granary.node.v1.AddEachResult
+	(*DropFile)(nil),                            // 19: granary.node.v1.DropFile
+	(*MoveDocument)(nil),                        // 20: granary.node.v1.MoveDocument
+	(*SyncItem)(nil),                            // 21: granary.node.v1.SyncItem
+	(*AddDocumentResult)(nil),                   // 22: granary.node.v1.AddDocumentResult
+	(*AddDraftSource)(nil),                      // 23: granary.node.v1.AddDraftSource
+	(*ReadEvents)(nil),                          // 24: granary.node.v1.ReadEvents
+	(*ReadEventsResult)(nil),                    // 25: granary.node.v1.ReadEventsResult
+	(*CheckErased)(nil),                         // 26: granary.node.v1.CheckErased
+	(*Wake)(nil),                                // 27: granary.node.v1.Wake
+	(*ReadExport)(nil),                          // 28: granary.node.v1.ReadExport
+	(*ExportPage)(nil),                          // 29: granary.node.v1.ExportPage
+	(*ExportDocument)(nil),                      // 30: granary.node.v1.ExportDocument
+	(*BeginImport)(nil),                         // 31: granary.node.v1.BeginImport
+	(*EndImport)(nil),                           // 32: granary.node.v1.EndImport
+	(*GiveFeedback)(nil),                        // 33: granary.node.v1.GiveFeedback
+	(*SetTestQuestions)(nil),                    // 34: granary.node.v1.SetTestQuestions
+	(*RecordTestRun)(nil),                       // 35: granary.node.v1.RecordTestRun
+	(*Done)(nil),                                // 36: granary.node.v1.Done
+	(*KnowledgeBaseCall)(nil),                   // 37: granary.node.v1.KnowledgeBaseCall
+	(*ListFacets)(nil),                          // 38: granary.node.v1.ListFacets
+	(*ListTables)(nil),                          // 39: granary.node.v1.ListTables
+	(*FoundSource)(nil),                         // 40: granary.node.v1.FoundSource
+	(*StorageCall)(nil),                         // 41: granary.node.v1.StorageCall
+	(*StorageHeld)(nil),                         // 42: granary.node.v1.StorageHeld
+	(*GetUse)(nil),                              // 43: granary.node.v1.GetUse
+	(*Use)(nil),                                 // 44: granary.node.v1.Use
+	(*KnowledgeBaseReply)(nil),                  // 45: granary.node.v1.KnowledgeBaseReply
+	(*TenantSettings)(nil),                      // 46: granary.node.v1.TenantSettings
+	(*WebhookWish)(nil),                         // 47: granary.node.v1.WebhookWish
+	(*ReportEvents)(nil),                        // 48: granary.node.v1.ReportEvents
+	(*CreateWebhook)(nil),                       // 49: granary.node.v1.CreateWebhook
+	(*RotateWebhookSecret)(nil),                 // 50: granary.node.v1.RotateWebhookSecret
+	(*WebhookRecord)(nil),                       // 51: granary.node.v1.WebhookRecord
+	(*GetAccess)(nil),                           // 52: granary.node.v1.GetAccess
+	(*Access)(nil),                              // 53: granary.node.v1.Access
+	(*NewInvitation)(nil),                       // 54: granary.node.v1.NewInvitation
+	(*CreateMember)(nil),                        // 55: granary.node.v1.CreateMember
+	(*ResetMemberPassword)(nil),                 // 56: granary.node.v1.ResetMemberPassword
+	(*MemberRecord)(nil),                        // 57: granary.node.v1.MemberRecord
+	(*BeginSignIn)(nil),                         // 58: granary.node.v1.BeginSignIn
+	(*SignInCandidate)(nil),                     // 59: granary.node.v1.SignInCandidate
+	(*StartSession)(nil),                        // 60: granary.node.v1.StartSession
+	(*RenewSession)(nil),                        // 61: granary.node.v1.RenewSession
+	(*EndSession)(nil),                          // 62: granary.node.v1.EndSession
+	(*RepeatMemberRevocation)(nil),              // 63: granary.node.v1.RepeatMemberRevocation
+	(*KeyRecord)(nil),                           // 64: granary.node.v1.KeyRecord
+	(*OnboardTenant)(nil),                       // 65: granary.node.v1.OnboardTenant
+	(*CreateKey)(nil),                           // 66: granary.node.v1.CreateKey
+	(*CreatePublicKey)(nil),                     // 67: granary.node.v1.CreatePublicKey
+	(*Assistant)(nil),                           // 68: granary.node.v1.Assistant
+	(*ReportKeyUse)(nil),                        // 69: granary.node.v1.ReportKeyUse
+	(*KeyUse)(nil),                              // 70: granary.node.v1.KeyUse
+	(*GetSettings)(nil),                         // 71: granary.node.v1.GetSettings
+	(*RegisterKnowledgeBase)(nil),               // 72: granary.node.v1.RegisterKnowledgeBase
+	(*UnregisterKnowledgeBase)(nil),             // 73: granary.node.v1.UnregisterKnowledgeBase
+	(*LeaseTokens)(nil),                         // 74: granary.node.v1.LeaseTokens
+	(*TokenLease)(nil),                          // 75: granary.node.v1.TokenLease
+	(*TenantCall)(nil),                          // 76: granary.node.v1.TenantCall
+	(*AddFile)(nil),                             // 77: granary.node.v1.AddFile
+	(*ImportSettings)(nil),                      // 78: granary.node.v1.ImportSettings
+	(*LeaseStorage)(nil),                        // 79: granary.node.v1.LeaseStorage
+	(*StorageGrant)(nil),                        // 80: granary.node.v1.StorageGrant
+	(*HoldDraft)(nil),                           // 81: granary.node.v1.HoldDraft
+	(*HeldDrafts)(nil),                          // 82: granary.node.v1.HeldDrafts
+	(*CheckStorage)(nil),                        // 83: granary.node.v1.CheckStorage
+	(*ReserveForRestore)(nil),                   // 84: granary.node.v1.ReserveForRestore
+	(*FindFeedback)(nil),                        // 85: granary.node.v1.FindFeedback
+	(*FoundFeedback)(nil),                       // 86: granary.node.v1.FoundFeedback
+	(*FeedbackEvent)(nil),                       // 87: granary.node.v1.FeedbackEvent
+	(*EraseFeedback)(nil),                       // 88: granary.node.v1.EraseFeedback
+	(*IssueUserReceipt)(nil),                    // 89: granary.node.v1.IssueUserReceipt
+	(*RestoreReservation)(nil),                  // 90: granary.node.v1.RestoreReservation
+	(*RestoreTenant)(nil),                       // 91: granary.node.v1.RestoreTenant
+	(*LeasePlaces)(nil),                         // 92: granary.node.v1.LeasePlaces
+	(*PlaceLease)(nil),                          // 93: granary.node.v1.PlaceLease
+	(*TenantReply)(nil),                         // 94: granary.node.v1.TenantReply
+	(*ResolveLlm)(nil),                          // 95: granary.node.v1.ResolveLlm
+	(*TenantLlm)(nil),                           // 96: granary.node.v1.TenantLlm
+	(*ChargeLlmTokens)(nil),                     // 97: granary.node.v1.ChargeLlmTokens
+	(*QueryEmbedding)(nil),                      // 98: granary.node.v1.QueryEmbedding
+	(*SearchPart)(nil),                          // 99: granary.node.v1.SearchPart
+	(*AddedCorrection)(nil),                     // 100: granary.node.v1.AddedCorrection
+	(*CorpusStatistics)(nil),                    // 101: granary.node.v1.CorpusStatistics
+	(*ProfileCounts)(nil),                       // 102: granary.node.v1.ProfileCounts
+	(*SearchSurvey)(nil),                        // 103: granary.node.v1.SearchSurvey
+	(*HitSignals)(nil),                          // 104: granary.node.v1.HitSignals
+	(*SearchPageToken)(nil),                     // 105: granary.node.v1.SearchPageToken
+	nil,                                         // 106: granary.node.v1.Error.MetadataEntry
+	nil,                                         // 107: granary.node.v1.ReadEventsResult.DocumentsEntry
+	nil,                                         // 108: granary.node.v1.CorpusStatistics.FrequenciesEntry
+	nil,                                         // 109: granary.node.v1.CorpusStatistics.ProfileWordsEntry
+	nil,                                         // 110: granary.node.v1.CorpusStatistics.ProfileBestEntry
+	nil,                                         // 111: granary.node.v1.SearchSurvey.UnknownWordsEntry
+	nil,                                         // 112: granary.node.v1.SearchSurvey.RareWordsEntry
+	nil,                                         // 113: granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	nil,                                         // 114: granary.node.v1.HitSignals.SimilaritiesEntry
+	(*durationpb.Duration)(nil),                 // 115: google.protobuf.Duration
+	(*v1.TokenScope)(nil),                       // 116: granary.v1.TokenScope
+	(*timestamppb.Timestamp)(nil),               // 117: google.protobuf.Timestamp
+	(*v1.DocumentSpec)(nil),                     // 118: granary.v1.DocumentSpec
+	(*v1.RecordResult)(nil),                     // 119: granary.v1.RecordResult
+	(*v1.Document)(nil),                         // 120: granary.v1.Document
+	(*v1.Event)(nil),                            // 121: granary.v1.Event
+	(*v1.Progress)(nil),                         // 122: granary.v1.Progress
+	(*v1.KnowledgeBase)(nil),                    // 123: granary.v1.KnowledgeBase
+	(*v1.CreateKnowledgeBaseRequest)(nil),       // 124: granary.v1.CreateKnowledgeBaseRequest
+	(*v1.Feedback)(nil),                         // 125: granary.v1.Feedback
+	(*v1.TestQuestion)(nil),                     // 126: granary.v1.TestQuestion
+	(*v1.CreateTestRunRequest)(nil),             // 127: granary.v1.CreateTestRunRequest
+	(*v1.TestRun)(nil),                          // 128: granary.v1.TestRun
+	(*v1.GetKnowledgeBaseRequest)(nil),          // 129: granary.v1.GetKnowledgeBaseRequest
+	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 130: granary.v1.UpdateKnowledgeBaseRequest
+	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 131: granary.v1.DeleteKnowledgeBaseRequest
+	(*v1.GetDocumentRequest)(nil),               // 132: granary.v1.GetDocumentRequest
+	(*v1.ListDocumentsRequest)(nil),             // 133: granary.v1.ListDocumentsRequest
+	(*v1.DeleteDocumentRequest)(nil),            // 134: granary.v1.DeleteDocumentRequest
+	(*v1.CancelDocumentRequest)(nil),            // 135: granary.v1.CancelDocumentRequest
+	(*v1.ReprocessDocumentRequest)(nil),         // 136: granary.v1.ReprocessDocumentRequest
+	(*v1.ListChunksRequest)(nil),                // 137: granary.v1.ListChunksRequest
+	(*v1.GetDocumentTextRequest)(nil),           // 138: granary.v1.GetDocumentTextRequest
+	(*v1.DownloadDocumentRequest)(nil),          // 139: granary.v1.DownloadDocumentRequest
+	(*v1.LocatePassageRequest)(nil),             // 140: granary.v1.LocatePassageRequest
+	(*v1.GetImageRequest)(nil),                  // 141: granary.v1.GetImageRequest
+	(*v1.ListDocumentEventsRequest)(nil),        // 142: granary.v1.ListDocumentEventsRequest
+	(*v1.SearchRequest)(nil),                    // 143: granary.v1.SearchRequest
+	(*v1.SuggestRequest)(nil),                   // 144: granary.v1.SuggestRequest
+	(*v1.QueryTablesRequest)(nil),               // 145: granary.v1.QueryTablesRequest
+	(*v1.SetAccessRuleRequest)(nil),             // 146: granary.v1.SetAccessRuleRequest
+	(*v1.GetAccessRuleRequest)(nil),             // 147: granary.v1.GetAccessRuleRequest
+	(*v1.ListAccessRulesRequest)(nil),           // 148: granary.v1.ListAccessRulesRequest
+	(*v1.DeleteAccessRuleRequest)(nil),          // 149: granary.v1.DeleteAccessRuleRequest
+	(*v1.ExplainAccessRequest)(nil),             // 150: granary.v1.ExplainAccessRequest
+	(*v1.UpdateDocumentRequest)(nil),            // 151: granary.v1.UpdateDocumentRequest
+	(*v1.BatchDeleteDocumentsRequest)(nil),      // 152: granary.v1.BatchDeleteDocumentsRequest
+	(*v1.BatchChangeDocumentsRequest)(nil),      // 153: granary.v1.BatchChangeDocumentsRequest
+	(*v1.CreateSiteRequest)(nil),                // 154: granary.v1.CreateSiteRequest
+	(*v1.GetSiteRequest)(nil),                   // 155: granary.v1.GetSiteRequest
+	(*v1.ListSitesRequest)(nil),                 // 156: granary.v1.ListSitesRequest
+	(*v1.UpdateSiteRequest)(nil),                // 157: granary.v1.UpdateSiteRequest
+	(*v1.DeleteSiteRequest)(nil),                // 158: granary.v1.DeleteSiteRequest
+	(*v1.RunSiteRequest)(nil),                   // 159: granary.v1.RunSiteRequest
+	(*v1.ListSiteRunsRequest)(nil),              // 160: granary.v1.ListSiteRunsRequest
+	(*v1.PreviewSiteRequest)(nil),               // 161: granary.v1.PreviewSiteRequest
+	(*v1.CreateConnectorRequest)(nil),           // 162: granary.v1.CreateConnectorRequest
+	(*v1.GetConnectorRequest)(nil),              // 163: granary.v1.GetConnectorRequest
+	(*v1.ListConnectorsRequest)(nil),            // 164: granary.v1.ListConnectorsRequest
+	(*v1.UpdateConnectorRequest)(nil),           // 165: granary.v1.UpdateConnectorRequest
+	(*v1.DeleteConnectorRequest)(nil),           // 166: granary.v1.DeleteConnectorRequest
+	(*v1.RunConnectorRequest)(nil),              // 167: granary.v1.RunConnectorRequest
+	(*v1.ListConnectorRunsRequest)(nil),         // 168: granary.v1.ListConnectorRunsRequest
+	(*v1.CheckConnectorRequest)(nil),            // 169: granary.v1.CheckConnectorRequest
+	(*v1.PreviewConnectorRequest)(nil),          // 170: granary.v1.PreviewConnectorRequest
+	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 171: granary.v1.RebuildKnowledgeBaseRequest
+	(*v1.ControlRebuildRequest)(nil),            // 172: granary.v1.ControlRebuildRequest
+	(*v1.PromoteRebuildRequest)(nil),            // 173: granary.v1.PromoteRebuildRequest
+	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 174: granary.v1.RollBackKnowledgeBaseRequest
+	(*v1.CheckKnowledgeBaseRequest)(nil),        // 175: granary.v1.CheckKnowledgeBaseRequest
+	(*v1.ListFeedbackRequest)(nil),              // 176: granary.v1.ListFeedbackRequest
+	(*v1.GetAnalyticsRequest)(nil),              // 177: granary.v1.GetAnalyticsRequest
+	(*v1.ListUnansweredQuestionsRequest)(nil),   // 178: granary.v1.ListUnansweredQuestionsRequest
+	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 179: granary.v1.DeleteUnansweredQuestionsRequest
+	(*v1.ListFrequentQueriesRequest)(nil),       // 180: granary.v1.ListFrequentQueriesRequest
+	(*v1.GetAssistantRequest)(nil),              // 181: granary.v1.GetAssistantRequest
+	(*v1.ListTestQuestionsRequest)(nil),         // 182: granary.v1.ListTestQuestionsRequest
+	(*v1.SuggestTestQuestionsRequest)(nil),      // 183: granary.v1.SuggestTestQuestionsRequest
+	(*v1.DeleteTestQuestionsRequest)(nil),       // 184: granary.v1.DeleteTestQuestionsRequest
+	(*v1.ListTestRunsRequest)(nil),              // 185: granary.v1.ListTestRunsRequest
+	(*v1.GetTestRunRequest)(nil),                // 186: granary.v1.GetTestRunRequest
+	(*v1.CreateDraftRequest)(nil),               // 187: granary.v1.CreateDraftRequest
+	(*v1.GetDraftRequest)(nil),                  // 188: granary.v1.GetDraftRequest
+	(*v1.ListDraftsRequest)(nil),                // 189: granary.v1.ListDraftsRequest
+	(*v1.RemoveDraftSourceRequest)(nil),         // 190: granary.v1.RemoveDraftSourceRequest
+	(*v1.PreviewDraftRequest)(nil),              // 191: granary.v1.PreviewDraftRequest
+	(*v1.EstimateDraftRequest)(nil),             // 192: granary.v1.EstimateDraftRequest
+	(*v1.CommitDraftRequest)(nil),               // 193: granary.v1.CommitDraftRequest
+	(*v1.DeleteDraftRequest)(nil),               // 194: granary.v1.DeleteDraftRequest
+	(*v1.BatchUpdateDocumentsRequest)(nil),      // 195: granary.v1.BatchUpdateDocumentsRequest
+	(*v1.BatchCancelDocumentsRequest)(nil),      // 196: granary.v1.BatchCancelDocumentsRequest
+	(*v1.ListRevisionsRequest)(nil),             // 197: granary.v1.ListRevisionsRequest
+	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 198: granary.v1.RestoreKnowledgeBaseRequest
+	(*v1.ListFacetsRequest)(nil),                // 199: granary.v1.ListFacetsRequest
+	(*v1.ListTablesRequest)(nil),                // 200: granary.v1.ListTablesRequest
+	(*v1.ListDocumentsResponse)(nil),            // 201: granary.v1.ListDocumentsResponse
+	(*v1.ListChunksResponse)(nil),               // 202: granary.v1.ListChunksResponse
+	(*v1.GetDocumentTextResponse)(nil),          // 203: granary.v1.GetDocumentTextResponse
+	(*v1.LocatePassageResponse)(nil),            // 204: granary.v1.LocatePassageResponse
+	(*v1.GetImageResponse)(nil),                 // 205: granary.v1.GetImageResponse
+	(*v1.ListDocumentEventsResponse)(nil),       // 206: granary.v1.ListDocumentEventsResponse
+	(*v1.SearchResponse)(nil),                   // 207: granary.v1.SearchResponse
+	(*v1.SuggestResponse)(nil),                  // 208: granary.v1.SuggestResponse
+	(*v1.ListFacetsResponse)(nil),               // 209: granary.v1.ListFacetsResponse
+	(*v1.ListTablesResponse)(nil),               // 210: granary.v1.ListTablesResponse
+	(*v1.QueryTablesResponse)(nil),              // 211: granary.v1.QueryTablesResponse
+	(*v1.AccessRule)(nil),                       // 212: granary.v1.AccessRule
+	(*v1.ListAccessRulesResponse)(nil),          // 213: granary.v1.ListAccessRulesResponse
+	(*v1.ExplainAccessResponse)(nil),            // 214: granary.v1.ExplainAccessResponse
+	(*v1.BatchDeleteDocumentsResponse)(nil),     // 215: granary.v1.BatchDeleteDocumentsResponse
+	(*v1.BatchChangeDocumentsResponse)(nil),     // 216: granary.v1.BatchChangeDocumentsResponse
+	(*v1.Site)(nil),                             // 217: granary.v1.Site
+	(*v1.ListSitesResponse)(nil),                // 218: granary.v1.ListSitesResponse
+	(*v1.SiteRun)(nil),                          // 219: granary.v1.SiteRun
+	(*v1.ListSiteRunsResponse)(nil),             // 220: granary.v1.ListSiteRunsResponse
+	(*v1.PreviewSiteResponse)(nil),              // 221: granary.v1.PreviewSiteResponse
+	(*v1.Connector)(nil),                        // 222: granary.v1.Connector
+	(*v1.ListConnectorsResponse)(nil),           // 223: granary.v1.ListConnectorsResponse
+	(*v1.ConnectorRun)(nil),                     // 224: granary.v1.ConnectorRun
+	(*v1.ListConnectorRunsResponse)(nil),        // 225: granary.v1.ListConnectorRunsResponse
+	(*v1.PreviewConnectorResponse)(nil),         // 226: granary.v1.PreviewConnectorResponse
+	(*v1.CheckKnowledgeBaseResponse)(nil),       // 227: granary.v1.CheckKnowledgeBaseResponse
+	(*v1.ListFeedbackResponse)(nil),             // 228: granary.v1.ListFeedbackResponse
+	(*v1.GetAnalyticsResponse)(nil),             // 229: granary.v1.GetAnalyticsResponse
+	(*v1.ListUnansweredQuestionsResponse)(nil),  // 230: granary.v1.ListUnansweredQuestionsResponse
+	(*v1.ListFrequentQueriesResponse)(nil),      // 231: granary.v1.ListFrequentQueriesResponse
+	(*v1.ListTestQuestionsResponse)(nil),        // 232: granary.v1.ListTestQuestionsResponse
+	(*v1.ListTestRunsResponse)(nil),             // 233: granary.v1.ListTestRunsResponse
+	(*v1.Draft)(nil),                            // 234: granary.v1.Draft
+	(*v1.ListDraftsResponse)(nil),               // 235: granary.v1.ListDraftsResponse
+	(*v1.AddDraftSourceResponse)(nil),           // 236: granary.v1.AddDraftSourceResponse
+	(*v1.PreviewDraftResponse)(nil),             // 237: granary.v1.PreviewDraftResponse
+	(*v1.EstimateDraftResponse)(nil),            // 238: granary.v1.EstimateDraftResponse
+	(*v1.CommitDraftResponse)(nil),              // 239: granary.v1.CommitDraftResponse
+	(*v1.BatchCreateDocumentsResponse)(nil),     // 240: granary.v1.BatchCreateDocumentsResponse
+	(*v1.BatchCancelDocumentsResponse)(nil),     // 241: granary.v1.BatchCancelDocumentsResponse
+	(*v1.ListRevisionsResponse)(nil),            // 242: granary.v1.ListRevisionsResponse
+	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 243: granary.v1.RestoreKnowledgeBaseResponse
+	(*v1.Config)(nil),                           // 244: granary.v1.Config
+	(*v1.TenantLimits)(nil),                     // 245: granary.v1.TenantLimits
+	(v1.TenantState)(0),                         // 246: granary.v1.TenantState
+	(*v1.CreateWebhookRequest)(nil),             // 247: granary.v1.CreateWebhookRequest
+	(*v1.RotateWebhookSecretRequest)(nil),       // 248: granary.v1.RotateWebhookSecretRequest
+	(*v1.Webhook)(nil),                          // 249: granary.v1.Webhook
+	(*v1.CreateMemberRequest)(nil),              // 250: granary.v1.CreateMemberRequest
+	(*v1.Member)(nil),                           // 251: granary.v1.Member
+	(*v1.PublicKey)(nil),                        // 252: granary.v1.PublicKey
+	(*v1.CreateTenantRequest)(nil),              // 253: granary.v1.CreateTenantRequest
+	(*v1.CreateApiKeyRequest)(nil),              // 254: granary.v1.CreateApiKeyRequest
+	(*v1.CreatePublicKeyRequest)(nil),           // 255: granary.v1.CreatePublicKeyRequest
+	(*v1.GetAssistantResponse)(nil),             // 256: granary.v1.GetAssistantResponse
+	(*v1.GetTenantRequest)(nil),                 // 257: granary.v1.GetTenantRequest
+	(*v1.UpdateTenantConfigRequest)(nil),        // 258: granary.v1.UpdateTenantConfigRequest
+	(*v1.ListKnowledgeBasesRequest)(nil),        // 259: granary.v1.ListKnowledgeBasesRequest
+	(*v1.GetApiKeyRequest)(nil),                 // 260: granary.v1.GetApiKeyRequest
+	(*v1.ListApiKeysRequest)(nil),               // 261: granary.v1.ListApiKeysRequest
+	(*v1.RevokeApiKeyRequest)(nil),              // 262: granary.v1.RevokeApiKeyRequest
+	(*v1.UpdatePublicKeyRequest)(nil),           // 263: granary.v1.UpdatePublicKeyRequest
+	(*v1.RoleBinding)(nil),                      // 264: granary.v1.RoleBinding
+	(*v1.DeleteGroupRequest)(nil),               // 265: granary.v1.DeleteGroupRequest
+	(*v1.ListGroupsRequest)(nil),                // 266: granary.v1.ListGroupsRequest
+	(*v1.ListGroupMembersRequest)(nil),          // 267: granary.v1.ListGroupMembersRequest
+	(*v1.GetMemberRequest)(nil),                 // 268: granary.v1.GetMemberRequest
+	(*v1.ListMembersRequest)(nil),               // 269: granary.v1.ListMembersRequest
+	(*v1.UpdateMemberRequest)(nil),              // 270: granary.v1.UpdateMemberRequest
+	(*v1.DeleteMemberRequest)(nil),              // 271: granary.v1.DeleteMemberRequest
+	(*v1.RemoveRoleBindingRequest)(nil),         // 272: granary.v1.RemoveRoleBindingRequest
+	(*v1.ListRoleBindingsRequest)(nil),          // 273: granary.v1.ListRoleBindingsRequest
+	(*v1.CreateWorkspaceRequest)(nil),           // 274: granary.v1.CreateWorkspaceRequest
+	(*v1.ListWorkspacesRequest)(nil),            // 275: granary.v1.ListWorkspacesRequest
+	(*v1.Workspace)(nil),                        // 276: granary.v1.Workspace
+	(*v1.DeleteWorkspaceRequest)(nil),           // 277: granary.v1.DeleteWorkspaceRequest
+	(*v1.UpdateTenantRequest)(nil),              // 278: granary.v1.UpdateTenantRequest
+	(*v1.SuspendTenantRequest)(nil),             // 279: granary.v1.SuspendTenantRequest
+	(*v1.ResumeTenantRequest)(nil),              // 280: granary.v1.ResumeTenantRequest
+	(*v1.DeleteTenantRequest)(nil),              // 281: granary.v1.DeleteTenantRequest
+	(*v1.UndeleteTenantRequest)(nil),            // 282: granary.v1.UndeleteTenantRequest
+	(*v1.DescribeTenantRequest)(nil),            // 283: granary.v1.DescribeTenantRequest
+	(*v1.GetWorkspaceRequest)(nil),              // 284: granary.v1.GetWorkspaceRequest
+	(*v1.GetUsageRequest)(nil),                  // 285: granary.v1.GetUsageRequest
+	(*v1.RecountUsageRequest)(nil),              // 286: granary.v1.RecountUsageRequest
+	(*v1.GetLlmRequest)(nil),                    // 287: granary.v1.GetLlmRequest
+	(*v1.SetLlmRequest)(nil),                    // 288: granary.v1.SetLlmRequest
+	(*v1.DeleteLlmRequest)(nil),                 // 289: granary.v1.DeleteLlmRequest
+	(*v1.GetConversationSettingsRequest)(nil),   // 290: granary.v1.GetConversationSettingsRequest
+	(*v1.ConversationSettings)(nil),             // 291: granary.v1.ConversationSettings
+	(*v1.DeleteFileRequest)(nil),                // 292: granary.v1.DeleteFileRequest
+	(*v1.GetWebhookRequest)(nil),                // 293: granary.v1.GetWebhookRequest
+	(*v1.ListWebhooksRequest)(nil),              // 294: granary.v1.ListWebhooksRequest
+	(*v1.UpdateWebhookRequest)(nil),             // 295: granary.v1.UpdateWebhookRequest
+	(*v1.DeleteWebhookRequest)(nil),             // 296: granary.v1.DeleteWebhookRequest
+	(*v1.TestWebhookRequest)(nil),               // 297: granary.v1.TestWebhookRequest
+	(*v1.ListWebhookDeliveriesRequest)(nil),     // 298: granary.v1.ListWebhookDeliveriesRequest
+	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 299: granary.v1.ResendWebhookDeliveriesRequest
+	(*v1.FileSpec)(nil),                         // 300: granary.v1.FileSpec
+	(*v1.File)(nil),                             // 301: granary.v1.File
+	(*v1.Tenant)(nil),                           // 302: granary.v1.Tenant
+	(*v1.ListKnowledgeBasesResponse)(nil),       // 303: granary.v1.ListKnowledgeBasesResponse
+	(*v1.ApiKey)(nil),                           // 304: granary.v1.ApiKey
+	(*v1.ListApiKeysResponse)(nil),              // 305: granary.v1.ListApiKeysResponse
+	(*v1.ListRoleBindingsResponse)(nil),         // 306: granary.v1.ListRoleBindingsResponse
+	(*v1.Group)(nil),                            // 307: granary.v1.Group
+	(*v1.ListGroupsResponse)(nil),               // 308: granary.v1.ListGroupsResponse
+	(*v1.ListGroupMembersResponse)(nil),         // 309: granary.v1.ListGroupMembersResponse
+	(*v1.ListMembersResponse)(nil),              // 310: granary.v1.ListMembersResponse
+	(*v1.ListWorkspacesResponse)(nil),           // 311: granary.v1.ListWorkspacesResponse
+	(*v1.CreateTenantResponse)(nil),             // 312: granary.v1.CreateTenantResponse
+	(*v1.Usage)(nil),                            // 313: granary.v1.Usage
+	(*v1.Quota)(nil),                            // 314: granary.v1.Quota
+	(*v1.RecountUsageResponse)(nil),             // 315: granary.v1.RecountUsageResponse
+	(*v1.ListWebhooksResponse)(nil),             // 316: granary.v1.ListWebhooksResponse
+	(*v1.WebhookDelivery)(nil),                  // 317: granary.v1.WebhookDelivery
+	(*v1.ListWebhookDeliveriesResponse)(nil),    // 318: granary.v1.ListWebhookDeliveriesResponse
+	(*v1.TestLlmRequest)(nil),                   // 319: granary.v1.TestLlmRequest
+	(*v1.Llm)(nil),                              // 320: granary.v1.Llm
 }
 var file_granary_node_v1_node_proto_depIdxs = []int32{
-	112, // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
+	115, // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
 	4,   // 1: granary.node.v1.Header.grants:type_name -> granary.node.v1.Grant
 	2,   // 2: granary.node.v1.Header.scoped_caller:type_name -> granary.node.v1.ScopedCaller
 	5,   // 3: granary.node.v1.Header.reader:type_name -> granary.node.v1.Reader
 	5,   // 4: granary.node.v1.Header.as_user:type_name -> granary.node.v1.Reader
-	113, // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
-	114, // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
-	103, // 7: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
+	116, // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
+	117, // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
+	106, // 7: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
 	10,  // 8: granary.node.v1.Error.fields:type_name -> granary.node.v1.FieldViolation
-	112, // 9: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
-	115, // 10: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
+	115, // 9: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
+	118, // 10: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
 	11,  // 11: granary.node.v1.AddDocument.source:type_name -> granary.node.v1.SourceRef
 	12,  // 12: granary.node.v1.AddDocuments.documents:type_name -> granary.node.v1.AddDocument
 	12,  // 13: granary.node.v1.UpsertDocuments.documents:type_name -> granary.node.v1.AddDocument
-	116, // 14: granary.node.v1.RecordResults.results:type_name -> granary.v1.RecordResult
-	12,  // 15: granary.node.v1.SyncItem.document:type_name -> granary.node.v1.AddDocument
-	117, // 16: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
-	115, // 17: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
-	11,  // 18: granary.node.v1.AddDraftSource.source:type_name -> granary.node.v1.SourceRef
-	112, // 19: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
-	114, // 20: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
-	118, // 21: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
-	119, // 22: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
-	104, // 23: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
-	120, // 24: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	27,  // 25: granary.node.v1.ExportPage.documents:type_name -> granary.node.v1.ExportDocument
-	115, // 26: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
-	11,  // 27: granary.node.v1.ExportDocument.source:type_name -> granary.node.v1.SourceRef
-	117, // 28: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
-	121, // 29: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	122, // 30: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
-	123, // 31: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
-	124, // 32: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
-	125, // 33: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
-	1,   // 34: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
-	95,  // 35: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
-	96,  // 36: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
-	121, // 37: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	126, // 38: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
-	127, // 39: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
-	128, // 40: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
-	12,  // 41: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
-	129, // 42: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
-	130, // 43: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
-	131, // 44: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
-	132, // 45: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
-	133, // 46: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
-	134, // 47: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
-	135, // 48: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
-	136, // 49: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
-	137, // 50: granary.node.v1.KnowledgeBaseCall.locate_passage:type_name -> granary.v1.LocatePassageRequest
-	138, // 51: granary.node.v1.KnowledgeBaseCall.get_image:type_name -> granary.v1.GetImageRequest
-	139, // 52: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
-	140, // 53: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
-	141, // 54: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
-	35,  // 55: granary.node.v1.KnowledgeBaseCall.list_facets:type_name -> granary.node.v1.ListFacets
-	36,  // 56: granary.node.v1.KnowledgeBaseCall.list_tables:type_name -> granary.node.v1.ListTables
-	142, // 57: granary.node.v1.KnowledgeBaseCall.query_tables:type_name -> granary.v1.QueryTablesRequest
-	143, // 58: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
-	144, // 59: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
-	145, // 60: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
-	146, // 61: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
-	147, // 62: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
-	7,   // 63: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
-	21,  // 64: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
-	24,  // 65: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
-	43,  // 66: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
-	25,  // 67: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
-	28,  // 68: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
-	81,  // 69: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
-	82,  // 70: granary.node.v1.KnowledgeBaseCall.find_feedback:type_name -> granary.node.v1.FindFeedback
-	85,  // 71: granary.node.v1.KnowledgeBaseCall.erase_feedback:type_name -> granary.node.v1.EraseFeedback
-	29,  // 72: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
-	23,  // 73: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
-	148, // 74: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
-	149, // 75: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
-	150, // 76: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
-	151, // 77: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
-	152, // 78: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
-	153, // 79: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
-	154, // 80: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
-	155, // 81: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
-	156, // 82: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
-	157, // 83: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
-	158, // 84: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
-	17,  // 85: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
-	159, // 86: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
-	160, // 87: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
-	161, // 88: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
-	162, // 89: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
-	163, // 90: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
-	164, // 91: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
-	165, // 92: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
-	166, // 93: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
-	167, // 94: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
-	18,  // 95: granary.node.v1.KnowledgeBaseCall.sync_item:type_name -> granary.node.v1.SyncItem
-	168, // 96: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
-	169, // 97: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
-	170, // 98: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
-	171, // 99: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
-	172, // 100: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
-	30,  // 101: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
-	173, // 102: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
-	174, // 103: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
-	175, // 104: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
-	176, // 105: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
-	177, // 106: granary.node.v1.KnowledgeBaseCall.list_frequent:type_name -> granary.v1.ListFrequentQueriesRequest
-	178, // 107: granary.node.v1.KnowledgeBaseCall.get_assistant:type_name -> granary.v1.GetAssistantRequest
-	179, // 108: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
-	180, // 109: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
-	31,  // 110: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
-	181, // 111: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
-	32,  // 112: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
-	182, // 113: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
-	183, // 114: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
-	38,  // 115: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
-	40,  // 116: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
-	184, // 117: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
-	185, // 118: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
-	186, // 119: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
-	20,  // 120: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
-	187, // 121: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
-	188, // 122: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
-	189, // 123: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
-	190, // 124: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
-	191, // 125: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
-	13,  // 126: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
-	14,  // 127: granary.node.v1.KnowledgeBaseCall.upsert_documents:type_name -> granary.node.v1.UpsertDocuments
-	192, // 128: granary.node.v1.KnowledgeBaseCall.batch_update:type_name -> granary.v1.BatchUpdateDocumentsRequest
-	193, // 129: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
-	16,  // 130: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
-	194, // 131: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
-	195, // 132: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
-	196, // 133: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
-	197, // 134: granary.node.v1.ListTables.request:type_name -> granary.v1.ListTablesRequest
-	1,   // 135: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
-	100, // 136: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
-	101, // 137: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
-	9,   // 138: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
-	120, // 139: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	19,  // 140: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
-	117, // 141: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
-	198, // 142: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
-	199, // 143: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
-	200, // 144: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
-	37,  // 145: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
-	201, // 146: granary.node.v1.KnowledgeBaseReply.passage_boxes:type_name -> granary.v1.LocatePassageResponse
-	202, // 147: granary.node.v1.KnowledgeBaseReply.image:type_name -> granary.v1.GetImageResponse
-	203, // 148: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
-	204, // 149: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
-	205, // 150: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
-	206, // 151: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
-	207, // 152: granary.node.v1.KnowledgeBaseReply.tables:type_name -> granary.v1.ListTablesResponse
-	208, // 153: granary.node.v1.KnowledgeBaseReply.table_result:type_name -> granary.v1.QueryTablesResponse
-	209, // 154: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
-	210, // 155: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
-	211, // 156: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
-	8,   // 157: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
-	22,  // 158: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
-	33,  // 159: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
-	212, // 160: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
-	213, // 161: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
-	214, // 162: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
-	215, // 163: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
-	216, // 164: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
-	217, // 165: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
-	218, // 166: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
-	219, // 167: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
-	220, // 168: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
-	221, // 169: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
-	222, // 170: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
-	223, // 171: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
-	224, // 172: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
-	122, // 173: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
-	225, // 174: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
-	226, // 175: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
-	227, // 176: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
-	228, // 177: granary.node.v1.KnowledgeBaseReply.frequent:type_name -> granary.v1.ListFrequentQueriesResponse
-	65,  // 178: granary.node.v1.KnowledgeBaseReply.assistant:type_name -> granary.node.v1.Assistant
-	229, // 179: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
-	125, // 180: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
-	230, // 181: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
-	26,  // 182: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
-	87,  // 183: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
-	83,  // 184: granary.node.v1.KnowledgeBaseReply.found_feedback:type_name -> granary.node.v1.FoundFeedback
-	39,  // 185: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
-	41,  // 186: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
-	231, // 187: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
-	232, // 188: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
-	233, // 189: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
-	234, // 190: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
-	235, // 191: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
-	236, // 192: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
-	237, // 193: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
-	15,  // 194: granary.node.v1.KnowledgeBaseReply.records:type_name -> granary.node.v1.RecordResults
-	238, // 195: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
-	239, // 196: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
-	240, // 197: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
-	241, // 198: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
-	242, // 199: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
-	243, // 200: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
-	44,  // 201: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
-	244, // 202: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
-	245, // 203: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
-	246, // 204: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
-	243, // 205: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
-	4,   // 206: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
-	114, // 207: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
-	61,  // 208: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
-	5,   // 209: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
-	114, // 210: granary.node.v1.Access.session_expire_time:type_name -> google.protobuf.Timestamp
-	112, // 211: granary.node.v1.NewInvitation.ttl:type_name -> google.protobuf.Duration
-	247, // 212: granary.node.v1.CreateMember.request:type_name -> granary.v1.CreateMemberRequest
-	51,  // 213: granary.node.v1.CreateMember.invitation:type_name -> granary.node.v1.NewInvitation
-	51,  // 214: granary.node.v1.ResetMemberPassword.invitation:type_name -> granary.node.v1.NewInvitation
-	248, // 215: granary.node.v1.MemberRecord.member:type_name -> granary.v1.Member
-	114, // 216: granary.node.v1.SignInCandidate.since:type_name -> google.protobuf.Timestamp
-	114, // 217: granary.node.v1.StartSession.expire_time:type_name -> google.protobuf.Timestamp
-	112, // 218: granary.node.v1.StartSession.idle_timeout:type_name -> google.protobuf.Duration
-	114, // 219: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
-	249, // 220: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
-	250, // 221: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
-	251, // 222: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
-	252, // 223: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
-	253, // 224: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
-	67,  // 225: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
-	114, // 226: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
-	114, // 227: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	112, // 228: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
-	112, // 229: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
-	1,   // 230: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
-	254, // 231: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
-	255, // 232: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
-	68,  // 233: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
-	69,  // 234: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
-	70,  // 235: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
-	256, // 236: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
-	24,  // 237: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
-	49,  // 238: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
-	66,  // 239: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
-	63,  // 240: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
-	257, // 241: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
-	258, // 242: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
-	259, // 243: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
-	64,  // 244: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
-	260, // 245: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
-	261, // 246: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
-	6,   // 247: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
-	262, // 248: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
-	263, // 249: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
-	264, // 250: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
-	52,  // 251: granary.node.v1.TenantCall.create_member:type_name -> granary.node.v1.CreateMember
-	265, // 252: granary.node.v1.TenantCall.get_member:type_name -> granary.v1.GetMemberRequest
-	266, // 253: granary.node.v1.TenantCall.list_members:type_name -> granary.v1.ListMembersRequest
-	267, // 254: granary.node.v1.TenantCall.update_member:type_name -> granary.v1.UpdateMemberRequest
-	53,  // 255: granary.node.v1.TenantCall.reset_member_password:type_name -> granary.node.v1.ResetMemberPassword
-	268, // 256: granary.node.v1.TenantCall.delete_member:type_name -> granary.v1.DeleteMemberRequest
-	55,  // 257: granary.node.v1.TenantCall.begin_sign_in:type_name -> granary.node.v1.BeginSignIn
-	57,  // 258: granary.node.v1.TenantCall.start_session:type_name -> granary.node.v1.StartSession
-	58,  // 259: granary.node.v1.TenantCall.renew_session:type_name -> granary.node.v1.RenewSession
-	59,  // 260: granary.node.v1.TenantCall.end_session:type_name -> granary.node.v1.EndSession
-	60,  // 261: granary.node.v1.TenantCall.repeat_member_revocation:type_name -> granary.node.v1.RepeatMemberRevocation
-	269, // 262: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
-	270, // 263: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
-	271, // 264: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
-	272, // 265: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
-	273, // 266: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
-	274, // 267: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
-	250, // 268: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
-	275, // 269: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
-	276, // 270: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
-	277, // 271: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
-	278, // 272: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
-	279, // 273: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
-	280, // 274: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
-	62,  // 275: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
-	281, // 276: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
-	71,  // 277: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
-	282, // 278: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
-	76,  // 279: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
-	89,  // 280: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
-	283, // 281: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
-	80,  // 282: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
-	75,  // 283: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
-	88,  // 284: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
-	86,  // 285: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
-	94,  // 286: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
-	284, // 287: granary.node.v1.TenantCall.get_llm:type_name -> granary.v1.GetLlmRequest
-	285, // 288: granary.node.v1.TenantCall.set_llm:type_name -> granary.v1.SetLlmRequest
-	286, // 289: granary.node.v1.TenantCall.delete_llm:type_name -> granary.v1.DeleteLlmRequest
-	92,  // 290: granary.node.v1.TenantCall.resolve_llm:type_name -> granary.node.v1.ResolveLlm
-	287, // 291: granary.node.v1.TenantCall.get_conversation_settings:type_name -> granary.v1.GetConversationSettingsRequest
-	288, // 292: granary.node.v1.TenantCall.update_conversation_settings:type_name -> granary.v1.ConversationSettings
-	78,  // 293: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
-	74,  // 294: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
-	289, // 295: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
-	46,  // 296: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
-	290, // 297: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
-	291, // 298: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
-	292, // 299: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
-	293, // 300: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
-	47,  // 301: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
-	294, // 302: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
-	295, // 303: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
-	296, // 304: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
-	45,  // 305: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
-	297, // 306: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
-	11,  // 307: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
-	298, // 308: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
-	241, // 309: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
-	273, // 310: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
-	261, // 311: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
-	9,   // 312: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
-	114, // 313: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
-	122, // 314: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
-	84,  // 315: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	84,  // 316: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	114, // 317: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
-	112, // 318: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
-	9,   // 319: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
-	299, // 320: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
-	43,  // 321: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
-	300, // 322: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
-	33,  // 323: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
-	50,  // 324: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
-	301, // 325: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
-	302, // 326: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
-	303, // 327: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
-	304, // 328: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
-	305, // 329: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
-	306, // 330: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
-	54,  // 331: granary.node.v1.TenantReply.member:type_name -> granary.node.v1.MemberRecord
-	307, // 332: granary.node.v1.TenantReply.members:type_name -> granary.v1.ListMembersResponse
-	56,  // 333: granary.node.v1.TenantReply.sign_in_candidate:type_name -> granary.node.v1.SignInCandidate
-	273, // 334: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
-	308, // 335: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
-	309, // 336: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
-	72,  // 337: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
-	310, // 338: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
-	311, // 339: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
-	93,  // 340: granary.node.v1.TenantReply.llm:type_name -> granary.node.v1.TenantLlm
-	77,  // 341: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
-	90,  // 342: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
-	312, // 343: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
-	288, // 344: granary.node.v1.TenantReply.conversation_settings:type_name -> granary.v1.ConversationSettings
-	79,  // 345: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
-	48,  // 346: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
-	313, // 347: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
-	314, // 348: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
-	315, // 349: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
-	316, // 350: granary.node.v1.ResolveLlm.trial:type_name -> granary.v1.TestLlmRequest
-	317, // 351: granary.node.v1.TenantLlm.settings:type_name -> granary.v1.Llm
-	0,   // 352: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
-	98,  // 353: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
-	97,  // 354: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
-	105, // 355: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
-	106, // 356: granary.node.v1.CorpusStatistics.profile_words:type_name -> granary.node.v1.CorpusStatistics.ProfileWordsEntry
-	107, // 357: granary.node.v1.CorpusStatistics.profile_best:type_name -> granary.node.v1.CorpusStatistics.ProfileBestEntry
-	98,  // 358: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
-	108, // 359: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
-	95,  // 360: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
-	109, // 361: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
-	110, // 362: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	114, // 363: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
-	111, // 364: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
-	117, // 365: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
-	99,  // 366: granary.node.v1.CorpusStatistics.ProfileWordsEntry.value:type_name -> granary.node.v1.ProfileCounts
-	367, // [367:367] is the sub-list for method output_type
-	367, // [367:367] is the sub-list for method input_type
-	367, // [367:367] is the sub-list for extension type_name
-	367, // [367:367] is the sub-list for extension extendee
-	0,   // [0:367] is the sub-list for field type_name
+	119, // 14: granary.node.v1.RecordResults.results:type_name -> granary.v1.RecordResult
+	12,  // 15: granary.node.v1.AddEach.documents:type_name -> granary.node.v1.AddDocument
+	18,  // 16: granary.node.v1.AddEachResults.results:type_name -> granary.node.v1.AddEachResult
+	22,  // 17: granary.node.v1.AddEachResult.added:type_name -> granary.node.v1.AddDocumentResult
+	9,   // 18: granary.node.v1.AddEachResult.error:type_name -> granary.node.v1.Error
+	12,  // 19: granary.node.v1.SyncItem.document:type_name -> granary.node.v1.AddDocument
+	120, // 20: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
+	118, // 21: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
+	11,  // 22: granary.node.v1.AddDraftSource.source:type_name -> granary.node.v1.SourceRef
+	115, // 23: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
+	117, // 24: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
+	121, // 25: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
+	122, // 26: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
+	107, // 27: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
+	123, // 28: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	30,  // 29: granary.node.v1.ExportPage.documents:type_name -> granary.node.v1.ExportDocument
+	118, // 30: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
+	11,  // 31: granary.node.v1.ExportDocument.source:type_name -> granary.node.v1.SourceRef
+	120, // 32: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
+	124, // 33: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	125, // 34: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
+	126, // 35: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
+	127, // 36: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
+	128, // 37: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
+	1,   // 38: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
+	98,  // 39: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
+	99,  // 40: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
+	124, // 41: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	129, // 42: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
+	130, // 43: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
+	131, // 44: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
+	12,  // 45: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
+	132, // 46: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
+	133, // 47: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
+	134, // 48: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
+	135, // 49: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
+	136, // 50: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
+	137, // 51: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
+	138, // 52: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
+	139, // 53: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
+	140, // 54: granary.node.v1.KnowledgeBaseCall.locate_passage:type_name -> granary.v1.LocatePassageRequest
+	141, // 55: granary.node.v1.KnowledgeBaseCall.get_image:type_name -> granary.v1.GetImageRequest
+	142, // 56: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
+	143, // 57: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
+	144, // 58: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
+	38,  // 59: granary.node.v1.KnowledgeBaseCall.list_facets:type_name -> granary.node.v1.ListFacets
+	39,  // 60: granary.node.v1.KnowledgeBaseCall.list_tables:type_name -> granary.node.v1.ListTables
+	145, // 61: granary.node.v1.KnowledgeBaseCall.query_tables:type_name -> granary.v1.QueryTablesRequest
+	146, // 62: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
+	147, // 63: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
+	148, // 64: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
+	149, // 65: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
+	150, // 66: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
+	7,   // 67: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
+	24,  // 68: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
+	27,  // 69: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
+	46,  // 70: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
+	28,  // 71: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
+	31,  // 72: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
+	84,  // 73: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
+	85,  // 74: granary.node.v1.KnowledgeBaseCall.find_feedback:type_name -> granary.node.v1.FindFeedback
+	88,  // 75: granary.node.v1.KnowledgeBaseCall.erase_feedback:type_name -> granary.node.v1.EraseFeedback
+	32,  // 76: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
+	26,  // 77: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
+	151, // 78: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
+	152, // 79: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
+	153, // 80: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
+	154, // 81: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
+	155, // 82: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
+	156, // 83: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
+	157, // 84: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
+	158, // 85: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
+	159, // 86: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
+	160, // 87: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
+	161, // 88: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
+	20,  // 89: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
+	162, // 90: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
+	163, // 91: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
+	164, // 92: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
+	165, // 93: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
+	166, // 94: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
+	167, // 95: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
+	168, // 96: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
+	169, // 97: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
+	170, // 98: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
+	21,  // 99: granary.node.v1.KnowledgeBaseCall.sync_item:type_name -> granary.node.v1.SyncItem
+	171, // 100: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
+	172, // 101: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
+	173, // 102: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
+	174, // 103: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
+	175, // 104: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
+	33,  // 105: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
+	176, // 106: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
+	177, // 107: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
+	178, // 108: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
+	179, // 109: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
+	180, // 110: granary.node.v1.KnowledgeBaseCall.list_frequent:type_name -> granary.v1.ListFrequentQueriesRequest
+	181, // 111: granary.node.v1.KnowledgeBaseCall.get_assistant:type_name -> granary.v1.GetAssistantRequest
+	182, // 112: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
+	183, // 113: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
+	34,  // 114: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
+	184, // 115: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
+	35,  // 116: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
+	185, // 117: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
+	186, // 118: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
+	41,  // 119: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
+	43,  // 120: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
+	187, // 121: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
+	188, // 122: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
+	189, // 123: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
+	23,  // 124: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
+	190, // 125: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
+	191, // 126: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
+	192, // 127: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
+	193, // 128: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
+	194, // 129: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
+	13,  // 130: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
+	14,  // 131: granary.node.v1.KnowledgeBaseCall.upsert_documents:type_name -> granary.node.v1.UpsertDocuments
+	16,  // 132: granary.node.v1.KnowledgeBaseCall.add_each:type_name -> granary.node.v1.AddEach
+	195, // 133: granary.node.v1.KnowledgeBaseCall.batch_update:type_name -> granary.v1.BatchUpdateDocumentsRequest
+	196, // 134: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
+	19,  // 135: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
+	197, // 136: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
+	198, // 137: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
+	199, // 138: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
+	200, // 139: granary.node.v1.ListTables.request:type_name -> granary.v1.ListTablesRequest
+	1,   // 140: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
+	103, // 141: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
+	104, // 142: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
+	9,   // 143: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
+	123, // 144: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	22,  // 145: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
+	120, // 146: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
+	201, // 147: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
+	202, // 148: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
+	203, // 149: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
+	40,  // 150: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
+	204, // 151: granary.node.v1.KnowledgeBaseReply.passage_boxes:type_name -> granary.v1.LocatePassageResponse
+	205, // 152: granary.node.v1.KnowledgeBaseReply.image:type_name -> granary.v1.GetImageResponse
+	206, // 153: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
+	207, // 154: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
+	208, // 155: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
+	209, // 156: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
+	210, // 157: granary.node.v1.KnowledgeBaseReply.tables:type_name -> granary.v1.ListTablesResponse
+	211, // 158: granary.node.v1.KnowledgeBaseReply.table_result:type_name -> granary.v1.QueryTablesResponse
+	212, // 159: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
+	213, // 160: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
+	214, // 161: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
+	8,   // 162: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
+	25,  // 163: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
+	36,  // 164: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
+	215, // 165: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
+	216, // 166: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
+	217, // 167: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
+	218, // 168: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
+	219, // 169: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
+	220, // 170: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
+	221, // 171: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
+	222, // 172: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
+	223, // 173: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
+	224, // 174: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
+	225, // 175: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
+	226, // 176: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
+	227, // 177: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
+	125, // 178: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
+	228, // 179: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
+	229, // 180: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
+	230, // 181: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
+	231, // 182: granary.node.v1.KnowledgeBaseReply.frequent:type_name -> granary.v1.ListFrequentQueriesResponse
+	68,  // 183: granary.node.v1.KnowledgeBaseReply.assistant:type_name -> granary.node.v1.Assistant
+	232, // 184: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
+	128, // 185: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
+	233, // 186: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
+	29,  // 187: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
+	90,  // 188: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
+	86,  // 189: granary.node.v1.KnowledgeBaseReply.found_feedback:type_name -> granary.node.v1.FoundFeedback
+	42,  // 190: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
+	44,  // 191: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
+	234, // 192: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
+	235, // 193: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
+	236, // 194: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
+	237, // 195: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
+	238, // 196: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
+	239, // 197: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
+	240, // 198: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
+	15,  // 199: granary.node.v1.KnowledgeBaseReply.records:type_name -> granary.node.v1.RecordResults
+	17,  // 200: granary.node.v1.KnowledgeBaseReply.add_each:type_name -> granary.node.v1.AddEachResults
+	241, // 201: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
+	242, // 202: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
+	243, // 203: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
+	244, // 204: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
+	245, // 205: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
+	246, // 206: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
+	47,  // 207: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
+	247, // 208: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
+	248, // 209: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
+	249, // 210: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
+	246, // 211: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
+	4,   // 212: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
+	117, // 213: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
+	64,  // 214: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
+	5,   // 215: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
+	117, // 216: granary.node.v1.Access.session_expire_time:type_name -> google.protobuf.Timestamp
+	115, // 217: granary.node.v1.NewInvitation.ttl:type_name -> google.protobuf.Duration
+	250, // 218: granary.node.v1.CreateMember.request:type_name -> granary.v1.CreateMemberRequest
+	54,  // 219: granary.node.v1.CreateMember.invitation:type_name -> granary.node.v1.NewInvitation
+	54,  // 220: granary.node.v1.ResetMemberPassword.invitation:type_name -> granary.node.v1.NewInvitation
+	251, // 221: granary.node.v1.MemberRecord.member:type_name -> granary.v1.Member
+	117, // 222: granary.node.v1.SignInCandidate.since:type_name -> google.protobuf.Timestamp
+	117, // 223: granary.node.v1.StartSession.expire_time:type_name -> google.protobuf.Timestamp
+	115, // 224: granary.node.v1.StartSession.idle_timeout:type_name -> google.protobuf.Duration
+	117, // 225: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
+	252, // 226: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
+	253, // 227: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
+	254, // 228: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
+	255, // 229: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
+	256, // 230: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
+	70,  // 231: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
+	117, // 232: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
+	117, // 233: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	115, // 234: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
+	115, // 235: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
+	1,   // 236: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
+	257, // 237: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
+	258, // 238: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
+	71,  // 239: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
+	72,  // 240: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
+	73,  // 241: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
+	259, // 242: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
+	27,  // 243: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
+	52,  // 244: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
+	69,  // 245: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
+	66,  // 246: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
+	260, // 247: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
+	261, // 248: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
+	262, // 249: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
+	67,  // 250: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
+	263, // 251: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
+	264, // 252: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
+	6,   // 253: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
+	265, // 254: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
+	266, // 255: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
+	267, // 256: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
+	55,  // 257: granary.node.v1.TenantCall.create_member:type_name -> granary.node.v1.CreateMember
+	268, // 258: granary.node.v1.TenantCall.get_member:type_name -> granary.v1.GetMemberRequest
+	269, // 259: granary.node.v1.TenantCall.list_members:type_name -> granary.v1.ListMembersRequest
+	270, // 260: granary.node.v1.TenantCall.update_member:type_name -> granary.v1.UpdateMemberRequest
+	56,  // 261: granary.node.v1.TenantCall.reset_member_password:type_name -> granary.node.v1.ResetMemberPassword
+	271, // 262: granary.node.v1.TenantCall.delete_member:type_name -> granary.v1.DeleteMemberRequest
+	58,  // 263: granary.node.v1.TenantCall.begin_sign_in:type_name -> granary.node.v1.BeginSignIn
+	60,  // 264: granary.node.v1.TenantCall.start_session:type_name -> granary.node.v1.StartSession
+	61,  // 265: granary.node.v1.TenantCall.renew_session:type_name -> granary.node.v1.RenewSession
+	62,  // 266: granary.node.v1.TenantCall.end_session:type_name -> granary.node.v1.EndSession
+	63,  // 267: granary.node.v1.TenantCall.repeat_member_revocation:type_name -> granary.node.v1.RepeatMemberRevocation
+	272, // 268: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
+	273, // 269: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
+	274, // 270: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
+	275, // 271: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
+	276, // 272: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
+	277, // 273: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
+	253, // 274: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
+	278, // 275: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
+	279, // 276: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
+	280, // 277: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
+	281, // 278: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
+	282, // 279: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
+	283, // 280: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
+	65,  // 281: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
+	284, // 282: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
+	74,  // 283: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
+	285, // 284: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
+	79,  // 285: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
+	92,  // 286: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
+	286, // 287: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
+	83,  // 288: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
+	78,  // 289: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
+	91,  // 290: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
+	89,  // 291: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
+	97,  // 292: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
+	287, // 293: granary.node.v1.TenantCall.get_llm:type_name -> granary.v1.GetLlmRequest
+	288, // 294: granary.node.v1.TenantCall.set_llm:type_name -> granary.v1.SetLlmRequest
+	289, // 295: granary.node.v1.TenantCall.delete_llm:type_name -> granary.v1.DeleteLlmRequest
+	95,  // 296: granary.node.v1.TenantCall.resolve_llm:type_name -> granary.node.v1.ResolveLlm
+	290, // 297: granary.node.v1.TenantCall.get_conversation_settings:type_name -> granary.v1.GetConversationSettingsRequest
+	291, // 298: granary.node.v1.TenantCall.update_conversation_settings:type_name -> granary.v1.ConversationSettings
+	81,  // 299: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
+	77,  // 300: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
+	292, // 301: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
+	49,  // 302: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
+	293, // 303: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
+	294, // 304: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
+	295, // 305: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
+	296, // 306: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
+	50,  // 307: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
+	297, // 308: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
+	298, // 309: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
+	299, // 310: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
+	48,  // 311: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
+	300, // 312: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
+	11,  // 313: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
+	301, // 314: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
+	244, // 315: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
+	276, // 316: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
+	264, // 317: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
+	9,   // 318: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
+	117, // 319: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
+	125, // 320: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
+	87,  // 321: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	87,  // 322: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	117, // 323: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
+	115, // 324: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
+	9,   // 325: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
+	302, // 326: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
+	46,  // 327: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
+	303, // 328: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
+	36,  // 329: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
+	53,  // 330: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
+	304, // 331: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
+	305, // 332: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
+	306, // 333: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
+	307, // 334: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
+	308, // 335: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
+	309, // 336: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
+	57,  // 337: granary.node.v1.TenantReply.member:type_name -> granary.node.v1.MemberRecord
+	310, // 338: granary.node.v1.TenantReply.members:type_name -> granary.v1.ListMembersResponse
+	59,  // 339: granary.node.v1.TenantReply.sign_in_candidate:type_name -> granary.node.v1.SignInCandidate
+	276, // 340: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
+	311, // 341: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
+	312, // 342: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
+	75,  // 343: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
+	313, // 344: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
+	314, // 345: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
+	96,  // 346: granary.node.v1.TenantReply.llm:type_name -> granary.node.v1.TenantLlm
+	80,  // 347: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
+	93,  // 348: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
+	315, // 349: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
+	291, // 350: granary.node.v1.TenantReply.conversation_settings:type_name -> granary.v1.ConversationSettings
+	82,  // 351: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
+	51,  // 352: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
+	316, // 353: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
+	317, // 354: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
+	318, // 355: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
+	319, // 356: granary.node.v1.ResolveLlm.trial:type_name -> granary.v1.TestLlmRequest
+	320, // 357: granary.node.v1.TenantLlm.settings:type_name -> granary.v1.Llm
+	0,   // 358: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
+	101, // 359: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
+	100, // 360: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
+	108, // 361: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
+	109, // 362: granary.node.v1.CorpusStatistics.profile_words:type_name -> granary.node.v1.CorpusStatistics.ProfileWordsEntry
+	110, // 363: granary.node.v1.CorpusStatistics.profile_best:type_name -> granary.node.v1.CorpusStatistics.ProfileBestEntry
+	101, // 364: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
+	111, // 365: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
+	98,  // 366: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
+	112, // 367: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
+	113, // 368: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	117, // 369: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
+	114, // 370: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
+	120, // 371: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
+	102, // 372: granary.node.v1.CorpusStatistics.ProfileWordsEntry.value:type_name -> granary.node.v1.ProfileCounts
+	373, // [373:373] is the sub-list for method output_type
+	373, // [373:373] is the sub-list for method input_type
+	373, // [373:373] is the sub-list for extension type_name
+	373, // [373:373] is the sub-list for extension extendee
+	0,   // [0:373] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_node_proto_init() }
@@ -12868,7 +13081,7 @@ func file_granary_node_v1_node_proto_init() {
 		return
 	}
 	file_granary_node_v1_node_proto_msgTypes[10].OneofWrappers = []any{}
-	file_granary_node_v1_node_proto_msgTypes[33].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[36].OneofWrappers = []any{
 		(*KnowledgeBaseCall_Create)(nil),
 		(*KnowledgeBaseCall_Get)(nil),
 		(*KnowledgeBaseCall_Update)(nil),
@@ -12960,13 +13173,14 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseCall_DeleteDraft)(nil),
 		(*KnowledgeBaseCall_AddDocuments)(nil),
 		(*KnowledgeBaseCall_UpsertDocuments)(nil),
+		(*KnowledgeBaseCall_AddEach)(nil),
 		(*KnowledgeBaseCall_BatchUpdate)(nil),
 		(*KnowledgeBaseCall_BatchCancel)(nil),
 		(*KnowledgeBaseCall_DropFile)(nil),
 		(*KnowledgeBaseCall_ListRevisions)(nil),
 		(*KnowledgeBaseCall_Restore)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[41].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[44].OneofWrappers = []any{
 		(*KnowledgeBaseReply_Error)(nil),
 		(*KnowledgeBaseReply_KnowledgeBase)(nil),
 		(*KnowledgeBaseReply_AddDocument)(nil),
@@ -13024,11 +13238,12 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseReply_DraftCommitted)(nil),
 		(*KnowledgeBaseReply_Added)(nil),
 		(*KnowledgeBaseReply_Records)(nil),
+		(*KnowledgeBaseReply_AddEach)(nil),
 		(*KnowledgeBaseReply_Cancelled)(nil),
 		(*KnowledgeBaseReply_Revisions)(nil),
 		(*KnowledgeBaseReply_Restored)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[72].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[75].OneofWrappers = []any{
 		(*TenantCall_Get)(nil),
 		(*TenantCall_UpdateConfig)(nil),
 		(*TenantCall_GetSettings)(nil),
@@ -13105,7 +13320,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantCall_ResendWebhookDeliveries)(nil),
 		(*TenantCall_ReportEvents)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[90].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[93].OneofWrappers = []any{
 		(*TenantReply_Error)(nil),
 		(*TenantReply_Tenant)(nil),
 		(*TenantReply_Settings)(nil),
@@ -13146,7 +13361,7 @@ func file_granary_node_v1_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_node_v1_node_proto_rawDesc), len(file_granary_node_v1_node_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   111,
+			NumMessages:   114,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -40,6 +40,9 @@ const (
 	// DocumentServiceUploadDocumentProcedure is the procedure name of the DocumentService's
 	// UploadDocument RPC.
 	DocumentServiceUploadDocumentProcedure = "/granary.v1.DocumentService/UploadDocument"
+	// DocumentServiceBatchUploadDocumentsProcedure is the procedure name of the DocumentService's
+	// BatchUploadDocuments RPC.
+	DocumentServiceBatchUploadDocumentsProcedure = "/granary.v1.DocumentService/BatchUploadDocuments"
 	// DocumentServiceAppendUploadProcedure is the procedure name of the DocumentService's AppendUpload
 	// RPC.
 	DocumentServiceAppendUploadProcedure = "/granary.v1.DocumentService/AppendUpload"
@@ -123,6 +126,14 @@ var (
 			StreamType: connect.StreamTypeClient,
 			Schema:     v1.File_granary_v1_document_proto.Services().ByName("DocumentService").Methods().ByName("UploadDocument"),
 			Procedure:  DocumentServiceUploadDocumentProcedure,
+		}
+	})
+	documentServiceBatchUploadDocumentsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_document_proto.Services().ByName("DocumentService").Methods().ByName("BatchUploadDocuments"),
+			Procedure:        DocumentServiceBatchUploadDocumentsProcedure,
+			IdempotencyLevel: connect.IdempotencyIdempotent,
 		}
 	})
 	documentServiceAppendUploadSpec = sync.OnceValue(func() connect.Spec {
@@ -286,6 +297,10 @@ type DocumentServiceClient interface {
 	// in messages of at most 1 MiB. The total limit is 64 to 512 MiB, depending on the tier.
 	// Errors: those of CreateDocument, and INVALID_ARGUMENT (UPLOAD_TOO_LARGE).
 	UploadDocument(context.Context) (DocumentServiceUploadDocumentClientStream, error)
+	// Uploads up to 250 small files in one call and one commit. Each is added as by UploadDocument, in
+	// order, and has its own result: one that fails does not affect the others. Errors:
+	// RESOURCE_EXHAUSTED (STORAGE_LIMIT) if the tenant has no room for the files together.
+	BatchUploadDocuments(context.Context, *v1.BatchUploadDocumentsRequest) (*v1.BatchUploadDocumentsResponse, error)
 	// Uploads a document in parts, for clients that cannot stream. Omit the token in the first call;
 	// each response returns the token for the next call. An upload that CreateDocument does not use
 	// is deleted within 24 hours. Errors: INVALID_ARGUMENT (UPLOAD_TOO_LARGE, UPLOAD_INVALID).
@@ -436,6 +451,10 @@ type DocumentServiceHandler interface {
 	// in messages of at most 1 MiB. The total limit is 64 to 512 MiB, depending on the tier.
 	// Errors: those of CreateDocument, and INVALID_ARGUMENT (UPLOAD_TOO_LARGE).
 	UploadDocument(context.Context, DocumentServiceUploadDocumentServerStream) (*v1.UploadDocumentResponse, error)
+	// Uploads up to 250 small files in one call and one commit. Each is added as by UploadDocument, in
+	// order, and has its own result: one that fails does not affect the others. Errors:
+	// RESOURCE_EXHAUSTED (STORAGE_LIMIT) if the tenant has no room for the files together.
+	BatchUploadDocuments(context.Context, *v1.BatchUploadDocumentsRequest) (*v1.BatchUploadDocumentsResponse, error)
 	// Uploads a document in parts, for clients that cannot stream. Omit the token in the first call;
 	// each response returns the token for the next call. An upload that CreateDocument does not use
 	// is deleted within 24 hours. Errors: INVALID_ARGUMENT (UPLOAD_TOO_LARGE, UPLOAD_INVALID).
@@ -499,6 +518,7 @@ func RegisterDocumentServiceHandler(server *connect.Server, svc DocumentServiceH
 		connect.Method{Spec: documentServiceBatchUpsertDocumentsSpec(), Handler: adapter.batchUpsertDocuments},
 		connect.Method{Spec: documentServiceBatchUpdateDocumentsSpec(), Handler: adapter.batchUpdateDocuments},
 		connect.Method{Spec: documentServiceUploadDocumentSpec(), Handler: adapter.uploadDocument},
+		connect.Method{Spec: documentServiceBatchUploadDocumentsSpec(), Handler: adapter.batchUploadDocuments},
 		connect.Method{Spec: documentServiceAppendUploadSpec(), Handler: adapter.appendUpload},
 		connect.Method{Spec: documentServiceGetDocumentSpec(), Handler: adapter.getDocument},
 		connect.Method{Spec: documentServiceListDocumentsSpec(), Handler: adapter.listDocuments},
@@ -569,6 +589,10 @@ func (UnimplementedDocumentServiceHandler) BatchUpdateDocuments(context.Context,
 
 func (UnimplementedDocumentServiceHandler) UploadDocument(context.Context, DocumentServiceUploadDocumentServerStream) (*v1.UploadDocumentResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.DocumentService.UploadDocument is not implemented")
+}
+
+func (UnimplementedDocumentServiceHandler) BatchUploadDocuments(context.Context, *v1.BatchUploadDocumentsRequest) (*v1.BatchUploadDocumentsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.DocumentService.BatchUploadDocuments is not implemented")
 }
 
 func (UnimplementedDocumentServiceHandler) AppendUpload(context.Context, *v1.AppendUploadRequest) (*v1.AppendUploadResponse, error) {
@@ -673,6 +697,14 @@ func (c *documentServiceClient) UploadDocument(ctx context.Context) (DocumentSer
 		return DocumentServiceUploadDocumentClientStream{}, err
 	}
 	return DocumentServiceUploadDocumentClientStream{stream: stream}, nil
+}
+
+func (c *documentServiceClient) BatchUploadDocuments(ctx context.Context, req *v1.BatchUploadDocumentsRequest) (*v1.BatchUploadDocumentsResponse, error) {
+	var res v1.BatchUploadDocumentsResponse
+	if err := c.client.CallUnary(ctx, documentServiceBatchUploadDocumentsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
 }
 
 func (c *documentServiceClient) AppendUpload(ctx context.Context, req *v1.AppendUploadRequest) (*v1.AppendUploadResponse, error) {
@@ -847,6 +879,18 @@ func (h documentServiceHandler) batchUpdateDocuments(ctx context.Context, _ conn
 
 func (h documentServiceHandler) uploadDocument(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
 	res, err := h.svc.UploadDocument(ctx, DocumentServiceUploadDocumentServerStream{stream: stream})
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h documentServiceHandler) batchUploadDocuments(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.BatchUploadDocumentsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.BatchUploadDocuments(ctx, &req)
 	if err != nil {
 		return err
 	}
