@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
-	"sync"
 
 	"granary.dev/granary/client/sources"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -24,8 +22,8 @@ const (
 // to wait until they are processed. The edit functions can set metadata and other fields.
 //
 // A document is identified by its source: an edited file becomes a new version, and an unchanged file
-// changes nothing. Hidden files and file types without text are skipped in folders. A failed source does
-// not stop the others: Add returns the documents that were added, and an error for the rest.
+// changes nothing. Hidden files and file types without text are skipped in folders. Small files share API
+// calls. A failed source does not stop the others: Add returns the documents that were added, and an error for the rest.
 func (k *KB) Add(
 	ctx context.Context,
 	source string,
@@ -42,57 +40,26 @@ func (k *KB) Add(
 		}
 		return []*granaryv1.Document{d}, nil
 	}
-	var (
-		mu     sync.Mutex
-		added  []*granaryv1.Document
-		failed []error
-		work   sync.WaitGroup
-	)
-	room := make(chan struct{}, atOnce)
-	done := func(path string, d *granaryv1.Document, err error) {
-		mu.Lock()
-		defer mu.Unlock()
-		if err != nil {
-			failed = append(failed, fmt.Errorf("%s: %w", path, err))
-			return
-		}
-		added = append(added, d)
-	}
+
+	a := &folderUpload{kb: k}
 	for file, err := range sources.Files(source) {
+		if err == nil && ctx.Err() != nil {
+			return nil, fmt.Errorf("%s: %w", source, ctx.Err())
+		}
 		if err != nil {
-			done(file.Path, nil, err)
+			a.failed = append(a.failed, fmt.Errorf("%s: %w", file.Path, err))
 			continue
 		}
-		if ctx.Err() != nil {
-			done(source, nil, ctx.Err())
-			break
-		}
-		room <- struct{}{}
-		work.Go(func() {
-			defer func() { <-room }()
-			d, err := k.addFile(ctx, file, edit)
-			done(file.Path, d, err)
-		})
-	}
-	work.Wait()
-	return added, errors.Join(failed...)
-}
 
-func (k *KB) addFile(
-	ctx context.Context,
-	file sources.File,
-	edit []func(*granaryv1.DocumentSpec),
-) (*granaryv1.Document, error) {
-	content, err := os.Open(file.Path)
-	if err != nil {
-		return nil, err
+		spec := k.spec(file.Name, edit)
+		if spec.GetOrigin() == "" {
+			spec.Origin = file.Origin
+		}
+		a.files = append(a.files, &fileUpload{path: file.Path, spec: spec})
 	}
-	defer func() { _ = content.Close() }()
-	spec := k.spec(file.Name, edit)
-	if spec.GetOrigin() == "" {
-		spec.Origin = file.Origin
-	}
-	return k.send(ctx, spec, content)
+
+	a.run(ctx)
+	return a.added, errors.Join(a.failed...)
 }
 
 // AddContent adds the content of a reader as a document with the given name.

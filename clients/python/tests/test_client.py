@@ -8,6 +8,7 @@ import zipfile
 from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
 from pathlib import Path
+from unittest import mock
 
 from granary_client import Granary, GranaryError, errors, record, v1
 from granary_client._sources import NO_TEXT, escape, is_skipped, normalize, stable_id
@@ -58,6 +59,19 @@ class Client(unittest.TestCase):
         folder = tempfile.TemporaryDirectory()
         self.addCleanup(folder.cleanup)
         self.folder = Path(folder.name)
+
+    def test_small_files_share_a_call_p18(self) -> None:
+        kb = self.granary.create_kb("small-files")
+        for n in range(12):
+            (self.folder / f"{n:02}.txt").write_text(f"Note {n}.")
+        (self.folder / "large.txt").write_text("word" + " " * 300_000)
+
+        with mock.patch.object(kb, "_add", wraps=kb._add) as alone:
+            added = kb.add(self.folder, metadata={"team": "ops"})
+            again = kb.add(self.folder)
+        self.assertEqual([call.args[0].name for call in alone.call_args_list], ["large.txt"] * 2)
+        self.assertEqual([one.document.display_name for one in added], [Path(one.source).name for one in added])
+        self.assertEqual([(one.duplicate, one.document.metadata) for one in again], [(True, {"team": "ops"})] * 13)
 
     def test_integers_keep_their_digits_c5(self) -> None:
         kb = self.granary.create_kb("integers")

@@ -7,16 +7,17 @@ import type { Item } from "./sources.js";
 
 /** Expands a path into documents, named as `granary doc add` names them. */
 export async function filesOf(path: string): Promise<Item[]> {
-  if ((await stat(path)).isDirectory()) {
+  const entry = await stat(path);
+  if (entry.isDirectory()) {
     const root = bytesOf(await realpath(path));
     const found: Item[] = [];
-    for await (const file of walk(root)) {
-      found.push(item(file, file, slashes(relative(root, file))));
+    for await (const [file, size] of walk(root)) {
+      found.push({ ...item(file, file, slashes(relative(root, file))), size });
     }
     return found;
   }
   const real = join(await realpath(dirname(resolve(path))), basename(path));
-  return [item(bytesOf(path), bytesOf(real), bytesOf(displayPath(path)))];
+  return [{ ...item(bytesOf(path), bytesOf(real), bytesOf(displayPath(path))), size: entry.size }];
 }
 
 /** A path with one character for each byte, so that names that are not UTF-8 survive. */
@@ -58,14 +59,14 @@ function item(path: Bytes, real: Bytes, name: Bytes): Item {
 }
 
 /** Walks a folder, skipping hidden and system files, symbolic links and non-text file extensions. */
-async function* walk(folder: Bytes): AsyncGenerator<Bytes> {
+async function* walk(folder: Bytes): AsyncGenerator<[path: Bytes, size: number]> {
   for (const name of (await readdir(bufferOf(folder), "latin1")).filter((each) => !hidden(each)).sort()) {
     const path = join(folder, name);
     const entry = await lstat(bufferOf(path));
     if (entry.isDirectory()) {
       yield* walk(path);
     } else if (entry.isFile() && !noText.has(extname(name).toLowerCase())) {
-      yield path;
+      yield [path, entry.size];
     }
   }
 }

@@ -13,6 +13,7 @@ import {
   ResourceExhausted,
   Unauthenticated,
   Unavailable,
+  Unimplemented,
 } from "./errors.js";
 import {
   type BoxesOptions,
@@ -26,7 +27,16 @@ import {
 import { type DocumentRecord, type Many, type MetadataChanges, updateMetadata, upsert } from "./records.js";
 import { sleep } from "./retry.js";
 import { type Answer, type SearchOptions, search } from "./search.js";
-import { type AddOptions, addKeys, describe, type Item, itemsOf, type OwnChunk, type Source } from "./sources.js";
+import {
+  type AddOptions,
+  addKeys,
+  batchesOf,
+  describe,
+  type Item,
+  itemsOf,
+  type OwnChunk,
+  type Source,
+} from "./sources.js";
 import { checkKeys } from "./strict.js";
 import {
   AccessRuleService,
@@ -82,9 +92,10 @@ export class KnowledgeBase {
     checkKeys(options, addKeys);
     const items = await itemsOf(Array.isArray(source) ? source : [source], options);
     const begin = options.wait ? await position(this.granary, this.id) : "";
-    const added = new Map<string, Added>();
+    const concurrency = options.concurrency ?? options.atOnce ?? 4;
+    const added = await this.addBatches(batchesOf(items), options, concurrency);
     const failures = new Map<string, unknown>();
-    const left = [...items];
+    const left = items.filter((item) => !added.has(item.source));
     const work = async () => {
       for (let item = left.shift(); item; item = left.shift()) {
         try {
@@ -98,7 +109,7 @@ export class KnowledgeBase {
         }
       }
     };
-    await Promise.all(Array.from({ length: options.concurrency ?? options.atOnce ?? 4 }, work));
+    await Promise.all(Array.from({ length: concurrency }, work));
     if (options.wait) {
       await this.processed(new Waiting([...added.values()], failures), begin);
       await this.processed(new Waiting(await this.membersOf([...added.values()]), failures), begin);
@@ -143,9 +154,45 @@ export class KnowledgeBase {
     return updateMetadata(this.granary.service(DocumentService), this.id, changes);
   }
 
-  private async addOne(item: Item, options: AddOptions): Promise<Added> {
-    const documents = this.granary.service(DocumentService);
-    const spec = {
+  /**
+   * Uploads batches of small files, and returns those that were accepted. The others are then sent by themselves. That
+   * gives each its own error, and works with earlier releases.
+   */
+  private async addBatches(left: Item[][], options: AddOptions, concurrency: number): Promise<Map<string, Added>> {
+    const added = new Map<string, Added>();
+    const send = async (batch: Item[]) => {
+      const uploads = [];
+      for (const item of batch) {
+        const content = (await item.content?.()) ?? new Blob();
+        uploads.push({ spec: this.specOf(item, options), data: new Uint8Array(await content.arrayBuffer()) });
+      }
+
+      const documents = this.granary.service(DocumentService);
+      const { results } = await documents.batchUploadDocuments({ parent: this.id, uploads }, { timeoutMs: 60_000 });
+      batch.forEach(({ source }, at) => {
+        const result = results[at];
+        if (result?.document) {
+          const { document, duplicate, updated } = result;
+          added.set(source, { source, document, duplicate, updated });
+        }
+      });
+    };
+
+    const work = async () => {
+      for (let batch = left.shift(); batch; batch = left.shift()) {
+        await send(batch).catch((error) => {
+          if (error instanceof Unimplemented || hopeless(error)) {
+            left.length = 0;
+          }
+        });
+      }
+    };
+    await Promise.all(Array.from({ length: concurrency }, work));
+    return added;
+  }
+
+  private specOf(item: Item, options: AddOptions) {
+    return {
       knowledgeBase: this.id,
       documentId: item.id,
       displayName: item.name.slice(-1024),
@@ -154,6 +201,11 @@ export class KnowledgeBase {
       ...describe(options),
       ...accessOf(options),
     };
+  }
+
+  private async addOne(item: Item, options: AddOptions): Promise<Added> {
+    const documents = this.granary.service(DocumentService);
+    const spec = this.specOf(item, options);
     const answer = await documents.createDocument({ spec, source: await this.upload(item) });
     if (!answer.document) {
       throw new GranaryError("the server's response contains no document");

@@ -66,6 +66,35 @@ export interface Item {
   origin: string;
   url?: string;
   content?: () => Promise<Blob>;
+  /** The size of a file on disk, in bytes. */
+  size?: number;
+}
+
+// Small files are uploaded in batches, because each call counts toward the tenant's limit of API calls.
+const maxBatchedFile = 256 << 10;
+const minBatchedFiles = 8;
+const maxBatchFiles = 250;
+const maxBatchBytes = 2 << 20;
+
+/** Groups the small files among some items for BatchUploadDocuments. */
+export function batchesOf(items: Item[]): Item[][] {
+  const batches: Item[][] = [];
+  let last: Item[] = [];
+  let total = 0;
+  for (const item of items) {
+    if (item.size === undefined || item.size > maxBatchedFile) {
+      continue;
+    }
+
+    if (batches.length === 0 || last.length === maxBatchFiles || total + item.size > maxBatchBytes) {
+      last = [];
+      total = 0;
+      batches.push(last);
+    }
+    last.push(item);
+    total += item.size;
+  }
+  return batches.flat().length >= minBatchedFiles ? batches : [];
 }
 
 export async function itemsOf(sources: Source[], options: AddOptions): Promise<Item[]> {

@@ -47,6 +47,23 @@ test("documents are called as the command line calls them", async () => {
   }
 });
 
+test("small files share a call (P18)", async (t) => {
+  const kb = await granary.createKb("js-small-files");
+  for (let n = 0; n < 12; n++) await writeFile(join(folder, `${n}.txt`), `Note ${n}.`);
+  await writeFile(join(folder, "large.txt"), "word".padEnd(300_000));
+
+  const alone = t.mock.method(kb, "addOne");
+  const added = await kb.add(folder, { metadata: { team: "ops" } });
+  assert.deepEqual(
+    alone.mock.calls.map((call) => call.arguments[0].name),
+    ["large.txt"],
+  );
+  assert.equal(added.filter((one) => one.source === join(folder, one.document.displayName)).length, 13);
+
+  const again = await kb.add(folder);
+  assert.equal(again.filter((one) => one.duplicate && one.document.metadata.team === "ops").length, 13);
+});
+
 test("an access rule hides a document", async () => {
   const kb = await granary.createKb("js-rules");
   await kb.add(new Blob(["The salary bands."]), { id: "pay", allow: ["group:ops"], deny: ["user:u42"], wait: true });

@@ -34,6 +34,12 @@ The values of a nested mapping get keys such as ``author.name``. A list of mappi
 PART = 4 << 20
 """The maximum number of content bytes in one request."""
 
+# Small files are uploaded in batches, because each call counts toward the tenant's limit of API calls.
+_MAX_BATCHED_FILE = 256 << 10
+_MIN_BATCHED_FILES = 8
+_MAX_BATCH_FILES = 250
+_MAX_BATCH_BYTES = 2 << 20
+
 
 @dataclass(frozen=True)
 class Added:
@@ -67,6 +73,26 @@ class Item:
     def open(self) -> IO[bytes]:
         """Opens the content for reading. Can be called repeatedly."""
         return self.file.open("rb") if self.file else io.BytesIO(self.data)
+
+
+def batches(all_items: Sequence[Item]) -> list[list[Item]]:
+    """Groups the small files among some items for ``BatchUploadDocuments``."""
+    groups: list[list[Item]] = []
+    total = 0
+    for item in all_items:
+        try:
+            size = item.file.stat().st_size if item.file else None
+        except OSError:
+            continue  # its own upload reports that
+        if size is None or size > _MAX_BATCHED_FILE:
+            continue
+
+        if not groups or len(groups[-1]) == _MAX_BATCH_FILES or total + size > _MAX_BATCH_BYTES:
+            groups.append([])
+            total = 0
+        groups[-1].append(item)
+        total += size
+    return groups if sum(map(len, groups)) >= _MIN_BATCHED_FILES else []
 
 
 def items(source: Source, name: str = "") -> Iterator[Item]:

@@ -80,25 +80,38 @@ func (ad *adder) run(ctx context.Context, set *sourceSet) error {
 	return nil
 }
 
-// sendAll executes the steps on a pool of workers, and stops early after a fatal error.
+// sendAll executes the steps, those of small files in batches. It stops early after a fatal error.
 func (ad *adder) sendAll(ctx context.Context, steps []step, waiting *waiter) {
+	b := &batchSender{adder: ad, steps: steps, waiting: waiting, isReported: make([]bool, len(steps))}
+	if !inParallel(ctx, ad.options.concurrency, b.batches(), b.send) {
+		return
+	}
+
+	inParallel(ctx, ad.options.concurrency, b.remaining(), func(ctx context.Context, s step) bool {
+		verb, added, err := ad.do(ctx, s)
+		return ad.report(ctx, s, waiting, verb, added, err)
+	})
+}
+
+// inParallel calls do for the items on a pool of workers, until it returns false. It reports whether all are done.
+func inParallel[T any](ctx context.Context, concurrency int, items []T, do func(context.Context, T) bool) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	work := make(chan step)
+	work := make(chan T)
 	var workers sync.WaitGroup
-	for range min(ad.options.concurrency, len(steps)) {
+	for range min(concurrency, len(items)) {
 		workers.Go(func() {
-			for src := range work {
-				if !ad.send(ctx, src, waiting) {
+			for item := range work {
+				if !do(ctx, item) {
 					cancel()
 				}
 			}
 		})
 	}
 
-	for _, src := range steps {
+	for _, item := range items {
 		select {
-		case work <- src:
+		case work <- item:
 			continue
 		case <-ctx.Done():
 		}
@@ -107,11 +120,11 @@ func (ad *adder) sendAll(ctx context.Context, steps []step, waiting *waiter) {
 
 	close(work)
 	workers.Wait()
+	return ctx.Err() == nil
 }
 
-// send executes one step and reports its outcome. It returns false if the remaining steps should be abandoned.
-func (ad *adder) send(ctx context.Context, s step, waiting *waiter) bool {
-	verb, added, err := ad.do(ctx, s)
+// report shows and counts the outcome of a step. It returns false if the remaining steps should be abandoned.
+func (ad *adder) report(ctx context.Context, s step, waiting *waiter, verb string, added addition, err error) bool {
 	if err != nil {
 		if ctx.Err() != nil {
 			return false
@@ -157,18 +170,7 @@ func (ad *adder) do(ctx context.Context, s step) (verb string, added addition, e
 	}
 
 	added, err = addSource(ctx, ad.session, s.spec(ad.template), s.source)
-	switch {
-	case added.updated:
-		verb = "updated"
-	case added.duplicate:
-		verb = "unchanged"
-	case added.document.GetVersion() > 1:
-		verb = "new version"
-	default:
-		verb = "added"
-	}
-
-	return verb, added, err
+	return added.verb(), added, err
 }
 
 func (ad *adder) count(n *int) {

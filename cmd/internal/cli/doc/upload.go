@@ -35,6 +35,19 @@ type addition struct {
 	response  proto.Message
 }
 
+// verb says what an upload has done.
+func (a addition) verb() string {
+	switch {
+	case a.updated:
+		return "updated"
+	case a.duplicate:
+		return "unchanged"
+	case a.document.GetVersion() > 1:
+		return "new version"
+	}
+	return "added"
+}
+
 // addSource uploads a source, and retries transient failures with the same request id. If the server or a proxy
 // rejects streaming, it falls back to an upload in parts.
 func addSource(ctx context.Context, s *cmdutil.Session, spec *granaryv1.DocumentSpec, src source) (addition, error) {

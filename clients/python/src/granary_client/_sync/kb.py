@@ -14,10 +14,10 @@ from .._access import RULE_IGNORED, access_rule, end_user
 from .._chunks import CHUNKS_TYPE, encode_chunks
 from .._records import id_list
 from .._search import Facets, facet_requests, settings
-from .._sources import PART, Added, Item, Metadata, Source, describe, items
+from .._sources import PART, Added, Item, Metadata, Source, batches, describe, items
 from .._waiting import Waiting
 from .._watched import HEARTBEAT, SILENCE, WatchedEvent, goes_on, hopeless
-from ..errors import AddFailed, FailedPrecondition, GranaryError
+from ..errors import AddFailed, FailedPrecondition, GranaryError, Unimplemented
 from .ask import Asking
 from .each import each
 from .images import Images
@@ -70,13 +70,24 @@ class KnowledgeBase(Asking, Images, Records):
         failures: dict[str, Exception] = {}
         fatal: list[Exception] = []
 
-        def one(item: Item) -> bool:
+        def spec_of(item: Item) -> v1.DocumentSpec:
             spec = v1.DocumentSpec(
                 knowledge_base=self.id, document_id=item.id, display_name=item.name[-1024:], origin=item.origin, access=rule
             )
             describe(spec, metadata or {}, expires, date)
+            return spec
+
+        # What a batch does not add is sent by itself. That gives each file its own error, and works with earlier releases.
+        def together(batch: list[Item]) -> bool:
             try:
-                added[item.source] = self._add(item, spec)
+                added.update(self._add_batch([(item, spec_of(item)) for item in batch]))
+            except (GranaryError, OSError) as error:
+                return not isinstance(error, Unimplemented) and not hopeless(error)
+            return True
+
+        def one(item: Item) -> bool:
+            try:
+                added[item.source] = self._add(item, spec_of(item))
             except (GranaryError, OSError) as error:
                 if hopeless(error):
                     fatal.append(error)
@@ -84,7 +95,9 @@ class KnowledgeBase(Asking, Images, Records):
                 failures[item.source] = error
             return True
 
-        each(what, one, concurrency if at_once is None else at_once)
+        concurrency = concurrency if at_once is None else at_once
+        each(batches(what), together, concurrency)
+        each([item for item in what if item.source not in added], one, concurrency)
         if fatal:
             raise fatal[0]
         if wait:
@@ -144,6 +157,21 @@ class KnowledgeBase(Asking, Images, Records):
             for error in (self._processed({added.source: added}, begin)).values():
                 raise error
         return added
+
+    def _add_batch(self, files: list[tuple[Item, v1.DocumentSpec]]) -> dict[str, Added]:
+        """Uploads small files in one call, and returns those that were accepted."""
+        uploads = []
+        for item, spec in files:
+            with item.open() as file:
+                uploads.append(v1.DocumentUpload(spec=spec, data=file.read()))
+
+        request = v1.BatchUploadDocumentsRequest(parent=self.id, uploads=uploads)
+        answer = self._api.document.batch_upload_documents(request, timeout=60)
+        return {
+            item.source: Added(item.source, result.document, result.duplicate, result.updated)
+            for (item, _), result in zip(files, answer.results, strict=False)
+            if result.document
+        }
 
     def _add(self, item: Item, spec: v1.DocumentSpec) -> Added:
         request = v1.CreateDocumentRequest(spec=spec)
