@@ -3,8 +3,8 @@ package parse
 import (
 	"slices"
 
+	"granary.dev/granary/internal/picturelink"
 	"granary.dev/granary/internal/pipeline/parse/core"
-	"granary.dev/granary/internal/pipeline/picturelink"
 )
 
 // figureSource returns the picture file of a figure in a Word document, a presentation, a web page or Markdown.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"granary.dev/granary/internal/pipeline/picturelink"
+	"granary.dev/granary/internal/picturelink"
 )
 
 const (

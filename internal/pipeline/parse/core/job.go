@@ -11,8 +11,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"granary.dev/granary/internal/picturelink"
 	"granary.dev/granary/internal/pipeline"
-	"granary.dev/granary/internal/pipeline/picturelink"
 )
 
 // DeclaredKind returns the format that the declared media type indicates, or else the file name.

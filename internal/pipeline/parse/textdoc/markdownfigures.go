@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"strings"
 
+	"granary.dev/granary/internal/picturelink"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse/core"
-	"granary.dev/granary/internal/pipeline/picturelink"
 )
 
 // The cleaning of Markdown removes data URLs and shifts offsets, so each picture is followed by a mark with its
