@@ -1,8 +1,11 @@
 package picturelink
 
 import (
+	"bufio"
 	"bytes"
 	"encoding/base64"
+	"errors"
+	"io"
 	"net/url"
 	"strings"
 )
@@ -15,6 +18,9 @@ const (
 	// AttachmentsEnd follows the last one.
 	AttachmentsEnd = "-->\n"
 )
+
+// MaxPageBytes is the size of the largest page that gets pictures.
+const MaxPageBytes = 8 << 20
 
 // Attachment returns the line that attaches a picture to a page. target is how the page refers to it.
 func Attachment(target string, picture []byte) []byte {
@@ -47,6 +53,48 @@ func CutAttachments(source []byte) (page []byte, attached Attachments) {
 		attached[target] = bytes.TrimRight(dataURL, "\"\n")
 	}
 	return source[:start], attached
+}
+
+// PageSize returns the size of a source without its attached pictures. It reports false if there are none.
+// Unlike [CutAttachments], it does not hold the source in memory.
+func PageSize(source io.Reader) (size int64, hasPictures bool, err error) {
+	const maxLineStart = 64 << 10 // more than the longest escaped target
+
+	lines := bufio.NewReaderSize(source, maxLineStart)
+	var offset int64
+	var inComment, continuesLine bool
+
+	for inComment || offset <= MaxPageBytes+1 {
+		line, err := lines.ReadSlice('\n')
+		isPartial := errors.Is(err, bufio.ErrBufferFull)
+		if err != nil && !isPartial && !errors.Is(err, io.EOF) {
+			return 0, false, err
+		}
+		if len(line) == 0 {
+			return size, hasPictures, nil
+		}
+
+		hasPictures = false // the comment must end the source
+		switch {
+		case continuesLine:
+		case offset > 0 && string(line) == AttachmentsStart[1:]:
+			size = offset - 1 // the line break before it was added too
+			inComment = true
+		case inComment && string(line) == AttachmentsEnd:
+			hasPictures = true
+			inComment = false
+		case !bytes.Contains(line, []byte(` "`+dataScheme)):
+			inComment = false
+		}
+
+		offset += int64(len(line))
+		continuesLine = isPartial
+	}
+
+	if _, err := lines.Peek(1); !errors.Is(err, io.EOF) {
+		return 0, false, err
+	}
+	return size, hasPictures, nil
 }
 
 // Picture returns the picture that a link's target holds or has attached, or nil.

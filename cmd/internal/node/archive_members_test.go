@@ -91,3 +91,42 @@ func TestK4_ArchiveMembersBecomeDocumentsAndAreDeletedWithIt(t *testing.T) {
 		t.Errorf("after the deletion the members are %v, %v", members(), err)
 	}
 }
+
+func TestK8_APageOfAnArchiveIsDownloadedWithoutItsPictures(t *testing.T) {
+	t.Parallel()
+	s := nodetest.Start(t)
+	s.CreateKB(t, "notes")
+
+	const page = "# Mill\n\n![The wheel](wheel.png)\n"
+	created, err := s.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{
+		Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "notes", DocumentId: "export"},
+		Source: &granaryv1.CreateDocumentRequest_Data{Data: zipped("mill.md", page, "wheel.png", "pixels")},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Settle(t, created.GetDocument().GetName())
+
+	list, err := s.Documents.ListDocuments(t.Context(), &granaryv1.ListDocumentsRequest{
+		Parent:       "notes",
+		OriginPrefix: "granary-archive://export/",
+	})
+	if err != nil || len(list.GetDocuments()) != 1 {
+		t.Fatalf("%v, %v", list, err)
+	}
+	member := s.Settle(t, list.GetDocuments()[0].GetName())
+	if member.GetSizeBytes() <= int64(len(page)) {
+		t.Fatalf("no picture is stored with the page: %v", member)
+	}
+
+	stream, err := s.Documents.DownloadDocument(t.Context(), &granaryv1.DownloadDocumentRequest{Name: member.GetName()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = stream.Close() }()
+
+	got, err := stream.Receive()
+	if err != nil || string(got.GetData()) != page || got.GetSizeBytes() != int64(len(page)) {
+		t.Errorf("the download is %v, %v", got, err)
+	}
+}

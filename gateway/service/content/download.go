@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strings"
 
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/internal/picturelink"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -37,22 +39,56 @@ func (s documents) DownloadDocument(
 	if source == nil {
 		return rpc.ErrReply
 	}
-	body, info, err := s.Blobs.OpenBlob(ctx, caller.FromContext(ctx).Principal.Tenant, source.GetBlob())
+	body, size, err := s.openOriginal(ctx, source)
 	if err == nil {
 		defer func() { _ = body.Close() }()
-		err = sendPieces(ctx, byteRange(body, req.GetOffset(), req.GetLength()), func(piece []byte, first bool) error {
-			next := &v1.DownloadDocumentResponse{Data: piece}
-			if first {
-				next.Version, next.SizeBytes, next.MediaType = source.GetVersion(), info.Size, source.GetMediaType()
-			}
-			return stream.Send(next)
-		})
+
+		original := io.LimitReader(body, size)
+		err = sendPieces(
+			ctx,
+			byteRange(original, req.GetOffset(), req.GetLength()),
+			func(piece []byte, first bool) error {
+				next := &v1.DownloadDocumentResponse{Data: piece}
+				if first {
+					next.Version, next.SizeBytes, next.MediaType = source.GetVersion(), size, source.GetMediaType()
+				}
+				return stream.Send(next)
+			},
+		)
 	}
 	if errors.Is(err, storeapi.ErrNotFound) {
 		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonDocumentState,
 			"The document was replaced or deleted during the request.")
 	}
 	return err
+}
+
+// openOriginal opens a source, and returns how many of its bytes the user supplied. A page from a ZIP archive is
+// stored with its pictures after those.
+func (s documents) openOriginal(ctx context.Context, source *nodev1.FoundSource) (io.ReadCloser, int64, error) {
+	tenant := caller.FromContext(ctx).Principal.Tenant
+	body, info, err := s.Blobs.OpenBlob(ctx, tenant, source.GetBlob())
+	if err != nil || !mayBePage(source.GetMediaType()) {
+		return body, info.Size, err
+	}
+
+	// The first message has the size, and blobs cannot seek, so a page is read twice.
+	size, hasPictures, err := picturelink.PageSize(body)
+	_ = body.Close()
+	if err != nil {
+		return nil, 0, err
+	}
+	if !hasPictures {
+		size = info.Size
+	}
+
+	body, _, err = s.Blobs.OpenBlob(ctx, tenant, source.GetBlob())
+	return body, size, err
+}
+
+// mayBePage reports whether a source may be HTML or Markdown. One that has not been parsed may have no type.
+func mayBePage(mediaType string) bool {
+	return mediaType == "" || strings.Contains(mediaType, "html") || strings.Contains(mediaType, "markdown")
 }
 
 // byteRange returns up to length bytes of a body from an offset on, or all of the rest for a length of 0.
