@@ -75,6 +75,12 @@ func rejectsImages(err error) bool {
 	return errors.Is(err, errFailed) || errors.Is(err, errEmptyReply)
 }
 
+// mayAnswerWithoutImages reports whether an answer that failed with err is worth a call without its images.
+// A model on a CPU can take longer to read them than the idle timeout allows.
+func mayAnswerWithoutImages(err error) bool {
+	return rejectsImages(err) || errors.Is(err, errIdleTimeout)
+}
+
 // imagePicker chooses the images for the prompts of one answer.
 type imagePicker struct {
 	load     func(context.Context, int) (pipeline.Image, error)
@@ -145,8 +151,8 @@ func (p *imagePicker) pick(ctx context.Context, offset, count int, allowsTokens 
 	return picked
 }
 
-// writeWithImages answers from a prompt and the pictures of its best figures. If the model rejects those, it
-// answers from the text alone.
+// writeWithImages answers from a prompt and the pictures of its best figures. If the model rejects those or
+// stalls, it answers from the text alone.
 func (w *Writer) writeWithImages(
 	ctx context.Context,
 	q Question,
@@ -182,7 +188,7 @@ func (w *Writer) writeWithImages(
 		hasEmitted = true
 		return emit(s)
 	})
-	if rejectsImages(err) && !hasEmitted {
+	if mayAnswerWithoutImages(err) && !hasEmitted {
 		images.rejected = err
 		q.hasImages = false
 		return w.write(ctx, q, built, emit)

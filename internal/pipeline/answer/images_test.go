@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline"
@@ -128,6 +129,30 @@ func TestK8_AModelThatRejectsImagesStillAnswers(t *testing.T) {
 				t.Fatalf("status %d: %q, %+v, %v", status, text, end, err)
 			}
 		}
+	}
+}
+
+func TestK8_AModelThatStallsOnImagesStillAnswers(t *testing.T) {
+	s := answertest.Start(t, "")
+	s.SetHandler(func(w http.ResponseWriter, r *http.Request, q answertest.Request) {
+		if q.Images() != nil {
+			<-r.Context().Done()
+			return
+		}
+		answertest.Whole(w, "They rose [1].")
+	})
+	w := writer(t, s, func(c *Config) {
+		twoImages(c)
+		c.IdleTimeout = 3 * time.Second // the call without images must fit on a busy machine
+	})
+
+	text, end, err := write(t.Context(), w, figureQuestion(2))
+	const want = withoutImages + ", because the language model timed out."
+	if err != nil || text != "They rose.[1]" || end.Images != nil || end.ImageFallback.Message != want {
+		t.Fatalf("%q, %+v, %v", text, end, err)
+	}
+	if n := len(s.Requests()); n != 2 {
+		t.Errorf("%d requests, want one with images and one without", n)
 	}
 }
 

@@ -202,8 +202,8 @@ func (w *Writer) write(ctx context.Context, q Question, built builtPrompt, emit 
 	var got outcome
 	var emitErr error // returned by emit
 
-	// A rejection of images is no outage, and the retry is the call without them.
-	blamesImages := func(err error) bool { return q.hasImages && rejectsImages(err) }
+	// A failure that images may cause is no outage, and the retry is the call without them.
+	blamesImages := func(err error) bool { return q.hasImages && mayAnswerWithoutImages(err) }
 	rules := breaker.Rules{
 		Kind:      pipeline.ReasonOf,
 		Slow:      w.config.IdleTimeout,
