@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"granary.dev/granary/internal/clip"
 	"granary.dev/granary/internal/pipeline"
 )
 
@@ -24,6 +25,8 @@ const (
 	minDrawingBytes = 4 << 10
 	// maxCaptionBytes is the length above which a paragraph is no caption, whatever it begins with.
 	maxCaptionBytes = 2000
+	// maxLabelBytes bounds the text of a table that a figure repeats.
+	maxLabelBytes = 200
 )
 
 // TooManyFigures returns the warning about pictures beyond the bounds.
@@ -40,6 +43,7 @@ type PictureUse struct {
 	Page    int
 	Alt     string
 	Caption string // if the markup ties one to the picture
+	Label   string // the start of the text in its cell or row, if it is in a table
 
 	// At is the index of the block that follows the picture. If the reader has added Alt or Caption as a block
 	// itself, that block is directly before or after this place.
@@ -60,6 +64,30 @@ func (p *Pictures) Add(use PictureUse) {
 	// Most uses are icons and logos, so more are kept than can become figures.
 	if len(p.Uses) < 20*MaxFileFigures {
 		p.Uses = append(p.Uses, use)
+	}
+}
+
+// LabelPictures gives the text of a cell or row to those of its pictures that have no label yet.
+func LabelPictures(uses []PictureUse, text string) {
+	label := strings.Clone(clip.Bytes(text, maxLabelBytes))
+	for i := range uses {
+		if uses[i].Label == "" && text != uses[i].Alt {
+			uses[i].Label = label
+		}
+	}
+}
+
+// dropLoneLabels keeps only the labels of pictures that share their place, as those after a table do. A single
+// picture shares its chunk with the text before it, so a label would only repeat that.
+func dropLoneLabels(uses []PictureUse) {
+	atPlace := map[int]int{}
+	for _, use := range uses {
+		atPlace[use.At]++
+	}
+	for i, use := range uses {
+		if atPlace[use.At] == 1 {
+			uses[i].Label = ""
+		}
 	}
 }
 
@@ -88,6 +116,7 @@ func (p *Pictures) AddFigures(doc *pipeline.Parsed, limits Limits) {
 		repeats[use.ID]++
 	}
 	uses := slices.DeleteFunc(slices.Clone(p.Uses), func(use PictureUse) bool { return !use.IsLarge() })
+	dropLoneLabels(uses)
 
 	plan := &figurePlan{doc: doc, captions: p.Captions}
 	plan.captionsAbove = plan.hasCaptionsAbove(uses)
@@ -100,7 +129,7 @@ func (p *Pictures) AddFigures(doc *pipeline.Parsed, limits Limits) {
 		}
 
 		figure, hasCaption := plan.gather(use)
-		size := len(use.Alt) + len(use.Caption) + len(pipeline.FigureMarker) + 2*len(blockSeparator)
+		size := len(use.Alt) + len(use.Caption) + len(use.Label) + len(pipeline.FigureMarker) + 2*len(blockSeparator)
 		fits := size <= room && len(doc.Blocks)+len(plan.figures) < limits.Blocks
 
 		switch {
@@ -191,6 +220,9 @@ func (p *figurePlan) ownBlocks(use PictureUse) plannedFigure {
 // gather returns the figure of a picture with its alternative text and caption.
 func (p *figurePlan) gather(use PictureUse) (f plannedFigure, hasCaption bool) {
 	f = p.ownBlocks(use)
+	if use.Label != "" {
+		f.added = append(f.added, use.Label)
+	}
 
 	above, below := p.isCaption(f.from-1, use), p.isCaption(f.to, use)
 	if use.Caption != "" {
@@ -222,7 +254,7 @@ func (p *figurePlan) isFull(next plannedFigure) bool {
 	if next.use.Page > 0 {
 		return earlier.use.Page == next.use.Page
 	}
-	return earlier.from == next.to
+	return earlier.from == next.to && earlier.use.Label == next.use.Label
 }
 
 const blockSeparator = "\n\n"

@@ -108,13 +108,24 @@ func (f *pageFigures) visitInside(n *html.Node) {
 	if f == nil {
 		return
 	}
+	f.visitChildren(n)
+	f.place()
+}
+
+func (f *pageFigures) visitChildren(n *html.Node) {
+	first := len(f.pending)
 	for c := range n.ChildNodes() {
 		if !isDropped(c) {
 			f.visit(c)
-			f.visitInside(c)
+			f.visitChildren(c)
 		}
 	}
-	f.place()
+
+	isCellOrRow := n.DataAtom == atom.Td || n.DataAtom == atom.Th || n.DataAtom == atom.Tr
+	lacksLabel := func(use core.PictureUse) bool { return use.Label == "" }
+	if isCellOrRow && slices.ContainsFunc(f.pending[first:], lacksLabel) {
+		core.LabelPictures(f.pending[first:], textOf(n))
+	}
 }
 
 // place puts the pending pictures after the last block, so that none splits a paragraph.

@@ -36,9 +36,11 @@ func (d *docxReader) rows(w *core.XMLWalk, t *officeTable) error {
 			return d.rows(w, t)
 		}
 		var row docxRow
+		firstPicture := len(d.figures.pending)
 		if err := d.cells(w, t, &row); err != nil || row.deleted && len(t.Row) == 0 {
 			return err
 		}
+		d.figures.label(firstPicture, t.Row...)
 		t.finishRow(row.header)
 		return d.countText(officeCellCost * (2 + row.before))
 	})
@@ -65,7 +67,10 @@ func (d *docxReader) cells(w *core.XMLWalk, t *officeTable, row *docxRow) error 
 func (d *docxReader) cell(w *core.XMLWalk, t *officeTable, column int) error {
 	body, before, outer := d.job.NewBuilder(), d.emphasis, d.cellProps
 	d.cellProps = nil
+	firstPicture := len(d.figures.pending)
 	err := d.story(w, body)
+	d.figures.label(firstPicture, body.Text.String())
+
 	props := d.cellProps
 	if d.cellProps = outer; err != nil {
 		return err

@@ -4,6 +4,8 @@ import (
 	"encoding/xml"
 	"image"
 	"regexp"
+	"slices"
+	"strings"
 
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
@@ -81,6 +83,15 @@ func (f *docxFigures) isPending(picture core.EmbeddedPicture) bool {
 		}
 	}
 	return false
+}
+
+// label labels the pending pictures from an index on with the text of their cell or row.
+func (f *docxFigures) label(from int, cells ...string) {
+	if from >= len(f.pending) {
+		return
+	}
+	filled := slices.DeleteFunc(slices.Clone(cells), func(cell string) bool { return !core.HasText(cell) })
+	core.LabelPictures(f.pending[from:], core.Collapse(strings.Join(filled, " ")))
 }
 
 // noteStyle records that the last block of b is a caption, if its style says so. Word stores the English name.
