@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/parse/core"
 	"granary.dev/granary/internal/pipeline/parse/parsetest"
 )
 
@@ -19,7 +20,7 @@ const (
 // photo draws a picture. Those with the same shade have the same data.
 func photo(x, y, width, height, shade int) string {
 	return fmt.Sprintf(
-		"q %d 0 0 %d %d %d cm BI /W 2 /H 1 /BPC 8 /CS /G /F /AHx ID %04X> EI Q\n",
+		"q %d 0 0 %d %d %d cm BI /W 3 /H 1 /BPC 8 /CS /G /F /AHx ID %06X> EI Q\n",
 		width,
 		height,
 		x,
@@ -140,6 +141,9 @@ func TestPDFTellsFiguresFromOtherGraphics_K8(t *testing.T) {
 	panels := photo(40, 150, 100, 100, 1) + photo(200, 150, 100, 100, 2) +
 		pdfAt("F1", 60, 135, "Figure 1: The silo on the left, and the mill")
 
+	const maskedLine = "q 300 0 0 42 40 %d cm BI /W 2 /H 2 /BPC 1 /CS /G /F /AHx ID 0000> EI Q\n"
+	title := fmt.Sprintf(maskedLine, 200) + fmt.Sprintf(maskedLine, 155)
+
 	var logos, photos []string
 	for i := range 4 {
 		logos = append(logos, text+photo(20*i, 100, 120, 100, 1))
@@ -161,16 +165,17 @@ func TestPDFTellsFiguresFromOtherGraphics_K8(t *testing.T) {
 		"chart on a slide":           {pdfSample{pages: []string{pdfPicture + barChart(100)}, page: slide}, 1},
 		"slide that is one picture":  {pdfSample{pages: []string{pdfPicture}, page: slide}, 1},
 
-		"scan":             {pdfSample{pages: []string{pdfPicture}, page: paper}, 0},
-		"background":       {pdfSample{pages: []string{pdfPicture + text}}, 0},
-		"repeated logo":    {pdfSample{pages: logos}, 0},
-		"letterhead":       {pdfSample{pages: []string{text + photo(20, 345, 200, 50, 1)}}, 0},
-		"icon":             {pdfSample{pages: []string{text + photo(40, 200, 16, 16, 1)}}, 0},
-		"rule":             {pdfSample{pages: []string{text + photo(20, 200, 360, 2, 1)}}, 0},
-		"shaded table":     {pdfSample{pages: []string{text + shaded.String()}}, 0},
-		"ruled table":      {pdfSample{pages: []string{text + ruled.String() + pdfAt("F1", 40, 275, "Exhibit 1: Tons")}}, 0},
-		"highlighted text": {pdfSample{pages: []string{text + highlighted.String()}}, 0},
-		"framed paragraph": {pdfSample{pages: []string{"10 260 m 10 350 l 200 360 300 360 390 350 c 390 260 l s\n" + text}}, 0},
+		"scan":                {pdfSample{pages: []string{pdfPicture}, page: paper}, 0},
+		"background":          {pdfSample{pages: []string{pdfPicture + text}}, 0},
+		"title with a shadow": {pdfSample{pages: []string{text + title}}, 0},
+		"repeated logo":       {pdfSample{pages: logos}, 0},
+		"letterhead":          {pdfSample{pages: []string{text + photo(20, 345, 200, 50, 1)}}, 0},
+		"icon":                {pdfSample{pages: []string{text + photo(40, 200, 16, 16, 1)}}, 0},
+		"rule":                {pdfSample{pages: []string{text + photo(20, 200, 360, 2, 1)}}, 0},
+		"shaded table":        {pdfSample{pages: []string{text + shaded.String()}}, 0},
+		"ruled table":         {pdfSample{pages: []string{text + ruled.String() + pdfAt("F1", 40, 275, "Exhibit 1: Tons")}}, 0},
+		"highlighted text":    {pdfSample{pages: []string{text + highlighted.String()}}, 0},
+		"framed paragraph":    {pdfSample{pages: []string{"10 260 m 10 350 l 200 360 300 360 390 350 c 390 260 l s\n" + text}}, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if figures, doc := figuresOf(t, c.sample); len(figures) != c.want {
@@ -198,5 +203,33 @@ func TestPictureFileIsOneFigureWithoutOCR_K8(t *testing.T) {
 
 	if got := doc.Blocks[0].Figure.Box; got != pipeline.WholePage() || len(doc.Warnings) != 1 {
 		t.Errorf("the box is %v, and the warnings are %q", got, doc.Warnings)
+	}
+}
+
+func TestPDFPictureTextStaysInPlaceIfTheFooterIsDrawnFirst_K8(t *testing.T) {
+	const footer, above, below = "www.example.com", "Our prices:", "They include tax."
+	lines := []pdfLine{
+		{text: footer, base: 20, size: 10, right: 200},
+		{text: above, base: 300, size: 10, right: 200},
+		{text: below, base: 150, size: 10, right: 100},
+		{text: "A second column.", base: 153, size: 10, left: 120, right: 200},
+	}
+
+	if at := lineBelow(lines, pdfBox{20, 200, 260, 272}); at != 2 {
+		t.Errorf("the picture's text goes before line %d, want 2", at)
+	}
+}
+
+func TestPDFPageWithAHugePictureSkipsOCR_K8(t *testing.T) {
+	huge := "q 240 0 0 100 20 100 cm BI /W 30000 /H 30000 /BPC 1 /CS /G /F /AHx ID 00> EI Q\n"
+	source := pdfSample{pages: []string{pdfLines(330, proseAbove, proseBelow) + huge}}.bytes()
+
+	doc, err := withOCR(t, source, func(core.Picture) ([]core.Recognized, error) {
+		t.Error("the page was rendered for OCR")
+		return nil, nil
+	})
+	want := []string{"OCR failed on page 1: the page has a picture of 30000 by 30000 pixels"}
+	if err != nil || !strings.Contains(doc.Text, proseBelow) || !slices.Equal(doc.Warnings, want) {
+		t.Errorf("%+v, %v", doc, err)
 	}
 }

@@ -131,6 +131,9 @@ func filledOutline(segments int, box pdfBox) pathOutline {
 
 // addPicture records an image object.
 func (w objectWalk) addPicture(o references.FPDF_PAGEOBJECT, box pdfBox) {
+	if w.isStyledText(o, box) {
+		return
+	}
 	s := pageShape{box: box, kind: shapePicture}
 
 	// Smaller ones are icons, or the strips of a larger picture. More are the tiles of a pattern.
@@ -142,6 +145,21 @@ func (w objectWalk) addPicture(o references.FPDF_PAGEOBJECT, box pdfBox) {
 		}
 	}
 	w.shapes = append(w.shapes, s)
+}
+
+// isStyledText reports whether an image object is a line of text. Word exports text with effects, such as a title
+// with a shadow, as a few pixels of its color that are stretched behind a mask of the letters.
+func (p *pdfPage) isStyledText(o references.FPDF_PAGEOBJECT, box pdfBox) bool {
+	const (
+		maxLineHeight = 64 // points
+		maxFillSide   = 2  // pixels
+	)
+
+	if thickness := min(box.width(), box.height()); thickness <= ruleWidth || thickness > maxLineHeight {
+		return false
+	}
+	size, err := p.inst.FPDFImageObj_GetImagePixelSize(&requests.FPDFImageObj_GetImagePixelSize{ImageObject: o})
+	return err == nil && max(size.Width, size.Height) <= maxFillSide
 }
 
 // isScanOrBackground reports whether a picture fills a page that is more than a slide with just that picture.

@@ -33,6 +33,9 @@ func (s *ocrPages) read(first, count int, picture func() (scan, error)) ([][]pdf
 		return nil, nil
 	}
 	drawn, err := picture()
+	if pipeline.ReasonOf(err) == pipeline.ReasonImageTooLarge {
+		return nil, s.skipPages(numbers, err)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -100,22 +100,42 @@ func (d *pdfDoc) withPictures(p *pdfPage, number int, lines []pdfLine) ([]pdfLin
 		if err != nil {
 			return nil, err
 		}
-		at := slices.IndexFunc(lines, func(l pdfLine) bool {
-			return l.base < box.bottom && l.left < box.right && l.right > box.left
-		})
-		if at < 0 {
-			at = len(lines)
-		}
 		for i := range found {
 			found[i].notHeading = true
 			found[i].ocrArea = int8(n + 1)
 		}
-		lines = slices.Insert(lines, at, withoutKnown(found, lines)...)
+		lines = slices.Insert(lines, lineBelow(lines, box), withoutKnown(found, lines)...)
 	}
 	if len(p.images) > maxImages {
 		d.unreadPictures = append(d.unreadPictures, number)
 	}
 	return lines, nil
+}
+
+// lineBelow returns the index of the line directly below a box, or len(lines). The first line that is anywhere
+// below it may be the footer, which many programs draw before the body.
+func lineBelow(lines []pdfLine, box pdfBox) int {
+	const maxColumnOffset = 2 // ems between the first lines of columns that begin together
+
+	isBelow := func(l pdfLine) bool { return l.base < box.bottom && l.left < box.right && l.right > box.left }
+	nearest := -1
+	for i, l := range lines {
+		if isBelow(l) && (nearest < 0 || l.base > lines[nearest].base) {
+			nearest = i
+		}
+	}
+	if nearest < 0 {
+		return len(lines)
+	}
+
+	lowest := lines[nearest].base - maxColumnOffset*max(lines[nearest].size, 0)
+	if first := slices.IndexFunc(
+		lines[:nearest],
+		func(l pdfLine) bool { return isBelow(l) && l.base >= lowest },
+	); first >= 0 {
+		return first
+	}
+	return nearest
 }
 
 // garbledShare estimates the share of the page's characters whose Unicode value does not match their glyph.
@@ -250,6 +270,11 @@ func (p *pdfPage) pixels(area *pdfBox, size image.Rectangle) (image.Rectangle, e
 // picture renders an area of the page in grayscale for OCR, or the whole page if area is nil.
 func (p *pdfPage) picture(area *pdfBox) (out scan, err error) {
 	const maxSide = 30_000 // the longest side, in pixels, that Tesseract accepts
+
+	if err := p.checkPictureSizes(); err != nil {
+		return out, err
+	}
+
 	w, h := p.size()
 	scale := min(scanDPI/72.0, math.Sqrt(scanPixels/(w*h)), maxSide/max(w, h))
 	page := image.Rect(0, 0, max(int(w*scale), 1), max(int(h*scale), 1))
