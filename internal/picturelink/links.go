@@ -18,6 +18,7 @@ type Link struct {
 	Target     string // a URL, which may be relative or a data URL
 	Alt        string
 	Tag        string // the whole <img> tag; "" for Markdown's syntax
+	IsWiki     bool   // it is ![[name]], whose file may be in any folder
 }
 
 const (
@@ -71,6 +72,11 @@ func (s *scanner) linkAt(at int) (Link, bool) {
 
 	rest := s.page[at:]
 	switch {
+	case strings.HasPrefix(rest, "![["):
+		if link, ok := s.wikiImage(at); ok {
+			return link, true
+		}
+		return s.markdownImage(at)
 	case strings.HasPrefix(rest, "!["):
 		return s.markdownImage(at)
 	case len(rest) > len(tagStart) && strings.EqualFold(rest[:len(tagStart)], tagStart):
@@ -82,6 +88,20 @@ func (s *scanner) linkAt(at int) (Link, bool) {
 		return Link{Start: at, End: end, Target: Attribute(tag, "src"), Alt: Attribute(tag, "alt"), Tag: tag}, true
 	}
 	return Link{}, false
+}
+
+// wikiImage reads ![[name]] or ![[name|size]], as Obsidian writes it.
+func (s *scanner) wikiImage(at int) (Link, bool) {
+	end := s.index(']', at)
+	if end-at > maxAltBytes || end > s.index('\n', at) || !strings.HasPrefix(s.page[end:], "]]") {
+		return Link{}, false
+	}
+	if strings.HasPrefix(s.page[end:], "]](") {
+		return Link{}, false // an alternative text in brackets
+	}
+
+	name, _, _ := strings.Cut(s.page[at+len("![["):end], "|")
+	return Link{Start: at, End: end + len("]]"), Target: strings.TrimSpace(name), IsWiki: true}, true
 }
 
 // markdownImage reads ![alt](target "title") or ![alt][label].

@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 
@@ -213,6 +214,9 @@ func TestPagesOfAZIPArchiveHaveItsPictures_K8(t *testing.T) {
 			Name: "docs/b.html",
 			Data: `<p>Fill it.</p><IMG alt="Silo" SRC='/img/silo.png?v=2'><img src="../img/logo.png">`,
 		},
+		{Name: "docs/c.md", Data: "![[silo.png|300]]\n\n![[twice.png]]"},
+		{Name: "a/twice.png", Data: pump},
+		{Name: "b/twice.png", Data: silo},
 		{Name: "img/pump (1).png", Data: pump},
 		{Name: "img/silo.png", Data: silo},
 		{Name: "img/logo.png", Data: parsetest.MakePNG(t, 200, 200)},
@@ -237,12 +241,61 @@ func TestPagesOfAZIPArchiveHaveItsPictures_K8(t *testing.T) {
 	}
 
 	wantFigures(t, "b.html", members["docs/b.html"], "p Fill it.\nfigure Silo", silo)
+	wantFigures(t, "c.md", members["docs/c.md"], "figure ![[silo.png|300]]\np ![[twice.png]]", silo)
 	doc := wantFigures(t, "a.md", members["docs/a.md"],
 		"p Prime it.\nfigure ![](../img/pump%20(1).png)\np ![](missing.png) ![](../img/logo.png)", pump)
 	if doc.Text != markdown {
 		t.Errorf("the text is not that of the file: %q", doc.Text)
 	}
-	if got := strings.Join(archive.Warnings(), ""); !strings.HasSuffix(got, `: "img/logo.png"`) {
-		t.Errorf("only the logo is skipped, but the warnings are %q", got)
+	if got := strings.Join(archive.Warnings(), ""); !strings.HasSuffix(got, `: "a/twice.png", "b/twice.png", "img/logo.png"`) {
+		t.Errorf("only the logo and the ambiguous pictures are skipped, but the warnings are %q", got)
+	}
+}
+
+func TestPicturesInATableAreLabeledWithTheirRows_K8(t *testing.T) {
+	var docxRows, htmlRows string
+	var ids, want []string
+	var media []parsetest.Entry
+
+	// More than may follow one another without text.
+	for i := range core.MaxPageFigures + 2 {
+		id, picture := fmt.Sprint("part", i), parsetest.MakePNG(t, 200+i, 200)
+		ids = append(ids, id)
+		media = append(media, parsetest.Entry{Name: "media/" + id, Data: picture})
+		want = append(want, id+" in stock")
+
+		docxRows += "<w:tr><w:tc>" + parsetest.Para(
+			"",
+			id,
+		) + `</w:tc><w:tc><w:p><w:r><w:drawing><a:blip r:embed="` + id +
+			`"/></w:drawing></w:r></w:p></w:tc><w:tc>` + parsetest.Para(
+			"",
+			"in stock",
+		) + "</w:tc></w:tr>"
+		htmlRows += fmt.Sprintf(`<tr><td>%s<td><img src="%s"><td>in stock`, id, dataURL(picture))
+	}
+
+	body := "<w:document><w:body><w:tbl>" + docxRows + "</w:tbl></w:body></w:document>"
+	docx := parsetest.MakeZip(t, append(media,
+		parsetest.Entry{Name: "word/document.xml", Data: body},
+		parsetest.Entry{Name: "word/_rels/document.xml.rels", Data: relationships(ids...)},
+	)...)
+
+	for name, source := range map[string][]byte{"a.docx": docx, "a.html": []byte("<table>" + htmlRows + "</table>")} {
+		doc := parsetest.MustParse(t, name, "", source)
+
+		var got []string
+		for _, b := range doc.Blocks {
+			if b.Figure == nil {
+				continue
+			}
+			if pictureOf(t, name, source, b.Figure.ID) != media[len(got)].Data {
+				t.Errorf("%s: figure %d has another row's picture", name, len(got))
+			}
+			got = append(got, doc.Text[b.Start:b.End])
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: the figures are %q, want %q", name, got, want)
+		}
 	}
 }

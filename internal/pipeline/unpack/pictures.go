@@ -13,8 +13,6 @@ import (
 )
 
 const (
-	// maxPageBytes is the size of the largest page that is searched for pictures.
-	maxPageBytes = 8 << 20
 	// maxPictureBytes and maxAttachedBytes bound one picture, and all those of a page. In Base64 and with the
 	// page, they stay below the size of a source that a parser reads whole.
 	maxPictureBytes  = 16 << 20
@@ -48,16 +46,41 @@ type zipPictures struct {
 	attached map[*zip.File]bool
 }
 
+// pictureIndex finds the picture files of an archive.
+type pictureIndex struct {
+	byPath map[string]*zip.File
+	byName map[string]*zip.File // nil if several files have the name
+}
+
+func (x pictureIndex) add(name string, f *zip.File) {
+	x.byPath[name] = f
+
+	base := path.Base(name)
+	if _, isTaken := x.byName[base]; isTaken {
+		f = nil
+	}
+	x.byName[base] = f
+}
+
+// find returns the picture that a link of a page refers to, or nil.
+func (x pictureIndex) find(page string, link picturelink.Link) *zip.File {
+	f := x.byPath[resolve(page, link.Target)]
+	if f == nil && link.IsWiki {
+		return x.byName[path.Base(link.Target)]
+	}
+	return f
+}
+
 // findPictures reads the pages of a ZIP archive for links to its pictures. It skips what it cannot read, because
 // the walk reports that.
 func (w *walker) findPictures(files []*zip.File, nameOf func(*zip.File) string) zipPictures {
-	pictures := map[string]*zip.File{}
+	pictures := pictureIndex{byPath: map[string]*zip.File{}, byName: map[string]*zip.File{}}
 	for _, f := range files {
 		if name := nameOf(f); hasExtension(name, pictureExtensions) && isReadable(f, maxPictureBytes) {
-			pictures[name] = f
+			pictures.add(name, f)
 		}
 	}
-	if len(pictures) == 0 {
+	if len(pictures.byPath) == 0 {
 		return zipPictures{}
 	}
 
@@ -66,7 +89,7 @@ func (w *walker) findPictures(files []*zip.File, nameOf func(*zip.File) string) 
 	for _, f := range files {
 		name := nameOf(f)
 		isPage := hasExtension(name, pageExtensions) && !slices.ContainsFunc(strings.Split(name, "/"), isHidden)
-		if !isPage || !isReadable(f, maxPageBytes) || links > maxPictureLinks || !w.chargePictures(f) {
+		if !isPage || !isReadable(f, picturelink.MaxPageBytes) || links > maxPictureLinks || !w.chargePictures(f) {
 			continue
 		}
 
@@ -121,7 +144,7 @@ func readFile(f *zip.File) ([]byte, error) {
 }
 
 // picturesOfPage returns the pictures that a page links to, each target once.
-func picturesOfPage(page *zip.File, name string, pictures map[string]*zip.File) (out []pagePicture) {
+func picturesOfPage(page *zip.File, name string, pictures pictureIndex) (out []pagePicture) {
 	text, err := readFile(page)
 	if err != nil {
 		return nil
@@ -134,7 +157,7 @@ func picturesOfPage(page *zip.File, name string, pictures map[string]*zip.File) 
 		}
 		seen[link.Target] = true
 
-		if f := pictures[resolve(name, link.Target)]; f != nil {
+		if f := pictures.find(name, link); f != nil {
 			out = append(out, pagePicture{target: strings.Clone(link.Target), file: f})
 		}
 	}
