@@ -36,7 +36,14 @@ const (
 // errNoSound is the result of reading a file that has no audio track.
 var errNoSound = errors.New("transcribe: no audio track")
 
-// ffmpeg reads the first audio track of recordings.
+// input is the sound of a recording that ffmpeg reads.
+type input struct {
+	open        transcript.Opener
+	track       int  // among the audio tracks, from 0
+	leftChannel bool // instead of a mix of all channels
+}
+
+// ffmpeg reads the audio tracks of recordings.
 type ffmpeg struct {
 	runner  Runner
 	program string // a path, or a name to find in PATH
@@ -53,9 +60,9 @@ func (f ffmpeg) path() (string, error) {
 	return path, nil
 }
 
-// measure returns the length of the sound by its timestamps. It stops reading at limit.
+// measure returns the length of the first track by its timestamps. It stops reading at limit.
 func (f ffmpeg) measure(ctx context.Context, open transcript.Opener, limit time.Duration) (time.Duration, error) {
-	progress, err := f.run(ctx, open, sandbox.Program{
+	progress, err := f.run(ctx, input{open: open}, sandbox.Program{
 		Args: []string{
 			"-c", "copy",
 			"-t", strconv.Itoa(int(limit.Seconds())),
@@ -79,15 +86,35 @@ func (f ffmpeg) measure(ctx context.Context, open transcript.Opener, limit time.
 	return length, nil
 }
 
+// hasTrack reports whether a recording has an audio track that ffmpeg can read.
+func (f ffmpeg) hasTrack(ctx context.Context, in input) (bool, error) {
+	_, err := f.run(ctx, in, sandbox.Program{
+		Args:    []string{"-c", "copy", "-t", "0", "-f", "null", "-"},
+		CPUTime: measureTime,
+		Output:  maxProgressBytes,
+	})
+	if isUnreadable(err) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// isUnreadable reports whether a track is missing, damaged, or has a codec that ffmpeg lacks.
+func isUnreadable(err error) bool {
+	e, ok := errors.AsType[*pipeline.Error](err)
+	return errors.Is(err, errNoSound) || ok && e.Reason == parse.ReasonMalformed
+}
+
 // decode writes the sound, of about the given length, as 16-bit mono samples.
-func (f ffmpeg) decode(ctx context.Context, open transcript.Opener, length time.Duration, samples io.Writer) error {
-	_, err := f.run(ctx, open, sandbox.Program{
-		Args: []string{
-			// Fill a late start and gaps with silence, so that a sample's position is its time in a player.
-			"-af", "aresample=" + strconv.Itoa(sampleRate) + ":async=1:first_pts=0",
-			"-ac", "1",
-			"-f", "s16le", "pipe:1",
-		},
+func (f ffmpeg) decode(ctx context.Context, in input, length time.Duration, samples io.Writer) error {
+	// Fill a late start and gaps with silence, so that a sample's position is its time in a player.
+	filters := "aresample=" + strconv.Itoa(sampleRate) + ":async=1:first_pts=0"
+	if in.leftChannel {
+		filters = "pan=mono|c0=c0," + filters
+	}
+
+	_, err := f.run(ctx, in, sandbox.Program{
+		Args:    []string{"-af", filters, "-ac", "1", "-f", "s16le", "pipe:1"},
 		Stdout:  samples,
 		CPUTime: measureTime + length/minDecodeSpeed,
 	})
@@ -95,13 +122,13 @@ func (f ffmpeg) decode(ctx context.Context, open transcript.Opener, length time.
 }
 
 // run runs ffmpeg on a recording. The arguments of the program are those for its output.
-func (f ffmpeg) run(ctx context.Context, open transcript.Opener, program sandbox.Program) ([]byte, error) {
+func (f ffmpeg) run(ctx context.Context, in input, program sandbox.Program) ([]byte, error) {
 	path, err := f.path()
 	if err != nil {
 		return nil, err
 	}
 
-	body, err := openForStreaming(open)
+	body, err := openForStreaming(in.open)
 	if err != nil {
 		return nil, err
 	}
@@ -115,7 +142,7 @@ func (f ffmpeg) run(ctx context.Context, open transcript.Opener, program sandbox
 		"-protocol_whitelist", "pipe",
 		"-format_whitelist", demuxers,
 		"-i", "pipe:0",
-		"-map", "0:a:0",
+		"-map", "0:a:" + strconv.Itoa(in.track),
 	}, program.Args)
 
 	out, err := f.runner.Run(ctx, program)

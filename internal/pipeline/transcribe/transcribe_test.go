@@ -174,6 +174,7 @@ func TestCommonFormatsAreDetectedAndRead_K8(t *testing.T) {
 		{"index-last.mp4", "-i - " + picture + "-c:v mpeg4 -q:v 1", "video/mp4"},
 		{"index-first.mov", "-i - " + picture + "-c:v mpeg4 -q:v 1 -movflags faststart", "video/quicktime"},
 		{"a.webm", "-i -", "video/webm"},
+		{"without-duration.webm", "-i - -live 1", "video/webm"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			file := convert(t, wav, c.name, c.args)
@@ -191,6 +192,57 @@ func TestSoundThatStartsAfterThePictureHasTheTimesOfTheVideo_K8(t *testing.T) {
 
 	spoken[0].At += 4 * time.Second
 	expectSpoken(t, env.transcribe(file), spoken)
+}
+
+func TestTheFirstTrackWithSoundIsTranscribed_K8(t *testing.T) {
+	env, spoken := newTestEnv(t), talk(1)
+	wav := env.service.Record(5*time.Second, spoken...)
+
+	const twoInputs = "-i - -f lavfi -i anullsrc=d=5:r=16000 -c:a pcm_s16le "
+	for _, c := range []struct{ name, args, warning string }{
+		{"silent first track", twoInputs + "-map 1 -map 0", "only track 2"},
+		{"silent second track", twoInputs + "-map 0 -map 1", "only track 1"},
+		{"channels that cancel out", "-i - -af pan=stereo|c0=c0|c1=-1*c0 -c:a pcm_s16le", ""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			out := env.transcribe(convert(t, wav, "a.mkv", c.args))
+
+			expectSpoken(t, out, spoken)
+			warnings := strings.Join(out.Warnings(), "; ")
+			if !strings.Contains(warnings, c.warning) || (warnings == "") != (c.warning == "") {
+				t.Errorf("warnings: %q", warnings)
+			}
+		})
+	}
+}
+
+func TestAnMP3AfterPaddingIsRead_K8(t *testing.T) {
+	env, spoken := newTestEnv(t), talk(1)
+	mp3 := convert(t, env.service.Record(5*time.Second, spoken...), "a.mp3", "-i - -id3v2_version 0")
+	file := append(make([]byte, 600), mp3...)
+
+	if got := transcript.RecordingType(file[:transcript.HeadBytes]); got != "audio/mpeg" {
+		t.Errorf("detected as %q", got)
+	}
+	expectSpoken(t, env.transcribe(file), spoken)
+}
+
+func TestAPhraseThatWhisperLoopsOnIsCutShort_K8(t *testing.T) {
+	env := newTestEnv(t)
+	env.service.Intercept(func(_ int, w http.ResponseWriter, _ *http.Request) bool {
+		loop := strings.Repeat(`{"start": 1, "end": 2, "text": " Thanks."},`, 50)
+		_, _ = io.WriteString(w, `{"segments": [`+loop+`
+			{"start": 2, "end": 3, "text": " Rye."}, {"start": 3, "end": 4, "text": " Thanks."}]}`)
+		return true
+	})
+
+	var got []string
+	for _, s := range env.transcribe(env.service.Record(5*time.Second, talk(1)...)).Segments {
+		got = append(got, s.Text)
+	}
+	if strings.Join(got, " ") != "Thanks. Thanks. Thanks. Rye. Thanks." {
+		t.Errorf("got %q", got)
+	}
 }
 
 func TestSilenceIsNotSentToTheService_K8(t *testing.T) {

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"granary.dev/granary/internal/pipeline/sandbox"
 	"granary.dev/granary/internal/pipeline/service"
 	"granary.dev/granary/internal/pipeline/transcript"
 )
@@ -100,22 +99,14 @@ func (t *Transcriber) Transcribe(
 	out *transcript.Transcript,
 	save func() error,
 ) error {
-	file, err := sandbox.NewScratch(t.cfg.ScratchDir, "sound-*")
+	decoded, err := t.decodeAudible(ctx, open, length)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = file.Remove() }() // the next start removes leftovers
+	defer decoded.remove()
+	out.Track = decoded.track
 
-	samples := &meter{file: file.Writer(), maxFrames: framesOf(t.cfg.MaxDuration + time.Second)}
-	err = t.ffmpeg.decode(ctx, open, length, samples)
-	if errors.Is(samples.err, errTooLong) {
-		return t.tooLong()
-	}
-	if err := cmp.Or(samples.err, err); err != nil {
-		return err
-	}
-
-	run := t.newRun(sound{samples: file, levels: samples.levels}, out)
+	run := t.newRun(decoded.sound, out)
 	for !out.Complete {
 		if err := run.next(ctx); err != nil {
 			return err
@@ -131,7 +122,7 @@ func (t *Transcriber) Transcribe(
 func (t *Transcriber) CheckFFmpeg(ctx context.Context) error {
 	wav := string(silentWAV(minUpload))
 	open := func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(wav)), nil }
-	return t.ffmpeg.decode(ctx, open, timeOf(minUpload), io.Discard)
+	return t.ffmpeg.decode(ctx, input{open: open}, timeOf(minUpload), io.Discard)
 }
 
 // CheckService sends the service a short silence. timed is false if it accepts only requests for plain text.
@@ -214,7 +205,7 @@ func (r *run) add(p part, heard reply) {
 		r.out.Untimed = true
 	}
 
-	for _, s := range heard.segments {
+	for _, s := range withoutLoops(heard.segments) {
 		// Models report times beyond the end of a file.
 		s.End = min(start+max(s.Start, s.End), end)
 		s.Start = min(start+s.Start, end)
@@ -230,4 +221,22 @@ func (r *run) add(p part, heard reply) {
 		}
 		r.out.Segments = append(r.out.Segments, s)
 	}
+}
+
+// withoutLoops shortens runs of equal segments. In noise or music, Whisper can repeat a phrase to the end of a part,
+// which would fill whole chunks. People repeat themselves too, so the first few stay.
+func withoutLoops(segments []transcript.Segment) (kept []transcript.Segment) {
+	const maxRepeats = 2
+
+	repeats := 0
+	for i, s := range segments {
+		repeats++
+		if i == 0 || s.Text != segments[i-1].Text || s.Speaker != segments[i-1].Speaker {
+			repeats = 0
+		}
+		if repeats <= maxRepeats {
+			kept = append(kept, s)
+		}
+	}
+	return kept
 }

@@ -72,7 +72,26 @@ func RecordingType(head []byte) string {
 	case hasAt(head, 0, ebml):
 		return "video/x-matroska"
 	}
-	return frameType(head)
+	return frameType(withoutPadding(head))
+}
+
+// withoutPadding skips the zeros that some recorders and tag editors leave before the first MP3 frame.
+func withoutPadding(head []byte) []byte {
+	const minPadding = 16 // fewer zeros may be a number in another format's header
+
+	if rest := bytes.TrimLeft(head, "\x00"); len(head)-len(rest) >= minPadding && hasLayer3Header(rest) {
+		return rest
+	}
+	return head
+}
+
+// hasLayer3Header reports whether data starts with an MPEG Layer III header that has a valid bitrate index.
+func hasLayer3Header(data []byte) bool {
+	const syncAndLayer, layer3, badBitrate = 0xE6, 0xE2, 0xF
+	if len(data) < 3 || data[0] != 0xFF {
+		return false
+	}
+	return data[1]&syncAndLayer == layer3 && data[2]>>4 != badBitrate
 }
 
 // frameType detects MPEG audio without a container by the header of its first frame.

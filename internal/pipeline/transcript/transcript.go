@@ -22,6 +22,7 @@ type Transcript struct {
 	Position time.Duration `json:"position"`
 	Complete bool          `json:"complete,omitempty"`
 	Untimed  bool          `json:"untimed,omitempty"` // the service gave no times for some parts
+	Track    int           `json:"track,omitempty"`   // the audio track, from 1, if the file has several
 }
 
 // Segment is a stretch of speech.
@@ -57,11 +58,16 @@ func cueText(text string) string {
 
 // Warnings returns what a reader of a complete transcript should know about it.
 func (t *Transcript) Warnings() (warnings []string) {
-	switch {
-	case t.Parts == 0:
+	if t.Parts == 0 {
 		return []string{"the recording is silent"}
-	case len(t.Segments) == 0:
-		return []string{"no speech was recognized in the recording"}
+	}
+
+	if t.Track > 0 {
+		warnings = append(warnings,
+			fmt.Sprintf("the file has several audio tracks, and only track %d was transcribed", t.Track))
+	}
+	if len(t.Segments) == 0 {
+		return append(warnings, "no speech was recognized in the recording")
 	}
 
 	if t.Untimed {

@@ -8,14 +8,15 @@ import (
 
 func TestOtherFilesAreNotTakenForRecordings_K8(t *testing.T) {
 	for name, head := range map[string]string{
-		"text":   "ID3 tags hold the title of a song.",
-		"UTF-16": "\xFF\xFEa\x00b\x00",
-		"JPEG":   "\xFF\xD8\xFF\xE0\x00\x10JFIF",
-		"WebP":   "RIFF\x10\x00\x00\x00WEBPVP8 ",
-		"HEIC":   "\x00\x00\x00\x18ftypheic",
-		"AVIF":   "\x00\x00\x00\x18ftypavif",
-		"tar":    "ID3.txt" + strings.Repeat("\x00", 250) + "ustar\x0000",
-		"empty":  "",
+		"text":        "ID3 tags hold the title of a song.",
+		"UTF-16":      "\xFF\xFEa\x00b\x00",
+		"JPEG":        "\xFF\xD8\xFF\xE0\x00\x10JFIF",
+		"WebP":        "RIFF\x10\x00\x00\x00WEBPVP8 ",
+		"HEIC":        "\x00\x00\x00\x18ftypheic",
+		"AVIF":        "\x00\x00\x00\x18ftypavif",
+		"tar":         "ID3.txt" + strings.Repeat("\x00", 250) + "ustar\x0000",
+		"flash image": strings.Repeat("\x00", 64) + strings.Repeat("\xFF", 64),
+		"empty":       "",
 	} {
 		if got := RecordingType([]byte(head)); got != "" {
 			t.Errorf("%s is detected as %s", name, got)
