@@ -56,7 +56,7 @@ func ParseSubtitles(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 		return ParsePlain(j, t)
 	}
 	b := j.NewBuilder()
-	if err := addTranscript(b, withoutRepeats(r.cues)); err != nil {
+	if err := addTranscript(b, withoutRepeats(withLabeledSpeakers(r.cues))); err != nil {
 		return nil, err
 	}
 	if r.notes {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse/parsetest"
 )
 
@@ -30,6 +31,21 @@ func TestSubtitlesGiveWhatIsSpoken_K4(t *testing.T) {
 func TestRollingCaptionsAreNotRepeated_K4(t *testing.T) {
 	parsetest.WantOutline(t, parsetest.MustParse(t, "a.vtt", "", []byte(sampleRollingVTT)),
 		"p the wheel turns slowly all day")
+}
+
+func TestLabelsBeforeCuesAreSpeakers_K8(t *testing.T) {
+	parse := func(cues ...string) *pipeline.Parsed {
+		vtt := "WEBVTT\n"
+		for i, cue := range cues {
+			vtt += fmt.Sprintf("\n%d\n00:0%d.000 --> 00:0%d.900\n%s\n", i+1, i, i, cue)
+		}
+		return parsetest.MustParse(t, "a.vtt", "", []byte(vtt))
+	}
+
+	parsetest.WantOutline(t, parse("Ann Lee: We start with", "Ann Lee: one thing: rye", "Bob: why", "who is there"),
+		"p Ann Lee: We start with one thing: rye\np Bob: why\np who is there")
+	parsetest.WantOutline(t, parse("Note: salt", "and rye", "Note: water", "and time"),
+		"p Note: salt and rye Note: water and time")
 }
 
 func FuzzSubtitles(f *testing.F) { fuzzTextFormat(f, "a.vtt", sampleSRT, sampleVTT, sampleRollingVTT) }
