@@ -80,6 +80,7 @@ func unsupportedFormats() []unsupportedFormat {
 			[]string{"ID3\x02", "ID3\x03", "ID3\x04", "OggS\x00", "fLaC\x00", "\x1A\x45\xDF\xA3"},
 			".mp3 .aac .wav .avi",
 		},
+		{"an MPEG transport stream", "convert it to MP4 to have it transcribed", 0, nil, ".ts .mts .m2ts"},
 		{
 			"an executable",
 			core.AdviceNone,

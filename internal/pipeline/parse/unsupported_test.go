@@ -15,6 +15,7 @@ func TestUnsupportedFormatsAreNamedInTheError_K4(t *testing.T) {
 		{"print.ps", "%!PS-Adobe-3.0\n/Times findfont", "PostScript"},
 		{"mail.pst", "!BDN" + noise, "export its emails"},
 		{"talk.mp3", noise, "transcript"},
+		{"00001.mts", noise, "convert it to MP4"},
 		{"photo.jpg", "\x00\x00\x00\x18ftypheic" + noise, "HEIC"},
 		{"stub.png", "\x89PNG\r\n\x1A\n\x00\x00", "truncated"},
 		{"letter.doc", "\xDB\xA5" + noise, "Word 2"},
