@@ -40,3 +40,15 @@ class Ask(unittest.TestCase):
                 return stream.answer.text
 
         self.assertEqual(asyncio.run(first_statement()), "It lasts twelve weeks. ")
+
+    def test_k8_a_statement_has_the_time_of_its_sentence(self) -> None:
+        subtitles = (
+            b"WEBVTT\n\n02:00.000 --> 02:05.000\nNow we come to parental leave.\n\n"
+            b"02:05.000 --> 02:09.000\nIt lasts twelve weeks.\n"
+        )
+        with granary() as client:
+            kb = client.create_kb("times-python")
+            kb.add(subtitles, name="talk.vtt", wait=True)
+            cited, uncited = kb.ask("How long is parental leave?").statements
+            self.assertEqual([time and (time.start_seconds, time.end_seconds) for time in cited.times], [(125, 129)])
+            self.assertFalse(uncited.times)

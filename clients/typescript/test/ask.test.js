@@ -35,3 +35,20 @@ test("answers cite hits and continue conversations", async () => {
   await assert.rejects(granary.kb("missing").ask("When?"), NotFound);
   await assert.rejects(kb.ask("When?", { signal: AbortSignal.abort() }));
 });
+
+test("K8: a statement has the time of its sentence", async () => {
+  const subtitles = [
+    "WEBVTT",
+    "02:00.000 --> 02:05.000\nNow we come to parental leave.",
+    "02:05.000 --> 02:09.000\nIt lasts twelve weeks.",
+  ];
+  const kb = await new Granary().createKb("times-typescript");
+  await kb.add(new File([subtitles.join("\n\n")], "talk.vtt"), { wait: true });
+
+  const [cited, uncited] = (await kb.ask("How long is parental leave?")).statements;
+  assert.deepEqual(
+    cited.times.map((time) => [time.startSeconds, time.endSeconds]),
+    [[125, 129]],
+  );
+  assert.equal(uncited.times, undefined);
+});
