@@ -81,8 +81,15 @@ func (m *Manager) writeShards(s *saveJob) {
 
 // chunksPerShard returns the usual size of a shard. It is smaller if chunks are long.
 func (c *Config) chunksPerShard(v *search.View) int {
+	chunks := int64(c.largeIndex())
+
+	// In a cluster, an erasure also sends the head over the network in both directions.
+	if !c.SingleNode {
+		chunks /= 2
+	}
+
 	bytesPerChunk := v.PostingBytes() / int64(max(1, v.Chunks()))
-	return max(1, int(int64(c.largeIndex())*postingBytesPerChunk/max(postingBytesPerChunk, bytesPerChunk)))
+	return max(1, int(chunks*postingBytesPerChunk/max(postingBytesPerChunk, bytesPerChunk)))
 }
 
 // save rewrites the shards that need it, and returns the documents that stay dirty.
@@ -217,7 +224,7 @@ func (w *shardWriter) writePages(ctx context.Context, s *storedShard, docs []*kb
 
 	// One view for the whole save would keep the segments in memory that merges replace meanwhile. What a newer view has
 	// of a document that changed does no harm, because a load compares that document.
-	shard, err := w.source.View().CutShard(wanted, w.cfg.largeIndex()*pageBytesPerChunk)
+	shard, err := w.source.View().CutShard(wanted, w.chunks*pageBytesPerChunk)
 	if err != nil {
 		return nil, err
 	}
