@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	"granary.dev/granary/internal/ctxtime"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -145,6 +147,13 @@ func recordMetadata(n int) map[string]string {
 		"customer": fmt.Sprint("c", r.IntN(5000)), "price": fmt.Sprint(r.IntN(100_000))}
 }
 
+// recordDate is a day in the last four years. With equal dates, the recency boost could skip almost all candidates.
+func recordDate(n int) time.Time {
+	const days = 4 * 365
+	age := rand.New(rand.NewPCG(uint64(n), 7)).IntN(days)
+	return time.Now().AddDate(0, 0, -age).Truncate(24 * time.Hour)
+}
+
 func (b *documentsBench) load(ctx context.Context) error {
 	const ahead = 3 * importBatch
 	var uploads []time.Duration
@@ -154,9 +163,10 @@ func (b *documentsBench) load(ctx context.Context) error {
 			r := &granaryv1.BatchUpsertDocumentsRequest{Parent: "kb"}
 			for n := from; n < from+importBatch; n++ {
 				r.Records = append(r.Records, &granaryv1.Record{
-					DocumentId: fmt.Sprint("d", n),
-					Text:       b.corpus.passage(n),
-					Metadata:   recordMetadata(n),
+					DocumentId:   fmt.Sprint("d", n),
+					Text:         b.corpus.passage(n),
+					Metadata:     recordMetadata(n),
+					DocumentTime: timestamppb.New(recordDate(n)),
 				})
 			}
 			if err := b.server.call(ctx, "DocumentService/BatchUpsertDocuments", r, nil); err != nil {
