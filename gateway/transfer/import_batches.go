@@ -11,7 +11,7 @@ import (
 // Bounds of the documents that an import adds in one commit, and of the sources that it stores in one. They keep the
 // knowledge base's mailbox responsive. The idempotency keys of an import depend on them.
 const (
-	maxGroupDocuments = 250
+	maxGroupDocuments = 500 // fills a batch of ingestion, and so its embedding request
 	maxGroupBytes     = 1 << 20
 )
 

@@ -116,7 +116,7 @@ func (s countingStore) Append(ctx context.Context, f storeapi.Fence, b storeapi.
 // A folder is uploaded, exported and imported, and backed up and restored, each with few writes.
 func TestSmallDocumentsAreCopiedInBatches_P18_I3(t *testing.T) {
 	t.Parallel()
-	const files = 300 // more than one group of an import
+	const files = 510 // more than one group of an import
 	var writes atomic.Int64
 	env := newBackupEnv(t)
 	s := nodetest.StartWithDoubles(t, func(d *node.Doubles) {
