@@ -25,7 +25,7 @@ func Preload(ctx context.Context, cfg *Config, id storeapi.Identity, loaded func
 	g.Init(cfg.Config, id, g)
 
 	var index *kbindex.Preload
-	withdraw, err := g.Core.Preload(ctx, func(s grain.State) grain.PreloadedState {
+	withdraw, err := g.Preload(ctx, func(s grain.State) grain.PreloadedState {
 		state := s.(kbState)
 		if state.Exists() != nil || !cfg.Indexes.IsLarge(state.KB) {
 			return nil

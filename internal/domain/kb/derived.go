@@ -56,10 +56,10 @@ func (d *Document) DerivedBlob(source string) string {
 
 // setDerived adds or replaces an entry. It copies the list, which earlier values of the document share.
 func (d *Document) setDerived(entry Derived) {
-	others := slices.DeleteFunc(slices.Clone(d.Derived), func(other Derived) bool {
+	d.Derived = slices.DeleteFunc(slices.Clone(d.Derived), func(other Derived) bool {
 		return other.Source.Blob == entry.Source.Blob
 	})
-	d.Derived = append(others, entry)
+	d.Derived = append(d.Derived, entry)
 }
 
 // inheritDerived gives a new version the derived text of the previous one, if their bytes are the same.
