@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"connectrpc.com/connect/v2"
+	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -27,7 +28,7 @@ func (ad *adder) updateExisting(ctx context.Context, s step) (verb string, added
 		switch {
 		case s.oldOrigin != "":
 			verb = "moved"
-		case doc.GetRevision() != s.doc.GetRevision():
+		case differsIn(req.GetUpdateMask(), s.doc, doc):
 			verb = "updated"
 		}
 	}
@@ -37,6 +38,19 @@ func (ad *adder) updateExisting(ctx context.Context, s step) (verb string, added
 		duplicate: true,
 		response:  &granaryv1.CreateDocumentResponse{Document: doc, Duplicate: true, Updated: verb != "unchanged"},
 	}, nil
+}
+
+// differsIn reports whether two states of a document differ in a field of the mask. Their revisions do not tell,
+// because processing raises the revision too.
+func differsIn(mask *fieldmaskpb.FieldMask, before, after *granaryv1.Document) bool {
+	was, is := before.ProtoReflect(), after.ProtoReflect()
+	for _, name := range mask.GetPaths() {
+		field := was.Descriptor().Fields().ByName(protoreflect.Name(name))
+		if !was.Get(field).Equal(is.Get(field)) {
+			return true
+		}
+	}
+	return false
 }
 
 // updateRequest builds the update for an existing document: its new origin if the file was moved, and the
