@@ -127,6 +127,9 @@ func words(line string) []string {
 			end()
 			return out
 		case r == '<' || r == '>':
+			if word.String() == "2" { // the file descriptor of 2>file is no argument
+				begun = false
+			}
 			end()
 			redirected = true
 		default:

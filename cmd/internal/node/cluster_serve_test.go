@@ -15,6 +15,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
+	"granary.dev/granary/internal/pipeline/parse/parsetest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -50,7 +51,7 @@ func nodesExcept(c *nodetest.Cluster, but ...*nodetest.Member) []*nodetest.Membe
 func TestAnyNodeServesAnyRequest_A1_A3_A6(t *testing.T) {
 	t.Parallel()
 	web := nodetest.NewWeb(t)
-	c := nodetest.StartCluster(t, pg.Database(t), 3, web.Allow)
+	c := nodetest.StartCluster(t, pg.Database(t), 3, web.Allow, nodetest.SharePDFModule)
 	through := nodesExcept(c, tenantOwner(t, c))[0]
 	owner := nodesExcept(c, through)[0]
 	var mu sync.Mutex
@@ -145,6 +146,7 @@ func everyMethod(t *testing.T, c *nodetest.Cluster, s *nodetest.Clients, owner *
 	must("give feedback", err)
 	everyQualityMethod(t, s, kb)
 	everyRecordMethod(t, s, kb)
+	everyPageMethod(t, s, kb)
 	_, err = s.KBs.GetAssistant(ctx, &granaryv1.GetAssistantRequest{KnowledgeBase: kb})
 	must("get the assistant", err)
 	if said, err := s.Search.ListFeedback(
@@ -187,6 +189,24 @@ func everyRecordMethod(t *testing.T, s *nodetest.Clients, kb string) {
 	); d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_READY ||
 		len(d.GetMetadata()) != 1 {
 		t.Errorf("the last record: %v", d)
+	}
+}
+
+// everyPageMethod uploads a PDF in a batch, and gets the box of its first word and the image of its page.
+func everyPageMethod(t *testing.T, s *nodetest.Clients, kb string) {
+	t.Helper()
+	ctx := t.Context()
+	pdf := parsetest.MakePDF("", nil, "BT /F1 12 Tf 72 700 Td (Open the drain valve before winter.) Tj ET")
+	uploaded := ok(s.Documents.BatchUploadDocuments(ctx, &granaryv1.BatchUploadDocumentsRequest{
+		Parent:  kb,
+		Uploads: []*granaryv1.DocumentUpload{{Spec: &granaryv1.DocumentSpec{DisplayName: "pump.pdf"}, Data: pdf}},
+	}))(t)
+	name := s.Settle(t, uploaded.GetResults()[0].GetDocument().GetName()).GetName()
+
+	located := ok(s.Documents.LocatePassage(ctx, &granaryv1.LocatePassageRequest{Name: name, End: 4}))(t)
+	page := ok(s.Documents.GetImage(ctx, &granaryv1.GetImageRequest{Name: name, Page: 1, MaxSize: 100}))(t)
+	if len(located.GetBoxes()) != 1 || page.GetHeight() != 100 {
+		t.Errorf("boxes %v, and an image of height %d", located.GetBoxes(), page.GetHeight())
 	}
 }
 

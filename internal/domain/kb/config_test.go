@@ -28,6 +28,7 @@ func full(n int) settings.Config {
 		},
 		Embedding: settings.EmbeddingConfig{Model: ptr(fmt.Sprintf("model-%d", n))},
 		Fields:    settings.FieldsConfig{Searched: ptr(fmt.Sprint("name^", n)), Hidden: ptr(fmt.Sprint("cost", n))},
+		Figures:   settings.FiguresConfig{Describe: ptr(n%2 == 0), MaxDescriptions: ptr(10 + n)},
 		Retrieval: settings.RetrievalConfig{
 			Mode:                ptr(settings.SearchMode(1 + n%3)),
 			TopN:                ptr(1 + n),
@@ -71,11 +72,12 @@ func leaves(c *settings.Config) map[string]reflect.Value {
 	return out
 }
 
-// effectiveLeaves omits the settings of the assistant and of fields, which are not part of [settings.Effective].
+// effectiveLeaves omits the settings of the assistant, fields and figures, which are not part of [settings.Effective].
 func effectiveLeaves(c *settings.Config) map[string]reflect.Value {
 	out := leaves(c)
 	maps.DeleteFunc(out, func(path string, _ reflect.Value) bool {
-		return strings.HasPrefix(path, "config.assistant.") || strings.HasPrefix(path, "config.fields.")
+		group := strings.Split(path, ".")[1]
+		return group == "assistant" || group == "fields" || group == "figures"
 	})
 	return out
 }
@@ -89,11 +91,12 @@ func TestAMaskPathChangesItsFieldsAndClearsWhatIsUnset_C7(t *testing.T) {
 		"config.retrieval",
 		"config.assistant",
 		"config.fields",
+		"config.figures",
 	}
 	for path := range leaves(&have) {
 		paths = append(paths, path)
 	}
-	if len(paths) != 6+26 {
+	if len(paths) != 7+28 {
 		t.Fatalf("%d paths: a field has no test", len(paths))
 	}
 	for _, path := range paths {
