@@ -247,13 +247,8 @@ func TestPagesOfAZIPArchiveHaveItsPictures_K8(t *testing.T) {
 	if doc.Text != markdown {
 		t.Errorf("the text is not that of the file: %q", doc.Text)
 	}
-	if got := strings.Join(
-		archive.Warnings(),
-		"",
-	); !strings.HasSuffix(
-		got,
-		`: "a/twice.png", "b/twice.png", "img/logo.png"`,
-	) {
+	got := strings.Join(archive.Warnings(), "")
+	if !strings.HasSuffix(got, `: "a/twice.png", "b/twice.png", "img/logo.png"`) {
 		t.Errorf("only the logo and the ambiguous pictures are skipped, but the warnings are %q", got)
 	}
 }
