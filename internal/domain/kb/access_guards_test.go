@@ -207,6 +207,31 @@ func TestRestoredTextDoesNotGetTheMetadataOfAFailedVersion_M4(t *testing.T) {
 	}
 }
 
+// The extension of the name selects the parser.
+func TestRestoredTextDoesNotGetTheNameOfAFailedVersion_N3(t *testing.T) {
+	f := newRuleFixture(t)
+	f.keepVersions()
+	put := func(name string) {
+		r := ruleRequest("plan", nil)
+		r.Name, r.Source = name, Source{Blob: name, SHA256: name, Size: 1}
+		a, err := f.Add(r)
+		f.cascade(a.Events, err)
+	}
+	put("plan.md")
+	f.finish("plan", 1)
+	put("plan.docx")
+	f.fail("plan")
+	revision := f.Revision()
+	put("plan.txt")
+	f.finish("plan", 1)
+
+	events, _, err := f.RestoreTo(revision, nil, false)
+	f.apply(events, err)
+	if d := f.Document("plan"); d.Source.SHA256 != "plan.md" || d.Name != "plan.md" {
+		t.Errorf("the text of %s has the name %s", d.Source.SHA256, d.Name)
+	}
+}
+
 func TestANewVersionDoesNotLiftALaterRuleFromOlderVersions_M4(t *testing.T) {
 	f := newRuleFixture(t)
 	for _, text := range []string{"secret", "secret, corrected"} {

@@ -52,7 +52,8 @@ func (k *KB) RestoreTo(
 		switch was, input := d.asOf(revision); {
 		case d.State == StateDeleting:
 		case was != nil:
-			if more, r := k.restore(d, d.withOwnMetadata(was, revision), input); grown[d.ID] && r.Version > d.Version {
+			more, r := k.restore(d, d.withOwnDescription(was, revision), input)
+			if grown[d.ID] && r.Version > d.Version {
 				restored = append(restored, Restored{ID: d.ID, Name: d.Name, Outcome: RestoreNewer})
 			} else if len(more) > 0 || r.Outcome == RestoreNotKept {
 				events, restored = append(events, more...), append(restored, r)
@@ -88,9 +89,10 @@ func (k *KB) toRestore(ids []string, revision int64) (docs []*Document, err erro
 	return docs, nil
 }
 
-// withOwnMetadata returns was, which is d as of a revision, with the metadata that came with its text. The metadata
-// of a version that was pending or had failed then must not open that text to a scoped token's filter.
-func (d *Document) withOwnMetadata(was *Document, revision int64) *Document {
+// withOwnDescription returns was, which is d as of a revision, with the name and metadata that came with its text.
+// A version that was pending or had failed then may have had others. Its metadata must not open that text to a scoped
+// token's filter, and its name must not select the parser for that text.
+func (d *Document) withOwnDescription(was *Document, revision int64) *Document {
 	served := d.guards().Served
 	for _, v := range d.past().Versions {
 		if d.Shown > revision && v.Shown <= revision {
@@ -99,6 +101,7 @@ func (d *Document) withOwnMetadata(was *Document, revision int64) *Document {
 	}
 	if served != nil {
 		was = was.clone()
+		was.Name = served.Name
 		was.Metadata, was.Types = served.Metadata, served.Types
 	}
 	return was
