@@ -73,6 +73,13 @@ func (r *rule) hasListsOf(o *rule) bool {
 	return slices.Equal(r.allow, o.allow) && slices.Equal(r.deny, o.deny)
 }
 
+// isSameAs reports whether the server takes two rules for one. It identifies an inline rule by its lists, so the copy
+// that a restore makes of a named rule can equal another rule.
+func (r *rule) isSameAs(o *rule) bool {
+	isInline := func(r *rule) bool { return r.id == "" && r != unruled }
+	return r == o || isInline(r) && isInline(o) && r.hasListsOf(o)
+}
+
 func (r *rule) String() string {
 	if r == nil {
 		return "no rule"

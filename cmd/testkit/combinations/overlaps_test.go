@@ -82,6 +82,9 @@ func (o overlapCase) run(t *testing.T, delivered *sync.Map) {
 	seed := int(crc32.ChecksumIEEE([]byte(o.String())))
 	env := newTestEnv(t, startServer(t, false, delivered), seed, o.ownVectors)
 	env.stepsWithoutRules = 0
+	if o.op.name == "recording: add" && !env.canRecord() {
+		t.Skip("needs ffmpeg")
+	}
 	env.prepareFor(o.op)
 	if !env.canRun(o.op) || !o.bg.possible(env) {
 		t.Fatal("the knowledge base is not prepared for this overlap")
@@ -117,6 +120,8 @@ func (env *testEnv) prepareFor(op operation) {
 		env.prepare("connector: write", env.writeFile)
 	case op.name == "draft: commit":
 		env.prepare("draft: add", env.addToDraft)
+	case op.name == "conversation: delete":
+		env.prepare("conversation: ask", env.askInConversation)
 	case op.name == "erase end user":
 		env.prepare("feedback", env.giveFeedback)
 	case op.name == "rollback":

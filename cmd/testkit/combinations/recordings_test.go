@@ -7,7 +7,7 @@ import (
 	"granary.dev/granary/internal/pipeline/transcribe/transcribetest"
 )
 
-func (env *testEnv) canRecord() bool { return !env.ownVectors && transcribetest.HasFFmpeg() }
+func (env *testEnv) canRecord() bool { return transcribetest.HasFFmpeg() }
 
 // addRecording adds a version of a plain document in which its text is spoken. The source has no marker, so what the
 // routes and the store have of it comes from its transcript.

@@ -109,13 +109,13 @@ func (env *testEnv) putArchive(e docVersion, members map[string]*text, hidden ma
 
 // setMemberRule notes that a member has a rule of its own. One that equals the archive's cannot be told from it.
 func (env *testEnv) setMemberRule(m *document, r *rule) {
-	m.ownRule = !slices.Contains(env.find(archive, archiveID).access, r)
+	m.ownRule = !slices.ContainsFunc(env.find(archive, archiveID).access, r.isSameAs)
 }
 
 // setArchiveRule extends a deliberate change to the members that have no rule of their own.
 func (env *testEnv) setArchiveRule(r *rule) {
 	for _, m := range env.ofKind(member) {
-		if m.ownRule = m.ownRule && !slices.Contains(m.access, r); m.ownRule {
+		if m.ownRule = m.ownRule && !slices.ContainsFunc(m.access, r.isSameAs); m.ownRule {
 			continue
 		}
 		m.access = m.access.or(r)

@@ -17,7 +17,7 @@ const (
 // allowsOwnVectors reports whether an operation's sources can carry vectors.
 func (op operation) allowsOwnVectors() bool {
 	group, _, _ := strings.Cut(op.name, ":")
-	return !slices.Contains([]string{"archive", "connector", "draft"}, group)
+	return !slices.Contains([]string{"archive", "connector", "draft", "recording"}, group)
 }
 
 // newVector returns nil if the knowledge base computes its vectors.
