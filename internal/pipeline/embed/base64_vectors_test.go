@@ -78,6 +78,20 @@ func TestVectorEncodingIsNegotiated_E2(t *testing.T) {
 	}
 }
 
+func TestNumbersAreRequestedIfBase64IsUnsupported_E2(t *testing.T) {
+	for _, status := range []int{http.StatusUnsupportedMediaType, http.StatusNotImplemented} {
+		f := &fake{t: t, refuse: func(r embeddingRequest) (int, string) {
+			if r.Encoding != "float" {
+				return status, "only float is supported"
+			}
+			return http.StatusOK, responseWith("[-0.6, 0, 0.8]")
+		}}
+		if _, err := f.start(RemoteConfig{}).Query(t.Context(), Input{Text: "oil"}); err != nil {
+			t.Errorf("status %d: %v", status, err)
+		}
+	}
+}
+
 func TestInvalidBase64IsABadResponse_E2(t *testing.T) {
 	nan := float32(math.NaN())
 	for _, embedding := range []string{`""`, `"AAA"`, `"AAAA"`, `"not Base64!"`, `"AAAA\"`, inBase64([]float32{1, nan, 0})} {

@@ -3,6 +3,7 @@ package embed
 import (
 	"context"
 	"errors"
+	"net/http"
 
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/service"
@@ -24,10 +25,21 @@ func (r *Remote) renegotiate(ctx context.Context, f requestVariant, err error) (
 			err = probeErr
 		}
 	}
-	if pipeline.ReasonOf(err) != ReasonWrongDims && !lacksNativeAPI(f, err) && !r.garblesBase64(ctx, f, err) {
-		return false, err
+
+	switch {
+	case pipeline.ReasonOf(err) == ReasonWrongDims,
+		lacksNativeAPI(f, err),
+		r.asksForBase64(f) && isUnsupported(err),
+		r.garblesBase64(ctx, f, err):
+		return r.currentVariant() != f || r.negotiateVariant(ctx, f, err), err
 	}
-	return r.currentVariant() != f || r.negotiateVariant(ctx, f, err), err
+	return false, err
+}
+
+// isUnsupported reports whether a service says that it lacks something that a request asked for.
+func isUnsupported(err error) bool {
+	status, ok := errors.AsType[*service.StatusError](err)
+	return ok && (status.Code == http.StatusUnsupportedMediaType || status.Code == http.StatusNotImplemented)
 }
 
 // garblesBase64 reports whether a response to a request for Base64 was invalid, and that of a probe is too.
@@ -44,7 +56,7 @@ func (r *Remote) asksForBase64(f requestVariant) bool { return r.config.encoding
 // encodes something else than float32 values.
 func mayLackBase64(err error) bool {
 	reason := pipeline.ReasonOf(err)
-	return service.IsRejection(err) || reason == ReasonBadResponse || reason == ReasonWrongDims
+	return service.IsRejection(err) || isUnsupported(err) || reason == ReasonBadResponse || reason == ReasonWrongDims
 }
 
 // lacksNativeAPI reports whether err suggests that only the OpenAI-compatible API is reachable.
