@@ -796,10 +796,11 @@ paths:
       tags:
         - DocumentService
       operationId: batchUpdateDocuments
-      summary: Edits the metadata of up to 1,000 documents in one commit, each with its own values and its own result
+      summary: Edits the metadata, origin or display name of up to 1,000 documents in one commit, each with its own values and its own result
       description: |-
-        Edits the metadata of up to 1,000 documents in one commit, each with its own values and its own
-        result. The documents are not processed again, except for records whose searched fields change.
+        Edits the metadata, origin or display name of up to 1,000 documents in one commit, each with its
+        own values and its own result. The documents are not processed again, except for records whose
+        searched fields change.
 
         Required role: editor.
       x-granary-role: editor
@@ -14242,7 +14243,7 @@ components:
           items:
             $ref: "#/components/schemas/MetadataValue"
     MetadataUpdate:
-      description: A change of one document's metadata. Other keys are unchanged.
+      description: A change of one document's metadata, origin or display name. Other keys are unchanged.
       type: object
       required:
         - documentId
@@ -14271,6 +14272,15 @@ components:
             minLength: 1
             maxLength: 64
           maxItems: 64
+        origin:
+          description: A new origin, for example because the document's file has moved. If empty, it is unchanged.
+          type: string
+          pattern: "^[^\\x00-\\x1f\\x7f-\\x9f]*$"
+          maxLength: 4096
+        displayName:
+          description: A new display name. If empty, it is unchanged.
+          type: string
+          maxLength: 1024
     MetadataValue:
       description: |-
         A typed metadata value. Filters compare numbers numerically, and timestamps chronologically

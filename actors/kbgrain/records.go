@@ -58,7 +58,7 @@ func decideBatchUpdate(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, error
 	list := m.GetBatchUpdate().GetUpdates()
 	records, out := kb.NewRecords(g.kb, len(list)), &nodev1.RecordResults{}
 	for _, u := range list {
-		edit := kb.MetadataEdit{Remove: u.GetRemoveMetadata()}
+		edit := kb.MetadataEdit{Remove: u.GetRemoveMetadata(), Origin: u.GetOrigin(), Name: u.GetDisplayName()}
 		edit.Set, edit.Types = wire.MetadataOf(nil, u.GetSetMetadata())
 		changed, err := records.EditMetadata(u.GetDocumentId(), edit)
 		out.Results = append(out.Results, recordResult(false, changed, err))

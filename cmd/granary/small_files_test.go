@@ -3,6 +3,9 @@
 package main
 
 import (
+	"archive/zip"
+	"bytes"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -41,7 +44,7 @@ func TestSmallFilesAreUploadedInBatchesWithTheSameOutput_P18(t *testing.T) {
 		if code != wantCode || !strings.Contains(got, want) {
 			t.Errorf("%v: exit code %d and\n%s\nwant %d and %q", flags, code, got, wantCode, want)
 		}
-		if n := batched.calls.Swap(0); n > files/3 {
+		if n := batched.calls.Swap(0); n > files/2 {
 			t.Errorf("%v: %d API calls", flags, n)
 		}
 	}
@@ -54,6 +57,51 @@ func TestSmallFilesAreUploadedInBatchesWithTheSameOutput_P18(t *testing.T) {
 	compare(1, "DOCUMENT_DUPLICATE", "--on-duplicate", "fail")
 	compare(1, "REQUEST_INVALID", "--on-duplicate", "new-version", "--meta", "long="+strings.Repeat("x", 2000))
 	compare(0, "20 new versions", "--on-duplicate", "new-version")
+
+	// The folder is renamed twice: once as it is, and once with an edited file and other metadata.
+	rename := func() {
+		renamed := filepath.Join(t.TempDir(), "renamed")
+		check(t, os.Rename(folder, renamed))
+		folder = renamed
+	}
+	rename()
+	compare(0, "20 moved")
+	rename()
+	write(4, "Changed too")
+	compare(0, "1 new versions, 0 unchanged, 0 failed, 19 moved", "--meta", "team=sales")
+	compare(0, "20 unchanged", "--meta", "team=sales")
+}
+
+// P18: neither waiting for many archives nor a full storage quota costs an API call for each file.
+func TestArchivesAndAFullQuotaTakeFewCalls_P18(t *testing.T) {
+	const files = 40
+	data, archives, notes := t.TempDir(), t.TempDir(), t.TempDir()
+	s := serve(t, currentVersion, filepath.Join(data, "dev-key"), "--dev", "--data", data, "--tier", "unlimited")
+	for n := range files {
+		var packed bytes.Buffer
+		archive := zip.NewWriter(&packed)
+		member, err := archive.Create("note.md")
+		check(t, err)
+		_, err = fmt.Fprint(member, "Note ", n)
+		check(t, errors.Join(err, archive.Close()))
+		check(t, os.WriteFile(filepath.Join(archives, fmt.Sprint(n, ".zip")), packed.Bytes(), 0o600))
+
+		note := fmt.Sprintf("%1000d", n)
+		check(t, os.WriteFile(filepath.Join(notes, fmt.Sprint(n, ".md")), []byte(note), 0o600))
+	}
+
+	// Another knowledge base takes most of the quota, so the second one learns of it only from the tenant.
+	first, second := newUploadRoute(t, s, "first", true), newUploadRoute(t, s, "second", true)
+	got, code := first.add(archives, []string{"--wait"})
+	if code != 0 || !strings.Contains(got, "80 processed") || first.calls.Load() > files/3 {
+		t.Errorf("%d API calls, exit code %d and\n%s", first.calls.Load(), code, got)
+	}
+
+	s.run(asOperator, "tenant", "update", "dev", "--limit", "storage_bytes=10000")
+	got, code = second.add(notes, nil)
+	if code != 1 || !strings.Contains(got, "STORAGE_LIMIT") || second.calls.Load() > files/2 {
+		t.Errorf("%d API calls, exit code %d and\n%s", second.calls.Load(), code, got)
+	}
 }
 
 // uploadRoute is a knowledge base behind a proxy that counts calls.
@@ -72,7 +120,7 @@ func newUploadRoute(t *testing.T, s *server, kb string, hasBatches bool) *upload
 
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		r.calls.Add(1)
-		if !hasBatches && strings.HasSuffix(request.URL.Path, "/BatchUploadDocuments") {
+		if !hasBatches && strings.Contains(request.URL.Path, "/BatchUp") { // uploads and updates
 			http.NotFound(w, request)
 			return
 		}

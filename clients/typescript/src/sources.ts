@@ -73,13 +73,13 @@ export interface Item {
 // Small files are uploaded in batches, because each call counts toward the tenant's limit of API calls.
 const maxBatchedFile = 256 << 10;
 const minBatchedFiles = 8;
-const maxBatchFiles = 250;
+export const maxBatchFiles = 250;
 const maxBatchBytes = 2 << 20;
 
 /** Groups the small files among some items for BatchUploadDocuments. */
-export function batchesOf(items: Item[]): Item[][] {
-  const batches: Item[][] = [];
-  let last: Item[] = [];
+export function batchesOf<T extends Pick<Item, "size">>(items: T[]): T[][] {
+  const batches: T[][] = [];
+  let last: T[] = [];
   let total = 0;
   for (const item of items) {
     if (item.size === undefined || item.size > maxBatchedFile) {

@@ -149,6 +149,40 @@ func TestEachRecordHasItsOwnResult_N5(t *testing.T) {
 	expectNoUnclaimedBlobs(t, s)
 }
 
+func TestBatchUpdateKeepsOriginsUnique_N5(t *testing.T) {
+	t.Parallel()
+	s := nodetest.Start(t)
+	createKB(t, s, "tickets")
+	restricted := textRecord("hidden", "Salaries.")
+	restricted.Access = client.Allow("group:hr")
+	expectUpsert(t, s.Clients, "CREATED CREATED CREATED CREATED",
+		textRecord("a", "One."), textRecord("b", "Two."), textRecord("c", "Three."), restricted)
+
+	update := func(as *nodetest.Clients, want string, updates ...*granaryv1.MetadataUpdate) {
+		t.Helper()
+		request := &granaryv1.BatchUpdateDocumentsRequest{Parent: "tickets", Updates: updates}
+		expectResults(t, ok(as.Documents.BatchUpdateDocuments(t.Context(), request))(t).GetResults(), want)
+	}
+	move := func(id, origin string) *granaryv1.MetadataUpdate {
+		return &granaryv1.MetadataUpdate{DocumentId: id, Origin: origin, DisplayName: "moved " + id}
+	}
+	update(s.Clients, "UPDATED REQUEST_INVALID REQUEST_INVALID UPDATED",
+		move("a", "file:///a"), move("b", "file:///a"), move("c", "granary-archive://a/c"), move("hidden", "file:///h"))
+	update(s.Clients, "UNCHANGED", move("a", "file:///a"))
+	update(s.Clients, "DOCUMENT_DUPLICATE", move("b", "file:///a"))
+
+	editor, _ := newKeyClients(
+		t,
+		s,
+		&granaryv1.CreateApiKeyRequest{DisplayName: "editor", Grants: roleGrants("editor")},
+	)
+	update(editor, "DOCUMENT_NOT_FOUND ALL_DOCUMENTS_REQUIRED", move("hidden", "file:///x"), move("b", "file:///h"))
+
+	if d := s.Settle(t, ticketPrefix+"a"); d.GetOrigin() != "file:///a" || d.GetDisplayName() != "moved a" {
+		t.Errorf("moved: %v", d)
+	}
+}
+
 func TestQuotasCountEachRecord_N5(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t)

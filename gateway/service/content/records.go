@@ -59,6 +59,11 @@ func (s documents) BatchUpdateDocuments(
 	}
 	valid := &v1.BatchUpdateDocumentsRequest{}
 	results, err := admitEach(req.GetUpdates(), func(u *v1.MetadataUpdate) error {
+		// The knowledge base may be on a node of an earlier release, which would ignore these fields.
+		if (u.GetOrigin() != "" || u.GetDisplayName() != "") && !s.Upgraded() {
+			return kb.UpgradeUnfinished()
+		}
+
 		err := s.Validate(u)
 		if err == nil {
 			valid.Updates = append(valid.Updates, u)

@@ -154,6 +154,7 @@ type Records struct {
 
 	kb        *KB
 	seen      map[string]struct{}
+	origins   map[string]bool // that accepted changes have given to a document
 	growth    growth
 	bytes     int
 	shortfall error
@@ -167,7 +168,7 @@ type growth struct {
 
 // NewRecords prepares the decision of n changes. The state must not change while the result is in use.
 func NewRecords(k *KB, n int) *Records {
-	return &Records{kb: k, seen: make(map[string]struct{}, n)}
+	return &Records{kb: k, seen: make(map[string]struct{}, n), origins: make(map[string]bool)}
 }
 
 // Upsert is [KB.Add] for a request with an id and no origin. Its metadata and date replace the
@@ -206,11 +207,23 @@ func (rs *Records) EditMetadata(id string, edit MetadataEdit) (changed bool, err
 	if err := rs.claim(id); err != nil {
 		return false, err
 	}
+	// The state does not show the earlier changes of this call, so it cannot keep an origin unique.
+	if rs.origins[edit.Origin] {
+		return false, apierror.InvalidField("origin", "occurs more than once in this call")
+	}
+
 	events, err := rs.kb.EditMetadata(id, edit)
+	if err == nil {
+		err = rs.accept(events)
+	}
 	if err != nil {
 		return false, err
 	}
-	return len(events) > 0, rs.accept(events)
+
+	if edit.Origin != "" {
+		rs.origins[edit.Origin] = true
+	}
+	return len(events) > 0, nil
 }
 
 // Shortfall returns a *[AllotmentShortfall] if the events need more storage than was granted.

@@ -14,10 +14,11 @@ import (
 // An archive is a document without text whose files, its members, are documents of their own. A member's
 // origin names its archive, so the link needs no stored field and survives an export.
 
-const memberScheme = "granary-archive://"
+// MemberScheme starts the origin of every member.
+const MemberScheme = "granary-archive://"
 
 // MemberOrigin returns the origin of the file at a path in an archive.
-func MemberOrigin(archive, path string) string { return memberScheme + archive + "/" + path }
+func MemberOrigin(archive, path string) string { return MemberScheme + archive + "/" + path }
 
 // Archive returns the id of the archive that the document was extracted from, or "".
 func (d *Document) Archive() string {
@@ -29,7 +30,7 @@ func (d *Document) Archive() string {
 
 // ArchiveOf returns the id of the archive that a member's origin names, or "".
 func ArchiveOf(origin string) string {
-	rest, isMember := strings.CutPrefix(origin, memberScheme)
+	rest, isMember := strings.CutPrefix(origin, MemberScheme)
 	if id, _, ok := strings.Cut(rest, "/"); isMember && ok && ValidDocumentID(id) {
 		return id
 	}

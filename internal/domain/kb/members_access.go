@@ -151,7 +151,7 @@ func (k *KB) CheckMembers(events []Event) error {
 		if origin := originIn(e); (updated || origin != "") && ArchiveOf(origin) != d.Archive() && !k.Importing() {
 			return apierror.InvalidField(
 				"origin",
-				"cannot add a document to an archive or take it out; origins that start with "+memberScheme+" are reserved",
+				"cannot add a document to an archive or take it out; origins that start with "+MemberScheme+" are reserved",
 			)
 		}
 		switch archive := k.Document(d.Archive()); {

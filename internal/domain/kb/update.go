@@ -115,6 +115,9 @@ type MetadataEdit struct {
 	Set    map[string]string
 	Types  ValueTypes // types of the non-string values in Set
 	Remove []string
+
+	Origin string // replaces the document's, unless it is empty
+	Name   string // likewise
 }
 
 // EditMetadata decides a partial update of a document's metadata.
@@ -141,10 +144,18 @@ func (k *KB) EditMetadata(id string, e MetadataEdit) ([]Event, error) {
 			"document %q would have more than %d metadata values", id, MaxMetadata).
 			With("document", id)
 	}
+
+	paths := []string{"typed_metadata"}
+	if e.Origin != "" {
+		paths = append(paths, "origin")
+	}
+	if e.Name != "" {
+		paths = append(paths, "display_name")
+	}
 	return k.UpdateDocument(UpdateRequest{
 		ID:          id,
-		Paths:       []string{"typed_metadata"},
-		Description: Description{Metadata: texts, Types: types},
+		Paths:       paths,
+		Description: Description{Name: e.Name, Origin: e.Origin, Metadata: texts, Types: types},
 	})
 }
 

@@ -18,6 +18,7 @@ type adder struct {
 	template *granaryv1.DocumentSpec
 	kb       string
 	show     *display
+	refusals storageRefusals
 
 	mu                                sync.Mutex
 	added, changed, unchanged, failed int
@@ -82,6 +83,8 @@ func (ad *adder) run(ctx context.Context, set *sourceSet) error {
 
 // sendAll executes the steps, those of small files in batches. It stops early after a fatal error.
 func (ad *adder) sendAll(ctx context.Context, steps []step, waiting *waiter) {
+	ad.moveInBatches(ctx, steps)
+
 	b := &batchSender{adder: ad, steps: steps, waiting: waiting, isReported: make([]bool, len(steps))}
 	if !inParallel(ctx, ad.options.concurrency, b.batches(), b.send) {
 		return
@@ -169,7 +172,12 @@ func (ad *adder) do(ctx context.Context, s step) (verb string, added addition, e
 		}
 	}
 
+	if err := ad.refusals.predict(s); err != nil {
+		return "", addition{}, err
+	}
+
 	added, err = addSource(ctx, ad.session, s.spec(ad.template), s.source)
+	ad.refusals.record(s, err)
 	return added.verb(), added, err
 }
 

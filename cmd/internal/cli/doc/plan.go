@@ -18,6 +18,8 @@ type step struct {
 	doc       *granaryv1.Document // existing document to update before or instead of the upload
 	oldOrigin string              // previous origin of doc, if its file was moved
 	send      bool                // whether to upload: the content is new, or the upload is forced
+	isMoved   bool                // whether a batch has already moved doc
+	isNew     bool                // whether the source is known to have no document
 }
 
 // plan lists the changes that bring a knowledge base in sync with local folders.
@@ -175,7 +177,7 @@ func (p *planner) step(src source) step {
 	renamed := false // whether the display name follows the new file name
 	if d == nil {
 		if d = p.claimOrphan(src); d == nil {
-			return step{source: src, send: true}
+			return step{source: src, send: true, isNew: p.isInListedFolder(src)}
 		}
 		s.oldOrigin = d.GetOrigin()
 		renamed = path.Base(d.GetDisplayName()) == baseOf(s.oldOrigin)
@@ -191,6 +193,14 @@ func (p *planner) step(src source) step {
 		s.name = d.GetDisplayName() // keep the name, which a user may have chosen
 	}
 	return s
+}
+
+// isInListedFolder reports whether all documents of the source's folder have been listed.
+func (p *planner) isInListedFolder(src source) bool {
+	return slices.ContainsFunc(p.set.roots, func(root sourceRoot) bool {
+		_, isInside := root.path(src.from)
+		return root.whole && isInside
+	})
 }
 
 // claimOrphan claims a document that has the content of src and whose own file no longer exists. It prefers one

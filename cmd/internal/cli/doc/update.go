@@ -33,6 +33,10 @@ func (ad *adder) updateExisting(ctx context.Context, s step) (verb string, added
 		}
 	}
 
+	if s.isMoved {
+		verb = "moved"
+	}
+
 	return verb, addition{
 		document:  doc,
 		duplicate: true,

@@ -163,10 +163,15 @@ func (b *batchSender) reportResult(ctx context.Context, s step, result *granaryv
 	response := &granaryv1.UploadDocumentResponse{
 		Document:  result.GetDocument(),
 		Duplicate: result.GetDuplicate(),
-		Updated:   result.GetUpdated(),
+		Updated:   result.GetUpdated() || s.isMoved,
 	}
 	added := addition{response.GetDocument(), response.GetDuplicate(), response.GetUpdated(), response}
-	return b.report(ctx, s, b.waiting, added.verb(), added, nil)
+
+	verb := added.verb()
+	if s.isMoved && added.duplicate {
+		verb = "moved"
+	}
+	return b.report(ctx, s, b.waiting, verb, added, nil)
 }
 
 // rpcErrorOf returns the error that a single upload would have failed with.

@@ -289,22 +289,9 @@ func (w *waiter) waitWithMembers(ctx context.Context) error {
 	w.mu.Lock()
 	empty := w.empty
 	w.mu.Unlock()
-	var members []*granaryv1.Document
-	for _, name := range empty {
-		list, err := cmdutil.ListAll(ctx, w.session, w.session.Docs.ListDocuments,
-			&granaryv1.ListDocumentsRequest{
-				Parent:       w.kb,
-				PageSize:     cmdutil.PageSize,
-				OriginPrefix: kb.MemberOrigin(path.Base(name), ""),
-			})
-		if err != nil {
-			return err
-		}
-		for _, d := range list.GetDocuments() {
-			if d.GetArchive() == name && d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_DELETING {
-				members = append(members, d)
-			}
-		}
+	members, err := w.listMembers(ctx, empty)
+	if err != nil {
+		return err
 	}
 
 	w.show.extend(len(members))
@@ -313,4 +300,59 @@ func (w *waiter) waitWithMembers(ctx context.Context) error {
 	}
 
 	return w.wait(ctx)
+}
+
+// listMembers returns the members of those documents that are archives.
+func (w *waiter) listMembers(ctx context.Context, names []string) ([]*granaryv1.Document, error) {
+	prefixes, err := w.memberPrefixes(ctx, names)
+	if err != nil {
+		return nil, err
+	}
+
+	isWanted := make(map[string]bool, len(names))
+	for _, name := range names {
+		isWanted[name] = true
+	}
+
+	var members []*granaryv1.Document
+	for _, prefix := range prefixes {
+		list, err := cmdutil.ListAll(ctx, w.session, w.session.Docs.ListDocuments,
+			&granaryv1.ListDocumentsRequest{Parent: w.kb, PageSize: cmdutil.PageSize, OriginPrefix: prefix})
+		if err != nil {
+			return nil, err
+		}
+		for _, d := range list.GetDocuments() {
+			if isWanted[d.GetArchive()] && d.GetState() != granaryv1.DocumentState_DOCUMENT_STATE_DELETING {
+				members = append(members, d)
+			}
+		}
+	}
+	return members, nil
+}
+
+// memberPrefixes returns origin prefixes that cover the members of some archives: one for each archive, or that of all
+// archives if their members take fewer calls to list.
+func (w *waiter) memberPrefixes(ctx context.Context, archives []string) ([]string, error) {
+	var each []string
+	for _, name := range archives {
+		each = append(each, kb.MemberOrigin(path.Base(name), ""))
+	}
+	if len(each) <= 2 { // counting and listing take two calls
+		return each, nil
+	}
+
+	counted, err := cmdutil.CallWithRetry(ctx, w.session, w.session.Docs.ListDocuments,
+		&granaryv1.ListDocumentsRequest{Parent: w.kb, PageSize: 1, OriginPrefix: kb.MemberScheme, Count: true})
+	if err != nil {
+		return nil, err
+	}
+
+	var members int64
+	for _, n := range counted.GetStateCounts() {
+		members += n
+	}
+	if members/cmdutil.PageSize < int64(len(each)) {
+		return []string{kb.MemberScheme}, nil
+	}
+	return each, nil
 }

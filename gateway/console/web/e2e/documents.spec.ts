@@ -70,6 +70,41 @@ test("J1: folders are dropped, updated and kept apart, and a large file arrives 
   expect(await listed(admin, { sha256: [createHash("sha256").update(large).digest("hex")] })).toHaveLength(1);
 });
 
+test("P18: a folder of small files takes few API calls, and a refused file has its own error", async ({
+  page,
+  open,
+  admin,
+  server,
+}, info) => {
+  for (const folder of ["a", "b"]) {
+    mkdirSync(info.outputPath(folder), { recursive: true });
+    for (let n = 0; n < 10; n++) {
+      writeFileSync(info.outputPath(folder, `${n}.md`), `Note ${n} of ${folder}.`);
+    }
+  }
+  const calls: string[] = [];
+  page.on("request", (request) =>
+    calls.push(...(/(BatchUploadDocuments|CreateDocument)$/.exec(request.url())?.slice(1) ?? [])),
+  );
+  await admin.kb("notes");
+  await open(address);
+  await expect(page.getByText("No documents yet")).toBeVisible();
+
+  await drop(page, info.outputPath("a"), info.outputPath("b"));
+  await expect(page.getByText("20 added")).toBeVisible();
+  expect(await listed(admin)).toHaveLength(20);
+  expect(calls.splice(0)).toEqual(["BatchUploadDocuments"]);
+
+  writeFileSync(info.outputPath("a/3.md"), "Changed.");
+  writeFileSync(info.outputPath("a/new.md"), "One too many.");
+  const limitOverrides = { documentsPerKnowledgeBase: 20 };
+  await server.operator().call("TenantAdminService/UpdateTenant", { name: admin.tenant, limitOverrides });
+  await drop(page, info.outputPath("a"));
+  await expect(page.getByText("1 updated, 9 unchanged, 1 rejected")).toBeVisible();
+  await expect(page.getByText(/new\.md: .*20 documents/)).toBeVisible();
+  expect(calls).toEqual(["BatchUploadDocuments", "CreateDocument"]);
+});
+
 test("J1, J3: documents are filtered, labelled, retried and deleted by keyboard", async ({
   page,
   open,

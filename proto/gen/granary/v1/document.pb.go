@@ -2210,7 +2210,7 @@ func (x *BatchUpsertDocumentsResponse) GetPendingCount() int64 {
 	return 0
 }
 
-// A change of one document's metadata. Other keys are unchanged.
+// A change of one document's metadata, origin or display name. Other keys are unchanged.
 type MetadataUpdate struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Id of the document. It may occur only once in a call.
@@ -2219,8 +2219,12 @@ type MetadataUpdate struct {
 	SetMetadata map[string]*MetadataValue `protobuf:"bytes,2,rep,name=set_metadata,json=setMetadata,proto3" json:"set_metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The keys to remove, unless they are also in set_metadata.
 	RemoveMetadata []string `protobuf:"bytes,3,rep,name=remove_metadata,json=removeMetadata,proto3" json:"remove_metadata,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// A new origin, for example because the document's file has moved. If empty, it is unchanged.
+	Origin string `protobuf:"bytes,4,opt,name=origin,proto3" json:"origin,omitempty"`
+	// A new display name. If empty, it is unchanged.
+	DisplayName   string `protobuf:"bytes,5,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MetadataUpdate) Reset() {
@@ -2272,6 +2276,20 @@ func (x *MetadataUpdate) GetRemoveMetadata() []string {
 		return x.RemoveMetadata
 	}
 	return nil
+}
+
+func (x *MetadataUpdate) GetOrigin() string {
+	if x != nil {
+		return x.Origin
+	}
+	return ""
+}
+
+func (x *MetadataUpdate) GetDisplayName() string {
+	if x != nil {
+		return x.DisplayName
+	}
+	return ""
 }
 
 type BatchUpdateDocumentsRequest struct {
@@ -5054,13 +5072,15 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x05batch\x18\x04 \x01(\tB6\xbaH3r1\x18@2-^([A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?)?$R\x05batch\"w\n" +
 	"\x1cBatchUpsertDocumentsResponse\x122\n" +
 	"\aresults\x18\x01 \x03(\v2\x18.granary.v1.RecordResultR\aresults\x12#\n" +
-	"\rpending_count\x18\x02 \x01(\x03R\fpendingCount\"\xec\x02\n" +
+	"\rpending_count\x18\x02 \x01(\x03R\fpendingCount\"\xc6\x03\n" +
 	"\x0eMetadataUpdate\x12W\n" +
 	"\vdocument_id\x18\x01 \x01(\tB6\xbaH3r1\x10\x01\x18\x80\x012*^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\n" +
 	"documentId\x12k\n" +
 	"\fset_metadata\x18\x02 \x03(\v2+.granary.v1.MetadataUpdate.SetMetadataEntryB\x1b\xbaH\x18\x9a\x01\x15\x10@\"\x11r\x0f\x10\x01\x18@2\t^\\P{Cc}*$R\vsetMetadata\x129\n" +
 	"\x0fremove_metadata\x18\x03 \x03(\tB\x10\xbaH\r\x92\x01\n" +
-	"\x10@\"\x06r\x04\x10\x01\x18@R\x0eremoveMetadata\x1aY\n" +
+	"\x10@\"\x06r\x04\x10\x01\x18@R\x0eremoveMetadata\x12+\n" +
+	"\x06origin\x18\x04 \x01(\tB\x13\xbaH\x10r\x0e\x18\x80 2\t^\\P{Cc}*$R\x06origin\x12+\n" +
+	"\fdisplay_name\x18\x05 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\vdisplayName\x1aY\n" +
 	"\x10SetMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12/\n" +
 	"\x05value\x18\x02 \x01(\v2\x19.granary.v1.MetadataValueR\x05value:\x028\x01\"\xe4\x01\n" +

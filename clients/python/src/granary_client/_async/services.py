@@ -190,8 +190,9 @@ class DocumentService:
         return await self._connection.call("granary.v1.DocumentService/BatchUpsertDocuments", request, v1.BatchUpsertDocumentsResponse, timeout)
 
     async def batch_update_documents(self, request: v1.BatchUpdateDocumentsRequest, *, timeout: float | None = None) -> v1.BatchUpdateDocumentsResponse:
-        """Edits the metadata of up to 1,000 documents in one commit, each with its own values and its own
-        result. The documents are not processed again, except for records whose searched fields change.
+        """Edits the metadata, origin or display name of up to 1,000 documents in one commit, each with its
+        own values and its own result. The documents are not processed again, except for records whose
+        searched fields change.
         """
         return await self._connection.call("granary.v1.DocumentService/BatchUpdateDocuments", request, v1.BatchUpdateDocumentsResponse, timeout)
 

@@ -426,7 +426,7 @@ class BatchUpsertDocumentsResponse(Message):
 
 
 class MetadataUpdate(Message):
-    """A change of one document's metadata. Other keys are unchanged."""
+    """A change of one document's metadata, origin or display name. Other keys are unchanged."""
 
     # Id of the document. It may occur only once in a call.
     document_id: str = ""
@@ -434,6 +434,10 @@ class MetadataUpdate(Message):
     set_metadata: dict[str, MetadataValue] = {}
     # The keys to remove, unless they are also in set_metadata.
     remove_metadata: list[str] = []
+    # A new origin, for example because the document's file has moved. If empty, it is unchanged.
+    origin: str = ""
+    # A new display name. If empty, it is unchanged.
+    display_name: str = ""
 
 
 class BatchUpdateDocumentsRequest(Message):

@@ -290,8 +290,9 @@ type DocumentServiceClient interface {
 	// skipped. Each record has its own result, and one that fails does not affect the others. Errors:
 	// RESOURCE_EXHAUSTED (STORAGE_LIMIT) if the tenant has no room for the records together.
 	BatchUpsertDocuments(context.Context, *v1.BatchUpsertDocumentsRequest) (*v1.BatchUpsertDocumentsResponse, error)
-	// Edits the metadata of up to 1,000 documents in one commit, each with its own values and its own
-	// result. The documents are not processed again, except for records whose searched fields change.
+	// Edits the metadata, origin or display name of up to 1,000 documents in one commit, each with its
+	// own values and its own result. The documents are not processed again, except for records whose
+	// searched fields change.
 	BatchUpdateDocuments(context.Context, *v1.BatchUpdateDocumentsRequest) (*v1.BatchUpdateDocumentsResponse, error)
 	// Adds a document from a stream of bytes, like CreateDocument. Send the spec first, then the data
 	// in messages of at most 1 MiB. The total limit is 64 to 512 MiB, depending on the tier.
@@ -444,8 +445,9 @@ type DocumentServiceHandler interface {
 	// skipped. Each record has its own result, and one that fails does not affect the others. Errors:
 	// RESOURCE_EXHAUSTED (STORAGE_LIMIT) if the tenant has no room for the records together.
 	BatchUpsertDocuments(context.Context, *v1.BatchUpsertDocumentsRequest) (*v1.BatchUpsertDocumentsResponse, error)
-	// Edits the metadata of up to 1,000 documents in one commit, each with its own values and its own
-	// result. The documents are not processed again, except for records whose searched fields change.
+	// Edits the metadata, origin or display name of up to 1,000 documents in one commit, each with its
+	// own values and its own result. The documents are not processed again, except for records whose
+	// searched fields change.
 	BatchUpdateDocuments(context.Context, *v1.BatchUpdateDocumentsRequest) (*v1.BatchUpdateDocumentsResponse, error)
 	// Adds a document from a stream of bytes, like CreateDocument. Send the spec first, then the data
 	// in messages of at most 1 MiB. The total limit is 64 to 512 MiB, depending on the tier.

@@ -17,8 +17,8 @@ import { firstRow, useFilter } from "./filter";
 import { useRows } from "./rows";
 import { useSelection } from "./selection";
 import { UploadRule, useUploadRule } from "./UploadRule";
-import { upload } from "./upload";
-import type { Target } from "./uploadQueue";
+import { upload, uploadBatch } from "./upload";
+import type { Outcome, Target } from "./uploadQueue";
 
 const Drafts = lazy(() => import("./drafts/Drafts"));
 
@@ -39,10 +39,17 @@ function targetOf(kb: string, base: KnowledgeBase): Target {
     key: base.uid,
     outdates: [DocumentService.method.listDocuments],
     async send(source, sending) {
-      const { duplicate, document } = await upload(kb, source, sending);
-      return duplicate ? "unchanged" : document?.version === 1n ? "added" : "updated";
+      return outcomeOf(await upload(kb, source, sending));
+    },
+    async sendBatch(batch, signal) {
+      const accepted = await uploadBatch(kb, batch, signal);
+      return new Map([...accepted].map(([source, result]) => [source, outcomeOf(result)]));
     },
   };
+}
+
+function outcomeOf({ duplicate, document }: { duplicate: boolean; document?: { version: bigint } }): Outcome {
+  return duplicate ? "unchanged" : document?.version === 1n ? "added" : "updated";
 }
 
 function List({ kb, base }: { kb: string; base: KnowledgeBase }): ReactNode {

@@ -1,8 +1,9 @@
 import { InvalidArgument } from "@granary/errors";
 import { escapePath, idWithHash } from "@granary/names";
+import { batchesOf } from "@granary/sources";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
-import { type CreateDocumentResponse, DocumentService } from "@v1/document_pb";
+import { type CreateDocumentResponse, DocumentService, type UploadResult } from "@v1/document_pb";
 import { api } from "../../api/calls";
 import type { Rule } from "../../ui/RuleFields";
 import type { PickedFile } from "./filePicker";
@@ -31,6 +32,41 @@ export function nameOf(source: Source): string {
 export async function upload(kb: string, source: Source, sending: UploadOptions = {}): Promise<CreateDocumentResponse> {
   const request = await requestFor(kb, source, sending);
   return api(DocumentService).createDocument(request, { signal: sending.signal, timeoutMs: partTimeoutMs });
+}
+
+/** Groups the small files among some sources, because each call counts toward the tenant's limit of API calls. */
+export function smallFileBatches<S extends Source>(sources: S[]): S[][] {
+  const sized = sources.map((source) => ({ source, size: "file" in source ? source.file.size : undefined }));
+  return batchesOf(sized).map((batch) => batch.map(({ source }) => source));
+}
+
+/**
+ * Adds a batch of small files in one call, and returns the results of those that were accepted. Send the others with
+ * {@link upload}, which gives each its own error.
+ */
+export async function uploadBatch(
+  kb: string,
+  batch: Source[],
+  signal?: AbortSignal,
+): Promise<Map<Source, UploadResult>> {
+  const uploads = [];
+  for (const file of batch) {
+    const { spec, source } = await requestFor(kb, file, { signal });
+    if (source.case !== "data") {
+      throw new TypeError(`${nameOf(file)} is not a small file`);
+    }
+    uploads.push({ spec, data: source.value });
+  }
+
+  const options = { signal, timeoutMs: partTimeoutMs };
+  const { results } = await api(DocumentService).batchUploadDocuments({ parent: kb, uploads }, options);
+  const accepted = new Map<Source, UploadResult>();
+  batch.forEach((file, at) => {
+    if (results[at]?.document) {
+      accepted.set(file, results[at]);
+    }
+  });
+  return accepted;
 }
 
 /** Builds the request for CreateDocument or AddDraftSource. A large file is uploaded in parts first. */

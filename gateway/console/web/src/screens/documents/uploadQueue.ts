@@ -1,17 +1,20 @@
 import { errorOf, type GranaryError, NotFound, PermissionDenied, Unauthenticated, Unavailable } from "@granary/errors";
+import { maxBatchFiles } from "@granary/sources";
 import { invalidate } from "../../api/calls";
 import { offline, waitForServer } from "../../api/connection";
 import { session } from "../../api/session";
 import { Value } from "../../api/value";
-import type { Source, UploadOptions } from "./upload";
+import { type Source, smallFileBatches, type UploadOptions } from "./upload";
 
 export const outcomes = ["added", "updated", "unchanged"] as const;
-type Outcome = (typeof outcomes)[number];
+export type Outcome = (typeof outcomes)[number];
 
 /** The destination of uploads: a knowledge base or a draft. */
 export interface Target {
   key: string;
   send(source: Source, sending: UploadOptions): Promise<Outcome>;
+  /** Sends small files in one call, and returns the outcomes of those that were accepted. */
+  sendBatch?(batch: Source[], signal: AbortSignal): Promise<Map<Source, Outcome>>;
   /** The methods to refetch when the queue is empty. */
   outdates: { name: string }[];
 }
@@ -47,6 +50,8 @@ export class UploadQueue {
   private tally = emptyStats();
   private workers = 0;
   private stopping = new AbortController();
+  /** Files that failed in a batch. Each is sent again by itself, which gives it its own error. */
+  private readonly failedInBatch = new Set<Source>();
 
   constructor(private readonly target: Target) {}
 
@@ -54,6 +59,7 @@ export class UploadQueue {
     if (!this.workers) {
       this.tally = emptyStats();
       this.stopping = new AbortController();
+      this.failedInBatch.clear();
     }
     this.tally.waiting = this.tally.waiting.concat(sources);
     this.tally.total += sources.length;
@@ -84,12 +90,53 @@ export class UploadQueue {
   private async work(): Promise<void> {
     this.workers++;
     while (this.tally.waiting.length && !this.stopping.signal.aborted) {
-      await this.send(this.tally.waiting.shift() as Source);
+      const batch = this.takeBatch();
+      await (batch ? this.sendBatch(batch) : this.send(this.tally.waiting.shift() as Source));
     }
     if (--this.workers === 0) {
       this.show();
       void invalidate(...this.target.outdates);
     }
+  }
+
+  /** Removes a batch of small files from the front of the queue, if there are enough of them. */
+  private takeBatch(): Source[] | undefined {
+    const { waiting } = this.tally;
+    if (!this.target.sendBatch) {
+      return undefined;
+    }
+
+    const front = waiting.slice(0, maxBatchFiles);
+    const [batch] = smallFileBatches(front.filter((source) => !this.failedInBatch.has(source)));
+    if (batch) {
+      waiting.splice(0, front.length, ...front.filter((source) => !batch.includes(source)));
+    }
+    return batch;
+  }
+
+  private async sendBatch(batch: Source[]): Promise<void> {
+    const { signal } = this.stopping;
+    let accepted: Map<Source, Outcome> | undefined;
+    try {
+      accepted = await this.target.sendBatch?.(batch, signal);
+    } catch (thrown) {
+      if (signal.aborted || isOutage(errorOf(thrown))) {
+        this.tally.waiting.unshift(...batch);
+        return signal.aborted ? undefined : waitForServer();
+      }
+    }
+
+    for (const outcome of accepted?.values() ?? []) {
+      this.tally[outcome]++;
+      this.tally.sent++;
+    }
+
+    const failed = batch.filter((source) => !accepted?.has(source));
+    for (const source of failed) {
+      this.failedInBatch.add(source);
+    }
+    this.tally.waiting.unshift(...failed);
+    this.show();
   }
 
   private async send(source: Source): Promise<void> {
@@ -105,7 +152,7 @@ export class UploadQueue {
       this.tally[outcome]++;
     } catch (thrown) {
       const error = errorOf(thrown);
-      if (signal.aborted || (error instanceof Unavailable && offline.get())) {
+      if (signal.aborted || isOutage(error)) {
         this.tally.waiting.unshift(source);
         onProgress(0);
         return signal.aborted ? undefined : waitForServer();
@@ -117,6 +164,10 @@ export class UploadQueue {
     }
     onProgress(1);
   }
+}
+
+function isOutage(error: GranaryError): boolean {
+  return error instanceof Unavailable && offline.get();
 }
 
 /** Reports whether the remaining uploads would fail in the same way, each at the cost of an API call. */

@@ -8,7 +8,7 @@ import { api, invalidate } from "../../api/calls";
 import { count } from "../../ui/format";
 import { DropZone } from "../documents/DropZone";
 import type { PickedFile } from "../documents/filePicker";
-import { upload } from "../documents/upload";
+import { smallFileBatches, upload, uploadBatch } from "../documents/upload";
 import { isSample, sample } from "./sample";
 
 /** The onboarding knowledge base, which is created with its first document. */
@@ -53,14 +53,16 @@ export function Add({ place, documents }: { place: OnboardingKb; documents: Docu
 
 async function addAll(
   place: OnboardingKb,
-  files: PickedFile[],
+  selection: PickedFile[],
   onStatus: (text: string) => void,
   onProblem: (text: string) => void,
 ): Promise<void> {
-  if (files.length === 0) {
+  if (selection.length === 0) {
     return onProblem("The selection contains no supported files.");
   }
   await createKb(place);
+
+  const files = await addSmallFiles(place.kb, selection, onStatus);
   for (const [i, picked] of files.entries()) {
     const sending = `Uploading ${picked.path} (${i + 1} of ${files.length})`;
     onStatus(sending);
@@ -81,6 +83,22 @@ async function addAll(
     }
   }
   await invalidate(DocumentService.method.listDocuments, KnowledgeBaseService.method.listKnowledgeBases);
+}
+
+/** Uploads small files in batches, and returns the files that are left to send by themselves. */
+async function addSmallFiles(kb: string, files: PickedFile[], onStatus: (text: string) => void): Promise<PickedFile[]> {
+  let left = files;
+  for (const batch of smallFileBatches(files)) {
+    onStatus(`Uploading files (${files.length - left.length + batch.length} of ${files.length})`);
+    try {
+      const accepted = await uploadBatch(kb, batch);
+      left = left.filter((file) => !accepted.has(file));
+    } catch {
+      break; // the first single upload reports the error, if it persists
+    }
+    void invalidate(DocumentService.method.listDocuments);
+  }
+  return left;
 }
 
 async function createKb({ kb, workspace }: OnboardingKb): Promise<void> {
