@@ -3,6 +3,7 @@ package imap
 import (
 	"context"
 	"errors"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -204,23 +205,51 @@ func (c *session) readParts(
 	section.Peek = true
 	options := &goimap.FetchOptions{UID: true, RFC822Size: true, BodySection: []*goimap.FetchItemBodySection{&section}}
 
-	var messages []*imapclient.FetchMessageBuffer
-	err := c.exchange(ctx, limits, func() (err error) {
-		messages, err = c.client.Fetch(goimap.UIDSetNum(uids...), options).Collect()
-		return err
+	var parts []part
+	err := c.exchange(ctx, limits, func() error {
+		fetch := c.client.Fetch(goimap.UIDSetNum(uids...), options)
+		for message := fetch.Next(); message != nil; message = fetch.Next() {
+			p, err := readPart(message)
+			if err != nil {
+				// The connection is lost. Closing or collecting the command would read the broken section again,
+				// in a data race with the client's own goroutine, which ends by itself.
+				return err
+			}
+
+			// A message that another client has just removed comes without content.
+			if len(p.content) > 0 {
+				parts = append(parts, p)
+			}
+		}
+		return fetch.Close()
 	})
 	if err != nil {
 		return nil, err
 	}
+	return parts, nil
+}
 
-	// A message that another client has just removed comes without content.
-	var parts []part
-	for _, m := range messages {
-		if len(m.BodySection) > 0 && len(m.BodySection[0].Bytes) > 0 {
-			parts = append(parts, part{uid: m.UID, size: m.RFC822Size, content: m.BodySection[0].Bytes})
+// readPart reads the items of one FETCH response.
+func readPart(message *imapclient.FetchMessageData) (p part, err error) {
+	for item := message.Next(); item != nil; item = message.Next() {
+		switch item := item.(type) {
+		case imapclient.FetchItemDataUID:
+			p.uid = item.UID
+		case imapclient.FetchItemDataRFC822Size:
+			p.size = item.Size
+		case imapclient.FetchItemDataBodySection:
+			if item.Literal == nil {
+				continue
+			}
+			if p.content, err = io.ReadAll(item.Literal); err != nil {
+				return part{}, err
+			}
+			if int64(len(p.content)) < item.Literal.Size() {
+				return part{}, io.ErrUnexpectedEOF
+			}
 		}
 	}
-	return parts, nil
+	return p, nil
 }
 
 // readMessage returns a whole message, for which the listing has reported a size.
