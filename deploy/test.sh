@@ -226,6 +226,7 @@ GOGC=300 go list -export -deps ./cmd/granary >/dev/null
 # because real leases would expire beside a browser. Go cannot see that either kind depends on the
 # server's sources, so their results are never cached.
 end_to_end() {
+	trap 'exit 130' INT # go test handles ^C, so bash would go on to the browser tests
 	local status=0
 	go test -vet=off -count 1 -parallel 6 -timeout "$timeout" -skip TestTheConsole ${TESTFLAGS:-} ./deploy/e2e || status=1
 	go test -vet=off -count 1 -timeout "$timeout" -run TestTheConsole ${TESTFLAGS:-} ./deploy/e2e && return $status
