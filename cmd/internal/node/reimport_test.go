@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -205,4 +206,60 @@ func TestADocumentKeepsItsFormatWhenItIsParsedAgain_N1_I3(t *testing.T) {
 	}
 	s.Settle(t, sourceDoc)
 	reindex("after a failed version of another type")
+}
+
+func TestARestoredVersionKeepsItsFormat_N3(t *testing.T) {
+	t.Parallel()
+
+	update := func(t *testing.T, s *nodetest.Server, d *granaryv1.Document, path string) {
+		d.Name = sourceDoc
+		ok(s.Documents.UpdateDocument(t.Context(), &granaryv1.UpdateDocumentRequest{
+			Document:   d,
+			UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{path}},
+		}))(t)
+	}
+	replace := func(t *testing.T, s *nodetest.Server, name, text string) {
+		ok(s.Documents.CreateDocument(t.Context(), &granaryv1.CreateDocumentRequest{
+			Source: &granaryv1.CreateDocumentRequest_Text{Text: text},
+			Spec:   &granaryv1.DocumentSpec{KnowledgeBase: "notes", DocumentId: "d", DisplayName: name},
+		}))(t)
+		s.Settle(t, sourceDoc)
+	}
+
+	for name, loseExtension := range map[string]func(*testing.T, *nodetest.Server){
+		"renamed": func(t *testing.T, s *nodetest.Server) {
+			update(t, s, &granaryv1.Document{DisplayName: "Stock"}, "display_name")
+		},
+		"edited after a failed version": func(t *testing.T, s *nodetest.Server) {
+			replace(t, s, "stock.zip", "PK\x03\x04")
+			update(t, s, &granaryv1.Document{Metadata: map[string]string{"team": "sales"}}, "metadata")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := startWithDocument(t, &granaryv1.DocumentSpec{DisplayName: "stock.csv"}, []byte("item,price\nlamp,3\n"))
+			ok(s.KBs.UpdateKnowledgeBase(t.Context(), &granaryv1.UpdateKnowledgeBaseRequest{
+				KnowledgeBase: &granaryv1.KnowledgeBase{Name: "notes", KeepVersions: durationpb.New(time.Hour)},
+				UpdateMask:    &fieldmaskpb.FieldMask{Paths: []string{"keep_versions"}},
+			}))(t)
+			loseExtension(t, s)
+			before := ok(s.KBs.GetKnowledgeBase(t.Context(), &granaryv1.GetKnowledgeBaseRequest{Name: "notes"}))(t)
+			replace(t, s, "stock.txt", "Sold out.")
+
+			// The second restore finds nothing to do.
+			restore := &granaryv1.RestoreKnowledgeBaseRequest{
+				Name:     "notes",
+				Revision: before.GetKnowledgeBase().GetRevision(),
+			}
+			for _, want := range []int64{1, 0} {
+				done := ok(s.KBs.RestoreKnowledgeBase(t.Context(), restore))(t)
+				if done.GetCounts()["RESTORED"] != want {
+					t.Errorf("want %d restored: %v", want, done)
+				}
+				if d := s.Settle(t, sourceDoc); d.GetMediaType() != "text/csv" {
+					t.Errorf("%s has the type %s", d.GetDisplayName(), d.GetMediaType())
+				}
+			}
+		})
+	}
 }

@@ -126,7 +126,7 @@ func (k *KB) restore(d, was *Document, input *Input) (events []Event, r Restored
 				ID:          d.ID,
 				Version:     r.Version,
 				Name:        was.Name,
-				MediaType:   input.MediaType,
+				MediaType:   input.restoredType(was.Live),
 				Metadata:    was.Metadata,
 				Types:       was.Types,
 				Source:      input.Source,
@@ -155,8 +155,17 @@ func (d *Document) matchesContent(was *Document, input *Input) bool {
 	if d.State == StateFailed || d.State == StateCancelled {
 		return was.Live == d.Live && (input == nil || input.Source.Blob == d.Source.Blob)
 	}
-	return input != nil && !d.Refetch && input.Source.SHA256 == d.Source.SHA256 && input.MediaType == d.MediaType &&
-		input.Chunking.Equal(d.Chunking)
+	return input != nil && !d.Refetch && input.Source.SHA256 == d.Source.SHA256 && input.Chunking.Equal(d.Chunking) &&
+		(d.MediaType == input.MediaType || d.MediaType == input.restoredType(was.Live))
+}
+
+// restoredType returns the media type that parses the input as it was parsed for live. A generic type leaves the format
+// to the extension, and the document may have had another name since.
+func (in *Input) restoredType(live *Live) string {
+	if isGenericType(in.MediaType) && !isGenericType(live.MediaType) {
+		return live.MediaType
+	}
+	return in.MediaType
 }
 
 // MetadataChanges has, by document id, the name and metadata that the texts of a backup were given after it. A scoped
