@@ -92,6 +92,43 @@ func TestNumbersAreRequestedIfBase64IsUnsupported_E2(t *testing.T) {
 	}
 }
 
+func TestNumbersAreRequestedIfBase64CrashesTheService_E2(t *testing.T) {
+	badGateway := func() (int, string) { return http.StatusBadGateway, "" }
+	dropConnection := func() (int, string) { panic(http.ErrAbortHandler) }
+
+	for name, c := range map[string]struct {
+		fail  func() (int, string)
+		fails func(r embeddingRequest, earlier int) bool
+		final string
+	}{
+		"behind a proxy":  {badGateway, func(r embeddingRequest, _ int) bool { return r.Encoding == "base64" }, "float"},
+		"without a proxy": {dropConnection, func(r embeddingRequest, _ int) bool { return r.Encoding == "base64" }, "float"},
+		"an outage ends":  {badGateway, func(_ embeddingRequest, earlier int) bool { return earlier == 0 }, "base64"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := &fake{t: t}
+			f.refuse = func(r embeddingRequest) (int, string) {
+				if c.fails(r, len(f.requests)-1) {
+					return c.fail()
+				}
+				return 0, ""
+			}
+			r := f.start(RemoteConfig{})
+
+			_ = r.probe(t.Context()) // fails if the outage ends during it
+			if err := r.probe(t.Context()); err != nil {
+				t.Fatalf("the service has not recovered: %v", err)
+			}
+			if _, err := r.Query(t.Context(), Input{Text: "oil"}); err != nil {
+				t.Fatal(err)
+			}
+			if got := f.requests[len(f.requests)-1].Encoding; got != c.final {
+				t.Errorf("requested %q, want %q", got, c.final)
+			}
+		})
+	}
+}
+
 func TestInvalidBase64IsABadResponse_E2(t *testing.T) {
 	nan := float32(math.NaN())
 	for _, embedding := range []string{`""`, `"AAA"`, `"AAAA"`, `"not Base64!"`, `"AAAA\"`, inBase64([]float32{1, nan, 0})} {

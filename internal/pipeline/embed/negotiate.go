@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"time"
 
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/service"
@@ -48,6 +49,24 @@ func (r *Remote) garblesBase64(ctx context.Context, f requestVariant, err error)
 		return false
 	}
 	return mayLackBase64(r.sendProbe(ctx, f))
+}
+
+// crashesOnBase64 reports whether err, which looks like an outage, happens only to requests for Base64. A service
+// that crashes on them drops the connection, or its proxy answers 502.
+func (r *Remote) crashesOnBase64(ctx context.Context, f requestVariant, err error) bool {
+	hasWorked := r.outage.SucceededSince(time.Time{})
+	if hasWorked || !r.asksForBase64(f) || !service.IsTransient(err) {
+		return false
+	}
+
+	numbers := f
+	numbers.encoding = encodingFloat
+	if err := r.tryVariant(ctx, numbers); err != nil && pipeline.ReasonOf(err) != ReasonWrongDims {
+		return false
+	}
+
+	// A real outage may have ended in between.
+	return service.IsTransient(r.tryVariant(ctx, f))
 }
 
 func (r *Remote) asksForBase64(f requestVariant) bool { return r.config.encodingFormat(f) == "base64" }

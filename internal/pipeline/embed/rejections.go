@@ -195,12 +195,18 @@ func (r *Remote) checkHealth(ctx context.Context, refusal error) (changed bool, 
 	return false, err
 }
 
-// sendProbe embeds a short text.
+// sendProbe embeds a short text. A success ends an outage.
 func (r *Remote) sendProbe(ctx context.Context, f requestVariant) error {
-	_, err := r.call(ctx, []string{probeText}, passage, f, r.limits.timeout(1, passage, r.config.Timeout))
+	err := r.tryVariant(ctx, f)
 	if err == nil {
 		r.outage.RecordSuccess()
 	}
+	return err
+}
+
+// tryVariant embeds a short text, and leaves the service's availability as it is.
+func (r *Remote) tryVariant(ctx context.Context, f requestVariant) error {
+	_, err := r.call(ctx, []string{probeText}, passage, f, r.limits.timeout(1, passage, r.config.Timeout))
 	return err
 }
 
@@ -208,6 +214,12 @@ func (r *Remote) sendProbe(ctx context.Context, f requestVariant) error {
 func (r *Remote) probe(ctx context.Context) error {
 	variant := r.currentVariant()
 	err := r.sendProbe(ctx, variant)
+	if r.crashesOnBase64(ctx, variant, err) {
+		variant.encoding = encodingFloat
+		r.setVariant(variant)
+		err = r.sendProbe(ctx, variant)
+	}
+
 	if err != nil && r.negotiateVariant(ctx, variant, err) {
 		return nil
 	}
