@@ -83,13 +83,18 @@ func (t *Set) query(ctx context.Context, in queryIn) (*Result, error) {
 	}, nil
 }
 
-// notes returns the caveats of a search response.
+// notes returns what query says besides its passages.
 func notes(r *v1.SearchResponse) []string {
+	if len(r.GetHits()) == 0 {
+		return append([]string{"No results. Rephrase the query or remove the filter."}, caveats(r)...)
+	}
+	return caveats(r)
+}
+
+// caveats returns what a model must know to judge the hits of a search. Every tool that searches reports them.
+func caveats(r *v1.SearchResponse) []string {
 	var out []string
-	switch {
-	case len(r.GetHits()) == 0:
-		out = append(out, "No results. Rephrase the query or remove the filter.")
-	case r.GetDoubtful():
+	if r.GetDoubtful() && len(r.GetHits()) > 0 {
 		out = append(out, "Low confidence: these are the closest passages, but they may not answer the question.")
 	}
 	for _, note := range []string{failureNote(r), inprocess.CorrectionNote(r.GetCorrections())} {

@@ -17,7 +17,8 @@ import (
 // The two tools that ChatGPT requires, with the names, arguments and results that it specifies.
 const (
 	searchAbout = "Runs a hybrid (semantic and keyword) search over the documents. Write the query as a full sentence. Returns " +
-		"JSON results with id, title, text and url, most relevant first. Pass an id to fetch to read the document."
+		"JSON results with id, title, text and url, most relevant first. Pass an id to fetch to read the document. " +
+		"A message, if present, has caveats such as low confidence."
 	fetchAbout = "Reads a document by the id that search returned. Returns JSON with id, title, text, url and metadata. For a " +
 		"long document it returns the section around the matching passage, and the last line says how to continue."
 )
@@ -38,7 +39,7 @@ type searchIn struct {
 
 type searchOut struct {
 	Results []searchResult `json:"results"`
-	// Message is set only if there is a caveat, such as missing results.
+	// Message is set only if there is a caveat, such as low confidence or missing results.
 	Message string `json:"message,omitempty"`
 }
 
@@ -72,16 +73,13 @@ func (t *Set) search(ctx context.Context, in searchIn) (*Result, error) {
 			URL:   hitLink(ctx, hit),
 		})
 	}
-	out.Message = strings.TrimSpace(failureNote(found) + " " + inprocess.CorrectionNote(found.GetCorrections()))
+
+	messages := caveats(found)
 	if more {
-		out.Message = strings.TrimSpace(
-			fmt.Sprintf(
-				"%s Only the first %d knowledge bases were searched. Use list_knowledge_bases to see all of them, and query to search one.",
-				out.Message,
-				maxSearched,
-			),
-		)
+		messages = append(messages, fmt.Sprintf("Only the first %d knowledge bases were searched. "+
+			"Use list_knowledge_bases to see all of them, and query to search one.", maxSearched))
 	}
+	out.Message = strings.Join(messages, " ")
 	return object(out)
 }
 

@@ -344,6 +344,7 @@ func TestL3_ChatCompletionsAnswerFromKnowledgeBases(t *testing.T) {
 		`{"model":"handbook","messages":[{"role":"user","content":[{"type":"image_url"}]}]}`: `400 REQUEST_INVALID`,
 		`{"model":"handbook","granary":{"filter":"a ="},` + messages + `}`:                   `400 FILTER_INVALID`,
 		`{"model":"handbook","granary":{"filters":""},` + messages + `}`:                     `400 REQUEST_INVALID`,
+		`{"model":"handbook","tool_choice":"required",` + messages + `}`:                     `400 REQUEST_INVALID`,
 		`{"model":"handbook"`: `400 REQUEST_INVALID`,
 	} {
 		status, answer := chat(t, s, http.MethodPost, "/v1/chat/completions", body)

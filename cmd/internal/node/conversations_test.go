@@ -192,14 +192,15 @@ func responsesCiteFiles(t *testing.T, s *nodetest.Server, _ *answertest.Server) 
 func responsesReportFailures(t *testing.T, s *nodetest.Server, model *answertest.Server) {
 	_, unstored := respond(t, s, officeQuestion+`,"store":false`)
 	for fields, want := range map[string]string{
-		`"model":"gpt-any","input":"When?"`:                                    "404 model",
-		`"model":"gpt-4.1","input":"When?"`:                                    "400 model",
-		`"model":"handbook"`:                                                   "400 input",
-		strings.Replace(officeQuestion, "vs_handbook", "vs_none", 1):           "404 vector_store_ids",
-		strings.Replace(officeQuestion, `"]}`, `"],"filter":{}}`, 1):           "400 filter",
-		officeQuestion + `,"previous_response_id":"` + unstored[0].ID + `"`:    "404 previous_response_id",
-		officeQuestion + `,"text":{"format":{"type":"json_object"}}`:           "400 text.format",
-		officeQuestion + `,"tool_choice":{"type":"function","name":"weather"}`: "400 tool_choice",
+		`"model":"gpt-any","input":"When?"`:                                                         "404 model",
+		`"model":"gpt-4.1","input":"When?"`:                                                         "400 model",
+		`"model":"handbook"`:                                                                        "400 input",
+		strings.Replace(officeQuestion, "vs_handbook", "vs_none", 1):                                "404 vector_store_ids",
+		strings.Replace(officeQuestion, `"]}`, `"],"filter":{}}`, 1):                                "400 filter",
+		officeQuestion + `,"previous_response_id":"` + unstored[0].ID + `"`:                         "404 previous_response_id",
+		officeQuestion + `,"text":{"format":{"type":"json_object"}}`:                                "400 text.format",
+		`"model":"handbook","input":"When?","tools":[{"type":"function"}],"tool_choice":"required"`: "400 tool_choice",
+		officeQuestion + `,"tool_choice":{"type":"function","name":"weather"}`:                      "400 tool_choice",
 	} {
 		if status, got := respond(t, s, fields); fmt.Sprint(status, " ", got[0].Error.Param) != want {
 			t.Errorf("%s: %d %+v", fields, status, got)

@@ -93,6 +93,8 @@ func (w *fakeAPI) Search(_ context.Context, r *v1.SearchRequest) (*v1.SearchResp
 			Hits:        w.hits,
 			Corrections: []*v1.Correction{{Original: "neddle", Corrected: "needle"}},
 		}, nil
+	case "volcanoes":
+		return &v1.SearchResponse{Hits: w.hits, Doubtful: true}, nil
 	case `"too common"`:
 		return &v1.SearchResponse{Hits: w.hits, PhraseCheckTruncated: true}, nil
 	case "busy":
@@ -190,6 +192,18 @@ func TestSearchToolsReportCorrectionsOnce_K3(t *testing.T) {
 		if got := strings.ReplaceAll(read(w.call(t, "", tool, args)), `\`, ""); !strings.Contains(got,
 			`Corrected "neddle" to "needle". `) {
 			t.Errorf("%s answered %q", tool, got)
+		}
+	}
+}
+
+func TestSearchToolsReportLowConfidence_L1(t *testing.T) {
+	w := &fakeAPI{bases: 1, hits: []*v1.Hit{hit("d", "A needle.")}}
+	for _, tool := range []string{"search", "query"} {
+		for query, wantsWarning := range map[string]bool{"volcanoes": true, "needle": false} {
+			got := read(w.call(t, "k0", tool, map[string]any{"query": query}))
+			if strings.Contains(got, "Low confidence") != wantsWarning {
+				t.Errorf("%s answered %q with %q", tool, query, got)
+			}
 		}
 	}
 }

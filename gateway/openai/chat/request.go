@@ -24,6 +24,9 @@ type request struct {
 	ResponseFormat      struct {
 		Type string `json:"type"`
 	} `json:"response_format"`
+	ToolChoice any `json:"tool_choice"`
+	// FunctionCall is the predecessor of ToolChoice.
+	FunctionCall any `json:"function_call"`
 	// Granary has fields of AskRequest, such as filter and retrieval.
 	Granary json.RawMessage `json:"granary"`
 	conversation.Restrictions
@@ -38,6 +41,10 @@ func (r request) question() (*v1.AskRequest, error) {
 		return nil, wire.Invalid("n", "Only one choice per request is supported: 'n' must be 1.")
 	case r.ResponseFormat.Type != "" && r.ResponseFormat.Type != "text":
 		return nil, wire.Invalid("response_format", "Only text responses are supported.")
+	case forcesCall(r.ToolChoice):
+		return nil, wire.ForcedFunction("tool_choice")
+	case forcesCall(r.FunctionCall):
+		return nil, wire.ForcedFunction("function_call")
 	}
 	out, err := conversation.NewRequest(r.Granary, "messages", r.Messages)
 	if err != nil {
@@ -46,4 +53,13 @@ func (r request) question() (*v1.AskRequest, error) {
 	conversation.SetKnowledgeBases(out, strings.Split(r.Model, ","))
 	out.MaxTokens = max(r.MaxTokens, r.MaxCompletionTokens)
 	return out, r.Apply(out)
+}
+
+// forcesCall reports whether a tool choice rules out an answer in text. Tools that are only offered can be ignored.
+func forcesCall(choice any) bool {
+	if object, ok := choice.(map[string]any); ok {
+		allowed, _ := object["allowed_tools"].(map[string]any)
+		return allowed["mode"] != "auto"
+	}
+	return choice != nil && choice != "" && choice != "auto" && choice != "none"
 }

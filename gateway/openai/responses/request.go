@@ -187,6 +187,9 @@ func (r *request) setSearch(out *v1.AskRequest) error {
 		}
 	}
 	if r.fileSearch == nil {
+		if r.ToolChoice == "required" && len(r.Tools) > 0 {
+			return wire.ForcedFunction("tool_choice")
+		}
 		conversation.SetKnowledgeBases(out, strings.Split(r.Model, ","))
 		return nil
 	}

@@ -40,6 +40,12 @@ func Invalid(param, message string) *Error {
 	return &Error{Status: http.StatusBadRequest, Code: "REQUEST_INVALID", Message: message, Param: param, Own: true}
 }
 
+// ForcedFunction returns the error for a request that demands a call of one of the client's tools.
+func ForcedFunction(param string) *Error {
+	return Invalid(param, "Granary answers with text from the knowledge base, and cannot call your functions. "+
+		"Set '"+param+"' to auto, or retrieve passages and pass them to your own model.")
+}
+
 // ErrorOf converts an error of this package or of an API call for the client.
 func ErrorOf(err error) *Error {
 	if e, ok := errors.AsType[*Error](err); ok {
