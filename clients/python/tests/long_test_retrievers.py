@@ -5,7 +5,7 @@ from typing import Any
 
 from granary_client import KnowledgeBase, langchain, llama_index
 
-from .server import granary
+from .server import async_granary, granary
 
 
 class Retrievers(unittest.TestCase):
@@ -32,6 +32,35 @@ class Retrievers(unittest.TestCase):
         self.assertEqual(node.metadata["citation"], "keys.md › Signing keys › Rotation")
         self.assertGreater(node.get_score(), 0)
         self.assertEqual([other.node_id for other in asyncio.run(retriever.aretrieve("how are keys rotated?"))], [node.node_id])
+
+    def test_the_documents_own_metadata_stays_reachable(self) -> None:
+        own = {"source": "wiki", "version": "2.1", "page": "iv", "metadata_page": "cover", "team": "web"}
+        self.kb.add_text("The wiki explains deployments.", id="wiki", name="wiki.md", wait=True, metadata=own)
+
+        [document] = langchain.GranaryRetriever(kb=self.kb, filter='metadata.team = "web"').invoke("deployments")
+        [node] = llama_index.GranaryRetriever(self.kb, filter='metadata.team = "web"').retrieve("deployments")
+        for found in (document.metadata, node.metadata):
+            self.assertEqual((found["source"], found["version"], found["page"]), ("wiki.md", 1, 0))
+            self.assertEqual((found["metadata_source"], found["metadata_version"]), ("wiki", "2.1"))
+            self.assertEqual((found["metadata_page"], found["metadata_metadata_page"]), ("cover", "iv"))
+            self.assertNotIn("metadata_team", found)
+
+    def test_the_asynchronous_client_works(self) -> None:
+        async def retrieve() -> None:
+            async with async_granary() as client:
+                chain = langchain.GranaryRetriever(kb=client.kb("retrievers"))
+                llama = llama_index.GranaryRetriever(client.kb("retrievers"))
+
+                [document] = await chain.ainvoke("deployments and keys", filter='metadata.team = "search"')
+                [node] = await llama.aretrieve("deployments and keys", filter='metadata.team = "search"')
+                self.assertIn("rotate command", document.page_content)
+                self.assertIn("rotate command", node.text)
+
+                for blocking in (chain.invoke, llama.retrieve):
+                    with self.assertRaisesRegex(TypeError, "AsyncGranary"):
+                        blocking("keys")
+
+        asyncio.run(retrieve())
 
 
 class Restrictions(unittest.TestCase):

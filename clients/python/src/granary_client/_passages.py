@@ -13,9 +13,11 @@ def passage_id(hit: Hit) -> str:
 
 
 def about(hit: Hit) -> dict[str, Any]:
-    """Returns the document's metadata and the location of the chunk."""
-    return {
-        **hit.metadata,
+    """Returns the document's metadata and the location of the chunk.
+
+    If the document has a key of the location, such as ``page``, its own value is under ``metadata_page``.
+    """
+    location = {
         "source": hit.source_url or hit.origin or hit.display_name,
         "title": hit.title or hit.display_name,
         "citation": hit.citation,
@@ -26,3 +28,12 @@ def about(hit: Hit) -> dict[str, Any]:
         "end": hit.end,
         "score": hit.score,
     }
+
+    merged = {**hit.metadata, **location}
+    for key, value in hit.metadata.items():
+        if key in location:
+            free = key
+            while free in merged:
+                free = f"metadata_{free}"
+            merged[free] = value
+    return merged

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from ._async.kb import AsyncKnowledgeBase
 from ._sync.kb import KnowledgeBase
 from .v1 import SearchResponse
 
@@ -33,9 +35,17 @@ class Scope:
             raise ValueError("the retriever has its own as_user or as_groups, which a call cannot change")
         return Scope(top_n or self.top_n, _both(self.filter, filter or ""), as_user, as_groups)
 
-    def search(self, kb: KnowledgeBase, query: str) -> SearchResponse:
+    def search(self, kb: KnowledgeBase | AsyncKnowledgeBase, query: str) -> SearchResponse:
         """Searches within the scope."""
+        if isinstance(kb, AsyncKnowledgeBase):  # its connections belong to an event loop
+            raise TypeError("the retriever has an AsyncGranary client: await ainvoke or aretrieve, or create it with Granary")
         return kb.search(query, top_n=self.top_n, filter=self.filter, as_user=self.as_user, as_groups=self.as_groups)
+
+    async def asearch(self, kb: KnowledgeBase | AsyncKnowledgeBase, query: str) -> SearchResponse:
+        """Searches within the scope, without blocking the event loop."""
+        if isinstance(kb, KnowledgeBase):
+            return await asyncio.to_thread(self.search, kb, query)
+        return await kb.search(query, top_n=self.top_n, filter=self.filter, as_user=self.as_user, as_groups=self.as_groups)
 
 
 def _both(own: str, added: str) -> str:

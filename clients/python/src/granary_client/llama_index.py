@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import copy
 from collections.abc import Sequence
 from typing import Any
@@ -10,9 +9,11 @@ from typing import Any
 from llama_index.core.base.base_retriever import BaseRetriever
 from llama_index.core.schema import NodeWithScore, QueryBundle, TextNode
 
+from ._async.kb import AsyncKnowledgeBase
 from ._passages import about, passage_id
 from ._scope import Scope
 from ._sync.kb import KnowledgeBase
+from .v1 import SearchResponse
 
 
 class GranaryRetriever(BaseRetriever):
@@ -20,10 +21,17 @@ class GranaryRetriever(BaseRetriever):
 
     ``retrieve`` and ``aretrieve`` also take ``filter``, ``top_n``, ``as_user`` and ``as_groups``.
     A call's filter applies in addition to the retriever's. Unknown arguments are errors.
+    With an asynchronous client, use ``aretrieve``.
     """
 
     def __init__(
-        self, kb: KnowledgeBase, top_n: int = 10, filter: str = "", *, as_user: str | None = None, as_groups: Sequence[str] = ()
+        self,
+        kb: KnowledgeBase | AsyncKnowledgeBase,
+        top_n: int = 10,
+        filter: str = "",
+        *,
+        as_user: str | None = None,
+        as_groups: Sequence[str] = (),
     ) -> None:
         super().__init__()
         self._kb, self._scope = kb, Scope(top_n, filter, as_user, as_groups)
@@ -45,10 +53,13 @@ class GranaryRetriever(BaseRetriever):
         return narrowed
 
     def _retrieve(self, query_bundle: QueryBundle) -> list[NodeWithScore]:
-        hits = self._scope.search(self._kb, query_bundle.query_str)
-        return [
-            NodeWithScore(node=TextNode(id_=passage_id(hit), text=hit.text, metadata=about(hit)), score=hit.score) for hit in hits
-        ]
+        return _nodes(self._scope.search(self._kb, query_bundle.query_str))
 
     async def _aretrieve(self, query_bundle: QueryBundle) -> list[NodeWithScore]:
-        return await asyncio.to_thread(self._retrieve, query_bundle)
+        return _nodes(await self._scope.asearch(self._kb, query_bundle.query_str))
+
+
+def _nodes(hits: SearchResponse) -> list[NodeWithScore]:
+    return [
+        NodeWithScore(node=TextNode(id_=passage_id(hit), text=hit.text, metadata=about(hit)), score=hit.score) for hit in hits
+    ]
