@@ -8,6 +8,7 @@ import (
 	"io"
 	"strings"
 
+	"granary.dev/granary/client/bodylimit"
 	"granary.dev/granary/client/sources"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -89,22 +90,27 @@ func (k *KB) spec(name string, edit []func(*granaryv1.DocumentSpec)) *granaryv1.
 	return spec
 }
 
-// send uploads a document in one request, or in parts if it is large.
+// send uploads a document in one request, or in parts if it is large or a proxy rejects that request.
 func (k *KB) send(ctx context.Context, spec *granaryv1.DocumentSpec, content io.Reader) (*granaryv1.Document, error) {
 	first, err := io.ReadAll(io.LimitReader(content, part))
 	if err != nil {
 		return nil, err
 	}
 
-	request := &granaryv1.CreateDocumentRequest{Spec: spec, Source: &granaryv1.CreateDocumentRequest_Data{Data: first}}
-	if len(first) == part {
-		token, err := k.client.documentCalls().UploadParts(ctx, io.MultiReader(bytes.NewReader(first), content), part)
-		if err != nil {
-			return nil, err
+	if len(first) < part {
+		inline := &granaryv1.CreateDocumentRequest_Data{Data: first}
+		d, err := k.create(ctx, &granaryv1.CreateDocumentRequest{Spec: spec, Source: inline})
+		if !bodylimit.Exceeded(err) {
+			return d, err
 		}
-		request.Source = &granaryv1.CreateDocumentRequest_UploadToken{UploadToken: token}
 	}
-	return k.create(ctx, request)
+
+	token, err := k.client.documentCalls().UploadParts(ctx, io.MultiReader(bytes.NewReader(first), content), part)
+	if err != nil {
+		return nil, err
+	}
+	uploaded := &granaryv1.CreateDocumentRequest_UploadToken{UploadToken: token}
+	return k.create(ctx, &granaryv1.CreateDocumentRequest{Spec: spec, Source: uploaded})
 }
 
 func (k *KB) create(ctx context.Context, request *granaryv1.CreateDocumentRequest) (*granaryv1.Document, error) {

@@ -8,6 +8,7 @@ import (
 
 	"connectrpc.com/connect/v2"
 
+	"granary.dev/granary/client/bodylimit"
 	"granary.dev/granary/client/sources"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -77,6 +78,12 @@ func (u *folderUpload) sendBatch(ctx context.Context, batch []int) {
 	}
 
 	response, err := Call(ctx, u.kb.client.docs.BatchUploadDocuments, request)
+	if bodylimit.Exceeded(err) && len(batch) > 1 {
+		u.sendBatch(ctx, batch[:len(batch)/2])
+		u.sendBatch(ctx, batch[len(batch)/2:])
+		return
+	}
+
 	results := response.GetResults()
 	for i, file := range sent {
 		switch code := connect.CodeOf(err); {

@@ -57,11 +57,9 @@ func New(server string, choices ...Option) (*Client, error) {
 	for _, choose := range choices {
 		choose(&o)
 	}
-	if o.onWarning != nil {
-		o.http = warningReporter{next: o.http, report: o.onWarning}
-	}
 
-	conn := connect.NewClient(connecthttp.NewTransport(o.http, strings.TrimRight(server, "/")), o.headers)
+	web := responseChecker{next: o.http, onWarning: o.onWarning}
+	conn := connect.NewClient(connecthttp.NewTransport(web, strings.TrimRight(server, "/")), o.headers)
 	return &Client{
 		conn:   conn,
 		kbs:    granaryv1connect.NewKnowledgeBaseServiceClient(conn),

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/structpb"
 
+	"granary.dev/granary/client/bodylimit"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -95,15 +96,22 @@ func inCalls[T any](
 	add func(*CallSize, T) bool,
 	call func([]T) (results, error),
 ) (all []*granaryv1.RecordResult, _ error) {
+	send := func(part []T) error {
+		answer, err := call(part)
+		if err == nil {
+			all = append(all, answer.GetResults()...)
+		}
+		return err
+	}
+
 	var size CallSize
 	from := 0
 	for i, item := range items {
 		if full := add(&size, item); full || i == len(items)-1 {
-			answer, err := call(items[from : i+1])
-			if err != nil {
+			if err := bodylimit.Split(items[from:i+1], send); err != nil {
 				return all, err
 			}
-			all, from, size = append(all, answer.GetResults()...), i+1, CallSize{}
+			from, size = i+1, CallSize{}
 		}
 	}
 	return all, nil

@@ -4,8 +4,6 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-
-	"connectrpc.com/connect/v2/connecthttp"
 )
 
 // OnWarning passes the server's warnings to handle. A successful call has one if it may not have done what the caller
@@ -26,23 +24,4 @@ func ParseWarnings(header http.Header) (warnings []string) {
 		}
 	}
 	return warnings
-}
-
-// warningReporter is an HTTP client that reports the warnings of each response.
-type warningReporter struct {
-	next   connecthttp.HTTPClient
-	report func(string)
-}
-
-// Do implements connecthttp.HTTPClient.
-func (w warningReporter) Do(request *http.Request) (*http.Response, error) {
-	response, err := w.next.Do(request)
-	if err != nil {
-		return nil, err
-	}
-
-	for _, warning := range ParseWarnings(response.Header) {
-		w.report(warning)
-	}
-	return response, nil
 }

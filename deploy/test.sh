@@ -127,6 +127,27 @@ if [ -z "${GRANARY_TEST_SERVERS:-}" ]; then
 	fi
 fi
 
+# The production guide is tested behind nginx. Its program is taken out of the package: no service is installed, or started.
+take_nginx() {
+	echo "test: no nginx, taking it out of the Debian package nginx into build/"
+	local dir
+	dir=$(mktemp -d)
+	(cd "$dir" && chmod 755 . && { apt-get download -qq nginx || { apt-get update -qq && apt-get download -qq nginx; }; } &&
+		dpkg-deb -x nginx_*.deb root) &&
+		mkdir -p build && mv "$dir/root/usr/sbin/nginx" build/
+	local done=$?
+	rm -rf "$dir"
+	return $done
+}
+
+if [ -z "${GRANARY_TEST_NGINX:-}" ] && ! command -v nginx >/dev/null 2>&1; then
+	if [ -x build/nginx ] || { command -v apt-get >/dev/null 2>&1 && take_nginx; }; then
+		export GRANARY_TEST_NGINX=$PWD/build/nginx
+	else
+		echo "test: no nginx; the tests behind a proxy will be skipped"
+	fi
+fi
+
 # Tests of clients run real packages out of the registries of npm and PyPI. Where these answer,
 # such tests must not be skipped.
 registries() {

@@ -232,5 +232,5 @@ func (g *Gateway) newHandler(api, ops, open *connect.Server) (http.Handler, erro
 	for pattern, page := range pages {
 		mux.ServeMux.Handle(pattern, page)
 	}
-	return g.boundConnections(g.cors(mux)), nil
+	return g.boundConnections(disableProxyBuffering(g.cors(mux))), nil
 }

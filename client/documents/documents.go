@@ -4,8 +4,6 @@ package documents
 
 import (
 	"context"
-	"errors"
-	"io"
 	"path"
 	"slices"
 
@@ -25,27 +23,6 @@ const (
 	// memberScheme begins the origin of an archive's member.
 	memberScheme = "granary-archive://"
 )
-
-// UploadParts sends content in parts of at most partBytes, and returns its upload token.
-func (c Calls) UploadParts(ctx context.Context, content io.Reader, partBytes int) (token string, err error) {
-	part := make([]byte, partBytes)
-	for isLast := false; !isLast; {
-		n, err := io.ReadFull(content, part)
-		if isLast = errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF); err != nil && !isLast {
-			return "", err
-		}
-		if n == 0 && token != "" {
-			break
-		}
-
-		res, err := c.AppendUpload(ctx, &granaryv1.AppendUploadRequest{UploadToken: token, Data: part[:n]})
-		if err != nil {
-			return "", err
-		}
-		token = res.GetUploadToken()
-	}
-	return token, nil
-}
 
 // Reread returns the current state of documents, in any order. It finds them by their hashes, a thousand in one call,
 // and asks only for those by name whose content is not known or has changed.

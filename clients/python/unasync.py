@@ -17,6 +17,8 @@ WORDS = [
     ("Async(Granary|KnowledgeBase|Asking|Images|Records|AnswerStream)", r"\1"),
     ("async (def|for|with)", r"\1"),
     ("await ", ""),
+    ("Awaitable, ", ""),
+    (r"Awaitable\[(.*?\])\]", r"\1"),
     ("__a(enter|exit|iter)__", r"__\1__"),
     (r"\ba(closing|close|read|iter_bytes)\b", r"\1"),
     (r"\banyio\b", "time"),

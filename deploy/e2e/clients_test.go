@@ -70,6 +70,34 @@ func TestThePythonClient_L2(t *testing.T) {
 		"--pattern",
 		pattern,
 	)
+
+	if testsize.Of(true, false) { // it imports LangChain
+		u.runRetrieversOfTheGuide(t, at(home))
+	}
+}
+
+// runRetrieversOfTheGuide runs each retriever example of the integrations guide with the key that the guide creates for it.
+func (u user) runRetrieversOfTheGuide(t *testing.T, env []string) {
+	t.Helper()
+	page, err := os.ReadFile("../../docs/guides/integrations.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	keys := regexp.MustCompile(`(?m)^granary (key create .*) > \w+\.key$`).FindAllStringSubmatch(string(page), -1)
+	programs := regexp.MustCompile("(?m)^```python\n([^`]*retriever[^`]*)^```$").FindAllStringSubmatch(string(page), -1)
+	if len(keys) < 2 || len(programs) != 2 {
+		t.Fatalf("the guide has %d keys and %d retrievers", len(keys), len(programs))
+	}
+
+	u.paste(t, "granary kb create handbook || true") // the README's example may have created it
+	u.run(0, "Parental leave lasts sixteen weeks.", "doc", "add", "handbook", "-", "--name", "leave.md", "--wait")
+
+	var program string
+	for i, example := range programs {
+		program += example[1]
+		key := strings.TrimSpace(u.run(0, "", strings.Fields(keys[i][1])...).out)
+		u.wants(u.program(t, append(env, "GRANARY_TOKEN="+key), "python3", "-c", program), "sixteen weeks")
+	}
 }
 
 // typeScriptPackages installs the dependencies of the TypeScript client, and returns their directory.
@@ -310,7 +338,8 @@ func clientUser(t *testing.T) (user, []string) {
 	}
 	w := newFaultyProxy(t, u.server)
 	return u, []string{"GRANARY_SERVER=http://" + u.server.addr, "GRANARY_TOKEN=" + u.server.token(),
-		"GRANARY_WIRE=" + w.url, "GRANARY_WIRE_CONTROL=" + w.control, "GRANARY_NAMES=" + names}
+		"GRANARY_WIRE=" + w.url, "GRANARY_WIRE_CONTROL=" + w.control, "GRANARY_NAMES=" + names,
+		"GRANARY_LIMITED=" + newLimitingProxy(t, u.server, 128<<10)}
 }
 
 // program runs a program in the user's directory, and returns its output.

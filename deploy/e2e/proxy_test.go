@@ -5,6 +5,8 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"sync"
 	"testing"
 )
@@ -108,4 +110,22 @@ func (w *faultyProxy) carry(client net.Conn) {
 			return
 		}
 	}
+}
+
+// newLimitingProxy starts a reverse proxy that rejects larger requests than limit as nginx does, and returns its URL.
+func newLimitingProxy(t *testing.T, s *server, limit int64) string {
+	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: s.addr})
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.ContentLength <= limit {
+			forward.ServeHTTP(w, r)
+			return
+		}
+
+		_, _ = io.Copy(io.Discard, r.Body) // a client that is still writing would miss the response
+		w.Header().Set("Content-Type", "text/html")
+		w.WriteHeader(http.StatusRequestEntityTooLarge)
+		_, _ = io.WriteString(w, "<h1>413 Request Entity Too Large</h1>")
+	}))
+	t.Cleanup(proxy.Close)
+	return proxy.URL
 }

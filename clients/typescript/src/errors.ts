@@ -125,6 +125,9 @@ interface Told {
   requestId: string;
 }
 
+/** The reason of the error for a proxy's HTTP status 413. The server's RPCs never respond with that status. */
+export const proxyBodyLimit = "PROXY_BODY_LIMIT";
+
 /** Converts a thrown value into a typed error. */
 export function errorOf(thrown: unknown): GranaryError {
   if (thrown instanceof GranaryError) {
@@ -135,6 +138,13 @@ export function errorOf(thrown: unknown): GranaryError {
   if (error.code === Code.Unknown && (error.cause instanceof TypeError || typeof error.cause === "string")) {
     const why = error.cause instanceof TypeError && error.cause.cause ? error.cause.cause : error.cause;
     return new Unavailable(`lost the connection: ${why}`, { reason: "UNAVAILABLE" }, error);
+  }
+  // Connect reports the status of a response that is not its own only in the message.
+  if (error.code === Code.Unknown && error.rawMessage === "HTTP 413") {
+    const message =
+      "A proxy in front of the server rejected the request as too large (HTTP 413). " +
+      "Raise its limit, which in nginx is client_max_body_size.";
+    return new InvalidArgument(message, { reason: proxyBodyLimit }, error);
   }
   const told: Partial<Told> = {
     reason: (Code[error.code] ?? "unknown").replace(/(?<=[a-z])(?=[A-Z])/g, "_").toUpperCase(),

@@ -2,6 +2,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
 import { type AccessOptions, accessKeys, accessOf } from "./access.js";
 import { AnswerStream, type AskOptions, type GeneratedAnswer } from "./ask.js";
+import { exceedsBodyLimit, inHalves, maxPartBytes, uploadParts } from "./body-limit.js";
 import type { Granary } from "./client.js";
 import {
   AddFailed,
@@ -70,9 +71,6 @@ export interface Added {
   /** With duplicate: its display name, metadata or expiry was updated. */
   updated: boolean;
 }
-
-/** The maximum number of content bytes in one request. */
-const part = 4 << 20;
 
 /** A handle to a knowledge base. */
 export class KnowledgeBase {
@@ -168,7 +166,10 @@ export class KnowledgeBase {
       }
 
       const documents = this.granary.service(DocumentService);
-      const { results } = await documents.batchUploadDocuments({ parent: this.id, uploads }, { timeoutMs: 60_000 });
+      const results = await inHalves(uploads, async (part) => {
+        const request = { parent: this.id, uploads: part };
+        return (await documents.batchUploadDocuments(request, { timeoutMs: 60_000 })).results;
+      });
       batch.forEach(({ source }, at) => {
         const result = results[at];
         if (result?.document) {
@@ -204,9 +205,8 @@ export class KnowledgeBase {
   }
 
   private async addOne(item: Item, options: AddOptions): Promise<Added> {
-    const documents = this.granary.service(DocumentService);
     const spec = this.specOf(item, options);
-    const answer = await documents.createDocument({ spec, source: await this.upload(item) });
+    const answer = await this.create(item, spec);
     if (!answer.document) {
       throw new GranaryError("the server's response contains no document");
     }
@@ -218,21 +218,27 @@ export class KnowledgeBase {
     return { source: item.source, document: answer.document, duplicate: answer.duplicate, updated: answer.updated };
   }
 
-  private async upload(item: Item) {
+  /** Creates a document in one request, or in parts if it is large or a proxy rejects that request. */
+  private async create(item: Item, spec: ReturnType<KnowledgeBase["specOf"]>) {
+    const documents = this.granary.service(DocumentService);
     if (item.url) {
-      return { case: "url", value: item.url } as const;
+      return documents.createDocument({ spec, source: { case: "url", value: item.url } });
     }
+
     const content = (await item.content?.()) ?? new Blob();
-    const bytes = async (from: number) => new Uint8Array(await content.slice(from, from + part).arrayBuffer());
-    if (content.size < part) {
-      return { case: "data", value: await bytes(0) } as const;
+    if (content.size < maxPartBytes) {
+      try {
+        const value = new Uint8Array(await content.arrayBuffer());
+        return await documents.createDocument({ spec, source: { case: "data", value } });
+      } catch (error) {
+        if (!exceedsBodyLimit(error)) {
+          throw error;
+        }
+      }
     }
-    let uploadToken = "";
-    for (let at = 0; at < content.size; at += part) {
-      const request = { uploadToken, data: await bytes(at) };
-      ({ uploadToken } = await this.granary.service(DocumentService).appendUpload(request, { timeoutMs: 60_000 }));
-    }
-    return { case: "uploadToken", value: uploadToken } as const;
+
+    const value = await uploadParts(content, (request) => documents.appendUpload(request, { timeoutMs: 60_000 }));
+    return documents.createDocument({ spec, source: { case: "uploadToken", value } });
   }
 
   private async membersOf(added: Added[]): Promise<Added[]> {

@@ -1,5 +1,6 @@
 import type { Client } from "@connectrpc/connect";
 import { type AccessOptions, accessKeys, accessOf } from "./access.js";
+import { inHalves } from "./body-limit.js";
 import { type AddOptions, describe, flatten, type Metadata } from "./sources.js";
 import { checkKeys } from "./strict.js";
 import type { DocumentService, FieldRoles, RecordResult } from "./v1.js";
@@ -31,7 +32,9 @@ export async function* upsert(
   all: Many<DocumentRecord>,
 ): AsyncGenerator<RecordResult[]> {
   for await (const records of calls(all, recordOf)) {
-    yield (await documents.batchUpsertDocuments({ ...request, records })).results;
+    yield await inHalves(records, async (part) => {
+      return (await documents.batchUpsertDocuments({ ...request, records: part })).results;
+    });
   }
 }
 
@@ -42,7 +45,10 @@ export async function updateMetadata(
 ): Promise<Record<string, RecordResult>> {
   const results: RecordResult[] = [];
   for await (const updates of calls(Object.entries(changes), updateOf)) {
-    results.push(...(await documents.batchUpdateDocuments({ parent, updates })).results);
+    const updated = await inHalves(updates, async (part) => {
+      return (await documents.batchUpdateDocuments({ parent, updates: part })).results;
+    });
+    results.push(...updated);
   }
   const ids = Object.keys(changes);
   return Object.fromEntries(results.map((result, i) => [ids[i], result]));

@@ -193,7 +193,6 @@ func (r *Relay) next() (*v1.AskResponse, error) {
 func (r *Relay) BeginStream() {
 	r.streaming = true
 	r.out.Header().Set("Content-Type", "text/event-stream")
-	r.out.Header().Set("X-Accel-Buffering", "no") // nginx would buffer the answer
 }
 
 // Event sends a value as JSON. name may be empty.

@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"granary.dev/granary/client"
+	"granary.dev/granary/client/bodylimit"
 	"granary.dev/granary/internal/records"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -153,18 +154,14 @@ func (im *importer) admit(e records.Entry) bool {
 	return true
 }
 
+// send upserts the records that have gathered.
 func (im *importer) send(ctx context.Context) error {
-	req := &v1.BatchUpsertDocumentsRequest{
-		Parent:    im.KB,
-		Batch:     im.report.Batch,
-		Records:   im.unsent,
-		RequestId: uuid.NewString(),
-	}
-	if im.unsent, im.size = nil, (client.CallSize{}); len(req.GetRecords()) == 0 {
+	unsent := im.unsent
+	if im.unsent, im.size = nil, (client.CallSize{}); len(unsent) == 0 {
 		return nil
 	}
 	if im.DryRun {
-		return im.predict(ctx, req.GetRecords())
+		return im.predict(ctx, unsent)
 	}
 
 	if im.pause > 0 {
@@ -173,6 +170,17 @@ func (im *importer) send(ctx context.Context) error {
 		}
 	}
 
+	return bodylimit.Split(unsent, func(part []*v1.Record) error { return im.upsert(ctx, part) })
+}
+
+// upsert makes one call, and counts its results.
+func (im *importer) upsert(ctx context.Context, part []*v1.Record) error {
+	req := &v1.BatchUpsertDocumentsRequest{
+		Parent:    im.KB,
+		Batch:     im.report.Batch,
+		Records:   part,
+		RequestId: uuid.NewString(),
+	}
 	res, err := call(ctx, im.API, im.API.Docs.BatchUpsertDocuments, req)
 	if err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"granary.dev/granary/client"
+	"granary.dev/granary/client/bodylimit"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/records"
 	"granary.dev/granary/internal/typedmeta"
@@ -72,7 +73,11 @@ func (im *importer) sendUpdates(ctx context.Context, updates []*v1.MetadataUpdat
 	if im.DryRun {
 		return im.predictUpdates(ctx, updates)
 	}
+	return bodylimit.Split(updates, func(part []*v1.MetadataUpdate) error { return im.update(ctx, part) })
+}
 
+// update makes one call, and counts its results.
+func (im *importer) update(ctx context.Context, updates []*v1.MetadataUpdate) error {
 	req := &v1.BatchUpdateDocumentsRequest{Parent: im.KB, Updates: updates, RequestId: uuid.NewString()}
 	res, err := call(ctx, im.API, im.API.Docs.BatchUpdateDocuments, req)
 	if err != nil {

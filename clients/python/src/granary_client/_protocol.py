@@ -9,13 +9,16 @@ import struct
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from .errors import KINDS, GranaryError, ResourceExhausted, Unavailable
+from .errors import KINDS, GranaryError, InvalidArgument, ResourceExhausted, Unavailable
 
 END = 2
 """Flag of the last message of a stream."""
 
 BUDGET = 30.0
 """The maximum total backoff of one call, in seconds."""
+
+PROXY_BODY_LIMIT = "PROXY_BODY_LIMIT"
+"""The reason of the error for a proxy's HTTP status 413. The server's RPCs never respond with that status."""
 
 
 def frame(data: Mapping[str, Any]) -> bytes:
@@ -56,6 +59,13 @@ _BY_STATUS = {
 
 def error_of_answer(status: int, body: bytes, headers: Mapping[str, str]) -> GranaryError:
     """Converts a failed HTTP response into an exception."""
+    if status == 413:
+        return InvalidArgument(
+            "a proxy in front of the server rejected the request as too large (HTTP 413); "
+            "raise its limit, which in nginx is client_max_body_size",
+            reason=PROXY_BODY_LIMIT,
+        )
+
     try:
         data = json.loads(body)
     except ValueError:

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"granary.dev/granary/client"
+	"granary.dev/granary/client/bodylimit"
 )
 
 // probeTimeout limits the probe for unencrypted HTTP/2 (h2c).
@@ -68,6 +69,9 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		return nil, asTLSError(req.URL, err)
 	}
 	t.reached.Store(true)
+	if err := bodylimit.Check(res); err != nil {
+		return nil, err
+	}
 
 	for _, warning := range client.ParseWarnings(res.Header) {
 		t.warned.Store(true)

@@ -12,6 +12,7 @@ import (
 	"connectrpc.com/connect/v2/connecthttp"
 	"google.golang.org/protobuf/proto"
 
+	"granary.dev/granary/client/bodylimit"
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/settings"
@@ -49,7 +50,7 @@ func (a addition) verb() string {
 }
 
 // addSource uploads a source, and retries transient failures with the same request id. If the server or a proxy
-// rejects streaming, it falls back to an upload in parts.
+// rejects streaming or the size, it falls back to an upload in parts.
 func addSource(ctx context.Context, s *cmdutil.Session, spec *granaryv1.DocumentSpec, src source) (addition, error) {
 	if src.err != nil {
 		return addition{}, src.err
@@ -76,10 +77,12 @@ func addSource(ctx context.Context, s *cmdutil.Session, spec *granaryv1.Document
 			added, err = streamSource(ctx, s, spec, src, size)
 			return err
 		})
-		if !errors.Is(err, errNoStreaming) {
+		switch {
+		case errors.Is(err, errNoStreaming):
+			s.CannotStream.Store(true)
+		case !bodylimit.Exceeded(err):
 			return added, err
 		}
-		s.CannotStream.Store(true)
 	}
 
 	return addInParts(ctx, s, spec, src)

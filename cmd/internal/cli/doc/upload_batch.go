@@ -12,6 +12,7 @@ import (
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/protobuf/proto"
 
+	"granary.dev/granary/client/bodylimit"
 	"granary.dev/granary/client/sources"
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -82,11 +83,14 @@ func (b *batchSender) send(ctx context.Context, batch []int) bool {
 	}
 
 	results, err := b.call(ctx, request)
+	if bodylimit.Exceeded(err) && len(sent) > 1 {
+		return b.send(ctx, sent[:len(sent)/2]) && b.send(ctx, sent[len(sent)/2:])
+	}
 	if connect.CodeOf(err) == connect.CodeUnimplemented { // a server of an earlier release
 		b.isUnsupported.Store(true)
 	}
 	if err != nil && !mayHaveApplied(err) {
-		return true // each file on its own may still fit the storage quota, or the size limit of a proxy
+		return true // each file on its own may still fit the storage quota
 	}
 
 	goesOn := true

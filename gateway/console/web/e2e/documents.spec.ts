@@ -70,6 +70,30 @@ test("J1: folders are dropped, updated and kept apart, and a large file arrives 
   expect(await listed(admin, { sha256: [createHash("sha256").update(large).digest("hex")] })).toHaveLength(1);
 });
 
+test("O5: behind a proxy that limits requests, a file is sent in smaller parts, or the error names the proxy", async ({
+  page,
+  open,
+  admin,
+}) => {
+  let limit = 1 << 20;
+  await page.route(/DocumentService\/(AppendUpload|CreateDocument)$/, (route) =>
+    (route.request().postDataBuffer()?.length ?? 0) > limit
+      ? route.fulfill({ status: 413, contentType: "text/html", body: "<h1>413 Request Entity Too Large</h1>" })
+      : route.fallback(),
+  );
+  await admin.kb("notes");
+  await open(address);
+
+  const large = Buffer.alloc(1_500_000, "\0\x01\x02");
+  await choose(page, "large.bin", large);
+  await expect(row(page, "large.bin")).toContainText("1.5 MB");
+  expect(await listed(admin, { sha256: [createHash("sha256").update(large).digest("hex")] })).toHaveLength(1);
+
+  limit = 1000;
+  await choose(page, "tea.md", "Tea is free. ".repeat(100));
+  await expect(page.getByText(/A proxy in front of the server rejected/)).toBeVisible();
+});
+
 test("P18: a folder of small files takes few API calls, and a refused file has its own error", async ({
   page,
   open,

@@ -19,6 +19,7 @@ from .._waiting import Waiting
 from .._watched import HEARTBEAT, SILENCE, WatchedEvent, goes_on, hopeless
 from ..errors import AddFailed, FailedPrecondition, GranaryError, Unimplemented
 from .ask import AsyncAsking
+from .body_limit import in_halves, upload_parts
 from .each import each
 from .images import AsyncImages
 from .records import AsyncRecords
@@ -165,35 +166,40 @@ class AsyncKnowledgeBase(AsyncAsking, AsyncImages, AsyncRecords):
             with item.open() as file:
                 uploads.append(v1.DocumentUpload(spec=spec, data=file.read()))
 
-        request = v1.BatchUploadDocumentsRequest(parent=self.id, uploads=uploads)
-        answer = await self._api.document.batch_upload_documents(request, timeout=60)
+        async def send(part: list[v1.DocumentUpload]) -> list[v1.UploadResult]:
+            request = v1.BatchUploadDocumentsRequest(parent=self.id, uploads=part)
+            return (await self._api.document.batch_upload_documents(request, timeout=60)).results
+
+        results = await in_halves(uploads, send)
         return {
             item.source: Added(item.source, result.document, result.duplicate, result.updated)
-            for (item, _), result in zip(files, answer.results, strict=False)
+            for (item, _), result in zip(files, results, strict=False)
             if result.document
         }
 
     async def _add(self, item: Item, spec: v1.DocumentSpec) -> Added:
-        request = v1.CreateDocumentRequest(spec=spec)
-        if item.url:
-            request.url = item.url
-        else:
-            with item.open() as file:
-                part = file.read(PART)
-                if len(part) < PART:
-                    request.data = part
-                token = ""
-                while request.data is None and part:
-                    token = (
-                        await self._api.document.append_upload(v1.AppendUploadRequest(upload_token=token, data=part), timeout=60)
-                    ).upload_token
-                    part = file.read(PART)
-                request.upload_token = token or None
-        answer = await self._api.document.create_document(request)
+        answer = await self._create(item, spec)
         assert answer.document
         if spec.access is not None and answer.document.access is None:
             raise GranaryError(RULE_IGNORED)
         return Added(item.source, answer.document, answer.duplicate, answer.updated)
+
+    async def _create(self, item: Item, spec: v1.DocumentSpec) -> v1.CreateDocumentResponse:
+        """Creates a document in one request, or in parts if it is large or a proxy rejects that request."""
+        create = self._api.document.create_document
+        if item.url:
+            return await create(v1.CreateDocumentRequest(spec=spec, url=item.url))
+
+        with item.open() as file:
+            start = file.read(PART)
+            if len(start) < PART:
+                try:
+                    return await create(v1.CreateDocumentRequest(spec=spec, data=start))
+                except GranaryError as error:
+                    if error.reason != protocol.PROXY_BODY_LIMIT:
+                        raise
+            token = await upload_parts(self._api, start, file)
+        return await create(v1.CreateDocumentRequest(spec=spec, upload_token=token))
 
     async def _position(self) -> str:
         """Returns a resume token for the current end of the event stream."""

@@ -7,6 +7,7 @@ from typing import Any
 
 from .. import v1
 from .._records import as_record, calls, metadata_update
+from .body_limit import in_halves
 from .services import Services
 
 
@@ -25,16 +26,24 @@ class AsyncRecords:
         Returns a result for each record, once all are durably queued. A bad record raises nothing: its result
         has a ``reason`` and a ``message``. ``batch`` labels the documents.
         """
+
+        async def send(part: list[v1.Record]) -> list[v1.RecordResult]:
+            request = v1.BatchUpsertDocumentsRequest(parent=self.id, records=part, batch=batch)
+            return (await self._api.document.batch_upsert_documents(request)).results
+
         results = []
         for part in calls(map(as_record, records)):
-            request = v1.BatchUpsertDocumentsRequest(parent=self.id, records=part, batch=batch)
-            results += (await self._api.document.batch_upsert_documents(request)).results
+            results += await in_halves(part, send)
         return results
 
     async def update_metadata(self, changes: Mapping[str, Mapping[str, Any]]) -> list[v1.RecordResult]:
         """Sets metadata by document id, with results as for ``upsert``. ``None`` removes a key, and other keys stay."""
+
+        async def send(part: list[v1.MetadataUpdate]) -> list[v1.RecordResult]:
+            request = v1.BatchUpdateDocumentsRequest(parent=self.id, updates=part)
+            return (await self._api.document.batch_update_documents(request)).results
+
         results = []
         for part in calls(metadata_update(*change) for change in changes.items()):
-            request = v1.BatchUpdateDocumentsRequest(parent=self.id, updates=part)
-            results += (await self._api.document.batch_update_documents(request)).results
+            results += await in_halves(part, send)
         return results

@@ -1,3 +1,4 @@
+import { inHalves, uploadParts } from "@granary/body-limit";
 import { InvalidArgument } from "@granary/errors";
 import { escapePath, idWithHash } from "@granary/names";
 import { batchesOf } from "@granary/sources";
@@ -17,8 +18,9 @@ export interface UploadOptions {
   onProgress?(share: number): void;
 }
 
-/** The maximum size of one message, and of a document in any tier. */
-const partBytes = 4 << 20;
+/** Larger files are uploaded in parts, which shrink if a proxy rejects them. nginx allows 1 MiB by default. */
+const maxInlineBytes = 1000 << 10;
+/** The maximum size of a document in any tier. */
 const maxBytes = 512 << 20;
 /** Long enough for one message on a slow connection. */
 export const partTimeoutMs = 300_000;
@@ -59,7 +61,9 @@ export async function uploadBatch(
   }
 
   const options = { signal, timeoutMs: partTimeoutMs };
-  const { results } = await api(DocumentService).batchUploadDocuments({ parent: kb, uploads }, options);
+  const results = await inHalves(uploads, async (part) => {
+    return (await api(DocumentService).batchUploadDocuments({ parent: kb, uploads: part }, options)).results;
+  });
   const accepted = new Map<Source, UploadResult>();
   batch.forEach((file, at) => {
     if (results[at]?.document) {
@@ -89,15 +93,11 @@ export async function contentOf(file: File, { signal, onProgress }: UploadOption
   if (file.size > maxBytes) {
     throw new InvalidArgument("The file exceeds the maximum size of 512 MiB.", { reason: "UPLOAD_TOO_LARGE" });
   }
-  const part = async (from: number) => new Uint8Array(await file.slice(from, from + partBytes).arrayBuffer());
-  if (file.size < partBytes) {
-    return { case: "data", value: await part(0) } as const;
+  if (file.size <= maxInlineBytes) {
+    return { case: "data", value: new Uint8Array(await file.arrayBuffer()) } as const;
   }
-  let uploadToken = "";
-  for (let at = 0; at < file.size; at += partBytes) {
-    const request = { uploadToken, data: await part(at) };
-    ({ uploadToken } = await api(DocumentService).appendUpload(request, { signal, timeoutMs: partTimeoutMs }));
-    onProgress?.(Math.min(1, (at + partBytes) / file.size));
-  }
-  return { case: "uploadToken", value: uploadToken } as const;
+
+  const options = { signal, timeoutMs: partTimeoutMs };
+  const token = await uploadParts(file, (request) => api(DocumentService).appendUpload(request, options), onProgress);
+  return { case: "uploadToken", value: token } as const;
 }
