@@ -15,6 +15,7 @@ import (
 	"granary.dev/granary/cmd/internal/masterkey"
 	"granary.dev/granary/cmd/internal/model"
 	"granary.dev/granary/cmd/internal/node"
+	"granary.dev/granary/cmd/internal/setup"
 )
 
 func main() { os.Exit(run()) }
@@ -49,6 +50,7 @@ func untilSignal() (context.Context, func()) {
 // command builds the root command, with both the client and the server commands.
 func command(env cmdutil.Env) *cobra.Command {
 	env.ExtraCommands = []*cobra.Command{
+		setup.Command(),
 		node.ServeCommand(),
 		node.TokenCommand(),
 		certs.Command(),

@@ -1,37 +1,28 @@
 package e2e
 
 import (
-	"context"
-	"errors"
+	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
-	"time"
 )
 
-// I2: the commands of the production guide lead to a search over TLS with an API key, the multi-tenant
-// tutorial continues from there, and the backup restores. Linux only: elsewhere Go ignores SSL_CERT_FILE.
+// I2: with new data and without a proxy, the commands of the production guide lead to a search over TLS with an API key,
+// the multi-tenant tutorial continues from there, and the backup restores. Linux only: elsewhere Go ignores SSL_CERT_FILE.
 func TestProductionGuideWorksAsWritten_I2(t *testing.T) {
-	for _, tool := range []string{"bash", "curl", "openssl"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skip("there is no ", tool)
-		}
-	}
 	runInParallel(t)
 	m := newGuideMachine(t)
 	step := m.readGuide("guides/production.md")
-	m.run(step("Create the keys", 0), step("Back up the master key", 0), step("Install a TLS certificate", 0))
-	config := step("Configure and start the server", 0) + step("Allow browser requests (CORS)", 0)
-	if err := os.WriteFile(filepath.Join(m.root, "etc", "granary.yaml"), []byte(config), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	serve, verify := step("Configure and start the server", 1), step("Verify the deployment", 0)
+	m.run(step("Install a TLS certificate", 0))
+	m.expect("admin of the tenant main, sets a password", step("Run without a proxy", 0))
+	m.run(step("Back up the master key", 0))
+	m.run("cat >> ../etc/granary.yaml <<'END'\n" + step("Allow browser requests (CORS)", 0) + "END")
+
+	serve := step("Start the server", 0)
 	s := m.serve(serve)
 	m.run(step("Create a tenant and an API key", 0))
-	m.expect("sixteen weeks", verify)
+	m.expect("sixteen weeks", step("Verify the deployment", 0))
 	m.expect("401", `curl -s -o /dev/null -w '%{http_code}' -d '{}' "$GRANARY_SERVER/granary.v1.SearchService/Search"`)
 	m.expect(
 		"access-control-allow-origin: https://app.example.com",
@@ -59,91 +50,144 @@ func TestProductionGuideWorksAsWritten_I2(t *testing.T) {
 	m.expect("sixteen weeks", step("Back up and restore", 2)+"granary search handbook leave --token-file backend.key")
 }
 
-// guideMachine stands in for the reader's machine: a temporary directory and two loopback ports.
-type guideMachine struct {
-	t        *testing.T
-	root     string
-	localize *strings.Replacer
-	log      *logBuffer
-}
+// O5: what the team tutorial has built works on a production server behind the guide's nginx, and what made the server
+// a development server does not.
+func TestTheTeamTutorialMovesToProduction_O5(t *testing.T) {
+	runInParallel(t)
+	p := deployTeamTutorial(t)
 
-func newGuideMachine(t *testing.T) *guideMachine {
-	t.Helper()
-	root, api := t.TempDir(), freePort(t)
-	for _, dir := range []string{"bin", "etc", "data", "keys", "backup", "home"} {
-		if err := os.Mkdir(filepath.Join(root, dir), 0o700); err != nil {
-			t.Fatal(err)
+	t.Log("members keep their passwords and their restrictions, and API keys work")
+	ada := p.signIn(tutorialMember, tutorialPassword)
+	for _, token := range []string{ada, p.apiKey} {
+		if found := p.searchHotels(token); !strings.Contains(found, "130 euros") || strings.Contains(found, "900") {
+			t.Errorf("a viewer found %s", found)
 		}
 	}
-	if err := errors.Join(
-		os.Symlink(binary, filepath.Join(root, "bin", "granary")),
-		os.WriteFile(filepath.Join(root, "exports"), nil, 0o600),
-	); err != nil {
+
+	t.Log("the printed link makes an admin")
+	admin := p.acceptAdminLink()
+	if found := p.searchHotels(admin); !strings.Contains(found, "900 euros") {
+		t.Errorf("the admin found %s", found)
+	}
+	asAdmin := "GRANARY_TOKEN=" + admin + " granary "
+
+	t.Log("development tokens are refused, and the data directory has no key")
+	for method, token := range map[string]string{
+		"AccessService/WhoAmI":           p.devToken,
+		"TenantAdminService/ListTenants": p.devOperatorToken,
+	} {
+		if status, body := p.post(token, "/granary.v1."+method, "{}"); status != http.StatusUnauthorized {
+			t.Errorf("%s with a development token: %d %s", method, status, body)
+		}
+	}
+	if left := p.run("ls ../data | grep -E 'key|token' || true"); left != "" {
+		t.Errorf("the data directory still has\n%s", left)
+	}
+
+	t.Log("the audit log verifies with checkpoints of both keys, and has each client's own address")
+	p.run(asAdmin + "audit checkpoint")
+	p.expect("the audit log is intact", asAdmin+"audit verify")
+	p.run(`curl -s --interface 127.0.0.9 -H 'X-Forwarded-For: 203.0.113.7' -H "Authorization: Bearer ` + admin +
+		`" -d '{}' "$GRANARY_SERVER/granary.v1.AccessService/WhoAmI"`)
+	p.run(
+		"until " + asAdmin + "audit list --method granary.v1.AccessService/WhoAmI | grep -F 127.0.0.9; do sleep 0.2; done",
+	)
+
+	t.Log("the tenant's LLM answers, and large files and streams pass")
+	p.expect("130 euros", asAdmin+"ask handbook 'How much is refunded for a hotel?'")
+	p.run("head -c 3000000 /dev/urandom > large.bin\n", asAdmin+"file add large.bin")
+	p.expect("ready", "echo 'Trains are refunded.' | "+asAdmin+"doc add handbook - --name trains.md --wait")
+
+	t.Log("the command changes nothing while the server runs, and replaces nothing afterwards")
+	initialize, files := p.step("Create the keys", 0), "cksum ../etc/*"
+	before := p.run(files)
+	p.expectFailure("a server is running", initialize)
+	p.server.stop()
+	p.expect("admin of the tenant dev, signs in at", initialize)
+	if after := p.run(files); after != before {
+		t.Errorf("the files changed from\n%s\nto\n%s", before, after)
+	}
+	p.startServer()
+	p.searchHotels(admin)
+	p.signIn(productionAdmin, productionPassword)
+
+	if log := p.log.String(); strings.Contains(log, "audit checkpoints") {
+		t.Errorf("the server warns of its audit key:\n%s", log)
+	}
+}
+
+// O5: the file of the Debian package keeps its settings and comments, and so the tokens of its signing key stay valid.
+func TestInitCompletesAnExistingConfiguration_O5(t *testing.T) {
+	runInParallel(t)
+	m := newGuideMachine(t)
+	packaged, err := os.ReadFile("../deb/granary.yaml")
+	if err != nil {
 		t.Fatal(err)
 	}
-	return &guideMachine{t: t, root: root, log: &logBuffer{}, localize: strings.NewReplacer(
-		"/etc/granary", root+"/etc", "/var/lib/granary", root+"/data", "/mnt/", root+"/",
-		"kb.example.com:8443", api, "0.0.0.0:8443", api, "kb.example.com", "127.0.0.1", "127.0.0.1:9464", freePort(t))}
+	original := m.localize.Replace(string(packaged))
+	m.write("etc/granary.yaml", original)
+
+	const serve = "granary serve --config ../etc/granary.yaml"
+	s := m.serve(serve)
+	m.run("export GRANARY_SERVER=http://"+m.backend+"\ngranary ready --wait\n",
+		"export GRANARY_TOKEN=$(granary token issue --key-file ../data/signing.key --tenant acme --role admin)\n",
+		"granary kb create handbook\ngranary audit checkpoint")
+	s.stop()
+
+	t.Log("a master key that is not the data's changes nothing")
+	const initialize = "granary init --config ../etc/granary.yaml --url https://kb.example.com --admin ada@example.com"
+	m.run("granary master-key new ../etc/master.key")
+	m.expectFailure("the data has its own key", initialize)
+	if config := m.run(
+		"test -f ../data/master-key; rm ../etc/master.key; cat ../etc/granary.yaml",
+	); config != original {
+		t.Errorf("after a failure, the configuration is\n%s", config)
+	}
+
+	first := m.expect("admin of the tenant acme, sets a password", initialize)
+	m.expect("# created on first start", "cat ../etc/granary.yaml")
+	m.expect(original, "cat ../etc/granary.yaml.previous")
+
+	t.Log("an admin without a password gets a new link")
+	if second := m.run(initialize); invitationToken.FindString(second) == invitationToken.FindString(first) ||
+		!invitationToken.MatchString(second) {
+		t.Errorf("the second run printed\n%s", second)
+	}
+
+	t.Log("a lost key is not replaced")
+	for key, want := range map[string]string{"master.key": "is encrypted", "audit.key": "could not verify"} {
+		m.run("mv ../etc/" + key + " .")
+		m.expectFailure(want, initialize)
+		m.run("test ! -e ../etc/" + key + "\nmv " + key + " ../etc/")
+	}
+
+	m.serve(serve)
+	m.expect("the audit log is intact", "granary ready --wait\ngranary kb get handbook\ngranary audit verify")
 }
 
-// readGuide returns a function that gives the nth code block below a heading, with local paths and addresses.
-func (m *guideMachine) readGuide(name string) func(heading string, n int) string {
-	text, err := os.ReadFile("../../docs/" + name)
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	codeBlock := regexp.MustCompile("(?ms)^```\\w*\n(.*?)^```$")
-	return func(heading string, n int) string {
-		m.t.Helper()
-		_, section, _ := strings.Cut(string(text), "\n## "+heading+"\n")
-		section, _, _ = strings.Cut(section, "\n## ")
-		found := codeBlock.FindAllStringSubmatch(section, -1)
-		if n >= len(found) {
-			m.t.Fatalf("%s has %d code blocks below %q", name, len(found), heading)
-		}
-		return m.localize.Replace(found[n][1])
-	}
-}
+// I1: a server whose audit key was replaced says how to make its log verify again.
+func TestAReplacedAuditKeyIsExplained_I1(t *testing.T) {
+	runInParallel(t)
+	m := newGuideMachine(t)
+	m.write("etc/granary.yaml", "log_format: json\n")
+	serve := "granary serve --dev --config ../etc/granary.yaml --listen " + m.backend
+	const ready = "granary ready --wait\n"
 
-// shell returns a bash that stops at the first error and has the variables that earlier commands exported.
-func (m *guideMachine) shell(ctx context.Context, script string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, "bash", "-e", "-o", "pipefail", "-c", ". ../exports\n"+script)
-	cmd.Dir, cmd.WaitDelay = filepath.Join(m.root, "home"), time.Second
-	cmd.Env = []string{"PATH=" + filepath.Join(m.root, "bin") + ":" + os.Getenv("PATH"), "HOME=" + cmd.Dir}
-	return cmd
-}
+	s := m.serve(serve)
+	m.run("export GRANARY_SERVER=http://"+m.backend+"\n", ready, "granary kb create handbook\ngranary audit checkpoint")
+	s.stop()
 
-// run runs code blocks and returns their output.
-func (m *guideMachine) run(blocks ...string) string {
-	m.t.Helper()
-	ctx, cancel := context.WithTimeout(m.t.Context(), 3*time.Minute)
-	defer cancel()
-	script := strings.Join(blocks, "")
-	out, err := m.shell(ctx, script+"\nexport -p > ../exports").CombinedOutput()
-	if err != nil {
-		m.t.Fatalf("%s\n%v\n%s\nserver log:\n%s", script, err, out, m.log)
-	}
-	return string(out)
-}
+	// token issue creates an Ed25519 key in the same format.
+	m.run("granary token issue --operator --key-file ../etc/audit.key")
+	m.write("etc/granary.yaml", "log_format: json\naudit: {key_file: "+filepath.Join(m.root, "etc/audit.key")+"}\n")
+	s = m.serve(serve)
+	m.expectFailure("unknown key", ready+"granary audit verify")
+	s.stop()
 
-// expect runs a code block and checks that its output contains want.
-func (m *guideMachine) expect(want, block string) string {
-	m.t.Helper()
-	out := m.run(block)
-	if !strings.Contains(out, want) {
-		m.t.Errorf("%s\nprinted no %q:\n%s", block, want, out)
-	}
-	return out
-}
-
-// serve starts a server command in the background. The end of the test kills it.
-func (m *guideMachine) serve(command string) *server {
-	m.t.Helper()
-	s := &server{t: m.t, log: m.log, cmd: m.shell(m.t.Context(), "exec "+command)}
-	s.cmd.Stdout, s.cmd.Stderr = m.log, m.log
-	if err := s.cmd.Start(); err != nil {
-		m.t.Fatal(err)
-	}
-	m.t.Cleanup(s.kill)
-	return s
+	_, warning, _ := strings.Cut(m.log.String(), "audit.key_file")
+	_, publicKey, _ := strings.Cut(warning, `"public_key":"`)
+	publicKey, _, _ = strings.Cut(publicKey, `"`)
+	m.run("printf -- '" + publicKey + "' >> ../etc/audit.key")
+	m.serve(serve)
+	m.expect("the audit log is intact", ready+"granary audit verify")
 }

@@ -9,7 +9,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
+
+	"granary.dev/granary/internal/atomicfile"
 )
 
 const pemType = "PRIVATE KEY" // PKCS #8
@@ -97,20 +98,11 @@ func NewKeyPEM() ([]byte, error) {
 	return pem.EncodeToMemory(&pem.Block{Type: pemType, Bytes: der}), nil
 }
 
-// createKey writes a new key atomically and never overwrites one: the link fails if the name exists.
-func createKey(path string) (err error) {
+// createKey writes a new key, and never overwrites one.
+func createKey(path string) error {
 	text, err := NewKeyPEM()
 	if err != nil {
 		return err
 	}
-	tmp, err := os.CreateTemp(filepath.Dir(path), ".key-*") // mode 0600
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.Remove(tmp.Name())) }()
-	_, err = tmp.Write(text)
-	if err = errors.Join(err, tmp.Sync(), tmp.Close()); err != nil {
-		return err
-	}
-	return os.Link(tmp.Name(), path)
+	return atomicfile.Create(path, text)
 }

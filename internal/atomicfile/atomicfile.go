@@ -25,6 +25,24 @@ func Write(path string, data []byte, mode os.FileMode) error {
 	return nil
 }
 
+// Create writes a new file that only its owner can read, and makes it durable. If the path exists, it fails with
+// [os.ErrExist] and changes nothing.
+func Create(path string, data []byte) error {
+	tmp, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-*")
+	if err != nil {
+		return err
+	}
+
+	_, err = tmp.Write(data)
+	if err = errors.Join(err, tmp.Sync(), tmp.Close()); err == nil {
+		err = os.Link(tmp.Name(), path) // unlike a rename, it replaces nothing
+	}
+	if err = errors.Join(err, os.Remove(tmp.Name())); err != nil {
+		return err
+	}
+	return SyncDir(filepath.Dir(path))
+}
+
 // SyncDir makes the creation, renaming and removal of a directory's files durable.
 func SyncDir(path string) error {
 	dir, err := os.Open(path)

@@ -20,17 +20,18 @@ func (s *Store) Secret(ctx context.Context, name string, generate func() ([]byte
 		return nil, errors.New("sealed: a secret without a name")
 	}
 
-	value, err := s.findSecret(ctx, name)
+	value, err := s.FindSecret(ctx, name)
 	for errors.Is(err, storeapi.ErrNotFound) {
 		if err = s.putSecret(ctx, name, generate); err != nil {
 			return nil, err
 		}
-		value, err = s.findSecret(ctx, name)
+		value, err = s.FindSecret(ctx, name)
 	}
 	return value, err
 }
 
-func (s *Store) findSecret(ctx context.Context, name string) (Secret, error) {
+// FindSecret returns a named server secret, or [storeapi.ErrNotFound].
+func (s *Store) FindSecret(ctx context.Context, name string) (Secret, error) {
 	rec, err := s.Keys(ctx, storeapi.SecretKeys+name)
 	if err != nil {
 		return nil, err

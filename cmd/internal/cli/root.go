@@ -122,7 +122,7 @@ func groupCommands(root *cobra.Command) {
 		{"Search:", "search suggest facets ask sql tables feedback mcp"},
 		{"Authentication:", "login logout whoami"},
 		{"Tenant administration:", "tenant usage workspace member role group rule key llm webhook audit receipt user"},
-		{"Server and cluster:", "serve ready doctor cluster backup token cert master-key model"},
+		{"Server and cluster:", "init serve ready doctor cluster backup token cert master-key model"},
 	} {
 		root.AddGroup(&cobra.Group{ID: g.title, Title: g.title})
 		for _, cmd := range root.Commands() {

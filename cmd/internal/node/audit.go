@@ -55,6 +55,8 @@ func (n *Node) openAudit(ctx context.Context) error {
 		Retention:  n.cfg.Audit.Keep,
 		MayCompact: func() bool { return n.allows(kb.FeatureAuditCompaction) },
 	}
+	warnOfReplacedAuditKey(ctx, n.auditChain, n.sealed)
+
 	if !n.cfg.hasRole(clusterops.RoleGateway) {
 		return n.instrumentAudit()
 	}
@@ -86,7 +88,7 @@ func (n *Node) openAudit(ctx context.Context) error {
 func (n *Node) auditSigner(ctx context.Context) (*auditchain.Signer, error) {
 	path := n.cfg.Audit.KeyFile
 	if path == "" {
-		text, err := n.storedSecret(ctx, "audit-signing-key", auditchain.NewKeyPEM)
+		text, err := n.storedSecret(ctx, storedAuditKeyName, auditchain.NewKeyPEM)
 		if err != nil {
 			return nil, err
 		}

@@ -263,6 +263,11 @@ func ReadFile(path string) (Config, error) {
 	if err != nil {
 		return Config{}, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
+	return ParseFile(path, data)
+}
+
+// ParseFile is [ReadFile] for content that is in memory.
+func ParseFile(path string, data []byte) (Config, error) {
 	var c Config
 	if err := decodeConfig(data, &c); err != nil {
 		// Omit the source excerpt, because it may contain a password.
@@ -293,7 +298,7 @@ func (c Config) Complete() (Completed, error) {
 		out.Store = Secret(os.Getenv("GRANARY_STORE"))
 	}
 	if c.Dev && out.Store == "" {
-		setDefault(&out.Auth.KeyFile, filepath.Join(out.Data, "dev-key"))
+		setDefault(&out.Auth.KeyFile, filepath.Join(out.Data, DevKeyFile))
 	}
 	out.setDefaultLimits()
 	out.defaultPasswords()

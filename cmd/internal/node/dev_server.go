@@ -18,14 +18,15 @@ import (
 
 const devTokenTTL = 365 * 24 * time.Hour
 
-// The files in the data directory to which a development server writes its tokens.
+// The files in the data directory that hold a development server's signing key and tokens.
 const (
-	devTokenFile         = "dev-token"
-	devOperatorTokenFile = "dev-operator-token"
+	DevKeyFile           = "dev-key"
+	DevTokenFile         = "dev-token"
+	DevOperatorTokenFile = "dev-operator-token"
 )
 
 // devToken returns the file with the token of the tenant dev.
-func (n *Node) devToken() string { return filepath.Join(n.cfg.Data, devTokenFile) }
+func (n *Node) devToken() string { return filepath.Join(n.cfg.Data, DevTokenFile) }
 
 // writeDevTokens writes the tokens of a development server before it serves. The tenant's token comes last, so
 // that a script that waits for it finds both.
@@ -37,7 +38,7 @@ func (n *Node) writeDevTokens(context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := n.writeDevToken(filepath.Join(n.cfg.Data, devOperatorTokenFile), operator); err != nil {
+	if err := n.writeDevToken(filepath.Join(n.cfg.Data, DevOperatorTokenFile), operator); err != nil {
 		return err
 	}
 	return n.writeDevToken(n.devToken(), tenant)

@@ -35,7 +35,7 @@ func CheckConfig(ctx context.Context, file, data string, dev bool) ([]*v1.Findin
 		}
 		cfg.Data = cmp.Or(data, cfg.Data)
 		cfg.Dev = cfg.Dev || dev
-		return completeForServe(cfg)
+		return CompleteForServe(cfg)
 	}
 
 	files := map[string][]byte{"build.txt": doctor.Build()}

@@ -57,7 +57,7 @@ func (c *Completed) devTokenCheck() doctor.Check {
 	return doctor.Probe("disk", "development tokens in "+c.Data,
 		"Remove the directory. The server writes a token file there when it starts.",
 		func(context.Context) error {
-			for _, name := range []string{devTokenFile, devOperatorTokenFile} {
+			for _, name := range []string{DevTokenFile, DevOperatorTokenFile} {
 				path := filepath.Join(c.Data, name)
 				if info, err := os.Lstat(path); err == nil && info.IsDir() {
 					return fmt.Errorf("%s is a directory", path)

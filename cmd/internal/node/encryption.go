@@ -31,15 +31,19 @@ type EncryptionConfig struct {
 	KMSHelper string `yaml:"kms_helper"`
 }
 
-// masterKeyEnv may hold the master keys.
-const masterKeyEnv = "GRANARY_MASTER_KEY"
+// MasterKeyEnv may hold the master keys.
+const MasterKeyEnv = "GRANARY_MASTER_KEY"
 
-// defaultMasterKeyFile returns where a single node keeps the master key that it generated.
-func (c *Completed) defaultMasterKeyFile() string { return filepath.Join(c.Data, "master-key") }
+// GeneratedMasterKeyFile is the file in the data directory in which a single node keeps the master key that it generated.
+const GeneratedMasterKeyFile = "master-key"
+
+func (c *Completed) defaultMasterKeyFile() string {
+	return filepath.Join(c.Data, GeneratedMasterKeyFile)
+}
 
 func (c *Completed) checkEncryption() error {
 	e := c.Encryption
-	c.masterKeys = sealed.Secret(os.Getenv(masterKeyEnv))
+	c.masterKeys = sealed.Secret(os.Getenv(MasterKeyEnv))
 	given := 0
 	for _, set := range []bool{e.MasterKeyFile != "", e.KMSURI != "", len(c.masterKeys) > 0} {
 		if set {
@@ -48,12 +52,12 @@ func (c *Completed) checkEncryption() error {
 	}
 	switch {
 	case given > 1:
-		return configErrorf("encryption: master_key_file, kms_uri and %s are mutually exclusive", masterKeyEnv)
+		return configErrorf("encryption: master_key_file, kms_uri and %s are mutually exclusive", MasterKeyEnv)
 	case given == 0 && c.isCluster() && !c.Dev:
 		return configErrorf(
 			"encryption: all nodes of a cluster need the same master key; set encryption.master_key_file, "+
 				"encryption.kms_uri or %s (%q generates a key)",
-			masterKeyEnv,
+			MasterKeyEnv,
 			"granary master-key new",
 		)
 	}

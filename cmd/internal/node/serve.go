@@ -106,11 +106,11 @@ func mergeConfig(cmd *cobra.Command, file string, flags Config) (Completed, erro
 		cfg.Fetch.AllowLoopback = flags.Fetch.AllowLoopback
 	}
 	overrideWithFlags(&cfg, &flags)
-	return completeForServe(cfg)
+	return CompleteForServe(cfg)
 }
 
-// completeForServe adds the defaults that come from the environment, and completes the configuration.
-func completeForServe(cfg Config) (Completed, error) {
+// CompleteForServe adds the defaults that come from the environment, and completes the configuration.
+func CompleteForServe(cfg Config) (Completed, error) {
 	setDefault(&cfg.ModelsDir, hub.DefaultDir(os.Getenv))
 
 	var llm devllm.LLM

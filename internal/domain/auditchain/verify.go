@@ -208,7 +208,12 @@ func (v *Verifier) checkpoint(c Checkpoint) {
 	key, known := v.keys[c.KeyID]
 	switch {
 	case !known:
-		v.problem("checkpoints", c.Number, "signed with the unknown key %q", c.KeyID)
+		v.problem(
+			"checkpoints",
+			c.Number,
+			"signed with the unknown key %q: if the audit key was replaced, the previous public key is needed too",
+			c.KeyID,
+		)
 	case !ed25519.Verify(key, signedBytes(c.Body), c.Signature):
 		v.problem("checkpoints", c.Number, "invalid checkpoint signature")
 	}
