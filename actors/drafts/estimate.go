@@ -164,6 +164,9 @@ func (r *Reader) total(draft string, e *estimate, j *DryRun) *granaryv1.Estimate
 		out.ChunkCount += int64(c.chunks)
 		c.addDescriptions(out, r.maxDescriptions)
 		load := c.unembedded(seen)
+		if r.job.Model.IsNone() {
+			load.tokens, load.batches = 0, 0
+		}
 		out.WordCount += load.words
 		out.VectorOperations += int64(load.batches)
 		e.workloads[i] = &ingest.Workload{

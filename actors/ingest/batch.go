@@ -3,6 +3,7 @@ package ingest
 import (
 	"bytes"
 	"context"
+	"math"
 	"slices"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/search"
@@ -189,6 +191,10 @@ func tryEmbedding(ctx context.Context, lead *Job, items []*batchItem) bool {
 
 // embedItems stores the vectors of all documents, and verifies that (INV9). The documents get them only on success.
 func embedItems(ctx context.Context, lead *Job, items []*batchItem) (err error) {
+	if lead.Model.IsNone() {
+		return nil
+	}
+
 	var rows []storeapi.Chunk
 	var titles []string
 	for _, item := range items {
@@ -229,7 +235,7 @@ func embedItems(ctx context.Context, lead *Job, items []*batchItem) (err error) 
 	lead.serviceTime += time.Since(began)
 
 	for i, item := range items {
-		if content, refused := &item.outcome.Content, refusedChunksWarning(perItem[i]); refused != "" {
+		if content, refused := &item.outcome.Content, lead.refusedChunksWarning(perItem[i]); refused != "" {
 			content.Warnings = append(slices.Clip(content.Warnings), refused)
 		}
 		if item.Vectors == "" {
@@ -276,6 +282,10 @@ func buildBatchSegment(ctx context.Context, lead *Job, items []*batchItem) (*sea
 
 // ChunksPerBatch returns how many chunks a model embeds in about embedTarget, going by the node's recent batches.
 func (p *Pipeline) ChunksPerBatch(model string) int {
+	if model == settings.NoModel {
+		return math.MaxInt
+	}
+
 	n, _ := p.batchSizes.Load(model)
 	size, _ := n.(int)
 	return max(EmbedBatch, size)

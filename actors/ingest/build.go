@@ -78,7 +78,7 @@ func (b *Build) Run(ctx context.Context) (m *BuildResult) {
 	}
 	live.Chunks = len(rows)
 	embeddings, err := b.embedAll(ctx, rows, live.Title, live.Attempt)
-	refused := refusedChunksWarning(embeddings)
+	refused := b.refusedChunksWarning(embeddings)
 	if err == nil && b.Vectors != "" {
 		attempt := storeapi.Attempt{Scope: b.Scope, Document: b.Doc.ID, Version: live.Version, ID: live.Attempt}
 		if err = b.writePoints(ctx, attempt, true, embeddings); err == nil {
@@ -203,7 +203,7 @@ func (b *Build) embedAll(
 	}
 	embeddings := make([]pipeline.Embedding, len(rows))
 	b.prepaid = b.ReplacesInterim
-	for from := 0; from < len(rows); from += EmbedBatch {
+	for from := 0; from < len(rows) && !b.Model.IsNone(); from += EmbedBatch {
 		if b.progressed && !b.Permit.Retain(kb.PendingReindex) {
 			return nil, ErrYielded
 		}
@@ -215,7 +215,7 @@ func (b *Build) embedAll(
 		b.embedded.Store(int64(to))
 		b.Speed.record(len(computed), time.Since(began))
 	}
-	_, embedded, err := b.Pipeline.Chunks.CountChunks(ctx, b.Scope, attempt, b.Model.Name())
+	embedded, err := b.countEmbedded(ctx, attempt)
 	if err == nil && embedded != len(rows) {
 		err = vectorsMissingError(embedded, len(rows))
 	}

@@ -71,6 +71,10 @@ func (j *Job) embedAndIndex(ctx context.Context, rows []storeapi.Chunk, content 
 // embedAll returns the embeddings of all chunks. It stores each batch as a checkpoint.
 func (j *Job) embedAll(ctx context.Context, rows []storeapi.Chunk, title string) ([]pipeline.Embedding, error) {
 	embeddings := make([]pipeline.Embedding, len(rows))
+	if j.Model.IsNone() {
+		return embeddings, nil
+	}
+
 	for from := 0; from < len(rows); from += EmbedBatch {
 		// A run yields only after it has stored vectors, so that every run makes progress.
 		if j.progressed && !j.Permit.Retain(j.Doc.StageAfterChunking()) {
@@ -103,14 +107,14 @@ func (j *Job) index(
 ) (err error) {
 	content := report.Content
 	j.reportStage(kb.StateIndexing, 0)
-	if _, report.Embedded, err = j.Pipeline.Chunks.CountChunks(ctx, j.Scope, j.Doc.Attempt, report.Model); err != nil {
+	if report.Embedded, err = j.countEmbedded(ctx, j.Doc.Attempt); err != nil {
 		return err
 	}
 	if report.Embedded != len(rows) {
 		// Vectors were garbage-collected during the run. The next run embeds them again.
 		return vectorsMissingError(report.Embedded, len(rows))
 	}
-	if refused := refusedChunksWarning(embeddings); refused != "" {
+	if refused := j.refusedChunksWarning(embeddings); refused != "" {
 		report.Content.Warnings = append(slices.Clip(content.Warnings), refused)
 	}
 
@@ -125,6 +129,15 @@ func (j *Job) index(
 
 	report.Segment, err = j.buildSegment(content, rows, embeddings)
 	return err
+}
+
+// countEmbedded counts the stored chunks of an attempt that have all the vectors they need (INV9).
+func (j *Job) countEmbedded(ctx context.Context, attempt string) (int, error) {
+	chunks, embedded, err := j.Pipeline.Chunks.CountChunks(ctx, j.Scope, attempt, j.Model.Name())
+	if j.Model.IsNone() {
+		return chunks, err
+	}
+	return embedded, err
 }
 
 // addOverhead counts the time since the last sample as overhead.
@@ -145,7 +158,11 @@ func vectorsMissingError(embedded, all int) error {
 
 // refusedChunksWarning returns a warning that lists the chunks that the embedder refused, or "". The text
 // is stored with documents, and a [Build] compares it to avoid duplicates.
-func refusedChunksWarning(e []pipeline.Embedding) string {
+func (j *Job) refusedChunksWarning(e []pipeline.Embedding) string {
+	if j.Model.IsNone() {
+		return ""
+	}
+
 	const named = 10
 	var list []string
 	n := 0

@@ -131,7 +131,7 @@ func (b *base) countContent() *granaryv1.GetAnalyticsResponse {
 		if model.IsInterim(d) {
 			health.InterimChunks += chunks
 		}
-		if kbindex.HasVectors(d, model) {
+		if !model.IsNone() && kbindex.HasVectors(d, model) {
 			health.EmbeddedChunks += chunks
 		} else {
 			health.KeywordOnlyChunks += chunks

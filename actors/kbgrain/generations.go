@@ -98,14 +98,14 @@ func (r *rebuilder) migrateModel() {
 		events, err = r.kb.Generations.CancelBuild(false)
 	case r.cfg.Models.Keeps(current):
 		events, err = r.kb.Generations.Rebuild(
-			kb.Generation{Model: want, Vectors: r.kb.Generations.Serving().Vectors},
+			kb.Generation{Model: want, Vectors: r.vectorStoreOf(want)},
 			current,
 		)
 	default:
 		// Queries cannot be embedded with the old model any more. So switch now: each document is found by
 		// keyword search until it has vectors of the new model.
 		events, err = r.kb.Generations.Replace(
-			kb.Generation{Model: want, Vectors: r.kb.Generations.Serving().Vectors},
+			kb.Generation{Model: want, Vectors: r.vectorStoreOf(want)},
 			current,
 			r.cfg.Now().Add(rollbackWindow),
 		)
@@ -210,7 +210,7 @@ func (r *rebuilder) decideConfigChange(c settings.Config) ([]kb.Event, error) {
 		return nil, nil // the model is unchanged, or is being built already
 	case want != r.recordedModel():
 		return r.kb.Generations.Rebuild(
-			kb.Generation{Model: want, Vectors: r.kb.Generations.Serving().Vectors},
+			kb.Generation{Model: want, Vectors: r.vectorStoreOf(want)},
 			r.recordedModel(),
 		)
 	case next != nil:
@@ -246,7 +246,7 @@ func (r *rebuilder) decideRebuild(req *granaryv1.RebuildKnowledgeBaseRequest) ([
 		}
 		want = r.cfg.Models.Named(m).Name()
 	}
-	store, err := r.vectorStoreFor(req.GetVectors())
+	store, err := r.vectorStoreFor(want, req.GetVectors())
 	if err != nil {
 		return nil, err
 	}
@@ -268,13 +268,27 @@ func (r *rebuilder) decideRebuild(req *granaryv1.RebuildKnowledgeBaseRequest) ([
 	return append(events, more...), err
 }
 
+// vectorStoreOf returns the [kb.Generation.Vectors] of a new generation with a model. Vectors stay where they are,
+// and the first ones go where the server puts those of new knowledge bases.
+func (b *base) vectorStoreOf(model string) string {
+	switch {
+	case model == settings.NoModel:
+		return ""
+	case b.kb.Phase() == kb.PhaseNone || b.kb.Model() == settings.NoModel:
+		return b.cfg.NewVectors
+	}
+	return b.kb.Generations.Serving().Vectors
+}
+
 // vectorStoreFor returns the [kb.Generation.Vectors] that a request asks for.
-func (r *rebuilder) vectorStoreFor(requested string) (string, error) {
-	switch requested {
-	case "":
-		return r.kb.Generations.Serving().Vectors, nil
-	case embeddedVectors:
+func (r *rebuilder) vectorStoreFor(model, requested string) (string, error) {
+	switch {
+	case requested == "":
+		return r.vectorStoreOf(model), nil
+	case requested == embeddedVectors:
 		return "", nil
+	case model == settings.NoModel:
+		return "", kb.NoModelError("a vector store")
 	}
 	if r.cfg.Vectors == nil {
 		return "", apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonConfigInvalid,

@@ -31,7 +31,7 @@ func (g *kbGrain) knowledgeBaseReply() *nodev1.KnowledgeBaseReply {
 // knowledgeBaseProto returns the knowledge base as clients see it. The tenant's settings must be loaded.
 func (g *kbGrain) knowledgeBaseProto() *granaryv1.KnowledgeBase {
 	s := &g.work.settings
-	eff := s.effective(settings.Config{})
+	eff := s.effective(settings.Config{}).FitModeToModel()
 	out := &granaryv1.KnowledgeBase{
 		Name:            wire.KBName(g.ID().ID),
 		Uid:             g.kb.UID(),
@@ -119,7 +119,8 @@ func (g *kbGrain) create(r *granaryv1.CreateKnowledgeBaseRequest) (decision, err
 	})
 	for _, e := range events {
 		if c, ok := e.(*kb.Created); ok {
-			c.Model, c.Vectors = g.work.settings.initialModel(config), g.cfg.NewVectors
+			c.Model = g.work.settings.initialModel(config)
+			c.Vectors = g.vectorStoreOf(c.Model)
 		}
 	}
 	if w := kb.WorkspaceOr(r.GetWorkspace()); err == nil && w != kb.DefaultWorkspace {

@@ -229,6 +229,9 @@ func (s *tenantSettings) checkConfig(own, call settings.Config) error {
 			})
 		}
 	}
+	if m := own.Embedding.Model; m != nil && *m == settings.NoModel && !s.cfg.Allows(kb.FeatureNoModel) {
+		return kb.UpgradeUnfinished() // an earlier release would embed all documents with its own model
+	}
 	if err := kb.ConfigError(own.Violations(s.cfg.Models.Offers)); err != nil {
 		return err
 	}

@@ -97,7 +97,7 @@ func (l *loader) readDocument(ctx context.Context, d *kb.Document) (search.Segme
 }
 
 func (l *loader) needsVectors(d *kb.Document) bool {
-	return HasVectors(d, l.model) && (!l.externalVectors || l.model.IsInterim(d))
+	return !l.model.IsNone() && HasVectors(d, l.model) && (!l.externalVectors || l.model.IsInterim(d))
 }
 
 func (l *loader) segmentDoc(d *kb.Document, rows []storeapi.Chunk, embeddings []pipeline.Embedding) search.SegmentDoc {

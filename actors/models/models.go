@@ -79,6 +79,9 @@ const typicalDimensions = 512
 
 // EstimateDimensions returns the approximate length of the model's vectors, without loading it.
 func (m *Model) EstimateDimensions() int {
+	if m.IsNone() {
+		return 0
+	}
 	if m.External != nil {
 		return m.External.dimensions
 	}
@@ -111,6 +114,9 @@ func (s *Set) Of(k *kb.KB) *Model {
 // Named returns the model with this name, or the default if there is none. A local model that this node
 // lacks is represented by one that is always unavailable.
 func (s *Set) Named(name string) *Model {
+	if name == settings.NoModel {
+		return &Model{Embedder: noEmbedder{}}
+	}
 	if m := cmp.Or(s.external(name), s.Local.named(name)); m != nil {
 		return m
 	}
@@ -125,7 +131,8 @@ func (s *Set) Offers(name string) bool {
 	return name == s.Default.Name() && (s.Legacy == nil || s.Allows(kb.FeatureReindexing)) ||
 		s.Legacy != nil && name == s.Legacy.Name() ||
 		s.Local.offers(name) ||
-		settings.IsExternalModel(name)
+		settings.IsExternalModel(name) ||
+		name == settings.NoModel
 }
 
 // Keeps reports whether a knowledge base may go on using a model. Unlike [Set.Offers], this includes a local
@@ -141,7 +148,7 @@ func (s *Set) BuiltInConfig() settings.Config { return settings.BuiltIn(s.Initia
 // IsInProcess reports whether the model uses this node's CPUs.
 func (m *Model) IsInProcess() bool {
 	_, isService := m.Embedder.(*embed.Remote)
-	return !isService && m.External == nil
+	return !isService && m.External == nil && !m.IsNone()
 }
 
 // FindInProcess returns the model with exactly this id if it runs in this process, and otherwise nil.

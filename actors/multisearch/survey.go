@@ -7,9 +7,11 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"granary.dev/granary/actors/retrieval"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/search"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -55,6 +57,8 @@ func (m *member) survey() *nodev1.SearchSurvey { return m.reply.GetSearchSurvey(
 
 func (m *member) config() *granaryv1.Config { return m.reply.GetSearch().GetApplied().GetConfig() }
 
+func (m *member) hasVectors() bool { return m.config().GetEmbedding().GetModel() != settings.NoModel }
+
 func (r *run) recordStep(name string, start time.Time, detail string) {
 	r.steps = append(r.steps, &granaryv1.ExplainStep{
 		Name:   name,
@@ -67,8 +71,12 @@ func (r *run) recordStep(name string, start time.Time, detail string) {
 // reranked only if every member that has some allows it, because reranking may send their texts to a service.
 func (r *run) agreeOnSettings() {
 	members, shared := r.active(), r.request.GetRetrieval()
-	r.applied = members[0].reply.GetSearch().GetApplied()
+	r.applied = proto.CloneOf(members[0].reply.GetSearch().GetApplied())
 	first := r.applied.GetConfig().GetRetrieval()
+	if at := slices.IndexFunc(members, (*member).hasVectors); at > 0 {
+		// A member without vectors has no choice of mode, and must not take semantic search from the others.
+		first.Mode = members[at].config().GetRetrieval().Mode
+	}
 	if r.applied.GetSources()["retrieval.keyword_weight"] != granaryv1.ConfigLayer_CONFIG_LAYER_BUILT_IN {
 		shared.KeywordWeight = first.KeywordWeight
 	}

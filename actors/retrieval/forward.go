@@ -102,7 +102,7 @@ func (f *forwarder) embed(
 func (f *forwarder) embedWith(ctx context.Context, tenant, name string, in embed.Input) []pipeline.QueryVector {
 	m := f.searcher.Models.Named(name)
 	switch {
-	case m.Name() == name && runsInProcess(m):
+	case m.Name() == name && m.IsInProcess():
 		vectors, _ := f.searcher.cachedEmbedding(ctx, m, tenant, in)
 		return vectors
 	case m.Rescorer != nil && m.Rescorer.Model() == name && m.Rescorer.SupportsPassage(in):
@@ -114,17 +114,10 @@ func (f *forwarder) embedWith(ctx context.Context, tenant, name string, in embed
 	return nil
 }
 
-// runsInProcess reports whether a model uses this node's CPUs. Calls to a service stay with the owner, which
-// checks permissions and rate limits first.
-func runsInProcess(m *models.Model) bool {
-	_, remote := m.Embedder.(*embed.Remote)
-	return !remote && m.External == nil
-}
-
 // Models returns the models that the receiving node should embed the next query with. Call it after
-// [Query.Run].
+// [Query.Run]. Calls to a service stay with the owner, which checks permissions and rate limits first.
 func (q *Query) Models() (names []string) {
-	if !q.embeds() || !runsInProcess(q.source.model) {
+	if !q.embeds() || !q.source.model.IsInProcess() {
 		return nil
 	}
 	names = append(names, q.source.model.Name())

@@ -39,6 +39,9 @@ func (q *Query) Reply(ctx context.Context) (out *nodev1.KnowledgeBaseReply, err 
 
 // survey answers a stage that precedes the search, instead of [Query.Run]. The response has no hits.
 func (q *Query) survey(ctx context.Context) (*granaryv1.SearchResponse, *nodev1.SearchSurvey, error) {
+	if err := q.fitModeToModel(); err != nil {
+		return nil, nil, err
+	}
 	if err := q.acquireSlot(ctx); err != nil {
 		return nil, nil, err
 	}

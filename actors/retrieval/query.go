@@ -79,6 +79,9 @@ func (q *Query) switchToSuccessor() {
 
 // run answers the query on one index, from a cache if it can.
 func (q *Query) run(ctx context.Context) (*granaryv1.SearchResponse, error) {
+	if err := q.fitModeToModel(); err != nil {
+		return nil, err
+	}
 	if q.source.overlay != nil {
 		if err := q.awaitOverlay(ctx); err != nil {
 			return nil, err

@@ -35,7 +35,7 @@ func computeInSlot[T any](ctx context.Context, compute func() (T, error)) (out T
 
 // embedWhilePaused embeds a query. A service has a fair queue of its own.
 func embedWhilePaused(ctx context.Context, m *models.Model, in embed.Input) ([]pipeline.QueryVector, error) {
-	if !runsInProcess(m) {
+	if !m.IsInProcess() {
 		return m.Embedder.Query(ctx, in)
 	}
 	return computeInSlot(ctx, func() ([]pipeline.QueryVector, error) { return m.Embedder.Query(ctx, in) })

@@ -55,6 +55,12 @@ func (b *base) checkConfig(config settings.Config) error {
 			Description: "an external model cannot be a default; set it on a knowledge base",
 		}})
 	}
+	if m := config.Embedding.Model; m != nil && *m == settings.NoModel { // a later default would embed everything
+		return kb.ConfigError([]settings.Violation{{
+			Field:       "config.embedding.model",
+			Description: `"none" cannot be a default; set it on a knowledge base`,
+		}})
+	}
 	if config.Fields != (settings.FieldsConfig{}) { // a knowledge base must hide a field before it replies
 		return kb.ConfigError([]settings.Violation{{
 			Field:       "config.fields",

@@ -71,7 +71,10 @@ func DocumentProto(kbID string, d *kb.Document) *granaryv1.Document {
 		out.Chunking = ConfigProto(settings.Config{Chunking: *d.Chunking}).GetChunking()
 	}
 	if d.State == kb.StateReady {
-		out.EmbeddedChunkCount, out.Progress = out.ChunkCount, 1
+		out.Progress = 1
+		if d.Live == nil || d.Live.Model != settings.NoModel {
+			out.EmbeddedChunkCount = out.ChunkCount
+		}
 	}
 	if d.Live != nil && d.State != kb.StateDeleting {
 		out.SearchableVersion = d.Live.Version
@@ -90,7 +93,7 @@ func ChunkProto(c storeapi.Chunk, d *kb.Document) *granaryv1.Chunk {
 		Page:     int32(c.Page),
 		Headings: c.Headings,
 		Language: c.Language,
-		Embedded: d.Live.Embedded,
+		Embedded: d.Live.Embedded && d.Live.Model != settings.NoModel,
 		Figure:   FigureProto(c.Layout),
 		Time:     TimeProto(c.Layout),
 	}

@@ -121,16 +121,11 @@ func (a api) call(ctx context.Context, method string, req, res proto.Message) er
 	}
 }
 
-func (a api) create(ctx context.Context) error {
-	return a.with(
-		"Idempotency-Key",
-		"create-"+a.kb,
-	).call(
-		ctx,
-		"KnowledgeBaseService/CreateKnowledgeBase",
-		&granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: a.kb},
-		nil,
-	)
+func (a api) create(ctx context.Context) error { return a.createWith(ctx, nil) }
+
+func (a api) createWith(ctx context.Context, config *granaryv1.Config) error {
+	req := &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: a.kb, Config: config}
+	return a.with("Idempotency-Key", "create-"+a.kb).call(ctx, "KnowledgeBaseService/CreateKnowledgeBase", req, nil)
 }
 
 func (a api) state(ctx context.Context) (*granaryv1.KnowledgeBase, error) {

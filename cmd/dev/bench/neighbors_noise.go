@@ -48,7 +48,7 @@ func (t *noisyTenant) kinds() []noiseKind {
 
 // startNoisyTenant starts a server and imports the catalog.
 func startNoisyTenant(ctx context.Context, s *server, records int) (*noisyTenant, error) {
-	t := &noisyTenant{granaryShop: granaryShop{s}, products: newCatalog(records).products}
+	t := &noisyTenant{granaryShop: granaryShop{server: s}, products: newCatalog(records).products}
 	if err := t.start(ctx); err != nil {
 		return nil, err
 	}

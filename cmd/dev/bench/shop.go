@@ -45,7 +45,7 @@ type shopBench struct {
 	records, queries, pageCount int
 	meilisearch                 string
 	sets, catalog               string
-	builtIn                     bool
+	builtIn, noVectors          bool
 
 	file                string
 	warmKeys, keys      []string
@@ -67,6 +67,7 @@ func shopMode(fs *flag.FlagSet) measurement {
 	intVar(fs, &b.pageCount, "pages", 1000, warmUpShare, "results pages; at most 10,000")
 	fs.StringVar(&b.meilisearch, "meilisearch", "", "the Meilisearch program; without it, only Granary is measured")
 	fs.BoolVar(&b.builtIn, "builtin", false, "embed with the built-in model, instead of a simulated service")
+	fs.BoolVar(&b.noVectors, "no-vectors", false, "create the knowledge base without an embedding model")
 	fs.StringVar(&b.catalog, "catalog", "", "a real catalog instead of generated products: books or electronics")
 	fs.StringVar(&b.sets, "sets", "", "the folder with the source of that catalog, as for make relevance")
 	return b.run
@@ -84,7 +85,12 @@ func (b *shopBench) run(ctx context.Context, e *env) error {
 	if b.builtIn {
 		settings, vectors = "", "Granary also embeds with the built-in model"
 	}
-	own, err := b.measure(ctx, granaryShop{e.newServer("granary", settings)})
+	shop := granaryShop{server: e.newServer("granary", settings)}
+	if b.noVectors {
+		shop.config = &granaryv1.Config{Embedding: &granaryv1.EmbeddingConfig{Model: new("none")}}
+		vectors = "without vectors"
+	}
+	own, err := b.measure(ctx, shop)
 	if err != nil {
 		return fmt.Errorf("granary: %w", err)
 	}
@@ -211,14 +217,17 @@ func (b *shopBench) noteAgreement(own, peer shopResult) {
 }
 
 // granaryShop is Granary with its default settings, apart from the keyword mode.
-type granaryShop struct{ *server }
+type granaryShop struct {
+	*server
+	config *granaryv1.Config // of the knowledge base; may be nil
+}
 
 func (g granaryShop) start(ctx context.Context) error {
 	if err := g.server.start(ctx); err != nil {
 		return err
 	}
 	g.json = true
-	return g.create(ctx)
+	return g.createWith(ctx, g.config)
 }
 
 func (g granaryShop) stop() { g.server.stop() }

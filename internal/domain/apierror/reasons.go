@@ -24,6 +24,7 @@ const (
 	ReasonVectorLimit           = "VECTOR_OPERATION_LIMIT"
 	ReasonVectorInvalid         = "VECTOR_INVALID"
 	ReasonVectorRequired        = "VECTOR_REQUIRED"
+	ReasonNoEmbeddingModel      = "NO_EMBEDDING_MODEL"
 	ReasonConfigInvalid         = "CONFIG_INVALID"
 	ReasonFieldMaskInvalid      = "FIELD_MASK_INVALID"
 	ReasonEtagMismatch          = "ETAG_MISMATCH"

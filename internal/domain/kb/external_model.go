@@ -32,12 +32,22 @@ func CheckVector(field string, vector []float32) error {
 	return nil
 }
 
+// NoModelError rejects something that needs vectors, such as "semantic search", in a knowledge base without them.
+func NoModelError(what string) error {
+	return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonNoEmbeddingModel,
+		"%s needs an embedding model, and this knowledge base has none; reindex it with a model, or use keyword search",
+		what)
+}
+
 // CheckDimensions rejects a caller's vector of length n, or with n = 0 the lack of one, unless it fits the model.
 // owner is what the vector belongs to, such as "the query".
 func CheckDimensions(owner string, n int, model string) error {
 	switch _, want := settings.ParseExternalModel(model); {
 	case n == want:
 		return nil
+	case model == settings.NoModel:
+		return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonVectorInvalid,
+			"%s has a vector, but this knowledge base stores none; leave the vector out", owner)
 	case want == 0:
 		return apierror.Errorf(
 			apierror.CodeInvalidArgument,

@@ -52,6 +52,7 @@ const (
 	FeatureLinkedAccounts
 
 	FeatureKnowledgeBaseMoves
+	FeatureNoModel
 
 	FeatureLiveRestore
 
@@ -109,6 +110,7 @@ var features = [featureCount]struct {
 	FeatureLinkedAccounts:  {FormatSixth, "linked accounts"},
 
 	FeatureKnowledgeBaseMoves: {FormatSixth, "moving single knowledge bases between nodes"},
+	FeatureNoModel:            {FormatSixth, "knowledge bases without vectors"},
 
 	// A backup may have events of any format.
 	FeatureLiveRestore: {FormatNewest, "restores into the running cluster"},

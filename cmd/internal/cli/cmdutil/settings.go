@@ -25,7 +25,11 @@ func SettingFlags() []Setting {
 		{"target-words", "chunking.target_words", "target chunk size in words"},
 		{"max-words", "chunking.max_words", "maximum chunk size in words"},
 		{"overlap-sentences", "chunking.overlap_sentences", "number of sentences that consecutive chunks overlap"},
-		{"model", "embedding.model", "embedding model, or external:NAME/DIMENSIONS for your own vectors"},
+		{
+			"model",
+			"embedding.model",
+			"embedding model, none for keyword search only, or external:NAME/DIMENSIONS for your own vectors",
+		},
 		{"instructions", "assistant.instructions", "instructions that the LLM gets with every question"},
 		{"greeting", "assistant.greeting", "text that an empty chat shows"},
 		{"starter-questions", "assistant.starter_questions", "questions that an empty chat offers, one per line"},

@@ -38,7 +38,7 @@ the current index until the new one is complete, then switch atomically.`,
 		Args: cmdutil.ExactArgs("NAME"),
 	}
 	req := &granaryv1.RebuildKnowledgeBaseRequest{}
-	cmd.Flags().StringVar(&req.Model, "model", "", "switch to this embedding model")
+	cmd.Flags().StringVar(&req.Model, "model", "", "switch to this embedding model; none removes the vectors")
 	cmd.Flags().StringVar(&req.Vectors, "vectors", "", "move the vectors to this `store`: embedded or qdrant")
 	cmd.Flags().BoolVar(&req.Rechunk, "rechunk", false, "chunk all documents again, even with --model")
 	cmd.Flags().BoolVar(&req.Hold, "hold", false, "do not switch to the new index until \"granary kb promote\"")

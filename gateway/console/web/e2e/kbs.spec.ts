@@ -124,3 +124,14 @@ test("J1 M1: one is renamed, tuned and exported, and uploads get a named rule @l
   const violated = (await findViolations(page)).map((text) => text.split(":")[0]);
   expect(violated).toEqual(["button-name", "color-contrast"]);
 });
+
+test("L7: a knowledge base is created for keyword search only", async ({ page, admin, open }) => {
+  await open("/kbs");
+  await page.getByRole("button", { name: "New knowledge base" }).click();
+  await page.getByLabel("Name").fill("Catalog");
+  await page.getByLabel("Keyword search only").check();
+  await page.getByRole("button", { name: "Create" }).click();
+  await expect(page).toHaveURL(/kbs\/catalog\/documents$/);
+  const { knowledgeBase } = await admin.call("KnowledgeBaseService/GetKnowledgeBase", { name: "catalog" });
+  expect(knowledgeBase.generations[0].model).toBe("none");
+});

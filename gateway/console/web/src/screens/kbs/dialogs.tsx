@@ -1,10 +1,11 @@
-import { NativeSelect, Text, TextInput } from "@mantine/core";
+import { Checkbox, NativeSelect, Text, TextInput } from "@mantine/core";
 import { AccessService } from "@v1/access_pb";
 import { KnowledgeBaseService } from "@v1/knowledge_base_pb";
 import { TenantService } from "@v1/tenant_pb";
 import { type ReactNode, useState } from "react";
 import { useLocation } from "wouter";
 import { useCallMutation, useCallQuery } from "../../api/calls";
+import { noModel } from "../../api/models";
 import { Dialog } from "../../ui/Dialog";
 import { idOf } from "../../ui/format";
 
@@ -36,6 +37,7 @@ export function CreateKb({ onClose }: { onClose(): void }): ReactNode {
         displayName,
         description: String(form.get("description")),
         workspace: String(form.get("workspace") ?? ""),
+        config: form.has("keywordsOnly") ? { embedding: { model: noModel } } : undefined,
       },
       { onSuccess: () => navigate(`/kbs/${id}/documents`, { replace: true }) },
     );
@@ -62,6 +64,11 @@ export function CreateKb({ onClose }: { onClose(): void }): ReactNode {
       {workspaces?.some((name) => name !== "default") && (
         <NativeSelect label="Workspace" name="workspace" defaultValue="default" data={workspaces} />
       )}
+      <Checkbox
+        name="keywordsOnly"
+        label="Keyword search only"
+        description="Stores no vectors, so imports are faster. A reindex can add semantic search later."
+      />
     </Dialog>
   );
 }

@@ -4,6 +4,7 @@ import { DocumentState } from "@v1/document_pb";
 import { type IndexHealth, QualityService, type SearchCount, type StateCount } from "@v1/quality_pb";
 import type { ReactNode } from "react";
 import { useCallQuery } from "../../api/calls";
+import { noModel } from "../../api/models";
 import { bytes, count, formatDuration } from "../../ui/format";
 import { Section } from "../../ui/Page";
 import { Plot } from "../../ui/Plot";
@@ -149,12 +150,13 @@ function Index({ health }: { health: IndexHealth }): ReactNode {
   );
 }
 
-function verdict({ unsearchableDocuments, keywordOnlyChunks, interimChunks, embeddedChunks }: IndexHealth): string {
+function verdict(health: IndexHealth): string {
+  const { unsearchableDocuments, keywordOnlyChunks, interimChunks, embeddedChunks, model } = health;
   if (unsearchableDocuments) {
     return `${count(unsearchableDocuments, "document is", "documents are")} not indexed.`;
   }
   if (keywordOnlyChunks) {
-    return "Some chunks are not embedded yet.";
+    return model === noModel ? "All documents are indexed for keyword search." : "Some chunks are not embedded yet.";
   }
   if (interimChunks) {
     return "All documents are searchable. Results improve as the local model embeds them.";
