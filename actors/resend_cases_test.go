@@ -288,6 +288,10 @@ var resendCases = []resendCase{
 
 	// Members
 	{
+		before: []string{createMemberText, `tenant.connect_app {email: "ada@example.com" app {name: "a"} claims {}}`},
+		write:  `tenant.disconnect_app {app: "a"}`,
+	},
+	{
 		before: []string{
 			createMemberText,
 			`tenant.change_group {group: "connector/_accounts/site/1" add: "user:bob@example.com"}`,

@@ -12,6 +12,7 @@ import (
 	"granary.dev/granary/gateway/dify"
 	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/gateway/mcp"
+	"granary.dev/granary/gateway/oauth"
 	"granary.dev/granary/gateway/openai"
 	"granary.dev/granary/gateway/openai/chat"
 	"granary.dev/granary/gateway/openai/responses"
@@ -30,7 +31,7 @@ func (g *Gateway) adapters() []inprocess.Adapter {
 			PublicURL:     g.cfg.PublicURL,
 			OriginAllowed: g.originAllowed,
 			Issuers:       g.cfg.Issuers,
-			Scopes:        g.cfg.Scopes,
+			Apps:          g.cfg.Apps,
 			Logger:        g.log,
 		}),
 	}
@@ -38,6 +39,15 @@ func (g *Gateway) adapters() []inprocess.Adapter {
 		adapters[i] = g.withCitationTokens(adapter)
 	}
 	return adapters
+}
+
+// oauthAdapter serves the endpoints at which apps get a credential, and so need none.
+func (g *Gateway) oauthAdapter() inprocess.Adapter {
+	return oauth.Adapter(oauth.Config{Settings: g.cfg.Apps, Clients: g.appClients(), PublicURL: g.cfg.PublicURL})
+}
+
+func (g *Gateway) appClients() oauth.Clients {
+	return oauth.Clients{Key: g.cfg.KeyPepper, Web: g.cfg.AppMetadata}
 }
 
 // AdapterRoutes lists the patterns that other protocols serve, so that tests of access control miss none.

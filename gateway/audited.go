@@ -140,6 +140,8 @@ func (s *auditedStream) record(phase string, err error) error {
 	switch {
 	case c.Operator.Subject != "":
 		a.Tenant, a.Principal, a.Credential = s.tenant, c.Operator.Subject, caller.CredentialOperator
+	case c.Principal.App != "":
+		a.Credential, a.KeyID = caller.CredentialApp, c.Principal.App
 	case c.Principal.Scoped:
 		a.Credential, a.KeyID = caller.CredentialScoped, c.Principal.ParentID()
 	case c.Principal.KeyID != "":

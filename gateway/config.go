@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/mcp"
+	"granary.dev/granary/gateway/oauth"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/gateway/service/content"
@@ -77,9 +79,12 @@ type Access struct {
 	// HasTenant reports whether a tenant has a journal, without activating its grain; nil: nobody can sign in.
 	HasTenant func(ctx context.Context, tenant string) (bool, error)
 
-	// Issuers are the URLs at which users sign in to get a token for this server, and Scopes the OAuth scopes that
-	// clients must request there. Both are public.
-	Issuers, Scopes []string
+	// Issuers are the external authorization servers that MCP clients may be sent to. They are public.
+	Issuers []mcp.Issuer
+	// Apps configures how members connect MCP clients as themselves. It needs KeyPepper.
+	Apps oauth.Settings
+	// AppMetadata fetches the documents that describe apps, behind the address guard; nil: apps must register instead.
+	AppMetadata http.RoundTripper
 }
 
 // TenantAPI backs the tenants' services, as far as grains do not.
@@ -202,6 +207,9 @@ func (c *Config) complete() error {
 	}
 	if c.Grace == 0 {
 		c.Grace = defaultGrace
+	}
+	if len(c.KeyPepper) < caller.MinPepper {
+		c.Apps.Disabled = true
 	}
 	if c.Ready == nil {
 		c.Ready = func(context.Context) error { return nil }

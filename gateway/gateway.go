@@ -20,6 +20,7 @@ import (
 	"granary.dev/granary/gateway/reference"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
+	"granary.dev/granary/gateway/service/apps"
 	"granary.dev/granary/gateway/service/content"
 	"granary.dev/granary/gateway/service/members"
 	"granary.dev/granary/gateway/service/operator"
@@ -72,6 +73,7 @@ func New(cfg Config) (*Gateway, error) {
 		Meters:               cfg.Meters,
 		Observer:             cfg.Observer,
 		KeyPepper:            cfg.KeyPepper,
+		AppsDisabled:         cfg.Apps.Disabled,
 		Allows:               cfg.Allows,
 		AccessTimeout:        cfg.AccessTimeout,
 		RefuseUnknownTenants: cfg.RefuseUnknownTenants,
@@ -128,6 +130,12 @@ func (g *Gateway) apiServer() *connect.Server {
 		HasTenant:     g.cfg.HasTenant,
 		Conversations: g.cfg.Conversations,
 		BaseURL:       func(ctx context.Context) string { return inprocess.BaseURL(g.cfg.PublicURL, requestOf(ctx)) },
+	})
+	apps.Register(s, g.backend, apps.Config{
+		Settings: g.cfg.Apps,
+		Clients:  g.appClients(),
+		Pepper:   g.cfg.KeyPepper,
+		BaseURL:  func(ctx context.Context) string { return inprocess.BaseURL(g.cfg.PublicURL, requestOf(ctx)) },
 	})
 	content.Register(s, g.backend, g.cfg.ConnectorTypes, g.cfg.Importer)
 	search.Register(s, g.backend, search.Config{
@@ -221,6 +229,7 @@ func (g *Gateway) newHandler(api, ops, open *connect.Server) (http.Handler, erro
 		connecthttp.Mount(mux, server, options...)
 	}
 	inprocess.Mount(mux.ServeMux, api, g.log, idOf, g.adapters()...)
+	inprocess.Mount(mux.ServeMux, api, g.log, idOf, g.oauthAdapter())
 	inprocess.Mount(mux.Forms, api, g.log, idOf, mux.Adapter())
 	mux.HandleFunc("GET /health", g.serveAlive)
 	mux.HandleFunc("GET /ready", g.serveReady)

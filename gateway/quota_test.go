@@ -293,6 +293,8 @@ func TestAtTheLimitClientsGetRetryAfter_B4(t *testing.T) {
 var uncounted = map[string]string{
 	"TenantService/GetTenant":           `{}`,
 	"TenantService/GetUsage":            `{}`,
+	"AppService/ListConnectedApps":      `{}`,
+	"AppService/DisconnectApp":          `{"name":"a"}`,
 	"AccessService/WhoAmI":              `{}`,
 	"AccessService/ListApiKeys":         `{}`,
 	"AccessService/GetApiKey":           `{"name":"aaaaaaaaaaaaaaaa"}`,

@@ -51,6 +51,9 @@ func (g *tenantGrain) getAccess(_ *nodev1.Header, op *nodev1.TenantCall_GetAcces
 	if q.GetSession() != "" || q.GetEmail() != "" {
 		g.ensureMembership().completeAccess(q, out)
 	}
+	if q.GetApp() != "" {
+		g.ensureApps().completeAccess(q.GetApp(), out)
+	}
 	if k, ok := g.tenant.Key(q.GetKeyId()); ok {
 		out.Grants = grantProtos(k.Grants)
 		out.Key = &nodev1.KeyRecord{

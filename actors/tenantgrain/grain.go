@@ -36,6 +36,7 @@ type tenantGrain struct {
 	creations   creations           // nil until a knowledge base is created under a limit
 	files       *fileWork           // nil until a file operation runs
 	deliveries  *webhook.Dispatcher // nil until the tenant has a webhook
+	apps        *connectedApps      // nil until a call about connected apps arrives
 	membership  *membership         // nil until a call about members arrives
 	purge       purger
 }
@@ -151,6 +152,7 @@ func (g *tenantGrain) Adopt(s grain.State, counters []storeapi.Counter) {
 // dropParts forgets the state of all parts, after the tenant was erased.
 func (g *tenantGrain) dropParts() {
 	g.counters, g.rates, g.keyUses, g.drafts, g.subscribers, g.storage, g.files = nil, nil, nil, nil, nil, nil, nil
+	g.apps = nil
 	g.membership = nil
 	g.creations = nil
 	g.deliveries.Reset()

@@ -106,6 +106,12 @@ var operations = []operation{
 	define(kindWrite, grain.ResendNever, onPart((*tenantGrain).ensureMembership, (*membership).repeatRevocation)).
 		forOperators(),
 
+	// Members' connected apps. A repeated rotation would count as the reuse of a token.
+	define(kindRead, grain.ResendRead, onPart((*tenantGrain).ensureApps, (*connectedApps).list)),
+	define(kindWrite, grain.ResendIdempotent, onPart((*tenantGrain).ensureApps, (*connectedApps).disconnect)),
+	define(kindWrite, grain.ResendNever, onPart((*tenantGrain).ensureApps, (*connectedApps).connect)).forOperators(),
+	define(kindWrite, grain.ResendNever, onPart((*tenantGrain).ensureApps, (*connectedApps).rotate)).forOperators(),
+
 	// Knowledge bases, drafts and files.
 	define(kindRead, grain.ResendRead, query((*tenantGrain).listKnowledgeBases)),
 	define(kindRead, grain.ResendRead, query(admitKnowledgeBase)),             // it stores nothing

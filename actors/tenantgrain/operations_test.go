@@ -66,9 +66,24 @@ func TestExceptionsAreTheReviewedOnes(t *testing.T) {
 		t.Errorf("without lease or idempotency key: %v, want %v", unleased, want)
 	}
 	want = []protoreflect.Name{
-		"begin_sign_in", "create_tenant", "delete_tenant", "describe_tenant", "end_session", "onboard_tenant",
-		"renew_session", "repeat_member_revocation", "report_accounts", "resolve_llm", "restore_tenant",
-		"resume_tenant", "start_session", "suspend_tenant", "undelete_tenant", "update_tenant",
+		"begin_sign_in",
+		"connect_app",
+		"create_tenant",
+		"delete_tenant",
+		"describe_tenant",
+		"end_session",
+		"onboard_tenant",
+		"renew_session",
+		"repeat_member_revocation",
+		"report_accounts",
+		"resolve_llm",
+		"restore_tenant",
+		"resume_tenant",
+		"rotate_app_token",
+		"start_session",
+		"suspend_tenant",
+		"undelete_tenant",
+		"update_tenant",
 	}
 	if !slices.Equal(operatorOnly, want) {
 		t.Errorf("for operators only: %v, want %v", operatorOnly, want)

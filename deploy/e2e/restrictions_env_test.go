@@ -72,12 +72,15 @@ type restrictionEnv struct {
 	site  string
 	rules []typedRule
 
+	appTokens map[string]string // by member
+
 	kbCount int
 	tokens  map[string]string // by user
 }
 
 func newRestrictionEnv(t *testing.T) *restrictionEnv {
 	env := &restrictionEnv{llm: answertest.Start(t, "It is so [1]."), tokens: map[string]string{}}
+	env.appTokens = map[string]string{}
 	env.site = connectortest.Serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/" {
 			http.NotFound(w, r)

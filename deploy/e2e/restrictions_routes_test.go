@@ -372,6 +372,16 @@ func routesOfSignedInUser() (routes []outboundRoute) {
 		add(viaHTTP(r.path, r.fields))
 	}
 
+	for _, tool := range []string{
+		mcpSearch,
+		`"name": "query", "arguments": {"query": "salary"}`,
+		`"name": "grep", "arguments": {"pattern": "salary"}`,
+		`"name": "fetch", "arguments": {"id": "{kb}/pay"}`,
+		`"name": "read", "arguments": {"id": "{kb}/pay"}`,
+	} {
+		routes = append(routes, reading(connectAppAsUser, viaHTTP("/mcp/{kb}", mcpCall+`{`+tool+`}`)))
+	}
+
 	download := viaStream("DocumentService/DownloadDocument", `"name": "{doc}"`)
 	return append(routes, reading(signInAsUser, download).showing(`"data"`))
 }

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	goclient "granary.dev/granary/client"
+	"granary.dev/granary/internal/testkit/apptest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -294,6 +295,17 @@ var signInAsUser = routeStep{"token of ", "{user}", func(t *testing.T, s *scenar
 			"--subject", user, "--key-file", filepath.Join(s.server.data, "dev-key"))
 	}
 	s.values["{token}"] = strings.TrimSpace(s.tokens[user])
+	return "", nil
+}}
+
+// connectAppAsUser makes {token} that of an app which the user has connected as a member.
+var connectAppAsUser = routeStep{"app of ", "{user}", func(t *testing.T, s *scenario) (string, error) {
+	member := strings.ToLower(s.values["{user}"])
+	if s.appTokens[member] == "" {
+		app := apptest.Register(t, "http://"+s.server.addr, "none")
+		s.appTokens[member] = app.Connect(s.joinAsMember(t, member), "/mcp").Access
+	}
+	s.values["{token}"] = s.appTokens[member]
 	return "", nil
 }}
 

@@ -57,11 +57,15 @@ type accessKey struct {
 	tenant, key, subject string
 	email                string // with subject: its verified address
 	session              string // the digest of a session token that a server issued
+	app                  string // the id in an app's token that a server issued
 	principals           string // instead of a credential: whose groups are wanted, see [Authenticator.expand]
 }
 
 // cacheKey identifies the principal's credential, or the parent of a scoped token.
 func (p Principal) cacheKey() accessKey {
+	if p.App != "" {
+		return accessKey{tenant: p.Tenant, app: p.App}
+	}
 	if p.KeyID != "" {
 		return accessKey{tenant: p.Tenant, key: p.KeyID}
 	}
@@ -226,6 +230,7 @@ func (auth *Authenticator) fetchAccess(ctx context.Context, id accessKey) (*node
 	answer, err := auth.cfg.Grains.Ask(ctx, rpc.KindTenant, id.tenant, id.tenant, &nodev1.TenantCall{
 		Header: SystemHeader(id.tenant),
 		Operation: &nodev1.TenantCall_GetAccess{GetAccess: &nodev1.GetAccess{
+			App:        id.app,
 			KeyId:      id.key,
 			Subject:    id.subject,
 			Principals: principals,

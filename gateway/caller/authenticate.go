@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect/v2"
 
 	"granary.dev/granary/gateway/apikey"
+	"granary.dev/granary/gateway/apptoken"
 	"granary.dev/granary/gateway/membertoken"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/scopedtoken"
@@ -202,6 +203,9 @@ func (auth *Authenticator) principal(ctx context.Context, spec connect.Spec, tok
 			return Principal{}, err
 		}
 		return auth.admitKey(ctx, k)
+	}
+	if strings.HasPrefix(token, string(apptoken.Access)) {
+		return auth.admitApp(ctx, token)
 	}
 	if IsPublicKey(token) {
 		return auth.admitPublic(ctx, token)

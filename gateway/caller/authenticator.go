@@ -20,6 +20,7 @@ type Config struct {
 	KeyPepper            Secret
 	Allows               func(kb.Feature) bool
 	AccessTimeout        time.Duration
+	AppsDisabled         bool
 	RefuseUnknownTenants bool
 	PasswordsDisabled    bool
 }

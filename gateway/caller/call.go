@@ -20,6 +20,7 @@ const (
 	CredentialToken    = "token"
 	CredentialAPIKey   = "api_key"
 	CredentialScoped   = "scoped_token"
+	CredentialApp      = "app"
 	CredentialSession  = "session"
 	CredentialPassword = "password" // also an invitation, with which a password is set
 	CredentialOperator = "operator"

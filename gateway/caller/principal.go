@@ -86,6 +86,9 @@ type Principal struct {
 	VerifiedEmail string // of an access token whose issuer may link it to a member
 	linkedSubject string // the subject in an access token that is linked to a member
 
+	App      string // the id of the connected app that calls as Member; "" for other credentials
+	appScope string // the only knowledge base that the app may read; "" for all of the member's
+
 	Reader    *nodev1.Reader // the user or key with all its groups; see [Authenticator.resolveGroups]
 	hasGroups bool           // the tenant has a group directory, or roles that are bound to groups
 

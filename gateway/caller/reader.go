@@ -108,6 +108,9 @@ func (auth *Authenticator) resolveGroups(ctx context.Context, p *Principal) erro
 	if p.KeyID == "" && !p.Scoped && len(access.GetGrants()) > 0 {
 		p.Grants = slices.Concat(p.Grants, boundGrants(*p, access))
 	}
+	if p.App != "" { // last, so that it also covers the roles of groups
+		p.Grants = tenant.AppGrants(p.Grants, p.appScope)
+	}
 	return nil
 }
 

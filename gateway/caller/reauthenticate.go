@@ -17,6 +17,9 @@ func (auth *Authenticator) Reauthenticate(ctx context.Context) error {
 		return ctx.Err()
 	case !t.fresh:
 		return Unreachable() // a stream retries
+	case p.App != "" && a.GetApp() == nil:
+		c.AuthFailure = authFailure(errAppDisconnected)
+		return Unauthenticated()
 	case p.KeyID != "" && a.GetKey() == nil:
 		c.AuthFailure = authFailure(errRevoked)
 		return Unauthenticated()
@@ -33,6 +36,8 @@ func (auth *Authenticator) Reauthenticate(ctx context.Context) error {
 	}
 	p.checkedAt, p.hasGroups = t.checkedAt, a.GetHasGroups()
 	switch {
+	case p.App != "":
+		p.actAsMember(a)
 	case p.Scoped && p.Public == nil:
 		if err := auth.delegate(ctx, &p, a); err != nil {
 			return err

@@ -11,8 +11,10 @@ import (
 	"connectrpc.com/connect/v2"
 	sdk "github.com/modelcontextprotocol/go-sdk/mcp"
 
+	"granary.dev/granary/gateway/apptoken"
 	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/gateway/mcp/toolserver"
+	"granary.dev/granary/gateway/oauth"
 	"granary.dev/granary/gateway/restriction"
 	"granary.dev/granary/gateway/tools"
 	"granary.dev/granary/internal/domain/apierror"
@@ -28,9 +30,10 @@ type Config struct {
 	PublicURL string // the gateway's
 	// OriginAllowed reports whether pages of a web origin may call.
 	OriginAllowed func(origin string) bool
-	// Issuers are the trusted authorization servers, and Scopes what clients should request from them.
-	Issuers, Scopes []string
-	Logger          *slog.Logger
+	// Issuers are the trusted external authorization servers, and Apps configures this server's own.
+	Issuers []Issuer
+	Apps    oauth.Settings
+	Logger  *slog.Logger
 }
 
 type adapter struct {
@@ -41,7 +44,7 @@ type adapter struct {
 
 // Adapter serves /mcp, /mcp/ID and the OAuth metadata.
 func Adapter(cfg Config) inprocess.Adapter {
-	return inprocess.Adapter{Protocol: "mcp", Routes: func(api *connect.Client) map[string]http.Handler {
+	return inprocess.Adapter{Protocol: apptoken.Protocol, Routes: func(api *connect.Client) map[string]http.Handler {
 		documents := granaryv1connect.NewDocumentServiceClient(api)
 		t := toolserver.Config{
 			Version: cfg.Version,

@@ -17,6 +17,7 @@ import (
 
 	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/gateway/mcp"
+	"granary.dev/granary/gateway/oauth"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
@@ -100,8 +101,7 @@ const list = `{"jsonrpc":"2.0","id":"seven","method":"tools/list"}`
 func TestClientsLearnWhereToLogIn_L1(t *testing.T) {
 	url := start(t, mcp.Config{
 		PublicURL: "https://kb.example.com",
-		Issuers:   []string{"https://login.example.com/realms/main"},
-		Scopes:    []string{"kb.read"},
+		Issuers:   []mcp.Issuer{{URL: "https://login.example.com/realms/main", Scopes: []string{"kb.read"}}},
 	})
 	const metadata = `resource_metadata="https://kb.example.com/.well-known/oauth-protected-resource/mcp`
 	for _, c := range []struct {
@@ -135,11 +135,11 @@ func TestClientsLearnWhereToLogIn_L1(t *testing.T) {
 			Scopes   []string `json:"scopes_supported"`
 		}
 		if err := json.Unmarshal([]byte(body), &got); err != nil || got.Resource != "https://kb.example.com"+resource ||
-			len(got.Servers) != 1 || got.Servers[0] != "https://login.example.com/realms/main" || len(got.Scopes) != 1 {
+			len(got.Servers) != 2 || got.Servers[0] != "https://login.example.com/realms/main" || len(got.Scopes) != 1 {
 			t.Errorf("%s: %v %s", path, err, body)
 		}
 	}
-	alone := start(t, mcp.Config{})
+	alone := start(t, mcp.Config{Apps: oauth.Settings{Disabled: true}})
 	if res, body := ask(
 		t,
 		"GET",

@@ -6,8 +6,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"os"
-	"slices"
-	"strings"
 
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/gateway/auth"
@@ -24,6 +22,9 @@ func (c *Completed) checkAuth() error {
 	}
 	if len(c.Auth.OldKeyFiles) > 0 && c.Auth.KeyFile == "" {
 		errs = append(errs, configErrorf("auth.old_key_files requires auth.key_file"))
+	}
+	if err := c.Auth.Apps.Check(); err != nil {
+		errs = append(errs, configErrorf("auth.apps.%w", err))
 	}
 	if err := auth.CheckIssuers(c.Auth.Issuers); err != nil {
 		errs = append(errs, configErrorf("auth.issuers: %w", err))
@@ -63,19 +64,6 @@ func (n *Node) openAuthority(ctx context.Context) error {
 	// All nodes that share the signing key share the key of upload tokens.
 	n.uploadKey, err = hkdf.Key(sha256.New, key, nil, "granary upload tokens 1", 32)
 	return err
-}
-
-// loginIssuers returns the OIDC issuers at which the users of tenants sign in, and the scopes that clients
-// must request.
-func (c *Completed) loginIssuers() (issuers, scopes []string) {
-	for _, i := range c.Auth.Issuers {
-		if i.Operator || !strings.HasPrefix(i.Issuer, "https://") && !strings.HasPrefix(i.Issuer, "http://") {
-			continue
-		}
-		issuers, scopes = append(issuers, i.Issuer), append(scopes, i.Scopes...)
-	}
-	slices.Sort(scopes)
-	return issuers, slices.Compact(scopes)
 }
 
 // openSigningKey loads the key that signs tokens, and returns the key material for upload tokens. Development

@@ -23,6 +23,7 @@ import (
 	"granary.dev/granary/cmd/internal/otlp"
 	"granary.dev/granary/gateway/audit"
 	"granary.dev/granary/gateway/auth"
+	"granary.dev/granary/gateway/oauth"
 	"granary.dev/granary/gateway/origin"
 	"granary.dev/granary/gateway/service/members"
 	"granary.dev/granary/internal/domain/kb"
@@ -110,6 +111,8 @@ type AuthConfig struct {
 	KeyFile string `yaml:"key_file"`
 	// OldKeyFiles hold previous keys during a rotation. They verify tokens, but sign none.
 	OldKeyFiles []string `yaml:"old_key_files"`
+	// Apps configures how members connect MCP clients as themselves.
+	Apps oauth.Settings `yaml:"apps"`
 	// Issuers are external issuers whose tokens are accepted.
 	Issuers []auth.IssuerConfig `yaml:"issuers"`
 	// Passwords configures how members sign in with a password.

@@ -49,8 +49,6 @@ func (n *Node) startGateway(ctx context.Context) error {
 }
 
 func (n *Node) newGatewayConfig() gateway.Config {
-	issuers, scopes := n.cfg.loginIssuers()
-
 	return gateway.Config{
 		Grains:    n.gatewayAsker(),
 		Blobs:     n.store,
@@ -66,8 +64,9 @@ func (n *Node) newGatewayConfig() gateway.Config {
 			RefuseUnknownTenants: n.cfg.Tenants.RefuseUnknown,
 			Passwords:            n.cfg.Auth.Passwords,
 			HasTenant:            n.hasTenant,
-			Issuers:              issuers,
-			Scopes:               scopes,
+			Issuers:              n.cfg.loginIssuers(),
+			Apps:                 n.cfg.Auth.Apps,
+			AppMetadata:          n.cfg.appMetadataTransport(),
 		},
 		TenantAPI: gateway.TenantAPI{
 			Files:          n.store,

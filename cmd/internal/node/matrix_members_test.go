@@ -66,6 +66,8 @@ func TestPublicMethodsTrustOnlyTheProofInTheirRequest_M6(t *testing.T) {
 
 	// Each request has a proof that is valid for something else.
 	requests := map[protoreflect.Name]proto.Message{
+		"IssueAppTokens":   &granaryv1.IssueAppTokensRequest{RefreshToken: session},
+		"RevokeAppToken":   &granaryv1.RevokeAppTokenRequest{Token: session},
 		"SignIn":           &granaryv1.SignInRequest{Tenant: "globex", Email: adaAddress, Password: nodetest.Password},
 		"GetInvitation":    &granaryv1.GetInvitationRequest{Token: session},
 		"AcceptInvitation": &granaryv1.AcceptInvitationRequest{Token: session, Password: otherPassword},

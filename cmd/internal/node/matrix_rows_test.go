@@ -29,6 +29,11 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 		return &granaryv1.UpdateTenantConfigRequest{DefaultConfig: &granaryv1.Config{}, ValidateOnly: true}
 	}),
 
+	"DescribeAuthorization": one(func(*matrix) proto.Message { return &granaryv1.DescribeAuthorizationRequest{} }),
+	"DecideAuthorization":   one(func(*matrix) proto.Message { return &granaryv1.DecideAuthorizationRequest{} }),
+	"ListConnectedApps":     one(func(*matrix) proto.Message { return &granaryv1.ListConnectedAppsRequest{} }),
+	"DisconnectApp":         one(func(*matrix) proto.Message { return &granaryv1.DisconnectAppRequest{Name: "a"} }),
+
 	"GetLlm":    one(func(*matrix) proto.Message { return &granaryv1.GetLlmRequest{} }),
 	"SetLlm":    one(func(m *matrix) proto.Message { return &granaryv1.SetLlmRequest{Llm: m.llm()} }),
 	"TestLlm":   one(func(m *matrix) proto.Message { return &granaryv1.TestLlmRequest{Llm: m.llm()} }),

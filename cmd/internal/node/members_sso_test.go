@@ -21,6 +21,16 @@ import (
 
 // startWithIssuer starts a server that trusts an issuer for the tenant dev. dial signs a token without roles.
 func startWithIssuer(t *testing.T) (s *nodetest.Server, dial func(subject string, verified bool) *nodetest.Clients) {
+	s, issue := startWithIssuerOfTokens(t)
+	return s, func(subject string, verified bool) *nodetest.Clients {
+		return nodetest.Dial(t, s.URL, issue(subject, verified))
+	}
+}
+
+// issueFunc signs a token of ada's address.
+type issueFunc func(subject string, verified bool, groups ...string) string
+
+func startWithIssuerOfTokens(t *testing.T) (s *nodetest.Server, issue issueFunc) {
 	const issuer = "https://login.example.com"
 	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 	public := base64.RawURLEncoding.EncodeToString(key.Public().(ed25519.PublicKey))
@@ -40,7 +50,7 @@ func startWithIssuer(t *testing.T) (s *nodetest.Server, dial func(subject string
 		}}
 	})
 
-	return s, func(subject string, verified bool) *nodetest.Clients {
+	return s, func(subject string, verified bool, groups ...string) string {
 		token := jwt.NewWithClaims(jwt.SigningMethodEdDSA, jwt.MapClaims{
 			"iss":            issuer,
 			"aud":            "kb",
@@ -48,9 +58,10 @@ func startWithIssuer(t *testing.T) (s *nodetest.Server, dial func(subject string
 			"sub":            subject,
 			"email":          "Ada@Example.com",
 			"email_verified": verified,
+			"groups":         append([]string{}, groups...),
 		})
 		token.Header["kid"] = "k"
-		return nodetest.Dial(t, s.URL, ok(token.SignedString(key))(t))
+		return ok(token.SignedString(key))(t)
 	}
 }
 

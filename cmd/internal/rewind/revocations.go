@@ -28,6 +28,10 @@ func subjectOf(event kb.Event) string {
 		return "password of member " + e.ID
 	case *tenant.SessionEnded:
 		return "session " + e.Digest
+	case *tenant.AppTokenRotated:
+		return "connected app " + e.ID
+	case *tenant.AppDisconnected:
+		return "connected app " + e.ID
 	case *tenant.RoleBound:
 		return bindingSubject(e.Binding)
 	case *tenant.RoleUnbound:

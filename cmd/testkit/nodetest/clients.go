@@ -33,6 +33,7 @@ type Clients struct {
 	Tenants    granaryv1connect.TenantServiceClient
 	Webhooks   granaryv1connect.WebhookServiceClient
 	Access     granaryv1connect.AccessServiceClient
+	Apps       granaryv1connect.AppServiceClient
 	Rules      granaryv1connect.AccessRuleServiceClient
 	Groups     granaryv1connect.GroupServiceClient
 	Members    granaryv1connect.MemberServiceClient
@@ -74,6 +75,7 @@ func Dial(t testing.TB, url, token string, watch ...func(path string)) *Clients 
 		Tenants:    granaryv1connect.NewTenantServiceClient(client),
 		Webhooks:   granaryv1connect.NewWebhookServiceClient(client),
 		Access:     granaryv1connect.NewAccessServiceClient(client),
+		Apps:       granaryv1connect.NewAppServiceClient(client),
 		Rules:      granaryv1connect.NewAccessRuleServiceClient(client),
 		Groups:     granaryv1connect.NewGroupServiceClient(client),
 		Members:    granaryv1connect.NewMemberServiceClient(client),

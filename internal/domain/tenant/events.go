@@ -136,6 +136,7 @@ func Events() []kb.Event {
 		&RoleBound{}, &RoleUnbound{}, &WorkspaceSet{}, &WorkspaceRemoved{}, &WebhookSet{}, &WebhookRemoved{},
 		&LLMSet{}, &LLMRemoved{},
 		&ConversationRetentionSet{},
+		&AppConnected{}, &AppTokenRotated{}, &AppDisconnected{},
 		&AccountsReported{},
 		&FileAdded{}, &FileDeleteRequested{}, &FileDeleted{}, &FilesDue{},
 		&GroupChanged{}, &GroupDeleted{}, &KeyUpdated{},

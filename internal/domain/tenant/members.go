@@ -26,6 +26,8 @@ type Member struct {
 	Created   time.Time `json:"created"`
 	CreatedBy string    `json:"created_by"`
 
+	Apps []App `json:"apps,omitempty"` // oldest first
+
 	PasswordHash   string      `json:"password_hash,omitempty"`
 	Invitation     *Invitation `json:"invitation,omitempty"`
 	CredentialsSet time.Time   `json:"credentials_set,omitzero"` // when either of them was last replaced
@@ -80,7 +82,7 @@ func NormalizeEmail(text string) string {
 // is empty.
 type Members struct {
 	list     []Member          // by address
-	byDigest map[string]string // the address of the member who has a link or a session
+	byDigest map[string]string // the address of the member who has a link, a session or an app
 }
 
 // Members returns the tenant's members.
@@ -147,13 +149,16 @@ func (ms *Members) unindex(email string) {
 	}
 }
 
-// digests lists the digests of the member's link and sessions.
+// digests lists the digests of the member's link and sessions, and the ids of their apps.
 func (m Member) digests() (all []string) {
 	if m.Invitation != nil {
 		all = append(all, m.Invitation.Digest)
 	}
 	for _, s := range m.Sessions {
 		all = append(all, s.Digest)
+	}
+	for _, a := range m.Apps {
+		all = append(all, a.ID)
 	}
 	return all
 }

@@ -158,6 +158,8 @@ func (t *Tenant) RepeatMemberRevocation(lost kb.Event) []kb.Event {
 		}
 	case *SessionEnded:
 		return t.members.EndSession(e.Digest)
+	case *AppDisconnected, *AppTokenRotated:
+		return t.members.repeatAppRevocation(e)
 	}
 	return nil
 }

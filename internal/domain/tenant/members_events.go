@@ -18,7 +18,7 @@ type (
 		Email string `json:"email"`
 		ID    string `json:"id"`
 	}
-	// CredentialsSet replaces a member's password and link, and ends all their sessions.
+	// CredentialsSet replaces a member's password and link, and ends all their sessions and apps.
 	CredentialsSet struct {
 		Email        string      `json:"email"`
 		ID           string      `json:"id"`
@@ -90,6 +90,7 @@ func (ms *Members) apply(event kb.Event) bool {
 			m.Invitation = e.Invitation
 			m.CredentialsSet = e.Time
 			m.Sessions = nil
+			m.Apps = nil
 		})
 	case *SessionStarted:
 		ms.change(e.Email, func(m *Member) {
@@ -110,7 +111,7 @@ func (ms *Members) apply(event kb.Event) bool {
 			m.Sessions = slices.DeleteFunc(m.Sessions, func(s Session) bool { return s.Digest == e.Digest })
 		})
 	default:
-		return false
+		return ms.applyApps(event)
 	}
 	return true
 }

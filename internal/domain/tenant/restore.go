@@ -10,7 +10,7 @@ import (
 )
 
 // RestoreFrom decides to give an empty tenant the settings and access of a tenant in a backup. Only
-// the API keys in keyIDs are restored. Members lose their sessions and links, and webhooks are
+// the API keys in keyIDs are restored. Members lose their sessions, apps and links, and webhooks are
 // disabled. A suspension is restored, but a pending deletion is not.
 func (t *Tenant) RestoreFrom(from *Tenant, keyIDs []string, now time.Time) ([]kb.Event, error) {
 	switch {
@@ -46,6 +46,7 @@ func (t *Tenant) RestoreFrom(from *Tenant, keyIDs []string, now time.Time) ([]kb
 	for _, m := range from.members.list {
 		m.Invitation = nil
 		m.Sessions = nil
+		m.Apps = nil
 		events = append(events, &MemberAdded{Member: m})
 	}
 	for _, k := range from.keys {

@@ -21,6 +21,13 @@ func (t *Tenant) MissedRevocations(newer *Tenant, missed []kb.Event) []kb.Event 
 			if len(t.RepeatMemberRevocation(e)) > 0 {
 				out = append(out, e)
 			}
+		case *AppDisconnected:
+			out = append(out, t.members.repeatAppRevocation(e)...)
+		case *AppTokenRotated:
+			// An app that is in use rotates every hour, and its last rotation ends all earlier tokens.
+			if _, app, _ := newer.members.FindApp(e.ID); app.Generation == e.Generation {
+				out = append(out, t.members.repeatAppRevocation(e)...)
+			}
 		case *WebhookRemoved:
 			out = append(out, t.DeleteWebhook(e.ID)...)
 		case *RoleBound:

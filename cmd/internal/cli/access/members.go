@@ -34,6 +34,8 @@ Access rules name a member as user:ADDRESS. Granary sends no mail: you pass the 
 		newMemberAccountsCmd(a),
 		newMemberLinkCmd(a),
 		newMemberUnlinkCmd(a),
+		newMemberAppsCmd(a),
+		newMemberDisconnectCmd(a),
 	)
 	return cmd
 }

@@ -52,6 +52,7 @@ type Session struct {
 	AuditAdmin granaryv1connect.AuditAdminServiceClient
 	Keys       granaryv1connect.EncryptionServiceClient
 	Access     granaryv1connect.AccessServiceClient
+	Apps       granaryv1connect.AppServiceClient
 	Rules      granaryv1connect.AccessRuleServiceClient
 	Groups     granaryv1connect.GroupServiceClient
 	Members    granaryv1connect.MemberServiceClient
@@ -117,6 +118,7 @@ func (a *App) NewSession(server *url.URL, found Token) (*Session, error) {
 		AuditAdmin: granaryv1connect.NewAuditAdminServiceClient(client),
 		Keys:       granaryv1connect.NewEncryptionServiceClient(client),
 		Access:     granaryv1connect.NewAccessServiceClient(client),
+		Apps:       granaryv1connect.NewAppServiceClient(client),
 		Rules:      granaryv1connect.NewAccessRuleServiceClient(client),
 		Groups:     granaryv1connect.NewGroupServiceClient(client),
 		Members:    granaryv1connect.NewMemberServiceClient(client),

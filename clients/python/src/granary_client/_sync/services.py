@@ -10,6 +10,55 @@ from .._message import Message
 from .connection import Connection
 
 
+class AppService:
+    """Manages connected apps: MCP clients, such as assistants and editors, that a member has allowed to
+    read their documents. Apps do not call this service, but the OAuth endpoints below /oauth. If the
+    operator has turned apps off, only listing and revoking work, and the other methods fail with
+    FAILED_PRECONDITION (APPS_DISABLED).
+    """
+
+    def __init__(self, connection: Connection) -> None:
+        self._connection = connection
+
+    def describe_authorization(self, request: v1.DescribeAuthorizationRequest, *, timeout: float | None = None) -> v1.DescribeAuthorizationResponse:
+        """Checks an app's OAuth authorization request, and returns what a member needs to decide on it.
+        Errors: INVALID_ARGUMENT (AUTHORIZATION_INVALID), FAILED_PRECONDITION (MEMBER_REQUIRED).
+        """
+        return self._connection.call("granary.v1.AppService/DescribeAuthorization", request, v1.DescribeAuthorizationResponse, timeout)
+
+    def decide_authorization(self, request: v1.DecideAuthorizationRequest, *, timeout: float | None = None) -> v1.DecideAuthorizationResponse:
+        """Approves or denies an authorization request as the calling member, and returns the URL that
+        leads back to the app. Errors: those of DescribeAuthorization, FAILED_PRECONDITION
+        (UPGRADE_UNFINISHED).
+        """
+        return self._connection.call("granary.v1.AppService/DecideAuthorization", request, v1.DecideAuthorizationResponse, timeout)
+
+    def list_connected_apps(self, request: v1.ListConnectedAppsRequest, *, timeout: float | None = None) -> v1.ListConnectedAppsResponse:
+        """Lists a member's connected apps, oldest first. A member has at most 20. Errors: NOT_FOUND
+        (MEMBER_NOT_FOUND), FAILED_PRECONDITION (MEMBER_REQUIRED).
+        """
+        return self._connection.call("granary.v1.AppService/ListConnectedApps", request, v1.ListConnectedAppsResponse, timeout)
+
+    def disconnect_app(self, request: v1.DisconnectAppRequest, *, timeout: float | None = None) -> None:
+        """Ends an app's access on every node within one second. Members disconnect their own apps, and
+        admins of the tenant anybody's. If the caller has no such app, the call succeeds with a warning.
+        """
+        self._connection.call("granary.v1.AppService/DisconnectApp", request, Message, timeout)
+
+    def issue_app_tokens(self, request: v1.IssueAppTokensRequest, *, timeout: float | None = None) -> v1.IssueAppTokensResponse:
+        """Exchanges an authorization code or a refresh token for new tokens. It backs /oauth/token.
+        Errors: UNAUTHENTICATED (APP_CLIENT_INVALID, APP_GRANT_INVALID), INVALID_ARGUMENT
+        (APP_RESOURCE_INVALID), RESOURCE_EXHAUSTED (SIGN_IN_LIMIT).
+        """
+        return self._connection.call("granary.v1.AppService/IssueAppTokens", request, v1.IssueAppTokensResponse, timeout)
+
+    def revoke_app_token(self, request: v1.RevokeAppTokenRequest, *, timeout: float | None = None) -> None:
+        """Disconnects the app that holds a token. It backs /oauth/revoke, and succeeds for an unknown
+        token. Errors: UNAUTHENTICATED (APP_CLIENT_INVALID).
+        """
+        self._connection.call("granary.v1.AppService/RevokeAppToken", request, Message, timeout)
+
+
 class AccessService:
     """Manages API keys, role bindings and workspaces in the caller's tenant. A caller can grant only
     permissions that it holds itself. Changes take effect on every node within one second.
@@ -1548,6 +1597,7 @@ class Services:
     """All API services. Each method takes a request message; unary calls are retried on transient errors."""
 
     def __init__(self, connection: Connection) -> None:
+        self.app = AppService(connection)
         self.access = AccessService(connection)
         self.access_rule = AccessRuleService(connection)
         self.document = DocumentService(connection)

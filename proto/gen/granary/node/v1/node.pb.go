@@ -6545,6 +6545,8 @@ type GetAccess struct {
 	Subject string                 `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`
 	// Instead of a key or subject: principals whose groups and group roles are wanted.
 	Principals []string `protobuf:"bytes,50,rep,name=principals,proto3" json:"principals,omitempty"`
+	// Instead of a key or subject: the id of a connected app.
+	App string `protobuf:"bytes,1240,opt,name=app,proto3" json:"app,omitempty"`
 	// With a subject: its verified address, which may be a member's.
 	Email string `protobuf:"bytes,90,opt,name=email,proto3" json:"email,omitempty"`
 	// Instead of a key or subject: the digest of a session's token.
@@ -6604,6 +6606,13 @@ func (x *GetAccess) GetPrincipals() []string {
 	return nil
 }
 
+func (x *GetAccess) GetApp() string {
+	if x != nil {
+		return x.App
+	}
+	return ""
+}
+
 func (x *GetAccess) GetEmail() string {
 	if x != nil {
 		return x.Email
@@ -6633,6 +6642,8 @@ type Access struct {
 	HasGroups bool `protobuf:"varint,50,opt,name=has_groups,json=hasGroups,proto3" json:"has_groups,omitempty"`
 	// The principals that were asked for, with their groups.
 	Reader *Reader `protobuf:"bytes,51,opt,name=reader,proto3" json:"reader,omitempty"`
+	// Of the app that was asked for; unset when it is not connected. Its member is in member.
+	App *AppAccess `protobuf:"bytes,1240,opt,name=app,proto3" json:"app,omitempty"`
 	// The address of the member who has the session or the address. Their roles are in grants.
 	Member string `protobuf:"bytes,90,opt,name=member,proto3" json:"member,omitempty"`
 	// When that session ends at the latest.
@@ -6718,6 +6729,13 @@ func (x *Access) GetHasGroups() bool {
 func (x *Access) GetReader() *Reader {
 	if x != nil {
 		return x.Reader
+	}
+	return nil
+}
+
+func (x *Access) GetApp() *AppAccess {
+	if x != nil {
+		return x.App
 	}
 	return nil
 }
@@ -8233,6 +8251,10 @@ type TenantCall struct {
 	//	*TenantCall_RepeatMemberRevocation
 	//	*TenantCall_UnbindRole
 	//	*TenantCall_ListRoles
+	//	*TenantCall_ConnectApp
+	//	*TenantCall_RotateAppToken
+	//	*TenantCall_ListApps
+	//	*TenantCall_DisconnectApp
 	//	*TenantCall_CreateWorkspace
 	//	*TenantCall_ListWorkspaces
 	//	*TenantCall_UpdateWorkspace
@@ -8653,6 +8675,42 @@ func (x *TenantCall) GetListRoles() *v1.ListRoleBindingsRequest {
 	if x != nil {
 		if x, ok := x.Operation.(*TenantCall_ListRoles); ok {
 			return x.ListRoles
+		}
+	}
+	return nil
+}
+
+func (x *TenantCall) GetConnectApp() *ConnectApp {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_ConnectApp); ok {
+			return x.ConnectApp
+		}
+	}
+	return nil
+}
+
+func (x *TenantCall) GetRotateAppToken() *RotateAppToken {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_RotateAppToken); ok {
+			return x.RotateAppToken
+		}
+	}
+	return nil
+}
+
+func (x *TenantCall) GetListApps() *ListApps {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_ListApps); ok {
+			return x.ListApps
+		}
+	}
+	return nil
+}
+
+func (x *TenantCall) GetDisconnectApp() *DisconnectApp {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_DisconnectApp); ok {
+			return x.DisconnectApp
 		}
 	}
 	return nil
@@ -9197,6 +9255,22 @@ type TenantCall_ListRoles struct {
 	ListRoles *v1.ListRoleBindingsRequest `protobuf:"bytes,17,opt,name=list_roles,json=listRoles,proto3,oneof"`
 }
 
+type TenantCall_ConnectApp struct {
+	ConnectApp *ConnectApp `protobuf:"bytes,1240,opt,name=connect_app,json=connectApp,proto3,oneof"`
+}
+
+type TenantCall_RotateAppToken struct {
+	RotateAppToken *RotateAppToken `protobuf:"bytes,1241,opt,name=rotate_app_token,json=rotateAppToken,proto3,oneof"`
+}
+
+type TenantCall_ListApps struct {
+	ListApps *ListApps `protobuf:"bytes,1242,opt,name=list_apps,json=listApps,proto3,oneof"`
+}
+
+type TenantCall_DisconnectApp struct {
+	DisconnectApp *DisconnectApp `protobuf:"bytes,1243,opt,name=disconnect_app,json=disconnectApp,proto3,oneof"`
+}
+
 type TenantCall_CreateWorkspace struct {
 	CreateWorkspace *v1.CreateWorkspaceRequest `protobuf:"bytes,18,opt,name=create_workspace,json=createWorkspace,proto3,oneof"`
 }
@@ -9445,6 +9519,14 @@ func (*TenantCall_RepeatMemberRevocation) isTenantCall_Operation() {}
 func (*TenantCall_UnbindRole) isTenantCall_Operation() {}
 
 func (*TenantCall_ListRoles) isTenantCall_Operation() {}
+
+func (*TenantCall_ConnectApp) isTenantCall_Operation() {}
+
+func (*TenantCall_RotateAppToken) isTenantCall_Operation() {}
+
+func (*TenantCall_ListApps) isTenantCall_Operation() {}
+
+func (*TenantCall_DisconnectApp) isTenantCall_Operation() {}
 
 func (*TenantCall_CreateWorkspace) isTenantCall_Operation() {}
 
@@ -10664,6 +10746,8 @@ type TenantReply struct {
 	//	*TenantReply_SignInCandidate
 	//	*TenantReply_Workspace
 	//	*TenantReply_Workspaces
+	//	*TenantReply_AppRotation
+	//	*TenantReply_Apps
 	//	*TenantReply_Onboarded
 	//	*TenantReply_TokenLease
 	//	*TenantReply_Usage
@@ -10890,6 +10974,24 @@ func (x *TenantReply) GetWorkspaces() *v1.ListWorkspacesResponse {
 	if x != nil {
 		if x, ok := x.Result.(*TenantReply_Workspaces); ok {
 			return x.Workspaces
+		}
+	}
+	return nil
+}
+
+func (x *TenantReply) GetAppRotation() *AppRotation {
+	if x != nil {
+		if x, ok := x.Result.(*TenantReply_AppRotation); ok {
+			return x.AppRotation
+		}
+	}
+	return nil
+}
+
+func (x *TenantReply) GetApps() *v1.ListConnectedAppsResponse {
+	if x != nil {
+		if x, ok := x.Result.(*TenantReply_Apps); ok {
+			return x.Apps
 		}
 	}
 	return nil
@@ -11126,6 +11228,14 @@ type TenantReply_Workspaces struct {
 	Workspaces *v1.ListWorkspacesResponse `protobuf:"bytes,15,opt,name=workspaces,proto3,oneof"`
 }
 
+type TenantReply_AppRotation struct {
+	AppRotation *AppRotation `protobuf:"bytes,1240,opt,name=app_rotation,json=appRotation,proto3,oneof"`
+}
+
+type TenantReply_Apps struct {
+	Apps *v1.ListConnectedAppsResponse `protobuf:"bytes,1241,opt,name=apps,proto3,oneof"`
+}
+
 type TenantReply_Onboarded struct {
 	// Without the key's secret.
 	Onboarded *v1.CreateTenantResponse `protobuf:"bytes,240,opt,name=onboarded,proto3,oneof"`
@@ -11230,6 +11340,10 @@ func (*TenantReply_SignInCandidate) isTenantReply_Result() {}
 func (*TenantReply_Workspace) isTenantReply_Result() {}
 
 func (*TenantReply_Workspaces) isTenantReply_Result() {}
+
+func (*TenantReply_AppRotation) isTenantReply_Result() {}
+
+func (*TenantReply_Apps) isTenantReply_Result() {}
 
 func (*TenantReply_Onboarded) isTenantReply_Result() {}
 
@@ -12090,7 +12204,7 @@ var File_granary_node_v1_node_proto protoreflect.FileDescriptor
 
 const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\n" +
-	"\x1agranary/node/v1/node.proto\x12\x0fgranary.node.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/access.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/browse.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x1agranary/v1/connector.proto\x1a\x1dgranary/v1/conversation.proto\x1a\x19granary/v1/document.proto\x1a\x16granary/v1/draft.proto\x1a\x16granary/v1/event.proto\x1a\x15granary/v1/file.proto\x1a\x16granary/v1/group.proto\x1a\x18granary/v1/history.proto\x1a\x1fgranary/v1/knowledge_base.proto\x1a\x14granary/v1/llm.proto\x1a\x16granary/v1/media.proto\x1a\x17granary/v1/member.proto\x1a\x18granary/v1/quality.proto\x1a\x17granary/v1/search.proto\x1a\x15granary/v1/site.proto\x1a\x16granary/v1/table.proto\x1a\x17granary/v1/tenant.proto\x1a\x1dgranary/v1/tenant_admin.proto\x1a\x18granary/v1/webhook.proto\"\xb9\x04\n" +
+	"\x1agranary/node/v1/node.proto\x12\x0fgranary.node.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1agranary/node/v1/apps.proto\x1a\x17granary/v1/access.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x14granary/v1/app.proto\x1a\x17granary/v1/browse.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x1agranary/v1/connector.proto\x1a\x1dgranary/v1/conversation.proto\x1a\x19granary/v1/document.proto\x1a\x16granary/v1/draft.proto\x1a\x16granary/v1/event.proto\x1a\x15granary/v1/file.proto\x1a\x16granary/v1/group.proto\x1a\x18granary/v1/history.proto\x1a\x1fgranary/v1/knowledge_base.proto\x1a\x14granary/v1/llm.proto\x1a\x16granary/v1/media.proto\x1a\x17granary/v1/member.proto\x1a\x18granary/v1/quality.proto\x1a\x17granary/v1/search.proto\x1a\x15granary/v1/site.proto\x1a\x16granary/v1/table.proto\x1a\x17granary/v1/tenant.proto\x1a\x1dgranary/v1/tenant_admin.proto\x1a\x18granary/v1/webhook.proto\"\xb9\x04\n" +
 	"\x06Header\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x14\n" +
@@ -12577,15 +12691,16 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x04salt\x18\x02 \x01(\fR\x04salt\"R\n" +
 	"\rWebhookRecord\x12-\n" +
 	"\awebhook\x18\x01 \x01(\v2\x13.granary.v1.WebhookR\awebhook\x12\x12\n" +
-	"\x04salt\x18\x02 \x01(\fR\x04salt\"\x8c\x01\n" +
+	"\x04salt\x18\x02 \x01(\fR\x04salt\"\x9f\x01\n" +
 	"\tGetAccess\x12\x15\n" +
 	"\x06key_id\x18\x01 \x01(\tR\x05keyId\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x1e\n" +
 	"\n" +
 	"principals\x182 \x03(\tR\n" +
-	"principals\x12\x14\n" +
+	"principals\x12\x11\n" +
+	"\x03app\x18\xd8\t \x01(\tR\x03app\x12\x14\n" +
 	"\x05email\x18Z \x01(\tR\x05email\x12\x18\n" +
-	"\asession\x18[ \x01(\tR\asession\"\xc7\x03\n" +
+	"\asession\x18[ \x01(\tR\asession\"\xf6\x03\n" +
 	"\x06Access\x12-\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x17.granary.v1.TenantStateR\x05state\x12%\n" +
 	"\x0eunknown_tenant\x18\x02 \x01(\bR\runknownTenant\x12.\n" +
@@ -12594,7 +12709,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x03key\x18\x04 \x01(\v2\x1a.granary.node.v1.KeyRecordR\x03key\x12\x1d\n" +
 	"\n" +
 	"has_groups\x182 \x01(\bR\thasGroups\x12/\n" +
-	"\x06reader\x183 \x01(\v2\x17.granary.node.v1.ReaderR\x06reader\x12\x16\n" +
+	"\x06reader\x183 \x01(\v2\x17.granary.node.v1.ReaderR\x06reader\x12-\n" +
+	"\x03app\x18\xd8\t \x01(\v2\x1a.granary.node.v1.AppAccessR\x03app\x12\x16\n" +
 	"\x06member\x18Z \x01(\tR\x06member\x12J\n" +
 	"\x13session_expire_time\x18[ \x01(\v2\x1a.google.protobuf.TimestampR\x11sessionExpireTime\x12#\n" +
 	"\rrenew_session\x18\\ \x01(\bR\frenewSession\"T\n" +
@@ -12719,7 +12835,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\tremaining\x18\a \x01(\x03R\tremaining\x12\x18\n" +
 	"\acharged\x18\b \x01(\x03R\acharged\x12:\n" +
 	"\vretry_after\x18\t \x01(\v2\x19.google.protobuf.DurationR\n" +
-	"retryAfter\"\x95.\n" +
+	"retryAfter\"\xa90\n" +
 	"\n" +
 	"TenantCall\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x120\n" +
@@ -12771,7 +12887,12 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\vunbind_role\x18\x10 \x01(\v2$.granary.v1.RemoveRoleBindingRequestH\x00R\n" +
 	"unbindRole\x12D\n" +
 	"\n" +
-	"list_roles\x18\x11 \x01(\v2#.granary.v1.ListRoleBindingsRequestH\x00R\tlistRoles\x12O\n" +
+	"list_roles\x18\x11 \x01(\v2#.granary.v1.ListRoleBindingsRequestH\x00R\tlistRoles\x12?\n" +
+	"\vconnect_app\x18\xd8\t \x01(\v2\x1b.granary.node.v1.ConnectAppH\x00R\n" +
+	"connectApp\x12L\n" +
+	"\x10rotate_app_token\x18\xd9\t \x01(\v2\x1f.granary.node.v1.RotateAppTokenH\x00R\x0erotateAppToken\x129\n" +
+	"\tlist_apps\x18\xda\t \x01(\v2\x19.granary.node.v1.ListAppsH\x00R\blistApps\x12H\n" +
+	"\x0edisconnect_app\x18\xdb\t \x01(\v2\x1e.granary.node.v1.DisconnectAppH\x00R\rdisconnectApp\x12O\n" +
 	"\x10create_workspace\x18\x12 \x01(\v2\".granary.v1.CreateWorkspaceRequestH\x00R\x0fcreateWorkspace\x12L\n" +
 	"\x0flist_workspaces\x18\x13 \x01(\v2!.granary.v1.ListWorkspacesRequestH\x00R\x0elistWorkspaces\x12B\n" +
 	"\x10update_workspace\x18\x14 \x01(\v2\x15.granary.v1.WorkspaceH\x00R\x0fupdateWorkspace\x12O\n" +
@@ -12898,7 +13019,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\agranted\x18\x02 \x01(\x03R\agranted\x12\x14\n" +
 	"\x05share\x18\x03 \x01(\x03R\x05share\x12\x14\n" +
 	"\x05limit\x18\x04 \x01(\x03R\x05limit\x12+\n" +
-	"\x03ttl\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\"\xf8\x10\n" +
+	"\x03ttl\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\"\xfa\x11\n" +
 	"\vTenantReply\x12.\n" +
 	"\x05error\x18\x01 \x01(\v2\x16.granary.node.v1.ErrorH\x00R\x05error\x12,\n" +
 	"\x06tenant\x18\x02 \x01(\v2\x12.granary.v1.TenantH\x00R\x06tenant\x12=\n" +
@@ -12920,7 +13041,9 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\tworkspace\x18\x0e \x01(\v2\x15.granary.v1.WorkspaceH\x00R\tworkspace\x12D\n" +
 	"\n" +
 	"workspaces\x18\x0f \x01(\v2\".granary.v1.ListWorkspacesResponseH\x00R\n" +
-	"workspaces\x12A\n" +
+	"workspaces\x12B\n" +
+	"\fapp_rotation\x18\xd8\t \x01(\v2\x1c.granary.node.v1.AppRotationH\x00R\vappRotation\x12<\n" +
+	"\x04apps\x18\xd9\t \x01(\v2%.granary.v1.ListConnectedAppsResponseH\x00R\x04apps\x12A\n" +
 	"\tonboarded\x18\xf0\x01 \x01(\v2 .granary.v1.CreateTenantResponseH\x00R\tonboarded\x12>\n" +
 	"\vtoken_lease\x18\x1e \x01(\v2\x1b.granary.node.v1.TokenLeaseH\x00R\n" +
 	"tokenLease\x12)\n" +
@@ -13313,80 +13436,87 @@ var file_granary_node_v1_node_proto_goTypes = []any{
 	(*v1.CreateWebhookRequest)(nil),             // 256: granary.v1.CreateWebhookRequest
 	(*v1.RotateWebhookSecretRequest)(nil),       // 257: granary.v1.RotateWebhookSecretRequest
 	(*v1.Webhook)(nil),                          // 258: granary.v1.Webhook
-	(*v1.CreateMemberRequest)(nil),              // 259: granary.v1.CreateMemberRequest
-	(*v1.Member)(nil),                           // 260: granary.v1.Member
-	(*v1.PublicKey)(nil),                        // 261: granary.v1.PublicKey
-	(*v1.CreateTenantRequest)(nil),              // 262: granary.v1.CreateTenantRequest
-	(*v1.CreateApiKeyRequest)(nil),              // 263: granary.v1.CreateApiKeyRequest
-	(*v1.CreatePublicKeyRequest)(nil),           // 264: granary.v1.CreatePublicKeyRequest
-	(*v1.GetAssistantResponse)(nil),             // 265: granary.v1.GetAssistantResponse
-	(*v1.GetTenantRequest)(nil),                 // 266: granary.v1.GetTenantRequest
-	(*v1.UpdateTenantConfigRequest)(nil),        // 267: granary.v1.UpdateTenantConfigRequest
-	(*v1.ListKnowledgeBasesRequest)(nil),        // 268: granary.v1.ListKnowledgeBasesRequest
-	(*v1.GetApiKeyRequest)(nil),                 // 269: granary.v1.GetApiKeyRequest
-	(*v1.ListApiKeysRequest)(nil),               // 270: granary.v1.ListApiKeysRequest
-	(*v1.RevokeApiKeyRequest)(nil),              // 271: granary.v1.RevokeApiKeyRequest
-	(*v1.UpdatePublicKeyRequest)(nil),           // 272: granary.v1.UpdatePublicKeyRequest
-	(*v1.RoleBinding)(nil),                      // 273: granary.v1.RoleBinding
-	(*v1.DeleteGroupRequest)(nil),               // 274: granary.v1.DeleteGroupRequest
-	(*v1.ListGroupsRequest)(nil),                // 275: granary.v1.ListGroupsRequest
-	(*v1.ListGroupMembersRequest)(nil),          // 276: granary.v1.ListGroupMembersRequest
-	(*v1.ListSourceAccountsRequest)(nil),        // 277: granary.v1.ListSourceAccountsRequest
-	(*v1.LinkSourceAccountRequest)(nil),         // 278: granary.v1.LinkSourceAccountRequest
-	(*v1.GetMemberRequest)(nil),                 // 279: granary.v1.GetMemberRequest
-	(*v1.ListMembersRequest)(nil),               // 280: granary.v1.ListMembersRequest
-	(*v1.UpdateMemberRequest)(nil),              // 281: granary.v1.UpdateMemberRequest
-	(*v1.DeleteMemberRequest)(nil),              // 282: granary.v1.DeleteMemberRequest
-	(*v1.RemoveRoleBindingRequest)(nil),         // 283: granary.v1.RemoveRoleBindingRequest
-	(*v1.ListRoleBindingsRequest)(nil),          // 284: granary.v1.ListRoleBindingsRequest
-	(*v1.CreateWorkspaceRequest)(nil),           // 285: granary.v1.CreateWorkspaceRequest
-	(*v1.ListWorkspacesRequest)(nil),            // 286: granary.v1.ListWorkspacesRequest
-	(*v1.Workspace)(nil),                        // 287: granary.v1.Workspace
-	(*v1.DeleteWorkspaceRequest)(nil),           // 288: granary.v1.DeleteWorkspaceRequest
-	(*v1.UpdateTenantRequest)(nil),              // 289: granary.v1.UpdateTenantRequest
-	(*v1.SuspendTenantRequest)(nil),             // 290: granary.v1.SuspendTenantRequest
-	(*v1.ResumeTenantRequest)(nil),              // 291: granary.v1.ResumeTenantRequest
-	(*v1.DeleteTenantRequest)(nil),              // 292: granary.v1.DeleteTenantRequest
-	(*v1.UndeleteTenantRequest)(nil),            // 293: granary.v1.UndeleteTenantRequest
-	(*v1.DescribeTenantRequest)(nil),            // 294: granary.v1.DescribeTenantRequest
-	(*v1.GetWorkspaceRequest)(nil),              // 295: granary.v1.GetWorkspaceRequest
-	(*v1.GetUsageRequest)(nil),                  // 296: granary.v1.GetUsageRequest
-	(*v1.RecountUsageRequest)(nil),              // 297: granary.v1.RecountUsageRequest
-	(*v1.GetLlmRequest)(nil),                    // 298: granary.v1.GetLlmRequest
-	(*v1.SetLlmRequest)(nil),                    // 299: granary.v1.SetLlmRequest
-	(*v1.DeleteLlmRequest)(nil),                 // 300: granary.v1.DeleteLlmRequest
-	(*v1.GetConversationSettingsRequest)(nil),   // 301: granary.v1.GetConversationSettingsRequest
-	(*v1.ConversationSettings)(nil),             // 302: granary.v1.ConversationSettings
-	(*v1.DeleteFileRequest)(nil),                // 303: granary.v1.DeleteFileRequest
-	(*v1.GetWebhookRequest)(nil),                // 304: granary.v1.GetWebhookRequest
-	(*v1.ListWebhooksRequest)(nil),              // 305: granary.v1.ListWebhooksRequest
-	(*v1.UpdateWebhookRequest)(nil),             // 306: granary.v1.UpdateWebhookRequest
-	(*v1.DeleteWebhookRequest)(nil),             // 307: granary.v1.DeleteWebhookRequest
-	(*v1.TestWebhookRequest)(nil),               // 308: granary.v1.TestWebhookRequest
-	(*v1.ListWebhookDeliveriesRequest)(nil),     // 309: granary.v1.ListWebhookDeliveriesRequest
-	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 310: granary.v1.ResendWebhookDeliveriesRequest
-	(*v1.FileSpec)(nil),                         // 311: granary.v1.FileSpec
-	(*v1.File)(nil),                             // 312: granary.v1.File
-	(*v1.Tenant)(nil),                           // 313: granary.v1.Tenant
-	(*v1.ListKnowledgeBasesResponse)(nil),       // 314: granary.v1.ListKnowledgeBasesResponse
-	(*v1.ApiKey)(nil),                           // 315: granary.v1.ApiKey
-	(*v1.ListApiKeysResponse)(nil),              // 316: granary.v1.ListApiKeysResponse
-	(*v1.ListRoleBindingsResponse)(nil),         // 317: granary.v1.ListRoleBindingsResponse
-	(*v1.Group)(nil),                            // 318: granary.v1.Group
-	(*v1.ListGroupsResponse)(nil),               // 319: granary.v1.ListGroupsResponse
-	(*v1.ListGroupMembersResponse)(nil),         // 320: granary.v1.ListGroupMembersResponse
-	(*v1.ListSourceAccountsResponse)(nil),       // 321: granary.v1.ListSourceAccountsResponse
-	(*v1.ListMembersResponse)(nil),              // 322: granary.v1.ListMembersResponse
-	(*v1.ListWorkspacesResponse)(nil),           // 323: granary.v1.ListWorkspacesResponse
-	(*v1.CreateTenantResponse)(nil),             // 324: granary.v1.CreateTenantResponse
-	(*v1.Usage)(nil),                            // 325: granary.v1.Usage
-	(*v1.Quota)(nil),                            // 326: granary.v1.Quota
-	(*v1.RecountUsageResponse)(nil),             // 327: granary.v1.RecountUsageResponse
-	(*v1.ListWebhooksResponse)(nil),             // 328: granary.v1.ListWebhooksResponse
-	(*v1.WebhookDelivery)(nil),                  // 329: granary.v1.WebhookDelivery
-	(*v1.ListWebhookDeliveriesResponse)(nil),    // 330: granary.v1.ListWebhookDeliveriesResponse
-	(*v1.TestLlmRequest)(nil),                   // 331: granary.v1.TestLlmRequest
-	(*v1.Llm)(nil),                              // 332: granary.v1.Llm
+	(*AppAccess)(nil),                           // 259: granary.node.v1.AppAccess
+	(*v1.CreateMemberRequest)(nil),              // 260: granary.v1.CreateMemberRequest
+	(*v1.Member)(nil),                           // 261: granary.v1.Member
+	(*v1.PublicKey)(nil),                        // 262: granary.v1.PublicKey
+	(*v1.CreateTenantRequest)(nil),              // 263: granary.v1.CreateTenantRequest
+	(*v1.CreateApiKeyRequest)(nil),              // 264: granary.v1.CreateApiKeyRequest
+	(*v1.CreatePublicKeyRequest)(nil),           // 265: granary.v1.CreatePublicKeyRequest
+	(*v1.GetAssistantResponse)(nil),             // 266: granary.v1.GetAssistantResponse
+	(*v1.GetTenantRequest)(nil),                 // 267: granary.v1.GetTenantRequest
+	(*v1.UpdateTenantConfigRequest)(nil),        // 268: granary.v1.UpdateTenantConfigRequest
+	(*v1.ListKnowledgeBasesRequest)(nil),        // 269: granary.v1.ListKnowledgeBasesRequest
+	(*v1.GetApiKeyRequest)(nil),                 // 270: granary.v1.GetApiKeyRequest
+	(*v1.ListApiKeysRequest)(nil),               // 271: granary.v1.ListApiKeysRequest
+	(*v1.RevokeApiKeyRequest)(nil),              // 272: granary.v1.RevokeApiKeyRequest
+	(*v1.UpdatePublicKeyRequest)(nil),           // 273: granary.v1.UpdatePublicKeyRequest
+	(*v1.RoleBinding)(nil),                      // 274: granary.v1.RoleBinding
+	(*v1.DeleteGroupRequest)(nil),               // 275: granary.v1.DeleteGroupRequest
+	(*v1.ListGroupsRequest)(nil),                // 276: granary.v1.ListGroupsRequest
+	(*v1.ListGroupMembersRequest)(nil),          // 277: granary.v1.ListGroupMembersRequest
+	(*v1.ListSourceAccountsRequest)(nil),        // 278: granary.v1.ListSourceAccountsRequest
+	(*v1.LinkSourceAccountRequest)(nil),         // 279: granary.v1.LinkSourceAccountRequest
+	(*v1.GetMemberRequest)(nil),                 // 280: granary.v1.GetMemberRequest
+	(*v1.ListMembersRequest)(nil),               // 281: granary.v1.ListMembersRequest
+	(*v1.UpdateMemberRequest)(nil),              // 282: granary.v1.UpdateMemberRequest
+	(*v1.DeleteMemberRequest)(nil),              // 283: granary.v1.DeleteMemberRequest
+	(*v1.RemoveRoleBindingRequest)(nil),         // 284: granary.v1.RemoveRoleBindingRequest
+	(*v1.ListRoleBindingsRequest)(nil),          // 285: granary.v1.ListRoleBindingsRequest
+	(*ConnectApp)(nil),                          // 286: granary.node.v1.ConnectApp
+	(*RotateAppToken)(nil),                      // 287: granary.node.v1.RotateAppToken
+	(*ListApps)(nil),                            // 288: granary.node.v1.ListApps
+	(*DisconnectApp)(nil),                       // 289: granary.node.v1.DisconnectApp
+	(*v1.CreateWorkspaceRequest)(nil),           // 290: granary.v1.CreateWorkspaceRequest
+	(*v1.ListWorkspacesRequest)(nil),            // 291: granary.v1.ListWorkspacesRequest
+	(*v1.Workspace)(nil),                        // 292: granary.v1.Workspace
+	(*v1.DeleteWorkspaceRequest)(nil),           // 293: granary.v1.DeleteWorkspaceRequest
+	(*v1.UpdateTenantRequest)(nil),              // 294: granary.v1.UpdateTenantRequest
+	(*v1.SuspendTenantRequest)(nil),             // 295: granary.v1.SuspendTenantRequest
+	(*v1.ResumeTenantRequest)(nil),              // 296: granary.v1.ResumeTenantRequest
+	(*v1.DeleteTenantRequest)(nil),              // 297: granary.v1.DeleteTenantRequest
+	(*v1.UndeleteTenantRequest)(nil),            // 298: granary.v1.UndeleteTenantRequest
+	(*v1.DescribeTenantRequest)(nil),            // 299: granary.v1.DescribeTenantRequest
+	(*v1.GetWorkspaceRequest)(nil),              // 300: granary.v1.GetWorkspaceRequest
+	(*v1.GetUsageRequest)(nil),                  // 301: granary.v1.GetUsageRequest
+	(*v1.RecountUsageRequest)(nil),              // 302: granary.v1.RecountUsageRequest
+	(*v1.GetLlmRequest)(nil),                    // 303: granary.v1.GetLlmRequest
+	(*v1.SetLlmRequest)(nil),                    // 304: granary.v1.SetLlmRequest
+	(*v1.DeleteLlmRequest)(nil),                 // 305: granary.v1.DeleteLlmRequest
+	(*v1.GetConversationSettingsRequest)(nil),   // 306: granary.v1.GetConversationSettingsRequest
+	(*v1.ConversationSettings)(nil),             // 307: granary.v1.ConversationSettings
+	(*v1.DeleteFileRequest)(nil),                // 308: granary.v1.DeleteFileRequest
+	(*v1.GetWebhookRequest)(nil),                // 309: granary.v1.GetWebhookRequest
+	(*v1.ListWebhooksRequest)(nil),              // 310: granary.v1.ListWebhooksRequest
+	(*v1.UpdateWebhookRequest)(nil),             // 311: granary.v1.UpdateWebhookRequest
+	(*v1.DeleteWebhookRequest)(nil),             // 312: granary.v1.DeleteWebhookRequest
+	(*v1.TestWebhookRequest)(nil),               // 313: granary.v1.TestWebhookRequest
+	(*v1.ListWebhookDeliveriesRequest)(nil),     // 314: granary.v1.ListWebhookDeliveriesRequest
+	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 315: granary.v1.ResendWebhookDeliveriesRequest
+	(*v1.FileSpec)(nil),                         // 316: granary.v1.FileSpec
+	(*v1.File)(nil),                             // 317: granary.v1.File
+	(*v1.Tenant)(nil),                           // 318: granary.v1.Tenant
+	(*v1.ListKnowledgeBasesResponse)(nil),       // 319: granary.v1.ListKnowledgeBasesResponse
+	(*v1.ApiKey)(nil),                           // 320: granary.v1.ApiKey
+	(*v1.ListApiKeysResponse)(nil),              // 321: granary.v1.ListApiKeysResponse
+	(*v1.ListRoleBindingsResponse)(nil),         // 322: granary.v1.ListRoleBindingsResponse
+	(*v1.Group)(nil),                            // 323: granary.v1.Group
+	(*v1.ListGroupsResponse)(nil),               // 324: granary.v1.ListGroupsResponse
+	(*v1.ListGroupMembersResponse)(nil),         // 325: granary.v1.ListGroupMembersResponse
+	(*v1.ListSourceAccountsResponse)(nil),       // 326: granary.v1.ListSourceAccountsResponse
+	(*v1.ListMembersResponse)(nil),              // 327: granary.v1.ListMembersResponse
+	(*v1.ListWorkspacesResponse)(nil),           // 328: granary.v1.ListWorkspacesResponse
+	(*AppRotation)(nil),                         // 329: granary.node.v1.AppRotation
+	(*v1.ListConnectedAppsResponse)(nil),        // 330: granary.v1.ListConnectedAppsResponse
+	(*v1.CreateTenantResponse)(nil),             // 331: granary.v1.CreateTenantResponse
+	(*v1.Usage)(nil),                            // 332: granary.v1.Usage
+	(*v1.Quota)(nil),                            // 333: granary.v1.Quota
+	(*v1.RecountUsageResponse)(nil),             // 334: granary.v1.RecountUsageResponse
+	(*v1.ListWebhooksResponse)(nil),             // 335: granary.v1.ListWebhooksResponse
+	(*v1.WebhookDelivery)(nil),                  // 336: granary.v1.WebhookDelivery
+	(*v1.ListWebhookDeliveriesResponse)(nil),    // 337: granary.v1.ListWebhookDeliveriesResponse
+	(*v1.TestLlmRequest)(nil),                   // 338: granary.v1.TestLlmRequest
+	(*v1.Llm)(nil),                              // 339: granary.v1.Llm
 }
 var file_granary_node_v1_node_proto_depIdxs = []int32{
 	123, // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
@@ -13610,175 +13740,182 @@ var file_granary_node_v1_node_proto_depIdxs = []int32{
 	125, // 218: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
 	69,  // 219: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
 	5,   // 220: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
-	125, // 221: granary.node.v1.Access.session_expire_time:type_name -> google.protobuf.Timestamp
-	123, // 222: granary.node.v1.NewInvitation.ttl:type_name -> google.protobuf.Duration
-	259, // 223: granary.node.v1.CreateMember.request:type_name -> granary.v1.CreateMemberRequest
-	59,  // 224: granary.node.v1.CreateMember.invitation:type_name -> granary.node.v1.NewInvitation
-	59,  // 225: granary.node.v1.ResetMemberPassword.invitation:type_name -> granary.node.v1.NewInvitation
-	260, // 226: granary.node.v1.MemberRecord.member:type_name -> granary.v1.Member
-	125, // 227: granary.node.v1.SignInCandidate.since:type_name -> google.protobuf.Timestamp
-	125, // 228: granary.node.v1.StartSession.expire_time:type_name -> google.protobuf.Timestamp
-	123, // 229: granary.node.v1.StartSession.idle_timeout:type_name -> google.protobuf.Duration
-	125, // 230: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
-	261, // 231: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
-	262, // 232: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
-	263, // 233: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
-	264, // 234: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
-	265, // 235: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
-	75,  // 236: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
-	125, // 237: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
-	125, // 238: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	123, // 239: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
-	123, // 240: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
-	1,   // 241: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
-	266, // 242: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
-	267, // 243: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
-	76,  // 244: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
-	77,  // 245: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
-	78,  // 246: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
-	11,  // 247: granary.node.v1.TenantCall.claim_name:type_name -> granary.node.v1.ClaimName
-	268, // 248: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
-	32,  // 249: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
-	57,  // 250: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
-	74,  // 251: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
-	71,  // 252: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
-	269, // 253: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
-	270, // 254: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
-	271, // 255: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
-	72,  // 256: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
-	272, // 257: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
-	273, // 258: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
-	8,   // 259: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
-	274, // 260: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
-	275, // 261: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
-	276, // 262: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
-	6,   // 263: granary.node.v1.TenantCall.report_accounts:type_name -> granary.node.v1.ReportAccounts
-	277, // 264: granary.node.v1.TenantCall.list_source_accounts:type_name -> granary.v1.ListSourceAccountsRequest
-	278, // 265: granary.node.v1.TenantCall.link_source_account:type_name -> granary.v1.LinkSourceAccountRequest
-	60,  // 266: granary.node.v1.TenantCall.create_member:type_name -> granary.node.v1.CreateMember
-	279, // 267: granary.node.v1.TenantCall.get_member:type_name -> granary.v1.GetMemberRequest
-	280, // 268: granary.node.v1.TenantCall.list_members:type_name -> granary.v1.ListMembersRequest
-	281, // 269: granary.node.v1.TenantCall.update_member:type_name -> granary.v1.UpdateMemberRequest
-	61,  // 270: granary.node.v1.TenantCall.reset_member_password:type_name -> granary.node.v1.ResetMemberPassword
-	282, // 271: granary.node.v1.TenantCall.delete_member:type_name -> granary.v1.DeleteMemberRequest
-	63,  // 272: granary.node.v1.TenantCall.begin_sign_in:type_name -> granary.node.v1.BeginSignIn
-	65,  // 273: granary.node.v1.TenantCall.start_session:type_name -> granary.node.v1.StartSession
-	66,  // 274: granary.node.v1.TenantCall.renew_session:type_name -> granary.node.v1.RenewSession
-	67,  // 275: granary.node.v1.TenantCall.end_session:type_name -> granary.node.v1.EndSession
-	68,  // 276: granary.node.v1.TenantCall.repeat_member_revocation:type_name -> granary.node.v1.RepeatMemberRevocation
-	283, // 277: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
-	284, // 278: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
-	285, // 279: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
-	286, // 280: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
-	287, // 281: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
-	288, // 282: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
-	262, // 283: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
-	289, // 284: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
-	290, // 285: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
-	291, // 286: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
-	292, // 287: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
-	293, // 288: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
-	294, // 289: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
-	70,  // 290: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
-	295, // 291: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
-	79,  // 292: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
-	296, // 293: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
-	84,  // 294: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
-	98,  // 295: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
-	297, // 296: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
-	89,  // 297: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
-	83,  // 298: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
-	97,  // 299: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
-	95,  // 300: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
-	103, // 301: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
-	298, // 302: granary.node.v1.TenantCall.get_llm:type_name -> granary.v1.GetLlmRequest
-	299, // 303: granary.node.v1.TenantCall.set_llm:type_name -> granary.v1.SetLlmRequest
-	300, // 304: granary.node.v1.TenantCall.delete_llm:type_name -> granary.v1.DeleteLlmRequest
-	101, // 305: granary.node.v1.TenantCall.resolve_llm:type_name -> granary.node.v1.ResolveLlm
-	301, // 306: granary.node.v1.TenantCall.get_conversation_settings:type_name -> granary.v1.GetConversationSettingsRequest
-	302, // 307: granary.node.v1.TenantCall.update_conversation_settings:type_name -> granary.v1.ConversationSettings
-	87,  // 308: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
-	86,  // 309: granary.node.v1.TenantCall.admit_knowledge_base:type_name -> granary.node.v1.AdmitKnowledgeBase
-	82,  // 310: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
-	303, // 311: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
-	54,  // 312: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
-	304, // 313: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
-	305, // 314: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
-	306, // 315: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
-	307, // 316: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
-	55,  // 317: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
-	308, // 318: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
-	309, // 319: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
-	310, // 320: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
-	53,  // 321: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
-	311, // 322: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
-	16,  // 323: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
-	312, // 324: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
-	253, // 325: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
-	287, // 326: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
-	273, // 327: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
-	14,  // 328: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
-	125, // 329: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
-	133, // 330: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
-	93,  // 331: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	93,  // 332: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	125, // 333: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
-	123, // 334: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
-	14,  // 335: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
-	313, // 336: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
-	51,  // 337: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
-	314, // 338: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
-	41,  // 339: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
-	58,  // 340: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
-	315, // 341: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
-	316, // 342: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
-	317, // 343: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
-	318, // 344: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
-	319, // 345: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
-	320, // 346: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
-	7,   // 347: granary.node.v1.TenantReply.unmatched_accounts:type_name -> granary.node.v1.UnmatchedAccounts
-	321, // 348: granary.node.v1.TenantReply.source_accounts:type_name -> granary.v1.ListSourceAccountsResponse
-	62,  // 349: granary.node.v1.TenantReply.member:type_name -> granary.node.v1.MemberRecord
-	322, // 350: granary.node.v1.TenantReply.members:type_name -> granary.v1.ListMembersResponse
-	64,  // 351: granary.node.v1.TenantReply.sign_in_candidate:type_name -> granary.node.v1.SignInCandidate
-	287, // 352: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
-	323, // 353: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
-	324, // 354: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
-	80,  // 355: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
-	325, // 356: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
-	326, // 357: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
-	102, // 358: granary.node.v1.TenantReply.llm:type_name -> granary.node.v1.TenantLlm
-	85,  // 359: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
-	99,  // 360: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
-	327, // 361: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
-	302, // 362: granary.node.v1.TenantReply.conversation_settings:type_name -> granary.v1.ConversationSettings
-	88,  // 363: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
-	56,  // 364: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
-	328, // 365: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
-	329, // 366: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
-	330, // 367: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
-	331, // 368: granary.node.v1.ResolveLlm.trial:type_name -> granary.v1.TestLlmRequest
-	332, // 369: granary.node.v1.TenantLlm.settings:type_name -> granary.v1.Llm
-	0,   // 370: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
-	107, // 371: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
-	106, // 372: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
-	116, // 373: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
-	117, // 374: granary.node.v1.CorpusStatistics.profile_words:type_name -> granary.node.v1.CorpusStatistics.ProfileWordsEntry
-	118, // 375: granary.node.v1.CorpusStatistics.profile_best:type_name -> granary.node.v1.CorpusStatistics.ProfileBestEntry
-	107, // 376: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
-	119, // 377: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
-	104, // 378: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
-	120, // 379: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
-	121, // 380: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	125, // 381: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
-	122, // 382: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
-	128, // 383: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
-	108, // 384: granary.node.v1.CorpusStatistics.ProfileWordsEntry.value:type_name -> granary.node.v1.ProfileCounts
-	385, // [385:385] is the sub-list for method output_type
-	385, // [385:385] is the sub-list for method input_type
-	385, // [385:385] is the sub-list for extension type_name
-	385, // [385:385] is the sub-list for extension extendee
-	0,   // [0:385] is the sub-list for field type_name
+	259, // 221: granary.node.v1.Access.app:type_name -> granary.node.v1.AppAccess
+	125, // 222: granary.node.v1.Access.session_expire_time:type_name -> google.protobuf.Timestamp
+	123, // 223: granary.node.v1.NewInvitation.ttl:type_name -> google.protobuf.Duration
+	260, // 224: granary.node.v1.CreateMember.request:type_name -> granary.v1.CreateMemberRequest
+	59,  // 225: granary.node.v1.CreateMember.invitation:type_name -> granary.node.v1.NewInvitation
+	59,  // 226: granary.node.v1.ResetMemberPassword.invitation:type_name -> granary.node.v1.NewInvitation
+	261, // 227: granary.node.v1.MemberRecord.member:type_name -> granary.v1.Member
+	125, // 228: granary.node.v1.SignInCandidate.since:type_name -> google.protobuf.Timestamp
+	125, // 229: granary.node.v1.StartSession.expire_time:type_name -> google.protobuf.Timestamp
+	123, // 230: granary.node.v1.StartSession.idle_timeout:type_name -> google.protobuf.Duration
+	125, // 231: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
+	262, // 232: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
+	263, // 233: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
+	264, // 234: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
+	265, // 235: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
+	266, // 236: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
+	75,  // 237: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
+	125, // 238: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
+	125, // 239: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	123, // 240: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
+	123, // 241: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
+	1,   // 242: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
+	267, // 243: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
+	268, // 244: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
+	76,  // 245: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
+	77,  // 246: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
+	78,  // 247: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
+	11,  // 248: granary.node.v1.TenantCall.claim_name:type_name -> granary.node.v1.ClaimName
+	269, // 249: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
+	32,  // 250: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
+	57,  // 251: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
+	74,  // 252: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
+	71,  // 253: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
+	270, // 254: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
+	271, // 255: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
+	272, // 256: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
+	72,  // 257: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
+	273, // 258: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
+	274, // 259: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
+	8,   // 260: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
+	275, // 261: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
+	276, // 262: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
+	277, // 263: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
+	6,   // 264: granary.node.v1.TenantCall.report_accounts:type_name -> granary.node.v1.ReportAccounts
+	278, // 265: granary.node.v1.TenantCall.list_source_accounts:type_name -> granary.v1.ListSourceAccountsRequest
+	279, // 266: granary.node.v1.TenantCall.link_source_account:type_name -> granary.v1.LinkSourceAccountRequest
+	60,  // 267: granary.node.v1.TenantCall.create_member:type_name -> granary.node.v1.CreateMember
+	280, // 268: granary.node.v1.TenantCall.get_member:type_name -> granary.v1.GetMemberRequest
+	281, // 269: granary.node.v1.TenantCall.list_members:type_name -> granary.v1.ListMembersRequest
+	282, // 270: granary.node.v1.TenantCall.update_member:type_name -> granary.v1.UpdateMemberRequest
+	61,  // 271: granary.node.v1.TenantCall.reset_member_password:type_name -> granary.node.v1.ResetMemberPassword
+	283, // 272: granary.node.v1.TenantCall.delete_member:type_name -> granary.v1.DeleteMemberRequest
+	63,  // 273: granary.node.v1.TenantCall.begin_sign_in:type_name -> granary.node.v1.BeginSignIn
+	65,  // 274: granary.node.v1.TenantCall.start_session:type_name -> granary.node.v1.StartSession
+	66,  // 275: granary.node.v1.TenantCall.renew_session:type_name -> granary.node.v1.RenewSession
+	67,  // 276: granary.node.v1.TenantCall.end_session:type_name -> granary.node.v1.EndSession
+	68,  // 277: granary.node.v1.TenantCall.repeat_member_revocation:type_name -> granary.node.v1.RepeatMemberRevocation
+	284, // 278: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
+	285, // 279: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
+	286, // 280: granary.node.v1.TenantCall.connect_app:type_name -> granary.node.v1.ConnectApp
+	287, // 281: granary.node.v1.TenantCall.rotate_app_token:type_name -> granary.node.v1.RotateAppToken
+	288, // 282: granary.node.v1.TenantCall.list_apps:type_name -> granary.node.v1.ListApps
+	289, // 283: granary.node.v1.TenantCall.disconnect_app:type_name -> granary.node.v1.DisconnectApp
+	290, // 284: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
+	291, // 285: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
+	292, // 286: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
+	293, // 287: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
+	263, // 288: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
+	294, // 289: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
+	295, // 290: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
+	296, // 291: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
+	297, // 292: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
+	298, // 293: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
+	299, // 294: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
+	70,  // 295: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
+	300, // 296: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
+	79,  // 297: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
+	301, // 298: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
+	84,  // 299: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
+	98,  // 300: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
+	302, // 301: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
+	89,  // 302: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
+	83,  // 303: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
+	97,  // 304: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
+	95,  // 305: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
+	103, // 306: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
+	303, // 307: granary.node.v1.TenantCall.get_llm:type_name -> granary.v1.GetLlmRequest
+	304, // 308: granary.node.v1.TenantCall.set_llm:type_name -> granary.v1.SetLlmRequest
+	305, // 309: granary.node.v1.TenantCall.delete_llm:type_name -> granary.v1.DeleteLlmRequest
+	101, // 310: granary.node.v1.TenantCall.resolve_llm:type_name -> granary.node.v1.ResolveLlm
+	306, // 311: granary.node.v1.TenantCall.get_conversation_settings:type_name -> granary.v1.GetConversationSettingsRequest
+	307, // 312: granary.node.v1.TenantCall.update_conversation_settings:type_name -> granary.v1.ConversationSettings
+	87,  // 313: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
+	86,  // 314: granary.node.v1.TenantCall.admit_knowledge_base:type_name -> granary.node.v1.AdmitKnowledgeBase
+	82,  // 315: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
+	308, // 316: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
+	54,  // 317: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
+	309, // 318: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
+	310, // 319: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
+	311, // 320: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
+	312, // 321: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
+	55,  // 322: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
+	313, // 323: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
+	314, // 324: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
+	315, // 325: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
+	53,  // 326: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
+	316, // 327: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
+	16,  // 328: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
+	317, // 329: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
+	253, // 330: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
+	292, // 331: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
+	274, // 332: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
+	14,  // 333: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
+	125, // 334: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
+	133, // 335: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
+	93,  // 336: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	93,  // 337: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	125, // 338: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
+	123, // 339: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
+	14,  // 340: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
+	318, // 341: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
+	51,  // 342: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
+	319, // 343: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
+	41,  // 344: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
+	58,  // 345: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
+	320, // 346: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
+	321, // 347: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
+	322, // 348: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
+	323, // 349: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
+	324, // 350: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
+	325, // 351: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
+	7,   // 352: granary.node.v1.TenantReply.unmatched_accounts:type_name -> granary.node.v1.UnmatchedAccounts
+	326, // 353: granary.node.v1.TenantReply.source_accounts:type_name -> granary.v1.ListSourceAccountsResponse
+	62,  // 354: granary.node.v1.TenantReply.member:type_name -> granary.node.v1.MemberRecord
+	327, // 355: granary.node.v1.TenantReply.members:type_name -> granary.v1.ListMembersResponse
+	64,  // 356: granary.node.v1.TenantReply.sign_in_candidate:type_name -> granary.node.v1.SignInCandidate
+	292, // 357: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
+	328, // 358: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
+	329, // 359: granary.node.v1.TenantReply.app_rotation:type_name -> granary.node.v1.AppRotation
+	330, // 360: granary.node.v1.TenantReply.apps:type_name -> granary.v1.ListConnectedAppsResponse
+	331, // 361: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
+	80,  // 362: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
+	332, // 363: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
+	333, // 364: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
+	102, // 365: granary.node.v1.TenantReply.llm:type_name -> granary.node.v1.TenantLlm
+	85,  // 366: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
+	99,  // 367: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
+	334, // 368: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
+	307, // 369: granary.node.v1.TenantReply.conversation_settings:type_name -> granary.v1.ConversationSettings
+	88,  // 370: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
+	56,  // 371: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
+	335, // 372: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
+	336, // 373: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
+	337, // 374: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
+	338, // 375: granary.node.v1.ResolveLlm.trial:type_name -> granary.v1.TestLlmRequest
+	339, // 376: granary.node.v1.TenantLlm.settings:type_name -> granary.v1.Llm
+	0,   // 377: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
+	107, // 378: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
+	106, // 379: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
+	116, // 380: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
+	117, // 381: granary.node.v1.CorpusStatistics.profile_words:type_name -> granary.node.v1.CorpusStatistics.ProfileWordsEntry
+	118, // 382: granary.node.v1.CorpusStatistics.profile_best:type_name -> granary.node.v1.CorpusStatistics.ProfileBestEntry
+	107, // 383: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
+	119, // 384: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
+	104, // 385: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
+	120, // 386: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
+	121, // 387: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	125, // 388: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
+	122, // 389: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
+	128, // 390: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
+	108, // 391: granary.node.v1.CorpusStatistics.ProfileWordsEntry.value:type_name -> granary.node.v1.ProfileCounts
+	392, // [392:392] is the sub-list for method output_type
+	392, // [392:392] is the sub-list for method input_type
+	392, // [392:392] is the sub-list for extension type_name
+	392, // [392:392] is the sub-list for extension extendee
+	0,   // [0:392] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_node_proto_init() }
@@ -13786,6 +13923,7 @@ func file_granary_node_v1_node_proto_init() {
 	if File_granary_node_v1_node_proto != nil {
 		return
 	}
+	file_granary_node_v1_apps_proto_init()
 	file_granary_node_v1_node_proto_msgTypes[15].OneofWrappers = []any{}
 	file_granary_node_v1_node_proto_msgTypes[41].OneofWrappers = []any{
 		(*KnowledgeBaseCall_Create)(nil),
@@ -13991,6 +14129,10 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantCall_RepeatMemberRevocation)(nil),
 		(*TenantCall_UnbindRole)(nil),
 		(*TenantCall_ListRoles)(nil),
+		(*TenantCall_ConnectApp)(nil),
+		(*TenantCall_RotateAppToken)(nil),
+		(*TenantCall_ListApps)(nil),
+		(*TenantCall_DisconnectApp)(nil),
 		(*TenantCall_CreateWorkspace)(nil),
 		(*TenantCall_ListWorkspaces)(nil),
 		(*TenantCall_UpdateWorkspace)(nil),
@@ -14055,6 +14197,8 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantReply_SignInCandidate)(nil),
 		(*TenantReply_Workspace)(nil),
 		(*TenantReply_Workspaces)(nil),
+		(*TenantReply_AppRotation)(nil),
+		(*TenantReply_Apps)(nil),
 		(*TenantReply_Onboarded)(nil),
 		(*TenantReply_TokenLease)(nil),
 		(*TenantReply_Usage)(nil),

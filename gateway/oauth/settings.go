@@ -1,0 +1,41 @@
+package oauth
+
+import (
+	"errors"
+	"time"
+
+	"granary.dev/granary/internal/domain/apierror"
+)
+
+// DefaultSSOLifetime is the default of [Settings.SSOLifetime].
+const DefaultSSOLifetime = 24 * time.Hour
+
+// Settings holds the operator's settings for connected apps.
+type Settings struct {
+	// Disabled turns the authorization server off, and rejects the tokens that exist.
+	Disabled bool `yaml:"disabled"`
+	// Preferred sends MCP clients to this server's own sign-in, also if an external issuer could serve them.
+	Preferred bool `yaml:"preferred"`
+	// RegistrationOnly makes clients register, for a server that cannot fetch their metadata from the internet.
+	RegistrationOnly bool `yaml:"registration_only"`
+	// SSOLifetime ends an app that was connected with single sign-on, because the server does not learn of later changes
+	// at the identity provider. 0 means [DefaultSSOLifetime].
+	SSOLifetime time.Duration `yaml:"sso_lifetime"`
+}
+
+// Check validates the settings. Its error starts with the name of the setting.
+func (s Settings) Check() error {
+	if s.SSOLifetime != 0 && s.SSOLifetime < time.Minute {
+		return errors.New("sso_lifetime must be at least 1m")
+	}
+	return nil
+}
+
+// CheckEnabled fails if the operator has turned connected apps off.
+func (s Settings) CheckEnabled() error {
+	if s.Disabled {
+		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonAppsDisabled,
+			"Connected apps are turned off on this server (auth.apps.disabled). Use an API key.")
+	}
+	return nil
+}

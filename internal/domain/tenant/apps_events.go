@@ -1,0 +1,84 @@
+package tenant
+
+import (
+	"slices"
+	"time"
+
+	"granary.dev/granary/internal/domain/kb"
+)
+
+// Events of members' connected apps.
+type (
+	// AppConnected records a member's consent. It drops their apps that have reached a time limit.
+	AppConnected struct {
+		Email string `json:"email"`
+		App   App    `json:"app"`
+	}
+	// AppTokenRotated ends an app's authorization code, and its refresh tokens of earlier generations.
+	AppTokenRotated struct {
+		Email      string    `json:"email"`
+		ID         string    `json:"id"`
+		Generation int64     `json:"generation"`
+		Time       time.Time `json:"time"`
+	}
+	// AppDisconnected ends an app with all its tokens.
+	AppDisconnected struct {
+		Email string `json:"email"`
+		ID    string `json:"id"`
+	}
+)
+
+// Type implements Event.
+func (*AppConnected) Type() string { return "tenant.app_connected" }
+
+// Type implements Event.
+func (*AppTokenRotated) Type() string { return "tenant.app_token_rotated" }
+
+// Type implements Event.
+func (*AppDisconnected) Type() string { return "tenant.app_disconnected" }
+
+// MemberEmail implements MemberRevocation.
+func (e *AppTokenRotated) MemberEmail() string { return e.Email }
+
+// MemberEmail implements MemberRevocation.
+func (e *AppDisconnected) MemberEmail() string { return e.Email }
+
+// applyApps applies an event of apps. It returns false for any other event.
+func (ms *Members) applyApps(event kb.Event) bool {
+	switch e := event.(type) {
+	case *AppConnected:
+		ms.change(e.Email, func(m *Member) { m.Apps = append(withoutEndedApps(m.Apps, e.App.Created), e.App) })
+	case *AppTokenRotated:
+		ms.change(e.Email, func(m *Member) {
+			m.Apps = slices.Clone(m.Apps)
+			for i := range m.Apps {
+				if m.Apps[i].ID == e.ID {
+					m.Apps[i].Generation = e.Generation
+					m.Apps[i].Refreshed = e.Time
+				}
+			}
+		})
+	case *AppDisconnected:
+		ms.change(e.Email, func(m *Member) {
+			m.Apps = slices.DeleteFunc(slices.Clone(m.Apps), func(a App) bool { return a.ID == e.ID })
+		})
+	default:
+		return false
+	}
+	return true
+}
+
+// repeatAppRevocation is [Tenant.RepeatMemberRevocation] for the events of apps.
+func (ms *Members) repeatAppRevocation(lost kb.Event) []kb.Event {
+	switch e := lost.(type) {
+	case *AppDisconnected:
+		if _, _, found := ms.FindApp(e.ID); found {
+			return []kb.Event{e}
+		}
+	case *AppTokenRotated:
+		if _, a, found := ms.FindApp(e.ID); found && a.Generation < e.Generation {
+			return []kb.Event{e}
+		}
+	}
+	return nil
+}
