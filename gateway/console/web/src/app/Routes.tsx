@@ -16,6 +16,7 @@ const SignIn = lazy(() => import("../screens/signin/SignIn"));
 const Home = lazy(() => import("../screens/home/Home"));
 const Invitation = lazy(() => import("../screens/signin/Invitation"));
 const Account = lazy(() => import("../screens/signin/Account"));
+const Authorize = lazy(() => import("../screens/signin/Authorize"));
 const Start = lazy(() => import("../screens/start/Start"));
 const KnowledgeBases = lazy(() => import("../screens/kbs/KnowledgeBases"));
 const Documents = lazy(() => import("../screens/documents/Documents"));
@@ -56,6 +57,7 @@ export function Routes(): ReactNode {
           <Route path="/" component={Entry} />
           <Route path="/home/:id?">{({ id }) => <Home id={id} />}</Route>
           <Route path="/account" component={Account} />
+          <Route path="/authorize" component={Authorize} />
           <Route path="/start" component={Start} />
           <Route path="/llm" component={Llm} />
           <Route path="/kbs" component={KnowledgeBases} />

@@ -7,6 +7,7 @@ import { idOf } from "../../ui/format";
 import { Page } from "../../ui/Page";
 import { ErrorAlert, Spinner } from "../../ui/QueryResult";
 import { useUrlParams } from "../../ui/urlParams";
+import { ConnectedApps } from "./ConnectedApps";
 import { changePassword } from "./methods";
 import { CurrentPasswordField, NewPasswordFields, PasswordForm, passwordValue } from "./PasswordForms";
 
@@ -25,6 +26,7 @@ export default function Account(): ReactNode {
         ) : (
           <Text>You did not sign in with a password, so there is none to change here.</Text>
         )}
+        {caller.member && <ConnectedApps />}
         <Anchor component={Link} to="/">
           Back to Granary
         </Anchor>
