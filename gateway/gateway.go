@@ -144,6 +144,7 @@ func (g *Gateway) apiServer() *connect.Server {
 		TenantLLMs:    g.cfg.TenantLLMs,
 		AnswersAtOnce: g.cfg.AnswersAtOnce,
 		Conversations: g.cfg.Conversations,
+		Lifetime:      g.base,
 	})
 	transfer.Register(s, g.backend)
 	s.SetUnknownHandler(g.unknownMethod)

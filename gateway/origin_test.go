@@ -49,6 +49,7 @@ func streamRequests(t *testing.T) map[string][]string {
 		"ImportRecords":       {`{"parent":"handbook","fileName":"a.csv","data":"eA=="}`},
 		"WatchEvents":         {`{"knowledgeBase":"handbook"}`},
 		"Ask":                 {`{"knowledgeBase":"handbook","question":"When?"}`},
+		"WatchTurn":           {`{"conversationId":"7b1c2f0e-5d3a-4e8b-9c46-0a1f2e3d4c5b","turnId":"t"}`},
 		"TestAnswers":         {`{"knowledgeBase":"handbook"}`},
 		"ExportKnowledgeBase": {`{"name":"handbook"}`},
 		"ImportKnowledgeBase": {
@@ -75,7 +76,7 @@ var asksNoGrain = []string{
 	"Diagnose", "GetDiagnosticFile", "ListAuditEvents", "GetCheckpoint", "ExportAudit", "VerifyAudit",
 	"ListTenantAuditEvents", "GetTenantCheckpoint", "ExportTenantAudit", "VerifyTenantAudit",
 	"GetErasureReceipt", "ListErasureReceipts", "GetReceiptKey", "ListTenantErasures",
-	"ListConversations", "GetConversation", "DeleteConversation", // this gateway stores none
+	"ListConversations", "GetConversation", "DeleteConversation", "WatchTurn", "CancelTurn", // this gateway stores none
 	"SetLlm", "TestLlm", // if tenants' LLMs are forbidden, as they are here
 }
 

@@ -223,6 +223,8 @@ func unaryMethods(t *testing.T) map[string]string {
 		"ListConversations":          `{}`,
 		"GetConversation":            `{"conversationId":"7b1c2f0e-5d3a-4e8b-9c46-0a1f2e3d4c5b"}`,
 		"DeleteConversation":         `{"conversationId":"7b1c2f0e-5d3a-4e8b-9c46-0a1f2e3d4c5b"}`,
+		"CancelTurn":                 `{"conversationId":"7b1c2f0e-5d3a-4e8b-9c46-0a1f2e3d4c5b","turnId":"t"}`,
+		"GetSharedAnswer":            `{"knowledgeBase":"handbook","feedbackId":"f"}`,
 		"GetConversationSettings":    `{}`,
 		"UpdateConversationSettings": `{"settings":{"retentionDays":30}}`,
 	}
@@ -388,6 +390,7 @@ func TestRoles_B1(t *testing.T) {
 		"ListFeedback":              true,
 		"ListUnansweredQuestions":   true,
 		"ListFrequentQueries":       true,
+		"GetSharedAnswer":           true,
 		"DeleteUnansweredQuestions": true,
 		"ListTestQuestions":         true,
 		"SuggestTestQuestions":      true,

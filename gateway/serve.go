@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"granary.dev/granary/gateway/httpcompat"
+	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/domain/apierror"
 )
 
@@ -18,6 +19,8 @@ const (
 	// closeTime is how long calls have to end after cancellation, and HTTP/2 connections to close after GOAWAY. With
 	// Grace, it stays below the promised 2 s.
 	closeTime = time.Second
+	// handlerPollInterval is how often a shutdown looks whether the last handlers have returned.
+	handlerPollInterval = 5 * time.Millisecond
 
 	readHeaderTime = 10 * time.Second
 	// Cloud load balancers reuse connections for up to 600 s. Closing one first would make occasional requests fail.
@@ -96,6 +99,9 @@ func (g *Gateway) stop(ctx context.Context) error {
 	defer cancel()
 	err := g.server.Shutdown(ctx)
 	g.EndCalls()
+	if err == nil {
+		err = g.awaitHandlers(ctx)
+	}
 	g.auth.Wait()
 	if err == nil {
 		return nil
@@ -107,6 +113,17 @@ func (g *Gateway) stop(ctx context.Context) error {
 	}
 	g.log.Warn("in-flight requests were cut off at shutdown", slog.Int64("calls", calls))
 	return errors.Join(fmt.Errorf("gateway: %d in-flight requests were cut off: %w", calls, err), closing)
+}
+
+// awaitHandlers waits for the handlers that have outlived their HTTP/2 connection, as those of background answers do.
+// net/http waits only for connections.
+func (g *Gateway) awaitHandlers(ctx context.Context) error {
+	for g.inFlight.Load() > 0 {
+		if err := ctxtime.Sleep(ctx, handlerPollInterval); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // EndCalls cancels the contexts of all calls, with the error that they should return.

@@ -207,6 +207,11 @@ func listFrequent(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	})
 }
 
+func recordDeclined(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	g.ensureWork().searchLog.recorder().RecordDeclined(m.GetRecordDeclined().GetQuestion())
+	g.reply(c, wire.DoneReply())
+}
+
 func (g *kbGrain) deleteUnanswered(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	searches := g.ensureWork().searchLog.recorder()
 	g.readAsync(c, func(ctx context.Context, _ storeapi.Scope) (*nodev1.KnowledgeBaseReply, error) {

@@ -613,6 +613,12 @@ func newOperations() map[reflect.Type]*operation {
 			handle: onceCreated((*kbGrain).deleteUnanswered),
 			resend: grain.ResendIdempotent, // at worst it also resets a count that began meanwhile
 		},
+		key[nodev1.KnowledgeBaseCall_RecordDeclined](): { // not resent, because it would count twice
+			kind:       kindRead,
+			handle:     onceCreated(recordDeclined),
+			restricted: showsNoDocument,
+			scoped:     showsNoDocument,
+		},
 		key[nodev1.KnowledgeBaseCall_ListFrequent](): {
 			kind:   kindRead,
 			handle: onceCreated(listFrequent),

@@ -1,6 +1,7 @@
 package caller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -52,7 +53,7 @@ func NewHeader(ctx context.Context, key string) (*nodev1.Header, error) {
 		Reader:       c.Principal.Reader,
 	}
 	if info, ok := connect.CallInfoForServerContext(ctx); ok {
-		h.RequiredRole = RequiredRole(info.Spec.Procedure)
+		h.RequiredRole = RequiredRole(cmp.Or(c.AsProcedure, info.Spec.Procedure))
 	}
 	return h, completeHeader(ctx, h, key)
 }
@@ -118,6 +119,8 @@ type Call struct {
 	SignedIn bool // the call is a sign-in that has proved who Principal is
 
 	AsUser *v1.EndUser // applies to operations that have no as_user of their own
+
+	AsProcedure string // if set, knowledge bases require the role of this RPC instead of the call's own
 
 	FailedTargets map[string]*apierror.Error // of a search in several knowledge bases, by name; for the audit log
 

@@ -57,15 +57,20 @@ func TestM6_ChatHistory(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			model.Say(hoursAnswer + " [1].")
-			env := &historyEnv{T: t, server: server, model: model, tenant: name}
-			env.admin = env.signIn("admin", "admin")
-			env.ada = env.signIn("ada", "viewer")
-			env.admin.CreateKB(t, "handbook")
-			env.document = env.admin.AddText(t, "handbook", "hours.md", "The office is open from 8 to 18.").GetName()
-			env.admin.Settle(t, env.document)
-			check(env)
+			check(newHistoryEnv(t, server, model, name))
 		})
 	}
+}
+
+func newHistoryEnv(t *testing.T, server *nodetest.Server, model *answertest.Server, tenant string) *historyEnv {
+	env := &historyEnv{T: t, server: server, model: model, tenant: tenant}
+	env.admin = env.signIn("admin", "admin")
+	env.ada = env.signIn("ada", "viewer")
+
+	env.admin.CreateKB(t, "handbook")
+	env.document = env.admin.AddText(t, "handbook", "hours.md", "The office is open from 8 to 18.").GetName()
+	env.admin.Settle(t, env.document)
+	return env
 }
 
 func (env *historyEnv) signIn(user, role string) *nodetest.Clients {

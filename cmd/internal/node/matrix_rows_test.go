@@ -383,6 +383,15 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	"GetConversation": one(func(*matrix) proto.Message {
 		return &granaryv1.GetConversationRequest{ConversationId: matrixConversation}
 	}),
+	"WatchTurn": one(func(m *matrix) proto.Message {
+		return &granaryv1.WatchTurnRequest{ConversationId: matrixConversation, TurnId: m.turnID()}
+	}),
+	"CancelTurn": one(func(m *matrix) proto.Message {
+		return &granaryv1.CancelTurnRequest{ConversationId: matrixConversation, TurnId: m.turnID()}
+	}),
+	"GetSharedAnswer": one(func(m *matrix) proto.Message {
+		return &granaryv1.GetSharedAnswerRequest{KnowledgeBase: m.kb, FeedbackId: "none"}
+	}),
 	"DeleteConversation": one(func(*matrix) proto.Message {
 		return &granaryv1.DeleteConversationRequest{ConversationId: matrixConversation}
 	}),

@@ -94,6 +94,7 @@ type matrix struct {
 	file      string // acme's, uploaded by another user
 	site      string // the URL of an empty web site
 	webhook   string // acme's
+	turn      string // of ada's conversation in acme
 	hooks     *httptest.Server
 	cells     int
 
@@ -394,6 +395,17 @@ func (m *matrix) saveConversation(ada *nodetest.Clients) {
 	m.Helper()
 	req := &granaryv1.AskRequest{KnowledgeBase: m.kb, Question: "What is planned?", ConversationId: matrixConversation}
 	ok(ask(m.Context(), ada, req))(m.T)
+
+	open := &granaryv1.GetConversationRequest{ConversationId: matrixConversation}
+	m.turn = ok(ada.Chats.GetConversation(m.Context(), open))(m.T).GetTurns()[0].GetTurnId()
+}
+
+// turnID returns the id of ada's turn, or any valid one before she has asked.
+func (m *matrix) turnID() string {
+	if m.turn == "" {
+		return "none"
+	}
+	return m.turn
 }
 
 // erase deletes a document of acme's, to get a receipt.

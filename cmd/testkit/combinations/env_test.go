@@ -36,6 +36,7 @@ type testEnv struct {
 	hasConnector  bool
 	archiveFile   string  // in the folder, if the connector delivers the archive
 	feedback      []*text // of ada
+	sharedAnswer  string  // the id of the feedback with which the viewer last shared an answer
 	draft         *draft
 	backup        *backup
 	deleted       []string  // documents of this knowledge base whose deletion was acknowledged

@@ -401,7 +401,24 @@ func (env *testEnv) askInConversation() {
 			env.kb,
 			r.conversation,
 		)
-		env.checkResponse(r, "answer to save", env.send(r, rpc+"AskService/Ask", body))
+		res := env.send(r, rpc+"AskService/Ask", body)
+		env.checkResponse(r, "answer to save", res)
+
+		if turns := res.values("turnId"); r == env.reader("viewer") && len(turns) > 0 {
+			env.shareAnswer(r, string(turns[0]))
+		}
+	}
+}
+
+// shareAnswer attaches the answer of a turn to feedback, which the route "shared answer" then reads.
+func (env *testEnv) shareAnswer(r *reader, turnID string) {
+	body := fmt.Sprintf(
+		`{"knowledgeBase": %q, "feedback": {"rating": 3, "query": "dossier"}, `+
+			`"shareAnswer": {"conversationId": %q, "turnId": %q}}`,
+		env.kb, r.conversation, turnID,
+	)
+	for _, id := range env.send(r, rpc+"SearchService/GiveFeedback", body).values("id") {
+		env.sharedAnswer = string(id)
 	}
 }
 

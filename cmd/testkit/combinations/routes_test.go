@@ -128,6 +128,11 @@ var routes = []route{
 	},
 	{name: "feedback", path: rpc + "SearchService/ListFeedback", body: `{"knowledgeBase": "{kb}"}`},
 	{
+		name: "shared answer",
+		path: rpc + "QualityService/GetSharedAnswer",
+		body: `{"knowledgeBase": "{kb}", "feedbackId": "{shared}"}`,
+	},
+	{
 		name: "export",
 		path: rpc + "ArchiveService/ExportKnowledgeBase",
 		body: `{"name": "knowledgeBases/{kb}", "compression": "COMPRESSION_NONE"}`,
@@ -183,6 +188,7 @@ func (env *testEnv) placeholders(r *reader) map[string]string {
 		"{kb}":           env.kb,
 		"{answer}":       r.answer,
 		"{conversation}": r.conversation,
+		"{shared}":       env.sharedAnswer,
 		"{draft source}": "",
 		"{typo}":         "",
 		"{revision}":     "",

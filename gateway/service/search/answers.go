@@ -86,12 +86,19 @@ func (s answers) ask(ctx context.Context, req *v1.AskRequest, send func(*v1.AskR
 	if reply := courtesyReply(req.GetQuestion()); reply != "" && readable {
 		return s.sendCourtesy(ctx, req, reply, send)
 	}
-	done, err := s.admit(ctx, req, send)
-	if err != nil {
-		return err
+
+	respond := func(ctx context.Context, run *backgroundRun, send func(*v1.AskResponse) error) error {
+		done, err := s.admit(ctx, req, send)
+		if err != nil {
+			return err
+		}
+		defer done()
+		return s.answer(ctx, llm, req, stored, run, send)
 	}
-	defer done()
-	return s.answer(ctx, llm, req, stored, send)
+	if req.GetBackground() {
+		return s.respondInBackground(ctx, req, send, respond)
+	}
+	return respond(ctx, nil, send)
 }
 
 // noAnswers returns ANSWERS_NOT_CONFIGURED to callers who may see the knowledge base, and NOT_FOUND to others.

@@ -16,6 +16,8 @@ type retrieval struct {
 	found   *v1.SearchResponse
 	history []storedTurn // the stored turns and those of the request
 	plan    QueryPlan
+
+	countedAsAnswered []string // see the function of this name
 }
 
 // retrieve searches for a question and for the queries that are derived from it. The question goes
@@ -32,6 +34,7 @@ func (s answers) retrieve(
 		return out, err
 	}
 	followLeader(req, out.found)
+	out.countedAsAnswered = countedAsAnswered(req, out.found)
 
 	if out.history, err = s.loadConversation(ctx, req); err != nil {
 		return out, err

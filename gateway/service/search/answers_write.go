@@ -21,6 +21,7 @@ func (s answers) answer(
 	llm chosenLLM,
 	req *v1.AskRequest,
 	stored instructions,
+	run *backgroundRun,
 	send func(*v1.AskResponse) error,
 ) error {
 	if req.Research == nil && req.GetRetrieval() != nil {
@@ -37,7 +38,7 @@ func (s answers) answer(
 	if err != nil {
 		return err
 	}
-	end, err := s.write(ctx, llm, req, stored, used, send)
+	end, err := s.write(ctx, llm, req, stored, used, run, send)
 	s.chargeTokens(ctx, llm, used)
 	if err != nil {
 		return err
@@ -52,10 +53,11 @@ func (s answers) write(
 	req *v1.AskRequest,
 	stored instructions,
 	used *TokenUsage,
+	run *backgroundRun,
 	send func(*v1.AskResponse) error,
 ) (*v1.AnswerEnd, error) {
 	turn := newTurn(req.GetQuestion())
-	saved, err := conversations(s).saveQuestion(ctx, req)
+	saved, err := conversations(s).saveQuestion(ctx, req, run)
 	if err != nil {
 		return nil, err
 	}
@@ -87,6 +89,7 @@ func (s answers) write(
 	first := &v1.AskResponse{
 		Item:    &v1.AskResponse_Found{Found: r.found},
 		Queries: append([]string{req.GetQuestion()}, r.plan.Queries...),
+		TurnId:  saved.turnID(),
 	}
 	if req.GetStore() {
 		first.AnswerId = uuid.NewString()
@@ -104,11 +107,13 @@ func (s answers) write(
 		Outcome: v1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND,
 		Message: "No relevant passages were found.",
 	}
+	sources := sourcesOf(e, sets, r.history)
 	if len(e.Hits) > 0 {
 		stored.apply(req, r.found, e.Hits) // research may have found the answer elsewhere
 		end, err = llm.Answer(ctx, req, e, used, func(said *v1.AnswerStatement) error {
 			turn.add(said)
 			whole.Statements = append(whole.Statements, said)
+			run.noteProgress(whole, sources)
 			return send(&v1.AskResponse{Item: &v1.AskResponse_Statement{Statement: said}})
 		})
 		if err != nil {
@@ -122,7 +127,11 @@ func (s answers) write(
 	end.Partial = len(e.Gaps) > 0
 	whole.End = end
 
-	sources := sourcesOf(e, sets, r.history)
+	if end.GetOutcome() == v1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND {
+		s.recordDeclined(ctx, req.GetQuestion(), r.countedAsAnswered)
+	}
+
+	run.discardProgress()
 	turn.dependOn(sources)
 	if req.GetStore() && s.storeConversation(ctx, req, first.GetAnswerId(), append(r.history, turn)) {
 		s.storeWhole(ctx, req, first.GetAnswerId(), whole, sources)

@@ -135,16 +135,19 @@ func (s conversations) readTitle(ctx context.Context, c chathistory.Conversation
 	return "", nil
 }
 
+func conversationNotFound() error {
+	return apierror.Errorf(apierror.CodeNotFound, apierror.ReasonConversationNotFound,
+		"The conversation was not found. It was deleted, has expired, or belongs to another user.")
+}
+
 // GetConversation implements the service.
 func (s conversations) GetConversation(
 	ctx context.Context,
 	req *v1.GetConversationRequest,
 ) (*v1.GetConversationResponse, error) {
-	notFound := apierror.Errorf(apierror.CodeNotFound, apierror.ReasonConversationNotFound,
-		"The conversation was not found. It was deleted, has expired, or belongs to another user.")
 	owner, ok := s.historyOwner(ctx)
 	if !ok {
-		return nil, notFound
+		return nil, conversationNotFound()
 	}
 
 	keys, err := s.history(ctx).Turns(ctx, owner, req.GetConversationId())
@@ -156,7 +159,7 @@ func (s conversations) GetConversation(
 		return nil, err
 	}
 	if len(turns) == 0 {
-		return nil, notFound
+		return nil, conversationNotFound()
 	}
 	return &v1.GetConversationResponse{Turns: turns}, nil
 }
@@ -176,6 +179,12 @@ func (s conversations) readTurns(
 			continue
 		}
 
+		// This is read before the answer, which is final once the turn is no longer in progress.
+		inProgress, err := s.history(ctx).InProgress(ctx, key)
+		if err != nil {
+			return nil, nil, err
+		}
+
 		var answer storedTurn
 		data, err := s.history(ctx).Answer(ctx, key)
 		if data != "" {
@@ -184,7 +193,12 @@ func (s conversations) readTurns(
 		if err != nil {
 			return nil, nil, err
 		}
-		turns = append(turns, &v1.ConversationTurn{Question: question, CreateTime: timestamppb.New(key.Asked())})
+		turns = append(turns, &v1.ConversationTurn{
+			TurnId:     key.ID(),
+			Question:   question,
+			CreateTime: timestamppb.New(key.Asked()),
+			InProgress: inProgress,
+		})
 		stored = append(stored, answer)
 	}
 
@@ -200,6 +214,9 @@ func (s conversations) readTurns(
 		turns[i].Answer = &v1.GetAnswerResponse{}
 		if err := decoder.Unmarshal([]byte(answer.Answer), turns[i].GetAnswer()); err != nil {
 			return nil, nil, err
+		}
+		if turns[i].GetAnswer().GetEnd() != nil { // the lease ends a moment later
+			turns[i].InProgress = false
 		}
 	}
 	return turns, stored, nil

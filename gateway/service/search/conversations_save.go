@@ -3,6 +3,7 @@ package search
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"granary.dev/granary/gateway/rpc"
@@ -21,9 +22,21 @@ type savedQuestion struct {
 	earlier   []storedTurn // the turns that the LLM reads before it
 }
 
+// turnID returns the id by which the API names the turn, or "" if nothing was saved.
+func (q savedQuestion) turnID() string {
+	if q.turn == "" {
+		return ""
+	}
+	return q.turn.ID()
+}
+
 // checkConversationID rejects a request that cannot be saved in the conversation that it names.
 func (s conversations) checkConversationID(ctx context.Context, req *v1.AskRequest) error {
 	if req.GetConversationId() == "" {
+		if req.GetBackground() {
+			return rpc.Invalid(apierror.ReasonRequestInvalid, "background",
+				"background requires conversation_id, under which the answer is saved.")
+		}
 		return nil
 	}
 
@@ -41,12 +54,36 @@ func (s conversations) checkConversationID(ctx context.Context, req *v1.AskReque
 	return nil
 }
 
-// saveQuestion adds the question to the conversation that the request names, if any. It comes before the search, so that
-// a deletion at any later moment finds the turn.
-func (s conversations) saveQuestion(ctx context.Context, req *v1.AskRequest) (out savedQuestion, err error) {
-	if req.GetConversationId() == "" {
+// saveQuestion adds the question to the conversation that the request names, if any, unless its background run has done
+// that. It comes before the search, so that a deletion at any later moment finds the turn.
+func (s conversations) saveQuestion(
+	ctx context.Context,
+	req *v1.AskRequest,
+	run *backgroundRun,
+) (out savedQuestion, err error) {
+	switch {
+	case req.GetConversationId() == "":
 		return out, nil
+	case run != nil:
+		out = run.question
+	default:
+		if out, err = s.addQuestion(ctx, req, false); err != nil {
+			return out, err
+		}
 	}
+
+	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultUnaryTime)
+	defer cancel()
+	out.earlier, err = s.readEarlierTurns(ctx, req.GetConversationId(), out.turn)
+	return out, err
+}
+
+// addQuestion stores the question of a request, unless the disk is full.
+func (s conversations) addQuestion(
+	ctx context.Context,
+	req *v1.AskRequest,
+	inProgress bool,
+) (out savedQuestion, err error) {
 	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultUnaryTime)
 	defer cancel()
 
@@ -57,11 +94,6 @@ func (s conversations) saveQuestion(ctx context.Context, req *v1.AskRequest) (ou
 		return out, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonConversationsDisabled,
 			"Saving conversations is turned off. Ask without conversation_id.")
 	}
-
-	owner, _ := s.historyOwner(ctx)
-	if out.earlier, err = s.readEarlierTurns(ctx, owner, req.GetConversationId()); err != nil {
-		return out, err
-	}
 	if s.Full() { // reads keep working on a full disk
 		return out, nil
 	}
@@ -70,7 +102,13 @@ func (s conversations) saveQuestion(ctx context.Context, req *v1.AskRequest) (ou
 	if err := s.Auth.Reauthenticate(ctx); err != nil {
 		return out, err
 	}
-	out.turn, err = s.history(ctx).AddQuestion(ctx, owner, req.GetConversationId(), req.GetQuestion(), out.retention)
+
+	add := s.history(ctx).AddQuestion
+	if inProgress {
+		add = s.history(ctx).AddQuestionInProgress
+	}
+	owner, _ := s.historyOwner(ctx)
+	out.turn, err = add(ctx, owner, req.GetConversationId(), req.GetQuestion(), out.retention)
 	if errors.Is(err, chathistory.ErrFull) {
 		return out, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonConversationFull,
 			"This conversation has reached its limit of %d questions. Start a new one.", chathistory.MaxTurns)
@@ -78,17 +116,22 @@ func (s conversations) saveQuestion(ctx context.Context, req *v1.AskRequest) (ou
 	return out, err
 }
 
-// readEarlierTurns returns the latest turns of a conversation as the LLM reads them. Each names all sources of its
+// readEarlierTurns returns the latest turns before the current one as the LLM reads them. Each names all sources of its
 // answer, so that an answer which repeats it is erased and hidden with them too.
 func (s conversations) readEarlierTurns(
 	ctx context.Context,
-	owner chathistory.Owner,
 	conversationID string,
+	current chathistory.Turn,
 ) ([]storedTurn, error) {
+	owner, _ := s.historyOwner(ctx)
 	keys, err := s.history(ctx).Turns(ctx, owner, conversationID)
 	if err != nil {
 		return nil, err
 	}
+	if at := slices.Index(keys, current); at >= 0 {
+		keys = keys[:at]
+	}
+
 	turns, stored, err := s.readTurns(ctx, keys[max(0, len(keys)-storedTurns):])
 	if err != nil {
 		return nil, err

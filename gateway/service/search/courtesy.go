@@ -3,6 +3,7 @@ package search
 import (
 	"context"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/google/uuid"
@@ -74,7 +75,7 @@ func (s answers) sendCourtesy(
 	if err != nil {
 		return err
 	}
-	saved, err := conversations(s).saveQuestion(ctx, req)
+	saved, err := conversations(s).saveQuestion(ctx, req, nil)
 	if err != nil {
 		return err
 	}
@@ -93,7 +94,17 @@ func (s answers) sendCourtesy(
 			s.storeWhole(ctx, req, first.GetAnswerId(), whole, map[string]int64{})
 		}
 	}
-	for _, m := range []*v1.AskResponse{first, {Item: &v1.AskResponse_Statement{Statement: said}}, {Item: &v1.AskResponse_End{End: end}}} {
+
+	first.TurnId = saved.turnID()
+	messages := []*v1.AskResponse{
+		first,
+		{Item: &v1.AskResponse_Statement{Statement: said}},
+		{Item: &v1.AskResponse_End{End: end}},
+	}
+	if req.GetBackground() {
+		messages = slices.Insert(messages, 0, &v1.AskResponse{TurnId: saved.turnID()})
+	}
+	for _, m := range messages {
 		if err := send(m); err != nil {
 			return err
 		}

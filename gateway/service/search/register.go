@@ -1,6 +1,8 @@
 package search
 
 import (
+	"context"
+
 	"connectrpc.com/connect/v2"
 
 	"granary.dev/granary/gateway/service"
@@ -14,6 +16,8 @@ type Config struct {
 	TenantLLMs    TenantLLMs
 	AnswersAtOnce int
 	Conversations service.Conversations
+	// Lifetime ends when the server stops serving, and with it the answers that have outlived their callers.
+	Lifetime context.Context
 }
 
 // base is embedded in each service.
@@ -21,11 +25,20 @@ type base struct {
 	*service.Backend
 	cfg       Config
 	answering answerQueue
+
+	backgroundAnswers, turnWatches callLimit
 }
 
 // Register adds the services to the server of tenants.
 func Register(s *connect.Server, backend *service.Backend, cfg Config) {
-	b := &base{Backend: backend, cfg: cfg, answering: answerQueue{slots: cfg.AnswersAtOnce}}
+	b := &base{
+		Backend:           backend,
+		cfg:               cfg,
+		answering:         answerQueue{slots: cfg.AnswersAtOnce},
+		backgroundAnswers: callLimit{what: "answers in progress"},
+		turnWatches:       callLimit{what: "open calls of WatchTurn"},
+	}
+
 	granaryv1connect.RegisterSearchServiceHandler(s, searches{b})
 	granaryv1connect.RegisterAskServiceHandler(s, answers{b})
 	granaryv1connect.RegisterLlmServiceHandler(s, llms{b})

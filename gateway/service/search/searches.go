@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 
-	"google.golang.org/protobuf/proto"
-
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/domain/apierror"
@@ -101,32 +99,4 @@ func (s searches) ExplainSearch(ctx context.Context, req *v1.SearchRequest) (*v1
 		Doubtful:     found.GetDoubtful(),
 		HitCount:     int32(len(found.GetHits())),
 	}, nil
-}
-
-// GiveFeedback implements the service.
-func (s searches) GiveFeedback(ctx context.Context, req *v1.GiveFeedbackRequest) (*v1.GiveFeedbackResponse, error) {
-	id, _, err := rpc.ParseKnowledgeBase("knowledge_base", req.GetKnowledgeBase())
-	if err != nil {
-		return nil, err
-	}
-	reply, err := s.AskKnowledgeBase(
-		ctx,
-		id,
-		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_GiveFeedback{
-			GiveFeedback: &nodev1.GiveFeedback{Feedback: req.GetFeedback()}}},
-		req.GetRequestId(),
-	)
-	if err := rpc.Check(reply.GetFeedback(), err); err != nil {
-		return nil, err
-	}
-	given := proto.CloneOf(reply.GetFeedback()) // the grain omits the texts, because it stores its reply
-	given.Query, given.Comment = req.GetFeedback().GetQuery(), req.GetFeedback().GetComment()
-	return &v1.GiveFeedbackResponse{Feedback: given}, nil
-}
-
-// ListFeedback implements the service.
-func (s searches) ListFeedback(ctx context.Context, req *v1.ListFeedbackRequest) (*v1.ListFeedbackResponse, error) {
-	reply, err := s.To(rpc.NormalizeKnowledgeBase("knowledge_base", &req.KnowledgeBase)).Ask(ctx,
-		&nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_ListFeedback{ListFeedback: req}}, "")
-	return rpc.Result(reply.GetFeedbackList(), err)
 }

@@ -112,6 +112,7 @@ const (
 	ReasonAnswerNotFound        = "ANSWER_NOT_FOUND"
 	ReasonConversationNotFound  = "CONVERSATION_NOT_FOUND"
 	ReasonConversationFull      = "CONVERSATION_FULL"
+	ReasonAnswerCanceled        = "ANSWER_CANCELED"
 	ReasonConversationsDisabled = "CONVERSATIONS_DISABLED"
 	ReasonResearchNotAllowed    = "RESEARCH_NOT_ALLOWED"
 	ReasonLLMTokenLimit         = "LLM_TOKEN_LIMIT"

@@ -9,9 +9,9 @@
 // Keys are not encrypted, so they have the user and the workspace as hashes.
 //
 // Invariants:
-//   - An entry is written once, so no write brings back what a concurrent deletion removed.
+//   - A question is written once, so no write brings back what a concurrent deletion removed.
 //   - No answer outlives its question. Both are deleted in one transaction, and [Store.PutAnswer] looks for the
-//     question after it has written.
+//     question after each write. A background answer is written again as it grows.
 //   - Only the key of the question names the user. The citation index has the turn id alone.
 //
 // Authority: none over access. The caller decides who the user is, and whether they may still read an answer.
@@ -195,12 +195,21 @@ func (s Store) AddQuestion(
 	conversationID, question string,
 	retention time.Duration,
 ) (Turn, error) {
-	earlier, err := s.Turns(ctx, owner, conversationID)
+	t, isFirst, err := s.nextTurn(ctx, owner, conversationID)
 	if err != nil {
 		return "", err
 	}
+	return t, s.putQuestion(ctx, owner, t, isFirst, question, retention)
+}
+
+// nextTurn chooses the key of a new turn. isFirst means that it starts its conversation.
+func (s Store) nextTurn(ctx context.Context, owner Owner, conversationID string) (t Turn, isFirst bool, err error) {
+	earlier, err := s.Turns(ctx, owner, conversationID)
+	if err != nil {
+		return "", false, err
+	}
 	if len(earlier) >= MaxTurns {
-		return "", ErrFull
+		return "", false, ErrFull
 	}
 
 	// The previous question may have been asked on a node whose clock is ahead.
@@ -208,15 +217,21 @@ func (s Store) AddQuestion(
 	if n := len(earlier); n > 0 && !asked.After(earlier[n-1].Asked()) {
 		asked = earlier[n-1].Asked().Add(time.Microsecond)
 	}
+	return newTurn(owner, conversationID, asked), len(earlier) == 0, nil
+}
 
-	t := newTurn(owner, conversationID, asked)
-	if err := s.Entries.PutEntry(ctx, s.Tenant, string(t), []byte(question), retention); err != nil {
-		return "", err
+func (s Store) putQuestion(
+	ctx context.Context,
+	owner Owner,
+	t Turn,
+	isFirst bool,
+	question string,
+	retention time.Duration,
+) error {
+	if err := s.Entries.PutEntry(ctx, s.Tenant, string(t), []byte(question), retention); err != nil || !isFirst {
+		return err
 	}
-	if len(earlier) > 0 {
-		return t, nil
-	}
-	return t, s.evict(ctx, owner)
+	return s.evict(ctx, owner)
 }
 
 // evict deletes an owner's conversations beyond [MaxConversations].

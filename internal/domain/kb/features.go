@@ -48,6 +48,7 @@ const (
 	FeatureOrphanedGrants
 	FeatureMemberKeys
 	FeatureReplacedSources
+	FeatureBackgroundAnswers
 	FeatureItemDetails
 	FeatureLinkedAccounts
 
@@ -108,6 +109,8 @@ var features = [featureCount]struct {
 	FeatureReplacedSources: {FormatSixth, "keeping a saved answer when one of its sources gets a new version"},
 	FeatureItemDetails:     {FormatSixth, "reader checks, and hiding the history of Jira and Slack documents"},
 	FeatureLinkedAccounts:  {FormatSixth, "linked accounts"},
+
+	FeatureBackgroundAnswers: {FormatSixth, "answers that continue after a reload"},
 
 	FeatureKnowledgeBaseMoves: {FormatSixth, "moving single knowledge bases between nodes"},
 	FeatureNoModel:            {FormatSixth, "knowledge bases without vectors"},

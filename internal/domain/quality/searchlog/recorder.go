@@ -70,6 +70,17 @@ func (r *Recorder) RecordShared(query string, answered bool) {
 	})
 }
 
+// RecordDeclined records that the LLM found no answer in the hits of a search that was counted as answered.
+func (r *Recorder) RecordDeclined(query string) {
+	q := Question{Query: truncateQuery(query), Searches: 1, Last: r.cfg.Now()}
+	key := kb.QuestionKey(q.Query)
+
+	r.update(func(l *Log) {
+		l.Questions = l.Questions.with(key, q)
+		l.count(hourOf(q.Last), Count{Unanswered: 1})
+	})
+}
+
 // RecordNoResult records feedback that a query had no good result.
 func (r *Recorder) RecordNoResult(query string) {
 	q := Question{Query: truncateQuery(query), Reports: 1, Last: r.cfg.Now()}

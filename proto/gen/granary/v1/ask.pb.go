@@ -124,6 +124,10 @@ type AskRequest struct {
 	// LLM reads. To start a conversation, choose a new UUID, in lower case. See ConversationService. It
 	// cannot be combined with history, previous_answer_id, store or as_user.
 	ConversationId string `protobuf:"bytes,111,opt,name=conversation_id,json=conversationId,proto3" json:"conversation_id,omitempty"`
+	// With conversation_id only: the answer continues if the caller disconnects, for up to 15 minutes from
+	// the question. WatchTurn follows it, and CancelTurn stops it. The stream starts with a message that has
+	// only turn_id. If that is empty, the turn cannot be saved now, and the answer ends with the stream.
+	Background bool `protobuf:"varint,1170,opt,name=background,proto3" json:"background,omitempty"`
 	// Answers from up to 16 knowledge bases, as in SearchRequest.
 	KnowledgeBases []*SearchTarget `protobuf:"bytes,110,rep,name=knowledge_bases,json=knowledgeBases,proto3" json:"knowledge_bases,omitempty"`
 	// Research mode: the LLM searches and reads in several steps before it answers. Default: the
@@ -291,6 +295,13 @@ func (x *AskRequest) GetConversationId() string {
 	return ""
 }
 
+func (x *AskRequest) GetBackground() bool {
+	if x != nil {
+		return x.Background
+	}
+	return false
+}
+
 func (x *AskRequest) GetKnowledgeBases() []*SearchTarget {
 	if x != nil {
 		return x.KnowledgeBases
@@ -400,7 +411,10 @@ type AskResponse struct {
 	// Before found, if the request sets wait: the position in the queue, starting at 1.
 	QueuePosition int32 `protobuf:"varint,200,opt,name=queue_position,json=queuePosition,proto3" json:"queue_position,omitempty"`
 	// With found only, if the request sets store: the id to send as previous_answer_id.
-	AnswerId      string `protobuf:"bytes,131,opt,name=answer_id,json=answerId,proto3" json:"answer_id,omitempty"`
+	AnswerId string `protobuf:"bytes,131,opt,name=answer_id,json=answerId,proto3" json:"answer_id,omitempty"`
+	// With found, and in the first message of a background answer: the id of the turn that
+	// conversation_id saved.
+	TurnId        string `protobuf:"bytes,1170,opt,name=turn_id,json=turnId,proto3" json:"turn_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -495,6 +509,13 @@ func (x *AskResponse) GetQueuePosition() int32 {
 func (x *AskResponse) GetAnswerId() string {
 	if x != nil {
 		return x.AnswerId
+	}
+	return ""
+}
+
+func (x *AskResponse) GetTurnId() string {
+	if x != nil {
+		return x.TurnId
 	}
 	return ""
 }
@@ -1166,7 +1187,7 @@ var File_granary_v1_ask_proto protoreflect.FileDescriptor
 const file_granary_v1_ask_proto_rawDesc = "" +
 	"\n" +
 	"\x14granary/v1/ask.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/config.proto\x1a\x16granary/v1/media.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xbc\b\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/config.proto\x1a\x16granary/v1/media.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xdd\b\n" +
 	"\n" +
 	"AskRequest\x12d\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB=\xbaH:r8\x18N24^((knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?)?$R\rknowledgeBase\x12&\n" +
@@ -1188,7 +1209,10 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"\aas_user\x182 \x01(\v2\x13.granary.v1.EndUserR\x06asUser\x12\x15\n" +
 	"\x05store\x18\x82\x01 \x01(\bR\x05store\x126\n" +
 	"\x12previous_answer_id\x18\x83\x01 \x01(\tB\a\xbaH\x04r\x02\x18@R\x10previousAnswerId\x12`\n" +
-	"\x0fconversation_id\x18o \x01(\tB7\xbaH4r2\x18$2.^([0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})?$R\x0econversationId\x12K\n" +
+	"\x0fconversation_id\x18o \x01(\tB7\xbaH4r2\x18$2.^([0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})?$R\x0econversationId\x12\x1f\n" +
+	"\n" +
+	"background\x18\x92\t \x01(\bR\n" +
+	"background\x12K\n" +
 	"\x0fknowledge_bases\x18n \x03(\v2\x18.granary.v1.SearchTargetB\b\xbaH\x05\x92\x01\x02\x10\x10R\x0eknowledgeBases\x12 \n" +
 	"\bresearch\x18\xc0\x02 \x01(\bH\x00R\bresearch\x88\x01\x01\x12\x15\n" +
 	"\x05steps\x18\xc1\x02 \x01(\bR\x05steps\x12\x15\n" +
@@ -1199,7 +1223,7 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"\t_research\"P\n" +
 	"\x04Turn\x12%\n" +
 	"\bquestion\x18\x01 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\bquestion\x12!\n" +
-	"\x06answer\x18\x02 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\x06answer\"\xc3\x02\n" +
+	"\x06answer\x18\x02 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\x06answer\"\xdd\x02\n" +
 	"\vAskResponse\x122\n" +
 	"\x05found\x18\x01 \x01(\v2\x1a.granary.v1.SearchResponseH\x00R\x05found\x12;\n" +
 	"\tstatement\x18\x02 \x01(\v2\x1b.granary.v1.AnswerStatementH\x00R\tstatement\x12)\n" +
@@ -1207,7 +1231,8 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"\x04step\x18\xc0\x02 \x01(\v2\x18.granary.v1.ResearchStepH\x00R\x04step\x12\x19\n" +
 	"\aqueries\x18\x82\x01 \x03(\tR\aqueries\x12&\n" +
 	"\x0equeue_position\x18\xc8\x01 \x01(\x05R\rqueuePosition\x12\x1c\n" +
-	"\tanswer_id\x18\x83\x01 \x01(\tR\banswerIdB\x06\n" +
+	"\tanswer_id\x18\x83\x01 \x01(\tR\banswerId\x12\x18\n" +
+	"\aturn_id\x18\x92\t \x01(\tR\x06turnIdB\x06\n" +
 	"\x04item\"\xa5\x01\n" +
 	"\x0fAnswerStatement\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x122\n" +

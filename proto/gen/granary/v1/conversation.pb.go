@@ -94,8 +94,12 @@ type ConversationTurn struct {
 	Question   string                 `protobuf:"bytes,1,opt,name=question,proto3" json:"question,omitempty"`
 	CreateTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
 	// Unset if the answer was interrupted or could not be saved, or if one of its sources has since been
-	// deleted, replaced or hidden from the caller.
-	Answer        *GetAnswerResponse `protobuf:"bytes,3,opt,name=answer,proto3" json:"answer,omitempty"`
+	// deleted or hidden from the caller. A background answer that is in progress or was interrupted has the
+	// statements so far, and no end.
+	Answer *GetAnswerResponse `protobuf:"bytes,3,opt,name=answer,proto3" json:"answer,omitempty"`
+	TurnId string             `protobuf:"bytes,1170,opt,name=turn_id,json=turnId,proto3" json:"turn_id,omitempty"`
+	// Its background answer is waiting in the queue, or being written.
+	InProgress    bool `protobuf:"varint,1171,opt,name=in_progress,json=inProgress,proto3" json:"in_progress,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -149,6 +153,20 @@ func (x *ConversationTurn) GetAnswer() *GetAnswerResponse {
 		return x.Answer
 	}
 	return nil
+}
+
+func (x *ConversationTurn) GetTurnId() string {
+	if x != nil {
+		return x.TurnId
+	}
+	return ""
+}
+
+func (x *ConversationTurn) GetInProgress() bool {
+	if x != nil {
+		return x.InProgress
+	}
+	return false
 }
 
 // How a tenant keeps conversations.
@@ -403,6 +421,156 @@ func (x *GetConversationResponse) GetTurns() []*ConversationTurn {
 	return nil
 }
 
+type WatchTurnRequest struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	ConversationId string                 `protobuf:"bytes,1,opt,name=conversation_id,json=conversationId,proto3" json:"conversation_id,omitempty"`
+	// The turn_id of AskResponse or ConversationTurn.
+	TurnId        string `protobuf:"bytes,2,opt,name=turn_id,json=turnId,proto3" json:"turn_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WatchTurnRequest) Reset() {
+	*x = WatchTurnRequest{}
+	mi := &file_granary_v1_conversation_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WatchTurnRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WatchTurnRequest) ProtoMessage() {}
+
+func (x *WatchTurnRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_conversation_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WatchTurnRequest.ProtoReflect.Descriptor instead.
+func (*WatchTurnRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_conversation_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *WatchTurnRequest) GetConversationId() string {
+	if x != nil {
+		return x.ConversationId
+	}
+	return ""
+}
+
+func (x *WatchTurnRequest) GetTurnId() string {
+	if x != nil {
+		return x.TurnId
+	}
+	return ""
+}
+
+type WatchTurnResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Turn          *ConversationTurn      `protobuf:"bytes,1,opt,name=turn,proto3" json:"turn,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WatchTurnResponse) Reset() {
+	*x = WatchTurnResponse{}
+	mi := &file_granary_v1_conversation_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WatchTurnResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WatchTurnResponse) ProtoMessage() {}
+
+func (x *WatchTurnResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_conversation_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WatchTurnResponse.ProtoReflect.Descriptor instead.
+func (*WatchTurnResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_conversation_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *WatchTurnResponse) GetTurn() *ConversationTurn {
+	if x != nil {
+		return x.Turn
+	}
+	return nil
+}
+
+type CancelTurnRequest struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	ConversationId string                 `protobuf:"bytes,1,opt,name=conversation_id,json=conversationId,proto3" json:"conversation_id,omitempty"`
+	// The turn_id of AskResponse or ConversationTurn.
+	TurnId        string `protobuf:"bytes,2,opt,name=turn_id,json=turnId,proto3" json:"turn_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CancelTurnRequest) Reset() {
+	*x = CancelTurnRequest{}
+	mi := &file_granary_v1_conversation_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CancelTurnRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CancelTurnRequest) ProtoMessage() {}
+
+func (x *CancelTurnRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_conversation_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CancelTurnRequest.ProtoReflect.Descriptor instead.
+func (*CancelTurnRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_conversation_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *CancelTurnRequest) GetConversationId() string {
+	if x != nil {
+		return x.ConversationId
+	}
+	return ""
+}
+
+func (x *CancelTurnRequest) GetTurnId() string {
+	if x != nil {
+		return x.TurnId
+	}
+	return ""
+}
+
 type DeleteConversationRequest struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	ConversationId string                 `protobuf:"bytes,1,opt,name=conversation_id,json=conversationId,proto3" json:"conversation_id,omitempty"`
@@ -412,7 +580,7 @@ type DeleteConversationRequest struct {
 
 func (x *DeleteConversationRequest) Reset() {
 	*x = DeleteConversationRequest{}
-	mi := &file_granary_v1_conversation_proto_msgTypes[7]
+	mi := &file_granary_v1_conversation_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -424,7 +592,7 @@ func (x *DeleteConversationRequest) String() string {
 func (*DeleteConversationRequest) ProtoMessage() {}
 
 func (x *DeleteConversationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_conversation_proto_msgTypes[7]
+	mi := &file_granary_v1_conversation_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -437,7 +605,7 @@ func (x *DeleteConversationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteConversationRequest.ProtoReflect.Descriptor instead.
 func (*DeleteConversationRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_conversation_proto_rawDescGZIP(), []int{7}
+	return file_granary_v1_conversation_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DeleteConversationRequest) GetConversationId() string {
@@ -455,7 +623,7 @@ type GetConversationSettingsRequest struct {
 
 func (x *GetConversationSettingsRequest) Reset() {
 	*x = GetConversationSettingsRequest{}
-	mi := &file_granary_v1_conversation_proto_msgTypes[8]
+	mi := &file_granary_v1_conversation_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -467,7 +635,7 @@ func (x *GetConversationSettingsRequest) String() string {
 func (*GetConversationSettingsRequest) ProtoMessage() {}
 
 func (x *GetConversationSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_conversation_proto_msgTypes[8]
+	mi := &file_granary_v1_conversation_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -480,7 +648,7 @@ func (x *GetConversationSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetConversationSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetConversationSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_conversation_proto_rawDescGZIP(), []int{8}
+	return file_granary_v1_conversation_proto_rawDescGZIP(), []int{11}
 }
 
 type GetConversationSettingsResponse struct {
@@ -492,7 +660,7 @@ type GetConversationSettingsResponse struct {
 
 func (x *GetConversationSettingsResponse) Reset() {
 	*x = GetConversationSettingsResponse{}
-	mi := &file_granary_v1_conversation_proto_msgTypes[9]
+	mi := &file_granary_v1_conversation_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -504,7 +672,7 @@ func (x *GetConversationSettingsResponse) String() string {
 func (*GetConversationSettingsResponse) ProtoMessage() {}
 
 func (x *GetConversationSettingsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_conversation_proto_msgTypes[9]
+	mi := &file_granary_v1_conversation_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -517,7 +685,7 @@ func (x *GetConversationSettingsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetConversationSettingsResponse.ProtoReflect.Descriptor instead.
 func (*GetConversationSettingsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_conversation_proto_rawDescGZIP(), []int{9}
+	return file_granary_v1_conversation_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GetConversationSettingsResponse) GetSettings() *ConversationSettings {
@@ -538,7 +706,7 @@ type UpdateConversationSettingsRequest struct {
 
 func (x *UpdateConversationSettingsRequest) Reset() {
 	*x = UpdateConversationSettingsRequest{}
-	mi := &file_granary_v1_conversation_proto_msgTypes[10]
+	mi := &file_granary_v1_conversation_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -550,7 +718,7 @@ func (x *UpdateConversationSettingsRequest) String() string {
 func (*UpdateConversationSettingsRequest) ProtoMessage() {}
 
 func (x *UpdateConversationSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_conversation_proto_msgTypes[10]
+	mi := &file_granary_v1_conversation_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -563,7 +731,7 @@ func (x *UpdateConversationSettingsRequest) ProtoReflect() protoreflect.Message 
 
 // Deprecated: Use UpdateConversationSettingsRequest.ProtoReflect.Descriptor instead.
 func (*UpdateConversationSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_conversation_proto_rawDescGZIP(), []int{10}
+	return file_granary_v1_conversation_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *UpdateConversationSettingsRequest) GetSettings() *ConversationSettings {
@@ -589,7 +757,7 @@ type UpdateConversationSettingsResponse struct {
 
 func (x *UpdateConversationSettingsResponse) Reset() {
 	*x = UpdateConversationSettingsResponse{}
-	mi := &file_granary_v1_conversation_proto_msgTypes[11]
+	mi := &file_granary_v1_conversation_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -601,7 +769,7 @@ func (x *UpdateConversationSettingsResponse) String() string {
 func (*UpdateConversationSettingsResponse) ProtoMessage() {}
 
 func (x *UpdateConversationSettingsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_conversation_proto_msgTypes[11]
+	mi := &file_granary_v1_conversation_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -614,7 +782,7 @@ func (x *UpdateConversationSettingsResponse) ProtoReflect() protoreflect.Message
 
 // Deprecated: Use UpdateConversationSettingsResponse.ProtoReflect.Descriptor instead.
 func (*UpdateConversationSettingsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_conversation_proto_rawDescGZIP(), []int{11}
+	return file_granary_v1_conversation_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *UpdateConversationSettingsResponse) GetSettings() *ConversationSettings {
@@ -634,12 +802,15 @@ const file_granary_v1_conversation_proto_rawDesc = "" +
 	"\x0fconversation_id\x18\x01 \x01(\tR\x0econversationId\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12;\n" +
 	"\vupdate_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
-	"updateTime\"\xa2\x01\n" +
+	"updateTime\"\xde\x01\n" +
 	"\x10ConversationTurn\x12\x1a\n" +
 	"\bquestion\x18\x01 \x01(\tR\bquestion\x12;\n" +
 	"\vcreate_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"createTime\x125\n" +
-	"\x06answer\x18\x03 \x01(\v2\x1d.granary.v1.GetAnswerResponseR\x06answer\"d\n" +
+	"\x06answer\x18\x03 \x01(\v2\x1d.granary.v1.GetAnswerResponseR\x06answer\x12\x18\n" +
+	"\aturn_id\x18\x92\t \x01(\tR\x06turnId\x12 \n" +
+	"\vin_progress\x18\x93\t \x01(\bR\n" +
+	"inProgress\"d\n" +
 	"\x14ConversationSettings\x129\n" +
 	"\x0eretention_days\x18\x01 \x01(\x05B\r\xbaH\n" +
 	"\xc8\x01\x01\x1a\x05\x18\xc2\x1c(\x00H\x00R\rretentionDays\x88\x01\x01B\x11\n" +
@@ -656,7 +827,15 @@ const file_granary_v1_conversation_proto_rawDesc = "" +
 	"\x16GetConversationRequest\x12]\n" +
 	"\x0fconversation_id\x18\x01 \x01(\tB4\xbaH1r/\x18$2+^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$R\x0econversationId\"M\n" +
 	"\x17GetConversationResponse\x122\n" +
-	"\x05turns\x18\x01 \x03(\v2\x1c.granary.v1.ConversationTurnR\x05turns\"z\n" +
+	"\x05turns\x18\x01 \x03(\v2\x1c.granary.v1.ConversationTurnR\x05turns\"\x95\x01\n" +
+	"\x10WatchTurnRequest\x12]\n" +
+	"\x0fconversation_id\x18\x01 \x01(\tB4\xbaH1r/\x18$2+^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$R\x0econversationId\x12\"\n" +
+	"\aturn_id\x18\x02 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18@R\x06turnId\"E\n" +
+	"\x11WatchTurnResponse\x120\n" +
+	"\x04turn\x18\x01 \x01(\v2\x1c.granary.v1.ConversationTurnR\x04turn\"\x96\x01\n" +
+	"\x11CancelTurnRequest\x12]\n" +
+	"\x0fconversation_id\x18\x01 \x01(\tB4\xbaH1r/\x18$2+^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$R\x0econversationId\x12\"\n" +
+	"\aturn_id\x18\x02 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18@R\x06turnId\"z\n" +
 	"\x19DeleteConversationRequest\x12]\n" +
 	"\x0fconversation_id\x18\x01 \x01(\tB4\xbaH1r/\x18$2+^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$R\x0econversationId\" \n" +
 	"\x1eGetConversationSettingsRequest\"_\n" +
@@ -667,10 +846,13 @@ const file_granary_v1_conversation_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"b\n" +
 	"\"UpdateConversationSettingsResponse\x12<\n" +
-	"\bsettings\x18\x01 \x01(\v2 .granary.v1.ConversationSettingsR\bsettings2\xdb\x04\n" +
+	"\bsettings\x18\x01 \x01(\v2 .granary.v1.ConversationSettingsR\bsettings2\x86\x06\n" +
 	"\x13ConversationService\x12m\n" +
 	"\x11ListConversations\x12$.granary.v1.ListConversationsRequest\x1a%.granary.v1.ListConversationsResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x03\x90\x02\x01\x12g\n" +
-	"\x0fGetConversation\x12\".granary.v1.GetConversationRequest\x1a#.granary.v1.GetConversationResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x03\x90\x02\x01\x12`\n" +
+	"\x0fGetConversation\x12\".granary.v1.GetConversationRequest\x1a#.granary.v1.GetConversationResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x03\x90\x02\x01\x12W\n" +
+	"\tWatchTurn\x12\x1c.granary.v1.WatchTurnRequest\x1a\x1d.granary.v1.WatchTurnResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x03\x90\x02\x010\x01\x12P\n" +
+	"\n" +
+	"CancelTurn\x12\x1d.granary.v1.CancelTurnRequest\x1a\x16.google.protobuf.Empty\"\v\xda\xd4\x18\x04\b\x01\x10\x03\x90\x02\x02\x12`\n" +
 	"\x12DeleteConversation\x12%.granary.v1.DeleteConversationRequest\x1a\x16.google.protobuf.Empty\"\v\xda\xd4\x18\x04\b\x01\x10\x03\x90\x02\x02\x12\x7f\n" +
 	"\x17GetConversationSettings\x12*.granary.v1.GetConversationSettingsRequest\x1a+.granary.v1.GetConversationSettingsResponse\"\v\xda\xd4\x18\x04\b\x03\x10\x02\x90\x02\x01\x12\x88\x01\n" +
 	"\x1aUpdateConversationSettings\x12-.granary.v1.UpdateConversationSettingsRequest\x1a..granary.v1.UpdateConversationSettingsResponse\"\v\xda\xd4\x18\x04\b\x03\x10\x02\x90\x02\x02B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
@@ -687,7 +869,7 @@ func file_granary_v1_conversation_proto_rawDescGZIP() []byte {
 	return file_granary_v1_conversation_proto_rawDescData
 }
 
-var file_granary_v1_conversation_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_granary_v1_conversation_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_granary_v1_conversation_proto_goTypes = []any{
 	(*Conversation)(nil),                       // 0: granary.v1.Conversation
 	(*ConversationTurn)(nil),                   // 1: granary.v1.ConversationTurn
@@ -696,39 +878,47 @@ var file_granary_v1_conversation_proto_goTypes = []any{
 	(*ListConversationsResponse)(nil),          // 4: granary.v1.ListConversationsResponse
 	(*GetConversationRequest)(nil),             // 5: granary.v1.GetConversationRequest
 	(*GetConversationResponse)(nil),            // 6: granary.v1.GetConversationResponse
-	(*DeleteConversationRequest)(nil),          // 7: granary.v1.DeleteConversationRequest
-	(*GetConversationSettingsRequest)(nil),     // 8: granary.v1.GetConversationSettingsRequest
-	(*GetConversationSettingsResponse)(nil),    // 9: granary.v1.GetConversationSettingsResponse
-	(*UpdateConversationSettingsRequest)(nil),  // 10: granary.v1.UpdateConversationSettingsRequest
-	(*UpdateConversationSettingsResponse)(nil), // 11: granary.v1.UpdateConversationSettingsResponse
-	(*timestamppb.Timestamp)(nil),              // 12: google.protobuf.Timestamp
-	(*GetAnswerResponse)(nil),                  // 13: granary.v1.GetAnswerResponse
-	(*emptypb.Empty)(nil),                      // 14: google.protobuf.Empty
+	(*WatchTurnRequest)(nil),                   // 7: granary.v1.WatchTurnRequest
+	(*WatchTurnResponse)(nil),                  // 8: granary.v1.WatchTurnResponse
+	(*CancelTurnRequest)(nil),                  // 9: granary.v1.CancelTurnRequest
+	(*DeleteConversationRequest)(nil),          // 10: granary.v1.DeleteConversationRequest
+	(*GetConversationSettingsRequest)(nil),     // 11: granary.v1.GetConversationSettingsRequest
+	(*GetConversationSettingsResponse)(nil),    // 12: granary.v1.GetConversationSettingsResponse
+	(*UpdateConversationSettingsRequest)(nil),  // 13: granary.v1.UpdateConversationSettingsRequest
+	(*UpdateConversationSettingsResponse)(nil), // 14: granary.v1.UpdateConversationSettingsResponse
+	(*timestamppb.Timestamp)(nil),              // 15: google.protobuf.Timestamp
+	(*GetAnswerResponse)(nil),                  // 16: granary.v1.GetAnswerResponse
+	(*emptypb.Empty)(nil),                      // 17: google.protobuf.Empty
 }
 var file_granary_v1_conversation_proto_depIdxs = []int32{
-	12, // 0: granary.v1.Conversation.update_time:type_name -> google.protobuf.Timestamp
-	12, // 1: granary.v1.ConversationTurn.create_time:type_name -> google.protobuf.Timestamp
-	13, // 2: granary.v1.ConversationTurn.answer:type_name -> granary.v1.GetAnswerResponse
+	15, // 0: granary.v1.Conversation.update_time:type_name -> google.protobuf.Timestamp
+	15, // 1: granary.v1.ConversationTurn.create_time:type_name -> google.protobuf.Timestamp
+	16, // 2: granary.v1.ConversationTurn.answer:type_name -> granary.v1.GetAnswerResponse
 	0,  // 3: granary.v1.ListConversationsResponse.conversations:type_name -> granary.v1.Conversation
 	1,  // 4: granary.v1.GetConversationResponse.turns:type_name -> granary.v1.ConversationTurn
-	2,  // 5: granary.v1.GetConversationSettingsResponse.settings:type_name -> granary.v1.ConversationSettings
-	2,  // 6: granary.v1.UpdateConversationSettingsRequest.settings:type_name -> granary.v1.ConversationSettings
-	2,  // 7: granary.v1.UpdateConversationSettingsResponse.settings:type_name -> granary.v1.ConversationSettings
-	3,  // 8: granary.v1.ConversationService.ListConversations:input_type -> granary.v1.ListConversationsRequest
-	5,  // 9: granary.v1.ConversationService.GetConversation:input_type -> granary.v1.GetConversationRequest
-	7,  // 10: granary.v1.ConversationService.DeleteConversation:input_type -> granary.v1.DeleteConversationRequest
-	8,  // 11: granary.v1.ConversationService.GetConversationSettings:input_type -> granary.v1.GetConversationSettingsRequest
-	10, // 12: granary.v1.ConversationService.UpdateConversationSettings:input_type -> granary.v1.UpdateConversationSettingsRequest
-	4,  // 13: granary.v1.ConversationService.ListConversations:output_type -> granary.v1.ListConversationsResponse
-	6,  // 14: granary.v1.ConversationService.GetConversation:output_type -> granary.v1.GetConversationResponse
-	14, // 15: granary.v1.ConversationService.DeleteConversation:output_type -> google.protobuf.Empty
-	9,  // 16: granary.v1.ConversationService.GetConversationSettings:output_type -> granary.v1.GetConversationSettingsResponse
-	11, // 17: granary.v1.ConversationService.UpdateConversationSettings:output_type -> granary.v1.UpdateConversationSettingsResponse
-	13, // [13:18] is the sub-list for method output_type
-	8,  // [8:13] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	1,  // 5: granary.v1.WatchTurnResponse.turn:type_name -> granary.v1.ConversationTurn
+	2,  // 6: granary.v1.GetConversationSettingsResponse.settings:type_name -> granary.v1.ConversationSettings
+	2,  // 7: granary.v1.UpdateConversationSettingsRequest.settings:type_name -> granary.v1.ConversationSettings
+	2,  // 8: granary.v1.UpdateConversationSettingsResponse.settings:type_name -> granary.v1.ConversationSettings
+	3,  // 9: granary.v1.ConversationService.ListConversations:input_type -> granary.v1.ListConversationsRequest
+	5,  // 10: granary.v1.ConversationService.GetConversation:input_type -> granary.v1.GetConversationRequest
+	7,  // 11: granary.v1.ConversationService.WatchTurn:input_type -> granary.v1.WatchTurnRequest
+	9,  // 12: granary.v1.ConversationService.CancelTurn:input_type -> granary.v1.CancelTurnRequest
+	10, // 13: granary.v1.ConversationService.DeleteConversation:input_type -> granary.v1.DeleteConversationRequest
+	11, // 14: granary.v1.ConversationService.GetConversationSettings:input_type -> granary.v1.GetConversationSettingsRequest
+	13, // 15: granary.v1.ConversationService.UpdateConversationSettings:input_type -> granary.v1.UpdateConversationSettingsRequest
+	4,  // 16: granary.v1.ConversationService.ListConversations:output_type -> granary.v1.ListConversationsResponse
+	6,  // 17: granary.v1.ConversationService.GetConversation:output_type -> granary.v1.GetConversationResponse
+	8,  // 18: granary.v1.ConversationService.WatchTurn:output_type -> granary.v1.WatchTurnResponse
+	17, // 19: granary.v1.ConversationService.CancelTurn:output_type -> google.protobuf.Empty
+	17, // 20: granary.v1.ConversationService.DeleteConversation:output_type -> google.protobuf.Empty
+	12, // 21: granary.v1.ConversationService.GetConversationSettings:output_type -> granary.v1.GetConversationSettingsResponse
+	14, // 22: granary.v1.ConversationService.UpdateConversationSettings:output_type -> granary.v1.UpdateConversationSettingsResponse
+	16, // [16:23] is the sub-list for method output_type
+	9,  // [9:16] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_conversation_proto_init() }
@@ -745,7 +935,7 @@ func file_granary_v1_conversation_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_conversation_proto_rawDesc), len(file_granary_v1_conversation_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -342,7 +342,7 @@ type SearchCount struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	Searches  int64                  `protobuf:"varint,2,opt,name=searches,proto3" json:"searches,omitempty"`
-	// Number of searches with no hits or with low confidence (doubtful).
+	// Number of searches with no hits or with low confidence (doubtful), and of questions that the LLM declined.
 	Unanswered int64 `protobuf:"varint,3,opt,name=unanswered,proto3" json:"unanswered,omitempty"`
 	// Mean latency, measured on the node that owns the knowledge base.
 	MeanLatency   *durationpb.Duration `protobuf:"bytes,4,opt,name=mean_latency,json=meanLatency,proto3" json:"mean_latency,omitempty"`
@@ -414,7 +414,8 @@ type UnansweredQuestion struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The query, truncated to 512 bytes.
 	Query string `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`
-	// Number of searches for this query with no hits or with low confidence (doubtful).
+	// Number of searches for this query with no hits or with low confidence (doubtful), or whose hits did not
+	// let the LLM answer.
 	Searches int64 `protobuf:"varint,2,opt,name=searches,proto3" json:"searches,omitempty"`
 	// Number of feedback entries that report a missing answer or rate the whole result 1 or 2.
 	Reports       int64                  `protobuf:"varint,3,opt,name=reports,proto3" json:"reports,omitempty"`
@@ -811,6 +812,122 @@ func (*DeleteUnansweredQuestionsResponse) Descriptor() ([]byte, []int) {
 	return file_granary_v1_quality_proto_rawDescGZIP(), []int{12}
 }
 
+type GetSharedAnswerRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Format: knowledgeBases/{id} or {id}.
+	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
+	// The id of feedback that has answer_shared.
+	FeedbackId    string `protobuf:"bytes,2,opt,name=feedback_id,json=feedbackId,proto3" json:"feedback_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetSharedAnswerRequest) Reset() {
+	*x = GetSharedAnswerRequest{}
+	mi := &file_granary_v1_quality_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetSharedAnswerRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetSharedAnswerRequest) ProtoMessage() {}
+
+func (x *GetSharedAnswerRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_quality_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetSharedAnswerRequest.ProtoReflect.Descriptor instead.
+func (*GetSharedAnswerRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *GetSharedAnswerRequest) GetKnowledgeBase() string {
+	if x != nil {
+		return x.KnowledgeBase
+	}
+	return ""
+}
+
+func (x *GetSharedAnswerRequest) GetFeedbackId() string {
+	if x != nil {
+		return x.FeedbackId
+	}
+	return ""
+}
+
+type GetSharedAnswerResponse struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Statements []*AnswerStatement     `protobuf:"bytes,1,rep,name=statements,proto3" json:"statements,omitempty"`
+	// The hits that citations refer to. Only cited hits are filled in, and without their text.
+	Hits []*Hit `protobuf:"bytes,2,rep,name=hits,proto3" json:"hits,omitempty"`
+	// Unspecified if the answer was interrupted.
+	Outcome       AnswerOutcome `protobuf:"varint,3,opt,name=outcome,proto3,enum=granary.v1.AnswerOutcome" json:"outcome,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetSharedAnswerResponse) Reset() {
+	*x = GetSharedAnswerResponse{}
+	mi := &file_granary_v1_quality_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetSharedAnswerResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetSharedAnswerResponse) ProtoMessage() {}
+
+func (x *GetSharedAnswerResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_quality_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetSharedAnswerResponse.ProtoReflect.Descriptor instead.
+func (*GetSharedAnswerResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *GetSharedAnswerResponse) GetStatements() []*AnswerStatement {
+	if x != nil {
+		return x.Statements
+	}
+	return nil
+}
+
+func (x *GetSharedAnswerResponse) GetHits() []*Hit {
+	if x != nil {
+		return x.Hits
+	}
+	return nil
+}
+
+func (x *GetSharedAnswerResponse) GetOutcome() AnswerOutcome {
+	if x != nil {
+		return x.Outcome
+	}
+	return AnswerOutcome_ANSWER_OUTCOME_UNSPECIFIED
+}
+
 // A query with a known correct result, used for evaluation. A knowledge base can have up to 200.
 type TestQuestion struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -828,7 +945,7 @@ type TestQuestion struct {
 
 func (x *TestQuestion) Reset() {
 	*x = TestQuestion{}
-	mi := &file_granary_v1_quality_proto_msgTypes[13]
+	mi := &file_granary_v1_quality_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -840,7 +957,7 @@ func (x *TestQuestion) String() string {
 func (*TestQuestion) ProtoMessage() {}
 
 func (x *TestQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[13]
+	mi := &file_granary_v1_quality_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -853,7 +970,7 @@ func (x *TestQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestQuestion.ProtoReflect.Descriptor instead.
 func (*TestQuestion) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{13}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *TestQuestion) GetId() string {
@@ -898,7 +1015,7 @@ type ExpectedDocument struct {
 
 func (x *ExpectedDocument) Reset() {
 	*x = ExpectedDocument{}
-	mi := &file_granary_v1_quality_proto_msgTypes[14]
+	mi := &file_granary_v1_quality_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -910,7 +1027,7 @@ func (x *ExpectedDocument) String() string {
 func (*ExpectedDocument) ProtoMessage() {}
 
 func (x *ExpectedDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[14]
+	mi := &file_granary_v1_quality_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -923,7 +1040,7 @@ func (x *ExpectedDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpectedDocument.ProtoReflect.Descriptor instead.
 func (*ExpectedDocument) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{14}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ExpectedDocument) GetId() string {
@@ -957,7 +1074,7 @@ type ListTestQuestionsRequest struct {
 
 func (x *ListTestQuestionsRequest) Reset() {
 	*x = ListTestQuestionsRequest{}
-	mi := &file_granary_v1_quality_proto_msgTypes[15]
+	mi := &file_granary_v1_quality_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -969,7 +1086,7 @@ func (x *ListTestQuestionsRequest) String() string {
 func (*ListTestQuestionsRequest) ProtoMessage() {}
 
 func (x *ListTestQuestionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[15]
+	mi := &file_granary_v1_quality_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -982,7 +1099,7 @@ func (x *ListTestQuestionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTestQuestionsRequest.ProtoReflect.Descriptor instead.
 func (*ListTestQuestionsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{15}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListTestQuestionsRequest) GetKnowledgeBase() string {
@@ -1004,7 +1121,7 @@ type ListTestQuestionsResponse struct {
 
 func (x *ListTestQuestionsResponse) Reset() {
 	*x = ListTestQuestionsResponse{}
-	mi := &file_granary_v1_quality_proto_msgTypes[16]
+	mi := &file_granary_v1_quality_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1016,7 +1133,7 @@ func (x *ListTestQuestionsResponse) String() string {
 func (*ListTestQuestionsResponse) ProtoMessage() {}
 
 func (x *ListTestQuestionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[16]
+	mi := &file_granary_v1_quality_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1029,7 +1146,7 @@ func (x *ListTestQuestionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTestQuestionsResponse.ProtoReflect.Descriptor instead.
 func (*ListTestQuestionsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{16}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListTestQuestionsResponse) GetQuestions() []*TestQuestion {
@@ -1063,7 +1180,7 @@ type SuggestTestQuestionsRequest struct {
 
 func (x *SuggestTestQuestionsRequest) Reset() {
 	*x = SuggestTestQuestionsRequest{}
-	mi := &file_granary_v1_quality_proto_msgTypes[17]
+	mi := &file_granary_v1_quality_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1075,7 +1192,7 @@ func (x *SuggestTestQuestionsRequest) String() string {
 func (*SuggestTestQuestionsRequest) ProtoMessage() {}
 
 func (x *SuggestTestQuestionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[17]
+	mi := &file_granary_v1_quality_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1088,7 +1205,7 @@ func (x *SuggestTestQuestionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuggestTestQuestionsRequest.ProtoReflect.Descriptor instead.
 func (*SuggestTestQuestionsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{17}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SuggestTestQuestionsRequest) GetKnowledgeBase() string {
@@ -1108,7 +1225,7 @@ type SuggestTestQuestionsResponse struct {
 
 func (x *SuggestTestQuestionsResponse) Reset() {
 	*x = SuggestTestQuestionsResponse{}
-	mi := &file_granary_v1_quality_proto_msgTypes[18]
+	mi := &file_granary_v1_quality_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1120,7 +1237,7 @@ func (x *SuggestTestQuestionsResponse) String() string {
 func (*SuggestTestQuestionsResponse) ProtoMessage() {}
 
 func (x *SuggestTestQuestionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[18]
+	mi := &file_granary_v1_quality_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1133,7 +1250,7 @@ func (x *SuggestTestQuestionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuggestTestQuestionsResponse.ProtoReflect.Descriptor instead.
 func (*SuggestTestQuestionsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{18}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SuggestTestQuestionsResponse) GetQuestions() []*TestQuestion {
@@ -1156,7 +1273,7 @@ type SetTestQuestionsRequest struct {
 
 func (x *SetTestQuestionsRequest) Reset() {
 	*x = SetTestQuestionsRequest{}
-	mi := &file_granary_v1_quality_proto_msgTypes[19]
+	mi := &file_granary_v1_quality_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1168,7 +1285,7 @@ func (x *SetTestQuestionsRequest) String() string {
 func (*SetTestQuestionsRequest) ProtoMessage() {}
 
 func (x *SetTestQuestionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[19]
+	mi := &file_granary_v1_quality_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1181,7 +1298,7 @@ func (x *SetTestQuestionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTestQuestionsRequest.ProtoReflect.Descriptor instead.
 func (*SetTestQuestionsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{19}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SetTestQuestionsRequest) GetKnowledgeBase() string {
@@ -1215,7 +1332,7 @@ type SetTestQuestionsResponse struct {
 
 func (x *SetTestQuestionsResponse) Reset() {
 	*x = SetTestQuestionsResponse{}
-	mi := &file_granary_v1_quality_proto_msgTypes[20]
+	mi := &file_granary_v1_quality_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1227,7 +1344,7 @@ func (x *SetTestQuestionsResponse) String() string {
 func (*SetTestQuestionsResponse) ProtoMessage() {}
 
 func (x *SetTestQuestionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[20]
+	mi := &file_granary_v1_quality_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1240,7 +1357,7 @@ func (x *SetTestQuestionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTestQuestionsResponse.ProtoReflect.Descriptor instead.
 func (*SetTestQuestionsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{20}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SetTestQuestionsResponse) GetQuestions() []*TestQuestion {
@@ -1263,7 +1380,7 @@ type DeleteTestQuestionsRequest struct {
 
 func (x *DeleteTestQuestionsRequest) Reset() {
 	*x = DeleteTestQuestionsRequest{}
-	mi := &file_granary_v1_quality_proto_msgTypes[21]
+	mi := &file_granary_v1_quality_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1275,7 +1392,7 @@ func (x *DeleteTestQuestionsRequest) String() string {
 func (*DeleteTestQuestionsRequest) ProtoMessage() {}
 
 func (x *DeleteTestQuestionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[21]
+	mi := &file_granary_v1_quality_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1288,7 +1405,7 @@ func (x *DeleteTestQuestionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTestQuestionsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteTestQuestionsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{21}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DeleteTestQuestionsRequest) GetKnowledgeBase() string {
@@ -1320,7 +1437,7 @@ type DeleteTestQuestionsResponse struct {
 
 func (x *DeleteTestQuestionsResponse) Reset() {
 	*x = DeleteTestQuestionsResponse{}
-	mi := &file_granary_v1_quality_proto_msgTypes[22]
+	mi := &file_granary_v1_quality_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1332,7 +1449,7 @@ func (x *DeleteTestQuestionsResponse) String() string {
 func (*DeleteTestQuestionsResponse) ProtoMessage() {}
 
 func (x *DeleteTestQuestionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[22]
+	mi := &file_granary_v1_quality_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1345,7 +1462,7 @@ func (x *DeleteTestQuestionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTestQuestionsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteTestQuestionsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{22}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{24}
 }
 
 // The results of evaluating the test questions at one revision with one set of retrieval settings.
@@ -1389,7 +1506,7 @@ type TestRun struct {
 
 func (x *TestRun) Reset() {
 	*x = TestRun{}
-	mi := &file_granary_v1_quality_proto_msgTypes[23]
+	mi := &file_granary_v1_quality_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1401,7 +1518,7 @@ func (x *TestRun) String() string {
 func (*TestRun) ProtoMessage() {}
 
 func (x *TestRun) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[23]
+	mi := &file_granary_v1_quality_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1414,7 +1531,7 @@ func (x *TestRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestRun.ProtoReflect.Descriptor instead.
 func (*TestRun) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{23}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *TestRun) GetNumber() int32 {
@@ -1542,7 +1659,7 @@ type TestResult struct {
 
 func (x *TestResult) Reset() {
 	*x = TestResult{}
-	mi := &file_granary_v1_quality_proto_msgTypes[24]
+	mi := &file_granary_v1_quality_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1554,7 +1671,7 @@ func (x *TestResult) String() string {
 func (*TestResult) ProtoMessage() {}
 
 func (x *TestResult) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[24]
+	mi := &file_granary_v1_quality_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1567,7 +1684,7 @@ func (x *TestResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestResult.ProtoReflect.Descriptor instead.
 func (*TestResult) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{24}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *TestResult) GetQuestionId() string {
@@ -1607,7 +1724,7 @@ type CreateTestRunRequest struct {
 
 func (x *CreateTestRunRequest) Reset() {
 	*x = CreateTestRunRequest{}
-	mi := &file_granary_v1_quality_proto_msgTypes[25]
+	mi := &file_granary_v1_quality_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1619,7 +1736,7 @@ func (x *CreateTestRunRequest) String() string {
 func (*CreateTestRunRequest) ProtoMessage() {}
 
 func (x *CreateTestRunRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[25]
+	mi := &file_granary_v1_quality_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1632,7 +1749,7 @@ func (x *CreateTestRunRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTestRunRequest.ProtoReflect.Descriptor instead.
 func (*CreateTestRunRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{25}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CreateTestRunRequest) GetKnowledgeBase() string {
@@ -1676,7 +1793,7 @@ type CreateTestRunResponse struct {
 
 func (x *CreateTestRunResponse) Reset() {
 	*x = CreateTestRunResponse{}
-	mi := &file_granary_v1_quality_proto_msgTypes[26]
+	mi := &file_granary_v1_quality_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1688,7 +1805,7 @@ func (x *CreateTestRunResponse) String() string {
 func (*CreateTestRunResponse) ProtoMessage() {}
 
 func (x *CreateTestRunResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[26]
+	mi := &file_granary_v1_quality_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1701,7 +1818,7 @@ func (x *CreateTestRunResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTestRunResponse.ProtoReflect.Descriptor instead.
 func (*CreateTestRunResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{26}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CreateTestRunResponse) GetRun() *TestRun {
@@ -1735,7 +1852,7 @@ type ListTestRunsRequest struct {
 
 func (x *ListTestRunsRequest) Reset() {
 	*x = ListTestRunsRequest{}
-	mi := &file_granary_v1_quality_proto_msgTypes[27]
+	mi := &file_granary_v1_quality_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1747,7 +1864,7 @@ func (x *ListTestRunsRequest) String() string {
 func (*ListTestRunsRequest) ProtoMessage() {}
 
 func (x *ListTestRunsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[27]
+	mi := &file_granary_v1_quality_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1760,7 +1877,7 @@ func (x *ListTestRunsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTestRunsRequest.ProtoReflect.Descriptor instead.
 func (*ListTestRunsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{27}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ListTestRunsRequest) GetKnowledgeBase() string {
@@ -1779,7 +1896,7 @@ type ListTestRunsResponse struct {
 
 func (x *ListTestRunsResponse) Reset() {
 	*x = ListTestRunsResponse{}
-	mi := &file_granary_v1_quality_proto_msgTypes[28]
+	mi := &file_granary_v1_quality_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1791,7 +1908,7 @@ func (x *ListTestRunsResponse) String() string {
 func (*ListTestRunsResponse) ProtoMessage() {}
 
 func (x *ListTestRunsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[28]
+	mi := &file_granary_v1_quality_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1804,7 +1921,7 @@ func (x *ListTestRunsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTestRunsResponse.ProtoReflect.Descriptor instead.
 func (*ListTestRunsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{28}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ListTestRunsResponse) GetRuns() []*TestRun {
@@ -1825,7 +1942,7 @@ type GetTestRunRequest struct {
 
 func (x *GetTestRunRequest) Reset() {
 	*x = GetTestRunRequest{}
-	mi := &file_granary_v1_quality_proto_msgTypes[29]
+	mi := &file_granary_v1_quality_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1837,7 +1954,7 @@ func (x *GetTestRunRequest) String() string {
 func (*GetTestRunRequest) ProtoMessage() {}
 
 func (x *GetTestRunRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[29]
+	mi := &file_granary_v1_quality_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1850,7 +1967,7 @@ func (x *GetTestRunRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTestRunRequest.ProtoReflect.Descriptor instead.
 func (*GetTestRunRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{29}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *GetTestRunRequest) GetKnowledgeBase() string {
@@ -1876,7 +1993,7 @@ type GetTestRunResponse struct {
 
 func (x *GetTestRunResponse) Reset() {
 	*x = GetTestRunResponse{}
-	mi := &file_granary_v1_quality_proto_msgTypes[30]
+	mi := &file_granary_v1_quality_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1888,7 +2005,7 @@ func (x *GetTestRunResponse) String() string {
 func (*GetTestRunResponse) ProtoMessage() {}
 
 func (x *GetTestRunResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[30]
+	mi := &file_granary_v1_quality_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1901,7 +2018,7 @@ func (x *GetTestRunResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTestRunResponse.ProtoReflect.Descriptor instead.
 func (*GetTestRunResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{30}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *GetTestRunResponse) GetRun() *TestRun {
@@ -1930,7 +2047,7 @@ type AnswerScore struct {
 
 func (x *AnswerScore) Reset() {
 	*x = AnswerScore{}
-	mi := &file_granary_v1_quality_proto_msgTypes[31]
+	mi := &file_granary_v1_quality_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1942,7 +2059,7 @@ func (x *AnswerScore) String() string {
 func (*AnswerScore) ProtoMessage() {}
 
 func (x *AnswerScore) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[31]
+	mi := &file_granary_v1_quality_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1955,7 +2072,7 @@ func (x *AnswerScore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerScore.ProtoReflect.Descriptor instead.
 func (*AnswerScore) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{31}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AnswerScore) GetPhrasesExpected() int32 {
@@ -2009,7 +2126,7 @@ type TestAnswersRequest struct {
 
 func (x *TestAnswersRequest) Reset() {
 	*x = TestAnswersRequest{}
-	mi := &file_granary_v1_quality_proto_msgTypes[32]
+	mi := &file_granary_v1_quality_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2021,7 +2138,7 @@ func (x *TestAnswersRequest) String() string {
 func (*TestAnswersRequest) ProtoMessage() {}
 
 func (x *TestAnswersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[32]
+	mi := &file_granary_v1_quality_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2034,7 +2151,7 @@ func (x *TestAnswersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestAnswersRequest.ProtoReflect.Descriptor instead.
 func (*TestAnswersRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{32}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *TestAnswersRequest) GetKnowledgeBase() string {
@@ -2082,7 +2199,7 @@ type TestAnswersResponse struct {
 
 func (x *TestAnswersResponse) Reset() {
 	*x = TestAnswersResponse{}
-	mi := &file_granary_v1_quality_proto_msgTypes[33]
+	mi := &file_granary_v1_quality_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2094,7 +2211,7 @@ func (x *TestAnswersResponse) String() string {
 func (*TestAnswersResponse) ProtoMessage() {}
 
 func (x *TestAnswersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_quality_proto_msgTypes[33]
+	mi := &file_granary_v1_quality_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2107,7 +2224,7 @@ func (x *TestAnswersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestAnswersResponse.ProtoReflect.Descriptor instead.
 func (*TestAnswersResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_quality_proto_rawDescGZIP(), []int{33}
+	return file_granary_v1_quality_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *TestAnswersResponse) GetItem() isTestAnswersResponse_Item {
@@ -2171,7 +2288,7 @@ var File_granary_v1_quality_proto protoreflect.FileDescriptor
 const file_granary_v1_quality_proto_rawDesc = "" +
 	"\n" +
 	"\x18granary/v1/quality.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/config.proto\x1a\x19granary/v1/document.proto\x1a\x1bgranary/v1/permission.proto\"z\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14granary/v1/ask.proto\x1a\x17granary/v1/config.proto\x1a\x19granary/v1/document.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"z\n" +
 	"\x13GetAnalyticsRequest\x12c\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\"\xeb\x01\n" +
 	"\x14GetAnalyticsResponse\x12.\n" +
@@ -2225,7 +2342,17 @@ const file_granary_v1_quality_proto_rawDesc = "" +
 	" DeleteUnansweredQuestionsRequest\x12c\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12,\n" +
 	"\aqueries\x18\x02 \x03(\tB\x12\xbaH\x0f\x92\x01\f\b\x01\x10\xc8\x01\"\x05r\x03(\x80@R\aqueries\"#\n" +
-	"!DeleteUnansweredQuestionsResponse\"\xbe\x01\n" +
+	"!DeleteUnansweredQuestionsResponse\"\xa9\x01\n" +
+	"\x16GetSharedAnswerRequest\x12c\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12*\n" +
+	"\vfeedback_id\x18\x02 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18@R\n" +
+	"feedbackId\"\xb0\x01\n" +
+	"\x17GetSharedAnswerResponse\x12;\n" +
+	"\n" +
+	"statements\x18\x01 \x03(\v2\x1b.granary.v1.AnswerStatementR\n" +
+	"statements\x12#\n" +
+	"\x04hits\x18\x02 \x03(\v2\x0f.granary.v1.HitR\x04hits\x123\n" +
+	"\aoutcome\x18\x03 \x01(\x0e2\x19.granary.v1.AnswerOutcomeR\aoutcome\"\xbe\x01\n" +
 	"\fTestQuestion\x12$\n" +
 	"\x02id\x18\x01 \x01(\tB\x14\xbaH\x11r\x0f\x18 2\v^[a-z0-9]*$R\x02id\x12 \n" +
 	"\x05query\x18\x02 \x01(\tB\n" +
@@ -2320,13 +2447,13 @@ const file_granary_v1_quality_proto_rawDesc = "" +
 	"\x03run\x18\x02 \x01(\v2\x13.granary.v1.TestRunH\x00R\x03run\x12\x14\n" +
 	"\x05query\x18\x03 \x01(\tR\x05query\x12\x12\n" +
 	"\x04text\x18\x04 \x01(\tR\x04textB\x06\n" +
-	"\x04item2\xaf\n" +
-	"\n" +
+	"\x04item2\x98\v\n" +
 	"\x0eQualityService\x12^\n" +
 	"\fGetAnalytics\x12\x1f.granary.v1.GetAnalyticsRequest\x1a .granary.v1.GetAnalyticsResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x01\x90\x02\x01\x12\x7f\n" +
 	"\x17ListUnansweredQuestions\x12*.granary.v1.ListUnansweredQuestionsRequest\x1a+.granary.v1.ListUnansweredQuestionsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x01\x12s\n" +
 	"\x13ListFrequentQueries\x12&.granary.v1.ListFrequentQueriesRequest\x1a'.granary.v1.ListFrequentQueriesResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x01\x12\x85\x01\n" +
-	"\x19DeleteUnansweredQuestions\x12,.granary.v1.DeleteUnansweredQuestionsRequest\x1a-.granary.v1.DeleteUnansweredQuestionsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12m\n" +
+	"\x19DeleteUnansweredQuestions\x12,.granary.v1.DeleteUnansweredQuestionsRequest\x1a-.granary.v1.DeleteUnansweredQuestionsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12g\n" +
+	"\x0fGetSharedAnswer\x12\".granary.v1.GetSharedAnswerRequest\x1a#.granary.v1.GetSharedAnswerResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x01\x12m\n" +
 	"\x11ListTestQuestions\x12$.granary.v1.ListTestQuestionsRequest\x1a%.granary.v1.ListTestQuestionsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x01\x12v\n" +
 	"\x14SuggestTestQuestions\x12'.granary.v1.SuggestTestQuestionsRequest\x1a(.granary.v1.SuggestTestQuestionsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x01\x12j\n" +
 	"\x10SetTestQuestions\x12#.granary.v1.SetTestQuestionsRequest\x1a$.granary.v1.SetTestQuestionsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12s\n" +
@@ -2349,7 +2476,7 @@ func file_granary_v1_quality_proto_rawDescGZIP() []byte {
 	return file_granary_v1_quality_proto_rawDescData
 }
 
-var file_granary_v1_quality_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
+var file_granary_v1_quality_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_granary_v1_quality_proto_goTypes = []any{
 	(*GetAnalyticsRequest)(nil),               // 0: granary.v1.GetAnalyticsRequest
 	(*GetAnalyticsResponse)(nil),              // 1: granary.v1.GetAnalyticsResponse
@@ -2364,92 +2491,102 @@ var file_granary_v1_quality_proto_goTypes = []any{
 	(*ListFrequentQueriesResponse)(nil),       // 10: granary.v1.ListFrequentQueriesResponse
 	(*DeleteUnansweredQuestionsRequest)(nil),  // 11: granary.v1.DeleteUnansweredQuestionsRequest
 	(*DeleteUnansweredQuestionsResponse)(nil), // 12: granary.v1.DeleteUnansweredQuestionsResponse
-	(*TestQuestion)(nil),                      // 13: granary.v1.TestQuestion
-	(*ExpectedDocument)(nil),                  // 14: granary.v1.ExpectedDocument
-	(*ListTestQuestionsRequest)(nil),          // 15: granary.v1.ListTestQuestionsRequest
-	(*ListTestQuestionsResponse)(nil),         // 16: granary.v1.ListTestQuestionsResponse
-	(*SuggestTestQuestionsRequest)(nil),       // 17: granary.v1.SuggestTestQuestionsRequest
-	(*SuggestTestQuestionsResponse)(nil),      // 18: granary.v1.SuggestTestQuestionsResponse
-	(*SetTestQuestionsRequest)(nil),           // 19: granary.v1.SetTestQuestionsRequest
-	(*SetTestQuestionsResponse)(nil),          // 20: granary.v1.SetTestQuestionsResponse
-	(*DeleteTestQuestionsRequest)(nil),        // 21: granary.v1.DeleteTestQuestionsRequest
-	(*DeleteTestQuestionsResponse)(nil),       // 22: granary.v1.DeleteTestQuestionsResponse
-	(*TestRun)(nil),                           // 23: granary.v1.TestRun
-	(*TestResult)(nil),                        // 24: granary.v1.TestResult
-	(*CreateTestRunRequest)(nil),              // 25: granary.v1.CreateTestRunRequest
-	(*CreateTestRunResponse)(nil),             // 26: granary.v1.CreateTestRunResponse
-	(*ListTestRunsRequest)(nil),               // 27: granary.v1.ListTestRunsRequest
-	(*ListTestRunsResponse)(nil),              // 28: granary.v1.ListTestRunsResponse
-	(*GetTestRunRequest)(nil),                 // 29: granary.v1.GetTestRunRequest
-	(*GetTestRunResponse)(nil),                // 30: granary.v1.GetTestRunResponse
-	(*AnswerScore)(nil),                       // 31: granary.v1.AnswerScore
-	(*TestAnswersRequest)(nil),                // 32: granary.v1.TestAnswersRequest
-	(*TestAnswersResponse)(nil),               // 33: granary.v1.TestAnswersResponse
-	(DocumentState)(0),                        // 34: granary.v1.DocumentState
-	(*timestamppb.Timestamp)(nil),             // 35: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),               // 36: google.protobuf.Duration
-	(*RetrievalConfig)(nil),                   // 37: granary.v1.RetrievalConfig
+	(*GetSharedAnswerRequest)(nil),            // 13: granary.v1.GetSharedAnswerRequest
+	(*GetSharedAnswerResponse)(nil),           // 14: granary.v1.GetSharedAnswerResponse
+	(*TestQuestion)(nil),                      // 15: granary.v1.TestQuestion
+	(*ExpectedDocument)(nil),                  // 16: granary.v1.ExpectedDocument
+	(*ListTestQuestionsRequest)(nil),          // 17: granary.v1.ListTestQuestionsRequest
+	(*ListTestQuestionsResponse)(nil),         // 18: granary.v1.ListTestQuestionsResponse
+	(*SuggestTestQuestionsRequest)(nil),       // 19: granary.v1.SuggestTestQuestionsRequest
+	(*SuggestTestQuestionsResponse)(nil),      // 20: granary.v1.SuggestTestQuestionsResponse
+	(*SetTestQuestionsRequest)(nil),           // 21: granary.v1.SetTestQuestionsRequest
+	(*SetTestQuestionsResponse)(nil),          // 22: granary.v1.SetTestQuestionsResponse
+	(*DeleteTestQuestionsRequest)(nil),        // 23: granary.v1.DeleteTestQuestionsRequest
+	(*DeleteTestQuestionsResponse)(nil),       // 24: granary.v1.DeleteTestQuestionsResponse
+	(*TestRun)(nil),                           // 25: granary.v1.TestRun
+	(*TestResult)(nil),                        // 26: granary.v1.TestResult
+	(*CreateTestRunRequest)(nil),              // 27: granary.v1.CreateTestRunRequest
+	(*CreateTestRunResponse)(nil),             // 28: granary.v1.CreateTestRunResponse
+	(*ListTestRunsRequest)(nil),               // 29: granary.v1.ListTestRunsRequest
+	(*ListTestRunsResponse)(nil),              // 30: granary.v1.ListTestRunsResponse
+	(*GetTestRunRequest)(nil),                 // 31: granary.v1.GetTestRunRequest
+	(*GetTestRunResponse)(nil),                // 32: granary.v1.GetTestRunResponse
+	(*AnswerScore)(nil),                       // 33: granary.v1.AnswerScore
+	(*TestAnswersRequest)(nil),                // 34: granary.v1.TestAnswersRequest
+	(*TestAnswersResponse)(nil),               // 35: granary.v1.TestAnswersResponse
+	(DocumentState)(0),                        // 36: granary.v1.DocumentState
+	(*timestamppb.Timestamp)(nil),             // 37: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),               // 38: google.protobuf.Duration
+	(*AnswerStatement)(nil),                   // 39: granary.v1.AnswerStatement
+	(*Hit)(nil),                               // 40: granary.v1.Hit
+	(AnswerOutcome)(0),                        // 41: granary.v1.AnswerOutcome
+	(*RetrievalConfig)(nil),                   // 42: granary.v1.RetrievalConfig
 }
 var file_granary_v1_quality_proto_depIdxs = []int32{
 	2,  // 0: granary.v1.GetAnalyticsResponse.states:type_name -> granary.v1.StateCount
 	3,  // 1: granary.v1.GetAnalyticsResponse.index:type_name -> granary.v1.IndexHealth
 	4,  // 2: granary.v1.GetAnalyticsResponse.hours:type_name -> granary.v1.SearchCount
 	4,  // 3: granary.v1.GetAnalyticsResponse.days:type_name -> granary.v1.SearchCount
-	34, // 4: granary.v1.StateCount.state:type_name -> granary.v1.DocumentState
-	35, // 5: granary.v1.SearchCount.start_time:type_name -> google.protobuf.Timestamp
-	36, // 6: granary.v1.SearchCount.mean_latency:type_name -> google.protobuf.Duration
-	35, // 7: granary.v1.UnansweredQuestion.last_time:type_name -> google.protobuf.Timestamp
+	36, // 4: granary.v1.StateCount.state:type_name -> granary.v1.DocumentState
+	37, // 5: granary.v1.SearchCount.start_time:type_name -> google.protobuf.Timestamp
+	38, // 6: granary.v1.SearchCount.mean_latency:type_name -> google.protobuf.Duration
+	37, // 7: granary.v1.UnansweredQuestion.last_time:type_name -> google.protobuf.Timestamp
 	5,  // 8: granary.v1.ListUnansweredQuestionsResponse.questions:type_name -> granary.v1.UnansweredQuestion
-	35, // 9: granary.v1.FrequentQuery.last_time:type_name -> google.protobuf.Timestamp
+	37, // 9: granary.v1.FrequentQuery.last_time:type_name -> google.protobuf.Timestamp
 	8,  // 10: granary.v1.ListFrequentQueriesResponse.queries:type_name -> granary.v1.FrequentQuery
-	14, // 11: granary.v1.TestQuestion.documents:type_name -> granary.v1.ExpectedDocument
-	13, // 12: granary.v1.ListTestQuestionsResponse.questions:type_name -> granary.v1.TestQuestion
-	13, // 13: granary.v1.SuggestTestQuestionsResponse.questions:type_name -> granary.v1.TestQuestion
-	13, // 14: granary.v1.SetTestQuestionsRequest.questions:type_name -> granary.v1.TestQuestion
-	13, // 15: granary.v1.SetTestQuestionsResponse.questions:type_name -> granary.v1.TestQuestion
-	35, // 16: granary.v1.TestRun.create_time:type_name -> google.protobuf.Timestamp
-	37, // 17: granary.v1.TestRun.retrieval:type_name -> granary.v1.RetrievalConfig
-	24, // 18: granary.v1.TestRun.results:type_name -> granary.v1.TestResult
-	31, // 19: granary.v1.TestRun.answers:type_name -> granary.v1.AnswerScore
-	31, // 20: granary.v1.TestResult.answer:type_name -> granary.v1.AnswerScore
-	37, // 21: granary.v1.CreateTestRunRequest.retrieval:type_name -> granary.v1.RetrievalConfig
-	23, // 22: granary.v1.CreateTestRunResponse.run:type_name -> granary.v1.TestRun
-	36, // 23: granary.v1.CreateTestRunResponse.interim_time_left:type_name -> google.protobuf.Duration
-	23, // 24: granary.v1.ListTestRunsResponse.runs:type_name -> granary.v1.TestRun
-	23, // 25: granary.v1.GetTestRunResponse.run:type_name -> granary.v1.TestRun
-	37, // 26: granary.v1.TestAnswersRequest.retrieval:type_name -> granary.v1.RetrievalConfig
-	13, // 27: granary.v1.TestAnswersRequest.questions:type_name -> granary.v1.TestQuestion
-	24, // 28: granary.v1.TestAnswersResponse.result:type_name -> granary.v1.TestResult
-	23, // 29: granary.v1.TestAnswersResponse.run:type_name -> granary.v1.TestRun
-	0,  // 30: granary.v1.QualityService.GetAnalytics:input_type -> granary.v1.GetAnalyticsRequest
-	6,  // 31: granary.v1.QualityService.ListUnansweredQuestions:input_type -> granary.v1.ListUnansweredQuestionsRequest
-	9,  // 32: granary.v1.QualityService.ListFrequentQueries:input_type -> granary.v1.ListFrequentQueriesRequest
-	11, // 33: granary.v1.QualityService.DeleteUnansweredQuestions:input_type -> granary.v1.DeleteUnansweredQuestionsRequest
-	15, // 34: granary.v1.QualityService.ListTestQuestions:input_type -> granary.v1.ListTestQuestionsRequest
-	17, // 35: granary.v1.QualityService.SuggestTestQuestions:input_type -> granary.v1.SuggestTestQuestionsRequest
-	19, // 36: granary.v1.QualityService.SetTestQuestions:input_type -> granary.v1.SetTestQuestionsRequest
-	21, // 37: granary.v1.QualityService.DeleteTestQuestions:input_type -> granary.v1.DeleteTestQuestionsRequest
-	25, // 38: granary.v1.QualityService.CreateTestRun:input_type -> granary.v1.CreateTestRunRequest
-	32, // 39: granary.v1.QualityService.TestAnswers:input_type -> granary.v1.TestAnswersRequest
-	27, // 40: granary.v1.QualityService.ListTestRuns:input_type -> granary.v1.ListTestRunsRequest
-	29, // 41: granary.v1.QualityService.GetTestRun:input_type -> granary.v1.GetTestRunRequest
-	1,  // 42: granary.v1.QualityService.GetAnalytics:output_type -> granary.v1.GetAnalyticsResponse
-	7,  // 43: granary.v1.QualityService.ListUnansweredQuestions:output_type -> granary.v1.ListUnansweredQuestionsResponse
-	10, // 44: granary.v1.QualityService.ListFrequentQueries:output_type -> granary.v1.ListFrequentQueriesResponse
-	12, // 45: granary.v1.QualityService.DeleteUnansweredQuestions:output_type -> granary.v1.DeleteUnansweredQuestionsResponse
-	16, // 46: granary.v1.QualityService.ListTestQuestions:output_type -> granary.v1.ListTestQuestionsResponse
-	18, // 47: granary.v1.QualityService.SuggestTestQuestions:output_type -> granary.v1.SuggestTestQuestionsResponse
-	20, // 48: granary.v1.QualityService.SetTestQuestions:output_type -> granary.v1.SetTestQuestionsResponse
-	22, // 49: granary.v1.QualityService.DeleteTestQuestions:output_type -> granary.v1.DeleteTestQuestionsResponse
-	26, // 50: granary.v1.QualityService.CreateTestRun:output_type -> granary.v1.CreateTestRunResponse
-	33, // 51: granary.v1.QualityService.TestAnswers:output_type -> granary.v1.TestAnswersResponse
-	28, // 52: granary.v1.QualityService.ListTestRuns:output_type -> granary.v1.ListTestRunsResponse
-	30, // 53: granary.v1.QualityService.GetTestRun:output_type -> granary.v1.GetTestRunResponse
-	42, // [42:54] is the sub-list for method output_type
-	30, // [30:42] is the sub-list for method input_type
-	30, // [30:30] is the sub-list for extension type_name
-	30, // [30:30] is the sub-list for extension extendee
-	0,  // [0:30] is the sub-list for field type_name
+	39, // 11: granary.v1.GetSharedAnswerResponse.statements:type_name -> granary.v1.AnswerStatement
+	40, // 12: granary.v1.GetSharedAnswerResponse.hits:type_name -> granary.v1.Hit
+	41, // 13: granary.v1.GetSharedAnswerResponse.outcome:type_name -> granary.v1.AnswerOutcome
+	16, // 14: granary.v1.TestQuestion.documents:type_name -> granary.v1.ExpectedDocument
+	15, // 15: granary.v1.ListTestQuestionsResponse.questions:type_name -> granary.v1.TestQuestion
+	15, // 16: granary.v1.SuggestTestQuestionsResponse.questions:type_name -> granary.v1.TestQuestion
+	15, // 17: granary.v1.SetTestQuestionsRequest.questions:type_name -> granary.v1.TestQuestion
+	15, // 18: granary.v1.SetTestQuestionsResponse.questions:type_name -> granary.v1.TestQuestion
+	37, // 19: granary.v1.TestRun.create_time:type_name -> google.protobuf.Timestamp
+	42, // 20: granary.v1.TestRun.retrieval:type_name -> granary.v1.RetrievalConfig
+	26, // 21: granary.v1.TestRun.results:type_name -> granary.v1.TestResult
+	33, // 22: granary.v1.TestRun.answers:type_name -> granary.v1.AnswerScore
+	33, // 23: granary.v1.TestResult.answer:type_name -> granary.v1.AnswerScore
+	42, // 24: granary.v1.CreateTestRunRequest.retrieval:type_name -> granary.v1.RetrievalConfig
+	25, // 25: granary.v1.CreateTestRunResponse.run:type_name -> granary.v1.TestRun
+	38, // 26: granary.v1.CreateTestRunResponse.interim_time_left:type_name -> google.protobuf.Duration
+	25, // 27: granary.v1.ListTestRunsResponse.runs:type_name -> granary.v1.TestRun
+	25, // 28: granary.v1.GetTestRunResponse.run:type_name -> granary.v1.TestRun
+	42, // 29: granary.v1.TestAnswersRequest.retrieval:type_name -> granary.v1.RetrievalConfig
+	15, // 30: granary.v1.TestAnswersRequest.questions:type_name -> granary.v1.TestQuestion
+	26, // 31: granary.v1.TestAnswersResponse.result:type_name -> granary.v1.TestResult
+	25, // 32: granary.v1.TestAnswersResponse.run:type_name -> granary.v1.TestRun
+	0,  // 33: granary.v1.QualityService.GetAnalytics:input_type -> granary.v1.GetAnalyticsRequest
+	6,  // 34: granary.v1.QualityService.ListUnansweredQuestions:input_type -> granary.v1.ListUnansweredQuestionsRequest
+	9,  // 35: granary.v1.QualityService.ListFrequentQueries:input_type -> granary.v1.ListFrequentQueriesRequest
+	11, // 36: granary.v1.QualityService.DeleteUnansweredQuestions:input_type -> granary.v1.DeleteUnansweredQuestionsRequest
+	13, // 37: granary.v1.QualityService.GetSharedAnswer:input_type -> granary.v1.GetSharedAnswerRequest
+	17, // 38: granary.v1.QualityService.ListTestQuestions:input_type -> granary.v1.ListTestQuestionsRequest
+	19, // 39: granary.v1.QualityService.SuggestTestQuestions:input_type -> granary.v1.SuggestTestQuestionsRequest
+	21, // 40: granary.v1.QualityService.SetTestQuestions:input_type -> granary.v1.SetTestQuestionsRequest
+	23, // 41: granary.v1.QualityService.DeleteTestQuestions:input_type -> granary.v1.DeleteTestQuestionsRequest
+	27, // 42: granary.v1.QualityService.CreateTestRun:input_type -> granary.v1.CreateTestRunRequest
+	34, // 43: granary.v1.QualityService.TestAnswers:input_type -> granary.v1.TestAnswersRequest
+	29, // 44: granary.v1.QualityService.ListTestRuns:input_type -> granary.v1.ListTestRunsRequest
+	31, // 45: granary.v1.QualityService.GetTestRun:input_type -> granary.v1.GetTestRunRequest
+	1,  // 46: granary.v1.QualityService.GetAnalytics:output_type -> granary.v1.GetAnalyticsResponse
+	7,  // 47: granary.v1.QualityService.ListUnansweredQuestions:output_type -> granary.v1.ListUnansweredQuestionsResponse
+	10, // 48: granary.v1.QualityService.ListFrequentQueries:output_type -> granary.v1.ListFrequentQueriesResponse
+	12, // 49: granary.v1.QualityService.DeleteUnansweredQuestions:output_type -> granary.v1.DeleteUnansweredQuestionsResponse
+	14, // 50: granary.v1.QualityService.GetSharedAnswer:output_type -> granary.v1.GetSharedAnswerResponse
+	18, // 51: granary.v1.QualityService.ListTestQuestions:output_type -> granary.v1.ListTestQuestionsResponse
+	20, // 52: granary.v1.QualityService.SuggestTestQuestions:output_type -> granary.v1.SuggestTestQuestionsResponse
+	22, // 53: granary.v1.QualityService.SetTestQuestions:output_type -> granary.v1.SetTestQuestionsResponse
+	24, // 54: granary.v1.QualityService.DeleteTestQuestions:output_type -> granary.v1.DeleteTestQuestionsResponse
+	28, // 55: granary.v1.QualityService.CreateTestRun:output_type -> granary.v1.CreateTestRunResponse
+	35, // 56: granary.v1.QualityService.TestAnswers:output_type -> granary.v1.TestAnswersResponse
+	30, // 57: granary.v1.QualityService.ListTestRuns:output_type -> granary.v1.ListTestRunsResponse
+	32, // 58: granary.v1.QualityService.GetTestRun:output_type -> granary.v1.GetTestRunResponse
+	46, // [46:59] is the sub-list for method output_type
+	33, // [33:46] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_quality_proto_init() }
@@ -2457,10 +2594,12 @@ func file_granary_v1_quality_proto_init() {
 	if File_granary_v1_quality_proto != nil {
 		return
 	}
+	file_granary_v1_ask_proto_init()
 	file_granary_v1_config_proto_init()
 	file_granary_v1_document_proto_init()
 	file_granary_v1_permission_proto_init()
-	file_granary_v1_quality_proto_msgTypes[33].OneofWrappers = []any{
+	file_granary_v1_search_proto_init()
+	file_granary_v1_quality_proto_msgTypes[35].OneofWrappers = []any{
 		(*TestAnswersResponse_Result)(nil),
 		(*TestAnswersResponse_Run)(nil),
 	}
@@ -2470,7 +2609,7 @@ func file_granary_v1_quality_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_quality_proto_rawDesc), len(file_granary_v1_quality_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   34,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -99,7 +99,9 @@ type Feedback struct {
 	// The subject that gave the feedback. Output only.
 	Principal string `protobuf:"bytes,9,opt,name=principal,proto3" json:"principal,omitempty"`
 	// When the feedback was given. Output only.
-	CreateTime    *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
+	CreateTime *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
+	// The user shared the answer that the feedback is about; see GetSharedAnswer. Output only.
+	AnswerShared  bool `protobuf:"varint,1170,opt,name=answer_shared,json=answerShared,proto3" json:"answer_shared,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -204,13 +206,23 @@ func (x *Feedback) GetCreateTime() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *Feedback) GetAnswerShared() bool {
+	if x != nil {
+		return x.AnswerShared
+	}
+	return false
+}
+
 type GiveFeedbackRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Format: knowledgeBases/{id} or {id}.
 	KnowledgeBase string    `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
 	Feedback      *Feedback `protobuf:"bytes,2,opt,name=feedback,proto3" json:"feedback,omitempty"`
 	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
-	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Shares the answer of one of the caller's saved turns with those who may read both this feedback and all
+	// sources of the answer. Set it only with the user's consent.
+	ShareAnswer   *SharedTurn `protobuf:"bytes,1170,opt,name=share_answer,json=shareAnswer,proto3" json:"share_answer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -266,6 +278,67 @@ func (x *GiveFeedbackRequest) GetRequestId() string {
 	return ""
 }
 
+func (x *GiveFeedbackRequest) GetShareAnswer() *SharedTurn {
+	if x != nil {
+		return x.ShareAnswer
+	}
+	return nil
+}
+
+// Names a turn of a saved conversation.
+type SharedTurn struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	ConversationId string                 `protobuf:"bytes,1,opt,name=conversation_id,json=conversationId,proto3" json:"conversation_id,omitempty"`
+	// The turn_id of AskResponse or ConversationTurn.
+	TurnId        string `protobuf:"bytes,2,opt,name=turn_id,json=turnId,proto3" json:"turn_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SharedTurn) Reset() {
+	*x = SharedTurn{}
+	mi := &file_granary_v1_search_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SharedTurn) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SharedTurn) ProtoMessage() {}
+
+func (x *SharedTurn) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_search_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SharedTurn.ProtoReflect.Descriptor instead.
+func (*SharedTurn) Descriptor() ([]byte, []int) {
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *SharedTurn) GetConversationId() string {
+	if x != nil {
+		return x.ConversationId
+	}
+	return ""
+}
+
+func (x *SharedTurn) GetTurnId() string {
+	if x != nil {
+		return x.TurnId
+	}
+	return ""
+}
+
 type GiveFeedbackResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Feedback      *Feedback              `protobuf:"bytes,1,opt,name=feedback,proto3" json:"feedback,omitempty"`
@@ -275,7 +348,7 @@ type GiveFeedbackResponse struct {
 
 func (x *GiveFeedbackResponse) Reset() {
 	*x = GiveFeedbackResponse{}
-	mi := &file_granary_v1_search_proto_msgTypes[2]
+	mi := &file_granary_v1_search_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -287,7 +360,7 @@ func (x *GiveFeedbackResponse) String() string {
 func (*GiveFeedbackResponse) ProtoMessage() {}
 
 func (x *GiveFeedbackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[2]
+	mi := &file_granary_v1_search_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -300,7 +373,7 @@ func (x *GiveFeedbackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveFeedbackResponse.ProtoReflect.Descriptor instead.
 func (*GiveFeedbackResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{2}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *GiveFeedbackResponse) GetFeedback() *Feedback {
@@ -326,7 +399,7 @@ type ListFeedbackRequest struct {
 
 func (x *ListFeedbackRequest) Reset() {
 	*x = ListFeedbackRequest{}
-	mi := &file_granary_v1_search_proto_msgTypes[3]
+	mi := &file_granary_v1_search_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -338,7 +411,7 @@ func (x *ListFeedbackRequest) String() string {
 func (*ListFeedbackRequest) ProtoMessage() {}
 
 func (x *ListFeedbackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[3]
+	mi := &file_granary_v1_search_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -351,7 +424,7 @@ func (x *ListFeedbackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFeedbackRequest.ProtoReflect.Descriptor instead.
 func (*ListFeedbackRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{3}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ListFeedbackRequest) GetKnowledgeBase() string {
@@ -393,7 +466,7 @@ type ListFeedbackResponse struct {
 
 func (x *ListFeedbackResponse) Reset() {
 	*x = ListFeedbackResponse{}
-	mi := &file_granary_v1_search_proto_msgTypes[4]
+	mi := &file_granary_v1_search_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -405,7 +478,7 @@ func (x *ListFeedbackResponse) String() string {
 func (*ListFeedbackResponse) ProtoMessage() {}
 
 func (x *ListFeedbackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[4]
+	mi := &file_granary_v1_search_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -418,7 +491,7 @@ func (x *ListFeedbackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFeedbackResponse.ProtoReflect.Descriptor instead.
 func (*ListFeedbackResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{4}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ListFeedbackResponse) GetFeedback() []*Feedback {
@@ -508,7 +581,7 @@ type SearchRequest struct {
 
 func (x *SearchRequest) Reset() {
 	*x = SearchRequest{}
-	mi := &file_granary_v1_search_proto_msgTypes[5]
+	mi := &file_granary_v1_search_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -520,7 +593,7 @@ func (x *SearchRequest) String() string {
 func (*SearchRequest) ProtoMessage() {}
 
 func (x *SearchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[5]
+	mi := &file_granary_v1_search_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -533,7 +606,7 @@ func (x *SearchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchRequest.ProtoReflect.Descriptor instead.
 func (*SearchRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{5}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SearchRequest) GetKnowledgeBase() string {
@@ -712,7 +785,7 @@ type SearchTarget struct {
 
 func (x *SearchTarget) Reset() {
 	*x = SearchTarget{}
-	mi := &file_granary_v1_search_proto_msgTypes[6]
+	mi := &file_granary_v1_search_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -724,7 +797,7 @@ func (x *SearchTarget) String() string {
 func (*SearchTarget) ProtoMessage() {}
 
 func (x *SearchTarget) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[6]
+	mi := &file_granary_v1_search_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -737,7 +810,7 @@ func (x *SearchTarget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchTarget.ProtoReflect.Descriptor instead.
 func (*SearchTarget) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{6}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SearchTarget) GetKnowledgeBase() string {
@@ -779,7 +852,7 @@ type SearchedKnowledgeBase struct {
 
 func (x *SearchedKnowledgeBase) Reset() {
 	*x = SearchedKnowledgeBase{}
-	mi := &file_granary_v1_search_proto_msgTypes[7]
+	mi := &file_granary_v1_search_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -791,7 +864,7 @@ func (x *SearchedKnowledgeBase) String() string {
 func (*SearchedKnowledgeBase) ProtoMessage() {}
 
 func (x *SearchedKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[7]
+	mi := &file_granary_v1_search_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -804,7 +877,7 @@ func (x *SearchedKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchedKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*SearchedKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{7}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SearchedKnowledgeBase) GetKnowledgeBase() string {
@@ -898,7 +971,7 @@ type SearchResponse struct {
 
 func (x *SearchResponse) Reset() {
 	*x = SearchResponse{}
-	mi := &file_granary_v1_search_proto_msgTypes[8]
+	mi := &file_granary_v1_search_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -910,7 +983,7 @@ func (x *SearchResponse) String() string {
 func (*SearchResponse) ProtoMessage() {}
 
 func (x *SearchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[8]
+	mi := &file_granary_v1_search_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -923,7 +996,7 @@ func (x *SearchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchResponse.ProtoReflect.Descriptor instead.
 func (*SearchResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{8}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SearchResponse) GetHits() []*Hit {
@@ -1086,7 +1159,7 @@ type Correction struct {
 
 func (x *Correction) Reset() {
 	*x = Correction{}
-	mi := &file_granary_v1_search_proto_msgTypes[9]
+	mi := &file_granary_v1_search_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1098,7 +1171,7 @@ func (x *Correction) String() string {
 func (*Correction) ProtoMessage() {}
 
 func (x *Correction) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[9]
+	mi := &file_granary_v1_search_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1111,7 +1184,7 @@ func (x *Correction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Correction.ProtoReflect.Descriptor instead.
 func (*Correction) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{9}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Correction) GetOriginal() string {
@@ -1153,7 +1226,7 @@ type ExplainSearchResponse struct {
 
 func (x *ExplainSearchResponse) Reset() {
 	*x = ExplainSearchResponse{}
-	mi := &file_granary_v1_search_proto_msgTypes[10]
+	mi := &file_granary_v1_search_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1165,7 +1238,7 @@ func (x *ExplainSearchResponse) String() string {
 func (*ExplainSearchResponse) ProtoMessage() {}
 
 func (x *ExplainSearchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[10]
+	mi := &file_granary_v1_search_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1178,7 +1251,7 @@ func (x *ExplainSearchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainSearchResponse.ProtoReflect.Descriptor instead.
 func (*ExplainSearchResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{10}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ExplainSearchResponse) GetExplain() *Explain {
@@ -1252,7 +1325,7 @@ type DocumentsOnTheWay struct {
 
 func (x *DocumentsOnTheWay) Reset() {
 	*x = DocumentsOnTheWay{}
-	mi := &file_granary_v1_search_proto_msgTypes[11]
+	mi := &file_granary_v1_search_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1264,7 +1337,7 @@ func (x *DocumentsOnTheWay) String() string {
 func (*DocumentsOnTheWay) ProtoMessage() {}
 
 func (x *DocumentsOnTheWay) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[11]
+	mi := &file_granary_v1_search_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1277,7 +1350,7 @@ func (x *DocumentsOnTheWay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentsOnTheWay.ProtoReflect.Descriptor instead.
 func (*DocumentsOnTheWay) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{11}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DocumentsOnTheWay) GetNotFound() int32 {
@@ -1358,7 +1431,7 @@ type Hit struct {
 
 func (x *Hit) Reset() {
 	*x = Hit{}
-	mi := &file_granary_v1_search_proto_msgTypes[12]
+	mi := &file_granary_v1_search_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1370,7 +1443,7 @@ func (x *Hit) String() string {
 func (*Hit) ProtoMessage() {}
 
 func (x *Hit) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[12]
+	mi := &file_granary_v1_search_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1383,7 +1456,7 @@ func (x *Hit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hit.ProtoReflect.Descriptor instead.
 func (*Hit) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{12}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Hit) GetDocument() string {
@@ -1604,7 +1677,7 @@ type Section struct {
 
 func (x *Section) Reset() {
 	*x = Section{}
-	mi := &file_granary_v1_search_proto_msgTypes[13]
+	mi := &file_granary_v1_search_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1616,7 +1689,7 @@ func (x *Section) String() string {
 func (*Section) ProtoMessage() {}
 
 func (x *Section) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[13]
+	mi := &file_granary_v1_search_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1629,7 +1702,7 @@ func (x *Section) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Section.ProtoReflect.Descriptor instead.
 func (*Section) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{13}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Section) GetStart() int32 {
@@ -1675,7 +1748,7 @@ type ScoreParts struct {
 
 func (x *ScoreParts) Reset() {
 	*x = ScoreParts{}
-	mi := &file_granary_v1_search_proto_msgTypes[14]
+	mi := &file_granary_v1_search_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1687,7 +1760,7 @@ func (x *ScoreParts) String() string {
 func (*ScoreParts) ProtoMessage() {}
 
 func (x *ScoreParts) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[14]
+	mi := &file_granary_v1_search_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1700,7 +1773,7 @@ func (x *ScoreParts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScoreParts.ProtoReflect.Descriptor instead.
 func (*ScoreParts) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{14}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ScoreParts) GetBm25() float64 {
@@ -1762,7 +1835,7 @@ type Range struct {
 
 func (x *Range) Reset() {
 	*x = Range{}
-	mi := &file_granary_v1_search_proto_msgTypes[15]
+	mi := &file_granary_v1_search_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1774,7 +1847,7 @@ func (x *Range) String() string {
 func (*Range) ProtoMessage() {}
 
 func (x *Range) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[15]
+	mi := &file_granary_v1_search_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1787,7 +1860,7 @@ func (x *Range) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Range.ProtoReflect.Descriptor instead.
 func (*Range) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{15}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Range) GetStart() int32 {
@@ -1833,7 +1906,7 @@ type Explain struct {
 
 func (x *Explain) Reset() {
 	*x = Explain{}
-	mi := &file_granary_v1_search_proto_msgTypes[16]
+	mi := &file_granary_v1_search_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1845,7 +1918,7 @@ func (x *Explain) String() string {
 func (*Explain) ProtoMessage() {}
 
 func (x *Explain) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[16]
+	mi := &file_granary_v1_search_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1858,7 +1931,7 @@ func (x *Explain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Explain.ProtoReflect.Descriptor instead.
 func (*Explain) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{16}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Explain) GetPlan() string {
@@ -1949,7 +2022,7 @@ type ExplainStep struct {
 
 func (x *ExplainStep) Reset() {
 	*x = ExplainStep{}
-	mi := &file_granary_v1_search_proto_msgTypes[17]
+	mi := &file_granary_v1_search_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1961,7 +2034,7 @@ func (x *ExplainStep) String() string {
 func (*ExplainStep) ProtoMessage() {}
 
 func (x *ExplainStep) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_search_proto_msgTypes[17]
+	mi := &file_granary_v1_search_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1974,7 +2047,7 @@ func (x *ExplainStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainStep.ProtoReflect.Descriptor instead.
 func (*ExplainStep) Descriptor() ([]byte, []int) {
-	return file_granary_v1_search_proto_rawDescGZIP(), []int{17}
+	return file_granary_v1_search_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ExplainStep) GetName() string {
@@ -2003,7 +2076,7 @@ var File_granary_v1_search_proto protoreflect.FileDescriptor
 const file_granary_v1_search_proto_rawDesc = "" +
 	"\n" +
 	"\x17granary/v1/search.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/browse.proto\x1a\x17granary/v1/config.proto\x1a\x19granary/v1/document.proto\x1a\x16granary/v1/media.proto\x1a\x1bgranary/v1/permission.proto\x1a\x16granary/v1/table.proto\"\xf1\x03\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/browse.proto\x1a\x17granary/v1/config.proto\x1a\x19granary/v1/document.proto\x1a\x16granary/v1/media.proto\x1a\x1bgranary/v1/permission.proto\x1a\x16granary/v1/table.proto\"\x97\x04\n" +
 	"\bFeedback\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
 	"\x06rating\x18\x02 \x01(\x05B\t\xbaH\x06\x1a\x04\x18\x05(\x00R\x06rating\x126\n" +
@@ -2016,13 +2089,19 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\tprincipal\x18\t \x01(\tR\tprincipal\x12;\n" +
 	"\vcreate_time\x18\n" +
 	" \x01(\v2\x1a.google.protobuf.TimestampR\n" +
-	"createTimeB\b\n" +
-	"\x06_chunk\"\xdd\x01\n" +
+	"createTime\x12$\n" +
+	"\ranswer_shared\x18\x92\t \x01(\bR\fanswerSharedB\b\n" +
+	"\x06_chunk\"\x99\x02\n" +
 	"\x13GiveFeedbackRequest\x12c\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x128\n" +
 	"\bfeedback\x18\x02 \x01(\v2\x14.granary.v1.FeedbackB\x06\xbaH\x03\xc8\x01\x01R\bfeedback\x12'\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"H\n" +
+	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\x12:\n" +
+	"\fshare_answer\x18\x92\t \x01(\v2\x16.granary.v1.SharedTurnR\vshareAnswer\"\x8f\x01\n" +
+	"\n" +
+	"SharedTurn\x12]\n" +
+	"\x0fconversation_id\x18\x01 \x01(\tB4\xbaH1r/\x18$2+^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$R\x0econversationId\x12\"\n" +
+	"\aturn_id\x18\x02 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18@R\x06turnId\"H\n" +
 	"\x14GiveFeedbackResponse\x120\n" +
 	"\bfeedback\x18\x01 \x01(\v2\x14.granary.v1.FeedbackR\bfeedback\"\x84\x02\n" +
 	"\x13ListFeedbackRequest\x12c\n" +
@@ -2239,112 +2318,114 @@ func file_granary_v1_search_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_v1_search_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_granary_v1_search_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_granary_v1_search_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_granary_v1_search_proto_goTypes = []any{
 	(FeedbackKind)(0),             // 0: granary.v1.FeedbackKind
 	(*Feedback)(nil),              // 1: granary.v1.Feedback
 	(*GiveFeedbackRequest)(nil),   // 2: granary.v1.GiveFeedbackRequest
-	(*GiveFeedbackResponse)(nil),  // 3: granary.v1.GiveFeedbackResponse
-	(*ListFeedbackRequest)(nil),   // 4: granary.v1.ListFeedbackRequest
-	(*ListFeedbackResponse)(nil),  // 5: granary.v1.ListFeedbackResponse
-	(*SearchRequest)(nil),         // 6: granary.v1.SearchRequest
-	(*SearchTarget)(nil),          // 7: granary.v1.SearchTarget
-	(*SearchedKnowledgeBase)(nil), // 8: granary.v1.SearchedKnowledgeBase
-	(*SearchResponse)(nil),        // 9: granary.v1.SearchResponse
-	(*Correction)(nil),            // 10: granary.v1.Correction
-	(*ExplainSearchResponse)(nil), // 11: granary.v1.ExplainSearchResponse
-	(*DocumentsOnTheWay)(nil),     // 12: granary.v1.DocumentsOnTheWay
-	(*Hit)(nil),                   // 13: granary.v1.Hit
-	(*Section)(nil),               // 14: granary.v1.Section
-	(*ScoreParts)(nil),            // 15: granary.v1.ScoreParts
-	(*Range)(nil),                 // 16: granary.v1.Range
-	(*Explain)(nil),               // 17: granary.v1.Explain
-	(*ExplainStep)(nil),           // 18: granary.v1.ExplainStep
-	nil,                           // 19: granary.v1.Hit.MetadataEntry
-	nil,                           // 20: granary.v1.Hit.TypedMetadataEntry
-	(*timestamppb.Timestamp)(nil), // 21: google.protobuf.Timestamp
-	(*RetrievalConfig)(nil),       // 22: granary.v1.RetrievalConfig
-	(*EndUser)(nil),               // 23: granary.v1.EndUser
-	(*FacetRequest)(nil),          // 24: granary.v1.FacetRequest
-	(Matching)(0),                 // 25: granary.v1.Matching
-	(*EffectiveConfig)(nil),       // 26: granary.v1.EffectiveConfig
-	(*durationpb.Duration)(nil),   // 27: google.protobuf.Duration
-	(*Total)(nil),                 // 28: granary.v1.Total
-	(*Facet)(nil),                 // 29: granary.v1.Facet
-	(*UnknownKey)(nil),            // 30: granary.v1.UnknownKey
-	(*Chunk)(nil),                 // 31: granary.v1.Chunk
-	(*structpb.Struct)(nil),       // 32: google.protobuf.Struct
-	(*Figure)(nil),                // 33: granary.v1.Figure
-	(*TimeRange)(nil),             // 34: granary.v1.TimeRange
-	(*MetadataValue)(nil),         // 35: granary.v1.MetadataValue
-	(*SuggestRequest)(nil),        // 36: granary.v1.SuggestRequest
-	(*ListFacetsRequest)(nil),     // 37: granary.v1.ListFacetsRequest
-	(*ListTablesRequest)(nil),     // 38: granary.v1.ListTablesRequest
-	(*QueryTablesRequest)(nil),    // 39: granary.v1.QueryTablesRequest
-	(*SuggestResponse)(nil),       // 40: granary.v1.SuggestResponse
-	(*ListFacetsResponse)(nil),    // 41: granary.v1.ListFacetsResponse
-	(*ListTablesResponse)(nil),    // 42: granary.v1.ListTablesResponse
-	(*QueryTablesResponse)(nil),   // 43: granary.v1.QueryTablesResponse
+	(*SharedTurn)(nil),            // 3: granary.v1.SharedTurn
+	(*GiveFeedbackResponse)(nil),  // 4: granary.v1.GiveFeedbackResponse
+	(*ListFeedbackRequest)(nil),   // 5: granary.v1.ListFeedbackRequest
+	(*ListFeedbackResponse)(nil),  // 6: granary.v1.ListFeedbackResponse
+	(*SearchRequest)(nil),         // 7: granary.v1.SearchRequest
+	(*SearchTarget)(nil),          // 8: granary.v1.SearchTarget
+	(*SearchedKnowledgeBase)(nil), // 9: granary.v1.SearchedKnowledgeBase
+	(*SearchResponse)(nil),        // 10: granary.v1.SearchResponse
+	(*Correction)(nil),            // 11: granary.v1.Correction
+	(*ExplainSearchResponse)(nil), // 12: granary.v1.ExplainSearchResponse
+	(*DocumentsOnTheWay)(nil),     // 13: granary.v1.DocumentsOnTheWay
+	(*Hit)(nil),                   // 14: granary.v1.Hit
+	(*Section)(nil),               // 15: granary.v1.Section
+	(*ScoreParts)(nil),            // 16: granary.v1.ScoreParts
+	(*Range)(nil),                 // 17: granary.v1.Range
+	(*Explain)(nil),               // 18: granary.v1.Explain
+	(*ExplainStep)(nil),           // 19: granary.v1.ExplainStep
+	nil,                           // 20: granary.v1.Hit.MetadataEntry
+	nil,                           // 21: granary.v1.Hit.TypedMetadataEntry
+	(*timestamppb.Timestamp)(nil), // 22: google.protobuf.Timestamp
+	(*RetrievalConfig)(nil),       // 23: granary.v1.RetrievalConfig
+	(*EndUser)(nil),               // 24: granary.v1.EndUser
+	(*FacetRequest)(nil),          // 25: granary.v1.FacetRequest
+	(Matching)(0),                 // 26: granary.v1.Matching
+	(*EffectiveConfig)(nil),       // 27: granary.v1.EffectiveConfig
+	(*durationpb.Duration)(nil),   // 28: google.protobuf.Duration
+	(*Total)(nil),                 // 29: granary.v1.Total
+	(*Facet)(nil),                 // 30: granary.v1.Facet
+	(*UnknownKey)(nil),            // 31: granary.v1.UnknownKey
+	(*Chunk)(nil),                 // 32: granary.v1.Chunk
+	(*structpb.Struct)(nil),       // 33: google.protobuf.Struct
+	(*Figure)(nil),                // 34: granary.v1.Figure
+	(*TimeRange)(nil),             // 35: granary.v1.TimeRange
+	(*MetadataValue)(nil),         // 36: granary.v1.MetadataValue
+	(*SuggestRequest)(nil),        // 37: granary.v1.SuggestRequest
+	(*ListFacetsRequest)(nil),     // 38: granary.v1.ListFacetsRequest
+	(*ListTablesRequest)(nil),     // 39: granary.v1.ListTablesRequest
+	(*QueryTablesRequest)(nil),    // 40: granary.v1.QueryTablesRequest
+	(*SuggestResponse)(nil),       // 41: granary.v1.SuggestResponse
+	(*ListFacetsResponse)(nil),    // 42: granary.v1.ListFacetsResponse
+	(*ListTablesResponse)(nil),    // 43: granary.v1.ListTablesResponse
+	(*QueryTablesResponse)(nil),   // 44: granary.v1.QueryTablesResponse
 }
 var file_granary_v1_search_proto_depIdxs = []int32{
 	0,  // 0: granary.v1.Feedback.kind:type_name -> granary.v1.FeedbackKind
-	21, // 1: granary.v1.Feedback.create_time:type_name -> google.protobuf.Timestamp
+	22, // 1: granary.v1.Feedback.create_time:type_name -> google.protobuf.Timestamp
 	1,  // 2: granary.v1.GiveFeedbackRequest.feedback:type_name -> granary.v1.Feedback
-	1,  // 3: granary.v1.GiveFeedbackResponse.feedback:type_name -> granary.v1.Feedback
-	0,  // 4: granary.v1.ListFeedbackRequest.kind:type_name -> granary.v1.FeedbackKind
-	1,  // 5: granary.v1.ListFeedbackResponse.feedback:type_name -> granary.v1.Feedback
-	22, // 6: granary.v1.SearchRequest.retrieval:type_name -> granary.v1.RetrievalConfig
-	23, // 7: granary.v1.SearchRequest.as_user:type_name -> granary.v1.EndUser
-	7,  // 8: granary.v1.SearchRequest.knowledge_bases:type_name -> granary.v1.SearchTarget
-	24, // 9: granary.v1.SearchRequest.facets:type_name -> granary.v1.FacetRequest
-	25, // 10: granary.v1.SearchRequest.matching:type_name -> granary.v1.Matching
-	13, // 11: granary.v1.SearchResponse.hits:type_name -> granary.v1.Hit
-	26, // 12: granary.v1.SearchResponse.applied:type_name -> granary.v1.EffectiveConfig
-	17, // 13: granary.v1.SearchResponse.explain:type_name -> granary.v1.Explain
-	12, // 14: granary.v1.SearchResponse.on_the_way:type_name -> granary.v1.DocumentsOnTheWay
-	10, // 15: granary.v1.SearchResponse.corrections:type_name -> granary.v1.Correction
-	8,  // 16: granary.v1.SearchResponse.knowledge_bases:type_name -> granary.v1.SearchedKnowledgeBase
-	27, // 17: granary.v1.SearchResponse.interim_time_left:type_name -> google.protobuf.Duration
-	28, // 18: granary.v1.SearchResponse.total:type_name -> granary.v1.Total
-	29, // 19: granary.v1.SearchResponse.facets:type_name -> granary.v1.Facet
-	30, // 20: granary.v1.SearchResponse.unknown_keys:type_name -> granary.v1.UnknownKey
-	17, // 21: granary.v1.ExplainSearchResponse.explain:type_name -> granary.v1.Explain
-	26, // 22: granary.v1.ExplainSearchResponse.applied:type_name -> granary.v1.EffectiveConfig
-	15, // 23: granary.v1.Hit.parts:type_name -> granary.v1.ScoreParts
-	16, // 24: granary.v1.Hit.highlights:type_name -> granary.v1.Range
-	19, // 25: granary.v1.Hit.metadata:type_name -> granary.v1.Hit.MetadataEntry
-	20, // 26: granary.v1.Hit.typed_metadata:type_name -> granary.v1.Hit.TypedMetadataEntry
-	31, // 27: granary.v1.Hit.before:type_name -> granary.v1.Chunk
-	31, // 28: granary.v1.Hit.after:type_name -> granary.v1.Chunk
-	32, // 29: granary.v1.Hit.record:type_name -> google.protobuf.Struct
-	14, // 30: granary.v1.Hit.sections:type_name -> granary.v1.Section
-	21, // 31: granary.v1.Hit.document_time:type_name -> google.protobuf.Timestamp
-	33, // 32: granary.v1.Hit.figure:type_name -> granary.v1.Figure
-	34, // 33: granary.v1.Hit.time:type_name -> granary.v1.TimeRange
-	18, // 34: granary.v1.Explain.steps:type_name -> granary.v1.ExplainStep
-	27, // 35: granary.v1.ExplainStep.took:type_name -> google.protobuf.Duration
-	35, // 36: granary.v1.Hit.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	6,  // 37: granary.v1.SearchService.Search:input_type -> granary.v1.SearchRequest
-	6,  // 38: granary.v1.SearchService.ExplainSearch:input_type -> granary.v1.SearchRequest
-	36, // 39: granary.v1.SearchService.Suggest:input_type -> granary.v1.SuggestRequest
-	37, // 40: granary.v1.SearchService.ListFacets:input_type -> granary.v1.ListFacetsRequest
-	38, // 41: granary.v1.SearchService.ListTables:input_type -> granary.v1.ListTablesRequest
-	39, // 42: granary.v1.SearchService.QueryTables:input_type -> granary.v1.QueryTablesRequest
-	2,  // 43: granary.v1.SearchService.GiveFeedback:input_type -> granary.v1.GiveFeedbackRequest
-	4,  // 44: granary.v1.SearchService.ListFeedback:input_type -> granary.v1.ListFeedbackRequest
-	9,  // 45: granary.v1.SearchService.Search:output_type -> granary.v1.SearchResponse
-	11, // 46: granary.v1.SearchService.ExplainSearch:output_type -> granary.v1.ExplainSearchResponse
-	40, // 47: granary.v1.SearchService.Suggest:output_type -> granary.v1.SuggestResponse
-	41, // 48: granary.v1.SearchService.ListFacets:output_type -> granary.v1.ListFacetsResponse
-	42, // 49: granary.v1.SearchService.ListTables:output_type -> granary.v1.ListTablesResponse
-	43, // 50: granary.v1.SearchService.QueryTables:output_type -> granary.v1.QueryTablesResponse
-	3,  // 51: granary.v1.SearchService.GiveFeedback:output_type -> granary.v1.GiveFeedbackResponse
-	5,  // 52: granary.v1.SearchService.ListFeedback:output_type -> granary.v1.ListFeedbackResponse
-	45, // [45:53] is the sub-list for method output_type
-	37, // [37:45] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	3,  // 3: granary.v1.GiveFeedbackRequest.share_answer:type_name -> granary.v1.SharedTurn
+	1,  // 4: granary.v1.GiveFeedbackResponse.feedback:type_name -> granary.v1.Feedback
+	0,  // 5: granary.v1.ListFeedbackRequest.kind:type_name -> granary.v1.FeedbackKind
+	1,  // 6: granary.v1.ListFeedbackResponse.feedback:type_name -> granary.v1.Feedback
+	23, // 7: granary.v1.SearchRequest.retrieval:type_name -> granary.v1.RetrievalConfig
+	24, // 8: granary.v1.SearchRequest.as_user:type_name -> granary.v1.EndUser
+	8,  // 9: granary.v1.SearchRequest.knowledge_bases:type_name -> granary.v1.SearchTarget
+	25, // 10: granary.v1.SearchRequest.facets:type_name -> granary.v1.FacetRequest
+	26, // 11: granary.v1.SearchRequest.matching:type_name -> granary.v1.Matching
+	14, // 12: granary.v1.SearchResponse.hits:type_name -> granary.v1.Hit
+	27, // 13: granary.v1.SearchResponse.applied:type_name -> granary.v1.EffectiveConfig
+	18, // 14: granary.v1.SearchResponse.explain:type_name -> granary.v1.Explain
+	13, // 15: granary.v1.SearchResponse.on_the_way:type_name -> granary.v1.DocumentsOnTheWay
+	11, // 16: granary.v1.SearchResponse.corrections:type_name -> granary.v1.Correction
+	9,  // 17: granary.v1.SearchResponse.knowledge_bases:type_name -> granary.v1.SearchedKnowledgeBase
+	28, // 18: granary.v1.SearchResponse.interim_time_left:type_name -> google.protobuf.Duration
+	29, // 19: granary.v1.SearchResponse.total:type_name -> granary.v1.Total
+	30, // 20: granary.v1.SearchResponse.facets:type_name -> granary.v1.Facet
+	31, // 21: granary.v1.SearchResponse.unknown_keys:type_name -> granary.v1.UnknownKey
+	18, // 22: granary.v1.ExplainSearchResponse.explain:type_name -> granary.v1.Explain
+	27, // 23: granary.v1.ExplainSearchResponse.applied:type_name -> granary.v1.EffectiveConfig
+	16, // 24: granary.v1.Hit.parts:type_name -> granary.v1.ScoreParts
+	17, // 25: granary.v1.Hit.highlights:type_name -> granary.v1.Range
+	20, // 26: granary.v1.Hit.metadata:type_name -> granary.v1.Hit.MetadataEntry
+	21, // 27: granary.v1.Hit.typed_metadata:type_name -> granary.v1.Hit.TypedMetadataEntry
+	32, // 28: granary.v1.Hit.before:type_name -> granary.v1.Chunk
+	32, // 29: granary.v1.Hit.after:type_name -> granary.v1.Chunk
+	33, // 30: granary.v1.Hit.record:type_name -> google.protobuf.Struct
+	15, // 31: granary.v1.Hit.sections:type_name -> granary.v1.Section
+	22, // 32: granary.v1.Hit.document_time:type_name -> google.protobuf.Timestamp
+	34, // 33: granary.v1.Hit.figure:type_name -> granary.v1.Figure
+	35, // 34: granary.v1.Hit.time:type_name -> granary.v1.TimeRange
+	19, // 35: granary.v1.Explain.steps:type_name -> granary.v1.ExplainStep
+	28, // 36: granary.v1.ExplainStep.took:type_name -> google.protobuf.Duration
+	36, // 37: granary.v1.Hit.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	7,  // 38: granary.v1.SearchService.Search:input_type -> granary.v1.SearchRequest
+	7,  // 39: granary.v1.SearchService.ExplainSearch:input_type -> granary.v1.SearchRequest
+	37, // 40: granary.v1.SearchService.Suggest:input_type -> granary.v1.SuggestRequest
+	38, // 41: granary.v1.SearchService.ListFacets:input_type -> granary.v1.ListFacetsRequest
+	39, // 42: granary.v1.SearchService.ListTables:input_type -> granary.v1.ListTablesRequest
+	40, // 43: granary.v1.SearchService.QueryTables:input_type -> granary.v1.QueryTablesRequest
+	2,  // 44: granary.v1.SearchService.GiveFeedback:input_type -> granary.v1.GiveFeedbackRequest
+	5,  // 45: granary.v1.SearchService.ListFeedback:input_type -> granary.v1.ListFeedbackRequest
+	10, // 46: granary.v1.SearchService.Search:output_type -> granary.v1.SearchResponse
+	12, // 47: granary.v1.SearchService.ExplainSearch:output_type -> granary.v1.ExplainSearchResponse
+	41, // 48: granary.v1.SearchService.Suggest:output_type -> granary.v1.SuggestResponse
+	42, // 49: granary.v1.SearchService.ListFacets:output_type -> granary.v1.ListFacetsResponse
+	43, // 50: granary.v1.SearchService.ListTables:output_type -> granary.v1.ListTablesResponse
+	44, // 51: granary.v1.SearchService.QueryTables:output_type -> granary.v1.QueryTablesResponse
+	4,  // 52: granary.v1.SearchService.GiveFeedback:output_type -> granary.v1.GiveFeedbackResponse
+	6,  // 53: granary.v1.SearchService.ListFeedback:output_type -> granary.v1.ListFeedbackResponse
+	46, // [46:54] is the sub-list for method output_type
+	38, // [38:46] is the sub-list for method input_type
+	38, // [38:38] is the sub-list for extension type_name
+	38, // [38:38] is the sub-list for extension extendee
+	0,  // [0:38] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_search_proto_init() }
@@ -2360,16 +2441,16 @@ func file_granary_v1_search_proto_init() {
 	file_granary_v1_permission_proto_init()
 	file_granary_v1_table_proto_init()
 	file_granary_v1_search_proto_msgTypes[0].OneofWrappers = []any{}
-	file_granary_v1_search_proto_msgTypes[5].OneofWrappers = []any{}
 	file_granary_v1_search_proto_msgTypes[6].OneofWrappers = []any{}
-	file_granary_v1_search_proto_msgTypes[14].OneofWrappers = []any{}
+	file_granary_v1_search_proto_msgTypes[7].OneofWrappers = []any{}
+	file_granary_v1_search_proto_msgTypes[15].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_search_proto_rawDesc), len(file_granary_v1_search_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   20,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -67,6 +67,10 @@ class AskRequest(Message):
     # LLM reads. To start a conversation, choose a new UUID, in lower case. See ConversationService. It
     # cannot be combined with history, previous_answer_id, store or as_user.
     conversation_id: str = ""
+    # With conversation_id only: the answer continues if the caller disconnects, for up to 15 minutes from
+    # the question. WatchTurn follows it, and CancelTurn stops it. The stream starts with a message that has
+    # only turn_id. If that is empty, the turn cannot be saved now, and the answer ends with the stream.
+    background: bool = False
     # Answers from up to 16 knowledge bases, as in SearchRequest.
     knowledge_bases: list[SearchTarget] = []
     # Research mode: the LLM searches and reads in several steps before it answers. Default: the
@@ -105,6 +109,9 @@ class AskResponse(Message):
     queue_position: int = 0
     # With found only, if the request sets store: the id to send as previous_answer_id.
     answer_id: str = ""
+    # With found, and in the first message of a background answer: the id of the turn that
+    # conversation_id saved.
+    turn_id: str = ""
 
 
 class AnswerStatement(Message):

@@ -25,8 +25,12 @@ class ConversationTurn(Message):
     question: str = ""
     create_time: datetime.datetime | None = None
     # Unset if the answer was interrupted or could not be saved, or if one of its sources has since been
-    # deleted, replaced or hidden from the caller.
+    # deleted or hidden from the caller. A background answer that is in progress or was interrupted has the
+    # statements so far, and no end.
     answer: GetAnswerResponse | None = None
+    turn_id: str = ""
+    # Its background answer is waiting in the queue, or being written.
+    in_progress: bool = False
 
 
 class ConversationSettings(Message):
@@ -67,6 +71,28 @@ class GetConversationResponse(Message):
 
     # Oldest first.
     turns: list[ConversationTurn] = []
+
+
+class WatchTurnRequest(Message):
+    """The request of the method with this name."""
+
+    conversation_id: str = ""
+    # The turn_id of AskResponse or ConversationTurn.
+    turn_id: str = ""
+
+
+class WatchTurnResponse(Message):
+    """The response of the method with this name."""
+
+    turn: ConversationTurn | None = None
+
+
+class CancelTurnRequest(Message):
+    """The request of the method with this name."""
+
+    conversation_id: str = ""
+    # The turn_id of AskResponse or ConversationTurn.
+    turn_id: str = ""
 
 
 class DeleteConversationRequest(Message):

@@ -5,8 +5,10 @@ from __future__ import annotations
 import datetime
 
 from .._message import Message
+from .ask import AnswerOutcome, AnswerStatement
 from .config import RetrievalConfig
 from .document import DocumentState
+from .search import Hit
 
 
 class GetAnalyticsRequest(Message):
@@ -69,7 +71,7 @@ class SearchCount(Message):
 
     start_time: datetime.datetime | None = None
     searches: int = 0
-    # Number of searches with no hits or with low confidence (doubtful).
+    # Number of searches with no hits or with low confidence (doubtful), and of questions that the LLM declined.
     unanswered: int = 0
     # Mean latency, measured on the node that owns the knowledge base.
     mean_latency: datetime.timedelta | None = None
@@ -82,7 +84,8 @@ class UnansweredQuestion(Message):
 
     # The query, truncated to 512 bytes.
     query: str = ""
-    # Number of searches for this query with no hits or with low confidence (doubtful).
+    # Number of searches for this query with no hits or with low confidence (doubtful), or whose hits did not
+    # let the LLM answer.
     searches: int = 0
     # Number of feedback entries that report a missing answer or rate the whole result 1 or 2.
     reports: int = 0
@@ -135,6 +138,25 @@ class DeleteUnansweredQuestionsRequest(Message):
 
 class DeleteUnansweredQuestionsResponse(Message):
     """The response of the method with this name."""
+
+
+class GetSharedAnswerRequest(Message):
+    """The request of the method with this name."""
+
+    # Format: knowledgeBases/{id} or {id}.
+    knowledge_base: str = ""
+    # The id of feedback that has answer_shared.
+    feedback_id: str = ""
+
+
+class GetSharedAnswerResponse(Message):
+    """The response of the method with this name."""
+
+    statements: list[AnswerStatement] = []
+    # The hits that citations refer to. Only cited hits are filled in, and without their text.
+    hits: list[Hit] = []
+    # Unspecified if the answer was interrupted.
+    outcome: AnswerOutcome = AnswerOutcome.UNSPECIFIED
 
 
 class TestQuestion(Message):

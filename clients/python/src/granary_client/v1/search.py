@@ -44,6 +44,8 @@ class Feedback(Message):
     principal: str = ""
     # When the feedback was given. Output only.
     create_time: datetime.datetime | None = None
+    # The user shared the answer that the feedback is about; see GetSharedAnswer. Output only.
+    answer_shared: bool = False
 
 
 class GiveFeedbackRequest(Message):
@@ -54,6 +56,17 @@ class GiveFeedbackRequest(Message):
     feedback: Feedback | None = None
     # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
+    # Shares the answer of one of the caller's saved turns with those who may read both this feedback and all
+    # sources of the answer. Set it only with the user's consent.
+    share_answer: SharedTurn | None = None
+
+
+class SharedTurn(Message):
+    """Names a turn of a saved conversation."""
+
+    conversation_id: str = ""
+    # The turn_id of AskResponse or ConversationTurn.
+    turn_id: str = ""
 
 
 class GiveFeedbackResponse(Message):

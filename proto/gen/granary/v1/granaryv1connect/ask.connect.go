@@ -68,7 +68,8 @@ type AskServiceClient interface {
 	// (ANSWERS_UNAVAILABLE) if the LLM fails, even in the middle of an answer; NOT_FOUND
 	// (ANSWER_NOT_FOUND) if previous_answer_id is unknown or has expired; RESOURCE_EXHAUSTED
 	// (LLM_TOKEN_LIMIT); PERMISSION_DENIED (RESEARCH_NOT_ALLOWED); FAILED_PRECONDITION
-	// (CONVERSATIONS_DISABLED, CONVERSATION_FULL) with conversation_id.
+	// (CONVERSATIONS_DISABLED, CONVERSATION_FULL) with conversation_id; ABORTED (ANSWER_CANCELED) with
+	// background.
 	Ask(context.Context, *v1.AskRequest) (AskServiceAskClientStream, error)
 	// Returns an answer that the caller stored. Errors: NOT_FOUND (ANSWER_NOT_FOUND), also once one of
 	// its sources is deleted, replaced or hidden from the caller.
@@ -114,7 +115,8 @@ type AskServiceHandler interface {
 	// (ANSWERS_UNAVAILABLE) if the LLM fails, even in the middle of an answer; NOT_FOUND
 	// (ANSWER_NOT_FOUND) if previous_answer_id is unknown or has expired; RESOURCE_EXHAUSTED
 	// (LLM_TOKEN_LIMIT); PERMISSION_DENIED (RESEARCH_NOT_ALLOWED); FAILED_PRECONDITION
-	// (CONVERSATIONS_DISABLED, CONVERSATION_FULL) with conversation_id.
+	// (CONVERSATIONS_DISABLED, CONVERSATION_FULL) with conversation_id; ABORTED (ANSWER_CANCELED) with
+	// background.
 	Ask(context.Context, *v1.AskRequest, AskServiceAskServerStream) error
 	// Returns an answer that the caller stored. Errors: NOT_FOUND (ANSWER_NOT_FOUND), also once one of
 	// its sources is deleted, replaced or hidden from the caller.

@@ -31,6 +31,12 @@ const (
 	// ConversationServiceGetConversationProcedure is the procedure name of the ConversationService's
 	// GetConversation RPC.
 	ConversationServiceGetConversationProcedure = "/granary.v1.ConversationService/GetConversation"
+	// ConversationServiceWatchTurnProcedure is the procedure name of the ConversationService's
+	// WatchTurn RPC.
+	ConversationServiceWatchTurnProcedure = "/granary.v1.ConversationService/WatchTurn"
+	// ConversationServiceCancelTurnProcedure is the procedure name of the ConversationService's
+	// CancelTurn RPC.
+	ConversationServiceCancelTurnProcedure = "/granary.v1.ConversationService/CancelTurn"
 	// ConversationServiceDeleteConversationProcedure is the procedure name of the ConversationService's
 	// DeleteConversation RPC.
 	ConversationServiceDeleteConversationProcedure = "/granary.v1.ConversationService/DeleteConversation"
@@ -57,6 +63,22 @@ var (
 			Schema:           v1.File_granary_v1_conversation_proto.Services().ByName("ConversationService").Methods().ByName("GetConversation"),
 			Procedure:        ConversationServiceGetConversationProcedure,
 			IdempotencyLevel: connect.IdempotencyNoSideEffects,
+		}
+	})
+	conversationServiceWatchTurnSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeServer,
+			Schema:           v1.File_granary_v1_conversation_proto.Services().ByName("ConversationService").Methods().ByName("WatchTurn"),
+			Procedure:        ConversationServiceWatchTurnProcedure,
+			IdempotencyLevel: connect.IdempotencyNoSideEffects,
+		}
+	})
+	conversationServiceCancelTurnSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_conversation_proto.Services().ByName("ConversationService").Methods().ByName("CancelTurn"),
+			Procedure:        ConversationServiceCancelTurnProcedure,
+			IdempotencyLevel: connect.IdempotencyIdempotent,
 		}
 	})
 	conversationServiceDeleteConversationSpec = sync.OnceValue(func() connect.Spec {
@@ -92,6 +114,13 @@ type ConversationServiceClient interface {
 	// Returns the turns of one of the caller's conversations.
 	// Errors: NOT_FOUND (CONVERSATION_NOT_FOUND).
 	GetConversation(context.Context, *v1.GetConversationRequest) (*v1.GetConversationResponse, error)
+	// Streams a turn of one of the caller's conversations: at once, and again when its background answer has
+	// grown. The last message has a turn that is not in progress.
+	// Errors: NOT_FOUND (CONVERSATION_NOT_FOUND), RESOURCE_EXHAUSTED (ANSWERS_BUSY).
+	WatchTurn(context.Context, *v1.WatchTurnRequest) (ConversationServiceWatchTurnClientStream, error)
+	// Stops the background answer of a turn within a second, on whichever node it runs. The turn keeps what
+	// was written. It succeeds also if there is no such answer.
+	CancelTurn(context.Context, *v1.CancelTurnRequest) (*emptypb.Empty, error)
 	// Erases one of the caller's conversations. It succeeds also if there is none with this id.
 	DeleteConversation(context.Context, *v1.DeleteConversationRequest) (*emptypb.Empty, error)
 	// Returns how long the tenant keeps conversations.
@@ -107,6 +136,27 @@ func NewConversationServiceClient(client *connect.Client) ConversationServiceCli
 	return &conversationServiceClient{client: client}
 }
 
+// ConversationServiceWatchTurnClientStream is the client stream for the ConversationService's
+// WatchTurn RPC.
+type ConversationServiceWatchTurnClientStream struct {
+	stream connect.ClientStream
+}
+
+// Receive returns the next response message from the server.
+func (s ConversationServiceWatchTurnClientStream) Receive() (*v1.WatchTurnResponse, error) {
+	var res v1.WatchTurnResponse
+	if err := s.stream.Receive(&res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+// Close releases the stream's resources. It is idempotent and is typically deferred to clean up a
+// stream abandoned before io.EOF.
+func (s ConversationServiceWatchTurnClientStream) Close() error {
+	return s.stream.Close()
+}
+
 // ConversationServiceHandler is an implementation of the granary.v1.ConversationService service.
 type ConversationServiceHandler interface {
 	// Lists the caller's conversations, the most recently continued first.
@@ -114,6 +164,13 @@ type ConversationServiceHandler interface {
 	// Returns the turns of one of the caller's conversations.
 	// Errors: NOT_FOUND (CONVERSATION_NOT_FOUND).
 	GetConversation(context.Context, *v1.GetConversationRequest) (*v1.GetConversationResponse, error)
+	// Streams a turn of one of the caller's conversations: at once, and again when its background answer has
+	// grown. The last message has a turn that is not in progress.
+	// Errors: NOT_FOUND (CONVERSATION_NOT_FOUND), RESOURCE_EXHAUSTED (ANSWERS_BUSY).
+	WatchTurn(context.Context, *v1.WatchTurnRequest, ConversationServiceWatchTurnServerStream) error
+	// Stops the background answer of a turn within a second, on whichever node it runs. The turn keeps what
+	// was written. It succeeds also if there is no such answer.
+	CancelTurn(context.Context, *v1.CancelTurnRequest) (*emptypb.Empty, error)
 	// Erases one of the caller's conversations. It succeeds also if there is none with this id.
 	DeleteConversation(context.Context, *v1.DeleteConversationRequest) (*emptypb.Empty, error)
 	// Returns how long the tenant keeps conversations.
@@ -130,10 +187,28 @@ func RegisterConversationServiceHandler(server *connect.Server, svc Conversation
 	server.Register(
 		connect.Method{Spec: conversationServiceListConversationsSpec(), Handler: adapter.listConversations},
 		connect.Method{Spec: conversationServiceGetConversationSpec(), Handler: adapter.getConversation},
+		connect.Method{Spec: conversationServiceWatchTurnSpec(), Handler: adapter.watchTurn},
+		connect.Method{Spec: conversationServiceCancelTurnSpec(), Handler: adapter.cancelTurn},
 		connect.Method{Spec: conversationServiceDeleteConversationSpec(), Handler: adapter.deleteConversation},
 		connect.Method{Spec: conversationServiceGetConversationSettingsSpec(), Handler: adapter.getConversationSettings},
 		connect.Method{Spec: conversationServiceUpdateConversationSettingsSpec(), Handler: adapter.updateConversationSettings},
 	)
+}
+
+// ConversationServiceWatchTurnServerStream is the server stream for the ConversationService's
+// WatchTurn RPC.
+type ConversationServiceWatchTurnServerStream struct {
+	stream connect.ServerStream
+}
+
+// SendHeaders flushes the response headers without a message. The first Send does this implicitly.
+func (s ConversationServiceWatchTurnServerStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a response message to the client.
+func (s ConversationServiceWatchTurnServerStream) Send(res *v1.WatchTurnResponse) error {
+	return s.stream.Send(res)
 }
 
 // UnimplementedConversationServiceHandler returns CodeUnimplemented from all methods.
@@ -145,6 +220,14 @@ func (UnimplementedConversationServiceHandler) ListConversations(context.Context
 
 func (UnimplementedConversationServiceHandler) GetConversation(context.Context, *v1.GetConversationRequest) (*v1.GetConversationResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.ConversationService.GetConversation is not implemented")
+}
+
+func (UnimplementedConversationServiceHandler) WatchTurn(context.Context, *v1.WatchTurnRequest, ConversationServiceWatchTurnServerStream) error {
+	return connect.NewError(connect.CodeUnimplemented, "granary.v1.ConversationService.WatchTurn is not implemented")
+}
+
+func (UnimplementedConversationServiceHandler) CancelTurn(context.Context, *v1.CancelTurnRequest) (*emptypb.Empty, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.ConversationService.CancelTurn is not implemented")
 }
 
 func (UnimplementedConversationServiceHandler) DeleteConversation(context.Context, *v1.DeleteConversationRequest) (*emptypb.Empty, error) {
@@ -174,6 +257,22 @@ func (c *conversationServiceClient) ListConversations(ctx context.Context, req *
 func (c *conversationServiceClient) GetConversation(ctx context.Context, req *v1.GetConversationRequest) (*v1.GetConversationResponse, error) {
 	var res v1.GetConversationResponse
 	if err := c.client.CallUnary(ctx, conversationServiceGetConversationSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *conversationServiceClient) WatchTurn(ctx context.Context, req *v1.WatchTurnRequest) (ConversationServiceWatchTurnClientStream, error) {
+	stream, err := c.client.CallServerStream(ctx, conversationServiceWatchTurnSpec(), req)
+	if err != nil {
+		return ConversationServiceWatchTurnClientStream{}, err
+	}
+	return ConversationServiceWatchTurnClientStream{stream: stream}, nil
+}
+
+func (c *conversationServiceClient) CancelTurn(ctx context.Context, req *v1.CancelTurnRequest) (*emptypb.Empty, error) {
+	var res emptypb.Empty
+	if err := c.client.CallUnary(ctx, conversationServiceCancelTurnSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -223,6 +322,26 @@ func (h conversationServiceHandler) getConversation(ctx context.Context, _ conne
 		return err
 	}
 	res, err := h.svc.GetConversation(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h conversationServiceHandler) watchTurn(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.WatchTurnRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	return h.svc.WatchTurn(ctx, &req, ConversationServiceWatchTurnServerStream{stream: stream})
+}
+
+func (h conversationServiceHandler) cancelTurn(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.CancelTurnRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.CancelTurn(ctx, &req)
 	if err != nil {
 		return err
 	}

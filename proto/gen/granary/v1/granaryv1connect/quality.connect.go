@@ -36,6 +36,9 @@ const (
 	// QualityServiceDeleteUnansweredQuestionsProcedure is the procedure name of the QualityService's
 	// DeleteUnansweredQuestions RPC.
 	QualityServiceDeleteUnansweredQuestionsProcedure = "/granary.v1.QualityService/DeleteUnansweredQuestions"
+	// QualityServiceGetSharedAnswerProcedure is the procedure name of the QualityService's
+	// GetSharedAnswer RPC.
+	QualityServiceGetSharedAnswerProcedure = "/granary.v1.QualityService/GetSharedAnswer"
 	// QualityServiceListTestQuestionsProcedure is the procedure name of the QualityService's
 	// ListTestQuestions RPC.
 	QualityServiceListTestQuestionsProcedure = "/granary.v1.QualityService/ListTestQuestions"
@@ -91,6 +94,14 @@ var (
 			Schema:           v1.File_granary_v1_quality_proto.Services().ByName("QualityService").Methods().ByName("DeleteUnansweredQuestions"),
 			Procedure:        QualityServiceDeleteUnansweredQuestionsProcedure,
 			IdempotencyLevel: connect.IdempotencyIdempotent,
+		}
+	})
+	qualityServiceGetSharedAnswerSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_quality_proto.Services().ByName("QualityService").Methods().ByName("GetSharedAnswer"),
+			Procedure:        QualityServiceGetSharedAnswerProcedure,
+			IdempotencyLevel: connect.IdempotencyNoSideEffects,
 		}
 	})
 	qualityServiceListTestQuestionsSpec = sync.OnceValue(func() connect.Spec {
@@ -162,14 +173,17 @@ var (
 type QualityServiceClient interface {
 	// Returns document and chunk counts by state, search volume over time, ratings and index health.
 	GetAnalytics(context.Context, *v1.GetAnalyticsRequest) (*v1.GetAnalyticsResponse, error)
-	// Lists queries from the last 30 days that found no good result. Returns up to 200, most frequent
-	// first.
+	// Lists queries from the last 30 days that found no good result, or that the LLM declined to answer.
+	// Returns up to 200, most frequent first.
 	ListUnansweredQuestions(context.Context, *v1.ListUnansweredQuestionsRequest) (*v1.ListUnansweredQuestionsResponse, error)
 	// Lists up to 100 queries that were searched for in the last 30 days, most frequent first.
 	ListFrequentQueries(context.Context, *v1.ListFrequentQueriesRequest) (*v1.ListFrequentQueriesResponse, error)
 	// Removes queries from the lists of unanswered questions and of frequent queries. Unknown
 	// queries are ignored.
 	DeleteUnansweredQuestions(context.Context, *v1.DeleteUnansweredQuestionsRequest) (*v1.DeleteUnansweredQuestionsResponse, error)
+	// Returns the answer that a user shared with their feedback, if the caller may read all its sources.
+	// Errors: those of ListFeedback; NOT_FOUND (ANSWER_NOT_FOUND).
+	GetSharedAnswer(context.Context, *v1.GetSharedAnswerRequest) (*v1.GetSharedAnswerResponse, error)
 	// Lists all test questions (the evaluation set), oldest first.
 	ListTestQuestions(context.Context, *v1.ListTestQuestionsRequest) (*v1.ListTestQuestionsResponse, error)
 	// Suggests test questions from the latest 1,000 feedback entries. Each query that is not yet a
@@ -226,14 +240,17 @@ func (s QualityServiceTestAnswersClientStream) Close() error {
 type QualityServiceHandler interface {
 	// Returns document and chunk counts by state, search volume over time, ratings and index health.
 	GetAnalytics(context.Context, *v1.GetAnalyticsRequest) (*v1.GetAnalyticsResponse, error)
-	// Lists queries from the last 30 days that found no good result. Returns up to 200, most frequent
-	// first.
+	// Lists queries from the last 30 days that found no good result, or that the LLM declined to answer.
+	// Returns up to 200, most frequent first.
 	ListUnansweredQuestions(context.Context, *v1.ListUnansweredQuestionsRequest) (*v1.ListUnansweredQuestionsResponse, error)
 	// Lists up to 100 queries that were searched for in the last 30 days, most frequent first.
 	ListFrequentQueries(context.Context, *v1.ListFrequentQueriesRequest) (*v1.ListFrequentQueriesResponse, error)
 	// Removes queries from the lists of unanswered questions and of frequent queries. Unknown
 	// queries are ignored.
 	DeleteUnansweredQuestions(context.Context, *v1.DeleteUnansweredQuestionsRequest) (*v1.DeleteUnansweredQuestionsResponse, error)
+	// Returns the answer that a user shared with their feedback, if the caller may read all its sources.
+	// Errors: those of ListFeedback; NOT_FOUND (ANSWER_NOT_FOUND).
+	GetSharedAnswer(context.Context, *v1.GetSharedAnswerRequest) (*v1.GetSharedAnswerResponse, error)
 	// Lists all test questions (the evaluation set), oldest first.
 	ListTestQuestions(context.Context, *v1.ListTestQuestionsRequest) (*v1.ListTestQuestionsResponse, error)
 	// Suggests test questions from the latest 1,000 feedback entries. Each query that is not yet a
@@ -268,6 +285,7 @@ func RegisterQualityServiceHandler(server *connect.Server, svc QualityServiceHan
 		connect.Method{Spec: qualityServiceListUnansweredQuestionsSpec(), Handler: adapter.listUnansweredQuestions},
 		connect.Method{Spec: qualityServiceListFrequentQueriesSpec(), Handler: adapter.listFrequentQueries},
 		connect.Method{Spec: qualityServiceDeleteUnansweredQuestionsSpec(), Handler: adapter.deleteUnansweredQuestions},
+		connect.Method{Spec: qualityServiceGetSharedAnswerSpec(), Handler: adapter.getSharedAnswer},
 		connect.Method{Spec: qualityServiceListTestQuestionsSpec(), Handler: adapter.listTestQuestions},
 		connect.Method{Spec: qualityServiceSuggestTestQuestionsSpec(), Handler: adapter.suggestTestQuestions},
 		connect.Method{Spec: qualityServiceSetTestQuestionsSpec(), Handler: adapter.setTestQuestions},
@@ -312,6 +330,10 @@ func (UnimplementedQualityServiceHandler) ListFrequentQueries(context.Context, *
 
 func (UnimplementedQualityServiceHandler) DeleteUnansweredQuestions(context.Context, *v1.DeleteUnansweredQuestionsRequest) (*v1.DeleteUnansweredQuestionsResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.QualityService.DeleteUnansweredQuestions is not implemented")
+}
+
+func (UnimplementedQualityServiceHandler) GetSharedAnswer(context.Context, *v1.GetSharedAnswerRequest) (*v1.GetSharedAnswerResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.QualityService.GetSharedAnswer is not implemented")
 }
 
 func (UnimplementedQualityServiceHandler) ListTestQuestions(context.Context, *v1.ListTestQuestionsRequest) (*v1.ListTestQuestionsResponse, error) {
@@ -377,6 +399,14 @@ func (c *qualityServiceClient) ListFrequentQueries(ctx context.Context, req *v1.
 func (c *qualityServiceClient) DeleteUnansweredQuestions(ctx context.Context, req *v1.DeleteUnansweredQuestionsRequest) (*v1.DeleteUnansweredQuestionsResponse, error) {
 	var res v1.DeleteUnansweredQuestionsResponse
 	if err := c.client.CallUnary(ctx, qualityServiceDeleteUnansweredQuestionsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *qualityServiceClient) GetSharedAnswer(ctx context.Context, req *v1.GetSharedAnswerRequest) (*v1.GetSharedAnswerResponse, error) {
+	var res v1.GetSharedAnswerResponse
+	if err := c.client.CallUnary(ctx, qualityServiceGetSharedAnswerSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -490,6 +520,18 @@ func (h qualityServiceHandler) deleteUnansweredQuestions(ctx context.Context, _ 
 		return err
 	}
 	res, err := h.svc.DeleteUnansweredQuestions(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h qualityServiceHandler) getSharedAnswer(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.GetSharedAnswerRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.GetSharedAnswer(ctx, &req)
 	if err != nil {
 		return err
 	}

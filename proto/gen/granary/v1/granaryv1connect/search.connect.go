@@ -137,8 +137,9 @@ type SearchServiceClient interface {
 	// (SQL_LIMIT); PERMISSION_DENIED (RESEARCH_NOT_ALLOWED) for a scoped token without research.
 	QueryTables(context.Context, *v1.QueryTablesRequest) (*v1.QueryTablesResponse, error)
 	// Records relevance feedback on a search or a document. Errors: NOT_FOUND
-	// (KNOWLEDGE_BASE_NOT_FOUND, DOCUMENT_NOT_FOUND); INVALID_ARGUMENT if the feedback has neither a
-	// rating nor a kind, or refers to neither a search nor a document.
+	// (KNOWLEDGE_BASE_NOT_FOUND, DOCUMENT_NOT_FOUND, and with share_answer ANSWER_NOT_FOUND);
+	// INVALID_ARGUMENT if the feedback has neither a rating nor a kind, or refers to neither a search nor a
+	// document.
 	GiveFeedback(context.Context, *v1.GiveFeedbackRequest) (*v1.GiveFeedbackResponse, error)
 	// Lists the latest 10,000 feedback entries, newest first.
 	ListFeedback(context.Context, *v1.ListFeedbackRequest) (*v1.ListFeedbackResponse, error)
@@ -177,8 +178,9 @@ type SearchServiceHandler interface {
 	// (SQL_LIMIT); PERMISSION_DENIED (RESEARCH_NOT_ALLOWED) for a scoped token without research.
 	QueryTables(context.Context, *v1.QueryTablesRequest) (*v1.QueryTablesResponse, error)
 	// Records relevance feedback on a search or a document. Errors: NOT_FOUND
-	// (KNOWLEDGE_BASE_NOT_FOUND, DOCUMENT_NOT_FOUND); INVALID_ARGUMENT if the feedback has neither a
-	// rating nor a kind, or refers to neither a search nor a document.
+	// (KNOWLEDGE_BASE_NOT_FOUND, DOCUMENT_NOT_FOUND, and with share_answer ANSWER_NOT_FOUND);
+	// INVALID_ARGUMENT if the feedback has neither a rating nor a kind, or refers to neither a search nor a
+	// document.
 	GiveFeedback(context.Context, *v1.GiveFeedbackRequest) (*v1.GiveFeedbackResponse, error)
 	// Lists the latest 10,000 feedback entries, newest first.
 	ListFeedback(context.Context, *v1.ListFeedbackRequest) (*v1.ListFeedbackResponse, error)

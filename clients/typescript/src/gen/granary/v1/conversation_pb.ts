@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file granary/v1/conversation.proto.
  */
 export const file_granary_v1_conversation: GenFile = /*@__PURE__*/
-  fileDesc("Ch1ncmFuYXJ5L3YxL2NvbnZlcnNhdGlvbi5wcm90bxIKZ3JhbmFyeS52MSJnCgxDb252ZXJzYXRpb24SFwoPY29udmVyc2F0aW9uX2lkGAEgASgJEg0KBXRpdGxlGAIgASgJEi8KC3VwZGF0ZV90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCKEAQoQQ29udmVyc2F0aW9uVHVybhIQCghxdWVzdGlvbhgBIAEoCRIvCgtjcmVhdGVfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLQoGYW5zd2VyGAMgASgLMh0uZ3JhbmFyeS52MS5HZXRBbnN3ZXJSZXNwb25zZSJGChRDb252ZXJzYXRpb25TZXR0aW5ncxIbCg5yZXRlbnRpb25fZGF5cxgBIAEoBUgAiAEBQhEKD19yZXRlbnRpb25fZGF5cyJBChhMaXN0Q29udmVyc2F0aW9uc1JlcXVlc3QSEQoJcGFnZV9zaXplGAEgASgFEhIKCnBhZ2VfdG9rZW4YAiABKAkifQoZTGlzdENvbnZlcnNhdGlvbnNSZXNwb25zZRIvCg1jb252ZXJzYXRpb25zGAEgAygLMhguZ3JhbmFyeS52MS5Db252ZXJzYXRpb24SFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJEhYKDnJldGVudGlvbl9kYXlzGAMgASgFIjEKFkdldENvbnZlcnNhdGlvblJlcXVlc3QSFwoPY29udmVyc2F0aW9uX2lkGAEgASgJIkYKF0dldENvbnZlcnNhdGlvblJlc3BvbnNlEisKBXR1cm5zGAEgAygLMhwuZ3JhbmFyeS52MS5Db252ZXJzYXRpb25UdXJuIjQKGURlbGV0ZUNvbnZlcnNhdGlvblJlcXVlc3QSFwoPY29udmVyc2F0aW9uX2lkGAEgASgJIiAKHkdldENvbnZlcnNhdGlvblNldHRpbmdzUmVxdWVzdCJVCh9HZXRDb252ZXJzYXRpb25TZXR0aW5nc1Jlc3BvbnNlEjIKCHNldHRpbmdzGAEgASgLMiAuZ3JhbmFyeS52MS5Db252ZXJzYXRpb25TZXR0aW5ncyJrCiFVcGRhdGVDb252ZXJzYXRpb25TZXR0aW5nc1JlcXVlc3QSMgoIc2V0dGluZ3MYASABKAsyIC5ncmFuYXJ5LnYxLkNvbnZlcnNhdGlvblNldHRpbmdzEhIKCnJlcXVlc3RfaWQYAiABKAkiWAoiVXBkYXRlQ29udmVyc2F0aW9uU2V0dGluZ3NSZXNwb25zZRIyCghzZXR0aW5ncxgBIAEoCzIgLmdyYW5hcnkudjEuQ29udmVyc2F0aW9uU2V0dGluZ3MyswQKE0NvbnZlcnNhdGlvblNlcnZpY2USZQoRTGlzdENvbnZlcnNhdGlvbnMSJC5ncmFuYXJ5LnYxLkxpc3RDb252ZXJzYXRpb25zUmVxdWVzdBolLmdyYW5hcnkudjEuTGlzdENvbnZlcnNhdGlvbnNSZXNwb25zZSIDkAIBEl8KD0dldENvbnZlcnNhdGlvbhIiLmdyYW5hcnkudjEuR2V0Q29udmVyc2F0aW9uUmVxdWVzdBojLmdyYW5hcnkudjEuR2V0Q29udmVyc2F0aW9uUmVzcG9uc2UiA5ACARJYChJEZWxldGVDb252ZXJzYXRpb24SJS5ncmFuYXJ5LnYxLkRlbGV0ZUNvbnZlcnNhdGlvblJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkiA5ACAhJ3ChdHZXRDb252ZXJzYXRpb25TZXR0aW5ncxIqLmdyYW5hcnkudjEuR2V0Q29udmVyc2F0aW9uU2V0dGluZ3NSZXF1ZXN0GisuZ3JhbmFyeS52MS5HZXRDb252ZXJzYXRpb25TZXR0aW5nc1Jlc3BvbnNlIgOQAgESgAEKGlVwZGF0ZUNvbnZlcnNhdGlvblNldHRpbmdzEi0uZ3JhbmFyeS52MS5VcGRhdGVDb252ZXJzYXRpb25TZXR0aW5nc1JlcXVlc3QaLi5ncmFuYXJ5LnYxLlVwZGF0ZUNvbnZlcnNhdGlvblNldHRpbmdzUmVzcG9uc2UiA5ACAkI0WjJncmFuYXJ5LmRldi9ncmFuYXJ5L3Byb3RvL2dlbi9ncmFuYXJ5L3YxO2dyYW5hcnl2MWIGcHJvdG8z", [file_google_protobuf_empty, file_google_protobuf_timestamp, file_granary_v1_ask]);
+  fileDesc("Ch1ncmFuYXJ5L3YxL2NvbnZlcnNhdGlvbi5wcm90bxIKZ3JhbmFyeS52MSJnCgxDb252ZXJzYXRpb24SFwoPY29udmVyc2F0aW9uX2lkGAEgASgJEg0KBXRpdGxlGAIgASgJEi8KC3VwZGF0ZV90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCKsAQoQQ29udmVyc2F0aW9uVHVybhIQCghxdWVzdGlvbhgBIAEoCRIvCgtjcmVhdGVfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLQoGYW5zd2VyGAMgASgLMh0uZ3JhbmFyeS52MS5HZXRBbnN3ZXJSZXNwb25zZRIQCgd0dXJuX2lkGJIJIAEoCRIUCgtpbl9wcm9ncmVzcxiTCSABKAgiRgoUQ29udmVyc2F0aW9uU2V0dGluZ3MSGwoOcmV0ZW50aW9uX2RheXMYASABKAVIAIgBAUIRCg9fcmV0ZW50aW9uX2RheXMiQQoYTGlzdENvbnZlcnNhdGlvbnNSZXF1ZXN0EhEKCXBhZ2Vfc2l6ZRgBIAEoBRISCgpwYWdlX3Rva2VuGAIgASgJIn0KGUxpc3RDb252ZXJzYXRpb25zUmVzcG9uc2USLwoNY29udmVyc2F0aW9ucxgBIAMoCzIYLmdyYW5hcnkudjEuQ29udmVyc2F0aW9uEhcKD25leHRfcGFnZV90b2tlbhgCIAEoCRIWCg5yZXRlbnRpb25fZGF5cxgDIAEoBSIxChZHZXRDb252ZXJzYXRpb25SZXF1ZXN0EhcKD2NvbnZlcnNhdGlvbl9pZBgBIAEoCSJGChdHZXRDb252ZXJzYXRpb25SZXNwb25zZRIrCgV0dXJucxgBIAMoCzIcLmdyYW5hcnkudjEuQ29udmVyc2F0aW9uVHVybiI8ChBXYXRjaFR1cm5SZXF1ZXN0EhcKD2NvbnZlcnNhdGlvbl9pZBgBIAEoCRIPCgd0dXJuX2lkGAIgASgJIj8KEVdhdGNoVHVyblJlc3BvbnNlEioKBHR1cm4YASABKAsyHC5ncmFuYXJ5LnYxLkNvbnZlcnNhdGlvblR1cm4iPQoRQ2FuY2VsVHVyblJlcXVlc3QSFwoPY29udmVyc2F0aW9uX2lkGAEgASgJEg8KB3R1cm5faWQYAiABKAkiNAoZRGVsZXRlQ29udmVyc2F0aW9uUmVxdWVzdBIXCg9jb252ZXJzYXRpb25faWQYASABKAkiIAoeR2V0Q29udmVyc2F0aW9uU2V0dGluZ3NSZXF1ZXN0IlUKH0dldENvbnZlcnNhdGlvblNldHRpbmdzUmVzcG9uc2USMgoIc2V0dGluZ3MYASABKAsyIC5ncmFuYXJ5LnYxLkNvbnZlcnNhdGlvblNldHRpbmdzImsKIVVwZGF0ZUNvbnZlcnNhdGlvblNldHRpbmdzUmVxdWVzdBIyCghzZXR0aW5ncxgBIAEoCzIgLmdyYW5hcnkudjEuQ29udmVyc2F0aW9uU2V0dGluZ3MSEgoKcmVxdWVzdF9pZBgCIAEoCSJYCiJVcGRhdGVDb252ZXJzYXRpb25TZXR0aW5nc1Jlc3BvbnNlEjIKCHNldHRpbmdzGAEgASgLMiAuZ3JhbmFyeS52MS5Db252ZXJzYXRpb25TZXR0aW5nczLOBQoTQ29udmVyc2F0aW9uU2VydmljZRJlChFMaXN0Q29udmVyc2F0aW9ucxIkLmdyYW5hcnkudjEuTGlzdENvbnZlcnNhdGlvbnNSZXF1ZXN0GiUuZ3JhbmFyeS52MS5MaXN0Q29udmVyc2F0aW9uc1Jlc3BvbnNlIgOQAgESXwoPR2V0Q29udmVyc2F0aW9uEiIuZ3JhbmFyeS52MS5HZXRDb252ZXJzYXRpb25SZXF1ZXN0GiMuZ3JhbmFyeS52MS5HZXRDb252ZXJzYXRpb25SZXNwb25zZSIDkAIBEk8KCVdhdGNoVHVybhIcLmdyYW5hcnkudjEuV2F0Y2hUdXJuUmVxdWVzdBodLmdyYW5hcnkudjEuV2F0Y2hUdXJuUmVzcG9uc2UiA5ACATABEkgKCkNhbmNlbFR1cm4SHS5ncmFuYXJ5LnYxLkNhbmNlbFR1cm5SZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5IgOQAgISWAoSRGVsZXRlQ29udmVyc2F0aW9uEiUuZ3JhbmFyeS52MS5EZWxldGVDb252ZXJzYXRpb25SZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5IgOQAgISdwoXR2V0Q29udmVyc2F0aW9uU2V0dGluZ3MSKi5ncmFuYXJ5LnYxLkdldENvbnZlcnNhdGlvblNldHRpbmdzUmVxdWVzdBorLmdyYW5hcnkudjEuR2V0Q29udmVyc2F0aW9uU2V0dGluZ3NSZXNwb25zZSIDkAIBEoABChpVcGRhdGVDb252ZXJzYXRpb25TZXR0aW5ncxItLmdyYW5hcnkudjEuVXBkYXRlQ29udmVyc2F0aW9uU2V0dGluZ3NSZXF1ZXN0Gi4uZ3JhbmFyeS52MS5VcGRhdGVDb252ZXJzYXRpb25TZXR0aW5nc1Jlc3BvbnNlIgOQAgJCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_google_protobuf_empty, file_google_protobuf_timestamp, file_granary_v1_ask]);
 
 /**
  * A saved conversation, without its turns.
@@ -69,11 +69,24 @@ export type ConversationTurn = Message<"granary.v1.ConversationTurn"> & {
 
   /**
    * Unset if the answer was interrupted or could not be saved, or if one of its sources has since been
-   * deleted, replaced or hidden from the caller.
+   * deleted or hidden from the caller. A background answer that is in progress or was interrupted has the
+   * statements so far, and no end.
    *
    * @generated from field: granary.v1.GetAnswerResponse answer = 3;
    */
   answer?: GetAnswerResponse;
+
+  /**
+   * @generated from field: string turn_id = 1170;
+   */
+  turnId: string;
+
+  /**
+   * Its background answer is waiting in the queue, or being written.
+   *
+   * @generated from field: bool in_progress = 1171;
+   */
+  inProgress: boolean;
 };
 
 /**
@@ -199,6 +212,71 @@ export const GetConversationResponseSchema: GenMessage<GetConversationResponse> 
   messageDesc(file_granary_v1_conversation, 6);
 
 /**
+ * @generated from message granary.v1.WatchTurnRequest
+ */
+export type WatchTurnRequest = Message<"granary.v1.WatchTurnRequest"> & {
+  /**
+   * @generated from field: string conversation_id = 1;
+   */
+  conversationId: string;
+
+  /**
+   * The turn_id of AskResponse or ConversationTurn.
+   *
+   * @generated from field: string turn_id = 2;
+   */
+  turnId: string;
+};
+
+/**
+ * Describes the message granary.v1.WatchTurnRequest.
+ * Use `create(WatchTurnRequestSchema)` to create a new message.
+ */
+export const WatchTurnRequestSchema: GenMessage<WatchTurnRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_conversation, 7);
+
+/**
+ * @generated from message granary.v1.WatchTurnResponse
+ */
+export type WatchTurnResponse = Message<"granary.v1.WatchTurnResponse"> & {
+  /**
+   * @generated from field: granary.v1.ConversationTurn turn = 1;
+   */
+  turn?: ConversationTurn;
+};
+
+/**
+ * Describes the message granary.v1.WatchTurnResponse.
+ * Use `create(WatchTurnResponseSchema)` to create a new message.
+ */
+export const WatchTurnResponseSchema: GenMessage<WatchTurnResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_conversation, 8);
+
+/**
+ * @generated from message granary.v1.CancelTurnRequest
+ */
+export type CancelTurnRequest = Message<"granary.v1.CancelTurnRequest"> & {
+  /**
+   * @generated from field: string conversation_id = 1;
+   */
+  conversationId: string;
+
+  /**
+   * The turn_id of AskResponse or ConversationTurn.
+   *
+   * @generated from field: string turn_id = 2;
+   */
+  turnId: string;
+};
+
+/**
+ * Describes the message granary.v1.CancelTurnRequest.
+ * Use `create(CancelTurnRequestSchema)` to create a new message.
+ */
+export const CancelTurnRequestSchema: GenMessage<CancelTurnRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_conversation, 9);
+
+/**
  * @generated from message granary.v1.DeleteConversationRequest
  */
 export type DeleteConversationRequest = Message<"granary.v1.DeleteConversationRequest"> & {
@@ -213,7 +291,7 @@ export type DeleteConversationRequest = Message<"granary.v1.DeleteConversationRe
  * Use `create(DeleteConversationRequestSchema)` to create a new message.
  */
 export const DeleteConversationRequestSchema: GenMessage<DeleteConversationRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_conversation, 7);
+  messageDesc(file_granary_v1_conversation, 10);
 
 /**
  * @generated from message granary.v1.GetConversationSettingsRequest
@@ -226,7 +304,7 @@ export type GetConversationSettingsRequest = Message<"granary.v1.GetConversation
  * Use `create(GetConversationSettingsRequestSchema)` to create a new message.
  */
 export const GetConversationSettingsRequestSchema: GenMessage<GetConversationSettingsRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_conversation, 8);
+  messageDesc(file_granary_v1_conversation, 11);
 
 /**
  * @generated from message granary.v1.GetConversationSettingsResponse
@@ -243,7 +321,7 @@ export type GetConversationSettingsResponse = Message<"granary.v1.GetConversatio
  * Use `create(GetConversationSettingsResponseSchema)` to create a new message.
  */
 export const GetConversationSettingsResponseSchema: GenMessage<GetConversationSettingsResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_conversation, 9);
+  messageDesc(file_granary_v1_conversation, 12);
 
 /**
  * @generated from message granary.v1.UpdateConversationSettingsRequest
@@ -267,7 +345,7 @@ export type UpdateConversationSettingsRequest = Message<"granary.v1.UpdateConver
  * Use `create(UpdateConversationSettingsRequestSchema)` to create a new message.
  */
 export const UpdateConversationSettingsRequestSchema: GenMessage<UpdateConversationSettingsRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_conversation, 10);
+  messageDesc(file_granary_v1_conversation, 13);
 
 /**
  * @generated from message granary.v1.UpdateConversationSettingsResponse
@@ -284,7 +362,7 @@ export type UpdateConversationSettingsResponse = Message<"granary.v1.UpdateConve
  * Use `create(UpdateConversationSettingsResponseSchema)` to create a new message.
  */
 export const UpdateConversationSettingsResponseSchema: GenMessage<UpdateConversationSettingsResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_conversation, 11);
+  messageDesc(file_granary_v1_conversation, 14);
 
 /**
  * The chat history of a signed-in user: the conversations that AskRequest.conversation_id saved.
@@ -313,6 +391,29 @@ export const ConversationService: GenService<{
     methodKind: "unary";
     input: typeof GetConversationRequestSchema;
     output: typeof GetConversationResponseSchema;
+  },
+  /**
+   * Streams a turn of one of the caller's conversations: at once, and again when its background answer has
+   * grown. The last message has a turn that is not in progress.
+   * Errors: NOT_FOUND (CONVERSATION_NOT_FOUND), RESOURCE_EXHAUSTED (ANSWERS_BUSY).
+   *
+   * @generated from rpc granary.v1.ConversationService.WatchTurn
+   */
+  watchTurn: {
+    methodKind: "server_streaming";
+    input: typeof WatchTurnRequestSchema;
+    output: typeof WatchTurnResponseSchema;
+  },
+  /**
+   * Stops the background answer of a turn within a second, on whichever node it runs. The turn keeps what
+   * was written. It succeeds also if there is no such answer.
+   *
+   * @generated from rpc granary.v1.ConversationService.CancelTurn
+   */
+  cancelTurn: {
+    methodKind: "unary";
+    input: typeof CancelTurnRequestSchema;
+    output: typeof EmptySchema;
   },
   /**
    * Erases one of the caller's conversations. It succeeds also if there is none with this id.

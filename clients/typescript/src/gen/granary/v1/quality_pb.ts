@@ -6,17 +6,21 @@ import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegen
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import type { Duration, Timestamp } from "@bufbuild/protobuf/wkt";
 import { file_google_protobuf_duration, file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
+import type { AnswerOutcome, AnswerStatement } from "./ask_pb.js";
+import { file_granary_v1_ask } from "./ask_pb.js";
 import type { RetrievalConfig } from "./config_pb.js";
 import { file_granary_v1_config } from "./config_pb.js";
 import type { DocumentState } from "./document_pb.js";
 import { file_granary_v1_document } from "./document_pb.js";
+import type { Hit } from "./search_pb.js";
+import { file_granary_v1_search } from "./search_pb.js";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file granary/v1/quality.proto.
  */
 export const file_granary_v1_quality: GenFile = /*@__PURE__*/
-  fileDesc("ChhncmFuYXJ5L3YxL3F1YWxpdHkucHJvdG8SCmdyYW5hcnkudjEiLQoTR2V0QW5hbHl0aWNzUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCSLGAQoUR2V0QW5hbHl0aWNzUmVzcG9uc2USJgoGc3RhdGVzGAEgAygLMhYuZ3JhbmFyeS52MS5TdGF0ZUNvdW50EiYKBWluZGV4GAIgASgLMhcuZ3JhbmFyeS52MS5JbmRleEhlYWx0aBImCgVob3VycxgDIAMoCzIXLmdyYW5hcnkudjEuU2VhcmNoQ291bnQSJQoEZGF5cxgEIAMoCzIXLmdyYW5hcnkudjEuU2VhcmNoQ291bnQSDwoHcmF0aW5ncxgFIAMoBSJvCgpTdGF0ZUNvdW50EigKBXN0YXRlGAEgASgOMhkuZ3JhbmFyeS52MS5Eb2N1bWVudFN0YXRlEhEKCWRvY3VtZW50cxgCIAEoAxIOCgZjaHVua3MYAyABKAMSFAoMc291cmNlX2J5dGVzGAQgASgDItcBCgtJbmRleEhlYWx0aBIXCg9lbWJlZGRlZF9jaHVua3MYASABKAMSGwoTa2V5d29yZF9vbmx5X2NodW5rcxgCIAEoAxIeChZ1bnNlYXJjaGFibGVfZG9jdW1lbnRzGAMgASgDEg0KBW1vZGVsGAQgASgJEg4KBmxvYWRlZBgFIAEoCBIUCgxtZW1vcnlfYnl0ZXMYBiABKAMSEAoIc2VnbWVudHMYByABKAUSEwoLZGVhZF9jaHVua3MYCCABKAMSFgoOaW50ZXJpbV9jaHVua3MYCSABKAMilAEKC1NlYXJjaENvdW50Ei4KCnN0YXJ0X3RpbWUYASABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhAKCHNlYXJjaGVzGAIgASgDEhIKCnVuYW5zd2VyZWQYAyABKAMSLwoMbWVhbl9sYXRlbmN5GAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uInUKElVuYW5zd2VyZWRRdWVzdGlvbhINCgVxdWVyeRgBIAEoCRIQCghzZWFyY2hlcxgCIAEoAxIPCgdyZXBvcnRzGAMgASgDEi0KCWxhc3RfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiOAoeTGlzdFVuYW5zd2VyZWRRdWVzdGlvbnNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJIlQKH0xpc3RVbmFuc3dlcmVkUXVlc3Rpb25zUmVzcG9uc2USMQoJcXVlc3Rpb25zGAEgAygLMh4uZ3JhbmFyeS52MS5VbmFuc3dlcmVkUXVlc3Rpb24iXwoNRnJlcXVlbnRRdWVyeRINCgVxdWVyeRgBIAEoCRIQCghzZWFyY2hlcxgCIAEoAxItCglsYXN0X3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIjQKGkxpc3RGcmVxdWVudFF1ZXJpZXNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJIkkKG0xpc3RGcmVxdWVudFF1ZXJpZXNSZXNwb25zZRIqCgdxdWVyaWVzGAEgAygLMhkuZ3JhbmFyeS52MS5GcmVxdWVudFF1ZXJ5IksKIERlbGV0ZVVuYW5zd2VyZWRRdWVzdGlvbnNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEg8KB3F1ZXJpZXMYAiADKAkiIwohRGVsZXRlVW5hbnN3ZXJlZFF1ZXN0aW9uc1Jlc3BvbnNlImoKDFRlc3RRdWVzdGlvbhIKCgJpZBgBIAEoCRINCgVxdWVyeRgCIAEoCRIvCglkb2N1bWVudHMYAyADKAsyHC5ncmFuYXJ5LnYxLkV4cGVjdGVkRG9jdW1lbnQSDgoGcGhyYXNlGAQgASgJIkUKEEV4cGVjdGVkRG9jdW1lbnQSCgoCaWQYASABKAkSFAoMZGlzcGxheV9uYW1lGAIgASgJEg8KB2RlbGV0ZWQYAyABKAgiMgoYTGlzdFRlc3RRdWVzdGlvbnNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJInIKGUxpc3RUZXN0UXVlc3Rpb25zUmVzcG9uc2USKwoJcXVlc3Rpb25zGAEgAygLMhguZ3JhbmFyeS52MS5UZXN0UXVlc3Rpb24SEAoIcmV2aXNpb24YAiABKAMSFgoOcXVlc3Rpb25zX2hhc2gYAyABKAkiNQobU3VnZ2VzdFRlc3RRdWVzdGlvbnNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJIksKHFN1Z2dlc3RUZXN0UXVlc3Rpb25zUmVzcG9uc2USKwoJcXVlc3Rpb25zGAEgAygLMhguZ3JhbmFyeS52MS5UZXN0UXVlc3Rpb24icgoXU2V0VGVzdFF1ZXN0aW9uc1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSKwoJcXVlc3Rpb25zGAIgAygLMhguZ3JhbmFyeS52MS5UZXN0UXVlc3Rpb24SEgoKcmVxdWVzdF9pZBgDIAEoCSJHChhTZXRUZXN0UXVlc3Rpb25zUmVzcG9uc2USKwoJcXVlc3Rpb25zGAEgAygLMhguZ3JhbmFyeS52MS5UZXN0UXVlc3Rpb24iVQoaRGVsZXRlVGVzdFF1ZXN0aW9uc1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSCwoDaWRzGAIgAygJEhIKCnJlcXVlc3RfaWQYAyABKAkiHQobRGVsZXRlVGVzdFF1ZXN0aW9uc1Jlc3BvbnNlIrQDCgdUZXN0UnVuEg4KBm51bWJlchgBIAEoBRINCgVsYWJlbBgCIAEoCRIvCgtjcmVhdGVfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEAoIcmV2aXNpb24YBCABKAMSLgoJcmV0cmlldmFsGAUgASgLMhsuZ3JhbmFyeS52MS5SZXRyaWV2YWxDb25maWcSDQoFbW9kZWwYBiABKAkSFgoOcXVlc3Rpb25zX2hhc2gYByABKAkSFgoOcXVlc3Rpb25fY291bnQYCCABKAUSEAoIaGl0X3JhdGUYCSABKAESFgoOZmlyc3RfaGl0X3JhdGUYCiABKAESEQoJbWVhbl9yYW5rGAsgASgBEhwKFG1lYW5fcmVjaXByb2NhbF9yYW5rGAwgASgBEhYKDmZhbGxiYWNrX2NvdW50GA0gASgFEhEKCXVuc2V0dGxlZBgOIAEoCBInCgdyZXN1bHRzGA8gAygLMhYuZ3JhbmFyeS52MS5UZXN0UmVzdWx0EikKB2Fuc3dlcnMYwAIgASgLMhcuZ3JhbmFyeS52MS5BbnN3ZXJTY29yZSJZCgpUZXN0UmVzdWx0EhMKC3F1ZXN0aW9uX2lkGAEgASgJEgwKBHJhbmsYAiABKAUSKAoGYW5zd2VyGMACIAEoCzIXLmdyYW5hcnkudjEuQW5zd2VyU2NvcmUigQEKFENyZWF0ZVRlc3RSdW5SZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEi4KCXJldHJpZXZhbBgCIAEoCzIbLmdyYW5hcnkudjEuUmV0cmlldmFsQ29uZmlnEhIKCnJlcXVlc3RfaWQYAyABKAkSDQoFbGFiZWwYBCABKAkiiAEKFUNyZWF0ZVRlc3RSdW5SZXNwb25zZRIgCgNydW4YASABKAsyEy5ncmFuYXJ5LnYxLlRlc3RSdW4SFgoNaW50ZXJpbV9jb3VudBisAiABKAUSNQoRaW50ZXJpbV90aW1lX2xlZnQYrQIgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uIi0KE0xpc3RUZXN0UnVuc1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkiOQoUTGlzdFRlc3RSdW5zUmVzcG9uc2USIQoEcnVucxgBIAMoCzITLmdyYW5hcnkudjEuVGVzdFJ1biI7ChFHZXRUZXN0UnVuUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRIOCgZudW1iZXIYAiABKAUiNgoSR2V0VGVzdFJ1blJlc3BvbnNlEiAKA3J1bhgBIAEoCzITLmdyYW5hcnkudjEuVGVzdFJ1biKFAQoLQW5zd2VyU2NvcmUSGAoQcGhyYXNlc19leHBlY3RlZBgBIAEoBRIXCg9waHJhc2VzX3ByZXNlbnQYAiABKAUSGgoSZG9jdW1lbnRzX2V4cGVjdGVkGAMgASgFEhcKD2RvY3VtZW50c19jaXRlZBgEIAEoBRIOCgZ0b2tlbnMYBSABKAMimAEKElRlc3RBbnN3ZXJzUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRIuCglyZXRyaWV2YWwYAiABKAsyGy5ncmFuYXJ5LnYxLlJldHJpZXZhbENvbmZpZxINCgVsYWJlbBgDIAEoCRIrCglxdWVzdGlvbnMYBCADKAsyGC5ncmFuYXJ5LnYxLlRlc3RRdWVzdGlvbiKIAQoTVGVzdEFuc3dlcnNSZXNwb25zZRIoCgZyZXN1bHQYASABKAsyFi5ncmFuYXJ5LnYxLlRlc3RSZXN1bHRIABIiCgNydW4YAiABKAsyEy5ncmFuYXJ5LnYxLlRlc3RSdW5IABINCgVxdWVyeRgDIAEoCRIMCgR0ZXh0GAQgASgJQgYKBGl0ZW0yzAkKDlF1YWxpdHlTZXJ2aWNlElYKDEdldEFuYWx5dGljcxIfLmdyYW5hcnkudjEuR2V0QW5hbHl0aWNzUmVxdWVzdBogLmdyYW5hcnkudjEuR2V0QW5hbHl0aWNzUmVzcG9uc2UiA5ACARJ3ChdMaXN0VW5hbnN3ZXJlZFF1ZXN0aW9ucxIqLmdyYW5hcnkudjEuTGlzdFVuYW5zd2VyZWRRdWVzdGlvbnNSZXF1ZXN0GisuZ3JhbmFyeS52MS5MaXN0VW5hbnN3ZXJlZFF1ZXN0aW9uc1Jlc3BvbnNlIgOQAgESawoTTGlzdEZyZXF1ZW50UXVlcmllcxImLmdyYW5hcnkudjEuTGlzdEZyZXF1ZW50UXVlcmllc1JlcXVlc3QaJy5ncmFuYXJ5LnYxLkxpc3RGcmVxdWVudFF1ZXJpZXNSZXNwb25zZSIDkAIBEn0KGURlbGV0ZVVuYW5zd2VyZWRRdWVzdGlvbnMSLC5ncmFuYXJ5LnYxLkRlbGV0ZVVuYW5zd2VyZWRRdWVzdGlvbnNSZXF1ZXN0Gi0uZ3JhbmFyeS52MS5EZWxldGVVbmFuc3dlcmVkUXVlc3Rpb25zUmVzcG9uc2UiA5ACAhJlChFMaXN0VGVzdFF1ZXN0aW9ucxIkLmdyYW5hcnkudjEuTGlzdFRlc3RRdWVzdGlvbnNSZXF1ZXN0GiUuZ3JhbmFyeS52MS5MaXN0VGVzdFF1ZXN0aW9uc1Jlc3BvbnNlIgOQAgESbgoUU3VnZ2VzdFRlc3RRdWVzdGlvbnMSJy5ncmFuYXJ5LnYxLlN1Z2dlc3RUZXN0UXVlc3Rpb25zUmVxdWVzdBooLmdyYW5hcnkudjEuU3VnZ2VzdFRlc3RRdWVzdGlvbnNSZXNwb25zZSIDkAIBEmIKEFNldFRlc3RRdWVzdGlvbnMSIy5ncmFuYXJ5LnYxLlNldFRlc3RRdWVzdGlvbnNSZXF1ZXN0GiQuZ3JhbmFyeS52MS5TZXRUZXN0UXVlc3Rpb25zUmVzcG9uc2UiA5ACAhJrChNEZWxldGVUZXN0UXVlc3Rpb25zEiYuZ3JhbmFyeS52MS5EZWxldGVUZXN0UXVlc3Rpb25zUmVxdWVzdBonLmdyYW5hcnkudjEuRGVsZXRlVGVzdFF1ZXN0aW9uc1Jlc3BvbnNlIgOQAgISWQoNQ3JlYXRlVGVzdFJ1bhIgLmdyYW5hcnkudjEuQ3JlYXRlVGVzdFJ1blJlcXVlc3QaIS5ncmFuYXJ5LnYxLkNyZWF0ZVRlc3RSdW5SZXNwb25zZSIDkAICElAKC1Rlc3RBbnN3ZXJzEh4uZ3JhbmFyeS52MS5UZXN0QW5zd2Vyc1JlcXVlc3QaHy5ncmFuYXJ5LnYxLlRlc3RBbnN3ZXJzUmVzcG9uc2UwARJWCgxMaXN0VGVzdFJ1bnMSHy5ncmFuYXJ5LnYxLkxpc3RUZXN0UnVuc1JlcXVlc3QaIC5ncmFuYXJ5LnYxLkxpc3RUZXN0UnVuc1Jlc3BvbnNlIgOQAgESUAoKR2V0VGVzdFJ1bhIdLmdyYW5hcnkudjEuR2V0VGVzdFJ1blJlcXVlc3QaHi5ncmFuYXJ5LnYxLkdldFRlc3RSdW5SZXNwb25zZSIDkAIBQjRaMmdyYW5hcnkuZGV2L2dyYW5hcnkvcHJvdG8vZ2VuL2dyYW5hcnkvdjE7Z3JhbmFyeXYxYgZwcm90bzM", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_granary_v1_config, file_granary_v1_document]);
+  fileDesc("ChhncmFuYXJ5L3YxL3F1YWxpdHkucHJvdG8SCmdyYW5hcnkudjEiLQoTR2V0QW5hbHl0aWNzUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCSLGAQoUR2V0QW5hbHl0aWNzUmVzcG9uc2USJgoGc3RhdGVzGAEgAygLMhYuZ3JhbmFyeS52MS5TdGF0ZUNvdW50EiYKBWluZGV4GAIgASgLMhcuZ3JhbmFyeS52MS5JbmRleEhlYWx0aBImCgVob3VycxgDIAMoCzIXLmdyYW5hcnkudjEuU2VhcmNoQ291bnQSJQoEZGF5cxgEIAMoCzIXLmdyYW5hcnkudjEuU2VhcmNoQ291bnQSDwoHcmF0aW5ncxgFIAMoBSJvCgpTdGF0ZUNvdW50EigKBXN0YXRlGAEgASgOMhkuZ3JhbmFyeS52MS5Eb2N1bWVudFN0YXRlEhEKCWRvY3VtZW50cxgCIAEoAxIOCgZjaHVua3MYAyABKAMSFAoMc291cmNlX2J5dGVzGAQgASgDItcBCgtJbmRleEhlYWx0aBIXCg9lbWJlZGRlZF9jaHVua3MYASABKAMSGwoTa2V5d29yZF9vbmx5X2NodW5rcxgCIAEoAxIeChZ1bnNlYXJjaGFibGVfZG9jdW1lbnRzGAMgASgDEg0KBW1vZGVsGAQgASgJEg4KBmxvYWRlZBgFIAEoCBIUCgxtZW1vcnlfYnl0ZXMYBiABKAMSEAoIc2VnbWVudHMYByABKAUSEwoLZGVhZF9jaHVua3MYCCABKAMSFgoOaW50ZXJpbV9jaHVua3MYCSABKAMilAEKC1NlYXJjaENvdW50Ei4KCnN0YXJ0X3RpbWUYASABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhAKCHNlYXJjaGVzGAIgASgDEhIKCnVuYW5zd2VyZWQYAyABKAMSLwoMbWVhbl9sYXRlbmN5GAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uInUKElVuYW5zd2VyZWRRdWVzdGlvbhINCgVxdWVyeRgBIAEoCRIQCghzZWFyY2hlcxgCIAEoAxIPCgdyZXBvcnRzGAMgASgDEi0KCWxhc3RfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiOAoeTGlzdFVuYW5zd2VyZWRRdWVzdGlvbnNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJIlQKH0xpc3RVbmFuc3dlcmVkUXVlc3Rpb25zUmVzcG9uc2USMQoJcXVlc3Rpb25zGAEgAygLMh4uZ3JhbmFyeS52MS5VbmFuc3dlcmVkUXVlc3Rpb24iXwoNRnJlcXVlbnRRdWVyeRINCgVxdWVyeRgBIAEoCRIQCghzZWFyY2hlcxgCIAEoAxItCglsYXN0X3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIjQKGkxpc3RGcmVxdWVudFF1ZXJpZXNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJIkkKG0xpc3RGcmVxdWVudFF1ZXJpZXNSZXNwb25zZRIqCgdxdWVyaWVzGAEgAygLMhkuZ3JhbmFyeS52MS5GcmVxdWVudFF1ZXJ5IksKIERlbGV0ZVVuYW5zd2VyZWRRdWVzdGlvbnNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEg8KB3F1ZXJpZXMYAiADKAkiIwohRGVsZXRlVW5hbnN3ZXJlZFF1ZXN0aW9uc1Jlc3BvbnNlIkUKFkdldFNoYXJlZEFuc3dlclJlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSEwoLZmVlZGJhY2tfaWQYAiABKAkilQEKF0dldFNoYXJlZEFuc3dlclJlc3BvbnNlEi8KCnN0YXRlbWVudHMYASADKAsyGy5ncmFuYXJ5LnYxLkFuc3dlclN0YXRlbWVudBIdCgRoaXRzGAIgAygLMg8uZ3JhbmFyeS52MS5IaXQSKgoHb3V0Y29tZRgDIAEoDjIZLmdyYW5hcnkudjEuQW5zd2VyT3V0Y29tZSJqCgxUZXN0UXVlc3Rpb24SCgoCaWQYASABKAkSDQoFcXVlcnkYAiABKAkSLwoJZG9jdW1lbnRzGAMgAygLMhwuZ3JhbmFyeS52MS5FeHBlY3RlZERvY3VtZW50Eg4KBnBocmFzZRgEIAEoCSJFChBFeHBlY3RlZERvY3VtZW50EgoKAmlkGAEgASgJEhQKDGRpc3BsYXlfbmFtZRgCIAEoCRIPCgdkZWxldGVkGAMgASgIIjIKGExpc3RUZXN0UXVlc3Rpb25zUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCSJyChlMaXN0VGVzdFF1ZXN0aW9uc1Jlc3BvbnNlEisKCXF1ZXN0aW9ucxgBIAMoCzIYLmdyYW5hcnkudjEuVGVzdFF1ZXN0aW9uEhAKCHJldmlzaW9uGAIgASgDEhYKDnF1ZXN0aW9uc19oYXNoGAMgASgJIjUKG1N1Z2dlc3RUZXN0UXVlc3Rpb25zUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCSJLChxTdWdnZXN0VGVzdFF1ZXN0aW9uc1Jlc3BvbnNlEisKCXF1ZXN0aW9ucxgBIAMoCzIYLmdyYW5hcnkudjEuVGVzdFF1ZXN0aW9uInIKF1NldFRlc3RRdWVzdGlvbnNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEisKCXF1ZXN0aW9ucxgCIAMoCzIYLmdyYW5hcnkudjEuVGVzdFF1ZXN0aW9uEhIKCnJlcXVlc3RfaWQYAyABKAkiRwoYU2V0VGVzdFF1ZXN0aW9uc1Jlc3BvbnNlEisKCXF1ZXN0aW9ucxgBIAMoCzIYLmdyYW5hcnkudjEuVGVzdFF1ZXN0aW9uIlUKGkRlbGV0ZVRlc3RRdWVzdGlvbnNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEgsKA2lkcxgCIAMoCRISCgpyZXF1ZXN0X2lkGAMgASgJIh0KG0RlbGV0ZVRlc3RRdWVzdGlvbnNSZXNwb25zZSK0AwoHVGVzdFJ1bhIOCgZudW1iZXIYASABKAUSDQoFbGFiZWwYAiABKAkSLwoLY3JlYXRlX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhAKCHJldmlzaW9uGAQgASgDEi4KCXJldHJpZXZhbBgFIAEoCzIbLmdyYW5hcnkudjEuUmV0cmlldmFsQ29uZmlnEg0KBW1vZGVsGAYgASgJEhYKDnF1ZXN0aW9uc19oYXNoGAcgASgJEhYKDnF1ZXN0aW9uX2NvdW50GAggASgFEhAKCGhpdF9yYXRlGAkgASgBEhYKDmZpcnN0X2hpdF9yYXRlGAogASgBEhEKCW1lYW5fcmFuaxgLIAEoARIcChRtZWFuX3JlY2lwcm9jYWxfcmFuaxgMIAEoARIWCg5mYWxsYmFja19jb3VudBgNIAEoBRIRCgl1bnNldHRsZWQYDiABKAgSJwoHcmVzdWx0cxgPIAMoCzIWLmdyYW5hcnkudjEuVGVzdFJlc3VsdBIpCgdhbnN3ZXJzGMACIAEoCzIXLmdyYW5hcnkudjEuQW5zd2VyU2NvcmUiWQoKVGVzdFJlc3VsdBITCgtxdWVzdGlvbl9pZBgBIAEoCRIMCgRyYW5rGAIgASgFEigKBmFuc3dlchjAAiABKAsyFy5ncmFuYXJ5LnYxLkFuc3dlclNjb3JlIoEBChRDcmVhdGVUZXN0UnVuUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRIuCglyZXRyaWV2YWwYAiABKAsyGy5ncmFuYXJ5LnYxLlJldHJpZXZhbENvbmZpZxISCgpyZXF1ZXN0X2lkGAMgASgJEg0KBWxhYmVsGAQgASgJIogBChVDcmVhdGVUZXN0UnVuUmVzcG9uc2USIAoDcnVuGAEgASgLMhMuZ3JhbmFyeS52MS5UZXN0UnVuEhYKDWludGVyaW1fY291bnQYrAIgASgFEjUKEWludGVyaW1fdGltZV9sZWZ0GK0CIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiItChNMaXN0VGVzdFJ1bnNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJIjkKFExpc3RUZXN0UnVuc1Jlc3BvbnNlEiEKBHJ1bnMYASADKAsyEy5ncmFuYXJ5LnYxLlRlc3RSdW4iOwoRR2V0VGVzdFJ1blJlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSDgoGbnVtYmVyGAIgASgFIjYKEkdldFRlc3RSdW5SZXNwb25zZRIgCgNydW4YASABKAsyEy5ncmFuYXJ5LnYxLlRlc3RSdW4ihQEKC0Fuc3dlclNjb3JlEhgKEHBocmFzZXNfZXhwZWN0ZWQYASABKAUSFwoPcGhyYXNlc19wcmVzZW50GAIgASgFEhoKEmRvY3VtZW50c19leHBlY3RlZBgDIAEoBRIXCg9kb2N1bWVudHNfY2l0ZWQYBCABKAUSDgoGdG9rZW5zGAUgASgDIpgBChJUZXN0QW5zd2Vyc1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSLgoJcmV0cmlldmFsGAIgASgLMhsuZ3JhbmFyeS52MS5SZXRyaWV2YWxDb25maWcSDQoFbGFiZWwYAyABKAkSKwoJcXVlc3Rpb25zGAQgAygLMhguZ3JhbmFyeS52MS5UZXN0UXVlc3Rpb24iiAEKE1Rlc3RBbnN3ZXJzUmVzcG9uc2USKAoGcmVzdWx0GAEgASgLMhYuZ3JhbmFyeS52MS5UZXN0UmVzdWx0SAASIgoDcnVuGAIgASgLMhMuZ3JhbmFyeS52MS5UZXN0UnVuSAASDQoFcXVlcnkYAyABKAkSDAoEdGV4dBgEIAEoCUIGCgRpdGVtMq0KCg5RdWFsaXR5U2VydmljZRJWCgxHZXRBbmFseXRpY3MSHy5ncmFuYXJ5LnYxLkdldEFuYWx5dGljc1JlcXVlc3QaIC5ncmFuYXJ5LnYxLkdldEFuYWx5dGljc1Jlc3BvbnNlIgOQAgESdwoXTGlzdFVuYW5zd2VyZWRRdWVzdGlvbnMSKi5ncmFuYXJ5LnYxLkxpc3RVbmFuc3dlcmVkUXVlc3Rpb25zUmVxdWVzdBorLmdyYW5hcnkudjEuTGlzdFVuYW5zd2VyZWRRdWVzdGlvbnNSZXNwb25zZSIDkAIBEmsKE0xpc3RGcmVxdWVudFF1ZXJpZXMSJi5ncmFuYXJ5LnYxLkxpc3RGcmVxdWVudFF1ZXJpZXNSZXF1ZXN0GicuZ3JhbmFyeS52MS5MaXN0RnJlcXVlbnRRdWVyaWVzUmVzcG9uc2UiA5ACARJ9ChlEZWxldGVVbmFuc3dlcmVkUXVlc3Rpb25zEiwuZ3JhbmFyeS52MS5EZWxldGVVbmFuc3dlcmVkUXVlc3Rpb25zUmVxdWVzdBotLmdyYW5hcnkudjEuRGVsZXRlVW5hbnN3ZXJlZFF1ZXN0aW9uc1Jlc3BvbnNlIgOQAgISXwoPR2V0U2hhcmVkQW5zd2VyEiIuZ3JhbmFyeS52MS5HZXRTaGFyZWRBbnN3ZXJSZXF1ZXN0GiMuZ3JhbmFyeS52MS5HZXRTaGFyZWRBbnN3ZXJSZXNwb25zZSIDkAIBEmUKEUxpc3RUZXN0UXVlc3Rpb25zEiQuZ3JhbmFyeS52MS5MaXN0VGVzdFF1ZXN0aW9uc1JlcXVlc3QaJS5ncmFuYXJ5LnYxLkxpc3RUZXN0UXVlc3Rpb25zUmVzcG9uc2UiA5ACARJuChRTdWdnZXN0VGVzdFF1ZXN0aW9ucxInLmdyYW5hcnkudjEuU3VnZ2VzdFRlc3RRdWVzdGlvbnNSZXF1ZXN0GiguZ3JhbmFyeS52MS5TdWdnZXN0VGVzdFF1ZXN0aW9uc1Jlc3BvbnNlIgOQAgESYgoQU2V0VGVzdFF1ZXN0aW9ucxIjLmdyYW5hcnkudjEuU2V0VGVzdFF1ZXN0aW9uc1JlcXVlc3QaJC5ncmFuYXJ5LnYxLlNldFRlc3RRdWVzdGlvbnNSZXNwb25zZSIDkAICEmsKE0RlbGV0ZVRlc3RRdWVzdGlvbnMSJi5ncmFuYXJ5LnYxLkRlbGV0ZVRlc3RRdWVzdGlvbnNSZXF1ZXN0GicuZ3JhbmFyeS52MS5EZWxldGVUZXN0UXVlc3Rpb25zUmVzcG9uc2UiA5ACAhJZCg1DcmVhdGVUZXN0UnVuEiAuZ3JhbmFyeS52MS5DcmVhdGVUZXN0UnVuUmVxdWVzdBohLmdyYW5hcnkudjEuQ3JlYXRlVGVzdFJ1blJlc3BvbnNlIgOQAgISUAoLVGVzdEFuc3dlcnMSHi5ncmFuYXJ5LnYxLlRlc3RBbnN3ZXJzUmVxdWVzdBofLmdyYW5hcnkudjEuVGVzdEFuc3dlcnNSZXNwb25zZTABElYKDExpc3RUZXN0UnVucxIfLmdyYW5hcnkudjEuTGlzdFRlc3RSdW5zUmVxdWVzdBogLmdyYW5hcnkudjEuTGlzdFRlc3RSdW5zUmVzcG9uc2UiA5ACARJQCgpHZXRUZXN0UnVuEh0uZ3JhbmFyeS52MS5HZXRUZXN0UnVuUmVxdWVzdBoeLmdyYW5hcnkudjEuR2V0VGVzdFJ1blJlc3BvbnNlIgOQAgFCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_granary_v1_ask, file_granary_v1_config, file_granary_v1_document, file_granary_v1_search]);
 
 /**
  * @generated from message granary.v1.GetAnalyticsRequest
@@ -209,7 +213,7 @@ export type SearchCount = Message<"granary.v1.SearchCount"> & {
   searches: bigint;
 
   /**
-   * Number of searches with no hits or with low confidence (doubtful).
+   * Number of searches with no hits or with low confidence (doubtful), and of questions that the LLM declined.
    *
    * @generated from field: int64 unanswered = 3;
    */
@@ -245,7 +249,8 @@ export type UnansweredQuestion = Message<"granary.v1.UnansweredQuestion"> & {
   query: string;
 
   /**
-   * Number of searches for this query with no hits or with low confidence (doubtful).
+   * Number of searches for this query with no hits or with low confidence (doubtful), or whose hits did not
+   * let the LLM answer.
    *
    * @generated from field: int64 searches = 2;
    */
@@ -414,6 +419,63 @@ export const DeleteUnansweredQuestionsResponseSchema: GenMessage<DeleteUnanswere
   messageDesc(file_granary_v1_quality, 12);
 
 /**
+ * @generated from message granary.v1.GetSharedAnswerRequest
+ */
+export type GetSharedAnswerRequest = Message<"granary.v1.GetSharedAnswerRequest"> & {
+  /**
+   * Format: knowledgeBases/{id} or {id}.
+   *
+   * @generated from field: string knowledge_base = 1;
+   */
+  knowledgeBase: string;
+
+  /**
+   * The id of feedback that has answer_shared.
+   *
+   * @generated from field: string feedback_id = 2;
+   */
+  feedbackId: string;
+};
+
+/**
+ * Describes the message granary.v1.GetSharedAnswerRequest.
+ * Use `create(GetSharedAnswerRequestSchema)` to create a new message.
+ */
+export const GetSharedAnswerRequestSchema: GenMessage<GetSharedAnswerRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_quality, 13);
+
+/**
+ * @generated from message granary.v1.GetSharedAnswerResponse
+ */
+export type GetSharedAnswerResponse = Message<"granary.v1.GetSharedAnswerResponse"> & {
+  /**
+   * @generated from field: repeated granary.v1.AnswerStatement statements = 1;
+   */
+  statements: AnswerStatement[];
+
+  /**
+   * The hits that citations refer to. Only cited hits are filled in, and without their text.
+   *
+   * @generated from field: repeated granary.v1.Hit hits = 2;
+   */
+  hits: Hit[];
+
+  /**
+   * Unspecified if the answer was interrupted.
+   *
+   * @generated from field: granary.v1.AnswerOutcome outcome = 3;
+   */
+  outcome: AnswerOutcome;
+};
+
+/**
+ * Describes the message granary.v1.GetSharedAnswerResponse.
+ * Use `create(GetSharedAnswerResponseSchema)` to create a new message.
+ */
+export const GetSharedAnswerResponseSchema: GenMessage<GetSharedAnswerResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_quality, 14);
+
+/**
  * A query with a known correct result, used for evaluation. A knowledge base can have up to 200.
  *
  * @generated from message granary.v1.TestQuestion
@@ -452,7 +514,7 @@ export type TestQuestion = Message<"granary.v1.TestQuestion"> & {
  * Use `create(TestQuestionSchema)` to create a new message.
  */
 export const TestQuestionSchema: GenMessage<TestQuestion> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 13);
+  messageDesc(file_granary_v1_quality, 15);
 
 /**
  * @generated from message granary.v1.ExpectedDocument
@@ -485,7 +547,7 @@ export type ExpectedDocument = Message<"granary.v1.ExpectedDocument"> & {
  * Use `create(ExpectedDocumentSchema)` to create a new message.
  */
 export const ExpectedDocumentSchema: GenMessage<ExpectedDocument> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 14);
+  messageDesc(file_granary_v1_quality, 16);
 
 /**
  * @generated from message granary.v1.ListTestQuestionsRequest
@@ -504,7 +566,7 @@ export type ListTestQuestionsRequest = Message<"granary.v1.ListTestQuestionsRequ
  * Use `create(ListTestQuestionsRequestSchema)` to create a new message.
  */
 export const ListTestQuestionsRequestSchema: GenMessage<ListTestQuestionsRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 15);
+  messageDesc(file_granary_v1_quality, 17);
 
 /**
  * @generated from message granary.v1.ListTestQuestionsResponse
@@ -533,7 +595,7 @@ export type ListTestQuestionsResponse = Message<"granary.v1.ListTestQuestionsRes
  * Use `create(ListTestQuestionsResponseSchema)` to create a new message.
  */
 export const ListTestQuestionsResponseSchema: GenMessage<ListTestQuestionsResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 16);
+  messageDesc(file_granary_v1_quality, 18);
 
 /**
  * @generated from message granary.v1.SuggestTestQuestionsRequest
@@ -552,7 +614,7 @@ export type SuggestTestQuestionsRequest = Message<"granary.v1.SuggestTestQuestio
  * Use `create(SuggestTestQuestionsRequestSchema)` to create a new message.
  */
 export const SuggestTestQuestionsRequestSchema: GenMessage<SuggestTestQuestionsRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 17);
+  messageDesc(file_granary_v1_quality, 19);
 
 /**
  * @generated from message granary.v1.SuggestTestQuestionsResponse
@@ -571,7 +633,7 @@ export type SuggestTestQuestionsResponse = Message<"granary.v1.SuggestTestQuesti
  * Use `create(SuggestTestQuestionsResponseSchema)` to create a new message.
  */
 export const SuggestTestQuestionsResponseSchema: GenMessage<SuggestTestQuestionsResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 18);
+  messageDesc(file_granary_v1_quality, 20);
 
 /**
  * @generated from message granary.v1.SetTestQuestionsRequest
@@ -602,7 +664,7 @@ export type SetTestQuestionsRequest = Message<"granary.v1.SetTestQuestionsReques
  * Use `create(SetTestQuestionsRequestSchema)` to create a new message.
  */
 export const SetTestQuestionsRequestSchema: GenMessage<SetTestQuestionsRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 19);
+  messageDesc(file_granary_v1_quality, 21);
 
 /**
  * @generated from message granary.v1.SetTestQuestionsResponse
@@ -621,7 +683,7 @@ export type SetTestQuestionsResponse = Message<"granary.v1.SetTestQuestionsRespo
  * Use `create(SetTestQuestionsResponseSchema)` to create a new message.
  */
 export const SetTestQuestionsResponseSchema: GenMessage<SetTestQuestionsResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 20);
+  messageDesc(file_granary_v1_quality, 22);
 
 /**
  * @generated from message granary.v1.DeleteTestQuestionsRequest
@@ -652,7 +714,7 @@ export type DeleteTestQuestionsRequest = Message<"granary.v1.DeleteTestQuestions
  * Use `create(DeleteTestQuestionsRequestSchema)` to create a new message.
  */
 export const DeleteTestQuestionsRequestSchema: GenMessage<DeleteTestQuestionsRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 21);
+  messageDesc(file_granary_v1_quality, 23);
 
 /**
  * @generated from message granary.v1.DeleteTestQuestionsResponse
@@ -665,7 +727,7 @@ export type DeleteTestQuestionsResponse = Message<"granary.v1.DeleteTestQuestion
  * Use `create(DeleteTestQuestionsResponseSchema)` to create a new message.
  */
 export const DeleteTestQuestionsResponseSchema: GenMessage<DeleteTestQuestionsResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 22);
+  messageDesc(file_granary_v1_quality, 24);
 
 /**
  * The results of evaluating the test questions at one revision with one set of retrieval settings.
@@ -787,7 +849,7 @@ export type TestRun = Message<"granary.v1.TestRun"> & {
  * Use `create(TestRunSchema)` to create a new message.
  */
 export const TestRunSchema: GenMessage<TestRun> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 23);
+  messageDesc(file_granary_v1_quality, 25);
 
 /**
  * @generated from message granary.v1.TestResult
@@ -818,7 +880,7 @@ export type TestResult = Message<"granary.v1.TestResult"> & {
  * Use `create(TestResultSchema)` to create a new message.
  */
 export const TestResultSchema: GenMessage<TestResult> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 24);
+  messageDesc(file_granary_v1_quality, 26);
 
 /**
  * @generated from message granary.v1.CreateTestRunRequest
@@ -858,7 +920,7 @@ export type CreateTestRunRequest = Message<"granary.v1.CreateTestRunRequest"> & 
  * Use `create(CreateTestRunRequestSchema)` to create a new message.
  */
 export const CreateTestRunRequestSchema: GenMessage<CreateTestRunRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 25);
+  messageDesc(file_granary_v1_quality, 27);
 
 /**
  * @generated from message granary.v1.CreateTestRunResponse
@@ -889,7 +951,7 @@ export type CreateTestRunResponse = Message<"granary.v1.CreateTestRunResponse"> 
  * Use `create(CreateTestRunResponseSchema)` to create a new message.
  */
 export const CreateTestRunResponseSchema: GenMessage<CreateTestRunResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 26);
+  messageDesc(file_granary_v1_quality, 28);
 
 /**
  * @generated from message granary.v1.ListTestRunsRequest
@@ -908,7 +970,7 @@ export type ListTestRunsRequest = Message<"granary.v1.ListTestRunsRequest"> & {
  * Use `create(ListTestRunsRequestSchema)` to create a new message.
  */
 export const ListTestRunsRequestSchema: GenMessage<ListTestRunsRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 27);
+  messageDesc(file_granary_v1_quality, 29);
 
 /**
  * @generated from message granary.v1.ListTestRunsResponse
@@ -925,7 +987,7 @@ export type ListTestRunsResponse = Message<"granary.v1.ListTestRunsResponse"> & 
  * Use `create(ListTestRunsResponseSchema)` to create a new message.
  */
 export const ListTestRunsResponseSchema: GenMessage<ListTestRunsResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 28);
+  messageDesc(file_granary_v1_quality, 30);
 
 /**
  * @generated from message granary.v1.GetTestRunRequest
@@ -949,7 +1011,7 @@ export type GetTestRunRequest = Message<"granary.v1.GetTestRunRequest"> & {
  * Use `create(GetTestRunRequestSchema)` to create a new message.
  */
 export const GetTestRunRequestSchema: GenMessage<GetTestRunRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 29);
+  messageDesc(file_granary_v1_quality, 31);
 
 /**
  * @generated from message granary.v1.GetTestRunResponse
@@ -966,7 +1028,7 @@ export type GetTestRunResponse = Message<"granary.v1.GetTestRunResponse"> & {
  * Use `create(GetTestRunResponseSchema)` to create a new message.
  */
 export const GetTestRunResponseSchema: GenMessage<GetTestRunResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 30);
+  messageDesc(file_granary_v1_quality, 32);
 
 /**
  * The score of one answer, or the sum over a test run.
@@ -1015,7 +1077,7 @@ export type AnswerScore = Message<"granary.v1.AnswerScore"> & {
  * Use `create(AnswerScoreSchema)` to create a new message.
  */
 export const AnswerScoreSchema: GenMessage<AnswerScore> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 31);
+  messageDesc(file_granary_v1_quality, 33);
 
 /**
  * @generated from message granary.v1.TestAnswersRequest
@@ -1055,7 +1117,7 @@ export type TestAnswersRequest = Message<"granary.v1.TestAnswersRequest"> & {
  * Use `create(TestAnswersRequestSchema)` to create a new message.
  */
 export const TestAnswersRequestSchema: GenMessage<TestAnswersRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 32);
+  messageDesc(file_granary_v1_quality, 34);
 
 /**
  * @generated from message granary.v1.TestAnswersResponse
@@ -1100,7 +1162,7 @@ export type TestAnswersResponse = Message<"granary.v1.TestAnswersResponse"> & {
  * Use `create(TestAnswersResponseSchema)` to create a new message.
  */
 export const TestAnswersResponseSchema: GenMessage<TestAnswersResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_quality, 33);
+  messageDesc(file_granary_v1_quality, 35);
 
 /**
  * Search analytics and relevance evaluation for a knowledge base.
@@ -1119,8 +1181,8 @@ export const QualityService: GenService<{
     output: typeof GetAnalyticsResponseSchema;
   },
   /**
-   * Lists queries from the last 30 days that found no good result. Returns up to 200, most frequent
-   * first.
+   * Lists queries from the last 30 days that found no good result, or that the LLM declined to answer.
+   * Returns up to 200, most frequent first.
    *
    * @generated from rpc granary.v1.QualityService.ListUnansweredQuestions
    */
@@ -1149,6 +1211,17 @@ export const QualityService: GenService<{
     methodKind: "unary";
     input: typeof DeleteUnansweredQuestionsRequestSchema;
     output: typeof DeleteUnansweredQuestionsResponseSchema;
+  },
+  /**
+   * Returns the answer that a user shared with their feedback, if the caller may read all its sources.
+   * Errors: those of ListFeedback; NOT_FOUND (ANSWER_NOT_FOUND).
+   *
+   * @generated from rpc granary.v1.QualityService.GetSharedAnswer
+   */
+  getSharedAnswer: {
+    methodKind: "unary";
+    input: typeof GetSharedAnswerRequestSchema;
+    output: typeof GetSharedAnswerResponseSchema;
   },
   /**
    * Lists all test questions (the evaluation set), oldest first.

@@ -24,7 +24,7 @@ import type { JsonObject, Message } from "@bufbuild/protobuf";
  * Describes the file granary/v1/search.proto.
  */
 export const file_granary_v1_search: GenFile = /*@__PURE__*/
-  fileDesc("ChdncmFuYXJ5L3YxL3NlYXJjaC5wcm90bxIKZ3JhbmFyeS52MSL1AQoIRmVlZGJhY2sSCgoCaWQYASABKAkSDgoGcmF0aW5nGAIgASgFEiYKBGtpbmQYAyABKA4yGC5ncmFuYXJ5LnYxLkZlZWRiYWNrS2luZBIPCgdjb21tZW50GAQgASgJEg0KBXF1ZXJ5GAUgASgJEhEKCXNlYXJjaF9pZBgGIAEoCRIQCghkb2N1bWVudBgHIAEoCRISCgVjaHVuaxgIIAEoBUgAiAEBEhEKCXByaW5jaXBhbBgJIAEoCRIvCgtjcmVhdGVfdGltZRgKIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXBCCAoGX2NodW5rImkKE0dpdmVGZWVkYmFja1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSJgoIZmVlZGJhY2sYAiABKAsyFC5ncmFuYXJ5LnYxLkZlZWRiYWNrEhIKCnJlcXVlc3RfaWQYAyABKAkiPgoUR2l2ZUZlZWRiYWNrUmVzcG9uc2USJgoIZmVlZGJhY2sYASABKAsyFC5ncmFuYXJ5LnYxLkZlZWRiYWNrInwKE0xpc3RGZWVkYmFja1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSEQoJcGFnZV9zaXplGAIgASgFEhIKCnBhZ2VfdG9rZW4YAyABKAkSJgoEa2luZBgEIAEoDjIYLmdyYW5hcnkudjEuRmVlZGJhY2tLaW5kIlcKFExpc3RGZWVkYmFja1Jlc3BvbnNlEiYKCGZlZWRiYWNrGAEgAygLMhQuZ3JhbmFyeS52MS5GZWVkYmFjaxIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkizwQKDVNlYXJjaFJlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSDQoFcXVlcnkYAiABKAkSDwoGdmVjdG9yGNQCIAMoAhIuCglyZXRyaWV2YWwYAyABKAsyGy5ncmFuYXJ5LnYxLlJldHJpZXZhbENvbmZpZxIOCgZmaWx0ZXIYBCABKAkSFAoMbWluX3JldmlzaW9uGAUgASgDEg8KB2V4cGxhaW4YBiABKAgSEAoIbGFuZ3VhZ2UYByABKAkSEwoLYWxsb3dfc3RhbGUYCCABKAgSEgoKbmVpZ2hib3VycxgJIAEoBRIWCg5hc19vZl9yZXZpc2lvbhgKIAEoAxISCgpnZW5lcmF0aW9uGAsgASgDEg0KBXRyaWFsGAwgASgIEhQKC2FzX3lvdV90eXBlGMgBIAEoCBIkCgdhc191c2VyGDIgASgLMhMuZ3JhbmFyeS52MS5FbmRVc2VyEjEKD2tub3dsZWRnZV9iYXNlcxhuIAMoCzIYLmdyYW5hcnkudjEuU2VhcmNoVGFyZ2V0EhEKCXBhZ2Vfc2l6ZRhvIAEoBRISCgpwYWdlX3Rva2VuGHAgASgJEhMKC2NvdW50X3RvdGFsGDwgASgIEgwKBHNvcnQYPSADKAkSKAoGZmFjZXRzGD4gAygLMhguZ3JhbmFyeS52MS5GYWNldFJlcXVlc3QSEwoGb2Zmc2V0GD8gASgFSACIAQESJgoIbWF0Y2hpbmcYQCABKA4yFC5ncmFuYXJ5LnYxLk1hdGNoaW5nQgkKB19vZmZzZXQiXAoMU2VhcmNoVGFyZ2V0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEhMKBndlaWdodBgCIAEoAUgAiAEBEhQKDG1pbl9yZXZpc2lvbhgDIAEoA0IJCgdfd2VpZ2h0IoMBChVTZWFyY2hlZEtub3dsZWRnZUJhc2USFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSEAoIcmV2aXNpb24YAiABKAMSFAoMZXJyb3JfcmVhc29uGAMgASgJEhUKDWVycm9yX21lc3NhZ2UYBCABKAkSEwoLY29udHJpYnV0ZWQYCiABKAgivAUKDlNlYXJjaFJlc3BvbnNlEh0KBGhpdHMYASADKAsyDy5ncmFuYXJ5LnYxLkhpdBIQCghyZXZpc2lvbhgCIAEoAxIsCgdhcHBsaWVkGAMgASgLMhsuZ3JhbmFyeS52MS5FZmZlY3RpdmVDb25maWcSFQoNZmFsbGJhY2tfdXNlZBgEIAEoCRIPCgdtZXNzYWdlGAUgASgJEiQKB2V4cGxhaW4YBiABKAsyEy5ncmFuYXJ5LnYxLkV4cGxhaW4SDQoFc3RhbGUYByABKAgSMQoKb25fdGhlX3dheRgIIAEoCzIdLmdyYW5hcnkudjEuRG9jdW1lbnRzT25UaGVXYXkSEAoIZG91YnRmdWwYCSABKAgSGAoQY3VycmVudF9yZXZpc2lvbhgKIAEoAxIrCgtjb3JyZWN0aW9ucxgOIAMoCzIWLmdyYW5hcnkudjEuQ29ycmVjdGlvbhIeChZwaHJhc2VfY2hlY2tfdHJ1bmNhdGVkGFAgASgIEhcKD2NvcnJlY3RlZF9xdWVyeRgPIAEoCRI6Cg9rbm93bGVkZ2VfYmFzZXMYbiADKAsyIS5ncmFuYXJ5LnYxLlNlYXJjaGVkS25vd2xlZGdlQmFzZRIXCg9uZXh0X3BhZ2VfdG9rZW4YbyABKAkSFQoNaW50ZXJpbV9jb3VudBhwIAEoBRI1ChFpbnRlcmltX3RpbWVfbGVmdBisAiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SIAoFdG90YWwYPCABKAsyES5ncmFuYXJ5LnYxLlRvdGFsEiEKBmZhY2V0cxg9IAMoCzIRLmdyYW5hcnkudjEuRmFjZXQSLAoMdW5rbm93bl9rZXlzGD4gAygLMhYuZ3JhbmFyeS52MS5Vbmtub3duS2V5EhMKC21vcmVfZmFjZXRzGD8gASgIIkUKCkNvcnJlY3Rpb24SEAoIb3JpZ2luYWwYASABKAkSEQoJY29ycmVjdGVkGAIgASgJEhIKCmFkZGl0aW9uYWwYAyABKAgi2QEKFUV4cGxhaW5TZWFyY2hSZXNwb25zZRIkCgdleHBsYWluGAEgASgLMhMuZ3JhbmFyeS52MS5FeHBsYWluEhAKCHJldmlzaW9uGAIgASgDEiwKB2FwcGxpZWQYAyABKAsyGy5ncmFuYXJ5LnYxLkVmZmVjdGl2ZUNvbmZpZxIVCg1mYWxsYmFja191c2VkGAQgASgJEg8KB21lc3NhZ2UYBSABKAkSDQoFc3RhbGUYBiABKAgSEAoIZG91YnRmdWwYByABKAgSEQoJaGl0X2NvdW50GAggASgFIj4KEURvY3VtZW50c09uVGhlV2F5EhEKCW5vdF9mb3VuZBgBIAEoBRIWCg5mb3VuZF9ieV93b3JkcxgCIAEoBSKQBwoDSGl0EhAKCGRvY3VtZW50GAEgASgJEhQKDGRpc3BsYXlfbmFtZRgCIAEoCRIPCgd2ZXJzaW9uGAMgASgDEg0KBXRpdGxlGAQgASgJEg0KBWNodW5rGAUgASgFEgwKBHRleHQYBiABKAkSDQoFc2NvcmUYByABKAESJQoFcGFydHMYCCABKAsyFi5ncmFuYXJ5LnYxLlNjb3JlUGFydHMSEAoIaGVhZGluZ3MYCSADKAkSDQoFc3RhcnQYCiABKAMSCwoDZW5kGAsgASgDEgwKBHBhZ2UYDCABKAUSJQoKaGlnaGxpZ2h0cxgNIAMoCzIRLmdyYW5hcnkudjEuUmFuZ2USEAoIbGFuZ3VhZ2UYDiABKAkSEgoKbWVkaWFfdHlwZRgPIAEoCRIvCghtZXRhZGF0YRgQIAMoCzIdLmdyYW5hcnkudjEuSGl0Lk1ldGFkYXRhRW50cnkSEgoKc291cmNlX3VybBgRIAEoCRI6Cg50eXBlZF9tZXRhZGF0YRgSIAMoCzIiLmdyYW5hcnkudjEuSGl0LlR5cGVkTWV0YWRhdGFFbnRyeRIOCgZvcmlnaW4YEyABKAkSFAoMc25pcHBldF9odG1sGBQgASgJEiEKBmJlZm9yZRgVIAMoCzIRLmdyYW5hcnkudjEuQ2h1bmsSIAoFYWZ0ZXIYFiADKAsyES5ncmFuYXJ5LnYxLkNodW5rEicKBnJlY29yZBgXIAEoCzIXLmdvb2dsZS5wcm90b2J1Zi5TdHJ1Y3QSEwoLcmVjb3JkX2pzb24YGCABKAkSJgoIc2VjdGlvbnMYyAEgAygLMhMuZ3JhbmFyeS52MS5TZWN0aW9uEhMKCnJlc3RyaWN0ZWQYyQEgASgIEjEKDWRvY3VtZW50X3RpbWUYbiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiMKBmZpZ3VyZRj0AyABKAsyEi5ncmFuYXJ5LnYxLkZpZ3VyZRIkCgR0aW1lGPUDIAEoCzIVLmdyYW5hcnkudjEuVGltZVJhbmdlGi8KDU1ldGFkYXRhRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ARpPChJUeXBlZE1ldGFkYXRhRW50cnkSCwoDa2V5GAEgASgJEigKBXZhbHVlGAIgASgLMhkuZ3JhbmFyeS52MS5NZXRhZGF0YVZhbHVlOgI4ASI8CgdTZWN0aW9uEg0KBXN0YXJ0GAEgASgFEhIKCmJvZHlfc3RhcnQYAiABKAUSDgoGYW5jaG9yGAMgASgJIqQBCgpTY29yZVBhcnRzEgwKBGJtMjUYASABKAESDwoHa2V5d29yZBgCIAEoARIOCgZ2ZWN0b3IYAyABKAESEgoKaGFzX3ZlY3RvchgEIAEoCBIUCgdyZWNlbmN5GG4gASgBSACIAQESEwoGd2VpZ2h0GG8gASgBSAGIAQESEQoIZG9jdW1lbnQYrAIgASgBQgoKCF9yZWNlbmN5QgkKB193ZWlnaHQiIwoFUmFuZ2USDQoFc3RhcnQYASABKAUSCwoDZW5kGAIgASgFItsBCgdFeHBsYWluEgwKBHBsYW4YASABKAkSDgoGcmVhc29uGAIgASgJEiYKBXN0ZXBzGAMgAygLMhcuZ3JhbmFyeS52MS5FeHBsYWluU3RlcBIOCgZjaHVua3MYBCABKAMSEQoJZG9jdW1lbnRzGAUgASgDEhcKD2VsaWdpYmxlX2NodW5rcxgGIAEoAxISCgpjYW5kaWRhdGVzGAcgASgDEg0KBXRlcm1zGAggAygJEgwKBG5vZGUYCSABKAkSEAoIbGFuZ3VhZ2UYCiABKAkSCwoDd2F5GAsgASgJIlQKC0V4cGxhaW5TdGVwEgwKBG5hbWUYASABKAkSJwoEdG9vaxgCIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIOCgZkZXRhaWwYAyABKAkqegoMRmVlZGJhY2tLaW5kEh0KGUZFRURCQUNLX0tJTkRfVU5TUEVDSUZJRUQQABIXChNGRUVEQkFDS19LSU5EX1JJR0hUEAESFwoTRkVFREJBQ0tfS0lORF9XUk9ORxACEhkKFUZFRURCQUNLX0tJTkRfTUlTU0lORxADMpsFCg1TZWFyY2hTZXJ2aWNlEkQKBlNlYXJjaBIZLmdyYW5hcnkudjEuU2VhcmNoUmVxdWVzdBoaLmdyYW5hcnkudjEuU2VhcmNoUmVzcG9uc2UiA5ACARJSCg1FeHBsYWluU2VhcmNoEhkuZ3JhbmFyeS52MS5TZWFyY2hSZXF1ZXN0GiEuZ3JhbmFyeS52MS5FeHBsYWluU2VhcmNoUmVzcG9uc2UiA5ACARJHCgdTdWdnZXN0EhouZ3JhbmFyeS52MS5TdWdnZXN0UmVxdWVzdBobLmdyYW5hcnkudjEuU3VnZ2VzdFJlc3BvbnNlIgOQAgESUAoKTGlzdEZhY2V0cxIdLmdyYW5hcnkudjEuTGlzdEZhY2V0c1JlcXVlc3QaHi5ncmFuYXJ5LnYxLkxpc3RGYWNldHNSZXNwb25zZSIDkAIBElAKCkxpc3RUYWJsZXMSHS5ncmFuYXJ5LnYxLkxpc3RUYWJsZXNSZXF1ZXN0Gh4uZ3JhbmFyeS52MS5MaXN0VGFibGVzUmVzcG9uc2UiA5ACARJTCgtRdWVyeVRhYmxlcxIeLmdyYW5hcnkudjEuUXVlcnlUYWJsZXNSZXF1ZXN0Gh8uZ3JhbmFyeS52MS5RdWVyeVRhYmxlc1Jlc3BvbnNlIgOQAgESVgoMR2l2ZUZlZWRiYWNrEh8uZ3JhbmFyeS52MS5HaXZlRmVlZGJhY2tSZXF1ZXN0GiAuZ3JhbmFyeS52MS5HaXZlRmVlZGJhY2tSZXNwb25zZSIDkAICElYKDExpc3RGZWVkYmFjaxIfLmdyYW5hcnkudjEuTGlzdEZlZWRiYWNrUmVxdWVzdBogLmdyYW5hcnkudjEuTGlzdEZlZWRiYWNrUmVzcG9uc2UiA5ACAUI0WjJncmFuYXJ5LmRldi9ncmFuYXJ5L3Byb3RvL2dlbi9ncmFuYXJ5L3YxO2dyYW5hcnl2MWIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_struct, file_google_protobuf_timestamp, file_granary_v1_access_rule, file_granary_v1_browse, file_granary_v1_config, file_granary_v1_document, file_granary_v1_media, file_granary_v1_table]);
+  fileDesc("ChdncmFuYXJ5L3YxL3NlYXJjaC5wcm90bxIKZ3JhbmFyeS52MSKNAgoIRmVlZGJhY2sSCgoCaWQYASABKAkSDgoGcmF0aW5nGAIgASgFEiYKBGtpbmQYAyABKA4yGC5ncmFuYXJ5LnYxLkZlZWRiYWNrS2luZBIPCgdjb21tZW50GAQgASgJEg0KBXF1ZXJ5GAUgASgJEhEKCXNlYXJjaF9pZBgGIAEoCRIQCghkb2N1bWVudBgHIAEoCRISCgVjaHVuaxgIIAEoBUgAiAEBEhEKCXByaW5jaXBhbBgJIAEoCRIvCgtjcmVhdGVfdGltZRgKIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASFgoNYW5zd2VyX3NoYXJlZBiSCSABKAhCCAoGX2NodW5rIpgBChNHaXZlRmVlZGJhY2tSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEiYKCGZlZWRiYWNrGAIgASgLMhQuZ3JhbmFyeS52MS5GZWVkYmFjaxISCgpyZXF1ZXN0X2lkGAMgASgJEi0KDHNoYXJlX2Fuc3dlchiSCSABKAsyFi5ncmFuYXJ5LnYxLlNoYXJlZFR1cm4iNgoKU2hhcmVkVHVybhIXCg9jb252ZXJzYXRpb25faWQYASABKAkSDwoHdHVybl9pZBgCIAEoCSI+ChRHaXZlRmVlZGJhY2tSZXNwb25zZRImCghmZWVkYmFjaxgBIAEoCzIULmdyYW5hcnkudjEuRmVlZGJhY2sifAoTTGlzdEZlZWRiYWNrUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRIRCglwYWdlX3NpemUYAiABKAUSEgoKcGFnZV90b2tlbhgDIAEoCRImCgRraW5kGAQgASgOMhguZ3JhbmFyeS52MS5GZWVkYmFja0tpbmQiVwoUTGlzdEZlZWRiYWNrUmVzcG9uc2USJgoIZmVlZGJhY2sYASADKAsyFC5ncmFuYXJ5LnYxLkZlZWRiYWNrEhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSLPBAoNU2VhcmNoUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRINCgVxdWVyeRgCIAEoCRIPCgZ2ZWN0b3IY1AIgAygCEi4KCXJldHJpZXZhbBgDIAEoCzIbLmdyYW5hcnkudjEuUmV0cmlldmFsQ29uZmlnEg4KBmZpbHRlchgEIAEoCRIUCgxtaW5fcmV2aXNpb24YBSABKAMSDwoHZXhwbGFpbhgGIAEoCBIQCghsYW5ndWFnZRgHIAEoCRITCgthbGxvd19zdGFsZRgIIAEoCBISCgpuZWlnaGJvdXJzGAkgASgFEhYKDmFzX29mX3JldmlzaW9uGAogASgDEhIKCmdlbmVyYXRpb24YCyABKAMSDQoFdHJpYWwYDCABKAgSFAoLYXNfeW91X3R5cGUYyAEgASgIEiQKB2FzX3VzZXIYMiABKAsyEy5ncmFuYXJ5LnYxLkVuZFVzZXISMQoPa25vd2xlZGdlX2Jhc2VzGG4gAygLMhguZ3JhbmFyeS52MS5TZWFyY2hUYXJnZXQSEQoJcGFnZV9zaXplGG8gASgFEhIKCnBhZ2VfdG9rZW4YcCABKAkSEwoLY291bnRfdG90YWwYPCABKAgSDAoEc29ydBg9IAMoCRIoCgZmYWNldHMYPiADKAsyGC5ncmFuYXJ5LnYxLkZhY2V0UmVxdWVzdBITCgZvZmZzZXQYPyABKAVIAIgBARImCghtYXRjaGluZxhAIAEoDjIULmdyYW5hcnkudjEuTWF0Y2hpbmdCCQoHX29mZnNldCJcCgxTZWFyY2hUYXJnZXQSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSEwoGd2VpZ2h0GAIgASgBSACIAQESFAoMbWluX3JldmlzaW9uGAMgASgDQgkKB193ZWlnaHQigwEKFVNlYXJjaGVkS25vd2xlZGdlQmFzZRIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRIQCghyZXZpc2lvbhgCIAEoAxIUCgxlcnJvcl9yZWFzb24YAyABKAkSFQoNZXJyb3JfbWVzc2FnZRgEIAEoCRITCgtjb250cmlidXRlZBgKIAEoCCK8BQoOU2VhcmNoUmVzcG9uc2USHQoEaGl0cxgBIAMoCzIPLmdyYW5hcnkudjEuSGl0EhAKCHJldmlzaW9uGAIgASgDEiwKB2FwcGxpZWQYAyABKAsyGy5ncmFuYXJ5LnYxLkVmZmVjdGl2ZUNvbmZpZxIVCg1mYWxsYmFja191c2VkGAQgASgJEg8KB21lc3NhZ2UYBSABKAkSJAoHZXhwbGFpbhgGIAEoCzITLmdyYW5hcnkudjEuRXhwbGFpbhINCgVzdGFsZRgHIAEoCBIxCgpvbl90aGVfd2F5GAggASgLMh0uZ3JhbmFyeS52MS5Eb2N1bWVudHNPblRoZVdheRIQCghkb3VidGZ1bBgJIAEoCBIYChBjdXJyZW50X3JldmlzaW9uGAogASgDEisKC2NvcnJlY3Rpb25zGA4gAygLMhYuZ3JhbmFyeS52MS5Db3JyZWN0aW9uEh4KFnBocmFzZV9jaGVja190cnVuY2F0ZWQYUCABKAgSFwoPY29ycmVjdGVkX3F1ZXJ5GA8gASgJEjoKD2tub3dsZWRnZV9iYXNlcxhuIAMoCzIhLmdyYW5hcnkudjEuU2VhcmNoZWRLbm93bGVkZ2VCYXNlEhcKD25leHRfcGFnZV90b2tlbhhvIAEoCRIVCg1pbnRlcmltX2NvdW50GHAgASgFEjUKEWludGVyaW1fdGltZV9sZWZ0GKwCIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIgCgV0b3RhbBg8IAEoCzIRLmdyYW5hcnkudjEuVG90YWwSIQoGZmFjZXRzGD0gAygLMhEuZ3JhbmFyeS52MS5GYWNldBIsCgx1bmtub3duX2tleXMYPiADKAsyFi5ncmFuYXJ5LnYxLlVua25vd25LZXkSEwoLbW9yZV9mYWNldHMYPyABKAgiRQoKQ29ycmVjdGlvbhIQCghvcmlnaW5hbBgBIAEoCRIRCgljb3JyZWN0ZWQYAiABKAkSEgoKYWRkaXRpb25hbBgDIAEoCCLZAQoVRXhwbGFpblNlYXJjaFJlc3BvbnNlEiQKB2V4cGxhaW4YASABKAsyEy5ncmFuYXJ5LnYxLkV4cGxhaW4SEAoIcmV2aXNpb24YAiABKAMSLAoHYXBwbGllZBgDIAEoCzIbLmdyYW5hcnkudjEuRWZmZWN0aXZlQ29uZmlnEhUKDWZhbGxiYWNrX3VzZWQYBCABKAkSDwoHbWVzc2FnZRgFIAEoCRINCgVzdGFsZRgGIAEoCBIQCghkb3VidGZ1bBgHIAEoCBIRCgloaXRfY291bnQYCCABKAUiPgoRRG9jdW1lbnRzT25UaGVXYXkSEQoJbm90X2ZvdW5kGAEgASgFEhYKDmZvdW5kX2J5X3dvcmRzGAIgASgFIpAHCgNIaXQSEAoIZG9jdW1lbnQYASABKAkSFAoMZGlzcGxheV9uYW1lGAIgASgJEg8KB3ZlcnNpb24YAyABKAMSDQoFdGl0bGUYBCABKAkSDQoFY2h1bmsYBSABKAUSDAoEdGV4dBgGIAEoCRINCgVzY29yZRgHIAEoARIlCgVwYXJ0cxgIIAEoCzIWLmdyYW5hcnkudjEuU2NvcmVQYXJ0cxIQCghoZWFkaW5ncxgJIAMoCRINCgVzdGFydBgKIAEoAxILCgNlbmQYCyABKAMSDAoEcGFnZRgMIAEoBRIlCgpoaWdobGlnaHRzGA0gAygLMhEuZ3JhbmFyeS52MS5SYW5nZRIQCghsYW5ndWFnZRgOIAEoCRISCgptZWRpYV90eXBlGA8gASgJEi8KCG1ldGFkYXRhGBAgAygLMh0uZ3JhbmFyeS52MS5IaXQuTWV0YWRhdGFFbnRyeRISCgpzb3VyY2VfdXJsGBEgASgJEjoKDnR5cGVkX21ldGFkYXRhGBIgAygLMiIuZ3JhbmFyeS52MS5IaXQuVHlwZWRNZXRhZGF0YUVudHJ5Eg4KBm9yaWdpbhgTIAEoCRIUCgxzbmlwcGV0X2h0bWwYFCABKAkSIQoGYmVmb3JlGBUgAygLMhEuZ3JhbmFyeS52MS5DaHVuaxIgCgVhZnRlchgWIAMoCzIRLmdyYW5hcnkudjEuQ2h1bmsSJwoGcmVjb3JkGBcgASgLMhcuZ29vZ2xlLnByb3RvYnVmLlN0cnVjdBITCgtyZWNvcmRfanNvbhgYIAEoCRImCghzZWN0aW9ucxjIASADKAsyEy5ncmFuYXJ5LnYxLlNlY3Rpb24SEwoKcmVzdHJpY3RlZBjJASABKAgSMQoNZG9jdW1lbnRfdGltZRhuIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASIwoGZmlndXJlGPQDIAEoCzISLmdyYW5hcnkudjEuRmlndXJlEiQKBHRpbWUY9QMgASgLMhUuZ3JhbmFyeS52MS5UaW1lUmFuZ2UaLwoNTWV0YWRhdGFFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBGk8KElR5cGVkTWV0YWRhdGFFbnRyeRILCgNrZXkYASABKAkSKAoFdmFsdWUYAiABKAsyGS5ncmFuYXJ5LnYxLk1ldGFkYXRhVmFsdWU6AjgBIjwKB1NlY3Rpb24SDQoFc3RhcnQYASABKAUSEgoKYm9keV9zdGFydBgCIAEoBRIOCgZhbmNob3IYAyABKAkipAEKClNjb3JlUGFydHMSDAoEYm0yNRgBIAEoARIPCgdrZXl3b3JkGAIgASgBEg4KBnZlY3RvchgDIAEoARISCgpoYXNfdmVjdG9yGAQgASgIEhQKB3JlY2VuY3kYbiABKAFIAIgBARITCgZ3ZWlnaHQYbyABKAFIAYgBARIRCghkb2N1bWVudBisAiABKAFCCgoIX3JlY2VuY3lCCQoHX3dlaWdodCIjCgVSYW5nZRINCgVzdGFydBgBIAEoBRILCgNlbmQYAiABKAUi2wEKB0V4cGxhaW4SDAoEcGxhbhgBIAEoCRIOCgZyZWFzb24YAiABKAkSJgoFc3RlcHMYAyADKAsyFy5ncmFuYXJ5LnYxLkV4cGxhaW5TdGVwEg4KBmNodW5rcxgEIAEoAxIRCglkb2N1bWVudHMYBSABKAMSFwoPZWxpZ2libGVfY2h1bmtzGAYgASgDEhIKCmNhbmRpZGF0ZXMYByABKAMSDQoFdGVybXMYCCADKAkSDAoEbm9kZRgJIAEoCRIQCghsYW5ndWFnZRgKIAEoCRILCgN3YXkYCyABKAkiVAoLRXhwbGFpblN0ZXASDAoEbmFtZRgBIAEoCRInCgR0b29rGAIgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEg4KBmRldGFpbBgDIAEoCSp6CgxGZWVkYmFja0tpbmQSHQoZRkVFREJBQ0tfS0lORF9VTlNQRUNJRklFRBAAEhcKE0ZFRURCQUNLX0tJTkRfUklHSFQQARIXChNGRUVEQkFDS19LSU5EX1dST05HEAISGQoVRkVFREJBQ0tfS0lORF9NSVNTSU5HEAMymwUKDVNlYXJjaFNlcnZpY2USRAoGU2VhcmNoEhkuZ3JhbmFyeS52MS5TZWFyY2hSZXF1ZXN0GhouZ3JhbmFyeS52MS5TZWFyY2hSZXNwb25zZSIDkAIBElIKDUV4cGxhaW5TZWFyY2gSGS5ncmFuYXJ5LnYxLlNlYXJjaFJlcXVlc3QaIS5ncmFuYXJ5LnYxLkV4cGxhaW5TZWFyY2hSZXNwb25zZSIDkAIBEkcKB1N1Z2dlc3QSGi5ncmFuYXJ5LnYxLlN1Z2dlc3RSZXF1ZXN0GhsuZ3JhbmFyeS52MS5TdWdnZXN0UmVzcG9uc2UiA5ACARJQCgpMaXN0RmFjZXRzEh0uZ3JhbmFyeS52MS5MaXN0RmFjZXRzUmVxdWVzdBoeLmdyYW5hcnkudjEuTGlzdEZhY2V0c1Jlc3BvbnNlIgOQAgESUAoKTGlzdFRhYmxlcxIdLmdyYW5hcnkudjEuTGlzdFRhYmxlc1JlcXVlc3QaHi5ncmFuYXJ5LnYxLkxpc3RUYWJsZXNSZXNwb25zZSIDkAIBElMKC1F1ZXJ5VGFibGVzEh4uZ3JhbmFyeS52MS5RdWVyeVRhYmxlc1JlcXVlc3QaHy5ncmFuYXJ5LnYxLlF1ZXJ5VGFibGVzUmVzcG9uc2UiA5ACARJWCgxHaXZlRmVlZGJhY2sSHy5ncmFuYXJ5LnYxLkdpdmVGZWVkYmFja1JlcXVlc3QaIC5ncmFuYXJ5LnYxLkdpdmVGZWVkYmFja1Jlc3BvbnNlIgOQAgISVgoMTGlzdEZlZWRiYWNrEh8uZ3JhbmFyeS52MS5MaXN0RmVlZGJhY2tSZXF1ZXN0GiAuZ3JhbmFyeS52MS5MaXN0RmVlZGJhY2tSZXNwb25zZSIDkAIBQjRaMmdyYW5hcnkuZGV2L2dyYW5hcnkvcHJvdG8vZ2VuL2dyYW5hcnkvdjE7Z3JhbmFyeXYxYgZwcm90bzM", [file_google_protobuf_duration, file_google_protobuf_struct, file_google_protobuf_timestamp, file_granary_v1_access_rule, file_granary_v1_browse, file_granary_v1_config, file_granary_v1_document, file_granary_v1_media, file_granary_v1_table]);
 
 /**
  * Relevance feedback on a search (identified by query or search_id), a document, or both.
@@ -96,6 +96,13 @@ export type Feedback = Message<"granary.v1.Feedback"> & {
    * @generated from field: google.protobuf.Timestamp create_time = 10;
    */
   createTime?: Timestamp;
+
+  /**
+   * The user shared the answer that the feedback is about; see GetSharedAnswer. Output only.
+   *
+   * @generated from field: bool answer_shared = 1170;
+   */
+  answerShared: boolean;
 };
 
 /**
@@ -127,6 +134,14 @@ export type GiveFeedbackRequest = Message<"granary.v1.GiveFeedbackRequest"> & {
    * @generated from field: string request_id = 3;
    */
   requestId: string;
+
+  /**
+   * Shares the answer of one of the caller's saved turns with those who may read both this feedback and all
+   * sources of the answer. Set it only with the user's consent.
+   *
+   * @generated from field: granary.v1.SharedTurn share_answer = 1170;
+   */
+  shareAnswer?: SharedTurn;
 };
 
 /**
@@ -135,6 +150,32 @@ export type GiveFeedbackRequest = Message<"granary.v1.GiveFeedbackRequest"> & {
  */
 export const GiveFeedbackRequestSchema: GenMessage<GiveFeedbackRequest> = /*@__PURE__*/
   messageDesc(file_granary_v1_search, 1);
+
+/**
+ * Names a turn of a saved conversation.
+ *
+ * @generated from message granary.v1.SharedTurn
+ */
+export type SharedTurn = Message<"granary.v1.SharedTurn"> & {
+  /**
+   * @generated from field: string conversation_id = 1;
+   */
+  conversationId: string;
+
+  /**
+   * The turn_id of AskResponse or ConversationTurn.
+   *
+   * @generated from field: string turn_id = 2;
+   */
+  turnId: string;
+};
+
+/**
+ * Describes the message granary.v1.SharedTurn.
+ * Use `create(SharedTurnSchema)` to create a new message.
+ */
+export const SharedTurnSchema: GenMessage<SharedTurn> = /*@__PURE__*/
+  messageDesc(file_granary_v1_search, 2);
 
 /**
  * @generated from message granary.v1.GiveFeedbackResponse
@@ -151,7 +192,7 @@ export type GiveFeedbackResponse = Message<"granary.v1.GiveFeedbackResponse"> & 
  * Use `create(GiveFeedbackResponseSchema)` to create a new message.
  */
 export const GiveFeedbackResponseSchema: GenMessage<GiveFeedbackResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_search, 2);
+  messageDesc(file_granary_v1_search, 3);
 
 /**
  * @generated from message granary.v1.ListFeedbackRequest
@@ -191,7 +232,7 @@ export type ListFeedbackRequest = Message<"granary.v1.ListFeedbackRequest"> & {
  * Use `create(ListFeedbackRequestSchema)` to create a new message.
  */
 export const ListFeedbackRequestSchema: GenMessage<ListFeedbackRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_search, 3);
+  messageDesc(file_granary_v1_search, 4);
 
 /**
  * @generated from message granary.v1.ListFeedbackResponse
@@ -215,7 +256,7 @@ export type ListFeedbackResponse = Message<"granary.v1.ListFeedbackResponse"> & 
  * Use `create(ListFeedbackResponseSchema)` to create a new message.
  */
 export const ListFeedbackResponseSchema: GenMessage<ListFeedbackResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_search, 4);
+  messageDesc(file_granary_v1_search, 5);
 
 /**
  * @generated from message granary.v1.SearchRequest
@@ -407,7 +448,7 @@ export type SearchRequest = Message<"granary.v1.SearchRequest"> & {
  * Use `create(SearchRequestSchema)` to create a new message.
  */
 export const SearchRequestSchema: GenMessage<SearchRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_search, 5);
+  messageDesc(file_granary_v1_search, 6);
 
 /**
  * One of several knowledge bases that are searched together.
@@ -442,7 +483,7 @@ export type SearchTarget = Message<"granary.v1.SearchTarget"> & {
  * Use `create(SearchTargetSchema)` to create a new message.
  */
 export const SearchTargetSchema: GenMessage<SearchTarget> = /*@__PURE__*/
-  messageDesc(file_granary_v1_search, 6);
+  messageDesc(file_granary_v1_search, 7);
 
 /**
  * The outcome of a search in one of several knowledge bases.
@@ -489,7 +530,7 @@ export type SearchedKnowledgeBase = Message<"granary.v1.SearchedKnowledgeBase"> 
  * Use `create(SearchedKnowledgeBaseSchema)` to create a new message.
  */
 export const SearchedKnowledgeBaseSchema: GenMessage<SearchedKnowledgeBase> = /*@__PURE__*/
-  messageDesc(file_granary_v1_search, 7);
+  messageDesc(file_granary_v1_search, 8);
 
 /**
  * @generated from message granary.v1.SearchResponse
@@ -653,7 +694,7 @@ export type SearchResponse = Message<"granary.v1.SearchResponse"> & {
  * Use `create(SearchResponseSchema)` to create a new message.
  */
 export const SearchResponseSchema: GenMessage<SearchResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_search, 8);
+  messageDesc(file_granary_v1_search, 9);
 
 /**
  * A word of a query that seems misspelled, and the word that was probably meant.
@@ -684,7 +725,7 @@ export type Correction = Message<"granary.v1.Correction"> & {
  * Use `create(CorrectionSchema)` to create a new message.
  */
 export const CorrectionSchema: GenMessage<Correction> = /*@__PURE__*/
-  messageDesc(file_granary_v1_search, 9);
+  messageDesc(file_granary_v1_search, 10);
 
 /**
  * The query plan of a search. All fields except hit_count are the same as in SearchResponse.
@@ -740,7 +781,7 @@ export type ExplainSearchResponse = Message<"granary.v1.ExplainSearchResponse"> 
  * Use `create(ExplainSearchResponseSchema)` to create a new message.
  */
 export const ExplainSearchResponseSchema: GenMessage<ExplainSearchResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_search, 10);
+  messageDesc(file_granary_v1_search, 11);
 
 /**
  * Counts of pending documents: those that are queued or being processed. Failed documents are not
@@ -770,7 +811,7 @@ export type DocumentsOnTheWay = Message<"granary.v1.DocumentsOnTheWay"> & {
  * Use `create(DocumentsOnTheWaySchema)` to create a new message.
  */
 export const DocumentsOnTheWaySchema: GenMessage<DocumentsOnTheWay> = /*@__PURE__*/
-  messageDesc(file_granary_v1_search, 11);
+  messageDesc(file_granary_v1_search, 12);
 
 /**
  * A search result: a chunk that matches the query.
@@ -975,7 +1016,7 @@ export type Hit = Message<"granary.v1.Hit"> & {
  * Use `create(HitSchema)` to create a new message.
  */
 export const HitSchema: GenMessage<Hit> = /*@__PURE__*/
-  messageDesc(file_granary_v1_search, 12);
+  messageDesc(file_granary_v1_search, 13);
 
 /**
  * A part of a hit's text, which ends where the next one starts. Offsets count bytes of Hit.text.
@@ -1010,7 +1051,7 @@ export type Section = Message<"granary.v1.Section"> & {
  * Use `create(SectionSchema)` to create a new message.
  */
 export const SectionSchema: GenMessage<Section> = /*@__PURE__*/
-  messageDesc(file_granary_v1_search, 13);
+  messageDesc(file_granary_v1_search, 14);
 
 /**
  * @generated from message granary.v1.ScoreParts
@@ -1070,7 +1111,7 @@ export type ScoreParts = Message<"granary.v1.ScoreParts"> & {
  * Use `create(ScorePartsSchema)` to create a new message.
  */
 export const ScorePartsSchema: GenMessage<ScoreParts> = /*@__PURE__*/
-  messageDesc(file_granary_v1_search, 14);
+  messageDesc(file_granary_v1_search, 15);
 
 /**
  * @generated from message granary.v1.Range
@@ -1092,7 +1133,7 @@ export type Range = Message<"granary.v1.Range"> & {
  * Use `create(RangeSchema)` to create a new message.
  */
 export const RangeSchema: GenMessage<Range> = /*@__PURE__*/
-  messageDesc(file_granary_v1_search, 15);
+  messageDesc(file_granary_v1_search, 16);
 
 /**
  * The query plan and timings of a search.
@@ -1177,7 +1218,7 @@ export type Explain = Message<"granary.v1.Explain"> & {
  * Use `create(ExplainSchema)` to create a new message.
  */
 export const ExplainSchema: GenMessage<Explain> = /*@__PURE__*/
-  messageDesc(file_granary_v1_search, 16);
+  messageDesc(file_granary_v1_search, 17);
 
 /**
  * @generated from message granary.v1.ExplainStep
@@ -1204,7 +1245,7 @@ export type ExplainStep = Message<"granary.v1.ExplainStep"> & {
  * Use `create(ExplainStepSchema)` to create a new message.
  */
 export const ExplainStepSchema: GenMessage<ExplainStep> = /*@__PURE__*/
-  messageDesc(file_granary_v1_search, 17);
+  messageDesc(file_granary_v1_search, 18);
 
 /**
  * A user's verdict on a search result.
@@ -1321,8 +1362,9 @@ export const SearchService: GenService<{
   },
   /**
    * Records relevance feedback on a search or a document. Errors: NOT_FOUND
-   * (KNOWLEDGE_BASE_NOT_FOUND, DOCUMENT_NOT_FOUND); INVALID_ARGUMENT if the feedback has neither a
-   * rating nor a kind, or refers to neither a search nor a document.
+   * (KNOWLEDGE_BASE_NOT_FOUND, DOCUMENT_NOT_FOUND, and with share_answer ANSWER_NOT_FOUND);
+   * INVALID_ARGUMENT if the feedback has neither a rating nor a kind, or refers to neither a search nor a
+   * document.
    *
    * @generated from rpc granary.v1.SearchService.GiveFeedback
    */
