@@ -213,6 +213,8 @@ test("M7: feedback goes only to a knowledge base that contributed @long", async 
     await page.goto(`${server.url}/console/home`);
     await ask(page, "When is a lost laptop replaced?");
     await button(page, "Not helpful").click();
+    await page.getByLabel("The answer is missing or incomplete").check();
+    await confirm(page, "Send feedback");
     await expect.poll(() => count("it")).toBe(1);
     expect(await count("handbook")).toBe(0);
   } finally {

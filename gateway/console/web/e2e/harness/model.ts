@@ -7,8 +7,13 @@ import { json } from "node:stream/consumers";
 export class Model {
   /** Returns the parts of the answer to a prompt: texts, or deltas such as tool calls. */
   answer: (prompt: string) => AsyncIterable<string | object> | Iterable<string | object> = () => [];
+  /** The requests that have neither ended nor been dropped by the server. */
+  openRequests = 0;
   /** Answers one request, for a test that has its own HTTP server. */
   readonly serve: RequestListener = async (request, response) => {
+    this.openRequests++;
+    response.on("close", () => this.openRequests--);
+
     const { messages } = (await json(request)) as { messages: { content: string }[] };
     const send = (choice: object) =>
       response.write(`data: ${JSON.stringify({ model: "test", choices: [choice] })}\n\n`);

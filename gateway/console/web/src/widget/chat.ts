@@ -1,5 +1,6 @@
 import { answerText, timeZone } from "../text/answer";
 import { element, fill } from "../text/dom";
+import { excessOf, isSendKey } from "../text/question";
 import { button, type Context, icon, iconButton } from "./parts";
 import type { SavedConversation } from "./saved";
 import { type AskResponse, Turn } from "./turn";
@@ -24,6 +25,7 @@ export class ChatView {
   private owner?: string;
   private assistant: Assistant = {};
   private readonly research = element("input", { type: "checkbox", role: "switch" });
+  private readonly tooLong = element("p", { className: "too-long", role: "alert", hidden: true });
 
   constructor(
     private readonly context: Context,
@@ -32,8 +34,9 @@ export class ChatView {
     const { labels } = context;
     const send = (event: Event): void => {
       event.preventDefault();
-      if (this.input.value.trim()) {
-        void this.ask(this.input.value.trim());
+      const question = this.input.value.trim();
+      if (question && excessOf(question) === 0) {
+        void this.ask(question);
         this.input.value = "";
       }
     };
@@ -41,10 +44,10 @@ export class ChatView {
       ariaLabel: labels.question,
       placeholder: labels.question,
       rows: 1,
-      maxLength: 2000,
       dir: "auto",
+      oninput: () => this.checkLength(),
       onkeydown: (event) => {
-        if (event.key === "Enter" && !event.shiftKey && !event.isComposing) send(event);
+        if (isSendKey(event)) send(event);
       },
     });
     const control = (name: "restart" | "stop", label: string, act: () => void): HTMLElement => {
@@ -64,8 +67,16 @@ export class ChatView {
       element("button", { className: "icon primary", ariaLabel: labels.send }, icon("send")),
     );
     this.log = element("div", { className: "scroll", role: "log", ariaLabel: labels.chat, tabIndex: 0 });
-    this.root = element("div", { className: "view chat" }, this.log, form);
+    this.root = element("div", { className: "view chat" }, this.log, this.tooLong, form);
     this.welcome();
+  }
+
+  /** Says so if the question is too long to send. Cutting it would change its meaning unnoticed. */
+  private checkLength(): void {
+    const excess = excessOf(this.input.value.trim());
+    this.tooLong.hidden = excess === 0;
+    this.tooLong.textContent = `${this.context.labels.tooLong} ${excess}`;
+    this.input.ariaInvalid = String(excess > 0);
   }
 
   stop(): void {

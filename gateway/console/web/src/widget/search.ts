@@ -1,6 +1,7 @@
 import { element, fill } from "../text/dom";
 import { highlight } from "../text/marks";
 import { titleOf } from "../text/passage";
+import { excessOf, isComposing } from "../text/question";
 import type { Hit } from "./api";
 import { figureOf } from "./figures";
 import {
@@ -64,7 +65,6 @@ export class SearchView {
       ariaAutoComplete: "list",
       ariaLabel: labels.search,
       placeholder: labels.searchPlaceholder,
-      maxLength: 2000,
       dir: "auto",
       autocomplete: "off",
       oninput: () => this.onInput(),
@@ -96,6 +96,8 @@ export class SearchView {
     this.choosing = false;
     if (/^\w?$/.test(this.query)) {
       this.clear(); // one Latin letter is not worth a call
+    } else if (excessOf(this.query) > 0) {
+      this.clear(element("p", { className: "hint" }, `${this.context.labels.tooLong} ${excessOf(this.query)}`));
     } else {
       this.typing.keyPressed();
     }
@@ -124,7 +126,7 @@ export class SearchView {
   private navigate(event: KeyboardEvent): void {
     const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
     const count = this.options.length;
-    if (event.isComposing || !((step && count) || event.key === "Enter")) return;
+    if (isComposing(event) || !((step && count) || event.key === "Enter")) return;
     event.preventDefault();
     if (step) {
       this.keepResults();

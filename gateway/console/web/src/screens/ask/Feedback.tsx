@@ -67,13 +67,7 @@ export function AnswerFeedback({ request }: { request: SearchRequest }): ReactNo
 }
 
 /** Buttons that each send one piece of feedback. A second click sends no duplicate. */
-export function FeedbackButtons({
-  kb,
-  choices,
-}: {
-  kb: string;
-  choices: [label: string, said: FeedbackInit][];
-}): ReactNode {
+function FeedbackButtons({ kb, choices }: { kb: string; choices: [label: string, said: FeedbackInit][] }): ReactNode {
   const give = useCallMutation(SearchService.method.giveFeedback, SearchService.method.listFeedback);
   return (
     <Group gap={4}>

@@ -1,9 +1,9 @@
 import { type ReactNode, useEffect, useRef } from "react";
 import { ChatTurn } from "./ChatTurn";
-import type { Turn } from "./conversation";
+import type { Turn } from "./turn";
 
 interface Props {
-  /** The only knowledge base that is asked, or "" if there are several. */
+  /** The knowledge base of a chat that has only one, or "". */
   kb: string;
   turns: Turn[];
   onAsk(question: string): void;

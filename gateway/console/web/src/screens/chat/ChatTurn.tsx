@@ -1,6 +1,6 @@
 import { Button, Group, Loader, Stack, Text } from "@mantine/core";
 import { AnswerOutcome } from "@v1/ask_pb";
-import { FeedbackKind, type Hit } from "@v1/search_pb";
+import type { Hit } from "@v1/search_pb";
 import { Fragment, type ReactNode, useLayoutEffect, useRef } from "react";
 import { serverUrl } from "../../api/connection";
 import { citedHits, citedTime, copyOf, renderAnswer } from "../../text/answer";
@@ -9,13 +9,12 @@ import { nameOf, trailOf } from "../../text/passage";
 import type { TimeRange } from "../../text/time";
 import { CopyButton } from "../../ui/Copyable";
 import { FileIcon } from "../../ui/FileIcon";
-import { kbOf } from "../../ui/format";
 import { ErrorAlert } from "../../ui/QueryResult";
 import { useUrlParams } from "../../ui/urlParams";
-import { contributorOf, FeedbackButtons } from "../ask/Feedback";
 import { HitFigure, placeOf } from "../ask/HitList";
 import { citationOf, citedDocument } from "./CitationPane";
-import { caveatOf, type Turn } from "./conversation";
+import { TurnFeedback } from "./TurnFeedback";
+import { caveatOf, type Turn } from "./turn";
 
 /** How many hits are shown for an answer without citations. */
 const fallbackHitCount = 3;
@@ -25,12 +24,6 @@ export function ChatTurn({ kb, turn, onRetry }: { kb: string; turn: Turn; onRetr
   const cited = citedHits(statements).flatMap((hit) => hits[hit - 1] ?? []);
   const sources = cited.length === 0 && end ? hits.slice(0, fallbackHitCount) : cited;
   const timeOf = (hit: Hit): TimeRange | undefined => citedTime(statements, hits.indexOf(hit) + 1);
-  const feedbackKb = kbOf(cited[0]?.document ?? "") || kb || contributorOf(hits, turn.searched);
-  const about = {
-    query: question,
-    document: cited[0]?.document,
-    chunk: cited[0]?.document ? cited[0].chunk : undefined,
-  };
   return (
     <Stack component="article" aria-label={question} gap="sm">
       <Text className="chat-question written" dir="auto">
@@ -46,7 +39,7 @@ export function ChatTurn({ kb, turn, onRetry }: { kb: string; turn: Turn; onRetr
       ) : (
         caveatOf(turn) && <Text c="dimmed">{caveatOf(turn)}</Text>
       )}
-      {turn.unavailable && (
+      {turn.saved && !streaming && !end && !turn.error && (
         <Button size="xs" variant="default" w="fit-content" onClick={onRetry}>
           Ask again
         </Button>
@@ -65,24 +58,16 @@ export function ChatTurn({ kb, turn, onRetry }: { kb: string; turn: Turn; onRetr
               variant="default"
             />
           )}
-          {feedbackKb && (
-            <FeedbackButtons
-              kb={feedbackKb}
-              choices={[
-                ["Helpful", { ...about, kind: FeedbackKind.RIGHT }],
-                ["Not helpful", { ...about, kind: cited.length ? FeedbackKind.WRONG : FeedbackKind.MISSING }],
-              ]}
-            />
-          )}
+          <TurnFeedback kb={kb} turn={turn} cited={cited[0]} />
         </Group>
       )}
     </Stack>
   );
 }
 
-function progressOf({ queuePosition, hits }: Turn): string {
+function progressOf({ queuePosition, hits, reopened }: Turn): string {
   if (queuePosition) return `Waiting for other answers. Your place in the queue: ${queuePosition}`;
-  return hits.length ? "Writing the answer" : "Searching";
+  return hits.length || reopened ? "Writing the answer" : "Searching";
 }
 
 function Steps({ turn: { steps, statements } }: { turn: Turn }): ReactNode {

@@ -1,5 +1,7 @@
 import { Button, Group, Textarea } from "@mantine/core";
 import { type ReactNode, useState } from "react";
+import { excessOf, isSendKey } from "../../text/question";
+import { count } from "../../ui/format";
 
 interface Props {
   /** Further controls, before the buttons. */
@@ -14,21 +16,27 @@ interface Props {
   onRestart?(): void;
 }
 
-/** The box below a conversation. A search leaves its text there, so that it can be refined or asked. */
+/**
+ * The box below a conversation. A search leaves its text there, so that it can be refined or asked. Text that is too
+ * long stays too, for the user to shorten.
+ */
 export function Composer(props: Props): ReactNode {
   const { children, placeholder, initialText = "", streaming, onAsk, onSearch, onStop, onRestart } = props;
   const [text, setText] = useState(initialText);
+  const question = text.trim();
+  const excess = excessOf(question);
+  const canSend = question !== "" && excess === 0;
 
   function search(): void {
-    if (text.trim()) onSearch?.(text.trim());
+    if (canSend) onSearch?.(question);
   }
 
   function send(event: { preventDefault(): void }): void {
     event.preventDefault();
     if (!onAsk) {
       search();
-    } else if (text.trim()) {
-      onAsk(text.trim());
+    } else if (canSend) {
+      onAsk(question);
       setText("");
     }
   }
@@ -38,28 +46,31 @@ export function Composer(props: Props): ReactNode {
       <Textarea
         aria-label="Question"
         placeholder={placeholder}
-        flex="1 1 240px"
+        flex="1 1 100%"
         size="md"
-        rows={1}
+        autosize
+        minRows={2}
+        maxRows={7}
         dir="auto"
-        maxLength={2000}
         value={text}
+        error={excess > 0 && `This text is ${count(excess, "character")} too long. Shorten it to send it.`}
+        errorProps={{ role: "alert" }}
         onChange={(event) => setText(event.target.value)}
-        onKeyDown={(event) => event.key === "Enter" && !event.shiftKey && !event.nativeEvent.isComposing && send(event)}
+        onKeyDown={(event) => isSendKey(event.nativeEvent) && send(event)}
       />
-      <Group gap="xs" ml="auto">
-        {children}
+      {children}
+      <Group gap="xs" ml="auto" wrap="nowrap">
         {(streaming || onRestart) && (
-          <Button size="md" variant="default" onClick={streaming ? onStop : onRestart}>
+          <Button variant="default" onClick={streaming ? onStop : onRestart}>
             {streaming ? "Stop" : "New chat"}
           </Button>
         )}
         {onAsk && onSearch && (
-          <Button size="md" variant="default" onClick={search}>
+          <Button variant="default" disabled={excess > 0} onClick={search}>
             Search
           </Button>
         )}
-        <Button size="md" type="submit">
+        <Button type="submit" disabled={excess > 0}>
           {onAsk ? "Ask" : "Search"}
         </Button>
       </Group>

@@ -1,34 +1,15 @@
-import { type AnswerEnd, AnswerOutcome, type AnswerStatement, AskService, type ResearchStep } from "@v1/ask_pb";
-import type { GetConversationResponse } from "@v1/conversation_pb";
-import type { Hit, SearchedKnowledgeBase } from "@v1/search_pb";
+import { ConversationService } from "@v1/conversation_pb";
 import { api } from "../../api/calls";
 import { session } from "../../api/session";
 import { Value } from "../../api/value";
-import { answerText, citedHits, timeZone } from "../../text/answer";
-
-/** A question, and as much of its answer as has arrived. */
-export interface Turn {
-  id: number;
-  question: string;
-  hits: Hit[];
-  /** The knowledge bases of a question to several. A reopened turn has none. */
-  searched?: SearchedKnowledgeBase[];
-  statements: AnswerStatement[];
-  steps: ResearchStep[];
-  /** Set while the question is queued behind other answers. */
-  queuePosition?: number;
-  end?: AnswerEnd;
-  error?: unknown;
-  streaming: boolean;
-  /** The turn was reopened, and the server has no answer that the user may read. */
-  unavailable?: boolean;
-}
+import { answerText, timeZone } from "../../text/answer";
+import { fromSaved, RunningTurn, type Turn } from "./turn";
 
 /** The fields of an AskRequest that say where and how to answer. */
 interface AskOptions {
   knowledgeBase?: string;
   knowledgeBases?: { knowledgeBase: string }[];
-  /** Has the server save the turn. Without it, the earlier turns are sent along. */
+  /** Has the server save the turn, and finish it after a reload. Without it, the earlier turns are sent along. */
   conversationId?: string;
   research?: boolean;
   steps?: boolean;
@@ -39,78 +20,68 @@ const historyTurns = 20;
 /** A chat. It lives outside React, so that it continues while other screens are shown. */
 export class Conversation {
   readonly turns = new Value<Turn[]>([]);
-  private running = new AbortController();
+  private readonly running = new Set<RunningTurn>();
   private lastId = 0;
 
   async ask(question: string, getOptions: (signal: AbortSignal) => AskOptions | Promise<AskOptions>): Promise<void> {
     this.stop();
-    this.running = new AbortController();
-    const { signal } = this.running;
     const earlier = this.turns.get().filter(({ error }) => !error);
     const history = earlier
       .slice(-historyTurns)
       .map(({ question, statements }) => ({ question, answer: answerText(statements) }));
-    let turn: Turn = { id: ++this.lastId, question, steps: [], hits: [], statements: [], streaming: true };
-    const update = (changes: Partial<Turn>): void => {
-      turn = { ...turn, ...changes };
-      this.turns.set(this.turns.get().map((each) => (each.id === turn.id ? turn : each)));
-    };
+
+    const turn: Turn = { id: ++this.lastId, question, steps: [], hits: [], statements: [], streaming: true };
     this.turns.set([...earlier, turn]);
-    try {
-      const options = await getOptions(signal);
-      const turns = options.conversationId ? [] : history;
-      const request = { ...options, question, history: turns, wait: true, timeZone: timeZone() };
-      for await (const { item, queuePosition } of api(AskService).ask(request, { signal })) {
-        update({ queuePosition });
-        if (item.case === "step") update({ steps: [...turn.steps, item.value] });
-        if (item.case === "found") update({ hits: item.value.hits, searched: item.value.knowledgeBases });
-        if (item.case === "statement") update({ statements: [...turn.statements, item.value] });
-        if (item.case === "end") update({ end: item.value });
-      }
-    } catch (error) {
-      update({ error: signal.aborted ? undefined : error });
-    }
-    update({ streaming: false });
+
+    await this.run(turn, (running) =>
+      running.ask(async (signal) => {
+        const options = await getOptions(signal);
+        const memory = options.conversationId ? { background: true } : { history };
+        return { ...options, ...memory, question, wait: true, timeZone: timeZone() };
+      }),
+    );
   }
 
-  /** Replaces the turns with the saved ones, unless an answer is in progress, which the server does not have yet. */
-  async reopen(load: () => Promise<GetConversationResponse>): Promise<void> {
+  /** Replaces the turns with the saved ones, unless an answer is arriving. It follows those that are in progress. */
+  async reopen(conversationId: string, signal: AbortSignal): Promise<void> {
     if (this.turns.get().some(({ streaming }) => streaming)) return;
 
     this.turns.set([]);
-    const { turns } = await load();
+    const { turns } = await api(ConversationService).getConversation({ conversationId }, { signal });
+
     // A question that failed and was asked again is shown once.
-    const shown = turns.filter(({ question, answer }, i) => answer || question !== turns[i + 1]?.question);
-    const saved = shown.map(({ question, answer }): Turn => {
-      const statements = answer?.statements ?? [];
-      // Only the cited hits are saved.
-      const hits = citedHits(statements).length > 0 ? (answer?.found?.hits ?? []) : [];
-      const id = ++this.lastId;
-      return { id, question, hits, statements, steps: [], end: answer?.end, streaming: false, unavailable: !answer };
-    });
+    const saved = turns
+      .filter(({ question, answer, inProgress }, i) => answer || inProgress || question !== turns[i + 1]?.question)
+      .map((turn): Turn => {
+        const saved = { conversationId, turnId: turn.turnId };
+        return { ...fromSaved(turn), id: ++this.lastId, steps: [], saved };
+      });
     this.turns.set([...saved, ...this.turns.get()]);
+
+    for (const turn of saved.filter(({ streaming }) => streaming)) {
+      void this.run(turn, (running) => running.watch());
+    }
+  }
+
+  /** Shows the changes of a turn while `receive` gets its answer. */
+  private async run(turn: Turn, receive: (running: RunningTurn) => Promise<void>): Promise<void> {
+    const running = new RunningTurn(turn, (changed) =>
+      this.turns.set(this.turns.get().map((each) => (each.id === changed.id ? changed : each))),
+    );
+    this.running.add(running);
+    await receive(running);
+    this.running.delete(running);
   }
 
   stop(): void {
-    this.running.abort();
+    for (const running of this.running) running.stop();
   }
 
+  /** Forgets the turns. The server stops a saved answer by itself if its conversation or its session has ended. */
   clear(): void {
-    this.stop();
+    for (const running of this.running) running.disconnect();
     this.turns.set([]);
   }
-}
-
-/** Returns the warning to show below a finished answer, or "". */
-export function caveatOf({ end, error, unavailable }: Turn): string {
-  if (unavailable) {
-    return "This answer is not available. It was not saved, or a document that it used was deleted or is no longer shared with you.";
-  }
-  if (!end) {
-    return error ? "" : "Stopped.";
-  }
-  const message = end.outcome === AnswerOutcome.ANSWERED && !end.partial ? "" : end.message;
-  return message || (end.cutShort ? "The answer was cut off at the length limit." : "");
 }
 
 const conversations = new Map<string, Conversation>();

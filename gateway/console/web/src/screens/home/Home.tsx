@@ -6,9 +6,10 @@ import type { KnowledgeBase } from "@v1/knowledge_base_pb";
 import type { ReactNode } from "react";
 import { useLocation } from "wouter";
 import { useCaller } from "../../api/caller";
-import { api, invalidate, useCallQuery } from "../../api/calls";
+import { invalidate, useCallQuery } from "../../api/calls";
 import { useValue } from "../../api/value";
 import "../../text/prose.css";
+import { excessOf } from "../../text/question";
 import { count, idOf } from "../../ui/format";
 import { EmptyState, ErrorAlert, QueryResult, Spinner } from "../../ui/QueryResult";
 import { useUrlParams } from "../../ui/urlParams";
@@ -19,19 +20,25 @@ import "../chat/chat.css";
 import { conversationOf, newConversationId } from "../chat/conversation";
 import { History } from "./History";
 import "./home.css";
+import { KbChooser, useKbChoice } from "./KbChooser";
 import { SearchResults } from "./SearchResults";
-import { chooseTargets, useReadableKbs } from "./scope";
+import { Starters } from "./Starters";
+import { chooseTargets, titleOf, useReadableKbs } from "./scope";
 
 const { listConversations } = ConversationService.method;
 
 /** The key of the conversation at /home. It stays empty for users whose conversations the server saves. */
 const UNSAVED = "unsaved";
 
-/** Search and chat over all knowledge bases that the user may read. `id` names the saved conversation to open. */
+/** Search and chat over the knowledge bases that the user may read. `id` names the saved conversation to open. */
 export default function Home({ id = "" }: { id?: string }): ReactNode {
   useDocumentTitle("Home · Granary");
+  const caller = useCaller();
   const kbs = useReadableKbs();
   const history = useCallQuery(listConversations, { pageSize: 1000 });
+  // The user's choice of knowledge bases is stored under their name.
+  if (!caller && !kbs.error) return <Spinner />;
+
   return (
     <>
       <VisuallyHidden component="h1">Search and ask</VisuallyHidden>
@@ -79,18 +86,21 @@ function Panes({ id, kbs, history }: Props): ReactNode {
           </EmptyState>
         </div>
       ) : (
-        <Dialogue id={id} kbs={kbs} saves={saves} />
+        <Dialogue id={id} readable={kbs} saves={saves} />
       )}
       {cited && <CitationPane key={cited} name={cited} />}
     </div>
   );
 }
 
-function Dialogue({ id, kbs, saves }: { id: string; kbs: KnowledgeBase[]; saves: boolean }): ReactNode {
+function Dialogue({ id, readable, saves }: { id: string; readable: KnowledgeBase[]; saves: boolean }): ReactNode {
   const [, navigate] = useLocation();
   const [address, go] = useUrlParams();
   const query = address.get("q") ?? "";
   const canAsk = useCaller()?.answersConfigured;
+
+  const choice = useKbChoice(readable);
+  const kbs = choice.chosen.length > 0 ? choice.chosen : readable;
   const ids = kbs.map(({ name }) => idOf(name));
 
   const conversation = conversationOf(id || UNSAVED);
@@ -100,7 +110,7 @@ function Dialogue({ id, kbs, saves }: { id: string; kbs: KnowledgeBase[]; saves:
     enabled: id !== "",
     gcTime: 0,
     queryFn: async ({ signal }) => {
-      await conversation.reopen(() => api(ConversationService).getConversation({ conversationId: id }, { signal }));
+      await conversation.reopen(id, signal);
       return true;
     },
   });
@@ -111,7 +121,8 @@ function Dialogue({ id, kbs, saves }: { id: string; kbs: KnowledgeBase[]; saves:
   function ask(question: string): void {
     const conversationId = saves ? id || newConversationId() : "";
     // A follow-up alone may not say what it is about.
-    const subject = `${turns.at(-1)?.question ?? ""} ${question}`.trim();
+    const withPrevious = `${turns.at(-1)?.question ?? ""} ${question}`.trim();
+    const subject = excessOf(withPrevious) > 0 ? question : withPrevious;
     void conversationOf(conversationId || UNSAVED)
       .ask(question, async (signal) => ({
         conversationId,
@@ -132,8 +143,8 @@ function Dialogue({ id, kbs, saves }: { id: string; kbs: KnowledgeBase[]; saves:
       {query ? (
         <SearchResults kbs={kbs} query={query} />
       ) : (
-        <ChatLog kb={ids.length === 1 ? (ids[0] ?? "") : ""} turns={isLoading ? [] : turns} onAsk={ask}>
-          {isLoading ? <Spinner /> : <Welcome kbs={kbs} canAsk={canAsk} error={opened.error} />}
+        <ChatLog kb="" turns={isLoading ? [] : turns} onAsk={ask}>
+          {isLoading ? <Spinner /> : <Welcome kbs={kbs} onAsk={canAsk ? ask : undefined} error={opened.error} />}
         </ChatLog>
       )}
       <Composer
@@ -144,7 +155,9 @@ function Dialogue({ id, kbs, saves }: { id: string; kbs: KnowledgeBase[]; saves:
         streaming={streaming}
         onStop={() => conversation.stop()}
         onRestart={!id && turns.length > 0 ? restart : undefined}
-      />
+      >
+        {readable.length > 1 && <KbChooser {...choice} />}
+      </Composer>
     </Paper>
   );
 }
@@ -154,16 +167,24 @@ function placeholderOf(canAsk: boolean | undefined, hasTurns: boolean): string {
   return hasTurns ? "Ask a follow-up" : "Ask a question, or search";
 }
 
-function Welcome({ kbs, canAsk, error }: { kbs: KnowledgeBase[]; canAsk?: boolean; error: unknown }): ReactNode {
+interface WelcomeProps {
+  kbs: KnowledgeBase[];
+  /** Unset if there is no LLM. */
+  onAsk?(question: string): void;
+  error: unknown;
+}
+
+function Welcome({ kbs, onAsk, error }: WelcomeProps): ReactNode {
   const [only] = kbs.length === 1 ? kbs : [];
-  const scope = only ? only.displayName || idOf(only.name) : count(kbs.length, "knowledge base");
+  const scope = only ? titleOf(only) : count(kbs.length, "knowledge base");
   return (
-    <Stack m="auto" gap="xs" ta="center">
+    <Stack m="auto" pt="md" maw={480} gap="xs" ta="center">
       <ErrorAlert error={error} />
       <Title order={2}>What do you want to know?</Title>
       <Text size="sm" c="dimmed" className="written">
-        {canAsk ? "Answers cite" : "Results come from"} the documents that you may read in {scope}.
+        {onAsk ? "Answers cite" : "Results come from"} the documents that you may read in {scope}.
       </Text>
+      {onAsk && <Starters kbs={kbs} onAsk={onAsk} />}
     </Stack>
   );
 }

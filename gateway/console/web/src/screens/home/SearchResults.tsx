@@ -9,12 +9,12 @@ import { QueryResult } from "../../ui/QueryResult";
 import { useUrlParams } from "../../ui/urlParams";
 import { Passage, placeOf } from "../ask/HitList";
 import { citationOf } from "../chat/CitationPane";
-import { searchAll } from "./scope";
+import { searchAll, titleOf } from "./scope";
 
-/** The passages that match a query in all of the user's knowledge bases. */
+/** The passages that match a query in some knowledge bases. */
 export function SearchResults({ kbs, query }: { kbs: KnowledgeBase[]; query: string }): ReactNode {
   const [, go] = useUrlParams();
-  const names = new Map(kbs.map(({ name, displayName }) => [idOf(name), displayName || idOf(name)]));
+  const names = new Map(kbs.map((kb) => [idOf(kb.name), titleOf(kb)]));
   const ids = [...names.keys()];
   const found = useQuery({
     queryKey: ["home search", ids, query],

@@ -2,7 +2,7 @@ import { type UseQueryResult, useQuery } from "@tanstack/react-query";
 import { type KnowledgeBase, KnowledgeBaseService } from "@v1/knowledge_base_pb";
 import { type Hit, SearchService } from "@v1/search_pb";
 import { api } from "../../api/calls";
-import { kbOf } from "../../ui/format";
+import { idOf, kbOf } from "../../ui/format";
 
 /** The most knowledge bases that one search or question can name. */
 const MAX_TARGETS = 16;
@@ -23,6 +23,10 @@ export function useReadableKbs(): UseQueryResult<KnowledgeBase[]> {
       return all;
     },
   });
+}
+
+export function titleOf({ name, displayName }: KnowledgeBase): string {
+  return displayName || idOf(name);
 }
 
 function targetsOf(kbs: string[]): { knowledgeBase: string }[] {

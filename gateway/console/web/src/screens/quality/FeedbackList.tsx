@@ -8,6 +8,7 @@ import { RelativeTime } from "../../ui/RelativeTime";
 import { documentPath, useUrlParams } from "../../ui/urlParams";
 import { AskLink, Row, Rows, TextLink } from "./parts";
 import { Ratings, ratingColour } from "./Ratings";
+import { SharedAnswer } from "./SharedAnswer";
 
 const kinds = [
   { value: "", label: "All feedback", kind: FeedbackKind.UNSPECIFIED },
@@ -36,7 +37,7 @@ export function FeedbackList({ kb }: { kb: string }): ReactNode {
     />
   );
   return (
-    <Section title="Feedback" about="User feedback on search results, newest first." actions={filter}>
+    <Section title="Feedback" about="User feedback on search results and answers, newest first." actions={filter}>
       <Ratings kb={kb} />
       <QueryResult of={read}>
         {({ feedback }) =>
@@ -91,6 +92,7 @@ function FeedbackRow({ kb, said }: { kb: string; said: Feedback }): ReactNode {
     <Row about={about} aside={rating}>
       {said.query.trim() ? <AskLink kb={kb} query={said.query} /> : <Text size="sm">No query</Text>}
       {said.comment && <Text size="sm">{said.comment}</Text>}
+      {said.answerShared && <SharedAnswer kb={kb} feedbackId={said.id} />}
     </Row>
   );
 }

@@ -32,7 +32,8 @@ export function Unanswered({ kb }: { kb: string }): ReactNode {
             </Rows>
           ) : (
             <EmptyState title="No unanswered queries">
-              A query is listed when its search has no hits or low confidence, or a user reports a missing answer.
+              A query is listed when its search has no hits or low confidence, the LLM finds no answer, or a user
+              reports a missing answer.
             </EmptyState>
           )
         }

@@ -36,7 +36,6 @@ export default function Question({ kb, query, documents }: Props): ReactNode {
             flex={1}
             aria-label="Query"
             placeholder="Enter a question or keywords"
-            maxLength={2000}
             value={typed}
             onChange={(event) => setTyped(event.target.value)}
           />

@@ -1,0 +1,147 @@
+import { Button, Checkbox, Group, Radio, Stack, Text, Textarea } from "@mantine/core";
+import { FeedbackKind, type Hit, SearchService } from "@v1/search_pb";
+import { type ReactNode, useState } from "react";
+import { useCallMutation } from "../../api/calls";
+import { excessOf } from "../../text/question";
+import { Dialog } from "../../ui/Dialog";
+import { count, kbOf } from "../../ui/format";
+import { ErrorAlert } from "../../ui/QueryResult";
+import { contributorOf } from "../ask/Feedback";
+import type { Turn } from "./turn";
+
+const { giveFeedback, listFeedback } = SearchService.method;
+
+/** The limit of the API. */
+const maxCommentBytes = 4096;
+
+interface Props {
+  /** The knowledge base of a chat that has only one, or "". */
+  kb: string;
+  turn: Turn;
+  /** The first hit that the answer cites. */
+  cited?: Hit;
+}
+
+/** Returns the knowledge base whose editors may learn of the question, or "" if it may concern none of them. */
+function recipientOf({ kb, turn: { hits, searched = [] }, cited }: Props): string {
+  const fallback = searched.find(({ contributed }) => contributed || searched.length === 1)?.knowledgeBase;
+  return kbOf(cited?.document ?? "") || kb || contributorOf(hits, searched) || kbOf(fallback ?? "");
+}
+
+/** Rates an answer. A bad rating asks for the reason. */
+export function TurnFeedback(props: Props): ReactNode {
+  const { turn, cited } = props;
+  const knowledgeBase = recipientOf(props);
+  const give = useCallMutation(giveFeedback, listFeedback);
+  const [asksReason, setAsksReason] = useState(false);
+  const [given, setGiven] = useState<FeedbackKind>();
+  if (!knowledgeBase) return null;
+
+  const isHelpful = given === FeedbackKind.RIGHT;
+  const isUnhelpful = given !== undefined && !isHelpful;
+
+  function send({ kind, comment, shares }: Reason): void {
+    const place = cited?.document ? { document: cited.document, chunk: cited.chunk } : {};
+    const feedback = { ...place, query: turn.question, kind, comment };
+    const onSuccess = (): void => {
+      setGiven(kind);
+      setAsksReason(false);
+    };
+    give.mutate({ knowledgeBase, feedback, shareAnswer: shares ? turn.saved : undefined }, { onSuccess });
+  }
+
+  function close(): void {
+    give.reset();
+    setAsksReason(false);
+  }
+
+  return (
+    <Group gap={4}>
+      <Choice
+        label="Helpful"
+        pressed={isHelpful}
+        onChoose={() => give.isPending || send({ kind: FeedbackKind.RIGHT, comment: "", shares: false })}
+      />
+      <Choice label="Not helpful" pressed={isUnhelpful} onChoose={() => setAsksReason(true)} />
+      {asksReason ? (
+        <ReasonDialog kb={knowledgeBase} canShare={Boolean(turn.saved)} change={give} onSend={send} onClose={close} />
+      ) : (
+        <ErrorAlert error={give.error} />
+      )}
+    </Group>
+  );
+}
+
+/** A button that does nothing once it is pressed, so that a second click sends no duplicate. */
+function Choice({ label, pressed, onChoose }: { label: string; pressed: boolean; onChoose(): void }): ReactNode {
+  return (
+    <Button
+      size="xs"
+      variant={pressed ? "filled" : "default"}
+      aria-pressed={pressed}
+      onClick={pressed ? undefined : onChoose}
+    >
+      {label}
+    </Button>
+  );
+}
+
+interface Reason {
+  kind: FeedbackKind;
+  comment: string;
+  /** The user consents to showing the answer. */
+  shares: boolean;
+}
+
+interface DialogProps {
+  kb: string;
+  canShare: boolean;
+  change: { isPending: boolean; error: unknown };
+  onSend(reason: Reason): void;
+  onClose(): void;
+}
+
+function ReasonDialog({ kb, canShare, change, onSend, onClose }: DialogProps): ReactNode {
+  const [kind, setKind] = useState("");
+  const [comment, setComment] = useState("");
+  const [shares, setShares] = useState(false);
+  const excess = excessOf(comment.trim(), maxCommentBytes);
+
+  return (
+    <Dialog
+      title="What was the problem?"
+      action="Send feedback"
+      disabled={!kind || excess > 0}
+      change={change}
+      onClose={onClose}
+      onSubmit={() => onSend({ kind: Number(kind), comment: comment.trim(), shares })}
+    >
+      <Radio.Group label="Reason" value={kind} onChange={setKind}>
+        <Stack gap="xs" mt={4}>
+          <Radio value={String(FeedbackKind.WRONG)} label="The answer is wrong or out of date" data-autofocus />
+          <Radio value={String(FeedbackKind.MISSING)} label="The answer is missing or incomplete" />
+        </Stack>
+      </Radio.Group>
+      <Textarea
+        label="Details"
+        description="Optional. What did you expect?"
+        rows={3}
+        dir="auto"
+        value={comment}
+        error={excess > 0 && `This text is ${count(excess, "character")} too long.`}
+        onChange={(event) => setComment(event.target.value)}
+      />
+      {canShare && (
+        <Checkbox
+          label="Share this answer"
+          description="Only editors who may read all of its sources see it. Deleting the conversation takes it back."
+          checked={shares}
+          onChange={(event) => setShares(event.target.checked)}
+        />
+      )}
+      <Text size="sm" c="dimmed" className="written">
+        The editors of “{kb}” see this feedback, your question and who you are.
+      </Text>
+    </Dialog>
+  );
+}
