@@ -474,8 +474,9 @@ class SearchService:
 
     async def give_feedback(self, request: v1.GiveFeedbackRequest, *, timeout: float | None = None) -> v1.GiveFeedbackResponse:
         """Records relevance feedback on a search or a document. Errors: NOT_FOUND
-        (KNOWLEDGE_BASE_NOT_FOUND, DOCUMENT_NOT_FOUND); INVALID_ARGUMENT if the feedback has neither a
-        rating nor a kind, or refers to neither a search nor a document.
+        (KNOWLEDGE_BASE_NOT_FOUND, DOCUMENT_NOT_FOUND, and with share_answer ANSWER_NOT_FOUND);
+        INVALID_ARGUMENT if the feedback has neither a rating nor a kind, or refers to neither a search nor a
+        document.
         """
         return await self._connection.call("granary.v1.SearchService/GiveFeedback", request, v1.GiveFeedbackResponse, timeout)
 
@@ -501,7 +502,8 @@ class AskService:
         (ANSWERS_UNAVAILABLE) if the LLM fails, even in the middle of an answer; NOT_FOUND
         (ANSWER_NOT_FOUND) if previous_answer_id is unknown or has expired; RESOURCE_EXHAUSTED
         (LLM_TOKEN_LIMIT); PERMISSION_DENIED (RESEARCH_NOT_ALLOWED); FAILED_PRECONDITION
-        (CONVERSATIONS_DISABLED, CONVERSATION_FULL) with conversation_id.
+        (CONVERSATIONS_DISABLED, CONVERSATION_FULL) with conversation_id; ABORTED (ANSWER_CANCELED) with
+        background.
         """
         return self._connection.receive("granary.v1.AskService/Ask", request, v1.AskResponse, silence)
 
@@ -535,6 +537,19 @@ class ConversationService:
         Errors: NOT_FOUND (CONVERSATION_NOT_FOUND).
         """
         return await self._connection.call("granary.v1.ConversationService/GetConversation", request, v1.GetConversationResponse, timeout)
+
+    def watch_turn(self, request: v1.WatchTurnRequest, *, silence: float | None = None) -> AsyncGenerator[v1.WatchTurnResponse, None]:
+        """Streams a turn of one of the caller's conversations: at once, and again when its background answer has
+        grown. The last message has a turn that is not in progress.
+        Errors: NOT_FOUND (CONVERSATION_NOT_FOUND), RESOURCE_EXHAUSTED (ANSWERS_BUSY).
+        """
+        return self._connection.receive("granary.v1.ConversationService/WatchTurn", request, v1.WatchTurnResponse, silence)
+
+    async def cancel_turn(self, request: v1.CancelTurnRequest, *, timeout: float | None = None) -> None:
+        """Stops the background answer of a turn within a second, on whichever node it runs. The turn keeps what
+        was written. It succeeds also if there is no such answer.
+        """
+        await self._connection.call("granary.v1.ConversationService/CancelTurn", request, Message, timeout)
 
     async def delete_conversation(self, request: v1.DeleteConversationRequest, *, timeout: float | None = None) -> None:
         """Erases one of the caller's conversations. It succeeds also if there is none with this id."""
@@ -938,8 +953,8 @@ class QualityService:
         return await self._connection.call("granary.v1.QualityService/GetAnalytics", request, v1.GetAnalyticsResponse, timeout)
 
     async def list_unanswered_questions(self, request: v1.ListUnansweredQuestionsRequest, *, timeout: float | None = None) -> v1.ListUnansweredQuestionsResponse:
-        """Lists queries from the last 30 days that found no good result. Returns up to 200, most frequent
-        first.
+        """Lists queries from the last 30 days that found no good result, or that the LLM declined to answer.
+        Returns up to 200, most frequent first.
         """
         return await self._connection.call("granary.v1.QualityService/ListUnansweredQuestions", request, v1.ListUnansweredQuestionsResponse, timeout)
 
@@ -952,6 +967,12 @@ class QualityService:
         queries are ignored.
         """
         return await self._connection.call("granary.v1.QualityService/DeleteUnansweredQuestions", request, v1.DeleteUnansweredQuestionsResponse, timeout)
+
+    async def get_shared_answer(self, request: v1.GetSharedAnswerRequest, *, timeout: float | None = None) -> v1.GetSharedAnswerResponse:
+        """Returns the answer that a user shared with their feedback, if the caller may read all its sources.
+        Errors: those of ListFeedback; NOT_FOUND (ANSWER_NOT_FOUND).
+        """
+        return await self._connection.call("granary.v1.QualityService/GetSharedAnswer", request, v1.GetSharedAnswerResponse, timeout)
 
     async def list_test_questions(self, request: v1.ListTestQuestionsRequest, *, timeout: float | None = None) -> v1.ListTestQuestionsResponse:
         """Lists all test questions (the evaluation set), oldest first."""

@@ -13,9 +13,9 @@ from .record_import import ImportRecordsRequest, ImportRoles, ImportRecordsRespo
 from .document import DocumentState, OnDuplicate, RecordOutcome, DocumentAction, TextFormat, MetadataValue, MetadataList, DocumentError, Document, DocumentSpec, CreateDocumentRequest, ChunkList, SourceChunk, CreateDocumentResponse, BatchCreateDocumentsRequest, FileDocument, BatchCreateDocumentsResponse, Record, FieldRoles, RecordResult, BatchUpsertDocumentsRequest, BatchUpsertDocumentsResponse, MetadataUpdate, BatchUpdateDocumentsRequest, BatchUpdateDocumentsResponse, BatchCancelDocumentsRequest, BatchCancelDocumentsResponse, UploadDocumentRequest, UploadDocumentResponse, BatchUploadDocumentsRequest, DocumentUpload, BatchUploadDocumentsResponse, UploadResult, UploadError, UploadViolation, AppendUploadRequest, AppendUploadResponse, GetDocumentRequest, GetDocumentResponse, ListDocumentsRequest, ListDocumentsResponse, UpdateDocumentRequest, UpdateDocumentResponse, DeleteDocumentRequest, BatchDeleteDocumentsRequest, BatchDeleteDocumentsResponse, DocumentFilter, BatchChangeDocumentsRequest, BatchChangeDocumentsResponse, CancelDocumentRequest, CancelDocumentResponse, ReprocessDocumentRequest, ReprocessDocumentResponse, Chunk, ListChunksRequest, ListChunksResponse, GetDocumentTextRequest, GetDocumentTextResponse, DownloadDocumentRequest, DownloadDocumentResponse
 from .connector import ConnectorType, ConnectorSetting, Connector, ConnectorRun, ConnectorItemFailure, ListConnectorTypesRequest, ListConnectorTypesResponse, CreateConnectorRequest, CreateConnectorResponse, GetConnectorRequest, GetConnectorResponse, ListConnectorsRequest, ListConnectorsResponse, UpdateConnectorRequest, UpdateConnectorResponse, DeleteConnectorRequest, RunConnectorRequest, RunConnectorResponse, ListConnectorRunsRequest, ListConnectorRunsResponse, CheckConnectorRequest, CheckConnectorResponse, PreviewConnectorRequest, PreviewConnectorResponse
 from .table import ListTablesRequest, ListTablesResponse, Table, TableColumn, TableValue, TableRow, QueryTablesRequest, QueryTablesResponse
-from .search import FeedbackKind, Feedback, GiveFeedbackRequest, GiveFeedbackResponse, ListFeedbackRequest, ListFeedbackResponse, SearchRequest, SearchTarget, SearchedKnowledgeBase, SearchResponse, Correction, ExplainSearchResponse, DocumentsOnTheWay, Hit, Section, ScoreParts, Range, Explain, ExplainStep
+from .search import FeedbackKind, Feedback, GiveFeedbackRequest, SharedTurn, GiveFeedbackResponse, ListFeedbackRequest, ListFeedbackResponse, SearchRequest, SearchTarget, SearchedKnowledgeBase, SearchResponse, Correction, ExplainSearchResponse, DocumentsOnTheWay, Hit, Section, ScoreParts, Range, Explain, ExplainStep
 from .ask import AnswerOutcome, AskRequest, Turn, AskResponse, AnswerStatement, Citation, AnswerEnd, ResearchStep, GetAnswerRequest, GetAnswerResponse, DeleteAnswerRequest, DeleteAnswerResponse
-from .conversation import Conversation, ConversationTurn, ConversationSettings, ListConversationsRequest, ListConversationsResponse, GetConversationRequest, GetConversationResponse, DeleteConversationRequest, GetConversationSettingsRequest, GetConversationSettingsResponse, UpdateConversationSettingsRequest, UpdateConversationSettingsResponse
+from .conversation import Conversation, ConversationTurn, ConversationSettings, ListConversationsRequest, ListConversationsResponse, GetConversationRequest, GetConversationResponse, WatchTurnRequest, WatchTurnResponse, CancelTurnRequest, DeleteConversationRequest, GetConversationSettingsRequest, GetConversationSettingsResponse, UpdateConversationSettingsRequest, UpdateConversationSettingsResponse
 from .draft import DraftEffect, Draft, DraftSource, CreateDraftRequest, CreateDraftResponse, GetDraftRequest, GetDraftResponse, ListDraftsRequest, ListDraftsResponse, AddDraftSourceRequest, AddDraftSourceResponse, RemoveDraftSourceRequest, PreviewDraftRequest, PreviewDraftResponse, EstimateDraftRequest, EstimateDraftResponse, CommitDraftRequest, CommitDraftResponse, CommittedSource, DeleteDraftRequest
 from .event import WatchEventsRequest, WatchEventsResponse, Event, Progress, Heartbeat, ListDocumentEventsRequest, ListDocumentEventsResponse
 from .file import File, FileSpec, CreateFileRequest, CreateFileResponse, UploadFileRequest, UploadFileResponse, UploadPartRequest, UploadPartResponse, GetFileRequest, GetFileResponse, ListFilesRequest, ListFilesResponse, DownloadFileRequest, DownloadFileResponse, DeleteFileRequest
@@ -24,7 +24,7 @@ from .history import RestoreOutcome, History, Revision, ListRevisionsRequest, Li
 from .knowledge_base import GenerationState, RetentionBasis, RebuildAction, Generation, Throughput, KeptChunks, Retention, KnowledgeBase, RecordStatus, CreateKnowledgeBaseRequest, CreateKnowledgeBaseResponse, GetKnowledgeBaseRequest, GetKnowledgeBaseResponse, ListKnowledgeBasesRequest, ListKnowledgeBasesResponse, GetAssistantRequest, GetAssistantResponse, UpdateKnowledgeBaseRequest, UpdateKnowledgeBaseResponse, DeleteKnowledgeBaseRequest, RebuildKnowledgeBaseRequest, RebuildKnowledgeBaseResponse, ControlRebuildRequest, ControlRebuildResponse, PromoteRebuildRequest, PromoteRebuildResponse, RollBackKnowledgeBaseRequest, RollBackKnowledgeBaseResponse
 from .llm import Llm, GetLlmRequest, GetLlmResponse, SetLlmRequest, SetLlmResponse, TestLlmRequest, TestLlmResponse, LlmFailure, DeleteLlmRequest
 from .member import Member, Invitation, Session, CreateMemberRequest, CreateMemberResponse, GetMemberRequest, GetMemberResponse, ListMembersRequest, ListMembersResponse, UpdateMemberRequest, UpdateMemberResponse, ResetMemberPasswordRequest, ResetMemberPasswordResponse, DeleteMemberRequest, SignInRequest, SignInResponse, GetInvitationRequest, GetInvitationResponse, AcceptInvitationRequest, AcceptInvitationResponse, ChangePasswordRequest, ChangePasswordResponse, SignOutRequest, SourceAccount, ListSourceAccountsRequest, ListSourceAccountsResponse, LinkSourceAccountRequest
-from .quality import GetAnalyticsRequest, GetAnalyticsResponse, StateCount, IndexHealth, SearchCount, UnansweredQuestion, ListUnansweredQuestionsRequest, ListUnansweredQuestionsResponse, FrequentQuery, ListFrequentQueriesRequest, ListFrequentQueriesResponse, DeleteUnansweredQuestionsRequest, DeleteUnansweredQuestionsResponse, TestQuestion, ExpectedDocument, ListTestQuestionsRequest, ListTestQuestionsResponse, SuggestTestQuestionsRequest, SuggestTestQuestionsResponse, SetTestQuestionsRequest, SetTestQuestionsResponse, DeleteTestQuestionsRequest, DeleteTestQuestionsResponse, TestRun, TestResult, CreateTestRunRequest, CreateTestRunResponse, ListTestRunsRequest, ListTestRunsResponse, GetTestRunRequest, GetTestRunResponse, AnswerScore, TestAnswersRequest, TestAnswersResponse
+from .quality import GetAnalyticsRequest, GetAnalyticsResponse, StateCount, IndexHealth, SearchCount, UnansweredQuestion, ListUnansweredQuestionsRequest, ListUnansweredQuestionsResponse, FrequentQuery, ListFrequentQueriesRequest, ListFrequentQueriesResponse, DeleteUnansweredQuestionsRequest, DeleteUnansweredQuestionsResponse, GetSharedAnswerRequest, GetSharedAnswerResponse, TestQuestion, ExpectedDocument, ListTestQuestionsRequest, ListTestQuestionsResponse, SuggestTestQuestionsRequest, SuggestTestQuestionsResponse, SetTestQuestionsRequest, SetTestQuestionsResponse, DeleteTestQuestionsRequest, DeleteTestQuestionsResponse, TestRun, TestResult, CreateTestRunRequest, CreateTestRunResponse, ListTestRunsRequest, ListTestRunsResponse, GetTestRunRequest, GetTestRunResponse, AnswerScore, TestAnswersRequest, TestAnswersResponse
 from .site import Site, SiteRun, SitePageFailure, CreateSiteRequest, CreateSiteResponse, GetSiteRequest, GetSiteResponse, ListSitesRequest, ListSitesResponse, UpdateSiteRequest, UpdateSiteResponse, DeleteSiteRequest, RunSiteRequest, RunSiteResponse, ListSiteRunsRequest, ListSiteRunsResponse, PreviewSiteRequest, PreviewSiteResponse
 from .tenant import TenantState, TenantLimits, Tenant, Quota, Usage, GetUsageRequest, GetUsageResponse, RecountUsageRequest, RecountUsageResponse, Recount, GetTenantRequest, GetTenantResponse, UpdateTenantConfigRequest, UpdateTenantConfigResponse
 from .tenant_admin import CreateTenantRequest, CreateTenantResponse, DescribeTenantRequest, DescribeTenantResponse, DescribeTenantUsageRequest, DescribeTenantUsageResponse, RecountTenantUsageRequest, RecountTenantUsageResponse, ListTenantsRequest, ListTenantsResponse, UpdateTenantRequest, UpdateTenantResponse, SuspendTenantRequest, SuspendTenantResponse, ResumeTenantRequest, ResumeTenantResponse, DeleteTenantRequest, DeleteTenantResponse, UndeleteTenantRequest, UndeleteTenantResponse
@@ -235,6 +235,7 @@ __all__ = [
     "FeedbackKind",
     "Feedback",
     "GiveFeedbackRequest",
+    "SharedTurn",
     "GiveFeedbackResponse",
     "ListFeedbackRequest",
     "ListFeedbackResponse",
@@ -270,6 +271,9 @@ __all__ = [
     "ListConversationsResponse",
     "GetConversationRequest",
     "GetConversationResponse",
+    "WatchTurnRequest",
+    "WatchTurnResponse",
+    "CancelTurnRequest",
     "DeleteConversationRequest",
     "GetConversationSettingsRequest",
     "GetConversationSettingsResponse",
@@ -412,6 +416,8 @@ __all__ = [
     "ListFrequentQueriesResponse",
     "DeleteUnansweredQuestionsRequest",
     "DeleteUnansweredQuestionsResponse",
+    "GetSharedAnswerRequest",
+    "GetSharedAnswerResponse",
     "TestQuestion",
     "ExpectedDocument",
     "ListTestQuestionsRequest",

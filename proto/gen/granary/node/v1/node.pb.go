@@ -2727,6 +2727,51 @@ func (x *GiveFeedback) GetArchived() bool {
 	return false
 }
 
+// Counts a question as unanswered: its search had good hits, but the LLM found no answer in them.
+type RecordDeclined struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Question      string                 `protobuf:"bytes,1,opt,name=question,proto3" json:"question,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordDeclined) Reset() {
+	*x = RecordDeclined{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordDeclined) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordDeclined) ProtoMessage() {}
+
+func (x *RecordDeclined) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordDeclined.ProtoReflect.Descriptor instead.
+func (*RecordDeclined) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *RecordDeclined) GetQuestion() string {
+	if x != nil {
+		return x.Question
+	}
+	return ""
+}
+
 type SetTestQuestions struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Questions []*v1.TestQuestion     `protobuf:"bytes,1,rep,name=questions,proto3" json:"questions,omitempty"`
@@ -2738,7 +2783,7 @@ type SetTestQuestions struct {
 
 func (x *SetTestQuestions) Reset() {
 	*x = SetTestQuestions{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[38]
+	mi := &file_granary_node_v1_node_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2750,7 +2795,7 @@ func (x *SetTestQuestions) String() string {
 func (*SetTestQuestions) ProtoMessage() {}
 
 func (x *SetTestQuestions) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[38]
+	mi := &file_granary_node_v1_node_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2763,7 +2808,7 @@ func (x *SetTestQuestions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTestQuestions.ProtoReflect.Descriptor instead.
 func (*SetTestQuestions) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{38}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SetTestQuestions) GetQuestions() []*v1.TestQuestion {
@@ -2791,7 +2836,7 @@ type RecordTestRun struct {
 
 func (x *RecordTestRun) Reset() {
 	*x = RecordTestRun{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[39]
+	mi := &file_granary_node_v1_node_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2803,7 +2848,7 @@ func (x *RecordTestRun) String() string {
 func (*RecordTestRun) ProtoMessage() {}
 
 func (x *RecordTestRun) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[39]
+	mi := &file_granary_node_v1_node_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2816,7 +2861,7 @@ func (x *RecordTestRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordTestRun.ProtoReflect.Descriptor instead.
 func (*RecordTestRun) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{39}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *RecordTestRun) GetRequest() *v1.CreateTestRunRequest {
@@ -2841,7 +2886,7 @@ type Done struct {
 
 func (x *Done) Reset() {
 	*x = Done{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[40]
+	mi := &file_granary_node_v1_node_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2853,7 +2898,7 @@ func (x *Done) String() string {
 func (*Done) ProtoMessage() {}
 
 func (x *Done) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[40]
+	mi := &file_granary_node_v1_node_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2866,7 +2911,7 @@ func (x *Done) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Done.ProtoReflect.Descriptor instead.
 func (*Done) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{40}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{41}
 }
 
 type KnowledgeBaseCall struct {
@@ -2952,6 +2997,7 @@ type KnowledgeBaseCall struct {
 	//	*KnowledgeBaseCall_ListUnanswered
 	//	*KnowledgeBaseCall_DeleteUnanswered
 	//	*KnowledgeBaseCall_ListFrequent
+	//	*KnowledgeBaseCall_RecordDeclined
 	//	*KnowledgeBaseCall_GetAssistant
 	//	*KnowledgeBaseCall_ListTestQuestions
 	//	*KnowledgeBaseCall_SuggestTestQuestions
@@ -2986,7 +3032,7 @@ type KnowledgeBaseCall struct {
 
 func (x *KnowledgeBaseCall) Reset() {
 	*x = KnowledgeBaseCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[41]
+	mi := &file_granary_node_v1_node_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2998,7 +3044,7 @@ func (x *KnowledgeBaseCall) String() string {
 func (*KnowledgeBaseCall) ProtoMessage() {}
 
 func (x *KnowledgeBaseCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[41]
+	mi := &file_granary_node_v1_node_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3011,7 +3057,7 @@ func (x *KnowledgeBaseCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnowledgeBaseCall.ProtoReflect.Descriptor instead.
 func (*KnowledgeBaseCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{41}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *KnowledgeBaseCall) GetHeader() *Header {
@@ -3697,6 +3743,15 @@ func (x *KnowledgeBaseCall) GetListFrequent() *v1.ListFrequentQueriesRequest {
 	return nil
 }
 
+func (x *KnowledgeBaseCall) GetRecordDeclined() *RecordDeclined {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_RecordDeclined); ok {
+			return x.RecordDeclined
+		}
+	}
+	return nil
+}
+
 func (x *KnowledgeBaseCall) GetGetAssistant() *v1.GetAssistantRequest {
 	if x != nil {
 		if x, ok := x.Operation.(*KnowledgeBaseCall_GetAssistant); ok {
@@ -4232,6 +4287,10 @@ type KnowledgeBaseCall_ListFrequent struct {
 	ListFrequent *v1.ListFrequentQueriesRequest `protobuf:"bytes,550,opt,name=list_frequent,json=listFrequent,proto3,oneof"`
 }
 
+type KnowledgeBaseCall_RecordDeclined struct {
+	RecordDeclined *RecordDeclined `protobuf:"bytes,1170,opt,name=record_declined,json=recordDeclined,proto3,oneof"`
+}
+
 type KnowledgeBaseCall_GetAssistant struct {
 	GetAssistant *v1.GetAssistantRequest `protobuf:"bytes,551,opt,name=get_assistant,json=getAssistant,proto3,oneof"`
 }
@@ -4484,6 +4543,8 @@ func (*KnowledgeBaseCall_DeleteUnanswered) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_ListFrequent) isKnowledgeBaseCall_Operation() {}
 
+func (*KnowledgeBaseCall_RecordDeclined) isKnowledgeBaseCall_Operation() {}
+
 func (*KnowledgeBaseCall_GetAssistant) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_ListTestQuestions) isKnowledgeBaseCall_Operation() {}
@@ -4550,7 +4611,7 @@ type ListFacets struct {
 
 func (x *ListFacets) Reset() {
 	*x = ListFacets{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[42]
+	mi := &file_granary_node_v1_node_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4562,7 +4623,7 @@ func (x *ListFacets) String() string {
 func (*ListFacets) ProtoMessage() {}
 
 func (x *ListFacets) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[42]
+	mi := &file_granary_node_v1_node_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4575,7 +4636,7 @@ func (x *ListFacets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFacets.ProtoReflect.Descriptor instead.
 func (*ListFacets) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{42}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ListFacets) GetRequest() *v1.ListFacetsRequest {
@@ -4606,7 +4667,7 @@ type ListTables struct {
 
 func (x *ListTables) Reset() {
 	*x = ListTables{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[43]
+	mi := &file_granary_node_v1_node_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4618,7 +4679,7 @@ func (x *ListTables) String() string {
 func (*ListTables) ProtoMessage() {}
 
 func (x *ListTables) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[43]
+	mi := &file_granary_node_v1_node_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4631,7 +4692,7 @@ func (x *ListTables) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTables.ProtoReflect.Descriptor instead.
 func (*ListTables) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{43}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ListTables) GetRequest() *v1.ListTablesRequest {
@@ -4667,7 +4728,7 @@ type FoundSource struct {
 
 func (x *FoundSource) Reset() {
 	*x = FoundSource{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[44]
+	mi := &file_granary_node_v1_node_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4679,7 +4740,7 @@ func (x *FoundSource) String() string {
 func (*FoundSource) ProtoMessage() {}
 
 func (x *FoundSource) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[44]
+	mi := &file_granary_node_v1_node_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4692,7 +4753,7 @@ func (x *FoundSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundSource.ProtoReflect.Descriptor instead.
 func (*FoundSource) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{44}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *FoundSource) GetBlob() string {
@@ -4733,7 +4794,7 @@ type StorageCall struct {
 
 func (x *StorageCall) Reset() {
 	*x = StorageCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[45]
+	mi := &file_granary_node_v1_node_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4745,7 +4806,7 @@ func (x *StorageCall) String() string {
 func (*StorageCall) ProtoMessage() {}
 
 func (x *StorageCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[45]
+	mi := &file_granary_node_v1_node_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4758,7 +4819,7 @@ func (x *StorageCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageCall.ProtoReflect.Descriptor instead.
 func (*StorageCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{45}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *StorageCall) GetGiveBack() bool {
@@ -4801,7 +4862,7 @@ type StorageHeld struct {
 
 func (x *StorageHeld) Reset() {
 	*x = StorageHeld{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[46]
+	mi := &file_granary_node_v1_node_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4813,7 +4874,7 @@ func (x *StorageHeld) String() string {
 func (*StorageHeld) ProtoMessage() {}
 
 func (x *StorageHeld) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[46]
+	mi := &file_granary_node_v1_node_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4826,7 +4887,7 @@ func (x *StorageHeld) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageHeld.ProtoReflect.Descriptor instead.
 func (*StorageHeld) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{46}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *StorageHeld) GetVersion() int64 {
@@ -4863,7 +4924,7 @@ type GetUse struct {
 
 func (x *GetUse) Reset() {
 	*x = GetUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[47]
+	mi := &file_granary_node_v1_node_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4875,7 +4936,7 @@ func (x *GetUse) String() string {
 func (*GetUse) ProtoMessage() {}
 
 func (x *GetUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[47]
+	mi := &file_granary_node_v1_node_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4888,7 +4949,7 @@ func (x *GetUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUse.ProtoReflect.Descriptor instead.
 func (*GetUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{47}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *GetUse) GetRecount() bool {
@@ -4930,7 +4991,7 @@ type Use struct {
 
 func (x *Use) Reset() {
 	*x = Use{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[48]
+	mi := &file_granary_node_v1_node_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4942,7 +5003,7 @@ func (x *Use) String() string {
 func (*Use) ProtoMessage() {}
 
 func (x *Use) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[48]
+	mi := &file_granary_node_v1_node_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4955,7 +5016,7 @@ func (x *Use) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Use.ProtoReflect.Descriptor instead.
 func (*Use) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{48}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Use) GetUid() string {
@@ -5124,7 +5185,7 @@ type KnowledgeBaseReply struct {
 
 func (x *KnowledgeBaseReply) Reset() {
 	*x = KnowledgeBaseReply{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[49]
+	mi := &file_granary_node_v1_node_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5136,7 +5197,7 @@ func (x *KnowledgeBaseReply) String() string {
 func (*KnowledgeBaseReply) ProtoMessage() {}
 
 func (x *KnowledgeBaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[49]
+	mi := &file_granary_node_v1_node_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5149,7 +5210,7 @@ func (x *KnowledgeBaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnowledgeBaseReply.ProtoReflect.Descriptor instead.
 func (*KnowledgeBaseReply) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{49}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *KnowledgeBaseReply) GetRevision() int64 {
@@ -6175,7 +6236,7 @@ type TenantSettings struct {
 
 func (x *TenantSettings) Reset() {
 	*x = TenantSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[50]
+	mi := &file_granary_node_v1_node_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6187,7 +6248,7 @@ func (x *TenantSettings) String() string {
 func (*TenantSettings) ProtoMessage() {}
 
 func (x *TenantSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[50]
+	mi := &file_granary_node_v1_node_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6200,7 +6261,7 @@ func (x *TenantSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantSettings.ProtoReflect.Descriptor instead.
 func (*TenantSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{50}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *TenantSettings) GetVersion() int64 {
@@ -6256,7 +6317,7 @@ type WebhookWish struct {
 
 func (x *WebhookWish) Reset() {
 	*x = WebhookWish{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[51]
+	mi := &file_granary_node_v1_node_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6268,7 +6329,7 @@ func (x *WebhookWish) String() string {
 func (*WebhookWish) ProtoMessage() {}
 
 func (x *WebhookWish) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[51]
+	mi := &file_granary_node_v1_node_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6281,7 +6342,7 @@ func (x *WebhookWish) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookWish.ProtoReflect.Descriptor instead.
 func (*WebhookWish) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{51}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *WebhookWish) GetEventTypes() []string {
@@ -6315,7 +6376,7 @@ type ReportEvents struct {
 
 func (x *ReportEvents) Reset() {
 	*x = ReportEvents{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[52]
+	mi := &file_granary_node_v1_node_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6327,7 +6388,7 @@ func (x *ReportEvents) String() string {
 func (*ReportEvents) ProtoMessage() {}
 
 func (x *ReportEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[52]
+	mi := &file_granary_node_v1_node_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6340,7 +6401,7 @@ func (x *ReportEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportEvents.ProtoReflect.Descriptor instead.
 func (*ReportEvents) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{52}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ReportEvents) GetKnowledgeBase() string {
@@ -6383,7 +6444,7 @@ type CreateWebhook struct {
 
 func (x *CreateWebhook) Reset() {
 	*x = CreateWebhook{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[53]
+	mi := &file_granary_node_v1_node_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6395,7 +6456,7 @@ func (x *CreateWebhook) String() string {
 func (*CreateWebhook) ProtoMessage() {}
 
 func (x *CreateWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[53]
+	mi := &file_granary_node_v1_node_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6408,7 +6469,7 @@ func (x *CreateWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateWebhook.ProtoReflect.Descriptor instead.
 func (*CreateWebhook) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{53}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *CreateWebhook) GetRequest() *v1.CreateWebhookRequest {
@@ -6442,7 +6503,7 @@ type RotateWebhookSecret struct {
 
 func (x *RotateWebhookSecret) Reset() {
 	*x = RotateWebhookSecret{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[54]
+	mi := &file_granary_node_v1_node_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6454,7 +6515,7 @@ func (x *RotateWebhookSecret) String() string {
 func (*RotateWebhookSecret) ProtoMessage() {}
 
 func (x *RotateWebhookSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[54]
+	mi := &file_granary_node_v1_node_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6467,7 +6528,7 @@ func (x *RotateWebhookSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateWebhookSecret.ProtoReflect.Descriptor instead.
 func (*RotateWebhookSecret) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{54}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *RotateWebhookSecret) GetRequest() *v1.RotateWebhookSecretRequest {
@@ -6495,7 +6556,7 @@ type WebhookRecord struct {
 
 func (x *WebhookRecord) Reset() {
 	*x = WebhookRecord{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[55]
+	mi := &file_granary_node_v1_node_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6507,7 +6568,7 @@ func (x *WebhookRecord) String() string {
 func (*WebhookRecord) ProtoMessage() {}
 
 func (x *WebhookRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[55]
+	mi := &file_granary_node_v1_node_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6520,7 +6581,7 @@ func (x *WebhookRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookRecord.ProtoReflect.Descriptor instead.
 func (*WebhookRecord) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{55}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *WebhookRecord) GetWebhook() *v1.Webhook {
@@ -6557,7 +6618,7 @@ type GetAccess struct {
 
 func (x *GetAccess) Reset() {
 	*x = GetAccess{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[56]
+	mi := &file_granary_node_v1_node_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6569,7 +6630,7 @@ func (x *GetAccess) String() string {
 func (*GetAccess) ProtoMessage() {}
 
 func (x *GetAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[56]
+	mi := &file_granary_node_v1_node_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6582,7 +6643,7 @@ func (x *GetAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccess.ProtoReflect.Descriptor instead.
 func (*GetAccess) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{56}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *GetAccess) GetKeyId() string {
@@ -6656,7 +6717,7 @@ type Access struct {
 
 func (x *Access) Reset() {
 	*x = Access{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[57]
+	mi := &file_granary_node_v1_node_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6668,7 +6729,7 @@ func (x *Access) String() string {
 func (*Access) ProtoMessage() {}
 
 func (x *Access) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[57]
+	mi := &file_granary_node_v1_node_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6681,7 +6742,7 @@ func (x *Access) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Access.ProtoReflect.Descriptor instead.
 func (*Access) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{57}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Access) GetState() v1.TenantState {
@@ -6772,7 +6833,7 @@ type NewInvitation struct {
 
 func (x *NewInvitation) Reset() {
 	*x = NewInvitation{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[58]
+	mi := &file_granary_node_v1_node_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6784,7 +6845,7 @@ func (x *NewInvitation) String() string {
 func (*NewInvitation) ProtoMessage() {}
 
 func (x *NewInvitation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[58]
+	mi := &file_granary_node_v1_node_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6797,7 +6858,7 @@ func (x *NewInvitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewInvitation.ProtoReflect.Descriptor instead.
 func (*NewInvitation) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{58}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *NewInvitation) GetDigest() string {
@@ -6826,7 +6887,7 @@ type CreateMember struct {
 
 func (x *CreateMember) Reset() {
 	*x = CreateMember{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[59]
+	mi := &file_granary_node_v1_node_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6838,7 +6899,7 @@ func (x *CreateMember) String() string {
 func (*CreateMember) ProtoMessage() {}
 
 func (x *CreateMember) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[59]
+	mi := &file_granary_node_v1_node_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6851,7 +6912,7 @@ func (x *CreateMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateMember.ProtoReflect.Descriptor instead.
 func (*CreateMember) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{59}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *CreateMember) GetRequest() *v1.CreateMemberRequest {
@@ -6885,7 +6946,7 @@ type ResetMemberPassword struct {
 
 func (x *ResetMemberPassword) Reset() {
 	*x = ResetMemberPassword{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[60]
+	mi := &file_granary_node_v1_node_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6897,7 +6958,7 @@ func (x *ResetMemberPassword) String() string {
 func (*ResetMemberPassword) ProtoMessage() {}
 
 func (x *ResetMemberPassword) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[60]
+	mi := &file_granary_node_v1_node_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6910,7 +6971,7 @@ func (x *ResetMemberPassword) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetMemberPassword.ProtoReflect.Descriptor instead.
 func (*ResetMemberPassword) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{60}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ResetMemberPassword) GetName() string {
@@ -6938,7 +6999,7 @@ type MemberRecord struct {
 
 func (x *MemberRecord) Reset() {
 	*x = MemberRecord{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[61]
+	mi := &file_granary_node_v1_node_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6950,7 +7011,7 @@ func (x *MemberRecord) String() string {
 func (*MemberRecord) ProtoMessage() {}
 
 func (x *MemberRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[61]
+	mi := &file_granary_node_v1_node_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6963,7 +7024,7 @@ func (x *MemberRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRecord.ProtoReflect.Descriptor instead.
 func (*MemberRecord) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{61}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *MemberRecord) GetMember() *v1.Member {
@@ -6993,7 +7054,7 @@ type BeginSignIn struct {
 
 func (x *BeginSignIn) Reset() {
 	*x = BeginSignIn{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[62]
+	mi := &file_granary_node_v1_node_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7005,7 +7066,7 @@ func (x *BeginSignIn) String() string {
 func (*BeginSignIn) ProtoMessage() {}
 
 func (x *BeginSignIn) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[62]
+	mi := &file_granary_node_v1_node_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7018,7 +7079,7 @@ func (x *BeginSignIn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginSignIn.ProtoReflect.Descriptor instead.
 func (*BeginSignIn) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{62}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *BeginSignIn) GetEmail() string {
@@ -7049,7 +7110,7 @@ type SignInCandidate struct {
 
 func (x *SignInCandidate) Reset() {
 	*x = SignInCandidate{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[63]
+	mi := &file_granary_node_v1_node_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7061,7 +7122,7 @@ func (x *SignInCandidate) String() string {
 func (*SignInCandidate) ProtoMessage() {}
 
 func (x *SignInCandidate) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[63]
+	mi := &file_granary_node_v1_node_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7074,7 +7135,7 @@ func (x *SignInCandidate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignInCandidate.ProtoReflect.Descriptor instead.
 func (*SignInCandidate) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{63}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *SignInCandidate) GetEmail() string {
@@ -7117,7 +7178,7 @@ type StartSession struct {
 
 func (x *StartSession) Reset() {
 	*x = StartSession{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[64]
+	mi := &file_granary_node_v1_node_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7129,7 +7190,7 @@ func (x *StartSession) String() string {
 func (*StartSession) ProtoMessage() {}
 
 func (x *StartSession) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[64]
+	mi := &file_granary_node_v1_node_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7142,7 +7203,7 @@ func (x *StartSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSession.ProtoReflect.Descriptor instead.
 func (*StartSession) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{64}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *StartSession) GetEmail() string {
@@ -7204,7 +7265,7 @@ type RenewSession struct {
 
 func (x *RenewSession) Reset() {
 	*x = RenewSession{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[65]
+	mi := &file_granary_node_v1_node_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7216,7 +7277,7 @@ func (x *RenewSession) String() string {
 func (*RenewSession) ProtoMessage() {}
 
 func (x *RenewSession) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[65]
+	mi := &file_granary_node_v1_node_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7229,7 +7290,7 @@ func (x *RenewSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewSession.ProtoReflect.Descriptor instead.
 func (*RenewSession) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{65}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *RenewSession) GetSession() string {
@@ -7248,7 +7309,7 @@ type EndSession struct {
 
 func (x *EndSession) Reset() {
 	*x = EndSession{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[66]
+	mi := &file_granary_node_v1_node_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7260,7 +7321,7 @@ func (x *EndSession) String() string {
 func (*EndSession) ProtoMessage() {}
 
 func (x *EndSession) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[66]
+	mi := &file_granary_node_v1_node_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7273,7 +7334,7 @@ func (x *EndSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSession.ProtoReflect.Descriptor instead.
 func (*EndSession) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{66}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *EndSession) GetSession() string {
@@ -7296,7 +7357,7 @@ type RepeatMemberRevocation struct {
 
 func (x *RepeatMemberRevocation) Reset() {
 	*x = RepeatMemberRevocation{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[67]
+	mi := &file_granary_node_v1_node_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7308,7 +7369,7 @@ func (x *RepeatMemberRevocation) String() string {
 func (*RepeatMemberRevocation) ProtoMessage() {}
 
 func (x *RepeatMemberRevocation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[67]
+	mi := &file_granary_node_v1_node_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7321,7 +7382,7 @@ func (x *RepeatMemberRevocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepeatMemberRevocation.ProtoReflect.Descriptor instead.
 func (*RepeatMemberRevocation) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{67}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *RepeatMemberRevocation) GetType() string {
@@ -7358,7 +7419,7 @@ type KeyRecord struct {
 
 func (x *KeyRecord) Reset() {
 	*x = KeyRecord{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[68]
+	mi := &file_granary_node_v1_node_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7370,7 +7431,7 @@ func (x *KeyRecord) String() string {
 func (*KeyRecord) ProtoMessage() {}
 
 func (x *KeyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[68]
+	mi := &file_granary_node_v1_node_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7383,7 +7444,7 @@ func (x *KeyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRecord.ProtoReflect.Descriptor instead.
 func (*KeyRecord) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{68}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *KeyRecord) GetId() string {
@@ -7447,7 +7508,7 @@ type OnboardTenant struct {
 
 func (x *OnboardTenant) Reset() {
 	*x = OnboardTenant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[69]
+	mi := &file_granary_node_v1_node_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7459,7 +7520,7 @@ func (x *OnboardTenant) String() string {
 func (*OnboardTenant) ProtoMessage() {}
 
 func (x *OnboardTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[69]
+	mi := &file_granary_node_v1_node_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7472,7 +7533,7 @@ func (x *OnboardTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OnboardTenant.ProtoReflect.Descriptor instead.
 func (*OnboardTenant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{69}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *OnboardTenant) GetRequest() *v1.CreateTenantRequest {
@@ -7508,7 +7569,7 @@ type CreateKey struct {
 
 func (x *CreateKey) Reset() {
 	*x = CreateKey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[70]
+	mi := &file_granary_node_v1_node_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7520,7 +7581,7 @@ func (x *CreateKey) String() string {
 func (*CreateKey) ProtoMessage() {}
 
 func (x *CreateKey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[70]
+	mi := &file_granary_node_v1_node_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7533,7 +7594,7 @@ func (x *CreateKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateKey.ProtoReflect.Descriptor instead.
 func (*CreateKey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{70}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *CreateKey) GetRequest() *v1.CreateApiKeyRequest {
@@ -7567,7 +7628,7 @@ type CreatePublicKey struct {
 
 func (x *CreatePublicKey) Reset() {
 	*x = CreatePublicKey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[71]
+	mi := &file_granary_node_v1_node_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7579,7 +7640,7 @@ func (x *CreatePublicKey) String() string {
 func (*CreatePublicKey) ProtoMessage() {}
 
 func (x *CreatePublicKey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[71]
+	mi := &file_granary_node_v1_node_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7592,7 +7653,7 @@ func (x *CreatePublicKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePublicKey.ProtoReflect.Descriptor instead.
 func (*CreatePublicKey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{71}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *CreatePublicKey) GetRequest() *v1.CreatePublicKeyRequest {
@@ -7620,7 +7681,7 @@ type Assistant struct {
 
 func (x *Assistant) Reset() {
 	*x = Assistant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[72]
+	mi := &file_granary_node_v1_node_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7632,7 +7693,7 @@ func (x *Assistant) String() string {
 func (*Assistant) ProtoMessage() {}
 
 func (x *Assistant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[72]
+	mi := &file_granary_node_v1_node_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7645,7 +7706,7 @@ func (x *Assistant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assistant.ProtoReflect.Descriptor instead.
 func (*Assistant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{72}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Assistant) GetShown() *v1.GetAssistantResponse {
@@ -7672,7 +7733,7 @@ type ReportKeyUse struct {
 
 func (x *ReportKeyUse) Reset() {
 	*x = ReportKeyUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[73]
+	mi := &file_granary_node_v1_node_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7684,7 +7745,7 @@ func (x *ReportKeyUse) String() string {
 func (*ReportKeyUse) ProtoMessage() {}
 
 func (x *ReportKeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[73]
+	mi := &file_granary_node_v1_node_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7697,7 +7758,7 @@ func (x *ReportKeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportKeyUse.ProtoReflect.Descriptor instead.
 func (*ReportKeyUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{73}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ReportKeyUse) GetUses() []*KeyUse {
@@ -7718,7 +7779,7 @@ type KeyUse struct {
 
 func (x *KeyUse) Reset() {
 	*x = KeyUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[74]
+	mi := &file_granary_node_v1_node_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7730,7 +7791,7 @@ func (x *KeyUse) String() string {
 func (*KeyUse) ProtoMessage() {}
 
 func (x *KeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[74]
+	mi := &file_granary_node_v1_node_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7743,7 +7804,7 @@ func (x *KeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyUse.ProtoReflect.Descriptor instead.
 func (*KeyUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{74}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *KeyUse) GetKeyId() string {
@@ -7778,7 +7839,7 @@ type GetSettings struct {
 
 func (x *GetSettings) Reset() {
 	*x = GetSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[75]
+	mi := &file_granary_node_v1_node_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7790,7 +7851,7 @@ func (x *GetSettings) String() string {
 func (*GetSettings) ProtoMessage() {}
 
 func (x *GetSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[75]
+	mi := &file_granary_node_v1_node_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7803,7 +7864,7 @@ func (x *GetSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSettings.ProtoReflect.Descriptor instead.
 func (*GetSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{75}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *GetSettings) GetSubscriber() string {
@@ -7828,7 +7889,7 @@ type RegisterKnowledgeBase struct {
 
 func (x *RegisterKnowledgeBase) Reset() {
 	*x = RegisterKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[76]
+	mi := &file_granary_node_v1_node_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7840,7 +7901,7 @@ func (x *RegisterKnowledgeBase) String() string {
 func (*RegisterKnowledgeBase) ProtoMessage() {}
 
 func (x *RegisterKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[76]
+	mi := &file_granary_node_v1_node_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7853,7 +7914,7 @@ func (x *RegisterKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*RegisterKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{76}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *RegisterKnowledgeBase) GetId() string {
@@ -7910,7 +7971,7 @@ type UnregisterKnowledgeBase struct {
 
 func (x *UnregisterKnowledgeBase) Reset() {
 	*x = UnregisterKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[77]
+	mi := &file_granary_node_v1_node_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7922,7 +7983,7 @@ func (x *UnregisterKnowledgeBase) String() string {
 func (*UnregisterKnowledgeBase) ProtoMessage() {}
 
 func (x *UnregisterKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[77]
+	mi := &file_granary_node_v1_node_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7935,7 +7996,7 @@ func (x *UnregisterKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*UnregisterKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{77}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *UnregisterKnowledgeBase) GetId() string {
@@ -7990,7 +8051,7 @@ type LeaseTokens struct {
 
 func (x *LeaseTokens) Reset() {
 	*x = LeaseTokens{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[78]
+	mi := &file_granary_node_v1_node_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8002,7 +8063,7 @@ func (x *LeaseTokens) String() string {
 func (*LeaseTokens) ProtoMessage() {}
 
 func (x *LeaseTokens) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[78]
+	mi := &file_granary_node_v1_node_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8015,7 +8076,7 @@ func (x *LeaseTokens) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseTokens.ProtoReflect.Descriptor instead.
 func (*LeaseTokens) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{78}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *LeaseTokens) GetMeter() string {
@@ -8118,7 +8179,7 @@ type TokenLease struct {
 
 func (x *TokenLease) Reset() {
 	*x = TokenLease{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[79]
+	mi := &file_granary_node_v1_node_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8130,7 +8191,7 @@ func (x *TokenLease) String() string {
 func (*TokenLease) ProtoMessage() {}
 
 func (x *TokenLease) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[79]
+	mi := &file_granary_node_v1_node_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8143,7 +8204,7 @@ func (x *TokenLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenLease.ProtoReflect.Descriptor instead.
 func (*TokenLease) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{79}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *TokenLease) GetLessor() string {
@@ -8305,7 +8366,7 @@ type TenantCall struct {
 
 func (x *TenantCall) Reset() {
 	*x = TenantCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[80]
+	mi := &file_granary_node_v1_node_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8317,7 +8378,7 @@ func (x *TenantCall) String() string {
 func (*TenantCall) ProtoMessage() {}
 
 func (x *TenantCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[80]
+	mi := &file_granary_node_v1_node_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8330,7 +8391,7 @@ func (x *TenantCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantCall.ProtoReflect.Descriptor instead.
 func (*TenantCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{80}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *TenantCall) GetHeader() *Header {
@@ -9627,7 +9688,7 @@ type AddFile struct {
 
 func (x *AddFile) Reset() {
 	*x = AddFile{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[81]
+	mi := &file_granary_node_v1_node_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9639,7 +9700,7 @@ func (x *AddFile) String() string {
 func (*AddFile) ProtoMessage() {}
 
 func (x *AddFile) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[81]
+	mi := &file_granary_node_v1_node_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9652,7 +9713,7 @@ func (x *AddFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddFile.ProtoReflect.Descriptor instead.
 func (*AddFile) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{81}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *AddFile) GetSpec() *v1.FileSpec {
@@ -9690,7 +9751,7 @@ type ImportSettings struct {
 
 func (x *ImportSettings) Reset() {
 	*x = ImportSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[82]
+	mi := &file_granary_node_v1_node_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9702,7 +9763,7 @@ func (x *ImportSettings) String() string {
 func (*ImportSettings) ProtoMessage() {}
 
 func (x *ImportSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[82]
+	mi := &file_granary_node_v1_node_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9715,7 +9776,7 @@ func (x *ImportSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportSettings.ProtoReflect.Descriptor instead.
 func (*ImportSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{82}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ImportSettings) GetDefaultConfig() *v1.Config {
@@ -9770,7 +9831,7 @@ type LeaseStorage struct {
 
 func (x *LeaseStorage) Reset() {
 	*x = LeaseStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[83]
+	mi := &file_granary_node_v1_node_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9782,7 +9843,7 @@ func (x *LeaseStorage) String() string {
 func (*LeaseStorage) ProtoMessage() {}
 
 func (x *LeaseStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[83]
+	mi := &file_granary_node_v1_node_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9795,7 +9856,7 @@ func (x *LeaseStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseStorage.ProtoReflect.Descriptor instead.
 func (*LeaseStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{83}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *LeaseStorage) GetId() string {
@@ -9861,7 +9922,7 @@ type StorageGrant struct {
 
 func (x *StorageGrant) Reset() {
 	*x = StorageGrant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[84]
+	mi := &file_granary_node_v1_node_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9873,7 +9934,7 @@ func (x *StorageGrant) String() string {
 func (*StorageGrant) ProtoMessage() {}
 
 func (x *StorageGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[84]
+	mi := &file_granary_node_v1_node_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9886,7 +9947,7 @@ func (x *StorageGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageGrant.ProtoReflect.Descriptor instead.
 func (*StorageGrant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{84}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *StorageGrant) GetVersion() int64 {
@@ -9923,7 +9984,7 @@ type AdmitKnowledgeBase struct {
 
 func (x *AdmitKnowledgeBase) Reset() {
 	*x = AdmitKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[85]
+	mi := &file_granary_node_v1_node_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9935,7 +9996,7 @@ func (x *AdmitKnowledgeBase) String() string {
 func (*AdmitKnowledgeBase) ProtoMessage() {}
 
 func (x *AdmitKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[85]
+	mi := &file_granary_node_v1_node_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9948,7 +10009,7 @@ func (x *AdmitKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*AdmitKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{85}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *AdmitKnowledgeBase) GetId() string {
@@ -9981,7 +10042,7 @@ type HoldDraft struct {
 
 func (x *HoldDraft) Reset() {
 	*x = HoldDraft{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[86]
+	mi := &file_granary_node_v1_node_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9993,7 +10054,7 @@ func (x *HoldDraft) String() string {
 func (*HoldDraft) ProtoMessage() {}
 
 func (x *HoldDraft) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[86]
+	mi := &file_granary_node_v1_node_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10006,7 +10067,7 @@ func (x *HoldDraft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldDraft.ProtoReflect.Descriptor instead.
 func (*HoldDraft) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{86}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *HoldDraft) GetUid() string {
@@ -10040,7 +10101,7 @@ type HeldDrafts struct {
 
 func (x *HeldDrafts) Reset() {
 	*x = HeldDrafts{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[87]
+	mi := &file_granary_node_v1_node_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10052,7 +10113,7 @@ func (x *HeldDrafts) String() string {
 func (*HeldDrafts) ProtoMessage() {}
 
 func (x *HeldDrafts) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[87]
+	mi := &file_granary_node_v1_node_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10065,7 +10126,7 @@ func (x *HeldDrafts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldDrafts.ProtoReflect.Descriptor instead.
 func (*HeldDrafts) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{87}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *HeldDrafts) GetDrafts() []string {
@@ -10084,7 +10145,7 @@ type CheckStorage struct {
 
 func (x *CheckStorage) Reset() {
 	*x = CheckStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[88]
+	mi := &file_granary_node_v1_node_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10096,7 +10157,7 @@ func (x *CheckStorage) String() string {
 func (*CheckStorage) ProtoMessage() {}
 
 func (x *CheckStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[88]
+	mi := &file_granary_node_v1_node_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10109,7 +10170,7 @@ func (x *CheckStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStorage.ProtoReflect.Descriptor instead.
 func (*CheckStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{88}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *CheckStorage) GetBytes() int64 {
@@ -10133,7 +10194,7 @@ type ReserveForRestore struct {
 
 func (x *ReserveForRestore) Reset() {
 	*x = ReserveForRestore{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[89]
+	mi := &file_granary_node_v1_node_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10145,7 +10206,7 @@ func (x *ReserveForRestore) String() string {
 func (*ReserveForRestore) ProtoMessage() {}
 
 func (x *ReserveForRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[89]
+	mi := &file_granary_node_v1_node_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10158,7 +10219,7 @@ func (x *ReserveForRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveForRestore.ProtoReflect.Descriptor instead.
 func (*ReserveForRestore) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{89}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ReserveForRestore) GetId() string {
@@ -10185,7 +10246,7 @@ type FindFeedback struct {
 
 func (x *FindFeedback) Reset() {
 	*x = FindFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[90]
+	mi := &file_granary_node_v1_node_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10197,7 +10258,7 @@ func (x *FindFeedback) String() string {
 func (*FindFeedback) ProtoMessage() {}
 
 func (x *FindFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[90]
+	mi := &file_granary_node_v1_node_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10210,7 +10271,7 @@ func (x *FindFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindFeedback.ProtoReflect.Descriptor instead.
 func (*FindFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{90}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *FindFeedback) GetUser() string {
@@ -10231,7 +10292,7 @@ type FoundFeedback struct {
 
 func (x *FoundFeedback) Reset() {
 	*x = FoundFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[91]
+	mi := &file_granary_node_v1_node_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10243,7 +10304,7 @@ func (x *FoundFeedback) String() string {
 func (*FoundFeedback) ProtoMessage() {}
 
 func (x *FoundFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[91]
+	mi := &file_granary_node_v1_node_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10256,7 +10317,7 @@ func (x *FoundFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundFeedback.ProtoReflect.Descriptor instead.
 func (*FoundFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{91}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *FoundFeedback) GetFeedback() []*v1.Feedback {
@@ -10283,7 +10344,7 @@ type FeedbackEvent struct {
 
 func (x *FeedbackEvent) Reset() {
 	*x = FeedbackEvent{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[92]
+	mi := &file_granary_node_v1_node_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10295,7 +10356,7 @@ func (x *FeedbackEvent) String() string {
 func (*FeedbackEvent) ProtoMessage() {}
 
 func (x *FeedbackEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[92]
+	mi := &file_granary_node_v1_node_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10308,7 +10369,7 @@ func (x *FeedbackEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedbackEvent.ProtoReflect.Descriptor instead.
 func (*FeedbackEvent) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{92}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *FeedbackEvent) GetRevision() int64 {
@@ -10335,7 +10396,7 @@ type EraseFeedback struct {
 
 func (x *EraseFeedback) Reset() {
 	*x = EraseFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[93]
+	mi := &file_granary_node_v1_node_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10347,7 +10408,7 @@ func (x *EraseFeedback) String() string {
 func (*EraseFeedback) ProtoMessage() {}
 
 func (x *EraseFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[93]
+	mi := &file_granary_node_v1_node_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10360,7 +10421,7 @@ func (x *EraseFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseFeedback.ProtoReflect.Descriptor instead.
 func (*EraseFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{93}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *EraseFeedback) GetEvents() []*FeedbackEvent {
@@ -10383,7 +10444,7 @@ type IssueUserReceipt struct {
 
 func (x *IssueUserReceipt) Reset() {
 	*x = IssueUserReceipt{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[94]
+	mi := &file_granary_node_v1_node_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10395,7 +10456,7 @@ func (x *IssueUserReceipt) String() string {
 func (*IssueUserReceipt) ProtoMessage() {}
 
 func (x *IssueUserReceipt) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[94]
+	mi := &file_granary_node_v1_node_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10408,7 +10469,7 @@ func (x *IssueUserReceipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IssueUserReceipt.ProtoReflect.Descriptor instead.
 func (*IssueUserReceipt) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{94}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *IssueUserReceipt) GetUser() string {
@@ -10453,7 +10514,7 @@ type RestoreReservation struct {
 
 func (x *RestoreReservation) Reset() {
 	*x = RestoreReservation{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[95]
+	mi := &file_granary_node_v1_node_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10465,7 +10526,7 @@ func (x *RestoreReservation) String() string {
 func (*RestoreReservation) ProtoMessage() {}
 
 func (x *RestoreReservation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[95]
+	mi := &file_granary_node_v1_node_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10478,7 +10539,7 @@ func (x *RestoreReservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreReservation.ProtoReflect.Descriptor instead.
 func (*RestoreReservation) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{95}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *RestoreReservation) GetEpoch() int64 {
@@ -10522,7 +10583,7 @@ type RestoreTenant struct {
 
 func (x *RestoreTenant) Reset() {
 	*x = RestoreTenant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[96]
+	mi := &file_granary_node_v1_node_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10534,7 +10595,7 @@ func (x *RestoreTenant) String() string {
 func (*RestoreTenant) ProtoMessage() {}
 
 func (x *RestoreTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[96]
+	mi := &file_granary_node_v1_node_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10547,7 +10608,7 @@ func (x *RestoreTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreTenant.ProtoReflect.Descriptor instead.
 func (*RestoreTenant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{96}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *RestoreTenant) GetState() []byte {
@@ -10582,7 +10643,7 @@ type LeasePlaces struct {
 
 func (x *LeasePlaces) Reset() {
 	*x = LeasePlaces{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[97]
+	mi := &file_granary_node_v1_node_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10594,7 +10655,7 @@ func (x *LeasePlaces) String() string {
 func (*LeasePlaces) ProtoMessage() {}
 
 func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[97]
+	mi := &file_granary_node_v1_node_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10607,7 +10668,7 @@ func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeasePlaces.ProtoReflect.Descriptor instead.
 func (*LeasePlaces) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{97}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *LeasePlaces) GetHolder() string {
@@ -10660,7 +10721,7 @@ type PlaceLease struct {
 
 func (x *PlaceLease) Reset() {
 	*x = PlaceLease{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[98]
+	mi := &file_granary_node_v1_node_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10672,7 +10733,7 @@ func (x *PlaceLease) String() string {
 func (*PlaceLease) ProtoMessage() {}
 
 func (x *PlaceLease) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[98]
+	mi := &file_granary_node_v1_node_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10685,7 +10746,7 @@ func (x *PlaceLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceLease.ProtoReflect.Descriptor instead.
 func (*PlaceLease) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{98}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *PlaceLease) GetVersion() int64 {
@@ -10773,7 +10834,7 @@ type TenantReply struct {
 
 func (x *TenantReply) Reset() {
 	*x = TenantReply{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[99]
+	mi := &file_granary_node_v1_node_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10785,7 +10846,7 @@ func (x *TenantReply) String() string {
 func (*TenantReply) ProtoMessage() {}
 
 func (x *TenantReply) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[99]
+	mi := &file_granary_node_v1_node_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10798,7 +10859,7 @@ func (x *TenantReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantReply.ProtoReflect.Descriptor instead.
 func (*TenantReply) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{99}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *TenantReply) GetResult() isTenantReply_Result {
@@ -11388,7 +11449,7 @@ type ResolveLlm struct {
 
 func (x *ResolveLlm) Reset() {
 	*x = ResolveLlm{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[100]
+	mi := &file_granary_node_v1_node_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11400,7 +11461,7 @@ func (x *ResolveLlm) String() string {
 func (*ResolveLlm) ProtoMessage() {}
 
 func (x *ResolveLlm) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[100]
+	mi := &file_granary_node_v1_node_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11413,7 +11474,7 @@ func (x *ResolveLlm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveLlm.ProtoReflect.Descriptor instead.
 func (*ResolveLlm) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{100}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ResolveLlm) GetTrial() *v1.TestLlmRequest {
@@ -11436,7 +11497,7 @@ type TenantLlm struct {
 
 func (x *TenantLlm) Reset() {
 	*x = TenantLlm{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[101]
+	mi := &file_granary_node_v1_node_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11448,7 +11509,7 @@ func (x *TenantLlm) String() string {
 func (*TenantLlm) ProtoMessage() {}
 
 func (x *TenantLlm) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[101]
+	mi := &file_granary_node_v1_node_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11461,7 +11522,7 @@ func (x *TenantLlm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantLlm.ProtoReflect.Descriptor instead.
 func (*TenantLlm) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{101}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *TenantLlm) GetSettings() *v1.Llm {
@@ -11488,7 +11549,7 @@ type ChargeLlmTokens struct {
 
 func (x *ChargeLlmTokens) Reset() {
 	*x = ChargeLlmTokens{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[102]
+	mi := &file_granary_node_v1_node_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11500,7 +11561,7 @@ func (x *ChargeLlmTokens) String() string {
 func (*ChargeLlmTokens) ProtoMessage() {}
 
 func (x *ChargeLlmTokens) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[102]
+	mi := &file_granary_node_v1_node_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11513,7 +11574,7 @@ func (x *ChargeLlmTokens) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChargeLlmTokens.ProtoReflect.Descriptor instead.
 func (*ChargeLlmTokens) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{102}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ChargeLlmTokens) GetTokens() int64 {
@@ -11535,7 +11596,7 @@ type QueryEmbedding struct {
 
 func (x *QueryEmbedding) Reset() {
 	*x = QueryEmbedding{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[103]
+	mi := &file_granary_node_v1_node_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11547,7 +11608,7 @@ func (x *QueryEmbedding) String() string {
 func (*QueryEmbedding) ProtoMessage() {}
 
 func (x *QueryEmbedding) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[103]
+	mi := &file_granary_node_v1_node_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11560,7 +11621,7 @@ func (x *QueryEmbedding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryEmbedding.ProtoReflect.Descriptor instead.
 func (*QueryEmbedding) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{103}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *QueryEmbedding) GetModel() string {
@@ -11600,7 +11661,7 @@ type SearchPart struct {
 
 func (x *SearchPart) Reset() {
 	*x = SearchPart{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[104]
+	mi := &file_granary_node_v1_node_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11612,7 +11673,7 @@ func (x *SearchPart) String() string {
 func (*SearchPart) ProtoMessage() {}
 
 func (x *SearchPart) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[104]
+	mi := &file_granary_node_v1_node_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11625,7 +11686,7 @@ func (x *SearchPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchPart.ProtoReflect.Descriptor instead.
 func (*SearchPart) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{104}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *SearchPart) GetStage() SearchStage {
@@ -11697,7 +11758,7 @@ type AddedCorrection struct {
 
 func (x *AddedCorrection) Reset() {
 	*x = AddedCorrection{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[105]
+	mi := &file_granary_node_v1_node_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11709,7 +11770,7 @@ func (x *AddedCorrection) String() string {
 func (*AddedCorrection) ProtoMessage() {}
 
 func (x *AddedCorrection) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[105]
+	mi := &file_granary_node_v1_node_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11722,7 +11783,7 @@ func (x *AddedCorrection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddedCorrection.ProtoReflect.Descriptor instead.
 func (*AddedCorrection) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{105}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *AddedCorrection) GetOriginal() string {
@@ -11769,7 +11830,7 @@ type CorpusStatistics struct {
 
 func (x *CorpusStatistics) Reset() {
 	*x = CorpusStatistics{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[106]
+	mi := &file_granary_node_v1_node_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11781,7 +11842,7 @@ func (x *CorpusStatistics) String() string {
 func (*CorpusStatistics) ProtoMessage() {}
 
 func (x *CorpusStatistics) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[106]
+	mi := &file_granary_node_v1_node_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11794,7 +11855,7 @@ func (x *CorpusStatistics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CorpusStatistics.ProtoReflect.Descriptor instead.
 func (*CorpusStatistics) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{106}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *CorpusStatistics) GetChunks() int64 {
@@ -11866,7 +11927,7 @@ type ProfileCounts struct {
 
 func (x *ProfileCounts) Reset() {
 	*x = ProfileCounts{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[107]
+	mi := &file_granary_node_v1_node_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11878,7 +11939,7 @@ func (x *ProfileCounts) String() string {
 func (*ProfileCounts) ProtoMessage() {}
 
 func (x *ProfileCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[107]
+	mi := &file_granary_node_v1_node_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11891,7 +11952,7 @@ func (x *ProfileCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProfileCounts.ProtoReflect.Descriptor instead.
 func (*ProfileCounts) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{107}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ProfileCounts) GetTotal() int64 {
@@ -11944,7 +12005,7 @@ type SearchSurvey struct {
 
 func (x *SearchSurvey) Reset() {
 	*x = SearchSurvey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[108]
+	mi := &file_granary_node_v1_node_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11956,7 +12017,7 @@ func (x *SearchSurvey) String() string {
 func (*SearchSurvey) ProtoMessage() {}
 
 func (x *SearchSurvey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[108]
+	mi := &file_granary_node_v1_node_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11969,7 +12030,7 @@ func (x *SearchSurvey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchSurvey.ProtoReflect.Descriptor instead.
 func (*SearchSurvey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{108}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *SearchSurvey) GetCorpus() *CorpusStatistics {
@@ -12053,7 +12114,7 @@ type HitSignals struct {
 
 func (x *HitSignals) Reset() {
 	*x = HitSignals{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[109]
+	mi := &file_granary_node_v1_node_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12065,7 +12126,7 @@ func (x *HitSignals) String() string {
 func (*HitSignals) ProtoMessage() {}
 
 func (x *HitSignals) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[109]
+	mi := &file_granary_node_v1_node_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12078,7 +12139,7 @@ func (x *HitSignals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HitSignals.ProtoReflect.Descriptor instead.
 func (*HitSignals) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{109}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *HitSignals) GetDate() *timestamppb.Timestamp {
@@ -12151,7 +12212,7 @@ type SearchPageToken struct {
 
 func (x *SearchPageToken) Reset() {
 	*x = SearchPageToken{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[110]
+	mi := &file_granary_node_v1_node_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12163,7 +12224,7 @@ func (x *SearchPageToken) String() string {
 func (*SearchPageToken) ProtoMessage() {}
 
 func (x *SearchPageToken) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[110]
+	mi := &file_granary_node_v1_node_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12176,7 +12237,7 @@ func (x *SearchPageToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchPageToken.ProtoReflect.Descriptor instead.
 func (*SearchPageToken) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{110}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *SearchPageToken) GetRequest() uint64 {
@@ -12420,14 +12481,16 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x03uid\x18\x01 \x01(\tR\x03uid\"\\\n" +
 	"\fGiveFeedback\x120\n" +
 	"\bfeedback\x18\x01 \x01(\v2\x14.granary.v1.FeedbackR\bfeedback\x12\x1a\n" +
-	"\barchived\x18\x02 \x01(\bR\barchived\"f\n" +
+	"\barchived\x18\x02 \x01(\bR\barchived\",\n" +
+	"\x0eRecordDeclined\x12\x1a\n" +
+	"\bquestion\x18\x01 \x01(\tR\bquestion\"f\n" +
 	"\x10SetTestQuestions\x126\n" +
 	"\tquestions\x18\x01 \x03(\v2\x18.granary.v1.TestQuestionR\tquestions\x12\x1a\n" +
 	"\barchived\x18\x02 \x01(\bR\barchived\"r\n" +
 	"\rRecordTestRun\x12:\n" +
 	"\arequest\x18\x01 \x01(\v2 .granary.v1.CreateTestRunRequestR\arequest\x12%\n" +
 	"\x03run\x18\x02 \x01(\v2\x13.granary.v1.TestRunR\x03run\"\x06\n" +
-	"\x04Done\"\xe79\n" +
+	"\x04Done\"\xb4:\n" +
 	"\x11KnowledgeBaseCall\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x12\x14\n" +
 	"\x05trial\x18w \x01(\bR\x05trial\x12K\n" +
@@ -12517,7 +12580,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rget_analytics\x18x \x01(\v2\x1f.granary.v1.GetAnalyticsRequestH\x00R\fgetAnalytics\x12U\n" +
 	"\x0flist_unanswered\x18y \x01(\v2*.granary.v1.ListUnansweredQuestionsRequestH\x00R\x0elistUnanswered\x12[\n" +
 	"\x11delete_unanswered\x18z \x01(\v2,.granary.v1.DeleteUnansweredQuestionsRequestH\x00R\x10deleteUnanswered\x12N\n" +
-	"\rlist_frequent\x18\xa6\x04 \x01(\v2&.granary.v1.ListFrequentQueriesRequestH\x00R\flistFrequent\x12G\n" +
+	"\rlist_frequent\x18\xa6\x04 \x01(\v2&.granary.v1.ListFrequentQueriesRequestH\x00R\flistFrequent\x12K\n" +
+	"\x0frecord_declined\x18\x92\t \x01(\v2\x1f.granary.node.v1.RecordDeclinedH\x00R\x0erecordDeclined\x12G\n" +
 	"\rget_assistant\x18\xa7\x04 \x01(\v2\x1f.granary.v1.GetAssistantRequestH\x00R\fgetAssistant\x12V\n" +
 	"\x13list_test_questions\x18{ \x01(\v2$.granary.v1.ListTestQuestionsRequestH\x00R\x11listTestQuestions\x12_\n" +
 	"\x16suggest_test_questions\x18| \x01(\v2'.granary.v1.SuggestTestQuestionsRequestH\x00R\x14suggestTestQuestions\x12Q\n" +
@@ -13175,7 +13239,7 @@ func file_granary_node_v1_node_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_node_v1_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 122)
+var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 123)
 var file_granary_node_v1_node_proto_goTypes = []any{
 	(SearchStage)(0),                            // 0: granary.node.v1.SearchStage
 	(*Header)(nil),                              // 1: granary.node.v1.Header
@@ -13216,706 +13280,708 @@ var file_granary_node_v1_node_proto_goTypes = []any{
 	(*BeginImport)(nil),                         // 36: granary.node.v1.BeginImport
 	(*EndImport)(nil),                           // 37: granary.node.v1.EndImport
 	(*GiveFeedback)(nil),                        // 38: granary.node.v1.GiveFeedback
-	(*SetTestQuestions)(nil),                    // 39: granary.node.v1.SetTestQuestions
-	(*RecordTestRun)(nil),                       // 40: granary.node.v1.RecordTestRun
-	(*Done)(nil),                                // 41: granary.node.v1.Done
-	(*KnowledgeBaseCall)(nil),                   // 42: granary.node.v1.KnowledgeBaseCall
-	(*ListFacets)(nil),                          // 43: granary.node.v1.ListFacets
-	(*ListTables)(nil),                          // 44: granary.node.v1.ListTables
-	(*FoundSource)(nil),                         // 45: granary.node.v1.FoundSource
-	(*StorageCall)(nil),                         // 46: granary.node.v1.StorageCall
-	(*StorageHeld)(nil),                         // 47: granary.node.v1.StorageHeld
-	(*GetUse)(nil),                              // 48: granary.node.v1.GetUse
-	(*Use)(nil),                                 // 49: granary.node.v1.Use
-	(*KnowledgeBaseReply)(nil),                  // 50: granary.node.v1.KnowledgeBaseReply
-	(*TenantSettings)(nil),                      // 51: granary.node.v1.TenantSettings
-	(*WebhookWish)(nil),                         // 52: granary.node.v1.WebhookWish
-	(*ReportEvents)(nil),                        // 53: granary.node.v1.ReportEvents
-	(*CreateWebhook)(nil),                       // 54: granary.node.v1.CreateWebhook
-	(*RotateWebhookSecret)(nil),                 // 55: granary.node.v1.RotateWebhookSecret
-	(*WebhookRecord)(nil),                       // 56: granary.node.v1.WebhookRecord
-	(*GetAccess)(nil),                           // 57: granary.node.v1.GetAccess
-	(*Access)(nil),                              // 58: granary.node.v1.Access
-	(*NewInvitation)(nil),                       // 59: granary.node.v1.NewInvitation
-	(*CreateMember)(nil),                        // 60: granary.node.v1.CreateMember
-	(*ResetMemberPassword)(nil),                 // 61: granary.node.v1.ResetMemberPassword
-	(*MemberRecord)(nil),                        // 62: granary.node.v1.MemberRecord
-	(*BeginSignIn)(nil),                         // 63: granary.node.v1.BeginSignIn
-	(*SignInCandidate)(nil),                     // 64: granary.node.v1.SignInCandidate
-	(*StartSession)(nil),                        // 65: granary.node.v1.StartSession
-	(*RenewSession)(nil),                        // 66: granary.node.v1.RenewSession
-	(*EndSession)(nil),                          // 67: granary.node.v1.EndSession
-	(*RepeatMemberRevocation)(nil),              // 68: granary.node.v1.RepeatMemberRevocation
-	(*KeyRecord)(nil),                           // 69: granary.node.v1.KeyRecord
-	(*OnboardTenant)(nil),                       // 70: granary.node.v1.OnboardTenant
-	(*CreateKey)(nil),                           // 71: granary.node.v1.CreateKey
-	(*CreatePublicKey)(nil),                     // 72: granary.node.v1.CreatePublicKey
-	(*Assistant)(nil),                           // 73: granary.node.v1.Assistant
-	(*ReportKeyUse)(nil),                        // 74: granary.node.v1.ReportKeyUse
-	(*KeyUse)(nil),                              // 75: granary.node.v1.KeyUse
-	(*GetSettings)(nil),                         // 76: granary.node.v1.GetSettings
-	(*RegisterKnowledgeBase)(nil),               // 77: granary.node.v1.RegisterKnowledgeBase
-	(*UnregisterKnowledgeBase)(nil),             // 78: granary.node.v1.UnregisterKnowledgeBase
-	(*LeaseTokens)(nil),                         // 79: granary.node.v1.LeaseTokens
-	(*TokenLease)(nil),                          // 80: granary.node.v1.TokenLease
-	(*TenantCall)(nil),                          // 81: granary.node.v1.TenantCall
-	(*AddFile)(nil),                             // 82: granary.node.v1.AddFile
-	(*ImportSettings)(nil),                      // 83: granary.node.v1.ImportSettings
-	(*LeaseStorage)(nil),                        // 84: granary.node.v1.LeaseStorage
-	(*StorageGrant)(nil),                        // 85: granary.node.v1.StorageGrant
-	(*AdmitKnowledgeBase)(nil),                  // 86: granary.node.v1.AdmitKnowledgeBase
-	(*HoldDraft)(nil),                           // 87: granary.node.v1.HoldDraft
-	(*HeldDrafts)(nil),                          // 88: granary.node.v1.HeldDrafts
-	(*CheckStorage)(nil),                        // 89: granary.node.v1.CheckStorage
-	(*ReserveForRestore)(nil),                   // 90: granary.node.v1.ReserveForRestore
-	(*FindFeedback)(nil),                        // 91: granary.node.v1.FindFeedback
-	(*FoundFeedback)(nil),                       // 92: granary.node.v1.FoundFeedback
-	(*FeedbackEvent)(nil),                       // 93: granary.node.v1.FeedbackEvent
-	(*EraseFeedback)(nil),                       // 94: granary.node.v1.EraseFeedback
-	(*IssueUserReceipt)(nil),                    // 95: granary.node.v1.IssueUserReceipt
-	(*RestoreReservation)(nil),                  // 96: granary.node.v1.RestoreReservation
-	(*RestoreTenant)(nil),                       // 97: granary.node.v1.RestoreTenant
-	(*LeasePlaces)(nil),                         // 98: granary.node.v1.LeasePlaces
-	(*PlaceLease)(nil),                          // 99: granary.node.v1.PlaceLease
-	(*TenantReply)(nil),                         // 100: granary.node.v1.TenantReply
-	(*ResolveLlm)(nil),                          // 101: granary.node.v1.ResolveLlm
-	(*TenantLlm)(nil),                           // 102: granary.node.v1.TenantLlm
-	(*ChargeLlmTokens)(nil),                     // 103: granary.node.v1.ChargeLlmTokens
-	(*QueryEmbedding)(nil),                      // 104: granary.node.v1.QueryEmbedding
-	(*SearchPart)(nil),                          // 105: granary.node.v1.SearchPart
-	(*AddedCorrection)(nil),                     // 106: granary.node.v1.AddedCorrection
-	(*CorpusStatistics)(nil),                    // 107: granary.node.v1.CorpusStatistics
-	(*ProfileCounts)(nil),                       // 108: granary.node.v1.ProfileCounts
-	(*SearchSurvey)(nil),                        // 109: granary.node.v1.SearchSurvey
-	(*HitSignals)(nil),                          // 110: granary.node.v1.HitSignals
-	(*SearchPageToken)(nil),                     // 111: granary.node.v1.SearchPageToken
-	nil,                                         // 112: granary.node.v1.ReportAccounts.NamesEntry
-	nil,                                         // 113: granary.node.v1.ReportAccounts.ProvenEntry
-	nil,                                         // 114: granary.node.v1.Error.MetadataEntry
-	nil,                                         // 115: granary.node.v1.ReadEventsResult.DocumentsEntry
-	nil,                                         // 116: granary.node.v1.CorpusStatistics.FrequenciesEntry
-	nil,                                         // 117: granary.node.v1.CorpusStatistics.ProfileWordsEntry
-	nil,                                         // 118: granary.node.v1.CorpusStatistics.ProfileBestEntry
-	nil,                                         // 119: granary.node.v1.SearchSurvey.UnknownWordsEntry
-	nil,                                         // 120: granary.node.v1.SearchSurvey.RareWordsEntry
-	nil,                                         // 121: granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	nil,                                         // 122: granary.node.v1.HitSignals.SimilaritiesEntry
-	(*durationpb.Duration)(nil),                 // 123: google.protobuf.Duration
-	(*v1.TokenScope)(nil),                       // 124: granary.v1.TokenScope
-	(*timestamppb.Timestamp)(nil),               // 125: google.protobuf.Timestamp
-	(*v1.DocumentSpec)(nil),                     // 126: granary.v1.DocumentSpec
-	(*v1.RecordResult)(nil),                     // 127: granary.v1.RecordResult
-	(*v1.Document)(nil),                         // 128: granary.v1.Document
-	(*v1.Event)(nil),                            // 129: granary.v1.Event
-	(*v1.Progress)(nil),                         // 130: granary.v1.Progress
-	(*v1.KnowledgeBase)(nil),                    // 131: granary.v1.KnowledgeBase
-	(*v1.CreateKnowledgeBaseRequest)(nil),       // 132: granary.v1.CreateKnowledgeBaseRequest
-	(*v1.Feedback)(nil),                         // 133: granary.v1.Feedback
-	(*v1.TestQuestion)(nil),                     // 134: granary.v1.TestQuestion
-	(*v1.CreateTestRunRequest)(nil),             // 135: granary.v1.CreateTestRunRequest
-	(*v1.TestRun)(nil),                          // 136: granary.v1.TestRun
-	(*v1.GetKnowledgeBaseRequest)(nil),          // 137: granary.v1.GetKnowledgeBaseRequest
-	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 138: granary.v1.UpdateKnowledgeBaseRequest
-	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 139: granary.v1.DeleteKnowledgeBaseRequest
-	(*v1.GetDocumentRequest)(nil),               // 140: granary.v1.GetDocumentRequest
-	(*v1.ListDocumentsRequest)(nil),             // 141: granary.v1.ListDocumentsRequest
-	(*v1.DeleteDocumentRequest)(nil),            // 142: granary.v1.DeleteDocumentRequest
-	(*v1.CancelDocumentRequest)(nil),            // 143: granary.v1.CancelDocumentRequest
-	(*v1.ReprocessDocumentRequest)(nil),         // 144: granary.v1.ReprocessDocumentRequest
-	(*v1.ListChunksRequest)(nil),                // 145: granary.v1.ListChunksRequest
-	(*v1.GetDocumentTextRequest)(nil),           // 146: granary.v1.GetDocumentTextRequest
-	(*v1.DownloadDocumentRequest)(nil),          // 147: granary.v1.DownloadDocumentRequest
-	(*v1.LocatePassageRequest)(nil),             // 148: granary.v1.LocatePassageRequest
-	(*v1.GetImageRequest)(nil),                  // 149: granary.v1.GetImageRequest
-	(*v1.ListDocumentEventsRequest)(nil),        // 150: granary.v1.ListDocumentEventsRequest
-	(*v1.SearchRequest)(nil),                    // 151: granary.v1.SearchRequest
-	(*v1.SuggestRequest)(nil),                   // 152: granary.v1.SuggestRequest
-	(*v1.QueryTablesRequest)(nil),               // 153: granary.v1.QueryTablesRequest
-	(*v1.SetAccessRuleRequest)(nil),             // 154: granary.v1.SetAccessRuleRequest
-	(*v1.GetAccessRuleRequest)(nil),             // 155: granary.v1.GetAccessRuleRequest
-	(*v1.ListAccessRulesRequest)(nil),           // 156: granary.v1.ListAccessRulesRequest
-	(*v1.DeleteAccessRuleRequest)(nil),          // 157: granary.v1.DeleteAccessRuleRequest
-	(*v1.ExplainAccessRequest)(nil),             // 158: granary.v1.ExplainAccessRequest
-	(*v1.UpdateDocumentRequest)(nil),            // 159: granary.v1.UpdateDocumentRequest
-	(*v1.BatchDeleteDocumentsRequest)(nil),      // 160: granary.v1.BatchDeleteDocumentsRequest
-	(*v1.BatchChangeDocumentsRequest)(nil),      // 161: granary.v1.BatchChangeDocumentsRequest
-	(*v1.CreateSiteRequest)(nil),                // 162: granary.v1.CreateSiteRequest
-	(*v1.GetSiteRequest)(nil),                   // 163: granary.v1.GetSiteRequest
-	(*v1.ListSitesRequest)(nil),                 // 164: granary.v1.ListSitesRequest
-	(*v1.UpdateSiteRequest)(nil),                // 165: granary.v1.UpdateSiteRequest
-	(*v1.DeleteSiteRequest)(nil),                // 166: granary.v1.DeleteSiteRequest
-	(*v1.RunSiteRequest)(nil),                   // 167: granary.v1.RunSiteRequest
-	(*v1.ListSiteRunsRequest)(nil),              // 168: granary.v1.ListSiteRunsRequest
-	(*v1.PreviewSiteRequest)(nil),               // 169: granary.v1.PreviewSiteRequest
-	(*v1.CreateConnectorRequest)(nil),           // 170: granary.v1.CreateConnectorRequest
-	(*v1.GetConnectorRequest)(nil),              // 171: granary.v1.GetConnectorRequest
-	(*v1.ListConnectorsRequest)(nil),            // 172: granary.v1.ListConnectorsRequest
-	(*v1.UpdateConnectorRequest)(nil),           // 173: granary.v1.UpdateConnectorRequest
-	(*v1.DeleteConnectorRequest)(nil),           // 174: granary.v1.DeleteConnectorRequest
-	(*v1.RunConnectorRequest)(nil),              // 175: granary.v1.RunConnectorRequest
-	(*v1.ListConnectorRunsRequest)(nil),         // 176: granary.v1.ListConnectorRunsRequest
-	(*v1.CheckConnectorRequest)(nil),            // 177: granary.v1.CheckConnectorRequest
-	(*v1.PreviewConnectorRequest)(nil),          // 178: granary.v1.PreviewConnectorRequest
-	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 179: granary.v1.RebuildKnowledgeBaseRequest
-	(*v1.ControlRebuildRequest)(nil),            // 180: granary.v1.ControlRebuildRequest
-	(*v1.PromoteRebuildRequest)(nil),            // 181: granary.v1.PromoteRebuildRequest
-	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 182: granary.v1.RollBackKnowledgeBaseRequest
-	(*v1.CheckKnowledgeBaseRequest)(nil),        // 183: granary.v1.CheckKnowledgeBaseRequest
-	(*v1.ListFeedbackRequest)(nil),              // 184: granary.v1.ListFeedbackRequest
-	(*v1.GetAnalyticsRequest)(nil),              // 185: granary.v1.GetAnalyticsRequest
-	(*v1.ListUnansweredQuestionsRequest)(nil),   // 186: granary.v1.ListUnansweredQuestionsRequest
-	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 187: granary.v1.DeleteUnansweredQuestionsRequest
-	(*v1.ListFrequentQueriesRequest)(nil),       // 188: granary.v1.ListFrequentQueriesRequest
-	(*v1.GetAssistantRequest)(nil),              // 189: granary.v1.GetAssistantRequest
-	(*v1.ListTestQuestionsRequest)(nil),         // 190: granary.v1.ListTestQuestionsRequest
-	(*v1.SuggestTestQuestionsRequest)(nil),      // 191: granary.v1.SuggestTestQuestionsRequest
-	(*v1.DeleteTestQuestionsRequest)(nil),       // 192: granary.v1.DeleteTestQuestionsRequest
-	(*v1.ListTestRunsRequest)(nil),              // 193: granary.v1.ListTestRunsRequest
-	(*v1.GetTestRunRequest)(nil),                // 194: granary.v1.GetTestRunRequest
-	(*v1.CreateDraftRequest)(nil),               // 195: granary.v1.CreateDraftRequest
-	(*v1.GetDraftRequest)(nil),                  // 196: granary.v1.GetDraftRequest
-	(*v1.ListDraftsRequest)(nil),                // 197: granary.v1.ListDraftsRequest
-	(*v1.RemoveDraftSourceRequest)(nil),         // 198: granary.v1.RemoveDraftSourceRequest
-	(*v1.PreviewDraftRequest)(nil),              // 199: granary.v1.PreviewDraftRequest
-	(*v1.EstimateDraftRequest)(nil),             // 200: granary.v1.EstimateDraftRequest
-	(*v1.CommitDraftRequest)(nil),               // 201: granary.v1.CommitDraftRequest
-	(*v1.DeleteDraftRequest)(nil),               // 202: granary.v1.DeleteDraftRequest
-	(*v1.BatchUpdateDocumentsRequest)(nil),      // 203: granary.v1.BatchUpdateDocumentsRequest
-	(*v1.BatchCancelDocumentsRequest)(nil),      // 204: granary.v1.BatchCancelDocumentsRequest
-	(*v1.ListRevisionsRequest)(nil),             // 205: granary.v1.ListRevisionsRequest
-	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 206: granary.v1.RestoreKnowledgeBaseRequest
-	(*v1.ListFacetsRequest)(nil),                // 207: granary.v1.ListFacetsRequest
-	(*v1.ListTablesRequest)(nil),                // 208: granary.v1.ListTablesRequest
-	(*v1.ListDocumentsResponse)(nil),            // 209: granary.v1.ListDocumentsResponse
-	(*v1.ListChunksResponse)(nil),               // 210: granary.v1.ListChunksResponse
-	(*v1.GetDocumentTextResponse)(nil),          // 211: granary.v1.GetDocumentTextResponse
-	(*v1.LocatePassageResponse)(nil),            // 212: granary.v1.LocatePassageResponse
-	(*v1.GetImageResponse)(nil),                 // 213: granary.v1.GetImageResponse
-	(*v1.ListDocumentEventsResponse)(nil),       // 214: granary.v1.ListDocumentEventsResponse
-	(*v1.SearchResponse)(nil),                   // 215: granary.v1.SearchResponse
-	(*v1.SuggestResponse)(nil),                  // 216: granary.v1.SuggestResponse
-	(*v1.ListFacetsResponse)(nil),               // 217: granary.v1.ListFacetsResponse
-	(*v1.ListTablesResponse)(nil),               // 218: granary.v1.ListTablesResponse
-	(*v1.QueryTablesResponse)(nil),              // 219: granary.v1.QueryTablesResponse
-	(*v1.AccessRule)(nil),                       // 220: granary.v1.AccessRule
-	(*v1.ListAccessRulesResponse)(nil),          // 221: granary.v1.ListAccessRulesResponse
-	(*v1.ExplainAccessResponse)(nil),            // 222: granary.v1.ExplainAccessResponse
-	(*v1.BatchDeleteDocumentsResponse)(nil),     // 223: granary.v1.BatchDeleteDocumentsResponse
-	(*v1.BatchChangeDocumentsResponse)(nil),     // 224: granary.v1.BatchChangeDocumentsResponse
-	(*v1.Site)(nil),                             // 225: granary.v1.Site
-	(*v1.ListSitesResponse)(nil),                // 226: granary.v1.ListSitesResponse
-	(*v1.SiteRun)(nil),                          // 227: granary.v1.SiteRun
-	(*v1.ListSiteRunsResponse)(nil),             // 228: granary.v1.ListSiteRunsResponse
-	(*v1.PreviewSiteResponse)(nil),              // 229: granary.v1.PreviewSiteResponse
-	(*v1.Connector)(nil),                        // 230: granary.v1.Connector
-	(*v1.ListConnectorsResponse)(nil),           // 231: granary.v1.ListConnectorsResponse
-	(*v1.ConnectorRun)(nil),                     // 232: granary.v1.ConnectorRun
-	(*v1.ListConnectorRunsResponse)(nil),        // 233: granary.v1.ListConnectorRunsResponse
-	(*v1.PreviewConnectorResponse)(nil),         // 234: granary.v1.PreviewConnectorResponse
-	(*v1.CheckConnectorResponse)(nil),           // 235: granary.v1.CheckConnectorResponse
-	(*v1.CheckKnowledgeBaseResponse)(nil),       // 236: granary.v1.CheckKnowledgeBaseResponse
-	(*v1.ListFeedbackResponse)(nil),             // 237: granary.v1.ListFeedbackResponse
-	(*v1.GetAnalyticsResponse)(nil),             // 238: granary.v1.GetAnalyticsResponse
-	(*v1.ListUnansweredQuestionsResponse)(nil),  // 239: granary.v1.ListUnansweredQuestionsResponse
-	(*v1.ListFrequentQueriesResponse)(nil),      // 240: granary.v1.ListFrequentQueriesResponse
-	(*v1.ListTestQuestionsResponse)(nil),        // 241: granary.v1.ListTestQuestionsResponse
-	(*v1.ListTestRunsResponse)(nil),             // 242: granary.v1.ListTestRunsResponse
-	(*v1.Draft)(nil),                            // 243: granary.v1.Draft
-	(*v1.ListDraftsResponse)(nil),               // 244: granary.v1.ListDraftsResponse
-	(*v1.AddDraftSourceResponse)(nil),           // 245: granary.v1.AddDraftSourceResponse
-	(*v1.PreviewDraftResponse)(nil),             // 246: granary.v1.PreviewDraftResponse
-	(*v1.EstimateDraftResponse)(nil),            // 247: granary.v1.EstimateDraftResponse
-	(*v1.CommitDraftResponse)(nil),              // 248: granary.v1.CommitDraftResponse
-	(*v1.BatchCreateDocumentsResponse)(nil),     // 249: granary.v1.BatchCreateDocumentsResponse
-	(*v1.BatchCancelDocumentsResponse)(nil),     // 250: granary.v1.BatchCancelDocumentsResponse
-	(*v1.ListRevisionsResponse)(nil),            // 251: granary.v1.ListRevisionsResponse
-	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 252: granary.v1.RestoreKnowledgeBaseResponse
-	(*v1.Config)(nil),                           // 253: granary.v1.Config
-	(*v1.TenantLimits)(nil),                     // 254: granary.v1.TenantLimits
-	(v1.TenantState)(0),                         // 255: granary.v1.TenantState
-	(*v1.CreateWebhookRequest)(nil),             // 256: granary.v1.CreateWebhookRequest
-	(*v1.RotateWebhookSecretRequest)(nil),       // 257: granary.v1.RotateWebhookSecretRequest
-	(*v1.Webhook)(nil),                          // 258: granary.v1.Webhook
-	(*AppAccess)(nil),                           // 259: granary.node.v1.AppAccess
-	(*v1.CreateMemberRequest)(nil),              // 260: granary.v1.CreateMemberRequest
-	(*v1.Member)(nil),                           // 261: granary.v1.Member
-	(*v1.PublicKey)(nil),                        // 262: granary.v1.PublicKey
-	(*v1.CreateTenantRequest)(nil),              // 263: granary.v1.CreateTenantRequest
-	(*v1.CreateApiKeyRequest)(nil),              // 264: granary.v1.CreateApiKeyRequest
-	(*v1.CreatePublicKeyRequest)(nil),           // 265: granary.v1.CreatePublicKeyRequest
-	(*v1.GetAssistantResponse)(nil),             // 266: granary.v1.GetAssistantResponse
-	(*v1.GetTenantRequest)(nil),                 // 267: granary.v1.GetTenantRequest
-	(*v1.UpdateTenantConfigRequest)(nil),        // 268: granary.v1.UpdateTenantConfigRequest
-	(*v1.ListKnowledgeBasesRequest)(nil),        // 269: granary.v1.ListKnowledgeBasesRequest
-	(*v1.GetApiKeyRequest)(nil),                 // 270: granary.v1.GetApiKeyRequest
-	(*v1.ListApiKeysRequest)(nil),               // 271: granary.v1.ListApiKeysRequest
-	(*v1.RevokeApiKeyRequest)(nil),              // 272: granary.v1.RevokeApiKeyRequest
-	(*v1.UpdatePublicKeyRequest)(nil),           // 273: granary.v1.UpdatePublicKeyRequest
-	(*v1.RoleBinding)(nil),                      // 274: granary.v1.RoleBinding
-	(*v1.DeleteGroupRequest)(nil),               // 275: granary.v1.DeleteGroupRequest
-	(*v1.ListGroupsRequest)(nil),                // 276: granary.v1.ListGroupsRequest
-	(*v1.ListGroupMembersRequest)(nil),          // 277: granary.v1.ListGroupMembersRequest
-	(*v1.ListSourceAccountsRequest)(nil),        // 278: granary.v1.ListSourceAccountsRequest
-	(*v1.LinkSourceAccountRequest)(nil),         // 279: granary.v1.LinkSourceAccountRequest
-	(*v1.GetMemberRequest)(nil),                 // 280: granary.v1.GetMemberRequest
-	(*v1.ListMembersRequest)(nil),               // 281: granary.v1.ListMembersRequest
-	(*v1.UpdateMemberRequest)(nil),              // 282: granary.v1.UpdateMemberRequest
-	(*v1.DeleteMemberRequest)(nil),              // 283: granary.v1.DeleteMemberRequest
-	(*v1.RemoveRoleBindingRequest)(nil),         // 284: granary.v1.RemoveRoleBindingRequest
-	(*v1.ListRoleBindingsRequest)(nil),          // 285: granary.v1.ListRoleBindingsRequest
-	(*ConnectApp)(nil),                          // 286: granary.node.v1.ConnectApp
-	(*RotateAppToken)(nil),                      // 287: granary.node.v1.RotateAppToken
-	(*ListApps)(nil),                            // 288: granary.node.v1.ListApps
-	(*DisconnectApp)(nil),                       // 289: granary.node.v1.DisconnectApp
-	(*v1.CreateWorkspaceRequest)(nil),           // 290: granary.v1.CreateWorkspaceRequest
-	(*v1.ListWorkspacesRequest)(nil),            // 291: granary.v1.ListWorkspacesRequest
-	(*v1.Workspace)(nil),                        // 292: granary.v1.Workspace
-	(*v1.DeleteWorkspaceRequest)(nil),           // 293: granary.v1.DeleteWorkspaceRequest
-	(*v1.UpdateTenantRequest)(nil),              // 294: granary.v1.UpdateTenantRequest
-	(*v1.SuspendTenantRequest)(nil),             // 295: granary.v1.SuspendTenantRequest
-	(*v1.ResumeTenantRequest)(nil),              // 296: granary.v1.ResumeTenantRequest
-	(*v1.DeleteTenantRequest)(nil),              // 297: granary.v1.DeleteTenantRequest
-	(*v1.UndeleteTenantRequest)(nil),            // 298: granary.v1.UndeleteTenantRequest
-	(*v1.DescribeTenantRequest)(nil),            // 299: granary.v1.DescribeTenantRequest
-	(*v1.GetWorkspaceRequest)(nil),              // 300: granary.v1.GetWorkspaceRequest
-	(*v1.GetUsageRequest)(nil),                  // 301: granary.v1.GetUsageRequest
-	(*v1.RecountUsageRequest)(nil),              // 302: granary.v1.RecountUsageRequest
-	(*v1.GetLlmRequest)(nil),                    // 303: granary.v1.GetLlmRequest
-	(*v1.SetLlmRequest)(nil),                    // 304: granary.v1.SetLlmRequest
-	(*v1.DeleteLlmRequest)(nil),                 // 305: granary.v1.DeleteLlmRequest
-	(*v1.GetConversationSettingsRequest)(nil),   // 306: granary.v1.GetConversationSettingsRequest
-	(*v1.ConversationSettings)(nil),             // 307: granary.v1.ConversationSettings
-	(*v1.DeleteFileRequest)(nil),                // 308: granary.v1.DeleteFileRequest
-	(*v1.GetWebhookRequest)(nil),                // 309: granary.v1.GetWebhookRequest
-	(*v1.ListWebhooksRequest)(nil),              // 310: granary.v1.ListWebhooksRequest
-	(*v1.UpdateWebhookRequest)(nil),             // 311: granary.v1.UpdateWebhookRequest
-	(*v1.DeleteWebhookRequest)(nil),             // 312: granary.v1.DeleteWebhookRequest
-	(*v1.TestWebhookRequest)(nil),               // 313: granary.v1.TestWebhookRequest
-	(*v1.ListWebhookDeliveriesRequest)(nil),     // 314: granary.v1.ListWebhookDeliveriesRequest
-	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 315: granary.v1.ResendWebhookDeliveriesRequest
-	(*v1.FileSpec)(nil),                         // 316: granary.v1.FileSpec
-	(*v1.File)(nil),                             // 317: granary.v1.File
-	(*v1.Tenant)(nil),                           // 318: granary.v1.Tenant
-	(*v1.ListKnowledgeBasesResponse)(nil),       // 319: granary.v1.ListKnowledgeBasesResponse
-	(*v1.ApiKey)(nil),                           // 320: granary.v1.ApiKey
-	(*v1.ListApiKeysResponse)(nil),              // 321: granary.v1.ListApiKeysResponse
-	(*v1.ListRoleBindingsResponse)(nil),         // 322: granary.v1.ListRoleBindingsResponse
-	(*v1.Group)(nil),                            // 323: granary.v1.Group
-	(*v1.ListGroupsResponse)(nil),               // 324: granary.v1.ListGroupsResponse
-	(*v1.ListGroupMembersResponse)(nil),         // 325: granary.v1.ListGroupMembersResponse
-	(*v1.ListSourceAccountsResponse)(nil),       // 326: granary.v1.ListSourceAccountsResponse
-	(*v1.ListMembersResponse)(nil),              // 327: granary.v1.ListMembersResponse
-	(*v1.ListWorkspacesResponse)(nil),           // 328: granary.v1.ListWorkspacesResponse
-	(*AppRotation)(nil),                         // 329: granary.node.v1.AppRotation
-	(*v1.ListConnectedAppsResponse)(nil),        // 330: granary.v1.ListConnectedAppsResponse
-	(*v1.CreateTenantResponse)(nil),             // 331: granary.v1.CreateTenantResponse
-	(*v1.Usage)(nil),                            // 332: granary.v1.Usage
-	(*v1.Quota)(nil),                            // 333: granary.v1.Quota
-	(*v1.RecountUsageResponse)(nil),             // 334: granary.v1.RecountUsageResponse
-	(*v1.ListWebhooksResponse)(nil),             // 335: granary.v1.ListWebhooksResponse
-	(*v1.WebhookDelivery)(nil),                  // 336: granary.v1.WebhookDelivery
-	(*v1.ListWebhookDeliveriesResponse)(nil),    // 337: granary.v1.ListWebhookDeliveriesResponse
-	(*v1.TestLlmRequest)(nil),                   // 338: granary.v1.TestLlmRequest
-	(*v1.Llm)(nil),                              // 339: granary.v1.Llm
+	(*RecordDeclined)(nil),                      // 39: granary.node.v1.RecordDeclined
+	(*SetTestQuestions)(nil),                    // 40: granary.node.v1.SetTestQuestions
+	(*RecordTestRun)(nil),                       // 41: granary.node.v1.RecordTestRun
+	(*Done)(nil),                                // 42: granary.node.v1.Done
+	(*KnowledgeBaseCall)(nil),                   // 43: granary.node.v1.KnowledgeBaseCall
+	(*ListFacets)(nil),                          // 44: granary.node.v1.ListFacets
+	(*ListTables)(nil),                          // 45: granary.node.v1.ListTables
+	(*FoundSource)(nil),                         // 46: granary.node.v1.FoundSource
+	(*StorageCall)(nil),                         // 47: granary.node.v1.StorageCall
+	(*StorageHeld)(nil),                         // 48: granary.node.v1.StorageHeld
+	(*GetUse)(nil),                              // 49: granary.node.v1.GetUse
+	(*Use)(nil),                                 // 50: granary.node.v1.Use
+	(*KnowledgeBaseReply)(nil),                  // 51: granary.node.v1.KnowledgeBaseReply
+	(*TenantSettings)(nil),                      // 52: granary.node.v1.TenantSettings
+	(*WebhookWish)(nil),                         // 53: granary.node.v1.WebhookWish
+	(*ReportEvents)(nil),                        // 54: granary.node.v1.ReportEvents
+	(*CreateWebhook)(nil),                       // 55: granary.node.v1.CreateWebhook
+	(*RotateWebhookSecret)(nil),                 // 56: granary.node.v1.RotateWebhookSecret
+	(*WebhookRecord)(nil),                       // 57: granary.node.v1.WebhookRecord
+	(*GetAccess)(nil),                           // 58: granary.node.v1.GetAccess
+	(*Access)(nil),                              // 59: granary.node.v1.Access
+	(*NewInvitation)(nil),                       // 60: granary.node.v1.NewInvitation
+	(*CreateMember)(nil),                        // 61: granary.node.v1.CreateMember
+	(*ResetMemberPassword)(nil),                 // 62: granary.node.v1.ResetMemberPassword
+	(*MemberRecord)(nil),                        // 63: granary.node.v1.MemberRecord
+	(*BeginSignIn)(nil),                         // 64: granary.node.v1.BeginSignIn
+	(*SignInCandidate)(nil),                     // 65: granary.node.v1.SignInCandidate
+	(*StartSession)(nil),                        // 66: granary.node.v1.StartSession
+	(*RenewSession)(nil),                        // 67: granary.node.v1.RenewSession
+	(*EndSession)(nil),                          // 68: granary.node.v1.EndSession
+	(*RepeatMemberRevocation)(nil),              // 69: granary.node.v1.RepeatMemberRevocation
+	(*KeyRecord)(nil),                           // 70: granary.node.v1.KeyRecord
+	(*OnboardTenant)(nil),                       // 71: granary.node.v1.OnboardTenant
+	(*CreateKey)(nil),                           // 72: granary.node.v1.CreateKey
+	(*CreatePublicKey)(nil),                     // 73: granary.node.v1.CreatePublicKey
+	(*Assistant)(nil),                           // 74: granary.node.v1.Assistant
+	(*ReportKeyUse)(nil),                        // 75: granary.node.v1.ReportKeyUse
+	(*KeyUse)(nil),                              // 76: granary.node.v1.KeyUse
+	(*GetSettings)(nil),                         // 77: granary.node.v1.GetSettings
+	(*RegisterKnowledgeBase)(nil),               // 78: granary.node.v1.RegisterKnowledgeBase
+	(*UnregisterKnowledgeBase)(nil),             // 79: granary.node.v1.UnregisterKnowledgeBase
+	(*LeaseTokens)(nil),                         // 80: granary.node.v1.LeaseTokens
+	(*TokenLease)(nil),                          // 81: granary.node.v1.TokenLease
+	(*TenantCall)(nil),                          // 82: granary.node.v1.TenantCall
+	(*AddFile)(nil),                             // 83: granary.node.v1.AddFile
+	(*ImportSettings)(nil),                      // 84: granary.node.v1.ImportSettings
+	(*LeaseStorage)(nil),                        // 85: granary.node.v1.LeaseStorage
+	(*StorageGrant)(nil),                        // 86: granary.node.v1.StorageGrant
+	(*AdmitKnowledgeBase)(nil),                  // 87: granary.node.v1.AdmitKnowledgeBase
+	(*HoldDraft)(nil),                           // 88: granary.node.v1.HoldDraft
+	(*HeldDrafts)(nil),                          // 89: granary.node.v1.HeldDrafts
+	(*CheckStorage)(nil),                        // 90: granary.node.v1.CheckStorage
+	(*ReserveForRestore)(nil),                   // 91: granary.node.v1.ReserveForRestore
+	(*FindFeedback)(nil),                        // 92: granary.node.v1.FindFeedback
+	(*FoundFeedback)(nil),                       // 93: granary.node.v1.FoundFeedback
+	(*FeedbackEvent)(nil),                       // 94: granary.node.v1.FeedbackEvent
+	(*EraseFeedback)(nil),                       // 95: granary.node.v1.EraseFeedback
+	(*IssueUserReceipt)(nil),                    // 96: granary.node.v1.IssueUserReceipt
+	(*RestoreReservation)(nil),                  // 97: granary.node.v1.RestoreReservation
+	(*RestoreTenant)(nil),                       // 98: granary.node.v1.RestoreTenant
+	(*LeasePlaces)(nil),                         // 99: granary.node.v1.LeasePlaces
+	(*PlaceLease)(nil),                          // 100: granary.node.v1.PlaceLease
+	(*TenantReply)(nil),                         // 101: granary.node.v1.TenantReply
+	(*ResolveLlm)(nil),                          // 102: granary.node.v1.ResolveLlm
+	(*TenantLlm)(nil),                           // 103: granary.node.v1.TenantLlm
+	(*ChargeLlmTokens)(nil),                     // 104: granary.node.v1.ChargeLlmTokens
+	(*QueryEmbedding)(nil),                      // 105: granary.node.v1.QueryEmbedding
+	(*SearchPart)(nil),                          // 106: granary.node.v1.SearchPart
+	(*AddedCorrection)(nil),                     // 107: granary.node.v1.AddedCorrection
+	(*CorpusStatistics)(nil),                    // 108: granary.node.v1.CorpusStatistics
+	(*ProfileCounts)(nil),                       // 109: granary.node.v1.ProfileCounts
+	(*SearchSurvey)(nil),                        // 110: granary.node.v1.SearchSurvey
+	(*HitSignals)(nil),                          // 111: granary.node.v1.HitSignals
+	(*SearchPageToken)(nil),                     // 112: granary.node.v1.SearchPageToken
+	nil,                                         // 113: granary.node.v1.ReportAccounts.NamesEntry
+	nil,                                         // 114: granary.node.v1.ReportAccounts.ProvenEntry
+	nil,                                         // 115: granary.node.v1.Error.MetadataEntry
+	nil,                                         // 116: granary.node.v1.ReadEventsResult.DocumentsEntry
+	nil,                                         // 117: granary.node.v1.CorpusStatistics.FrequenciesEntry
+	nil,                                         // 118: granary.node.v1.CorpusStatistics.ProfileWordsEntry
+	nil,                                         // 119: granary.node.v1.CorpusStatistics.ProfileBestEntry
+	nil,                                         // 120: granary.node.v1.SearchSurvey.UnknownWordsEntry
+	nil,                                         // 121: granary.node.v1.SearchSurvey.RareWordsEntry
+	nil,                                         // 122: granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	nil,                                         // 123: granary.node.v1.HitSignals.SimilaritiesEntry
+	(*durationpb.Duration)(nil),                 // 124: google.protobuf.Duration
+	(*v1.TokenScope)(nil),                       // 125: granary.v1.TokenScope
+	(*timestamppb.Timestamp)(nil),               // 126: google.protobuf.Timestamp
+	(*v1.DocumentSpec)(nil),                     // 127: granary.v1.DocumentSpec
+	(*v1.RecordResult)(nil),                     // 128: granary.v1.RecordResult
+	(*v1.Document)(nil),                         // 129: granary.v1.Document
+	(*v1.Event)(nil),                            // 130: granary.v1.Event
+	(*v1.Progress)(nil),                         // 131: granary.v1.Progress
+	(*v1.KnowledgeBase)(nil),                    // 132: granary.v1.KnowledgeBase
+	(*v1.CreateKnowledgeBaseRequest)(nil),       // 133: granary.v1.CreateKnowledgeBaseRequest
+	(*v1.Feedback)(nil),                         // 134: granary.v1.Feedback
+	(*v1.TestQuestion)(nil),                     // 135: granary.v1.TestQuestion
+	(*v1.CreateTestRunRequest)(nil),             // 136: granary.v1.CreateTestRunRequest
+	(*v1.TestRun)(nil),                          // 137: granary.v1.TestRun
+	(*v1.GetKnowledgeBaseRequest)(nil),          // 138: granary.v1.GetKnowledgeBaseRequest
+	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 139: granary.v1.UpdateKnowledgeBaseRequest
+	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 140: granary.v1.DeleteKnowledgeBaseRequest
+	(*v1.GetDocumentRequest)(nil),               // 141: granary.v1.GetDocumentRequest
+	(*v1.ListDocumentsRequest)(nil),             // 142: granary.v1.ListDocumentsRequest
+	(*v1.DeleteDocumentRequest)(nil),            // 143: granary.v1.DeleteDocumentRequest
+	(*v1.CancelDocumentRequest)(nil),            // 144: granary.v1.CancelDocumentRequest
+	(*v1.ReprocessDocumentRequest)(nil),         // 145: granary.v1.ReprocessDocumentRequest
+	(*v1.ListChunksRequest)(nil),                // 146: granary.v1.ListChunksRequest
+	(*v1.GetDocumentTextRequest)(nil),           // 147: granary.v1.GetDocumentTextRequest
+	(*v1.DownloadDocumentRequest)(nil),          // 148: granary.v1.DownloadDocumentRequest
+	(*v1.LocatePassageRequest)(nil),             // 149: granary.v1.LocatePassageRequest
+	(*v1.GetImageRequest)(nil),                  // 150: granary.v1.GetImageRequest
+	(*v1.ListDocumentEventsRequest)(nil),        // 151: granary.v1.ListDocumentEventsRequest
+	(*v1.SearchRequest)(nil),                    // 152: granary.v1.SearchRequest
+	(*v1.SuggestRequest)(nil),                   // 153: granary.v1.SuggestRequest
+	(*v1.QueryTablesRequest)(nil),               // 154: granary.v1.QueryTablesRequest
+	(*v1.SetAccessRuleRequest)(nil),             // 155: granary.v1.SetAccessRuleRequest
+	(*v1.GetAccessRuleRequest)(nil),             // 156: granary.v1.GetAccessRuleRequest
+	(*v1.ListAccessRulesRequest)(nil),           // 157: granary.v1.ListAccessRulesRequest
+	(*v1.DeleteAccessRuleRequest)(nil),          // 158: granary.v1.DeleteAccessRuleRequest
+	(*v1.ExplainAccessRequest)(nil),             // 159: granary.v1.ExplainAccessRequest
+	(*v1.UpdateDocumentRequest)(nil),            // 160: granary.v1.UpdateDocumentRequest
+	(*v1.BatchDeleteDocumentsRequest)(nil),      // 161: granary.v1.BatchDeleteDocumentsRequest
+	(*v1.BatchChangeDocumentsRequest)(nil),      // 162: granary.v1.BatchChangeDocumentsRequest
+	(*v1.CreateSiteRequest)(nil),                // 163: granary.v1.CreateSiteRequest
+	(*v1.GetSiteRequest)(nil),                   // 164: granary.v1.GetSiteRequest
+	(*v1.ListSitesRequest)(nil),                 // 165: granary.v1.ListSitesRequest
+	(*v1.UpdateSiteRequest)(nil),                // 166: granary.v1.UpdateSiteRequest
+	(*v1.DeleteSiteRequest)(nil),                // 167: granary.v1.DeleteSiteRequest
+	(*v1.RunSiteRequest)(nil),                   // 168: granary.v1.RunSiteRequest
+	(*v1.ListSiteRunsRequest)(nil),              // 169: granary.v1.ListSiteRunsRequest
+	(*v1.PreviewSiteRequest)(nil),               // 170: granary.v1.PreviewSiteRequest
+	(*v1.CreateConnectorRequest)(nil),           // 171: granary.v1.CreateConnectorRequest
+	(*v1.GetConnectorRequest)(nil),              // 172: granary.v1.GetConnectorRequest
+	(*v1.ListConnectorsRequest)(nil),            // 173: granary.v1.ListConnectorsRequest
+	(*v1.UpdateConnectorRequest)(nil),           // 174: granary.v1.UpdateConnectorRequest
+	(*v1.DeleteConnectorRequest)(nil),           // 175: granary.v1.DeleteConnectorRequest
+	(*v1.RunConnectorRequest)(nil),              // 176: granary.v1.RunConnectorRequest
+	(*v1.ListConnectorRunsRequest)(nil),         // 177: granary.v1.ListConnectorRunsRequest
+	(*v1.CheckConnectorRequest)(nil),            // 178: granary.v1.CheckConnectorRequest
+	(*v1.PreviewConnectorRequest)(nil),          // 179: granary.v1.PreviewConnectorRequest
+	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 180: granary.v1.RebuildKnowledgeBaseRequest
+	(*v1.ControlRebuildRequest)(nil),            // 181: granary.v1.ControlRebuildRequest
+	(*v1.PromoteRebuildRequest)(nil),            // 182: granary.v1.PromoteRebuildRequest
+	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 183: granary.v1.RollBackKnowledgeBaseRequest
+	(*v1.CheckKnowledgeBaseRequest)(nil),        // 184: granary.v1.CheckKnowledgeBaseRequest
+	(*v1.ListFeedbackRequest)(nil),              // 185: granary.v1.ListFeedbackRequest
+	(*v1.GetAnalyticsRequest)(nil),              // 186: granary.v1.GetAnalyticsRequest
+	(*v1.ListUnansweredQuestionsRequest)(nil),   // 187: granary.v1.ListUnansweredQuestionsRequest
+	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 188: granary.v1.DeleteUnansweredQuestionsRequest
+	(*v1.ListFrequentQueriesRequest)(nil),       // 189: granary.v1.ListFrequentQueriesRequest
+	(*v1.GetAssistantRequest)(nil),              // 190: granary.v1.GetAssistantRequest
+	(*v1.ListTestQuestionsRequest)(nil),         // 191: granary.v1.ListTestQuestionsRequest
+	(*v1.SuggestTestQuestionsRequest)(nil),      // 192: granary.v1.SuggestTestQuestionsRequest
+	(*v1.DeleteTestQuestionsRequest)(nil),       // 193: granary.v1.DeleteTestQuestionsRequest
+	(*v1.ListTestRunsRequest)(nil),              // 194: granary.v1.ListTestRunsRequest
+	(*v1.GetTestRunRequest)(nil),                // 195: granary.v1.GetTestRunRequest
+	(*v1.CreateDraftRequest)(nil),               // 196: granary.v1.CreateDraftRequest
+	(*v1.GetDraftRequest)(nil),                  // 197: granary.v1.GetDraftRequest
+	(*v1.ListDraftsRequest)(nil),                // 198: granary.v1.ListDraftsRequest
+	(*v1.RemoveDraftSourceRequest)(nil),         // 199: granary.v1.RemoveDraftSourceRequest
+	(*v1.PreviewDraftRequest)(nil),              // 200: granary.v1.PreviewDraftRequest
+	(*v1.EstimateDraftRequest)(nil),             // 201: granary.v1.EstimateDraftRequest
+	(*v1.CommitDraftRequest)(nil),               // 202: granary.v1.CommitDraftRequest
+	(*v1.DeleteDraftRequest)(nil),               // 203: granary.v1.DeleteDraftRequest
+	(*v1.BatchUpdateDocumentsRequest)(nil),      // 204: granary.v1.BatchUpdateDocumentsRequest
+	(*v1.BatchCancelDocumentsRequest)(nil),      // 205: granary.v1.BatchCancelDocumentsRequest
+	(*v1.ListRevisionsRequest)(nil),             // 206: granary.v1.ListRevisionsRequest
+	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 207: granary.v1.RestoreKnowledgeBaseRequest
+	(*v1.ListFacetsRequest)(nil),                // 208: granary.v1.ListFacetsRequest
+	(*v1.ListTablesRequest)(nil),                // 209: granary.v1.ListTablesRequest
+	(*v1.ListDocumentsResponse)(nil),            // 210: granary.v1.ListDocumentsResponse
+	(*v1.ListChunksResponse)(nil),               // 211: granary.v1.ListChunksResponse
+	(*v1.GetDocumentTextResponse)(nil),          // 212: granary.v1.GetDocumentTextResponse
+	(*v1.LocatePassageResponse)(nil),            // 213: granary.v1.LocatePassageResponse
+	(*v1.GetImageResponse)(nil),                 // 214: granary.v1.GetImageResponse
+	(*v1.ListDocumentEventsResponse)(nil),       // 215: granary.v1.ListDocumentEventsResponse
+	(*v1.SearchResponse)(nil),                   // 216: granary.v1.SearchResponse
+	(*v1.SuggestResponse)(nil),                  // 217: granary.v1.SuggestResponse
+	(*v1.ListFacetsResponse)(nil),               // 218: granary.v1.ListFacetsResponse
+	(*v1.ListTablesResponse)(nil),               // 219: granary.v1.ListTablesResponse
+	(*v1.QueryTablesResponse)(nil),              // 220: granary.v1.QueryTablesResponse
+	(*v1.AccessRule)(nil),                       // 221: granary.v1.AccessRule
+	(*v1.ListAccessRulesResponse)(nil),          // 222: granary.v1.ListAccessRulesResponse
+	(*v1.ExplainAccessResponse)(nil),            // 223: granary.v1.ExplainAccessResponse
+	(*v1.BatchDeleteDocumentsResponse)(nil),     // 224: granary.v1.BatchDeleteDocumentsResponse
+	(*v1.BatchChangeDocumentsResponse)(nil),     // 225: granary.v1.BatchChangeDocumentsResponse
+	(*v1.Site)(nil),                             // 226: granary.v1.Site
+	(*v1.ListSitesResponse)(nil),                // 227: granary.v1.ListSitesResponse
+	(*v1.SiteRun)(nil),                          // 228: granary.v1.SiteRun
+	(*v1.ListSiteRunsResponse)(nil),             // 229: granary.v1.ListSiteRunsResponse
+	(*v1.PreviewSiteResponse)(nil),              // 230: granary.v1.PreviewSiteResponse
+	(*v1.Connector)(nil),                        // 231: granary.v1.Connector
+	(*v1.ListConnectorsResponse)(nil),           // 232: granary.v1.ListConnectorsResponse
+	(*v1.ConnectorRun)(nil),                     // 233: granary.v1.ConnectorRun
+	(*v1.ListConnectorRunsResponse)(nil),        // 234: granary.v1.ListConnectorRunsResponse
+	(*v1.PreviewConnectorResponse)(nil),         // 235: granary.v1.PreviewConnectorResponse
+	(*v1.CheckConnectorResponse)(nil),           // 236: granary.v1.CheckConnectorResponse
+	(*v1.CheckKnowledgeBaseResponse)(nil),       // 237: granary.v1.CheckKnowledgeBaseResponse
+	(*v1.ListFeedbackResponse)(nil),             // 238: granary.v1.ListFeedbackResponse
+	(*v1.GetAnalyticsResponse)(nil),             // 239: granary.v1.GetAnalyticsResponse
+	(*v1.ListUnansweredQuestionsResponse)(nil),  // 240: granary.v1.ListUnansweredQuestionsResponse
+	(*v1.ListFrequentQueriesResponse)(nil),      // 241: granary.v1.ListFrequentQueriesResponse
+	(*v1.ListTestQuestionsResponse)(nil),        // 242: granary.v1.ListTestQuestionsResponse
+	(*v1.ListTestRunsResponse)(nil),             // 243: granary.v1.ListTestRunsResponse
+	(*v1.Draft)(nil),                            // 244: granary.v1.Draft
+	(*v1.ListDraftsResponse)(nil),               // 245: granary.v1.ListDraftsResponse
+	(*v1.AddDraftSourceResponse)(nil),           // 246: granary.v1.AddDraftSourceResponse
+	(*v1.PreviewDraftResponse)(nil),             // 247: granary.v1.PreviewDraftResponse
+	(*v1.EstimateDraftResponse)(nil),            // 248: granary.v1.EstimateDraftResponse
+	(*v1.CommitDraftResponse)(nil),              // 249: granary.v1.CommitDraftResponse
+	(*v1.BatchCreateDocumentsResponse)(nil),     // 250: granary.v1.BatchCreateDocumentsResponse
+	(*v1.BatchCancelDocumentsResponse)(nil),     // 251: granary.v1.BatchCancelDocumentsResponse
+	(*v1.ListRevisionsResponse)(nil),            // 252: granary.v1.ListRevisionsResponse
+	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 253: granary.v1.RestoreKnowledgeBaseResponse
+	(*v1.Config)(nil),                           // 254: granary.v1.Config
+	(*v1.TenantLimits)(nil),                     // 255: granary.v1.TenantLimits
+	(v1.TenantState)(0),                         // 256: granary.v1.TenantState
+	(*v1.CreateWebhookRequest)(nil),             // 257: granary.v1.CreateWebhookRequest
+	(*v1.RotateWebhookSecretRequest)(nil),       // 258: granary.v1.RotateWebhookSecretRequest
+	(*v1.Webhook)(nil),                          // 259: granary.v1.Webhook
+	(*AppAccess)(nil),                           // 260: granary.node.v1.AppAccess
+	(*v1.CreateMemberRequest)(nil),              // 261: granary.v1.CreateMemberRequest
+	(*v1.Member)(nil),                           // 262: granary.v1.Member
+	(*v1.PublicKey)(nil),                        // 263: granary.v1.PublicKey
+	(*v1.CreateTenantRequest)(nil),              // 264: granary.v1.CreateTenantRequest
+	(*v1.CreateApiKeyRequest)(nil),              // 265: granary.v1.CreateApiKeyRequest
+	(*v1.CreatePublicKeyRequest)(nil),           // 266: granary.v1.CreatePublicKeyRequest
+	(*v1.GetAssistantResponse)(nil),             // 267: granary.v1.GetAssistantResponse
+	(*v1.GetTenantRequest)(nil),                 // 268: granary.v1.GetTenantRequest
+	(*v1.UpdateTenantConfigRequest)(nil),        // 269: granary.v1.UpdateTenantConfigRequest
+	(*v1.ListKnowledgeBasesRequest)(nil),        // 270: granary.v1.ListKnowledgeBasesRequest
+	(*v1.GetApiKeyRequest)(nil),                 // 271: granary.v1.GetApiKeyRequest
+	(*v1.ListApiKeysRequest)(nil),               // 272: granary.v1.ListApiKeysRequest
+	(*v1.RevokeApiKeyRequest)(nil),              // 273: granary.v1.RevokeApiKeyRequest
+	(*v1.UpdatePublicKeyRequest)(nil),           // 274: granary.v1.UpdatePublicKeyRequest
+	(*v1.RoleBinding)(nil),                      // 275: granary.v1.RoleBinding
+	(*v1.DeleteGroupRequest)(nil),               // 276: granary.v1.DeleteGroupRequest
+	(*v1.ListGroupsRequest)(nil),                // 277: granary.v1.ListGroupsRequest
+	(*v1.ListGroupMembersRequest)(nil),          // 278: granary.v1.ListGroupMembersRequest
+	(*v1.ListSourceAccountsRequest)(nil),        // 279: granary.v1.ListSourceAccountsRequest
+	(*v1.LinkSourceAccountRequest)(nil),         // 280: granary.v1.LinkSourceAccountRequest
+	(*v1.GetMemberRequest)(nil),                 // 281: granary.v1.GetMemberRequest
+	(*v1.ListMembersRequest)(nil),               // 282: granary.v1.ListMembersRequest
+	(*v1.UpdateMemberRequest)(nil),              // 283: granary.v1.UpdateMemberRequest
+	(*v1.DeleteMemberRequest)(nil),              // 284: granary.v1.DeleteMemberRequest
+	(*v1.RemoveRoleBindingRequest)(nil),         // 285: granary.v1.RemoveRoleBindingRequest
+	(*v1.ListRoleBindingsRequest)(nil),          // 286: granary.v1.ListRoleBindingsRequest
+	(*ConnectApp)(nil),                          // 287: granary.node.v1.ConnectApp
+	(*RotateAppToken)(nil),                      // 288: granary.node.v1.RotateAppToken
+	(*ListApps)(nil),                            // 289: granary.node.v1.ListApps
+	(*DisconnectApp)(nil),                       // 290: granary.node.v1.DisconnectApp
+	(*v1.CreateWorkspaceRequest)(nil),           // 291: granary.v1.CreateWorkspaceRequest
+	(*v1.ListWorkspacesRequest)(nil),            // 292: granary.v1.ListWorkspacesRequest
+	(*v1.Workspace)(nil),                        // 293: granary.v1.Workspace
+	(*v1.DeleteWorkspaceRequest)(nil),           // 294: granary.v1.DeleteWorkspaceRequest
+	(*v1.UpdateTenantRequest)(nil),              // 295: granary.v1.UpdateTenantRequest
+	(*v1.SuspendTenantRequest)(nil),             // 296: granary.v1.SuspendTenantRequest
+	(*v1.ResumeTenantRequest)(nil),              // 297: granary.v1.ResumeTenantRequest
+	(*v1.DeleteTenantRequest)(nil),              // 298: granary.v1.DeleteTenantRequest
+	(*v1.UndeleteTenantRequest)(nil),            // 299: granary.v1.UndeleteTenantRequest
+	(*v1.DescribeTenantRequest)(nil),            // 300: granary.v1.DescribeTenantRequest
+	(*v1.GetWorkspaceRequest)(nil),              // 301: granary.v1.GetWorkspaceRequest
+	(*v1.GetUsageRequest)(nil),                  // 302: granary.v1.GetUsageRequest
+	(*v1.RecountUsageRequest)(nil),              // 303: granary.v1.RecountUsageRequest
+	(*v1.GetLlmRequest)(nil),                    // 304: granary.v1.GetLlmRequest
+	(*v1.SetLlmRequest)(nil),                    // 305: granary.v1.SetLlmRequest
+	(*v1.DeleteLlmRequest)(nil),                 // 306: granary.v1.DeleteLlmRequest
+	(*v1.GetConversationSettingsRequest)(nil),   // 307: granary.v1.GetConversationSettingsRequest
+	(*v1.ConversationSettings)(nil),             // 308: granary.v1.ConversationSettings
+	(*v1.DeleteFileRequest)(nil),                // 309: granary.v1.DeleteFileRequest
+	(*v1.GetWebhookRequest)(nil),                // 310: granary.v1.GetWebhookRequest
+	(*v1.ListWebhooksRequest)(nil),              // 311: granary.v1.ListWebhooksRequest
+	(*v1.UpdateWebhookRequest)(nil),             // 312: granary.v1.UpdateWebhookRequest
+	(*v1.DeleteWebhookRequest)(nil),             // 313: granary.v1.DeleteWebhookRequest
+	(*v1.TestWebhookRequest)(nil),               // 314: granary.v1.TestWebhookRequest
+	(*v1.ListWebhookDeliveriesRequest)(nil),     // 315: granary.v1.ListWebhookDeliveriesRequest
+	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 316: granary.v1.ResendWebhookDeliveriesRequest
+	(*v1.FileSpec)(nil),                         // 317: granary.v1.FileSpec
+	(*v1.File)(nil),                             // 318: granary.v1.File
+	(*v1.Tenant)(nil),                           // 319: granary.v1.Tenant
+	(*v1.ListKnowledgeBasesResponse)(nil),       // 320: granary.v1.ListKnowledgeBasesResponse
+	(*v1.ApiKey)(nil),                           // 321: granary.v1.ApiKey
+	(*v1.ListApiKeysResponse)(nil),              // 322: granary.v1.ListApiKeysResponse
+	(*v1.ListRoleBindingsResponse)(nil),         // 323: granary.v1.ListRoleBindingsResponse
+	(*v1.Group)(nil),                            // 324: granary.v1.Group
+	(*v1.ListGroupsResponse)(nil),               // 325: granary.v1.ListGroupsResponse
+	(*v1.ListGroupMembersResponse)(nil),         // 326: granary.v1.ListGroupMembersResponse
+	(*v1.ListSourceAccountsResponse)(nil),       // 327: granary.v1.ListSourceAccountsResponse
+	(*v1.ListMembersResponse)(nil),              // 328: granary.v1.ListMembersResponse
+	(*v1.ListWorkspacesResponse)(nil),           // 329: granary.v1.ListWorkspacesResponse
+	(*AppRotation)(nil),                         // 330: granary.node.v1.AppRotation
+	(*v1.ListConnectedAppsResponse)(nil),        // 331: granary.v1.ListConnectedAppsResponse
+	(*v1.CreateTenantResponse)(nil),             // 332: granary.v1.CreateTenantResponse
+	(*v1.Usage)(nil),                            // 333: granary.v1.Usage
+	(*v1.Quota)(nil),                            // 334: granary.v1.Quota
+	(*v1.RecountUsageResponse)(nil),             // 335: granary.v1.RecountUsageResponse
+	(*v1.ListWebhooksResponse)(nil),             // 336: granary.v1.ListWebhooksResponse
+	(*v1.WebhookDelivery)(nil),                  // 337: granary.v1.WebhookDelivery
+	(*v1.ListWebhookDeliveriesResponse)(nil),    // 338: granary.v1.ListWebhookDeliveriesResponse
+	(*v1.TestLlmRequest)(nil),                   // 339: granary.v1.TestLlmRequest
+	(*v1.Llm)(nil),                              // 340: granary.v1.Llm
 }
 var file_granary_node_v1_node_proto_depIdxs = []int32{
-	123, // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
+	124, // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
 	4,   // 1: granary.node.v1.Header.grants:type_name -> granary.node.v1.Grant
 	2,   // 2: granary.node.v1.Header.scoped_caller:type_name -> granary.node.v1.ScopedCaller
 	5,   // 3: granary.node.v1.Header.reader:type_name -> granary.node.v1.Reader
 	5,   // 4: granary.node.v1.Header.as_user:type_name -> granary.node.v1.Reader
-	124, // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
-	125, // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
-	112, // 7: granary.node.v1.ReportAccounts.names:type_name -> granary.node.v1.ReportAccounts.NamesEntry
-	113, // 8: granary.node.v1.ReportAccounts.proven:type_name -> granary.node.v1.ReportAccounts.ProvenEntry
-	114, // 9: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
+	125, // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
+	126, // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
+	113, // 7: granary.node.v1.ReportAccounts.names:type_name -> granary.node.v1.ReportAccounts.NamesEntry
+	114, // 8: granary.node.v1.ReportAccounts.proven:type_name -> granary.node.v1.ReportAccounts.ProvenEntry
+	115, // 9: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
 	15,  // 10: granary.node.v1.Error.fields:type_name -> granary.node.v1.FieldViolation
-	123, // 11: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
-	126, // 12: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
+	124, // 11: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
+	127, // 12: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
 	16,  // 13: granary.node.v1.AddDocument.source:type_name -> granary.node.v1.SourceRef
 	17,  // 14: granary.node.v1.AddDocuments.documents:type_name -> granary.node.v1.AddDocument
 	17,  // 15: granary.node.v1.UpsertDocuments.documents:type_name -> granary.node.v1.AddDocument
-	127, // 16: granary.node.v1.RecordResults.results:type_name -> granary.v1.RecordResult
+	128, // 16: granary.node.v1.RecordResults.results:type_name -> granary.v1.RecordResult
 	17,  // 17: granary.node.v1.AddEach.documents:type_name -> granary.node.v1.AddDocument
 	23,  // 18: granary.node.v1.AddEachResults.results:type_name -> granary.node.v1.AddEachResult
 	27,  // 19: granary.node.v1.AddEachResult.added:type_name -> granary.node.v1.AddDocumentResult
 	14,  // 20: granary.node.v1.AddEachResult.error:type_name -> granary.node.v1.Error
 	17,  // 21: granary.node.v1.SyncItem.document:type_name -> granary.node.v1.AddDocument
-	128, // 22: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
-	126, // 23: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
+	129, // 22: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
+	127, // 23: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
 	16,  // 24: granary.node.v1.AddDraftSource.source:type_name -> granary.node.v1.SourceRef
-	123, // 25: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
-	125, // 26: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
-	129, // 27: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
-	130, // 28: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
-	115, // 29: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
-	131, // 30: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	124, // 25: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
+	126, // 26: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
+	130, // 27: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
+	131, // 28: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
+	116, // 29: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
+	132, // 30: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
 	35,  // 31: granary.node.v1.ExportPage.documents:type_name -> granary.node.v1.ExportDocument
-	126, // 32: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
+	127, // 32: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
 	16,  // 33: granary.node.v1.ExportDocument.source:type_name -> granary.node.v1.SourceRef
-	128, // 34: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
-	132, // 35: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	133, // 36: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
-	134, // 37: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
-	135, // 38: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
-	136, // 39: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
+	129, // 34: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
+	133, // 35: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	134, // 36: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
+	135, // 37: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
+	136, // 38: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
+	137, // 39: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
 	1,   // 40: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
-	104, // 41: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
-	105, // 42: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
-	132, // 43: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	137, // 44: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
-	138, // 45: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
-	139, // 46: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
+	105, // 41: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
+	106, // 42: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
+	133, // 43: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	138, // 44: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
+	139, // 45: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
+	140, // 46: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
 	17,  // 47: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
-	140, // 48: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
-	141, // 49: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
-	142, // 50: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
-	143, // 51: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
-	144, // 52: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
-	145, // 53: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
-	146, // 54: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
-	147, // 55: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
-	148, // 56: granary.node.v1.KnowledgeBaseCall.locate_passage:type_name -> granary.v1.LocatePassageRequest
-	149, // 57: granary.node.v1.KnowledgeBaseCall.get_image:type_name -> granary.v1.GetImageRequest
-	150, // 58: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
-	151, // 59: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
-	152, // 60: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
-	43,  // 61: granary.node.v1.KnowledgeBaseCall.list_facets:type_name -> granary.node.v1.ListFacets
-	44,  // 62: granary.node.v1.KnowledgeBaseCall.list_tables:type_name -> granary.node.v1.ListTables
-	153, // 63: granary.node.v1.KnowledgeBaseCall.query_tables:type_name -> granary.v1.QueryTablesRequest
-	154, // 64: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
-	155, // 65: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
-	156, // 66: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
-	157, // 67: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
-	158, // 68: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
+	141, // 48: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
+	142, // 49: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
+	143, // 50: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
+	144, // 51: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
+	145, // 52: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
+	146, // 53: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
+	147, // 54: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
+	148, // 55: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
+	149, // 56: granary.node.v1.KnowledgeBaseCall.locate_passage:type_name -> granary.v1.LocatePassageRequest
+	150, // 57: granary.node.v1.KnowledgeBaseCall.get_image:type_name -> granary.v1.GetImageRequest
+	151, // 58: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
+	152, // 59: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
+	153, // 60: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
+	44,  // 61: granary.node.v1.KnowledgeBaseCall.list_facets:type_name -> granary.node.v1.ListFacets
+	45,  // 62: granary.node.v1.KnowledgeBaseCall.list_tables:type_name -> granary.node.v1.ListTables
+	154, // 63: granary.node.v1.KnowledgeBaseCall.query_tables:type_name -> granary.v1.QueryTablesRequest
+	155, // 64: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
+	156, // 65: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
+	157, // 66: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
+	158, // 67: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
+	159, // 68: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
 	12,  // 69: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
 	9,   // 70: granary.node.v1.KnowledgeBaseCall.check_replaced_text:type_name -> granary.node.v1.CheckReplacedText
 	10,  // 71: granary.node.v1.KnowledgeBaseCall.count_allowed:type_name -> granary.node.v1.CountAllowed
 	29,  // 72: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
 	32,  // 73: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
-	51,  // 74: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
+	52,  // 74: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
 	33,  // 75: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
 	36,  // 76: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
-	90,  // 77: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
-	91,  // 78: granary.node.v1.KnowledgeBaseCall.find_feedback:type_name -> granary.node.v1.FindFeedback
-	94,  // 79: granary.node.v1.KnowledgeBaseCall.erase_feedback:type_name -> granary.node.v1.EraseFeedback
+	91,  // 77: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
+	92,  // 78: granary.node.v1.KnowledgeBaseCall.find_feedback:type_name -> granary.node.v1.FindFeedback
+	95,  // 79: granary.node.v1.KnowledgeBaseCall.erase_feedback:type_name -> granary.node.v1.EraseFeedback
 	37,  // 80: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
 	31,  // 81: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
-	159, // 82: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
-	160, // 83: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
-	161, // 84: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
-	162, // 85: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
-	163, // 86: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
-	164, // 87: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
-	165, // 88: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
-	166, // 89: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
-	167, // 90: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
-	168, // 91: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
-	169, // 92: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
+	160, // 82: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
+	161, // 83: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
+	162, // 84: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
+	163, // 85: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
+	164, // 86: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
+	165, // 87: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
+	166, // 88: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
+	167, // 89: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
+	168, // 90: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
+	169, // 91: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
+	170, // 92: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
 	25,  // 93: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
-	170, // 94: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
-	171, // 95: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
-	172, // 96: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
-	173, // 97: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
-	174, // 98: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
-	175, // 99: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
-	176, // 100: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
-	177, // 101: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
-	178, // 102: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
+	171, // 94: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
+	172, // 95: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
+	173, // 96: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
+	174, // 97: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
+	175, // 98: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
+	176, // 99: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
+	177, // 100: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
+	178, // 101: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
+	179, // 102: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
 	26,  // 103: granary.node.v1.KnowledgeBaseCall.sync_item:type_name -> granary.node.v1.SyncItem
-	179, // 104: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
-	180, // 105: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
-	181, // 106: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
-	182, // 107: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
-	183, // 108: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
+	180, // 104: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
+	181, // 105: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
+	182, // 106: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
+	183, // 107: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
+	184, // 108: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
 	38,  // 109: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
-	184, // 110: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
-	185, // 111: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
-	186, // 112: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
-	187, // 113: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
-	188, // 114: granary.node.v1.KnowledgeBaseCall.list_frequent:type_name -> granary.v1.ListFrequentQueriesRequest
-	189, // 115: granary.node.v1.KnowledgeBaseCall.get_assistant:type_name -> granary.v1.GetAssistantRequest
-	190, // 116: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
-	191, // 117: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
-	39,  // 118: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
-	192, // 119: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
-	40,  // 120: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
-	193, // 121: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
-	194, // 122: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
-	46,  // 123: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
-	48,  // 124: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
-	195, // 125: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
-	196, // 126: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
-	197, // 127: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
-	28,  // 128: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
-	198, // 129: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
-	199, // 130: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
-	200, // 131: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
-	201, // 132: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
-	202, // 133: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
-	18,  // 134: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
-	19,  // 135: granary.node.v1.KnowledgeBaseCall.upsert_documents:type_name -> granary.node.v1.UpsertDocuments
-	21,  // 136: granary.node.v1.KnowledgeBaseCall.add_each:type_name -> granary.node.v1.AddEach
-	203, // 137: granary.node.v1.KnowledgeBaseCall.batch_update:type_name -> granary.v1.BatchUpdateDocumentsRequest
-	204, // 138: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
-	24,  // 139: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
-	205, // 140: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
-	206, // 141: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
-	207, // 142: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
-	208, // 143: granary.node.v1.ListTables.request:type_name -> granary.v1.ListTablesRequest
-	1,   // 144: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
-	109, // 145: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
-	110, // 146: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
-	14,  // 147: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
-	131, // 148: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	27,  // 149: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
-	128, // 150: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
-	209, // 151: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
-	210, // 152: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
-	211, // 153: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
-	45,  // 154: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
-	212, // 155: granary.node.v1.KnowledgeBaseReply.passage_boxes:type_name -> granary.v1.LocatePassageResponse
-	213, // 156: granary.node.v1.KnowledgeBaseReply.image:type_name -> granary.v1.GetImageResponse
-	214, // 157: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
-	215, // 158: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
-	216, // 159: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
-	217, // 160: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
-	218, // 161: granary.node.v1.KnowledgeBaseReply.tables:type_name -> granary.v1.ListTablesResponse
-	219, // 162: granary.node.v1.KnowledgeBaseReply.table_result:type_name -> granary.v1.QueryTablesResponse
-	220, // 163: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
-	221, // 164: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
-	222, // 165: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
-	13,  // 166: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
-	30,  // 167: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
-	41,  // 168: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
-	223, // 169: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
-	224, // 170: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
-	225, // 171: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
-	226, // 172: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
-	227, // 173: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
-	228, // 174: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
-	229, // 175: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
-	230, // 176: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
-	231, // 177: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
-	232, // 178: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
-	233, // 179: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
-	234, // 180: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
-	235, // 181: granary.node.v1.KnowledgeBaseReply.connector_check:type_name -> granary.v1.CheckConnectorResponse
-	236, // 182: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
-	133, // 183: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
-	237, // 184: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
-	238, // 185: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
-	239, // 186: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
-	240, // 187: granary.node.v1.KnowledgeBaseReply.frequent:type_name -> granary.v1.ListFrequentQueriesResponse
-	73,  // 188: granary.node.v1.KnowledgeBaseReply.assistant:type_name -> granary.node.v1.Assistant
-	241, // 189: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
-	136, // 190: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
-	242, // 191: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
-	34,  // 192: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
-	96,  // 193: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
-	92,  // 194: granary.node.v1.KnowledgeBaseReply.found_feedback:type_name -> granary.node.v1.FoundFeedback
-	47,  // 195: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
-	49,  // 196: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
-	243, // 197: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
-	244, // 198: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
-	245, // 199: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
-	246, // 200: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
-	247, // 201: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
-	248, // 202: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
-	249, // 203: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
-	20,  // 204: granary.node.v1.KnowledgeBaseReply.records:type_name -> granary.node.v1.RecordResults
-	22,  // 205: granary.node.v1.KnowledgeBaseReply.add_each:type_name -> granary.node.v1.AddEachResults
-	250, // 206: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
-	251, // 207: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
-	252, // 208: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
-	253, // 209: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
-	254, // 210: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
-	255, // 211: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
-	52,  // 212: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
-	256, // 213: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
-	257, // 214: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
-	258, // 215: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
-	255, // 216: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
-	4,   // 217: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
-	125, // 218: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
-	69,  // 219: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
-	5,   // 220: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
-	259, // 221: granary.node.v1.Access.app:type_name -> granary.node.v1.AppAccess
-	125, // 222: granary.node.v1.Access.session_expire_time:type_name -> google.protobuf.Timestamp
-	123, // 223: granary.node.v1.NewInvitation.ttl:type_name -> google.protobuf.Duration
-	260, // 224: granary.node.v1.CreateMember.request:type_name -> granary.v1.CreateMemberRequest
-	59,  // 225: granary.node.v1.CreateMember.invitation:type_name -> granary.node.v1.NewInvitation
-	59,  // 226: granary.node.v1.ResetMemberPassword.invitation:type_name -> granary.node.v1.NewInvitation
-	261, // 227: granary.node.v1.MemberRecord.member:type_name -> granary.v1.Member
-	125, // 228: granary.node.v1.SignInCandidate.since:type_name -> google.protobuf.Timestamp
-	125, // 229: granary.node.v1.StartSession.expire_time:type_name -> google.protobuf.Timestamp
-	123, // 230: granary.node.v1.StartSession.idle_timeout:type_name -> google.protobuf.Duration
-	125, // 231: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
-	262, // 232: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
-	263, // 233: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
-	264, // 234: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
-	265, // 235: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
-	266, // 236: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
-	75,  // 237: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
-	125, // 238: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
-	125, // 239: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	123, // 240: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
-	123, // 241: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
-	1,   // 242: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
-	267, // 243: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
-	268, // 244: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
-	76,  // 245: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
-	77,  // 246: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
-	78,  // 247: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
-	11,  // 248: granary.node.v1.TenantCall.claim_name:type_name -> granary.node.v1.ClaimName
-	269, // 249: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
-	32,  // 250: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
-	57,  // 251: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
-	74,  // 252: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
-	71,  // 253: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
-	270, // 254: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
-	271, // 255: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
-	272, // 256: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
-	72,  // 257: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
-	273, // 258: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
-	274, // 259: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
-	8,   // 260: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
-	275, // 261: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
-	276, // 262: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
-	277, // 263: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
-	6,   // 264: granary.node.v1.TenantCall.report_accounts:type_name -> granary.node.v1.ReportAccounts
-	278, // 265: granary.node.v1.TenantCall.list_source_accounts:type_name -> granary.v1.ListSourceAccountsRequest
-	279, // 266: granary.node.v1.TenantCall.link_source_account:type_name -> granary.v1.LinkSourceAccountRequest
-	60,  // 267: granary.node.v1.TenantCall.create_member:type_name -> granary.node.v1.CreateMember
-	280, // 268: granary.node.v1.TenantCall.get_member:type_name -> granary.v1.GetMemberRequest
-	281, // 269: granary.node.v1.TenantCall.list_members:type_name -> granary.v1.ListMembersRequest
-	282, // 270: granary.node.v1.TenantCall.update_member:type_name -> granary.v1.UpdateMemberRequest
-	61,  // 271: granary.node.v1.TenantCall.reset_member_password:type_name -> granary.node.v1.ResetMemberPassword
-	283, // 272: granary.node.v1.TenantCall.delete_member:type_name -> granary.v1.DeleteMemberRequest
-	63,  // 273: granary.node.v1.TenantCall.begin_sign_in:type_name -> granary.node.v1.BeginSignIn
-	65,  // 274: granary.node.v1.TenantCall.start_session:type_name -> granary.node.v1.StartSession
-	66,  // 275: granary.node.v1.TenantCall.renew_session:type_name -> granary.node.v1.RenewSession
-	67,  // 276: granary.node.v1.TenantCall.end_session:type_name -> granary.node.v1.EndSession
-	68,  // 277: granary.node.v1.TenantCall.repeat_member_revocation:type_name -> granary.node.v1.RepeatMemberRevocation
-	284, // 278: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
-	285, // 279: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
-	286, // 280: granary.node.v1.TenantCall.connect_app:type_name -> granary.node.v1.ConnectApp
-	287, // 281: granary.node.v1.TenantCall.rotate_app_token:type_name -> granary.node.v1.RotateAppToken
-	288, // 282: granary.node.v1.TenantCall.list_apps:type_name -> granary.node.v1.ListApps
-	289, // 283: granary.node.v1.TenantCall.disconnect_app:type_name -> granary.node.v1.DisconnectApp
-	290, // 284: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
-	291, // 285: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
-	292, // 286: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
-	293, // 287: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
-	263, // 288: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
-	294, // 289: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
-	295, // 290: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
-	296, // 291: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
-	297, // 292: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
-	298, // 293: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
-	299, // 294: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
-	70,  // 295: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
-	300, // 296: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
-	79,  // 297: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
-	301, // 298: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
-	84,  // 299: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
-	98,  // 300: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
-	302, // 301: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
-	89,  // 302: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
-	83,  // 303: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
-	97,  // 304: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
-	95,  // 305: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
-	103, // 306: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
-	303, // 307: granary.node.v1.TenantCall.get_llm:type_name -> granary.v1.GetLlmRequest
-	304, // 308: granary.node.v1.TenantCall.set_llm:type_name -> granary.v1.SetLlmRequest
-	305, // 309: granary.node.v1.TenantCall.delete_llm:type_name -> granary.v1.DeleteLlmRequest
-	101, // 310: granary.node.v1.TenantCall.resolve_llm:type_name -> granary.node.v1.ResolveLlm
-	306, // 311: granary.node.v1.TenantCall.get_conversation_settings:type_name -> granary.v1.GetConversationSettingsRequest
-	307, // 312: granary.node.v1.TenantCall.update_conversation_settings:type_name -> granary.v1.ConversationSettings
-	87,  // 313: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
-	86,  // 314: granary.node.v1.TenantCall.admit_knowledge_base:type_name -> granary.node.v1.AdmitKnowledgeBase
-	82,  // 315: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
-	308, // 316: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
-	54,  // 317: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
-	309, // 318: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
-	310, // 319: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
-	311, // 320: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
-	312, // 321: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
-	55,  // 322: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
-	313, // 323: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
-	314, // 324: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
-	315, // 325: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
-	53,  // 326: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
-	316, // 327: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
-	16,  // 328: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
-	317, // 329: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
-	253, // 330: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
-	292, // 331: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
-	274, // 332: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
-	14,  // 333: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
-	125, // 334: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
-	133, // 335: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
-	93,  // 336: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	93,  // 337: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	125, // 338: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
-	123, // 339: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
-	14,  // 340: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
-	318, // 341: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
-	51,  // 342: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
-	319, // 343: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
-	41,  // 344: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
-	58,  // 345: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
-	320, // 346: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
-	321, // 347: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
-	322, // 348: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
-	323, // 349: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
-	324, // 350: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
-	325, // 351: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
-	7,   // 352: granary.node.v1.TenantReply.unmatched_accounts:type_name -> granary.node.v1.UnmatchedAccounts
-	326, // 353: granary.node.v1.TenantReply.source_accounts:type_name -> granary.v1.ListSourceAccountsResponse
-	62,  // 354: granary.node.v1.TenantReply.member:type_name -> granary.node.v1.MemberRecord
-	327, // 355: granary.node.v1.TenantReply.members:type_name -> granary.v1.ListMembersResponse
-	64,  // 356: granary.node.v1.TenantReply.sign_in_candidate:type_name -> granary.node.v1.SignInCandidate
-	292, // 357: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
-	328, // 358: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
-	329, // 359: granary.node.v1.TenantReply.app_rotation:type_name -> granary.node.v1.AppRotation
-	330, // 360: granary.node.v1.TenantReply.apps:type_name -> granary.v1.ListConnectedAppsResponse
-	331, // 361: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
-	80,  // 362: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
-	332, // 363: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
-	333, // 364: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
-	102, // 365: granary.node.v1.TenantReply.llm:type_name -> granary.node.v1.TenantLlm
-	85,  // 366: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
-	99,  // 367: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
-	334, // 368: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
-	307, // 369: granary.node.v1.TenantReply.conversation_settings:type_name -> granary.v1.ConversationSettings
-	88,  // 370: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
-	56,  // 371: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
-	335, // 372: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
-	336, // 373: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
-	337, // 374: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
-	338, // 375: granary.node.v1.ResolveLlm.trial:type_name -> granary.v1.TestLlmRequest
-	339, // 376: granary.node.v1.TenantLlm.settings:type_name -> granary.v1.Llm
-	0,   // 377: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
-	107, // 378: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
-	106, // 379: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
-	116, // 380: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
-	117, // 381: granary.node.v1.CorpusStatistics.profile_words:type_name -> granary.node.v1.CorpusStatistics.ProfileWordsEntry
-	118, // 382: granary.node.v1.CorpusStatistics.profile_best:type_name -> granary.node.v1.CorpusStatistics.ProfileBestEntry
-	107, // 383: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
-	119, // 384: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
-	104, // 385: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
-	120, // 386: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
-	121, // 387: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	125, // 388: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
-	122, // 389: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
-	128, // 390: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
-	108, // 391: granary.node.v1.CorpusStatistics.ProfileWordsEntry.value:type_name -> granary.node.v1.ProfileCounts
-	392, // [392:392] is the sub-list for method output_type
-	392, // [392:392] is the sub-list for method input_type
-	392, // [392:392] is the sub-list for extension type_name
-	392, // [392:392] is the sub-list for extension extendee
-	0,   // [0:392] is the sub-list for field type_name
+	185, // 110: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
+	186, // 111: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
+	187, // 112: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
+	188, // 113: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
+	189, // 114: granary.node.v1.KnowledgeBaseCall.list_frequent:type_name -> granary.v1.ListFrequentQueriesRequest
+	39,  // 115: granary.node.v1.KnowledgeBaseCall.record_declined:type_name -> granary.node.v1.RecordDeclined
+	190, // 116: granary.node.v1.KnowledgeBaseCall.get_assistant:type_name -> granary.v1.GetAssistantRequest
+	191, // 117: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
+	192, // 118: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
+	40,  // 119: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
+	193, // 120: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
+	41,  // 121: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
+	194, // 122: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
+	195, // 123: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
+	47,  // 124: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
+	49,  // 125: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
+	196, // 126: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
+	197, // 127: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
+	198, // 128: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
+	28,  // 129: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
+	199, // 130: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
+	200, // 131: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
+	201, // 132: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
+	202, // 133: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
+	203, // 134: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
+	18,  // 135: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
+	19,  // 136: granary.node.v1.KnowledgeBaseCall.upsert_documents:type_name -> granary.node.v1.UpsertDocuments
+	21,  // 137: granary.node.v1.KnowledgeBaseCall.add_each:type_name -> granary.node.v1.AddEach
+	204, // 138: granary.node.v1.KnowledgeBaseCall.batch_update:type_name -> granary.v1.BatchUpdateDocumentsRequest
+	205, // 139: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
+	24,  // 140: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
+	206, // 141: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
+	207, // 142: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
+	208, // 143: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
+	209, // 144: granary.node.v1.ListTables.request:type_name -> granary.v1.ListTablesRequest
+	1,   // 145: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
+	110, // 146: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
+	111, // 147: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
+	14,  // 148: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
+	132, // 149: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	27,  // 150: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
+	129, // 151: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
+	210, // 152: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
+	211, // 153: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
+	212, // 154: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
+	46,  // 155: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
+	213, // 156: granary.node.v1.KnowledgeBaseReply.passage_boxes:type_name -> granary.v1.LocatePassageResponse
+	214, // 157: granary.node.v1.KnowledgeBaseReply.image:type_name -> granary.v1.GetImageResponse
+	215, // 158: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
+	216, // 159: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
+	217, // 160: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
+	218, // 161: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
+	219, // 162: granary.node.v1.KnowledgeBaseReply.tables:type_name -> granary.v1.ListTablesResponse
+	220, // 163: granary.node.v1.KnowledgeBaseReply.table_result:type_name -> granary.v1.QueryTablesResponse
+	221, // 164: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
+	222, // 165: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
+	223, // 166: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
+	13,  // 167: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
+	30,  // 168: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
+	42,  // 169: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
+	224, // 170: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
+	225, // 171: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
+	226, // 172: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
+	227, // 173: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
+	228, // 174: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
+	229, // 175: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
+	230, // 176: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
+	231, // 177: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
+	232, // 178: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
+	233, // 179: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
+	234, // 180: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
+	235, // 181: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
+	236, // 182: granary.node.v1.KnowledgeBaseReply.connector_check:type_name -> granary.v1.CheckConnectorResponse
+	237, // 183: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
+	134, // 184: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
+	238, // 185: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
+	239, // 186: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
+	240, // 187: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
+	241, // 188: granary.node.v1.KnowledgeBaseReply.frequent:type_name -> granary.v1.ListFrequentQueriesResponse
+	74,  // 189: granary.node.v1.KnowledgeBaseReply.assistant:type_name -> granary.node.v1.Assistant
+	242, // 190: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
+	137, // 191: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
+	243, // 192: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
+	34,  // 193: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
+	97,  // 194: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
+	93,  // 195: granary.node.v1.KnowledgeBaseReply.found_feedback:type_name -> granary.node.v1.FoundFeedback
+	48,  // 196: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
+	50,  // 197: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
+	244, // 198: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
+	245, // 199: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
+	246, // 200: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
+	247, // 201: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
+	248, // 202: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
+	249, // 203: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
+	250, // 204: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
+	20,  // 205: granary.node.v1.KnowledgeBaseReply.records:type_name -> granary.node.v1.RecordResults
+	22,  // 206: granary.node.v1.KnowledgeBaseReply.add_each:type_name -> granary.node.v1.AddEachResults
+	251, // 207: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
+	252, // 208: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
+	253, // 209: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
+	254, // 210: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
+	255, // 211: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
+	256, // 212: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
+	53,  // 213: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
+	257, // 214: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
+	258, // 215: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
+	259, // 216: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
+	256, // 217: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
+	4,   // 218: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
+	126, // 219: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
+	70,  // 220: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
+	5,   // 221: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
+	260, // 222: granary.node.v1.Access.app:type_name -> granary.node.v1.AppAccess
+	126, // 223: granary.node.v1.Access.session_expire_time:type_name -> google.protobuf.Timestamp
+	124, // 224: granary.node.v1.NewInvitation.ttl:type_name -> google.protobuf.Duration
+	261, // 225: granary.node.v1.CreateMember.request:type_name -> granary.v1.CreateMemberRequest
+	60,  // 226: granary.node.v1.CreateMember.invitation:type_name -> granary.node.v1.NewInvitation
+	60,  // 227: granary.node.v1.ResetMemberPassword.invitation:type_name -> granary.node.v1.NewInvitation
+	262, // 228: granary.node.v1.MemberRecord.member:type_name -> granary.v1.Member
+	126, // 229: granary.node.v1.SignInCandidate.since:type_name -> google.protobuf.Timestamp
+	126, // 230: granary.node.v1.StartSession.expire_time:type_name -> google.protobuf.Timestamp
+	124, // 231: granary.node.v1.StartSession.idle_timeout:type_name -> google.protobuf.Duration
+	126, // 232: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
+	263, // 233: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
+	264, // 234: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
+	265, // 235: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
+	266, // 236: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
+	267, // 237: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
+	76,  // 238: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
+	126, // 239: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
+	126, // 240: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	124, // 241: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
+	124, // 242: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
+	1,   // 243: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
+	268, // 244: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
+	269, // 245: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
+	77,  // 246: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
+	78,  // 247: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
+	79,  // 248: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
+	11,  // 249: granary.node.v1.TenantCall.claim_name:type_name -> granary.node.v1.ClaimName
+	270, // 250: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
+	32,  // 251: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
+	58,  // 252: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
+	75,  // 253: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
+	72,  // 254: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
+	271, // 255: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
+	272, // 256: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
+	273, // 257: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
+	73,  // 258: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
+	274, // 259: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
+	275, // 260: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
+	8,   // 261: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
+	276, // 262: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
+	277, // 263: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
+	278, // 264: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
+	6,   // 265: granary.node.v1.TenantCall.report_accounts:type_name -> granary.node.v1.ReportAccounts
+	279, // 266: granary.node.v1.TenantCall.list_source_accounts:type_name -> granary.v1.ListSourceAccountsRequest
+	280, // 267: granary.node.v1.TenantCall.link_source_account:type_name -> granary.v1.LinkSourceAccountRequest
+	61,  // 268: granary.node.v1.TenantCall.create_member:type_name -> granary.node.v1.CreateMember
+	281, // 269: granary.node.v1.TenantCall.get_member:type_name -> granary.v1.GetMemberRequest
+	282, // 270: granary.node.v1.TenantCall.list_members:type_name -> granary.v1.ListMembersRequest
+	283, // 271: granary.node.v1.TenantCall.update_member:type_name -> granary.v1.UpdateMemberRequest
+	62,  // 272: granary.node.v1.TenantCall.reset_member_password:type_name -> granary.node.v1.ResetMemberPassword
+	284, // 273: granary.node.v1.TenantCall.delete_member:type_name -> granary.v1.DeleteMemberRequest
+	64,  // 274: granary.node.v1.TenantCall.begin_sign_in:type_name -> granary.node.v1.BeginSignIn
+	66,  // 275: granary.node.v1.TenantCall.start_session:type_name -> granary.node.v1.StartSession
+	67,  // 276: granary.node.v1.TenantCall.renew_session:type_name -> granary.node.v1.RenewSession
+	68,  // 277: granary.node.v1.TenantCall.end_session:type_name -> granary.node.v1.EndSession
+	69,  // 278: granary.node.v1.TenantCall.repeat_member_revocation:type_name -> granary.node.v1.RepeatMemberRevocation
+	285, // 279: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
+	286, // 280: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
+	287, // 281: granary.node.v1.TenantCall.connect_app:type_name -> granary.node.v1.ConnectApp
+	288, // 282: granary.node.v1.TenantCall.rotate_app_token:type_name -> granary.node.v1.RotateAppToken
+	289, // 283: granary.node.v1.TenantCall.list_apps:type_name -> granary.node.v1.ListApps
+	290, // 284: granary.node.v1.TenantCall.disconnect_app:type_name -> granary.node.v1.DisconnectApp
+	291, // 285: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
+	292, // 286: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
+	293, // 287: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
+	294, // 288: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
+	264, // 289: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
+	295, // 290: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
+	296, // 291: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
+	297, // 292: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
+	298, // 293: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
+	299, // 294: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
+	300, // 295: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
+	71,  // 296: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
+	301, // 297: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
+	80,  // 298: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
+	302, // 299: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
+	85,  // 300: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
+	99,  // 301: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
+	303, // 302: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
+	90,  // 303: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
+	84,  // 304: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
+	98,  // 305: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
+	96,  // 306: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
+	104, // 307: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
+	304, // 308: granary.node.v1.TenantCall.get_llm:type_name -> granary.v1.GetLlmRequest
+	305, // 309: granary.node.v1.TenantCall.set_llm:type_name -> granary.v1.SetLlmRequest
+	306, // 310: granary.node.v1.TenantCall.delete_llm:type_name -> granary.v1.DeleteLlmRequest
+	102, // 311: granary.node.v1.TenantCall.resolve_llm:type_name -> granary.node.v1.ResolveLlm
+	307, // 312: granary.node.v1.TenantCall.get_conversation_settings:type_name -> granary.v1.GetConversationSettingsRequest
+	308, // 313: granary.node.v1.TenantCall.update_conversation_settings:type_name -> granary.v1.ConversationSettings
+	88,  // 314: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
+	87,  // 315: granary.node.v1.TenantCall.admit_knowledge_base:type_name -> granary.node.v1.AdmitKnowledgeBase
+	83,  // 316: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
+	309, // 317: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
+	55,  // 318: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
+	310, // 319: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
+	311, // 320: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
+	312, // 321: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
+	313, // 322: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
+	56,  // 323: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
+	314, // 324: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
+	315, // 325: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
+	316, // 326: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
+	54,  // 327: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
+	317, // 328: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
+	16,  // 329: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
+	318, // 330: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
+	254, // 331: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
+	293, // 332: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
+	275, // 333: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
+	14,  // 334: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
+	126, // 335: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
+	134, // 336: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
+	94,  // 337: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	94,  // 338: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	126, // 339: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
+	124, // 340: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
+	14,  // 341: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
+	319, // 342: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
+	52,  // 343: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
+	320, // 344: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
+	42,  // 345: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
+	59,  // 346: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
+	321, // 347: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
+	322, // 348: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
+	323, // 349: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
+	324, // 350: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
+	325, // 351: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
+	326, // 352: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
+	7,   // 353: granary.node.v1.TenantReply.unmatched_accounts:type_name -> granary.node.v1.UnmatchedAccounts
+	327, // 354: granary.node.v1.TenantReply.source_accounts:type_name -> granary.v1.ListSourceAccountsResponse
+	63,  // 355: granary.node.v1.TenantReply.member:type_name -> granary.node.v1.MemberRecord
+	328, // 356: granary.node.v1.TenantReply.members:type_name -> granary.v1.ListMembersResponse
+	65,  // 357: granary.node.v1.TenantReply.sign_in_candidate:type_name -> granary.node.v1.SignInCandidate
+	293, // 358: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
+	329, // 359: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
+	330, // 360: granary.node.v1.TenantReply.app_rotation:type_name -> granary.node.v1.AppRotation
+	331, // 361: granary.node.v1.TenantReply.apps:type_name -> granary.v1.ListConnectedAppsResponse
+	332, // 362: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
+	81,  // 363: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
+	333, // 364: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
+	334, // 365: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
+	103, // 366: granary.node.v1.TenantReply.llm:type_name -> granary.node.v1.TenantLlm
+	86,  // 367: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
+	100, // 368: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
+	335, // 369: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
+	308, // 370: granary.node.v1.TenantReply.conversation_settings:type_name -> granary.v1.ConversationSettings
+	89,  // 371: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
+	57,  // 372: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
+	336, // 373: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
+	337, // 374: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
+	338, // 375: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
+	339, // 376: granary.node.v1.ResolveLlm.trial:type_name -> granary.v1.TestLlmRequest
+	340, // 377: granary.node.v1.TenantLlm.settings:type_name -> granary.v1.Llm
+	0,   // 378: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
+	108, // 379: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
+	107, // 380: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
+	117, // 381: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
+	118, // 382: granary.node.v1.CorpusStatistics.profile_words:type_name -> granary.node.v1.CorpusStatistics.ProfileWordsEntry
+	119, // 383: granary.node.v1.CorpusStatistics.profile_best:type_name -> granary.node.v1.CorpusStatistics.ProfileBestEntry
+	108, // 384: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
+	120, // 385: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
+	105, // 386: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
+	121, // 387: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
+	122, // 388: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	126, // 389: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
+	123, // 390: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
+	129, // 391: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
+	109, // 392: granary.node.v1.CorpusStatistics.ProfileWordsEntry.value:type_name -> granary.node.v1.ProfileCounts
+	393, // [393:393] is the sub-list for method output_type
+	393, // [393:393] is the sub-list for method input_type
+	393, // [393:393] is the sub-list for extension type_name
+	393, // [393:393] is the sub-list for extension extendee
+	0,   // [0:393] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_node_proto_init() }
@@ -13925,7 +13991,7 @@ func file_granary_node_v1_node_proto_init() {
 	}
 	file_granary_node_v1_apps_proto_init()
 	file_granary_node_v1_node_proto_msgTypes[15].OneofWrappers = []any{}
-	file_granary_node_v1_node_proto_msgTypes[41].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[42].OneofWrappers = []any{
 		(*KnowledgeBaseCall_Create)(nil),
 		(*KnowledgeBaseCall_Get)(nil),
 		(*KnowledgeBaseCall_Update)(nil),
@@ -13998,6 +14064,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseCall_ListUnanswered)(nil),
 		(*KnowledgeBaseCall_DeleteUnanswered)(nil),
 		(*KnowledgeBaseCall_ListFrequent)(nil),
+		(*KnowledgeBaseCall_RecordDeclined)(nil),
 		(*KnowledgeBaseCall_GetAssistant)(nil),
 		(*KnowledgeBaseCall_ListTestQuestions)(nil),
 		(*KnowledgeBaseCall_SuggestTestQuestions)(nil),
@@ -14026,7 +14093,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseCall_ListRevisions)(nil),
 		(*KnowledgeBaseCall_Restore)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[49].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[50].OneofWrappers = []any{
 		(*KnowledgeBaseReply_Error)(nil),
 		(*KnowledgeBaseReply_KnowledgeBase)(nil),
 		(*KnowledgeBaseReply_AddDocument)(nil),
@@ -14091,7 +14158,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseReply_Revisions)(nil),
 		(*KnowledgeBaseReply_Restored)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[80].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[81].OneofWrappers = []any{
 		(*TenantCall_Get)(nil),
 		(*TenantCall_UpdateConfig)(nil),
 		(*TenantCall_GetSettings)(nil),
@@ -14177,7 +14244,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantCall_ResendWebhookDeliveries)(nil),
 		(*TenantCall_ReportEvents)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[99].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[100].OneofWrappers = []any{
 		(*TenantReply_Error)(nil),
 		(*TenantReply_Tenant)(nil),
 		(*TenantReply_Settings)(nil),
@@ -14222,7 +14289,7 @@ func file_granary_node_v1_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_node_v1_node_proto_rawDesc), len(file_granary_node_v1_node_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   122,
+			NumMessages:   123,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
