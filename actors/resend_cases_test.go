@@ -318,6 +318,24 @@ var resendCases = []resendCase{
 			new_password_hash: "hash" session: "s" expire_time {seconds: 9000000000} idle_timeout {seconds: 3600}}`},
 		write: `tenant.end_session {session: "s"}`,
 	},
+	{
+		before: []string{createMemberText, `tenant.start_session {email: "ada@example.com" invitation: "1"
+			new_password_hash: "hash" session: "s" expire_time {seconds: 9000000000} idle_timeout {seconds: 3600}}`},
+		write: `tenant.revoke_sessions {email: "ada@example.com" request {others: true}}`,
+		between: []string{`tenant.start_session {email: "ada@example.com" password_hash: "hash"
+			session: "t" expire_time {seconds: 9000000000} idle_timeout {seconds: 3600}}`},
+	},
+	{
+		before: []string{createMemberText, `tenant.start_session {email: "ada@example.com" invitation: "1"
+			new_password_hash: "hash" session: "s" second_factor_change {id: "a" step: 1}}`},
+		write: `tenant.reset_member_second_factor {name: "ada@example.com"}`,
+		between: []string{`tenant.start_session {email: "ada@example.com" password_hash: "hash"
+			session: "t" second_factor_change {id: "b" step: 1}}`},
+	},
+	{
+		write:   `tenant.update_sign_in_policy {require_second_factor: true}`,
+		between: []string{`tenant.update_sign_in_policy {}`},
+	},
 
 	// The tenant's lists and quotas
 	{write: registerText},

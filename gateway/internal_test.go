@@ -81,7 +81,7 @@ func TestEveryMethodKnowsWhatItDoesToAFullDisk(t *testing.T) {
 		"Acknowledge", "Adopt", "Check", "ControlRebuild", "Drain", "Finish", "Invalidate", "Promote",
 		"Rebalance", "Recount", "Relocate", "Resend", "Resume", "RollBack", "Rotate", "SetAccessRule",
 		"SetGroup", "SetLlm", "SetRole", "Test", "Undelete", "Update",
-		"AcceptInvitation", "ChangePassword", "Link", "SignIn",
+		"AcceptInvitation", "ChangePassword", "ChangeSecondFactor", "Link", "PrepareSecondFactor", "SignIn",
 	}
 	reading := []string{
 		"Ask", "Describe", "Diagnose", "Download", "Estimate", "Explain", "Export", "Get", "List", "Locate",

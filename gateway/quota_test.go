@@ -305,6 +305,8 @@ var uncounted = map[string]string{
 	"MemberService/GetMember":           `{"name":"ada@example.com"}`,
 	"MemberService/ResetMemberPassword": `{"name":"ada@example.com"}`,
 	"MemberService/DeleteMember":        `{"name":"ada@example.com"}`,
+	"AccountService/GetAccount":         `{}`,
+	"AccountService/RevokeSessions":     `{"others":true}`,
 }
 
 func TestAtTheLimitATenantCanReadUsageAndRevoke_B4(t *testing.T) {

@@ -220,6 +220,13 @@ func unaryMethods(t *testing.T) map[string]string {
 		"ResetMemberPassword": `{"name":"ada@example.com"}`,
 		"DeleteMember":        `{"name":"ada@example.com"}`,
 
+		"BatchCreateMembers":      `{"list":"ada@example.com"}`,
+		"ResetMemberSecondFactor": `{"name":"ada@example.com"}`,
+		"GetSignInPolicy":         `{}`,
+		"UpdateSignInPolicy":      `{"policy":{}}`,
+		"GetAccount":              `{}`,
+		"RevokeSessions":          `{"others":true}`,
+
 		"ListConversations":          `{}`,
 		"GetConversation":            `{"conversationId":"7b1c2f0e-5d3a-4e8b-9c46-0a1f2e3d4c5b"}`,
 		"DeleteConversation":         `{"conversationId":"7b1c2f0e-5d3a-4e8b-9c46-0a1f2e3d4c5b"}`,
@@ -351,6 +358,10 @@ func TestRoles_B1(t *testing.T) {
 		"UpdateMember":            true,
 		"ResetMemberPassword":     true,
 		"DeleteMember":            true,
+		"BatchCreateMembers":      true,
+		"ResetMemberSecondFactor": true,
+		"GetSignInPolicy":         true,
+		"UpdateSignInPolicy":      true,
 
 		"GetConversationSettings":    true,
 		"UpdateConversationSettings": true,

@@ -155,6 +155,11 @@ func (r replayer) revoke(ctx context.Context, revocation kb.Event) {
 			r.repeat(item, func() error { return r.removeMember(ctx, e.MemberEmail(), call) })
 			return
 		}
+	case *tenant.SignInPolicySet:
+		item = "signInPolicy"
+		call.Operation = &nodev1.TenantCall_UpdateSignInPolicy{
+			UpdateSignInPolicy: &granaryv1.SignInPolicy{RequireSecondFactor: e.RequireSecondFactor},
+		}
 	case *tenant.WebhookRemoved:
 		item = "webhooks/" + e.ID
 		call.Operation = &nodev1.TenantCall_DeleteWebhook{

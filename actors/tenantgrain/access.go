@@ -27,6 +27,12 @@ func callerGrants(h *nodev1.Header) []tenant.Grant {
 	return wire.GrantsOf(h)
 }
 
+// dependsOnBindings reports whether a change of bindings or groups could take the admin role from the caller.
+func dependsOnBindings(h *nodev1.Header) bool {
+	return !h.GetInternal() && !strings.HasPrefix(h.GetPrincipal(), kb.KeyPrefix) &&
+		!slices.Contains(h.GetRoles(), string(tenant.RoleAdmin))
+}
+
 // getAccess returns the permissions of a credential to a gateway. Expired keys are included, because a
 // call that began earlier may continue unless its key was revoked.
 func (g *tenantGrain) getAccess(_ *nodev1.Header, op *nodev1.TenantCall_GetAccess) *nodev1.TenantReply {

@@ -48,6 +48,10 @@ func (g *tenantGrain) decideCommand(c grain.Call, h *nodev1.Header, cmd command,
 	}
 
 	events, err := cmd.rule()
+	if err == nil && dependsOnBindings(h) {
+		err = g.tenant.CheckAdminRemains(h.GetPrincipal(), events, g.cfg.Now())
+	}
+
 	var warnings []string
 	if err == nil && cmd.warn != nil {
 		warnings = cmd.warn(events)

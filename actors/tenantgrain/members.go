@@ -119,7 +119,9 @@ func (p *membership) update(c grain.Call, h *nodev1.Header, op *nodev1.TenantCal
 func (p *membership) resetPassword(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_ResetMemberPassword) {
 	r := op.ResetMemberPassword
 	p.change(c, h, r.GetName(), func(m tenant.Member) ([]kb.Event, error) {
-		return p.tenant.ResetPassword(adminOf(h), m, p.invitationOf(r.GetInvitation()), p.cfg.Now())
+		events, err := p.tenant.ResetPassword(adminOf(h), m, p.invitationOf(r.GetInvitation()), p.cfg.Now())
+		reset := tenant.AccountEvent{Kind: tenant.PasswordReset, Admin: h.GetPrincipal()}
+		return append(events, p.recordInHistory(m, reset)...), err
 	})
 }
 
@@ -170,7 +172,8 @@ func (p *membership) list(c grain.Call, _ *nodev1.Header, op *nodev1.TenantCall_
 		return
 	}
 
-	page, more := p.tenant.Members().List(after, wire.PageSize(op.ListMembers.GetPageSize(), 1000))
+	size := wire.PageSize(op.ListMembers.GetPageSize(), 1000)
+	page, more := p.tenant.SearchMembers(op.ListMembers.GetQuery(), after, size)
 	out := &granaryv1.ListMembersResponse{}
 	for _, m := range page {
 		out.Members = append(out.Members, p.memberProto(m))
@@ -196,14 +199,15 @@ func (p *membership) memberReply(name string) *nodev1.TenantReply {
 
 func (p *membership) memberProto(m tenant.Member) *granaryv1.Member {
 	out := &granaryv1.Member{
-		Name:           tenant.MemberPrefix + m.Email,
-		Email:          m.Email,
-		Grants:         accessGrants(p.tenant.GrantsOf(m.Email)),
-		Groups:         p.tenant.GroupsOfMember(m.Email),
-		CreateTime:     wire.Timestamp(m.Created),
-		CreatedBy:      m.CreatedBy,
-		HasPassword:    m.PasswordHash != "",
-		LastSignInTime: wire.Timestamp(m.LastSignIn),
+		Name:            tenant.MemberPrefix + m.Email,
+		Email:           m.Email,
+		Grants:          accessGrants(p.tenant.GrantsOf(m.Email)),
+		Groups:          p.tenant.GroupsOfMember(m.Email),
+		CreateTime:      wire.Timestamp(m.Created),
+		CreatedBy:       m.CreatedBy,
+		HasPassword:     m.PasswordHash != "",
+		HasSecondFactor: m.SecondFactor != nil,
+		LastSignInTime:  wire.Timestamp(m.LastSignIn),
 	}
 	for _, k := range p.tenant.KeysOfMember(m.Email) {
 		out.ApiKeys = append(out.ApiKeys, "apiKeys/"+k.ID)

@@ -112,6 +112,15 @@ var operations = []operation{
 	define(kindWrite, grain.ResendNever, onPart((*tenantGrain).ensureApps, (*connectedApps).connect)).forOperators(),
 	define(kindWrite, grain.ResendNever, onPart((*tenantGrain).ensureApps, (*connectedApps).rotate)).forOperators(),
 
+	// Second factors, and what members see of their own accounts.
+	define(kindRead, grain.ResendRead, onPart((*tenantGrain).ensureMembership, (*membership).getPolicy)),
+	define(kindWrite, grain.ResendWithKey, onPart((*tenantGrain).ensureMembership, (*membership).updatePolicy)),
+	define(kindWrite, grain.ResendWithKey, onPart((*tenantGrain).ensureMembership, (*membership).resetSecondFactor)),
+	define(kindLeasedWrite, grain.ResendNever, onPart((*tenantGrain).ensureMembership, (*membership).refundSignIn)).
+		forOperators(),
+	define(kindRead, grain.ResendRead, onPart((*tenantGrain).ensureMembership, (*membership).getAccount)),
+	define(kindWrite, grain.ResendWithKey, onPart((*tenantGrain).ensureMembership, (*membership).revokeSessions)),
+
 	// Knowledge bases, drafts and files.
 	define(kindRead, grain.ResendRead, query((*tenantGrain).listKnowledgeBases)),
 	define(kindRead, grain.ResendRead, query(admitKnowledgeBase)),             // it stores nothing

@@ -24,6 +24,13 @@ func Warn(ctx context.Context, warnings ...string) {
 	}
 }
 
+// DropWarnings removes the warnings that a call has added to its headers so far.
+func DropWarnings(ctx context.Context) {
+	if info, ok := connect.CallInfoForServerContext(ctx); ok {
+		info.ResponseHeader().Delete(HeaderWarning)
+	}
+}
+
 // encodeWarning percent-encodes what a header cannot hold, and commas, with which proxies join repeated headers.
 func encodeWarning(warning string) string {
 	var out strings.Builder

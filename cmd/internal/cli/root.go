@@ -59,6 +59,7 @@ binary is both the server and its command-line client.`,
 		access.NewLoginCmd(a),
 		access.NewLogoutCmd(a),
 		access.NewWhoamiCmd(a),
+		access.NewAccountCmd(a),
 		access.NewWorkspaceCmd(a),
 		access.NewMemberCmd(a),
 		access.NewKeyCmd(a),
@@ -120,7 +121,7 @@ func groupCommands(root *cobra.Command) {
 	for _, g := range []struct{ title, commands string }{
 		{"Knowledge bases and documents:", "kb doc file draft sync site connector watch"},
 		{"Search:", "search suggest facets ask sql tables feedback mcp"},
-		{"Authentication:", "login logout whoami"},
+		{"Authentication:", "login logout whoami account"},
 		{"Tenant administration:", "tenant usage workspace member role group rule key llm webhook audit receipt user"},
 		{"Server and cluster:", "init serve ready doctor cluster backup token cert master-key model"},
 	} {

@@ -28,7 +28,10 @@ func TestASessionOpensOnlyItsRoleInItsTenant_M6_INV13(t *testing.T) {
 		Grants: []*granaryv1.AccessGrant{{Role: "admin"}},
 	}))(t)
 	link := added.GetInvitation().GetToken()
+	m.admin("acme").Join(t, "cy@example.com", "admin")
+	app := m.admin("acme").SetUpSecondFactor(t, "acme", "cy@example.com")
 	invalid := map[string]string{
+		"a recovery code":             app.RecoveryCodes[0],
 		"a link":                      link,
 		"a link as a session":         strings.Replace(link, "grni_", "grnm_", 1),
 		"a session of another tenant": strings.Replace(foreign, "globex", "acme", 1),
@@ -76,6 +79,13 @@ func TestPublicMethodsTrustOnlyTheProofInTheirRequest_M6(t *testing.T) {
 			Email:       adaAddress,
 			Password:    session,
 			NewPassword: otherPassword,
+		},
+		"PrepareSecondFactor": &granaryv1.PrepareSecondFactorRequest{InvitationToken: session},
+		"ChangeSecondFactor": &granaryv1.ChangeSecondFactorRequest{
+			Tenant:   "acme",
+			Email:    adaAddress,
+			Password: session,
+			Change:   &granaryv1.ChangeSecondFactorRequest_Remove{Remove: true},
 		},
 		"SignOut": &granaryv1.SignOutRequest{Token: session[:len(session)-1]},
 	}

@@ -206,6 +206,21 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	}),
 	"DeleteMember": one(func(*matrix) proto.Message { return &granaryv1.DeleteMemberRequest{Name: matrixMember} }),
 
+	"BatchCreateMembers": one(func(m *matrix) proto.Message {
+		return &granaryv1.BatchCreateMembersRequest{List: fmt.Sprint("m", m.cells, "@example.com")}
+	}),
+	"ResetMemberSecondFactor": one(func(*matrix) proto.Message {
+		return &granaryv1.ResetMemberSecondFactorRequest{Name: matrixMember}
+	}),
+	"GetSignInPolicy": one(func(*matrix) proto.Message { return &granaryv1.GetSignInPolicyRequest{} }),
+	"UpdateSignInPolicy": one(func(*matrix) proto.Message {
+		return &granaryv1.UpdateSignInPolicyRequest{Policy: &granaryv1.SignInPolicy{}}
+	}),
+	"GetAccount": one(func(*matrix) proto.Message { return &granaryv1.GetAccountRequest{} }),
+	"RevokeSessions": one(func(*matrix) proto.Message {
+		return &granaryv1.RevokeSessionsRequest{Sessions: &granaryv1.RevokeSessionsRequest_Others{Others: true}}
+	}),
+
 	"ListSourceAccounts": one(func(*matrix) proto.Message { return &granaryv1.ListSourceAccountsRequest{} }),
 	"LinkSourceAccount": one(func(*matrix) proto.Message {
 		return &granaryv1.LinkSourceAccountRequest{Account: "site/1"}

@@ -32,6 +32,14 @@ func subjectOf(event kb.Event) string {
 		return "connected app " + e.ID
 	case *tenant.AppDisconnected:
 		return "connected app " + e.ID
+	case *tenant.SecondFactorSet:
+		return "second factor of member " + e.ID
+	case *tenant.CodeUsed: // a part of the digest tells the recovery codes apart, and may be logged
+		return fmt.Sprintf("code %.8q of member %s", e.RecoveryCode, e.Email)
+	case *tenant.AccountEventRecorded:
+		return fmt.Sprintf("%s of member %s at %d", e.Event.Kind, e.ID, e.Event.Time.UnixNano())
+	case *tenant.SignInPolicySet:
+		return "sign-in policy"
 	case *tenant.RoleBound:
 		return bindingSubject(e.Binding)
 	case *tenant.RoleUnbound:
@@ -70,6 +78,13 @@ func (r *Recovery) reapply(ctx context.Context, c change) (bool, error) {
 		}
 		call.Operation = &nodev1.TenantCall_RepeatMemberRevocation{
 			RepeatMemberRevocation: &nodev1.RepeatMemberRevocation{Type: e.Type(), Data: data},
+		}
+	case *tenant.SignInPolicySet:
+		if !e.RequireSecondFactor {
+			return false, nil
+		}
+		call.Operation = &nodev1.TenantCall_UpdateSignInPolicy{
+			UpdateSignInPolicy: &granaryv1.SignInPolicy{RequireSecondFactor: true},
 		}
 	case *tenant.RoleUnbound:
 		call.Operation = &nodev1.TenantCall_UnbindRole{UnbindRole: &granaryv1.RemoveRoleBindingRequest{

@@ -38,6 +38,7 @@ type Clients struct {
 	Groups     granaryv1connect.GroupServiceClient
 	Members    granaryv1connect.MemberServiceClient
 	Sessions   granaryv1connect.SessionServiceClient
+	Account    granaryv1connect.AccountServiceClient
 	Archives   granaryv1connect.ArchiveServiceClient
 	Erasures   granaryv1connect.ErasureServiceClient
 	Cluster    granaryv1connect.ClusterServiceClient
@@ -80,6 +81,7 @@ func Dial(t testing.TB, url, token string, watch ...func(path string)) *Clients 
 		Groups:     granaryv1connect.NewGroupServiceClient(client),
 		Members:    granaryv1connect.NewMemberServiceClient(client),
 		Sessions:   granaryv1connect.NewSessionServiceClient(client),
+		Account:    granaryv1connect.NewAccountServiceClient(client),
 		Archives:   granaryv1connect.NewArchiveServiceClient(client),
 		Erasures:   granaryv1connect.NewErasureServiceClient(client),
 		Cluster:    granaryv1connect.NewClusterServiceClient(client),

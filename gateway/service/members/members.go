@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"slices"
 	"strings"
 	"time"
 
@@ -41,14 +40,32 @@ type members struct {
 
 // CreateMember implements the service.
 func (s members) CreateMember(ctx context.Context, req *v1.CreateMemberRequest) (*v1.CreateMemberResponse, error) {
+	added, err := s.add(ctx, req, func(call *nodev1.TenantCall) (*nodev1.TenantReply, error) {
+		return s.AskTenant(ctx, call, rpc.TakeRequestID(&req.RequestId))
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	documents := s.describeAllowedDocuments(ctx, added.GetMember().GetEmail())
+	rpc.Warn(ctx, documents...)
+	added.Warnings = append(added.Warnings, documents...)
+	return added, nil
+}
+
+// add adds a member and issues their link. ask sends the call to the tenant.
+func (s members) add(
+	ctx context.Context,
+	req *v1.CreateMemberRequest,
+	ask func(*nodev1.TenantCall) (*nodev1.TenantReply, error),
+) (*v1.CreateMemberResponse, error) {
 	var token string
 	create := &nodev1.CreateMember{Request: req, Id: rand.Text()}
 	if !req.GetSkipInvitation() && s.cfg.checkEnabled() == nil {
 		token, create.Invitation = s.newInvitation(ctx, cmp.Or(req.GetInvitationTtl().AsDuration(), invitationTTL))
 	}
 
-	call := &nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateMember{CreateMember: create}}
-	reply, err := s.AskTenant(ctx, call, rpc.TakeRequestID(&req.RequestId))
+	reply, err := ask(&nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateMember{CreateMember: create}})
 	record, err := rpc.Result(reply.GetMember(), explainUnknownOperation(err))
 	if err != nil {
 		return nil, err
@@ -57,12 +74,10 @@ func (s members) CreateMember(ctx context.Context, req *v1.CreateMemberRequest) 
 		return nil, tenant.MemberExistsError(record.GetMember().GetEmail())
 	}
 
-	documents := s.describeAllowedDocuments(ctx, record.GetMember().GetEmail())
-	rpc.Warn(ctx, documents...)
 	return &v1.CreateMemberResponse{
 		Member:     record.GetMember(),
 		Invitation: s.showInvitation(ctx, token, record),
-		Warnings:   slices.Concat(reply.GetWarnings(), documents),
+		Warnings:   reply.GetWarnings(),
 	}, nil
 }
 
@@ -101,6 +116,10 @@ func (s members) GetMember(ctx context.Context, req *v1.GetMemberRequest) (*v1.G
 
 // ListMembers implements the service.
 func (s members) ListMembers(ctx context.Context, req *v1.ListMembersRequest) (*v1.ListMembersResponse, error) {
+	if req.GetQuery() != "" && !s.Allows(kb.FeatureAccounts) {
+		return nil, kb.UpgradeUnfinished()
+	}
+
 	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_ListMembers{ListMembers: req}}, "")
 	return rpc.Result(reply.GetMembers(), explainUnknownOperation(err))
 }

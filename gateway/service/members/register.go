@@ -1,8 +1,8 @@
-// Package members implements MemberService, with which admins manage a tenant's members, and SessionService, with which
-// members sign in.
+// Package members implements MemberService, with which admins manage a tenant's members, SessionService, with which
+// members sign in, and AccountService, which shows them their sessions.
 //
-// Authority: it generates the tokens of links and sessions, and checks passwords. The tenant's grain decides who is a
-// member, and sees only digests and hashes.
+// Authority: it generates the tokens of links and sessions, and checks passwords and codes. The tenant's grain decides
+// who is a member and who needs a code, and sees only digests and hashes.
 //
 // Invariants:
 //
@@ -85,6 +85,7 @@ func (c Config) checkEnabled() error {
 // Register adds the services to the server of tenants.
 func Register(s *connect.Server, backend *service.Backend, cfg Config) {
 	granaryv1connect.RegisterMemberServiceHandler(s, members{Backend: backend, cfg: cfg})
+	granaryv1connect.RegisterAccountServiceHandler(s, account{Backend: backend})
 	granaryv1connect.RegisterSessionServiceHandler(s, sessions{
 		Backend:   backend,
 		cfg:       cfg,

@@ -14,6 +14,7 @@ import (
 	"granary.dev/granary/gateway/password"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/tenant"
 	"granary.dev/granary/internal/fair"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -29,6 +30,12 @@ type sessions struct {
 	addresses *addressThrottle
 }
 
+// signIn is a request for a session whose password or link is right.
+type signIn struct {
+	*nodev1.StartSession
+	member *nodev1.SignInCandidate
+}
+
 // SignIn implements the service.
 func (s sessions) SignIn(ctx context.Context, req *v1.SignInRequest) (*v1.SignInResponse, error) {
 	proof, err := s.checkPassword(ctx, req.GetTenant(), req.GetEmail(), req.GetPassword())
@@ -36,7 +43,7 @@ func (s sessions) SignIn(ctx context.Context, req *v1.SignInRequest) (*v1.SignIn
 		return nil, err
 	}
 
-	session, err := s.start(ctx, proof)
+	session, err := s.start(ctx, proof, req.GetCode())
 	return &v1.SignInResponse{Session: session}, err
 }
 
@@ -59,7 +66,7 @@ func (s sessions) ChangePassword(
 		return nil, err
 	}
 
-	session, err := s.start(ctx, proof)
+	session, err := s.start(ctx, proof, req.GetCode())
 	return &v1.ChangePasswordResponse{Session: session}, err
 }
 
@@ -92,8 +99,16 @@ func (s sessions) AcceptInvitation(
 		return nil, err
 	}
 
-	session, err := s.start(ctx, proof)
-	return &v1.AcceptInvitationResponse{Session: session}, err
+	var recoveryCodes []string
+	if factor := req.GetNewSecondFactor(); factor != nil {
+		proof.SecondFactorChange, recoveryCodes = s.confirmSecondFactor(proof, factor)
+	}
+
+	session, err := s.start(ctx, proof, req.GetCode())
+	if err != nil {
+		return nil, err
+	}
+	return &v1.AcceptInvitationResponse{Session: session, RecoveryCodes: recoveryCodes}, nil
 }
 
 // SignOut implements the service.
@@ -121,7 +136,7 @@ func (s sessions) SignOut(ctx context.Context, req *v1.SignOutRequest) (*emptypb
 }
 
 // checkPassword returns the proof with which a member's session can start.
-func (s sessions) checkPassword(ctx context.Context, tenantID, email, secret string) (*nodev1.StartSession, error) {
+func (s sessions) checkPassword(ctx context.Context, tenantID, email, secret string) (*signIn, error) {
 	if err := s.cfg.checkEnabled(); err != nil {
 		return nil, err
 	}
@@ -151,7 +166,8 @@ func (s sessions) checkPassword(ctx context.Context, tenantID, email, secret str
 
 	s.addresses.refund(remote)
 	noteMember(ctx, candidate.GetEmail())
-	return &nodev1.StartSession{Email: candidate.GetEmail(), PasswordHash: candidate.GetPasswordHash()}, nil
+	start := &nodev1.StartSession{Email: candidate.GetEmail(), PasswordHash: candidate.GetPasswordHash()}
+	return &signIn{StartSession: start, member: candidate}, nil
 }
 
 // findCandidate looks up the member with an address, which counts as an attempt at that account. It returns nil if the
@@ -172,7 +188,7 @@ func (s sessions) findCandidate(ctx context.Context, tenantID, email string) (*n
 }
 
 // checkInvitation returns the proof with which the holder of a link can set a password.
-func (s sessions) checkInvitation(ctx context.Context, token string) (*nodev1.StartSession, error) {
+func (s sessions) checkInvitation(ctx context.Context, token string) (*signIn, error) {
 	if err := s.cfg.checkEnabled(); err != nil {
 		return nil, err
 	}
@@ -187,7 +203,8 @@ func (s sessions) checkInvitation(ctx context.Context, token string) (*nodev1.St
 	}
 
 	noteMember(ctx, candidate.GetEmail())
-	return &nodev1.StartSession{Email: candidate.GetEmail(), Invitation: digest}, nil
+	start := &nodev1.StartSession{Email: candidate.GetEmail(), Invitation: digest}
+	return &signIn{StartSession: start, member: candidate}, nil
 }
 
 func (s sessions) begin(ctx context.Context, tenantID string, r *nodev1.BeginSignIn) (*nodev1.SignInCandidate, error) {
@@ -200,15 +217,21 @@ func (s sessions) begin(ctx context.Context, tenantID string, r *nodev1.BeginSig
 	return reply.GetSignInCandidate(), nil
 }
 
-// start starts a session for the member of a proof.
-func (s sessions) start(ctx context.Context, proof *nodev1.StartSession) (*v1.Session, error) {
+// start starts a session for the member of a proof. The tenant decides whether they need the code.
+func (s sessions) start(ctx context.Context, proof *signIn, code string) (*v1.Session, error) {
+	if proof.GetSecondFactorChange() != nil && !s.Allows(kb.FeatureAccounts) {
+		return nil, kb.UpgradeUnfinished()
+	}
+
 	tenantID := caller.FromContext(ctx).Principal.Tenant
 	token, digest := membertoken.Session.New(tenantID, s.cfg.Pepper)
 
+	proof.Code = s.checkCode(proof, code)
+	proof.Client = describeClient(userAgent(ctx))
 	proof.Session = digest
 	proof.ExpireTime = timestamppb.New(time.Now().Add(s.cfg.SessionLifetime))
 	proof.IdleTimeout = durationpb.New(s.cfg.SessionIdleTimeout)
-	call := &nodev1.TenantCall{Operation: &nodev1.TenantCall_StartSession{StartSession: proof}}
+	call := &nodev1.TenantCall{Operation: &nodev1.TenantCall_StartSession{StartSession: proof.StartSession}}
 	if _, err := s.ask(ctx, tenantID, call); err != nil {
 		return nil, err
 	}

@@ -5,16 +5,18 @@ import (
 	"granary.dev/granary/internal/domain/tenant"
 )
 
-// HasSecret reports whether a stored event may hold a credential for another service or the hash of a password, which
-// nobody may read again.
+// HasSecret reports whether a stored event may hold a credential for another service or the hash of a password or
+// recovery code, which nobody may read again.
 func HasSecret(typ string, data []byte) bool {
 	switch typ {
 	case (*tenant.LLMSet)(nil).Type(), (*tenant.CredentialsSet)(nil).Type():
 		return true
+	case (*tenant.SecondFactorSet)(nil).Type(), (*tenant.CodeUsed)(nil).Type():
+		return true
 	case (*tenant.MemberAdded)(nil).Type(): // a restore adds members with their passwords
 		decoded, err := Decode(typ, data)
 		added, ok := decoded.(*tenant.MemberAdded)
-		return err != nil || !ok || added.Member.PasswordHash != ""
+		return err != nil || !ok || added.Member.PasswordHash != "" || added.Member.SecondFactor != nil
 	case (*kb.ConnectorSet)(nil).Type():
 		decoded, err := Decode(typ, data)
 		set, ok := decoded.(*kb.ConnectorSet)

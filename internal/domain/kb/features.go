@@ -51,6 +51,7 @@ const (
 	FeatureBackgroundAnswers
 	FeatureItemDetails
 	FeatureLinkedAccounts
+	FeatureAccounts
 
 	FeatureKnowledgeBaseMoves
 	FeatureNoModel
@@ -109,6 +110,7 @@ var features = [featureCount]struct {
 	FeatureReplacedSources: {FormatSixth, "keeping a saved answer when one of its sources gets a new version"},
 	FeatureItemDetails:     {FormatSixth, "reader checks, and hiding the history of Jira and Slack documents"},
 	FeatureLinkedAccounts:  {FormatSixth, "linked accounts"},
+	FeatureAccounts:        {FormatSixth, "second factors, the list of a member's sessions and resets, and searching members"},
 
 	FeatureBackgroundAnswers: {FormatSixth, "answers that continue after a reload"},
 

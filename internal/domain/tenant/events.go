@@ -141,5 +141,6 @@ func Events() []kb.Event {
 		&FileAdded{}, &FileDeleteRequested{}, &FileDeleted{}, &FilesDue{},
 		&GroupChanged{}, &GroupDeleted{}, &KeyUpdated{},
 		&MemberAdded{}, &MemberRemoved{}, &CredentialsSet{}, &SessionStarted{}, &SessionRenewed{}, &SessionEnded{},
+		&SecondFactorSet{}, &CodeUsed{}, &CodeRejected{}, &SignInPolicySet{}, &AccountEventRecorded{},
 	}
 }

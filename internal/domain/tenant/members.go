@@ -32,8 +32,12 @@ type Member struct {
 	Invitation     *Invitation `json:"invitation,omitempty"`
 	CredentialsSet time.Time   `json:"credentials_set,omitzero"` // when either of them was last replaced
 
-	Sessions   []Session `json:"sessions,omitempty"` // oldest first
-	LastSignIn time.Time `json:"last_sign_in,omitzero"`
+	SecondFactor    *SecondFactor `json:"second_factor,omitempty"`
+	SecondFactorSet time.Time     `json:"second_factor_set,omitzero"` // when it was last replaced or removed
+
+	Sessions   []Session      `json:"sessions,omitempty"` // oldest first
+	LastSignIn time.Time      `json:"last_sign_in,omitzero"`
+	History    []AccountEvent `json:"history,omitempty"` // oldest first
 }
 
 // Invitation is the stored form of an invitation or reset link.
@@ -51,7 +55,18 @@ type Session struct {
 	Expires     time.Time     `json:"expires"`
 	IdleTimeout time.Duration `json:"idle_timeout"`
 	LastUsed    time.Time     `json:"last_used"` // see [Session.NeedsRenewal]
+
+	// These let a member recognize the session. Those of release 0.5 lack them.
+	Created time.Time `json:"created,omitzero"`
+	Client  string    `json:"client,omitempty"`
+	Address string    `json:"address,omitempty"`
 }
+
+// sessionIDLength is enough of a digest to tell the sessions of one member apart.
+const sessionIDLength = 12
+
+// ID names the session to its member.
+func (s Session) ID() string { return s.Digest[:min(len(s.Digest), sessionIDLength)] }
 
 // renewalsPerIdleTimeout keeps the journal small. The price is that an unused session may end up to an eighth of its
 // idle timeout early.
@@ -83,6 +98,8 @@ func NormalizeEmail(text string) string {
 type Members struct {
 	list     []Member          // by address
 	byDigest map[string]string // the address of the member who has a link, a session or an app
+
+	requireSecondFactor bool
 }
 
 // Members returns the tenant's members.
@@ -109,9 +126,17 @@ func (ms *Members) Named(name string) (Member, error) {
 	return m, nil
 }
 
-// List returns up to limit members whose address sorts after the given one, and whether more follow.
-func (ms *Members) List(after string, limit int) (page []Member, more bool) {
-	return pageOf(ms.list, after, limit, memberEmail)
+// SearchMembers returns up to limit members whose address sorts after the given one, and whether more follow. Each
+// word of the query must occur in a member's address or in one of their groups, in any case.
+func (t *Tenant) SearchMembers(query, after string, limit int) (page []Member, more bool) {
+	matching := t.members.list
+	if words := strings.Fields(strings.ToLower(query)); len(words) > 0 {
+		matching = slices.DeleteFunc(slices.Clone(matching), func(m Member) bool {
+			text := strings.ToLower(m.Email + " " + strings.Join(t.GroupsOfMember(m.Email), " "))
+			return slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(text, word) })
+		})
+	}
+	return pageOf(matching, after, limit, memberEmail)
 }
 
 // FindSession looks up a session, which may have reached a time limit.
@@ -164,8 +189,9 @@ func (m Member) digests() (all []string) {
 }
 
 // keepRevoked changes the members of a backup so that the removed ones stay removed, and the others have their
-// present passwords. See [Tenant.KeepRevoked].
+// present passwords and second factors. See [Tenant.KeepRevoked].
 func (ms *Members) keepRevoked(present *Members, withhold func(name string) bool) {
+	ms.requireSecondFactor = ms.requireSecondFactor || present.requireSecondFactor
 	for _, m := range slices.Clone(ms.list) {
 		now, isMember := present.Find(m.Email)
 		switch {
@@ -177,9 +203,11 @@ func (ms *Members) keepRevoked(present *Members, withhold func(name string) bool
 	}
 }
 
-// ClearPasswords removes all passwords from the members of a backup, and returns how many there were.
+// ClearPasswords removes all passwords and second factors from the members of a backup, and returns how many passwords
+// there were.
 func (ms *Members) ClearPasswords() (cleared int) {
 	for i := range ms.list {
+		ms.list[i].SecondFactor = nil
 		if ms.list[i].PasswordHash != "" {
 			ms.list[i].PasswordHash = ""
 			cleared++

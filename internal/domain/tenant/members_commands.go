@@ -108,7 +108,7 @@ func (t *Tenant) SetMemberGroups(by Admin, m Member, groups []string) ([]kb.Even
 	return append(t.leaveGroupsExcept(m.Email, groups), joined...), nil
 }
 
-// ResetPassword decides to replace a member's password, sessions and link with a new link.
+// ResetPassword decides to replace a member's password, sessions and link with a new link. Their second factor stays.
 func (t *Tenant) ResetPassword(by Admin, m Member, link Invitation, now time.Time) ([]kb.Event, error) {
 	if err := by.check(); err != nil {
 		return nil, err
@@ -160,6 +160,18 @@ func (t *Tenant) RepeatMemberRevocation(lost kb.Event) []kb.Event {
 		return t.members.EndSession(e.Digest)
 	case *AppDisconnected, *AppTokenRotated:
 		return t.members.repeatAppRevocation(e)
+	case *SecondFactorSet:
+		if m, found := t.members.Find(e.Email); found && m.ID == e.ID && m.SecondFactorSet.Before(e.Time) {
+			return []kb.Event{e}
+		}
+	case *CodeUsed:
+		if m, _ := t.members.Find(e.Email); m.SecondFactor.accepts(e) {
+			return []kb.Event{e}
+		}
+	case *AccountEventRecorded:
+		if m, found := t.members.Find(e.Email); found && m.ID == e.ID && m.lacks(e.Event) {
+			return []kb.Event{e}
+		}
 	}
 	return nil
 }

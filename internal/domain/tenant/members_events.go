@@ -110,8 +110,10 @@ func (ms *Members) apply(event kb.Event) bool {
 		ms.change(e.Email, func(m *Member) {
 			m.Sessions = slices.DeleteFunc(m.Sessions, func(s Session) bool { return s.Digest == e.Digest })
 		})
+	case *AccountEventRecorded:
+		ms.change(e.Email, func(m *Member) { m.History = m.historyWith(e.Event) })
 	default:
-		return ms.applyApps(event)
+		return ms.applyApps(event) || ms.applySecondFactor(event)
 	}
 	return true
 }

@@ -41,12 +41,18 @@ type SignIn struct {
 	PasswordHash string
 	Invitation   string
 
-	NewPasswordHash string  // optional with a password
-	Session         Session // its LastUsed is the present time
+	Code *CodeProof // nil if the request has no code
+
+	NewPasswordHash string              // optional with a password
+	Change          *SecondFactorChange // optional
+	Session         Session             // its LastUsed is the present time
 }
 
-// StartSession decides a new session, and the new password if there is one. It checks the proof again, since the
-// password or link may have been replaced while the gateway was hashing.
+// StartSession decides a new session, with the changes that the request asks for. Nothing else starts one, so no route
+// gets around a second factor. It checks the proof again, since the password or link may have been replaced while the
+// gateway was hashing.
+//
+// A wrong code returns events together with the error. They count the guess, and must be committed before the reply.
 func (t *Tenant) StartSession(r SignIn) ([]kb.Event, error) {
 	m, err := t.checkProof(r)
 	if err != nil {
@@ -56,14 +62,21 @@ func (t *Tenant) StartSession(r SignIn) ([]kb.Event, error) {
 		return nil, err
 	}
 
-	var events []kb.Event
+	now := r.Session.LastUsed
+	next, err := t.members.secondFactorAfter(m, r)
+	if err != nil {
+		return nil, err
+	}
+	events, err := m.useCode(r.Code, now)
+	if err != nil {
+		return events, err
+	}
+
 	if r.NewPasswordHash != "" {
-		events = append(events, &CredentialsSet{
-			Email:        m.Email,
-			ID:           m.ID,
-			Time:         r.Session.LastUsed,
-			PasswordHash: r.NewPasswordHash,
-		})
+		events = append(events, &CredentialsSet{Email: m.Email, ID: m.ID, Time: now, PasswordHash: r.NewPasswordHash})
+	}
+	if r.Change != nil {
+		events = append(events, &SecondFactorSet{Email: m.Email, ID: m.ID, Time: now, SecondFactor: next})
 	}
 	return append(events, &SessionStarted{Email: m.Email, Session: r.Session}), nil
 }
@@ -99,4 +112,14 @@ func (ms *Members) EndSession(digest string) []kb.Event {
 		return nil
 	}
 	return []kb.Event{&SessionEnded{Email: m.Email, Digest: digest}}
+}
+
+// EndSessions decides to end those of the member's sessions that match.
+func (m Member) EndSessions(matches func(Session) bool) (events []kb.Event) {
+	for _, s := range m.Sessions {
+		if matches(s) {
+			events = append(events, &SessionEnded{Email: m.Email, Digest: s.Digest})
+		}
+	}
+	return events
 }

@@ -49,6 +49,7 @@ func (t *Tenant) RestoreFrom(from *Tenant, keyIDs []string, now time.Time) ([]kb
 		m.Apps = nil
 		events = append(events, &MemberAdded{Member: m})
 	}
+	events = append(events, t.members.SetSignInPolicy(from.members.requireSecondFactor, now)...)
 	for _, k := range from.keys {
 		if slices.Contains(keyIDs, k.ID) {
 			events = append(events, &KeyCreated{Key: k})

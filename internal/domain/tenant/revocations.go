@@ -17,7 +17,7 @@ func (t *Tenant) MissedRevocations(newer *Tenant, missed []kb.Event) []kb.Event 
 		switch e := event.(type) {
 		case *KeyRevoked:
 			out = append(out, t.RevokeKey(e.ID)...)
-		case *MemberRemoved, *CredentialsSet, *SessionEnded:
+		case *MemberRemoved, *CredentialsSet, *SessionEnded, *SecondFactorSet, *AccountEventRecorded:
 			if len(t.RepeatMemberRevocation(e)) > 0 {
 				out = append(out, e)
 			}
@@ -28,6 +28,12 @@ func (t *Tenant) MissedRevocations(newer *Tenant, missed []kb.Event) []kb.Event 
 			if _, app, _ := newer.members.FindApp(e.ID); app.Generation == e.Generation {
 				out = append(out, t.members.repeatAppRevocation(e)...)
 			}
+		case *CodeUsed: // the codes of an app have long expired, but a recovery code may be one that out brings back
+			if e.RecoveryCode != "" && (len(t.RepeatMemberRevocation(e)) > 0 || hasEvent[*SecondFactorSet](out)) {
+				out = append(out, e)
+			}
+		case *SignInPolicySet:
+			out = append(out, t.members.missedPolicy(&newer.members, e)...)
 		case *WebhookRemoved:
 			out = append(out, t.DeleteWebhook(e.ID)...)
 		case *RoleBound:

@@ -283,6 +283,8 @@ type image struct {
 	Members    []Member        `json:"members,omitempty"`
 	LLM        *LLM            `json:"llm,omitempty"`
 
+	RequireSecondFactor bool `json:"require_second_factor,omitempty"`
+
 	ConversationDays *int32 `json:"conversation_days,omitempty"`
 
 	Leaving  []DeletingFile      `json:"leaving_files,omitempty"`
@@ -313,6 +315,7 @@ func (t *Tenant) Freeze() func() ([]byte, error) {
 	}
 	im.ConversationDays = t.conversationDays
 	im.Accounts = t.accounts
+	im.RequireSecondFactor = t.members.requireSecondFactor
 	im.Groups = maps.Clone(t.groups.members)
 	return func() ([]byte, error) { return json.Marshal(im) }
 }
@@ -345,6 +348,7 @@ func Restore(id string, tier settings.Tier, data []byte) (*Tenant, error) {
 	}
 	t.conversationDays = im.ConversationDays
 	t.accounts = im.Accounts
+	t.members.requireSecondFactor = im.RequireSecondFactor
 	for id, members := range im.Groups {
 		t.groups.apply(id, members, nil)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"net/url"
 
 	"connectrpc.com/connect/v2"
@@ -27,21 +28,36 @@ func NewLoginCmd(a *cmdutil.App) *cobra.Command {
 accepts it, the token is saved in granary/logins.json in your user configuration directory
 (~/.config on Linux). Only you can read that file.
 
+With --email, you sign in as a member instead. The command prompts for your password, and for a code
+if you have a second factor. Without a terminal, it reads each from a line of standard input.
+
 Commands look for the server and token in this order: flags, environment variables, the saved login,
 and a development server's token in ./data. A saved token is sent only to the server it was saved
 for.`,
 		Example: `  granary login https://kb.example.com
+  granary login https://kb.example.com --tenant acme --email ada@example.com
   granary login http://127.0.0.1:8080 --token-file data/dev-token
   pass show granary | granary login https://kb.example.com`,
 		Args: cobra.MaximumNArgs(1),
 	})
 	operator := cmd.Flags().Bool("operator", false,
 		"save an operator token, for \"granary cluster\" and \"granary tenant\"; your tenant token is kept")
+	email := cmd.Flags().String("email", "", "sign in as the member with this address, with a password")
+	tenant := cmd.Flags().String("tenant", "", "with --email: the ID of your tenant (default: the server's default)")
+
 	cmd.RunE = a.RunLocal(func(ctx context.Context, out *output.Printer, args []string) error {
 		server, err := serverArg(a, args)
-		if err != nil {
+		switch {
+		case err != nil:
 			return err
+		case *email == "" && *tenant != "":
+			return cmdutil.Usagef("--tenant requires --email")
+		case *email != "" && (*operator || a.Flags.TokenFile != ""):
+			return cmdutil.Usagef("--email cannot be combined with --operator or --token-file")
+		case *email != "":
+			return logInAsMember(ctx, a, out, server, *tenant, *email)
 		}
+
 		token, err := promptToken(ctx, a, out, server)
 		if err != nil {
 			return err
@@ -198,13 +214,13 @@ func NewLogoutCmd(a *cmdutil.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "logout [SERVER]",
 		Short: "Remove a saved login",
-		Long: `Removes the saved tokens for SERVER, or for the most recent login. It does not contact the server:
-the tokens stay valid until they expire or are revoked.`,
+		Long: `Removes the saved tokens for SERVER, or for the most recent login. A member's session is also
+ended on the server. Other tokens stay valid until they expire or are revoked.`,
 		Example: "  granary logout\n  granary logout https://kb.example.com",
 		Args:    cobra.MaximumNArgs(1),
 	}
 	all := cmd.Flags().Bool("all", false, "remove all saved logins")
-	cmd.RunE = func(_ *cobra.Command, args []string) error {
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *all && len(args) > 0 {
 			return cmdutil.Usagef("specify a server or --all, not both")
 		}
@@ -213,7 +229,7 @@ the tokens stay valid until they expire or are revoked.`,
 			return &cmdutil.Failure{Message: cmdutil.ErrNoConfig.Error(), Cause: cmdutil.ErrNoConfig}
 		}
 		if *all {
-			return removeLogin(a, path, func(l *login.Logins) string {
+			return removeLogin(cmd.Context(), a, path, func(l *login.Logins) string {
 				*l = login.Logins{}
 				return "all logins"
 			})
@@ -226,7 +242,7 @@ the tokens stay valid until they expire or are revoked.`,
 			}
 			named = cmdutil.AddressOf(u)
 		}
-		return removeLogin(a, path, func(l *login.Logins) string {
+		return removeLogin(cmd.Context(), a, path, func(l *login.Logins) string {
 			server := cmp.Or(named, l.Server)
 			if _, exists := l.Servers[server]; !exists {
 				return ""
@@ -244,14 +260,26 @@ the tokens stay valid until they expire or are revoked.`,
 var errNotLoggedIn = errors.New("no saved login for this server")
 
 // removeLogin applies f to the saved logins. f describes what it removed, or returns "" if nothing matched.
-func removeLogin(a *cmdutil.App, path string, f func(*login.Logins) string) error {
-	what := ""
-	if err := updateLogins(path, func(l *login.Logins) { what = f(l) }); err != nil {
+func removeLogin(ctx context.Context, a *cmdutil.App, path string, f func(*login.Logins) string) error {
+	var what string
+	var removed map[string]login.Tokens
+	err := updateLogins(path, func(l *login.Logins) {
+		removed = maps.Clone(l.Servers)
+		what = f(l)
+		maps.DeleteFunc(removed, func(server string, t login.Tokens) bool { return l.Servers[server] == t })
+	})
+	if err != nil {
 		return err
 	}
 	if what == "" {
 		return &cmdutil.Failure{Message: errNotLoggedIn.Error(), Cause: errNotLoggedIn}
 	}
-	_, err := io.WriteString(a.Env.Stdout, "removed "+what+"\n")
+
+	for server, tokens := range removed {
+		if err := endMemberSession(ctx, a, server, tokens.Tenant); err != nil {
+			a.Warnings.Printf("the session at %s could not be ended; end it under Account in the console", server)
+		}
+	}
+	_, err = io.WriteString(a.Env.Stdout, "removed "+what+"\n")
 	return err
 }

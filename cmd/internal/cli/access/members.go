@@ -27,9 +27,12 @@ Access rules name a member as user:ADDRESS. Granary sends no mail: you pass the 
 	}))
 	cmd.AddCommand(
 		newMemberAddCmd(a),
+		newMemberInviteCmd(a),
 		newMemberListCmd(a),
 		newMemberUpdateCmd(a),
 		newMemberResetCmd(a),
+		newMemberResetSecondFactorCmd(a),
+		newMemberPolicyCmd(a),
 		newMemberRemoveCmd(a),
 		newMemberAccountsCmd(a),
 		newMemberLinkCmd(a),
@@ -80,17 +83,16 @@ the only text on standard output.`,
 
 func newMemberListCmd(a *cmdutil.App) *cobra.Command {
 	return &cobra.Command{
-		Use:     "list",
-		Short:   "List members",
-		Example: "  granary member list",
-		Args:    cobra.NoArgs,
-		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, _ []string) error {
-			request := &granaryv1.ListMembersRequest{PageSize: cmdutil.PageSize}
+		Use:     "list [WORD...]",
+		Short:   "List members, or those whose address or groups contain some words",
+		Example: "  granary member list\n  granary member list finance",
+		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, words []string) error {
+			request := &granaryv1.ListMembersRequest{PageSize: cmdutil.PageSize, Query: strings.Join(words, " ")}
 			all, err := cmdutil.ListAll(ctx, s, s.Members.ListMembers, request)
 			return out.Show(all, err, func() {
-				if len(all.GetMembers()) == 0 {
-					out.Notef("no members; add one with: granary member add ADDRESS")
-					return
+				empty := "no members; add one with: granary member add ADDRESS"
+				if len(words) > 0 {
+					empty = "no member matches"
 				}
 
 				var rows [][]output.Cell
@@ -98,7 +100,7 @@ func newMemberListCmd(a *cmdutil.App) *cobra.Command {
 					groups := strings.Join(m.GetGroups(), ", ")
 					rows = append(rows, output.Cells(m.GetEmail(), grantTexts(m.GetGrants()), groups, memberStatus(m)))
 				}
-				out.Table([]string{"ADDRESS", "ROLES", "GROUPS", "STATUS"}, rows)
+				out.List(empty, []string{"ADDRESS", "ROLES", "GROUPS", "STATUS"}, rows)
 			})
 		}),
 	}
@@ -162,7 +164,7 @@ func newMemberResetCmd(a *cmdutil.App) *cobra.Command {
 		Use:   "reset ADDRESS",
 		Short: "End a member's password and sessions, and print a new link",
 		Long: `Use it when a member has forgotten their password, when their invitation has expired, or when somebody
-else may know their password.`,
+else may know their password. Their second factor stays. The member is shown that you made the reset.`,
 		Example: "  granary member reset ada@example.com",
 		Args:    cmdutil.ExactArgs("ADDRESS"),
 	}
@@ -217,6 +219,8 @@ func describeMember(m *granaryv1.Member) string {
 
 func memberStatus(m *granaryv1.Member) string {
 	switch {
+	case m.GetHasPassword() && m.GetHasSecondFactor():
+		return "active, second factor"
 	case m.GetHasPassword():
 		return "active"
 	case m.GetInvitationExpireTime() != nil:

@@ -57,6 +57,7 @@ type Session struct {
 	Groups     granaryv1connect.GroupServiceClient
 	Members    granaryv1connect.MemberServiceClient
 	Sessions   granaryv1connect.SessionServiceClient
+	Account    granaryv1connect.AccountServiceClient
 	Admin      granaryv1connect.TenantAdminServiceClient
 	Webhooks   granaryv1connect.WebhookServiceClient
 	Backups    granaryv1connect.BackupServiceClient
@@ -123,6 +124,7 @@ func (a *App) NewSession(server *url.URL, found Token) (*Session, error) {
 		Groups:     granaryv1connect.NewGroupServiceClient(client),
 		Members:    granaryv1connect.NewMemberServiceClient(client),
 		Sessions:   granaryv1connect.NewSessionServiceClient(client),
+		Account:    granaryv1connect.NewAccountServiceClient(client),
 		Admin:      granaryv1connect.NewTenantAdminServiceClient(client),
 		Bucket:     granaryv1connect.NewBucketServiceClient(client),
 		Doctor:     granaryv1connect.NewDoctorServiceClient(client),

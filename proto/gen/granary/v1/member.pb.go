@@ -47,9 +47,11 @@ type Member struct {
 	// When the member last signed in with a password.
 	LastSignInTime *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=last_sign_in_time,json=lastSignInTime,proto3" json:"last_sign_in_time,omitempty"`
 	// The names of the API keys that the member created, directly or with another of these keys.
-	ApiKeys       []string `protobuf:"bytes,20,rep,name=api_keys,json=apiKeys,proto3" json:"api_keys,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ApiKeys []string `protobuf:"bytes,20,rep,name=api_keys,json=apiKeys,proto3" json:"api_keys,omitempty"`
+	// The member has set up an authenticator app.
+	HasSecondFactor bool `protobuf:"varint,1140,opt,name=has_second_factor,json=hasSecondFactor,proto3" json:"has_second_factor,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Member) Reset() {
@@ -150,6 +152,13 @@ func (x *Member) GetApiKeys() []string {
 		return x.ApiKeys
 	}
 	return nil
+}
+
+func (x *Member) GetHasSecondFactor() bool {
+	if x != nil {
+		return x.HasSecondFactor
+	}
+	return false
 }
 
 // A link with which a member sets their password. It works once. It also stops working if the API
@@ -423,6 +432,200 @@ func (x *CreateMemberResponse) GetWarnings() []string {
 	return nil
 }
 
+type BatchCreateMembersRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The addresses as people paste them: separated by commas, semicolons, spaces or lines, and with
+	// or without names, as in "Ada Lovelace <ada@example.com>". Repeated addresses count once.
+	List string `protobuf:"bytes,1,opt,name=list,proto3" json:"list,omitempty"`
+	// These apply to each member, as in CreateMemberRequest.
+	Grants         []*AccessGrant       `protobuf:"bytes,2,rep,name=grants,proto3" json:"grants,omitempty"`
+	Groups         []string             `protobuf:"bytes,3,rep,name=groups,proto3" json:"groups,omitempty"`
+	InvitationTtl  *durationpb.Duration `protobuf:"bytes,4,opt,name=invitation_ttl,json=invitationTtl,proto3" json:"invitation_ttl,omitempty"`
+	SkipInvitation bool                 `protobuf:"varint,5,opt,name=skip_invitation,json=skipInvitation,proto3" json:"skip_invitation,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *BatchCreateMembersRequest) Reset() {
+	*x = BatchCreateMembersRequest{}
+	mi := &file_granary_v1_member_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BatchCreateMembersRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BatchCreateMembersRequest) ProtoMessage() {}
+
+func (x *BatchCreateMembersRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_member_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BatchCreateMembersRequest.ProtoReflect.Descriptor instead.
+func (*BatchCreateMembersRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *BatchCreateMembersRequest) GetList() string {
+	if x != nil {
+		return x.List
+	}
+	return ""
+}
+
+func (x *BatchCreateMembersRequest) GetGrants() []*AccessGrant {
+	if x != nil {
+		return x.Grants
+	}
+	return nil
+}
+
+func (x *BatchCreateMembersRequest) GetGroups() []string {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *BatchCreateMembersRequest) GetInvitationTtl() *durationpb.Duration {
+	if x != nil {
+		return x.InvitationTtl
+	}
+	return nil
+}
+
+func (x *BatchCreateMembersRequest) GetSkipInvitation() bool {
+	if x != nil {
+		return x.SkipInvitation
+	}
+	return false
+}
+
+type BatchCreateMembersResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The new members, in the order of the list.
+	Added         []*CreateMemberResponse `protobuf:"bytes,1,rep,name=added,proto3" json:"added,omitempty"`
+	Skipped       []*SkippedEntry         `protobuf:"bytes,2,rep,name=skipped,proto3" json:"skipped,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BatchCreateMembersResponse) Reset() {
+	*x = BatchCreateMembersResponse{}
+	mi := &file_granary_v1_member_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BatchCreateMembersResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BatchCreateMembersResponse) ProtoMessage() {}
+
+func (x *BatchCreateMembersResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_member_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BatchCreateMembersResponse.ProtoReflect.Descriptor instead.
+func (*BatchCreateMembersResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *BatchCreateMembersResponse) GetAdded() []*CreateMemberResponse {
+	if x != nil {
+		return x.Added
+	}
+	return nil
+}
+
+func (x *BatchCreateMembersResponse) GetSkipped() []*SkippedEntry {
+	if x != nil {
+		return x.Skipped
+	}
+	return nil
+}
+
+// A part of a list for which no member was added.
+type SkippedEntry struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Text  string                 `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
+	// The reason of the error, such as MEMBER_EXISTS, or REQUEST_INVALID for text that is no address.
+	Reason        string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	Message       string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SkippedEntry) Reset() {
+	*x = SkippedEntry{}
+	mi := &file_granary_v1_member_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SkippedEntry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SkippedEntry) ProtoMessage() {}
+
+func (x *SkippedEntry) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_member_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SkippedEntry.ProtoReflect.Descriptor instead.
+func (*SkippedEntry) Descriptor() ([]byte, []int) {
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *SkippedEntry) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *SkippedEntry) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *SkippedEntry) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
 type GetMemberRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Format: members/{email} or {email}.
@@ -433,7 +636,7 @@ type GetMemberRequest struct {
 
 func (x *GetMemberRequest) Reset() {
 	*x = GetMemberRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[5]
+	mi := &file_granary_v1_member_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -445,7 +648,7 @@ func (x *GetMemberRequest) String() string {
 func (*GetMemberRequest) ProtoMessage() {}
 
 func (x *GetMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[5]
+	mi := &file_granary_v1_member_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -458,7 +661,7 @@ func (x *GetMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMemberRequest.ProtoReflect.Descriptor instead.
 func (*GetMemberRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{5}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *GetMemberRequest) GetName() string {
@@ -477,7 +680,7 @@ type GetMemberResponse struct {
 
 func (x *GetMemberResponse) Reset() {
 	*x = GetMemberResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[6]
+	mi := &file_granary_v1_member_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -489,7 +692,7 @@ func (x *GetMemberResponse) String() string {
 func (*GetMemberResponse) ProtoMessage() {}
 
 func (x *GetMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[6]
+	mi := &file_granary_v1_member_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -502,7 +705,7 @@ func (x *GetMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMemberResponse.ProtoReflect.Descriptor instead.
 func (*GetMemberResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{6}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *GetMemberResponse) GetMember() *Member {
@@ -517,14 +720,16 @@ type ListMembersRequest struct {
 	// Maximum number of results per page. Default: 50.
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The next_page_token of the previous page.
-	PageToken     string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// Lists only the members whose address or groups contain each of these words, in any case.
+	Query         string `protobuf:"bytes,1140,opt,name=query,proto3" json:"query,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListMembersRequest) Reset() {
 	*x = ListMembersRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[7]
+	mi := &file_granary_v1_member_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -536,7 +741,7 @@ func (x *ListMembersRequest) String() string {
 func (*ListMembersRequest) ProtoMessage() {}
 
 func (x *ListMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[7]
+	mi := &file_granary_v1_member_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -549,7 +754,7 @@ func (x *ListMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembersRequest.ProtoReflect.Descriptor instead.
 func (*ListMembersRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{7}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListMembersRequest) GetPageSize() int32 {
@@ -566,6 +771,13 @@ func (x *ListMembersRequest) GetPageToken() string {
 	return ""
 }
 
+func (x *ListMembersRequest) GetQuery() string {
+	if x != nil {
+		return x.Query
+	}
+	return ""
+}
+
 type ListMembersResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Members []*Member              `protobuf:"bytes,1,rep,name=members,proto3" json:"members,omitempty"`
@@ -577,7 +789,7 @@ type ListMembersResponse struct {
 
 func (x *ListMembersResponse) Reset() {
 	*x = ListMembersResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[8]
+	mi := &file_granary_v1_member_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -589,7 +801,7 @@ func (x *ListMembersResponse) String() string {
 func (*ListMembersResponse) ProtoMessage() {}
 
 func (x *ListMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[8]
+	mi := &file_granary_v1_member_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -602,7 +814,7 @@ func (x *ListMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembersResponse.ProtoReflect.Descriptor instead.
 func (*ListMembersResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{8}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListMembersResponse) GetMembers() []*Member {
@@ -640,7 +852,7 @@ type UpdateMemberRequest struct {
 
 func (x *UpdateMemberRequest) Reset() {
 	*x = UpdateMemberRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[9]
+	mi := &file_granary_v1_member_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -652,7 +864,7 @@ func (x *UpdateMemberRequest) String() string {
 func (*UpdateMemberRequest) ProtoMessage() {}
 
 func (x *UpdateMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[9]
+	mi := &file_granary_v1_member_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -665,7 +877,7 @@ func (x *UpdateMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateMemberRequest.ProtoReflect.Descriptor instead.
 func (*UpdateMemberRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{9}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *UpdateMemberRequest) GetName() string {
@@ -728,7 +940,7 @@ type UpdateMemberResponse struct {
 
 func (x *UpdateMemberResponse) Reset() {
 	*x = UpdateMemberResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[10]
+	mi := &file_granary_v1_member_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -740,7 +952,7 @@ func (x *UpdateMemberResponse) String() string {
 func (*UpdateMemberResponse) ProtoMessage() {}
 
 func (x *UpdateMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[10]
+	mi := &file_granary_v1_member_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -753,7 +965,7 @@ func (x *UpdateMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateMemberResponse.ProtoReflect.Descriptor instead.
 func (*UpdateMemberResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{10}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *UpdateMemberResponse) GetMember() *Member {
@@ -784,7 +996,7 @@ type ResetMemberPasswordRequest struct {
 
 func (x *ResetMemberPasswordRequest) Reset() {
 	*x = ResetMemberPasswordRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[11]
+	mi := &file_granary_v1_member_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -796,7 +1008,7 @@ func (x *ResetMemberPasswordRequest) String() string {
 func (*ResetMemberPasswordRequest) ProtoMessage() {}
 
 func (x *ResetMemberPasswordRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[11]
+	mi := &file_granary_v1_member_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -809,7 +1021,7 @@ func (x *ResetMemberPasswordRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetMemberPasswordRequest.ProtoReflect.Descriptor instead.
 func (*ResetMemberPasswordRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{11}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ResetMemberPasswordRequest) GetName() string {
@@ -843,7 +1055,7 @@ type ResetMemberPasswordResponse struct {
 
 func (x *ResetMemberPasswordResponse) Reset() {
 	*x = ResetMemberPasswordResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[12]
+	mi := &file_granary_v1_member_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -855,7 +1067,7 @@ func (x *ResetMemberPasswordResponse) String() string {
 func (*ResetMemberPasswordResponse) ProtoMessage() {}
 
 func (x *ResetMemberPasswordResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[12]
+	mi := &file_granary_v1_member_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -868,7 +1080,7 @@ func (x *ResetMemberPasswordResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetMemberPasswordResponse.ProtoReflect.Descriptor instead.
 func (*ResetMemberPasswordResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{12}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ResetMemberPasswordResponse) GetMember() *Member {
@@ -881,6 +1093,328 @@ func (x *ResetMemberPasswordResponse) GetMember() *Member {
 func (x *ResetMemberPasswordResponse) GetInvitation() *Invitation {
 	if x != nil {
 		return x.Invitation
+	}
+	return nil
+}
+
+type ResetMemberSecondFactorRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Format: members/{email} or {email}.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+	RequestId     string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResetMemberSecondFactorRequest) Reset() {
+	*x = ResetMemberSecondFactorRequest{}
+	mi := &file_granary_v1_member_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResetMemberSecondFactorRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResetMemberSecondFactorRequest) ProtoMessage() {}
+
+func (x *ResetMemberSecondFactorRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_member_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResetMemberSecondFactorRequest.ProtoReflect.Descriptor instead.
+func (*ResetMemberSecondFactorRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *ResetMemberSecondFactorRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ResetMemberSecondFactorRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+type ResetMemberSecondFactorResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Member        *Member                `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResetMemberSecondFactorResponse) Reset() {
+	*x = ResetMemberSecondFactorResponse{}
+	mi := &file_granary_v1_member_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResetMemberSecondFactorResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResetMemberSecondFactorResponse) ProtoMessage() {}
+
+func (x *ResetMemberSecondFactorResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_member_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResetMemberSecondFactorResponse.ProtoReflect.Descriptor instead.
+func (*ResetMemberSecondFactorResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *ResetMemberSecondFactorResponse) GetMember() *Member {
+	if x != nil {
+		return x.Member
+	}
+	return nil
+}
+
+// A tenant's rules for signing in with a password. They do not apply to single sign-on, where the
+// identity provider decides.
+type SignInPolicy struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A member without a second factor gets no session until they have set one up.
+	RequireSecondFactor bool `protobuf:"varint,1,opt,name=require_second_factor,json=requireSecondFactor,proto3" json:"require_second_factor,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
+}
+
+func (x *SignInPolicy) Reset() {
+	*x = SignInPolicy{}
+	mi := &file_granary_v1_member_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SignInPolicy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SignInPolicy) ProtoMessage() {}
+
+func (x *SignInPolicy) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_member_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SignInPolicy.ProtoReflect.Descriptor instead.
+func (*SignInPolicy) Descriptor() ([]byte, []int) {
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *SignInPolicy) GetRequireSecondFactor() bool {
+	if x != nil {
+		return x.RequireSecondFactor
+	}
+	return false
+}
+
+type GetSignInPolicyRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetSignInPolicyRequest) Reset() {
+	*x = GetSignInPolicyRequest{}
+	mi := &file_granary_v1_member_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetSignInPolicyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetSignInPolicyRequest) ProtoMessage() {}
+
+func (x *GetSignInPolicyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_member_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetSignInPolicyRequest.ProtoReflect.Descriptor instead.
+func (*GetSignInPolicyRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{19}
+}
+
+type GetSignInPolicyResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Policy        *SignInPolicy          `protobuf:"bytes,1,opt,name=policy,proto3" json:"policy,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetSignInPolicyResponse) Reset() {
+	*x = GetSignInPolicyResponse{}
+	mi := &file_granary_v1_member_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetSignInPolicyResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetSignInPolicyResponse) ProtoMessage() {}
+
+func (x *GetSignInPolicyResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_member_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetSignInPolicyResponse.ProtoReflect.Descriptor instead.
+func (*GetSignInPolicyResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *GetSignInPolicyResponse) GetPolicy() *SignInPolicy {
+	if x != nil {
+		return x.Policy
+	}
+	return nil
+}
+
+type UpdateSignInPolicyRequest struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Policy *SignInPolicy          `protobuf:"bytes,1,opt,name=policy,proto3" json:"policy,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+	RequestId     string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UpdateSignInPolicyRequest) Reset() {
+	*x = UpdateSignInPolicyRequest{}
+	mi := &file_granary_v1_member_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpdateSignInPolicyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpdateSignInPolicyRequest) ProtoMessage() {}
+
+func (x *UpdateSignInPolicyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_member_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpdateSignInPolicyRequest.ProtoReflect.Descriptor instead.
+func (*UpdateSignInPolicyRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *UpdateSignInPolicyRequest) GetPolicy() *SignInPolicy {
+	if x != nil {
+		return x.Policy
+	}
+	return nil
+}
+
+func (x *UpdateSignInPolicyRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+type UpdateSignInPolicyResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Policy        *SignInPolicy          `protobuf:"bytes,1,opt,name=policy,proto3" json:"policy,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UpdateSignInPolicyResponse) Reset() {
+	*x = UpdateSignInPolicyResponse{}
+	mi := &file_granary_v1_member_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpdateSignInPolicyResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpdateSignInPolicyResponse) ProtoMessage() {}
+
+func (x *UpdateSignInPolicyResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_member_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpdateSignInPolicyResponse.ProtoReflect.Descriptor instead.
+func (*UpdateSignInPolicyResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *UpdateSignInPolicyResponse) GetPolicy() *SignInPolicy {
+	if x != nil {
+		return x.Policy
 	}
 	return nil
 }
@@ -899,7 +1433,7 @@ type DeleteMemberRequest struct {
 
 func (x *DeleteMemberRequest) Reset() {
 	*x = DeleteMemberRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[13]
+	mi := &file_granary_v1_member_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -911,7 +1445,7 @@ func (x *DeleteMemberRequest) String() string {
 func (*DeleteMemberRequest) ProtoMessage() {}
 
 func (x *DeleteMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[13]
+	mi := &file_granary_v1_member_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -924,7 +1458,7 @@ func (x *DeleteMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteMemberRequest.ProtoReflect.Descriptor instead.
 func (*DeleteMemberRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{13}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DeleteMemberRequest) GetName() string {
@@ -951,16 +1485,19 @@ func (x *DeleteMemberRequest) GetRevokeApiKeys() bool {
 type SignInRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The id of the tenant. Default: the server's auth.passwords.default_tenant.
-	Tenant        string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Email         string `protobuf:"bytes,2,opt,name=email,proto3" json:"email,omitempty"`
-	Password      string `protobuf:"bytes,3,opt,name=password,proto3" json:"password,omitempty"`
+	Tenant   string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Email    string `protobuf:"bytes,2,opt,name=email,proto3" json:"email,omitempty"`
+	Password string `protobuf:"bytes,3,opt,name=password,proto3" json:"password,omitempty"`
+	// If the member has a second factor: the code of their authenticator app, or a recovery code.
+	// Either works only once.
+	Code          string `protobuf:"bytes,1140,opt,name=code,proto3" json:"code,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SignInRequest) Reset() {
 	*x = SignInRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[14]
+	mi := &file_granary_v1_member_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -972,7 +1509,7 @@ func (x *SignInRequest) String() string {
 func (*SignInRequest) ProtoMessage() {}
 
 func (x *SignInRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[14]
+	mi := &file_granary_v1_member_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -985,7 +1522,7 @@ func (x *SignInRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignInRequest.ProtoReflect.Descriptor instead.
 func (*SignInRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{14}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SignInRequest) GetTenant() string {
@@ -1009,6 +1546,13 @@ func (x *SignInRequest) GetPassword() string {
 	return ""
 }
 
+func (x *SignInRequest) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
 type SignInResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Session       *Session               `protobuf:"bytes,1,opt,name=session,proto3" json:"session,omitempty"`
@@ -1018,7 +1562,7 @@ type SignInResponse struct {
 
 func (x *SignInResponse) Reset() {
 	*x = SignInResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[15]
+	mi := &file_granary_v1_member_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1030,7 +1574,7 @@ func (x *SignInResponse) String() string {
 func (*SignInResponse) ProtoMessage() {}
 
 func (x *SignInResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[15]
+	mi := &file_granary_v1_member_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1043,7 +1587,7 @@ func (x *SignInResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignInResponse.ProtoReflect.Descriptor instead.
 func (*SignInResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{15}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *SignInResponse) GetSession() *Session {
@@ -1062,7 +1606,7 @@ type GetInvitationRequest struct {
 
 func (x *GetInvitationRequest) Reset() {
 	*x = GetInvitationRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[16]
+	mi := &file_granary_v1_member_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1074,7 +1618,7 @@ func (x *GetInvitationRequest) String() string {
 func (*GetInvitationRequest) ProtoMessage() {}
 
 func (x *GetInvitationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[16]
+	mi := &file_granary_v1_member_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1087,7 +1631,7 @@ func (x *GetInvitationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetInvitationRequest.ProtoReflect.Descriptor instead.
 func (*GetInvitationRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{16}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *GetInvitationRequest) GetToken() string {
@@ -1108,7 +1652,7 @@ type GetInvitationResponse struct {
 
 func (x *GetInvitationResponse) Reset() {
 	*x = GetInvitationResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[17]
+	mi := &file_granary_v1_member_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1120,7 +1664,7 @@ func (x *GetInvitationResponse) String() string {
 func (*GetInvitationResponse) ProtoMessage() {}
 
 func (x *GetInvitationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[17]
+	mi := &file_granary_v1_member_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1133,7 +1677,7 @@ func (x *GetInvitationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetInvitationResponse.ProtoReflect.Descriptor instead.
 func (*GetInvitationResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{17}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *GetInvitationResponse) GetTenant() string {
@@ -1154,14 +1698,18 @@ type AcceptInvitationRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Token string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
 	// 12 to 256 characters of any kind. Passwords that are easy to guess are rejected.
-	Password      string `protobuf:"bytes,2,opt,name=password,proto3" json:"password,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Password string `protobuf:"bytes,2,opt,name=password,proto3" json:"password,omitempty"`
+	// As in SignInRequest. A reset link does not replace a second factor.
+	Code string `protobuf:"bytes,1140,opt,name=code,proto3" json:"code,omitempty"`
+	// Also sets a second factor. The tenant may require that.
+	NewSecondFactor *NewSecondFactor `protobuf:"bytes,1141,opt,name=new_second_factor,json=newSecondFactor,proto3" json:"new_second_factor,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *AcceptInvitationRequest) Reset() {
 	*x = AcceptInvitationRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[18]
+	mi := &file_granary_v1_member_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1173,7 +1721,7 @@ func (x *AcceptInvitationRequest) String() string {
 func (*AcceptInvitationRequest) ProtoMessage() {}
 
 func (x *AcceptInvitationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[18]
+	mi := &file_granary_v1_member_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1186,7 +1734,7 @@ func (x *AcceptInvitationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptInvitationRequest.ProtoReflect.Descriptor instead.
 func (*AcceptInvitationRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{18}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *AcceptInvitationRequest) GetToken() string {
@@ -1203,16 +1751,32 @@ func (x *AcceptInvitationRequest) GetPassword() string {
 	return ""
 }
 
+func (x *AcceptInvitationRequest) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *AcceptInvitationRequest) GetNewSecondFactor() *NewSecondFactor {
+	if x != nil {
+		return x.NewSecondFactor
+	}
+	return nil
+}
+
 type AcceptInvitationResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Session       *Session               `protobuf:"bytes,1,opt,name=session,proto3" json:"session,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Session *Session               `protobuf:"bytes,1,opt,name=session,proto3" json:"session,omitempty"`
+	// With new_second_factor, as in ChangeSecondFactorResponse.
+	RecoveryCodes []string `protobuf:"bytes,1140,rep,name=recovery_codes,json=recoveryCodes,proto3" json:"recovery_codes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AcceptInvitationResponse) Reset() {
 	*x = AcceptInvitationResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[19]
+	mi := &file_granary_v1_member_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1224,7 +1788,7 @@ func (x *AcceptInvitationResponse) String() string {
 func (*AcceptInvitationResponse) ProtoMessage() {}
 
 func (x *AcceptInvitationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[19]
+	mi := &file_granary_v1_member_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1237,12 +1801,19 @@ func (x *AcceptInvitationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptInvitationResponse.ProtoReflect.Descriptor instead.
 func (*AcceptInvitationResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{19}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *AcceptInvitationResponse) GetSession() *Session {
 	if x != nil {
 		return x.Session
+	}
+	return nil
+}
+
+func (x *AcceptInvitationResponse) GetRecoveryCodes() []string {
+	if x != nil {
+		return x.RecoveryCodes
 	}
 	return nil
 }
@@ -1255,14 +1826,16 @@ type ChangePasswordRequest struct {
 	// The current password.
 	Password string `protobuf:"bytes,3,opt,name=password,proto3" json:"password,omitempty"`
 	// As in AcceptInvitationRequest.
-	NewPassword   string `protobuf:"bytes,4,opt,name=new_password,json=newPassword,proto3" json:"new_password,omitempty"`
+	NewPassword string `protobuf:"bytes,4,opt,name=new_password,json=newPassword,proto3" json:"new_password,omitempty"`
+	// As in SignInRequest.
+	Code          string `protobuf:"bytes,1140,opt,name=code,proto3" json:"code,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ChangePasswordRequest) Reset() {
 	*x = ChangePasswordRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[20]
+	mi := &file_granary_v1_member_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1274,7 +1847,7 @@ func (x *ChangePasswordRequest) String() string {
 func (*ChangePasswordRequest) ProtoMessage() {}
 
 func (x *ChangePasswordRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[20]
+	mi := &file_granary_v1_member_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1287,7 +1860,7 @@ func (x *ChangePasswordRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePasswordRequest.ProtoReflect.Descriptor instead.
 func (*ChangePasswordRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{20}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ChangePasswordRequest) GetTenant() string {
@@ -1318,6 +1891,13 @@ func (x *ChangePasswordRequest) GetNewPassword() string {
 	return ""
 }
 
+func (x *ChangePasswordRequest) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
 type ChangePasswordResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Session       *Session               `protobuf:"bytes,1,opt,name=session,proto3" json:"session,omitempty"`
@@ -1327,7 +1907,7 @@ type ChangePasswordResponse struct {
 
 func (x *ChangePasswordResponse) Reset() {
 	*x = ChangePasswordResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[21]
+	mi := &file_granary_v1_member_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1339,7 +1919,7 @@ func (x *ChangePasswordResponse) String() string {
 func (*ChangePasswordResponse) ProtoMessage() {}
 
 func (x *ChangePasswordResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[21]
+	mi := &file_granary_v1_member_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1352,12 +1932,397 @@ func (x *ChangePasswordResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePasswordResponse.ProtoReflect.Descriptor instead.
 func (*ChangePasswordResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{21}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ChangePasswordResponse) GetSession() *Session {
 	if x != nil {
 		return x.Session
+	}
+	return nil
+}
+
+type PrepareSecondFactorRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id of the tenant, as in SignInRequest.
+	Tenant   string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Email    string `protobuf:"bytes,2,opt,name=email,proto3" json:"email,omitempty"`
+	Password string `protobuf:"bytes,3,opt,name=password,proto3" json:"password,omitempty"`
+	// Instead of the other fields: the token of an invitation or reset link.
+	InvitationToken string `protobuf:"bytes,4,opt,name=invitation_token,json=invitationToken,proto3" json:"invitation_token,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *PrepareSecondFactorRequest) Reset() {
+	*x = PrepareSecondFactorRequest{}
+	mi := &file_granary_v1_member_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PrepareSecondFactorRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PrepareSecondFactorRequest) ProtoMessage() {}
+
+func (x *PrepareSecondFactorRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_member_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PrepareSecondFactorRequest.ProtoReflect.Descriptor instead.
+func (*PrepareSecondFactorRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *PrepareSecondFactorRequest) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *PrepareSecondFactorRequest) GetEmail() string {
+	if x != nil {
+		return x.Email
+	}
+	return ""
+}
+
+func (x *PrepareSecondFactorRequest) GetPassword() string {
+	if x != nil {
+		return x.Password
+	}
+	return ""
+}
+
+func (x *PrepareSecondFactorRequest) GetInvitationToken() string {
+	if x != nil {
+		return x.InvitationToken
+	}
+	return ""
+}
+
+type PrepareSecondFactorResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// For NewSecondFactor.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The key in Base32, for typing into the app. Codes have 6 digits, use SHA-1, and change every
+	// 30 seconds.
+	Secret string `protobuf:"bytes,2,opt,name=secret,proto3" json:"secret,omitempty"`
+	// The key as an otpauth:// URI.
+	Uri string `protobuf:"bytes,3,opt,name=uri,proto3" json:"uri,omitempty"`
+	// The URI as a QR code, in PNG format.
+	QrCode        []byte `protobuf:"bytes,4,opt,name=qr_code,json=qrCode,proto3" json:"qr_code,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PrepareSecondFactorResponse) Reset() {
+	*x = PrepareSecondFactorResponse{}
+	mi := &file_granary_v1_member_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PrepareSecondFactorResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PrepareSecondFactorResponse) ProtoMessage() {}
+
+func (x *PrepareSecondFactorResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_member_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PrepareSecondFactorResponse.ProtoReflect.Descriptor instead.
+func (*PrepareSecondFactorResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *PrepareSecondFactorResponse) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *PrepareSecondFactorResponse) GetSecret() string {
+	if x != nil {
+		return x.Secret
+	}
+	return ""
+}
+
+func (x *PrepareSecondFactorResponse) GetUri() string {
+	if x != nil {
+		return x.Uri
+	}
+	return ""
+}
+
+func (x *PrepareSecondFactorResponse) GetQrCode() []byte {
+	if x != nil {
+		return x.QrCode
+	}
+	return nil
+}
+
+// Confirms that an authenticator app has the key of a PrepareSecondFactorResponse.
+type NewSecondFactor struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The code that the app shows for it.
+	Code          string `protobuf:"bytes,2,opt,name=code,proto3" json:"code,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NewSecondFactor) Reset() {
+	*x = NewSecondFactor{}
+	mi := &file_granary_v1_member_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NewSecondFactor) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NewSecondFactor) ProtoMessage() {}
+
+func (x *NewSecondFactor) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_member_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NewSecondFactor.ProtoReflect.Descriptor instead.
+func (*NewSecondFactor) Descriptor() ([]byte, []int) {
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *NewSecondFactor) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *NewSecondFactor) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+type ChangeSecondFactorRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id of the tenant, as in SignInRequest.
+	Tenant   string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Email    string `protobuf:"bytes,2,opt,name=email,proto3" json:"email,omitempty"`
+	Password string `protobuf:"bytes,3,opt,name=password,proto3" json:"password,omitempty"`
+	// A code of the present second factor, as in SignInRequest.
+	Code string `protobuf:"bytes,4,opt,name=code,proto3" json:"code,omitempty"`
+	// Types that are valid to be assigned to Change:
+	//
+	//	*ChangeSecondFactorRequest_NewSecondFactor
+	//	*ChangeSecondFactorRequest_NewRecoveryCodes
+	//	*ChangeSecondFactorRequest_Remove
+	Change        isChangeSecondFactorRequest_Change `protobuf_oneof:"change"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeSecondFactorRequest) Reset() {
+	*x = ChangeSecondFactorRequest{}
+	mi := &file_granary_v1_member_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeSecondFactorRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeSecondFactorRequest) ProtoMessage() {}
+
+func (x *ChangeSecondFactorRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_member_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeSecondFactorRequest.ProtoReflect.Descriptor instead.
+func (*ChangeSecondFactorRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *ChangeSecondFactorRequest) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *ChangeSecondFactorRequest) GetEmail() string {
+	if x != nil {
+		return x.Email
+	}
+	return ""
+}
+
+func (x *ChangeSecondFactorRequest) GetPassword() string {
+	if x != nil {
+		return x.Password
+	}
+	return ""
+}
+
+func (x *ChangeSecondFactorRequest) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *ChangeSecondFactorRequest) GetChange() isChangeSecondFactorRequest_Change {
+	if x != nil {
+		return x.Change
+	}
+	return nil
+}
+
+func (x *ChangeSecondFactorRequest) GetNewSecondFactor() *NewSecondFactor {
+	if x != nil {
+		if x, ok := x.Change.(*ChangeSecondFactorRequest_NewSecondFactor); ok {
+			return x.NewSecondFactor
+		}
+	}
+	return nil
+}
+
+func (x *ChangeSecondFactorRequest) GetNewRecoveryCodes() bool {
+	if x != nil {
+		if x, ok := x.Change.(*ChangeSecondFactorRequest_NewRecoveryCodes); ok {
+			return x.NewRecoveryCodes
+		}
+	}
+	return false
+}
+
+func (x *ChangeSecondFactorRequest) GetRemove() bool {
+	if x != nil {
+		if x, ok := x.Change.(*ChangeSecondFactorRequest_Remove); ok {
+			return x.Remove
+		}
+	}
+	return false
+}
+
+type isChangeSecondFactorRequest_Change interface {
+	isChangeSecondFactorRequest_Change()
+}
+
+type ChangeSecondFactorRequest_NewSecondFactor struct {
+	// Sets or replaces the second factor, with new recovery codes.
+	NewSecondFactor *NewSecondFactor `protobuf:"bytes,5,opt,name=new_second_factor,json=newSecondFactor,proto3,oneof"`
+}
+
+type ChangeSecondFactorRequest_NewRecoveryCodes struct {
+	// Replaces only the recovery codes.
+	NewRecoveryCodes bool `protobuf:"varint,6,opt,name=new_recovery_codes,json=newRecoveryCodes,proto3,oneof"`
+}
+
+type ChangeSecondFactorRequest_Remove struct {
+	// Removes the second factor, unless the tenant requires one.
+	Remove bool `protobuf:"varint,7,opt,name=remove,proto3,oneof"`
+}
+
+func (*ChangeSecondFactorRequest_NewSecondFactor) isChangeSecondFactorRequest_Change() {}
+
+func (*ChangeSecondFactorRequest_NewRecoveryCodes) isChangeSecondFactorRequest_Change() {}
+
+func (*ChangeSecondFactorRequest_Remove) isChangeSecondFactorRequest_Change() {}
+
+type ChangeSecondFactorResponse struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Session *Session               `protobuf:"bytes,1,opt,name=session,proto3" json:"session,omitempty"`
+	// Each works once in place of a code. They are returned only here.
+	RecoveryCodes []string `protobuf:"bytes,2,rep,name=recovery_codes,json=recoveryCodes,proto3" json:"recovery_codes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeSecondFactorResponse) Reset() {
+	*x = ChangeSecondFactorResponse{}
+	mi := &file_granary_v1_member_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeSecondFactorResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeSecondFactorResponse) ProtoMessage() {}
+
+func (x *ChangeSecondFactorResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_member_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeSecondFactorResponse.ProtoReflect.Descriptor instead.
+func (*ChangeSecondFactorResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *ChangeSecondFactorResponse) GetSession() *Session {
+	if x != nil {
+		return x.Session
+	}
+	return nil
+}
+
+func (x *ChangeSecondFactorResponse) GetRecoveryCodes() []string {
+	if x != nil {
+		return x.RecoveryCodes
 	}
 	return nil
 }
@@ -1372,7 +2337,7 @@ type SignOutRequest struct {
 
 func (x *SignOutRequest) Reset() {
 	*x = SignOutRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[22]
+	mi := &file_granary_v1_member_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1384,7 +2349,7 @@ func (x *SignOutRequest) String() string {
 func (*SignOutRequest) ProtoMessage() {}
 
 func (x *SignOutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[22]
+	mi := &file_granary_v1_member_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1397,7 +2362,7 @@ func (x *SignOutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignOutRequest.ProtoReflect.Descriptor instead.
 func (*SignOutRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{22}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *SignOutRequest) GetToken() string {
@@ -1422,7 +2387,7 @@ type SourceAccount struct {
 
 func (x *SourceAccount) Reset() {
 	*x = SourceAccount{}
-	mi := &file_granary_v1_member_proto_msgTypes[23]
+	mi := &file_granary_v1_member_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1434,7 +2399,7 @@ func (x *SourceAccount) String() string {
 func (*SourceAccount) ProtoMessage() {}
 
 func (x *SourceAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[23]
+	mi := &file_granary_v1_member_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1447,7 +2412,7 @@ func (x *SourceAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SourceAccount.ProtoReflect.Descriptor instead.
 func (*SourceAccount) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{23}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SourceAccount) GetId() string {
@@ -1485,7 +2450,7 @@ type ListSourceAccountsRequest struct {
 
 func (x *ListSourceAccountsRequest) Reset() {
 	*x = ListSourceAccountsRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[24]
+	mi := &file_granary_v1_member_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1497,7 +2462,7 @@ func (x *ListSourceAccountsRequest) String() string {
 func (*ListSourceAccountsRequest) ProtoMessage() {}
 
 func (x *ListSourceAccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[24]
+	mi := &file_granary_v1_member_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1510,7 +2475,7 @@ func (x *ListSourceAccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSourceAccountsRequest.ProtoReflect.Descriptor instead.
 func (*ListSourceAccountsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{24}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ListSourceAccountsRequest) GetPageSize() int32 {
@@ -1545,7 +2510,7 @@ type ListSourceAccountsResponse struct {
 
 func (x *ListSourceAccountsResponse) Reset() {
 	*x = ListSourceAccountsResponse{}
-	mi := &file_granary_v1_member_proto_msgTypes[25]
+	mi := &file_granary_v1_member_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1557,7 +2522,7 @@ func (x *ListSourceAccountsResponse) String() string {
 func (*ListSourceAccountsResponse) ProtoMessage() {}
 
 func (x *ListSourceAccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[25]
+	mi := &file_granary_v1_member_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1570,7 +2535,7 @@ func (x *ListSourceAccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSourceAccountsResponse.ProtoReflect.Descriptor instead.
 func (*ListSourceAccountsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{25}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ListSourceAccountsResponse) GetAccounts() []*SourceAccount {
@@ -1602,7 +2567,7 @@ type LinkSourceAccountRequest struct {
 
 func (x *LinkSourceAccountRequest) Reset() {
 	*x = LinkSourceAccountRequest{}
-	mi := &file_granary_v1_member_proto_msgTypes[26]
+	mi := &file_granary_v1_member_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1614,7 +2579,7 @@ func (x *LinkSourceAccountRequest) String() string {
 func (*LinkSourceAccountRequest) ProtoMessage() {}
 
 func (x *LinkSourceAccountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_member_proto_msgTypes[26]
+	mi := &file_granary_v1_member_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1627,7 +2592,7 @@ func (x *LinkSourceAccountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkSourceAccountRequest.ProtoReflect.Descriptor instead.
 func (*LinkSourceAccountRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_member_proto_rawDescGZIP(), []int{26}
+	return file_granary_v1_member_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *LinkSourceAccountRequest) GetAccount() string {
@@ -1656,7 +2621,7 @@ var File_granary_v1_member_proto protoreflect.FileDescriptor
 const file_granary_v1_member_proto_rawDesc = "" +
 	"\n" +
 	"\x17granary/v1/member.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/access.proto\x1a\x1bgranary/v1/permission.proto\"\xae\x03\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17granary/v1/access.proto\x1a\x1bgranary/v1/permission.proto\"\xdb\x03\n" +
 	"\x06Member\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05email\x18\x02 \x01(\tR\x05email\x12/\n" +
@@ -1669,7 +2634,8 @@ const file_granary_v1_member_proto_rawDesc = "" +
 	"\fhas_password\x18\a \x01(\bR\vhasPassword\x12P\n" +
 	"\x16invitation_expire_time\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\x14invitationExpireTime\x12E\n" +
 	"\x11last_sign_in_time\x18\t \x01(\v2\x1a.google.protobuf.TimestampR\x0elastSignInTime\x12\x19\n" +
-	"\bapi_keys\x18\x14 \x03(\tR\aapiKeys\"{\n" +
+	"\bapi_keys\x18\x14 \x03(\tR\aapiKeys\x12+\n" +
+	"\x11has_second_factor\x18\xf4\b \x01(\bR\x0fhasSecondFactor\"{\n" +
 	"\n" +
 	"Invitation\x12\x15\n" +
 	"\x03url\x18\x01 \x01(\tB\x03\x80\x01\x01R\x03url\x12\x19\n" +
@@ -1694,17 +2660,31 @@ const file_granary_v1_member_proto_rawDesc = "" +
 	"\n" +
 	"invitation\x18\x02 \x01(\v2\x16.granary.v1.InvitationR\n" +
 	"invitation\x12\x1a\n" +
-	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"2\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\x98\x02\n" +
+	"\x19BatchCreateMembersRequest\x12\x1f\n" +
+	"\x04list\x18\x01 \x01(\tB\v\xbaH\br\x06\x10\x01(\x80\x80\x04R\x04list\x129\n" +
+	"\x06grants\x18\x02 \x03(\v2\x17.granary.v1.AccessGrantB\b\xbaH\x05\x92\x01\x02\x10@R\x06grants\x12!\n" +
+	"\x06groups\x18\x03 \x03(\tB\t\xbaH\x06\x92\x01\x03\x10\x80\x02R\x06groups\x12S\n" +
+	"\x0einvitation_ttl\x18\x04 \x01(\v2\x19.google.protobuf.DurationB\x11\xbaH\x0e\xaa\x01\v\"\x05\b\x80\x9a\x9e\x012\x02\b<R\rinvitationTtl\x12'\n" +
+	"\x0fskip_invitation\x18\x05 \x01(\bR\x0eskipInvitation\"\x88\x01\n" +
+	"\x1aBatchCreateMembersResponse\x126\n" +
+	"\x05added\x18\x01 \x03(\v2 .granary.v1.CreateMemberResponseR\x05added\x122\n" +
+	"\askipped\x18\x02 \x03(\v2\x18.granary.v1.SkippedEntryR\askipped\"T\n" +
+	"\fSkippedEntry\x12\x12\n" +
+	"\x04text\x18\x01 \x01(\tR\x04text\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x18\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage\"2\n" +
 	"\x10GetMemberRequest\x12\x1e\n" +
 	"\x04name\x18\x01 \x01(\tB\n" +
 	"\xbaH\ar\x05\x10\x01(\x82\x02R\x04name\"?\n" +
 	"\x11GetMemberResponse\x12*\n" +
-	"\x06member\x18\x01 \x01(\v2\x12.granary.v1.MemberR\x06member\"f\n" +
+	"\x06member\x18\x01 \x01(\v2\x12.granary.v1.MemberR\x06member\"\x87\x01\n" +
 	"\x12ListMembersRequest\x12'\n" +
 	"\tpage_size\x18\x01 \x01(\x05B\n" +
 	"\xbaH\a\x1a\x05\x18\xe8\a(\x00R\bpageSize\x12'\n" +
 	"\n" +
-	"page_token\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x04R\tpageToken\"k\n" +
+	"page_token\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x04R\tpageToken\x12\x1f\n" +
+	"\x05query\x18\xf4\b \x01(\tB\b\xbaH\x05r\x03\x18\x80\x02R\x05query\"k\n" +
 	"\x13ListMembersResponse\x12,\n" +
 	"\amembers\x18\x01 \x03(\v2\x12.granary.v1.MemberR\amembers\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xc3\x02\n" +
@@ -1732,38 +2712,91 @@ const file_granary_v1_member_proto_rawDesc = "" +
 	"\x06member\x18\x01 \x01(\v2\x12.granary.v1.MemberR\x06member\x126\n" +
 	"\n" +
 	"invitation\x18\x02 \x01(\v2\x16.granary.v1.InvitationR\n" +
-	"invitation\"\x86\x01\n" +
+	"invitation\"i\n" +
+	"\x1eResetMemberSecondFactorRequest\x12\x1e\n" +
+	"\x04name\x18\x01 \x01(\tB\n" +
+	"\xbaH\ar\x05\x10\x01(\x82\x02R\x04name\x12'\n" +
+	"\n" +
+	"request_id\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"M\n" +
+	"\x1fResetMemberSecondFactorResponse\x12*\n" +
+	"\x06member\x18\x01 \x01(\v2\x12.granary.v1.MemberR\x06member\"B\n" +
+	"\fSignInPolicy\x122\n" +
+	"\x15require_second_factor\x18\x01 \x01(\bR\x13requireSecondFactor\"\x18\n" +
+	"\x16GetSignInPolicyRequest\"K\n" +
+	"\x17GetSignInPolicyResponse\x120\n" +
+	"\x06policy\x18\x01 \x01(\v2\x18.granary.v1.SignInPolicyR\x06policy\"~\n" +
+	"\x19UpdateSignInPolicyRequest\x128\n" +
+	"\x06policy\x18\x01 \x01(\v2\x18.granary.v1.SignInPolicyB\x06\xbaH\x03\xc8\x01\x01R\x06policy\x12'\n" +
+	"\n" +
+	"request_id\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"N\n" +
+	"\x1aUpdateSignInPolicyResponse\x120\n" +
+	"\x06policy\x18\x01 \x01(\v2\x18.granary.v1.SignInPolicyR\x06policy\"\x86\x01\n" +
 	"\x13DeleteMemberRequest\x12\x1e\n" +
 	"\x04name\x18\x01 \x01(\tB\n" +
 	"\xbaH\ar\x05\x10\x01(\x82\x02R\x04name\x12'\n" +
 	"\n" +
 	"request_id\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\x12&\n" +
-	"\x0frevoke_api_keys\x18\x03 \x01(\bR\rrevokeApiKeys\"}\n" +
+	"\x0frevoke_api_keys\x18\x03 \x01(\bR\rrevokeApiKeys\"\x9e\x01\n" +
 	"\rSignInRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12 \n" +
 	"\x05email\x18\x02 \x01(\tB\n" +
 	"\xbaH\ar\x05(\xfa\x01`\x01R\x05email\x12)\n" +
-	"\bpassword\x18\x03 \x01(\tB\r\xbaH\ar\x05\x10\x01\x18\x80\x02\x80\x01\x01R\bpassword\"?\n" +
+	"\bpassword\x18\x03 \x01(\tB\r\xbaH\ar\x05\x10\x01\x18\x80\x02\x80\x01\x01R\bpassword\x12\x1f\n" +
+	"\x04code\x18\xf4\b \x01(\tB\n" +
+	"\xbaH\x04r\x02\x18@\x80\x01\x01R\x04code\"?\n" +
 	"\x0eSignInResponse\x12-\n" +
 	"\asession\x18\x01 \x01(\v2\x13.granary.v1.SessionR\asession\"9\n" +
 	"\x14GetInvitationRequest\x12!\n" +
 	"\x05token\x18\x01 \x01(\tB\v\xbaH\x05r\x03\x18\x80\x02\x80\x01\x01R\x05token\"E\n" +
 	"\x15GetInvitationResponse\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x14\n" +
-	"\x05email\x18\x02 \x01(\tR\x05email\"e\n" +
+	"\x05email\x18\x02 \x01(\tR\x05email\"\xd0\x01\n" +
 	"\x17AcceptInvitationRequest\x12!\n" +
 	"\x05token\x18\x01 \x01(\tB\v\xbaH\x05r\x03\x18\x80\x02\x80\x01\x01R\x05token\x12'\n" +
-	"\bpassword\x18\x02 \x01(\tB\v\xbaH\x05r\x03\x18\x80\x02\x80\x01\x01R\bpassword\"I\n" +
+	"\bpassword\x18\x02 \x01(\tB\v\xbaH\x05r\x03\x18\x80\x02\x80\x01\x01R\bpassword\x12\x1f\n" +
+	"\x04code\x18\xf4\b \x01(\tB\n" +
+	"\xbaH\x04r\x02\x18@\x80\x01\x01R\x04code\x12H\n" +
+	"\x11new_second_factor\x18\xf5\b \x01(\v2\x1b.granary.v1.NewSecondFactorR\x0fnewSecondFactor\"v\n" +
 	"\x18AcceptInvitationResponse\x12-\n" +
-	"\asession\x18\x01 \x01(\v2\x13.granary.v1.SessionR\asession\"\xb5\x01\n" +
+	"\asession\x18\x01 \x01(\v2\x13.granary.v1.SessionR\asession\x12+\n" +
+	"\x0erecovery_codes\x18\xf4\b \x03(\tB\x03\x80\x01\x01R\rrecoveryCodes\"\xd6\x01\n" +
 	"\x15ChangePasswordRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12 \n" +
 	"\x05email\x18\x02 \x01(\tB\n" +
 	"\xbaH\ar\x05(\xfa\x01`\x01R\x05email\x12)\n" +
 	"\bpassword\x18\x03 \x01(\tB\r\xbaH\ar\x05\x10\x01\x18\x80\x02\x80\x01\x01R\bpassword\x12.\n" +
-	"\fnew_password\x18\x04 \x01(\tB\v\xbaH\x05r\x03\x18\x80\x02\x80\x01\x01R\vnewPassword\"G\n" +
+	"\fnew_password\x18\x04 \x01(\tB\v\xbaH\x05r\x03\x18\x80\x02\x80\x01\x01R\vnewPassword\x12\x1f\n" +
+	"\x04code\x18\xf4\b \x01(\tB\n" +
+	"\xbaH\x04r\x02\x18@\x80\x01\x01R\x04code\"G\n" +
 	"\x16ChangePasswordResponse\x12-\n" +
-	"\asession\x18\x01 \x01(\v2\x13.granary.v1.SessionR\asession\"3\n" +
+	"\asession\x18\x01 \x01(\v2\x13.granary.v1.SessionR\asession\"\xbe\x01\n" +
+	"\x1aPrepareSecondFactorRequest\x12\x1f\n" +
+	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12\x1e\n" +
+	"\x05email\x18\x02 \x01(\tB\b\xbaH\x05r\x03(\xfa\x01R\x05email\x12'\n" +
+	"\bpassword\x18\x03 \x01(\tB\v\xbaH\x05r\x03\x18\x80\x02\x80\x01\x01R\bpassword\x126\n" +
+	"\x10invitation_token\x18\x04 \x01(\tB\v\xbaH\x05r\x03\x18\x80\x02\x80\x01\x01R\x0finvitationToken\"\x84\x01\n" +
+	"\x1bPrepareSecondFactorResponse\x12\x13\n" +
+	"\x02id\x18\x01 \x01(\tB\x03\x80\x01\x01R\x02id\x12\x1b\n" +
+	"\x06secret\x18\x02 \x01(\tB\x03\x80\x01\x01R\x06secret\x12\x15\n" +
+	"\x03uri\x18\x03 \x01(\tB\x03\x80\x01\x01R\x03uri\x12\x1c\n" +
+	"\aqr_code\x18\x04 \x01(\fB\x03\x80\x01\x01R\x06qrCode\"Q\n" +
+	"\x0fNewSecondFactor\x12\x1c\n" +
+	"\x02id\x18\x01 \x01(\tB\f\xbaH\x06r\x04\x10\x01\x18@\x80\x01\x01R\x02id\x12 \n" +
+	"\x04code\x18\x02 \x01(\tB\f\xbaH\x06r\x04\x10\x01\x18@\x80\x01\x01R\x04code\"\xe1\x02\n" +
+	"\x19ChangeSecondFactorRequest\x12\x1f\n" +
+	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12 \n" +
+	"\x05email\x18\x02 \x01(\tB\n" +
+	"\xbaH\ar\x05(\xfa\x01`\x01R\x05email\x12)\n" +
+	"\bpassword\x18\x03 \x01(\tB\r\xbaH\ar\x05\x10\x01\x18\x80\x02\x80\x01\x01R\bpassword\x12\x1e\n" +
+	"\x04code\x18\x04 \x01(\tB\n" +
+	"\xbaH\x04r\x02\x18@\x80\x01\x01R\x04code\x12I\n" +
+	"\x11new_second_factor\x18\x05 \x01(\v2\x1b.granary.v1.NewSecondFactorH\x00R\x0fnewSecondFactor\x127\n" +
+	"\x12new_recovery_codes\x18\x06 \x01(\bB\a\xbaH\x04j\x02\b\x01H\x00R\x10newRecoveryCodes\x12!\n" +
+	"\x06remove\x18\a \x01(\bB\a\xbaH\x04j\x02\b\x01H\x00R\x06removeB\x0f\n" +
+	"\x06change\x12\x05\xbaH\x02\b\x01\"w\n" +
+	"\x1aChangeSecondFactorResponse\x12-\n" +
+	"\asession\x18\x01 \x01(\v2\x13.granary.v1.SessionR\asession\x12*\n" +
+	"\x0erecovery_codes\x18\x02 \x03(\tB\x03\x80\x01\x01R\rrecoveryCodes\"3\n" +
 	"\x0eSignOutRequest\x12!\n" +
 	"\x05token\x18\x01 \x01(\tB\v\xbaH\x05r\x03\x18\x80\x02\x80\x01\x01R\x05token\"Z\n" +
 	"\rSourceAccount\x12\x0e\n" +
@@ -1784,22 +2817,28 @@ const file_granary_v1_member_proto_rawDesc = "" +
 	"\xbaH\ar\x05\x10\x01(\x80\x02R\aaccount\x12 \n" +
 	"\x06member\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x88\x02R\x06member\x12'\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId2\xa2\x06\n" +
+	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId2\xed\t\n" +
 	"\rMemberService\x12[\n" +
-	"\fCreateMember\x12\x1f.granary.v1.CreateMemberRequest\x1a .granary.v1.CreateMemberResponse\"\b\xda\xd4\x18\x04\b\x03\x10\x02\x12W\n" +
+	"\fCreateMember\x12\x1f.granary.v1.CreateMemberRequest\x1a .granary.v1.CreateMemberResponse\"\b\xda\xd4\x18\x04\b\x03\x10\x02\x12m\n" +
+	"\x12BatchCreateMembers\x12%.granary.v1.BatchCreateMembersRequest\x1a&.granary.v1.BatchCreateMembersResponse\"\b\xda\xd4\x18\x04\b\x03\x10\x02\x12W\n" +
 	"\tGetMember\x12\x1c.granary.v1.GetMemberRequest\x1a\x1d.granary.v1.GetMemberResponse\"\r\xda\xd4\x18\x06\b\x03\x10\x02\x18\x01\x90\x02\x01\x12]\n" +
 	"\vListMembers\x12\x1e.granary.v1.ListMembersRequest\x1a\x1f.granary.v1.ListMembersResponse\"\r\xda\xd4\x18\x06\b\x03\x10\x02\x18\x01\x90\x02\x01\x12^\n" +
 	"\fUpdateMember\x12\x1f.granary.v1.UpdateMemberRequest\x1a .granary.v1.UpdateMemberResponse\"\v\xda\xd4\x18\x04\b\x03\x10\x02\x90\x02\x02\x12r\n" +
 	"\x13ResetMemberPassword\x12&.granary.v1.ResetMemberPasswordRequest\x1a'.granary.v1.ResetMemberPasswordResponse\"\n" +
-	"\xda\xd4\x18\x06\b\x03\x10\x02\x18\x01\x12V\n" +
-	"\fDeleteMember\x12\x1f.granary.v1.DeleteMemberRequest\x1a\x16.google.protobuf.Empty\"\r\xda\xd4\x18\x06\b\x03\x10\x02\x18\x01\x90\x02\x02\x12p\n" +
+	"\xda\xd4\x18\x06\b\x03\x10\x02\x18\x01\x12\x7f\n" +
+	"\x17ResetMemberSecondFactor\x12*.granary.v1.ResetMemberSecondFactorRequest\x1a+.granary.v1.ResetMemberSecondFactorResponse\"\v\xda\xd4\x18\x04\b\x03\x10\x02\x90\x02\x02\x12V\n" +
+	"\fDeleteMember\x12\x1f.granary.v1.DeleteMemberRequest\x1a\x16.google.protobuf.Empty\"\r\xda\xd4\x18\x06\b\x03\x10\x02\x18\x01\x90\x02\x02\x12g\n" +
+	"\x0fGetSignInPolicy\x12\".granary.v1.GetSignInPolicyRequest\x1a#.granary.v1.GetSignInPolicyResponse\"\v\xda\xd4\x18\x04\b\x03\x10\x02\x90\x02\x01\x12p\n" +
+	"\x12UpdateSignInPolicy\x12%.granary.v1.UpdateSignInPolicyRequest\x1a&.granary.v1.UpdateSignInPolicyResponse\"\v\xda\xd4\x18\x04\b\x03\x10\x02\x90\x02\x02\x12p\n" +
 	"\x12ListSourceAccounts\x12%.granary.v1.ListSourceAccountsRequest\x1a&.granary.v1.ListSourceAccountsResponse\"\v\xda\xd4\x18\x04\b\x03\x10\x02\x90\x02\x01\x12^\n" +
-	"\x11LinkSourceAccount\x12$.granary.v1.LinkSourceAccountRequest\x1a\x16.google.protobuf.Empty\"\v\xda\xd4\x18\x04\b\x03\x10\x02\x90\x02\x022\xc9\x03\n" +
+	"\x11LinkSourceAccount\x12$.granary.v1.LinkSourceAccountRequest\x1a\x16.google.protobuf.Empty\"\v\xda\xd4\x18\x04\b\x03\x10\x02\x90\x02\x022\xa6\x05\n" +
 	"\x0eSessionService\x12G\n" +
 	"\x06SignIn\x12\x19.granary.v1.SignInRequest\x1a\x1a.granary.v1.SignInResponse\"\x06\xda\xd4\x18\x02\x10\x05\x12\\\n" +
 	"\rGetInvitation\x12 .granary.v1.GetInvitationRequest\x1a!.granary.v1.GetInvitationResponse\"\x06\xda\xd4\x18\x02\x10\x05\x12e\n" +
 	"\x10AcceptInvitation\x12#.granary.v1.AcceptInvitationRequest\x1a$.granary.v1.AcceptInvitationResponse\"\x06\xda\xd4\x18\x02\x10\x05\x12_\n" +
-	"\x0eChangePassword\x12!.granary.v1.ChangePasswordRequest\x1a\".granary.v1.ChangePasswordResponse\"\x06\xda\xd4\x18\x02\x10\x05\x12H\n" +
+	"\x0eChangePassword\x12!.granary.v1.ChangePasswordRequest\x1a\".granary.v1.ChangePasswordResponse\"\x06\xda\xd4\x18\x02\x10\x05\x12n\n" +
+	"\x13PrepareSecondFactor\x12&.granary.v1.PrepareSecondFactorRequest\x1a'.granary.v1.PrepareSecondFactorResponse\"\x06\xda\xd4\x18\x02\x10\x05\x12k\n" +
+	"\x12ChangeSecondFactor\x12%.granary.v1.ChangeSecondFactorRequest\x1a&.granary.v1.ChangeSecondFactorResponse\"\x06\xda\xd4\x18\x02\x10\x05\x12H\n" +
 	"\aSignOut\x12\x1a.granary.v1.SignOutRequest\x1a\x16.google.protobuf.Empty\"\t\xda\xd4\x18\x02\x10\x05\x90\x02\x02B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
 
 var (
@@ -1814,95 +2853,133 @@ func file_granary_v1_member_proto_rawDescGZIP() []byte {
 	return file_granary_v1_member_proto_rawDescData
 }
 
-var file_granary_v1_member_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_granary_v1_member_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
 var file_granary_v1_member_proto_goTypes = []any{
-	(*Member)(nil),                      // 0: granary.v1.Member
-	(*Invitation)(nil),                  // 1: granary.v1.Invitation
-	(*Session)(nil),                     // 2: granary.v1.Session
-	(*CreateMemberRequest)(nil),         // 3: granary.v1.CreateMemberRequest
-	(*CreateMemberResponse)(nil),        // 4: granary.v1.CreateMemberResponse
-	(*GetMemberRequest)(nil),            // 5: granary.v1.GetMemberRequest
-	(*GetMemberResponse)(nil),           // 6: granary.v1.GetMemberResponse
-	(*ListMembersRequest)(nil),          // 7: granary.v1.ListMembersRequest
-	(*ListMembersResponse)(nil),         // 8: granary.v1.ListMembersResponse
-	(*UpdateMemberRequest)(nil),         // 9: granary.v1.UpdateMemberRequest
-	(*UpdateMemberResponse)(nil),        // 10: granary.v1.UpdateMemberResponse
-	(*ResetMemberPasswordRequest)(nil),  // 11: granary.v1.ResetMemberPasswordRequest
-	(*ResetMemberPasswordResponse)(nil), // 12: granary.v1.ResetMemberPasswordResponse
-	(*DeleteMemberRequest)(nil),         // 13: granary.v1.DeleteMemberRequest
-	(*SignInRequest)(nil),               // 14: granary.v1.SignInRequest
-	(*SignInResponse)(nil),              // 15: granary.v1.SignInResponse
-	(*GetInvitationRequest)(nil),        // 16: granary.v1.GetInvitationRequest
-	(*GetInvitationResponse)(nil),       // 17: granary.v1.GetInvitationResponse
-	(*AcceptInvitationRequest)(nil),     // 18: granary.v1.AcceptInvitationRequest
-	(*AcceptInvitationResponse)(nil),    // 19: granary.v1.AcceptInvitationResponse
-	(*ChangePasswordRequest)(nil),       // 20: granary.v1.ChangePasswordRequest
-	(*ChangePasswordResponse)(nil),      // 21: granary.v1.ChangePasswordResponse
-	(*SignOutRequest)(nil),              // 22: granary.v1.SignOutRequest
-	(*SourceAccount)(nil),               // 23: granary.v1.SourceAccount
-	(*ListSourceAccountsRequest)(nil),   // 24: granary.v1.ListSourceAccountsRequest
-	(*ListSourceAccountsResponse)(nil),  // 25: granary.v1.ListSourceAccountsResponse
-	(*LinkSourceAccountRequest)(nil),    // 26: granary.v1.LinkSourceAccountRequest
-	(*AccessGrant)(nil),                 // 27: granary.v1.AccessGrant
-	(*timestamppb.Timestamp)(nil),       // 28: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),         // 29: google.protobuf.Duration
-	(*fieldmaskpb.FieldMask)(nil),       // 30: google.protobuf.FieldMask
-	(*emptypb.Empty)(nil),               // 31: google.protobuf.Empty
+	(*Member)(nil),                          // 0: granary.v1.Member
+	(*Invitation)(nil),                      // 1: granary.v1.Invitation
+	(*Session)(nil),                         // 2: granary.v1.Session
+	(*CreateMemberRequest)(nil),             // 3: granary.v1.CreateMemberRequest
+	(*CreateMemberResponse)(nil),            // 4: granary.v1.CreateMemberResponse
+	(*BatchCreateMembersRequest)(nil),       // 5: granary.v1.BatchCreateMembersRequest
+	(*BatchCreateMembersResponse)(nil),      // 6: granary.v1.BatchCreateMembersResponse
+	(*SkippedEntry)(nil),                    // 7: granary.v1.SkippedEntry
+	(*GetMemberRequest)(nil),                // 8: granary.v1.GetMemberRequest
+	(*GetMemberResponse)(nil),               // 9: granary.v1.GetMemberResponse
+	(*ListMembersRequest)(nil),              // 10: granary.v1.ListMembersRequest
+	(*ListMembersResponse)(nil),             // 11: granary.v1.ListMembersResponse
+	(*UpdateMemberRequest)(nil),             // 12: granary.v1.UpdateMemberRequest
+	(*UpdateMemberResponse)(nil),            // 13: granary.v1.UpdateMemberResponse
+	(*ResetMemberPasswordRequest)(nil),      // 14: granary.v1.ResetMemberPasswordRequest
+	(*ResetMemberPasswordResponse)(nil),     // 15: granary.v1.ResetMemberPasswordResponse
+	(*ResetMemberSecondFactorRequest)(nil),  // 16: granary.v1.ResetMemberSecondFactorRequest
+	(*ResetMemberSecondFactorResponse)(nil), // 17: granary.v1.ResetMemberSecondFactorResponse
+	(*SignInPolicy)(nil),                    // 18: granary.v1.SignInPolicy
+	(*GetSignInPolicyRequest)(nil),          // 19: granary.v1.GetSignInPolicyRequest
+	(*GetSignInPolicyResponse)(nil),         // 20: granary.v1.GetSignInPolicyResponse
+	(*UpdateSignInPolicyRequest)(nil),       // 21: granary.v1.UpdateSignInPolicyRequest
+	(*UpdateSignInPolicyResponse)(nil),      // 22: granary.v1.UpdateSignInPolicyResponse
+	(*DeleteMemberRequest)(nil),             // 23: granary.v1.DeleteMemberRequest
+	(*SignInRequest)(nil),                   // 24: granary.v1.SignInRequest
+	(*SignInResponse)(nil),                  // 25: granary.v1.SignInResponse
+	(*GetInvitationRequest)(nil),            // 26: granary.v1.GetInvitationRequest
+	(*GetInvitationResponse)(nil),           // 27: granary.v1.GetInvitationResponse
+	(*AcceptInvitationRequest)(nil),         // 28: granary.v1.AcceptInvitationRequest
+	(*AcceptInvitationResponse)(nil),        // 29: granary.v1.AcceptInvitationResponse
+	(*ChangePasswordRequest)(nil),           // 30: granary.v1.ChangePasswordRequest
+	(*ChangePasswordResponse)(nil),          // 31: granary.v1.ChangePasswordResponse
+	(*PrepareSecondFactorRequest)(nil),      // 32: granary.v1.PrepareSecondFactorRequest
+	(*PrepareSecondFactorResponse)(nil),     // 33: granary.v1.PrepareSecondFactorResponse
+	(*NewSecondFactor)(nil),                 // 34: granary.v1.NewSecondFactor
+	(*ChangeSecondFactorRequest)(nil),       // 35: granary.v1.ChangeSecondFactorRequest
+	(*ChangeSecondFactorResponse)(nil),      // 36: granary.v1.ChangeSecondFactorResponse
+	(*SignOutRequest)(nil),                  // 37: granary.v1.SignOutRequest
+	(*SourceAccount)(nil),                   // 38: granary.v1.SourceAccount
+	(*ListSourceAccountsRequest)(nil),       // 39: granary.v1.ListSourceAccountsRequest
+	(*ListSourceAccountsResponse)(nil),      // 40: granary.v1.ListSourceAccountsResponse
+	(*LinkSourceAccountRequest)(nil),        // 41: granary.v1.LinkSourceAccountRequest
+	(*AccessGrant)(nil),                     // 42: granary.v1.AccessGrant
+	(*timestamppb.Timestamp)(nil),           // 43: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),             // 44: google.protobuf.Duration
+	(*fieldmaskpb.FieldMask)(nil),           // 45: google.protobuf.FieldMask
+	(*emptypb.Empty)(nil),                   // 46: google.protobuf.Empty
 }
 var file_granary_v1_member_proto_depIdxs = []int32{
-	27, // 0: granary.v1.Member.grants:type_name -> granary.v1.AccessGrant
-	28, // 1: granary.v1.Member.create_time:type_name -> google.protobuf.Timestamp
-	28, // 2: granary.v1.Member.invitation_expire_time:type_name -> google.protobuf.Timestamp
-	28, // 3: granary.v1.Member.last_sign_in_time:type_name -> google.protobuf.Timestamp
-	28, // 4: granary.v1.Invitation.expire_time:type_name -> google.protobuf.Timestamp
-	28, // 5: granary.v1.Session.expire_time:type_name -> google.protobuf.Timestamp
-	27, // 6: granary.v1.CreateMemberRequest.grants:type_name -> granary.v1.AccessGrant
-	29, // 7: granary.v1.CreateMemberRequest.invitation_ttl:type_name -> google.protobuf.Duration
+	42, // 0: granary.v1.Member.grants:type_name -> granary.v1.AccessGrant
+	43, // 1: granary.v1.Member.create_time:type_name -> google.protobuf.Timestamp
+	43, // 2: granary.v1.Member.invitation_expire_time:type_name -> google.protobuf.Timestamp
+	43, // 3: granary.v1.Member.last_sign_in_time:type_name -> google.protobuf.Timestamp
+	43, // 4: granary.v1.Invitation.expire_time:type_name -> google.protobuf.Timestamp
+	43, // 5: granary.v1.Session.expire_time:type_name -> google.protobuf.Timestamp
+	42, // 6: granary.v1.CreateMemberRequest.grants:type_name -> granary.v1.AccessGrant
+	44, // 7: granary.v1.CreateMemberRequest.invitation_ttl:type_name -> google.protobuf.Duration
 	0,  // 8: granary.v1.CreateMemberResponse.member:type_name -> granary.v1.Member
 	1,  // 9: granary.v1.CreateMemberResponse.invitation:type_name -> granary.v1.Invitation
-	0,  // 10: granary.v1.GetMemberResponse.member:type_name -> granary.v1.Member
-	0,  // 11: granary.v1.ListMembersResponse.members:type_name -> granary.v1.Member
-	27, // 12: granary.v1.UpdateMemberRequest.grants:type_name -> granary.v1.AccessGrant
-	30, // 13: granary.v1.UpdateMemberRequest.update_mask:type_name -> google.protobuf.FieldMask
-	0,  // 14: granary.v1.UpdateMemberResponse.member:type_name -> granary.v1.Member
-	29, // 15: granary.v1.ResetMemberPasswordRequest.invitation_ttl:type_name -> google.protobuf.Duration
-	0,  // 16: granary.v1.ResetMemberPasswordResponse.member:type_name -> granary.v1.Member
-	1,  // 17: granary.v1.ResetMemberPasswordResponse.invitation:type_name -> granary.v1.Invitation
-	2,  // 18: granary.v1.SignInResponse.session:type_name -> granary.v1.Session
-	2,  // 19: granary.v1.AcceptInvitationResponse.session:type_name -> granary.v1.Session
-	2,  // 20: granary.v1.ChangePasswordResponse.session:type_name -> granary.v1.Session
-	23, // 21: granary.v1.ListSourceAccountsResponse.accounts:type_name -> granary.v1.SourceAccount
-	3,  // 22: granary.v1.MemberService.CreateMember:input_type -> granary.v1.CreateMemberRequest
-	5,  // 23: granary.v1.MemberService.GetMember:input_type -> granary.v1.GetMemberRequest
-	7,  // 24: granary.v1.MemberService.ListMembers:input_type -> granary.v1.ListMembersRequest
-	9,  // 25: granary.v1.MemberService.UpdateMember:input_type -> granary.v1.UpdateMemberRequest
-	11, // 26: granary.v1.MemberService.ResetMemberPassword:input_type -> granary.v1.ResetMemberPasswordRequest
-	13, // 27: granary.v1.MemberService.DeleteMember:input_type -> granary.v1.DeleteMemberRequest
-	24, // 28: granary.v1.MemberService.ListSourceAccounts:input_type -> granary.v1.ListSourceAccountsRequest
-	26, // 29: granary.v1.MemberService.LinkSourceAccount:input_type -> granary.v1.LinkSourceAccountRequest
-	14, // 30: granary.v1.SessionService.SignIn:input_type -> granary.v1.SignInRequest
-	16, // 31: granary.v1.SessionService.GetInvitation:input_type -> granary.v1.GetInvitationRequest
-	18, // 32: granary.v1.SessionService.AcceptInvitation:input_type -> granary.v1.AcceptInvitationRequest
-	20, // 33: granary.v1.SessionService.ChangePassword:input_type -> granary.v1.ChangePasswordRequest
-	22, // 34: granary.v1.SessionService.SignOut:input_type -> granary.v1.SignOutRequest
-	4,  // 35: granary.v1.MemberService.CreateMember:output_type -> granary.v1.CreateMemberResponse
-	6,  // 36: granary.v1.MemberService.GetMember:output_type -> granary.v1.GetMemberResponse
-	8,  // 37: granary.v1.MemberService.ListMembers:output_type -> granary.v1.ListMembersResponse
-	10, // 38: granary.v1.MemberService.UpdateMember:output_type -> granary.v1.UpdateMemberResponse
-	12, // 39: granary.v1.MemberService.ResetMemberPassword:output_type -> granary.v1.ResetMemberPasswordResponse
-	31, // 40: granary.v1.MemberService.DeleteMember:output_type -> google.protobuf.Empty
-	25, // 41: granary.v1.MemberService.ListSourceAccounts:output_type -> granary.v1.ListSourceAccountsResponse
-	31, // 42: granary.v1.MemberService.LinkSourceAccount:output_type -> google.protobuf.Empty
-	15, // 43: granary.v1.SessionService.SignIn:output_type -> granary.v1.SignInResponse
-	17, // 44: granary.v1.SessionService.GetInvitation:output_type -> granary.v1.GetInvitationResponse
-	19, // 45: granary.v1.SessionService.AcceptInvitation:output_type -> granary.v1.AcceptInvitationResponse
-	21, // 46: granary.v1.SessionService.ChangePassword:output_type -> granary.v1.ChangePasswordResponse
-	31, // 47: granary.v1.SessionService.SignOut:output_type -> google.protobuf.Empty
-	35, // [35:48] is the sub-list for method output_type
-	22, // [22:35] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	42, // 10: granary.v1.BatchCreateMembersRequest.grants:type_name -> granary.v1.AccessGrant
+	44, // 11: granary.v1.BatchCreateMembersRequest.invitation_ttl:type_name -> google.protobuf.Duration
+	4,  // 12: granary.v1.BatchCreateMembersResponse.added:type_name -> granary.v1.CreateMemberResponse
+	7,  // 13: granary.v1.BatchCreateMembersResponse.skipped:type_name -> granary.v1.SkippedEntry
+	0,  // 14: granary.v1.GetMemberResponse.member:type_name -> granary.v1.Member
+	0,  // 15: granary.v1.ListMembersResponse.members:type_name -> granary.v1.Member
+	42, // 16: granary.v1.UpdateMemberRequest.grants:type_name -> granary.v1.AccessGrant
+	45, // 17: granary.v1.UpdateMemberRequest.update_mask:type_name -> google.protobuf.FieldMask
+	0,  // 18: granary.v1.UpdateMemberResponse.member:type_name -> granary.v1.Member
+	44, // 19: granary.v1.ResetMemberPasswordRequest.invitation_ttl:type_name -> google.protobuf.Duration
+	0,  // 20: granary.v1.ResetMemberPasswordResponse.member:type_name -> granary.v1.Member
+	1,  // 21: granary.v1.ResetMemberPasswordResponse.invitation:type_name -> granary.v1.Invitation
+	0,  // 22: granary.v1.ResetMemberSecondFactorResponse.member:type_name -> granary.v1.Member
+	18, // 23: granary.v1.GetSignInPolicyResponse.policy:type_name -> granary.v1.SignInPolicy
+	18, // 24: granary.v1.UpdateSignInPolicyRequest.policy:type_name -> granary.v1.SignInPolicy
+	18, // 25: granary.v1.UpdateSignInPolicyResponse.policy:type_name -> granary.v1.SignInPolicy
+	2,  // 26: granary.v1.SignInResponse.session:type_name -> granary.v1.Session
+	34, // 27: granary.v1.AcceptInvitationRequest.new_second_factor:type_name -> granary.v1.NewSecondFactor
+	2,  // 28: granary.v1.AcceptInvitationResponse.session:type_name -> granary.v1.Session
+	2,  // 29: granary.v1.ChangePasswordResponse.session:type_name -> granary.v1.Session
+	34, // 30: granary.v1.ChangeSecondFactorRequest.new_second_factor:type_name -> granary.v1.NewSecondFactor
+	2,  // 31: granary.v1.ChangeSecondFactorResponse.session:type_name -> granary.v1.Session
+	38, // 32: granary.v1.ListSourceAccountsResponse.accounts:type_name -> granary.v1.SourceAccount
+	3,  // 33: granary.v1.MemberService.CreateMember:input_type -> granary.v1.CreateMemberRequest
+	5,  // 34: granary.v1.MemberService.BatchCreateMembers:input_type -> granary.v1.BatchCreateMembersRequest
+	8,  // 35: granary.v1.MemberService.GetMember:input_type -> granary.v1.GetMemberRequest
+	10, // 36: granary.v1.MemberService.ListMembers:input_type -> granary.v1.ListMembersRequest
+	12, // 37: granary.v1.MemberService.UpdateMember:input_type -> granary.v1.UpdateMemberRequest
+	14, // 38: granary.v1.MemberService.ResetMemberPassword:input_type -> granary.v1.ResetMemberPasswordRequest
+	16, // 39: granary.v1.MemberService.ResetMemberSecondFactor:input_type -> granary.v1.ResetMemberSecondFactorRequest
+	23, // 40: granary.v1.MemberService.DeleteMember:input_type -> granary.v1.DeleteMemberRequest
+	19, // 41: granary.v1.MemberService.GetSignInPolicy:input_type -> granary.v1.GetSignInPolicyRequest
+	21, // 42: granary.v1.MemberService.UpdateSignInPolicy:input_type -> granary.v1.UpdateSignInPolicyRequest
+	39, // 43: granary.v1.MemberService.ListSourceAccounts:input_type -> granary.v1.ListSourceAccountsRequest
+	41, // 44: granary.v1.MemberService.LinkSourceAccount:input_type -> granary.v1.LinkSourceAccountRequest
+	24, // 45: granary.v1.SessionService.SignIn:input_type -> granary.v1.SignInRequest
+	26, // 46: granary.v1.SessionService.GetInvitation:input_type -> granary.v1.GetInvitationRequest
+	28, // 47: granary.v1.SessionService.AcceptInvitation:input_type -> granary.v1.AcceptInvitationRequest
+	30, // 48: granary.v1.SessionService.ChangePassword:input_type -> granary.v1.ChangePasswordRequest
+	32, // 49: granary.v1.SessionService.PrepareSecondFactor:input_type -> granary.v1.PrepareSecondFactorRequest
+	35, // 50: granary.v1.SessionService.ChangeSecondFactor:input_type -> granary.v1.ChangeSecondFactorRequest
+	37, // 51: granary.v1.SessionService.SignOut:input_type -> granary.v1.SignOutRequest
+	4,  // 52: granary.v1.MemberService.CreateMember:output_type -> granary.v1.CreateMemberResponse
+	6,  // 53: granary.v1.MemberService.BatchCreateMembers:output_type -> granary.v1.BatchCreateMembersResponse
+	9,  // 54: granary.v1.MemberService.GetMember:output_type -> granary.v1.GetMemberResponse
+	11, // 55: granary.v1.MemberService.ListMembers:output_type -> granary.v1.ListMembersResponse
+	13, // 56: granary.v1.MemberService.UpdateMember:output_type -> granary.v1.UpdateMemberResponse
+	15, // 57: granary.v1.MemberService.ResetMemberPassword:output_type -> granary.v1.ResetMemberPasswordResponse
+	17, // 58: granary.v1.MemberService.ResetMemberSecondFactor:output_type -> granary.v1.ResetMemberSecondFactorResponse
+	46, // 59: granary.v1.MemberService.DeleteMember:output_type -> google.protobuf.Empty
+	20, // 60: granary.v1.MemberService.GetSignInPolicy:output_type -> granary.v1.GetSignInPolicyResponse
+	22, // 61: granary.v1.MemberService.UpdateSignInPolicy:output_type -> granary.v1.UpdateSignInPolicyResponse
+	40, // 62: granary.v1.MemberService.ListSourceAccounts:output_type -> granary.v1.ListSourceAccountsResponse
+	46, // 63: granary.v1.MemberService.LinkSourceAccount:output_type -> google.protobuf.Empty
+	25, // 64: granary.v1.SessionService.SignIn:output_type -> granary.v1.SignInResponse
+	27, // 65: granary.v1.SessionService.GetInvitation:output_type -> granary.v1.GetInvitationResponse
+	29, // 66: granary.v1.SessionService.AcceptInvitation:output_type -> granary.v1.AcceptInvitationResponse
+	31, // 67: granary.v1.SessionService.ChangePassword:output_type -> granary.v1.ChangePasswordResponse
+	33, // 68: granary.v1.SessionService.PrepareSecondFactor:output_type -> granary.v1.PrepareSecondFactorResponse
+	36, // 69: granary.v1.SessionService.ChangeSecondFactor:output_type -> granary.v1.ChangeSecondFactorResponse
+	46, // 70: granary.v1.SessionService.SignOut:output_type -> google.protobuf.Empty
+	52, // [52:71] is the sub-list for method output_type
+	33, // [33:52] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_member_proto_init() }
@@ -1912,13 +2989,18 @@ func file_granary_v1_member_proto_init() {
 	}
 	file_granary_v1_access_proto_init()
 	file_granary_v1_permission_proto_init()
+	file_granary_v1_member_proto_msgTypes[35].OneofWrappers = []any{
+		(*ChangeSecondFactorRequest_NewSecondFactor)(nil),
+		(*ChangeSecondFactorRequest_NewRecoveryCodes)(nil),
+		(*ChangeSecondFactorRequest_Remove)(nil),
+	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_member_proto_rawDesc), len(file_granary_v1_member_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   27,
+			NumMessages:   42,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

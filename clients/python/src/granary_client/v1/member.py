@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import builtins
+
 import datetime
 
 from .._message import FieldMask, Message
@@ -30,6 +32,8 @@ class Member(Message):
     last_sign_in_time: datetime.datetime | None = None
     # The names of the API keys that the member created, directly or with another of these keys.
     api_keys: list[str] = []
+    # The member has set up an authenticator app.
+    has_second_factor: bool = False
 
 
 class Invitation(Message):
@@ -80,6 +84,36 @@ class CreateMemberResponse(Message):
     warnings: list[str] = []
 
 
+class BatchCreateMembersRequest(Message):
+    """The request of the method with this name."""
+
+    # The addresses as people paste them: separated by commas, semicolons, spaces or lines, and with
+    # or without names, as in "Ada Lovelace <ada@example.com>". Repeated addresses count once.
+    list: str = ""
+    # These apply to each member, as in CreateMemberRequest.
+    grants: builtins.list[AccessGrant] = []
+    groups: builtins.list[str] = []
+    invitation_ttl: datetime.timedelta | None = None
+    skip_invitation: bool = False
+
+
+class BatchCreateMembersResponse(Message):
+    """The response of the method with this name."""
+
+    # The new members, in the order of the list.
+    added: list[CreateMemberResponse] = []
+    skipped: list[SkippedEntry] = []
+
+
+class SkippedEntry(Message):
+    """A part of a list for which no member was added."""
+
+    text: str = ""
+    # The reason of the error, such as MEMBER_EXISTS, or REQUEST_INVALID for text that is no address.
+    reason: str = ""
+    message: str = ""
+
+
 class GetMemberRequest(Message):
     """The request of the method with this name."""
 
@@ -100,6 +134,8 @@ class ListMembersRequest(Message):
     page_size: int = 0
     # The next_page_token of the previous page.
     page_token: str = ""
+    # Lists only the members whose address or groups contain each of these words, in any case.
+    query: str = ""
 
 
 class ListMembersResponse(Message):
@@ -154,6 +190,54 @@ class ResetMemberPasswordResponse(Message):
     invitation: Invitation | None = None
 
 
+class ResetMemberSecondFactorRequest(Message):
+    """The request of the method with this name."""
+
+    # Format: members/{email} or {email}.
+    name: str = ""
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+    request_id: str = ""
+
+
+class ResetMemberSecondFactorResponse(Message):
+    """The response of the method with this name."""
+
+    member: Member | None = None
+
+
+class SignInPolicy(Message):
+    """A tenant's rules for signing in with a password. They do not apply to single sign-on, where the
+    identity provider decides.
+    """
+
+    # A member without a second factor gets no session until they have set one up.
+    require_second_factor: bool = False
+
+
+class GetSignInPolicyRequest(Message):
+    """The request of the method with this name."""
+
+
+class GetSignInPolicyResponse(Message):
+    """The response of the method with this name."""
+
+    policy: SignInPolicy | None = None
+
+
+class UpdateSignInPolicyRequest(Message):
+    """The request of the method with this name."""
+
+    policy: SignInPolicy | None = None
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+    request_id: str = ""
+
+
+class UpdateSignInPolicyResponse(Message):
+    """The response of the method with this name."""
+
+    policy: SignInPolicy | None = None
+
+
 class DeleteMemberRequest(Message):
     """The request of the method with this name."""
 
@@ -172,6 +256,9 @@ class SignInRequest(Message):
     tenant: str = ""
     email: str = ""
     password: str = ""
+    # If the member has a second factor: the code of their authenticator app, or a recovery code.
+    # Either works only once.
+    code: str = ""
 
 
 class SignInResponse(Message):
@@ -200,12 +287,18 @@ class AcceptInvitationRequest(Message):
     token: str = ""
     # 12 to 256 characters of any kind. Passwords that are easy to guess are rejected.
     password: str = ""
+    # As in SignInRequest. A reset link does not replace a second factor.
+    code: str = ""
+    # Also sets a second factor. The tenant may require that.
+    new_second_factor: NewSecondFactor | None = None
 
 
 class AcceptInvitationResponse(Message):
     """The response of the method with this name."""
 
     session: Session | None = None
+    # With new_second_factor, as in ChangeSecondFactorResponse.
+    recovery_codes: list[str] = []
 
 
 class ChangePasswordRequest(Message):
@@ -218,12 +311,72 @@ class ChangePasswordRequest(Message):
     password: str = ""
     # As in AcceptInvitationRequest.
     new_password: str = ""
+    # As in SignInRequest.
+    code: str = ""
 
 
 class ChangePasswordResponse(Message):
     """The response of the method with this name."""
 
     session: Session | None = None
+
+
+class PrepareSecondFactorRequest(Message):
+    """The request of the method with this name."""
+
+    # The id of the tenant, as in SignInRequest.
+    tenant: str = ""
+    email: str = ""
+    password: str = ""
+    # Instead of the other fields: the token of an invitation or reset link.
+    invitation_token: str = ""
+
+
+class PrepareSecondFactorResponse(Message):
+    """The response of the method with this name."""
+
+    # For NewSecondFactor.
+    id: str = ""
+    # The key in Base32, for typing into the app. Codes have 6 digits, use SHA-1, and change every
+    # 30 seconds.
+    secret: str = ""
+    # The key as an otpauth:// URI.
+    uri: str = ""
+    # The URI as a QR code, in PNG format.
+    qr_code: bytes = b""
+
+
+class NewSecondFactor(Message):
+    """Confirms that an authenticator app has the key of a PrepareSecondFactorResponse."""
+
+    id: str = ""
+    # The code that the app shows for it.
+    code: str = ""
+
+
+class ChangeSecondFactorRequest(Message):
+    """The request of the method with this name."""
+
+    # The id of the tenant, as in SignInRequest.
+    tenant: str = ""
+    email: str = ""
+    password: str = ""
+    # A code of the present second factor, as in SignInRequest.
+    code: str = ""
+    # Sets or replaces the second factor, with new recovery codes.
+    new_second_factor: NewSecondFactor | None = None
+    # Replaces only the recovery codes.
+    new_recovery_codes: bool | None = None
+    # Removes the second factor, unless the tenant requires one.
+    remove: bool | None = None
+
+
+class ChangeSecondFactorResponse(Message):
+    """The response of the method with this name."""
+
+    session: Session | None = None
+    # Each works once in place of a code. They are returned only here.
+    recovery_codes: list[str] = []
 
 
 class SignOutRequest(Message):

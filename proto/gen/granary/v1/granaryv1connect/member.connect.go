@@ -29,6 +29,9 @@ const (
 const (
 	// MemberServiceCreateMemberProcedure is the procedure name of the MemberService's CreateMember RPC.
 	MemberServiceCreateMemberProcedure = "/granary.v1.MemberService/CreateMember"
+	// MemberServiceBatchCreateMembersProcedure is the procedure name of the MemberService's
+	// BatchCreateMembers RPC.
+	MemberServiceBatchCreateMembersProcedure = "/granary.v1.MemberService/BatchCreateMembers"
 	// MemberServiceGetMemberProcedure is the procedure name of the MemberService's GetMember RPC.
 	MemberServiceGetMemberProcedure = "/granary.v1.MemberService/GetMember"
 	// MemberServiceListMembersProcedure is the procedure name of the MemberService's ListMembers RPC.
@@ -38,8 +41,17 @@ const (
 	// MemberServiceResetMemberPasswordProcedure is the procedure name of the MemberService's
 	// ResetMemberPassword RPC.
 	MemberServiceResetMemberPasswordProcedure = "/granary.v1.MemberService/ResetMemberPassword"
+	// MemberServiceResetMemberSecondFactorProcedure is the procedure name of the MemberService's
+	// ResetMemberSecondFactor RPC.
+	MemberServiceResetMemberSecondFactorProcedure = "/granary.v1.MemberService/ResetMemberSecondFactor"
 	// MemberServiceDeleteMemberProcedure is the procedure name of the MemberService's DeleteMember RPC.
 	MemberServiceDeleteMemberProcedure = "/granary.v1.MemberService/DeleteMember"
+	// MemberServiceGetSignInPolicyProcedure is the procedure name of the MemberService's
+	// GetSignInPolicy RPC.
+	MemberServiceGetSignInPolicyProcedure = "/granary.v1.MemberService/GetSignInPolicy"
+	// MemberServiceUpdateSignInPolicyProcedure is the procedure name of the MemberService's
+	// UpdateSignInPolicy RPC.
+	MemberServiceUpdateSignInPolicyProcedure = "/granary.v1.MemberService/UpdateSignInPolicy"
 	// MemberServiceListSourceAccountsProcedure is the procedure name of the MemberService's
 	// ListSourceAccounts RPC.
 	MemberServiceListSourceAccountsProcedure = "/granary.v1.MemberService/ListSourceAccounts"
@@ -57,6 +69,12 @@ const (
 	// SessionServiceChangePasswordProcedure is the procedure name of the SessionService's
 	// ChangePassword RPC.
 	SessionServiceChangePasswordProcedure = "/granary.v1.SessionService/ChangePassword"
+	// SessionServicePrepareSecondFactorProcedure is the procedure name of the SessionService's
+	// PrepareSecondFactor RPC.
+	SessionServicePrepareSecondFactorProcedure = "/granary.v1.SessionService/PrepareSecondFactor"
+	// SessionServiceChangeSecondFactorProcedure is the procedure name of the SessionService's
+	// ChangeSecondFactor RPC.
+	SessionServiceChangeSecondFactorProcedure = "/granary.v1.SessionService/ChangeSecondFactor"
 	// SessionServiceSignOutProcedure is the procedure name of the SessionService's SignOut RPC.
 	SessionServiceSignOutProcedure = "/granary.v1.SessionService/SignOut"
 )
@@ -67,6 +85,13 @@ var (
 			StreamType: connect.StreamTypeUnary,
 			Schema:     v1.File_granary_v1_member_proto.Services().ByName("MemberService").Methods().ByName("CreateMember"),
 			Procedure:  MemberServiceCreateMemberProcedure,
+		}
+	})
+	memberServiceBatchCreateMembersSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_granary_v1_member_proto.Services().ByName("MemberService").Methods().ByName("BatchCreateMembers"),
+			Procedure:  MemberServiceBatchCreateMembersProcedure,
 		}
 	})
 	memberServiceGetMemberSpec = sync.OnceValue(func() connect.Spec {
@@ -100,11 +125,35 @@ var (
 			Procedure:  MemberServiceResetMemberPasswordProcedure,
 		}
 	})
+	memberServiceResetMemberSecondFactorSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_member_proto.Services().ByName("MemberService").Methods().ByName("ResetMemberSecondFactor"),
+			Procedure:        MemberServiceResetMemberSecondFactorProcedure,
+			IdempotencyLevel: connect.IdempotencyIdempotent,
+		}
+	})
 	memberServiceDeleteMemberSpec = sync.OnceValue(func() connect.Spec {
 		return connect.Spec{
 			StreamType:       connect.StreamTypeUnary,
 			Schema:           v1.File_granary_v1_member_proto.Services().ByName("MemberService").Methods().ByName("DeleteMember"),
 			Procedure:        MemberServiceDeleteMemberProcedure,
+			IdempotencyLevel: connect.IdempotencyIdempotent,
+		}
+	})
+	memberServiceGetSignInPolicySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_member_proto.Services().ByName("MemberService").Methods().ByName("GetSignInPolicy"),
+			Procedure:        MemberServiceGetSignInPolicyProcedure,
+			IdempotencyLevel: connect.IdempotencyNoSideEffects,
+		}
+	})
+	memberServiceUpdateSignInPolicySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_member_proto.Services().ByName("MemberService").Methods().ByName("UpdateSignInPolicy"),
+			Procedure:        MemberServiceUpdateSignInPolicyProcedure,
 			IdempotencyLevel: connect.IdempotencyIdempotent,
 		}
 	})
@@ -133,6 +182,10 @@ type MemberServiceClient interface {
 	// another. Errors: ALREADY_EXISTS (MEMBER_EXISTS), NOT_FOUND (WORKSPACE_NOT_FOUND),
 	// RESOURCE_EXHAUSTED (TOO_MANY), FAILED_PRECONDITION (UPGRADE_UNFINISHED).
 	CreateMember(context.Context, *v1.CreateMemberRequest) (*v1.CreateMemberResponse, error)
+	// Adds the people in a pasted list, and returns their invitation links. Each address succeeds or
+	// fails by itself, and a retry finds those that were added to be members already. Errors:
+	// INVALID_ARGUMENT for a list with no address or more than 200.
+	BatchCreateMembers(context.Context, *v1.BatchCreateMembersRequest) (*v1.BatchCreateMembersResponse, error)
 	// Returns a member. Errors: NOT_FOUND (MEMBER_NOT_FOUND).
 	GetMember(context.Context, *v1.GetMemberRequest) (*v1.GetMemberResponse, error)
 	// Lists the members, ordered by email address.
@@ -140,13 +193,22 @@ type MemberServiceClient interface {
 	// Replaces a member's roles or groups. Errors: NOT_FOUND (MEMBER_NOT_FOUND, WORKSPACE_NOT_FOUND).
 	UpdateMember(context.Context, *v1.UpdateMemberRequest) (*v1.UpdateMemberResponse, error)
 	// Ends a member's password, sessions and previous link, and returns a link with which they set a
-	// new password. Errors: NOT_FOUND (MEMBER_NOT_FOUND), FAILED_PRECONDITION (PASSWORDS_DISABLED),
+	// new password. Their second factor stays, and their account shows the reset.
+	// Errors: NOT_FOUND (MEMBER_NOT_FOUND), FAILED_PRECONDITION (PASSWORDS_DISABLED),
 	// ALREADY_EXISTS (INVITATION_EXISTS) for a retry, which cannot return the link again.
 	ResetMemberPassword(context.Context, *v1.ResetMemberPasswordRequest) (*v1.ResetMemberPasswordResponse, error)
+	// Removes the second factor of a member who has lost it, and ends their sessions. Their password
+	// stays. Errors: NOT_FOUND (MEMBER_NOT_FOUND), FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+	ResetMemberSecondFactor(context.Context, *v1.ResetMemberSecondFactorRequest) (*v1.ResetMemberSecondFactorResponse, error)
 	// Removes a member with their sessions, roles and groups. API keys that they created stay valid
 	// unless revoke_api_keys is set, and the header Granary-Warning lists them.
 	// Errors: NOT_FOUND (MEMBER_NOT_FOUND).
 	DeleteMember(context.Context, *v1.DeleteMemberRequest) (*emptypb.Empty, error)
+	// Returns the tenant's rules for signing in with a password.
+	GetSignInPolicy(context.Context, *v1.GetSignInPolicyRequest) (*v1.GetSignInPolicyResponse, error)
+	// Replaces those rules. Requiring a second factor ends the sessions of the members who have none.
+	// Errors: FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+	UpdateSignInPolicy(context.Context, *v1.UpdateSignInPolicyRequest) (*v1.UpdateSignInPolicyResponse, error)
 	// Lists the accounts at the sources of connectors whose email address is hidden, ordered by id.
 	// Errors: FAILED_PRECONDITION (UPGRADE_UNFINISHED).
 	ListSourceAccounts(context.Context, *v1.ListSourceAccountsRequest) (*v1.ListSourceAccountsResponse, error)
@@ -168,6 +230,10 @@ type MemberServiceHandler interface {
 	// another. Errors: ALREADY_EXISTS (MEMBER_EXISTS), NOT_FOUND (WORKSPACE_NOT_FOUND),
 	// RESOURCE_EXHAUSTED (TOO_MANY), FAILED_PRECONDITION (UPGRADE_UNFINISHED).
 	CreateMember(context.Context, *v1.CreateMemberRequest) (*v1.CreateMemberResponse, error)
+	// Adds the people in a pasted list, and returns their invitation links. Each address succeeds or
+	// fails by itself, and a retry finds those that were added to be members already. Errors:
+	// INVALID_ARGUMENT for a list with no address or more than 200.
+	BatchCreateMembers(context.Context, *v1.BatchCreateMembersRequest) (*v1.BatchCreateMembersResponse, error)
 	// Returns a member. Errors: NOT_FOUND (MEMBER_NOT_FOUND).
 	GetMember(context.Context, *v1.GetMemberRequest) (*v1.GetMemberResponse, error)
 	// Lists the members, ordered by email address.
@@ -175,13 +241,22 @@ type MemberServiceHandler interface {
 	// Replaces a member's roles or groups. Errors: NOT_FOUND (MEMBER_NOT_FOUND, WORKSPACE_NOT_FOUND).
 	UpdateMember(context.Context, *v1.UpdateMemberRequest) (*v1.UpdateMemberResponse, error)
 	// Ends a member's password, sessions and previous link, and returns a link with which they set a
-	// new password. Errors: NOT_FOUND (MEMBER_NOT_FOUND), FAILED_PRECONDITION (PASSWORDS_DISABLED),
+	// new password. Their second factor stays, and their account shows the reset.
+	// Errors: NOT_FOUND (MEMBER_NOT_FOUND), FAILED_PRECONDITION (PASSWORDS_DISABLED),
 	// ALREADY_EXISTS (INVITATION_EXISTS) for a retry, which cannot return the link again.
 	ResetMemberPassword(context.Context, *v1.ResetMemberPasswordRequest) (*v1.ResetMemberPasswordResponse, error)
+	// Removes the second factor of a member who has lost it, and ends their sessions. Their password
+	// stays. Errors: NOT_FOUND (MEMBER_NOT_FOUND), FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+	ResetMemberSecondFactor(context.Context, *v1.ResetMemberSecondFactorRequest) (*v1.ResetMemberSecondFactorResponse, error)
 	// Removes a member with their sessions, roles and groups. API keys that they created stay valid
 	// unless revoke_api_keys is set, and the header Granary-Warning lists them.
 	// Errors: NOT_FOUND (MEMBER_NOT_FOUND).
 	DeleteMember(context.Context, *v1.DeleteMemberRequest) (*emptypb.Empty, error)
+	// Returns the tenant's rules for signing in with a password.
+	GetSignInPolicy(context.Context, *v1.GetSignInPolicyRequest) (*v1.GetSignInPolicyResponse, error)
+	// Replaces those rules. Requiring a second factor ends the sessions of the members who have none.
+	// Errors: FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+	UpdateSignInPolicy(context.Context, *v1.UpdateSignInPolicyRequest) (*v1.UpdateSignInPolicyResponse, error)
 	// Lists the accounts at the sources of connectors whose email address is hidden, ordered by id.
 	// Errors: FAILED_PRECONDITION (UPGRADE_UNFINISHED).
 	ListSourceAccounts(context.Context, *v1.ListSourceAccountsRequest) (*v1.ListSourceAccountsResponse, error)
@@ -196,11 +271,15 @@ func RegisterMemberServiceHandler(server *connect.Server, svc MemberServiceHandl
 	adapter := memberServiceHandler{svc: svc}
 	server.Register(
 		connect.Method{Spec: memberServiceCreateMemberSpec(), Handler: adapter.createMember},
+		connect.Method{Spec: memberServiceBatchCreateMembersSpec(), Handler: adapter.batchCreateMembers},
 		connect.Method{Spec: memberServiceGetMemberSpec(), Handler: adapter.getMember},
 		connect.Method{Spec: memberServiceListMembersSpec(), Handler: adapter.listMembers},
 		connect.Method{Spec: memberServiceUpdateMemberSpec(), Handler: adapter.updateMember},
 		connect.Method{Spec: memberServiceResetMemberPasswordSpec(), Handler: adapter.resetMemberPassword},
+		connect.Method{Spec: memberServiceResetMemberSecondFactorSpec(), Handler: adapter.resetMemberSecondFactor},
 		connect.Method{Spec: memberServiceDeleteMemberSpec(), Handler: adapter.deleteMember},
+		connect.Method{Spec: memberServiceGetSignInPolicySpec(), Handler: adapter.getSignInPolicy},
+		connect.Method{Spec: memberServiceUpdateSignInPolicySpec(), Handler: adapter.updateSignInPolicy},
 		connect.Method{Spec: memberServiceListSourceAccountsSpec(), Handler: adapter.listSourceAccounts},
 		connect.Method{Spec: memberServiceLinkSourceAccountSpec(), Handler: adapter.linkSourceAccount},
 	)
@@ -211,6 +290,10 @@ type UnimplementedMemberServiceHandler struct{}
 
 func (UnimplementedMemberServiceHandler) CreateMember(context.Context, *v1.CreateMemberRequest) (*v1.CreateMemberResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.MemberService.CreateMember is not implemented")
+}
+
+func (UnimplementedMemberServiceHandler) BatchCreateMembers(context.Context, *v1.BatchCreateMembersRequest) (*v1.BatchCreateMembersResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.MemberService.BatchCreateMembers is not implemented")
 }
 
 func (UnimplementedMemberServiceHandler) GetMember(context.Context, *v1.GetMemberRequest) (*v1.GetMemberResponse, error) {
@@ -229,8 +312,20 @@ func (UnimplementedMemberServiceHandler) ResetMemberPassword(context.Context, *v
 	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.MemberService.ResetMemberPassword is not implemented")
 }
 
+func (UnimplementedMemberServiceHandler) ResetMemberSecondFactor(context.Context, *v1.ResetMemberSecondFactorRequest) (*v1.ResetMemberSecondFactorResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.MemberService.ResetMemberSecondFactor is not implemented")
+}
+
 func (UnimplementedMemberServiceHandler) DeleteMember(context.Context, *v1.DeleteMemberRequest) (*emptypb.Empty, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.MemberService.DeleteMember is not implemented")
+}
+
+func (UnimplementedMemberServiceHandler) GetSignInPolicy(context.Context, *v1.GetSignInPolicyRequest) (*v1.GetSignInPolicyResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.MemberService.GetSignInPolicy is not implemented")
+}
+
+func (UnimplementedMemberServiceHandler) UpdateSignInPolicy(context.Context, *v1.UpdateSignInPolicyRequest) (*v1.UpdateSignInPolicyResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.MemberService.UpdateSignInPolicy is not implemented")
 }
 
 func (UnimplementedMemberServiceHandler) ListSourceAccounts(context.Context, *v1.ListSourceAccountsRequest) (*v1.ListSourceAccountsResponse, error) {
@@ -248,6 +343,14 @@ type memberServiceClient struct {
 func (c *memberServiceClient) CreateMember(ctx context.Context, req *v1.CreateMemberRequest) (*v1.CreateMemberResponse, error) {
 	var res v1.CreateMemberResponse
 	if err := c.client.CallUnary(ctx, memberServiceCreateMemberSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *memberServiceClient) BatchCreateMembers(ctx context.Context, req *v1.BatchCreateMembersRequest) (*v1.BatchCreateMembersResponse, error) {
+	var res v1.BatchCreateMembersResponse
+	if err := c.client.CallUnary(ctx, memberServiceBatchCreateMembersSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -285,9 +388,33 @@ func (c *memberServiceClient) ResetMemberPassword(ctx context.Context, req *v1.R
 	return &res, nil
 }
 
+func (c *memberServiceClient) ResetMemberSecondFactor(ctx context.Context, req *v1.ResetMemberSecondFactorRequest) (*v1.ResetMemberSecondFactorResponse, error) {
+	var res v1.ResetMemberSecondFactorResponse
+	if err := c.client.CallUnary(ctx, memberServiceResetMemberSecondFactorSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
 func (c *memberServiceClient) DeleteMember(ctx context.Context, req *v1.DeleteMemberRequest) (*emptypb.Empty, error) {
 	var res emptypb.Empty
 	if err := c.client.CallUnary(ctx, memberServiceDeleteMemberSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *memberServiceClient) GetSignInPolicy(ctx context.Context, req *v1.GetSignInPolicyRequest) (*v1.GetSignInPolicyResponse, error) {
+	var res v1.GetSignInPolicyResponse
+	if err := c.client.CallUnary(ctx, memberServiceGetSignInPolicySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *memberServiceClient) UpdateSignInPolicy(ctx context.Context, req *v1.UpdateSignInPolicyRequest) (*v1.UpdateSignInPolicyResponse, error) {
+	var res v1.UpdateSignInPolicyResponse
+	if err := c.client.CallUnary(ctx, memberServiceUpdateSignInPolicySpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -317,6 +444,18 @@ func (h memberServiceHandler) createMember(ctx context.Context, _ connect.Spec, 
 		return err
 	}
 	res, err := h.svc.CreateMember(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h memberServiceHandler) batchCreateMembers(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.BatchCreateMembersRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.BatchCreateMembers(ctx, &req)
 	if err != nil {
 		return err
 	}
@@ -371,12 +510,48 @@ func (h memberServiceHandler) resetMemberPassword(ctx context.Context, _ connect
 	return stream.Send(res)
 }
 
+func (h memberServiceHandler) resetMemberSecondFactor(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ResetMemberSecondFactorRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ResetMemberSecondFactor(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
 func (h memberServiceHandler) deleteMember(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
 	var req v1.DeleteMemberRequest
 	if err := stream.Receive(&req); err != nil {
 		return err
 	}
 	res, err := h.svc.DeleteMember(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h memberServiceHandler) getSignInPolicy(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.GetSignInPolicyRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.GetSignInPolicy(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h memberServiceHandler) updateSignInPolicy(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.UpdateSignInPolicyRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.UpdateSignInPolicy(ctx, &req)
 	if err != nil {
 		return err
 	}
@@ -436,6 +611,20 @@ var (
 			Procedure:  SessionServiceChangePasswordProcedure,
 		}
 	})
+	sessionServicePrepareSecondFactorSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_granary_v1_member_proto.Services().ByName("SessionService").Methods().ByName("PrepareSecondFactor"),
+			Procedure:  SessionServicePrepareSecondFactorProcedure,
+		}
+	})
+	sessionServiceChangeSecondFactorSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_granary_v1_member_proto.Services().ByName("SessionService").Methods().ByName("ChangeSecondFactor"),
+			Procedure:  SessionServiceChangeSecondFactorProcedure,
+		}
+	})
 	sessionServiceSignOutSpec = sync.OnceValue(func() connect.Spec {
 		return connect.Spec{
 			StreamType:       connect.StreamTypeUnary,
@@ -461,6 +650,14 @@ type SessionServiceClient interface {
 	// UNAUTHENTICATED (SIGN_IN_FAILED), INVALID_ARGUMENT (PASSWORD_WEAK), RESOURCE_EXHAUSTED
 	// (SIGN_IN_LIMIT).
 	ChangePassword(context.Context, *v1.ChangePasswordRequest) (*v1.ChangePasswordResponse, error)
+	// Generates a second factor for an authenticator app (TOTP, RFC 6238). Nothing changes until
+	// ChangeSecondFactor or AcceptInvitation confirms it. Errors: UNAUTHENTICATED (SIGN_IN_FAILED,
+	// INVITATION_INVALID), RESOURCE_EXHAUSTED (SIGN_IN_LIMIT), FAILED_PRECONDITION
+	// (UPGRADE_UNFINISHED).
+	PrepareSecondFactor(context.Context, *v1.PrepareSecondFactorRequest) (*v1.PrepareSecondFactorResponse, error)
+	// Sets, replaces or removes a member's second factor, or replaces its recovery codes. It ends all
+	// their sessions, and starts a new one. Errors: those of PrepareSecondFactor.
+	ChangeSecondFactor(context.Context, *v1.ChangeSecondFactorRequest) (*v1.ChangeSecondFactorResponse, error)
 	// Ends a session on every node within one second. Succeeds if the session does not exist.
 	SignOut(context.Context, *v1.SignOutRequest) (*emptypb.Empty, error)
 }
@@ -486,6 +683,14 @@ type SessionServiceHandler interface {
 	// UNAUTHENTICATED (SIGN_IN_FAILED), INVALID_ARGUMENT (PASSWORD_WEAK), RESOURCE_EXHAUSTED
 	// (SIGN_IN_LIMIT).
 	ChangePassword(context.Context, *v1.ChangePasswordRequest) (*v1.ChangePasswordResponse, error)
+	// Generates a second factor for an authenticator app (TOTP, RFC 6238). Nothing changes until
+	// ChangeSecondFactor or AcceptInvitation confirms it. Errors: UNAUTHENTICATED (SIGN_IN_FAILED,
+	// INVITATION_INVALID), RESOURCE_EXHAUSTED (SIGN_IN_LIMIT), FAILED_PRECONDITION
+	// (UPGRADE_UNFINISHED).
+	PrepareSecondFactor(context.Context, *v1.PrepareSecondFactorRequest) (*v1.PrepareSecondFactorResponse, error)
+	// Sets, replaces or removes a member's second factor, or replaces its recovery codes. It ends all
+	// their sessions, and starts a new one. Errors: those of PrepareSecondFactor.
+	ChangeSecondFactor(context.Context, *v1.ChangeSecondFactorRequest) (*v1.ChangeSecondFactorResponse, error)
 	// Ends a session on every node within one second. Succeeds if the session does not exist.
 	SignOut(context.Context, *v1.SignOutRequest) (*emptypb.Empty, error)
 }
@@ -499,6 +704,8 @@ func RegisterSessionServiceHandler(server *connect.Server, svc SessionServiceHan
 		connect.Method{Spec: sessionServiceGetInvitationSpec(), Handler: adapter.getInvitation},
 		connect.Method{Spec: sessionServiceAcceptInvitationSpec(), Handler: adapter.acceptInvitation},
 		connect.Method{Spec: sessionServiceChangePasswordSpec(), Handler: adapter.changePassword},
+		connect.Method{Spec: sessionServicePrepareSecondFactorSpec(), Handler: adapter.prepareSecondFactor},
+		connect.Method{Spec: sessionServiceChangeSecondFactorSpec(), Handler: adapter.changeSecondFactor},
 		connect.Method{Spec: sessionServiceSignOutSpec(), Handler: adapter.signOut},
 	)
 }
@@ -520,6 +727,14 @@ func (UnimplementedSessionServiceHandler) AcceptInvitation(context.Context, *v1.
 
 func (UnimplementedSessionServiceHandler) ChangePassword(context.Context, *v1.ChangePasswordRequest) (*v1.ChangePasswordResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.SessionService.ChangePassword is not implemented")
+}
+
+func (UnimplementedSessionServiceHandler) PrepareSecondFactor(context.Context, *v1.PrepareSecondFactorRequest) (*v1.PrepareSecondFactorResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.SessionService.PrepareSecondFactor is not implemented")
+}
+
+func (UnimplementedSessionServiceHandler) ChangeSecondFactor(context.Context, *v1.ChangeSecondFactorRequest) (*v1.ChangeSecondFactorResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.SessionService.ChangeSecondFactor is not implemented")
 }
 
 func (UnimplementedSessionServiceHandler) SignOut(context.Context, *v1.SignOutRequest) (*emptypb.Empty, error) {
@@ -557,6 +772,22 @@ func (c *sessionServiceClient) AcceptInvitation(ctx context.Context, req *v1.Acc
 func (c *sessionServiceClient) ChangePassword(ctx context.Context, req *v1.ChangePasswordRequest) (*v1.ChangePasswordResponse, error) {
 	var res v1.ChangePasswordResponse
 	if err := c.client.CallUnary(ctx, sessionServiceChangePasswordSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *sessionServiceClient) PrepareSecondFactor(ctx context.Context, req *v1.PrepareSecondFactorRequest) (*v1.PrepareSecondFactorResponse, error) {
+	var res v1.PrepareSecondFactorResponse
+	if err := c.client.CallUnary(ctx, sessionServicePrepareSecondFactorSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *sessionServiceClient) ChangeSecondFactor(ctx context.Context, req *v1.ChangeSecondFactorRequest) (*v1.ChangeSecondFactorResponse, error) {
+	var res v1.ChangeSecondFactorResponse
+	if err := c.client.CallUnary(ctx, sessionServiceChangeSecondFactorSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -614,6 +845,30 @@ func (h sessionServiceHandler) changePassword(ctx context.Context, _ connect.Spe
 		return err
 	}
 	res, err := h.svc.ChangePassword(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h sessionServiceHandler) prepareSecondFactor(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.PrepareSecondFactorRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.PrepareSecondFactor(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h sessionServiceHandler) changeSecondFactor(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ChangeSecondFactorRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ChangeSecondFactor(ctx, &req)
 	if err != nil {
 		return err
 	}

@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file granary/v1/member.proto.
  */
 export const file_granary_v1_member: GenFile = /*@__PURE__*/
-  fileDesc("ChdncmFuYXJ5L3YxL21lbWJlci5wcm90bxIKZ3JhbmFyeS52MSK+AgoGTWVtYmVyEgwKBG5hbWUYASABKAkSDQoFZW1haWwYAiABKAkSJwoGZ3JhbnRzGAMgAygLMhcuZ3JhbmFyeS52MS5BY2Nlc3NHcmFudBIOCgZncm91cHMYBCADKAkSLwoLY3JlYXRlX3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhIKCmNyZWF0ZWRfYnkYBiABKAkSFAoMaGFzX3Bhc3N3b3JkGAcgASgIEjoKFmludml0YXRpb25fZXhwaXJlX3RpbWUYCCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjUKEWxhc3Rfc2lnbl9pbl90aW1lGAkgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIQCghhcGlfa2V5cxgUIAMoCSJjCgpJbnZpdGF0aW9uEhAKA3VybBgBIAEoCUIDgAEBEhIKBXRva2VuGAIgASgJQgOAAQESLwoLZXhwaXJlX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIk4KB1Nlc3Npb24SEgoFdG9rZW4YASABKAlCA4ABARIvCgtleHBpcmVfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAivQEKE0NyZWF0ZU1lbWJlclJlcXVlc3QSDQoFZW1haWwYASABKAkSJwoGZ3JhbnRzGAIgAygLMhcuZ3JhbmFyeS52MS5BY2Nlc3NHcmFudBIOCgZncm91cHMYAyADKAkSMQoOaW52aXRhdGlvbl90dGwYBCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SFwoPc2tpcF9pbnZpdGF0aW9uGAUgASgIEhIKCnJlcXVlc3RfaWQYBiABKAkieAoUQ3JlYXRlTWVtYmVyUmVzcG9uc2USIgoGbWVtYmVyGAEgASgLMhIuZ3JhbmFyeS52MS5NZW1iZXISKgoKaW52aXRhdGlvbhgCIAEoCzIWLmdyYW5hcnkudjEuSW52aXRhdGlvbhIQCgh3YXJuaW5ncxgDIAMoCSIgChBHZXRNZW1iZXJSZXF1ZXN0EgwKBG5hbWUYASABKAkiNwoRR2V0TWVtYmVyUmVzcG9uc2USIgoGbWVtYmVyGAEgASgLMhIuZ3JhbmFyeS52MS5NZW1iZXIiOwoSTGlzdE1lbWJlcnNSZXF1ZXN0EhEKCXBhZ2Vfc2l6ZRgBIAEoBRISCgpwYWdlX3Rva2VuGAIgASgJIlMKE0xpc3RNZW1iZXJzUmVzcG9uc2USIwoHbWVtYmVycxgBIAMoCzISLmdyYW5hcnkudjEuTWVtYmVyEhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSLGAQoTVXBkYXRlTWVtYmVyUmVxdWVzdBIMCgRuYW1lGAEgASgJEicKBmdyYW50cxgCIAMoCzIXLmdyYW5hcnkudjEuQWNjZXNzR3JhbnQSDgoGZ3JvdXBzGAMgAygJEi8KC3VwZGF0ZV9tYXNrGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLkZpZWxkTWFzaxISCgpyZXF1ZXN0X2lkGAUgASgJEgwKBHJvbGUYBiABKAkSFQoNYWxsX2RvY3VtZW50cxgHIAEoCCJMChRVcGRhdGVNZW1iZXJSZXNwb25zZRIiCgZtZW1iZXIYASABKAsyEi5ncmFuYXJ5LnYxLk1lbWJlchIQCgh3YXJuaW5ncxgCIAMoCSJxChpSZXNldE1lbWJlclBhc3N3b3JkUmVxdWVzdBIMCgRuYW1lGAEgASgJEjEKDmludml0YXRpb25fdHRsGAIgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhIKCnJlcXVlc3RfaWQYAyABKAkibQobUmVzZXRNZW1iZXJQYXNzd29yZFJlc3BvbnNlEiIKBm1lbWJlchgBIAEoCzISLmdyYW5hcnkudjEuTWVtYmVyEioKCmludml0YXRpb24YAiABKAsyFi5ncmFuYXJ5LnYxLkludml0YXRpb24iUAoTRGVsZXRlTWVtYmVyUmVxdWVzdBIMCgRuYW1lGAEgASgJEhIKCnJlcXVlc3RfaWQYAiABKAkSFwoPcmV2b2tlX2FwaV9rZXlzGAMgASgIIkUKDVNpZ25JblJlcXVlc3QSDgoGdGVuYW50GAEgASgJEg0KBWVtYWlsGAIgASgJEhUKCHBhc3N3b3JkGAMgASgJQgOAAQEiNgoOU2lnbkluUmVzcG9uc2USJAoHc2Vzc2lvbhgBIAEoCzITLmdyYW5hcnkudjEuU2Vzc2lvbiIqChRHZXRJbnZpdGF0aW9uUmVxdWVzdBISCgV0b2tlbhgBIAEoCUIDgAEBIjYKFUdldEludml0YXRpb25SZXNwb25zZRIOCgZ0ZW5hbnQYASABKAkSDQoFZW1haWwYAiABKAkiRAoXQWNjZXB0SW52aXRhdGlvblJlcXVlc3QSEgoFdG9rZW4YASABKAlCA4ABARIVCghwYXNzd29yZBgCIAEoCUIDgAEBIkAKGEFjY2VwdEludml0YXRpb25SZXNwb25zZRIkCgdzZXNzaW9uGAEgASgLMhMuZ3JhbmFyeS52MS5TZXNzaW9uImgKFUNoYW5nZVBhc3N3b3JkUmVxdWVzdBIOCgZ0ZW5hbnQYASABKAkSDQoFZW1haWwYAiABKAkSFQoIcGFzc3dvcmQYAyABKAlCA4ABARIZCgxuZXdfcGFzc3dvcmQYBCABKAlCA4ABASI+ChZDaGFuZ2VQYXNzd29yZFJlc3BvbnNlEiQKB3Nlc3Npb24YASABKAsyEy5ncmFuYXJ5LnYxLlNlc3Npb24iJAoOU2lnbk91dFJlcXVlc3QSEgoFdG9rZW4YASABKAlCA4ABASJBCg1Tb3VyY2VBY2NvdW50EgoKAmlkGAEgASgJEhQKDGRpc3BsYXlfbmFtZRgCIAEoCRIOCgZtZW1iZXIYAyABKAkiWQoZTGlzdFNvdXJjZUFjY291bnRzUmVxdWVzdBIRCglwYWdlX3NpemUYASABKAUSEgoKcGFnZV90b2tlbhgCIAEoCRIVCg11bmxpbmtlZF9vbmx5GAMgASgIImIKGkxpc3RTb3VyY2VBY2NvdW50c1Jlc3BvbnNlEisKCGFjY291bnRzGAEgAygLMhkuZ3JhbmFyeS52MS5Tb3VyY2VBY2NvdW50EhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSJPChhMaW5rU291cmNlQWNjb3VudFJlcXVlc3QSDwoHYWNjb3VudBgBIAEoCRIOCgZtZW1iZXIYAiABKAkSEgoKcmVxdWVzdF9pZBgDIAEoCTLWBQoNTWVtYmVyU2VydmljZRJRCgxDcmVhdGVNZW1iZXISHy5ncmFuYXJ5LnYxLkNyZWF0ZU1lbWJlclJlcXVlc3QaIC5ncmFuYXJ5LnYxLkNyZWF0ZU1lbWJlclJlc3BvbnNlEk0KCUdldE1lbWJlchIcLmdyYW5hcnkudjEuR2V0TWVtYmVyUmVxdWVzdBodLmdyYW5hcnkudjEuR2V0TWVtYmVyUmVzcG9uc2UiA5ACARJTCgtMaXN0TWVtYmVycxIeLmdyYW5hcnkudjEuTGlzdE1lbWJlcnNSZXF1ZXN0Gh8uZ3JhbmFyeS52MS5MaXN0TWVtYmVyc1Jlc3BvbnNlIgOQAgESVgoMVXBkYXRlTWVtYmVyEh8uZ3JhbmFyeS52MS5VcGRhdGVNZW1iZXJSZXF1ZXN0GiAuZ3JhbmFyeS52MS5VcGRhdGVNZW1iZXJSZXNwb25zZSIDkAICEmYKE1Jlc2V0TWVtYmVyUGFzc3dvcmQSJi5ncmFuYXJ5LnYxLlJlc2V0TWVtYmVyUGFzc3dvcmRSZXF1ZXN0GicuZ3JhbmFyeS52MS5SZXNldE1lbWJlclBhc3N3b3JkUmVzcG9uc2USTAoMRGVsZXRlTWVtYmVyEh8uZ3JhbmFyeS52MS5EZWxldGVNZW1iZXJSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5IgOQAgISaAoSTGlzdFNvdXJjZUFjY291bnRzEiUuZ3JhbmFyeS52MS5MaXN0U291cmNlQWNjb3VudHNSZXF1ZXN0GiYuZ3JhbmFyeS52MS5MaXN0U291cmNlQWNjb3VudHNSZXNwb25zZSIDkAIBElYKEUxpbmtTb3VyY2VBY2NvdW50EiQuZ3JhbmFyeS52MS5MaW5rU291cmNlQWNjb3VudFJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkiA5ACAjKjAwoOU2Vzc2lvblNlcnZpY2USPwoGU2lnbkluEhkuZ3JhbmFyeS52MS5TaWduSW5SZXF1ZXN0GhouZ3JhbmFyeS52MS5TaWduSW5SZXNwb25zZRJUCg1HZXRJbnZpdGF0aW9uEiAuZ3JhbmFyeS52MS5HZXRJbnZpdGF0aW9uUmVxdWVzdBohLmdyYW5hcnkudjEuR2V0SW52aXRhdGlvblJlc3BvbnNlEl0KEEFjY2VwdEludml0YXRpb24SIy5ncmFuYXJ5LnYxLkFjY2VwdEludml0YXRpb25SZXF1ZXN0GiQuZ3JhbmFyeS52MS5BY2NlcHRJbnZpdGF0aW9uUmVzcG9uc2USVwoOQ2hhbmdlUGFzc3dvcmQSIS5ncmFuYXJ5LnYxLkNoYW5nZVBhc3N3b3JkUmVxdWVzdBoiLmdyYW5hcnkudjEuQ2hhbmdlUGFzc3dvcmRSZXNwb25zZRJCCgdTaWduT3V0EhouZ3JhbmFyeS52MS5TaWduT3V0UmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIDkAICQjRaMmdyYW5hcnkuZGV2L2dyYW5hcnkvcHJvdG8vZ2VuL2dyYW5hcnkvdjE7Z3JhbmFyeXYxYgZwcm90bzM", [file_google_protobuf_duration, file_google_protobuf_empty, file_google_protobuf_field_mask, file_google_protobuf_timestamp, file_granary_v1_access]);
+  fileDesc("ChdncmFuYXJ5L3YxL21lbWJlci5wcm90bxIKZ3JhbmFyeS52MSLaAgoGTWVtYmVyEgwKBG5hbWUYASABKAkSDQoFZW1haWwYAiABKAkSJwoGZ3JhbnRzGAMgAygLMhcuZ3JhbmFyeS52MS5BY2Nlc3NHcmFudBIOCgZncm91cHMYBCADKAkSLwoLY3JlYXRlX3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhIKCmNyZWF0ZWRfYnkYBiABKAkSFAoMaGFzX3Bhc3N3b3JkGAcgASgIEjoKFmludml0YXRpb25fZXhwaXJlX3RpbWUYCCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjUKEWxhc3Rfc2lnbl9pbl90aW1lGAkgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIQCghhcGlfa2V5cxgUIAMoCRIaChFoYXNfc2Vjb25kX2ZhY3Rvchj0CCABKAgiYwoKSW52aXRhdGlvbhIQCgN1cmwYASABKAlCA4ABARISCgV0b2tlbhgCIAEoCUIDgAEBEi8KC2V4cGlyZV90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCJOCgdTZXNzaW9uEhIKBXRva2VuGAEgASgJQgOAAQESLwoLZXhwaXJlX3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIr0BChNDcmVhdGVNZW1iZXJSZXF1ZXN0Eg0KBWVtYWlsGAEgASgJEicKBmdyYW50cxgCIAMoCzIXLmdyYW5hcnkudjEuQWNjZXNzR3JhbnQSDgoGZ3JvdXBzGAMgAygJEjEKDmludml0YXRpb25fdHRsGAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhcKD3NraXBfaW52aXRhdGlvbhgFIAEoCBISCgpyZXF1ZXN0X2lkGAYgASgJIngKFENyZWF0ZU1lbWJlclJlc3BvbnNlEiIKBm1lbWJlchgBIAEoCzISLmdyYW5hcnkudjEuTWVtYmVyEioKCmludml0YXRpb24YAiABKAsyFi5ncmFuYXJ5LnYxLkludml0YXRpb24SEAoId2FybmluZ3MYAyADKAkirgEKGUJhdGNoQ3JlYXRlTWVtYmVyc1JlcXVlc3QSDAoEbGlzdBgBIAEoCRInCgZncmFudHMYAiADKAsyFy5ncmFuYXJ5LnYxLkFjY2Vzc0dyYW50Eg4KBmdyb3VwcxgDIAMoCRIxCg5pbnZpdGF0aW9uX3R0bBgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIXCg9za2lwX2ludml0YXRpb24YBSABKAgieAoaQmF0Y2hDcmVhdGVNZW1iZXJzUmVzcG9uc2USLwoFYWRkZWQYASADKAsyIC5ncmFuYXJ5LnYxLkNyZWF0ZU1lbWJlclJlc3BvbnNlEikKB3NraXBwZWQYAiADKAsyGC5ncmFuYXJ5LnYxLlNraXBwZWRFbnRyeSI9CgxTa2lwcGVkRW50cnkSDAoEdGV4dBgBIAEoCRIOCgZyZWFzb24YAiABKAkSDwoHbWVzc2FnZRgDIAEoCSIgChBHZXRNZW1iZXJSZXF1ZXN0EgwKBG5hbWUYASABKAkiNwoRR2V0TWVtYmVyUmVzcG9uc2USIgoGbWVtYmVyGAEgASgLMhIuZ3JhbmFyeS52MS5NZW1iZXIiSwoSTGlzdE1lbWJlcnNSZXF1ZXN0EhEKCXBhZ2Vfc2l6ZRgBIAEoBRISCgpwYWdlX3Rva2VuGAIgASgJEg4KBXF1ZXJ5GPQIIAEoCSJTChNMaXN0TWVtYmVyc1Jlc3BvbnNlEiMKB21lbWJlcnMYASADKAsyEi5ncmFuYXJ5LnYxLk1lbWJlchIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkixgEKE1VwZGF0ZU1lbWJlclJlcXVlc3QSDAoEbmFtZRgBIAEoCRInCgZncmFudHMYAiADKAsyFy5ncmFuYXJ5LnYxLkFjY2Vzc0dyYW50Eg4KBmdyb3VwcxgDIAMoCRIvCgt1cGRhdGVfbWFzaxgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5GaWVsZE1hc2sSEgoKcmVxdWVzdF9pZBgFIAEoCRIMCgRyb2xlGAYgASgJEhUKDWFsbF9kb2N1bWVudHMYByABKAgiTAoUVXBkYXRlTWVtYmVyUmVzcG9uc2USIgoGbWVtYmVyGAEgASgLMhIuZ3JhbmFyeS52MS5NZW1iZXISEAoId2FybmluZ3MYAiADKAkicQoaUmVzZXRNZW1iZXJQYXNzd29yZFJlcXVlc3QSDAoEbmFtZRgBIAEoCRIxCg5pbnZpdGF0aW9uX3R0bBgCIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhISCgpyZXF1ZXN0X2lkGAMgASgJIm0KG1Jlc2V0TWVtYmVyUGFzc3dvcmRSZXNwb25zZRIiCgZtZW1iZXIYASABKAsyEi5ncmFuYXJ5LnYxLk1lbWJlchIqCgppbnZpdGF0aW9uGAIgASgLMhYuZ3JhbmFyeS52MS5JbnZpdGF0aW9uIkIKHlJlc2V0TWVtYmVyU2Vjb25kRmFjdG9yUmVxdWVzdBIMCgRuYW1lGAEgASgJEhIKCnJlcXVlc3RfaWQYAiABKAkiRQofUmVzZXRNZW1iZXJTZWNvbmRGYWN0b3JSZXNwb25zZRIiCgZtZW1iZXIYASABKAsyEi5ncmFuYXJ5LnYxLk1lbWJlciItCgxTaWduSW5Qb2xpY3kSHQoVcmVxdWlyZV9zZWNvbmRfZmFjdG9yGAEgASgIIhgKFkdldFNpZ25JblBvbGljeVJlcXVlc3QiQwoXR2V0U2lnbkluUG9saWN5UmVzcG9uc2USKAoGcG9saWN5GAEgASgLMhguZ3JhbmFyeS52MS5TaWduSW5Qb2xpY3kiWQoZVXBkYXRlU2lnbkluUG9saWN5UmVxdWVzdBIoCgZwb2xpY3kYASABKAsyGC5ncmFuYXJ5LnYxLlNpZ25JblBvbGljeRISCgpyZXF1ZXN0X2lkGAIgASgJIkYKGlVwZGF0ZVNpZ25JblBvbGljeVJlc3BvbnNlEigKBnBvbGljeRgBIAEoCzIYLmdyYW5hcnkudjEuU2lnbkluUG9saWN5IlAKE0RlbGV0ZU1lbWJlclJlcXVlc3QSDAoEbmFtZRgBIAEoCRISCgpyZXF1ZXN0X2lkGAIgASgJEhcKD3Jldm9rZV9hcGlfa2V5cxgDIAEoCCJZCg1TaWduSW5SZXF1ZXN0Eg4KBnRlbmFudBgBIAEoCRINCgVlbWFpbBgCIAEoCRIVCghwYXNzd29yZBgDIAEoCUIDgAEBEhIKBGNvZGUY9AggASgJQgOAAQEiNgoOU2lnbkluUmVzcG9uc2USJAoHc2Vzc2lvbhgBIAEoCzITLmdyYW5hcnkudjEuU2Vzc2lvbiIqChRHZXRJbnZpdGF0aW9uUmVxdWVzdBISCgV0b2tlbhgBIAEoCUIDgAEBIjYKFUdldEludml0YXRpb25SZXNwb25zZRIOCgZ0ZW5hbnQYASABKAkSDQoFZW1haWwYAiABKAkikQEKF0FjY2VwdEludml0YXRpb25SZXF1ZXN0EhIKBXRva2VuGAEgASgJQgOAAQESFQoIcGFzc3dvcmQYAiABKAlCA4ABARISCgRjb2RlGPQIIAEoCUIDgAEBEjcKEW5ld19zZWNvbmRfZmFjdG9yGPUIIAEoCzIbLmdyYW5hcnkudjEuTmV3U2Vjb25kRmFjdG9yIl4KGEFjY2VwdEludml0YXRpb25SZXNwb25zZRIkCgdzZXNzaW9uGAEgASgLMhMuZ3JhbmFyeS52MS5TZXNzaW9uEhwKDnJlY292ZXJ5X2NvZGVzGPQIIAMoCUIDgAEBInwKFUNoYW5nZVBhc3N3b3JkUmVxdWVzdBIOCgZ0ZW5hbnQYASABKAkSDQoFZW1haWwYAiABKAkSFQoIcGFzc3dvcmQYAyABKAlCA4ABARIZCgxuZXdfcGFzc3dvcmQYBCABKAlCA4ABARISCgRjb2RlGPQIIAEoCUIDgAEBIj4KFkNoYW5nZVBhc3N3b3JkUmVzcG9uc2USJAoHc2Vzc2lvbhgBIAEoCzITLmdyYW5hcnkudjEuU2Vzc2lvbiJxChpQcmVwYXJlU2Vjb25kRmFjdG9yUmVxdWVzdBIOCgZ0ZW5hbnQYASABKAkSDQoFZW1haWwYAiABKAkSFQoIcGFzc3dvcmQYAyABKAlCA4ABARIdChBpbnZpdGF0aW9uX3Rva2VuGAQgASgJQgOAAQEiawobUHJlcGFyZVNlY29uZEZhY3RvclJlc3BvbnNlEg8KAmlkGAEgASgJQgOAAQESEwoGc2VjcmV0GAIgASgJQgOAAQESEAoDdXJpGAMgASgJQgOAAQESFAoHcXJfY29kZRgEIAEoDEIDgAEBIjUKD05ld1NlY29uZEZhY3RvchIPCgJpZBgBIAEoCUIDgAEBEhEKBGNvZGUYAiABKAlCA4ABASLYAQoZQ2hhbmdlU2Vjb25kRmFjdG9yUmVxdWVzdBIOCgZ0ZW5hbnQYASABKAkSDQoFZW1haWwYAiABKAkSFQoIcGFzc3dvcmQYAyABKAlCA4ABARIRCgRjb2RlGAQgASgJQgOAAQESOAoRbmV3X3NlY29uZF9mYWN0b3IYBSABKAsyGy5ncmFuYXJ5LnYxLk5ld1NlY29uZEZhY3RvckgAEhwKEm5ld19yZWNvdmVyeV9jb2RlcxgGIAEoCEgAEhAKBnJlbW92ZRgHIAEoCEgAQggKBmNoYW5nZSJfChpDaGFuZ2VTZWNvbmRGYWN0b3JSZXNwb25zZRIkCgdzZXNzaW9uGAEgASgLMhMuZ3JhbmFyeS52MS5TZXNzaW9uEhsKDnJlY292ZXJ5X2NvZGVzGAIgAygJQgOAAQEiJAoOU2lnbk91dFJlcXVlc3QSEgoFdG9rZW4YASABKAlCA4ABASJBCg1Tb3VyY2VBY2NvdW50EgoKAmlkGAEgASgJEhQKDGRpc3BsYXlfbmFtZRgCIAEoCRIOCgZtZW1iZXIYAyABKAkiWQoZTGlzdFNvdXJjZUFjY291bnRzUmVxdWVzdBIRCglwYWdlX3NpemUYASABKAUSEgoKcGFnZV90b2tlbhgCIAEoCRIVCg11bmxpbmtlZF9vbmx5GAMgASgIImIKGkxpc3RTb3VyY2VBY2NvdW50c1Jlc3BvbnNlEisKCGFjY291bnRzGAEgAygLMhkuZ3JhbmFyeS52MS5Tb3VyY2VBY2NvdW50EhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSJPChhMaW5rU291cmNlQWNjb3VudFJlcXVlc3QSDwoHYWNjb3VudBgBIAEoCRIOCgZtZW1iZXIYAiABKAkSEgoKcmVxdWVzdF9pZBgDIAEoCTL/CAoNTWVtYmVyU2VydmljZRJRCgxDcmVhdGVNZW1iZXISHy5ncmFuYXJ5LnYxLkNyZWF0ZU1lbWJlclJlcXVlc3QaIC5ncmFuYXJ5LnYxLkNyZWF0ZU1lbWJlclJlc3BvbnNlEmMKEkJhdGNoQ3JlYXRlTWVtYmVycxIlLmdyYW5hcnkudjEuQmF0Y2hDcmVhdGVNZW1iZXJzUmVxdWVzdBomLmdyYW5hcnkudjEuQmF0Y2hDcmVhdGVNZW1iZXJzUmVzcG9uc2USTQoJR2V0TWVtYmVyEhwuZ3JhbmFyeS52MS5HZXRNZW1iZXJSZXF1ZXN0Gh0uZ3JhbmFyeS52MS5HZXRNZW1iZXJSZXNwb25zZSIDkAIBElMKC0xpc3RNZW1iZXJzEh4uZ3JhbmFyeS52MS5MaXN0TWVtYmVyc1JlcXVlc3QaHy5ncmFuYXJ5LnYxLkxpc3RNZW1iZXJzUmVzcG9uc2UiA5ACARJWCgxVcGRhdGVNZW1iZXISHy5ncmFuYXJ5LnYxLlVwZGF0ZU1lbWJlclJlcXVlc3QaIC5ncmFuYXJ5LnYxLlVwZGF0ZU1lbWJlclJlc3BvbnNlIgOQAgISZgoTUmVzZXRNZW1iZXJQYXNzd29yZBImLmdyYW5hcnkudjEuUmVzZXRNZW1iZXJQYXNzd29yZFJlcXVlc3QaJy5ncmFuYXJ5LnYxLlJlc2V0TWVtYmVyUGFzc3dvcmRSZXNwb25zZRJ3ChdSZXNldE1lbWJlclNlY29uZEZhY3RvchIqLmdyYW5hcnkudjEuUmVzZXRNZW1iZXJTZWNvbmRGYWN0b3JSZXF1ZXN0GisuZ3JhbmFyeS52MS5SZXNldE1lbWJlclNlY29uZEZhY3RvclJlc3BvbnNlIgOQAgISTAoMRGVsZXRlTWVtYmVyEh8uZ3JhbmFyeS52MS5EZWxldGVNZW1iZXJSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5IgOQAgISXwoPR2V0U2lnbkluUG9saWN5EiIuZ3JhbmFyeS52MS5HZXRTaWduSW5Qb2xpY3lSZXF1ZXN0GiMuZ3JhbmFyeS52MS5HZXRTaWduSW5Qb2xpY3lSZXNwb25zZSIDkAIBEmgKElVwZGF0ZVNpZ25JblBvbGljeRIlLmdyYW5hcnkudjEuVXBkYXRlU2lnbkluUG9saWN5UmVxdWVzdBomLmdyYW5hcnkudjEuVXBkYXRlU2lnbkluUG9saWN5UmVzcG9uc2UiA5ACAhJoChJMaXN0U291cmNlQWNjb3VudHMSJS5ncmFuYXJ5LnYxLkxpc3RTb3VyY2VBY2NvdW50c1JlcXVlc3QaJi5ncmFuYXJ5LnYxLkxpc3RTb3VyY2VBY2NvdW50c1Jlc3BvbnNlIgOQAgESVgoRTGlua1NvdXJjZUFjY291bnQSJC5ncmFuYXJ5LnYxLkxpbmtTb3VyY2VBY2NvdW50UmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIDkAICMvAECg5TZXNzaW9uU2VydmljZRI/CgZTaWduSW4SGS5ncmFuYXJ5LnYxLlNpZ25JblJlcXVlc3QaGi5ncmFuYXJ5LnYxLlNpZ25JblJlc3BvbnNlElQKDUdldEludml0YXRpb24SIC5ncmFuYXJ5LnYxLkdldEludml0YXRpb25SZXF1ZXN0GiEuZ3JhbmFyeS52MS5HZXRJbnZpdGF0aW9uUmVzcG9uc2USXQoQQWNjZXB0SW52aXRhdGlvbhIjLmdyYW5hcnkudjEuQWNjZXB0SW52aXRhdGlvblJlcXVlc3QaJC5ncmFuYXJ5LnYxLkFjY2VwdEludml0YXRpb25SZXNwb25zZRJXCg5DaGFuZ2VQYXNzd29yZBIhLmdyYW5hcnkudjEuQ2hhbmdlUGFzc3dvcmRSZXF1ZXN0GiIuZ3JhbmFyeS52MS5DaGFuZ2VQYXNzd29yZFJlc3BvbnNlEmYKE1ByZXBhcmVTZWNvbmRGYWN0b3ISJi5ncmFuYXJ5LnYxLlByZXBhcmVTZWNvbmRGYWN0b3JSZXF1ZXN0GicuZ3JhbmFyeS52MS5QcmVwYXJlU2Vjb25kRmFjdG9yUmVzcG9uc2USYwoSQ2hhbmdlU2Vjb25kRmFjdG9yEiUuZ3JhbmFyeS52MS5DaGFuZ2VTZWNvbmRGYWN0b3JSZXF1ZXN0GiYuZ3JhbmFyeS52MS5DaGFuZ2VTZWNvbmRGYWN0b3JSZXNwb25zZRJCCgdTaWduT3V0EhouZ3JhbmFyeS52MS5TaWduT3V0UmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIDkAICQjRaMmdyYW5hcnkuZGV2L2dyYW5hcnkvcHJvdG8vZ2VuL2dyYW5hcnkvdjE7Z3JhbmFyeXYxYgZwcm90bzM", [file_google_protobuf_duration, file_google_protobuf_empty, file_google_protobuf_field_mask, file_google_protobuf_timestamp, file_granary_v1_access]);
 
 /**
  * A person who signs in to a tenant.
@@ -89,6 +89,13 @@ export type Member = Message<"granary.v1.Member"> & {
    * @generated from field: repeated string api_keys = 20;
    */
   apiKeys: string[];
+
+  /**
+   * The member has set up an authenticator app.
+   *
+   * @generated from field: bool has_second_factor = 1140;
+   */
+  hasSecondFactor: boolean;
 };
 
 /**
@@ -245,6 +252,103 @@ export const CreateMemberResponseSchema: GenMessage<CreateMemberResponse> = /*@_
   messageDesc(file_granary_v1_member, 4);
 
 /**
+ * @generated from message granary.v1.BatchCreateMembersRequest
+ */
+export type BatchCreateMembersRequest = Message<"granary.v1.BatchCreateMembersRequest"> & {
+  /**
+   * The addresses as people paste them: separated by commas, semicolons, spaces or lines, and with
+   * or without names, as in "Ada Lovelace <ada@example.com>". Repeated addresses count once.
+   *
+   * @generated from field: string list = 1;
+   */
+  list: string;
+
+  /**
+   * These apply to each member, as in CreateMemberRequest.
+   *
+   * @generated from field: repeated granary.v1.AccessGrant grants = 2;
+   */
+  grants: AccessGrant[];
+
+  /**
+   * @generated from field: repeated string groups = 3;
+   */
+  groups: string[];
+
+  /**
+   * @generated from field: google.protobuf.Duration invitation_ttl = 4;
+   */
+  invitationTtl?: Duration;
+
+  /**
+   * @generated from field: bool skip_invitation = 5;
+   */
+  skipInvitation: boolean;
+};
+
+/**
+ * Describes the message granary.v1.BatchCreateMembersRequest.
+ * Use `create(BatchCreateMembersRequestSchema)` to create a new message.
+ */
+export const BatchCreateMembersRequestSchema: GenMessage<BatchCreateMembersRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_member, 5);
+
+/**
+ * @generated from message granary.v1.BatchCreateMembersResponse
+ */
+export type BatchCreateMembersResponse = Message<"granary.v1.BatchCreateMembersResponse"> & {
+  /**
+   * The new members, in the order of the list.
+   *
+   * @generated from field: repeated granary.v1.CreateMemberResponse added = 1;
+   */
+  added: CreateMemberResponse[];
+
+  /**
+   * @generated from field: repeated granary.v1.SkippedEntry skipped = 2;
+   */
+  skipped: SkippedEntry[];
+};
+
+/**
+ * Describes the message granary.v1.BatchCreateMembersResponse.
+ * Use `create(BatchCreateMembersResponseSchema)` to create a new message.
+ */
+export const BatchCreateMembersResponseSchema: GenMessage<BatchCreateMembersResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_member, 6);
+
+/**
+ * A part of a list for which no member was added.
+ *
+ * @generated from message granary.v1.SkippedEntry
+ */
+export type SkippedEntry = Message<"granary.v1.SkippedEntry"> & {
+  /**
+   * @generated from field: string text = 1;
+   */
+  text: string;
+
+  /**
+   * The reason of the error, such as MEMBER_EXISTS, or REQUEST_INVALID for text that is no address.
+   *
+   * @generated from field: string reason = 2;
+   */
+  reason: string;
+
+  /**
+   * @generated from field: string message = 3;
+   */
+  message: string;
+};
+
+/**
+ * Describes the message granary.v1.SkippedEntry.
+ * Use `create(SkippedEntrySchema)` to create a new message.
+ */
+export const SkippedEntrySchema: GenMessage<SkippedEntry> = /*@__PURE__*/
+  messageDesc(file_granary_v1_member, 7);
+
+/**
  * @generated from message granary.v1.GetMemberRequest
  */
 export type GetMemberRequest = Message<"granary.v1.GetMemberRequest"> & {
@@ -261,7 +365,7 @@ export type GetMemberRequest = Message<"granary.v1.GetMemberRequest"> & {
  * Use `create(GetMemberRequestSchema)` to create a new message.
  */
 export const GetMemberRequestSchema: GenMessage<GetMemberRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 5);
+  messageDesc(file_granary_v1_member, 8);
 
 /**
  * @generated from message granary.v1.GetMemberResponse
@@ -278,7 +382,7 @@ export type GetMemberResponse = Message<"granary.v1.GetMemberResponse"> & {
  * Use `create(GetMemberResponseSchema)` to create a new message.
  */
 export const GetMemberResponseSchema: GenMessage<GetMemberResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 6);
+  messageDesc(file_granary_v1_member, 9);
 
 /**
  * @generated from message granary.v1.ListMembersRequest
@@ -297,6 +401,13 @@ export type ListMembersRequest = Message<"granary.v1.ListMembersRequest"> & {
    * @generated from field: string page_token = 2;
    */
   pageToken: string;
+
+  /**
+   * Lists only the members whose address or groups contain each of these words, in any case.
+   *
+   * @generated from field: string query = 1140;
+   */
+  query: string;
 };
 
 /**
@@ -304,7 +415,7 @@ export type ListMembersRequest = Message<"granary.v1.ListMembersRequest"> & {
  * Use `create(ListMembersRequestSchema)` to create a new message.
  */
 export const ListMembersRequestSchema: GenMessage<ListMembersRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 7);
+  messageDesc(file_granary_v1_member, 10);
 
 /**
  * @generated from message granary.v1.ListMembersResponse
@@ -328,7 +439,7 @@ export type ListMembersResponse = Message<"granary.v1.ListMembersResponse"> & {
  * Use `create(ListMembersResponseSchema)` to create a new message.
  */
 export const ListMembersResponseSchema: GenMessage<ListMembersResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 8);
+  messageDesc(file_granary_v1_member, 11);
 
 /**
  * @generated from message granary.v1.UpdateMemberRequest
@@ -386,7 +497,7 @@ export type UpdateMemberRequest = Message<"granary.v1.UpdateMemberRequest"> & {
  * Use `create(UpdateMemberRequestSchema)` to create a new message.
  */
 export const UpdateMemberRequestSchema: GenMessage<UpdateMemberRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 9);
+  messageDesc(file_granary_v1_member, 12);
 
 /**
  * @generated from message granary.v1.UpdateMemberResponse
@@ -410,7 +521,7 @@ export type UpdateMemberResponse = Message<"granary.v1.UpdateMemberResponse"> & 
  * Use `create(UpdateMemberResponseSchema)` to create a new message.
  */
 export const UpdateMemberResponseSchema: GenMessage<UpdateMemberResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 10);
+  messageDesc(file_granary_v1_member, 13);
 
 /**
  * @generated from message granary.v1.ResetMemberPasswordRequest
@@ -443,7 +554,7 @@ export type ResetMemberPasswordRequest = Message<"granary.v1.ResetMemberPassword
  * Use `create(ResetMemberPasswordRequestSchema)` to create a new message.
  */
 export const ResetMemberPasswordRequestSchema: GenMessage<ResetMemberPasswordRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 11);
+  messageDesc(file_granary_v1_member, 14);
 
 /**
  * @generated from message granary.v1.ResetMemberPasswordResponse
@@ -465,7 +576,143 @@ export type ResetMemberPasswordResponse = Message<"granary.v1.ResetMemberPasswor
  * Use `create(ResetMemberPasswordResponseSchema)` to create a new message.
  */
 export const ResetMemberPasswordResponseSchema: GenMessage<ResetMemberPasswordResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 12);
+  messageDesc(file_granary_v1_member, 15);
+
+/**
+ * @generated from message granary.v1.ResetMemberSecondFactorRequest
+ */
+export type ResetMemberSecondFactorRequest = Message<"granary.v1.ResetMemberSecondFactorRequest"> & {
+  /**
+   * Format: members/{email} or {email}.
+   *
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
+   * @generated from field: string request_id = 2;
+   */
+  requestId: string;
+};
+
+/**
+ * Describes the message granary.v1.ResetMemberSecondFactorRequest.
+ * Use `create(ResetMemberSecondFactorRequestSchema)` to create a new message.
+ */
+export const ResetMemberSecondFactorRequestSchema: GenMessage<ResetMemberSecondFactorRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_member, 16);
+
+/**
+ * @generated from message granary.v1.ResetMemberSecondFactorResponse
+ */
+export type ResetMemberSecondFactorResponse = Message<"granary.v1.ResetMemberSecondFactorResponse"> & {
+  /**
+   * @generated from field: granary.v1.Member member = 1;
+   */
+  member?: Member;
+};
+
+/**
+ * Describes the message granary.v1.ResetMemberSecondFactorResponse.
+ * Use `create(ResetMemberSecondFactorResponseSchema)` to create a new message.
+ */
+export const ResetMemberSecondFactorResponseSchema: GenMessage<ResetMemberSecondFactorResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_member, 17);
+
+/**
+ * A tenant's rules for signing in with a password. They do not apply to single sign-on, where the
+ * identity provider decides.
+ *
+ * @generated from message granary.v1.SignInPolicy
+ */
+export type SignInPolicy = Message<"granary.v1.SignInPolicy"> & {
+  /**
+   * A member without a second factor gets no session until they have set one up.
+   *
+   * @generated from field: bool require_second_factor = 1;
+   */
+  requireSecondFactor: boolean;
+};
+
+/**
+ * Describes the message granary.v1.SignInPolicy.
+ * Use `create(SignInPolicySchema)` to create a new message.
+ */
+export const SignInPolicySchema: GenMessage<SignInPolicy> = /*@__PURE__*/
+  messageDesc(file_granary_v1_member, 18);
+
+/**
+ * @generated from message granary.v1.GetSignInPolicyRequest
+ */
+export type GetSignInPolicyRequest = Message<"granary.v1.GetSignInPolicyRequest"> & {
+};
+
+/**
+ * Describes the message granary.v1.GetSignInPolicyRequest.
+ * Use `create(GetSignInPolicyRequestSchema)` to create a new message.
+ */
+export const GetSignInPolicyRequestSchema: GenMessage<GetSignInPolicyRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_member, 19);
+
+/**
+ * @generated from message granary.v1.GetSignInPolicyResponse
+ */
+export type GetSignInPolicyResponse = Message<"granary.v1.GetSignInPolicyResponse"> & {
+  /**
+   * @generated from field: granary.v1.SignInPolicy policy = 1;
+   */
+  policy?: SignInPolicy;
+};
+
+/**
+ * Describes the message granary.v1.GetSignInPolicyResponse.
+ * Use `create(GetSignInPolicyResponseSchema)` to create a new message.
+ */
+export const GetSignInPolicyResponseSchema: GenMessage<GetSignInPolicyResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_member, 20);
+
+/**
+ * @generated from message granary.v1.UpdateSignInPolicyRequest
+ */
+export type UpdateSignInPolicyRequest = Message<"granary.v1.UpdateSignInPolicyRequest"> & {
+  /**
+   * @generated from field: granary.v1.SignInPolicy policy = 1;
+   */
+  policy?: SignInPolicy;
+
+  /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
+   * @generated from field: string request_id = 2;
+   */
+  requestId: string;
+};
+
+/**
+ * Describes the message granary.v1.UpdateSignInPolicyRequest.
+ * Use `create(UpdateSignInPolicyRequestSchema)` to create a new message.
+ */
+export const UpdateSignInPolicyRequestSchema: GenMessage<UpdateSignInPolicyRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_member, 21);
+
+/**
+ * @generated from message granary.v1.UpdateSignInPolicyResponse
+ */
+export type UpdateSignInPolicyResponse = Message<"granary.v1.UpdateSignInPolicyResponse"> & {
+  /**
+   * @generated from field: granary.v1.SignInPolicy policy = 1;
+   */
+  policy?: SignInPolicy;
+};
+
+/**
+ * Describes the message granary.v1.UpdateSignInPolicyResponse.
+ * Use `create(UpdateSignInPolicyResponseSchema)` to create a new message.
+ */
+export const UpdateSignInPolicyResponseSchema: GenMessage<UpdateSignInPolicyResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_member, 22);
 
 /**
  * @generated from message granary.v1.DeleteMemberRequest
@@ -498,7 +745,7 @@ export type DeleteMemberRequest = Message<"granary.v1.DeleteMemberRequest"> & {
  * Use `create(DeleteMemberRequestSchema)` to create a new message.
  */
 export const DeleteMemberRequestSchema: GenMessage<DeleteMemberRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 13);
+  messageDesc(file_granary_v1_member, 23);
 
 /**
  * @generated from message granary.v1.SignInRequest
@@ -520,6 +767,14 @@ export type SignInRequest = Message<"granary.v1.SignInRequest"> & {
    * @generated from field: string password = 3;
    */
   password: string;
+
+  /**
+   * If the member has a second factor: the code of their authenticator app, or a recovery code.
+   * Either works only once.
+   *
+   * @generated from field: string code = 1140;
+   */
+  code: string;
 };
 
 /**
@@ -527,7 +782,7 @@ export type SignInRequest = Message<"granary.v1.SignInRequest"> & {
  * Use `create(SignInRequestSchema)` to create a new message.
  */
 export const SignInRequestSchema: GenMessage<SignInRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 14);
+  messageDesc(file_granary_v1_member, 24);
 
 /**
  * @generated from message granary.v1.SignInResponse
@@ -544,7 +799,7 @@ export type SignInResponse = Message<"granary.v1.SignInResponse"> & {
  * Use `create(SignInResponseSchema)` to create a new message.
  */
 export const SignInResponseSchema: GenMessage<SignInResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 15);
+  messageDesc(file_granary_v1_member, 25);
 
 /**
  * @generated from message granary.v1.GetInvitationRequest
@@ -561,7 +816,7 @@ export type GetInvitationRequest = Message<"granary.v1.GetInvitationRequest"> & 
  * Use `create(GetInvitationRequestSchema)` to create a new message.
  */
 export const GetInvitationRequestSchema: GenMessage<GetInvitationRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 16);
+  messageDesc(file_granary_v1_member, 26);
 
 /**
  * @generated from message granary.v1.GetInvitationResponse
@@ -585,7 +840,7 @@ export type GetInvitationResponse = Message<"granary.v1.GetInvitationResponse"> 
  * Use `create(GetInvitationResponseSchema)` to create a new message.
  */
 export const GetInvitationResponseSchema: GenMessage<GetInvitationResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 17);
+  messageDesc(file_granary_v1_member, 27);
 
 /**
  * @generated from message granary.v1.AcceptInvitationRequest
@@ -602,6 +857,20 @@ export type AcceptInvitationRequest = Message<"granary.v1.AcceptInvitationReques
    * @generated from field: string password = 2;
    */
   password: string;
+
+  /**
+   * As in SignInRequest. A reset link does not replace a second factor.
+   *
+   * @generated from field: string code = 1140;
+   */
+  code: string;
+
+  /**
+   * Also sets a second factor. The tenant may require that.
+   *
+   * @generated from field: granary.v1.NewSecondFactor new_second_factor = 1141;
+   */
+  newSecondFactor?: NewSecondFactor;
 };
 
 /**
@@ -609,7 +878,7 @@ export type AcceptInvitationRequest = Message<"granary.v1.AcceptInvitationReques
  * Use `create(AcceptInvitationRequestSchema)` to create a new message.
  */
 export const AcceptInvitationRequestSchema: GenMessage<AcceptInvitationRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 18);
+  messageDesc(file_granary_v1_member, 28);
 
 /**
  * @generated from message granary.v1.AcceptInvitationResponse
@@ -619,6 +888,13 @@ export type AcceptInvitationResponse = Message<"granary.v1.AcceptInvitationRespo
    * @generated from field: granary.v1.Session session = 1;
    */
   session?: Session;
+
+  /**
+   * With new_second_factor, as in ChangeSecondFactorResponse.
+   *
+   * @generated from field: repeated string recovery_codes = 1140;
+   */
+  recoveryCodes: string[];
 };
 
 /**
@@ -626,7 +902,7 @@ export type AcceptInvitationResponse = Message<"granary.v1.AcceptInvitationRespo
  * Use `create(AcceptInvitationResponseSchema)` to create a new message.
  */
 export const AcceptInvitationResponseSchema: GenMessage<AcceptInvitationResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 19);
+  messageDesc(file_granary_v1_member, 29);
 
 /**
  * @generated from message granary.v1.ChangePasswordRequest
@@ -657,6 +933,13 @@ export type ChangePasswordRequest = Message<"granary.v1.ChangePasswordRequest"> 
    * @generated from field: string new_password = 4;
    */
   newPassword: string;
+
+  /**
+   * As in SignInRequest.
+   *
+   * @generated from field: string code = 1140;
+   */
+  code: string;
 };
 
 /**
@@ -664,7 +947,7 @@ export type ChangePasswordRequest = Message<"granary.v1.ChangePasswordRequest"> 
  * Use `create(ChangePasswordRequestSchema)` to create a new message.
  */
 export const ChangePasswordRequestSchema: GenMessage<ChangePasswordRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 20);
+  messageDesc(file_granary_v1_member, 30);
 
 /**
  * @generated from message granary.v1.ChangePasswordResponse
@@ -681,7 +964,199 @@ export type ChangePasswordResponse = Message<"granary.v1.ChangePasswordResponse"
  * Use `create(ChangePasswordResponseSchema)` to create a new message.
  */
 export const ChangePasswordResponseSchema: GenMessage<ChangePasswordResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 21);
+  messageDesc(file_granary_v1_member, 31);
+
+/**
+ * @generated from message granary.v1.PrepareSecondFactorRequest
+ */
+export type PrepareSecondFactorRequest = Message<"granary.v1.PrepareSecondFactorRequest"> & {
+  /**
+   * The id of the tenant, as in SignInRequest.
+   *
+   * @generated from field: string tenant = 1;
+   */
+  tenant: string;
+
+  /**
+   * @generated from field: string email = 2;
+   */
+  email: string;
+
+  /**
+   * @generated from field: string password = 3;
+   */
+  password: string;
+
+  /**
+   * Instead of the other fields: the token of an invitation or reset link.
+   *
+   * @generated from field: string invitation_token = 4;
+   */
+  invitationToken: string;
+};
+
+/**
+ * Describes the message granary.v1.PrepareSecondFactorRequest.
+ * Use `create(PrepareSecondFactorRequestSchema)` to create a new message.
+ */
+export const PrepareSecondFactorRequestSchema: GenMessage<PrepareSecondFactorRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_member, 32);
+
+/**
+ * @generated from message granary.v1.PrepareSecondFactorResponse
+ */
+export type PrepareSecondFactorResponse = Message<"granary.v1.PrepareSecondFactorResponse"> & {
+  /**
+   * For NewSecondFactor.
+   *
+   * @generated from field: string id = 1;
+   */
+  id: string;
+
+  /**
+   * The key in Base32, for typing into the app. Codes have 6 digits, use SHA-1, and change every
+   * 30 seconds.
+   *
+   * @generated from field: string secret = 2;
+   */
+  secret: string;
+
+  /**
+   * The key as an otpauth:// URI.
+   *
+   * @generated from field: string uri = 3;
+   */
+  uri: string;
+
+  /**
+   * The URI as a QR code, in PNG format.
+   *
+   * @generated from field: bytes qr_code = 4;
+   */
+  qrCode: Uint8Array;
+};
+
+/**
+ * Describes the message granary.v1.PrepareSecondFactorResponse.
+ * Use `create(PrepareSecondFactorResponseSchema)` to create a new message.
+ */
+export const PrepareSecondFactorResponseSchema: GenMessage<PrepareSecondFactorResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_member, 33);
+
+/**
+ * Confirms that an authenticator app has the key of a PrepareSecondFactorResponse.
+ *
+ * @generated from message granary.v1.NewSecondFactor
+ */
+export type NewSecondFactor = Message<"granary.v1.NewSecondFactor"> & {
+  /**
+   * @generated from field: string id = 1;
+   */
+  id: string;
+
+  /**
+   * The code that the app shows for it.
+   *
+   * @generated from field: string code = 2;
+   */
+  code: string;
+};
+
+/**
+ * Describes the message granary.v1.NewSecondFactor.
+ * Use `create(NewSecondFactorSchema)` to create a new message.
+ */
+export const NewSecondFactorSchema: GenMessage<NewSecondFactor> = /*@__PURE__*/
+  messageDesc(file_granary_v1_member, 34);
+
+/**
+ * @generated from message granary.v1.ChangeSecondFactorRequest
+ */
+export type ChangeSecondFactorRequest = Message<"granary.v1.ChangeSecondFactorRequest"> & {
+  /**
+   * The id of the tenant, as in SignInRequest.
+   *
+   * @generated from field: string tenant = 1;
+   */
+  tenant: string;
+
+  /**
+   * @generated from field: string email = 2;
+   */
+  email: string;
+
+  /**
+   * @generated from field: string password = 3;
+   */
+  password: string;
+
+  /**
+   * A code of the present second factor, as in SignInRequest.
+   *
+   * @generated from field: string code = 4;
+   */
+  code: string;
+
+  /**
+   * @generated from oneof granary.v1.ChangeSecondFactorRequest.change
+   */
+  change: {
+    /**
+     * Sets or replaces the second factor, with new recovery codes.
+     *
+     * @generated from field: granary.v1.NewSecondFactor new_second_factor = 5;
+     */
+    value: NewSecondFactor;
+    case: "newSecondFactor";
+  } | {
+    /**
+     * Replaces only the recovery codes.
+     *
+     * @generated from field: bool new_recovery_codes = 6;
+     */
+    value: boolean;
+    case: "newRecoveryCodes";
+  } | {
+    /**
+     * Removes the second factor, unless the tenant requires one.
+     *
+     * @generated from field: bool remove = 7;
+     */
+    value: boolean;
+    case: "remove";
+  } | { case: undefined; value?: undefined };
+};
+
+/**
+ * Describes the message granary.v1.ChangeSecondFactorRequest.
+ * Use `create(ChangeSecondFactorRequestSchema)` to create a new message.
+ */
+export const ChangeSecondFactorRequestSchema: GenMessage<ChangeSecondFactorRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_member, 35);
+
+/**
+ * @generated from message granary.v1.ChangeSecondFactorResponse
+ */
+export type ChangeSecondFactorResponse = Message<"granary.v1.ChangeSecondFactorResponse"> & {
+  /**
+   * @generated from field: granary.v1.Session session = 1;
+   */
+  session?: Session;
+
+  /**
+   * Each works once in place of a code. They are returned only here.
+   *
+   * @generated from field: repeated string recovery_codes = 2;
+   */
+  recoveryCodes: string[];
+};
+
+/**
+ * Describes the message granary.v1.ChangeSecondFactorResponse.
+ * Use `create(ChangeSecondFactorResponseSchema)` to create a new message.
+ */
+export const ChangeSecondFactorResponseSchema: GenMessage<ChangeSecondFactorResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_member, 36);
 
 /**
  * @generated from message granary.v1.SignOutRequest
@@ -700,7 +1175,7 @@ export type SignOutRequest = Message<"granary.v1.SignOutRequest"> & {
  * Use `create(SignOutRequestSchema)` to create a new message.
  */
 export const SignOutRequestSchema: GenMessage<SignOutRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 22);
+  messageDesc(file_granary_v1_member, 37);
 
 /**
  * A person's account at the source of a connector, which hides its email address.
@@ -735,7 +1210,7 @@ export type SourceAccount = Message<"granary.v1.SourceAccount"> & {
  * Use `create(SourceAccountSchema)` to create a new message.
  */
 export const SourceAccountSchema: GenMessage<SourceAccount> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 23);
+  messageDesc(file_granary_v1_member, 38);
 
 /**
  * @generated from message granary.v1.ListSourceAccountsRequest
@@ -768,7 +1243,7 @@ export type ListSourceAccountsRequest = Message<"granary.v1.ListSourceAccountsRe
  * Use `create(ListSourceAccountsRequestSchema)` to create a new message.
  */
 export const ListSourceAccountsRequestSchema: GenMessage<ListSourceAccountsRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 24);
+  messageDesc(file_granary_v1_member, 39);
 
 /**
  * @generated from message granary.v1.ListSourceAccountsResponse
@@ -792,7 +1267,7 @@ export type ListSourceAccountsResponse = Message<"granary.v1.ListSourceAccountsR
  * Use `create(ListSourceAccountsResponseSchema)` to create a new message.
  */
 export const ListSourceAccountsResponseSchema: GenMessage<ListSourceAccountsResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 25);
+  messageDesc(file_granary_v1_member, 40);
 
 /**
  * @generated from message granary.v1.LinkSourceAccountRequest
@@ -826,12 +1301,13 @@ export type LinkSourceAccountRequest = Message<"granary.v1.LinkSourceAccountRequ
  * Use `create(LinkSourceAccountRequestSchema)` to create a new message.
  */
 export const LinkSourceAccountRequestSchema: GenMessage<LinkSourceAccountRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_member, 26);
+  messageDesc(file_granary_v1_member, 41);
 
 /**
  * Manages the members of the caller's tenant: people who sign in with their email address. A
  * member's roles are the role bindings of that address, and their groups are those of the directory
- * that contain user:{address}. Changes take effect on every node within one second.
+ * that contain user:{address}. Changes take effect on every node within one second. A change that
+ * would leave the tenant without an admin fails with FAILED_PRECONDITION (LAST_ADMIN).
  *
  * @generated from service granary.v1.MemberService
  */
@@ -848,6 +1324,18 @@ export const MemberService: GenService<{
     methodKind: "unary";
     input: typeof CreateMemberRequestSchema;
     output: typeof CreateMemberResponseSchema;
+  },
+  /**
+   * Adds the people in a pasted list, and returns their invitation links. Each address succeeds or
+   * fails by itself, and a retry finds those that were added to be members already. Errors:
+   * INVALID_ARGUMENT for a list with no address or more than 200.
+   *
+   * @generated from rpc granary.v1.MemberService.BatchCreateMembers
+   */
+  batchCreateMembers: {
+    methodKind: "unary";
+    input: typeof BatchCreateMembersRequestSchema;
+    output: typeof BatchCreateMembersResponseSchema;
   },
   /**
    * Returns a member. Errors: NOT_FOUND (MEMBER_NOT_FOUND).
@@ -881,7 +1369,8 @@ export const MemberService: GenService<{
   },
   /**
    * Ends a member's password, sessions and previous link, and returns a link with which they set a
-   * new password. Errors: NOT_FOUND (MEMBER_NOT_FOUND), FAILED_PRECONDITION (PASSWORDS_DISABLED),
+   * new password. Their second factor stays, and their account shows the reset.
+   * Errors: NOT_FOUND (MEMBER_NOT_FOUND), FAILED_PRECONDITION (PASSWORDS_DISABLED),
    * ALREADY_EXISTS (INVITATION_EXISTS) for a retry, which cannot return the link again.
    *
    * @generated from rpc granary.v1.MemberService.ResetMemberPassword
@@ -890,6 +1379,17 @@ export const MemberService: GenService<{
     methodKind: "unary";
     input: typeof ResetMemberPasswordRequestSchema;
     output: typeof ResetMemberPasswordResponseSchema;
+  },
+  /**
+   * Removes the second factor of a member who has lost it, and ends their sessions. Their password
+   * stays. Errors: NOT_FOUND (MEMBER_NOT_FOUND), FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+   *
+   * @generated from rpc granary.v1.MemberService.ResetMemberSecondFactor
+   */
+  resetMemberSecondFactor: {
+    methodKind: "unary";
+    input: typeof ResetMemberSecondFactorRequestSchema;
+    output: typeof ResetMemberSecondFactorResponseSchema;
   },
   /**
    * Removes a member with their sessions, roles and groups. API keys that they created stay valid
@@ -902,6 +1402,27 @@ export const MemberService: GenService<{
     methodKind: "unary";
     input: typeof DeleteMemberRequestSchema;
     output: typeof EmptySchema;
+  },
+  /**
+   * Returns the tenant's rules for signing in with a password.
+   *
+   * @generated from rpc granary.v1.MemberService.GetSignInPolicy
+   */
+  getSignInPolicy: {
+    methodKind: "unary";
+    input: typeof GetSignInPolicyRequestSchema;
+    output: typeof GetSignInPolicyResponseSchema;
+  },
+  /**
+   * Replaces those rules. Requiring a second factor ends the sessions of the members who have none.
+   * Errors: FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+   *
+   * @generated from rpc granary.v1.MemberService.UpdateSignInPolicy
+   */
+  updateSignInPolicy: {
+    methodKind: "unary";
+    input: typeof UpdateSignInPolicyRequestSchema;
+    output: typeof UpdateSignInPolicyResponseSchema;
   },
   /**
    * Lists the accounts at the sources of connectors whose email address is hidden, ordered by id.
@@ -932,6 +1453,10 @@ export const MemberService: GenService<{
  * Signs members in and out. These methods need no Authorization header, because each request
  * contains its own proof: a password, an invitation or a session. If the operator has turned
  * passwords off, all but SignOut fail with FAILED_PRECONDITION (PASSWORDS_DISABLED).
+ *
+ * Every method that starts a session needs a code if the member has a second factor. Errors:
+ * UNAUTHENTICATED (CODE_REQUIRED, CODE_INVALID), RESOURCE_EXHAUSTED (SIGN_IN_LIMIT), and
+ * FAILED_PRECONDITION (SECOND_FACTOR_REQUIRED) if the tenant requires one that the member lacks.
  *
  * @generated from service granary.v1.SessionService
  */
@@ -980,6 +1505,30 @@ export const SessionService: GenService<{
     methodKind: "unary";
     input: typeof ChangePasswordRequestSchema;
     output: typeof ChangePasswordResponseSchema;
+  },
+  /**
+   * Generates a second factor for an authenticator app (TOTP, RFC 6238). Nothing changes until
+   * ChangeSecondFactor or AcceptInvitation confirms it. Errors: UNAUTHENTICATED (SIGN_IN_FAILED,
+   * INVITATION_INVALID), RESOURCE_EXHAUSTED (SIGN_IN_LIMIT), FAILED_PRECONDITION
+   * (UPGRADE_UNFINISHED).
+   *
+   * @generated from rpc granary.v1.SessionService.PrepareSecondFactor
+   */
+  prepareSecondFactor: {
+    methodKind: "unary";
+    input: typeof PrepareSecondFactorRequestSchema;
+    output: typeof PrepareSecondFactorResponseSchema;
+  },
+  /**
+   * Sets, replaces or removes a member's second factor, or replaces its recovery codes. It ends all
+   * their sessions, and starts a new one. Errors: those of PrepareSecondFactor.
+   *
+   * @generated from rpc granary.v1.SessionService.ChangeSecondFactor
+   */
+  changeSecondFactor: {
+    methodKind: "unary";
+    input: typeof ChangeSecondFactorRequestSchema;
+    output: typeof ChangeSecondFactorResponseSchema;
   },
   /**
    * Ends a session on every node within one second. Succeeds if the session does not exist.

@@ -1,0 +1,41 @@
+package members
+
+import (
+	"context"
+
+	"granary.dev/granary/gateway/rpc"
+	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// GetSignInPolicy implements the service.
+func (s members) GetSignInPolicy(
+	ctx context.Context,
+	req *v1.GetSignInPolicyRequest,
+) (*v1.GetSignInPolicyResponse, error) {
+	call := &nodev1.TenantCall{Operation: &nodev1.TenantCall_GetSignInPolicy{GetSignInPolicy: req}}
+	reply, err := s.AskTenant(ctx, call, "")
+	policy, err := rpc.Result(reply.GetSignInPolicy(), explainUnknownOperation(err))
+	return &v1.GetSignInPolicyResponse{Policy: policy}, err
+}
+
+// UpdateSignInPolicy implements the service.
+func (s members) UpdateSignInPolicy(
+	ctx context.Context,
+	req *v1.UpdateSignInPolicyRequest,
+) (*v1.UpdateSignInPolicyResponse, error) {
+	call := &nodev1.TenantCall{Operation: &nodev1.TenantCall_UpdateSignInPolicy{UpdateSignInPolicy: req.GetPolicy()}}
+	reply, err := s.AskTenant(ctx, call, req.GetRequestId())
+	policy, err := rpc.Result(reply.GetSignInPolicy(), explainUnknownOperation(err))
+	return &v1.UpdateSignInPolicyResponse{Policy: policy}, err
+}
+
+// ResetMemberSecondFactor implements the service.
+func (s members) ResetMemberSecondFactor(
+	ctx context.Context,
+	req *v1.ResetMemberSecondFactorRequest,
+) (*v1.ResetMemberSecondFactorResponse, error) {
+	call := &nodev1.TenantCall{Operation: &nodev1.TenantCall_ResetMemberSecondFactor{ResetMemberSecondFactor: req}}
+	record, err := s.askForMember(ctx, call, rpc.TakeRequestID(&req.RequestId))
+	return &v1.ResetMemberSecondFactorResponse{Member: record.GetMember()}, err
+}
