@@ -28,6 +28,9 @@ addEventListener(
 /** The notice on the sign-in page: an error, or the issuers at which the user is still signed in. */
 export const notice = new Value<{ problem?: string; left?: Login[] }>({});
 
+/** New recovery codes that the member has not yet saved. They are kept only in memory. */
+export const recoveryCodes = new Value<string[]>([]);
+
 export function getLogin(kind: Kind): Login | undefined {
   return readStored(`granary.login.${kind}`);
 }

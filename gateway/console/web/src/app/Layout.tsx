@@ -9,6 +9,7 @@ import { warnings } from "../api/warnings";
 import { idOf } from "../ui/format";
 import { TabLinks } from "../ui/TabLinks";
 import logo from "./logo.svg";
+import { MemberNotices } from "./MemberNotices";
 
 const sections = [
   { to: "/home", label: "Home" },
@@ -47,7 +48,7 @@ export function Layout({ children }: { children: ReactNode }): ReactNode {
                 {caller.subject} · {idOf(caller.tenant)}
               </Text>
             )}
-            {caller?.passwordSession && (
+            {caller?.member && (
               <Button component={Link} to="/account" variant="default" size="xs">
                 Account
               </Button>
@@ -67,6 +68,7 @@ export function Layout({ children }: { children: ReactNode }): ReactNode {
         </div>
       )}
       <WarningBanner />
+      <MemberNotices />
       <main className="width" ref={main} tabIndex={-1}>
         {children}
       </main>

@@ -1,6 +1,8 @@
-import { Alert, Badge, Button, Checkbox, Text, Textarea, TextInput } from "@mantine/core";
+import { Alert, Badge, Button, Checkbox, Group, Text, TextInput } from "@mantine/core";
+import { useDebouncedValue } from "@mantine/hooks";
+import { keepPreviousData } from "@tanstack/react-query";
 import { AccessService } from "@v1/access_pb";
-import { type Invitation, type Member, MemberService } from "@v1/member_pb";
+import { type BatchCreateMembersResponse, type Invitation, type Member, MemberService } from "@v1/member_pb";
 import { type ReactNode, useState } from "react";
 import { useCaller } from "../../api/caller";
 import { useCallQuery } from "../../api/calls";
@@ -8,13 +10,17 @@ import { CallDialog } from "../../ui/CallDialog";
 import { Copyable } from "../../ui/Copyable";
 import { type Columns, DataTable, Pager, RowAction, Subtext, usePageToken } from "../../ui/DataTable";
 import { idOf } from "../../ui/format";
-import { fieldValue, lines, useDialog } from "../../ui/forms";
+import { fieldValue, useDialog } from "../../ui/forms";
 import { Section } from "../../ui/Page";
 import { EmptyState, QueryResult } from "../../ui/QueryResult";
 import { RelativeTime } from "../../ui/RelativeTime";
+import { useUrlParams } from "../../ui/urlParams";
 import { useSignInMethods } from "../signin/methods";
 import { Grants, grantFromForm, RoleField, RoleScopeFields, rankOf } from "./grants";
+import { Invited, InviteList } from "./InviteList";
+import { GroupsField, groupsFromForm, NewMemberFields, newMemberFromForm } from "./memberFields";
 import { bringIntoView } from "./OneTimeSecret";
+import { ResetSecondFactor, SecondFactorPolicy } from "./SecondFactors";
 
 const { listMembers, createMember, updateMember, resetMemberPassword, deleteMember } = MemberService.method;
 
@@ -31,13 +37,18 @@ const columns: Columns<Member> = {
   Role: ({ grants }) => (grants.length > 0 ? <Grants grants={grants} /> : "none of their own"),
   Groups: ({ groups }) => <span className="written">{groups.join(", ") || "none"}</span>,
   Status: (member) => <Status member={member} />,
+  "Second factor": (member) => <SecondFactorCell member={member} />,
 };
 
 export function Members(): ReactNode {
-  const list = useCallQuery(listMembers, { pageToken: usePageToken() });
+  const [params, setParams] = useUrlParams();
+  const typed = params.get("q") ?? "";
+  const [query] = useDebouncedValue(typed, 200);
+  const list = useCallQuery(listMembers, { query, pageToken: usePageToken() }, { placeholderData: keepPreviousData });
   const methods = useSignInMethods().data;
   const { dialog, about, open } = useDialog();
   const [issued, setIssued] = useState<Issued>({});
+  const [invited, setInvited] = useState<BatchCreateMembersResponse>();
 
   const hasPasswords = Boolean(methods?.passwords);
   const hasSingleSignOn = Boolean(methods?.issuers.some(({ operator }) => !operator));
@@ -47,9 +58,15 @@ export function Members(): ReactNode {
     <Section
       title="Members"
       about="People who sign in with their email address. Document permissions name them as user:ADDRESS."
-      actions={<Button onClick={() => open("add")}>Add member</Button>}
+      actions={<>
+        <Button variant="default" onClick={() => open("invite")}>Invite from a list</Button>
+        <Button onClick={() => open("add")}>Add member</Button></>}
     >
       <IssuedLink {...issued} onDone={() => setIssued({})} />
+      {invited && <Invited result={invited} onDone={() => setInvited(undefined)} />}
+      {hasPasswords && <SecondFactorPolicy />}
+      <TextInput type="search" aria-label="Search members" placeholder="Search by address or group" maxLength={256} maw={360}
+        value={typed} onChange={({ target }) => setParams({ q: target.value, page: "" }, { replace: true })} />
       <QueryResult of={list}>
         {({ members }) => (
           <DataTable
@@ -65,13 +82,15 @@ export function Members(): ReactNode {
               </>
             )}
           >
-            <EmptyState title="No members">Add a colleague by their email address.</EmptyState>
+            {query ? <EmptyState title="No member matches" /> : <EmptyState title="No members">Add a colleague by their email address.</EmptyState>}
           </DataTable>
         )}
       </QueryResult>
       <Pager next={list.data?.nextPageToken} />
 
       {dialog === "add" && <AddMember offerNoLink={hasPasswords && hasSingleSignOn} onIssued={setIssued} />}
+      {dialog === "invite" && <InviteList offerNoLink={hasPasswords && hasSingleSignOn} onInvited={setInvited} />}
+      {dialog === "second-factor" && chosen && <ResetSecondFactor member={chosen} />}
       {dialog === "edit" && chosen && <EditMember member={chosen} />}
       {dialog === "reset" && chosen && <ResetPassword member={chosen} onIssued={setIssued} />}
       {dialog === "remove" && chosen && <RemoveMember member={chosen} onRemoved={() => setIssued({})} />}
@@ -105,6 +124,18 @@ function Status({ member }: { member: Member }): ReactNode {
       <Badge color="gray">no password</Badge>
       <Subtext>needs single sign-on or a new link</Subtext>
     </>
+  );
+}
+
+function SecondFactorCell({ member: { email, hasSecondFactor } }: { member: Member }): ReactNode {
+  const { open } = useDialog();
+  if (!hasSecondFactor) {
+    return "none";
+  }
+  return (
+    <Group gap="xs" wrap="nowrap">
+      app <RowAction verb="Reset" of={`second factor of ${email}`} onClick={() => open("second-factor", email)} />
+    </Group>
   );
 }
 
@@ -142,22 +173,6 @@ function IssuedLink({ member, invitation, warnings = [], onDone }: Issued & { on
   );
 }
 
-function GroupsField({ groups = [] }: { groups?: string[] }): ReactNode {
-  return (
-    <Textarea
-      name="groups"
-      label="Groups"
-      description="One per line. A group that does not exist yet is created."
-      rows={2}
-      defaultValue={groups.join("\n")}
-    />
-  );
-}
-
-function groupsFromForm(form: FormData): string[] {
-  return lines(fieldValue(form, "groups")).map((group) => group.replace(/^group:/, ""));
-}
-
 function AddMember({ offerNoLink, onIssued }: { offerNoLink: boolean; onIssued(issued: Issued): void }): ReactNode {
   return (
     <CallDialog
@@ -166,20 +181,10 @@ function AddMember({ offerNoLink, onIssued }: { offerNoLink: boolean; onIssued(i
       method={createMember}
       outdates={listMembers}
       onDone={onIssued}
-      request={(form) => ({
-        email: fieldValue(form, "email"),
-        grants: [grantFromForm(form)],
-        groups: groupsFromForm(form),
-        skipInvitation: form.has("sso"),
-      })}
+      request={(form) => ({ email: fieldValue(form, "email"), ...newMemberFromForm(form) })}
     >
       <TextInput name="email" type="email" label="Email address" required maxLength={250} data-autofocus />
-      <RoleField />
-      <RoleScopeFields />
-      <GroupsField />
-      {offerNoLink && (
-        <Checkbox name="sso" label="Single sign-on only" description="They get no link and no password." />
-      )}
+      <NewMemberFields offerNoLink={offerNoLink} />
     </CallDialog>
   );
 }
@@ -237,7 +242,7 @@ function ResetPassword({ member, onIssued }: { member: Member; onIssued(issued: 
   return (
     <CallDialog
       title={`Issue a new link for ${member.email}?`}
-      says="Their password, sessions and earlier link stop working. With the new link, they set a new password."
+      says="Their password, sessions and earlier link stop working. With the new link, they set a new password. Their second factor stays, and they are shown that you did this."
       action="Issue link"
       danger
       disabled={isOwnSession}

@@ -5,8 +5,9 @@ import { Link, useLocation } from "wouter";
 import { useLocationProperty } from "wouter/use-browser-location";
 import { Page } from "../../ui/Page";
 import { ErrorAlert, Spinner } from "../../ui/QueryResult";
-import { acceptInvitation, fetchInvitation } from "./methods";
 import { NewPasswordFields, PasswordForm, passwordValue } from "./PasswordForms";
+import { attemptWithLink, beginAttempt, fetchInvitation } from "./passwordSessions";
+import { SecondStep } from "./SecondStep";
 
 /** The target of invitation and reset links. The token is the URL's fragment. */
 export default function Invitation(): ReactNode {
@@ -14,11 +15,17 @@ export default function Invitation(): ReactNode {
   const [, navigate] = useLocation();
   const invitation = useQuery({ queryKey: ["invitation", token], queryFn: () => fetchInvitation(token) });
   const accept = useMutation({
-    async mutationFn({ tenant, password }: { tenant: string; password: string }) {
-      await acceptInvitation(tenant, token, password);
-      navigate("/", { replace: true });
-    },
+    mutationFn: ({ tenant, password }: { tenant: string; password: string }) =>
+      beginAttempt(attemptWithLink(tenant, token, password, () => navigate("/", { replace: true }))),
   });
+
+  if (accept.data) {
+    return (
+      <Box maw={480} mx="auto" mt="4vh">
+        <SecondStep {...accept.data} onBack={accept.reset} />
+      </Box>
+    );
+  }
 
   const invitee = invitation.data;
   return (

@@ -1,7 +1,8 @@
 import { Button, PasswordInput, Stack, TextInput } from "@mantine/core";
 import { type ReactNode, useState } from "react";
 import { fieldValue } from "../../ui/forms";
-import { type Credentials, rememberedTenant } from "./methods";
+import { rememberedTenant } from "./methods";
+import type { Credentials } from "./passwordSessions";
 
 interface FormProps {
   action: string;
@@ -97,7 +98,7 @@ export function PasswordSignIn({ defaultTenant, busy, onSubmit }: SignInProps): 
       <TextInput
         name="tenant"
         label="Organization"
-        description="The ID of your tenant. Your admin knows it."
+        description="Its short name in Granary. Your admin knows it."
         defaultValue={tenant}
         autoCapitalize="none"
         required

@@ -8,8 +8,10 @@ import { useValue } from "../../api/value";
 import { Page } from "../../ui/Page";
 import { ErrorAlert } from "../../ui/QueryResult";
 import { buildQuery } from "../../ui/urlParams";
-import { fetchSignInMethods, signInWith, signInWithPassword, useSignInMethods } from "./methods";
+import { fetchSignInMethods, rememberedTenant, signInWith, useSignInMethods } from "./methods";
 import { PasswordSignIn } from "./PasswordForms";
+import { attemptWithPassword, beginAttempt } from "./passwordSessions";
+import { SecondStep } from "./SecondStep";
 import { TokenFile } from "./TokenFile";
 
 const headings = {
@@ -38,9 +40,22 @@ export default function SignIn({ needs }: { needs: Kind }): ReactNode {
       }
     },
   });
-  const enterPassword = useMutation({ ...reported, mutationFn: signInWithPassword });
+  const enterPassword = useMutation({ ...reported, mutationFn: beginAttempt });
   const passwords = needs === "tenant" && ways.data?.passwords;
   const issuers = ways.data?.issuers.filter((by) => by.operator || needs === "tenant") ?? [];
+
+  // Tokens are for those who run the server. A browser that a member has signed in with is not theirs.
+  const [asksForToken, setAsksForToken] = useState(false);
+  const isDeveloper = ways.data?.development && !rememberedTenant();
+  const showsTokens = asksForToken || isDeveloper || needs === "operator" || ways.isError;
+
+  if (enterPassword.data) {
+    return (
+      <Box maw={480} mx="auto" mt="4vh">
+        <SecondStep {...enterPassword.data} onBack={enterPassword.reset} />
+      </Box>
+    );
+  }
   return (
     <Box maw={480} mx="auto" mt="4vh">
       <Page {...headings[needs]}>
@@ -53,7 +68,7 @@ export default function SignIn({ needs }: { needs: Kind }): ReactNode {
         {left?.map((login) => (
           <StillSignedIn key={login.by.issuer} login={login} />
         ))}
-        {ways.data?.link && (
+        {ways.data?.link && showsTokens && (
           <Alert role="note">
             To sign in quickly, open the link shown in the terminal where you started this server.
           </Alert>
@@ -69,7 +84,7 @@ export default function SignIn({ needs }: { needs: Kind }): ReactNode {
                 <PasswordSignIn
                   defaultTenant={passwords.tenant}
                   busy={enterPassword.isPending}
-                  onSubmit={enterPassword.mutate}
+                  onSubmit={(credentials) => enterPassword.mutate(attemptWithPassword(credentials))}
                 />
                 <Text size="xs" c="dimmed">
                   Forgot your password? Ask an admin for a new link.
@@ -77,6 +92,7 @@ export default function SignIn({ needs }: { needs: Kind }): ReactNode {
                 <Divider label="or" />
               </>
             )}
+            {showsTokens ? (<>
             <TokenForm needs={needs} busy={enter.isPending} onToken={(token) => enter.mutate([token])} />
             <TokenFile onFiles={enter.mutate}>
               {ways.data?.development ? (
@@ -87,7 +103,9 @@ export default function SignIn({ needs }: { needs: Kind }): ReactNode {
               ) : (
                 "Or drop a token file here."
               )}
-            </TokenFile>
+            </TokenFile></>) : (
+              <Button variant="subtle" onClick={() => setAsksForToken(true)}>Use a token or API key</Button>
+            )}
           </Stack>
         </Paper>
         <Text size="xs" c="dimmed" ta="center">
@@ -117,9 +135,7 @@ function TokenForm({
     >
       <TextInput
         label={needs === "tenant" ? "Token or API key" : "Token"}
-        description={
-          needs === "tenant" ? "From granary token issue or granary key create" : "From granary token issue --operator"
-        }
+        description={needs === "operator" && "From granary token issue --operator"}
         type="password"
         autoComplete="off"
         required

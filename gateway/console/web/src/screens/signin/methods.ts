@@ -35,10 +35,11 @@ interface ErrorBody {
 
 async function failureOf(response: Response): Promise<Error> {
   const body: ErrorBody = await response.json().catch(() => ({}));
-  if (body.details?.[0]?.debug?.reason === "PERMISSION_DENIED") {
+  const reason = body.details?.[0]?.debug?.reason;
+  if (reason === "PERMISSION_DENIED") {
     return new Error("You have no role here. Ask an admin to add your verified email address as a member.");
   }
-  return new Error(body.message ?? `The server returned HTTP ${response.status}.`);
+  return new Error(body.message ?? `The server returned HTTP ${response.status}.`, { cause: reason });
 }
 
 export async function fetchSignInMethods(): Promise<SignInMethods> {
@@ -92,12 +93,6 @@ export async function signInByLink(code: string): Promise<void> {
   }
 }
 
-export interface Credentials {
-  tenant: string;
-  email: string;
-  password: string;
-}
-
 const tenantKey = "granary.tenant";
 
 /** Returns the tenant of this browser's last sign-in with a password. */
@@ -105,8 +100,12 @@ export function rememberedTenant(): string | null {
   return localStorage.getItem(tenantKey);
 }
 
+export function rememberTenant(tenant: string): void {
+  localStorage.setItem(tenantKey, tenant);
+}
+
 /** Calls SessionService directly, because the usual transport would retry a throttled attempt and send a token. */
-async function callSessionService<T>(method: string, request: object): Promise<T> {
+export async function callSessionService<T>(method: string, request: object): Promise<T> {
   const response = await fetchFromServer(`/granary.v1.SessionService/${method}`, {
     method: "POST",
     headers: { "Content-Type": "application/json" },
@@ -116,26 +115,4 @@ async function callSessionService<T>(method: string, request: object): Promise<T
     throw await failureOf(response);
   }
   return response.json();
-}
-
-async function startSession(tenant: string, method: string, request: object): Promise<void> {
-  const { session } = await callSessionService<{ session: { token: string } }>(method, request);
-  localStorage.setItem(tenantKey, tenant);
-  signIn("tenant", session.token);
-}
-
-export function signInWithPassword(credentials: Credentials): Promise<void> {
-  return startSession(credentials.tenant, "SignIn", credentials);
-}
-
-export function changePassword(credentials: Credentials, newPassword: string): Promise<void> {
-  return startSession(credentials.tenant, "ChangePassword", { ...credentials, newPassword });
-}
-
-export function fetchInvitation(token: string): Promise<{ tenant: string; email: string }> {
-  return callSessionService("GetInvitation", { token });
-}
-
-export function acceptInvitation(tenant: string, token: string, password: string): Promise<void> {
-  return startSession(tenant, "AcceptInvitation", { token, password });
 }
