@@ -22,6 +22,9 @@ const (
 	replyTime = 2 * time.Second
 )
 
+var errNoAddress = apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid,
+	"This was not read as an email address.")
+
 // BatchCreateMembers implements the service.
 func (s members) BatchCreateMembers(
 	ctx context.Context,
@@ -40,6 +43,9 @@ func (s members) BatchCreateMembers(
 	out := &v1.BatchCreateMembersResponse{}
 	for _, address := range list.addresses {
 		added, err := s.addListed(ctx, req, address)
+		if err != nil && len(out.GetAdded()) == 0 && !isAboutAddress(err) {
+			return nil, err // the others would fail alike, and there is no link to lose yet
+		}
 		if err != nil {
 			out.Skipped = append(out.Skipped, skippedEntry(address, err))
 			continue
@@ -47,7 +53,7 @@ func (s members) BatchCreateMembers(
 		out.Added = append(out.Added, added)
 	}
 	for _, text := range list.ignored {
-		out.Skipped = append(out.Skipped, skippedEntry(text, noAddressError()))
+		out.Skipped = append(out.Skipped, skippedEntry(text, errNoAddress))
 	}
 
 	// The response has the warnings. As headers, those of many members would exceed the limits of proxies.
@@ -76,7 +82,7 @@ func (s members) addListed(
 		SkipInvitation: batch.GetSkipInvitation(),
 	}
 	if tenant.NormalizeEmail(address) == "" || s.Validate(req) != nil {
-		return nil, noAddressError()
+		return nil, errNoAddress
 	}
 
 	return s.add(ctx, req, func(call *nodev1.TenantCall) (*nodev1.TenantReply, error) {
@@ -93,9 +99,8 @@ func (s members) addListed(
 	})
 }
 
-func noAddressError() error {
-	return apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonRequestInvalid,
-		"This was not read as an email address.")
+func isAboutAddress(err error) bool {
+	return errors.Is(err, errNoAddress) || apierror.Is(err, apierror.ReasonMemberExists)
 }
 
 func skippedEntry(text string, err error) *v1.SkippedEntry {

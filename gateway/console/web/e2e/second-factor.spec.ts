@@ -89,7 +89,12 @@ test("M8: a member manages their second factor and sessions, and is shown a rese
   });
 
   await test.step("end another session", async () => {
-    const { session } = await admin.call("SessionService/SignIn", { tenant: admin.tenant, email, password, code: second });
+    const { session } = await admin.call("SessionService/SignIn", {
+      tenant: admin.tenant,
+      email,
+      password,
+      code: second,
+    });
     await page.goto(`${server.url}/console/account`);
     await expect(page.getByRole("table", { name: "Resets and links" })).toContainText("reset your password");
     await checkAppearance(page, "account-sessions");

@@ -58,15 +58,27 @@ export function Members(): ReactNode {
     <Section
       title="Members"
       about="People who sign in with their email address. Document permissions name them as user:ADDRESS."
-      actions={<>
-        <Button variant="default" onClick={() => open("invite")}>Invite from a list</Button>
-        <Button onClick={() => open("add")}>Add member</Button></>}
+      actions={
+        <>
+          <Button variant="default" onClick={() => open("invite")}>
+            Invite from a list
+          </Button>
+          <Button onClick={() => open("add")}>Add member</Button>
+        </>
+      }
     >
       <IssuedLink {...issued} onDone={() => setIssued({})} />
       {invited && <Invited result={invited} onDone={() => setInvited(undefined)} />}
       {hasPasswords && <SecondFactorPolicy />}
-      <TextInput type="search" aria-label="Search members" placeholder="Search by address or group" maxLength={256} maw={360}
-        value={typed} onChange={({ target }) => setParams({ q: target.value, page: "" }, { replace: true })} />
+      <TextInput
+        type="search"
+        aria-label="Search members"
+        placeholder="Search by address or group"
+        maxLength={256}
+        maw={360}
+        value={typed}
+        onChange={({ target }) => setParams({ q: target.value, page: "" }, { replace: true })}
+      />
       <QueryResult of={list}>
         {({ members }) => (
           <DataTable
@@ -82,7 +94,11 @@ export function Members(): ReactNode {
               </>
             )}
           >
-            {query ? <EmptyState title="No member matches" /> : <EmptyState title="No members">Add a colleague by their email address.</EmptyState>}
+            {query ? (
+              <EmptyState title="No member matches" />
+            ) : (
+              <EmptyState title="No members">Add a colleague by their email address.</EmptyState>
+            )}
           </DataTable>
         )}
       </QueryResult>

@@ -50,7 +50,15 @@ export default function Account(): ReactNode {
   );
 }
 
-function ChangePassword({ tenant, email, needsCode }: { tenant: string; email: string; needsCode: boolean }): ReactNode {
+function ChangePassword({
+  tenant,
+  email,
+  needsCode,
+}: {
+  tenant: string;
+  email: string;
+  needsCode: boolean;
+}): ReactNode {
   // The result is in the URL, because the new session reloads the screen.
   const [params, setParams] = useUrlParams();
   const change = useMutation({

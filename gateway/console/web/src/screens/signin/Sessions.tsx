@@ -35,11 +35,7 @@ export function Sessions({ sessions }: { sessions: AccountSession[] }): ReactNod
   );
 
   return (
-    <Section
-      title="Sessions"
-      about="If you do not recognize one, end it and change your password."
-      actions={endOthers}
-    >
+    <Section title="Sessions" about="If you do not recognize one, end it and change your password." actions={endOthers}>
       <ErrorAlert error={revoke.error} />
       <DataTable
         label="Sessions"

@@ -92,19 +92,24 @@ export default function SignIn({ needs }: { needs: Kind }): ReactNode {
                 <Divider label="or" />
               </>
             )}
-            {showsTokens ? (<>
-            <TokenForm needs={needs} busy={enter.isPending} onToken={(token) => enter.mutate([token])} />
-            <TokenFile onFiles={enter.mutate}>
-              {ways.data?.development ? (
-                <>
-                  Or drop the file <Code>{needs === "tenant" ? "dev-token" : "dev-operator-token"}</Code> here. It is in
-                  this server's data directory, usually <Code>./data</Code>.
-                </>
-              ) : (
-                "Or drop a token file here."
-              )}
-            </TokenFile></>) : (
-              <Button variant="subtle" onClick={() => setAsksForToken(true)}>Use a token or API key</Button>
+            {showsTokens ? (
+              <>
+                <TokenForm needs={needs} busy={enter.isPending} onToken={(token) => enter.mutate([token])} />
+                <TokenFile onFiles={enter.mutate}>
+                  {ways.data?.development ? (
+                    <>
+                      Or drop the file <Code>{needs === "tenant" ? "dev-token" : "dev-operator-token"}</Code> here. It
+                      is in this server's data directory, usually <Code>./data</Code>.
+                    </>
+                  ) : (
+                    "Or drop a token file here."
+                  )}
+                </TokenFile>
+              </>
+            ) : (
+              <Button variant="subtle" onClick={() => setAsksForToken(true)}>
+                Use a token or API key
+              </Button>
             )}
           </Stack>
         </Paper>
