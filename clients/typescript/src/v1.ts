@@ -1,6 +1,7 @@
 // Made by make generate: all messages and services of the API.
 export * from "./gen/granary/v1/access_pb.js";
 export * from "./gen/granary/v1/access_rule_pb.js";
+export * from "./gen/granary/v1/account_pb.js";
 export * from "./gen/granary/v1/app_pb.js";
 export * from "./gen/granary/v1/archive_pb.js";
 export * from "./gen/granary/v1/ask_pb.js";

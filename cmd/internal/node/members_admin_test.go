@@ -23,7 +23,9 @@ func TestTheLastAdminCannotStepDownOnAnyRoute_M8(t *testing.T) {
 	ada := nodetest.Dial(t, s.URL, s.Join(t, adaAddress, "admin"))
 	update := func(path string) error {
 		mask := &fieldmaskpb.FieldMask{Paths: []string{path}}
-		return errorOf(ada.Members.UpdateMember(ctx, &v1.UpdateMemberRequest{Name: adaAddress, Role: "editor", UpdateMask: mask}))
+		return errorOf(
+			ada.Members.UpdateMember(ctx, &v1.UpdateMemberRequest{Name: adaAddress, Role: "editor", UpdateMask: mask}),
+		)
 	}
 	unbind := func(subject string) error {
 		return errorOf(ada.Access.RemoveRoleBinding(ctx, &v1.RemoveRoleBindingRequest{Subject: subject}))

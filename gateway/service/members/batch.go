@@ -32,7 +32,10 @@ func (s members) BatchCreateMembers(
 ) (*v1.BatchCreateMembersResponse, error) {
 	list := parseAddressList(req.GetList())
 	if n := len(list.addresses); n == 0 || n > maxBatchMembers {
-		return nil, apierror.InvalidField("list", fmt.Sprintf("must have 1 to %d email addresses, not %d", maxBatchMembers, n))
+		return nil, apierror.InvalidField(
+			"list",
+			fmt.Sprintf("must have 1 to %d email addresses, not %d", maxBatchMembers, n),
+		)
 	}
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) > 2*replyTime {
 		var cancel context.CancelFunc

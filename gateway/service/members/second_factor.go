@@ -34,7 +34,12 @@ func (s sessions) PrepareSecondFactor(
 	}
 
 	rpc.NoStore(ctx)
-	return &v1.PrepareSecondFactorResponse{Id: setup.ID, Secret: setup.Secret, Uri: setup.URI, QrCode: setup.QRCode}, nil
+	return &v1.PrepareSecondFactorResponse{
+		Id:     setup.ID,
+		Secret: setup.Secret,
+		Uri:    setup.URI,
+		QrCode: setup.QRCode,
+	}, nil
 }
 
 // checkWithoutSession checks the link or the password of a request that starts no session.

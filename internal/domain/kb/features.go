@@ -110,7 +110,10 @@ var features = [featureCount]struct {
 	FeatureReplacedSources: {FormatSixth, "keeping a saved answer when one of its sources gets a new version"},
 	FeatureItemDetails:     {FormatSixth, "reader checks, and hiding the history of Jira and Slack documents"},
 	FeatureLinkedAccounts:  {FormatSixth, "linked accounts"},
-	FeatureAccounts:        {FormatSixth, "second factors, the list of a member's sessions and resets, and searching members"},
+	FeatureAccounts: {
+		FormatSixth,
+		"second factors, the list of a member's sessions and resets, and searching members",
+	},
 
 	FeatureBackgroundAnswers: {FormatSixth, "answers that continue after a reload"},
 

@@ -186,7 +186,8 @@ func (f *SecondFactor) nextAttempt() time.Time {
 
 // accepts reports whether a code that was used up elsewhere would still work here.
 func (f *SecondFactor) accepts(e *CodeUsed) bool {
-	return f != nil && f.ID == e.SecondFactor && (e.Step > f.LastStep || slices.Contains(f.RecoveryCodes, e.RecoveryCode))
+	return f != nil && f.ID == e.SecondFactor &&
+		(e.Step > f.LastStep || slices.Contains(f.RecoveryCodes, e.RecoveryCode))
 }
 
 // applySecondFactor applies an event of second factors. It returns false for any other event.

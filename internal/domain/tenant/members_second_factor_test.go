@@ -134,7 +134,10 @@ func TestARequiredSecondFactorLeavesNoSessionWithoutOne_M8(t *testing.T) {
 	} {
 		tm.expect(apierror.ReasonSecondFactorRequired, r)
 	}
-	tm.expect(apierror.ReasonCodeInvalid, SignIn{Email: bob, PasswordHash: "hash", Change: &SecondFactorChange{ID: "b"}})
+	tm.expect(
+		apierror.ReasonCodeInvalid,
+		SignIn{Email: bob, PasswordHash: "hash", Change: &SecondFactorChange{ID: "b"}},
+	)
 	tm.expect("", SignIn{Email: bob, PasswordHash: "hash", Change: &SecondFactorChange{ID: "b", Step: 1}})
 
 	tm.apply(tm.tenant.ResetSecondFactor(adminNamed("root"), tm.member(adaEmail), tm.now))

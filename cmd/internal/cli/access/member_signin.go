@@ -73,7 +73,14 @@ func logInAsMember(
 	if err != nil {
 		return m.explain(ctx, err)
 	}
-	return saveLogin(ctx, a, out, server, cmdutil.Token{Text: login.Token(session.GetToken()), From: "the sign-in"}, false)
+	return saveLogin(
+		ctx,
+		a,
+		out,
+		server,
+		cmdutil.Token{Text: login.Token(session.GetToken()), From: "the sign-in"},
+		false,
+	)
 }
 
 // signIn starts a session. If the tenant requires a second factor that the member lacks, it sets one up.

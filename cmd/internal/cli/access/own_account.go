@@ -77,7 +77,10 @@ func fetchAccount(ctx context.Context, s *cmdutil.Session) (*granaryv1.Account, 
 func printAccount(out *output.Printer, account *granaryv1.Account) {
 	factor := "none"
 	if account.GetHasSecondFactor() {
-		factor = fmt.Sprintf("authenticator app, %s left", output.Plural(int(account.GetRecoveryCodesLeft()), "recovery code"))
+		factor = fmt.Sprintf(
+			"authenticator app, %s left",
+			output.Plural(int(account.GetRecoveryCodesLeft()), "recovery code"),
+		)
 	}
 	out.Pairs(nil, [][2]string{{"member", account.GetEmail()}, {"second factor", factor}})
 
@@ -88,7 +91,11 @@ func printAccount(out *output.Printer, account *granaryv1.Account) {
 			client = "this session"
 		}
 		sessions = append(sessions, output.Cells(
-			s.GetId(), client, output.Dash(s.GetIpAddress()), output.Time(s.GetCreateTime()), output.Time(s.GetLastUseTime()),
+			s.GetId(),
+			client,
+			output.Dash(s.GetIpAddress()),
+			output.Time(s.GetCreateTime()),
+			output.Time(s.GetLastUseTime()),
 		))
 	}
 	out.Section([]string{"SESSION", "CLIENT", "FROM", "STARTED", "LAST USED"}, sessions)
