@@ -192,6 +192,27 @@ class AccessRuleService:
         return self._connection.call("granary.v1.AccessRuleService/ExplainAccess", request, v1.ExplainAccessResponse, timeout)
 
 
+class AccountService:
+    """Shows members their own account, whether they signed in with a password or with single sign-on.
+    Passwords and second factors are changed with SessionService, which asks for them again.
+    """
+
+    def __init__(self, connection: Connection) -> None:
+        self._connection = connection
+
+    def get_account(self, request: v1.GetAccountRequest | None = None, *, timeout: float | None = None) -> v1.GetAccountResponse:
+        """Returns the caller's account. It is unset if the caller is not a member. Errors:
+        FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+        """
+        return self._connection.call("granary.v1.AccountService/GetAccount", request or v1.GetAccountRequest(), v1.GetAccountResponse, timeout)
+
+    def revoke_sessions(self, request: v1.RevokeSessionsRequest, *, timeout: float | None = None) -> None:
+        """Ends sessions of the caller on every node within one second. Succeeds with a warning if the
+        caller has no such session. Errors: FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+        """
+        self._connection.call("granary.v1.AccountService/RevokeSessions", request, Message, timeout)
+
+
 class DocumentService:
     """Adds, reads, updates and deletes the documents of a knowledge base."""
 
@@ -850,7 +871,8 @@ class LlmService:
 class MemberService:
     """Manages the members of the caller's tenant: people who sign in with their email address. A
     member's roles are the role bindings of that address, and their groups are those of the directory
-    that contain user:{address}. Changes take effect on every node within one second.
+    that contain user:{address}. Changes take effect on every node within one second. A change that
+    would leave the tenant without an admin fails with FAILED_PRECONDITION (LAST_ADMIN).
     """
 
     def __init__(self, connection: Connection) -> None:
@@ -863,6 +885,13 @@ class MemberService:
         RESOURCE_EXHAUSTED (TOO_MANY), FAILED_PRECONDITION (UPGRADE_UNFINISHED).
         """
         return self._connection.call("granary.v1.MemberService/CreateMember", request, v1.CreateMemberResponse, timeout)
+
+    def batch_create_members(self, request: v1.BatchCreateMembersRequest, *, timeout: float | None = None) -> v1.BatchCreateMembersResponse:
+        """Adds the people in a pasted list, and returns their invitation links. Each address succeeds or
+        fails by itself, and a retry finds those that were added to be members already. Errors:
+        INVALID_ARGUMENT for a list with no address or more than 200.
+        """
+        return self._connection.call("granary.v1.MemberService/BatchCreateMembers", request, v1.BatchCreateMembersResponse, timeout)
 
     def get_member(self, request: v1.GetMemberRequest, *, timeout: float | None = None) -> v1.GetMemberResponse:
         """Returns a member. Errors: NOT_FOUND (MEMBER_NOT_FOUND)."""
@@ -878,10 +907,17 @@ class MemberService:
 
     def reset_member_password(self, request: v1.ResetMemberPasswordRequest, *, timeout: float | None = None) -> v1.ResetMemberPasswordResponse:
         """Ends a member's password, sessions and previous link, and returns a link with which they set a
-        new password. Errors: NOT_FOUND (MEMBER_NOT_FOUND), FAILED_PRECONDITION (PASSWORDS_DISABLED),
+        new password. Their second factor stays, and their account shows the reset.
+        Errors: NOT_FOUND (MEMBER_NOT_FOUND), FAILED_PRECONDITION (PASSWORDS_DISABLED),
         ALREADY_EXISTS (INVITATION_EXISTS) for a retry, which cannot return the link again.
         """
         return self._connection.call("granary.v1.MemberService/ResetMemberPassword", request, v1.ResetMemberPasswordResponse, timeout)
+
+    def reset_member_second_factor(self, request: v1.ResetMemberSecondFactorRequest, *, timeout: float | None = None) -> v1.ResetMemberSecondFactorResponse:
+        """Removes the second factor of a member who has lost it, and ends their sessions. Their password
+        stays. Errors: NOT_FOUND (MEMBER_NOT_FOUND), FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+        """
+        return self._connection.call("granary.v1.MemberService/ResetMemberSecondFactor", request, v1.ResetMemberSecondFactorResponse, timeout)
 
     def delete_member(self, request: v1.DeleteMemberRequest, *, timeout: float | None = None) -> None:
         """Removes a member with their sessions, roles and groups. API keys that they created stay valid
@@ -889,6 +925,16 @@ class MemberService:
         Errors: NOT_FOUND (MEMBER_NOT_FOUND).
         """
         self._connection.call("granary.v1.MemberService/DeleteMember", request, Message, timeout)
+
+    def get_sign_in_policy(self, request: v1.GetSignInPolicyRequest | None = None, *, timeout: float | None = None) -> v1.GetSignInPolicyResponse:
+        """Returns the tenant's rules for signing in with a password."""
+        return self._connection.call("granary.v1.MemberService/GetSignInPolicy", request or v1.GetSignInPolicyRequest(), v1.GetSignInPolicyResponse, timeout)
+
+    def update_sign_in_policy(self, request: v1.UpdateSignInPolicyRequest, *, timeout: float | None = None) -> v1.UpdateSignInPolicyResponse:
+        """Replaces those rules. Requiring a second factor ends the sessions of the members who have none.
+        Errors: FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+        """
+        return self._connection.call("granary.v1.MemberService/UpdateSignInPolicy", request, v1.UpdateSignInPolicyResponse, timeout)
 
     def list_source_accounts(self, request: v1.ListSourceAccountsRequest, *, timeout: float | None = None) -> v1.ListSourceAccountsResponse:
         """Lists the accounts at the sources of connectors whose email address is hidden, ordered by id.
@@ -907,6 +953,10 @@ class SessionService:
     """Signs members in and out. These methods need no Authorization header, because each request
     contains its own proof: a password, an invitation or a session. If the operator has turned
     passwords off, all but SignOut fail with FAILED_PRECONDITION (PASSWORDS_DISABLED).
+
+    Every method that starts a session needs a code if the member has a second factor. Errors:
+    UNAUTHENTICATED (CODE_REQUIRED, CODE_INVALID), RESOURCE_EXHAUSTED (SIGN_IN_LIMIT), and
+    FAILED_PRECONDITION (SECOND_FACTOR_REQUIRED) if the tenant requires one that the member lacks.
     """
 
     def __init__(self, connection: Connection) -> None:
@@ -936,6 +986,20 @@ class SessionService:
         (SIGN_IN_LIMIT).
         """
         return self._connection.call("granary.v1.SessionService/ChangePassword", request, v1.ChangePasswordResponse, timeout)
+
+    def prepare_second_factor(self, request: v1.PrepareSecondFactorRequest, *, timeout: float | None = None) -> v1.PrepareSecondFactorResponse:
+        """Generates a second factor for an authenticator app (TOTP, RFC 6238). Nothing changes until
+        ChangeSecondFactor or AcceptInvitation confirms it. Errors: UNAUTHENTICATED (SIGN_IN_FAILED,
+        INVITATION_INVALID), RESOURCE_EXHAUSTED (SIGN_IN_LIMIT), FAILED_PRECONDITION
+        (UPGRADE_UNFINISHED).
+        """
+        return self._connection.call("granary.v1.SessionService/PrepareSecondFactor", request, v1.PrepareSecondFactorResponse, timeout)
+
+    def change_second_factor(self, request: v1.ChangeSecondFactorRequest, *, timeout: float | None = None) -> v1.ChangeSecondFactorResponse:
+        """Sets, replaces or removes a member's second factor, or replaces its recovery codes. It ends all
+        their sessions, and starts a new one. Errors: those of PrepareSecondFactor.
+        """
+        return self._connection.call("granary.v1.SessionService/ChangeSecondFactor", request, v1.ChangeSecondFactorResponse, timeout)
 
     def sign_out(self, request: v1.SignOutRequest, *, timeout: float | None = None) -> None:
         """Ends a session on every node within one second. Succeeds if the session does not exist."""
@@ -1621,6 +1685,7 @@ class Services:
         self.app = AppService(connection)
         self.access = AccessService(connection)
         self.access_rule = AccessRuleService(connection)
+        self.account = AccountService(connection)
         self.document = DocumentService(connection)
         self.connector = ConnectorService(connection)
         self.search = SearchService(connection)

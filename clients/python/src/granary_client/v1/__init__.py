@@ -4,6 +4,7 @@
 from .app import ConnectedApp, DescribeAuthorizationRequest, DescribeAuthorizationResponse, DecideAuthorizationRequest, DecideAuthorizationResponse, ListConnectedAppsRequest, ListConnectedAppsResponse, DisconnectAppRequest, AppCredentials, IssueAppTokensRequest, IssueAppTokensResponse, RevokeAppTokenRequest
 from .access import AccessGrant, WhoAmIRequest, WhoAmIResponse, ApiKey, CreateApiKeyRequest, CreateApiKeyResponse, GetApiKeyRequest, GetApiKeyResponse, ListApiKeysRequest, ListApiKeysResponse, RevokeApiKeyRequest, PublicKey, PublicKeyLimits, CreatePublicKeyRequest, CreatePublicKeyResponse, UpdatePublicKeyRequest, UpdatePublicKeyResponse, TokenScope, CreateScopedTokenRequest, CreateScopedTokenResponse, RoleBinding, SetRoleBindingRequest, SetRoleBindingResponse, RemoveRoleBindingRequest, ListRoleBindingsRequest, ListRoleBindingsResponse, Workspace, CreateWorkspaceRequest, CreateWorkspaceResponse, GetWorkspaceRequest, GetWorkspaceResponse, ListWorkspacesRequest, ListWorkspacesResponse, UpdateWorkspaceRequest, UpdateWorkspaceResponse, DeleteWorkspaceRequest
 from .access_rule import AccessRule, AllowList, EndUser, SetAccessRuleRequest, SetAccessRuleResponse, GetAccessRuleRequest, GetAccessRuleResponse, ListAccessRulesRequest, ListAccessRulesResponse, DeleteAccessRuleRequest, ExplainAccessRequest, ExplainAccessResponse
+from .account import AccountEventKind, Account, AccountSession, AccountEvent, GetAccountRequest, GetAccountResponse, RevokeSessionsRequest
 from .browse import SuggestionKind, Matching, SuggestRequest, SuggestResponse, Suggestion, ListFacetsRequest, ListFacetsResponse, Facet, FacetValue, CountedDocument, FacetRequest, Total, UnknownKey
 from .check import CheckKnowledgeBaseRequest, CheckKnowledgeBaseResponse
 from .config import SearchMode, Fusion, ConfigLayer, Config, FieldsConfig, ChunkingConfig, AssistantConfig, EmbeddingConfig, RetrievalConfig, EffectiveConfig, FiguresConfig
@@ -23,7 +24,7 @@ from .group import Group, SetGroupRequest, SetGroupResponse, UpdateGroupMembersR
 from .history import RestoreOutcome, History, Revision, ListRevisionsRequest, ListRevisionsResponse, RestoreKnowledgeBaseRequest, RestoredDocument, RestoreKnowledgeBaseResponse
 from .knowledge_base import GenerationState, RetentionBasis, RebuildAction, Generation, Throughput, KeptChunks, Retention, KnowledgeBase, RecordStatus, CreateKnowledgeBaseRequest, CreateKnowledgeBaseResponse, GetKnowledgeBaseRequest, GetKnowledgeBaseResponse, ListKnowledgeBasesRequest, ListKnowledgeBasesResponse, GetAssistantRequest, GetAssistantResponse, UpdateKnowledgeBaseRequest, UpdateKnowledgeBaseResponse, DeleteKnowledgeBaseRequest, RebuildKnowledgeBaseRequest, RebuildKnowledgeBaseResponse, ControlRebuildRequest, ControlRebuildResponse, PromoteRebuildRequest, PromoteRebuildResponse, RollBackKnowledgeBaseRequest, RollBackKnowledgeBaseResponse
 from .llm import Llm, GetLlmRequest, GetLlmResponse, SetLlmRequest, SetLlmResponse, TestLlmRequest, TestLlmResponse, LlmFailure, DeleteLlmRequest
-from .member import Member, Invitation, Session, CreateMemberRequest, CreateMemberResponse, GetMemberRequest, GetMemberResponse, ListMembersRequest, ListMembersResponse, UpdateMemberRequest, UpdateMemberResponse, ResetMemberPasswordRequest, ResetMemberPasswordResponse, DeleteMemberRequest, SignInRequest, SignInResponse, GetInvitationRequest, GetInvitationResponse, AcceptInvitationRequest, AcceptInvitationResponse, ChangePasswordRequest, ChangePasswordResponse, SignOutRequest, SourceAccount, ListSourceAccountsRequest, ListSourceAccountsResponse, LinkSourceAccountRequest
+from .member import Member, Invitation, Session, CreateMemberRequest, CreateMemberResponse, BatchCreateMembersRequest, BatchCreateMembersResponse, SkippedEntry, GetMemberRequest, GetMemberResponse, ListMembersRequest, ListMembersResponse, UpdateMemberRequest, UpdateMemberResponse, ResetMemberPasswordRequest, ResetMemberPasswordResponse, ResetMemberSecondFactorRequest, ResetMemberSecondFactorResponse, SignInPolicy, GetSignInPolicyRequest, GetSignInPolicyResponse, UpdateSignInPolicyRequest, UpdateSignInPolicyResponse, DeleteMemberRequest, SignInRequest, SignInResponse, GetInvitationRequest, GetInvitationResponse, AcceptInvitationRequest, AcceptInvitationResponse, ChangePasswordRequest, ChangePasswordResponse, PrepareSecondFactorRequest, PrepareSecondFactorResponse, NewSecondFactor, ChangeSecondFactorRequest, ChangeSecondFactorResponse, SignOutRequest, SourceAccount, ListSourceAccountsRequest, ListSourceAccountsResponse, LinkSourceAccountRequest
 from .quality import GetAnalyticsRequest, GetAnalyticsResponse, StateCount, IndexHealth, SearchCount, UnansweredQuestion, ListUnansweredQuestionsRequest, ListUnansweredQuestionsResponse, FrequentQuery, ListFrequentQueriesRequest, ListFrequentQueriesResponse, DeleteUnansweredQuestionsRequest, DeleteUnansweredQuestionsResponse, GetSharedAnswerRequest, GetSharedAnswerResponse, TestQuestion, ExpectedDocument, ListTestQuestionsRequest, ListTestQuestionsResponse, SuggestTestQuestionsRequest, SuggestTestQuestionsResponse, SetTestQuestionsRequest, SetTestQuestionsResponse, DeleteTestQuestionsRequest, DeleteTestQuestionsResponse, TestRun, TestResult, CreateTestRunRequest, CreateTestRunResponse, ListTestRunsRequest, ListTestRunsResponse, GetTestRunRequest, GetTestRunResponse, AnswerScore, TestAnswersRequest, TestAnswersResponse
 from .site import Site, SiteRun, SitePageFailure, CreateSiteRequest, CreateSiteResponse, GetSiteRequest, GetSiteResponse, ListSitesRequest, ListSitesResponse, UpdateSiteRequest, UpdateSiteResponse, DeleteSiteRequest, RunSiteRequest, RunSiteResponse, ListSiteRunsRequest, ListSiteRunsResponse, PreviewSiteRequest, PreviewSiteResponse
 from .tenant import TenantState, TenantLimits, Tenant, Quota, Usage, GetUsageRequest, GetUsageResponse, RecountUsageRequest, RecountUsageResponse, Recount, GetTenantRequest, GetTenantResponse, UpdateTenantConfigRequest, UpdateTenantConfigResponse
@@ -100,6 +101,13 @@ __all__ = [
     "DeleteAccessRuleRequest",
     "ExplainAccessRequest",
     "ExplainAccessResponse",
+    "AccountEventKind",
+    "Account",
+    "AccountSession",
+    "AccountEvent",
+    "GetAccountRequest",
+    "GetAccountResponse",
+    "RevokeSessionsRequest",
     "SuggestionKind",
     "Matching",
     "SuggestRequest",
@@ -381,6 +389,9 @@ __all__ = [
     "Session",
     "CreateMemberRequest",
     "CreateMemberResponse",
+    "BatchCreateMembersRequest",
+    "BatchCreateMembersResponse",
+    "SkippedEntry",
     "GetMemberRequest",
     "GetMemberResponse",
     "ListMembersRequest",
@@ -389,6 +400,13 @@ __all__ = [
     "UpdateMemberResponse",
     "ResetMemberPasswordRequest",
     "ResetMemberPasswordResponse",
+    "ResetMemberSecondFactorRequest",
+    "ResetMemberSecondFactorResponse",
+    "SignInPolicy",
+    "GetSignInPolicyRequest",
+    "GetSignInPolicyResponse",
+    "UpdateSignInPolicyRequest",
+    "UpdateSignInPolicyResponse",
     "DeleteMemberRequest",
     "SignInRequest",
     "SignInResponse",
@@ -398,6 +416,11 @@ __all__ = [
     "AcceptInvitationResponse",
     "ChangePasswordRequest",
     "ChangePasswordResponse",
+    "PrepareSecondFactorRequest",
+    "PrepareSecondFactorResponse",
+    "NewSecondFactor",
+    "ChangeSecondFactorRequest",
+    "ChangeSecondFactorResponse",
     "SignOutRequest",
     "SourceAccount",
     "ListSourceAccountsRequest",

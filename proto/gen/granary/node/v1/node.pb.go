@@ -7103,7 +7103,10 @@ type SignInCandidate struct {
 	// Empty if the member has no password.
 	PasswordHash string `protobuf:"bytes,2,opt,name=password_hash,json=passwordHash,proto3" json:"password_hash,omitempty"`
 	// As in Access.
-	Since         *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=since,proto3" json:"since,omitempty"`
+	Since    *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=since,proto3" json:"since,omitempty"`
+	MemberId string                 `protobuf:"bytes,1140,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	// The id of the member's second factor, from which a gateway derives its key. Empty without one.
+	SecondFactor  string `protobuf:"bytes,1141,opt,name=second_factor,json=secondFactor,proto3" json:"second_factor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7159,6 +7162,20 @@ func (x *SignInCandidate) GetSince() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *SignInCandidate) GetMemberId() string {
+	if x != nil {
+		return x.MemberId
+	}
+	return ""
+}
+
+func (x *SignInCandidate) GetSecondFactor() string {
+	if x != nil {
+		return x.SecondFactor
+	}
+	return ""
+}
+
 // Starts a session, if the proof that the gateway has checked is still valid.
 type StartSession struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -7169,9 +7186,15 @@ type StartSession struct {
 	// Replaces the password, and ends the other sessions. Required with a link.
 	NewPasswordHash string `protobuf:"bytes,4,opt,name=new_password_hash,json=newPasswordHash,proto3" json:"new_password_hash,omitempty"`
 	// The digest of the session's token.
-	Session       string                 `protobuf:"bytes,5,opt,name=session,proto3" json:"session,omitempty"`
-	ExpireTime    *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
-	IdleTimeout   *durationpb.Duration   `protobuf:"bytes,7,opt,name=idle_timeout,json=idleTimeout,proto3" json:"idle_timeout,omitempty"`
+	Session     string                 `protobuf:"bytes,5,opt,name=session,proto3" json:"session,omitempty"`
+	ExpireTime  *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
+	IdleTimeout *durationpb.Duration   `protobuf:"bytes,7,opt,name=idle_timeout,json=idleTimeout,proto3" json:"idle_timeout,omitempty"`
+	// Unset if the request has no code.
+	Code *CodeProof `protobuf:"bytes,1140,opt,name=code,proto3" json:"code,omitempty"`
+	// Ends the other sessions. Sent only once format 6 is in force, because earlier releases would ignore it.
+	SecondFactorChange *SecondFactorChange `protobuf:"bytes,1141,opt,name=second_factor_change,json=secondFactorChange,proto3" json:"second_factor_change,omitempty"`
+	// The program that signs in.
+	Client        string `protobuf:"bytes,1142,opt,name=client,proto3" json:"client,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7255,6 +7278,315 @@ func (x *StartSession) GetIdleTimeout() *durationpb.Duration {
 	return nil
 }
 
+func (x *StartSession) GetCode() *CodeProof {
+	if x != nil {
+		return x.Code
+	}
+	return nil
+}
+
+func (x *StartSession) GetSecondFactorChange() *SecondFactorChange {
+	if x != nil {
+		return x.SecondFactorChange
+	}
+	return nil
+}
+
+func (x *StartSession) GetClient() string {
+	if x != nil {
+		return x.Client
+	}
+	return ""
+}
+
+// What a gateway has found out about the code in a request. Only the tenant knows whether it is unused.
+type CodeProof struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id of the second factor that the code was compared with.
+	SecondFactor string `protobuf:"bytes,1,opt,name=second_factor,json=secondFactor,proto3" json:"second_factor,omitempty"`
+	// The time step in which the app shows this code; 0 if it matches none near the present.
+	Step int64 `protobuf:"varint,2,opt,name=step,proto3" json:"step,omitempty"`
+	// Instead of a step: the digest of what looks like a recovery code.
+	RecoveryCode  string `protobuf:"bytes,3,opt,name=recovery_code,json=recoveryCode,proto3" json:"recovery_code,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CodeProof) Reset() {
+	*x = CodeProof{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[66]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CodeProof) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CodeProof) ProtoMessage() {}
+
+func (x *CodeProof) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[66]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CodeProof.ProtoReflect.Descriptor instead.
+func (*CodeProof) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{66}
+}
+
+func (x *CodeProof) GetSecondFactor() string {
+	if x != nil {
+		return x.SecondFactor
+	}
+	return ""
+}
+
+func (x *CodeProof) GetStep() int64 {
+	if x != nil {
+		return x.Step
+	}
+	return 0
+}
+
+func (x *CodeProof) GetRecoveryCode() string {
+	if x != nil {
+		return x.RecoveryCode
+	}
+	return ""
+}
+
+// Changes a second factor. Without any field it removes it.
+type SecondFactorChange struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id of a new second factor, and the step of the code that confirmed it.
+	Id   string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Step int64  `protobuf:"varint,2,opt,name=step,proto3" json:"step,omitempty"`
+	// The digests of the new recovery codes.
+	RecoveryCodes []string `protobuf:"bytes,3,rep,name=recovery_codes,json=recoveryCodes,proto3" json:"recovery_codes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SecondFactorChange) Reset() {
+	*x = SecondFactorChange{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[67]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SecondFactorChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SecondFactorChange) ProtoMessage() {}
+
+func (x *SecondFactorChange) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[67]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SecondFactorChange.ProtoReflect.Descriptor instead.
+func (*SecondFactorChange) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{67}
+}
+
+func (x *SecondFactorChange) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *SecondFactorChange) GetStep() int64 {
+	if x != nil {
+		return x.Step
+	}
+	return 0
+}
+
+func (x *SecondFactorChange) GetRecoveryCodes() []string {
+	if x != nil {
+		return x.RecoveryCodes
+	}
+	return nil
+}
+
+// Returns the attempt of a BeginSignIn whose password was right, but which starts no session.
+type RefundSignIn struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Email         string                 `protobuf:"bytes,1,opt,name=email,proto3" json:"email,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RefundSignIn) Reset() {
+	*x = RefundSignIn{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[68]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RefundSignIn) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RefundSignIn) ProtoMessage() {}
+
+func (x *RefundSignIn) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[68]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RefundSignIn.ProtoReflect.Descriptor instead.
+func (*RefundSignIn) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{68}
+}
+
+func (x *RefundSignIn) GetEmail() string {
+	if x != nil {
+		return x.Email
+	}
+	return ""
+}
+
+// Asks for the account of the member who calls.
+type GetAccount struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Email string                 `protobuf:"bytes,1,opt,name=email,proto3" json:"email,omitempty"`
+	// The digest of the caller's session, if they have one.
+	Session       string `protobuf:"bytes,2,opt,name=session,proto3" json:"session,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetAccount) Reset() {
+	*x = GetAccount{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[69]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetAccount) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetAccount) ProtoMessage() {}
+
+func (x *GetAccount) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[69]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetAccount.ProtoReflect.Descriptor instead.
+func (*GetAccount) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{69}
+}
+
+func (x *GetAccount) GetEmail() string {
+	if x != nil {
+		return x.Email
+	}
+	return ""
+}
+
+func (x *GetAccount) GetSession() string {
+	if x != nil {
+		return x.Session
+	}
+	return ""
+}
+
+// Ends sessions of the member who calls.
+type RevokeSessions struct {
+	state   protoimpl.MessageState    `protogen:"open.v1"`
+	Request *v1.RevokeSessionsRequest `protobuf:"bytes,1,opt,name=request,proto3" json:"request,omitempty"`
+	// As in GetAccount.
+	Email         string `protobuf:"bytes,2,opt,name=email,proto3" json:"email,omitempty"`
+	Session       string `protobuf:"bytes,3,opt,name=session,proto3" json:"session,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RevokeSessions) Reset() {
+	*x = RevokeSessions{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[70]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RevokeSessions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RevokeSessions) ProtoMessage() {}
+
+func (x *RevokeSessions) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[70]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RevokeSessions.ProtoReflect.Descriptor instead.
+func (*RevokeSessions) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{70}
+}
+
+func (x *RevokeSessions) GetRequest() *v1.RevokeSessionsRequest {
+	if x != nil {
+		return x.Request
+	}
+	return nil
+}
+
+func (x *RevokeSessions) GetEmail() string {
+	if x != nil {
+		return x.Email
+	}
+	return ""
+}
+
+func (x *RevokeSessions) GetSession() string {
+	if x != nil {
+		return x.Session
+	}
+	return ""
+}
+
 // Records that a session is in use.
 type RenewSession struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -7265,7 +7597,7 @@ type RenewSession struct {
 
 func (x *RenewSession) Reset() {
 	*x = RenewSession{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[66]
+	mi := &file_granary_node_v1_node_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7277,7 +7609,7 @@ func (x *RenewSession) String() string {
 func (*RenewSession) ProtoMessage() {}
 
 func (x *RenewSession) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[66]
+	mi := &file_granary_node_v1_node_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7290,7 +7622,7 @@ func (x *RenewSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewSession.ProtoReflect.Descriptor instead.
 func (*RenewSession) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{66}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RenewSession) GetSession() string {
@@ -7309,7 +7641,7 @@ type EndSession struct {
 
 func (x *EndSession) Reset() {
 	*x = EndSession{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[67]
+	mi := &file_granary_node_v1_node_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7321,7 +7653,7 @@ func (x *EndSession) String() string {
 func (*EndSession) ProtoMessage() {}
 
 func (x *EndSession) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[67]
+	mi := &file_granary_node_v1_node_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7334,7 +7666,7 @@ func (x *EndSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSession.ProtoReflect.Descriptor instead.
 func (*EndSession) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{67}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *EndSession) GetSession() string {
@@ -7357,7 +7689,7 @@ type RepeatMemberRevocation struct {
 
 func (x *RepeatMemberRevocation) Reset() {
 	*x = RepeatMemberRevocation{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[68]
+	mi := &file_granary_node_v1_node_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7369,7 +7701,7 @@ func (x *RepeatMemberRevocation) String() string {
 func (*RepeatMemberRevocation) ProtoMessage() {}
 
 func (x *RepeatMemberRevocation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[68]
+	mi := &file_granary_node_v1_node_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7382,7 +7714,7 @@ func (x *RepeatMemberRevocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepeatMemberRevocation.ProtoReflect.Descriptor instead.
 func (*RepeatMemberRevocation) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{68}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *RepeatMemberRevocation) GetType() string {
@@ -7419,7 +7751,7 @@ type KeyRecord struct {
 
 func (x *KeyRecord) Reset() {
 	*x = KeyRecord{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[69]
+	mi := &file_granary_node_v1_node_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7431,7 +7763,7 @@ func (x *KeyRecord) String() string {
 func (*KeyRecord) ProtoMessage() {}
 
 func (x *KeyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[69]
+	mi := &file_granary_node_v1_node_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7444,7 +7776,7 @@ func (x *KeyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRecord.ProtoReflect.Descriptor instead.
 func (*KeyRecord) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{69}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *KeyRecord) GetId() string {
@@ -7508,7 +7840,7 @@ type OnboardTenant struct {
 
 func (x *OnboardTenant) Reset() {
 	*x = OnboardTenant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[70]
+	mi := &file_granary_node_v1_node_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7520,7 +7852,7 @@ func (x *OnboardTenant) String() string {
 func (*OnboardTenant) ProtoMessage() {}
 
 func (x *OnboardTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[70]
+	mi := &file_granary_node_v1_node_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7533,7 +7865,7 @@ func (x *OnboardTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OnboardTenant.ProtoReflect.Descriptor instead.
 func (*OnboardTenant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{70}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *OnboardTenant) GetRequest() *v1.CreateTenantRequest {
@@ -7569,7 +7901,7 @@ type CreateKey struct {
 
 func (x *CreateKey) Reset() {
 	*x = CreateKey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[71]
+	mi := &file_granary_node_v1_node_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7581,7 +7913,7 @@ func (x *CreateKey) String() string {
 func (*CreateKey) ProtoMessage() {}
 
 func (x *CreateKey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[71]
+	mi := &file_granary_node_v1_node_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7594,7 +7926,7 @@ func (x *CreateKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateKey.ProtoReflect.Descriptor instead.
 func (*CreateKey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{71}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *CreateKey) GetRequest() *v1.CreateApiKeyRequest {
@@ -7628,7 +7960,7 @@ type CreatePublicKey struct {
 
 func (x *CreatePublicKey) Reset() {
 	*x = CreatePublicKey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[72]
+	mi := &file_granary_node_v1_node_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7640,7 +7972,7 @@ func (x *CreatePublicKey) String() string {
 func (*CreatePublicKey) ProtoMessage() {}
 
 func (x *CreatePublicKey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[72]
+	mi := &file_granary_node_v1_node_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7653,7 +7985,7 @@ func (x *CreatePublicKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePublicKey.ProtoReflect.Descriptor instead.
 func (*CreatePublicKey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{72}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *CreatePublicKey) GetRequest() *v1.CreatePublicKeyRequest {
@@ -7681,7 +8013,7 @@ type Assistant struct {
 
 func (x *Assistant) Reset() {
 	*x = Assistant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[73]
+	mi := &file_granary_node_v1_node_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7693,7 +8025,7 @@ func (x *Assistant) String() string {
 func (*Assistant) ProtoMessage() {}
 
 func (x *Assistant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[73]
+	mi := &file_granary_node_v1_node_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7706,7 +8038,7 @@ func (x *Assistant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assistant.ProtoReflect.Descriptor instead.
 func (*Assistant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{73}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Assistant) GetShown() *v1.GetAssistantResponse {
@@ -7733,7 +8065,7 @@ type ReportKeyUse struct {
 
 func (x *ReportKeyUse) Reset() {
 	*x = ReportKeyUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[74]
+	mi := &file_granary_node_v1_node_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7745,7 +8077,7 @@ func (x *ReportKeyUse) String() string {
 func (*ReportKeyUse) ProtoMessage() {}
 
 func (x *ReportKeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[74]
+	mi := &file_granary_node_v1_node_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7758,7 +8090,7 @@ func (x *ReportKeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportKeyUse.ProtoReflect.Descriptor instead.
 func (*ReportKeyUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{74}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ReportKeyUse) GetUses() []*KeyUse {
@@ -7779,7 +8111,7 @@ type KeyUse struct {
 
 func (x *KeyUse) Reset() {
 	*x = KeyUse{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[75]
+	mi := &file_granary_node_v1_node_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7791,7 +8123,7 @@ func (x *KeyUse) String() string {
 func (*KeyUse) ProtoMessage() {}
 
 func (x *KeyUse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[75]
+	mi := &file_granary_node_v1_node_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7804,7 +8136,7 @@ func (x *KeyUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyUse.ProtoReflect.Descriptor instead.
 func (*KeyUse) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{75}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *KeyUse) GetKeyId() string {
@@ -7839,7 +8171,7 @@ type GetSettings struct {
 
 func (x *GetSettings) Reset() {
 	*x = GetSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[76]
+	mi := &file_granary_node_v1_node_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7851,7 +8183,7 @@ func (x *GetSettings) String() string {
 func (*GetSettings) ProtoMessage() {}
 
 func (x *GetSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[76]
+	mi := &file_granary_node_v1_node_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7864,7 +8196,7 @@ func (x *GetSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSettings.ProtoReflect.Descriptor instead.
 func (*GetSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{76}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *GetSettings) GetSubscriber() string {
@@ -7889,7 +8221,7 @@ type RegisterKnowledgeBase struct {
 
 func (x *RegisterKnowledgeBase) Reset() {
 	*x = RegisterKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[77]
+	mi := &file_granary_node_v1_node_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7901,7 +8233,7 @@ func (x *RegisterKnowledgeBase) String() string {
 func (*RegisterKnowledgeBase) ProtoMessage() {}
 
 func (x *RegisterKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[77]
+	mi := &file_granary_node_v1_node_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7914,7 +8246,7 @@ func (x *RegisterKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*RegisterKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{77}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *RegisterKnowledgeBase) GetId() string {
@@ -7971,7 +8303,7 @@ type UnregisterKnowledgeBase struct {
 
 func (x *UnregisterKnowledgeBase) Reset() {
 	*x = UnregisterKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[78]
+	mi := &file_granary_node_v1_node_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7983,7 +8315,7 @@ func (x *UnregisterKnowledgeBase) String() string {
 func (*UnregisterKnowledgeBase) ProtoMessage() {}
 
 func (x *UnregisterKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[78]
+	mi := &file_granary_node_v1_node_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7996,7 +8328,7 @@ func (x *UnregisterKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*UnregisterKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{78}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *UnregisterKnowledgeBase) GetId() string {
@@ -8051,7 +8383,7 @@ type LeaseTokens struct {
 
 func (x *LeaseTokens) Reset() {
 	*x = LeaseTokens{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[79]
+	mi := &file_granary_node_v1_node_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8063,7 +8395,7 @@ func (x *LeaseTokens) String() string {
 func (*LeaseTokens) ProtoMessage() {}
 
 func (x *LeaseTokens) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[79]
+	mi := &file_granary_node_v1_node_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8076,7 +8408,7 @@ func (x *LeaseTokens) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseTokens.ProtoReflect.Descriptor instead.
 func (*LeaseTokens) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{79}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *LeaseTokens) GetMeter() string {
@@ -8179,7 +8511,7 @@ type TokenLease struct {
 
 func (x *TokenLease) Reset() {
 	*x = TokenLease{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[80]
+	mi := &file_granary_node_v1_node_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8191,7 +8523,7 @@ func (x *TokenLease) String() string {
 func (*TokenLease) ProtoMessage() {}
 
 func (x *TokenLease) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[80]
+	mi := &file_granary_node_v1_node_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8204,7 +8536,7 @@ func (x *TokenLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenLease.ProtoReflect.Descriptor instead.
 func (*TokenLease) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{80}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *TokenLease) GetLessor() string {
@@ -8310,6 +8642,12 @@ type TenantCall struct {
 	//	*TenantCall_RenewSession
 	//	*TenantCall_EndSession
 	//	*TenantCall_RepeatMemberRevocation
+	//	*TenantCall_RefundSignIn
+	//	*TenantCall_ResetMemberSecondFactor
+	//	*TenantCall_GetSignInPolicy
+	//	*TenantCall_UpdateSignInPolicy
+	//	*TenantCall_GetAccount
+	//	*TenantCall_RevokeSessions
 	//	*TenantCall_UnbindRole
 	//	*TenantCall_ListRoles
 	//	*TenantCall_ConnectApp
@@ -8366,7 +8704,7 @@ type TenantCall struct {
 
 func (x *TenantCall) Reset() {
 	*x = TenantCall{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[81]
+	mi := &file_granary_node_v1_node_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8378,7 +8716,7 @@ func (x *TenantCall) String() string {
 func (*TenantCall) ProtoMessage() {}
 
 func (x *TenantCall) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[81]
+	mi := &file_granary_node_v1_node_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8391,7 +8729,7 @@ func (x *TenantCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantCall.ProtoReflect.Descriptor instead.
 func (*TenantCall) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{81}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *TenantCall) GetHeader() *Header {
@@ -8718,6 +9056,60 @@ func (x *TenantCall) GetRepeatMemberRevocation() *RepeatMemberRevocation {
 	if x != nil {
 		if x, ok := x.Operation.(*TenantCall_RepeatMemberRevocation); ok {
 			return x.RepeatMemberRevocation
+		}
+	}
+	return nil
+}
+
+func (x *TenantCall) GetRefundSignIn() *RefundSignIn {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_RefundSignIn); ok {
+			return x.RefundSignIn
+		}
+	}
+	return nil
+}
+
+func (x *TenantCall) GetResetMemberSecondFactor() *v1.ResetMemberSecondFactorRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_ResetMemberSecondFactor); ok {
+			return x.ResetMemberSecondFactor
+		}
+	}
+	return nil
+}
+
+func (x *TenantCall) GetGetSignInPolicy() *v1.GetSignInPolicyRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_GetSignInPolicy); ok {
+			return x.GetSignInPolicy
+		}
+	}
+	return nil
+}
+
+func (x *TenantCall) GetUpdateSignInPolicy() *v1.SignInPolicy {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_UpdateSignInPolicy); ok {
+			return x.UpdateSignInPolicy
+		}
+	}
+	return nil
+}
+
+func (x *TenantCall) GetGetAccount() *GetAccount {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_GetAccount); ok {
+			return x.GetAccount
+		}
+	}
+	return nil
+}
+
+func (x *TenantCall) GetRevokeSessions() *RevokeSessions {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_RevokeSessions); ok {
+			return x.RevokeSessions
 		}
 	}
 	return nil
@@ -9308,6 +9700,30 @@ type TenantCall_RepeatMemberRevocation struct {
 	RepeatMemberRevocation *RepeatMemberRevocation `protobuf:"bytes,201,opt,name=repeat_member_revocation,json=repeatMemberRevocation,proto3,oneof"`
 }
 
+type TenantCall_RefundSignIn struct {
+	RefundSignIn *RefundSignIn `protobuf:"bytes,1140,opt,name=refund_sign_in,json=refundSignIn,proto3,oneof"`
+}
+
+type TenantCall_ResetMemberSecondFactor struct {
+	ResetMemberSecondFactor *v1.ResetMemberSecondFactorRequest `protobuf:"bytes,1141,opt,name=reset_member_second_factor,json=resetMemberSecondFactor,proto3,oneof"`
+}
+
+type TenantCall_GetSignInPolicy struct {
+	GetSignInPolicy *v1.GetSignInPolicyRequest `protobuf:"bytes,1142,opt,name=get_sign_in_policy,json=getSignInPolicy,proto3,oneof"`
+}
+
+type TenantCall_UpdateSignInPolicy struct {
+	UpdateSignInPolicy *v1.SignInPolicy `protobuf:"bytes,1143,opt,name=update_sign_in_policy,json=updateSignInPolicy,proto3,oneof"`
+}
+
+type TenantCall_GetAccount struct {
+	GetAccount *GetAccount `protobuf:"bytes,1144,opt,name=get_account,json=getAccount,proto3,oneof"`
+}
+
+type TenantCall_RevokeSessions struct {
+	RevokeSessions *RevokeSessions `protobuf:"bytes,1145,opt,name=revoke_sessions,json=revokeSessions,proto3,oneof"`
+}
+
 type TenantCall_UnbindRole struct {
 	UnbindRole *v1.RemoveRoleBindingRequest `protobuf:"bytes,16,opt,name=unbind_role,json=unbindRole,proto3,oneof"`
 }
@@ -9577,6 +9993,18 @@ func (*TenantCall_EndSession) isTenantCall_Operation() {}
 
 func (*TenantCall_RepeatMemberRevocation) isTenantCall_Operation() {}
 
+func (*TenantCall_RefundSignIn) isTenantCall_Operation() {}
+
+func (*TenantCall_ResetMemberSecondFactor) isTenantCall_Operation() {}
+
+func (*TenantCall_GetSignInPolicy) isTenantCall_Operation() {}
+
+func (*TenantCall_UpdateSignInPolicy) isTenantCall_Operation() {}
+
+func (*TenantCall_GetAccount) isTenantCall_Operation() {}
+
+func (*TenantCall_RevokeSessions) isTenantCall_Operation() {}
+
 func (*TenantCall_UnbindRole) isTenantCall_Operation() {}
 
 func (*TenantCall_ListRoles) isTenantCall_Operation() {}
@@ -9688,7 +10116,7 @@ type AddFile struct {
 
 func (x *AddFile) Reset() {
 	*x = AddFile{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[82]
+	mi := &file_granary_node_v1_node_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9700,7 +10128,7 @@ func (x *AddFile) String() string {
 func (*AddFile) ProtoMessage() {}
 
 func (x *AddFile) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[82]
+	mi := &file_granary_node_v1_node_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9713,7 +10141,7 @@ func (x *AddFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddFile.ProtoReflect.Descriptor instead.
 func (*AddFile) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{82}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *AddFile) GetSpec() *v1.FileSpec {
@@ -9751,7 +10179,7 @@ type ImportSettings struct {
 
 func (x *ImportSettings) Reset() {
 	*x = ImportSettings{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[83]
+	mi := &file_granary_node_v1_node_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9763,7 +10191,7 @@ func (x *ImportSettings) String() string {
 func (*ImportSettings) ProtoMessage() {}
 
 func (x *ImportSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[83]
+	mi := &file_granary_node_v1_node_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9776,7 +10204,7 @@ func (x *ImportSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportSettings.ProtoReflect.Descriptor instead.
 func (*ImportSettings) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{83}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ImportSettings) GetDefaultConfig() *v1.Config {
@@ -9831,7 +10259,7 @@ type LeaseStorage struct {
 
 func (x *LeaseStorage) Reset() {
 	*x = LeaseStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[84]
+	mi := &file_granary_node_v1_node_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9843,7 +10271,7 @@ func (x *LeaseStorage) String() string {
 func (*LeaseStorage) ProtoMessage() {}
 
 func (x *LeaseStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[84]
+	mi := &file_granary_node_v1_node_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9856,7 +10284,7 @@ func (x *LeaseStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseStorage.ProtoReflect.Descriptor instead.
 func (*LeaseStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{84}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *LeaseStorage) GetId() string {
@@ -9922,7 +10350,7 @@ type StorageGrant struct {
 
 func (x *StorageGrant) Reset() {
 	*x = StorageGrant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[85]
+	mi := &file_granary_node_v1_node_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9934,7 +10362,7 @@ func (x *StorageGrant) String() string {
 func (*StorageGrant) ProtoMessage() {}
 
 func (x *StorageGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[85]
+	mi := &file_granary_node_v1_node_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9947,7 +10375,7 @@ func (x *StorageGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageGrant.ProtoReflect.Descriptor instead.
 func (*StorageGrant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{85}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *StorageGrant) GetVersion() int64 {
@@ -9984,7 +10412,7 @@ type AdmitKnowledgeBase struct {
 
 func (x *AdmitKnowledgeBase) Reset() {
 	*x = AdmitKnowledgeBase{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[86]
+	mi := &file_granary_node_v1_node_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9996,7 +10424,7 @@ func (x *AdmitKnowledgeBase) String() string {
 func (*AdmitKnowledgeBase) ProtoMessage() {}
 
 func (x *AdmitKnowledgeBase) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[86]
+	mi := &file_granary_node_v1_node_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10009,7 +10437,7 @@ func (x *AdmitKnowledgeBase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitKnowledgeBase.ProtoReflect.Descriptor instead.
 func (*AdmitKnowledgeBase) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{86}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *AdmitKnowledgeBase) GetId() string {
@@ -10042,7 +10470,7 @@ type HoldDraft struct {
 
 func (x *HoldDraft) Reset() {
 	*x = HoldDraft{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[87]
+	mi := &file_granary_node_v1_node_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10054,7 +10482,7 @@ func (x *HoldDraft) String() string {
 func (*HoldDraft) ProtoMessage() {}
 
 func (x *HoldDraft) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[87]
+	mi := &file_granary_node_v1_node_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10067,7 +10495,7 @@ func (x *HoldDraft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldDraft.ProtoReflect.Descriptor instead.
 func (*HoldDraft) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{87}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *HoldDraft) GetUid() string {
@@ -10101,7 +10529,7 @@ type HeldDrafts struct {
 
 func (x *HeldDrafts) Reset() {
 	*x = HeldDrafts{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[88]
+	mi := &file_granary_node_v1_node_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10113,7 +10541,7 @@ func (x *HeldDrafts) String() string {
 func (*HeldDrafts) ProtoMessage() {}
 
 func (x *HeldDrafts) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[88]
+	mi := &file_granary_node_v1_node_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10126,7 +10554,7 @@ func (x *HeldDrafts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldDrafts.ProtoReflect.Descriptor instead.
 func (*HeldDrafts) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{88}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *HeldDrafts) GetDrafts() []string {
@@ -10145,7 +10573,7 @@ type CheckStorage struct {
 
 func (x *CheckStorage) Reset() {
 	*x = CheckStorage{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[89]
+	mi := &file_granary_node_v1_node_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10157,7 +10585,7 @@ func (x *CheckStorage) String() string {
 func (*CheckStorage) ProtoMessage() {}
 
 func (x *CheckStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[89]
+	mi := &file_granary_node_v1_node_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10170,7 +10598,7 @@ func (x *CheckStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStorage.ProtoReflect.Descriptor instead.
 func (*CheckStorage) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{89}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *CheckStorage) GetBytes() int64 {
@@ -10194,7 +10622,7 @@ type ReserveForRestore struct {
 
 func (x *ReserveForRestore) Reset() {
 	*x = ReserveForRestore{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[90]
+	mi := &file_granary_node_v1_node_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10206,7 +10634,7 @@ func (x *ReserveForRestore) String() string {
 func (*ReserveForRestore) ProtoMessage() {}
 
 func (x *ReserveForRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[90]
+	mi := &file_granary_node_v1_node_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10219,7 +10647,7 @@ func (x *ReserveForRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveForRestore.ProtoReflect.Descriptor instead.
 func (*ReserveForRestore) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{90}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ReserveForRestore) GetId() string {
@@ -10246,7 +10674,7 @@ type FindFeedback struct {
 
 func (x *FindFeedback) Reset() {
 	*x = FindFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[91]
+	mi := &file_granary_node_v1_node_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10258,7 +10686,7 @@ func (x *FindFeedback) String() string {
 func (*FindFeedback) ProtoMessage() {}
 
 func (x *FindFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[91]
+	mi := &file_granary_node_v1_node_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10271,7 +10699,7 @@ func (x *FindFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindFeedback.ProtoReflect.Descriptor instead.
 func (*FindFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{91}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *FindFeedback) GetUser() string {
@@ -10292,7 +10720,7 @@ type FoundFeedback struct {
 
 func (x *FoundFeedback) Reset() {
 	*x = FoundFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[92]
+	mi := &file_granary_node_v1_node_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10304,7 +10732,7 @@ func (x *FoundFeedback) String() string {
 func (*FoundFeedback) ProtoMessage() {}
 
 func (x *FoundFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[92]
+	mi := &file_granary_node_v1_node_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10317,7 +10745,7 @@ func (x *FoundFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundFeedback.ProtoReflect.Descriptor instead.
 func (*FoundFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{92}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *FoundFeedback) GetFeedback() []*v1.Feedback {
@@ -10344,7 +10772,7 @@ type FeedbackEvent struct {
 
 func (x *FeedbackEvent) Reset() {
 	*x = FeedbackEvent{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[93]
+	mi := &file_granary_node_v1_node_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10356,7 +10784,7 @@ func (x *FeedbackEvent) String() string {
 func (*FeedbackEvent) ProtoMessage() {}
 
 func (x *FeedbackEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[93]
+	mi := &file_granary_node_v1_node_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10369,7 +10797,7 @@ func (x *FeedbackEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedbackEvent.ProtoReflect.Descriptor instead.
 func (*FeedbackEvent) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{93}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *FeedbackEvent) GetRevision() int64 {
@@ -10396,7 +10824,7 @@ type EraseFeedback struct {
 
 func (x *EraseFeedback) Reset() {
 	*x = EraseFeedback{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[94]
+	mi := &file_granary_node_v1_node_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10408,7 +10836,7 @@ func (x *EraseFeedback) String() string {
 func (*EraseFeedback) ProtoMessage() {}
 
 func (x *EraseFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[94]
+	mi := &file_granary_node_v1_node_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10421,7 +10849,7 @@ func (x *EraseFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseFeedback.ProtoReflect.Descriptor instead.
 func (*EraseFeedback) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{94}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *EraseFeedback) GetEvents() []*FeedbackEvent {
@@ -10444,7 +10872,7 @@ type IssueUserReceipt struct {
 
 func (x *IssueUserReceipt) Reset() {
 	*x = IssueUserReceipt{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[95]
+	mi := &file_granary_node_v1_node_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10456,7 +10884,7 @@ func (x *IssueUserReceipt) String() string {
 func (*IssueUserReceipt) ProtoMessage() {}
 
 func (x *IssueUserReceipt) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[95]
+	mi := &file_granary_node_v1_node_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10469,7 +10897,7 @@ func (x *IssueUserReceipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IssueUserReceipt.ProtoReflect.Descriptor instead.
 func (*IssueUserReceipt) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{95}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *IssueUserReceipt) GetUser() string {
@@ -10514,7 +10942,7 @@ type RestoreReservation struct {
 
 func (x *RestoreReservation) Reset() {
 	*x = RestoreReservation{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[96]
+	mi := &file_granary_node_v1_node_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10526,7 +10954,7 @@ func (x *RestoreReservation) String() string {
 func (*RestoreReservation) ProtoMessage() {}
 
 func (x *RestoreReservation) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[96]
+	mi := &file_granary_node_v1_node_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10539,7 +10967,7 @@ func (x *RestoreReservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreReservation.ProtoReflect.Descriptor instead.
 func (*RestoreReservation) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{96}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *RestoreReservation) GetEpoch() int64 {
@@ -10583,7 +11011,7 @@ type RestoreTenant struct {
 
 func (x *RestoreTenant) Reset() {
 	*x = RestoreTenant{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[97]
+	mi := &file_granary_node_v1_node_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10595,7 +11023,7 @@ func (x *RestoreTenant) String() string {
 func (*RestoreTenant) ProtoMessage() {}
 
 func (x *RestoreTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[97]
+	mi := &file_granary_node_v1_node_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10608,7 +11036,7 @@ func (x *RestoreTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreTenant.ProtoReflect.Descriptor instead.
 func (*RestoreTenant) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{97}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *RestoreTenant) GetState() []byte {
@@ -10643,7 +11071,7 @@ type LeasePlaces struct {
 
 func (x *LeasePlaces) Reset() {
 	*x = LeasePlaces{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[98]
+	mi := &file_granary_node_v1_node_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10655,7 +11083,7 @@ func (x *LeasePlaces) String() string {
 func (*LeasePlaces) ProtoMessage() {}
 
 func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[98]
+	mi := &file_granary_node_v1_node_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10668,7 +11096,7 @@ func (x *LeasePlaces) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeasePlaces.ProtoReflect.Descriptor instead.
 func (*LeasePlaces) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{98}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *LeasePlaces) GetHolder() string {
@@ -10721,7 +11149,7 @@ type PlaceLease struct {
 
 func (x *PlaceLease) Reset() {
 	*x = PlaceLease{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[99]
+	mi := &file_granary_node_v1_node_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10733,7 +11161,7 @@ func (x *PlaceLease) String() string {
 func (*PlaceLease) ProtoMessage() {}
 
 func (x *PlaceLease) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[99]
+	mi := &file_granary_node_v1_node_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10746,7 +11174,7 @@ func (x *PlaceLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceLease.ProtoReflect.Descriptor instead.
 func (*PlaceLease) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{99}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *PlaceLease) GetVersion() int64 {
@@ -10805,6 +11233,8 @@ type TenantReply struct {
 	//	*TenantReply_Member
 	//	*TenantReply_Members
 	//	*TenantReply_SignInCandidate
+	//	*TenantReply_SignInPolicy
+	//	*TenantReply_Account
 	//	*TenantReply_Workspace
 	//	*TenantReply_Workspaces
 	//	*TenantReply_AppRotation
@@ -10834,7 +11264,7 @@ type TenantReply struct {
 
 func (x *TenantReply) Reset() {
 	*x = TenantReply{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[100]
+	mi := &file_granary_node_v1_node_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10846,7 +11276,7 @@ func (x *TenantReply) String() string {
 func (*TenantReply) ProtoMessage() {}
 
 func (x *TenantReply) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[100]
+	mi := &file_granary_node_v1_node_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10859,7 +11289,7 @@ func (x *TenantReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantReply.ProtoReflect.Descriptor instead.
 func (*TenantReply) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{100}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *TenantReply) GetResult() isTenantReply_Result {
@@ -11017,6 +11447,24 @@ func (x *TenantReply) GetSignInCandidate() *SignInCandidate {
 	if x != nil {
 		if x, ok := x.Result.(*TenantReply_SignInCandidate); ok {
 			return x.SignInCandidate
+		}
+	}
+	return nil
+}
+
+func (x *TenantReply) GetSignInPolicy() *v1.SignInPolicy {
+	if x != nil {
+		if x, ok := x.Result.(*TenantReply_SignInPolicy); ok {
+			return x.SignInPolicy
+		}
+	}
+	return nil
+}
+
+func (x *TenantReply) GetAccount() *v1.GetAccountResponse {
+	if x != nil {
+		if x, ok := x.Result.(*TenantReply_Account); ok {
+			return x.Account
 		}
 	}
 	return nil
@@ -11281,6 +11729,14 @@ type TenantReply_SignInCandidate struct {
 	SignInCandidate *SignInCandidate `protobuf:"bytes,192,opt,name=sign_in_candidate,json=signInCandidate,proto3,oneof"`
 }
 
+type TenantReply_SignInPolicy struct {
+	SignInPolicy *v1.SignInPolicy `protobuf:"bytes,1140,opt,name=sign_in_policy,json=signInPolicy,proto3,oneof"`
+}
+
+type TenantReply_Account struct {
+	Account *v1.GetAccountResponse `protobuf:"bytes,1141,opt,name=account,proto3,oneof"`
+}
+
 type TenantReply_Workspace struct {
 	Workspace *v1.Workspace `protobuf:"bytes,14,opt,name=workspace,proto3,oneof"`
 }
@@ -11398,6 +11854,10 @@ func (*TenantReply_Members) isTenantReply_Result() {}
 
 func (*TenantReply_SignInCandidate) isTenantReply_Result() {}
 
+func (*TenantReply_SignInPolicy) isTenantReply_Result() {}
+
+func (*TenantReply_Account) isTenantReply_Result() {}
+
 func (*TenantReply_Workspace) isTenantReply_Result() {}
 
 func (*TenantReply_Workspaces) isTenantReply_Result() {}
@@ -11449,7 +11909,7 @@ type ResolveLlm struct {
 
 func (x *ResolveLlm) Reset() {
 	*x = ResolveLlm{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[101]
+	mi := &file_granary_node_v1_node_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11461,7 +11921,7 @@ func (x *ResolveLlm) String() string {
 func (*ResolveLlm) ProtoMessage() {}
 
 func (x *ResolveLlm) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[101]
+	mi := &file_granary_node_v1_node_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11474,7 +11934,7 @@ func (x *ResolveLlm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveLlm.ProtoReflect.Descriptor instead.
 func (*ResolveLlm) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{101}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ResolveLlm) GetTrial() *v1.TestLlmRequest {
@@ -11497,7 +11957,7 @@ type TenantLlm struct {
 
 func (x *TenantLlm) Reset() {
 	*x = TenantLlm{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[102]
+	mi := &file_granary_node_v1_node_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11509,7 +11969,7 @@ func (x *TenantLlm) String() string {
 func (*TenantLlm) ProtoMessage() {}
 
 func (x *TenantLlm) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[102]
+	mi := &file_granary_node_v1_node_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11522,7 +11982,7 @@ func (x *TenantLlm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantLlm.ProtoReflect.Descriptor instead.
 func (*TenantLlm) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{102}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *TenantLlm) GetSettings() *v1.Llm {
@@ -11549,7 +12009,7 @@ type ChargeLlmTokens struct {
 
 func (x *ChargeLlmTokens) Reset() {
 	*x = ChargeLlmTokens{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[103]
+	mi := &file_granary_node_v1_node_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11561,7 +12021,7 @@ func (x *ChargeLlmTokens) String() string {
 func (*ChargeLlmTokens) ProtoMessage() {}
 
 func (x *ChargeLlmTokens) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[103]
+	mi := &file_granary_node_v1_node_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11574,7 +12034,7 @@ func (x *ChargeLlmTokens) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChargeLlmTokens.ProtoReflect.Descriptor instead.
 func (*ChargeLlmTokens) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{103}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ChargeLlmTokens) GetTokens() int64 {
@@ -11596,7 +12056,7 @@ type QueryEmbedding struct {
 
 func (x *QueryEmbedding) Reset() {
 	*x = QueryEmbedding{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[104]
+	mi := &file_granary_node_v1_node_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11608,7 +12068,7 @@ func (x *QueryEmbedding) String() string {
 func (*QueryEmbedding) ProtoMessage() {}
 
 func (x *QueryEmbedding) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[104]
+	mi := &file_granary_node_v1_node_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11621,7 +12081,7 @@ func (x *QueryEmbedding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryEmbedding.ProtoReflect.Descriptor instead.
 func (*QueryEmbedding) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{104}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *QueryEmbedding) GetModel() string {
@@ -11661,7 +12121,7 @@ type SearchPart struct {
 
 func (x *SearchPart) Reset() {
 	*x = SearchPart{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[105]
+	mi := &file_granary_node_v1_node_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11673,7 +12133,7 @@ func (x *SearchPart) String() string {
 func (*SearchPart) ProtoMessage() {}
 
 func (x *SearchPart) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[105]
+	mi := &file_granary_node_v1_node_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11686,7 +12146,7 @@ func (x *SearchPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchPart.ProtoReflect.Descriptor instead.
 func (*SearchPart) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{105}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *SearchPart) GetStage() SearchStage {
@@ -11758,7 +12218,7 @@ type AddedCorrection struct {
 
 func (x *AddedCorrection) Reset() {
 	*x = AddedCorrection{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[106]
+	mi := &file_granary_node_v1_node_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11770,7 +12230,7 @@ func (x *AddedCorrection) String() string {
 func (*AddedCorrection) ProtoMessage() {}
 
 func (x *AddedCorrection) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[106]
+	mi := &file_granary_node_v1_node_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11783,7 +12243,7 @@ func (x *AddedCorrection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddedCorrection.ProtoReflect.Descriptor instead.
 func (*AddedCorrection) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{106}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *AddedCorrection) GetOriginal() string {
@@ -11830,7 +12290,7 @@ type CorpusStatistics struct {
 
 func (x *CorpusStatistics) Reset() {
 	*x = CorpusStatistics{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[107]
+	mi := &file_granary_node_v1_node_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11842,7 +12302,7 @@ func (x *CorpusStatistics) String() string {
 func (*CorpusStatistics) ProtoMessage() {}
 
 func (x *CorpusStatistics) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[107]
+	mi := &file_granary_node_v1_node_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11855,7 +12315,7 @@ func (x *CorpusStatistics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CorpusStatistics.ProtoReflect.Descriptor instead.
 func (*CorpusStatistics) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{107}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *CorpusStatistics) GetChunks() int64 {
@@ -11927,7 +12387,7 @@ type ProfileCounts struct {
 
 func (x *ProfileCounts) Reset() {
 	*x = ProfileCounts{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[108]
+	mi := &file_granary_node_v1_node_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11939,7 +12399,7 @@ func (x *ProfileCounts) String() string {
 func (*ProfileCounts) ProtoMessage() {}
 
 func (x *ProfileCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[108]
+	mi := &file_granary_node_v1_node_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11952,7 +12412,7 @@ func (x *ProfileCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProfileCounts.ProtoReflect.Descriptor instead.
 func (*ProfileCounts) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{108}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ProfileCounts) GetTotal() int64 {
@@ -12005,7 +12465,7 @@ type SearchSurvey struct {
 
 func (x *SearchSurvey) Reset() {
 	*x = SearchSurvey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[109]
+	mi := &file_granary_node_v1_node_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12017,7 +12477,7 @@ func (x *SearchSurvey) String() string {
 func (*SearchSurvey) ProtoMessage() {}
 
 func (x *SearchSurvey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[109]
+	mi := &file_granary_node_v1_node_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12030,7 +12490,7 @@ func (x *SearchSurvey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchSurvey.ProtoReflect.Descriptor instead.
 func (*SearchSurvey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{109}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *SearchSurvey) GetCorpus() *CorpusStatistics {
@@ -12114,7 +12574,7 @@ type HitSignals struct {
 
 func (x *HitSignals) Reset() {
 	*x = HitSignals{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[110]
+	mi := &file_granary_node_v1_node_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12126,7 +12586,7 @@ func (x *HitSignals) String() string {
 func (*HitSignals) ProtoMessage() {}
 
 func (x *HitSignals) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[110]
+	mi := &file_granary_node_v1_node_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12139,7 +12599,7 @@ func (x *HitSignals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HitSignals.ProtoReflect.Descriptor instead.
 func (*HitSignals) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{110}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *HitSignals) GetDate() *timestamppb.Timestamp {
@@ -12212,7 +12672,7 @@ type SearchPageToken struct {
 
 func (x *SearchPageToken) Reset() {
 	*x = SearchPageToken{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[111]
+	mi := &file_granary_node_v1_node_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12224,7 +12684,7 @@ func (x *SearchPageToken) String() string {
 func (*SearchPageToken) ProtoMessage() {}
 
 func (x *SearchPageToken) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[111]
+	mi := &file_granary_node_v1_node_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12237,7 +12697,7 @@ func (x *SearchPageToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchPageToken.ProtoReflect.Descriptor instead.
 func (*SearchPageToken) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{111}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *SearchPageToken) GetRequest() uint64 {
@@ -12265,7 +12725,7 @@ var File_granary_node_v1_node_proto protoreflect.FileDescriptor
 
 const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\n" +
-	"\x1agranary/node/v1/node.proto\x12\x0fgranary.node.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1agranary/node/v1/apps.proto\x1a\x17granary/v1/access.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x14granary/v1/app.proto\x1a\x17granary/v1/browse.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x1agranary/v1/connector.proto\x1a\x1dgranary/v1/conversation.proto\x1a\x19granary/v1/document.proto\x1a\x16granary/v1/draft.proto\x1a\x16granary/v1/event.proto\x1a\x15granary/v1/file.proto\x1a\x16granary/v1/group.proto\x1a\x18granary/v1/history.proto\x1a\x1fgranary/v1/knowledge_base.proto\x1a\x14granary/v1/llm.proto\x1a\x16granary/v1/media.proto\x1a\x17granary/v1/member.proto\x1a\x18granary/v1/quality.proto\x1a\x17granary/v1/search.proto\x1a\x15granary/v1/site.proto\x1a\x16granary/v1/table.proto\x1a\x17granary/v1/tenant.proto\x1a\x1dgranary/v1/tenant_admin.proto\x1a\x18granary/v1/webhook.proto\"\xb9\x04\n" +
+	"\x1agranary/node/v1/node.proto\x12\x0fgranary.node.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1agranary/node/v1/apps.proto\x1a\x17granary/v1/access.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x18granary/v1/account.proto\x1a\x14granary/v1/app.proto\x1a\x17granary/v1/browse.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x1agranary/v1/connector.proto\x1a\x1dgranary/v1/conversation.proto\x1a\x19granary/v1/document.proto\x1a\x16granary/v1/draft.proto\x1a\x16granary/v1/event.proto\x1a\x15granary/v1/file.proto\x1a\x16granary/v1/group.proto\x1a\x18granary/v1/history.proto\x1a\x1fgranary/v1/knowledge_base.proto\x1a\x14granary/v1/llm.proto\x1a\x16granary/v1/media.proto\x1a\x17granary/v1/member.proto\x1a\x18granary/v1/quality.proto\x1a\x17granary/v1/search.proto\x1a\x15granary/v1/site.proto\x1a\x16granary/v1/table.proto\x1a\x17granary/v1/tenant.proto\x1a\x1dgranary/v1/tenant_admin.proto\x1a\x18granary/v1/webhook.proto\"\xb9\x04\n" +
 	"\x06Header\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x14\n" +
@@ -12801,11 +13261,13 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x05email\x18\x01 \x01(\tR\x05email\x12\x1e\n" +
 	"\n" +
 	"invitation\x18\x02 \x01(\tR\n" +
-	"invitation\"~\n" +
+	"invitation\"\xc2\x01\n" +
 	"\x0fSignInCandidate\x12\x14\n" +
 	"\x05email\x18\x01 \x01(\tR\x05email\x12#\n" +
 	"\rpassword_hash\x18\x02 \x01(\tR\fpasswordHash\x120\n" +
-	"\x05since\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"\xaa\x02\n" +
+	"\x05since\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x1c\n" +
+	"\tmember_id\x18\xf4\b \x01(\tR\bmemberId\x12$\n" +
+	"\rsecond_factor\x18\xf5\b \x01(\tR\fsecondFactor\"\xcc\x03\n" +
 	"\fStartSession\x12\x14\n" +
 	"\x05email\x18\x01 \x01(\tR\x05email\x12#\n" +
 	"\rpassword_hash\x18\x02 \x01(\tR\fpasswordHash\x12\x1e\n" +
@@ -12816,7 +13278,28 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\asession\x18\x05 \x01(\tR\asession\x12;\n" +
 	"\vexpire_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"expireTime\x12<\n" +
-	"\fidle_timeout\x18\a \x01(\v2\x19.google.protobuf.DurationR\vidleTimeout\"(\n" +
+	"\fidle_timeout\x18\a \x01(\v2\x19.google.protobuf.DurationR\vidleTimeout\x12/\n" +
+	"\x04code\x18\xf4\b \x01(\v2\x1a.granary.node.v1.CodeProofR\x04code\x12V\n" +
+	"\x14second_factor_change\x18\xf5\b \x01(\v2#.granary.node.v1.SecondFactorChangeR\x12secondFactorChange\x12\x17\n" +
+	"\x06client\x18\xf6\b \x01(\tR\x06client\"i\n" +
+	"\tCodeProof\x12#\n" +
+	"\rsecond_factor\x18\x01 \x01(\tR\fsecondFactor\x12\x12\n" +
+	"\x04step\x18\x02 \x01(\x03R\x04step\x12#\n" +
+	"\rrecovery_code\x18\x03 \x01(\tR\frecoveryCode\"_\n" +
+	"\x12SecondFactorChange\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x04step\x18\x02 \x01(\x03R\x04step\x12%\n" +
+	"\x0erecovery_codes\x18\x03 \x03(\tR\rrecoveryCodes\"$\n" +
+	"\fRefundSignIn\x12\x14\n" +
+	"\x05email\x18\x01 \x01(\tR\x05email\"<\n" +
+	"\n" +
+	"GetAccount\x12\x14\n" +
+	"\x05email\x18\x01 \x01(\tR\x05email\x12\x18\n" +
+	"\asession\x18\x02 \x01(\tR\asession\"}\n" +
+	"\x0eRevokeSessions\x12;\n" +
+	"\arequest\x18\x01 \x01(\v2!.granary.v1.RevokeSessionsRequestR\arequest\x12\x14\n" +
+	"\x05email\x18\x02 \x01(\tR\x05email\x12\x18\n" +
+	"\asession\x18\x03 \x01(\tR\asession\"(\n" +
 	"\fRenewSession\x12\x18\n" +
 	"\asession\x18\x01 \x01(\tR\asession\"&\n" +
 	"\n" +
@@ -12899,7 +13382,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\tremaining\x18\a \x01(\x03R\tremaining\x12\x18\n" +
 	"\acharged\x18\b \x01(\x03R\acharged\x12:\n" +
 	"\vretry_after\x18\t \x01(\v2\x19.google.protobuf.DurationR\n" +
-	"retryAfter\"\xa90\n" +
+	"retryAfter\"\x8f4\n" +
 	"\n" +
 	"TenantCall\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x120\n" +
@@ -12947,7 +13430,14 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rrenew_session\x18\xc6\x01 \x01(\v2\x1d.granary.node.v1.RenewSessionH\x00R\frenewSession\x12?\n" +
 	"\vend_session\x18\xc7\x01 \x01(\v2\x1b.granary.node.v1.EndSessionH\x00R\n" +
 	"endSession\x12d\n" +
-	"\x18repeat_member_revocation\x18\xc9\x01 \x01(\v2'.granary.node.v1.RepeatMemberRevocationH\x00R\x16repeatMemberRevocation\x12G\n" +
+	"\x18repeat_member_revocation\x18\xc9\x01 \x01(\v2'.granary.node.v1.RepeatMemberRevocationH\x00R\x16repeatMemberRevocation\x12F\n" +
+	"\x0erefund_sign_in\x18\xf4\b \x01(\v2\x1d.granary.node.v1.RefundSignInH\x00R\frefundSignIn\x12j\n" +
+	"\x1areset_member_second_factor\x18\xf5\b \x01(\v2*.granary.v1.ResetMemberSecondFactorRequestH\x00R\x17resetMemberSecondFactor\x12R\n" +
+	"\x12get_sign_in_policy\x18\xf6\b \x01(\v2\".granary.v1.GetSignInPolicyRequestH\x00R\x0fgetSignInPolicy\x12N\n" +
+	"\x15update_sign_in_policy\x18\xf7\b \x01(\v2\x18.granary.v1.SignInPolicyH\x00R\x12updateSignInPolicy\x12?\n" +
+	"\vget_account\x18\xf8\b \x01(\v2\x1b.granary.node.v1.GetAccountH\x00R\n" +
+	"getAccount\x12K\n" +
+	"\x0frevoke_sessions\x18\xf9\b \x01(\v2\x1f.granary.node.v1.RevokeSessionsH\x00R\x0erevokeSessions\x12G\n" +
 	"\vunbind_role\x18\x10 \x01(\v2$.granary.v1.RemoveRoleBindingRequestH\x00R\n" +
 	"unbindRole\x12D\n" +
 	"\n" +
@@ -13083,7 +13573,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\agranted\x18\x02 \x01(\x03R\agranted\x12\x14\n" +
 	"\x05share\x18\x03 \x01(\x03R\x05share\x12\x14\n" +
 	"\x05limit\x18\x04 \x01(\x03R\x05limit\x12+\n" +
-	"\x03ttl\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\"\xfa\x11\n" +
+	"\x03ttl\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\"\xfa\x12\n" +
 	"\vTenantReply\x12.\n" +
 	"\x05error\x18\x01 \x01(\v2\x16.granary.node.v1.ErrorH\x00R\x05error\x12,\n" +
 	"\x06tenant\x18\x02 \x01(\v2\x12.granary.v1.TenantH\x00R\x06tenant\x12=\n" +
@@ -13101,7 +13591,9 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x0fsource_accounts\x18\xdd\x06 \x01(\v2&.granary.v1.ListSourceAccountsResponseH\x00R\x0esourceAccounts\x128\n" +
 	"\x06member\x18\xbe\x01 \x01(\v2\x1d.granary.node.v1.MemberRecordH\x00R\x06member\x12<\n" +
 	"\amembers\x18\xbf\x01 \x01(\v2\x1f.granary.v1.ListMembersResponseH\x00R\amembers\x12O\n" +
-	"\x11sign_in_candidate\x18\xc0\x01 \x01(\v2 .granary.node.v1.SignInCandidateH\x00R\x0fsignInCandidate\x125\n" +
+	"\x11sign_in_candidate\x18\xc0\x01 \x01(\v2 .granary.node.v1.SignInCandidateH\x00R\x0fsignInCandidate\x12A\n" +
+	"\x0esign_in_policy\x18\xf4\b \x01(\v2\x18.granary.v1.SignInPolicyH\x00R\fsignInPolicy\x12;\n" +
+	"\aaccount\x18\xf5\b \x01(\v2\x1e.granary.v1.GetAccountResponseH\x00R\aaccount\x125\n" +
 	"\tworkspace\x18\x0e \x01(\v2\x15.granary.v1.WorkspaceH\x00R\tworkspace\x12D\n" +
 	"\n" +
 	"workspaces\x18\x0f \x01(\v2\".granary.v1.ListWorkspacesResponseH\x00R\n" +
@@ -13239,7 +13731,7 @@ func file_granary_node_v1_node_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_node_v1_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 123)
+var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 128)
 var file_granary_node_v1_node_proto_goTypes = []any{
 	(SearchStage)(0),                            // 0: granary.node.v1.SearchStage
 	(*Header)(nil),                              // 1: granary.node.v1.Header
@@ -13308,351 +13800,361 @@ var file_granary_node_v1_node_proto_goTypes = []any{
 	(*BeginSignIn)(nil),                         // 64: granary.node.v1.BeginSignIn
 	(*SignInCandidate)(nil),                     // 65: granary.node.v1.SignInCandidate
 	(*StartSession)(nil),                        // 66: granary.node.v1.StartSession
-	(*RenewSession)(nil),                        // 67: granary.node.v1.RenewSession
-	(*EndSession)(nil),                          // 68: granary.node.v1.EndSession
-	(*RepeatMemberRevocation)(nil),              // 69: granary.node.v1.RepeatMemberRevocation
-	(*KeyRecord)(nil),                           // 70: granary.node.v1.KeyRecord
-	(*OnboardTenant)(nil),                       // 71: granary.node.v1.OnboardTenant
-	(*CreateKey)(nil),                           // 72: granary.node.v1.CreateKey
-	(*CreatePublicKey)(nil),                     // 73: granary.node.v1.CreatePublicKey
-	(*Assistant)(nil),                           // 74: granary.node.v1.Assistant
-	(*ReportKeyUse)(nil),                        // 75: granary.node.v1.ReportKeyUse
-	(*KeyUse)(nil),                              // 76: granary.node.v1.KeyUse
-	(*GetSettings)(nil),                         // 77: granary.node.v1.GetSettings
-	(*RegisterKnowledgeBase)(nil),               // 78: granary.node.v1.RegisterKnowledgeBase
-	(*UnregisterKnowledgeBase)(nil),             // 79: granary.node.v1.UnregisterKnowledgeBase
-	(*LeaseTokens)(nil),                         // 80: granary.node.v1.LeaseTokens
-	(*TokenLease)(nil),                          // 81: granary.node.v1.TokenLease
-	(*TenantCall)(nil),                          // 82: granary.node.v1.TenantCall
-	(*AddFile)(nil),                             // 83: granary.node.v1.AddFile
-	(*ImportSettings)(nil),                      // 84: granary.node.v1.ImportSettings
-	(*LeaseStorage)(nil),                        // 85: granary.node.v1.LeaseStorage
-	(*StorageGrant)(nil),                        // 86: granary.node.v1.StorageGrant
-	(*AdmitKnowledgeBase)(nil),                  // 87: granary.node.v1.AdmitKnowledgeBase
-	(*HoldDraft)(nil),                           // 88: granary.node.v1.HoldDraft
-	(*HeldDrafts)(nil),                          // 89: granary.node.v1.HeldDrafts
-	(*CheckStorage)(nil),                        // 90: granary.node.v1.CheckStorage
-	(*ReserveForRestore)(nil),                   // 91: granary.node.v1.ReserveForRestore
-	(*FindFeedback)(nil),                        // 92: granary.node.v1.FindFeedback
-	(*FoundFeedback)(nil),                       // 93: granary.node.v1.FoundFeedback
-	(*FeedbackEvent)(nil),                       // 94: granary.node.v1.FeedbackEvent
-	(*EraseFeedback)(nil),                       // 95: granary.node.v1.EraseFeedback
-	(*IssueUserReceipt)(nil),                    // 96: granary.node.v1.IssueUserReceipt
-	(*RestoreReservation)(nil),                  // 97: granary.node.v1.RestoreReservation
-	(*RestoreTenant)(nil),                       // 98: granary.node.v1.RestoreTenant
-	(*LeasePlaces)(nil),                         // 99: granary.node.v1.LeasePlaces
-	(*PlaceLease)(nil),                          // 100: granary.node.v1.PlaceLease
-	(*TenantReply)(nil),                         // 101: granary.node.v1.TenantReply
-	(*ResolveLlm)(nil),                          // 102: granary.node.v1.ResolveLlm
-	(*TenantLlm)(nil),                           // 103: granary.node.v1.TenantLlm
-	(*ChargeLlmTokens)(nil),                     // 104: granary.node.v1.ChargeLlmTokens
-	(*QueryEmbedding)(nil),                      // 105: granary.node.v1.QueryEmbedding
-	(*SearchPart)(nil),                          // 106: granary.node.v1.SearchPart
-	(*AddedCorrection)(nil),                     // 107: granary.node.v1.AddedCorrection
-	(*CorpusStatistics)(nil),                    // 108: granary.node.v1.CorpusStatistics
-	(*ProfileCounts)(nil),                       // 109: granary.node.v1.ProfileCounts
-	(*SearchSurvey)(nil),                        // 110: granary.node.v1.SearchSurvey
-	(*HitSignals)(nil),                          // 111: granary.node.v1.HitSignals
-	(*SearchPageToken)(nil),                     // 112: granary.node.v1.SearchPageToken
-	nil,                                         // 113: granary.node.v1.ReportAccounts.NamesEntry
-	nil,                                         // 114: granary.node.v1.ReportAccounts.ProvenEntry
-	nil,                                         // 115: granary.node.v1.Error.MetadataEntry
-	nil,                                         // 116: granary.node.v1.ReadEventsResult.DocumentsEntry
-	nil,                                         // 117: granary.node.v1.CorpusStatistics.FrequenciesEntry
-	nil,                                         // 118: granary.node.v1.CorpusStatistics.ProfileWordsEntry
-	nil,                                         // 119: granary.node.v1.CorpusStatistics.ProfileBestEntry
-	nil,                                         // 120: granary.node.v1.SearchSurvey.UnknownWordsEntry
-	nil,                                         // 121: granary.node.v1.SearchSurvey.RareWordsEntry
-	nil,                                         // 122: granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	nil,                                         // 123: granary.node.v1.HitSignals.SimilaritiesEntry
-	(*durationpb.Duration)(nil),                 // 124: google.protobuf.Duration
-	(*v1.TokenScope)(nil),                       // 125: granary.v1.TokenScope
-	(*timestamppb.Timestamp)(nil),               // 126: google.protobuf.Timestamp
-	(*v1.DocumentSpec)(nil),                     // 127: granary.v1.DocumentSpec
-	(*v1.RecordResult)(nil),                     // 128: granary.v1.RecordResult
-	(*v1.Document)(nil),                         // 129: granary.v1.Document
-	(*v1.Event)(nil),                            // 130: granary.v1.Event
-	(*v1.Progress)(nil),                         // 131: granary.v1.Progress
-	(*v1.KnowledgeBase)(nil),                    // 132: granary.v1.KnowledgeBase
-	(*v1.CreateKnowledgeBaseRequest)(nil),       // 133: granary.v1.CreateKnowledgeBaseRequest
-	(*v1.Feedback)(nil),                         // 134: granary.v1.Feedback
-	(*v1.TestQuestion)(nil),                     // 135: granary.v1.TestQuestion
-	(*v1.CreateTestRunRequest)(nil),             // 136: granary.v1.CreateTestRunRequest
-	(*v1.TestRun)(nil),                          // 137: granary.v1.TestRun
-	(*v1.GetKnowledgeBaseRequest)(nil),          // 138: granary.v1.GetKnowledgeBaseRequest
-	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 139: granary.v1.UpdateKnowledgeBaseRequest
-	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 140: granary.v1.DeleteKnowledgeBaseRequest
-	(*v1.GetDocumentRequest)(nil),               // 141: granary.v1.GetDocumentRequest
-	(*v1.ListDocumentsRequest)(nil),             // 142: granary.v1.ListDocumentsRequest
-	(*v1.DeleteDocumentRequest)(nil),            // 143: granary.v1.DeleteDocumentRequest
-	(*v1.CancelDocumentRequest)(nil),            // 144: granary.v1.CancelDocumentRequest
-	(*v1.ReprocessDocumentRequest)(nil),         // 145: granary.v1.ReprocessDocumentRequest
-	(*v1.ListChunksRequest)(nil),                // 146: granary.v1.ListChunksRequest
-	(*v1.GetDocumentTextRequest)(nil),           // 147: granary.v1.GetDocumentTextRequest
-	(*v1.DownloadDocumentRequest)(nil),          // 148: granary.v1.DownloadDocumentRequest
-	(*v1.LocatePassageRequest)(nil),             // 149: granary.v1.LocatePassageRequest
-	(*v1.GetImageRequest)(nil),                  // 150: granary.v1.GetImageRequest
-	(*v1.ListDocumentEventsRequest)(nil),        // 151: granary.v1.ListDocumentEventsRequest
-	(*v1.SearchRequest)(nil),                    // 152: granary.v1.SearchRequest
-	(*v1.SuggestRequest)(nil),                   // 153: granary.v1.SuggestRequest
-	(*v1.QueryTablesRequest)(nil),               // 154: granary.v1.QueryTablesRequest
-	(*v1.SetAccessRuleRequest)(nil),             // 155: granary.v1.SetAccessRuleRequest
-	(*v1.GetAccessRuleRequest)(nil),             // 156: granary.v1.GetAccessRuleRequest
-	(*v1.ListAccessRulesRequest)(nil),           // 157: granary.v1.ListAccessRulesRequest
-	(*v1.DeleteAccessRuleRequest)(nil),          // 158: granary.v1.DeleteAccessRuleRequest
-	(*v1.ExplainAccessRequest)(nil),             // 159: granary.v1.ExplainAccessRequest
-	(*v1.UpdateDocumentRequest)(nil),            // 160: granary.v1.UpdateDocumentRequest
-	(*v1.BatchDeleteDocumentsRequest)(nil),      // 161: granary.v1.BatchDeleteDocumentsRequest
-	(*v1.BatchChangeDocumentsRequest)(nil),      // 162: granary.v1.BatchChangeDocumentsRequest
-	(*v1.CreateSiteRequest)(nil),                // 163: granary.v1.CreateSiteRequest
-	(*v1.GetSiteRequest)(nil),                   // 164: granary.v1.GetSiteRequest
-	(*v1.ListSitesRequest)(nil),                 // 165: granary.v1.ListSitesRequest
-	(*v1.UpdateSiteRequest)(nil),                // 166: granary.v1.UpdateSiteRequest
-	(*v1.DeleteSiteRequest)(nil),                // 167: granary.v1.DeleteSiteRequest
-	(*v1.RunSiteRequest)(nil),                   // 168: granary.v1.RunSiteRequest
-	(*v1.ListSiteRunsRequest)(nil),              // 169: granary.v1.ListSiteRunsRequest
-	(*v1.PreviewSiteRequest)(nil),               // 170: granary.v1.PreviewSiteRequest
-	(*v1.CreateConnectorRequest)(nil),           // 171: granary.v1.CreateConnectorRequest
-	(*v1.GetConnectorRequest)(nil),              // 172: granary.v1.GetConnectorRequest
-	(*v1.ListConnectorsRequest)(nil),            // 173: granary.v1.ListConnectorsRequest
-	(*v1.UpdateConnectorRequest)(nil),           // 174: granary.v1.UpdateConnectorRequest
-	(*v1.DeleteConnectorRequest)(nil),           // 175: granary.v1.DeleteConnectorRequest
-	(*v1.RunConnectorRequest)(nil),              // 176: granary.v1.RunConnectorRequest
-	(*v1.ListConnectorRunsRequest)(nil),         // 177: granary.v1.ListConnectorRunsRequest
-	(*v1.CheckConnectorRequest)(nil),            // 178: granary.v1.CheckConnectorRequest
-	(*v1.PreviewConnectorRequest)(nil),          // 179: granary.v1.PreviewConnectorRequest
-	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 180: granary.v1.RebuildKnowledgeBaseRequest
-	(*v1.ControlRebuildRequest)(nil),            // 181: granary.v1.ControlRebuildRequest
-	(*v1.PromoteRebuildRequest)(nil),            // 182: granary.v1.PromoteRebuildRequest
-	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 183: granary.v1.RollBackKnowledgeBaseRequest
-	(*v1.CheckKnowledgeBaseRequest)(nil),        // 184: granary.v1.CheckKnowledgeBaseRequest
-	(*v1.ListFeedbackRequest)(nil),              // 185: granary.v1.ListFeedbackRequest
-	(*v1.GetAnalyticsRequest)(nil),              // 186: granary.v1.GetAnalyticsRequest
-	(*v1.ListUnansweredQuestionsRequest)(nil),   // 187: granary.v1.ListUnansweredQuestionsRequest
-	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 188: granary.v1.DeleteUnansweredQuestionsRequest
-	(*v1.ListFrequentQueriesRequest)(nil),       // 189: granary.v1.ListFrequentQueriesRequest
-	(*v1.GetAssistantRequest)(nil),              // 190: granary.v1.GetAssistantRequest
-	(*v1.ListTestQuestionsRequest)(nil),         // 191: granary.v1.ListTestQuestionsRequest
-	(*v1.SuggestTestQuestionsRequest)(nil),      // 192: granary.v1.SuggestTestQuestionsRequest
-	(*v1.DeleteTestQuestionsRequest)(nil),       // 193: granary.v1.DeleteTestQuestionsRequest
-	(*v1.ListTestRunsRequest)(nil),              // 194: granary.v1.ListTestRunsRequest
-	(*v1.GetTestRunRequest)(nil),                // 195: granary.v1.GetTestRunRequest
-	(*v1.CreateDraftRequest)(nil),               // 196: granary.v1.CreateDraftRequest
-	(*v1.GetDraftRequest)(nil),                  // 197: granary.v1.GetDraftRequest
-	(*v1.ListDraftsRequest)(nil),                // 198: granary.v1.ListDraftsRequest
-	(*v1.RemoveDraftSourceRequest)(nil),         // 199: granary.v1.RemoveDraftSourceRequest
-	(*v1.PreviewDraftRequest)(nil),              // 200: granary.v1.PreviewDraftRequest
-	(*v1.EstimateDraftRequest)(nil),             // 201: granary.v1.EstimateDraftRequest
-	(*v1.CommitDraftRequest)(nil),               // 202: granary.v1.CommitDraftRequest
-	(*v1.DeleteDraftRequest)(nil),               // 203: granary.v1.DeleteDraftRequest
-	(*v1.BatchUpdateDocumentsRequest)(nil),      // 204: granary.v1.BatchUpdateDocumentsRequest
-	(*v1.BatchCancelDocumentsRequest)(nil),      // 205: granary.v1.BatchCancelDocumentsRequest
-	(*v1.ListRevisionsRequest)(nil),             // 206: granary.v1.ListRevisionsRequest
-	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 207: granary.v1.RestoreKnowledgeBaseRequest
-	(*v1.ListFacetsRequest)(nil),                // 208: granary.v1.ListFacetsRequest
-	(*v1.ListTablesRequest)(nil),                // 209: granary.v1.ListTablesRequest
-	(*v1.ListDocumentsResponse)(nil),            // 210: granary.v1.ListDocumentsResponse
-	(*v1.ListChunksResponse)(nil),               // 211: granary.v1.ListChunksResponse
-	(*v1.GetDocumentTextResponse)(nil),          // 212: granary.v1.GetDocumentTextResponse
-	(*v1.LocatePassageResponse)(nil),            // 213: granary.v1.LocatePassageResponse
-	(*v1.GetImageResponse)(nil),                 // 214: granary.v1.GetImageResponse
-	(*v1.ListDocumentEventsResponse)(nil),       // 215: granary.v1.ListDocumentEventsResponse
-	(*v1.SearchResponse)(nil),                   // 216: granary.v1.SearchResponse
-	(*v1.SuggestResponse)(nil),                  // 217: granary.v1.SuggestResponse
-	(*v1.ListFacetsResponse)(nil),               // 218: granary.v1.ListFacetsResponse
-	(*v1.ListTablesResponse)(nil),               // 219: granary.v1.ListTablesResponse
-	(*v1.QueryTablesResponse)(nil),              // 220: granary.v1.QueryTablesResponse
-	(*v1.AccessRule)(nil),                       // 221: granary.v1.AccessRule
-	(*v1.ListAccessRulesResponse)(nil),          // 222: granary.v1.ListAccessRulesResponse
-	(*v1.ExplainAccessResponse)(nil),            // 223: granary.v1.ExplainAccessResponse
-	(*v1.BatchDeleteDocumentsResponse)(nil),     // 224: granary.v1.BatchDeleteDocumentsResponse
-	(*v1.BatchChangeDocumentsResponse)(nil),     // 225: granary.v1.BatchChangeDocumentsResponse
-	(*v1.Site)(nil),                             // 226: granary.v1.Site
-	(*v1.ListSitesResponse)(nil),                // 227: granary.v1.ListSitesResponse
-	(*v1.SiteRun)(nil),                          // 228: granary.v1.SiteRun
-	(*v1.ListSiteRunsResponse)(nil),             // 229: granary.v1.ListSiteRunsResponse
-	(*v1.PreviewSiteResponse)(nil),              // 230: granary.v1.PreviewSiteResponse
-	(*v1.Connector)(nil),                        // 231: granary.v1.Connector
-	(*v1.ListConnectorsResponse)(nil),           // 232: granary.v1.ListConnectorsResponse
-	(*v1.ConnectorRun)(nil),                     // 233: granary.v1.ConnectorRun
-	(*v1.ListConnectorRunsResponse)(nil),        // 234: granary.v1.ListConnectorRunsResponse
-	(*v1.PreviewConnectorResponse)(nil),         // 235: granary.v1.PreviewConnectorResponse
-	(*v1.CheckConnectorResponse)(nil),           // 236: granary.v1.CheckConnectorResponse
-	(*v1.CheckKnowledgeBaseResponse)(nil),       // 237: granary.v1.CheckKnowledgeBaseResponse
-	(*v1.ListFeedbackResponse)(nil),             // 238: granary.v1.ListFeedbackResponse
-	(*v1.GetAnalyticsResponse)(nil),             // 239: granary.v1.GetAnalyticsResponse
-	(*v1.ListUnansweredQuestionsResponse)(nil),  // 240: granary.v1.ListUnansweredQuestionsResponse
-	(*v1.ListFrequentQueriesResponse)(nil),      // 241: granary.v1.ListFrequentQueriesResponse
-	(*v1.ListTestQuestionsResponse)(nil),        // 242: granary.v1.ListTestQuestionsResponse
-	(*v1.ListTestRunsResponse)(nil),             // 243: granary.v1.ListTestRunsResponse
-	(*v1.Draft)(nil),                            // 244: granary.v1.Draft
-	(*v1.ListDraftsResponse)(nil),               // 245: granary.v1.ListDraftsResponse
-	(*v1.AddDraftSourceResponse)(nil),           // 246: granary.v1.AddDraftSourceResponse
-	(*v1.PreviewDraftResponse)(nil),             // 247: granary.v1.PreviewDraftResponse
-	(*v1.EstimateDraftResponse)(nil),            // 248: granary.v1.EstimateDraftResponse
-	(*v1.CommitDraftResponse)(nil),              // 249: granary.v1.CommitDraftResponse
-	(*v1.BatchCreateDocumentsResponse)(nil),     // 250: granary.v1.BatchCreateDocumentsResponse
-	(*v1.BatchCancelDocumentsResponse)(nil),     // 251: granary.v1.BatchCancelDocumentsResponse
-	(*v1.ListRevisionsResponse)(nil),            // 252: granary.v1.ListRevisionsResponse
-	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 253: granary.v1.RestoreKnowledgeBaseResponse
-	(*v1.Config)(nil),                           // 254: granary.v1.Config
-	(*v1.TenantLimits)(nil),                     // 255: granary.v1.TenantLimits
-	(v1.TenantState)(0),                         // 256: granary.v1.TenantState
-	(*v1.CreateWebhookRequest)(nil),             // 257: granary.v1.CreateWebhookRequest
-	(*v1.RotateWebhookSecretRequest)(nil),       // 258: granary.v1.RotateWebhookSecretRequest
-	(*v1.Webhook)(nil),                          // 259: granary.v1.Webhook
-	(*AppAccess)(nil),                           // 260: granary.node.v1.AppAccess
-	(*v1.CreateMemberRequest)(nil),              // 261: granary.v1.CreateMemberRequest
-	(*v1.Member)(nil),                           // 262: granary.v1.Member
-	(*v1.PublicKey)(nil),                        // 263: granary.v1.PublicKey
-	(*v1.CreateTenantRequest)(nil),              // 264: granary.v1.CreateTenantRequest
-	(*v1.CreateApiKeyRequest)(nil),              // 265: granary.v1.CreateApiKeyRequest
-	(*v1.CreatePublicKeyRequest)(nil),           // 266: granary.v1.CreatePublicKeyRequest
-	(*v1.GetAssistantResponse)(nil),             // 267: granary.v1.GetAssistantResponse
-	(*v1.GetTenantRequest)(nil),                 // 268: granary.v1.GetTenantRequest
-	(*v1.UpdateTenantConfigRequest)(nil),        // 269: granary.v1.UpdateTenantConfigRequest
-	(*v1.ListKnowledgeBasesRequest)(nil),        // 270: granary.v1.ListKnowledgeBasesRequest
-	(*v1.GetApiKeyRequest)(nil),                 // 271: granary.v1.GetApiKeyRequest
-	(*v1.ListApiKeysRequest)(nil),               // 272: granary.v1.ListApiKeysRequest
-	(*v1.RevokeApiKeyRequest)(nil),              // 273: granary.v1.RevokeApiKeyRequest
-	(*v1.UpdatePublicKeyRequest)(nil),           // 274: granary.v1.UpdatePublicKeyRequest
-	(*v1.RoleBinding)(nil),                      // 275: granary.v1.RoleBinding
-	(*v1.DeleteGroupRequest)(nil),               // 276: granary.v1.DeleteGroupRequest
-	(*v1.ListGroupsRequest)(nil),                // 277: granary.v1.ListGroupsRequest
-	(*v1.ListGroupMembersRequest)(nil),          // 278: granary.v1.ListGroupMembersRequest
-	(*v1.ListSourceAccountsRequest)(nil),        // 279: granary.v1.ListSourceAccountsRequest
-	(*v1.LinkSourceAccountRequest)(nil),         // 280: granary.v1.LinkSourceAccountRequest
-	(*v1.GetMemberRequest)(nil),                 // 281: granary.v1.GetMemberRequest
-	(*v1.ListMembersRequest)(nil),               // 282: granary.v1.ListMembersRequest
-	(*v1.UpdateMemberRequest)(nil),              // 283: granary.v1.UpdateMemberRequest
-	(*v1.DeleteMemberRequest)(nil),              // 284: granary.v1.DeleteMemberRequest
-	(*v1.RemoveRoleBindingRequest)(nil),         // 285: granary.v1.RemoveRoleBindingRequest
-	(*v1.ListRoleBindingsRequest)(nil),          // 286: granary.v1.ListRoleBindingsRequest
-	(*ConnectApp)(nil),                          // 287: granary.node.v1.ConnectApp
-	(*RotateAppToken)(nil),                      // 288: granary.node.v1.RotateAppToken
-	(*ListApps)(nil),                            // 289: granary.node.v1.ListApps
-	(*DisconnectApp)(nil),                       // 290: granary.node.v1.DisconnectApp
-	(*v1.CreateWorkspaceRequest)(nil),           // 291: granary.v1.CreateWorkspaceRequest
-	(*v1.ListWorkspacesRequest)(nil),            // 292: granary.v1.ListWorkspacesRequest
-	(*v1.Workspace)(nil),                        // 293: granary.v1.Workspace
-	(*v1.DeleteWorkspaceRequest)(nil),           // 294: granary.v1.DeleteWorkspaceRequest
-	(*v1.UpdateTenantRequest)(nil),              // 295: granary.v1.UpdateTenantRequest
-	(*v1.SuspendTenantRequest)(nil),             // 296: granary.v1.SuspendTenantRequest
-	(*v1.ResumeTenantRequest)(nil),              // 297: granary.v1.ResumeTenantRequest
-	(*v1.DeleteTenantRequest)(nil),              // 298: granary.v1.DeleteTenantRequest
-	(*v1.UndeleteTenantRequest)(nil),            // 299: granary.v1.UndeleteTenantRequest
-	(*v1.DescribeTenantRequest)(nil),            // 300: granary.v1.DescribeTenantRequest
-	(*v1.GetWorkspaceRequest)(nil),              // 301: granary.v1.GetWorkspaceRequest
-	(*v1.GetUsageRequest)(nil),                  // 302: granary.v1.GetUsageRequest
-	(*v1.RecountUsageRequest)(nil),              // 303: granary.v1.RecountUsageRequest
-	(*v1.GetLlmRequest)(nil),                    // 304: granary.v1.GetLlmRequest
-	(*v1.SetLlmRequest)(nil),                    // 305: granary.v1.SetLlmRequest
-	(*v1.DeleteLlmRequest)(nil),                 // 306: granary.v1.DeleteLlmRequest
-	(*v1.GetConversationSettingsRequest)(nil),   // 307: granary.v1.GetConversationSettingsRequest
-	(*v1.ConversationSettings)(nil),             // 308: granary.v1.ConversationSettings
-	(*v1.DeleteFileRequest)(nil),                // 309: granary.v1.DeleteFileRequest
-	(*v1.GetWebhookRequest)(nil),                // 310: granary.v1.GetWebhookRequest
-	(*v1.ListWebhooksRequest)(nil),              // 311: granary.v1.ListWebhooksRequest
-	(*v1.UpdateWebhookRequest)(nil),             // 312: granary.v1.UpdateWebhookRequest
-	(*v1.DeleteWebhookRequest)(nil),             // 313: granary.v1.DeleteWebhookRequest
-	(*v1.TestWebhookRequest)(nil),               // 314: granary.v1.TestWebhookRequest
-	(*v1.ListWebhookDeliveriesRequest)(nil),     // 315: granary.v1.ListWebhookDeliveriesRequest
-	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 316: granary.v1.ResendWebhookDeliveriesRequest
-	(*v1.FileSpec)(nil),                         // 317: granary.v1.FileSpec
-	(*v1.File)(nil),                             // 318: granary.v1.File
-	(*v1.Tenant)(nil),                           // 319: granary.v1.Tenant
-	(*v1.ListKnowledgeBasesResponse)(nil),       // 320: granary.v1.ListKnowledgeBasesResponse
-	(*v1.ApiKey)(nil),                           // 321: granary.v1.ApiKey
-	(*v1.ListApiKeysResponse)(nil),              // 322: granary.v1.ListApiKeysResponse
-	(*v1.ListRoleBindingsResponse)(nil),         // 323: granary.v1.ListRoleBindingsResponse
-	(*v1.Group)(nil),                            // 324: granary.v1.Group
-	(*v1.ListGroupsResponse)(nil),               // 325: granary.v1.ListGroupsResponse
-	(*v1.ListGroupMembersResponse)(nil),         // 326: granary.v1.ListGroupMembersResponse
-	(*v1.ListSourceAccountsResponse)(nil),       // 327: granary.v1.ListSourceAccountsResponse
-	(*v1.ListMembersResponse)(nil),              // 328: granary.v1.ListMembersResponse
-	(*v1.ListWorkspacesResponse)(nil),           // 329: granary.v1.ListWorkspacesResponse
-	(*AppRotation)(nil),                         // 330: granary.node.v1.AppRotation
-	(*v1.ListConnectedAppsResponse)(nil),        // 331: granary.v1.ListConnectedAppsResponse
-	(*v1.CreateTenantResponse)(nil),             // 332: granary.v1.CreateTenantResponse
-	(*v1.Usage)(nil),                            // 333: granary.v1.Usage
-	(*v1.Quota)(nil),                            // 334: granary.v1.Quota
-	(*v1.RecountUsageResponse)(nil),             // 335: granary.v1.RecountUsageResponse
-	(*v1.ListWebhooksResponse)(nil),             // 336: granary.v1.ListWebhooksResponse
-	(*v1.WebhookDelivery)(nil),                  // 337: granary.v1.WebhookDelivery
-	(*v1.ListWebhookDeliveriesResponse)(nil),    // 338: granary.v1.ListWebhookDeliveriesResponse
-	(*v1.TestLlmRequest)(nil),                   // 339: granary.v1.TestLlmRequest
-	(*v1.Llm)(nil),                              // 340: granary.v1.Llm
+	(*CodeProof)(nil),                           // 67: granary.node.v1.CodeProof
+	(*SecondFactorChange)(nil),                  // 68: granary.node.v1.SecondFactorChange
+	(*RefundSignIn)(nil),                        // 69: granary.node.v1.RefundSignIn
+	(*GetAccount)(nil),                          // 70: granary.node.v1.GetAccount
+	(*RevokeSessions)(nil),                      // 71: granary.node.v1.RevokeSessions
+	(*RenewSession)(nil),                        // 72: granary.node.v1.RenewSession
+	(*EndSession)(nil),                          // 73: granary.node.v1.EndSession
+	(*RepeatMemberRevocation)(nil),              // 74: granary.node.v1.RepeatMemberRevocation
+	(*KeyRecord)(nil),                           // 75: granary.node.v1.KeyRecord
+	(*OnboardTenant)(nil),                       // 76: granary.node.v1.OnboardTenant
+	(*CreateKey)(nil),                           // 77: granary.node.v1.CreateKey
+	(*CreatePublicKey)(nil),                     // 78: granary.node.v1.CreatePublicKey
+	(*Assistant)(nil),                           // 79: granary.node.v1.Assistant
+	(*ReportKeyUse)(nil),                        // 80: granary.node.v1.ReportKeyUse
+	(*KeyUse)(nil),                              // 81: granary.node.v1.KeyUse
+	(*GetSettings)(nil),                         // 82: granary.node.v1.GetSettings
+	(*RegisterKnowledgeBase)(nil),               // 83: granary.node.v1.RegisterKnowledgeBase
+	(*UnregisterKnowledgeBase)(nil),             // 84: granary.node.v1.UnregisterKnowledgeBase
+	(*LeaseTokens)(nil),                         // 85: granary.node.v1.LeaseTokens
+	(*TokenLease)(nil),                          // 86: granary.node.v1.TokenLease
+	(*TenantCall)(nil),                          // 87: granary.node.v1.TenantCall
+	(*AddFile)(nil),                             // 88: granary.node.v1.AddFile
+	(*ImportSettings)(nil),                      // 89: granary.node.v1.ImportSettings
+	(*LeaseStorage)(nil),                        // 90: granary.node.v1.LeaseStorage
+	(*StorageGrant)(nil),                        // 91: granary.node.v1.StorageGrant
+	(*AdmitKnowledgeBase)(nil),                  // 92: granary.node.v1.AdmitKnowledgeBase
+	(*HoldDraft)(nil),                           // 93: granary.node.v1.HoldDraft
+	(*HeldDrafts)(nil),                          // 94: granary.node.v1.HeldDrafts
+	(*CheckStorage)(nil),                        // 95: granary.node.v1.CheckStorage
+	(*ReserveForRestore)(nil),                   // 96: granary.node.v1.ReserveForRestore
+	(*FindFeedback)(nil),                        // 97: granary.node.v1.FindFeedback
+	(*FoundFeedback)(nil),                       // 98: granary.node.v1.FoundFeedback
+	(*FeedbackEvent)(nil),                       // 99: granary.node.v1.FeedbackEvent
+	(*EraseFeedback)(nil),                       // 100: granary.node.v1.EraseFeedback
+	(*IssueUserReceipt)(nil),                    // 101: granary.node.v1.IssueUserReceipt
+	(*RestoreReservation)(nil),                  // 102: granary.node.v1.RestoreReservation
+	(*RestoreTenant)(nil),                       // 103: granary.node.v1.RestoreTenant
+	(*LeasePlaces)(nil),                         // 104: granary.node.v1.LeasePlaces
+	(*PlaceLease)(nil),                          // 105: granary.node.v1.PlaceLease
+	(*TenantReply)(nil),                         // 106: granary.node.v1.TenantReply
+	(*ResolveLlm)(nil),                          // 107: granary.node.v1.ResolveLlm
+	(*TenantLlm)(nil),                           // 108: granary.node.v1.TenantLlm
+	(*ChargeLlmTokens)(nil),                     // 109: granary.node.v1.ChargeLlmTokens
+	(*QueryEmbedding)(nil),                      // 110: granary.node.v1.QueryEmbedding
+	(*SearchPart)(nil),                          // 111: granary.node.v1.SearchPart
+	(*AddedCorrection)(nil),                     // 112: granary.node.v1.AddedCorrection
+	(*CorpusStatistics)(nil),                    // 113: granary.node.v1.CorpusStatistics
+	(*ProfileCounts)(nil),                       // 114: granary.node.v1.ProfileCounts
+	(*SearchSurvey)(nil),                        // 115: granary.node.v1.SearchSurvey
+	(*HitSignals)(nil),                          // 116: granary.node.v1.HitSignals
+	(*SearchPageToken)(nil),                     // 117: granary.node.v1.SearchPageToken
+	nil,                                         // 118: granary.node.v1.ReportAccounts.NamesEntry
+	nil,                                         // 119: granary.node.v1.ReportAccounts.ProvenEntry
+	nil,                                         // 120: granary.node.v1.Error.MetadataEntry
+	nil,                                         // 121: granary.node.v1.ReadEventsResult.DocumentsEntry
+	nil,                                         // 122: granary.node.v1.CorpusStatistics.FrequenciesEntry
+	nil,                                         // 123: granary.node.v1.CorpusStatistics.ProfileWordsEntry
+	nil,                                         // 124: granary.node.v1.CorpusStatistics.ProfileBestEntry
+	nil,                                         // 125: granary.node.v1.SearchSurvey.UnknownWordsEntry
+	nil,                                         // 126: granary.node.v1.SearchSurvey.RareWordsEntry
+	nil,                                         // 127: granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	nil,                                         // 128: granary.node.v1.HitSignals.SimilaritiesEntry
+	(*durationpb.Duration)(nil),                 // 129: google.protobuf.Duration
+	(*v1.TokenScope)(nil),                       // 130: granary.v1.TokenScope
+	(*timestamppb.Timestamp)(nil),               // 131: google.protobuf.Timestamp
+	(*v1.DocumentSpec)(nil),                     // 132: granary.v1.DocumentSpec
+	(*v1.RecordResult)(nil),                     // 133: granary.v1.RecordResult
+	(*v1.Document)(nil),                         // 134: granary.v1.Document
+	(*v1.Event)(nil),                            // 135: granary.v1.Event
+	(*v1.Progress)(nil),                         // 136: granary.v1.Progress
+	(*v1.KnowledgeBase)(nil),                    // 137: granary.v1.KnowledgeBase
+	(*v1.CreateKnowledgeBaseRequest)(nil),       // 138: granary.v1.CreateKnowledgeBaseRequest
+	(*v1.Feedback)(nil),                         // 139: granary.v1.Feedback
+	(*v1.TestQuestion)(nil),                     // 140: granary.v1.TestQuestion
+	(*v1.CreateTestRunRequest)(nil),             // 141: granary.v1.CreateTestRunRequest
+	(*v1.TestRun)(nil),                          // 142: granary.v1.TestRun
+	(*v1.GetKnowledgeBaseRequest)(nil),          // 143: granary.v1.GetKnowledgeBaseRequest
+	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 144: granary.v1.UpdateKnowledgeBaseRequest
+	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 145: granary.v1.DeleteKnowledgeBaseRequest
+	(*v1.GetDocumentRequest)(nil),               // 146: granary.v1.GetDocumentRequest
+	(*v1.ListDocumentsRequest)(nil),             // 147: granary.v1.ListDocumentsRequest
+	(*v1.DeleteDocumentRequest)(nil),            // 148: granary.v1.DeleteDocumentRequest
+	(*v1.CancelDocumentRequest)(nil),            // 149: granary.v1.CancelDocumentRequest
+	(*v1.ReprocessDocumentRequest)(nil),         // 150: granary.v1.ReprocessDocumentRequest
+	(*v1.ListChunksRequest)(nil),                // 151: granary.v1.ListChunksRequest
+	(*v1.GetDocumentTextRequest)(nil),           // 152: granary.v1.GetDocumentTextRequest
+	(*v1.DownloadDocumentRequest)(nil),          // 153: granary.v1.DownloadDocumentRequest
+	(*v1.LocatePassageRequest)(nil),             // 154: granary.v1.LocatePassageRequest
+	(*v1.GetImageRequest)(nil),                  // 155: granary.v1.GetImageRequest
+	(*v1.ListDocumentEventsRequest)(nil),        // 156: granary.v1.ListDocumentEventsRequest
+	(*v1.SearchRequest)(nil),                    // 157: granary.v1.SearchRequest
+	(*v1.SuggestRequest)(nil),                   // 158: granary.v1.SuggestRequest
+	(*v1.QueryTablesRequest)(nil),               // 159: granary.v1.QueryTablesRequest
+	(*v1.SetAccessRuleRequest)(nil),             // 160: granary.v1.SetAccessRuleRequest
+	(*v1.GetAccessRuleRequest)(nil),             // 161: granary.v1.GetAccessRuleRequest
+	(*v1.ListAccessRulesRequest)(nil),           // 162: granary.v1.ListAccessRulesRequest
+	(*v1.DeleteAccessRuleRequest)(nil),          // 163: granary.v1.DeleteAccessRuleRequest
+	(*v1.ExplainAccessRequest)(nil),             // 164: granary.v1.ExplainAccessRequest
+	(*v1.UpdateDocumentRequest)(nil),            // 165: granary.v1.UpdateDocumentRequest
+	(*v1.BatchDeleteDocumentsRequest)(nil),      // 166: granary.v1.BatchDeleteDocumentsRequest
+	(*v1.BatchChangeDocumentsRequest)(nil),      // 167: granary.v1.BatchChangeDocumentsRequest
+	(*v1.CreateSiteRequest)(nil),                // 168: granary.v1.CreateSiteRequest
+	(*v1.GetSiteRequest)(nil),                   // 169: granary.v1.GetSiteRequest
+	(*v1.ListSitesRequest)(nil),                 // 170: granary.v1.ListSitesRequest
+	(*v1.UpdateSiteRequest)(nil),                // 171: granary.v1.UpdateSiteRequest
+	(*v1.DeleteSiteRequest)(nil),                // 172: granary.v1.DeleteSiteRequest
+	(*v1.RunSiteRequest)(nil),                   // 173: granary.v1.RunSiteRequest
+	(*v1.ListSiteRunsRequest)(nil),              // 174: granary.v1.ListSiteRunsRequest
+	(*v1.PreviewSiteRequest)(nil),               // 175: granary.v1.PreviewSiteRequest
+	(*v1.CreateConnectorRequest)(nil),           // 176: granary.v1.CreateConnectorRequest
+	(*v1.GetConnectorRequest)(nil),              // 177: granary.v1.GetConnectorRequest
+	(*v1.ListConnectorsRequest)(nil),            // 178: granary.v1.ListConnectorsRequest
+	(*v1.UpdateConnectorRequest)(nil),           // 179: granary.v1.UpdateConnectorRequest
+	(*v1.DeleteConnectorRequest)(nil),           // 180: granary.v1.DeleteConnectorRequest
+	(*v1.RunConnectorRequest)(nil),              // 181: granary.v1.RunConnectorRequest
+	(*v1.ListConnectorRunsRequest)(nil),         // 182: granary.v1.ListConnectorRunsRequest
+	(*v1.CheckConnectorRequest)(nil),            // 183: granary.v1.CheckConnectorRequest
+	(*v1.PreviewConnectorRequest)(nil),          // 184: granary.v1.PreviewConnectorRequest
+	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 185: granary.v1.RebuildKnowledgeBaseRequest
+	(*v1.ControlRebuildRequest)(nil),            // 186: granary.v1.ControlRebuildRequest
+	(*v1.PromoteRebuildRequest)(nil),            // 187: granary.v1.PromoteRebuildRequest
+	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 188: granary.v1.RollBackKnowledgeBaseRequest
+	(*v1.CheckKnowledgeBaseRequest)(nil),        // 189: granary.v1.CheckKnowledgeBaseRequest
+	(*v1.ListFeedbackRequest)(nil),              // 190: granary.v1.ListFeedbackRequest
+	(*v1.GetAnalyticsRequest)(nil),              // 191: granary.v1.GetAnalyticsRequest
+	(*v1.ListUnansweredQuestionsRequest)(nil),   // 192: granary.v1.ListUnansweredQuestionsRequest
+	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 193: granary.v1.DeleteUnansweredQuestionsRequest
+	(*v1.ListFrequentQueriesRequest)(nil),       // 194: granary.v1.ListFrequentQueriesRequest
+	(*v1.GetAssistantRequest)(nil),              // 195: granary.v1.GetAssistantRequest
+	(*v1.ListTestQuestionsRequest)(nil),         // 196: granary.v1.ListTestQuestionsRequest
+	(*v1.SuggestTestQuestionsRequest)(nil),      // 197: granary.v1.SuggestTestQuestionsRequest
+	(*v1.DeleteTestQuestionsRequest)(nil),       // 198: granary.v1.DeleteTestQuestionsRequest
+	(*v1.ListTestRunsRequest)(nil),              // 199: granary.v1.ListTestRunsRequest
+	(*v1.GetTestRunRequest)(nil),                // 200: granary.v1.GetTestRunRequest
+	(*v1.CreateDraftRequest)(nil),               // 201: granary.v1.CreateDraftRequest
+	(*v1.GetDraftRequest)(nil),                  // 202: granary.v1.GetDraftRequest
+	(*v1.ListDraftsRequest)(nil),                // 203: granary.v1.ListDraftsRequest
+	(*v1.RemoveDraftSourceRequest)(nil),         // 204: granary.v1.RemoveDraftSourceRequest
+	(*v1.PreviewDraftRequest)(nil),              // 205: granary.v1.PreviewDraftRequest
+	(*v1.EstimateDraftRequest)(nil),             // 206: granary.v1.EstimateDraftRequest
+	(*v1.CommitDraftRequest)(nil),               // 207: granary.v1.CommitDraftRequest
+	(*v1.DeleteDraftRequest)(nil),               // 208: granary.v1.DeleteDraftRequest
+	(*v1.BatchUpdateDocumentsRequest)(nil),      // 209: granary.v1.BatchUpdateDocumentsRequest
+	(*v1.BatchCancelDocumentsRequest)(nil),      // 210: granary.v1.BatchCancelDocumentsRequest
+	(*v1.ListRevisionsRequest)(nil),             // 211: granary.v1.ListRevisionsRequest
+	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 212: granary.v1.RestoreKnowledgeBaseRequest
+	(*v1.ListFacetsRequest)(nil),                // 213: granary.v1.ListFacetsRequest
+	(*v1.ListTablesRequest)(nil),                // 214: granary.v1.ListTablesRequest
+	(*v1.ListDocumentsResponse)(nil),            // 215: granary.v1.ListDocumentsResponse
+	(*v1.ListChunksResponse)(nil),               // 216: granary.v1.ListChunksResponse
+	(*v1.GetDocumentTextResponse)(nil),          // 217: granary.v1.GetDocumentTextResponse
+	(*v1.LocatePassageResponse)(nil),            // 218: granary.v1.LocatePassageResponse
+	(*v1.GetImageResponse)(nil),                 // 219: granary.v1.GetImageResponse
+	(*v1.ListDocumentEventsResponse)(nil),       // 220: granary.v1.ListDocumentEventsResponse
+	(*v1.SearchResponse)(nil),                   // 221: granary.v1.SearchResponse
+	(*v1.SuggestResponse)(nil),                  // 222: granary.v1.SuggestResponse
+	(*v1.ListFacetsResponse)(nil),               // 223: granary.v1.ListFacetsResponse
+	(*v1.ListTablesResponse)(nil),               // 224: granary.v1.ListTablesResponse
+	(*v1.QueryTablesResponse)(nil),              // 225: granary.v1.QueryTablesResponse
+	(*v1.AccessRule)(nil),                       // 226: granary.v1.AccessRule
+	(*v1.ListAccessRulesResponse)(nil),          // 227: granary.v1.ListAccessRulesResponse
+	(*v1.ExplainAccessResponse)(nil),            // 228: granary.v1.ExplainAccessResponse
+	(*v1.BatchDeleteDocumentsResponse)(nil),     // 229: granary.v1.BatchDeleteDocumentsResponse
+	(*v1.BatchChangeDocumentsResponse)(nil),     // 230: granary.v1.BatchChangeDocumentsResponse
+	(*v1.Site)(nil),                             // 231: granary.v1.Site
+	(*v1.ListSitesResponse)(nil),                // 232: granary.v1.ListSitesResponse
+	(*v1.SiteRun)(nil),                          // 233: granary.v1.SiteRun
+	(*v1.ListSiteRunsResponse)(nil),             // 234: granary.v1.ListSiteRunsResponse
+	(*v1.PreviewSiteResponse)(nil),              // 235: granary.v1.PreviewSiteResponse
+	(*v1.Connector)(nil),                        // 236: granary.v1.Connector
+	(*v1.ListConnectorsResponse)(nil),           // 237: granary.v1.ListConnectorsResponse
+	(*v1.ConnectorRun)(nil),                     // 238: granary.v1.ConnectorRun
+	(*v1.ListConnectorRunsResponse)(nil),        // 239: granary.v1.ListConnectorRunsResponse
+	(*v1.PreviewConnectorResponse)(nil),         // 240: granary.v1.PreviewConnectorResponse
+	(*v1.CheckConnectorResponse)(nil),           // 241: granary.v1.CheckConnectorResponse
+	(*v1.CheckKnowledgeBaseResponse)(nil),       // 242: granary.v1.CheckKnowledgeBaseResponse
+	(*v1.ListFeedbackResponse)(nil),             // 243: granary.v1.ListFeedbackResponse
+	(*v1.GetAnalyticsResponse)(nil),             // 244: granary.v1.GetAnalyticsResponse
+	(*v1.ListUnansweredQuestionsResponse)(nil),  // 245: granary.v1.ListUnansweredQuestionsResponse
+	(*v1.ListFrequentQueriesResponse)(nil),      // 246: granary.v1.ListFrequentQueriesResponse
+	(*v1.ListTestQuestionsResponse)(nil),        // 247: granary.v1.ListTestQuestionsResponse
+	(*v1.ListTestRunsResponse)(nil),             // 248: granary.v1.ListTestRunsResponse
+	(*v1.Draft)(nil),                            // 249: granary.v1.Draft
+	(*v1.ListDraftsResponse)(nil),               // 250: granary.v1.ListDraftsResponse
+	(*v1.AddDraftSourceResponse)(nil),           // 251: granary.v1.AddDraftSourceResponse
+	(*v1.PreviewDraftResponse)(nil),             // 252: granary.v1.PreviewDraftResponse
+	(*v1.EstimateDraftResponse)(nil),            // 253: granary.v1.EstimateDraftResponse
+	(*v1.CommitDraftResponse)(nil),              // 254: granary.v1.CommitDraftResponse
+	(*v1.BatchCreateDocumentsResponse)(nil),     // 255: granary.v1.BatchCreateDocumentsResponse
+	(*v1.BatchCancelDocumentsResponse)(nil),     // 256: granary.v1.BatchCancelDocumentsResponse
+	(*v1.ListRevisionsResponse)(nil),            // 257: granary.v1.ListRevisionsResponse
+	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 258: granary.v1.RestoreKnowledgeBaseResponse
+	(*v1.Config)(nil),                           // 259: granary.v1.Config
+	(*v1.TenantLimits)(nil),                     // 260: granary.v1.TenantLimits
+	(v1.TenantState)(0),                         // 261: granary.v1.TenantState
+	(*v1.CreateWebhookRequest)(nil),             // 262: granary.v1.CreateWebhookRequest
+	(*v1.RotateWebhookSecretRequest)(nil),       // 263: granary.v1.RotateWebhookSecretRequest
+	(*v1.Webhook)(nil),                          // 264: granary.v1.Webhook
+	(*AppAccess)(nil),                           // 265: granary.node.v1.AppAccess
+	(*v1.CreateMemberRequest)(nil),              // 266: granary.v1.CreateMemberRequest
+	(*v1.Member)(nil),                           // 267: granary.v1.Member
+	(*v1.RevokeSessionsRequest)(nil),            // 268: granary.v1.RevokeSessionsRequest
+	(*v1.PublicKey)(nil),                        // 269: granary.v1.PublicKey
+	(*v1.CreateTenantRequest)(nil),              // 270: granary.v1.CreateTenantRequest
+	(*v1.CreateApiKeyRequest)(nil),              // 271: granary.v1.CreateApiKeyRequest
+	(*v1.CreatePublicKeyRequest)(nil),           // 272: granary.v1.CreatePublicKeyRequest
+	(*v1.GetAssistantResponse)(nil),             // 273: granary.v1.GetAssistantResponse
+	(*v1.GetTenantRequest)(nil),                 // 274: granary.v1.GetTenantRequest
+	(*v1.UpdateTenantConfigRequest)(nil),        // 275: granary.v1.UpdateTenantConfigRequest
+	(*v1.ListKnowledgeBasesRequest)(nil),        // 276: granary.v1.ListKnowledgeBasesRequest
+	(*v1.GetApiKeyRequest)(nil),                 // 277: granary.v1.GetApiKeyRequest
+	(*v1.ListApiKeysRequest)(nil),               // 278: granary.v1.ListApiKeysRequest
+	(*v1.RevokeApiKeyRequest)(nil),              // 279: granary.v1.RevokeApiKeyRequest
+	(*v1.UpdatePublicKeyRequest)(nil),           // 280: granary.v1.UpdatePublicKeyRequest
+	(*v1.RoleBinding)(nil),                      // 281: granary.v1.RoleBinding
+	(*v1.DeleteGroupRequest)(nil),               // 282: granary.v1.DeleteGroupRequest
+	(*v1.ListGroupsRequest)(nil),                // 283: granary.v1.ListGroupsRequest
+	(*v1.ListGroupMembersRequest)(nil),          // 284: granary.v1.ListGroupMembersRequest
+	(*v1.ListSourceAccountsRequest)(nil),        // 285: granary.v1.ListSourceAccountsRequest
+	(*v1.LinkSourceAccountRequest)(nil),         // 286: granary.v1.LinkSourceAccountRequest
+	(*v1.GetMemberRequest)(nil),                 // 287: granary.v1.GetMemberRequest
+	(*v1.ListMembersRequest)(nil),               // 288: granary.v1.ListMembersRequest
+	(*v1.UpdateMemberRequest)(nil),              // 289: granary.v1.UpdateMemberRequest
+	(*v1.DeleteMemberRequest)(nil),              // 290: granary.v1.DeleteMemberRequest
+	(*v1.ResetMemberSecondFactorRequest)(nil),   // 291: granary.v1.ResetMemberSecondFactorRequest
+	(*v1.GetSignInPolicyRequest)(nil),           // 292: granary.v1.GetSignInPolicyRequest
+	(*v1.SignInPolicy)(nil),                     // 293: granary.v1.SignInPolicy
+	(*v1.RemoveRoleBindingRequest)(nil),         // 294: granary.v1.RemoveRoleBindingRequest
+	(*v1.ListRoleBindingsRequest)(nil),          // 295: granary.v1.ListRoleBindingsRequest
+	(*ConnectApp)(nil),                          // 296: granary.node.v1.ConnectApp
+	(*RotateAppToken)(nil),                      // 297: granary.node.v1.RotateAppToken
+	(*ListApps)(nil),                            // 298: granary.node.v1.ListApps
+	(*DisconnectApp)(nil),                       // 299: granary.node.v1.DisconnectApp
+	(*v1.CreateWorkspaceRequest)(nil),           // 300: granary.v1.CreateWorkspaceRequest
+	(*v1.ListWorkspacesRequest)(nil),            // 301: granary.v1.ListWorkspacesRequest
+	(*v1.Workspace)(nil),                        // 302: granary.v1.Workspace
+	(*v1.DeleteWorkspaceRequest)(nil),           // 303: granary.v1.DeleteWorkspaceRequest
+	(*v1.UpdateTenantRequest)(nil),              // 304: granary.v1.UpdateTenantRequest
+	(*v1.SuspendTenantRequest)(nil),             // 305: granary.v1.SuspendTenantRequest
+	(*v1.ResumeTenantRequest)(nil),              // 306: granary.v1.ResumeTenantRequest
+	(*v1.DeleteTenantRequest)(nil),              // 307: granary.v1.DeleteTenantRequest
+	(*v1.UndeleteTenantRequest)(nil),            // 308: granary.v1.UndeleteTenantRequest
+	(*v1.DescribeTenantRequest)(nil),            // 309: granary.v1.DescribeTenantRequest
+	(*v1.GetWorkspaceRequest)(nil),              // 310: granary.v1.GetWorkspaceRequest
+	(*v1.GetUsageRequest)(nil),                  // 311: granary.v1.GetUsageRequest
+	(*v1.RecountUsageRequest)(nil),              // 312: granary.v1.RecountUsageRequest
+	(*v1.GetLlmRequest)(nil),                    // 313: granary.v1.GetLlmRequest
+	(*v1.SetLlmRequest)(nil),                    // 314: granary.v1.SetLlmRequest
+	(*v1.DeleteLlmRequest)(nil),                 // 315: granary.v1.DeleteLlmRequest
+	(*v1.GetConversationSettingsRequest)(nil),   // 316: granary.v1.GetConversationSettingsRequest
+	(*v1.ConversationSettings)(nil),             // 317: granary.v1.ConversationSettings
+	(*v1.DeleteFileRequest)(nil),                // 318: granary.v1.DeleteFileRequest
+	(*v1.GetWebhookRequest)(nil),                // 319: granary.v1.GetWebhookRequest
+	(*v1.ListWebhooksRequest)(nil),              // 320: granary.v1.ListWebhooksRequest
+	(*v1.UpdateWebhookRequest)(nil),             // 321: granary.v1.UpdateWebhookRequest
+	(*v1.DeleteWebhookRequest)(nil),             // 322: granary.v1.DeleteWebhookRequest
+	(*v1.TestWebhookRequest)(nil),               // 323: granary.v1.TestWebhookRequest
+	(*v1.ListWebhookDeliveriesRequest)(nil),     // 324: granary.v1.ListWebhookDeliveriesRequest
+	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 325: granary.v1.ResendWebhookDeliveriesRequest
+	(*v1.FileSpec)(nil),                         // 326: granary.v1.FileSpec
+	(*v1.File)(nil),                             // 327: granary.v1.File
+	(*v1.Tenant)(nil),                           // 328: granary.v1.Tenant
+	(*v1.ListKnowledgeBasesResponse)(nil),       // 329: granary.v1.ListKnowledgeBasesResponse
+	(*v1.ApiKey)(nil),                           // 330: granary.v1.ApiKey
+	(*v1.ListApiKeysResponse)(nil),              // 331: granary.v1.ListApiKeysResponse
+	(*v1.ListRoleBindingsResponse)(nil),         // 332: granary.v1.ListRoleBindingsResponse
+	(*v1.Group)(nil),                            // 333: granary.v1.Group
+	(*v1.ListGroupsResponse)(nil),               // 334: granary.v1.ListGroupsResponse
+	(*v1.ListGroupMembersResponse)(nil),         // 335: granary.v1.ListGroupMembersResponse
+	(*v1.ListSourceAccountsResponse)(nil),       // 336: granary.v1.ListSourceAccountsResponse
+	(*v1.ListMembersResponse)(nil),              // 337: granary.v1.ListMembersResponse
+	(*v1.GetAccountResponse)(nil),               // 338: granary.v1.GetAccountResponse
+	(*v1.ListWorkspacesResponse)(nil),           // 339: granary.v1.ListWorkspacesResponse
+	(*AppRotation)(nil),                         // 340: granary.node.v1.AppRotation
+	(*v1.ListConnectedAppsResponse)(nil),        // 341: granary.v1.ListConnectedAppsResponse
+	(*v1.CreateTenantResponse)(nil),             // 342: granary.v1.CreateTenantResponse
+	(*v1.Usage)(nil),                            // 343: granary.v1.Usage
+	(*v1.Quota)(nil),                            // 344: granary.v1.Quota
+	(*v1.RecountUsageResponse)(nil),             // 345: granary.v1.RecountUsageResponse
+	(*v1.ListWebhooksResponse)(nil),             // 346: granary.v1.ListWebhooksResponse
+	(*v1.WebhookDelivery)(nil),                  // 347: granary.v1.WebhookDelivery
+	(*v1.ListWebhookDeliveriesResponse)(nil),    // 348: granary.v1.ListWebhookDeliveriesResponse
+	(*v1.TestLlmRequest)(nil),                   // 349: granary.v1.TestLlmRequest
+	(*v1.Llm)(nil),                              // 350: granary.v1.Llm
 }
 var file_granary_node_v1_node_proto_depIdxs = []int32{
-	124, // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
+	129, // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
 	4,   // 1: granary.node.v1.Header.grants:type_name -> granary.node.v1.Grant
 	2,   // 2: granary.node.v1.Header.scoped_caller:type_name -> granary.node.v1.ScopedCaller
 	5,   // 3: granary.node.v1.Header.reader:type_name -> granary.node.v1.Reader
 	5,   // 4: granary.node.v1.Header.as_user:type_name -> granary.node.v1.Reader
-	125, // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
-	126, // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
-	113, // 7: granary.node.v1.ReportAccounts.names:type_name -> granary.node.v1.ReportAccounts.NamesEntry
-	114, // 8: granary.node.v1.ReportAccounts.proven:type_name -> granary.node.v1.ReportAccounts.ProvenEntry
-	115, // 9: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
+	130, // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
+	131, // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
+	118, // 7: granary.node.v1.ReportAccounts.names:type_name -> granary.node.v1.ReportAccounts.NamesEntry
+	119, // 8: granary.node.v1.ReportAccounts.proven:type_name -> granary.node.v1.ReportAccounts.ProvenEntry
+	120, // 9: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
 	15,  // 10: granary.node.v1.Error.fields:type_name -> granary.node.v1.FieldViolation
-	124, // 11: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
-	127, // 12: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
+	129, // 11: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
+	132, // 12: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
 	16,  // 13: granary.node.v1.AddDocument.source:type_name -> granary.node.v1.SourceRef
 	17,  // 14: granary.node.v1.AddDocuments.documents:type_name -> granary.node.v1.AddDocument
 	17,  // 15: granary.node.v1.UpsertDocuments.documents:type_name -> granary.node.v1.AddDocument
-	128, // 16: granary.node.v1.RecordResults.results:type_name -> granary.v1.RecordResult
+	133, // 16: granary.node.v1.RecordResults.results:type_name -> granary.v1.RecordResult
 	17,  // 17: granary.node.v1.AddEach.documents:type_name -> granary.node.v1.AddDocument
 	23,  // 18: granary.node.v1.AddEachResults.results:type_name -> granary.node.v1.AddEachResult
 	27,  // 19: granary.node.v1.AddEachResult.added:type_name -> granary.node.v1.AddDocumentResult
 	14,  // 20: granary.node.v1.AddEachResult.error:type_name -> granary.node.v1.Error
 	17,  // 21: granary.node.v1.SyncItem.document:type_name -> granary.node.v1.AddDocument
-	129, // 22: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
-	127, // 23: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
+	134, // 22: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
+	132, // 23: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
 	16,  // 24: granary.node.v1.AddDraftSource.source:type_name -> granary.node.v1.SourceRef
-	124, // 25: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
-	126, // 26: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
-	130, // 27: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
-	131, // 28: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
-	116, // 29: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
-	132, // 30: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	129, // 25: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
+	131, // 26: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
+	135, // 27: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
+	136, // 28: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
+	121, // 29: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
+	137, // 30: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
 	35,  // 31: granary.node.v1.ExportPage.documents:type_name -> granary.node.v1.ExportDocument
-	127, // 32: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
+	132, // 32: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
 	16,  // 33: granary.node.v1.ExportDocument.source:type_name -> granary.node.v1.SourceRef
-	129, // 34: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
-	133, // 35: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	134, // 36: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
-	135, // 37: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
-	136, // 38: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
-	137, // 39: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
+	134, // 34: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
+	138, // 35: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	139, // 36: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
+	140, // 37: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
+	141, // 38: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
+	142, // 39: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
 	1,   // 40: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
-	105, // 41: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
-	106, // 42: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
-	133, // 43: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	138, // 44: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
-	139, // 45: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
-	140, // 46: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
+	110, // 41: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
+	111, // 42: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
+	138, // 43: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	143, // 44: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
+	144, // 45: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
+	145, // 46: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
 	17,  // 47: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
-	141, // 48: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
-	142, // 49: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
-	143, // 50: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
-	144, // 51: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
-	145, // 52: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
-	146, // 53: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
-	147, // 54: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
-	148, // 55: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
-	149, // 56: granary.node.v1.KnowledgeBaseCall.locate_passage:type_name -> granary.v1.LocatePassageRequest
-	150, // 57: granary.node.v1.KnowledgeBaseCall.get_image:type_name -> granary.v1.GetImageRequest
-	151, // 58: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
-	152, // 59: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
-	153, // 60: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
+	146, // 48: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
+	147, // 49: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
+	148, // 50: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
+	149, // 51: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
+	150, // 52: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
+	151, // 53: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
+	152, // 54: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
+	153, // 55: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
+	154, // 56: granary.node.v1.KnowledgeBaseCall.locate_passage:type_name -> granary.v1.LocatePassageRequest
+	155, // 57: granary.node.v1.KnowledgeBaseCall.get_image:type_name -> granary.v1.GetImageRequest
+	156, // 58: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
+	157, // 59: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
+	158, // 60: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
 	44,  // 61: granary.node.v1.KnowledgeBaseCall.list_facets:type_name -> granary.node.v1.ListFacets
 	45,  // 62: granary.node.v1.KnowledgeBaseCall.list_tables:type_name -> granary.node.v1.ListTables
-	154, // 63: granary.node.v1.KnowledgeBaseCall.query_tables:type_name -> granary.v1.QueryTablesRequest
-	155, // 64: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
-	156, // 65: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
-	157, // 66: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
-	158, // 67: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
-	159, // 68: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
+	159, // 63: granary.node.v1.KnowledgeBaseCall.query_tables:type_name -> granary.v1.QueryTablesRequest
+	160, // 64: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
+	161, // 65: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
+	162, // 66: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
+	163, // 67: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
+	164, // 68: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
 	12,  // 69: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
 	9,   // 70: granary.node.v1.KnowledgeBaseCall.check_replaced_text:type_name -> granary.node.v1.CheckReplacedText
 	10,  // 71: granary.node.v1.KnowledgeBaseCall.count_allowed:type_name -> granary.node.v1.CountAllowed
@@ -13661,327 +14163,338 @@ var file_granary_node_v1_node_proto_depIdxs = []int32{
 	52,  // 74: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
 	33,  // 75: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
 	36,  // 76: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
-	91,  // 77: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
-	92,  // 78: granary.node.v1.KnowledgeBaseCall.find_feedback:type_name -> granary.node.v1.FindFeedback
-	95,  // 79: granary.node.v1.KnowledgeBaseCall.erase_feedback:type_name -> granary.node.v1.EraseFeedback
+	96,  // 77: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
+	97,  // 78: granary.node.v1.KnowledgeBaseCall.find_feedback:type_name -> granary.node.v1.FindFeedback
+	100, // 79: granary.node.v1.KnowledgeBaseCall.erase_feedback:type_name -> granary.node.v1.EraseFeedback
 	37,  // 80: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
 	31,  // 81: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
-	160, // 82: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
-	161, // 83: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
-	162, // 84: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
-	163, // 85: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
-	164, // 86: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
-	165, // 87: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
-	166, // 88: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
-	167, // 89: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
-	168, // 90: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
-	169, // 91: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
-	170, // 92: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
+	165, // 82: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
+	166, // 83: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
+	167, // 84: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
+	168, // 85: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
+	169, // 86: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
+	170, // 87: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
+	171, // 88: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
+	172, // 89: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
+	173, // 90: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
+	174, // 91: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
+	175, // 92: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
 	25,  // 93: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
-	171, // 94: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
-	172, // 95: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
-	173, // 96: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
-	174, // 97: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
-	175, // 98: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
-	176, // 99: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
-	177, // 100: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
-	178, // 101: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
-	179, // 102: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
+	176, // 94: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
+	177, // 95: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
+	178, // 96: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
+	179, // 97: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
+	180, // 98: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
+	181, // 99: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
+	182, // 100: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
+	183, // 101: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
+	184, // 102: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
 	26,  // 103: granary.node.v1.KnowledgeBaseCall.sync_item:type_name -> granary.node.v1.SyncItem
-	180, // 104: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
-	181, // 105: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
-	182, // 106: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
-	183, // 107: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
-	184, // 108: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
+	185, // 104: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
+	186, // 105: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
+	187, // 106: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
+	188, // 107: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
+	189, // 108: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
 	38,  // 109: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
-	185, // 110: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
-	186, // 111: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
-	187, // 112: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
-	188, // 113: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
-	189, // 114: granary.node.v1.KnowledgeBaseCall.list_frequent:type_name -> granary.v1.ListFrequentQueriesRequest
+	190, // 110: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
+	191, // 111: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
+	192, // 112: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
+	193, // 113: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
+	194, // 114: granary.node.v1.KnowledgeBaseCall.list_frequent:type_name -> granary.v1.ListFrequentQueriesRequest
 	39,  // 115: granary.node.v1.KnowledgeBaseCall.record_declined:type_name -> granary.node.v1.RecordDeclined
-	190, // 116: granary.node.v1.KnowledgeBaseCall.get_assistant:type_name -> granary.v1.GetAssistantRequest
-	191, // 117: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
-	192, // 118: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
+	195, // 116: granary.node.v1.KnowledgeBaseCall.get_assistant:type_name -> granary.v1.GetAssistantRequest
+	196, // 117: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
+	197, // 118: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
 	40,  // 119: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
-	193, // 120: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
+	198, // 120: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
 	41,  // 121: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
-	194, // 122: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
-	195, // 123: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
+	199, // 122: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
+	200, // 123: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
 	47,  // 124: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
 	49,  // 125: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
-	196, // 126: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
-	197, // 127: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
-	198, // 128: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
+	201, // 126: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
+	202, // 127: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
+	203, // 128: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
 	28,  // 129: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
-	199, // 130: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
-	200, // 131: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
-	201, // 132: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
-	202, // 133: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
-	203, // 134: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
+	204, // 130: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
+	205, // 131: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
+	206, // 132: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
+	207, // 133: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
+	208, // 134: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
 	18,  // 135: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
 	19,  // 136: granary.node.v1.KnowledgeBaseCall.upsert_documents:type_name -> granary.node.v1.UpsertDocuments
 	21,  // 137: granary.node.v1.KnowledgeBaseCall.add_each:type_name -> granary.node.v1.AddEach
-	204, // 138: granary.node.v1.KnowledgeBaseCall.batch_update:type_name -> granary.v1.BatchUpdateDocumentsRequest
-	205, // 139: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
+	209, // 138: granary.node.v1.KnowledgeBaseCall.batch_update:type_name -> granary.v1.BatchUpdateDocumentsRequest
+	210, // 139: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
 	24,  // 140: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
-	206, // 141: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
-	207, // 142: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
-	208, // 143: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
-	209, // 144: granary.node.v1.ListTables.request:type_name -> granary.v1.ListTablesRequest
+	211, // 141: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
+	212, // 142: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
+	213, // 143: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
+	214, // 144: granary.node.v1.ListTables.request:type_name -> granary.v1.ListTablesRequest
 	1,   // 145: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
-	110, // 146: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
-	111, // 147: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
+	115, // 146: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
+	116, // 147: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
 	14,  // 148: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
-	132, // 149: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	137, // 149: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
 	27,  // 150: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
-	129, // 151: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
-	210, // 152: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
-	211, // 153: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
-	212, // 154: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
+	134, // 151: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
+	215, // 152: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
+	216, // 153: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
+	217, // 154: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
 	46,  // 155: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
-	213, // 156: granary.node.v1.KnowledgeBaseReply.passage_boxes:type_name -> granary.v1.LocatePassageResponse
-	214, // 157: granary.node.v1.KnowledgeBaseReply.image:type_name -> granary.v1.GetImageResponse
-	215, // 158: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
-	216, // 159: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
-	217, // 160: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
-	218, // 161: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
-	219, // 162: granary.node.v1.KnowledgeBaseReply.tables:type_name -> granary.v1.ListTablesResponse
-	220, // 163: granary.node.v1.KnowledgeBaseReply.table_result:type_name -> granary.v1.QueryTablesResponse
-	221, // 164: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
-	222, // 165: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
-	223, // 166: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
+	218, // 156: granary.node.v1.KnowledgeBaseReply.passage_boxes:type_name -> granary.v1.LocatePassageResponse
+	219, // 157: granary.node.v1.KnowledgeBaseReply.image:type_name -> granary.v1.GetImageResponse
+	220, // 158: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
+	221, // 159: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
+	222, // 160: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
+	223, // 161: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
+	224, // 162: granary.node.v1.KnowledgeBaseReply.tables:type_name -> granary.v1.ListTablesResponse
+	225, // 163: granary.node.v1.KnowledgeBaseReply.table_result:type_name -> granary.v1.QueryTablesResponse
+	226, // 164: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
+	227, // 165: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
+	228, // 166: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
 	13,  // 167: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
 	30,  // 168: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
 	42,  // 169: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
-	224, // 170: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
-	225, // 171: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
-	226, // 172: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
-	227, // 173: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
-	228, // 174: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
-	229, // 175: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
-	230, // 176: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
-	231, // 177: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
-	232, // 178: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
-	233, // 179: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
-	234, // 180: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
-	235, // 181: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
-	236, // 182: granary.node.v1.KnowledgeBaseReply.connector_check:type_name -> granary.v1.CheckConnectorResponse
-	237, // 183: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
-	134, // 184: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
-	238, // 185: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
-	239, // 186: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
-	240, // 187: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
-	241, // 188: granary.node.v1.KnowledgeBaseReply.frequent:type_name -> granary.v1.ListFrequentQueriesResponse
-	74,  // 189: granary.node.v1.KnowledgeBaseReply.assistant:type_name -> granary.node.v1.Assistant
-	242, // 190: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
-	137, // 191: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
-	243, // 192: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
+	229, // 170: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
+	230, // 171: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
+	231, // 172: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
+	232, // 173: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
+	233, // 174: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
+	234, // 175: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
+	235, // 176: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
+	236, // 177: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
+	237, // 178: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
+	238, // 179: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
+	239, // 180: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
+	240, // 181: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
+	241, // 182: granary.node.v1.KnowledgeBaseReply.connector_check:type_name -> granary.v1.CheckConnectorResponse
+	242, // 183: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
+	139, // 184: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
+	243, // 185: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
+	244, // 186: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
+	245, // 187: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
+	246, // 188: granary.node.v1.KnowledgeBaseReply.frequent:type_name -> granary.v1.ListFrequentQueriesResponse
+	79,  // 189: granary.node.v1.KnowledgeBaseReply.assistant:type_name -> granary.node.v1.Assistant
+	247, // 190: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
+	142, // 191: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
+	248, // 192: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
 	34,  // 193: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
-	97,  // 194: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
-	93,  // 195: granary.node.v1.KnowledgeBaseReply.found_feedback:type_name -> granary.node.v1.FoundFeedback
+	102, // 194: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
+	98,  // 195: granary.node.v1.KnowledgeBaseReply.found_feedback:type_name -> granary.node.v1.FoundFeedback
 	48,  // 196: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
 	50,  // 197: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
-	244, // 198: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
-	245, // 199: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
-	246, // 200: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
-	247, // 201: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
-	248, // 202: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
-	249, // 203: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
-	250, // 204: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
+	249, // 198: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
+	250, // 199: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
+	251, // 200: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
+	252, // 201: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
+	253, // 202: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
+	254, // 203: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
+	255, // 204: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
 	20,  // 205: granary.node.v1.KnowledgeBaseReply.records:type_name -> granary.node.v1.RecordResults
 	22,  // 206: granary.node.v1.KnowledgeBaseReply.add_each:type_name -> granary.node.v1.AddEachResults
-	251, // 207: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
-	252, // 208: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
-	253, // 209: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
-	254, // 210: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
-	255, // 211: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
-	256, // 212: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
+	256, // 207: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
+	257, // 208: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
+	258, // 209: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
+	259, // 210: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
+	260, // 211: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
+	261, // 212: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
 	53,  // 213: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
-	257, // 214: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
-	258, // 215: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
-	259, // 216: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
-	256, // 217: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
+	262, // 214: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
+	263, // 215: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
+	264, // 216: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
+	261, // 217: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
 	4,   // 218: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
-	126, // 219: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
-	70,  // 220: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
+	131, // 219: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
+	75,  // 220: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
 	5,   // 221: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
-	260, // 222: granary.node.v1.Access.app:type_name -> granary.node.v1.AppAccess
-	126, // 223: granary.node.v1.Access.session_expire_time:type_name -> google.protobuf.Timestamp
-	124, // 224: granary.node.v1.NewInvitation.ttl:type_name -> google.protobuf.Duration
-	261, // 225: granary.node.v1.CreateMember.request:type_name -> granary.v1.CreateMemberRequest
+	265, // 222: granary.node.v1.Access.app:type_name -> granary.node.v1.AppAccess
+	131, // 223: granary.node.v1.Access.session_expire_time:type_name -> google.protobuf.Timestamp
+	129, // 224: granary.node.v1.NewInvitation.ttl:type_name -> google.protobuf.Duration
+	266, // 225: granary.node.v1.CreateMember.request:type_name -> granary.v1.CreateMemberRequest
 	60,  // 226: granary.node.v1.CreateMember.invitation:type_name -> granary.node.v1.NewInvitation
 	60,  // 227: granary.node.v1.ResetMemberPassword.invitation:type_name -> granary.node.v1.NewInvitation
-	262, // 228: granary.node.v1.MemberRecord.member:type_name -> granary.v1.Member
-	126, // 229: granary.node.v1.SignInCandidate.since:type_name -> google.protobuf.Timestamp
-	126, // 230: granary.node.v1.StartSession.expire_time:type_name -> google.protobuf.Timestamp
-	124, // 231: granary.node.v1.StartSession.idle_timeout:type_name -> google.protobuf.Duration
-	126, // 232: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
-	263, // 233: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
-	264, // 234: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
-	265, // 235: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
-	266, // 236: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
-	267, // 237: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
-	76,  // 238: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
-	126, // 239: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
-	126, // 240: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	124, // 241: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
-	124, // 242: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
-	1,   // 243: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
-	268, // 244: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
-	269, // 245: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
-	77,  // 246: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
-	78,  // 247: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
-	79,  // 248: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
-	11,  // 249: granary.node.v1.TenantCall.claim_name:type_name -> granary.node.v1.ClaimName
-	270, // 250: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
-	32,  // 251: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
-	58,  // 252: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
-	75,  // 253: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
-	72,  // 254: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
-	271, // 255: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
-	272, // 256: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
-	273, // 257: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
-	73,  // 258: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
-	274, // 259: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
-	275, // 260: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
-	8,   // 261: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
-	276, // 262: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
-	277, // 263: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
-	278, // 264: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
-	6,   // 265: granary.node.v1.TenantCall.report_accounts:type_name -> granary.node.v1.ReportAccounts
-	279, // 266: granary.node.v1.TenantCall.list_source_accounts:type_name -> granary.v1.ListSourceAccountsRequest
-	280, // 267: granary.node.v1.TenantCall.link_source_account:type_name -> granary.v1.LinkSourceAccountRequest
-	61,  // 268: granary.node.v1.TenantCall.create_member:type_name -> granary.node.v1.CreateMember
-	281, // 269: granary.node.v1.TenantCall.get_member:type_name -> granary.v1.GetMemberRequest
-	282, // 270: granary.node.v1.TenantCall.list_members:type_name -> granary.v1.ListMembersRequest
-	283, // 271: granary.node.v1.TenantCall.update_member:type_name -> granary.v1.UpdateMemberRequest
-	62,  // 272: granary.node.v1.TenantCall.reset_member_password:type_name -> granary.node.v1.ResetMemberPassword
-	284, // 273: granary.node.v1.TenantCall.delete_member:type_name -> granary.v1.DeleteMemberRequest
-	64,  // 274: granary.node.v1.TenantCall.begin_sign_in:type_name -> granary.node.v1.BeginSignIn
-	66,  // 275: granary.node.v1.TenantCall.start_session:type_name -> granary.node.v1.StartSession
-	67,  // 276: granary.node.v1.TenantCall.renew_session:type_name -> granary.node.v1.RenewSession
-	68,  // 277: granary.node.v1.TenantCall.end_session:type_name -> granary.node.v1.EndSession
-	69,  // 278: granary.node.v1.TenantCall.repeat_member_revocation:type_name -> granary.node.v1.RepeatMemberRevocation
-	285, // 279: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
-	286, // 280: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
-	287, // 281: granary.node.v1.TenantCall.connect_app:type_name -> granary.node.v1.ConnectApp
-	288, // 282: granary.node.v1.TenantCall.rotate_app_token:type_name -> granary.node.v1.RotateAppToken
-	289, // 283: granary.node.v1.TenantCall.list_apps:type_name -> granary.node.v1.ListApps
-	290, // 284: granary.node.v1.TenantCall.disconnect_app:type_name -> granary.node.v1.DisconnectApp
-	291, // 285: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
-	292, // 286: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
-	293, // 287: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
-	294, // 288: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
-	264, // 289: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
-	295, // 290: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
-	296, // 291: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
-	297, // 292: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
-	298, // 293: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
-	299, // 294: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
-	300, // 295: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
-	71,  // 296: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
-	301, // 297: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
-	80,  // 298: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
-	302, // 299: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
-	85,  // 300: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
-	99,  // 301: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
-	303, // 302: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
-	90,  // 303: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
-	84,  // 304: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
-	98,  // 305: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
-	96,  // 306: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
-	104, // 307: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
-	304, // 308: granary.node.v1.TenantCall.get_llm:type_name -> granary.v1.GetLlmRequest
-	305, // 309: granary.node.v1.TenantCall.set_llm:type_name -> granary.v1.SetLlmRequest
-	306, // 310: granary.node.v1.TenantCall.delete_llm:type_name -> granary.v1.DeleteLlmRequest
-	102, // 311: granary.node.v1.TenantCall.resolve_llm:type_name -> granary.node.v1.ResolveLlm
-	307, // 312: granary.node.v1.TenantCall.get_conversation_settings:type_name -> granary.v1.GetConversationSettingsRequest
-	308, // 313: granary.node.v1.TenantCall.update_conversation_settings:type_name -> granary.v1.ConversationSettings
-	88,  // 314: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
-	87,  // 315: granary.node.v1.TenantCall.admit_knowledge_base:type_name -> granary.node.v1.AdmitKnowledgeBase
-	83,  // 316: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
-	309, // 317: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
-	55,  // 318: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
-	310, // 319: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
-	311, // 320: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
-	312, // 321: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
-	313, // 322: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
-	56,  // 323: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
-	314, // 324: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
-	315, // 325: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
-	316, // 326: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
-	54,  // 327: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
-	317, // 328: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
-	16,  // 329: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
-	318, // 330: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
-	254, // 331: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
-	293, // 332: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
-	275, // 333: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
-	14,  // 334: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
-	126, // 335: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
-	134, // 336: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
-	94,  // 337: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	94,  // 338: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	126, // 339: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
-	124, // 340: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
-	14,  // 341: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
-	319, // 342: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
-	52,  // 343: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
-	320, // 344: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
-	42,  // 345: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
-	59,  // 346: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
-	321, // 347: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
-	322, // 348: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
-	323, // 349: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
-	324, // 350: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
-	325, // 351: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
-	326, // 352: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
-	7,   // 353: granary.node.v1.TenantReply.unmatched_accounts:type_name -> granary.node.v1.UnmatchedAccounts
-	327, // 354: granary.node.v1.TenantReply.source_accounts:type_name -> granary.v1.ListSourceAccountsResponse
-	63,  // 355: granary.node.v1.TenantReply.member:type_name -> granary.node.v1.MemberRecord
-	328, // 356: granary.node.v1.TenantReply.members:type_name -> granary.v1.ListMembersResponse
-	65,  // 357: granary.node.v1.TenantReply.sign_in_candidate:type_name -> granary.node.v1.SignInCandidate
-	293, // 358: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
-	329, // 359: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
-	330, // 360: granary.node.v1.TenantReply.app_rotation:type_name -> granary.node.v1.AppRotation
-	331, // 361: granary.node.v1.TenantReply.apps:type_name -> granary.v1.ListConnectedAppsResponse
-	332, // 362: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
-	81,  // 363: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
-	333, // 364: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
-	334, // 365: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
-	103, // 366: granary.node.v1.TenantReply.llm:type_name -> granary.node.v1.TenantLlm
-	86,  // 367: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
-	100, // 368: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
-	335, // 369: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
-	308, // 370: granary.node.v1.TenantReply.conversation_settings:type_name -> granary.v1.ConversationSettings
-	89,  // 371: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
-	57,  // 372: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
-	336, // 373: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
-	337, // 374: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
-	338, // 375: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
-	339, // 376: granary.node.v1.ResolveLlm.trial:type_name -> granary.v1.TestLlmRequest
-	340, // 377: granary.node.v1.TenantLlm.settings:type_name -> granary.v1.Llm
-	0,   // 378: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
-	108, // 379: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
-	107, // 380: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
-	117, // 381: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
-	118, // 382: granary.node.v1.CorpusStatistics.profile_words:type_name -> granary.node.v1.CorpusStatistics.ProfileWordsEntry
-	119, // 383: granary.node.v1.CorpusStatistics.profile_best:type_name -> granary.node.v1.CorpusStatistics.ProfileBestEntry
-	108, // 384: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
-	120, // 385: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
-	105, // 386: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
-	121, // 387: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
-	122, // 388: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	126, // 389: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
-	123, // 390: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
-	129, // 391: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
-	109, // 392: granary.node.v1.CorpusStatistics.ProfileWordsEntry.value:type_name -> granary.node.v1.ProfileCounts
-	393, // [393:393] is the sub-list for method output_type
-	393, // [393:393] is the sub-list for method input_type
-	393, // [393:393] is the sub-list for extension type_name
-	393, // [393:393] is the sub-list for extension extendee
-	0,   // [0:393] is the sub-list for field type_name
+	267, // 228: granary.node.v1.MemberRecord.member:type_name -> granary.v1.Member
+	131, // 229: granary.node.v1.SignInCandidate.since:type_name -> google.protobuf.Timestamp
+	131, // 230: granary.node.v1.StartSession.expire_time:type_name -> google.protobuf.Timestamp
+	129, // 231: granary.node.v1.StartSession.idle_timeout:type_name -> google.protobuf.Duration
+	67,  // 232: granary.node.v1.StartSession.code:type_name -> granary.node.v1.CodeProof
+	68,  // 233: granary.node.v1.StartSession.second_factor_change:type_name -> granary.node.v1.SecondFactorChange
+	268, // 234: granary.node.v1.RevokeSessions.request:type_name -> granary.v1.RevokeSessionsRequest
+	131, // 235: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
+	269, // 236: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
+	270, // 237: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
+	271, // 238: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
+	272, // 239: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
+	273, // 240: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
+	81,  // 241: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
+	131, // 242: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
+	131, // 243: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	129, // 244: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
+	129, // 245: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
+	1,   // 246: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
+	274, // 247: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
+	275, // 248: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
+	82,  // 249: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
+	83,  // 250: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
+	84,  // 251: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
+	11,  // 252: granary.node.v1.TenantCall.claim_name:type_name -> granary.node.v1.ClaimName
+	276, // 253: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
+	32,  // 254: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
+	58,  // 255: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
+	80,  // 256: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
+	77,  // 257: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
+	277, // 258: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
+	278, // 259: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
+	279, // 260: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
+	78,  // 261: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
+	280, // 262: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
+	281, // 263: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
+	8,   // 264: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
+	282, // 265: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
+	283, // 266: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
+	284, // 267: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
+	6,   // 268: granary.node.v1.TenantCall.report_accounts:type_name -> granary.node.v1.ReportAccounts
+	285, // 269: granary.node.v1.TenantCall.list_source_accounts:type_name -> granary.v1.ListSourceAccountsRequest
+	286, // 270: granary.node.v1.TenantCall.link_source_account:type_name -> granary.v1.LinkSourceAccountRequest
+	61,  // 271: granary.node.v1.TenantCall.create_member:type_name -> granary.node.v1.CreateMember
+	287, // 272: granary.node.v1.TenantCall.get_member:type_name -> granary.v1.GetMemberRequest
+	288, // 273: granary.node.v1.TenantCall.list_members:type_name -> granary.v1.ListMembersRequest
+	289, // 274: granary.node.v1.TenantCall.update_member:type_name -> granary.v1.UpdateMemberRequest
+	62,  // 275: granary.node.v1.TenantCall.reset_member_password:type_name -> granary.node.v1.ResetMemberPassword
+	290, // 276: granary.node.v1.TenantCall.delete_member:type_name -> granary.v1.DeleteMemberRequest
+	64,  // 277: granary.node.v1.TenantCall.begin_sign_in:type_name -> granary.node.v1.BeginSignIn
+	66,  // 278: granary.node.v1.TenantCall.start_session:type_name -> granary.node.v1.StartSession
+	72,  // 279: granary.node.v1.TenantCall.renew_session:type_name -> granary.node.v1.RenewSession
+	73,  // 280: granary.node.v1.TenantCall.end_session:type_name -> granary.node.v1.EndSession
+	74,  // 281: granary.node.v1.TenantCall.repeat_member_revocation:type_name -> granary.node.v1.RepeatMemberRevocation
+	69,  // 282: granary.node.v1.TenantCall.refund_sign_in:type_name -> granary.node.v1.RefundSignIn
+	291, // 283: granary.node.v1.TenantCall.reset_member_second_factor:type_name -> granary.v1.ResetMemberSecondFactorRequest
+	292, // 284: granary.node.v1.TenantCall.get_sign_in_policy:type_name -> granary.v1.GetSignInPolicyRequest
+	293, // 285: granary.node.v1.TenantCall.update_sign_in_policy:type_name -> granary.v1.SignInPolicy
+	70,  // 286: granary.node.v1.TenantCall.get_account:type_name -> granary.node.v1.GetAccount
+	71,  // 287: granary.node.v1.TenantCall.revoke_sessions:type_name -> granary.node.v1.RevokeSessions
+	294, // 288: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
+	295, // 289: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
+	296, // 290: granary.node.v1.TenantCall.connect_app:type_name -> granary.node.v1.ConnectApp
+	297, // 291: granary.node.v1.TenantCall.rotate_app_token:type_name -> granary.node.v1.RotateAppToken
+	298, // 292: granary.node.v1.TenantCall.list_apps:type_name -> granary.node.v1.ListApps
+	299, // 293: granary.node.v1.TenantCall.disconnect_app:type_name -> granary.node.v1.DisconnectApp
+	300, // 294: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
+	301, // 295: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
+	302, // 296: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
+	303, // 297: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
+	270, // 298: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
+	304, // 299: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
+	305, // 300: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
+	306, // 301: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
+	307, // 302: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
+	308, // 303: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
+	309, // 304: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
+	76,  // 305: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
+	310, // 306: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
+	85,  // 307: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
+	311, // 308: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
+	90,  // 309: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
+	104, // 310: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
+	312, // 311: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
+	95,  // 312: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
+	89,  // 313: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
+	103, // 314: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
+	101, // 315: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
+	109, // 316: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
+	313, // 317: granary.node.v1.TenantCall.get_llm:type_name -> granary.v1.GetLlmRequest
+	314, // 318: granary.node.v1.TenantCall.set_llm:type_name -> granary.v1.SetLlmRequest
+	315, // 319: granary.node.v1.TenantCall.delete_llm:type_name -> granary.v1.DeleteLlmRequest
+	107, // 320: granary.node.v1.TenantCall.resolve_llm:type_name -> granary.node.v1.ResolveLlm
+	316, // 321: granary.node.v1.TenantCall.get_conversation_settings:type_name -> granary.v1.GetConversationSettingsRequest
+	317, // 322: granary.node.v1.TenantCall.update_conversation_settings:type_name -> granary.v1.ConversationSettings
+	93,  // 323: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
+	92,  // 324: granary.node.v1.TenantCall.admit_knowledge_base:type_name -> granary.node.v1.AdmitKnowledgeBase
+	88,  // 325: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
+	318, // 326: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
+	55,  // 327: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
+	319, // 328: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
+	320, // 329: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
+	321, // 330: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
+	322, // 331: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
+	56,  // 332: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
+	323, // 333: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
+	324, // 334: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
+	325, // 335: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
+	54,  // 336: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
+	326, // 337: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
+	16,  // 338: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
+	327, // 339: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
+	259, // 340: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
+	302, // 341: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
+	281, // 342: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
+	14,  // 343: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
+	131, // 344: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
+	139, // 345: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
+	99,  // 346: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	99,  // 347: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	131, // 348: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
+	129, // 349: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
+	14,  // 350: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
+	328, // 351: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
+	52,  // 352: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
+	329, // 353: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
+	42,  // 354: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
+	59,  // 355: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
+	330, // 356: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
+	331, // 357: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
+	332, // 358: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
+	333, // 359: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
+	334, // 360: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
+	335, // 361: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
+	7,   // 362: granary.node.v1.TenantReply.unmatched_accounts:type_name -> granary.node.v1.UnmatchedAccounts
+	336, // 363: granary.node.v1.TenantReply.source_accounts:type_name -> granary.v1.ListSourceAccountsResponse
+	63,  // 364: granary.node.v1.TenantReply.member:type_name -> granary.node.v1.MemberRecord
+	337, // 365: granary.node.v1.TenantReply.members:type_name -> granary.v1.ListMembersResponse
+	65,  // 366: granary.node.v1.TenantReply.sign_in_candidate:type_name -> granary.node.v1.SignInCandidate
+	293, // 367: granary.node.v1.TenantReply.sign_in_policy:type_name -> granary.v1.SignInPolicy
+	338, // 368: granary.node.v1.TenantReply.account:type_name -> granary.v1.GetAccountResponse
+	302, // 369: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
+	339, // 370: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
+	340, // 371: granary.node.v1.TenantReply.app_rotation:type_name -> granary.node.v1.AppRotation
+	341, // 372: granary.node.v1.TenantReply.apps:type_name -> granary.v1.ListConnectedAppsResponse
+	342, // 373: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
+	86,  // 374: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
+	343, // 375: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
+	344, // 376: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
+	108, // 377: granary.node.v1.TenantReply.llm:type_name -> granary.node.v1.TenantLlm
+	91,  // 378: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
+	105, // 379: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
+	345, // 380: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
+	317, // 381: granary.node.v1.TenantReply.conversation_settings:type_name -> granary.v1.ConversationSettings
+	94,  // 382: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
+	57,  // 383: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
+	346, // 384: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
+	347, // 385: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
+	348, // 386: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
+	349, // 387: granary.node.v1.ResolveLlm.trial:type_name -> granary.v1.TestLlmRequest
+	350, // 388: granary.node.v1.TenantLlm.settings:type_name -> granary.v1.Llm
+	0,   // 389: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
+	113, // 390: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
+	112, // 391: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
+	122, // 392: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
+	123, // 393: granary.node.v1.CorpusStatistics.profile_words:type_name -> granary.node.v1.CorpusStatistics.ProfileWordsEntry
+	124, // 394: granary.node.v1.CorpusStatistics.profile_best:type_name -> granary.node.v1.CorpusStatistics.ProfileBestEntry
+	113, // 395: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
+	125, // 396: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
+	110, // 397: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
+	126, // 398: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
+	127, // 399: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	131, // 400: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
+	128, // 401: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
+	134, // 402: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
+	114, // 403: granary.node.v1.CorpusStatistics.ProfileWordsEntry.value:type_name -> granary.node.v1.ProfileCounts
+	404, // [404:404] is the sub-list for method output_type
+	404, // [404:404] is the sub-list for method input_type
+	404, // [404:404] is the sub-list for extension type_name
+	404, // [404:404] is the sub-list for extension extendee
+	0,   // [0:404] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_node_proto_init() }
@@ -14158,7 +14671,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseReply_Revisions)(nil),
 		(*KnowledgeBaseReply_Restored)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[81].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[86].OneofWrappers = []any{
 		(*TenantCall_Get)(nil),
 		(*TenantCall_UpdateConfig)(nil),
 		(*TenantCall_GetSettings)(nil),
@@ -14194,6 +14707,12 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantCall_RenewSession)(nil),
 		(*TenantCall_EndSession)(nil),
 		(*TenantCall_RepeatMemberRevocation)(nil),
+		(*TenantCall_RefundSignIn)(nil),
+		(*TenantCall_ResetMemberSecondFactor)(nil),
+		(*TenantCall_GetSignInPolicy)(nil),
+		(*TenantCall_UpdateSignInPolicy)(nil),
+		(*TenantCall_GetAccount)(nil),
+		(*TenantCall_RevokeSessions)(nil),
 		(*TenantCall_UnbindRole)(nil),
 		(*TenantCall_ListRoles)(nil),
 		(*TenantCall_ConnectApp)(nil),
@@ -14244,7 +14763,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantCall_ResendWebhookDeliveries)(nil),
 		(*TenantCall_ReportEvents)(nil),
 	}
-	file_granary_node_v1_node_proto_msgTypes[100].OneofWrappers = []any{
+	file_granary_node_v1_node_proto_msgTypes[105].OneofWrappers = []any{
 		(*TenantReply_Error)(nil),
 		(*TenantReply_Tenant)(nil),
 		(*TenantReply_Settings)(nil),
@@ -14262,6 +14781,8 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantReply_Member)(nil),
 		(*TenantReply_Members)(nil),
 		(*TenantReply_SignInCandidate)(nil),
+		(*TenantReply_SignInPolicy)(nil),
+		(*TenantReply_Account)(nil),
 		(*TenantReply_Workspace)(nil),
 		(*TenantReply_Workspaces)(nil),
 		(*TenantReply_AppRotation)(nil),
@@ -14289,7 +14810,7 @@ func file_granary_node_v1_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_node_v1_node_proto_rawDesc), len(file_granary_node_v1_node_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   123,
+			NumMessages:   128,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
