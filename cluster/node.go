@@ -104,6 +104,7 @@ func (n *Node) Start(ctx context.Context) error {
 		// The throttle keeps a goroutine for this long after a dead letter.
 		actor.WithDeadLetterThrottleInterval(10*time.Millisecond),
 	)
+	shrinkRegistry(n.system)
 	n.epoch = time.Now()
 	n.state.Store(nodeRunning)
 	go n.sweepLoop()

@@ -81,7 +81,7 @@ type Stats struct {
 
 // New returns the grain of a knowledge base.
 func New(cfg *Config, id storeapi.Identity) actor.Actor {
-	g := &kbGrain{base: base{cfg: cfg}}
+	g := &kbGrain{base: base{cfg: cfg, operations: operations}}
 	g.Init(cfg.Config, id, g)
 	return g
 }

@@ -28,7 +28,7 @@ func (g *kbGrain) Handle(c grain.Call) {
 		g.cfg.Queues.Presence.Notice(g.ID().Tenant)
 	}
 
-	op := operationOf(m)
+	op := g.operations.lookUp(m)
 	switch {
 	case g.Draining():
 		c.Reply(nil, grain.MovedError())

@@ -23,6 +23,7 @@ import (
 type base struct {
 	grain.Core
 	cfg         *Config
+	operations  operationTable
 	kb          *kb.KB // the decided state, including uncommitted events
 	activatedAt time.Time
 }

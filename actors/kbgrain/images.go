@@ -60,7 +60,7 @@ func readImages(
 
 // newImageReader finds a version that has been parsed, and its source. It must run as the caller.
 func newImageReader(g *kbGrain, m *nodev1.KnowledgeBaseCall, version int64) (*kbimages.Reader, error) {
-	d, err := g.findDocument(wire.ResourceID(operationOf(m).document(m)))
+	d, err := g.findDocument(wire.ResourceID(g.operations.lookUp(m).document(m)))
 	if err != nil {
 		return nil, err
 	}

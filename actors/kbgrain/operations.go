@@ -49,38 +49,36 @@ type operation struct {
 // callerCheck returns the error to reject a call with, or nil.
 type callerCheck func(*kbGrain, *nodev1.KnowledgeBaseCall) error
 
-// operations has a row for every operation, keyed by the type of its oneof wrapper.
-var operations map[reflect.Type]*operation
+// operationTable has a row for every operation, keyed by the type of its oneof wrapper.
+type operationTable map[reflect.Type]*operation
 
-// unknownOperation stands for an operation of a later release, or for none. It is refused like a write.
-var unknownOperation *operation
-
-// Handlers look up their own rows, so initializers of these variables would form an initialization cycle.
-func init() {
-	operations = newOperations()
-	unknownOperation = &operation{kind: kindWrite, handle: decided(refuseUnknown)}
-}
+// operations is the one table. Handlers look up their own rows through their grain's reference to it, because naming this
+// variable would be an initialization cycle.
+var operations = newOperations()
 
 func key[Wrapper any]() reflect.Type { return reflect.TypeFor[*Wrapper]() }
 
-// operationOf looks up the operation of a call. It does not allocate.
-func operationOf(m *nodev1.KnowledgeBaseCall) *operation {
-	if op := operations[reflect.TypeOf(m.GetOperation())]; op != nil {
+// lookUp returns the operation of a call. It does not allocate.
+func (t operationTable) lookUp(m *nodev1.KnowledgeBaseCall) *operation {
+	if op := t[reflect.TypeOf(m.GetOperation())]; op != nil {
 		return op
 	}
-	return unknownOperation
+	return t[nil]
 }
 
 // ResendPolicy returns whether the cluster may resend a call.
-func ResendPolicy(m *nodev1.KnowledgeBaseCall) grain.Resend { return operationOf(m).resend }
+func ResendPolicy(m *nodev1.KnowledgeBaseCall) grain.Resend { return operations.lookUp(m).resend }
 
 func refuseUnknown(*kbGrain, *nodev1.KnowledgeBaseCall) (decision, error) {
 	return decision{}, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation,
 		"this node does not know the operation")
 }
 
-func newOperations() map[reflect.Type]*operation {
-	return map[reflect.Type]*operation{
+func newOperations() operationTable {
+	return operationTable{
+		// An operation of a later release, or none, is refused like a write.
+		nil: {kind: kindWrite, handle: decided(refuseUnknown)},
+
 		// Knowledge base
 		key[nodev1.KnowledgeBaseCall_Get](): {
 			kind:       kindRead,

@@ -27,12 +27,12 @@ func TestOperationsCoverTheOneofExactly(t *testing.T) {
 	inProto := make(map[reflect.Type]bool)
 	for name, m := range callsByOperation() {
 		inProto[reflect.TypeOf(m.GetOperation())] = true
-		if operationOf(m) == unknownOperation {
+		if operations.lookUp(m) == operations[nil] {
 			t.Errorf("operation %s has no entry in the table", name)
 		}
 	}
 	for wrapper := range operations {
-		if !inProto[wrapper] {
+		if wrapper != nil && !inProto[wrapper] {
 			t.Errorf("the table has an entry for %v, which is not an operation", wrapper)
 		}
 	}
@@ -72,7 +72,7 @@ func TestNoWriteIsResentAsARead_INV5(t *testing.T) {
 
 func TestUnknownOperationIsRefusedLikeAWrite(t *testing.T) {
 	m := new(nodev1.KnowledgeBaseCall)
-	if op := operationOf(m); op != unknownOperation || op.kind != kindWrite || op.countsAsUse {
+	if op := operations.lookUp(m); op != operations[nil] || op.kind != kindWrite || op.countsAsUse {
 		t.Errorf("a call without an operation maps to %+v", op)
 	}
 	if _, err := refuseUnknown(nil, m); !apierror.Is(err, apierror.ReasonUnknownOperation) {
@@ -83,7 +83,7 @@ func TestUnknownOperationIsRefusedLikeAWrite(t *testing.T) {
 func TestOperationLookupDoesNotAllocate(t *testing.T) {
 	m := callsByOperation()["search"]
 	var op *operation
-	if n := testing.AllocsPerRun(100, func() { op = operationOf(m) }); n != 0 || op.kind != kindSearch {
+	if n := testing.AllocsPerRun(100, func() { op = operations.lookUp(m) }); n != 0 || op.kind != kindSearch {
 		t.Errorf("got kind %d with %v allocations, want a search with none", op.kind, n)
 	}
 }

@@ -21,7 +21,7 @@ func (s preloadedState) Discard() { s.index.Discard() }
 // loaded. It keeps them until the next activation on this node takes them, or ctx ends. It keeps nothing of a small
 // knowledge base.
 func Preload(ctx context.Context, cfg *Config, id storeapi.Identity, loaded func()) error {
-	g := &kbGrain{base: base{cfg: cfg}}
+	g := &kbGrain{base: base{cfg: cfg, operations: operations}}
 	g.Init(cfg.Config, id, g)
 
 	var index *kbindex.Preload

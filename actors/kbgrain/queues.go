@@ -26,7 +26,7 @@ const (
 // must run off the mailbox.
 func (b *base) runQueued(ctx context.Context, c grain.Call, work func(context.Context) error) error {
 	m, _ := c.Request().(*nodev1.KnowledgeBaseCall)
-	queue, needsSlot := b.cfg.queueOf(operationOf(m))
+	queue, needsSlot := b.cfg.queueOf(b.operations.lookUp(m))
 
 	id := b.ID()
 	turn, err := sched.Enter(ctx, queue, id.Tenant)

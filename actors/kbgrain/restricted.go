@@ -26,7 +26,7 @@ func showsNoDocument(*kbGrain, *nodev1.KnowledgeBaseCall) error { return nil }
 
 // ifVisible answers an operation on a hidden document as one on a missing document.
 func ifVisible(g *kbGrain, m *nodev1.KnowledgeBaseCall) error {
-	id := wire.ResourceID(operationOf(m).document(m))
+	id := wire.ResourceID(g.operations.lookUp(m).document(m))
 	if !g.kb.Access.Hides(g.kb.Document(id)) {
 		return nil
 	}
@@ -77,7 +77,7 @@ func (g *kbGrain) checkRestricted(m *nodev1.KnowledgeBaseCall) (err error) {
 		return kb.AllDocumentsError("you may not act as another user")
 	}
 
-	check := operationOf(m).restricted
+	check := g.operations.lookUp(m).restricted
 	if check == nil {
 		return wholeKnowledgeBaseError()
 	}

@@ -16,7 +16,7 @@ func (g *kbGrain) authorizeScoped(m *nodev1.KnowledgeBaseCall) error {
 		return nil
 	}
 
-	check := operationOf(m).scoped
+	check := g.operations.lookUp(m).scoped
 	if check == nil {
 		return apierror.Errorf(apierror.CodePermissionDenied, apierror.ReasonPermission,
 			"A scoped token cannot use this operation.")
@@ -29,7 +29,7 @@ func checkedByGateway(*kbGrain, *nodev1.KnowledgeBaseCall) error { return nil }
 
 // ifSearchable answers an operation on a document outside the token's filter as one on a missing document.
 func ifSearchable(g *kbGrain, m *nodev1.KnowledgeBaseCall) error {
-	return g.checkInScope(m, operationOf(m).document(m))
+	return g.checkInScope(m, g.operations.lookUp(m).document(m))
 }
 
 // checkScopedFeedback admits feedback on no document, or on one within the token's filter.
