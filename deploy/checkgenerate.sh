@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 generated=(
-	proto gateway/caller/permissions_gen.go gateway/reference/pages.zip gateway/console/dist docs/reference/{cli,metrics}.md
+	proto gateway/caller/permissions_gen.go gateway/reference/generated gateway/console/dist docs/reference/{cli,metrics}.md
 	clients/python/src/granary_client/{v1,_async/services.py,_sync/services.py} clients/typescript/src/{gen,v1.ts}
 )
 before=$(find "${generated[@]}" -type f -not -name '*.pyc' -print0 | sort -z | xargs -0 sha256sum)

@@ -360,7 +360,7 @@ func TestTheReferenceIsPublic_J2(t *testing.T) {
 		"/docs/page.css":      "prefers-color-scheme",
 		"/docs/page.js":       "clipboard",
 		"/openapi.yaml":       "url: " + env.url + "\n",
-		"/openapi.json":       `"url":"` + env.url + `"`,
+		"/openapi.json":       `"url": "` + env.url + `"`,
 	} {
 		res, body := env.do(http.MethodGet, path, "")
 		if res.StatusCode != 200 || !strings.Contains(body, has) ||

@@ -5,11 +5,10 @@
 package reference
 
 import (
-	"archive/zip"
 	"bytes"
-	_ "embed" // the pages
+	"embed"
 	"fmt"
-	"io"
+	"io/fs"
 	"net/http"
 	"path"
 	"strings"
@@ -17,8 +16,8 @@ import (
 	"granary.dev/granary/gateway/inprocess"
 )
 
-//go:embed pages.zip
-var pages string
+//go:embed generated
+var generated embed.FS
 
 // address is the placeholder for the server's URL in the pages.
 const address = "http://127.0.0.1:8080"
@@ -26,21 +25,24 @@ const address = "http://127.0.0.1:8080"
 // policy lets the pages have their own style sheet and script, and nothing else.
 const policy = "default-src 'none'; style-src 'self'; script-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-// types maps file extensions to media types. Pages have no extension.
+// types maps file extensions to media types.
 var types = map[string]string{
-	"": "text/html; charset=utf-8", ".css": "text/css; charset=utf-8", ".js": "text/javascript; charset=utf-8",
+	".html": "text/html; charset=utf-8", ".css": "text/css; charset=utf-8", ".js": "text/javascript; charset=utf-8",
 	".json": "application/json", ".yaml": "application/yaml",
 }
 
 // Routes are the handlers, by patterns of [http.ServeMux]. public is as in [inprocess.BaseURL].
 func Routes(public string) (map[string]http.Handler, error) {
-	archive, err := zip.NewReader(strings.NewReader(pages), int64(len(pages)))
+	routes := map[string]http.Handler{"GET /docs/{$}": lead("../docs")}
+	err := fs.WalkDir(generated, "generated", func(name string, entry fs.DirEntry, err error) error {
+		if err == nil && !entry.IsDir() {
+			urlPath := strings.TrimSuffix(strings.TrimPrefix(name, "generated"), ".html")
+			routes["GET "+urlPath] = show(name, public)
+		}
+		return err
+	})
 	if err != nil {
 		return nil, fmt.Errorf("reference: %w", err)
-	}
-	routes := map[string]http.Handler{"GET /docs/{$}": lead("../docs")}
-	for _, f := range archive.File {
-		routes["GET /"+f.Name] = show(f, public)
 	}
 	return routes, nil
 }
@@ -55,9 +57,9 @@ func lead(to string) http.Handler {
 }
 
 // show serves a file, with the server's URL filled in.
-func show(f *zip.File, public string) http.Handler {
+func show(name, public string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		text, err := read(f)
+		text, err := generated.ReadFile(name)
 		if err != nil {
 			http.Error(w, "Failed to load this page.", http.StatusInternalServerError)
 			return
@@ -66,22 +68,13 @@ func show(f *zip.File, public string) http.Handler {
 			text = bytes.ReplaceAll(text, []byte(address), []byte(base))
 		}
 		h := w.Header()
-		h.Set("Content-Type", types[path.Ext(f.Name)])
+		h.Set("Content-Type", types[path.Ext(name)])
 		h.Set("Content-Security-Policy", policy)
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set("Referrer-Policy", "no-referrer")
 		h.Set("Cache-Control", "private, max-age=300") // the URL may differ between clients
 		_, _ = w.Write(text)                           // fails only if the client has gone
 	})
-}
-
-func read(f *zip.File) ([]byte, error) {
-	in, err := f.Open()
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = in.Close() }()
-	return io.ReadAll(in)
 }
 
 // plain reports whether a URL needs no escaping in a page, a file or a shell. It may come from the request.

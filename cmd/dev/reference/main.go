@@ -1,5 +1,5 @@
 // Command reference generates the API reference from the protos: proto/openapi.yaml, and the pages that servers
-// serve at /docs, in gateway/reference/pages.zip. Names, types and validation rules come from the generated
+// serve at /docs, in gateway/reference/generated. Names, types and validation rules come from the generated
 // code, and descriptions from the proto comments. Examples and error reasons come from docs/reference/api.md,
 // whose examples a test runs verbatim.
 //
@@ -7,17 +7,13 @@
 package main
 
 import (
-	"archive/zip"
 	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
-	"io"
-	"maps"
 	"os"
+	"path"
 	"path/filepath"
-	"slices"
-
-	"github.com/klauspost/compress/flate"
 )
 
 func main() {
@@ -40,14 +36,11 @@ func write(ctx context.Context, repository string) error {
 	if err != nil {
 		return err
 	}
-	packed, err := pack(files)
-	if err != nil {
-		return err
-	}
+
 	if err := os.WriteFile(filepath.Join(repository, "proto/openapi.yaml"), files["openapi.yaml"], 0o644); err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(repository, "gateway/reference/pages.zip"), packed, 0o644)
+	return replaceDir(filepath.Join(repository, "gateway/reference/generated"), files)
 }
 
 // files returns the files that a server serves, by URL path.
@@ -60,29 +53,32 @@ func (a *api) files() (map[string][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	files["openapi.json"], files["openapi.yaml"] = asJSON, asYAML
+
+	var indented bytes.Buffer // so that a change shows as a few lines
+	if err := json.Indent(&indented, asJSON, "", "\t"); err != nil {
+		return nil, err
+	}
+	files["openapi.json"], files["openapi.yaml"] = indented.Bytes(), asYAML
 	return files, nil
 }
 
-// pack builds a reproducible ZIP archive. It has no timestamps, and its compressor is pinned in go.mod instead
-// of coming from the Go version that runs this.
-func pack(files map[string][]byte) ([]byte, error) {
-	var out bytes.Buffer
-	w := zip.NewWriter(&out)
-	w.RegisterCompressor(zip.Deflate, func(to io.Writer) (io.WriteCloser, error) {
-		return flate.NewWriter(to, flate.BestCompression)
-	})
-	for _, name := range slices.Sorted(maps.Keys(files)) {
-		f, err := w.CreateHeader(&zip.FileHeader{Name: name, Method: zip.Deflate})
-		if err == nil {
-			_, err = f.Write(files[name])
+// replaceDir makes files the only content of dir. A page, whose URL has no extension, gets .html.
+func replaceDir(dir string, files map[string][]byte) error {
+	if err := os.RemoveAll(dir); err != nil {
+		return err
+	}
+
+	for name, content := range files {
+		if path.Ext(name) == "" {
+			name += ".html"
 		}
-		if err != nil {
-			return nil, fmt.Errorf("pack %s: %w", name, err)
+		file := filepath.Join(dir, filepath.FromSlash(name))
+		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+			return err
+		}
+		if err := os.WriteFile(file, content, 0o644); err != nil {
+			return err
 		}
 	}
-	if err := w.Close(); err != nil {
-		return nil, err
-	}
-	return out.Bytes(), nil
+	return nil
 }
