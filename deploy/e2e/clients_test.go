@@ -89,7 +89,7 @@ func (u user) runRetrieversOfTheGuide(t *testing.T, env []string) {
 		t.Fatalf("the guide has %d keys and %d retrievers", len(keys), len(programs))
 	}
 
-	u.paste(t, "granary kb create handbook || true") // the README's example may have created it
+	// The README's example has created the knowledge base.
 	u.run(0, "Parental leave lasts sixteen weeks.", "doc", "add", "handbook", "-", "--name", "leave.md", "--wait")
 
 	var program string

@@ -4,7 +4,8 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from granary_client import Granary, InvalidArgument
+from granary_client import Granary
+from granary_client.errors import InvalidArgument
 
 from .server import TOKEN
 
