@@ -286,6 +286,17 @@ var resendCases = []resendCase{
 		between: []string{`tenant.set_llm {llm {model: "large"}}`},
 	},
 
+	// The tenant's identity provider
+	{
+		write:   `tenant.set_identity_provider {identity_provider {issuer: "https://a.example.com"}}`,
+		between: []string{`tenant.delete_identity_provider {}`},
+	},
+	{
+		before:  []string{`tenant.set_identity_provider {identity_provider {issuer: "https://a.example.com"}}`},
+		write:   `tenant.delete_identity_provider {}`,
+		between: []string{`tenant.set_identity_provider {identity_provider {issuer: "https://b.example.com"}}`},
+	},
+
 	// Members
 	{
 		before: []string{createMemberText, `tenant.connect_app {email: "ada@example.com" app {name: "a"} claims {}}`},

@@ -150,6 +150,8 @@ func (s *auditedStream) record(phase string, err error) error {
 		a.Credential = caller.CredentialSession
 	case c.SignedIn:
 		a.Credential = caller.CredentialPassword
+	case c.Principal.ProviderVersion != 0:
+		a.Credential = caller.CredentialProvider
 	case c.Principal.Subject != "":
 		a.Credential = caller.CredentialToken
 	}
@@ -209,11 +211,16 @@ func (g *Gateway) remote(ctx context.Context) string {
 	if !ok {
 		return ""
 	}
-	peer, ok := hostOf(info.PeerAddr)
+	return g.clientAddress(info.PeerAddr, info.RequestHeader().Values("X-Forwarded-For"))
+}
+
+// clientAddress returns the address of the peer, or the one that trusted proxies have forwarded.
+func (g *Gateway) clientAddress(peerAddr string, forwardedFor []string) string {
+	peer, ok := hostOf(peerAddr)
 	if !ok || len(g.cfg.TrustedProxies) == 0 || !g.trusts(peer) {
 		return textOf(peer, ok)
 	}
-	hops := strings.Split(strings.Join(info.RequestHeader().Values("X-Forwarded-For"), ","), ",")
+	hops := strings.Split(strings.Join(forwardedFor, ","), ",")
 	for i := len(hops) - 1; i >= max(0, len(hops)-maxHops); i-- {
 		hop, ok := hostOf(strings.TrimSpace(hops[i]))
 		if !ok {

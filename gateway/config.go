@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/gateway/mcp"
 	"granary.dev/granary/gateway/oauth"
 	"granary.dev/granary/gateway/rpc"
@@ -79,12 +80,21 @@ type Access struct {
 	// HasTenant reports whether a tenant has a journal, without activating its grain; nil: nobody can sign in.
 	HasTenant func(ctx context.Context, tenant string) (bool, error)
 
+	// Providers checks tenants' own identity providers; nil: the operator forbids them. It needs HasTenant.
+	Providers IdentityProviders
+
 	// Issuers are the external authorization servers that MCP clients may be sent to. They are public.
 	Issuers []mcp.Issuer
 	// Apps configures how members connect MCP clients as themselves. It needs KeyPepper.
 	Apps oauth.Settings
 	// AppMetadata fetches the documents that describe apps, behind the address guard; nil: apps must register instead.
 	AppMetadata http.RoundTripper
+}
+
+// IdentityProviders checks the settings and the tokens of tenants' own identity providers.
+type IdentityProviders interface {
+	tenancy.ProviderDiscoverer
+	caller.ProviderVerifier
 }
 
 // TenantAPI backs the tenants' services, as far as grains do not.
@@ -237,5 +247,7 @@ func (c *Config) tenantServices() tenancy.Config {
 		Conversations:     c.Conversations,
 		AnswersConfigured: c.Answers != nil,
 		TenantLLMsAllowed: c.TenantLLMs != nil,
+		Providers:         c.Providers,
+		BaseURL:           func(ctx context.Context) string { return inprocess.BaseURL(c.PublicURL, requestOf(ctx)) },
 	}
 }

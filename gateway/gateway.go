@@ -15,6 +15,7 @@ import (
 	"connectrpc.com/grpcreflect/v2"
 
 	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/console/signin"
 	"granary.dev/granary/gateway/httpcompat"
 	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/gateway/reference"
@@ -28,6 +29,7 @@ import (
 	"granary.dev/granary/gateway/service/tenancy"
 	"granary.dev/granary/gateway/transfer"
 	"granary.dev/granary/internal/domain/apierror"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
@@ -70,6 +72,8 @@ func New(cfg Config) (*Gateway, error) {
 		Grains:               cfg.Grains,
 		Verifier:             cfg.Verifier,
 		Operators:            cfg.Operators,
+		Providers:            cfg.Providers,
+		HasTenant:            cfg.HasTenant,
 		Meters:               cfg.Meters,
 		Observer:             cfg.Observer,
 		KeyPepper:            cfg.KeyPepper,
@@ -186,6 +190,11 @@ func (g *Gateway) openServer(shown ...*connect.Server) *connect.Server {
 	return s
 }
 
+// findProvider implements [signin.FindProvider].
+func (g *Gateway) findProvider(r *http.Request, tenant string) (*v1.IdentityProvider, error) {
+	return g.auth.FindProvider(r.Context(), tenant, g.clientAddress(r.RemoteAddr, r.Header.Values("X-Forwarded-For")))
+}
+
 // newHandler serves the tenants', the operators' and the unauthenticated API, and the protocol adapters.
 func (g *Gateway) newHandler(api, ops, open *connect.Server) (http.Handler, error) {
 	mux := httpcompat.NewMux(httpcompat.Config{
@@ -239,6 +248,7 @@ func (g *Gateway) newHandler(api, ops, open *connect.Server) (http.Handler, erro
 		return nil, err
 	}
 	maps.Copy(pages, g.cfg.Pages)
+	maps.Copy(pages, signin.TenantRoutes(g.findProvider))
 	for pattern, page := range pages {
 		mux.ServeMux.Handle(pattern, page)
 	}

@@ -122,6 +122,10 @@ func unaryMethods(t *testing.T) map[string]string {
 		"TestLlm":   `{}`,
 		"DeleteLlm": `{}`,
 
+		"GetIdentityProvider":    `{}`,
+		"SetIdentityProvider":    `{"identityProvider":{"issuer":"https://login.example.com"}}`,
+		"DeleteIdentityProvider": `{}`,
+
 		"CreateWebhook":           `{"webhook":{"url":"https://example.com/"}}`,
 		"ListWebhooks":            `{}`,
 		"GetWebhook":              hook,
@@ -313,6 +317,9 @@ func TestRoles_B1(t *testing.T) {
 		"SetLlm":                  true,
 		"TestLlm":                 true,
 		"DeleteLlm":               true,
+		"GetIdentityProvider":     true,
+		"SetIdentityProvider":     true,
+		"DeleteIdentityProvider":  true,
 		"CreateApiKey":            true,
 		"GetApiKey":               true,
 		"ListApiKeys":             true,
@@ -448,6 +455,7 @@ func TestRoles_B1(t *testing.T) {
 				(name == "AppendUpload" || name == "WhoAmI" || name == "ListConnectorTypes" || name == "ListFiles") &&
 					res.StatusCode == 200 ||
 				strings.Contains(out, apierror.ReasonTenantLLMForbidden) || // this gateway has no clients for them
+				strings.Contains(out, apierror.ReasonProviderForbidden) ||
 				strings.Contains(procedure, "ConversationService") && !denied ||
 				name == "GetFile" && res.StatusCode == 404
 			if have >= need && !passed || have < need && !denied {

@@ -171,6 +171,9 @@ func (r replayer) revoke(ctx context.Context, revocation kb.Event) {
 	case *tenant.LLMRemoved:
 		item = "llm"
 		call.Operation = &nodev1.TenantCall_DeleteLlm{DeleteLlm: &granaryv1.DeleteLlmRequest{}}
+	case *tenant.IdentityProviderSet, *tenant.IdentityProviderRemoved:
+		item = tenant.IdentityProviderName
+		call = tenantgrain.RepeatProviderChange(e)
 	case *tenant.RoleUnbound:
 		item = "roles/" + e.Binding.Subject
 		call.Operation = &nodev1.TenantCall_UnbindRole{

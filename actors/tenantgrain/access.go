@@ -51,6 +51,9 @@ func (g *tenantGrain) getAccess(_ *nodev1.Header, op *nodev1.TenantCall_GetAcces
 		}
 		out.Grants = grantProtos(grants)
 	}
+	if q.GetIdentityProvider() {
+		out.IdentityProvider = wire.IdentityProviderProto(g.tenant.IdentityProvider())
+	}
 	if q.GetSubject() != "" {
 		out.Grants = grantProtos(g.tenant.GrantsOf(q.GetSubject()))
 	}

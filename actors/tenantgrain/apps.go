@@ -64,7 +64,12 @@ func (p *connectedApps) connect(c grain.Call, h *nodev1.Header, op *nodev1.Tenan
 	}
 
 	p.execute(c, h, command{
-		rule:  func() ([]kb.Event, error) { return p.tenant.Members().ConnectApp(r.GetEmail(), r.GetSession(), app) },
+		rule: func() ([]kb.Event, error) {
+			if p.tenant.IsFromFormerProvider(app) { // the gateway may not know of the change yet
+				return nil, tenant.AppGrantInvalidError()
+			}
+			return p.tenant.Members().ConnectApp(r.GetEmail(), r.GetSession(), app)
+		},
 		reply: doneReply,
 	})
 }
@@ -133,6 +138,7 @@ func claimsOf(c *nodev1.TokenClaims) *tenant.TokenClaims {
 		Groups:           c.GetGroups(),
 		Aliases:          c.GetAliases(),
 		GroupsIncomplete: c.GetGroupsIncomplete(),
+		ProviderVersion:  c.GetProviderVersion(),
 	}
 }
 
@@ -147,5 +153,6 @@ func claimsProto(c *tenant.TokenClaims) *nodev1.TokenClaims {
 		Groups:           c.Groups,
 		Aliases:          c.Aliases,
 		GroupsIncomplete: c.GroupsIncomplete,
+		ProviderVersion:  c.ProviderVersion,
 	}
 }

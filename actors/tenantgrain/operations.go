@@ -141,6 +141,10 @@ var operations = []operation{
 	define(kindWrite, grain.ResendWithKey, (*tenantGrain).setLLM),
 	define(kindWrite, grain.ResendWithKey, (*tenantGrain).deleteLLM),
 
+	// The tenant's own identity provider, which getAccess reads.
+	define(kindWrite, grain.ResendWithKey, (*tenantGrain).setIdentityProvider),
+	define(kindWrite, grain.ResendWithKey, (*tenantGrain).deleteIdentityProvider),
+
 	// Webhooks.
 	define(kindRead, grain.ResendRead, query((*tenantGrain).getWebhook)),
 	define(kindRead, grain.ResendRead, query((*tenantGrain).listWebhooks)),

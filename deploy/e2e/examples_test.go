@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"granary.dev/granary/internal/testkit/oidctest"
 )
 
 // listening is a curl wrapper that saves each URL and response for the test. Event streams never end, so
@@ -48,9 +50,10 @@ func TestExamplesOfTheAPIWork_A6(t *testing.T) {
 		}
 	}))
 	t.Cleanup(web.Close)
+	idp := oidctest.Start(t)
 	config := filepath.Join(t.TempDir(), "granary.yaml")
-	if err := os.WriteFile(config, fmt.Appendf(nil, "fetch: {allow_networks: [127.0.0.0/8], ports: [%d]}",
-		web.Listener.Addr().(*net.TCPAddr).Port), 0o600); err != nil {
+	if err := os.WriteFile(config, fmt.Appendf(nil, "fetch: {allow_networks: [127.0.0.0/8], ports: [%d, %d]}",
+		web.Listener.Addr().(*net.TCPAddr).Port, idp.Port), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	u := newUser(t, "--config", config)
@@ -76,6 +79,8 @@ func TestExamplesOfTheAPIWork_A6(t *testing.T) {
 		web.URL,
 		"https://llm.example.com",
 		web.URL,
+		"https://login.example.com",
+		idp.URL,
 	).Replace(
 		blocks(t, "../../docs/reference/api.md", ""),
 	)

@@ -15,6 +15,7 @@ import (
 	"granary.dev/granary/internal/connector/connectortest"
 	"granary.dev/granary/internal/pipeline/answer/answertest"
 	"granary.dev/granary/internal/pipeline/parse/parsetest"
+	"granary.dev/granary/internal/testkit/oidctest"
 	"granary.dev/granary/internal/testkit/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -69,6 +70,7 @@ func (r typedRule) flags() (flags []string) {
 type restrictionEnv struct {
 	user
 	llm   *answertest.Server
+	idp   *oidctest.Provider // the tenant's own
 	site  string
 	rules []typedRule
 
@@ -123,6 +125,9 @@ func newRestrictionEnv(t *testing.T) *restrictionEnv {
 	env.run(0, "", "group", "set", "hr", "user:"+admittedUser)
 	env.run(0, "", "group", "set", "temps", "user:"+excludedUser)
 	env.run(0, "", "group", "set", "employees", "group:hr", "group:temps")
+
+	env.idp = oidctest.Start(t)
+	env.run(0, "", "sso", "set", "--issuer", env.idp.URL, "--email-claim", "email", "--map-role", "staff=viewer")
 	return env
 }
 

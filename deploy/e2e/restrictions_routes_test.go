@@ -227,7 +227,8 @@ var outboundRoutes = slices.Concat(
 	routesWithFlag("--as-user {user}"),
 	routesWithFlag("--filter {filter}"),
 	adapterRoutes(),
-	routesOfSignedInUser(),
+	routesOfSignedInUser(signInAsUser),
+	routesOfSignedInUser(signInAtProvider),
 	[]outboundRoute{
 		// Routes that take only a user.
 		reading(viaRPC("AccessRuleService/ExplainAccess", `"document": "{doc}", `+asUserField)).showing("true"),
@@ -358,8 +359,8 @@ func adapterRoutes() (routes []outboundRoute) {
 }
 
 // routesOfSignedInUser read with the user's own token.
-func routesOfSignedInUser() (routes []outboundRoute) {
-	add := func(s routeStep) { routes = append(routes, reading(signInAsUser, s)) }
+func routesOfSignedInUser(signIn routeStep) (routes []outboundRoute) {
+	add := func(s routeStep) { routes = append(routes, reading(signIn, s)) }
 
 	add(searchSalary)
 	add(viaStream("AskService/Ask", askFields))
@@ -383,7 +384,7 @@ func routesOfSignedInUser() (routes []outboundRoute) {
 	}
 
 	download := viaStream("DocumentService/DownloadDocument", `"name": "{doc}"`)
-	return append(routes, reading(signInAsUser, download).showing(`"data"`))
+	return append(routes, reading(signIn, download).showing(`"data"`))
 }
 
 // visitorRoute searches with the credential that the steps create, for the metadata of the public document.

@@ -18,6 +18,7 @@ import (
 
 	goclient "granary.dev/granary/client"
 	"granary.dev/granary/internal/testkit/apptest"
+	"granary.dev/granary/internal/testkit/oidctest"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -306,6 +307,13 @@ var connectAppAsUser = routeStep{"app of ", "{user}", func(t *testing.T, s *scen
 		s.appTokens[member] = app.Connect(s.joinAsMember(t, member), "/mcp").Access
 	}
 	s.values["{token}"] = s.appTokens[member]
+	return "", nil
+}}
+
+// signInAtProvider makes {token} that of a viewer from the tenant's own identity provider.
+var signInAtProvider = routeStep{"provider's token of ", "{user}", func(_ *testing.T, s *scenario) (string, error) {
+	claims := oidctest.Claims{"aud": "urn:granary:tenant:dev", "roles": "staff", "email": s.values["{user}"]}
+	s.values["{token}"] = "dev~" + s.idp.Sign(claims)
 	return "", nil
 }}
 

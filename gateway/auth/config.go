@@ -71,8 +71,7 @@ type ClaimNames struct {
 	Audience string `yaml:"audience"`
 }
 
-// complete validates an issuer's configuration and applies its defaults.
-func (c IssuerConfig) complete() (IssuerConfig, error) {
+func (c IssuerConfig) withDefaults() IssuerConfig {
 	for name, to := range map[string]*string{"tenant": &c.Claims.Tenant, "roles": &c.Claims.Roles,
 		"workspace": &c.Claims.Workspace, "sub": &c.Claims.Subject, "groups": &c.Claims.Groups} {
 		if *to == "" {
@@ -82,6 +81,12 @@ func (c IssuerConfig) complete() (IssuerConfig, error) {
 	if c.Leeway == nil {
 		c.Leeway = new(Leeway)
 	}
+	return c
+}
+
+// complete validates an issuer's configuration and applies its defaults.
+func (c IssuerConfig) complete() (IssuerConfig, error) {
+	c = c.withDefaults()
 	for _, check := range []func(*IssuerConfig) error{(*IssuerConfig).checkTrust, (*IssuerConfig).checkSource, (*IssuerConfig).checkMeaning, (*IssuerConfig).checkConsole} {
 		if err := check(&c); err != nil {
 			return c, fmt.Errorf("%w %q: %w", ErrIssuer, c.Issuer, err)

@@ -70,13 +70,26 @@ func DiscoverEndpoints(ctx context.Context, issuer string) (Endpoints, error) {
 	if err != nil {
 		return Endpoints{}, err
 	}
-	if doc.Authorization == "" || doc.Token == "" {
-		return Endpoints{}, errors.New("the OIDC discovery document lacks authorization_endpoint or token_endpoint")
-	}
-	for _, address := range []string{doc.Authorization, doc.Token, doc.Revocation, doc.EndSession} {
-		if err := checkURL(address); address != "" && err != nil {
-			return Endpoints{}, err
-		}
+	if err := doc.check(); err != nil {
+		return Endpoints{}, err
 	}
 	return doc.Endpoints, nil
+}
+
+// addresses returns the endpoints that the issuer has.
+func (e Endpoints) addresses() []string {
+	all := []string{e.Authorization, e.Token, e.Revocation, e.EndSession}
+	return slices.DeleteFunc(all, func(address string) bool { return address == "" })
+}
+
+func (e Endpoints) check() error {
+	if e.Authorization == "" || e.Token == "" {
+		return errors.New("the OIDC discovery document lacks authorization_endpoint or token_endpoint")
+	}
+	for _, address := range e.addresses() {
+		if err := checkURL(address); err != nil {
+			return err
+		}
+	}
+	return nil
 }

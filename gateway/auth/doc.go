@@ -1,9 +1,10 @@
 // Package auth verifies JSON Web Tokens: those signed with the servers' own Ed25519 key, which [Authority] also issues,
 // and those of the configured issuers. [Tokens] accepts both; it is a [caller.Verifier] and a
-// [caller.OperatorVerifier].
+// [caller.OperatorVerifier]. [Providers] verifies those of tenants' own identity providers.
 //
 // Authority: anyone who can read the servers' key can impersonate any caller, so a key file with loose permissions is
-// rejected. An issuer can authenticate only the tenants that its configuration allows.
+// rejected. An issuer can authenticate only the tenants that its configuration allows. A tenant's provider can
+// authenticate only that tenant, and never an operator.
 //
 // Invariants:
 //

@@ -20,7 +20,7 @@ const maxDocumentBytes = 64 << 10
 // newClient creates the HTTP client for issuers. It follows no redirects, so it contacts only configured addresses.
 func newClient() *http.Client {
 	return &http.Client{
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		CheckRedirect: refuseRedirect,
 		Transport: &http.Transport{
 			Proxy:                  http.ProxyFromEnvironment,
 			DialContext:            (&net.Dialer{Timeout: fetchTime}).DialContext,
@@ -33,6 +33,8 @@ func newClient() *http.Client {
 		},
 	}
 }
+
+func refuseRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
 // get reads a document of at most limit bytes.
 func get(ctx context.Context, c *http.Client, from string, limit int64) ([]byte, error) {

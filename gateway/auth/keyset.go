@@ -31,6 +31,7 @@ var errNoKey = errors.New("auth: no key in the issuer's JWKS matches the token")
 type keySet struct {
 	name  string // of the issuer, for the log
 	read  func(context.Context) ([]byte, error)
+	parse func(text []byte) (keys []publicKey, skipped []error, err error)
 	now   func() time.Time
 	log   *slog.Logger
 	base  context.Context // of reads
@@ -174,7 +175,7 @@ func (s *keySet) install(text []byte, err error, at time.Time) {
 	var keys []publicKey
 	var skipped []error
 	if err == nil {
-		keys, skipped, err = parseSet(text)
+		keys, skipped, err = s.parse(text)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

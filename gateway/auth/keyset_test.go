@@ -56,7 +56,14 @@ func (s *fakeKeySource) read(ctx context.Context) ([]byte, error) {
 
 func newKeySet(t *testing.T, s *fakeKeySource) *keySet {
 	ctx, cancel := context.WithCancel(t.Context())
-	k := &keySet{name: "idp", read: s.read, now: time.Now, log: slog.New(slog.DiscardHandler), base: ctx}
+	k := &keySet{
+		name:  "idp",
+		read:  s.read,
+		parse: parseSet,
+		now:   time.Now,
+		log:   slog.New(slog.DiscardHandler),
+		base:  ctx,
+	}
 	t.Cleanup(func() { cancel(); k.reads.Wait() })
 	return k
 }

@@ -26,6 +26,8 @@ type Tokens struct {
 	seen    *cache
 	now     func() time.Time
 	cancel  context.CancelFunc
+
+	operators map[string]bool // the audiences of operators' tokens
 }
 
 // NewTokens validates the configuration, without network requests. Errors are [ErrIssuer].
@@ -46,16 +48,18 @@ func newTokens(cfg Config, now func() time.Time) (*Tokens, error) {
 		seen:    newCache(cacheEntries, cacheTime),
 		now:     now,
 		cancel:  cancel,
+
+		operators: map[string]bool{OperatorAudience: true},
 	}
-	client, operators := newClient(), map[string]bool{OperatorAudience: true}
+	client := newClient()
 	for _, c := range list {
 		for _, a := range c.Audiences {
 			if c.Operator {
-				operators[a] = true
+				t.operators[a] = true
 			}
 		}
-		keys := &keySet{name: c.Issuer, read: c.source(client), now: now, log: cfg.Logger, base: base}
-		t.issuers[c.Issuer] = &issuer{IssuerConfig: c, keys: keys, now: now, operators: operators}
+		keys := &keySet{name: c.Issuer, read: c.source(client), parse: parseSet, now: now, log: cfg.Logger, base: base}
+		t.issuers[c.Issuer] = &issuer{IssuerConfig: c, keys: keys, now: now, operators: t.operators}
 	}
 	return t, nil
 }

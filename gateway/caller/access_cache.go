@@ -49,17 +49,24 @@ const (
 	accessRetryDelay = time.Second            // after a failed request
 	accessIdleTime   = 10 * time.Minute       // entries idle for this long are evicted first
 	maxCachedCallers = 1 << 16                // callers remembered
+
+	principalBytesPerCaller = 1 << 10
 )
 
 // accessKey identifies a credential in its tenant: the subject of a verified token, or a key id that a server issued.
-// Forged credentials never get this far, so they can neither activate a grain nor evict entries.
+// Forged credentials get no entry of their own, so they cannot evict others. See also [Authenticator.FindProvider].
 type accessKey struct {
 	tenant, key, subject string
 	email                string // with subject: its verified address
 	session              string // the digest of a session token that a server issued
 	app                  string // the id in an app's token that a server issued
 	principals           string // instead of a credential: whose groups are wanted, see [Authenticator.expand]
+	provider             bool   // instead of a credential: the tenant's identity provider is wanted
 }
+
+// weight is the number of callers that an entry counts as. A tenant's provider can sign any number of tokens with
+// long lists of groups, so the count of entries alone would not bound the memory.
+func (k accessKey) weight() int { return 1 + len(k.principals)/principalBytesPerCaller }
 
 // cacheKey identifies the principal's credential, or the parent of a scoped token.
 func (p Principal) cacheKey() accessKey {
@@ -82,6 +89,7 @@ func (p Principal) cacheKey() accessKey {
 type accessCache struct {
 	mu      sync.Mutex
 	entries map[accessKey]*accessEntry
+	weight  int // of all entries
 }
 
 // accessEntry is the cached state of one caller.
@@ -126,13 +134,28 @@ func (s *accessCache) entry(id accessKey, now time.Time) *accessEntry {
 	}
 	e := s.entries[id]
 	if e == nil {
-		if len(s.entries) >= maxCachedCallers {
+		if s.weight >= maxCachedCallers {
 			s.evict(now)
 		}
 		e = &accessEntry{}
 		s.entries[id] = e
+		s.weight += id.weight()
 	}
 	return e
+}
+
+// peek returns the last response for a key, however old, or nil. It adds no entry.
+func (s *accessCache) peek(id accessKey) *nodev1.Access {
+	s.mu.Lock()
+	e := s.entries[id]
+	s.mu.Unlock()
+	if e == nil {
+		return nil
+	}
+
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.access
 }
 
 // evict removes idle entries, and arbitrary ones until the cache is at most three quarters full.
@@ -141,8 +164,9 @@ func (s *accessCache) evict(now time.Time) {
 		e.mu.Lock()
 		old := e.refreshing == nil && elapsed(e.checkedAt, now) > accessIdleTime
 		e.mu.Unlock()
-		if old || len(s.entries) > maxCachedCallers*3/4 {
+		if old || s.weight > maxCachedCallers*3/4 {
 			delete(s.entries, id)
+			s.weight -= id.weight()
 		}
 	}
 }
@@ -236,6 +260,8 @@ func (auth *Authenticator) fetchAccess(ctx context.Context, id accessKey) (*node
 			Principals: principals,
 			Email:      id.email,
 			Session:    id.session,
+
+			IdentityProvider: id.provider,
 		}}})
 	if err != nil {
 		return nil, err

@@ -46,6 +46,8 @@ func (auth *Authenticator) admitApp(ctx context.Context, token string) (Principa
 		return Principal{}, errAppDisconnected
 	case app.GetClaims() == nil && auth.cfg.PasswordsDisabled: // it would outlast the session that connected it
 		return Principal{}, errNoPasswords
+	case app.GetClaims().GetProviderVersion() != 0 && auth.cfg.Providers == nil:
+		return Principal{}, errProviderChanged
 	}
 
 	p.calls = t.calls
@@ -83,5 +85,6 @@ func (p Principal) TokenClaims() *nodev1.TokenClaims {
 		Groups:           p.Groups,
 		Aliases:          p.Aliases,
 		GroupsIncomplete: p.GroupsIncomplete,
+		ProviderVersion:  p.ProviderVersion,
 	}
 }

@@ -75,7 +75,7 @@ type credentialKind struct {
 func (auth *Authenticator) Authenticate(next connect.ServerFunc) connect.ServerFunc {
 	authenticated := auth.admit(next, credentialKind{
 		verify: auth.verifyPrincipal,
-		may:    func(c *Call, need permission) bool { return c.Principal.may(need) },
+		may:    principalMay,
 		count:  auth.countCall,
 	})
 
@@ -86,6 +86,8 @@ func (auth *Authenticator) Authenticate(next connect.ServerFunc) connect.ServerF
 		return authenticated(ctx, spec, stream)
 	}
 }
+
+func principalMay(c *Call, need permission) bool { return c.Principal.may(need) }
 
 // AuthenticateOperator admits only operators.
 func (auth *Authenticator) AuthenticateOperator(next connect.ServerFunc) connect.ServerFunc {
@@ -216,7 +218,15 @@ func (auth *Authenticator) principal(ctx context.Context, spec connect.Spec, tok
 	if strings.HasPrefix(token, string(membertoken.Session)) {
 		return auth.admitSession(ctx, token)
 	}
+	if tenant, jwt, namesTenant := strings.Cut(token, ProviderSeparator); namesTenant {
+		return auth.admitProviderToken(ctx, spec, tenant, jwt)
+	}
+
+	// The server's issuers come first, so that a tenant's provider cannot take their tokens.
 	p, err := auth.cfg.Verifier.Verify(ctx, token)
+	if tenant := auth.tenantOfRefused(token, err); tenant != "" {
+		return auth.admitProviderToken(ctx, spec, tenant, token)
+	}
 	if err != nil || !p.Valid() {
 		return p, err
 	}

@@ -15,6 +15,8 @@ type Config struct {
 	Grains               rpc.Grains
 	Verifier             Verifier
 	Operators            OperatorVerifier
+	Providers            ProviderVerifier
+	HasTenant            func(ctx context.Context, tenant string) (bool, error)
 	Meters               Meters
 	Observer             interface{ CredentialRefused(cause string) }
 	KeyPepper            Secret
@@ -39,11 +41,13 @@ type Authenticator struct {
 	cache    accessCache
 	keyUsage keyUsage
 	typists  typists
+
+	providerMisses *missThrottle
 }
 
 // NewAuthenticator returns an authenticator whose background work ends with ctx.
 func NewAuthenticator(ctx context.Context, cfg Config, log *slog.Logger) *Authenticator {
-	return &Authenticator{cfg: cfg, log: log, now: time.Now, base: ctx}
+	return &Authenticator{cfg: cfg, log: log, now: time.Now, base: ctx, providerMisses: newMissThrottle()}
 }
 
 // Wait waits for the background work to end. Calls that outlast a shutdown may still use the authenticator.

@@ -19,6 +19,7 @@ import (
 // Kinds of credentials in the audit log.
 const (
 	CredentialToken    = "token"
+	CredentialProvider = "provider_token" // of the tenant's own identity provider
 	CredentialAPIKey   = "api_key"
 	CredentialScoped   = "scoped_token"
 	CredentialApp      = "app"

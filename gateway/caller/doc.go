@@ -8,5 +8,6 @@
 //   - What a tenant reports about a caller is cached for less than a second, so a revocation takes effect on every
 //     node within one.
 //   - If the tenant is unavailable, only a search that allows stale results is admitted.
-//   - Every invalid credential gets the same error, and a forged one activates no grain.
+//   - Every invalid credential gets the same error. A forged one activates no grain, except that of an existing
+//     tenant whose identity provider it names, which is rate limited.
 package caller

@@ -89,6 +89,10 @@ type Principal struct {
 	App      string // the id of the connected app that calls as Member; "" for other credentials
 	appScope string // the only knowledge base that the app may read; "" for all of the member's
 
+	// ProviderVersion is set if the tenant's own identity provider issued the token, or the parent of a scoped token.
+	ProviderVersion   int64
+	providerCheckedAt time.Time // when that version was last known to be current
+
 	Reader    *nodev1.Reader // the user or key with all its groups; see [Authenticator.resolveGroups]
 	hasGroups bool           // the tenant has a group directory, or roles that are bound to groups
 

@@ -1,11 +1,24 @@
 package caller
 
-import "context"
+import (
+	"context"
+	"errors"
+
+	"connectrpc.com/connect/v2"
+)
 
 // Reauthenticate checks the caller again if the call has outlived its cached access. It ends a stream or an upload
-// after a key, session or role was revoked, or the tenant suspended, and picks up newly granted roles.
+// after a key, session, role or identity provider was revoked, or the tenant suspended, and picks up newly
+// granted roles.
 func (auth *Authenticator) Reauthenticate(ctx context.Context) error {
 	c := FromContext(ctx)
+	if err := auth.checkProvider(ctx, &c.Principal); errors.Is(err, errProviderChanged) {
+		c.AuthFailure = authFailure(err)
+		return Unauthenticated()
+	} else if err != nil {
+		return err
+	}
+
 	p := c.Principal
 	if !p.Valid() || p.Unverified || elapsed(p.checkedAt, auth.now()) < AccessTTL {
 		return nil
@@ -53,4 +66,16 @@ func (auth *Authenticator) Reauthenticate(ctx context.Context) error {
 	}
 	c.Principal = p
 	return nil
+}
+
+// Reauthorize is [Authenticator.Reauthenticate] for a method whose role no grain checks again.
+func (auth *Authenticator) Reauthorize(ctx context.Context) error {
+	info, ok := connect.CallInfoForServerContext(ctx)
+	if !ok {
+		return errors.New("gateway: call without call info")
+	}
+	if err := auth.Reauthenticate(ctx); err != nil {
+		return err
+	}
+	return credentialKind{may: principalMay}.authorize(FromContext(ctx), info.Spec.Procedure)
 }

@@ -53,6 +53,11 @@ func (auth *Authenticator) AdmitClaims(ctx context.Context, claims *nodev1.Scope
 		Groups:  scope.GetGroups(),
 		Scoped:  true,
 		Claims:  claims,
+
+		ProviderVersion: claims.GetParentProviderVersion(),
+	}
+	if err := auth.checkProvider(ctx, &p); err != nil {
+		return Principal{}, err
 	}
 	if p.User != "" {
 		p.Subject = tenant.EndUserSubject + p.User

@@ -20,6 +20,7 @@ import (
 	"granary.dev/granary/cmd/internal/cli/kb"
 	"granary.dev/granary/cmd/internal/cli/llm"
 	"granary.dev/granary/cmd/internal/cli/search"
+	"granary.dev/granary/cmd/internal/cli/sso"
 	"granary.dev/granary/cmd/internal/cli/tenant"
 	"granary.dev/granary/cmd/internal/cli/webhook"
 )
@@ -71,6 +72,7 @@ binary is both the server and its command-line client.`,
 		),
 		tenant.NewUsageCmd(a),
 		llm.NewCmd(a),
+		sso.NewCmd(a),
 		webhook.NewCmd(a),
 		audit.NewCmd(a),
 		audit.NewReceiptCmd(a),
@@ -122,7 +124,7 @@ func groupCommands(root *cobra.Command) {
 		{"Knowledge bases and documents:", "kb doc file draft sync site connector watch"},
 		{"Search:", "search suggest facets ask sql tables feedback mcp"},
 		{"Authentication:", "login logout whoami account"},
-		{"Tenant administration:", "tenant usage workspace member role group rule key llm webhook audit receipt user"},
+		{"Tenant administration:", "tenant usage workspace member role group rule key sso llm webhook audit receipt user"},
 		{"Server and cluster:", "init serve ready doctor cluster backup token cert master-key model"},
 	} {
 		root.AddGroup(&cobra.Group{ID: g.title, Title: g.title})

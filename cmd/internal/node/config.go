@@ -115,6 +115,8 @@ type AuthConfig struct {
 	Apps oauth.Settings `yaml:"apps"`
 	// Issuers are external issuers whose tokens are accepted.
 	Issuers []auth.IssuerConfig `yaml:"issuers"`
+	// ForbidTenantProviders keeps tenants from setting their own identity provider, and ignores those that they have set.
+	ForbidTenantProviders bool `yaml:"forbid_tenant_providers"`
 	// Passwords configures how members sign in with a password.
 	Passwords members.Passwords `yaml:"passwords"`
 }

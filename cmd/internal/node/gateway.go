@@ -64,6 +64,7 @@ func (n *Node) newGatewayConfig() gateway.Config {
 			RefuseUnknownTenants: n.cfg.Tenants.RefuseUnknown,
 			Passwords:            n.cfg.Auth.Passwords,
 			HasTenant:            n.hasTenant,
+			Providers:            n.startIdentityProviders(),
 			Issuers:              n.cfg.loginIssuers(),
 			Apps:                 n.cfg.Auth.Apps,
 			AppMetadata:          n.cfg.appMetadataTransport(),

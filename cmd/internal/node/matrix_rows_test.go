@@ -39,6 +39,12 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	"TestLlm":   one(func(m *matrix) proto.Message { return &granaryv1.TestLlmRequest{Llm: m.llm()} }),
 	"DeleteLlm": one(func(*matrix) proto.Message { return &granaryv1.DeleteLlmRequest{} }),
 
+	"GetIdentityProvider": one(func(*matrix) proto.Message { return &granaryv1.GetIdentityProviderRequest{} }),
+	"SetIdentityProvider": one(func(m *matrix) proto.Message {
+		return &granaryv1.SetIdentityProviderRequest{IdentityProvider: providerSettings(m.idp)}
+	}),
+	"DeleteIdentityProvider": one(func(*matrix) proto.Message { return &granaryv1.DeleteIdentityProviderRequest{} }),
+
 	"CreateKnowledgeBase": one(func(*matrix) proto.Message {
 		return &granaryv1.CreateKnowledgeBaseRequest{KnowledgeBaseId: "another", ValidateOnly: true}
 	}),

@@ -27,6 +27,7 @@ import (
 	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/gateway/auth"
 	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/testkit/oidctest"
 	"granary.dev/granary/internal/testkit/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -96,6 +97,7 @@ type matrix struct {
 	webhook   string // acme's
 	turn      string // of ada's conversation in acme
 	hooks     *httptest.Server
+	idp       *oidctest.Provider
 	cells     int
 
 	oneProtocol bool                   // call each method over one protocol only
@@ -105,8 +107,9 @@ type matrix struct {
 func newMatrix(t *testing.T, edit ...func(*node.Config)) *matrix {
 	hooks := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(hooks.Close)
+	idp := oidctest.Start(t)
 	s := nodetest.Start(t, withLLM(answertest.Start(t, "It is planned for May [1].")), func(c *node.Config) {
-		c.Fetch.Ports = []uint16{80, 443, 8080, 8443, hooks.Listener.Addr().(*net.TCPAddr).AddrPort().Port()}
+		c.Fetch.Ports = []uint16{80, 443, 8080, 8443, idp.Port, hooks.Listener.Addr().(*net.TCPAddr).AddrPort().Port()}
 		for _, e := range edit {
 			e(c)
 		}
@@ -134,6 +137,7 @@ func newMatrix(t *testing.T, edit ...func(*node.Config)) *matrix {
 		key:       key.(ed25519.PrivateKey),
 		site:      site.URL,
 		hooks:     hooks,
+		idp:       idp,
 		webhook:   "webhooks/aaaaaaaaaaaa",
 		kb:        "plans",
 		doc:       "road-map",
@@ -287,6 +291,9 @@ var unlike = map[string]bool{
 	"CreatePublicKey":    true,
 	"UpdatePublicKey":    true,
 	"BatchCreateMembers": true,
+
+	"SetIdentityProvider": true, // it has the time of the change
+
 	// These errors name the missing resource.
 	"GetFile":                 true,
 	"DownloadFile":            true,
@@ -386,6 +393,7 @@ func (m *matrix) settle() {
 	ok(c.Members.CreateMember(m.Context(), &granaryv1.CreateMemberRequest{Email: matrixMember}))(m.T)
 	everyQualityMethod(m.T, c, m.kb)
 	m.saveConversation(c)
+	mustSetProvider(m.T, c, providerSettings(m.idp))
 	m.erase(c)
 }
 

@@ -46,6 +46,8 @@ func subjectOf(event kb.Event) string {
 		return bindingSubject(e.Binding)
 	case *tenant.LLMSet, *tenant.LLMRemoved:
 		return "LLM"
+	case *tenant.IdentityProviderSet, *tenant.IdentityProviderRemoved:
+		return "identity provider"
 	case *tenant.Suspended, *tenant.Resumed:
 		return "suspension"
 	case *tenant.DeleteRequested, *tenant.Undeleted:
@@ -109,6 +111,8 @@ func (r *Recovery) reapply(ctx context.Context, c change) (bool, error) {
 		call.Operation = &nodev1.TenantCall_SetLlm{SetLlm: tenantgrain.SetLLMRequest(e.LLM)}
 	case *tenant.LLMRemoved:
 		call.Operation = &nodev1.TenantCall_DeleteLlm{DeleteLlm: &granaryv1.DeleteLlmRequest{}}
+	case *tenant.IdentityProviderSet, *tenant.IdentityProviderRemoved: // both end the previous provider's tokens
+		call = tenantgrain.RepeatProviderChange(e)
 	case *tenant.Suspended:
 		return true, r.suspend(ctx, c.tenant, e.Reason)
 	case *tenant.DeleteRequested:

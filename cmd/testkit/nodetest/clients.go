@@ -28,6 +28,7 @@ type Clients struct {
 	Search     granaryv1connect.SearchServiceClient
 	Answers    granaryv1connect.AskServiceClient
 	LLMs       granaryv1connect.LlmServiceClient
+	Providers  granaryv1connect.IdentityProviderServiceClient
 	Chats      granaryv1connect.ConversationServiceClient
 	Events     granaryv1connect.EventServiceClient
 	Tenants    granaryv1connect.TenantServiceClient
@@ -71,6 +72,7 @@ func Dial(t testing.TB, url, token string, watch ...func(path string)) *Clients 
 		Search:     granaryv1connect.NewSearchServiceClient(client),
 		Answers:    granaryv1connect.NewAskServiceClient(client),
 		LLMs:       granaryv1connect.NewLlmServiceClient(client),
+		Providers:  granaryv1connect.NewIdentityProviderServiceClient(client),
 		Chats:      granaryv1connect.NewConversationServiceClient(client),
 		Events:     granaryv1connect.NewEventServiceClient(client),
 		Tenants:    granaryv1connect.NewTenantServiceClient(client),

@@ -45,6 +45,7 @@ type offer struct {
 	Parameters map[string]string `json:"parameters,omitempty"`
 	IDToken    bool              `json:"idToken"`
 	Operator   bool              `json:"operator"`
+	Tenant     string            `json:"tenant,omitempty"` // whose own provider it is
 	Endpoints  *auth.Endpoints   `json:"endpoints,omitempty"`
 }
 
@@ -73,51 +74,55 @@ func (s *Issuers) Stop() {
 func (s *Issuers) Origins(context.Context) []string {
 	var origins []string
 	for _, i := range s.list {
-		endpoints := i.endpoints.Load()
-		if endpoints == nil {
-			continue
-		}
-		for _, address := range []string{endpoints.Token, endpoints.Revocation} {
-			// The syntax of URLs allows characters in a host that have a meaning in a policy.
-			if u, err := url.Parse(address); err == nil && u.Host != "" && !strings.ContainsAny(u.Host, "*;,'") {
-				origins = append(origins, u.Scheme+"://"+u.Host)
-			}
+		if endpoints := i.endpoints.Load(); endpoints != nil {
+			origins = append(origins, originsOf(endpoints)...)
 		}
 	}
 	slices.Sort(origins)
 	return slices.Compact(origins)
 }
 
+// originsOf returns the origins of the endpoints that a script calls, as sources of a content security policy.
+func originsOf(endpoints *auth.Endpoints) (origins []string) {
+	for _, address := range []string{endpoints.Token, endpoints.Revocation} {
+		// The syntax of URLs allows characters in a host that have a meaning in a policy.
+		if u, err := url.Parse(address); err == nil && u.Host != "" && !strings.ContainsAny(u.Host, "*;,'") {
+			origins = append(origins, u.Scheme+"://"+u.Host)
+		}
+	}
+	return slices.Compact(origins)
+}
+
 func (s *Issuers) offers() []offer {
 	offers := make([]offer, len(s.list))
 	for n, i := range s.list {
-		offers[n] = i.offer()
+		offers[n] = newOffer(i.config, i.endpoints.Load())
 	}
 	return offers
 }
 
-func (i *issuer) offer() offer {
-	client := i.config.Console
+func newOffer(config auth.IssuerConfig, endpoints *auth.Endpoints) offer {
+	client := config.Console
 	scopes := client.Scopes
 	if scopes == nil {
-		scopes = i.config.Scopes
+		scopes = config.Scopes
 	}
 	if !slices.Contains(scopes, "openid") {
 		scopes = append([]string{"openid"}, scopes...)
 	}
 	name := client.Name
-	if u, err := url.Parse(i.config.Issuer); err == nil {
+	if u, err := url.Parse(config.Issuer); err == nil {
 		name = cmp.Or(name, u.Host)
 	}
 	return offer{
-		Issuer:     i.config.Issuer,
+		Issuer:     config.Issuer,
 		Name:       name,
 		ClientID:   client.ClientID,
 		Scope:      strings.Join(scopes, " "),
 		Parameters: client.Parameters,
 		IDToken:    client.IDToken,
-		Operator:   i.config.Operator,
-		Endpoints:  i.endpoints.Load(),
+		Operator:   config.Operator,
+		Endpoints:  endpoints,
 	}
 }
 

@@ -8,6 +8,7 @@
 //   - Access to the port grants no credential. Tokens are issued only for the code of a [Link], once, and within
 //     [LinkLife].
 //   - No request waits for an issuer, or makes the server contact one.
+//   - No response lists the providers of tenants, and no page's content security policy names one.
 package signin
 
 import (

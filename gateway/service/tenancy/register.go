@@ -1,6 +1,7 @@
 package tenancy
 
 import (
+	"context"
 	"crypto/ed25519"
 
 	"connectrpc.com/connect/v2"
@@ -21,6 +22,10 @@ type Config struct {
 	Receipts          Receipts
 	ReceiptKey        ed25519.PublicKey
 	Trail             Trail
+	Providers         ProviderDiscoverer
+
+	// BaseURL returns the URL at which the caller reaches this server.
+	BaseURL func(ctx context.Context) string
 }
 
 // base is embedded in each service.
@@ -35,6 +40,7 @@ func Register(s *connect.Server, backend *service.Backend, cfg Config) {
 	granaryv1connect.RegisterTenantServiceHandler(s, tenants{b})
 	granaryv1connect.RegisterAccessServiceHandler(s, access{b})
 	granaryv1connect.RegisterGroupServiceHandler(s, groups{b})
+	granaryv1connect.RegisterIdentityProviderServiceHandler(s, identityProviders{b})
 	granaryv1connect.RegisterWebhookServiceHandler(s, webhooks{b})
 	granaryv1connect.RegisterErasureServiceHandler(s, erasures{b})
 	granaryv1connect.RegisterAuditServiceHandler(s, tenantAudit{auditLogs{b}})

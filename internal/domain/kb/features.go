@@ -52,6 +52,7 @@ const (
 	FeatureItemDetails
 	FeatureLinkedAccounts
 	FeatureAccounts
+	FeatureIdentityProviders
 
 	FeatureKnowledgeBaseMoves
 	FeatureNoModel
@@ -119,6 +120,7 @@ var features = [featureCount]struct {
 
 	FeatureKnowledgeBaseMoves: {FormatSixth, "moving single knowledge bases between nodes"},
 	FeatureNoModel:            {FormatSixth, "knowledge bases without vectors"},
+	FeatureIdentityProviders:  {FormatSixth, "a tenant's own identity provider"},
 
 	// A backup may have events of any format.
 	FeatureLiveRestore: {FormatNewest, "restores into the running cluster"},

@@ -55,6 +55,9 @@ type TokenClaims struct {
 	Groups           []string `json:"groups,omitempty"`
 	Aliases          []string `json:"aliases,omitempty"`
 	GroupsIncomplete bool     `json:"groups_incomplete,omitempty"`
+
+	// ProviderVersion is set if the tenant's own identity provider issued the token. The app ends with that version.
+	ProviderVersion int64 `json:"provider_version,omitempty"`
 }
 
 // End returns when the app's access ends, unless it gets new tokens before.

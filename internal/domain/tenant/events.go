@@ -135,6 +135,7 @@ func Events() []kb.Event {
 		&Resumed{}, &DeleteRequested{}, &Undeleted{}, &PurgeStarted{}, &KeyCreated{}, &KeyRevoked{},
 		&RoleBound{}, &RoleUnbound{}, &WorkspaceSet{}, &WorkspaceRemoved{}, &WebhookSet{}, &WebhookRemoved{},
 		&LLMSet{}, &LLMRemoved{},
+		&IdentityProviderSet{}, &IdentityProviderRemoved{},
 		&ConversationRetentionSet{},
 		&AppConnected{}, &AppTokenRotated{}, &AppDisconnected{},
 		&AccountsReported{},

@@ -64,6 +64,9 @@ func (t *Tenant) RestoreFrom(from *Tenant, keyIDs []string, now time.Time) ([]kb
 	if from.llm != nil {
 		events = append(events, &LLMSet{LLM: *from.llm})
 	}
+	if from.provider != nil {
+		events = append(events, &IdentityProviderSet{Provider: *from.provider})
+	}
 	if from.lifecycle.Suspended {
 		events = append(events, &Suspended{Reason: from.lifecycle.Reason})
 	}
@@ -90,6 +93,9 @@ func (t *Tenant) KeepRevoked(present *Tenant, withhold func(name string) bool) {
 	})
 	if t.llm != nil && !t.llm.isSame(present.llm) && withhold("llm") {
 		t.llm = present.llm // the tenant has left that provider, or replaced its key
+	}
+	if t.provider != nil && !t.provider.hasSettingsOf(present.provider) && withhold(IdentityProviderName) {
+		t.provider = present.provider
 	}
 	for id, before := range t.groups.members {
 		if now := present.groups.members[id]; !slices.Equal(before, now) && withhold("groups/"+id) {

@@ -66,6 +66,7 @@ func (t *Tenant) MissedRevocations(newer *Tenant, missed []kb.Event) []kb.Event 
 		}
 	}
 	out = append(out, t.missedLLMChange(missed)...)
+	out = append(out, t.missedProviderChange(missed)...)
 	if hasEvent[*Suspended](missed) && newer.lifecycle.Suspended && !t.lifecycle.Suspended {
 		out = append(out, &Suspended{Reason: newer.SuspendReason()})
 	}

@@ -32,7 +32,8 @@ type Tenant struct {
 	groups     directory
 	members    Members
 	accounts   accountNames
-	llm        *LLM // nil: the server's LLM answers
+	llm        *LLM              // nil: the server's LLM answers
+	provider   *IdentityProvider // nil: it has none of its own
 
 	conversationDays *int32 // nil: the default; never changed in place
 
@@ -230,7 +231,7 @@ func (t *Tenant) Apply(seq int64, e kb.Event) error {
 		}
 	default:
 		if !t.applyLifecycle(e) && !t.applyAccess(e) && !t.applyGroups(e) && !t.applyWebhooks(e) &&
-			!t.applyFile(seq, e) && !t.applyLLM(e) && !t.members.apply(e) {
+			!t.applyFile(seq, e) && !t.applyLLM(e) && !t.applyIdentityProvider(e) && !t.members.apply(e) {
 			return fmt.Errorf("tenant: event %d (%s) is not a tenant event", seq, e.Type())
 		}
 	}
@@ -287,6 +288,8 @@ type image struct {
 
 	ConversationDays *int32 `json:"conversation_days,omitempty"`
 
+	IdentityProvider *IdentityProvider `json:"identity_provider,omitempty"`
+
 	Leaving  []DeletingFile      `json:"leaving_files,omitempty"`
 	FilesDue time.Time           `json:"files_due,omitzero"`
 	Groups   map[string][]string `json:"groups,omitempty"` // members by group id
@@ -316,6 +319,7 @@ func (t *Tenant) Freeze() func() ([]byte, error) {
 	im.ConversationDays = t.conversationDays
 	im.Accounts = t.accounts
 	im.RequireSecondFactor = t.members.requireSecondFactor
+	im.IdentityProvider = t.provider
 	im.Groups = maps.Clone(t.groups.members)
 	return func() ([]byte, error) { return json.Marshal(im) }
 }
@@ -349,6 +353,7 @@ func Restore(id string, tier settings.Tier, data []byte) (*Tenant, error) {
 	t.conversationDays = im.ConversationDays
 	t.accounts = im.Accounts
 	t.members.requireSecondFactor = im.RequireSecondFactor
+	t.provider = im.IdentityProvider
 	for id, members := range im.Groups {
 		t.groups.apply(id, members, nil)
 	}

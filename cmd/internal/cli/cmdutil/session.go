@@ -42,6 +42,7 @@ type Session struct {
 	Search     granaryv1connect.SearchServiceClient
 	Answers    granaryv1connect.AskServiceClient
 	LLMs       granaryv1connect.LlmServiceClient
+	Providers  granaryv1connect.IdentityProviderServiceClient
 	Quality    granaryv1connect.QualityServiceClient
 	events     granaryv1connect.EventServiceClient
 	Tenants    granaryv1connect.TenantServiceClient
@@ -108,6 +109,7 @@ func (a *App) NewSession(server *url.URL, found Token) (*Session, error) {
 		Search:     granaryv1connect.NewSearchServiceClient(client),
 		Answers:    granaryv1connect.NewAskServiceClient(client),
 		LLMs:       granaryv1connect.NewLlmServiceClient(client),
+		Providers:  granaryv1connect.NewIdentityProviderServiceClient(client),
 		Quality:    granaryv1connect.NewQualityServiceClient(client),
 		events:     granaryv1connect.NewEventServiceClient(client),
 		Tenants:    granaryv1connect.NewTenantServiceClient(client),

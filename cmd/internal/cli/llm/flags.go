@@ -64,20 +64,13 @@ func (f *llmFlags) apply(ctx context.Context, s *cmdutil.Session) (*granaryv1.Ll
 		llm.Provider = f.passed.GetProvider()
 		llm.Url = "" // it was the previous provider's
 	}
-	override(f.set, "url", &llm.Url, f.passed.GetUrl())
-	override(f.set, "model", &llm.Model, f.passed.GetModel())
-	override(f.set, "max-tokens", &llm.MaxTokens, f.passed.GetMaxTokens())
-	override(f.set, "max-prompt-bytes", &llm.MaxPromptBytes, f.passed.GetMaxPromptBytes())
-	override(f.set, "max-images", &llm.MaxImages, f.passed.GetMaxImages())
-	override(f.set, "reasoning-effort", &llm.ReasoningEffort, f.passed.GetReasoningEffort())
+	cmdutil.Override(f.set, "url", &llm.Url, f.passed.GetUrl())
+	cmdutil.Override(f.set, "model", &llm.Model, f.passed.GetModel())
+	cmdutil.Override(f.set, "max-tokens", &llm.MaxTokens, f.passed.GetMaxTokens())
+	cmdutil.Override(f.set, "max-prompt-bytes", &llm.MaxPromptBytes, f.passed.GetMaxPromptBytes())
+	cmdutil.Override(f.set, "max-images", &llm.MaxImages, f.passed.GetMaxImages())
+	cmdutil.Override(f.set, "reasoning-effort", &llm.ReasoningEffort, f.passed.GetReasoningEffort())
 	return llm, key, nil
-}
-
-// override sets a field if its flag was passed.
-func override[T any](set *pflag.FlagSet, flag string, field *T, value T) {
-	if set.Changed(flag) {
-		*field = value
-	}
 }
 
 // readKey returns the key that the flags name, or nil if they name none.

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Page } from "@playwright/test";
-import { Caller, expect, isolatedTest, root, Server } from "./harness";
+import { binary, Caller, expect, isolatedTest, root, Server } from "./harness";
 import { distribution, freePort, Keycloak } from "./harness/keycloak";
 
 const password = "lantern pickle orbit velvet";
@@ -23,6 +23,9 @@ const moreUsers = `
   add bob bob@example.com true
   add eve ceo@example.com false`;
 
+/** A second realm, for the tenant globex. It also has a user ada, who is somebody else. */
+const asGlobex = (script: string): string => script.replaceAll("acme", "globex").replaceAll("Acme", "Globex");
+
 let keycloak: Keycloak | undefined;
 let server: Server | undefined;
 
@@ -39,70 +42,93 @@ function guideBlocks(language: string, keycloakUrl: string, granaryUrl: string):
   return [...guide.matchAll(new RegExp(`^\`\`\`${language}\\n(.*?)^\`\`\``, "gms"))].map(([, code]) => code).join("");
 }
 
-async function signIn(page: Page, url: string, user: string): Promise<void> {
+async function signIn(page: Page, url: string, user: string, tenant = "Acme"): Promise<void> {
   await page.context().clearCookies();
-  await page.goto(`${url}/console/`);
-  await page.getByRole("button", { name: "Continue with Acme" }).click();
+  await page.goto(`${url}/console/?tenant=${tenant.toLowerCase()}`);
+  await page.getByRole("button", { name: `Continue with ${tenant}` }).click();
   await page.locator("#username").fill(user);
   await page.locator("#password").fill(password);
   await page.locator("#kc-login").click();
 }
 
+/** Returns the provider's own token, without the prefix that the console adds. */
+async function tokenOf(page: Page): Promise<string> {
+  await expect(page.getByRole("button", { name: "Sign out" })).toBeVisible();
+  return page.evaluate(() => JSON.parse(localStorage.getItem("granary.login.tenant") ?? "").token.split("~")[1]);
+}
+
 /** Searches with the token that the browser got, and returns the principals of the documents that it finds. */
 async function findAndSignOut(page: Page, url: string): Promise<string[]> {
-  const signOut = page.getByRole("button", { name: "Sign out" });
-  await expect(signOut).toBeVisible();
-  const token = await page.evaluate(() => JSON.parse(localStorage.getItem("granary.login.tenant") ?? "").token);
-  const found = await new Caller({ url }, token).call("SearchService/Search", {
+  const found = await new Caller({ url }, await tokenOf(page)).call("SearchService/Search", {
     knowledgeBase: "wiki",
     query: "budget",
   });
 
-  await signOut.click();
+  await page.getByRole("button", { name: "Sign out" }).click();
   return Object.entries(documents).flatMap(([principal, text]) =>
     JSON.stringify(found).includes(text) ? principal : [],
   );
 }
 
-isolatedTest("M6: after the steps of the Keycloak guide, users find only their documents @long", async ({ page }) => {
-  isolatedTest.skip(!distribution, "GRANARY_TEST_KEYCLOAK names no Keycloak");
-  isolatedTest.setTimeout(20 * 60_000);
+isolatedTest(
+  "M6, M8: after the Keycloak guide in two realms, users find only their documents @long",
+  async ({ page }) => {
+    isolatedTest.skip(!distribution, "GRANARY_TEST_KEYCLOAK names no Keycloak");
+    isolatedTest.setTimeout(20 * 60_000);
 
-  keycloak = new Keycloak();
-  await keycloak.start();
-  const url = `http://127.0.0.1:${await freePort()}`;
-  await keycloak.run(guideBlocks("sh", keycloak.url, url) + moreUsers);
-  server = new Server(guideBlocks("yaml", keycloak.url, url));
-  server.url = url;
-  await server.start();
+    keycloak = new Keycloak();
+    await keycloak.start();
+    const url = `http://127.0.0.1:${await freePort()}`;
+    server = new Server({}, ["--allow-loopback"]);
+    server.url = url;
+    await server.start();
 
-  const admin = server.caller("acme");
-  await admin.kb("wiki");
-  for (const [principal, text] of Object.entries(documents)) {
-    const access = { allow: [{ principals: [principal] }] };
-    await admin.call("DocumentService/CreateDocument", { spec: { knowledgeBase: "wiki", access }, text });
-  }
-  await admin.processed("wiki");
-  for (const email of ["bob@example.com", "ceo@example.com"]) {
-    const member = { email, grants: [{ role: "editor" }], groups: ["legal"], skipInvitation: true };
-    await admin.call("MemberService/CreateMember", member);
-  }
+    const [admin, globex] = [server.caller("acme"), server.caller("globex")];
+    const cliOf = ({ token }: Caller) =>
+      `granary() { GRANARY_SERVER=${url} GRANARY_TOKEN=${token} "${binary}" "$@"; }\n`;
+    const guide = guideBlocks("sh", keycloak.url, url);
+    await keycloak.run(cliOf(admin) + guide + moreUsers);
+    await keycloak.run(cliOf(globex) + asGlobex(guide));
 
-  // Ada is no member. Her role and group come from Keycloak.
-  await signIn(page, url, "ada");
-  expect(await findAndSignOut(page, url)).toEqual(["everyone", "group:finance", "user:ada@example.com"]);
+    await globex.kb("wiki", { "budget.md": "The budget of globex is its own." });
+    await admin.kb("wiki");
+    for (const [principal, text] of Object.entries(documents)) {
+      const access = { allow: [{ principals: [principal] }] };
+      await admin.call("DocumentService/CreateDocument", { spec: { knowledgeBase: "wiki", access }, text });
+    }
+    await admin.processed("wiki");
+    for (const email of ["bob@example.com", "ceo@example.com"]) {
+      const member = { email, grants: [{ role: "editor" }], groups: ["legal"], skipInvitation: true };
+      await admin.call("MemberService/CreateMember", member);
+    }
 
-  // Bob's verified address links him to a member.
-  await signIn(page, url, "bob");
-  await expect(page.getByText("bob@example.com · acme")).toBeVisible();
-  await page.goto(`${url}/console/kbs/wiki/search?q=budget`);
-  await expect(page.getByRole("article", { name: /^Hit/ })).toHaveCount(2);
-  expect(await findAndSignOut(page, url)).toEqual(["everyone", "group:legal"]);
+    // Ada is no member. Her role and group come from Keycloak.
+    await signIn(page, url, "ada");
+    expect(await findAndSignOut(page, url)).toEqual(["everyone", "group:finance", "user:ada@example.com"]);
 
-  await signIn(page, url, "eve");
-  await expect(page.getByRole("alert")).toContainText("You have no role here");
+    // The other realm's ada has the same address and group, but only in her own tenant.
+    await signIn(page, url, "ada", "Globex");
+    const ofGlobex = await tokenOf(page);
+    const whoIs = (token: string) => new Caller({ url }, token).call("AccessService/WhoAmI");
+    expect((await whoIs(ofGlobex)).tenant).toBe("tenants/globex");
+    await expect(whoIs(`acme~${ofGlobex}`)).rejects.toThrow("unauthenticated");
+    expect(await findAndSignOut(page, url)).toEqual([]);
 
-  await admin.call("MemberService/DeleteMember", { name: "bob@example.com" });
-  await signIn(page, url, "bob");
-  await expect(page.getByRole("alert")).toContainText("You have no role here");
-});
+    await globex.call("IdentityProviderService/DeleteIdentityProvider");
+    await expect(() => expect(whoIs(ofGlobex)).rejects.toThrow("unauthenticated")).toPass();
+
+    // Bob's verified address links him to a member.
+    await signIn(page, url, "bob");
+    await expect(page.getByText("bob@example.com · acme")).toBeVisible();
+    await page.goto(`${url}/console/kbs/wiki/search?q=budget`);
+    await expect(page.getByRole("article", { name: /^Hit/ })).toHaveCount(2);
+    expect(await findAndSignOut(page, url)).toEqual(["everyone", "group:legal"]);
+
+    await signIn(page, url, "eve");
+    await expect(page.getByRole("alert")).toContainText("You have no role here");
+
+    await admin.call("MemberService/DeleteMember", { name: "bob@example.com" });
+    await signIn(page, url, "bob");
+    await expect(page.getByRole("alert")).toContainText("You have no role here");
+  },
+);

@@ -20,6 +20,7 @@ export class Issuer {
   constructor(
     private readonly audience: string,
     public claims: Record<string, unknown>,
+    private readonly redirectPath = "/console/sign-in",
   ) {}
 
   async start(): Promise<this> {
@@ -70,7 +71,7 @@ export class Issuer {
           application_type: "native",
           token_endpoint_auth_method: "none",
           grant_types: ["authorization_code", "refresh_token"],
-          redirect_uris: ["http://127.0.0.1/console/sign-in"],
+          redirect_uris: [`http://127.0.0.1${this.redirectPath}`],
         },
       ],
       jwks: { keys: [generateKeyPairSync("rsa", { modulusLength: 2048 }).privateKey.export({ format: "jwk" })] },

@@ -2,7 +2,9 @@
 import { sleep } from "@granary/retry";
 import * as oauth from "oauth4webapi";
 import { serverUrl } from "./connection";
+import { postThroughRelay } from "./relay";
 import { getLogin, type Kind, storeLogin } from "./session";
+import { fetchTenantIssuer } from "./tenantIssuer";
 
 /** An identity provider, as the server's package signin describes it. */
 export interface Issuer {
@@ -14,6 +16,8 @@ export interface Issuer {
   /** Whether API calls use the ID token instead of the access token. */
   idToken: boolean;
   operator: boolean;
+  /** Set for a tenant's own provider, and missing for the issuers in the server's configuration. */
+  tenant?: string;
   /** Missing until the server has reached the issuer. */
   endpoints?: {
     authorization_endpoint: string;
@@ -43,18 +47,22 @@ interface Attempt {
 }
 
 const attemptKey = "granary.attempt";
-const redirectUri = `${serverUrl}/console/sign-in`;
+
+function redirectUriOf({ tenant }: Issuer): string {
+  return `${serverUrl}/console/sign-in${tenant ? `/tenants/${tenant}` : ""}`;
+}
 
 function serverAndClient(by: Issuer): [oauth.AuthorizationServer, oauth.Client] {
   return [{ issuer: by.issuer, ...by.endpoints }, { client_id: by.clientId }];
 }
 
-function requestOptions({ parameters }: Issuer): oauth.TokenEndpointRequestOptions {
+function requestOptions({ parameters, tenant }: Issuer): oauth.TokenEndpointRequestOptions {
   return {
     signal: AbortSignal.timeout(15_000),
     additionalParameters: parameters?.resource ? { resource: parameters.resource } : {},
     // The server offers no endpoint without TLS, except on loopback.
     [oauth.allowInsecureRequests]: true,
+    [oauth.customFetch]: tenant ? (url, request) => postThroughRelay(tenant, url, request) : undefined,
   };
 }
 
@@ -76,7 +84,7 @@ export async function begin(by: Issuer, back: string): Promise<void> {
   const query = {
     ...by.parameters,
     client_id: by.clientId,
-    redirect_uri: redirectUri,
+    redirect_uri: redirectUriOf(by),
     response_type: "code",
     scope: by.scope,
     state: attempt.state,
@@ -99,6 +107,11 @@ export function takeAttempt(answer: URLSearchParams): Attempt {
     throw new Error("This sign-in has expired or was started in another tab. Sign in again.");
   }
   sessionStorage.removeItem(attemptKey);
+
+  // A provider may have forwarded the user to another one, whose code it must not get (RFC 9700, section 4.4).
+  if (location.origin + location.pathname !== redirectUriOf(attempt.by)) {
+    throw new Error(`You started to sign in with ${attempt.by.name}, but another provider answered. Sign in again.`);
+  }
   return attempt;
 }
 
@@ -110,7 +123,7 @@ export async function finish({ by, state, nonce, verifier }: Attempt, answer: UR
       ...serverAndClient(by),
       oauth.None(),
       checked,
-      redirectUri,
+      redirectUriOf(by),
       verifier,
       requestOptions(by),
     );
@@ -133,11 +146,12 @@ function loginFrom(by: Issuer, given: oauth.TokenEndpointResponse, before?: Logi
   // The token expires earlier than its lifetime suggests: issuers round to seconds, and the response took
   // time.
   const endsAt = Date.now() + life - Math.min(10_000, life / 3);
+  const token = (by.idToken && idToken) || given.access_token;
   return {
     by,
     idToken,
     endsAt,
-    token: (by.idToken && idToken) || given.access_token,
+    token: by.tenant ? `${by.tenant}~${token}` : token, // the prefix tells the server whose provider checks it
     refreshToken: given.refresh_token ?? before?.refreshToken,
     renewAt: endsAt - Math.min(60_000, life / 6),
   };
@@ -174,7 +188,8 @@ async function refreshLogin(before: Login, refreshToken: string): Promise<Login>
     );
     return loginFrom(by, await oauth.processRefreshTokenResponse(...serverAndClient(by), response), before);
   } catch (error) {
-    if (error instanceof oauth.ResponseBodyError && error.status !== 429) {
+    const isRefused = error instanceof oauth.ResponseBodyError && error.status !== 429;
+    if (isRefused || (await isWithdrawn(by))) {
       return { ...before, refreshToken: undefined }; // the session ends when its token expires
     }
     if (Date.now() < before.endsAt) {
@@ -182,6 +197,17 @@ async function refreshLogin(before: Login, refreshToken: string): Promise<Login>
     }
     throw new Error(`${by.name} is unavailable, so your session cannot be refreshed.`);
   }
+}
+
+/** Reports whether a tenant has removed or replaced the provider of a login. */
+async function isWithdrawn({ tenant, endpoints }: Issuer): Promise<boolean> {
+  if (!tenant) {
+    return false;
+  }
+  return fetchTenantIssuer(tenant).then(
+    (now) => now?.endpoints?.token_endpoint !== endpoints?.token_endpoint,
+    () => false,
+  );
 }
 
 export async function revoke({ by, refreshToken }: Login): Promise<void> {

@@ -40,6 +40,7 @@ export function Routes(): ReactNode {
       <Suspense fallback={<Spinner />}>
         <Switch>
           <Route path="/sign-in" component={SignInCallback} />
+          <Route path="/sign-in/tenants/:tenant" component={SignInCallback} />
           <Route path="/invitation" component={Invitation} />
           <Route path="/cluster/:tab?">
             {({ tab }) => (operator ? <Cluster tab={tab} /> : <SignIn needs="operator" />)}

@@ -107,8 +107,10 @@ type TokenClaims struct {
 	Groups           []string               `protobuf:"bytes,4,rep,name=groups,proto3" json:"groups,omitempty"`
 	Aliases          []string               `protobuf:"bytes,5,rep,name=aliases,proto3" json:"aliases,omitempty"`
 	GroupsIncomplete bool                   `protobuf:"varint,6,opt,name=groups_incomplete,json=groupsIncomplete,proto3" json:"groups_incomplete,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The version of the tenant's identity provider, if that issued the token.
+	ProviderVersion int64 `protobuf:"varint,1120,opt,name=provider_version,json=providerVersion,proto3" json:"provider_version,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *TokenClaims) Reset() {
@@ -181,6 +183,13 @@ func (x *TokenClaims) GetGroupsIncomplete() bool {
 		return x.GroupsIncomplete
 	}
 	return false
+}
+
+func (x *TokenClaims) GetProviderVersion() int64 {
+	if x != nil {
+		return x.ProviderVersion
+	}
+	return 0
 }
 
 // Uses up an authorization code or a refresh token.
@@ -468,14 +477,15 @@ const file_granary_node_v1_apps_proto_rawDesc = "" +
 	"\x05email\x18\x01 \x01(\tR\x05email\x12*\n" +
 	"\x03app\x18\x02 \x01(\v2\x18.granary.v1.ConnectedAppR\x03app\x124\n" +
 	"\x06claims\x18\x03 \x01(\v2\x1c.granary.node.v1.TokenClaimsR\x06claims\x12\x18\n" +
-	"\asession\x18\x04 \x01(\tR\asession\"\xba\x01\n" +
+	"\asession\x18\x04 \x01(\tR\asession\"\xe6\x01\n" +
 	"\vTokenClaims\x12\x18\n" +
 	"\asubject\x18\x01 \x01(\tR\asubject\x12\x14\n" +
 	"\x05roles\x18\x02 \x03(\tR\x05roles\x12\x1c\n" +
 	"\tworkspace\x18\x03 \x01(\tR\tworkspace\x12\x16\n" +
 	"\x06groups\x18\x04 \x03(\tR\x06groups\x12\x18\n" +
 	"\aaliases\x18\x05 \x03(\tR\aaliases\x12+\n" +
-	"\x11groups_incomplete\x18\x06 \x01(\bR\x10groupsIncomplete\"B\n" +
+	"\x11groups_incomplete\x18\x06 \x01(\bR\x10groupsIncomplete\x12*\n" +
+	"\x10provider_version\x18\xe0\b \x01(\x03R\x0fproviderVersion\"B\n" +
 	"\x0eRotateAppToken\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12\x1e\n" +
 	"\n" +

@@ -12,6 +12,7 @@ import { Groups } from "./Groups";
 import { Keys } from "./Keys";
 import { Members } from "./Members";
 import { Roles } from "./Roles";
+import { SingleSignOn } from "./SingleSignOn";
 import { SourceAccounts } from "./SourceAccounts";
 import { Usage } from "./Usage";
 import { Webhooks } from "./Webhooks";
@@ -25,6 +26,7 @@ export default function Access({ tab }: { tab?: string }): ReactNode {
     { to: "/access/keys", label: "API keys", Content: Keys, offered: admin },
     { to: "/access/roles", label: "Roles", Content: Roles, offered: true },
     { to: "/access/groups", label: "Groups", Content: Groups, offered: admin },
+    { to: "/access/sso", label: "Single sign-on", Content: SingleSignOn, offered: admin },
     { to: "/access/accounts", label: "Linked accounts", Content: SourceAccounts, offered: admin },
     { to: "/access/workspaces", label: "Workspaces", Content: Workspaces, offered: true },
     { to: "/access/conversations", label: "Conversations", Content: Conversations, offered: admin },

@@ -12,6 +12,7 @@ import { fetchSignInMethods, rememberedTenant, signInWith, useSignInMethods } fr
 import { PasswordSignIn } from "./PasswordForms";
 import { attemptWithPassword, beginAttempt } from "./passwordSessions";
 import { SecondStep } from "./SecondStep";
+import { TenantSignOn } from "./TenantSignOn";
 import { TokenFile } from "./TokenFile";
 
 const headings = {
@@ -78,7 +79,8 @@ export default function SignIn({ needs }: { needs: Kind }): ReactNode {
             {issuers.map((by) => (
               <IssuerButton key={by.issuer} by={by} fits={by.operator === (needs === "operator")} />
             ))}
-            {issuers.length > 0 && <Divider label="or" />}
+            {needs === "tenant" && <TenantSignOn defaultTenant={ways.data?.passwords?.tenant} />}
+            {(needs === "tenant" || issuers.length > 0) && <Divider label="or" />}
             {passwords && (
               <>
                 <PasswordSignIn

@@ -2,7 +2,7 @@ import { type ReactNode, useEffect, useState } from "react";
 import { Redirect } from "wouter";
 import { notice, signIn } from "../../api/session";
 import { Spinner } from "../../ui/QueryResult";
-import { isTokenAccepted, signInByLink } from "./methods";
+import { isTokenAccepted, rememberTenant, signInByLink } from "./methods";
 
 /** The target of a development server's sign-in link, and of OpenID Connect redirects. */
 export default function SignInCallback(): ReactNode {
@@ -30,9 +30,13 @@ async function completeSignIn(): Promise<string> {
       const login = await finish(attempt, answer);
       const kind = login.by.operator ? "operator" : "tenant";
       if (!(await isTokenAccepted(kind, login.token))) {
-        const problem = `You signed in with ${login.by.name}, but this server rejected the token. Ask an operator to check its audience, tenant and role claims.`;
+        const whom = login.by.tenant ? "your admin" : "an operator";
+        const problem = `You signed in with ${login.by.name}, but this server rejected the token. Ask ${whom} to check its audience, tenant and role claims.`;
         notice.set({ problem, left: [login] });
         return next;
+      }
+      if (login.by.tenant) {
+        rememberTenant(login.by.tenant);
       }
       signIn(kind, login.token, login);
     }

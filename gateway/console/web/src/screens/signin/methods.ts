@@ -95,7 +95,7 @@ export async function signInByLink(code: string): Promise<void> {
 
 const tenantKey = "granary.tenant";
 
-/** Returns the tenant of this browser's last sign-in with a password. */
+/** Returns the tenant of this browser's last sign-in with a password or at a tenant's own provider. */
 export function rememberedTenant(): string | null {
   return localStorage.getItem(tenantKey);
 }

@@ -1,0 +1,74 @@
+package wire
+
+import (
+	"granary.dev/granary/internal/domain/tenant"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// IdentityProviderOf converts the settings of an identity provider, with its endpoints.
+func IdentityProviderOf(p *granaryv1.IdentityProvider) tenant.IdentityProvider {
+	out := tenant.IdentityProvider{
+		Issuer:       p.GetIssuer(),
+		Audience:     p.GetAudience(),
+		DisplayName:  p.GetDisplayName(),
+		ClientID:     p.GetClientId(),
+		Scopes:       append([]string(nil), p.GetScopes()...),
+		UseIDToken:   p.GetUseIdToken(),
+		SubjectClaim: p.GetSubjectClaim(),
+		RolesClaim:   p.GetRolesClaim(),
+		GroupsClaim:  p.GetGroupsClaim(),
+		EmailClaim:   p.GetEmailClaim(),
+	}
+	if len(p.GetParameters()) > 0 {
+		out.Parameters = p.GetParameters()
+	}
+	if len(p.GetRoles()) > 0 {
+		out.Roles = p.GetRoles()
+	}
+
+	if e := p.GetEndpoints(); e != nil {
+		out.Endpoints = &tenant.ProviderEndpoints{
+			Authorization:     e.GetAuthorization(),
+			Token:             e.GetToken(),
+			Revocation:        e.GetRevocation(),
+			EndSession:        e.GetEndSession(),
+			IDTokenAlgorithms: append([]string(nil), e.GetIdTokenAlgorithms()...),
+			SendsIssuer:       e.GetSendsIssuer(),
+		}
+	}
+	return out
+}
+
+// IdentityProviderProto converts an identity provider. It returns nil for nil.
+func IdentityProviderProto(p *tenant.IdentityProvider) *granaryv1.IdentityProvider {
+	if p == nil {
+		return nil
+	}
+
+	out := &granaryv1.IdentityProvider{
+		Issuer:       p.Issuer,
+		Audience:     p.Audience,
+		DisplayName:  p.DisplayName,
+		ClientId:     p.ClientID,
+		Scopes:       p.Scopes,
+		Parameters:   p.Parameters,
+		UseIdToken:   p.UseIDToken,
+		SubjectClaim: p.SubjectClaim,
+		RolesClaim:   p.RolesClaim,
+		GroupsClaim:  p.GroupsClaim,
+		EmailClaim:   p.EmailClaim,
+		Roles:        p.Roles,
+		UpdateTime:   Timestamp(p.Updated),
+	}
+	if e := p.Endpoints; e != nil {
+		out.Endpoints = &granaryv1.IdentityProviderEndpoints{
+			Authorization:     e.Authorization,
+			Token:             e.Token,
+			Revocation:        e.Revocation,
+			EndSession:        e.EndSession,
+			IdTokenAlgorithms: e.IDTokenAlgorithms,
+			SendsIssuer:       e.SendsIssuer,
+		}
+	}
+	return out
+}

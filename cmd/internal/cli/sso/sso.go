@@ -1,0 +1,133 @@
+// Package sso implements the commands for a tenant's own identity provider.
+package sso
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"granary.dev/granary/cmd/internal/cli/cmdutil"
+	"granary.dev/granary/cmd/internal/cli/output"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// NewCmd returns the command "granary sso".
+func NewCmd(a *cmdutil.App) *cobra.Command {
+	cmd := a.WithClientFlags(cmdutil.Group(&cobra.Command{
+		Use:   "sso",
+		Short: "Set the tenant's own identity provider",
+		Long: `With an OpenID Connect provider of its own, a tenant's users sign in to the console with their company
+account, and the API accepts the provider's tokens. A change applies on every node within a second.
+These commands require the admin role.`,
+		Example: `  granary sso get
+  granary sso set --issuer https://login.example.com/realms/acme --client-id granary-console`,
+	}))
+	cmd.AddCommand(newSetCmd(a), newGetCmd(a), newDeleteCmd(a))
+	return cmd
+}
+
+func newSetCmd(a *cmdutil.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "set",
+		Short: "Set the identity provider, or change its settings",
+		Long: `Changes only the settings that you pass, and an empty value restores a default. Another --issuer starts
+from the defaults. The server reads the provider's discovery document and keys before it saves anything,
+so without flags the command checks the provider, and picks up changed endpoints.
+
+Name a nested claim by its path, such as /realm_access/roles.`,
+		Example: `  granary sso set --issuer https://login.example.com/realms/acme --client-id granary-console
+  granary sso set --roles-claim /realm_access/roles --map-role staff=viewer --map-role kb-admins=admin`,
+		Args: cobra.NoArgs,
+	}
+	flags := addFlags(cmd)
+
+	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, _ []string) error {
+		state, err := cmdutil.Call(ctx, s, s.Providers.GetIdentityProvider, &granaryv1.GetIdentityProviderRequest{})
+		if err != nil {
+			return err
+		}
+		provider, err := flags.apply(state.GetIdentityProvider())
+		if err != nil {
+			return err
+		}
+
+		req := &granaryv1.SetIdentityProviderRequest{IdentityProvider: provider, RequestId: cmdutil.RequestID()}
+		res, err := cmdutil.Call(ctx, s, s.Providers.SetIdentityProvider, req)
+		return out.Show(res, err, func() { printProvider(out, res.GetIdentityProvider(), state) })
+	})
+	return cmd
+}
+
+func newGetCmd(a *cmdutil.App) *cobra.Command {
+	return &cobra.Command{
+		Use:     "get",
+		Short:   "Show the identity provider, and the values to register there",
+		Example: "  granary sso get",
+		Args:    cobra.NoArgs,
+		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, _ []string) error {
+			res, err := cmdutil.Call(ctx, s, s.Providers.GetIdentityProvider, &granaryv1.GetIdentityProviderRequest{})
+			return out.Show(res, err, func() {
+				printProvider(out, res.GetIdentityProvider(), res)
+				if res.GetForbidden() {
+					out.Notef("the operator forbids tenants' own identity providers, so none is in use")
+				}
+			})
+		}),
+	}
+}
+
+func newDeleteCmd(a *cmdutil.App) *cobra.Command {
+	return &cobra.Command{
+		Use:     "delete",
+		Short:   "Remove the identity provider, which ends its tokens",
+		Example: "  granary sso delete",
+		Args:    cobra.NoArgs,
+		RunE: a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, _ []string) error {
+			req := &granaryv1.DeleteIdentityProviderRequest{RequestId: cmdutil.RequestID()}
+			res, err := cmdutil.Call(ctx, s, s.Providers.DeleteIdentityProvider, req)
+			return out.Show(res, err, func() { s.PrintRemoval(out, "removed the identity provider\n") })
+		}),
+	}
+}
+
+// printProvider prints a provider, which may be nil, with the addresses in state.
+func printProvider(o *output.Printer, p *granaryv1.IdentityProvider, state *granaryv1.GetIdentityProviderResponse) {
+	audience, consoleToken, signInURL := state.GetTenantAudience(), "", ""
+	if p.GetUseIdToken() {
+		audience = p.GetClientId()
+		consoleToken = "ID token"
+	}
+	if p.GetClientId() != "" {
+		signInURL = state.GetSignInUrl()
+	}
+
+	o.Pairs(nil, [][2]string{
+		{"issuer", cmp.Or(p.GetIssuer(), "none; set one with: granary sso set")},
+		{"audience", cmp.Or(p.GetAudience(), audience)},
+		{"name", p.GetDisplayName()},
+		{"client id", p.GetClientId()},
+		{"scopes", strings.Join(p.GetScopes(), " ")},
+		{"parameters", formatPairs(p.GetParameters())},
+		{"console uses", consoleToken},
+		{"subject claim", p.GetSubjectClaim()},
+		{"roles claim", p.GetRolesClaim()},
+		{"groups claim", p.GetGroupsClaim()},
+		{"email claim", p.GetEmailClaim()},
+		{"roles", formatPairs(p.GetRoles())},
+		{"redirect uri", state.GetRedirectUri()},
+		{"sign in at", signInURL},
+		{"updated", output.Time(p.GetUpdateTime())},
+	})
+}
+
+func formatPairs(pairs map[string]string) string {
+	var texts []string
+	for _, name := range slices.Sorted(maps.Keys(pairs)) {
+		texts = append(texts, name+"="+pairs[name])
+	}
+	return strings.Join(texts, ", ")
+}

@@ -1,0 +1,88 @@
+import { Alert, Button, Paper, Stack, Text } from "@mantine/core";
+import { type GetIdentityProviderResponse, IdentityProviderService } from "@v1/identity_provider_pb";
+import type { ReactNode } from "react";
+import { useCallQuery } from "../../api/calls";
+import { CallDialog } from "../../ui/CallDialog";
+import { Copyable } from "../../ui/Copyable";
+import { useDialog } from "../../ui/forms";
+import { Section } from "../../ui/Page";
+import { QueryResult } from "../../ui/QueryResult";
+import { ProviderForm } from "./SingleSignOnForm";
+
+const { getIdentityProvider, deleteIdentityProvider } = IdentityProviderService.method;
+
+/** Shows, sets and removes the tenant's own identity provider. */
+export function SingleSignOn(): ReactNode {
+  const read = useCallQuery(getIdentityProvider, {});
+  const { dialog, open } = useDialog();
+  const stored = read.data?.identityProvider;
+  return (
+    <Section
+      title="Single sign-on"
+      about="Let your users sign in with their account at your OpenID Connect provider."
+      actions={
+        stored && (
+          <Button variant="default" onClick={() => open("remove")}>
+            Remove provider
+          </Button>
+        )
+      }
+    >
+      <QueryResult of={read}>
+        {(state) => (
+          <Stack maw={720}>
+            <Alert color={stored && !state.forbidden ? "green" : "gray"} role="status" className="written">
+              {describe(state)}
+            </Alert>
+            {!state.forbidden && (
+              <>
+                {stored?.clientId && <Copyable label="Sign-in link for your users" text={state.signInUrl} />}
+                <Registration state={state} />
+                <ProviderForm key={stored?.issuer} stored={stored} defaultAudience={state.tenantAudience} />
+              </>
+            )}
+          </Stack>
+        )}
+      </QueryResult>
+      {dialog === "remove" && (
+        <CallDialog
+          title="Remove the identity provider?"
+          action="Remove"
+          says="Everybody who signed in through it is signed out. If that includes you, make sure that an admin has a password or an API key."
+          danger
+          method={deleteIdentityProvider}
+          request={() => ({})}
+          outdates={getIdentityProvider}
+        />
+      )}
+    </Section>
+  );
+}
+
+function describe({ identityProvider, forbidden }: GetIdentityProviderResponse): string {
+  if (forbidden) {
+    return "The operator of this server does not allow tenants to set their own identity provider.";
+  }
+  if (!identityProvider) {
+    return "This tenant has no identity provider of its own.";
+  }
+  return identityProvider.clientId
+    ? `Your users can sign in at ${identityProvider.issuer}.`
+    : `The API accepts the tokens of ${identityProvider.issuer}. To sign in to the console with it, add a client ID.`;
+}
+
+/** The values that an admin enters at the provider. */
+function Registration({ state }: { state: GetIdentityProviderResponse }): ReactNode {
+  return (
+    <Paper p="md">
+      <Stack gap="sm">
+        <Text size="sm">
+          At your provider, register a public client (a single-page application) with exactly this redirect URI, and
+          allow its origin.
+        </Text>
+        <Copyable label="Redirect URI" text={state.redirectUri} />
+        <Copyable label="Audience for its tokens" text={state.tenantAudience} />
+      </Stack>
+    </Paper>
+  );
+}
