@@ -23,6 +23,7 @@ export * from "./gen/granary/v1/event_pb.js";
 export * from "./gen/granary/v1/file_pb.js";
 export * from "./gen/granary/v1/group_pb.js";
 export * from "./gen/granary/v1/history_pb.js";
+export * from "./gen/granary/v1/identity_provider_pb.js";
 export * from "./gen/granary/v1/knowledge_base_pb.js";
 export * from "./gen/granary/v1/llm_pb.js";
 export * from "./gen/granary/v1/media_pb.js";

@@ -756,6 +756,29 @@ class GroupService:
         await self._connection.call("granary.v1.GroupService/DeleteGroup", request, Message, timeout)
 
 
+class IdentityProviderService:
+    """The tenant's own OpenID Connect provider, for single sign-on. Its tokens are valid in this tenant only."""
+
+    def __init__(self, connection: Connection) -> None:
+        self._connection = connection
+
+    async def get_identity_provider(self, request: v1.GetIdentityProviderRequest | None = None, *, timeout: float | None = None) -> v1.GetIdentityProviderResponse:
+        """Returns the tenant's identity provider, and the values to register there."""
+        return await self._connection.call("granary.v1.IdentityProviderService/GetIdentityProvider", request or v1.GetIdentityProviderRequest(), v1.GetIdentityProviderResponse, timeout)
+
+    async def set_identity_provider(self, request: v1.SetIdentityProviderRequest, *, timeout: float | None = None) -> v1.SetIdentityProviderResponse:
+        """Sets or replaces the identity provider, after reading its discovery document and signing keys.
+        Within a second, every node checks tokens against the new settings. Errors: INVALID_ARGUMENT
+        (IDENTITY_PROVIDER_INVALID), FAILED_PRECONDITION (IDENTITY_PROVIDER_UNREACHABLE,
+        IDENTITY_PROVIDER_FORBIDDEN).
+        """
+        return await self._connection.call("granary.v1.IdentityProviderService/SetIdentityProvider", request, v1.SetIdentityProviderResponse, timeout)
+
+    async def delete_identity_provider(self, request: v1.DeleteIdentityProviderRequest, *, timeout: float | None = None) -> None:
+        """Removes the identity provider, if the tenant has one. Its tokens stop working within a second."""
+        await self._connection.call("granary.v1.IdentityProviderService/DeleteIdentityProvider", request, Message, timeout)
+
+
 class KnowledgeBaseService:
     """Manages the knowledge bases of the caller's tenant. A knowledge base is a collection of documents
     with its own search index and settings.
@@ -1695,6 +1718,7 @@ class Services:
         self.event = EventService(connection)
         self.file = FileService(connection)
         self.group = GroupService(connection)
+        self.identity_provider = IdentityProviderService(connection)
         self.knowledge_base = KnowledgeBaseService(connection)
         self.llm = LlmService(connection)
         self.member = MemberService(connection)

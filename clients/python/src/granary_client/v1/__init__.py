@@ -22,6 +22,7 @@ from .event import WatchEventsRequest, WatchEventsResponse, Event, Progress, Hea
 from .file import File, FileSpec, CreateFileRequest, CreateFileResponse, UploadFileRequest, UploadFileResponse, UploadPartRequest, UploadPartResponse, GetFileRequest, GetFileResponse, ListFilesRequest, ListFilesResponse, DownloadFileRequest, DownloadFileResponse, DeleteFileRequest
 from .group import Group, SetGroupRequest, SetGroupResponse, UpdateGroupMembersRequest, UpdateGroupMembersResponse, ListGroupsRequest, ListGroupsResponse, ListGroupMembersRequest, ListGroupMembersResponse, DeleteGroupRequest
 from .history import RestoreOutcome, History, Revision, ListRevisionsRequest, ListRevisionsResponse, RestoreKnowledgeBaseRequest, RestoredDocument, RestoreKnowledgeBaseResponse
+from .identity_provider import IdentityProvider, IdentityProviderEndpoints, GetIdentityProviderRequest, GetIdentityProviderResponse, SetIdentityProviderRequest, SetIdentityProviderResponse, DeleteIdentityProviderRequest
 from .knowledge_base import GenerationState, RetentionBasis, RebuildAction, Generation, Throughput, KeptChunks, Retention, KnowledgeBase, RecordStatus, CreateKnowledgeBaseRequest, CreateKnowledgeBaseResponse, GetKnowledgeBaseRequest, GetKnowledgeBaseResponse, ListKnowledgeBasesRequest, ListKnowledgeBasesResponse, GetAssistantRequest, GetAssistantResponse, UpdateKnowledgeBaseRequest, UpdateKnowledgeBaseResponse, DeleteKnowledgeBaseRequest, RebuildKnowledgeBaseRequest, RebuildKnowledgeBaseResponse, ControlRebuildRequest, ControlRebuildResponse, PromoteRebuildRequest, PromoteRebuildResponse, RollBackKnowledgeBaseRequest, RollBackKnowledgeBaseResponse
 from .llm import Llm, GetLlmRequest, GetLlmResponse, SetLlmRequest, SetLlmResponse, TestLlmRequest, TestLlmResponse, LlmFailure, DeleteLlmRequest
 from .member import Member, Invitation, Session, CreateMemberRequest, CreateMemberResponse, BatchCreateMembersRequest, BatchCreateMembersResponse, SkippedEntry, GetMemberRequest, GetMemberResponse, ListMembersRequest, ListMembersResponse, UpdateMemberRequest, UpdateMemberResponse, ResetMemberPasswordRequest, ResetMemberPasswordResponse, ResetMemberSecondFactorRequest, ResetMemberSecondFactorResponse, SignInPolicy, GetSignInPolicyRequest, GetSignInPolicyResponse, UpdateSignInPolicyRequest, UpdateSignInPolicyResponse, DeleteMemberRequest, SignInRequest, SignInResponse, GetInvitationRequest, GetInvitationResponse, AcceptInvitationRequest, AcceptInvitationResponse, ChangePasswordRequest, ChangePasswordResponse, PrepareSecondFactorRequest, PrepareSecondFactorResponse, NewSecondFactor, ChangeSecondFactorRequest, ChangeSecondFactorResponse, SignOutRequest, SourceAccount, ListSourceAccountsRequest, ListSourceAccountsResponse, LinkSourceAccountRequest
@@ -347,6 +348,13 @@ __all__ = [
     "RestoreKnowledgeBaseRequest",
     "RestoredDocument",
     "RestoreKnowledgeBaseResponse",
+    "IdentityProvider",
+    "IdentityProviderEndpoints",
+    "GetIdentityProviderRequest",
+    "GetIdentityProviderResponse",
+    "SetIdentityProviderRequest",
+    "SetIdentityProviderResponse",
+    "DeleteIdentityProviderRequest",
     "GenerationState",
     "RetentionBasis",
     "RebuildAction",

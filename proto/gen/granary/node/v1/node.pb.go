@@ -321,6 +321,8 @@ type ScopedTokenClaims struct {
 	ParentSubject   string   `protobuf:"bytes,6,opt,name=parent_subject,json=parentSubject,proto3" json:"parent_subject,omitempty"`
 	ParentRoles     []string `protobuf:"bytes,7,rep,name=parent_roles,json=parentRoles,proto3" json:"parent_roles,omitempty"`
 	ParentWorkspace string   `protobuf:"bytes,8,opt,name=parent_workspace,json=parentWorkspace,proto3" json:"parent_workspace,omitempty"`
+	// The version of the tenant's identity provider, if that issued the access token.
+	ParentProviderVersion int64 `protobuf:"varint,1120,opt,name=parent_provider_version,json=parentProviderVersion,proto3" json:"parent_provider_version,omitempty"`
 	// The verified address that linked that access token to a member.
 	ParentEmail   string `protobuf:"bytes,90,opt,name=parent_email,json=parentEmail,proto3" json:"parent_email,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -411,6 +413,13 @@ func (x *ScopedTokenClaims) GetParentWorkspace() string {
 		return x.ParentWorkspace
 	}
 	return ""
+}
+
+func (x *ScopedTokenClaims) GetParentProviderVersion() int64 {
+	if x != nil {
+		return x.ParentProviderVersion
+	}
+	return 0
 }
 
 func (x *ScopedTokenClaims) GetParentEmail() string {
@@ -6610,6 +6619,8 @@ type GetAccess struct {
 	App string `protobuf:"bytes,1240,opt,name=app,proto3" json:"app,omitempty"`
 	// With a subject: its verified address, which may be a member's.
 	Email string `protobuf:"bytes,90,opt,name=email,proto3" json:"email,omitempty"`
+	// Instead of a key or subject: the tenant's identity provider is wanted.
+	IdentityProvider bool `protobuf:"varint,1120,opt,name=identity_provider,json=identityProvider,proto3" json:"identity_provider,omitempty"`
 	// Instead of a key or subject: the digest of a session's token.
 	Session       string `protobuf:"bytes,91,opt,name=session,proto3" json:"session,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -6681,6 +6692,13 @@ func (x *GetAccess) GetEmail() string {
 	return ""
 }
 
+func (x *GetAccess) GetIdentityProvider() bool {
+	if x != nil {
+		return x.IdentityProvider
+	}
+	return false
+}
+
 func (x *GetAccess) GetSession() string {
 	if x != nil {
 		return x.Session
@@ -6705,6 +6723,8 @@ type Access struct {
 	Reader *Reader `protobuf:"bytes,51,opt,name=reader,proto3" json:"reader,omitempty"`
 	// Of the app that was asked for; unset when it is not connected. Its member is in member.
 	App *AppAccess `protobuf:"bytes,1240,opt,name=app,proto3" json:"app,omitempty"`
+	// Set if it was asked for, and the tenant has one.
+	IdentityProvider *v1.IdentityProvider `protobuf:"bytes,1120,opt,name=identity_provider,json=identityProvider,proto3" json:"identity_provider,omitempty"`
 	// The address of the member who has the session or the address. Their roles are in grants.
 	Member string `protobuf:"bytes,90,opt,name=member,proto3" json:"member,omitempty"`
 	// When that session ends at the latest.
@@ -6797,6 +6817,13 @@ func (x *Access) GetReader() *Reader {
 func (x *Access) GetApp() *AppAccess {
 	if x != nil {
 		return x.App
+	}
+	return nil
+}
+
+func (x *Access) GetIdentityProvider() *v1.IdentityProvider {
+	if x != nil {
+		return x.IdentityProvider
 	}
 	return nil
 }
@@ -8681,6 +8708,8 @@ type TenantCall struct {
 	//	*TenantCall_SetLlm
 	//	*TenantCall_DeleteLlm
 	//	*TenantCall_ResolveLlm
+	//	*TenantCall_SetIdentityProvider
+	//	*TenantCall_DeleteIdentityProvider
 	//	*TenantCall_GetConversationSettings
 	//	*TenantCall_UpdateConversationSettings
 	//	*TenantCall_HoldDraft
@@ -9412,6 +9441,24 @@ func (x *TenantCall) GetResolveLlm() *ResolveLlm {
 	return nil
 }
 
+func (x *TenantCall) GetSetIdentityProvider() *v1.SetIdentityProviderRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_SetIdentityProvider); ok {
+			return x.SetIdentityProvider
+		}
+	}
+	return nil
+}
+
+func (x *TenantCall) GetDeleteIdentityProvider() *v1.DeleteIdentityProviderRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_DeleteIdentityProvider); ok {
+			return x.DeleteIdentityProvider
+		}
+	}
+	return nil
+}
+
 func (x *TenantCall) GetGetConversationSettings() *v1.GetConversationSettingsRequest {
 	if x != nil {
 		if x, ok := x.Operation.(*TenantCall_GetConversationSettings); ok {
@@ -9859,6 +9906,15 @@ type TenantCall_ResolveLlm struct {
 	ResolveLlm *ResolveLlm `protobuf:"bytes,213,opt,name=resolve_llm,json=resolveLlm,proto3,oneof"`
 }
 
+type TenantCall_SetIdentityProvider struct {
+	// The gateway has checked the settings, and filled in the endpoints.
+	SetIdentityProvider *v1.SetIdentityProviderRequest `protobuf:"bytes,1120,opt,name=set_identity_provider,json=setIdentityProvider,proto3,oneof"`
+}
+
+type TenantCall_DeleteIdentityProvider struct {
+	DeleteIdentityProvider *v1.DeleteIdentityProviderRequest `protobuf:"bytes,1121,opt,name=delete_identity_provider,json=deleteIdentityProvider,proto3,oneof"`
+}
+
 type TenantCall_GetConversationSettings struct {
 	GetConversationSettings *v1.GetConversationSettingsRequest `protobuf:"bytes,220,opt,name=get_conversation_settings,json=getConversationSettings,proto3,oneof"`
 }
@@ -10070,6 +10126,10 @@ func (*TenantCall_SetLlm) isTenantCall_Operation() {}
 func (*TenantCall_DeleteLlm) isTenantCall_Operation() {}
 
 func (*TenantCall_ResolveLlm) isTenantCall_Operation() {}
+
+func (*TenantCall_SetIdentityProvider) isTenantCall_Operation() {}
+
+func (*TenantCall_DeleteIdentityProvider) isTenantCall_Operation() {}
 
 func (*TenantCall_GetConversationSettings) isTenantCall_Operation() {}
 
@@ -11244,6 +11304,7 @@ type TenantReply struct {
 	//	*TenantReply_Usage
 	//	*TenantReply_LlmTokens
 	//	*TenantReply_Llm
+	//	*TenantReply_IdentityProvider
 	//	*TenantReply_StorageGrant
 	//	*TenantReply_PlaceLease
 	//	*TenantReply_Recount
@@ -11551,6 +11612,15 @@ func (x *TenantReply) GetLlm() *TenantLlm {
 	return nil
 }
 
+func (x *TenantReply) GetIdentityProvider() *v1.IdentityProvider {
+	if x != nil {
+		if x, ok := x.Result.(*TenantReply_IdentityProvider); ok {
+			return x.IdentityProvider
+		}
+	}
+	return nil
+}
+
 func (x *TenantReply) GetStorageGrant() *StorageGrant {
 	if x != nil {
 		if x, ok := x.Result.(*TenantReply_StorageGrant); ok {
@@ -11774,6 +11844,10 @@ type TenantReply_Llm struct {
 	Llm *TenantLlm `protobuf:"bytes,210,opt,name=llm,proto3,oneof"`
 }
 
+type TenantReply_IdentityProvider struct {
+	IdentityProvider *v1.IdentityProvider `protobuf:"bytes,1120,opt,name=identity_provider,json=identityProvider,proto3,oneof"`
+}
+
 type TenantReply_StorageGrant struct {
 	StorageGrant *StorageGrant `protobuf:"bytes,35,opt,name=storage_grant,json=storageGrant,proto3,oneof"`
 }
@@ -11875,6 +11949,8 @@ func (*TenantReply_Usage) isTenantReply_Result() {}
 func (*TenantReply_LlmTokens) isTenantReply_Result() {}
 
 func (*TenantReply_Llm) isTenantReply_Result() {}
+
+func (*TenantReply_IdentityProvider) isTenantReply_Result() {}
 
 func (*TenantReply_StorageGrant) isTenantReply_Result() {}
 
@@ -12725,7 +12801,7 @@ var File_granary_node_v1_node_proto protoreflect.FileDescriptor
 
 const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\n" +
-	"\x1agranary/node/v1/node.proto\x12\x0fgranary.node.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1agranary/node/v1/apps.proto\x1a\x17granary/v1/access.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x18granary/v1/account.proto\x1a\x14granary/v1/app.proto\x1a\x17granary/v1/browse.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x1agranary/v1/connector.proto\x1a\x1dgranary/v1/conversation.proto\x1a\x19granary/v1/document.proto\x1a\x16granary/v1/draft.proto\x1a\x16granary/v1/event.proto\x1a\x15granary/v1/file.proto\x1a\x16granary/v1/group.proto\x1a\x18granary/v1/history.proto\x1a\x1fgranary/v1/knowledge_base.proto\x1a\x14granary/v1/llm.proto\x1a\x16granary/v1/media.proto\x1a\x17granary/v1/member.proto\x1a\x18granary/v1/quality.proto\x1a\x17granary/v1/search.proto\x1a\x15granary/v1/site.proto\x1a\x16granary/v1/table.proto\x1a\x17granary/v1/tenant.proto\x1a\x1dgranary/v1/tenant_admin.proto\x1a\x18granary/v1/webhook.proto\"\xb9\x04\n" +
+	"\x1agranary/node/v1/node.proto\x12\x0fgranary.node.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1agranary/node/v1/apps.proto\x1a\x17granary/v1/access.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x18granary/v1/account.proto\x1a\x14granary/v1/app.proto\x1a\x17granary/v1/browse.proto\x1a\x16granary/v1/check.proto\x1a\x17granary/v1/config.proto\x1a\x1agranary/v1/connector.proto\x1a\x1dgranary/v1/conversation.proto\x1a\x19granary/v1/document.proto\x1a\x16granary/v1/draft.proto\x1a\x16granary/v1/event.proto\x1a\x15granary/v1/file.proto\x1a\x16granary/v1/group.proto\x1a\x18granary/v1/history.proto\x1a\"granary/v1/identity_provider.proto\x1a\x1fgranary/v1/knowledge_base.proto\x1a\x14granary/v1/llm.proto\x1a\x16granary/v1/media.proto\x1a\x17granary/v1/member.proto\x1a\x18granary/v1/quality.proto\x1a\x17granary/v1/search.proto\x1a\x15granary/v1/site.proto\x1a\x16granary/v1/table.proto\x1a\x17granary/v1/tenant.proto\x1a\x1dgranary/v1/tenant_admin.proto\x1a\x18granary/v1/webhook.proto\"\xb9\x04\n" +
 	"\x06Header\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x14\n" +
@@ -12745,7 +12821,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x06reader\x182 \x01(\v2\x17.granary.node.v1.ReaderR\x06reader\x120\n" +
 	"\aas_user\x184 \x01(\v2\x17.granary.node.v1.ReaderR\x06asUser\"&\n" +
 	"\fScopedCaller\x12\x16\n" +
-	"\x06filter\x18\x01 \x01(\tR\x06filter\"\xe2\x02\n" +
+	"\x06filter\x18\x01 \x01(\tR\x06filter\"\x9b\x03\n" +
 	"\x11ScopedTokenClaims\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12,\n" +
@@ -12755,7 +12831,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rparent_key_id\x18\x05 \x01(\tR\vparentKeyId\x12%\n" +
 	"\x0eparent_subject\x18\x06 \x01(\tR\rparentSubject\x12!\n" +
 	"\fparent_roles\x18\a \x03(\tR\vparentRoles\x12)\n" +
-	"\x10parent_workspace\x18\b \x01(\tR\x0fparentWorkspace\x12!\n" +
+	"\x10parent_workspace\x18\b \x01(\tR\x0fparentWorkspace\x127\n" +
+	"\x17parent_provider_version\x18\xe0\b \x01(\x03R\x15parentProviderVersion\x12!\n" +
 	"\fparent_email\x18Z \x01(\tR\vparentEmail\"\x85\x01\n" +
 	"\x05Grant\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x1c\n" +
@@ -13215,7 +13292,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x04salt\x18\x02 \x01(\fR\x04salt\"R\n" +
 	"\rWebhookRecord\x12-\n" +
 	"\awebhook\x18\x01 \x01(\v2\x13.granary.v1.WebhookR\awebhook\x12\x12\n" +
-	"\x04salt\x18\x02 \x01(\fR\x04salt\"\x9f\x01\n" +
+	"\x04salt\x18\x02 \x01(\fR\x04salt\"\xcd\x01\n" +
 	"\tGetAccess\x12\x15\n" +
 	"\x06key_id\x18\x01 \x01(\tR\x05keyId\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x1e\n" +
@@ -13223,8 +13300,9 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"principals\x182 \x03(\tR\n" +
 	"principals\x12\x11\n" +
 	"\x03app\x18\xd8\t \x01(\tR\x03app\x12\x14\n" +
-	"\x05email\x18Z \x01(\tR\x05email\x12\x18\n" +
-	"\asession\x18[ \x01(\tR\asession\"\xf6\x03\n" +
+	"\x05email\x18Z \x01(\tR\x05email\x12,\n" +
+	"\x11identity_provider\x18\xe0\b \x01(\bR\x10identityProvider\x12\x18\n" +
+	"\asession\x18[ \x01(\tR\asession\"\xc2\x04\n" +
 	"\x06Access\x12-\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x17.granary.v1.TenantStateR\x05state\x12%\n" +
 	"\x0eunknown_tenant\x18\x02 \x01(\bR\runknownTenant\x12.\n" +
@@ -13234,7 +13312,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\n" +
 	"has_groups\x182 \x01(\bR\thasGroups\x12/\n" +
 	"\x06reader\x183 \x01(\v2\x17.granary.node.v1.ReaderR\x06reader\x12-\n" +
-	"\x03app\x18\xd8\t \x01(\v2\x1a.granary.node.v1.AppAccessR\x03app\x12\x16\n" +
+	"\x03app\x18\xd8\t \x01(\v2\x1a.granary.node.v1.AppAccessR\x03app\x12J\n" +
+	"\x11identity_provider\x18\xe0\b \x01(\v2\x1c.granary.v1.IdentityProviderR\x10identityProvider\x12\x16\n" +
 	"\x06member\x18Z \x01(\tR\x06member\x12J\n" +
 	"\x13session_expire_time\x18[ \x01(\v2\x1a.google.protobuf.TimestampR\x11sessionExpireTime\x12#\n" +
 	"\rrenew_session\x18\\ \x01(\bR\frenewSession\"T\n" +
@@ -13382,7 +13461,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\tremaining\x18\a \x01(\x03R\tremaining\x12\x18\n" +
 	"\acharged\x18\b \x01(\x03R\acharged\x12:\n" +
 	"\vretry_after\x18\t \x01(\v2\x19.google.protobuf.DurationR\n" +
-	"retryAfter\"\x8f4\n" +
+	"retryAfter\"\xd65\n" +
 	"\n" +
 	"TenantCall\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x120\n" +
@@ -13475,7 +13554,9 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\n" +
 	"delete_llm\x18\xd4\x01 \x01(\v2\x1c.granary.v1.DeleteLlmRequestH\x00R\tdeleteLlm\x12?\n" +
 	"\vresolve_llm\x18\xd5\x01 \x01(\v2\x1b.granary.node.v1.ResolveLlmH\x00R\n" +
-	"resolveLlm\x12i\n" +
+	"resolveLlm\x12]\n" +
+	"\x15set_identity_provider\x18\xe0\b \x01(\v2&.granary.v1.SetIdentityProviderRequestH\x00R\x13setIdentityProvider\x12f\n" +
+	"\x18delete_identity_provider\x18\xe1\b \x01(\v2).granary.v1.DeleteIdentityProviderRequestH\x00R\x16deleteIdentityProvider\x12i\n" +
 	"\x19get_conversation_settings\x18\xdc\x01 \x01(\v2*.granary.v1.GetConversationSettingsRequestH\x00R\x17getConversationSettings\x12e\n" +
 	"\x1cupdate_conversation_settings\x18\xdd\x01 \x01(\v2 .granary.v1.ConversationSettingsH\x00R\x1aupdateConversationSettings\x12;\n" +
 	"\n" +
@@ -13573,7 +13654,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\agranted\x18\x02 \x01(\x03R\agranted\x12\x14\n" +
 	"\x05share\x18\x03 \x01(\x03R\x05share\x12\x14\n" +
 	"\x05limit\x18\x04 \x01(\x03R\x05limit\x12+\n" +
-	"\x03ttl\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\"\xfa\x12\n" +
+	"\x03ttl\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\"\xc8\x13\n" +
 	"\vTenantReply\x12.\n" +
 	"\x05error\x18\x01 \x01(\v2\x16.granary.node.v1.ErrorH\x00R\x05error\x12,\n" +
 	"\x06tenant\x18\x02 \x01(\v2\x12.granary.v1.TenantH\x00R\x06tenant\x12=\n" +
@@ -13606,7 +13687,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x05usage\x18\x1f \x01(\v2\x11.granary.v1.UsageH\x00R\x05usage\x123\n" +
 	"\n" +
 	"llm_tokens\x18\xc0\x02 \x01(\v2\x11.granary.v1.QuotaH\x00R\tllmTokens\x12/\n" +
-	"\x03llm\x18\xd2\x01 \x01(\v2\x1a.granary.node.v1.TenantLlmH\x00R\x03llm\x12D\n" +
+	"\x03llm\x18\xd2\x01 \x01(\v2\x1a.granary.node.v1.TenantLlmH\x00R\x03llm\x12L\n" +
+	"\x11identity_provider\x18\xe0\b \x01(\v2\x1c.granary.v1.IdentityProviderH\x00R\x10identityProvider\x12D\n" +
 	"\rstorage_grant\x18# \x01(\v2\x1d.granary.node.v1.StorageGrantH\x00R\fstorageGrant\x12>\n" +
 	"\vplace_lease\x18$ \x01(\v2\x1b.granary.node.v1.PlaceLeaseH\x00R\n" +
 	"placeLease\x12<\n" +
@@ -13999,91 +14081,94 @@ var file_granary_node_v1_node_proto_goTypes = []any{
 	(*v1.RotateWebhookSecretRequest)(nil),       // 263: granary.v1.RotateWebhookSecretRequest
 	(*v1.Webhook)(nil),                          // 264: granary.v1.Webhook
 	(*AppAccess)(nil),                           // 265: granary.node.v1.AppAccess
-	(*v1.CreateMemberRequest)(nil),              // 266: granary.v1.CreateMemberRequest
-	(*v1.Member)(nil),                           // 267: granary.v1.Member
-	(*v1.RevokeSessionsRequest)(nil),            // 268: granary.v1.RevokeSessionsRequest
-	(*v1.PublicKey)(nil),                        // 269: granary.v1.PublicKey
-	(*v1.CreateTenantRequest)(nil),              // 270: granary.v1.CreateTenantRequest
-	(*v1.CreateApiKeyRequest)(nil),              // 271: granary.v1.CreateApiKeyRequest
-	(*v1.CreatePublicKeyRequest)(nil),           // 272: granary.v1.CreatePublicKeyRequest
-	(*v1.GetAssistantResponse)(nil),             // 273: granary.v1.GetAssistantResponse
-	(*v1.GetTenantRequest)(nil),                 // 274: granary.v1.GetTenantRequest
-	(*v1.UpdateTenantConfigRequest)(nil),        // 275: granary.v1.UpdateTenantConfigRequest
-	(*v1.ListKnowledgeBasesRequest)(nil),        // 276: granary.v1.ListKnowledgeBasesRequest
-	(*v1.GetApiKeyRequest)(nil),                 // 277: granary.v1.GetApiKeyRequest
-	(*v1.ListApiKeysRequest)(nil),               // 278: granary.v1.ListApiKeysRequest
-	(*v1.RevokeApiKeyRequest)(nil),              // 279: granary.v1.RevokeApiKeyRequest
-	(*v1.UpdatePublicKeyRequest)(nil),           // 280: granary.v1.UpdatePublicKeyRequest
-	(*v1.RoleBinding)(nil),                      // 281: granary.v1.RoleBinding
-	(*v1.DeleteGroupRequest)(nil),               // 282: granary.v1.DeleteGroupRequest
-	(*v1.ListGroupsRequest)(nil),                // 283: granary.v1.ListGroupsRequest
-	(*v1.ListGroupMembersRequest)(nil),          // 284: granary.v1.ListGroupMembersRequest
-	(*v1.ListSourceAccountsRequest)(nil),        // 285: granary.v1.ListSourceAccountsRequest
-	(*v1.LinkSourceAccountRequest)(nil),         // 286: granary.v1.LinkSourceAccountRequest
-	(*v1.GetMemberRequest)(nil),                 // 287: granary.v1.GetMemberRequest
-	(*v1.ListMembersRequest)(nil),               // 288: granary.v1.ListMembersRequest
-	(*v1.UpdateMemberRequest)(nil),              // 289: granary.v1.UpdateMemberRequest
-	(*v1.DeleteMemberRequest)(nil),              // 290: granary.v1.DeleteMemberRequest
-	(*v1.ResetMemberSecondFactorRequest)(nil),   // 291: granary.v1.ResetMemberSecondFactorRequest
-	(*v1.GetSignInPolicyRequest)(nil),           // 292: granary.v1.GetSignInPolicyRequest
-	(*v1.SignInPolicy)(nil),                     // 293: granary.v1.SignInPolicy
-	(*v1.RemoveRoleBindingRequest)(nil),         // 294: granary.v1.RemoveRoleBindingRequest
-	(*v1.ListRoleBindingsRequest)(nil),          // 295: granary.v1.ListRoleBindingsRequest
-	(*ConnectApp)(nil),                          // 296: granary.node.v1.ConnectApp
-	(*RotateAppToken)(nil),                      // 297: granary.node.v1.RotateAppToken
-	(*ListApps)(nil),                            // 298: granary.node.v1.ListApps
-	(*DisconnectApp)(nil),                       // 299: granary.node.v1.DisconnectApp
-	(*v1.CreateWorkspaceRequest)(nil),           // 300: granary.v1.CreateWorkspaceRequest
-	(*v1.ListWorkspacesRequest)(nil),            // 301: granary.v1.ListWorkspacesRequest
-	(*v1.Workspace)(nil),                        // 302: granary.v1.Workspace
-	(*v1.DeleteWorkspaceRequest)(nil),           // 303: granary.v1.DeleteWorkspaceRequest
-	(*v1.UpdateTenantRequest)(nil),              // 304: granary.v1.UpdateTenantRequest
-	(*v1.SuspendTenantRequest)(nil),             // 305: granary.v1.SuspendTenantRequest
-	(*v1.ResumeTenantRequest)(nil),              // 306: granary.v1.ResumeTenantRequest
-	(*v1.DeleteTenantRequest)(nil),              // 307: granary.v1.DeleteTenantRequest
-	(*v1.UndeleteTenantRequest)(nil),            // 308: granary.v1.UndeleteTenantRequest
-	(*v1.DescribeTenantRequest)(nil),            // 309: granary.v1.DescribeTenantRequest
-	(*v1.GetWorkspaceRequest)(nil),              // 310: granary.v1.GetWorkspaceRequest
-	(*v1.GetUsageRequest)(nil),                  // 311: granary.v1.GetUsageRequest
-	(*v1.RecountUsageRequest)(nil),              // 312: granary.v1.RecountUsageRequest
-	(*v1.GetLlmRequest)(nil),                    // 313: granary.v1.GetLlmRequest
-	(*v1.SetLlmRequest)(nil),                    // 314: granary.v1.SetLlmRequest
-	(*v1.DeleteLlmRequest)(nil),                 // 315: granary.v1.DeleteLlmRequest
-	(*v1.GetConversationSettingsRequest)(nil),   // 316: granary.v1.GetConversationSettingsRequest
-	(*v1.ConversationSettings)(nil),             // 317: granary.v1.ConversationSettings
-	(*v1.DeleteFileRequest)(nil),                // 318: granary.v1.DeleteFileRequest
-	(*v1.GetWebhookRequest)(nil),                // 319: granary.v1.GetWebhookRequest
-	(*v1.ListWebhooksRequest)(nil),              // 320: granary.v1.ListWebhooksRequest
-	(*v1.UpdateWebhookRequest)(nil),             // 321: granary.v1.UpdateWebhookRequest
-	(*v1.DeleteWebhookRequest)(nil),             // 322: granary.v1.DeleteWebhookRequest
-	(*v1.TestWebhookRequest)(nil),               // 323: granary.v1.TestWebhookRequest
-	(*v1.ListWebhookDeliveriesRequest)(nil),     // 324: granary.v1.ListWebhookDeliveriesRequest
-	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 325: granary.v1.ResendWebhookDeliveriesRequest
-	(*v1.FileSpec)(nil),                         // 326: granary.v1.FileSpec
-	(*v1.File)(nil),                             // 327: granary.v1.File
-	(*v1.Tenant)(nil),                           // 328: granary.v1.Tenant
-	(*v1.ListKnowledgeBasesResponse)(nil),       // 329: granary.v1.ListKnowledgeBasesResponse
-	(*v1.ApiKey)(nil),                           // 330: granary.v1.ApiKey
-	(*v1.ListApiKeysResponse)(nil),              // 331: granary.v1.ListApiKeysResponse
-	(*v1.ListRoleBindingsResponse)(nil),         // 332: granary.v1.ListRoleBindingsResponse
-	(*v1.Group)(nil),                            // 333: granary.v1.Group
-	(*v1.ListGroupsResponse)(nil),               // 334: granary.v1.ListGroupsResponse
-	(*v1.ListGroupMembersResponse)(nil),         // 335: granary.v1.ListGroupMembersResponse
-	(*v1.ListSourceAccountsResponse)(nil),       // 336: granary.v1.ListSourceAccountsResponse
-	(*v1.ListMembersResponse)(nil),              // 337: granary.v1.ListMembersResponse
-	(*v1.GetAccountResponse)(nil),               // 338: granary.v1.GetAccountResponse
-	(*v1.ListWorkspacesResponse)(nil),           // 339: granary.v1.ListWorkspacesResponse
-	(*AppRotation)(nil),                         // 340: granary.node.v1.AppRotation
-	(*v1.ListConnectedAppsResponse)(nil),        // 341: granary.v1.ListConnectedAppsResponse
-	(*v1.CreateTenantResponse)(nil),             // 342: granary.v1.CreateTenantResponse
-	(*v1.Usage)(nil),                            // 343: granary.v1.Usage
-	(*v1.Quota)(nil),                            // 344: granary.v1.Quota
-	(*v1.RecountUsageResponse)(nil),             // 345: granary.v1.RecountUsageResponse
-	(*v1.ListWebhooksResponse)(nil),             // 346: granary.v1.ListWebhooksResponse
-	(*v1.WebhookDelivery)(nil),                  // 347: granary.v1.WebhookDelivery
-	(*v1.ListWebhookDeliveriesResponse)(nil),    // 348: granary.v1.ListWebhookDeliveriesResponse
-	(*v1.TestLlmRequest)(nil),                   // 349: granary.v1.TestLlmRequest
-	(*v1.Llm)(nil),                              // 350: granary.v1.Llm
+	(*v1.IdentityProvider)(nil),                 // 266: granary.v1.IdentityProvider
+	(*v1.CreateMemberRequest)(nil),              // 267: granary.v1.CreateMemberRequest
+	(*v1.Member)(nil),                           // 268: granary.v1.Member
+	(*v1.RevokeSessionsRequest)(nil),            // 269: granary.v1.RevokeSessionsRequest
+	(*v1.PublicKey)(nil),                        // 270: granary.v1.PublicKey
+	(*v1.CreateTenantRequest)(nil),              // 271: granary.v1.CreateTenantRequest
+	(*v1.CreateApiKeyRequest)(nil),              // 272: granary.v1.CreateApiKeyRequest
+	(*v1.CreatePublicKeyRequest)(nil),           // 273: granary.v1.CreatePublicKeyRequest
+	(*v1.GetAssistantResponse)(nil),             // 274: granary.v1.GetAssistantResponse
+	(*v1.GetTenantRequest)(nil),                 // 275: granary.v1.GetTenantRequest
+	(*v1.UpdateTenantConfigRequest)(nil),        // 276: granary.v1.UpdateTenantConfigRequest
+	(*v1.ListKnowledgeBasesRequest)(nil),        // 277: granary.v1.ListKnowledgeBasesRequest
+	(*v1.GetApiKeyRequest)(nil),                 // 278: granary.v1.GetApiKeyRequest
+	(*v1.ListApiKeysRequest)(nil),               // 279: granary.v1.ListApiKeysRequest
+	(*v1.RevokeApiKeyRequest)(nil),              // 280: granary.v1.RevokeApiKeyRequest
+	(*v1.UpdatePublicKeyRequest)(nil),           // 281: granary.v1.UpdatePublicKeyRequest
+	(*v1.RoleBinding)(nil),                      // 282: granary.v1.RoleBinding
+	(*v1.DeleteGroupRequest)(nil),               // 283: granary.v1.DeleteGroupRequest
+	(*v1.ListGroupsRequest)(nil),                // 284: granary.v1.ListGroupsRequest
+	(*v1.ListGroupMembersRequest)(nil),          // 285: granary.v1.ListGroupMembersRequest
+	(*v1.ListSourceAccountsRequest)(nil),        // 286: granary.v1.ListSourceAccountsRequest
+	(*v1.LinkSourceAccountRequest)(nil),         // 287: granary.v1.LinkSourceAccountRequest
+	(*v1.GetMemberRequest)(nil),                 // 288: granary.v1.GetMemberRequest
+	(*v1.ListMembersRequest)(nil),               // 289: granary.v1.ListMembersRequest
+	(*v1.UpdateMemberRequest)(nil),              // 290: granary.v1.UpdateMemberRequest
+	(*v1.DeleteMemberRequest)(nil),              // 291: granary.v1.DeleteMemberRequest
+	(*v1.ResetMemberSecondFactorRequest)(nil),   // 292: granary.v1.ResetMemberSecondFactorRequest
+	(*v1.GetSignInPolicyRequest)(nil),           // 293: granary.v1.GetSignInPolicyRequest
+	(*v1.SignInPolicy)(nil),                     // 294: granary.v1.SignInPolicy
+	(*v1.RemoveRoleBindingRequest)(nil),         // 295: granary.v1.RemoveRoleBindingRequest
+	(*v1.ListRoleBindingsRequest)(nil),          // 296: granary.v1.ListRoleBindingsRequest
+	(*ConnectApp)(nil),                          // 297: granary.node.v1.ConnectApp
+	(*RotateAppToken)(nil),                      // 298: granary.node.v1.RotateAppToken
+	(*ListApps)(nil),                            // 299: granary.node.v1.ListApps
+	(*DisconnectApp)(nil),                       // 300: granary.node.v1.DisconnectApp
+	(*v1.CreateWorkspaceRequest)(nil),           // 301: granary.v1.CreateWorkspaceRequest
+	(*v1.ListWorkspacesRequest)(nil),            // 302: granary.v1.ListWorkspacesRequest
+	(*v1.Workspace)(nil),                        // 303: granary.v1.Workspace
+	(*v1.DeleteWorkspaceRequest)(nil),           // 304: granary.v1.DeleteWorkspaceRequest
+	(*v1.UpdateTenantRequest)(nil),              // 305: granary.v1.UpdateTenantRequest
+	(*v1.SuspendTenantRequest)(nil),             // 306: granary.v1.SuspendTenantRequest
+	(*v1.ResumeTenantRequest)(nil),              // 307: granary.v1.ResumeTenantRequest
+	(*v1.DeleteTenantRequest)(nil),              // 308: granary.v1.DeleteTenantRequest
+	(*v1.UndeleteTenantRequest)(nil),            // 309: granary.v1.UndeleteTenantRequest
+	(*v1.DescribeTenantRequest)(nil),            // 310: granary.v1.DescribeTenantRequest
+	(*v1.GetWorkspaceRequest)(nil),              // 311: granary.v1.GetWorkspaceRequest
+	(*v1.GetUsageRequest)(nil),                  // 312: granary.v1.GetUsageRequest
+	(*v1.RecountUsageRequest)(nil),              // 313: granary.v1.RecountUsageRequest
+	(*v1.GetLlmRequest)(nil),                    // 314: granary.v1.GetLlmRequest
+	(*v1.SetLlmRequest)(nil),                    // 315: granary.v1.SetLlmRequest
+	(*v1.DeleteLlmRequest)(nil),                 // 316: granary.v1.DeleteLlmRequest
+	(*v1.SetIdentityProviderRequest)(nil),       // 317: granary.v1.SetIdentityProviderRequest
+	(*v1.DeleteIdentityProviderRequest)(nil),    // 318: granary.v1.DeleteIdentityProviderRequest
+	(*v1.GetConversationSettingsRequest)(nil),   // 319: granary.v1.GetConversationSettingsRequest
+	(*v1.ConversationSettings)(nil),             // 320: granary.v1.ConversationSettings
+	(*v1.DeleteFileRequest)(nil),                // 321: granary.v1.DeleteFileRequest
+	(*v1.GetWebhookRequest)(nil),                // 322: granary.v1.GetWebhookRequest
+	(*v1.ListWebhooksRequest)(nil),              // 323: granary.v1.ListWebhooksRequest
+	(*v1.UpdateWebhookRequest)(nil),             // 324: granary.v1.UpdateWebhookRequest
+	(*v1.DeleteWebhookRequest)(nil),             // 325: granary.v1.DeleteWebhookRequest
+	(*v1.TestWebhookRequest)(nil),               // 326: granary.v1.TestWebhookRequest
+	(*v1.ListWebhookDeliveriesRequest)(nil),     // 327: granary.v1.ListWebhookDeliveriesRequest
+	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 328: granary.v1.ResendWebhookDeliveriesRequest
+	(*v1.FileSpec)(nil),                         // 329: granary.v1.FileSpec
+	(*v1.File)(nil),                             // 330: granary.v1.File
+	(*v1.Tenant)(nil),                           // 331: granary.v1.Tenant
+	(*v1.ListKnowledgeBasesResponse)(nil),       // 332: granary.v1.ListKnowledgeBasesResponse
+	(*v1.ApiKey)(nil),                           // 333: granary.v1.ApiKey
+	(*v1.ListApiKeysResponse)(nil),              // 334: granary.v1.ListApiKeysResponse
+	(*v1.ListRoleBindingsResponse)(nil),         // 335: granary.v1.ListRoleBindingsResponse
+	(*v1.Group)(nil),                            // 336: granary.v1.Group
+	(*v1.ListGroupsResponse)(nil),               // 337: granary.v1.ListGroupsResponse
+	(*v1.ListGroupMembersResponse)(nil),         // 338: granary.v1.ListGroupMembersResponse
+	(*v1.ListSourceAccountsResponse)(nil),       // 339: granary.v1.ListSourceAccountsResponse
+	(*v1.ListMembersResponse)(nil),              // 340: granary.v1.ListMembersResponse
+	(*v1.GetAccountResponse)(nil),               // 341: granary.v1.GetAccountResponse
+	(*v1.ListWorkspacesResponse)(nil),           // 342: granary.v1.ListWorkspacesResponse
+	(*AppRotation)(nil),                         // 343: granary.node.v1.AppRotation
+	(*v1.ListConnectedAppsResponse)(nil),        // 344: granary.v1.ListConnectedAppsResponse
+	(*v1.CreateTenantResponse)(nil),             // 345: granary.v1.CreateTenantResponse
+	(*v1.Usage)(nil),                            // 346: granary.v1.Usage
+	(*v1.Quota)(nil),                            // 347: granary.v1.Quota
+	(*v1.RecountUsageResponse)(nil),             // 348: granary.v1.RecountUsageResponse
+	(*v1.ListWebhooksResponse)(nil),             // 349: granary.v1.ListWebhooksResponse
+	(*v1.WebhookDelivery)(nil),                  // 350: granary.v1.WebhookDelivery
+	(*v1.ListWebhookDeliveriesResponse)(nil),    // 351: granary.v1.ListWebhookDeliveriesResponse
+	(*v1.TestLlmRequest)(nil),                   // 352: granary.v1.TestLlmRequest
+	(*v1.Llm)(nil),                              // 353: granary.v1.Llm
 }
 var file_granary_node_v1_node_proto_depIdxs = []int32{
 	129, // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
@@ -14309,192 +14394,196 @@ var file_granary_node_v1_node_proto_depIdxs = []int32{
 	75,  // 220: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
 	5,   // 221: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
 	265, // 222: granary.node.v1.Access.app:type_name -> granary.node.v1.AppAccess
-	131, // 223: granary.node.v1.Access.session_expire_time:type_name -> google.protobuf.Timestamp
-	129, // 224: granary.node.v1.NewInvitation.ttl:type_name -> google.protobuf.Duration
-	266, // 225: granary.node.v1.CreateMember.request:type_name -> granary.v1.CreateMemberRequest
-	60,  // 226: granary.node.v1.CreateMember.invitation:type_name -> granary.node.v1.NewInvitation
-	60,  // 227: granary.node.v1.ResetMemberPassword.invitation:type_name -> granary.node.v1.NewInvitation
-	267, // 228: granary.node.v1.MemberRecord.member:type_name -> granary.v1.Member
-	131, // 229: granary.node.v1.SignInCandidate.since:type_name -> google.protobuf.Timestamp
-	131, // 230: granary.node.v1.StartSession.expire_time:type_name -> google.protobuf.Timestamp
-	129, // 231: granary.node.v1.StartSession.idle_timeout:type_name -> google.protobuf.Duration
-	67,  // 232: granary.node.v1.StartSession.code:type_name -> granary.node.v1.CodeProof
-	68,  // 233: granary.node.v1.StartSession.second_factor_change:type_name -> granary.node.v1.SecondFactorChange
-	268, // 234: granary.node.v1.RevokeSessions.request:type_name -> granary.v1.RevokeSessionsRequest
-	131, // 235: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
-	269, // 236: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
-	270, // 237: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
-	271, // 238: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
-	272, // 239: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
-	273, // 240: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
-	81,  // 241: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
-	131, // 242: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
-	131, // 243: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	129, // 244: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
-	129, // 245: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
-	1,   // 246: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
-	274, // 247: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
-	275, // 248: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
-	82,  // 249: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
-	83,  // 250: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
-	84,  // 251: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
-	11,  // 252: granary.node.v1.TenantCall.claim_name:type_name -> granary.node.v1.ClaimName
-	276, // 253: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
-	32,  // 254: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
-	58,  // 255: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
-	80,  // 256: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
-	77,  // 257: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
-	277, // 258: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
-	278, // 259: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
-	279, // 260: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
-	78,  // 261: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
-	280, // 262: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
-	281, // 263: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
-	8,   // 264: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
-	282, // 265: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
-	283, // 266: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
-	284, // 267: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
-	6,   // 268: granary.node.v1.TenantCall.report_accounts:type_name -> granary.node.v1.ReportAccounts
-	285, // 269: granary.node.v1.TenantCall.list_source_accounts:type_name -> granary.v1.ListSourceAccountsRequest
-	286, // 270: granary.node.v1.TenantCall.link_source_account:type_name -> granary.v1.LinkSourceAccountRequest
-	61,  // 271: granary.node.v1.TenantCall.create_member:type_name -> granary.node.v1.CreateMember
-	287, // 272: granary.node.v1.TenantCall.get_member:type_name -> granary.v1.GetMemberRequest
-	288, // 273: granary.node.v1.TenantCall.list_members:type_name -> granary.v1.ListMembersRequest
-	289, // 274: granary.node.v1.TenantCall.update_member:type_name -> granary.v1.UpdateMemberRequest
-	62,  // 275: granary.node.v1.TenantCall.reset_member_password:type_name -> granary.node.v1.ResetMemberPassword
-	290, // 276: granary.node.v1.TenantCall.delete_member:type_name -> granary.v1.DeleteMemberRequest
-	64,  // 277: granary.node.v1.TenantCall.begin_sign_in:type_name -> granary.node.v1.BeginSignIn
-	66,  // 278: granary.node.v1.TenantCall.start_session:type_name -> granary.node.v1.StartSession
-	72,  // 279: granary.node.v1.TenantCall.renew_session:type_name -> granary.node.v1.RenewSession
-	73,  // 280: granary.node.v1.TenantCall.end_session:type_name -> granary.node.v1.EndSession
-	74,  // 281: granary.node.v1.TenantCall.repeat_member_revocation:type_name -> granary.node.v1.RepeatMemberRevocation
-	69,  // 282: granary.node.v1.TenantCall.refund_sign_in:type_name -> granary.node.v1.RefundSignIn
-	291, // 283: granary.node.v1.TenantCall.reset_member_second_factor:type_name -> granary.v1.ResetMemberSecondFactorRequest
-	292, // 284: granary.node.v1.TenantCall.get_sign_in_policy:type_name -> granary.v1.GetSignInPolicyRequest
-	293, // 285: granary.node.v1.TenantCall.update_sign_in_policy:type_name -> granary.v1.SignInPolicy
-	70,  // 286: granary.node.v1.TenantCall.get_account:type_name -> granary.node.v1.GetAccount
-	71,  // 287: granary.node.v1.TenantCall.revoke_sessions:type_name -> granary.node.v1.RevokeSessions
-	294, // 288: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
-	295, // 289: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
-	296, // 290: granary.node.v1.TenantCall.connect_app:type_name -> granary.node.v1.ConnectApp
-	297, // 291: granary.node.v1.TenantCall.rotate_app_token:type_name -> granary.node.v1.RotateAppToken
-	298, // 292: granary.node.v1.TenantCall.list_apps:type_name -> granary.node.v1.ListApps
-	299, // 293: granary.node.v1.TenantCall.disconnect_app:type_name -> granary.node.v1.DisconnectApp
-	300, // 294: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
-	301, // 295: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
-	302, // 296: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
-	303, // 297: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
-	270, // 298: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
-	304, // 299: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
-	305, // 300: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
-	306, // 301: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
-	307, // 302: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
-	308, // 303: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
-	309, // 304: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
-	76,  // 305: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
-	310, // 306: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
-	85,  // 307: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
-	311, // 308: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
-	90,  // 309: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
-	104, // 310: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
-	312, // 311: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
-	95,  // 312: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
-	89,  // 313: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
-	103, // 314: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
-	101, // 315: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
-	109, // 316: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
-	313, // 317: granary.node.v1.TenantCall.get_llm:type_name -> granary.v1.GetLlmRequest
-	314, // 318: granary.node.v1.TenantCall.set_llm:type_name -> granary.v1.SetLlmRequest
-	315, // 319: granary.node.v1.TenantCall.delete_llm:type_name -> granary.v1.DeleteLlmRequest
-	107, // 320: granary.node.v1.TenantCall.resolve_llm:type_name -> granary.node.v1.ResolveLlm
-	316, // 321: granary.node.v1.TenantCall.get_conversation_settings:type_name -> granary.v1.GetConversationSettingsRequest
-	317, // 322: granary.node.v1.TenantCall.update_conversation_settings:type_name -> granary.v1.ConversationSettings
-	93,  // 323: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
-	92,  // 324: granary.node.v1.TenantCall.admit_knowledge_base:type_name -> granary.node.v1.AdmitKnowledgeBase
-	88,  // 325: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
-	318, // 326: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
-	55,  // 327: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
-	319, // 328: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
-	320, // 329: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
-	321, // 330: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
-	322, // 331: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
-	56,  // 332: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
-	323, // 333: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
-	324, // 334: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
-	325, // 335: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
-	54,  // 336: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
-	326, // 337: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
-	16,  // 338: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
-	327, // 339: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
-	259, // 340: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
-	302, // 341: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
-	281, // 342: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
-	14,  // 343: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
-	131, // 344: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
-	139, // 345: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
-	99,  // 346: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	99,  // 347: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	131, // 348: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
-	129, // 349: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
-	14,  // 350: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
-	328, // 351: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
-	52,  // 352: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
-	329, // 353: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
-	42,  // 354: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
-	59,  // 355: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
-	330, // 356: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
-	331, // 357: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
-	332, // 358: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
-	333, // 359: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
-	334, // 360: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
-	335, // 361: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
-	7,   // 362: granary.node.v1.TenantReply.unmatched_accounts:type_name -> granary.node.v1.UnmatchedAccounts
-	336, // 363: granary.node.v1.TenantReply.source_accounts:type_name -> granary.v1.ListSourceAccountsResponse
-	63,  // 364: granary.node.v1.TenantReply.member:type_name -> granary.node.v1.MemberRecord
-	337, // 365: granary.node.v1.TenantReply.members:type_name -> granary.v1.ListMembersResponse
-	65,  // 366: granary.node.v1.TenantReply.sign_in_candidate:type_name -> granary.node.v1.SignInCandidate
-	293, // 367: granary.node.v1.TenantReply.sign_in_policy:type_name -> granary.v1.SignInPolicy
-	338, // 368: granary.node.v1.TenantReply.account:type_name -> granary.v1.GetAccountResponse
-	302, // 369: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
-	339, // 370: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
-	340, // 371: granary.node.v1.TenantReply.app_rotation:type_name -> granary.node.v1.AppRotation
-	341, // 372: granary.node.v1.TenantReply.apps:type_name -> granary.v1.ListConnectedAppsResponse
-	342, // 373: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
-	86,  // 374: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
-	343, // 375: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
-	344, // 376: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
-	108, // 377: granary.node.v1.TenantReply.llm:type_name -> granary.node.v1.TenantLlm
-	91,  // 378: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
-	105, // 379: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
-	345, // 380: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
-	317, // 381: granary.node.v1.TenantReply.conversation_settings:type_name -> granary.v1.ConversationSettings
-	94,  // 382: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
-	57,  // 383: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
-	346, // 384: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
-	347, // 385: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
-	348, // 386: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
-	349, // 387: granary.node.v1.ResolveLlm.trial:type_name -> granary.v1.TestLlmRequest
-	350, // 388: granary.node.v1.TenantLlm.settings:type_name -> granary.v1.Llm
-	0,   // 389: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
-	113, // 390: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
-	112, // 391: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
-	122, // 392: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
-	123, // 393: granary.node.v1.CorpusStatistics.profile_words:type_name -> granary.node.v1.CorpusStatistics.ProfileWordsEntry
-	124, // 394: granary.node.v1.CorpusStatistics.profile_best:type_name -> granary.node.v1.CorpusStatistics.ProfileBestEntry
-	113, // 395: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
-	125, // 396: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
-	110, // 397: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
-	126, // 398: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
-	127, // 399: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	131, // 400: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
-	128, // 401: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
-	134, // 402: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
-	114, // 403: granary.node.v1.CorpusStatistics.ProfileWordsEntry.value:type_name -> granary.node.v1.ProfileCounts
-	404, // [404:404] is the sub-list for method output_type
-	404, // [404:404] is the sub-list for method input_type
-	404, // [404:404] is the sub-list for extension type_name
-	404, // [404:404] is the sub-list for extension extendee
-	0,   // [0:404] is the sub-list for field type_name
+	266, // 223: granary.node.v1.Access.identity_provider:type_name -> granary.v1.IdentityProvider
+	131, // 224: granary.node.v1.Access.session_expire_time:type_name -> google.protobuf.Timestamp
+	129, // 225: granary.node.v1.NewInvitation.ttl:type_name -> google.protobuf.Duration
+	267, // 226: granary.node.v1.CreateMember.request:type_name -> granary.v1.CreateMemberRequest
+	60,  // 227: granary.node.v1.CreateMember.invitation:type_name -> granary.node.v1.NewInvitation
+	60,  // 228: granary.node.v1.ResetMemberPassword.invitation:type_name -> granary.node.v1.NewInvitation
+	268, // 229: granary.node.v1.MemberRecord.member:type_name -> granary.v1.Member
+	131, // 230: granary.node.v1.SignInCandidate.since:type_name -> google.protobuf.Timestamp
+	131, // 231: granary.node.v1.StartSession.expire_time:type_name -> google.protobuf.Timestamp
+	129, // 232: granary.node.v1.StartSession.idle_timeout:type_name -> google.protobuf.Duration
+	67,  // 233: granary.node.v1.StartSession.code:type_name -> granary.node.v1.CodeProof
+	68,  // 234: granary.node.v1.StartSession.second_factor_change:type_name -> granary.node.v1.SecondFactorChange
+	269, // 235: granary.node.v1.RevokeSessions.request:type_name -> granary.v1.RevokeSessionsRequest
+	131, // 236: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
+	270, // 237: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
+	271, // 238: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
+	272, // 239: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
+	273, // 240: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
+	274, // 241: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
+	81,  // 242: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
+	131, // 243: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
+	131, // 244: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	129, // 245: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
+	129, // 246: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
+	1,   // 247: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
+	275, // 248: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
+	276, // 249: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
+	82,  // 250: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
+	83,  // 251: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
+	84,  // 252: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
+	11,  // 253: granary.node.v1.TenantCall.claim_name:type_name -> granary.node.v1.ClaimName
+	277, // 254: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
+	32,  // 255: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
+	58,  // 256: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
+	80,  // 257: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
+	77,  // 258: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
+	278, // 259: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
+	279, // 260: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
+	280, // 261: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
+	78,  // 262: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
+	281, // 263: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
+	282, // 264: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
+	8,   // 265: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
+	283, // 266: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
+	284, // 267: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
+	285, // 268: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
+	6,   // 269: granary.node.v1.TenantCall.report_accounts:type_name -> granary.node.v1.ReportAccounts
+	286, // 270: granary.node.v1.TenantCall.list_source_accounts:type_name -> granary.v1.ListSourceAccountsRequest
+	287, // 271: granary.node.v1.TenantCall.link_source_account:type_name -> granary.v1.LinkSourceAccountRequest
+	61,  // 272: granary.node.v1.TenantCall.create_member:type_name -> granary.node.v1.CreateMember
+	288, // 273: granary.node.v1.TenantCall.get_member:type_name -> granary.v1.GetMemberRequest
+	289, // 274: granary.node.v1.TenantCall.list_members:type_name -> granary.v1.ListMembersRequest
+	290, // 275: granary.node.v1.TenantCall.update_member:type_name -> granary.v1.UpdateMemberRequest
+	62,  // 276: granary.node.v1.TenantCall.reset_member_password:type_name -> granary.node.v1.ResetMemberPassword
+	291, // 277: granary.node.v1.TenantCall.delete_member:type_name -> granary.v1.DeleteMemberRequest
+	64,  // 278: granary.node.v1.TenantCall.begin_sign_in:type_name -> granary.node.v1.BeginSignIn
+	66,  // 279: granary.node.v1.TenantCall.start_session:type_name -> granary.node.v1.StartSession
+	72,  // 280: granary.node.v1.TenantCall.renew_session:type_name -> granary.node.v1.RenewSession
+	73,  // 281: granary.node.v1.TenantCall.end_session:type_name -> granary.node.v1.EndSession
+	74,  // 282: granary.node.v1.TenantCall.repeat_member_revocation:type_name -> granary.node.v1.RepeatMemberRevocation
+	69,  // 283: granary.node.v1.TenantCall.refund_sign_in:type_name -> granary.node.v1.RefundSignIn
+	292, // 284: granary.node.v1.TenantCall.reset_member_second_factor:type_name -> granary.v1.ResetMemberSecondFactorRequest
+	293, // 285: granary.node.v1.TenantCall.get_sign_in_policy:type_name -> granary.v1.GetSignInPolicyRequest
+	294, // 286: granary.node.v1.TenantCall.update_sign_in_policy:type_name -> granary.v1.SignInPolicy
+	70,  // 287: granary.node.v1.TenantCall.get_account:type_name -> granary.node.v1.GetAccount
+	71,  // 288: granary.node.v1.TenantCall.revoke_sessions:type_name -> granary.node.v1.RevokeSessions
+	295, // 289: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
+	296, // 290: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
+	297, // 291: granary.node.v1.TenantCall.connect_app:type_name -> granary.node.v1.ConnectApp
+	298, // 292: granary.node.v1.TenantCall.rotate_app_token:type_name -> granary.node.v1.RotateAppToken
+	299, // 293: granary.node.v1.TenantCall.list_apps:type_name -> granary.node.v1.ListApps
+	300, // 294: granary.node.v1.TenantCall.disconnect_app:type_name -> granary.node.v1.DisconnectApp
+	301, // 295: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
+	302, // 296: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
+	303, // 297: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
+	304, // 298: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
+	271, // 299: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
+	305, // 300: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
+	306, // 301: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
+	307, // 302: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
+	308, // 303: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
+	309, // 304: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
+	310, // 305: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
+	76,  // 306: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
+	311, // 307: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
+	85,  // 308: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
+	312, // 309: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
+	90,  // 310: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
+	104, // 311: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
+	313, // 312: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
+	95,  // 313: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
+	89,  // 314: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
+	103, // 315: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
+	101, // 316: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
+	109, // 317: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
+	314, // 318: granary.node.v1.TenantCall.get_llm:type_name -> granary.v1.GetLlmRequest
+	315, // 319: granary.node.v1.TenantCall.set_llm:type_name -> granary.v1.SetLlmRequest
+	316, // 320: granary.node.v1.TenantCall.delete_llm:type_name -> granary.v1.DeleteLlmRequest
+	107, // 321: granary.node.v1.TenantCall.resolve_llm:type_name -> granary.node.v1.ResolveLlm
+	317, // 322: granary.node.v1.TenantCall.set_identity_provider:type_name -> granary.v1.SetIdentityProviderRequest
+	318, // 323: granary.node.v1.TenantCall.delete_identity_provider:type_name -> granary.v1.DeleteIdentityProviderRequest
+	319, // 324: granary.node.v1.TenantCall.get_conversation_settings:type_name -> granary.v1.GetConversationSettingsRequest
+	320, // 325: granary.node.v1.TenantCall.update_conversation_settings:type_name -> granary.v1.ConversationSettings
+	93,  // 326: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
+	92,  // 327: granary.node.v1.TenantCall.admit_knowledge_base:type_name -> granary.node.v1.AdmitKnowledgeBase
+	88,  // 328: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
+	321, // 329: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
+	55,  // 330: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
+	322, // 331: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
+	323, // 332: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
+	324, // 333: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
+	325, // 334: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
+	56,  // 335: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
+	326, // 336: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
+	327, // 337: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
+	328, // 338: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
+	54,  // 339: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
+	329, // 340: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
+	16,  // 341: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
+	330, // 342: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
+	259, // 343: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
+	303, // 344: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
+	282, // 345: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
+	14,  // 346: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
+	131, // 347: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
+	139, // 348: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
+	99,  // 349: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	99,  // 350: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	131, // 351: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
+	129, // 352: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
+	14,  // 353: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
+	331, // 354: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
+	52,  // 355: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
+	332, // 356: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
+	42,  // 357: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
+	59,  // 358: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
+	333, // 359: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
+	334, // 360: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
+	335, // 361: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
+	336, // 362: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
+	337, // 363: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
+	338, // 364: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
+	7,   // 365: granary.node.v1.TenantReply.unmatched_accounts:type_name -> granary.node.v1.UnmatchedAccounts
+	339, // 366: granary.node.v1.TenantReply.source_accounts:type_name -> granary.v1.ListSourceAccountsResponse
+	63,  // 367: granary.node.v1.TenantReply.member:type_name -> granary.node.v1.MemberRecord
+	340, // 368: granary.node.v1.TenantReply.members:type_name -> granary.v1.ListMembersResponse
+	65,  // 369: granary.node.v1.TenantReply.sign_in_candidate:type_name -> granary.node.v1.SignInCandidate
+	294, // 370: granary.node.v1.TenantReply.sign_in_policy:type_name -> granary.v1.SignInPolicy
+	341, // 371: granary.node.v1.TenantReply.account:type_name -> granary.v1.GetAccountResponse
+	303, // 372: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
+	342, // 373: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
+	343, // 374: granary.node.v1.TenantReply.app_rotation:type_name -> granary.node.v1.AppRotation
+	344, // 375: granary.node.v1.TenantReply.apps:type_name -> granary.v1.ListConnectedAppsResponse
+	345, // 376: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
+	86,  // 377: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
+	346, // 378: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
+	347, // 379: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
+	108, // 380: granary.node.v1.TenantReply.llm:type_name -> granary.node.v1.TenantLlm
+	266, // 381: granary.node.v1.TenantReply.identity_provider:type_name -> granary.v1.IdentityProvider
+	91,  // 382: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
+	105, // 383: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
+	348, // 384: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
+	320, // 385: granary.node.v1.TenantReply.conversation_settings:type_name -> granary.v1.ConversationSettings
+	94,  // 386: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
+	57,  // 387: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
+	349, // 388: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
+	350, // 389: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
+	351, // 390: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
+	352, // 391: granary.node.v1.ResolveLlm.trial:type_name -> granary.v1.TestLlmRequest
+	353, // 392: granary.node.v1.TenantLlm.settings:type_name -> granary.v1.Llm
+	0,   // 393: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
+	113, // 394: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
+	112, // 395: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
+	122, // 396: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
+	123, // 397: granary.node.v1.CorpusStatistics.profile_words:type_name -> granary.node.v1.CorpusStatistics.ProfileWordsEntry
+	124, // 398: granary.node.v1.CorpusStatistics.profile_best:type_name -> granary.node.v1.CorpusStatistics.ProfileBestEntry
+	113, // 399: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
+	125, // 400: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
+	110, // 401: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
+	126, // 402: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
+	127, // 403: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	131, // 404: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
+	128, // 405: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
+	134, // 406: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
+	114, // 407: granary.node.v1.CorpusStatistics.ProfileWordsEntry.value:type_name -> granary.node.v1.ProfileCounts
+	408, // [408:408] is the sub-list for method output_type
+	408, // [408:408] is the sub-list for method input_type
+	408, // [408:408] is the sub-list for extension type_name
+	408, // [408:408] is the sub-list for extension extendee
+	0,   // [0:408] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_node_proto_init() }
@@ -14746,6 +14835,8 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantCall_SetLlm)(nil),
 		(*TenantCall_DeleteLlm)(nil),
 		(*TenantCall_ResolveLlm)(nil),
+		(*TenantCall_SetIdentityProvider)(nil),
+		(*TenantCall_DeleteIdentityProvider)(nil),
 		(*TenantCall_GetConversationSettings)(nil),
 		(*TenantCall_UpdateConversationSettings)(nil),
 		(*TenantCall_HoldDraft)(nil),
@@ -14792,6 +14883,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantReply_Usage)(nil),
 		(*TenantReply_LlmTokens)(nil),
 		(*TenantReply_Llm)(nil),
+		(*TenantReply_IdentityProvider)(nil),
 		(*TenantReply_StorageGrant)(nil),
 		(*TenantReply_PlaceLease)(nil),
 		(*TenantReply_Recount)(nil),
