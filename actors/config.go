@@ -137,6 +137,8 @@ type Observers struct {
 	// OnSearch receives the statistics of each search. It must not block or retain them. It may be nil.
 	OnSearch   func(*retrieval.SearchStats)
 	OnLongLoad func() // called when such a load starts; may be nil
+	// OnConsumption receives the embedding and transcription that tenants are billed for. It may be nil.
+	OnConsumption storeapi.ConsumptionFunc
 }
 
 // Tuning holds the thresholds and clocks that tests replace. A node uses the defaults.

@@ -84,6 +84,7 @@ func New(d Config) *Grains {
 		Format:      g.core.Format,
 
 		Transcription: d.Transcription,
+		OnConsumption: d.OnConsumption,
 		Dispatcher:    g.newDispatcher(offered),
 	})
 	g.queues = sched.NewQueues(d.Presence)

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -279,9 +280,16 @@ const maxSearchTargets = 16
 func (g *Gateway) recordEach(a storeapi.Access, resources []string, failed map[string]*apierror.Error) error {
 	var all sync.WaitGroup
 	errs := make([]error, len(resources))
+
+	// Usage reports count the call once, by a record that has the outcome of the whole call.
+	counted := max(0, slices.IndexFunc(resources, func(r string) bool { return failed[r] == nil }))
+
 	for i, resource := range resources {
 		record := a
 		record.Resource = resource
+		if i != counted {
+			record.Count = 0
+		}
 		if e := failed[resource]; e != nil {
 			record.Code, record.Reason = rpc.Codes[e.Code].String(), e.Reason
 		}

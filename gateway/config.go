@@ -14,6 +14,7 @@ import (
 	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/gateway/mcp"
 	"granary.dev/granary/gateway/oauth"
+	"granary.dev/granary/gateway/report"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/gateway/service/content"
@@ -23,6 +24,7 @@ import (
 	"granary.dev/granary/gateway/service/tenancy"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/tracing"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -115,6 +117,8 @@ type TenantAPI struct {
 	TenantLLMs search.TenantLLMs
 	// AnswersAtOnce limits a tenant's concurrent answers; 0: no limit.
 	AnswersAtOnce int
+	// OnConsumption receives the answers that tenants are billed for. It may be nil.
+	OnConsumption storeapi.ConsumptionFunc
 	// Conversations is required with Answers or TenantLLMs.
 	Conversations service.Conversations
 
@@ -145,8 +149,8 @@ type OperatorAPI struct {
 	Doctor operator.Doctor
 	// Tenants lists all tenants for operators.
 	Tenants operator.TenantDirectory
-	// Usage backs the operators' usage reports; nil: they answer UNIMPLEMENTED.
-	Usage operator.Usage
+	// Usage backs the usage reports of operators and of tenants; nil: they answer UNIMPLEMENTED.
+	Usage report.Source
 }
 
 // HTTP configures the server below the APIs.
@@ -244,6 +248,7 @@ func (c *Config) tenantServices() tenancy.Config {
 		Receipts:          c.Receipts,
 		ReceiptKey:        c.ReceiptKey,
 		Trail:             c.Trail,
+		Usage:             c.Usage,
 		Conversations:     c.Conversations,
 		AnswersConfigured: c.Answers != nil,
 		TenantLLMsAllowed: c.TenantLLMs != nil,

@@ -147,6 +147,7 @@ func (g *Gateway) apiServer() *connect.Server {
 		Answers:       g.cfg.Answers,
 		TenantLLMs:    g.cfg.TenantLLMs,
 		AnswersAtOnce: g.cfg.AnswersAtOnce,
+		OnConsumption: g.cfg.OnConsumption,
 		Conversations: g.cfg.Conversations,
 		Lifetime:      g.base,
 	})

@@ -94,7 +94,15 @@ func (s *fakeCluster) Advice(context.Context) (*v1.GetAdviceResponse, error) {
 	return &v1.GetAdviceResponse{}, s.note("advice")
 }
 
-func (s *fakeCluster) Report(_ context.Context, tenant string, days int) ([]report.Figures, report.Figures, error) {
+func (s *fakeCluster) Totals(context.Context, []string, report.Period) ([]report.Figures, error) {
+	return nil, s.note("totals")
+}
+
+func (s *fakeCluster) Report(
+	_ context.Context,
+	tenant string,
+	p report.Period,
+) ([]report.Figures, report.Figures, error) {
 	day := report.Figures{
 		From:            20_000,
 		To:              20_000,
@@ -106,7 +114,7 @@ func (s *fakeCluster) Report(_ context.Context, tenant string, days int) ([]repo
 		DocumentSeconds: math.NaN(),
 		Availability:    99,
 	}
-	return []report.Figures{day}, day, s.note("report %q %d", tenant, days)
+	return []report.Figures{day}, day, s.note("report %q %d", tenant, p.To-p.From+1)
 }
 
 func (s *fakeCluster) ScalingPlan(_ context.Context, sizes []*v1.ScalingSize) (*v1.GetScalingPlanResponse, error) {
@@ -244,6 +252,7 @@ func TestF2_UsageReachesOperators(t *testing.T) {
 	}
 	day := &v1.UsageFigures{
 		Date:                "2024-10-04",
+		EndDate:             "2024-10-04",
 		ActiveUsers:         3,
 		Calls:               9,
 		Satisfaction:        proto.Float64(4.5),

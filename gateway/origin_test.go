@@ -70,6 +70,7 @@ var asksNoGrain = []string{
 	"ListConnectorTypes", "WhoAmI", "AppendUpload", "UploadPart", // of the call alone
 	"GetFile", "ListFiles", "DownloadFile", "GetAnswer", "DeleteAnswer", "ListNodes", "GetView", "GetPlacement",
 	"ListActivations", "GetClusterHealth", "GetClusterMap", "GetAdvice", "GetUsageReport", "GetScalingPlan",
+	"GetDailyUsage",
 	"InvalidateCache", "FinishUpgrade", "ResumeCluster", "AcknowledgeRewind", "DrainNode", "RelocateTenant",
 	"Rebalance", "ListDeadLetters", "ListKeys", "RotateKey", "RotateMasterKey", "ReencryptTenant",
 	"StreamBackup", "RestoreBackup", "GetBucket", "MoveSources", "SweepBucket", "AdoptBucket", "RunBackup",

@@ -31,6 +31,7 @@ func unaryMethods(t *testing.T) map[string]string {
 		"GetTenant":             `{}`,
 		"GetUsage":              `{}`,
 		"RecountUsage":          `{}`,
+		"GetDailyUsage":         `{}`,
 		"UpdateTenantConfig":    `{"defaultConfig":{}}`,
 		"CreateKnowledgeBase":   `{"knowledgeBaseId":"handbook"}`,
 		"GetKnowledgeBase":      `{"name":"handbook"}`,
@@ -313,6 +314,7 @@ func TestRoles_B1(t *testing.T) {
 	admin := map[string]bool{
 		"DeleteKnowledgeBase":     true,
 		"UpdateTenantConfig":      true,
+		"GetDailyUsage":           true,
 		"GetLlm":                  true,
 		"SetLlm":                  true,
 		"TestLlm":                 true,
@@ -457,6 +459,7 @@ func TestRoles_B1(t *testing.T) {
 				strings.Contains(out, apierror.ReasonTenantLLMForbidden) || // this gateway has no clients for them
 				strings.Contains(out, apierror.ReasonProviderForbidden) ||
 				strings.Contains(procedure, "ConversationService") && !denied ||
+				name == "GetDailyUsage" && res.StatusCode == 501 || // this gateway has no reports
 				name == "GetFile" && res.StatusCode == 404
 			if have >= need && !passed || have < need && !denied {
 				t.Errorf("%s as %q: %d %s", name, role, res.StatusCode, out)

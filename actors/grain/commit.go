@@ -46,9 +46,10 @@ type Write struct {
 	Before        *kb.View      // the documents before the events; nil if the write cannot change them
 	InitialLoad   time.Duration // set if this write makes a new knowledge base usable: the time that took
 	Usage         []storeapi.DayUsage
-	Span          tracing.Span      // of the requesting call
-	Done          func(err error)   // called on the mailbox with the outcome of the commit
-	dependents    []func(err error) // like Done, for replies that depend on this decision
+	stored        *storeapi.StoredBytes // see [Core.SetStoredBytes]
+	Span          tracing.Span          // of the requesting call
+	Done          func(err error)       // called on the mailbox with the outcome of the commit
+	dependents    []func(err error)     // like Done, for replies that depend on this decision
 
 	// Answer is set if a call requested the write. It receives the outcome of an in-doubt commit. If
 	// recovery finds the write's idempotency record, replay receives that instead.
@@ -253,6 +254,9 @@ func (w *Write) addTo(b *storeapi.Batch) {
 	b.DropFiles = append(b.DropFiles, w.droppedFiles...)
 	b.AddReceipts = append(b.AddReceipts, w.Receipts...)
 	b.Usage = storeapi.AddUsage(b.Usage, w.Usage...)
+	if w.stored != nil {
+		b.Stored = w.stored
+	}
 	b.SetWakeups = append(b.SetWakeups, w.Wakeups...)
 
 	for _, e := range w.Effects {

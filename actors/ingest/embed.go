@@ -290,8 +290,28 @@ func (j *Job) embedAndStore(
 			return nil, err
 		}
 		j.progressed = true
+		j.billEmbedding(began, in, got)
 	}
 	return computed, embedErr
+}
+
+// billEmbedding counts texts whose vectors are stored. Only the knowledge base's owner stores vectors, and a retry finds
+// them, so a text counts once, whichever nodes have worked on it.
+func (j *Job) billEmbedding(began time.Time, in []embed.Input, got []pipeline.Embedding) {
+	if j.prepaid { // its interim vectors were billed
+		return
+	}
+
+	var chunks, bytes int64
+	for i, e := range got {
+		if len(e.Vectors) > 0 { // the model has not refused it
+			chunks++
+			bytes += int64(len(in[i].Text))
+		}
+	}
+
+	j.Pipeline.OnConsumption.Record(j.Scope.Tenant, began, storeapi.MeterEmbeddedChunks, chunks)
+	j.Pipeline.OnConsumption.Record(j.Scope.Tenant, began, storeapi.MeterEmbeddedBytes, bytes)
 }
 
 // admit charges texts to the rate limit, and returns how many may be embedded. That can take long, so a reindex

@@ -55,7 +55,7 @@ type Job struct {
 	began      time.Time
 	watch      *stopwatch
 	overhead   sample  // time that belongs to no other phase
-	prepaid    bool    // embedding is not charged to the rate limit
+	prepaid    bool    // embedding is neither charged to the rate limit nor billed
 	shared     bool    // another generation uses the attempt too
 	offloaded  bool    // another node has embedded the last batch
 	progressed bool    // this run has stored vectors or derived text

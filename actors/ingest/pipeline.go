@@ -110,6 +110,8 @@ type Config struct {
 	Tracer *tracing.Tracer // nil: runs are not traced
 	// OnStep observes the duration of a step, with the id of its trace if that is sampled. It may be nil.
 	OnStep func(step Step, d time.Duration, trace string)
+	// OnConsumption receives the embedding and transcription that tenants are billed for. It may be nil.
+	OnConsumption storeapi.ConsumptionFunc
 	// Format returns the stored format that may be written. Nil means the newest.
 	Format func() int
 }

@@ -177,6 +177,7 @@ func (r *recording) transcribe(ctx context.Context, length time.Duration) error 
 	// A running stopwatch would take a share of the time of this node's other work.
 	j.watch.stop()
 
+	began := time.Now()
 	err = service.Transcribe(ctx, r.opener(ctx), length, &r.transcript, func() error {
 		data, err := json.Marshal(r.transcript)
 		if err != nil {
@@ -185,7 +186,16 @@ func (r *recording) transcribe(ctx context.Context, length time.Duration) error 
 		r.store.Put(transcriptKey, string(data))
 
 		j.reportStage(kb.StateParsing, min(1, r.transcript.Position.Seconds()/max(length.Seconds(), 1)))
-		return r.store.Save(ctx)
+		if err := r.store.Save(ctx); err != nil {
+			return err
+		}
+
+		// A part is billed once it is stored, because a retry then skips it.
+		sent := r.transcript.Unbilled.Milliseconds()
+		j.Pipeline.OnConsumption.Record(j.Scope.Tenant, began, storeapi.MeterTranscribedMillis, sent)
+		r.transcript.Unbilled = 0
+		began = time.Now()
+		return nil
 	})
 	if errors.Is(err, syscall.ENOSPC) {
 		return fmt.Errorf("%w: %w", storeapi.ErrFull, err)

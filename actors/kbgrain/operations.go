@@ -121,6 +121,11 @@ func newOperations() operationTable {
 			handle: (*kbGrain).getUse,
 			resend: grain.ResendRead,
 		},
+		key[nodev1.KnowledgeBaseCall_RecordStorage](): {
+			kind:   kindWrite,
+			handle: recordStorage,
+			resend: grain.ResendNever, // the caller tries again later
+		},
 		key[nodev1.KnowledgeBaseCall_Erased](): {
 			kind:   kindRead,
 			handle: fromState((*kbGrain).checkErased),

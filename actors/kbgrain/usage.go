@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -39,6 +40,31 @@ func addUsage(w *grain.Write, before, after kb.InitialLoad) {
 		w.InitialLoad = after.Ended.Sub(after.Began)
 		add(after.Began, storeapi.Usage{Filled: 1, FillMillis: w.InitialLoad.Milliseconds()})
 	}
+}
+
+// billedStorage is what usage reports show of a knowledge base's storage. A write that changes it commits the bytes.
+// That includes the creation, so only knowledge bases of earlier releases need [recordStorage].
+type billedStorage struct {
+	exists bool
+	bytes  int64
+}
+
+// billedStorageOf ends the storage when the deletion is requested, however long the erasure takes.
+func billedStorageOf(k *kb.KB) billedStorage {
+	if k.Phase() != kb.PhaseActive {
+		return billedStorage{}
+	}
+	return billedStorage{exists: true, bytes: k.StoredBytes()}
+}
+
+// recordStorage commits the stored bytes without waiting for a write that changes them.
+func recordStorage(g *kbGrain, c grain.Call, _ *nodev1.KnowledgeBaseCall) {
+	stored := billedStorageOf(g.kb)
+	if !stored.exists {
+		g.reply(c, wire.DoneReply())
+		return
+	}
+	g.CommitStoredBytes(stored.bytes, grain.OrReply(c, func() { c.Reply(wire.DoneReply(), nil) }))
 }
 
 // quotaUse returns what the knowledge base uses of its tenant's quotas.

@@ -161,6 +161,7 @@ func (g *kbGrain) appendEvents(from grain.Origin, events []kb.Event) (*grain.Wri
 	w, before := g.ensureWork(), g.kb.InitialLoad()
 	w.captured = nil
 	policy, docs := g.kb.Access.Policy(), g.kb.Documents.View()
+	stored := billedStorageOf(g.kb)
 	wr, err := g.Enqueue(
 		kbState{KB: g.kb, capture: &w.captured, prepared: w.switcher.prepared},
 		from,
@@ -173,6 +174,9 @@ func (g *kbGrain) appendEvents(from grain.Origin, events []kb.Event) (*grain.Wri
 	w.exports.pinChanged(wr)
 	w.policies.track(policy, g.kb.Access.Policy(), g.Committed())
 	addUsage(wr, before, g.kb.InitialLoad())
+	if now := billedStorageOf(g.kb); now != stored {
+		g.SetStoredBytes(wr, now.bytes)
+	}
 	w.notifier.track(wr)
 	w.collector.expect(wr)
 	w.quota.holdFreed(wr)

@@ -204,6 +204,7 @@ func (c *copier) publish(ctx context.Context) error {
 	if c.state.Idle() > 0 { // otherwise it could expire immediately
 		c.pending.SetCounters = []storeapi.Counter{kbgrain.UseCounter(origin.Time)}
 	}
+	c.pending.Stored = &storeapi.StoredBytes{Day: storeapi.DayOf(origin.Time), Bytes: c.state.StoredBytes()}
 	return c.flush(ctx)
 }
 

@@ -139,7 +139,7 @@ func (fs *fileWork) finishDeletion(f tenant.DeletingFile, err error) {
 	if e.Receipt != "" {
 		w.Receipts = []storeapi.Receipt{receipt}
 	}
-	w.SetCounters = append(w.SetCounters, fs.storage().addFileUsage(-f.Size))
+	fs.storage().addFileUsage(w, -f.Size)
 	w.Done = func(err error) {
 		if err != nil {
 			return // abortFileWork fails the waiting calls

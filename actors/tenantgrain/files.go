@@ -116,7 +116,7 @@ func (g *tenantGrain) admitFile(c grain.Call, h *nodev1.Header, r *nodev1.AddFil
 	if w == nil {
 		return
 	}
-	w.SetCounters = append(w.SetCounters, s.addFileUsage(size))
+	s.addFileUsage(w, size)
 	fs := g.ensureFileWork()
 	fs.earliestExpiry = kb.Earliest(fs.earliestExpiry, f.ExpireAt)
 	g.Flush()
@@ -127,14 +127,28 @@ func recallFailedError() *apierror.Error {
 		"unused storage quota could not be reclaimed from other knowledge bases; try again").After(time.Second)
 }
 
-// addFileUsage adjusts the bytes that files use and returns the counter to commit. Files have no unused
+// addFileUsage adjusts the bytes that files use, and has w commit them. Files have no unused
 // grant, so they are never part of a recall.
-func (s *storageLedger) addFileUsage(more int64) storeapi.Counter {
+func (s *storageLedger) addFileUsage(w *grain.Write, more int64) {
 	grants := s.grants
 	had, _ := grants.Of(fileHolder)
 	used := max(0, had.Value+more)
 	grants.ApplyReport(tenant.AllotmentRequest{Holder: fileHolder, Version: had.Version + 1, Held: 0, Used: used})
-	return storeapi.Counter{Name: storagePrefix + fileHolder, Epoch: had.Version + 1, Value: used}
+
+	counter := storeapi.Counter{Name: storagePrefix + fileHolder, Epoch: had.Version + 1, Value: used}
+	w.SetCounters = append(w.SetCounters, counter)
+	s.SetStoredBytes(w, used)
+}
+
+// recordFiles commits the bytes of files for usage reports, without waiting for a write that changes them.
+func (s *storageLedger) recordFiles(c grain.Call, _ *nodev1.Header, _ *nodev1.TenantCall_RecordStorage) {
+	if s.tenant.State() == tenant.StatePurging { // its usage may have ended already
+		s.answer(c, doneReply())
+		return
+	}
+
+	files, _ := s.grants.Of(fileHolder)
+	s.CommitStoredBytes(files.Value, grain.OrReply(c, func() { c.Reply(doneReply(), nil) }))
 }
 
 // fileOf builds the file of a request. IDs increase with time, because lists are ordered by ID.

@@ -134,6 +134,8 @@ var operations = []operation{
 	define(kindRead, grain.ResendRead, onPart((*tenantGrain).ensureStorage, (*storageLedger).check)),
 	define(kindLeasedWrite, grain.ResendIdempotent, onPart((*tenantGrain).ensurePermits, (*permitLedger).lease)),
 	define(kindLeasedWrite, grain.ResendNever, (*tenantGrain).chargeLLMTokens).readIf(chargesNothing),
+	define(kindLeasedWrite, grain.ResendNever, onPart((*tenantGrain).ensureStorage, (*storageLedger).recordFiles)).
+		forOperators(),
 
 	// The tenant's own LLM.
 	define(kindRead, grain.ResendRead, query((*tenantGrain).getLLM)),

@@ -348,9 +348,6 @@ func clean(a storeapi.Access) storeapi.Access {
 	}
 	a.Time = a.Time.UTC().Truncate(time.Microsecond)
 	a.Duration = a.Duration.Truncate(time.Microsecond)
-	if a.Count == 0 {
-		a.Count = 1
-	}
 	return a
 }
 

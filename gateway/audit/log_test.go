@@ -385,6 +385,7 @@ func TestI1_UnauthenticatedFloodIsCountedAndCannotFillTheDisk(t *testing.T) {
 	l := openLog(t, t.TempDir(), s)
 	for i := range 5000 {
 		check(t, l.Record(storeapi.Access{
+			Count:     1,
 			Time:      time.Now(),
 			Method:    "m",
 			RequestID: fmt.Sprint(i),

@@ -1,9 +1,13 @@
-// Package report produces usage reports, for analytics and billing (F2).
+// Package report produces usage reports, for analytics and billing (F2, O5).
 //
-// The store keeps the sums, and updates them in the transactions that store audit records and commits; see
-// [storeapi.UsageStore]. A [Keeper] reads them for the whole cluster. It adds what no record contains: its node's
-// minutes of uptime, and the relevance of search results.
+// The store keeps the sums; see [storeapi.UsageStore]. They get there in three ways, none of which counts anything twice:
 //
-// A node reports these as cumulative totals of its incarnation, so that repeated reports count nothing twice. A killed
-// node loses their last minute, but no calls, users, documents or ratings.
+//   - Calls, users, documents, ratings and storage change in the transactions that store audit records and commits. A
+//     killed node loses none of them.
+//   - A [Recorder] sends what its node has done for tenants, such as LLM calls and embedding, in numbered batches. A killed
+//     node loses what it has not sent.
+//   - A [Keeper] writes its node's minutes of uptime and the relevance of search results, as cumulative totals of its
+//     incarnation. A killed node loses their last minute.
+//
+// A Keeper also reads the sums of the whole cluster.
 package report

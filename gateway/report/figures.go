@@ -15,6 +15,7 @@ const (
 
 // Figures is the usage of a range of days. An average of no values is NaN.
 type Figures struct {
+	Tenant   string // "" for all
 	From, To storeapi.Day
 	// Usage has the sums. Distinct users cannot be summed across days: MonthUsers counts those of the 30 days up to the
 	// last one.
@@ -28,14 +29,28 @@ type Figures struct {
 	// Availability is the percentage of minutes in which a node served, times the share of calls without a server
 	// error.
 	Availability float64
+
+	// What is billed. [Recent] lacks it.
+	Meters          map[storeapi.Meter]int64
+	StorageBytes    int64 // at the end of the last day
+	StorageByteDays int64 // the sum of that over all days
+}
+
+// hasUsage reports whether anything was counted or stored.
+func (f Figures) hasUsage() bool {
+	return f.Calls > 0 || f.Documents > 0 || len(f.Meters) > 0 || f.StorageByteDays > 0
 }
 
 // history holds the stored usage of a range of days.
 type history struct {
+	tenant string // "" for all
 	now    time.Time
 	days   map[storeapi.Day]storeapi.Usage
 	uptime map[storeapi.Day]*served
 	first  storeapi.Day // the first day with data
+
+	meters map[storeapi.Day][]storeapi.MeterDay
+	stored map[storeapi.Day]int64
 }
 
 // served is the sum of all nodes' reports for a day.
@@ -70,17 +85,24 @@ func newHistory(now time.Time, days []storeapi.DayUsage, lives []storeapi.NodeDa
 
 // figures sums up the days from … to.
 func (h *history) figures(from, to storeapi.Day) Figures {
-	f := Figures{From: from, To: to}
+	f := Figures{Tenant: h.tenant, From: from, To: to, Meters: make(map[storeapi.Meter]int64)}
 	var up, minutes int
 	var searches, relevance int64
 	for day := from; day <= to; day++ {
 		f.Add(h.days[day])
+		for _, m := range h.meters[day] {
+			f.Meters[m.Meter] += m.Amount
+		}
+		f.StorageByteDays += h.stored[day]
+
 		u, m := h.minutes(day)
 		up, minutes = up+u, minutes+m
-		if s := h.uptime[day]; s != nil {
+		if s := h.uptime[day]; s != nil && h.tenant == "" { // nodes do not report relevance by tenant
 			searches, relevance = searches+s.searches, relevance+s.relevance
 		}
 	}
+
+	f.StorageBytes = h.stored[to]
 	f.MonthUsers = h.days[to].MonthUsers
 	if from != to {
 		f.Users = 0

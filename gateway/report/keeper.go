@@ -28,6 +28,8 @@ type Store interface {
 	Usage(ctx context.Context, tenant string, from, to storeapi.Day) ([]storeapi.DayUsage, error)
 	PutLife(ctx context.Context, l storeapi.NodeDay) error
 	Lives(ctx context.Context, from, to storeapi.Day) (list []storeapi.NodeDay, first storeapi.Day, err error)
+	Meters(ctx context.Context, tenant string, from, to storeapi.Day) ([]storeapi.MeterDay, error)
+	StorageChanges(ctx context.Context, tenant string, to storeapi.Day) ([]storeapi.StorageChange, error)
 }
 
 // Config configures a [Keeper].
@@ -195,24 +197,8 @@ func (k *Keeper) read(ctx context.Context, tenant string, from, to storeapi.Day)
 	if err != nil {
 		return nil, err
 	}
-	return newHistory(k.cfg.Now(), days, lives, first), nil
-}
 
-// Report returns each of the last days, oldest first, and their total, for one tenant or, with "", for all.
-func (k *Keeper) Report(ctx context.Context, tenant string, days int) (each []Figures, total Figures, err error) {
-	to := storeapi.DayOf(k.cfg.Now())
-	from := to - storeapi.Day(days) + 1
-	h, err := k.read(ctx, tenant, from, to)
-	if err != nil {
-		return nil, Figures{}, err
-	}
-	if tenant != "" { // nodes do not report relevance by tenant
-		for _, s := range h.uptime {
-			s.searches, s.relevance = 0, 0
-		}
-	}
-	for day := from; day <= to; day++ {
-		each = append(each, h.figures(day, day))
-	}
-	return each, h.figures(from, to), nil
+	h := newHistory(k.cfg.Now(), days, lives, first)
+	h.tenant = tenant
+	return h, nil
 }

@@ -118,7 +118,8 @@ func TestF2_KeepersRecordUptimeAndRelevance(t *testing.T) {
 		k, end = run("n1#b")
 		k.Searched(0)
 		time.Sleep(5*time.Minute + time.Second)
-		each, total, err := k.Report(t.Context(), "", 2)
+		today := storeapi.DayOf(time.Now())
+		each, total, err := k.Report(t.Context(), "", Period{today - 1, today})
 		if err != nil || len(each) != 2 {
 			t.Fatal(each, err)
 		}
@@ -136,7 +137,12 @@ func TestF2_KeepersRecordUptimeAndRelevance(t *testing.T) {
 		serves.Store(false)
 		time.Sleep(10 * time.Minute)
 		end()
-		if each, _, err = k.Report(t.Context(), "", 1); err != nil || !near(each[0].Availability, 100*12./30) {
+		if each, _, err = k.Report(
+			t.Context(),
+			"",
+			Period{today, today},
+		); err != nil ||
+			!near(each[0].Availability, 100*12./30) {
 			t.Errorf("while nobody is served: %v, %v", each[0].Availability, err)
 		}
 	})

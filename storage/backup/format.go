@@ -24,7 +24,7 @@ func Tables() []string {
 	return []string{
 		"tenant_keys", "owner", "events", "snapshots", "idempotency", "wakeups", "counters", "dead_letters",
 		"files", "file_uses", "receipts", "shelf", "accesses", "access_blocks", "audit_streams", "audit_checkpoints",
-		"usage_days", "usage_users", "usage_ended", "usage_lives",
+		"usage_days", "usage_users", "usage_ended", "usage_lives", "usage_meters", "usage_batches", "usage_storage",
 		"attempts", "chunks", "vectors", "blobs", "blob_parts", "indexes", "index_parts",
 	}
 }

@@ -127,6 +127,9 @@ func appendBatch(t *txn, f storeapi.Fence, b storeapi.Batch, now int64) error {
 			return err
 		}
 	}
+	if err := putStoredBytes(t, id, b.Stored); err != nil {
+		return err
+	}
 	return claimBlobs(t, id, b.ClaimBlobs)
 }
 

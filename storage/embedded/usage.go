@@ -44,16 +44,9 @@ func countAccesses(t *txn, fresh []storeapi.Access, now time.Time) error {
 	if len(fresh) == 0 {
 		return nil
 	}
-	ended := make(map[string]time.Time)
-	for _, tenant := range tally.Tenants(fresh) {
-		var at int64
-		found, err := t.row(`SELECT time FROM usage_ended WHERE tenant = ?1`, []any{tenant}, &at)
-		if err != nil {
-			return err
-		}
-		if found {
-			ended[tenant] = fromMicros(at)
-		}
+	ended, err := endsOf(t, tally.Tenants(fresh))
+	if err != nil {
+		return err
 	}
 	c := tally.Count(fresh, ended, now)
 	for _, u := range c.Users() {
@@ -66,7 +59,23 @@ func countAccesses(t *txn, fresh []storeapi.Access, now time.Time) error {
 			return err
 		}
 	}
-	return nil
+	return addMeters(t, c.Meters)
+}
+
+// endsOf returns when each of the tenants was last erased, if it ever was.
+func endsOf(t *txn, tenants []string) (map[string]time.Time, error) {
+	ended := make(map[string]time.Time)
+	for _, tenant := range tenants {
+		var at int64
+		found, err := t.row(`SELECT time FROM usage_ended WHERE tenant = ?1`, []any{tenant}, &at)
+		if err != nil {
+			return nil, err
+		}
+		if found {
+			ended[tenant] = fromMicros(at)
+		}
+	}
+	return ended, nil
 }
 
 func countUser(t *txn, c *tally.Counter, u tally.User) error {
@@ -115,7 +124,7 @@ func (s *Store) EndUsage(ctx context.Context, f storeapi.Fence, at time.Time) er
 				return err
 			}
 		}
-		return nil
+		return endBilling(t, tenant, storeapi.DayOf(at))
 	})
 }
 

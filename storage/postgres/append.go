@@ -40,6 +40,7 @@ const (
 	withUsage
 	withFiles
 	withTombstones
+	withStored
 	appendShapes
 )
 
@@ -152,6 +153,7 @@ func appendStatement(shape int) string {
 	add(withFiles, &checks, appendDropFiles)
 	add(withFiles, &with, appendFiles)
 	add(withTombstones, &with, appendTombstones)
+	add(withStored, &with, appendStored)
 	if checks.Len() == 0 {
 		return with.String() + " SELECT true FROM fenced"
 	}

@@ -85,6 +85,9 @@ func appendArgs(f storeapi.Fence, b storeapi.Batch) (shape int, args []any) {
 	add(withTombstones, len(b.Tombstones), column(b.Tombstones, func(e *storeapi.Event) int64 { return e.Seq }),
 		column(b.Tombstones, func(e *storeapi.Event) string { return e.Type }),
 		column(b.Tombstones, func(e *storeapi.Event) []byte { return e.Data }))
+	if b.Stored != nil {
+		add(withStored, 1, b.Stored.Bytes, int32(b.Stored.Day), usagePart(id.ID))
+	}
 	return shape, args
 }
 

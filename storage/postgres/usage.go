@@ -68,19 +68,8 @@ func countAccesses(ctx context.Context, q querier, fresh []storeapi.Access) erro
 	if len(fresh) == 0 {
 		return nil
 	}
-	ended := make(map[string]time.Time)
-	rows, err := q.Query(ctx, `SELECT tenant, time FROM usage_ended WHERE tenant = ANY ($1::text[])`,
-		tally.Tenants(fresh))
+	ended, err := endsOf(ctx, q, tally.Tenants(fresh))
 	if err != nil {
-		return err
-	}
-	var tenant string
-	var at time.Time
-	if _, err := pgx.ForEachRow(
-		rows,
-		[]any{&tenant, &at},
-		func() error { ended[tenant] = at; return nil },
-	); err != nil {
 		return err
 	}
 	c := tally.Count(fresh, ended, time.Now())
@@ -91,14 +80,35 @@ func countAccesses(ctx context.Context, q querier, fresh []storeapi.Access) erro
 	if len(days) == 0 {
 		return nil
 	}
-	args := usageArgs(usagePart(fresh[0].Stream), column(days, func(r *tally.Row) storeapi.DayUsage {
+	part := usagePart(fresh[0].Stream)
+	args := usageArgs(part, column(days, func(r *tally.Row) storeapi.DayUsage {
 		return r.DayUsage
 	}))
 	_, err = q.Exec(
 		ctx,
 		addUsage,
 		append([]any{column(days, func(r *tally.Row) string { return r.Tenant })}, args...)...)
-	return err
+	if err != nil {
+		return err
+	}
+	return addMeters(ctx, q, part, c.Meters)
+}
+
+// endsOf returns when each of the tenants was last erased, if it ever was.
+func endsOf(ctx context.Context, q querier, tenants []string) (map[string]time.Time, error) {
+	rows, err := q.Query(ctx, `SELECT tenant, time FROM usage_ended WHERE tenant = ANY ($1::text[])`, tenants)
+	if err != nil {
+		return nil, err
+	}
+
+	ended := make(map[string]time.Time)
+	var tenant string
+	var at time.Time
+	_, err = pgx.ForEachRow(rows, []any{&tenant, &at}, func() error {
+		ended[tenant] = at
+		return nil
+	})
+	return ended, err
 }
 
 // countUsers updates the counts of active users. It locks only the rows of users with new activity, which is
@@ -233,7 +243,7 @@ func (s *Store) EndUsage(ctx context.Context, f storeapi.Fence, at time.Time) er
 				return err
 			}
 		}
-		return nil
+		return endBilling(ctx, q, tenant, storeapi.DayOf(at))
 	})
 }
 

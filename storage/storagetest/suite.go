@@ -83,6 +83,7 @@ func Run(t *testing.T, open func(t *testing.T) Stores, opts Options) {
 		{"Chains", chainTests()},
 		{"Audit", auditTests()},
 		{"Usage", usageTests()},
+		{"Billing", billingTests()},
 		{"Directory", directoryTests()},
 		{"Idempotency", idempotencyTests()},
 		{

@@ -69,6 +69,8 @@ func NewDescriber(cfg DescriberConfig) *Describer {
 // Describe implements [ingest.Describer]. A tenant's own LLM never falls back to the server's, because the tenant
 // may have chosen it to keep its documents from that provider.
 func (d *Describer) Describe(ctx context.Context, tenant string, p answer.Picture) (string, error) {
+	ctx = withPayer(ctx, tenant)
+
 	own, err := d.ownClient(ctx, tenant)
 	switch {
 	case err != nil:

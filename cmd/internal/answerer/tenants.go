@@ -15,6 +15,7 @@ import (
 	"granary.dev/granary/gateway/service/search"
 	"granary.dev/granary/internal/breaker"
 	"granary.dev/granary/internal/domain/apierror"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/answer"
 	"granary.dev/granary/internal/pipeline/fetch"
@@ -33,9 +34,10 @@ const (
 // Tenants implements [search.TenantLLMs]. Each tenant has its own client, and with it its own circuit breaker and retry
 // budget. It is safe for concurrent use.
 type Tenants struct {
-	server answer.Config
-	guard  *fetch.Fetcher
-	http   *http.Client
+	server   answer.Config
+	consumed storeapi.ConsumptionFunc
+	guard    *fetch.Fetcher
+	http     *http.Client
 
 	mu      sync.Mutex
 	clients map[string]*tenantClient
@@ -51,9 +53,15 @@ type tenantClient struct {
 }
 
 // NewTenants returns clients whose requests pass guard. They take their time limits, their research limits and their
-// logger from the configuration of the server's LLM.
-func NewTenants(server answer.Config, guard *fetch.Fetcher) *Tenants {
-	return &Tenants{server: server, guard: guard, http: guard.Client(), clients: make(map[string]*tenantClient)}
+// logger from the configuration of the server's LLM. consumed receives the tokens of their calls.
+func NewTenants(server answer.Config, guard *fetch.Fetcher, consumed storeapi.ConsumptionFunc) *Tenants {
+	return &Tenants{
+		server:   server,
+		consumed: consumed,
+		guard:    guard,
+		http:     guard.Client(),
+		clients:  make(map[string]*tenantClient),
+	}
 }
 
 // Close closes idle connections. In-flight calls continue.
@@ -71,6 +79,7 @@ func (t *Tenants) configOf(llm *v1.Llm, key string) answer.Config {
 		MaxImages:       int(llm.GetMaxImages()),
 		ReasoningEffort: llm.GetReasoningEffort(),
 		TenantTransport: t.http.Transport,
+		OnCall:          billOwnLLM(t.consumed),
 
 		Timeout:         t.server.Timeout,
 		IdleTimeout:     t.server.IdleTimeout,

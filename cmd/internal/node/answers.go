@@ -151,7 +151,7 @@ func (n *Node) openLLMs(context.Context) error {
 		guard := n.cfg.fetchConfig()
 		guard.Timeout = n.cfg.Answers.Timeout
 
-		n.llms.tenants = answerer.NewTenants(config, fetch.New(guard))
+		n.llms.tenants = answerer.NewTenants(config, fetch.New(guard), n.billing.Record)
 		n.push("language models of tenants", func(context.Context) error {
 			n.llms.tenants.Close()
 			return nil
@@ -162,6 +162,7 @@ func (n *Node) openLLMs(context.Context) error {
 		return nil
 	}
 	config.Breakers = n.breakers
+	config.OnCall = answerer.BillServerLLM(n.billing.Record)
 	server, err := answer.New(config)
 	if err != nil {
 		return err

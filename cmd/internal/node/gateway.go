@@ -76,6 +76,7 @@ func (n *Node) newGatewayConfig() gateway.Config {
 			Answers:        n.newAnswers(),
 			TenantLLMs:     n.tenantLLMs(),
 			AnswersAtOnce:  n.cfg.Answers.PerTenant,
+			OnConsumption:  n.billing.Record,
 			Conversations:  n.store,
 			Receipts:       n.store,
 			ReceiptKey:     n.receiptPublicKey(),

@@ -75,6 +75,7 @@ func (n *Node) newGrainsConfig(ctx context.Context, owner *ownership) (config ac
 			OnInitialLoad: n.metrics.Steps.Filled,
 			OnSearch:      n.recordSearch,
 			OnLongLoad:    pauseGCForLoad,
+			OnConsumption: n.billing.Record,
 		},
 	}
 

@@ -22,9 +22,10 @@ func (m *matrix) llm() *granaryv1.Llm {
 // matrixRows has a valid request about tenant acme's data for each RPC. Methods that would create something
 // for any credential only validate.
 var matrixRows = map[string]func(*matrix) []proto.Message{
-	"GetTenant":    one(func(*matrix) proto.Message { return &granaryv1.GetTenantRequest{} }),
-	"GetUsage":     one(func(*matrix) proto.Message { return &granaryv1.GetUsageRequest{} }),
-	"RecountUsage": one(func(*matrix) proto.Message { return &granaryv1.RecountUsageRequest{} }),
+	"GetTenant":     one(func(*matrix) proto.Message { return &granaryv1.GetTenantRequest{} }),
+	"GetUsage":      one(func(*matrix) proto.Message { return &granaryv1.GetUsageRequest{} }),
+	"RecountUsage":  one(func(*matrix) proto.Message { return &granaryv1.RecountUsageRequest{} }),
+	"GetDailyUsage": one(func(*matrix) proto.Message { return &granaryv1.GetDailyUsageRequest{Csv: true} }),
 	"UpdateTenantConfig": one(func(*matrix) proto.Message {
 		return &granaryv1.UpdateTenantConfigRequest{DefaultConfig: &granaryv1.Config{}, ValidateOnly: true}
 	}),

@@ -56,6 +56,7 @@ type Node struct {
 	load        *clusterops.LoadMeter
 	presence    fair.Presence
 	usage       *report.Keeper
+	billing     *report.Recorder
 	breakers    *breaker.Set
 
 	// The store, from its top layer down.
@@ -159,6 +160,7 @@ func (n *Node) startParts(ctx context.Context) error {
 		n.pullModel,
 		n.startBreakers,
 		n.startCache,
+		n.newBilling,
 		n.openLLMs,
 
 		// A restored copy must know that it is paused before it touches the original's bucket or Redis.

@@ -29,6 +29,7 @@ type Clients struct {
 	Answers    granaryv1connect.AskServiceClient
 	LLMs       granaryv1connect.LlmServiceClient
 	Providers  granaryv1connect.IdentityProviderServiceClient
+	Usage      granaryv1connect.UsageServiceClient
 	Chats      granaryv1connect.ConversationServiceClient
 	Events     granaryv1connect.EventServiceClient
 	Tenants    granaryv1connect.TenantServiceClient
@@ -73,6 +74,7 @@ func Dial(t testing.TB, url, token string, watch ...func(path string)) *Clients 
 		Answers:    granaryv1connect.NewAskServiceClient(client),
 		LLMs:       granaryv1connect.NewLlmServiceClient(client),
 		Providers:  granaryv1connect.NewIdentityProviderServiceClient(client),
+		Usage:      granaryv1connect.NewUsageServiceClient(client),
 		Chats:      granaryv1connect.NewConversationServiceClient(client),
 		Events:     granaryv1connect.NewEventServiceClient(client),
 		Tenants:    granaryv1connect.NewTenantServiceClient(client),

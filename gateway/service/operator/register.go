@@ -6,6 +6,7 @@ import (
 	"connectrpc.com/connect/v2"
 
 	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/report"
 	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
@@ -20,7 +21,7 @@ type Config struct {
 	Bucket     Bucket
 	Doctor     Doctor
 	Tenants    TenantDirectory
-	Usage      Usage
+	Usage      report.Source
 	KeyPepper  caller.Secret
 }
 

@@ -2,7 +2,6 @@ package operator
 
 import (
 	"context"
-	"math"
 	"strings"
 	"time"
 
@@ -12,63 +11,95 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// Usage reports the service's usage; [report.Keeper] implements it.
-type Usage interface {
-	// Report returns each of the last days and their total, for one tenant or, with "", for all.
-	Report(ctx context.Context, tenant string, days int) (each []report.Figures, total report.Figures, err error)
-}
-
-// reportDays is the default number of days in a report.
-const reportDays = 30
-
 // GetUsageReport implements the service.
 func (s operations) GetUsageReport(
 	ctx context.Context,
 	req *v1.GetUsageReportRequest,
 ) (*v1.GetUsageReportResponse, error) {
 	if s.cfg.Usage == nil {
-		return nil, apierror.Errorf(apierror.CodeUnimplemented, apierror.ReasonUnknownOperation,
-			"Usage reporting is not enabled on this server.")
+		return nil, report.DisabledError()
 	}
-	days := int(req.GetDays())
-	if days == 0 {
-		days = reportDays
-	}
-	each, total, err := s.cfg.Usage.Report(ctx, strings.TrimPrefix(req.GetTenant(), rpc.TenantsPrefix), days)
+	period, err := report.PeriodOf(req, time.Now())
 	if err != nil {
 		return nil, err
 	}
-	out := &v1.GetUsageReportResponse{Total: encodeFigures(total)}
-	for _, f := range each {
-		out.Days = append(out.Days, encodeFigures(f))
+	if req.GetByTenant() {
+		return s.reportByTenant(ctx, req, period)
+	}
+
+	days, total, err := s.cfg.Usage.Report(ctx, strings.TrimPrefix(req.GetTenant(), rpc.TenantsPrefix), period)
+	if err != nil {
+		return nil, err
+	}
+
+	out := &v1.GetUsageReportResponse{Days: report.Encode(days...), Total: report.Encode(total)[0]}
+	if req.GetCsv() {
+		out.Csv = report.CSVHeader() + report.CSVLines(out.GetDays())
 	}
 	return out, nil
 }
 
-func encodeFigures(f report.Figures) *v1.UsageFigures {
-	return &v1.UsageFigures{
-		Date:                         f.From.Time().Format(time.DateOnly),
-		ActiveUsers:                  f.Users,
-		ActiveUsersMonth:             f.MonthUsers,
-		Calls:                        f.Calls,
-		FailedCalls:                  f.Failed,
-		Searches:                     f.Searches,
-		SearchRelevance:              averageOf(f.Relevance),
-		KnowledgeBasesCreated:        f.KnowledgeBases,
-		KnowledgeBaseCompletion:      averageOf(f.Completion),
-		KnowledgeBaseCreationMinutes: averageOf(f.FillMinutes),
-		DocumentsProcessed:           f.Documents,
-		DocumentProcessingSeconds:    averageOf(f.DocumentSeconds),
-		Ratings:                      f.Ratings,
-		Satisfaction:                 averageOf(f.Satisfaction),
-		AvailabilityPercent:          averageOf(f.Availability),
+// reportByTenant returns the totals of a page of tenants.
+func (s operations) reportByTenant(
+	ctx context.Context,
+	req *v1.GetUsageReportRequest,
+	period report.Period,
+) (*v1.GetUsageReportResponse, error) {
+	if req.GetTenant() != "" {
+		return nil, rpc.Invalid(apierror.ReasonRequestInvalid, "tenant", "Set either tenant or by_tenant, not both.")
 	}
+	position, err := parseTenantPosition(req.GetPageToken(), period)
+	if err != nil {
+		return nil, err
+	}
+
+	size := rpc.PageLimit(req.GetPageSize())
+	tenants, err := s.cfg.Tenants.TenantIDs(ctx, position.after, size)
+	if err != nil {
+		return nil, err
+	}
+	totals, err := s.cfg.Usage.Totals(ctx, tenants, position.period)
+	if err != nil {
+		return nil, err
+	}
+
+	out := &v1.GetUsageReportResponse{Tenants: report.Encode(totals...)}
+	if len(tenants) == size {
+		out.NextPageToken = tenantPosition{period: position.period, after: tenants[size-1]}.token()
+	}
+	if req.GetCsv() {
+		if req.GetPageToken() == "" {
+			out.Csv = report.CSVHeader()
+		}
+		out.Csv += report.CSVLines(out.GetTenants())
+	}
+	return out, nil
 }
 
-// averageOf returns an average, or nil if there were no values.
-func averageOf(x float64) *float64 {
-	if math.IsNaN(x) {
-		return nil
+// tenantPosition is the page token of a report by tenant. It has the period, which would otherwise move at midnight.
+type tenantPosition struct {
+	period report.Period
+	after  string
+}
+
+const usageList = "usage"
+
+func (p tenantPosition) token() string {
+	return rpc.PageToken(p.after+" "+p.period.String(), usageList)
+}
+
+// parseTenantPosition reads a page token. Without one, it returns the beginning of the requested period.
+func parseTenantPosition(token string, requested report.Period) (tenantPosition, error) {
+	text, err := rpc.ParsePageToken(token, usageList)
+	if err != nil || text == "" {
+		return tenantPosition{period: requested}, err
 	}
-	return &x
+
+	after, dates, _ := strings.Cut(text, " ")
+	start, end, _ := strings.Cut(dates, "/")
+	period, err := report.PeriodOf(&v1.GetUsageReportRequest{StartDate: start, EndDate: end}, time.Now())
+	if err != nil || !rpc.ValidTenant(after) {
+		return tenantPosition{}, rpc.InvalidPageToken()
+	}
+	return tenantPosition{period: period, after: after}, nil
 }

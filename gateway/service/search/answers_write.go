@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/google/uuid"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -12,6 +13,7 @@ import (
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/evidence"
 	"granary.dev/granary/internal/domain/apierror"
+	"granary.dev/granary/internal/domain/storeapi"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -38,11 +40,15 @@ func (s answers) answer(
 	if err != nil {
 		return err
 	}
+
+	began := time.Now()
 	end, err := s.write(ctx, llm, req, stored, used, run, send)
 	s.chargeTokens(ctx, llm, used)
 	if err != nil {
 		return err
 	}
+
+	s.cfg.OnConsumption.Record(caller.FromContext(ctx).Principal.Tenant, began, storeapi.MeterAnswers, 1)
 	return send(&v1.AskResponse{Item: &v1.AskResponse_End{End: end}})
 }
 

@@ -6,6 +6,7 @@ import (
 	"connectrpc.com/connect/v2"
 
 	"granary.dev/granary/gateway/service"
+	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
@@ -15,6 +16,7 @@ type Config struct {
 	Answers       Answerer
 	TenantLLMs    TenantLLMs
 	AnswersAtOnce int
+	OnConsumption storeapi.ConsumptionFunc
 	Conversations service.Conversations
 	// Lifetime ends when the server stops serving, and with it the answers that have outlived their callers.
 	Lifetime context.Context

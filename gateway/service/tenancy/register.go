@@ -7,6 +7,7 @@ import (
 	"connectrpc.com/connect/v2"
 
 	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/report"
 	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
@@ -23,6 +24,7 @@ type Config struct {
 	ReceiptKey        ed25519.PublicKey
 	Trail             Trail
 	Providers         ProviderDiscoverer
+	Usage             report.Source
 
 	// BaseURL returns the URL at which the caller reaches this server.
 	BaseURL func(ctx context.Context) string
@@ -38,6 +40,7 @@ type base struct {
 func Register(s *connect.Server, backend *service.Backend, cfg Config) {
 	b := &base{backend, cfg}
 	granaryv1connect.RegisterTenantServiceHandler(s, tenants{b})
+	granaryv1connect.RegisterUsageServiceHandler(s, usage{b})
 	granaryv1connect.RegisterAccessServiceHandler(s, access{b})
 	granaryv1connect.RegisterGroupServiceHandler(s, groups{b})
 	granaryv1connect.RegisterIdentityProviderServiceHandler(s, identityProviders{b})

@@ -29,6 +29,7 @@ const (
 	ReasonFieldMaskInvalid      = "FIELD_MASK_INVALID"
 	ReasonEtagMismatch          = "ETAG_MISMATCH"
 	ReasonPageTokenInvalid      = "PAGE_TOKEN_INVALID"
+	ReasonPeriodInvalid         = "PERIOD_INVALID"
 	ReasonFilterInvalid         = "FILTER_INVALID"
 	ReasonSQLInvalid            = "SQL_INVALID"
 	ReasonImportConflict        = "IMPORT_CONFLICT"

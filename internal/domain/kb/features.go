@@ -56,6 +56,7 @@ const (
 
 	FeatureKnowledgeBaseMoves
 	FeatureNoModel
+	FeatureStorageHistory
 
 	FeatureLiveRestore
 
@@ -121,6 +122,7 @@ var features = [featureCount]struct {
 	FeatureKnowledgeBaseMoves: {FormatSixth, "moving single knowledge bases between nodes"},
 	FeatureNoModel:            {FormatSixth, "knowledge bases without vectors"},
 	FeatureIdentityProviders:  {FormatSixth, "a tenant's own identity provider"},
+	FeatureStorageHistory:     {FormatSixth, "storage in usage reports"},
 
 	// A backup may have events of any format.
 	FeatureLiveRestore: {FormatNewest, "restores into the running cluster"},

@@ -41,7 +41,7 @@ type Access struct {
 	Code       string        // "ok" or the error code, e.g. "not_found"
 	Reason     string        // stable error reason
 	Duration   time.Duration // server-side, in whole microseconds
-	Count      int64         // number of calls represented: 1, except in a summary
+	Count      int64         // calls represented: 1, more in a summary, and 0 if another record of the call has the 1
 
 	Hash []byte // link in the chain of (Tenant, Stream), see [LinkAccess]
 

@@ -195,6 +195,9 @@ type Batch struct {
 	DropFiles []string // ids to delete; unknown ids are ignored
 
 	Usage []DayUsage // added to the tenant's totals; at most one entry per day
+	// Stored is what the grain stores after this commit, or nil. The difference to its previous value changes the
+	// tenant's storage, so repeating a value changes nothing.
+	Stored *StoredBytes
 
 	AddReceipts  []Receipt // an existing receipt with the same name is kept
 	DropReceipts bool      // deletes the tenant's receipts, but not those kept for operators

@@ -86,11 +86,13 @@ type NodeDay struct {
 // UsageStore stores the totals. [Store.Append] adds a batch's usage, and [AuditStore.PutAccesses]
 // adds the usage of new access records.
 type UsageStore interface {
+	BillingStore
+
 	// Usage lists the days in [from, to] that have any usage. The tenant "" selects all tenants,
 	// including erased ones.
 	Usage(ctx context.Context, tenant string, from, to Day) ([]DayUsage, error)
 	// EndUsage anonymizes the usage of f's tenant and deletes its user hashes. The same applies to
-	// calls made before at that are recorded later. It is idempotent.
+	// work that began before at and is recorded later. The tenant's storage ends on that day. It is idempotent.
 	EndUsage(ctx context.Context, f Fence, at time.Time) error
 	// PutLife stores a node incarnation's report for a day, replacing its previous one.
 	PutLife(ctx context.Context, l NodeDay) error

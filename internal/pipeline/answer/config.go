@@ -2,6 +2,7 @@ package answer
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -82,6 +83,9 @@ type Config struct {
 	MaxImages   int           // figures that the model gets as images with a question
 	Breakers    *breaker.Set  // nil disables the circuit breaker
 	Log         *slog.Logger  // receives retries and fallbacks; may be nil
+
+	// OnCall receives the tokens of each call that the service accepts, whatever its purpose. It may be nil.
+	OnCall func(ctx context.Context, began time.Time, used Usage)
 
 	// TenantTransport is set if a tenant chose the model. It guards the address.
 	TenantTransport http.RoundTripper

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"granary.dev/granary/internal/pipeline/service"
 )
@@ -126,9 +127,16 @@ func (w *Writer) negotiateVariant(
 			return outcome{}, fmt.Errorf("encode request: %w", err)
 		}
 
+		began := time.Now()
 		got, err := w.send(ctx, to, body, r)
-		images, imageBytes := req.imageSizes()
-		used.add(got, estimateTokens(len(body)-imageBytes)+images, r.read, maxTokens)
+		if got.accepted {
+			images, imageBytes := req.imageSizes()
+			call := usageOf(got, estimateTokens(len(body)-imageBytes)+images, r.read, maxTokens)
+			used.add(call)
+			if w.config.OnCall != nil {
+				w.config.OnCall(ctx, began, call)
+			}
+		}
 		if err == nil {
 			to.variant.Store(int32(index))
 			to.accepted.Store(true)

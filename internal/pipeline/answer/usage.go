@@ -9,18 +9,30 @@ type Usage struct {
 
 func estimateTokens(bytes int) int { return (bytes + 3) / 4 }
 
-// add counts a call. Services report usage last, so one that was broken off is estimated. It accepts nil.
-func (u *Usage) add(got outcome, sentTokens, readBytes, maxTokens int) {
-	if u == nil || !got.accepted {
-		return
-	}
-	if got.input <= 0 && got.output <= 0 {
-		got.input, u.Estimated = sentTokens, true
+// usageOf returns the tokens of one call. Services report them last, so those of a call that was broken off are
+// estimated.
+func usageOf(got outcome, sentTokens, readBytes, maxTokens int) Usage {
+	estimated := got.input <= 0 && got.output <= 0
+	if estimated {
+		got.input = sentTokens
 		got.output = min(estimateTokens(readBytes+got.reasoning.textBytes()+got.calls.bytes), maxTokens)
 	}
+
 	const plausible = 1 << 24
-	u.Input += int64(min(max(got.input, 0), plausible))
-	u.Output += int64(min(max(got.output, 0), plausible))
+	return Usage{
+		Input:     int64(min(max(got.input, 0), plausible)),
+		Output:    int64(min(max(got.output, 0), plausible)),
+		Estimated: estimated,
+	}
+}
+
+// add counts a call. u may be nil.
+func (u *Usage) add(call Usage) {
+	if u != nil {
+		u.Input += call.Input
+		u.Output += call.Output
+		u.Estimated = u.Estimated || call.Estimated
+	}
 }
 
 func (u *Usage) allows(tokens int) bool {

@@ -218,6 +218,7 @@ func (r *run) add(p part, heard reply) {
 	start, end := timeOf(p.start), timeOf(p.end)
 	r.out.Parts++
 	r.out.Position = end
+	r.out.Unbilled += end - start
 
 	if heard.untimed != "" {
 		heard.segments = []transcript.Segment{{End: end - start, Text: heard.untimed}}

@@ -26,6 +26,9 @@ type Transcript struct {
 
 	// Truncated says that the file ends before its container says that it does.
 	Truncated bool `json:"truncated,omitempty"`
+
+	// Unbilled grows by the length of each part that the service answers. It lacks the silence between parts.
+	Unbilled time.Duration `json:"-"`
 }
 
 // Segment is a stretch of speech.

@@ -81,6 +81,9 @@ type dayKey struct {
 type Counter struct {
 	days  map[dayKey]*storeapi.Usage
 	users map[User]map[storeapi.Day]bool
+
+	// Meters has the outcomes of the calls.
+	Meters *Meters
 }
 
 // Tenants returns the distinct tenants of the records, sorted.
@@ -99,7 +102,11 @@ func Tenants(list []storeapi.Access) []string {
 // a call, but not as an active user.
 func Count(list []storeapi.Access, ended map[string]time.Time, now time.Time) *Counter {
 	oldestTracked := storeapi.DayOf(now) - (Kept - month)
-	c := &Counter{make(map[dayKey]*storeapi.Usage), make(map[User]map[storeapi.Day]bool)}
+	c := &Counter{
+		days:   make(map[dayKey]*storeapi.Usage),
+		users:  make(map[User]map[storeapi.Day]bool),
+		Meters: SumMeters(nil, ended),
+	}
 	for i := range list {
 		a := &list[i]
 		tenant, _ := storeapi.ParseAuditScope(a.Tenant)
@@ -110,8 +117,9 @@ func Count(list []storeapi.Access, ended map[string]time.Time, now time.Time) *C
 		if erased {
 			tenant = ""
 		}
-		if a.Phase != storeapi.PhaseOpen { // a stream is counted by its end record
-			c.call(c.day(tenant, day), a)
+		// A stream is counted by its end record, and a call with several records by one of them.
+		if a.Phase != storeapi.PhaseOpen && a.Count > 0 {
+			c.call(tenant, a)
 		}
 		if len(a.User) > 0 && !erased && day >= oldestTracked {
 			u := User{tenant, string(a.User)}
@@ -132,15 +140,27 @@ func (c *Counter) day(tenant string, day storeapi.Day) *storeapi.Usage {
 	return c.days[p]
 }
 
-func (c *Counter) call(u *storeapi.Usage, a *storeapi.Access) {
+func (c *Counter) call(tenant string, a *storeapi.Access) {
+	count := func(meter storeapi.Meter) {
+		c.Meters.add(storeapi.Consumption{Tenant: tenant, Began: a.Time, Meter: meter, Amount: 1})
+	}
+
+	u := c.day(tenant, storeapi.DayOf(a.Time))
 	u.Calls++
 	switch a.Code {
 	case "internal", "unavailable", "unknown", "data_loss", "deadline_exceeded":
 		u.Failed++
 	case "ok", "not_modified":
+		count(storeapi.MeterServedCalls)
 		if a.Method == searchMethod || a.Method == explainMethod {
 			u.Searches++
 		}
+	case "canceled": // the caller left, so the call was neither served nor refused
+	case "resource_exhausted":
+		count(storeapi.MeterRefusedCalls)
+		count(storeapi.MeterLimitedCalls)
+	default:
+		count(storeapi.MeterRefusedCalls)
 	}
 }
 

@@ -67,6 +67,7 @@ func TestF2_CallsAreCountedByResponseCode(t *testing.T) {
 			Method:     method,
 			Code:       code,
 			Time:       at,
+			Count:      1,
 		}
 	}
 	c := Count([]storeapi.Access{
@@ -135,6 +136,7 @@ func TestF2_RecordsThatComeTooLateCountNoUser(t *testing.T) {
 			Code:       "ok",
 			Time:       now.AddDate(0, 0, -days),
 			User:       []byte("u"),
+			Count:      1,
 		}
 		if c := Count([]storeapi.Access{a}, nil, now); len(c.Users()) != users || len(c.Rows()) != 1 {
 			t.Errorf("%d days later: %d users, %d rows", days, len(c.Users()), len(c.Rows()))

@@ -43,6 +43,7 @@ type Session struct {
 	Answers    granaryv1connect.AskServiceClient
 	LLMs       granaryv1connect.LlmServiceClient
 	Providers  granaryv1connect.IdentityProviderServiceClient
+	Usage      granaryv1connect.UsageServiceClient
 	Quality    granaryv1connect.QualityServiceClient
 	events     granaryv1connect.EventServiceClient
 	Tenants    granaryv1connect.TenantServiceClient
@@ -110,6 +111,7 @@ func (a *App) NewSession(server *url.URL, found Token) (*Session, error) {
 		Answers:    granaryv1connect.NewAskServiceClient(client),
 		LLMs:       granaryv1connect.NewLlmServiceClient(client),
 		Providers:  granaryv1connect.NewIdentityProviderServiceClient(client),
+		Usage:      granaryv1connect.NewUsageServiceClient(client),
 		Quality:    granaryv1connect.NewQualityServiceClient(client),
 		events:     granaryv1connect.NewEventServiceClient(client),
 		Tenants:    granaryv1connect.NewTenantServiceClient(client),

@@ -75,6 +75,8 @@ drift.`,
 			return showUsage(out, res, res.GetUsage(), err)
 		})(cmd, args)
 	}
+
+	cmd.AddCommand(newUsageReportCmd(a))
 	return cmd
 }
 

@@ -2515,10 +2515,21 @@ func (x *GetAdviceResponse) GetUnreachableNodes() []string {
 
 type GetUsageReportRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Number of days to report, ending today. Default: 30.
+	// Number of days to report, ending with end_date. Default: 30. It excludes start_date.
 	Days int32 `protobuf:"varint,1,opt,name=days,proto3" json:"days,omitempty"`
 	// Filters by tenant: tenants/{tenant} or {tenant}. Default: all tenants, including deleted ones.
-	Tenant        string `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Tenant string `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	// The first day, such as 2026-11-01. A period has at most 400 days.
+	StartDate string `protobuf:"bytes,1190,opt,name=start_date,json=startDate,proto3" json:"start_date,omitempty"`
+	// The last day, which is included. Default, and at the latest: today.
+	EndDate string `protobuf:"bytes,1191,opt,name=end_date,json=endDate,proto3" json:"end_date,omitempty"`
+	// Also returns the report as CSV.
+	Csv bool `protobuf:"varint,1192,opt,name=csv,proto3" json:"csv,omitempty"`
+	// Returns each tenant's totals for the period, instead of days. It excludes tenant.
+	ByTenant bool `protobuf:"varint,1193,opt,name=by_tenant,json=byTenant,proto3" json:"by_tenant,omitempty"`
+	// With by_tenant: the most tenants in one response. Default: 50. A page may have fewer, or none.
+	PageSize      int32  `protobuf:"varint,1194,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	PageToken     string `protobuf:"bytes,1195,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2567,12 +2578,61 @@ func (x *GetUsageReportRequest) GetTenant() string {
 	return ""
 }
 
+func (x *GetUsageReportRequest) GetStartDate() string {
+	if x != nil {
+		return x.StartDate
+	}
+	return ""
+}
+
+func (x *GetUsageReportRequest) GetEndDate() string {
+	if x != nil {
+		return x.EndDate
+	}
+	return ""
+}
+
+func (x *GetUsageReportRequest) GetCsv() bool {
+	if x != nil {
+		return x.Csv
+	}
+	return false
+}
+
+func (x *GetUsageReportRequest) GetByTenant() bool {
+	if x != nil {
+		return x.ByTenant
+	}
+	return false
+}
+
+func (x *GetUsageReportRequest) GetPageSize() int32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *GetUsageReportRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
 type GetUsageReportResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One entry for every day, oldest first.
 	Days []*UsageFigures `protobuf:"bytes,1,rep,name=days,proto3" json:"days,omitempty"`
 	// Totals for the whole period.
-	Total         *UsageFigures `protobuf:"bytes,2,opt,name=total,proto3" json:"total,omitempty"`
+	Total *UsageFigures `protobuf:"bytes,2,opt,name=total,proto3" json:"total,omitempty"`
+	// With by_tenant, instead of days and total: the totals of each tenant that has any usage, ordered
+	// by id.
+	Tenants []*UsageFigures `protobuf:"bytes,1190,rep,name=tenants,proto3" json:"tenants,omitempty"`
+	// Empty on the last page. Later pages keep the period of the first.
+	NextPageToken string `protobuf:"bytes,1191,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	// If requested: one line for each day or tenant. Only the first page has the header line.
+	Csv           string `protobuf:"bytes,1192,opt,name=csv,proto3" json:"csv,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2621,6 +2681,27 @@ func (x *GetUsageReportResponse) GetTotal() *UsageFigures {
 	return nil
 }
 
+func (x *GetUsageReportResponse) GetTenants() []*UsageFigures {
+	if x != nil {
+		return x.Tenants
+	}
+	return nil
+}
+
+func (x *GetUsageReportResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
+func (x *GetUsageReportResponse) GetCsv() string {
+	if x != nil {
+		return x.Csv
+	}
+	return ""
+}
+
 // Usage figures for a day or a period. An average is unset if there is no data for it.
 type UsageFigures struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2631,7 +2712,7 @@ type UsageFigures struct {
 	ActiveUsers int64 `protobuf:"varint,2,opt,name=active_users,json=activeUsers,proto3" json:"active_users,omitempty"`
 	// Monthly active users, over the 30 days that end with the last day.
 	ActiveUsersMonth int64 `protobuf:"varint,3,opt,name=active_users_month,json=activeUsersMonth,proto3" json:"active_users_month,omitempty"`
-	// Number of API calls by tenants.
+	// Number of API calls by tenants, whatever their outcome. See served_calls.
 	Calls int64 `protobuf:"varint,4,opt,name=calls,proto3" json:"calls,omitempty"`
 	// Number of those calls that failed with a server error.
 	FailedCalls int64 `protobuf:"varint,5,opt,name=failed_calls,json=failedCalls,proto3" json:"failed_calls,omitempty"`
@@ -2655,8 +2736,40 @@ type UsageFigures struct {
 	// Availability in percent: the share of minutes in which a node was serving, multiplied by the
 	// share of calls without a server error.
 	AvailabilityPercent *float64 `protobuf:"fixed64,15,opt,name=availability_percent,json=availabilityPercent,proto3,oneof" json:"availability_percent,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// The last day. For a single day, it equals date.
+	EndDate string `protobuf:"bytes,1190,opt,name=end_date,json=endDate,proto3" json:"end_date,omitempty"`
+	// Format: tenants/{tenant}. Empty in a report for all tenants.
+	Tenant string `protobuf:"bytes,1191,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	// Number of calls that succeeded.
+	ServedCalls int64 `protobuf:"varint,1192,opt,name=served_calls,json=servedCalls,proto3" json:"served_calls,omitempty"`
+	// Number of calls that were refused, for example for a limit, a missing permission or bad input.
+	RefusedCalls int64 `protobuf:"varint,1193,opt,name=refused_calls,json=refusedCalls,proto3" json:"refused_calls,omitempty"`
+	// Number of the refused calls that exceeded a rate limit or a quota (RESOURCE_EXHAUSTED).
+	LimitedCalls int64 `protobuf:"varint,1194,opt,name=limited_calls,json=limitedCalls,proto3" json:"limited_calls,omitempty"`
+	// Number of questions that were answered to the end, also with "not found".
+	Answers int64 `protobuf:"varint,1195,opt,name=answers,proto3" json:"answers,omitempty"`
+	// Tokens of the server's LLM, as its provider reported them: for answers, rewriting, research, table
+	// queries and descriptions of figures.
+	LlmInputTokens  int64 `protobuf:"varint,1196,opt,name=llm_input_tokens,json=llmInputTokens,proto3" json:"llm_input_tokens,omitempty"`
+	LlmOutputTokens int64 `protobuf:"varint,1197,opt,name=llm_output_tokens,json=llmOutputTokens,proto3" json:"llm_output_tokens,omitempty"`
+	// Estimated input and output tokens of calls for which the provider reported none, such as
+	// interrupted ones. They are in addition to the reported tokens.
+	LlmEstimatedTokens int64 `protobuf:"varint,1198,opt,name=llm_estimated_tokens,json=llmEstimatedTokens,proto3" json:"llm_estimated_tokens,omitempty"`
+	// The same for the tenant's own LLM, which the tenant pays for.
+	OwnLlmInputTokens     int64 `protobuf:"varint,1199,opt,name=own_llm_input_tokens,json=ownLlmInputTokens,proto3" json:"own_llm_input_tokens,omitempty"`
+	OwnLlmOutputTokens    int64 `protobuf:"varint,1200,opt,name=own_llm_output_tokens,json=ownLlmOutputTokens,proto3" json:"own_llm_output_tokens,omitempty"`
+	OwnLlmEstimatedTokens int64 `protobuf:"varint,1201,opt,name=own_llm_estimated_tokens,json=ownLlmEstimatedTokens,proto3" json:"own_llm_estimated_tokens,omitempty"`
+	// Chunks that were embedded for ingestion and reindexing, and the size of their text.
+	EmbeddedChunks int64 `protobuf:"varint,1202,opt,name=embedded_chunks,json=embeddedChunks,proto3" json:"embedded_chunks,omitempty"`
+	EmbeddedBytes  int64 `protobuf:"varint,1203,opt,name=embedded_bytes,json=embeddedBytes,proto3" json:"embedded_bytes,omitempty"`
+	// Minutes of sound that the transcription service has transcribed.
+	TranscribedMinutes float64 `protobuf:"fixed64,1204,opt,name=transcribed_minutes,json=transcribedMinutes,proto3" json:"transcribed_minutes,omitempty"`
+	// Bytes that count against the storage quota at the end of the last day. For today: now.
+	StorageBytes int64 `protobuf:"varint,1205,opt,name=storage_bytes,json=storageBytes,proto3" json:"storage_bytes,omitempty"`
+	// The sum of each day's storage_bytes. Divide it by the number of days for the average.
+	StorageByteDays int64 `protobuf:"varint,1206,opt,name=storage_byte_days,json=storageByteDays,proto3" json:"storage_byte_days,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *UsageFigures) Reset() {
@@ -2790,6 +2903,125 @@ func (x *UsageFigures) GetSatisfaction() float64 {
 func (x *UsageFigures) GetAvailabilityPercent() float64 {
 	if x != nil && x.AvailabilityPercent != nil {
 		return *x.AvailabilityPercent
+	}
+	return 0
+}
+
+func (x *UsageFigures) GetEndDate() string {
+	if x != nil {
+		return x.EndDate
+	}
+	return ""
+}
+
+func (x *UsageFigures) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *UsageFigures) GetServedCalls() int64 {
+	if x != nil {
+		return x.ServedCalls
+	}
+	return 0
+}
+
+func (x *UsageFigures) GetRefusedCalls() int64 {
+	if x != nil {
+		return x.RefusedCalls
+	}
+	return 0
+}
+
+func (x *UsageFigures) GetLimitedCalls() int64 {
+	if x != nil {
+		return x.LimitedCalls
+	}
+	return 0
+}
+
+func (x *UsageFigures) GetAnswers() int64 {
+	if x != nil {
+		return x.Answers
+	}
+	return 0
+}
+
+func (x *UsageFigures) GetLlmInputTokens() int64 {
+	if x != nil {
+		return x.LlmInputTokens
+	}
+	return 0
+}
+
+func (x *UsageFigures) GetLlmOutputTokens() int64 {
+	if x != nil {
+		return x.LlmOutputTokens
+	}
+	return 0
+}
+
+func (x *UsageFigures) GetLlmEstimatedTokens() int64 {
+	if x != nil {
+		return x.LlmEstimatedTokens
+	}
+	return 0
+}
+
+func (x *UsageFigures) GetOwnLlmInputTokens() int64 {
+	if x != nil {
+		return x.OwnLlmInputTokens
+	}
+	return 0
+}
+
+func (x *UsageFigures) GetOwnLlmOutputTokens() int64 {
+	if x != nil {
+		return x.OwnLlmOutputTokens
+	}
+	return 0
+}
+
+func (x *UsageFigures) GetOwnLlmEstimatedTokens() int64 {
+	if x != nil {
+		return x.OwnLlmEstimatedTokens
+	}
+	return 0
+}
+
+func (x *UsageFigures) GetEmbeddedChunks() int64 {
+	if x != nil {
+		return x.EmbeddedChunks
+	}
+	return 0
+}
+
+func (x *UsageFigures) GetEmbeddedBytes() int64 {
+	if x != nil {
+		return x.EmbeddedBytes
+	}
+	return 0
+}
+
+func (x *UsageFigures) GetTranscribedMinutes() float64 {
+	if x != nil {
+		return x.TranscribedMinutes
+	}
+	return 0
+}
+
+func (x *UsageFigures) GetStorageBytes() int64 {
+	if x != nil {
+		return x.StorageBytes
+	}
+	return 0
+}
+
+func (x *UsageFigures) GetStorageByteDays() int64 {
+	if x != nil {
+		return x.StorageByteDays
 	}
 	return 0
 }
@@ -4097,14 +4329,26 @@ const file_granary_v1_cluster_proto_rawDesc = "" +
 	"\x10GetAdviceRequest\"l\n" +
 	"\x11GetAdviceResponse\x12*\n" +
 	"\x06advice\x18\x01 \x03(\v2\x12.granary.v1.AdviceR\x06advice\x12+\n" +
-	"\x11unreachable_nodes\x18\x02 \x03(\tR\x10unreachableNodes\"\x87\x01\n" +
+	"\x11unreachable_nodes\x18\x02 \x03(\tR\x10unreachableNodes\"\xda\x02\n" +
 	"\x15GetUsageReportRequest\x12\x1e\n" +
 	"\x04days\x18\x01 \x01(\x05B\n" +
 	"\xbaH\a\x1a\x05\x18\x90\x03(\x00R\x04days\x12N\n" +
-	"\x06tenant\x18\x02 \x01(\tB6\xbaH3r1\x18G2-^((tenants/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?)?$R\x06tenant\"v\n" +
+	"\x06tenant\x18\x02 \x01(\tB6\xbaH3r1\x18G2-^((tenants/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?)?$R\x06tenant\x12'\n" +
+	"\n" +
+	"start_date\x18\xa6\t \x01(\tB\a\xbaH\x04r\x02\x18 R\tstartDate\x12#\n" +
+	"\bend_date\x18\xa7\t \x01(\tB\a\xbaH\x04r\x02\x18 R\aendDate\x12\x11\n" +
+	"\x03csv\x18\xa8\t \x01(\bR\x03csv\x12\x1c\n" +
+	"\tby_tenant\x18\xa9\t \x01(\bR\bbyTenant\x12(\n" +
+	"\tpage_size\x18\xaa\t \x01(\x05B\n" +
+	"\xbaH\a\x1a\x05\x18\xc8\x01(\x00R\bpageSize\x12(\n" +
+	"\n" +
+	"page_token\x18\xab\t \x01(\tB\b\xbaH\x05r\x03\x18\x80\x02R\tpageToken\"\xe7\x01\n" +
 	"\x16GetUsageReportResponse\x12,\n" +
 	"\x04days\x18\x01 \x03(\v2\x18.granary.v1.UsageFiguresR\x04days\x12.\n" +
-	"\x05total\x18\x02 \x01(\v2\x18.granary.v1.UsageFiguresR\x05total\"\xcf\x06\n" +
+	"\x05total\x18\x02 \x01(\v2\x18.granary.v1.UsageFiguresR\x05total\x123\n" +
+	"\atenants\x18\xa6\t \x03(\v2\x18.granary.v1.UsageFiguresR\atenants\x12'\n" +
+	"\x0fnext_page_token\x18\xa7\t \x01(\tR\rnextPageToken\x12\x11\n" +
+	"\x03csv\x18\xa8\t \x01(\tR\x03csv\"\x91\f\n" +
 	"\fUsageFigures\x12\x12\n" +
 	"\x04date\x18\x01 \x01(\tR\x04date\x12!\n" +
 	"\factive_users\x18\x02 \x01(\x03R\vactiveUsers\x12,\n" +
@@ -4121,7 +4365,24 @@ const file_granary_v1_cluster_proto_rawDesc = "" +
 	"\x1bdocument_processing_seconds\x18\f \x01(\x01H\x03R\x19documentProcessingSeconds\x88\x01\x01\x12\x18\n" +
 	"\aratings\x18\r \x01(\x03R\aratings\x12'\n" +
 	"\fsatisfaction\x18\x0e \x01(\x01H\x04R\fsatisfaction\x88\x01\x01\x126\n" +
-	"\x14availability_percent\x18\x0f \x01(\x01H\x05R\x13availabilityPercent\x88\x01\x01B\x13\n" +
+	"\x14availability_percent\x18\x0f \x01(\x01H\x05R\x13availabilityPercent\x88\x01\x01\x12\x1a\n" +
+	"\bend_date\x18\xa6\t \x01(\tR\aendDate\x12\x17\n" +
+	"\x06tenant\x18\xa7\t \x01(\tR\x06tenant\x12\"\n" +
+	"\fserved_calls\x18\xa8\t \x01(\x03R\vservedCalls\x12$\n" +
+	"\rrefused_calls\x18\xa9\t \x01(\x03R\frefusedCalls\x12$\n" +
+	"\rlimited_calls\x18\xaa\t \x01(\x03R\flimitedCalls\x12\x19\n" +
+	"\aanswers\x18\xab\t \x01(\x03R\aanswers\x12)\n" +
+	"\x10llm_input_tokens\x18\xac\t \x01(\x03R\x0ellmInputTokens\x12+\n" +
+	"\x11llm_output_tokens\x18\xad\t \x01(\x03R\x0fllmOutputTokens\x121\n" +
+	"\x14llm_estimated_tokens\x18\xae\t \x01(\x03R\x12llmEstimatedTokens\x120\n" +
+	"\x14own_llm_input_tokens\x18\xaf\t \x01(\x03R\x11ownLlmInputTokens\x122\n" +
+	"\x15own_llm_output_tokens\x18\xb0\t \x01(\x03R\x12ownLlmOutputTokens\x128\n" +
+	"\x18own_llm_estimated_tokens\x18\xb1\t \x01(\x03R\x15ownLlmEstimatedTokens\x12(\n" +
+	"\x0fembedded_chunks\x18\xb2\t \x01(\x03R\x0eembeddedChunks\x12&\n" +
+	"\x0eembedded_bytes\x18\xb3\t \x01(\x03R\rembeddedBytes\x120\n" +
+	"\x13transcribed_minutes\x18\xb4\t \x01(\x01R\x12transcribedMinutes\x12$\n" +
+	"\rstorage_bytes\x18\xb5\t \x01(\x03R\fstorageBytes\x12+\n" +
+	"\x11storage_byte_days\x18\xb6\t \x01(\x03R\x0fstorageByteDaysB\x13\n" +
 	"\x11_search_relevanceB\x1c\n" +
 	"\x1a_knowledge_base_completionB\"\n" +
 	" _knowledge_base_creation_minutesB\x1e\n" +
@@ -4358,54 +4619,55 @@ var file_granary_v1_cluster_proto_depIdxs = []int32{
 	30, // 34: granary.v1.GetAdviceResponse.advice:type_name -> granary.v1.Advice
 	35, // 35: granary.v1.GetUsageReportResponse.days:type_name -> granary.v1.UsageFigures
 	35, // 36: granary.v1.GetUsageReportResponse.total:type_name -> granary.v1.UsageFigures
-	40, // 37: granary.v1.TenantMove.from_score:type_name -> granary.v1.PlacementScore
-	40, // 38: granary.v1.TenantMove.to_score:type_name -> granary.v1.PlacementScore
-	41, // 39: granary.v1.RebalanceResponse.moves:type_name -> granary.v1.TenantMove
-	58, // 40: granary.v1.DeadLetter.time:type_name -> google.protobuf.Timestamp
-	44, // 41: granary.v1.ListDeadLettersResponse.dead_letters:type_name -> granary.v1.DeadLetter
-	4,  // 42: granary.v1.InvalidateCacheResponse.shared_cache:type_name -> granary.v1.SharedCacheState
-	58, // 43: granary.v1.FinishUpgradeResponse.finish_time:type_name -> google.protobuf.Timestamp
-	6,  // 44: granary.v1.ClusterService.ListNodes:input_type -> granary.v1.ListNodesRequest
-	11, // 45: granary.v1.ClusterService.GetView:input_type -> granary.v1.GetViewRequest
-	14, // 46: granary.v1.ClusterService.GetPlacement:input_type -> granary.v1.GetPlacementRequest
-	17, // 47: granary.v1.ClusterService.ListActivations:input_type -> granary.v1.ListActivationsRequest
-	22, // 48: granary.v1.ClusterService.GetClusterHealth:input_type -> granary.v1.GetClusterHealthRequest
-	24, // 49: granary.v1.ClusterService.GetClusterMap:input_type -> granary.v1.GetClusterMapRequest
-	31, // 50: granary.v1.ClusterService.GetAdvice:input_type -> granary.v1.GetAdviceRequest
-	60, // 51: granary.v1.ClusterService.GetScalingPlan:input_type -> granary.v1.GetScalingPlanRequest
-	33, // 52: granary.v1.ClusterService.GetUsageReport:input_type -> granary.v1.GetUsageReportRequest
-	36, // 53: granary.v1.ClusterService.DrainNode:input_type -> granary.v1.DrainNodeRequest
-	38, // 54: granary.v1.ClusterService.RelocateTenant:input_type -> granary.v1.RelocateTenantRequest
-	42, // 55: granary.v1.ClusterService.Rebalance:input_type -> granary.v1.RebalanceRequest
-	45, // 56: granary.v1.ClusterService.ListDeadLetters:input_type -> granary.v1.ListDeadLettersRequest
-	47, // 57: granary.v1.ClusterService.RetryDeadLetter:input_type -> granary.v1.RetryDeadLetterRequest
-	49, // 58: granary.v1.ClusterService.InvalidateCache:input_type -> granary.v1.InvalidateCacheRequest
-	51, // 59: granary.v1.ClusterService.FinishUpgrade:input_type -> granary.v1.FinishUpgradeRequest
-	53, // 60: granary.v1.ClusterService.ResumeCluster:input_type -> granary.v1.ResumeClusterRequest
-	55, // 61: granary.v1.ClusterService.AcknowledgeRewind:input_type -> granary.v1.AcknowledgeRewindRequest
-	7,  // 62: granary.v1.ClusterService.ListNodes:output_type -> granary.v1.ListNodesResponse
-	12, // 63: granary.v1.ClusterService.GetView:output_type -> granary.v1.GetViewResponse
-	15, // 64: granary.v1.ClusterService.GetPlacement:output_type -> granary.v1.GetPlacementResponse
-	18, // 65: granary.v1.ClusterService.ListActivations:output_type -> granary.v1.ListActivationsResponse
-	23, // 66: granary.v1.ClusterService.GetClusterHealth:output_type -> granary.v1.GetClusterHealthResponse
-	25, // 67: granary.v1.ClusterService.GetClusterMap:output_type -> granary.v1.GetClusterMapResponse
-	32, // 68: granary.v1.ClusterService.GetAdvice:output_type -> granary.v1.GetAdviceResponse
-	61, // 69: granary.v1.ClusterService.GetScalingPlan:output_type -> granary.v1.GetScalingPlanResponse
-	34, // 70: granary.v1.ClusterService.GetUsageReport:output_type -> granary.v1.GetUsageReportResponse
-	37, // 71: granary.v1.ClusterService.DrainNode:output_type -> granary.v1.DrainNodeResponse
-	39, // 72: granary.v1.ClusterService.RelocateTenant:output_type -> granary.v1.RelocateTenantResponse
-	43, // 73: granary.v1.ClusterService.Rebalance:output_type -> granary.v1.RebalanceResponse
-	46, // 74: granary.v1.ClusterService.ListDeadLetters:output_type -> granary.v1.ListDeadLettersResponse
-	48, // 75: granary.v1.ClusterService.RetryDeadLetter:output_type -> granary.v1.RetryDeadLetterResponse
-	50, // 76: granary.v1.ClusterService.InvalidateCache:output_type -> granary.v1.InvalidateCacheResponse
-	52, // 77: granary.v1.ClusterService.FinishUpgrade:output_type -> granary.v1.FinishUpgradeResponse
-	54, // 78: granary.v1.ClusterService.ResumeCluster:output_type -> granary.v1.ResumeClusterResponse
-	56, // 79: granary.v1.ClusterService.AcknowledgeRewind:output_type -> granary.v1.AcknowledgeRewindResponse
-	62, // [62:80] is the sub-list for method output_type
-	44, // [44:62] is the sub-list for method input_type
-	44, // [44:44] is the sub-list for extension type_name
-	44, // [44:44] is the sub-list for extension extendee
-	0,  // [0:44] is the sub-list for field type_name
+	35, // 37: granary.v1.GetUsageReportResponse.tenants:type_name -> granary.v1.UsageFigures
+	40, // 38: granary.v1.TenantMove.from_score:type_name -> granary.v1.PlacementScore
+	40, // 39: granary.v1.TenantMove.to_score:type_name -> granary.v1.PlacementScore
+	41, // 40: granary.v1.RebalanceResponse.moves:type_name -> granary.v1.TenantMove
+	58, // 41: granary.v1.DeadLetter.time:type_name -> google.protobuf.Timestamp
+	44, // 42: granary.v1.ListDeadLettersResponse.dead_letters:type_name -> granary.v1.DeadLetter
+	4,  // 43: granary.v1.InvalidateCacheResponse.shared_cache:type_name -> granary.v1.SharedCacheState
+	58, // 44: granary.v1.FinishUpgradeResponse.finish_time:type_name -> google.protobuf.Timestamp
+	6,  // 45: granary.v1.ClusterService.ListNodes:input_type -> granary.v1.ListNodesRequest
+	11, // 46: granary.v1.ClusterService.GetView:input_type -> granary.v1.GetViewRequest
+	14, // 47: granary.v1.ClusterService.GetPlacement:input_type -> granary.v1.GetPlacementRequest
+	17, // 48: granary.v1.ClusterService.ListActivations:input_type -> granary.v1.ListActivationsRequest
+	22, // 49: granary.v1.ClusterService.GetClusterHealth:input_type -> granary.v1.GetClusterHealthRequest
+	24, // 50: granary.v1.ClusterService.GetClusterMap:input_type -> granary.v1.GetClusterMapRequest
+	31, // 51: granary.v1.ClusterService.GetAdvice:input_type -> granary.v1.GetAdviceRequest
+	60, // 52: granary.v1.ClusterService.GetScalingPlan:input_type -> granary.v1.GetScalingPlanRequest
+	33, // 53: granary.v1.ClusterService.GetUsageReport:input_type -> granary.v1.GetUsageReportRequest
+	36, // 54: granary.v1.ClusterService.DrainNode:input_type -> granary.v1.DrainNodeRequest
+	38, // 55: granary.v1.ClusterService.RelocateTenant:input_type -> granary.v1.RelocateTenantRequest
+	42, // 56: granary.v1.ClusterService.Rebalance:input_type -> granary.v1.RebalanceRequest
+	45, // 57: granary.v1.ClusterService.ListDeadLetters:input_type -> granary.v1.ListDeadLettersRequest
+	47, // 58: granary.v1.ClusterService.RetryDeadLetter:input_type -> granary.v1.RetryDeadLetterRequest
+	49, // 59: granary.v1.ClusterService.InvalidateCache:input_type -> granary.v1.InvalidateCacheRequest
+	51, // 60: granary.v1.ClusterService.FinishUpgrade:input_type -> granary.v1.FinishUpgradeRequest
+	53, // 61: granary.v1.ClusterService.ResumeCluster:input_type -> granary.v1.ResumeClusterRequest
+	55, // 62: granary.v1.ClusterService.AcknowledgeRewind:input_type -> granary.v1.AcknowledgeRewindRequest
+	7,  // 63: granary.v1.ClusterService.ListNodes:output_type -> granary.v1.ListNodesResponse
+	12, // 64: granary.v1.ClusterService.GetView:output_type -> granary.v1.GetViewResponse
+	15, // 65: granary.v1.ClusterService.GetPlacement:output_type -> granary.v1.GetPlacementResponse
+	18, // 66: granary.v1.ClusterService.ListActivations:output_type -> granary.v1.ListActivationsResponse
+	23, // 67: granary.v1.ClusterService.GetClusterHealth:output_type -> granary.v1.GetClusterHealthResponse
+	25, // 68: granary.v1.ClusterService.GetClusterMap:output_type -> granary.v1.GetClusterMapResponse
+	32, // 69: granary.v1.ClusterService.GetAdvice:output_type -> granary.v1.GetAdviceResponse
+	61, // 70: granary.v1.ClusterService.GetScalingPlan:output_type -> granary.v1.GetScalingPlanResponse
+	34, // 71: granary.v1.ClusterService.GetUsageReport:output_type -> granary.v1.GetUsageReportResponse
+	37, // 72: granary.v1.ClusterService.DrainNode:output_type -> granary.v1.DrainNodeResponse
+	39, // 73: granary.v1.ClusterService.RelocateTenant:output_type -> granary.v1.RelocateTenantResponse
+	43, // 74: granary.v1.ClusterService.Rebalance:output_type -> granary.v1.RebalanceResponse
+	46, // 75: granary.v1.ClusterService.ListDeadLetters:output_type -> granary.v1.ListDeadLettersResponse
+	48, // 76: granary.v1.ClusterService.RetryDeadLetter:output_type -> granary.v1.RetryDeadLetterResponse
+	50, // 77: granary.v1.ClusterService.InvalidateCache:output_type -> granary.v1.InvalidateCacheResponse
+	52, // 78: granary.v1.ClusterService.FinishUpgrade:output_type -> granary.v1.FinishUpgradeResponse
+	54, // 79: granary.v1.ClusterService.ResumeCluster:output_type -> granary.v1.ResumeClusterResponse
+	56, // 80: granary.v1.ClusterService.AcknowledgeRewind:output_type -> granary.v1.AcknowledgeRewindResponse
+	63, // [63:81] is the sub-list for method output_type
+	45, // [45:63] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_cluster_proto_init() }

@@ -476,10 +476,21 @@ class GetAdviceResponse(Message):
 class GetUsageReportRequest(Message):
     """The request of the method with this name."""
 
-    # Number of days to report, ending today. Default: 30.
+    # Number of days to report, ending with end_date. Default: 30. It excludes start_date.
     days: int = 0
     # Filters by tenant: tenants/{tenant} or {tenant}. Default: all tenants, including deleted ones.
     tenant: str = ""
+    # The first day, such as 2026-11-01. A period has at most 400 days.
+    start_date: str = ""
+    # The last day, which is included. Default, and at the latest: today.
+    end_date: str = ""
+    # Also returns the report as CSV.
+    csv: bool = False
+    # Returns each tenant's totals for the period, instead of days. It excludes tenant.
+    by_tenant: bool = False
+    # With by_tenant: the most tenants in one response. Default: 50. A page may have fewer, or none.
+    page_size: int = 0
+    page_token: str = ""
 
 
 class GetUsageReportResponse(Message):
@@ -489,6 +500,13 @@ class GetUsageReportResponse(Message):
     days: list[UsageFigures] = []
     # Totals for the whole period.
     total: UsageFigures | None = None
+    # With by_tenant, instead of days and total: the totals of each tenant that has any usage, ordered
+    # by id.
+    tenants: list[UsageFigures] = []
+    # Empty on the last page. Later pages keep the period of the first.
+    next_page_token: str = ""
+    # If requested: one line for each day or tenant. Only the first page has the header line.
+    csv: str = ""
 
 
 class UsageFigures(Message):
@@ -501,7 +519,7 @@ class UsageFigures(Message):
     active_users: int = 0
     # Monthly active users, over the 30 days that end with the last day.
     active_users_month: int = 0
-    # Number of API calls by tenants.
+    # Number of API calls by tenants, whatever their outcome. See served_calls.
     calls: int = 0
     # Number of those calls that failed with a server error.
     failed_calls: int = 0
@@ -525,6 +543,38 @@ class UsageFigures(Message):
     # Availability in percent: the share of minutes in which a node was serving, multiplied by the
     # share of calls without a server error.
     availability_percent: float | None = None
+    # The last day. For a single day, it equals date.
+    end_date: str = ""
+    # Format: tenants/{tenant}. Empty in a report for all tenants.
+    tenant: str = ""
+    # Number of calls that succeeded.
+    served_calls: int = 0
+    # Number of calls that were refused, for example for a limit, a missing permission or bad input.
+    refused_calls: int = 0
+    # Number of the refused calls that exceeded a rate limit or a quota (RESOURCE_EXHAUSTED).
+    limited_calls: int = 0
+    # Number of questions that were answered to the end, also with "not found".
+    answers: int = 0
+    # Tokens of the server's LLM, as its provider reported them: for answers, rewriting, research, table
+    # queries and descriptions of figures.
+    llm_input_tokens: int = 0
+    llm_output_tokens: int = 0
+    # Estimated input and output tokens of calls for which the provider reported none, such as
+    # interrupted ones. They are in addition to the reported tokens.
+    llm_estimated_tokens: int = 0
+    # The same for the tenant's own LLM, which the tenant pays for.
+    own_llm_input_tokens: int = 0
+    own_llm_output_tokens: int = 0
+    own_llm_estimated_tokens: int = 0
+    # Chunks that were embedded for ingestion and reindexing, and the size of their text.
+    embedded_chunks: int = 0
+    embedded_bytes: int = 0
+    # Minutes of sound that the transcription service has transcribed.
+    transcribed_minutes: float = 0.0
+    # Bytes that count against the storage quota at the end of the last day. For today: now.
+    storage_bytes: int = 0
+    # The sum of each day's storage_bytes. Divide it by the number of days for the average.
+    storage_byte_days: int = 0
 
 
 class DrainNodeRequest(Message):

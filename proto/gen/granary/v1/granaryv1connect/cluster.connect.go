@@ -249,8 +249,9 @@ type ClusterServiceClient interface {
 	// Recommends a number of instances for each scaling group, based on current load and a 15-minute
 	// forecast. Changes nothing.
 	GetScalingPlan(context.Context, *v1.GetScalingPlanRequest) (*v1.GetScalingPlanResponse, error)
-	// Returns daily usage figures (UTC). Node failures neither lose nor duplicate counts. Also works
-	// on a standalone server. Errors: UNAVAILABLE if the store does not respond.
+	// Returns usage for billing: by day (UTC), or by tenant. Nothing is counted twice. Also works on a
+	// standalone server.
+	// Errors: INVALID_ARGUMENT (PERIOD_INVALID), UNAVAILABLE if the store does not respond.
 	GetUsageReport(context.Context, *v1.GetUsageReportRequest) (*v1.GetUsageReportResponse, error)
 	// Drains a node: it hands off its partitions and leaves the cluster. Returns when the drain has
 	// started. Succeeds if the node is already draining or has left. Errors: NOT_FOUND
@@ -321,8 +322,9 @@ type ClusterServiceHandler interface {
 	// Recommends a number of instances for each scaling group, based on current load and a 15-minute
 	// forecast. Changes nothing.
 	GetScalingPlan(context.Context, *v1.GetScalingPlanRequest) (*v1.GetScalingPlanResponse, error)
-	// Returns daily usage figures (UTC). Node failures neither lose nor duplicate counts. Also works
-	// on a standalone server. Errors: UNAVAILABLE if the store does not respond.
+	// Returns usage for billing: by day (UTC), or by tenant. Nothing is counted twice. Also works on a
+	// standalone server.
+	// Errors: INVALID_ARGUMENT (PERIOD_INVALID), UNAVAILABLE if the store does not respond.
 	GetUsageReport(context.Context, *v1.GetUsageReportRequest) (*v1.GetUsageReportResponse, error)
 	// Drains a node: it hands off its partitions and leaves the cluster. Returns when the drain has
 	// started. Succeeds if the node is already draining or has left. Errors: NOT_FOUND

@@ -1,13 +1,15 @@
 import { Badge, Button } from "@mantine/core";
 import { type Recount, TenantService } from "@v1/tenant_pb";
+import { UsageService } from "@v1/usage_pb";
 import type { ReactNode } from "react";
 import { useHasRole } from "../../api/caller";
-import { useCallQuery } from "../../api/calls";
+import { api, useCallQuery } from "../../api/calls";
 import { type Columns, DataTable } from "../../ui/DataTable";
 import { bytes, count, formatEnum, idOf } from "../../ui/format";
 import { LimitBars } from "../../ui/LimitBars";
 import { Section } from "../../ui/Page";
 import { QueryResult } from "../../ui/QueryResult";
+import { PeriodForm, UsageByDay, usePeriod } from "../../ui/UsageReport";
 import { useUrlParams } from "../../ui/urlParams";
 
 const amount = ({ metric }: Recount, n: bigint): string => (metric.endsWith("_bytes") ? bytes(n) : count(n));
@@ -31,8 +33,22 @@ export function Usage(): ReactNode {
       >
         <LimitBars />
       </Section>
+      {useHasRole("admin") && <DailyUsage />}
       {useHasRole("viewer") && <Recounts />}
     </>
+  );
+}
+
+function DailyUsage(): ReactNode {
+  const read = useCallQuery(UsageService.method.getDailyUsage, usePeriod());
+  return (
+    <Section title="Usage by day" about="What this tenant has used. Days are in UTC.">
+      <PeriodForm
+        name="usage"
+        fetchCsv={async (period) => (await api(UsageService).getDailyUsage({ ...period, csv: true })).csv}
+      />
+      <QueryResult of={read}>{({ days, total }) => <UsageByDay days={days} total={total} />}</QueryResult>
+    </Section>
   );
 }
 

@@ -15,10 +15,12 @@ import { NodeMap } from "./NodeMap";
 import { Resources } from "./Resources";
 import { Scaling } from "./Scaling";
 import { Tenants } from "./Tenants";
+import { Usage } from "./Usage";
 
 const tabs = [
   { to: "/cluster", label: "Nodes", Content: NodeMap },
   { to: "/cluster/tenants", label: "Tenants", Content: Tenants },
+  { to: "/cluster/usage", label: "Usage", Content: Usage },
   { to: "/cluster/resources", label: "Resources", Content: Resources },
   { to: "/cluster/dead-letters", label: "Dead letters", Content: DeadLetters },
   { to: "/cluster/breakers", label: "Circuit breakers", Content: Breakers },
