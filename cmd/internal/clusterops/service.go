@@ -8,7 +8,6 @@ package clusterops
 import (
 	"context"
 	"log/slog"
-	"sync/atomic"
 	"time"
 
 	"granary.dev/granary/actors"
@@ -52,7 +51,7 @@ type Config struct {
 	Heartbeat  *rewind.Heartbeat
 	Pause      *rewind.Pause
 	// Format is the stored format that the node may write. The service raises it when an upgrade finishes.
-	Format *atomic.Int64
+	Format *Format
 
 	// These settings of the node decide what counts as a problem, and what advice applies.
 	Lease            time.Duration

@@ -22,7 +22,12 @@ const formatPollInterval = 5 * time.Second
 
 // FollowUpgrade advances an unfinished upgrade, and returns when it has finished or ctx ends.
 func (s *Service) FollowUpgrade(ctx context.Context) {
-	for s.cfg.Format.Load() < kb.FormatNewest {
+	if s.cfg.Format.Version() < kb.FormatNewest {
+		s.cfg.Logger.Info("rollback to the previous release is still possible, so new features are disabled; " +
+			"run granary cluster upgrade to see the rollback window")
+	}
+
+	for s.cfg.Format.Version() < kb.FormatNewest {
 		if ctxtime.Sleep(ctx, formatPollInterval) != nil {
 			return
 		}
@@ -36,7 +41,7 @@ func (s *Service) FollowUpgrade(ctx context.Context) {
 // advanceFormat takes the upgrade's next step if it is due, and adopts the format that is then in force.
 func (s *Service) advanceFormat(ctx context.Context, keep time.Duration) (postgres.Format, error) {
 	f, err := s.cfg.Database.StepFormat(ctx, kb.FormatNewest, len(s.outdatedNodes()) == 0, keep)
-	if err == nil && s.cfg.Format.Swap(int64(f.Version)) < int64(f.Version) {
+	if err == nil && s.cfg.Format.adopt(f.Version) {
 		s.cfg.Logger.Info(
 			"upgrade finished: all features are enabled, and rollback to the previous release is no longer possible",
 		)

@@ -2,36 +2,13 @@ package node
 
 import (
 	"context"
-	"errors"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"strings"
 
+	"granary.dev/granary/cmd/internal/clusterops"
 	"granary.dev/granary/cmd/internal/rewind"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/postgres"
 )
-
-// membershipFile records in which cluster, and under which name, the node last ran.
-func (c *Completed) membershipFile() string { return filepath.Join(c.Data, "membership") }
-
-// readWitness returns the node's evidence of which cluster it last ran in.
-func (n *Node) readWitness() (postgres.Witness, error) {
-	if n.inherited.clusterID != "" {
-		return postgres.Witness{ClusterID: n.inherited.clusterID, Running: true}, nil
-	}
-	text, err := os.ReadFile(n.cfg.membershipFile())
-	if errors.Is(err, fs.ErrNotExist) {
-		_, err := os.Stat(filepath.Join(n.cfg.Data, "parse")) // every release creates it
-		return postgres.Witness{Upgraded: err == nil}, nil
-	}
-	if id, name, _ := strings.Cut(strings.TrimSpace(string(text)), " "); name == n.cfg.Node {
-		return postgres.Witness{ClusterID: id}, nil
-	}
-	return postgres.Witness{}, err
-}
 
 // claimDatabase detects whether the database is a copy, and starts the heartbeat and ledger that detect a
 // rewind.
@@ -40,7 +17,8 @@ func (n *Node) claimDatabase(ctx context.Context) error {
 		return nil
 	}
 
-	w, err := n.readWitness()
+	home := rewind.Home{Dir: n.cfg.Data, Node: n.cfg.Node, Running: n.inherited.clusterID}
+	w, err := home.Witness()
 	if err != nil {
 		return err
 	}
@@ -54,35 +32,14 @@ func (n *Node) claimDatabase(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-
-	// The file lets the next start tell its own database from a copy.
-	if n.clusterID != w.ClusterID || w.Running {
-		err := errors.Join(
-			os.MkdirAll(n.cfg.Data, 0o700),
-			writeDurable(n.cfg.membershipFile(), []byte(n.clusterID+" "+n.cfg.Node+"\n")),
-		)
-		if err != nil {
-			n.log.Warn("failed to record the cluster id; a restart after a failover may pause the cluster",
-				"error", err)
-		}
-	}
+	home.Remember(n.clusterID, w, n.log)
 
 	n.ledger = rewind.NewLedger(n.database.Beats)
 	n.store = recordedStore{n.store, n.ledger}
 	n.spawn("heartbeat", func(ctx context.Context) { n.heartbeat.Run(ctx, n.database, n.cfg.timing().RenewEvery) })
 
-	n.warnOfAsynchronousStandbys(ctx)
+	rewind.WarnOfAsynchronousStandbys(ctx, n.database, n.log)
 	return nil
-}
-
-func (n *Node) warnOfAsynchronousStandbys(ctx context.Context) {
-	advice, err := n.database.AdviseReplication(ctx)
-	if err != nil {
-		n.log.Debug("failed to read the replication settings", "error", err)
-	}
-	for _, a := range advice {
-		n.log.Warn("PostgreSQL replication is asynchronous", "standbys", a.Figure, "advice", a.Message)
-	}
 }
 
 // recordedStore records successful writes in a ledger.
@@ -112,11 +69,11 @@ func (s recordedStore) PutAccesses(ctx context.Context, list []storeapi.Access) 
 // peerDatabase implements transport.Database.
 type peerDatabase struct {
 	*postgres.Store
-	node *Node
+	format *clusterops.Format
 }
 
 // Token implements transport.Database.
 func (d peerDatabase) Token() string { return d.ServerToken() }
 
 // AcceptsOlderNodes implements transport.Database.
-func (d peerDatabase) AcceptsOlderNodes() bool { return !d.node.allows(kb.FeatureDatabaseTokens) }
+func (d peerDatabase) AcceptsOlderNodes() bool { return !d.format.Allows(kb.FeatureDatabaseTokens) }

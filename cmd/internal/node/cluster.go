@@ -62,7 +62,7 @@ func (n *Node) newSharedConfig(waker *grain.Waker) (*cluster.Shared, error) {
 	out.MemoryLimit = n.grains.Stats().Indexes.Limit
 	out.MayMoveGrains = func() bool { return n.allows(kb.FeatureKnowledgeBaseMoves) }
 
-	out.Database = peerDatabase{n.database, n}
+	out.Database = peerDatabase{n.database, &n.format}
 	out.Gossip.Cluster = n.clusterID
 
 	// A node that rejoins after a failover knows more seeds than its configuration, and stays drained if it was.

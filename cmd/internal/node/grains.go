@@ -12,6 +12,7 @@ import (
 	"granary.dev/granary/actors/sourcesync"
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/cmd/internal/clusterops"
+	"granary.dev/granary/cmd/internal/memory"
 	"granary.dev/granary/internal/connector/registry"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline/embed"
@@ -51,7 +52,7 @@ func (n *Node) startGrains(ctx context.Context) error {
 
 	// The waker resumes unfinished work without waiting for a client's call.
 	n.spawn("waker", n.grains.Waker().Run)
-	n.followUpgrade()
+	n.spawn("format", n.clusterOps.FollowUpgrade)
 	n.startCheckpoints()
 	n.startMeters()
 	n.spawn("load meter", n.clusterOps.MeasureLoad)
@@ -74,7 +75,7 @@ func (n *Node) newGrainsConfig(ctx context.Context, owner *ownership) (config ac
 			OnStep:        n.metrics.Steps.Took,
 			OnInitialLoad: n.metrics.Steps.Filled,
 			OnSearch:      n.recordSearch,
-			OnLongLoad:    pauseGCForLoad,
+			OnLongLoad:    memory.PauseGCForLoad,
 			OnConsumption: n.billing.Record,
 		},
 	}
@@ -85,7 +86,7 @@ func (n *Node) newGrainsConfig(ctx context.Context, owner *ownership) (config ac
 	if config.Models, err = n.newModels(); err != nil {
 		return config, err
 	}
-	if config.Storage, err = n.newStorage(ctx); err != nil {
+	if config.Storage, err = n.newStorage(); err != nil {
 		return config, err
 	}
 
@@ -95,13 +96,13 @@ func (n *Node) newGrainsConfig(ctx context.Context, owner *ownership) (config ac
 	config.WebhookSender = n.webhooks
 
 	if n.cfg.isCluster() {
-		if err := n.loadFormat(ctx); err != nil {
+		if err := n.retryWhileUnreachable(ctx, func() error { return n.format.Load(ctx, n.database) }); err != nil {
 			return config, err
 		}
 		config.Membership = actors.Membership{
 			Owner:    owner,
 			Gone:     owner.Gone,
-			Format:   n.writableFormat,
+			Format:   n.format.Version,
 			Diverged: n.database.Diverged(),
 		}
 	}
@@ -175,7 +176,7 @@ func (n *Node) newModels() (m actors.Models, err error) {
 	return m, nil
 }
 
-func (n *Node) newStorage(ctx context.Context) (s actors.Storage, err error) {
+func (n *Node) newStorage() (s actors.Storage, err error) {
 	s = actors.Storage{
 		Store:     n.store,
 		Blobs:     n.store,
@@ -191,7 +192,7 @@ func (n *Node) newStorage(ctx context.Context) (s actors.Storage, err error) {
 		Cache:     n.cache,
 	}
 
-	if s.Vectors, s.NewVectors, err = n.newVectors(ctx); err != nil {
+	if s.Vectors, s.NewVectors, err = n.newVectors(); err != nil {
 		return s, err
 	}
 
@@ -236,8 +237,7 @@ func (n *Node) startCluster(ctx context.Context) error {
 		return err
 	}
 
-	n.probes.isHost.Store(n.cfg.hasRole(clusterops.RoleHost))
-	n.probes.cluster.Store(n.cluster)
+	n.probe.Join(n.cluster, n.cfg.hasRole(clusterops.RoleHost))
 	return nil
 }
 

@@ -3,10 +3,10 @@ package node
 import (
 	"errors"
 	"runtime"
-	"runtime/debug"
 	"testing"
 
 	"granary.dev/granary/cmd/internal/clusterops"
+	"granary.dev/granary/cmd/internal/memory"
 )
 
 // H1: a small container on a large machine is not filled by parsers.
@@ -35,24 +35,19 @@ func TestTheMemoryOfAContainerIsDivided_H1(t *testing.T) {
 		"more than there is, is set": {Config{Parse: ParseConfig{Workers: 8}}, 2048 * mib, 8, 512 * mib, 921 * mib},
 	} {
 		cfg := Completed{Config: c.cfg}
-		b := cfg.divideMemory(c.memory)
-		if b.parsers != c.parsers || b.each != c.each || b.server/mib != c.server/mib {
-			t.Errorf("%s: %d parsers of %d MiB, %d MiB for the server", name, b.parsers, b.each/mib, b.server/mib)
+		p, server := cfg.memoryDemand().Divide(c.memory)
+		if p.Count != c.parsers || p.Bytes != c.each || server/mib != c.server/mib {
+			t.Errorf("%s: %d parsers of %d MiB, %d MiB for the server", name, p.Count, p.Bytes/mib, server/mib)
 		}
 	}
 }
 
-func TestTheCapOnIndexesIsCheckedAndFollowsTheLimit_N2(t *testing.T) {
-	for bytes, good := range map[int64]bool{0: true, minIndexMemory: true, 512: false, -1: false} {
+func TestTheCapOnIndexesIsChecked_N2(t *testing.T) {
+	for bytes, good := range map[int64]bool{0: true, memory.MinForIndexes: true, 512: false, -1: false} {
 		_, err := (Config{Dev: true, Memory: MemoryConfig{Indexes: bytes}}).Complete()
 		if errors.Is(err, ErrConfig) == good {
 			t.Errorf("%d bytes: %v", bytes, err)
 		}
-	}
-	less := serverMemory() - 1<<20
-	defer debug.SetMemoryLimit(debug.SetMemoryLimit(less))
-	if got := serverMemory(); got != less {
-		t.Errorf("%d bytes with a GOMEMLIMIT of %d", got, less)
 	}
 }
 
@@ -62,8 +57,8 @@ func TestOneTenantCanParseOnEveryCPUOfAWorker_A10(t *testing.T) {
 
 	cpus := runtime.GOMAXPROCS(0)
 	for gib, want := range map[int]int{1: 1, 2 * cpus: cpus + 1, 100 * cpus: cpus + 1} {
-		if got := worker.divideMemory(int64(gib) << 30).parsers; got != want {
-			t.Errorf("%d parsers with %d CPUs and %d GiB, want %d", got, cpus, gib, want)
+		if got, _ := worker.memoryDemand().Divide(int64(gib) << 30); got.Count != want {
+			t.Errorf("%d parsers with %d CPUs and %d GiB, want %d", got.Count, cpus, gib, want)
 		}
 	}
 }

@@ -85,7 +85,7 @@ func (n *Node) startMetrics(ctx context.Context) error {
 		return nil
 	}
 	n.metricsAddr = l.Addr()
-	server := n.metrics.Serve(l, n.probes.ready, n.log)
+	server := n.metrics.Serve(l, n.probe.Ready, n.log)
 	n.push("metrics", server.Stop)
 	n.log.Info("metrics are served", "address", l.Addr().String())
 	return nil
@@ -123,7 +123,8 @@ func (n *Node) MetricsAddr() net.Addr { return n.metricsAddr }
 func (n *Node) instrumentStore() error {
 	err := errors.Join(n.metrics.Encryption(n.sealed.Stats), n.metrics.Disk(n.isDiskFull))
 	if n.database != nil {
-		err = errors.Join(err, n.metrics.Database(n.database.Stats), n.metrics.DatabaseWritable(n.isDatabaseWritable))
+		isWritable := func() bool { return n.heartbeat.IsWritable(n.cfg.timing().TTL) }
+		err = errors.Join(err, n.metrics.Database(n.database.Stats), n.metrics.DatabaseWritable(isWritable))
 	}
 	n.store = countedStore{n.store, n.metrics.Appends}
 	return err

@@ -4,13 +4,9 @@ import (
 	"context"
 	"crypto/ed25519"
 	"crypto/tls"
-	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"net"
-	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -20,8 +16,10 @@ import (
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/cluster/transport"
 	"granary.dev/granary/cmd/internal/clusterops"
+	"granary.dev/granary/cmd/internal/lifecycle"
 	"granary.dev/granary/cmd/internal/metrics"
 	"granary.dev/granary/cmd/internal/otlp"
+	"granary.dev/granary/cmd/internal/readiness"
 	"granary.dev/granary/cmd/internal/rewind"
 	"granary.dev/granary/cmd/internal/storeops"
 	"granary.dev/granary/gateway"
@@ -33,6 +31,7 @@ import (
 	"granary.dev/granary/internal/breaker"
 	"granary.dev/granary/internal/cache"
 	"granary.dev/granary/internal/domain/auditchain"
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/fair"
 	"granary.dev/granary/internal/tracing"
 	"granary.dev/granary/storage/backup"
@@ -52,7 +51,7 @@ type Node struct {
 	metricsAddr net.Addr        // nil: metrics are not served
 	spans       *otlp.Sender    // nil: tracing is off
 	tracer      *tracing.Tracer // nil: tracing is off
-	probes      probes
+	probe       readiness.Probe
 	load        *clusterops.LoadMeter
 	presence    fair.Presence
 	usage       *report.Keeper
@@ -63,10 +62,10 @@ type Node struct {
 	store      Store
 	sealed     *sealed.Store
 	bucket     storeops.Bucket
-	database   *postgres.Store                 // nil: the store is embedded
-	isDiskFull func() bool                     // nil with PostgreSQL
-	shrink     func(context.Context)           // empties the store's caches; nil with PostgreSQL
-	format     atomic.Int64                    // the stored format that may be written; only with PostgreSQL
+	database   *postgres.Store       // nil: the store is embedded
+	isDiskFull func() bool           // nil with PostgreSQL
+	shrink     func(context.Context) // empties the store's caches; nil with PostgreSQL
+	format     clusterops.Format
 	schedule   atomic.Pointer[backup.Schedule] // nil without backup.directory
 
 	llms llms
@@ -101,7 +100,8 @@ type Node struct {
 	listener    net.Listener
 	port        *net.TCPListener                   // listener without TLS
 	certificate *transport.Files[*tls.Certificate] // nil: no TLS
-	serving     atomic.Bool
+	ready       func(context.Context) error
+	writable    func() error
 	served      chan error
 
 	// Database failovers and copies, see docs/design/recovery.md.
@@ -113,21 +113,12 @@ type Node struct {
 
 	// Starting and stopping.
 	cancelStart context.CancelFunc
-	parts       []part        // in the order of their start
+	parts       lifecycle.Parts
 	linger      time.Duration // how long the node keeps serving after Stop is called
-	stop        sync.Once
-	stopErr     error
 }
 
-// part is something that the node has started and must stop.
-type part struct {
-	name string
-	stop func(context.Context) error
-}
-
-// The longest waits while a node stops, in the order in which they occur.
+// The longest waits after a node has left its cluster, in the order in which they occur.
 const (
-	leaveTimeout       = 40 * time.Second // for other nodes to take over the partitions
 	gatewayStopTimeout = 2 * time.Second  // for requests in flight
 	metersStopTimeout  = time.Second      // for tenants to take back unused rate limit tokens
 	grainsStopTimeout  = 10 * time.Second // for grains to save their state and release ownership
@@ -160,7 +151,6 @@ func (n *Node) startParts(ctx context.Context) error {
 		n.pullModel,
 		n.startBreakers,
 		n.startCache,
-		n.newBilling,
 		n.openLLMs,
 
 		// A restored copy must know that it is paused before it touches the original's bucket or Redis.
@@ -199,38 +189,13 @@ func (n *Node) startParts(ctx context.Context) error {
 
 // Stop stops the parts in reverse order of their start: the node leaves its cluster, finishes the requests
 // in flight, lets the grains save their state, and closes the store. It is idempotent.
-func (n *Node) Stop(ctx context.Context) error {
-	n.stop.Do(func() {
-		// A part that fails to stop must not keep the others running.
-		var errs []error
-		for _, p := range slices.Backward(n.parts) {
-			if err := p.stop(ctx); err != nil {
-				errs = append(errs, fmt.Errorf("stop %s: %w", p.name, err))
-			}
-		}
-		n.stopErr = errors.Join(errs...)
-	})
-	return n.stopErr
-}
+func (n *Node) Stop(ctx context.Context) error { return n.parts.Stop(ctx) }
 
 // push registers how to stop a part that has just started.
-func (n *Node) push(name string, stop func(context.Context) error) {
-	n.parts = append(n.parts, part{name: name, stop: stop})
-}
+func (n *Node) push(name string, stop func(context.Context) error) { n.parts.Push(name, stop) }
 
 // spawn starts a goroutine as a part of the node. Stop cancels its context and waits for it.
-func (n *Node) spawn(name string, run func(context.Context)) {
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan struct{})
+func (n *Node) spawn(name string, run func(context.Context)) { n.parts.Spawn(name, run) }
 
-	go func() {
-		defer close(done)
-		run(ctx)
-	}()
-
-	n.push(name, func(context.Context) error {
-		cancel()
-		<-done
-		return nil
-	})
-}
+// allows reports whether every release that has to read the store knows a feature.
+func (n *Node) allows(feature kb.Feature) bool { return n.format.Allows(feature) }

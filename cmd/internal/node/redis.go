@@ -126,7 +126,7 @@ func (r *RedisConfig) clientConfig() (redis.Config, error) {
 
 // startRedis adds Redis as the cache's second level. The node works while Redis is unavailable, also at
 // startup.
-func (n *Node) startRedis(ctx context.Context) error {
+func (n *Node) startRedis(context.Context) error {
 	if len(n.cfg.Redis.Addresses) > 0 {
 		config, err := n.cfg.Redis.clientConfig()
 		if err != nil {
@@ -146,17 +146,16 @@ func (n *Node) startRedis(ctx context.Context) error {
 			b.SetProbe(n.redis.Ping)
 		}
 		end := n.cache.Share(cache.Shared{
-			Store: pausableCache{n.sealed.Cache(n.redis), &n.pause},
+			Store: n.pause.Cache(n.sealed.Cache(n.redis)),
 			TTL:   n.cfg.Redis.Keep,
 			Basis: n.cfg.cacheFingerprint(),
 		})
-		asked := n.pingInBackground(ctx, n.redis.Reach,
-			"Redis is unavailable; running without the shared cache until it recovers")
 		n.push("redis", func(context.Context) error {
-			asked()
 			end()
 			return n.redis.Close()
 		})
+		n.parts.Ping("check of redis", n.redis.Reach, n.log,
+			"Redis is unavailable; running without the shared cache until it recovers")
 	}
 	return errors.Join(n.metrics.Cache(n.cache.Stats, n.reads.Counts), n.metrics.Redis(n.redis.Stats))
 }

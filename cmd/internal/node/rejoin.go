@@ -10,9 +10,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/google/uuid"
+
 	"granary.dev/granary/cluster"
+	"granary.dev/granary/cmd/internal/clusterops"
 	"granary.dev/granary/cmd/internal/doctor"
+	"granary.dev/granary/cmd/internal/lifecycle"
 	"granary.dev/granary/cmd/internal/rewind"
+	"granary.dev/granary/gateway/report"
 	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/storage/postgres"
 )
@@ -81,7 +86,7 @@ func start(ctx context.Context, cfg Completed, logs io.Writer, from inheritance)
 		}
 
 		n.log.Error("failed to rejoin the cluster; retrying", "error", err)
-		if err := ctxtime.Sleep(ctx, storeRetryInterval); err != nil {
+		if err := ctxtime.Sleep(ctx, lifecycle.RetryInterval); err != nil {
 			return nil, err
 		}
 	}
@@ -90,12 +95,14 @@ func start(ctx context.Context, cfg Completed, logs io.Writer, from inheritance)
 // newNode returns a node none of whose parts has started.
 func newNode(cfg Completed, logs io.Writer, from inheritance) *Node {
 	level, _ := logLevel(cfg.LogLevel) // Complete has validated it
-	log := newLogger(logs, cfg.LogFormat, level, cfg.tracing != nil)
+	log := from.errors.Watch(newLogger(logs, cfg.LogFormat, level, cfg.tracing != nil))
 
 	return &Node{
 		cfg:       cfg,
 		logs:      logs,
-		log:       from.errors.Watch(log),
+		log:       log,
+		billing:   report.NewRecorder(cfg.Node+"#"+uuid.NewString(), log),
+		format:    clusterops.Format{Shared: cfg.isCluster()},
 		served:    make(chan error, 1),
 		inherited: from,
 	}
@@ -118,14 +125,14 @@ func (n *Node) abandon(ctx context.Context) inheritance {
 		next.port, _ = n.port.File()
 	}
 
-	if n.probes.cluster.Load() != nil {
+	if n.probe.HasJoined() {
 		next.member = n.cluster.Abandon()
 		next.member.Drained = next.member.Drained || n.inherited.member.Drained
 	}
 	if n.gateway != nil {
 		n.gateway.EndCalls()
 	}
-	n.stopWithoutDatabase(ctx)
+	n.parts.Abandon(ctx, abandonTimeout, n.log)
 
 	// Recoveries have stopped too, so their state is safe to read now.
 	next.failovers = slices.DeleteFunc(slices.Clone(next.failovers), (*rewind.Failover).IsDone)
@@ -133,19 +140,6 @@ func (n *Node) abandon(ctx context.Context) inheritance {
 		next.failovers = append(next.failovers, rewind.NewFailover(*next.handover, n.ledger))
 	}
 	return next
-}
-
-// stopWithoutDatabase is Stop with a short timeout for each part, since none can save its state anymore.
-func (n *Node) stopWithoutDatabase(ctx context.Context) {
-	n.stop.Do(func() {
-		for _, part := range slices.Backward(n.parts) {
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abandonTimeout)
-			if err := part.stop(ctx); err != nil {
-				n.log.Debug("a part did not stop cleanly", "part", part.name, "error", err)
-			}
-			cancel()
-		}
-	})
 }
 
 // openPort opens the API's port, or takes it over from the previous node.

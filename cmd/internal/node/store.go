@@ -3,11 +3,9 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
-	"time"
 
 	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/internal/ctxtime"
+	"granary.dev/granary/cmd/internal/lifecycle"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/bucket"
 	"granary.dev/granary/storage/embedded"
@@ -91,9 +89,6 @@ func (n *Node) openUnencryptedStore(ctx context.Context) (bucket.Inner, error) {
 	return n.database, nil
 }
 
-// storeRetryInterval is the delay between attempts to reach the database.
-const storeRetryInterval = time.Second
-
 // openDatabase waits for an unreachable database, so that a node that starts during an outage serves as soon
 // as it ends.
 func (n *Node) openDatabase(ctx context.Context) (db *postgres.Store, err error) {
@@ -111,23 +106,9 @@ func (n *Node) openDatabase(ctx context.Context) (db *postgres.Store, err error)
 	return db, err
 }
 
-// retryWhileUnreachable calls do until it succeeds, fails for another reason than an unreachable database, or
-// ctx ends.
+// retryWhileUnreachable waits for the database during the start.
 func (n *Node) retryWhileUnreachable(ctx context.Context, do func() error) error {
-	for logged := false; ; logged = true {
-		err := do()
-		unreachable := errors.Is(err, storeapi.ErrUnavailable) || errors.Is(err, storeapi.ErrInDoubt)
-		if !unreachable || postgres.Rejected(err) || ctx.Err() != nil {
-			return err
-		}
-
-		if !logged {
-			n.log.Warn("the database is unreachable; retrying", "error", err)
-		}
-		if ctxtime.Sleep(ctx, storeRetryInterval) != nil {
-			return fmt.Errorf("%w: %w", ctx.Err(), err)
-		}
-	}
+	return lifecycle.RetryWhileUnreachable(ctx, n.log, do)
 }
 
 // tenantList lists tenants by their owner rows.

@@ -99,7 +99,7 @@ func (c *Completed) checkQdrant() (err error) {
 
 // newVectors opens the external vector store, if there is one, and returns where new knowledge bases keep
 // their vectors. The node starts without Qdrant too: searches fall back to keywords until it is back.
-func (n *Node) newVectors(ctx context.Context) (store storeapi.VectorStore, forNew string, err error) {
+func (n *Node) newVectors() (store storeapi.VectorStore, forNew string, err error) {
 	if n.cfg.Qdrant.URL == "" {
 		return nil, "", nil
 	}
@@ -110,31 +110,13 @@ func (n *Node) newVectors(ctx context.Context) (store storeapi.VectorStore, forN
 	if err != nil {
 		return nil, "", err
 	}
-	asked := n.pingInBackground(ctx, q.Ping,
+
+	n.push("vector store", func(context.Context) error { return q.Close() })
+	n.parts.Ping("check of the vector store", q.Ping, n.log,
 		"the vector store is unavailable; ingestion is paused and searches fall back to keyword search")
-	n.push("vector store", func(context.Context) error {
-		asked()
-		return q.Close()
-	})
+
 	if n.cfg.Embedding.Vectors == kb.VectorsQdrant {
 		forNew = kb.VectorsQdrant
 	}
 	return q, forNew, nil
-}
-
-// pingInBackground checks a service without delaying the start, and logs a warning if it is unavailable. The
-// returned function cancels the check and waits for it.
-func (n *Node) pingInBackground(ctx context.Context, ping func(context.Context) error, otherwise string) (end func()) {
-	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
-	asked := make(chan struct{})
-	go func() {
-		defer close(asked)
-		if err := ping(ctx); err != nil && ctx.Err() == nil {
-			n.log.Warn(otherwise, "error", err)
-		}
-	}()
-	return func() {
-		stop()
-		<-asked
-	}
 }

@@ -6,7 +6,8 @@
 // ships lost audit records again, and lists lost revisions in a [Report].
 //
 // A [Heartbeat] dates the ledger's entries, and a [Runner] retries the recoveries of a node that has rejoined.
-// A [Pause] keeps a restored copy of the database from acting on the outside world.
+// A [Pause] keeps a restored copy of the database from acting on the outside world. [Home] has the evidence
+// that tells a copy from the original.
 //
 // Invariant: a recovery never grants access, and never deletes a tenant's data.
 package rewind

@@ -1,4 +1,4 @@
-package node
+package memory
 
 import (
 	"context"
@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"granary.dev/granary/actors/grain"
+	"granary.dev/granary/internal/ctxtime"
 )
 
 const (
@@ -26,10 +26,10 @@ type pausableGC struct {
 	ended      atomic.Int64 // the last pause, in Unix nanoseconds; the far future while it lasts
 }
 
-// pauseGCForLoad suspends garbage collection while a large knowledge base is loaded for a waiting request. The
+// PauseGCForLoad suspends garbage collection while a large knowledge base is loaded for a waiting request. The
 // collector would run each time that a small heap doubles, free almost nothing, and take a third of the time.
 // A large heap does not double, and suspending it would wait for its long cycle.
-func pauseGCForLoad() {
+func PauseGCForLoad() {
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	metrics.Read(live)
 	if live[0].Value.Uint64() < smallHeap {
@@ -59,10 +59,10 @@ func gcPercent(live, withPointers uint64) int {
 	return int(min(100, max(20, 100*max(minHeapGrowth, withPointers)/max(1, live))))
 }
 
-// paceCollector applies gcPercent until ctx ends. GOGC wins, as in any Go program.
-func paceCollector(ctx context.Context) {
+// PaceCollector applies gcPercent until ctx ends. GOGC wins, as in any Go program.
+func PaceCollector(ctx context.Context) {
 	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/heap:bytes"}}
-	for percent := 100; os.Getenv("GOGC") == "" && grain.Sleep(ctx, time.Second) == nil; {
+	for percent := 100; os.Getenv("GOGC") == "" && ctxtime.Sleep(ctx, time.Second) == nil; {
 		metrics.Read(heap)
 		if next := gcPercent(heap[0].Value.Uint64(), heap[1].Value.Uint64()); next != percent {
 			percent = next
