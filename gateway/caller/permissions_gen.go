@@ -229,6 +229,7 @@ var permissions = map[string]permission{
 	"/granary.v1.TenantService/GetUsage":                         {RoleViewer, scopeAnywhere},
 	"/granary.v1.TenantService/RecountUsage":                     {RoleViewer, scopeTenant},
 	"/granary.v1.TenantService/UpdateTenantConfig":               {RoleAdmin, scopeTenant},
+	"/granary.v1.UsageService/GetDailyUsage":                     {RoleAdmin, scopeTenant},
 	"/granary.v1.WebhookService/CreateWebhook":                   {RoleAdmin, scopeTenant},
 	"/granary.v1.WebhookService/DeleteWebhook":                   {RoleAdmin, scopeTenant},
 	"/granary.v1.WebhookService/GetWebhook":                      {RoleEditor, scopeTenant},

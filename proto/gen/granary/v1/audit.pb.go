@@ -342,7 +342,9 @@ type AuditEvent struct {
 	Reason string `protobuf:"bytes,11,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Time spent in the server until the record was written.
 	Duration *durationpb.Duration `protobuf:"bytes,12,opt,name=duration,proto3" json:"duration,omitempty"`
-	Count    int64                `protobuf:"varint,13,opt,name=count,proto3" json:"count,omitempty"`
+	// Number of calls that the record stands for: 1, or more in a summary. A call that names several
+	// knowledge bases has a record for each, and all but one of them have 0.
+	Count int64 `protobuf:"varint,13,opt,name=count,proto3" json:"count,omitempty"`
 	// The node incarnation that wrote the record. With sequence, it identifies the record.
 	Stream        string `protobuf:"bytes,14,opt,name=stream,proto3" json:"stream,omitempty"`
 	Sequence      int64  `protobuf:"varint,15,opt,name=sequence,proto3" json:"sequence,omitempty"`

@@ -1347,8 +1347,9 @@ class ClusterService:
         return self._connection.call("granary.v1.ClusterService/GetScalingPlan", request, v1.GetScalingPlanResponse, timeout)
 
     def get_usage_report(self, request: v1.GetUsageReportRequest, *, timeout: float | None = None) -> v1.GetUsageReportResponse:
-        """Returns daily usage figures (UTC). Node failures neither lose nor duplicate counts. Also works
-        on a standalone server. Errors: UNAVAILABLE if the store does not respond.
+        """Returns usage for billing: by day (UTC), or by tenant. Nothing is counted twice. Also works on a
+        standalone server.
+        Errors: INVALID_ARGUMENT (PERIOD_INVALID), UNAVAILABLE if the store does not respond.
         """
         return self._connection.call("granary.v1.ClusterService/GetUsageReport", request, v1.GetUsageReportResponse, timeout)
 
@@ -1701,6 +1702,19 @@ class ErasureAdminService:
         return self._connection.call("granary.v1.ErasureAdminService/ListTenantErasures", request, v1.ListTenantErasuresResponse, timeout)
 
 
+class UsageService:
+    """What the caller's tenant has used over time. TenantService.GetUsage shows its current quotas."""
+
+    def __init__(self, connection: Connection) -> None:
+        self._connection = connection
+
+    def get_daily_usage(self, request: v1.GetDailyUsageRequest, *, timeout: float | None = None) -> v1.GetDailyUsageResponse:
+        """Returns the tenant's usage by day (UTC). These are the figures that operators see for it.
+        Errors: INVALID_ARGUMENT (PERIOD_INVALID).
+        """
+        return self._connection.call("granary.v1.UsageService/GetDailyUsage", request, v1.GetDailyUsageResponse, timeout)
+
+
 class Services:
     """All API services. Each method takes a request message; unary calls are retried on transient errors."""
 
@@ -1738,3 +1752,4 @@ class Services:
         self.encryption = EncryptionService(connection)
         self.erasure = ErasureService(connection)
         self.erasure_admin = ErasureAdminService(connection)
+        self.usage = UsageService(connection)

@@ -40,6 +40,7 @@ from .backup import RunBackupRequest, RunBackupResponse, StreamBackupRequest, St
 from .bucket import SourceLocation, GetBucketRequest, GetBucketResponse, MoveSourcesRequest, MoveSourcesResponse, SweepBucketRequest, SweepBucketResponse, AdoptBucketRequest, AdoptBucketResponse
 from .encryption import TenantKeys, ListKeysRequest, ListKeysResponse, RotateKeyRequest, RotateKeyResponse, RotateMasterKeyRequest, RotateMasterKeyResponse, ReencryptTenantRequest, ReencryptTenantResponse
 from .erasure import ErasureCounts, ErasureReceipt, GetErasureReceiptRequest, GetErasureReceiptResponse, ListErasureReceiptsRequest, ListErasureReceiptsResponse, GetReceiptKeyRequest, GetReceiptKeyResponse, ExportEndUserRequest, EndUserFeedback, StoredConversation, ExportEndUserResponse, EraseEndUserRequest, EraseEndUserResponse, ListTenantErasuresRequest, ListTenantErasuresResponse
+from .usage import GetDailyUsageRequest, GetDailyUsageResponse
 
 __all__ = [
     "ConnectedApp",
@@ -683,4 +684,6 @@ __all__ = [
     "EraseEndUserResponse",
     "ListTenantErasuresRequest",
     "ListTenantErasuresResponse",
+    "GetDailyUsageRequest",
+    "GetDailyUsageResponse",
 ]

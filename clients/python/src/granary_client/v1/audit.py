@@ -89,6 +89,8 @@ class AuditEvent(Message):
     reason: str = ""
     # Time spent in the server until the record was written.
     duration: datetime.timedelta | None = None
+    # Number of calls that the record stands for: 1, or more in a summary. A call that names several
+    # knowledge bases has a record for each, and all but one of them have 0.
     count: int = 0
     # The node incarnation that wrote the record. With sequence, it identifies the record.
     stream: str = ""

@@ -3017,6 +3017,7 @@ type KnowledgeBaseCall struct {
 	//	*KnowledgeBaseCall_GetTestRun
 	//	*KnowledgeBaseCall_Storage
 	//	*KnowledgeBaseCall_GetUse
+	//	*KnowledgeBaseCall_RecordStorage
 	//	*KnowledgeBaseCall_CreateDraft
 	//	*KnowledgeBaseCall_GetDraft
 	//	*KnowledgeBaseCall_ListDrafts
@@ -3851,6 +3852,15 @@ func (x *KnowledgeBaseCall) GetGetUse() *GetUse {
 	return nil
 }
 
+func (x *KnowledgeBaseCall) GetRecordStorage() *RecordStorage {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_RecordStorage); ok {
+			return x.RecordStorage
+		}
+	}
+	return nil
+}
+
 func (x *KnowledgeBaseCall) GetCreateDraft() *v1.CreateDraftRequest {
 	if x != nil {
 		if x, ok := x.Operation.(*KnowledgeBaseCall_CreateDraft); ok {
@@ -4340,6 +4350,10 @@ type KnowledgeBaseCall_GetUse struct {
 	GetUse *GetUse `protobuf:"bytes,22,opt,name=get_use,json=getUse,proto3,oneof"`
 }
 
+type KnowledgeBaseCall_RecordStorage struct {
+	RecordStorage *RecordStorage `protobuf:"bytes,1190,opt,name=record_storage,json=recordStorage,proto3,oneof"`
+}
+
 type KnowledgeBaseCall_CreateDraft struct {
 	CreateDraft *v1.CreateDraftRequest `protobuf:"bytes,71,opt,name=create_draft,json=createDraft,proto3,oneof"`
 }
@@ -4573,6 +4587,8 @@ func (*KnowledgeBaseCall_GetTestRun) isKnowledgeBaseCall_Operation() {}
 func (*KnowledgeBaseCall_Storage) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_GetUse) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_RecordStorage) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_CreateDraft) isKnowledgeBaseCall_Operation() {}
 
@@ -8704,6 +8720,7 @@ type TenantCall struct {
 	//	*TenantCall_RestoreTenant
 	//	*TenantCall_IssueUserReceipt
 	//	*TenantCall_ChargeLlmTokens
+	//	*TenantCall_RecordStorage
 	//	*TenantCall_GetLlm
 	//	*TenantCall_SetLlm
 	//	*TenantCall_DeleteLlm
@@ -9405,6 +9422,15 @@ func (x *TenantCall) GetChargeLlmTokens() *ChargeLlmTokens {
 	return nil
 }
 
+func (x *TenantCall) GetRecordStorage() *RecordStorage {
+	if x != nil {
+		if x, ok := x.Operation.(*TenantCall_RecordStorage); ok {
+			return x.RecordStorage
+		}
+	}
+	return nil
+}
+
 func (x *TenantCall) GetGetLlm() *v1.GetLlmRequest {
 	if x != nil {
 		if x, ok := x.Operation.(*TenantCall_GetLlm); ok {
@@ -9889,6 +9915,10 @@ type TenantCall_ChargeLlmTokens struct {
 	ChargeLlmTokens *ChargeLlmTokens `protobuf:"bytes,320,opt,name=charge_llm_tokens,json=chargeLlmTokens,proto3,oneof"`
 }
 
+type TenantCall_RecordStorage struct {
+	RecordStorage *RecordStorage `protobuf:"bytes,1190,opt,name=record_storage,json=recordStorage,proto3,oneof"`
+}
+
 type TenantCall_GetLlm struct {
 	GetLlm *v1.GetLlmRequest `protobuf:"bytes,210,opt,name=get_llm,json=getLlm,proto3,oneof"`
 }
@@ -10118,6 +10148,8 @@ func (*TenantCall_RestoreTenant) isTenantCall_Operation() {}
 func (*TenantCall_IssueUserReceipt) isTenantCall_Operation() {}
 
 func (*TenantCall_ChargeLlmTokens) isTenantCall_Operation() {}
+
+func (*TenantCall_RecordStorage) isTenantCall_Operation() {}
 
 func (*TenantCall_GetLlm) isTenantCall_Operation() {}
 
@@ -12075,6 +12107,43 @@ func (x *TenantLlm) GetApiKey() string {
 	return ""
 }
 
+// Has a grain commit how many bytes it stores, for usage reports.
+type RecordStorage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordStorage) Reset() {
+	*x = RecordStorage{}
+	mi := &file_granary_node_v1_node_proto_msgTypes[108]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordStorage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordStorage) ProtoMessage() {}
+
+func (x *RecordStorage) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_node_v1_node_proto_msgTypes[108]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordStorage.ProtoReflect.Descriptor instead.
+func (*RecordStorage) Descriptor() ([]byte, []int) {
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{108}
+}
+
 // Adds to a tenant's LLM tokens of today. With 0, it only reads the quota.
 type ChargeLlmTokens struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -12085,7 +12154,7 @@ type ChargeLlmTokens struct {
 
 func (x *ChargeLlmTokens) Reset() {
 	*x = ChargeLlmTokens{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[108]
+	mi := &file_granary_node_v1_node_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12097,7 +12166,7 @@ func (x *ChargeLlmTokens) String() string {
 func (*ChargeLlmTokens) ProtoMessage() {}
 
 func (x *ChargeLlmTokens) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[108]
+	mi := &file_granary_node_v1_node_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12110,7 +12179,7 @@ func (x *ChargeLlmTokens) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChargeLlmTokens.ProtoReflect.Descriptor instead.
 func (*ChargeLlmTokens) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{108}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ChargeLlmTokens) GetTokens() int64 {
@@ -12132,7 +12201,7 @@ type QueryEmbedding struct {
 
 func (x *QueryEmbedding) Reset() {
 	*x = QueryEmbedding{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[109]
+	mi := &file_granary_node_v1_node_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12144,7 +12213,7 @@ func (x *QueryEmbedding) String() string {
 func (*QueryEmbedding) ProtoMessage() {}
 
 func (x *QueryEmbedding) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[109]
+	mi := &file_granary_node_v1_node_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12157,7 +12226,7 @@ func (x *QueryEmbedding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryEmbedding.ProtoReflect.Descriptor instead.
 func (*QueryEmbedding) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{109}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *QueryEmbedding) GetModel() string {
@@ -12197,7 +12266,7 @@ type SearchPart struct {
 
 func (x *SearchPart) Reset() {
 	*x = SearchPart{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[110]
+	mi := &file_granary_node_v1_node_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12209,7 +12278,7 @@ func (x *SearchPart) String() string {
 func (*SearchPart) ProtoMessage() {}
 
 func (x *SearchPart) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[110]
+	mi := &file_granary_node_v1_node_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12222,7 +12291,7 @@ func (x *SearchPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchPart.ProtoReflect.Descriptor instead.
 func (*SearchPart) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{110}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *SearchPart) GetStage() SearchStage {
@@ -12294,7 +12363,7 @@ type AddedCorrection struct {
 
 func (x *AddedCorrection) Reset() {
 	*x = AddedCorrection{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[111]
+	mi := &file_granary_node_v1_node_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12306,7 +12375,7 @@ func (x *AddedCorrection) String() string {
 func (*AddedCorrection) ProtoMessage() {}
 
 func (x *AddedCorrection) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[111]
+	mi := &file_granary_node_v1_node_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12319,7 +12388,7 @@ func (x *AddedCorrection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddedCorrection.ProtoReflect.Descriptor instead.
 func (*AddedCorrection) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{111}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *AddedCorrection) GetOriginal() string {
@@ -12366,7 +12435,7 @@ type CorpusStatistics struct {
 
 func (x *CorpusStatistics) Reset() {
 	*x = CorpusStatistics{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[112]
+	mi := &file_granary_node_v1_node_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12378,7 +12447,7 @@ func (x *CorpusStatistics) String() string {
 func (*CorpusStatistics) ProtoMessage() {}
 
 func (x *CorpusStatistics) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[112]
+	mi := &file_granary_node_v1_node_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12391,7 +12460,7 @@ func (x *CorpusStatistics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CorpusStatistics.ProtoReflect.Descriptor instead.
 func (*CorpusStatistics) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{112}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *CorpusStatistics) GetChunks() int64 {
@@ -12463,7 +12532,7 @@ type ProfileCounts struct {
 
 func (x *ProfileCounts) Reset() {
 	*x = ProfileCounts{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[113]
+	mi := &file_granary_node_v1_node_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12475,7 +12544,7 @@ func (x *ProfileCounts) String() string {
 func (*ProfileCounts) ProtoMessage() {}
 
 func (x *ProfileCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[113]
+	mi := &file_granary_node_v1_node_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12488,7 +12557,7 @@ func (x *ProfileCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProfileCounts.ProtoReflect.Descriptor instead.
 func (*ProfileCounts) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{113}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ProfileCounts) GetTotal() int64 {
@@ -12541,7 +12610,7 @@ type SearchSurvey struct {
 
 func (x *SearchSurvey) Reset() {
 	*x = SearchSurvey{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[114]
+	mi := &file_granary_node_v1_node_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12553,7 +12622,7 @@ func (x *SearchSurvey) String() string {
 func (*SearchSurvey) ProtoMessage() {}
 
 func (x *SearchSurvey) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[114]
+	mi := &file_granary_node_v1_node_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12566,7 +12635,7 @@ func (x *SearchSurvey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchSurvey.ProtoReflect.Descriptor instead.
 func (*SearchSurvey) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{114}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *SearchSurvey) GetCorpus() *CorpusStatistics {
@@ -12650,7 +12719,7 @@ type HitSignals struct {
 
 func (x *HitSignals) Reset() {
 	*x = HitSignals{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[115]
+	mi := &file_granary_node_v1_node_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12662,7 +12731,7 @@ func (x *HitSignals) String() string {
 func (*HitSignals) ProtoMessage() {}
 
 func (x *HitSignals) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[115]
+	mi := &file_granary_node_v1_node_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12675,7 +12744,7 @@ func (x *HitSignals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HitSignals.ProtoReflect.Descriptor instead.
 func (*HitSignals) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{115}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *HitSignals) GetDate() *timestamppb.Timestamp {
@@ -12748,7 +12817,7 @@ type SearchPageToken struct {
 
 func (x *SearchPageToken) Reset() {
 	*x = SearchPageToken{}
-	mi := &file_granary_node_v1_node_proto_msgTypes[116]
+	mi := &file_granary_node_v1_node_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12760,7 +12829,7 @@ func (x *SearchPageToken) String() string {
 func (*SearchPageToken) ProtoMessage() {}
 
 func (x *SearchPageToken) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_node_v1_node_proto_msgTypes[116]
+	mi := &file_granary_node_v1_node_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12773,7 +12842,7 @@ func (x *SearchPageToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchPageToken.ProtoReflect.Descriptor instead.
 func (*SearchPageToken) Descriptor() ([]byte, []int) {
-	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{116}
+	return file_granary_node_v1_node_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *SearchPageToken) GetRequest() uint64 {
@@ -13027,7 +13096,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rRecordTestRun\x12:\n" +
 	"\arequest\x18\x01 \x01(\v2 .granary.v1.CreateTestRunRequestR\arequest\x12%\n" +
 	"\x03run\x18\x02 \x01(\v2\x13.granary.v1.TestRunR\x03run\"\x06\n" +
-	"\x04Done\"\xb4:\n" +
+	"\x04Done\"\xfe:\n" +
 	"\x11KnowledgeBaseCall\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x12\x14\n" +
 	"\x05trial\x18w \x01(\bR\x05trial\x12K\n" +
@@ -13129,7 +13198,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\fget_test_run\x18\x81\x01 \x01(\v2\x1d.granary.v1.GetTestRunRequestH\x00R\n" +
 	"getTestRun\x128\n" +
 	"\astorage\x18\x15 \x01(\v2\x1c.granary.node.v1.StorageCallH\x00R\astorage\x122\n" +
-	"\aget_use\x18\x16 \x01(\v2\x17.granary.node.v1.GetUseH\x00R\x06getUse\x12C\n" +
+	"\aget_use\x18\x16 \x01(\v2\x17.granary.node.v1.GetUseH\x00R\x06getUse\x12H\n" +
+	"\x0erecord_storage\x18\xa6\t \x01(\v2\x1e.granary.node.v1.RecordStorageH\x00R\rrecordStorage\x12C\n" +
 	"\fcreate_draft\x18G \x01(\v2\x1e.granary.v1.CreateDraftRequestH\x00R\vcreateDraft\x12:\n" +
 	"\tget_draft\x18H \x01(\v2\x1b.granary.v1.GetDraftRequestH\x00R\bgetDraft\x12@\n" +
 	"\vlist_drafts\x18I \x01(\v2\x1d.granary.v1.ListDraftsRequestH\x00R\n" +
@@ -13461,7 +13531,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\tremaining\x18\a \x01(\x03R\tremaining\x12\x18\n" +
 	"\acharged\x18\b \x01(\x03R\acharged\x12:\n" +
 	"\vretry_after\x18\t \x01(\v2\x19.google.protobuf.DurationR\n" +
-	"retryAfter\"\xd65\n" +
+	"retryAfter\"\xa06\n" +
 	"\n" +
 	"TenantCall\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x120\n" +
@@ -13548,7 +13618,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x0fimport_settings\x18' \x01(\v2\x1f.granary.node.v1.ImportSettingsH\x00R\x0eimportSettings\x12H\n" +
 	"\x0erestore_tenant\x18\xc8\x01 \x01(\v2\x1e.granary.node.v1.RestoreTenantH\x00R\rrestoreTenant\x12R\n" +
 	"\x12issue_user_receipt\x18\xb6\x02 \x01(\v2!.granary.node.v1.IssueUserReceiptH\x00R\x10issueUserReceipt\x12O\n" +
-	"\x11charge_llm_tokens\x18\xc0\x02 \x01(\v2 .granary.node.v1.ChargeLlmTokensH\x00R\x0fchargeLlmTokens\x125\n" +
+	"\x11charge_llm_tokens\x18\xc0\x02 \x01(\v2 .granary.node.v1.ChargeLlmTokensH\x00R\x0fchargeLlmTokens\x12H\n" +
+	"\x0erecord_storage\x18\xa6\t \x01(\v2\x1e.granary.node.v1.RecordStorageH\x00R\rrecordStorage\x125\n" +
 	"\aget_llm\x18\xd2\x01 \x01(\v2\x19.granary.v1.GetLlmRequestH\x00R\x06getLlm\x125\n" +
 	"\aset_llm\x18\xd3\x01 \x01(\v2\x19.granary.v1.SetLlmRequestH\x00R\x06setLlm\x12>\n" +
 	"\n" +
@@ -13709,7 +13780,8 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x05trial\x18\x01 \x01(\v2\x1a.granary.v1.TestLlmRequestR\x05trial\"V\n" +
 	"\tTenantLlm\x12+\n" +
 	"\bsettings\x18\x01 \x01(\v2\x0f.granary.v1.LlmR\bsettings\x12\x1c\n" +
-	"\aapi_key\x18\x02 \x01(\tB\x03\x80\x01\x01R\x06apiKey\")\n" +
+	"\aapi_key\x18\x02 \x01(\tB\x03\x80\x01\x01R\x06apiKey\"\x0f\n" +
+	"\rRecordStorage\")\n" +
 	"\x0fChargeLlmTokens\x12\x16\n" +
 	"\x06tokens\x18\x01 \x01(\x03R\x06tokens\"@\n" +
 	"\x0eQueryEmbedding\x12\x14\n" +
@@ -13813,7 +13885,7 @@ func file_granary_node_v1_node_proto_rawDescGZIP() []byte {
 }
 
 var file_granary_node_v1_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 128)
+var file_granary_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 129)
 var file_granary_node_v1_node_proto_goTypes = []any{
 	(SearchStage)(0),                            // 0: granary.node.v1.SearchStage
 	(*Header)(nil),                              // 1: granary.node.v1.Header
@@ -13924,322 +13996,323 @@ var file_granary_node_v1_node_proto_goTypes = []any{
 	(*TenantReply)(nil),                         // 106: granary.node.v1.TenantReply
 	(*ResolveLlm)(nil),                          // 107: granary.node.v1.ResolveLlm
 	(*TenantLlm)(nil),                           // 108: granary.node.v1.TenantLlm
-	(*ChargeLlmTokens)(nil),                     // 109: granary.node.v1.ChargeLlmTokens
-	(*QueryEmbedding)(nil),                      // 110: granary.node.v1.QueryEmbedding
-	(*SearchPart)(nil),                          // 111: granary.node.v1.SearchPart
-	(*AddedCorrection)(nil),                     // 112: granary.node.v1.AddedCorrection
-	(*CorpusStatistics)(nil),                    // 113: granary.node.v1.CorpusStatistics
-	(*ProfileCounts)(nil),                       // 114: granary.node.v1.ProfileCounts
-	(*SearchSurvey)(nil),                        // 115: granary.node.v1.SearchSurvey
-	(*HitSignals)(nil),                          // 116: granary.node.v1.HitSignals
-	(*SearchPageToken)(nil),                     // 117: granary.node.v1.SearchPageToken
-	nil,                                         // 118: granary.node.v1.ReportAccounts.NamesEntry
-	nil,                                         // 119: granary.node.v1.ReportAccounts.ProvenEntry
-	nil,                                         // 120: granary.node.v1.Error.MetadataEntry
-	nil,                                         // 121: granary.node.v1.ReadEventsResult.DocumentsEntry
-	nil,                                         // 122: granary.node.v1.CorpusStatistics.FrequenciesEntry
-	nil,                                         // 123: granary.node.v1.CorpusStatistics.ProfileWordsEntry
-	nil,                                         // 124: granary.node.v1.CorpusStatistics.ProfileBestEntry
-	nil,                                         // 125: granary.node.v1.SearchSurvey.UnknownWordsEntry
-	nil,                                         // 126: granary.node.v1.SearchSurvey.RareWordsEntry
-	nil,                                         // 127: granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	nil,                                         // 128: granary.node.v1.HitSignals.SimilaritiesEntry
-	(*durationpb.Duration)(nil),                 // 129: google.protobuf.Duration
-	(*v1.TokenScope)(nil),                       // 130: granary.v1.TokenScope
-	(*timestamppb.Timestamp)(nil),               // 131: google.protobuf.Timestamp
-	(*v1.DocumentSpec)(nil),                     // 132: granary.v1.DocumentSpec
-	(*v1.RecordResult)(nil),                     // 133: granary.v1.RecordResult
-	(*v1.Document)(nil),                         // 134: granary.v1.Document
-	(*v1.Event)(nil),                            // 135: granary.v1.Event
-	(*v1.Progress)(nil),                         // 136: granary.v1.Progress
-	(*v1.KnowledgeBase)(nil),                    // 137: granary.v1.KnowledgeBase
-	(*v1.CreateKnowledgeBaseRequest)(nil),       // 138: granary.v1.CreateKnowledgeBaseRequest
-	(*v1.Feedback)(nil),                         // 139: granary.v1.Feedback
-	(*v1.TestQuestion)(nil),                     // 140: granary.v1.TestQuestion
-	(*v1.CreateTestRunRequest)(nil),             // 141: granary.v1.CreateTestRunRequest
-	(*v1.TestRun)(nil),                          // 142: granary.v1.TestRun
-	(*v1.GetKnowledgeBaseRequest)(nil),          // 143: granary.v1.GetKnowledgeBaseRequest
-	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 144: granary.v1.UpdateKnowledgeBaseRequest
-	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 145: granary.v1.DeleteKnowledgeBaseRequest
-	(*v1.GetDocumentRequest)(nil),               // 146: granary.v1.GetDocumentRequest
-	(*v1.ListDocumentsRequest)(nil),             // 147: granary.v1.ListDocumentsRequest
-	(*v1.DeleteDocumentRequest)(nil),            // 148: granary.v1.DeleteDocumentRequest
-	(*v1.CancelDocumentRequest)(nil),            // 149: granary.v1.CancelDocumentRequest
-	(*v1.ReprocessDocumentRequest)(nil),         // 150: granary.v1.ReprocessDocumentRequest
-	(*v1.ListChunksRequest)(nil),                // 151: granary.v1.ListChunksRequest
-	(*v1.GetDocumentTextRequest)(nil),           // 152: granary.v1.GetDocumentTextRequest
-	(*v1.DownloadDocumentRequest)(nil),          // 153: granary.v1.DownloadDocumentRequest
-	(*v1.LocatePassageRequest)(nil),             // 154: granary.v1.LocatePassageRequest
-	(*v1.GetImageRequest)(nil),                  // 155: granary.v1.GetImageRequest
-	(*v1.ListDocumentEventsRequest)(nil),        // 156: granary.v1.ListDocumentEventsRequest
-	(*v1.SearchRequest)(nil),                    // 157: granary.v1.SearchRequest
-	(*v1.SuggestRequest)(nil),                   // 158: granary.v1.SuggestRequest
-	(*v1.QueryTablesRequest)(nil),               // 159: granary.v1.QueryTablesRequest
-	(*v1.SetAccessRuleRequest)(nil),             // 160: granary.v1.SetAccessRuleRequest
-	(*v1.GetAccessRuleRequest)(nil),             // 161: granary.v1.GetAccessRuleRequest
-	(*v1.ListAccessRulesRequest)(nil),           // 162: granary.v1.ListAccessRulesRequest
-	(*v1.DeleteAccessRuleRequest)(nil),          // 163: granary.v1.DeleteAccessRuleRequest
-	(*v1.ExplainAccessRequest)(nil),             // 164: granary.v1.ExplainAccessRequest
-	(*v1.UpdateDocumentRequest)(nil),            // 165: granary.v1.UpdateDocumentRequest
-	(*v1.BatchDeleteDocumentsRequest)(nil),      // 166: granary.v1.BatchDeleteDocumentsRequest
-	(*v1.BatchChangeDocumentsRequest)(nil),      // 167: granary.v1.BatchChangeDocumentsRequest
-	(*v1.CreateSiteRequest)(nil),                // 168: granary.v1.CreateSiteRequest
-	(*v1.GetSiteRequest)(nil),                   // 169: granary.v1.GetSiteRequest
-	(*v1.ListSitesRequest)(nil),                 // 170: granary.v1.ListSitesRequest
-	(*v1.UpdateSiteRequest)(nil),                // 171: granary.v1.UpdateSiteRequest
-	(*v1.DeleteSiteRequest)(nil),                // 172: granary.v1.DeleteSiteRequest
-	(*v1.RunSiteRequest)(nil),                   // 173: granary.v1.RunSiteRequest
-	(*v1.ListSiteRunsRequest)(nil),              // 174: granary.v1.ListSiteRunsRequest
-	(*v1.PreviewSiteRequest)(nil),               // 175: granary.v1.PreviewSiteRequest
-	(*v1.CreateConnectorRequest)(nil),           // 176: granary.v1.CreateConnectorRequest
-	(*v1.GetConnectorRequest)(nil),              // 177: granary.v1.GetConnectorRequest
-	(*v1.ListConnectorsRequest)(nil),            // 178: granary.v1.ListConnectorsRequest
-	(*v1.UpdateConnectorRequest)(nil),           // 179: granary.v1.UpdateConnectorRequest
-	(*v1.DeleteConnectorRequest)(nil),           // 180: granary.v1.DeleteConnectorRequest
-	(*v1.RunConnectorRequest)(nil),              // 181: granary.v1.RunConnectorRequest
-	(*v1.ListConnectorRunsRequest)(nil),         // 182: granary.v1.ListConnectorRunsRequest
-	(*v1.CheckConnectorRequest)(nil),            // 183: granary.v1.CheckConnectorRequest
-	(*v1.PreviewConnectorRequest)(nil),          // 184: granary.v1.PreviewConnectorRequest
-	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 185: granary.v1.RebuildKnowledgeBaseRequest
-	(*v1.ControlRebuildRequest)(nil),            // 186: granary.v1.ControlRebuildRequest
-	(*v1.PromoteRebuildRequest)(nil),            // 187: granary.v1.PromoteRebuildRequest
-	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 188: granary.v1.RollBackKnowledgeBaseRequest
-	(*v1.CheckKnowledgeBaseRequest)(nil),        // 189: granary.v1.CheckKnowledgeBaseRequest
-	(*v1.ListFeedbackRequest)(nil),              // 190: granary.v1.ListFeedbackRequest
-	(*v1.GetAnalyticsRequest)(nil),              // 191: granary.v1.GetAnalyticsRequest
-	(*v1.ListUnansweredQuestionsRequest)(nil),   // 192: granary.v1.ListUnansweredQuestionsRequest
-	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 193: granary.v1.DeleteUnansweredQuestionsRequest
-	(*v1.ListFrequentQueriesRequest)(nil),       // 194: granary.v1.ListFrequentQueriesRequest
-	(*v1.GetAssistantRequest)(nil),              // 195: granary.v1.GetAssistantRequest
-	(*v1.ListTestQuestionsRequest)(nil),         // 196: granary.v1.ListTestQuestionsRequest
-	(*v1.SuggestTestQuestionsRequest)(nil),      // 197: granary.v1.SuggestTestQuestionsRequest
-	(*v1.DeleteTestQuestionsRequest)(nil),       // 198: granary.v1.DeleteTestQuestionsRequest
-	(*v1.ListTestRunsRequest)(nil),              // 199: granary.v1.ListTestRunsRequest
-	(*v1.GetTestRunRequest)(nil),                // 200: granary.v1.GetTestRunRequest
-	(*v1.CreateDraftRequest)(nil),               // 201: granary.v1.CreateDraftRequest
-	(*v1.GetDraftRequest)(nil),                  // 202: granary.v1.GetDraftRequest
-	(*v1.ListDraftsRequest)(nil),                // 203: granary.v1.ListDraftsRequest
-	(*v1.RemoveDraftSourceRequest)(nil),         // 204: granary.v1.RemoveDraftSourceRequest
-	(*v1.PreviewDraftRequest)(nil),              // 205: granary.v1.PreviewDraftRequest
-	(*v1.EstimateDraftRequest)(nil),             // 206: granary.v1.EstimateDraftRequest
-	(*v1.CommitDraftRequest)(nil),               // 207: granary.v1.CommitDraftRequest
-	(*v1.DeleteDraftRequest)(nil),               // 208: granary.v1.DeleteDraftRequest
-	(*v1.BatchUpdateDocumentsRequest)(nil),      // 209: granary.v1.BatchUpdateDocumentsRequest
-	(*v1.BatchCancelDocumentsRequest)(nil),      // 210: granary.v1.BatchCancelDocumentsRequest
-	(*v1.ListRevisionsRequest)(nil),             // 211: granary.v1.ListRevisionsRequest
-	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 212: granary.v1.RestoreKnowledgeBaseRequest
-	(*v1.ListFacetsRequest)(nil),                // 213: granary.v1.ListFacetsRequest
-	(*v1.ListTablesRequest)(nil),                // 214: granary.v1.ListTablesRequest
-	(*v1.ListDocumentsResponse)(nil),            // 215: granary.v1.ListDocumentsResponse
-	(*v1.ListChunksResponse)(nil),               // 216: granary.v1.ListChunksResponse
-	(*v1.GetDocumentTextResponse)(nil),          // 217: granary.v1.GetDocumentTextResponse
-	(*v1.LocatePassageResponse)(nil),            // 218: granary.v1.LocatePassageResponse
-	(*v1.GetImageResponse)(nil),                 // 219: granary.v1.GetImageResponse
-	(*v1.ListDocumentEventsResponse)(nil),       // 220: granary.v1.ListDocumentEventsResponse
-	(*v1.SearchResponse)(nil),                   // 221: granary.v1.SearchResponse
-	(*v1.SuggestResponse)(nil),                  // 222: granary.v1.SuggestResponse
-	(*v1.ListFacetsResponse)(nil),               // 223: granary.v1.ListFacetsResponse
-	(*v1.ListTablesResponse)(nil),               // 224: granary.v1.ListTablesResponse
-	(*v1.QueryTablesResponse)(nil),              // 225: granary.v1.QueryTablesResponse
-	(*v1.AccessRule)(nil),                       // 226: granary.v1.AccessRule
-	(*v1.ListAccessRulesResponse)(nil),          // 227: granary.v1.ListAccessRulesResponse
-	(*v1.ExplainAccessResponse)(nil),            // 228: granary.v1.ExplainAccessResponse
-	(*v1.BatchDeleteDocumentsResponse)(nil),     // 229: granary.v1.BatchDeleteDocumentsResponse
-	(*v1.BatchChangeDocumentsResponse)(nil),     // 230: granary.v1.BatchChangeDocumentsResponse
-	(*v1.Site)(nil),                             // 231: granary.v1.Site
-	(*v1.ListSitesResponse)(nil),                // 232: granary.v1.ListSitesResponse
-	(*v1.SiteRun)(nil),                          // 233: granary.v1.SiteRun
-	(*v1.ListSiteRunsResponse)(nil),             // 234: granary.v1.ListSiteRunsResponse
-	(*v1.PreviewSiteResponse)(nil),              // 235: granary.v1.PreviewSiteResponse
-	(*v1.Connector)(nil),                        // 236: granary.v1.Connector
-	(*v1.ListConnectorsResponse)(nil),           // 237: granary.v1.ListConnectorsResponse
-	(*v1.ConnectorRun)(nil),                     // 238: granary.v1.ConnectorRun
-	(*v1.ListConnectorRunsResponse)(nil),        // 239: granary.v1.ListConnectorRunsResponse
-	(*v1.PreviewConnectorResponse)(nil),         // 240: granary.v1.PreviewConnectorResponse
-	(*v1.CheckConnectorResponse)(nil),           // 241: granary.v1.CheckConnectorResponse
-	(*v1.CheckKnowledgeBaseResponse)(nil),       // 242: granary.v1.CheckKnowledgeBaseResponse
-	(*v1.ListFeedbackResponse)(nil),             // 243: granary.v1.ListFeedbackResponse
-	(*v1.GetAnalyticsResponse)(nil),             // 244: granary.v1.GetAnalyticsResponse
-	(*v1.ListUnansweredQuestionsResponse)(nil),  // 245: granary.v1.ListUnansweredQuestionsResponse
-	(*v1.ListFrequentQueriesResponse)(nil),      // 246: granary.v1.ListFrequentQueriesResponse
-	(*v1.ListTestQuestionsResponse)(nil),        // 247: granary.v1.ListTestQuestionsResponse
-	(*v1.ListTestRunsResponse)(nil),             // 248: granary.v1.ListTestRunsResponse
-	(*v1.Draft)(nil),                            // 249: granary.v1.Draft
-	(*v1.ListDraftsResponse)(nil),               // 250: granary.v1.ListDraftsResponse
-	(*v1.AddDraftSourceResponse)(nil),           // 251: granary.v1.AddDraftSourceResponse
-	(*v1.PreviewDraftResponse)(nil),             // 252: granary.v1.PreviewDraftResponse
-	(*v1.EstimateDraftResponse)(nil),            // 253: granary.v1.EstimateDraftResponse
-	(*v1.CommitDraftResponse)(nil),              // 254: granary.v1.CommitDraftResponse
-	(*v1.BatchCreateDocumentsResponse)(nil),     // 255: granary.v1.BatchCreateDocumentsResponse
-	(*v1.BatchCancelDocumentsResponse)(nil),     // 256: granary.v1.BatchCancelDocumentsResponse
-	(*v1.ListRevisionsResponse)(nil),            // 257: granary.v1.ListRevisionsResponse
-	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 258: granary.v1.RestoreKnowledgeBaseResponse
-	(*v1.Config)(nil),                           // 259: granary.v1.Config
-	(*v1.TenantLimits)(nil),                     // 260: granary.v1.TenantLimits
-	(v1.TenantState)(0),                         // 261: granary.v1.TenantState
-	(*v1.CreateWebhookRequest)(nil),             // 262: granary.v1.CreateWebhookRequest
-	(*v1.RotateWebhookSecretRequest)(nil),       // 263: granary.v1.RotateWebhookSecretRequest
-	(*v1.Webhook)(nil),                          // 264: granary.v1.Webhook
-	(*AppAccess)(nil),                           // 265: granary.node.v1.AppAccess
-	(*v1.IdentityProvider)(nil),                 // 266: granary.v1.IdentityProvider
-	(*v1.CreateMemberRequest)(nil),              // 267: granary.v1.CreateMemberRequest
-	(*v1.Member)(nil),                           // 268: granary.v1.Member
-	(*v1.RevokeSessionsRequest)(nil),            // 269: granary.v1.RevokeSessionsRequest
-	(*v1.PublicKey)(nil),                        // 270: granary.v1.PublicKey
-	(*v1.CreateTenantRequest)(nil),              // 271: granary.v1.CreateTenantRequest
-	(*v1.CreateApiKeyRequest)(nil),              // 272: granary.v1.CreateApiKeyRequest
-	(*v1.CreatePublicKeyRequest)(nil),           // 273: granary.v1.CreatePublicKeyRequest
-	(*v1.GetAssistantResponse)(nil),             // 274: granary.v1.GetAssistantResponse
-	(*v1.GetTenantRequest)(nil),                 // 275: granary.v1.GetTenantRequest
-	(*v1.UpdateTenantConfigRequest)(nil),        // 276: granary.v1.UpdateTenantConfigRequest
-	(*v1.ListKnowledgeBasesRequest)(nil),        // 277: granary.v1.ListKnowledgeBasesRequest
-	(*v1.GetApiKeyRequest)(nil),                 // 278: granary.v1.GetApiKeyRequest
-	(*v1.ListApiKeysRequest)(nil),               // 279: granary.v1.ListApiKeysRequest
-	(*v1.RevokeApiKeyRequest)(nil),              // 280: granary.v1.RevokeApiKeyRequest
-	(*v1.UpdatePublicKeyRequest)(nil),           // 281: granary.v1.UpdatePublicKeyRequest
-	(*v1.RoleBinding)(nil),                      // 282: granary.v1.RoleBinding
-	(*v1.DeleteGroupRequest)(nil),               // 283: granary.v1.DeleteGroupRequest
-	(*v1.ListGroupsRequest)(nil),                // 284: granary.v1.ListGroupsRequest
-	(*v1.ListGroupMembersRequest)(nil),          // 285: granary.v1.ListGroupMembersRequest
-	(*v1.ListSourceAccountsRequest)(nil),        // 286: granary.v1.ListSourceAccountsRequest
-	(*v1.LinkSourceAccountRequest)(nil),         // 287: granary.v1.LinkSourceAccountRequest
-	(*v1.GetMemberRequest)(nil),                 // 288: granary.v1.GetMemberRequest
-	(*v1.ListMembersRequest)(nil),               // 289: granary.v1.ListMembersRequest
-	(*v1.UpdateMemberRequest)(nil),              // 290: granary.v1.UpdateMemberRequest
-	(*v1.DeleteMemberRequest)(nil),              // 291: granary.v1.DeleteMemberRequest
-	(*v1.ResetMemberSecondFactorRequest)(nil),   // 292: granary.v1.ResetMemberSecondFactorRequest
-	(*v1.GetSignInPolicyRequest)(nil),           // 293: granary.v1.GetSignInPolicyRequest
-	(*v1.SignInPolicy)(nil),                     // 294: granary.v1.SignInPolicy
-	(*v1.RemoveRoleBindingRequest)(nil),         // 295: granary.v1.RemoveRoleBindingRequest
-	(*v1.ListRoleBindingsRequest)(nil),          // 296: granary.v1.ListRoleBindingsRequest
-	(*ConnectApp)(nil),                          // 297: granary.node.v1.ConnectApp
-	(*RotateAppToken)(nil),                      // 298: granary.node.v1.RotateAppToken
-	(*ListApps)(nil),                            // 299: granary.node.v1.ListApps
-	(*DisconnectApp)(nil),                       // 300: granary.node.v1.DisconnectApp
-	(*v1.CreateWorkspaceRequest)(nil),           // 301: granary.v1.CreateWorkspaceRequest
-	(*v1.ListWorkspacesRequest)(nil),            // 302: granary.v1.ListWorkspacesRequest
-	(*v1.Workspace)(nil),                        // 303: granary.v1.Workspace
-	(*v1.DeleteWorkspaceRequest)(nil),           // 304: granary.v1.DeleteWorkspaceRequest
-	(*v1.UpdateTenantRequest)(nil),              // 305: granary.v1.UpdateTenantRequest
-	(*v1.SuspendTenantRequest)(nil),             // 306: granary.v1.SuspendTenantRequest
-	(*v1.ResumeTenantRequest)(nil),              // 307: granary.v1.ResumeTenantRequest
-	(*v1.DeleteTenantRequest)(nil),              // 308: granary.v1.DeleteTenantRequest
-	(*v1.UndeleteTenantRequest)(nil),            // 309: granary.v1.UndeleteTenantRequest
-	(*v1.DescribeTenantRequest)(nil),            // 310: granary.v1.DescribeTenantRequest
-	(*v1.GetWorkspaceRequest)(nil),              // 311: granary.v1.GetWorkspaceRequest
-	(*v1.GetUsageRequest)(nil),                  // 312: granary.v1.GetUsageRequest
-	(*v1.RecountUsageRequest)(nil),              // 313: granary.v1.RecountUsageRequest
-	(*v1.GetLlmRequest)(nil),                    // 314: granary.v1.GetLlmRequest
-	(*v1.SetLlmRequest)(nil),                    // 315: granary.v1.SetLlmRequest
-	(*v1.DeleteLlmRequest)(nil),                 // 316: granary.v1.DeleteLlmRequest
-	(*v1.SetIdentityProviderRequest)(nil),       // 317: granary.v1.SetIdentityProviderRequest
-	(*v1.DeleteIdentityProviderRequest)(nil),    // 318: granary.v1.DeleteIdentityProviderRequest
-	(*v1.GetConversationSettingsRequest)(nil),   // 319: granary.v1.GetConversationSettingsRequest
-	(*v1.ConversationSettings)(nil),             // 320: granary.v1.ConversationSettings
-	(*v1.DeleteFileRequest)(nil),                // 321: granary.v1.DeleteFileRequest
-	(*v1.GetWebhookRequest)(nil),                // 322: granary.v1.GetWebhookRequest
-	(*v1.ListWebhooksRequest)(nil),              // 323: granary.v1.ListWebhooksRequest
-	(*v1.UpdateWebhookRequest)(nil),             // 324: granary.v1.UpdateWebhookRequest
-	(*v1.DeleteWebhookRequest)(nil),             // 325: granary.v1.DeleteWebhookRequest
-	(*v1.TestWebhookRequest)(nil),               // 326: granary.v1.TestWebhookRequest
-	(*v1.ListWebhookDeliveriesRequest)(nil),     // 327: granary.v1.ListWebhookDeliveriesRequest
-	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 328: granary.v1.ResendWebhookDeliveriesRequest
-	(*v1.FileSpec)(nil),                         // 329: granary.v1.FileSpec
-	(*v1.File)(nil),                             // 330: granary.v1.File
-	(*v1.Tenant)(nil),                           // 331: granary.v1.Tenant
-	(*v1.ListKnowledgeBasesResponse)(nil),       // 332: granary.v1.ListKnowledgeBasesResponse
-	(*v1.ApiKey)(nil),                           // 333: granary.v1.ApiKey
-	(*v1.ListApiKeysResponse)(nil),              // 334: granary.v1.ListApiKeysResponse
-	(*v1.ListRoleBindingsResponse)(nil),         // 335: granary.v1.ListRoleBindingsResponse
-	(*v1.Group)(nil),                            // 336: granary.v1.Group
-	(*v1.ListGroupsResponse)(nil),               // 337: granary.v1.ListGroupsResponse
-	(*v1.ListGroupMembersResponse)(nil),         // 338: granary.v1.ListGroupMembersResponse
-	(*v1.ListSourceAccountsResponse)(nil),       // 339: granary.v1.ListSourceAccountsResponse
-	(*v1.ListMembersResponse)(nil),              // 340: granary.v1.ListMembersResponse
-	(*v1.GetAccountResponse)(nil),               // 341: granary.v1.GetAccountResponse
-	(*v1.ListWorkspacesResponse)(nil),           // 342: granary.v1.ListWorkspacesResponse
-	(*AppRotation)(nil),                         // 343: granary.node.v1.AppRotation
-	(*v1.ListConnectedAppsResponse)(nil),        // 344: granary.v1.ListConnectedAppsResponse
-	(*v1.CreateTenantResponse)(nil),             // 345: granary.v1.CreateTenantResponse
-	(*v1.Usage)(nil),                            // 346: granary.v1.Usage
-	(*v1.Quota)(nil),                            // 347: granary.v1.Quota
-	(*v1.RecountUsageResponse)(nil),             // 348: granary.v1.RecountUsageResponse
-	(*v1.ListWebhooksResponse)(nil),             // 349: granary.v1.ListWebhooksResponse
-	(*v1.WebhookDelivery)(nil),                  // 350: granary.v1.WebhookDelivery
-	(*v1.ListWebhookDeliveriesResponse)(nil),    // 351: granary.v1.ListWebhookDeliveriesResponse
-	(*v1.TestLlmRequest)(nil),                   // 352: granary.v1.TestLlmRequest
-	(*v1.Llm)(nil),                              // 353: granary.v1.Llm
+	(*RecordStorage)(nil),                       // 109: granary.node.v1.RecordStorage
+	(*ChargeLlmTokens)(nil),                     // 110: granary.node.v1.ChargeLlmTokens
+	(*QueryEmbedding)(nil),                      // 111: granary.node.v1.QueryEmbedding
+	(*SearchPart)(nil),                          // 112: granary.node.v1.SearchPart
+	(*AddedCorrection)(nil),                     // 113: granary.node.v1.AddedCorrection
+	(*CorpusStatistics)(nil),                    // 114: granary.node.v1.CorpusStatistics
+	(*ProfileCounts)(nil),                       // 115: granary.node.v1.ProfileCounts
+	(*SearchSurvey)(nil),                        // 116: granary.node.v1.SearchSurvey
+	(*HitSignals)(nil),                          // 117: granary.node.v1.HitSignals
+	(*SearchPageToken)(nil),                     // 118: granary.node.v1.SearchPageToken
+	nil,                                         // 119: granary.node.v1.ReportAccounts.NamesEntry
+	nil,                                         // 120: granary.node.v1.ReportAccounts.ProvenEntry
+	nil,                                         // 121: granary.node.v1.Error.MetadataEntry
+	nil,                                         // 122: granary.node.v1.ReadEventsResult.DocumentsEntry
+	nil,                                         // 123: granary.node.v1.CorpusStatistics.FrequenciesEntry
+	nil,                                         // 124: granary.node.v1.CorpusStatistics.ProfileWordsEntry
+	nil,                                         // 125: granary.node.v1.CorpusStatistics.ProfileBestEntry
+	nil,                                         // 126: granary.node.v1.SearchSurvey.UnknownWordsEntry
+	nil,                                         // 127: granary.node.v1.SearchSurvey.RareWordsEntry
+	nil,                                         // 128: granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	nil,                                         // 129: granary.node.v1.HitSignals.SimilaritiesEntry
+	(*durationpb.Duration)(nil),                 // 130: google.protobuf.Duration
+	(*v1.TokenScope)(nil),                       // 131: granary.v1.TokenScope
+	(*timestamppb.Timestamp)(nil),               // 132: google.protobuf.Timestamp
+	(*v1.DocumentSpec)(nil),                     // 133: granary.v1.DocumentSpec
+	(*v1.RecordResult)(nil),                     // 134: granary.v1.RecordResult
+	(*v1.Document)(nil),                         // 135: granary.v1.Document
+	(*v1.Event)(nil),                            // 136: granary.v1.Event
+	(*v1.Progress)(nil),                         // 137: granary.v1.Progress
+	(*v1.KnowledgeBase)(nil),                    // 138: granary.v1.KnowledgeBase
+	(*v1.CreateKnowledgeBaseRequest)(nil),       // 139: granary.v1.CreateKnowledgeBaseRequest
+	(*v1.Feedback)(nil),                         // 140: granary.v1.Feedback
+	(*v1.TestQuestion)(nil),                     // 141: granary.v1.TestQuestion
+	(*v1.CreateTestRunRequest)(nil),             // 142: granary.v1.CreateTestRunRequest
+	(*v1.TestRun)(nil),                          // 143: granary.v1.TestRun
+	(*v1.GetKnowledgeBaseRequest)(nil),          // 144: granary.v1.GetKnowledgeBaseRequest
+	(*v1.UpdateKnowledgeBaseRequest)(nil),       // 145: granary.v1.UpdateKnowledgeBaseRequest
+	(*v1.DeleteKnowledgeBaseRequest)(nil),       // 146: granary.v1.DeleteKnowledgeBaseRequest
+	(*v1.GetDocumentRequest)(nil),               // 147: granary.v1.GetDocumentRequest
+	(*v1.ListDocumentsRequest)(nil),             // 148: granary.v1.ListDocumentsRequest
+	(*v1.DeleteDocumentRequest)(nil),            // 149: granary.v1.DeleteDocumentRequest
+	(*v1.CancelDocumentRequest)(nil),            // 150: granary.v1.CancelDocumentRequest
+	(*v1.ReprocessDocumentRequest)(nil),         // 151: granary.v1.ReprocessDocumentRequest
+	(*v1.ListChunksRequest)(nil),                // 152: granary.v1.ListChunksRequest
+	(*v1.GetDocumentTextRequest)(nil),           // 153: granary.v1.GetDocumentTextRequest
+	(*v1.DownloadDocumentRequest)(nil),          // 154: granary.v1.DownloadDocumentRequest
+	(*v1.LocatePassageRequest)(nil),             // 155: granary.v1.LocatePassageRequest
+	(*v1.GetImageRequest)(nil),                  // 156: granary.v1.GetImageRequest
+	(*v1.ListDocumentEventsRequest)(nil),        // 157: granary.v1.ListDocumentEventsRequest
+	(*v1.SearchRequest)(nil),                    // 158: granary.v1.SearchRequest
+	(*v1.SuggestRequest)(nil),                   // 159: granary.v1.SuggestRequest
+	(*v1.QueryTablesRequest)(nil),               // 160: granary.v1.QueryTablesRequest
+	(*v1.SetAccessRuleRequest)(nil),             // 161: granary.v1.SetAccessRuleRequest
+	(*v1.GetAccessRuleRequest)(nil),             // 162: granary.v1.GetAccessRuleRequest
+	(*v1.ListAccessRulesRequest)(nil),           // 163: granary.v1.ListAccessRulesRequest
+	(*v1.DeleteAccessRuleRequest)(nil),          // 164: granary.v1.DeleteAccessRuleRequest
+	(*v1.ExplainAccessRequest)(nil),             // 165: granary.v1.ExplainAccessRequest
+	(*v1.UpdateDocumentRequest)(nil),            // 166: granary.v1.UpdateDocumentRequest
+	(*v1.BatchDeleteDocumentsRequest)(nil),      // 167: granary.v1.BatchDeleteDocumentsRequest
+	(*v1.BatchChangeDocumentsRequest)(nil),      // 168: granary.v1.BatchChangeDocumentsRequest
+	(*v1.CreateSiteRequest)(nil),                // 169: granary.v1.CreateSiteRequest
+	(*v1.GetSiteRequest)(nil),                   // 170: granary.v1.GetSiteRequest
+	(*v1.ListSitesRequest)(nil),                 // 171: granary.v1.ListSitesRequest
+	(*v1.UpdateSiteRequest)(nil),                // 172: granary.v1.UpdateSiteRequest
+	(*v1.DeleteSiteRequest)(nil),                // 173: granary.v1.DeleteSiteRequest
+	(*v1.RunSiteRequest)(nil),                   // 174: granary.v1.RunSiteRequest
+	(*v1.ListSiteRunsRequest)(nil),              // 175: granary.v1.ListSiteRunsRequest
+	(*v1.PreviewSiteRequest)(nil),               // 176: granary.v1.PreviewSiteRequest
+	(*v1.CreateConnectorRequest)(nil),           // 177: granary.v1.CreateConnectorRequest
+	(*v1.GetConnectorRequest)(nil),              // 178: granary.v1.GetConnectorRequest
+	(*v1.ListConnectorsRequest)(nil),            // 179: granary.v1.ListConnectorsRequest
+	(*v1.UpdateConnectorRequest)(nil),           // 180: granary.v1.UpdateConnectorRequest
+	(*v1.DeleteConnectorRequest)(nil),           // 181: granary.v1.DeleteConnectorRequest
+	(*v1.RunConnectorRequest)(nil),              // 182: granary.v1.RunConnectorRequest
+	(*v1.ListConnectorRunsRequest)(nil),         // 183: granary.v1.ListConnectorRunsRequest
+	(*v1.CheckConnectorRequest)(nil),            // 184: granary.v1.CheckConnectorRequest
+	(*v1.PreviewConnectorRequest)(nil),          // 185: granary.v1.PreviewConnectorRequest
+	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 186: granary.v1.RebuildKnowledgeBaseRequest
+	(*v1.ControlRebuildRequest)(nil),            // 187: granary.v1.ControlRebuildRequest
+	(*v1.PromoteRebuildRequest)(nil),            // 188: granary.v1.PromoteRebuildRequest
+	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 189: granary.v1.RollBackKnowledgeBaseRequest
+	(*v1.CheckKnowledgeBaseRequest)(nil),        // 190: granary.v1.CheckKnowledgeBaseRequest
+	(*v1.ListFeedbackRequest)(nil),              // 191: granary.v1.ListFeedbackRequest
+	(*v1.GetAnalyticsRequest)(nil),              // 192: granary.v1.GetAnalyticsRequest
+	(*v1.ListUnansweredQuestionsRequest)(nil),   // 193: granary.v1.ListUnansweredQuestionsRequest
+	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 194: granary.v1.DeleteUnansweredQuestionsRequest
+	(*v1.ListFrequentQueriesRequest)(nil),       // 195: granary.v1.ListFrequentQueriesRequest
+	(*v1.GetAssistantRequest)(nil),              // 196: granary.v1.GetAssistantRequest
+	(*v1.ListTestQuestionsRequest)(nil),         // 197: granary.v1.ListTestQuestionsRequest
+	(*v1.SuggestTestQuestionsRequest)(nil),      // 198: granary.v1.SuggestTestQuestionsRequest
+	(*v1.DeleteTestQuestionsRequest)(nil),       // 199: granary.v1.DeleteTestQuestionsRequest
+	(*v1.ListTestRunsRequest)(nil),              // 200: granary.v1.ListTestRunsRequest
+	(*v1.GetTestRunRequest)(nil),                // 201: granary.v1.GetTestRunRequest
+	(*v1.CreateDraftRequest)(nil),               // 202: granary.v1.CreateDraftRequest
+	(*v1.GetDraftRequest)(nil),                  // 203: granary.v1.GetDraftRequest
+	(*v1.ListDraftsRequest)(nil),                // 204: granary.v1.ListDraftsRequest
+	(*v1.RemoveDraftSourceRequest)(nil),         // 205: granary.v1.RemoveDraftSourceRequest
+	(*v1.PreviewDraftRequest)(nil),              // 206: granary.v1.PreviewDraftRequest
+	(*v1.EstimateDraftRequest)(nil),             // 207: granary.v1.EstimateDraftRequest
+	(*v1.CommitDraftRequest)(nil),               // 208: granary.v1.CommitDraftRequest
+	(*v1.DeleteDraftRequest)(nil),               // 209: granary.v1.DeleteDraftRequest
+	(*v1.BatchUpdateDocumentsRequest)(nil),      // 210: granary.v1.BatchUpdateDocumentsRequest
+	(*v1.BatchCancelDocumentsRequest)(nil),      // 211: granary.v1.BatchCancelDocumentsRequest
+	(*v1.ListRevisionsRequest)(nil),             // 212: granary.v1.ListRevisionsRequest
+	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 213: granary.v1.RestoreKnowledgeBaseRequest
+	(*v1.ListFacetsRequest)(nil),                // 214: granary.v1.ListFacetsRequest
+	(*v1.ListTablesRequest)(nil),                // 215: granary.v1.ListTablesRequest
+	(*v1.ListDocumentsResponse)(nil),            // 216: granary.v1.ListDocumentsResponse
+	(*v1.ListChunksResponse)(nil),               // 217: granary.v1.ListChunksResponse
+	(*v1.GetDocumentTextResponse)(nil),          // 218: granary.v1.GetDocumentTextResponse
+	(*v1.LocatePassageResponse)(nil),            // 219: granary.v1.LocatePassageResponse
+	(*v1.GetImageResponse)(nil),                 // 220: granary.v1.GetImageResponse
+	(*v1.ListDocumentEventsResponse)(nil),       // 221: granary.v1.ListDocumentEventsResponse
+	(*v1.SearchResponse)(nil),                   // 222: granary.v1.SearchResponse
+	(*v1.SuggestResponse)(nil),                  // 223: granary.v1.SuggestResponse
+	(*v1.ListFacetsResponse)(nil),               // 224: granary.v1.ListFacetsResponse
+	(*v1.ListTablesResponse)(nil),               // 225: granary.v1.ListTablesResponse
+	(*v1.QueryTablesResponse)(nil),              // 226: granary.v1.QueryTablesResponse
+	(*v1.AccessRule)(nil),                       // 227: granary.v1.AccessRule
+	(*v1.ListAccessRulesResponse)(nil),          // 228: granary.v1.ListAccessRulesResponse
+	(*v1.ExplainAccessResponse)(nil),            // 229: granary.v1.ExplainAccessResponse
+	(*v1.BatchDeleteDocumentsResponse)(nil),     // 230: granary.v1.BatchDeleteDocumentsResponse
+	(*v1.BatchChangeDocumentsResponse)(nil),     // 231: granary.v1.BatchChangeDocumentsResponse
+	(*v1.Site)(nil),                             // 232: granary.v1.Site
+	(*v1.ListSitesResponse)(nil),                // 233: granary.v1.ListSitesResponse
+	(*v1.SiteRun)(nil),                          // 234: granary.v1.SiteRun
+	(*v1.ListSiteRunsResponse)(nil),             // 235: granary.v1.ListSiteRunsResponse
+	(*v1.PreviewSiteResponse)(nil),              // 236: granary.v1.PreviewSiteResponse
+	(*v1.Connector)(nil),                        // 237: granary.v1.Connector
+	(*v1.ListConnectorsResponse)(nil),           // 238: granary.v1.ListConnectorsResponse
+	(*v1.ConnectorRun)(nil),                     // 239: granary.v1.ConnectorRun
+	(*v1.ListConnectorRunsResponse)(nil),        // 240: granary.v1.ListConnectorRunsResponse
+	(*v1.PreviewConnectorResponse)(nil),         // 241: granary.v1.PreviewConnectorResponse
+	(*v1.CheckConnectorResponse)(nil),           // 242: granary.v1.CheckConnectorResponse
+	(*v1.CheckKnowledgeBaseResponse)(nil),       // 243: granary.v1.CheckKnowledgeBaseResponse
+	(*v1.ListFeedbackResponse)(nil),             // 244: granary.v1.ListFeedbackResponse
+	(*v1.GetAnalyticsResponse)(nil),             // 245: granary.v1.GetAnalyticsResponse
+	(*v1.ListUnansweredQuestionsResponse)(nil),  // 246: granary.v1.ListUnansweredQuestionsResponse
+	(*v1.ListFrequentQueriesResponse)(nil),      // 247: granary.v1.ListFrequentQueriesResponse
+	(*v1.ListTestQuestionsResponse)(nil),        // 248: granary.v1.ListTestQuestionsResponse
+	(*v1.ListTestRunsResponse)(nil),             // 249: granary.v1.ListTestRunsResponse
+	(*v1.Draft)(nil),                            // 250: granary.v1.Draft
+	(*v1.ListDraftsResponse)(nil),               // 251: granary.v1.ListDraftsResponse
+	(*v1.AddDraftSourceResponse)(nil),           // 252: granary.v1.AddDraftSourceResponse
+	(*v1.PreviewDraftResponse)(nil),             // 253: granary.v1.PreviewDraftResponse
+	(*v1.EstimateDraftResponse)(nil),            // 254: granary.v1.EstimateDraftResponse
+	(*v1.CommitDraftResponse)(nil),              // 255: granary.v1.CommitDraftResponse
+	(*v1.BatchCreateDocumentsResponse)(nil),     // 256: granary.v1.BatchCreateDocumentsResponse
+	(*v1.BatchCancelDocumentsResponse)(nil),     // 257: granary.v1.BatchCancelDocumentsResponse
+	(*v1.ListRevisionsResponse)(nil),            // 258: granary.v1.ListRevisionsResponse
+	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 259: granary.v1.RestoreKnowledgeBaseResponse
+	(*v1.Config)(nil),                           // 260: granary.v1.Config
+	(*v1.TenantLimits)(nil),                     // 261: granary.v1.TenantLimits
+	(v1.TenantState)(0),                         // 262: granary.v1.TenantState
+	(*v1.CreateWebhookRequest)(nil),             // 263: granary.v1.CreateWebhookRequest
+	(*v1.RotateWebhookSecretRequest)(nil),       // 264: granary.v1.RotateWebhookSecretRequest
+	(*v1.Webhook)(nil),                          // 265: granary.v1.Webhook
+	(*AppAccess)(nil),                           // 266: granary.node.v1.AppAccess
+	(*v1.IdentityProvider)(nil),                 // 267: granary.v1.IdentityProvider
+	(*v1.CreateMemberRequest)(nil),              // 268: granary.v1.CreateMemberRequest
+	(*v1.Member)(nil),                           // 269: granary.v1.Member
+	(*v1.RevokeSessionsRequest)(nil),            // 270: granary.v1.RevokeSessionsRequest
+	(*v1.PublicKey)(nil),                        // 271: granary.v1.PublicKey
+	(*v1.CreateTenantRequest)(nil),              // 272: granary.v1.CreateTenantRequest
+	(*v1.CreateApiKeyRequest)(nil),              // 273: granary.v1.CreateApiKeyRequest
+	(*v1.CreatePublicKeyRequest)(nil),           // 274: granary.v1.CreatePublicKeyRequest
+	(*v1.GetAssistantResponse)(nil),             // 275: granary.v1.GetAssistantResponse
+	(*v1.GetTenantRequest)(nil),                 // 276: granary.v1.GetTenantRequest
+	(*v1.UpdateTenantConfigRequest)(nil),        // 277: granary.v1.UpdateTenantConfigRequest
+	(*v1.ListKnowledgeBasesRequest)(nil),        // 278: granary.v1.ListKnowledgeBasesRequest
+	(*v1.GetApiKeyRequest)(nil),                 // 279: granary.v1.GetApiKeyRequest
+	(*v1.ListApiKeysRequest)(nil),               // 280: granary.v1.ListApiKeysRequest
+	(*v1.RevokeApiKeyRequest)(nil),              // 281: granary.v1.RevokeApiKeyRequest
+	(*v1.UpdatePublicKeyRequest)(nil),           // 282: granary.v1.UpdatePublicKeyRequest
+	(*v1.RoleBinding)(nil),                      // 283: granary.v1.RoleBinding
+	(*v1.DeleteGroupRequest)(nil),               // 284: granary.v1.DeleteGroupRequest
+	(*v1.ListGroupsRequest)(nil),                // 285: granary.v1.ListGroupsRequest
+	(*v1.ListGroupMembersRequest)(nil),          // 286: granary.v1.ListGroupMembersRequest
+	(*v1.ListSourceAccountsRequest)(nil),        // 287: granary.v1.ListSourceAccountsRequest
+	(*v1.LinkSourceAccountRequest)(nil),         // 288: granary.v1.LinkSourceAccountRequest
+	(*v1.GetMemberRequest)(nil),                 // 289: granary.v1.GetMemberRequest
+	(*v1.ListMembersRequest)(nil),               // 290: granary.v1.ListMembersRequest
+	(*v1.UpdateMemberRequest)(nil),              // 291: granary.v1.UpdateMemberRequest
+	(*v1.DeleteMemberRequest)(nil),              // 292: granary.v1.DeleteMemberRequest
+	(*v1.ResetMemberSecondFactorRequest)(nil),   // 293: granary.v1.ResetMemberSecondFactorRequest
+	(*v1.GetSignInPolicyRequest)(nil),           // 294: granary.v1.GetSignInPolicyRequest
+	(*v1.SignInPolicy)(nil),                     // 295: granary.v1.SignInPolicy
+	(*v1.RemoveRoleBindingRequest)(nil),         // 296: granary.v1.RemoveRoleBindingRequest
+	(*v1.ListRoleBindingsRequest)(nil),          // 297: granary.v1.ListRoleBindingsRequest
+	(*ConnectApp)(nil),                          // 298: granary.node.v1.ConnectApp
+	(*RotateAppToken)(nil),                      // 299: granary.node.v1.RotateAppToken
+	(*ListApps)(nil),                            // 300: granary.node.v1.ListApps
+	(*DisconnectApp)(nil),                       // 301: granary.node.v1.DisconnectApp
+	(*v1.CreateWorkspaceRequest)(nil),           // 302: granary.v1.CreateWorkspaceRequest
+	(*v1.ListWorkspacesRequest)(nil),            // 303: granary.v1.ListWorkspacesRequest
+	(*v1.Workspace)(nil),                        // 304: granary.v1.Workspace
+	(*v1.DeleteWorkspaceRequest)(nil),           // 305: granary.v1.DeleteWorkspaceRequest
+	(*v1.UpdateTenantRequest)(nil),              // 306: granary.v1.UpdateTenantRequest
+	(*v1.SuspendTenantRequest)(nil),             // 307: granary.v1.SuspendTenantRequest
+	(*v1.ResumeTenantRequest)(nil),              // 308: granary.v1.ResumeTenantRequest
+	(*v1.DeleteTenantRequest)(nil),              // 309: granary.v1.DeleteTenantRequest
+	(*v1.UndeleteTenantRequest)(nil),            // 310: granary.v1.UndeleteTenantRequest
+	(*v1.DescribeTenantRequest)(nil),            // 311: granary.v1.DescribeTenantRequest
+	(*v1.GetWorkspaceRequest)(nil),              // 312: granary.v1.GetWorkspaceRequest
+	(*v1.GetUsageRequest)(nil),                  // 313: granary.v1.GetUsageRequest
+	(*v1.RecountUsageRequest)(nil),              // 314: granary.v1.RecountUsageRequest
+	(*v1.GetLlmRequest)(nil),                    // 315: granary.v1.GetLlmRequest
+	(*v1.SetLlmRequest)(nil),                    // 316: granary.v1.SetLlmRequest
+	(*v1.DeleteLlmRequest)(nil),                 // 317: granary.v1.DeleteLlmRequest
+	(*v1.SetIdentityProviderRequest)(nil),       // 318: granary.v1.SetIdentityProviderRequest
+	(*v1.DeleteIdentityProviderRequest)(nil),    // 319: granary.v1.DeleteIdentityProviderRequest
+	(*v1.GetConversationSettingsRequest)(nil),   // 320: granary.v1.GetConversationSettingsRequest
+	(*v1.ConversationSettings)(nil),             // 321: granary.v1.ConversationSettings
+	(*v1.DeleteFileRequest)(nil),                // 322: granary.v1.DeleteFileRequest
+	(*v1.GetWebhookRequest)(nil),                // 323: granary.v1.GetWebhookRequest
+	(*v1.ListWebhooksRequest)(nil),              // 324: granary.v1.ListWebhooksRequest
+	(*v1.UpdateWebhookRequest)(nil),             // 325: granary.v1.UpdateWebhookRequest
+	(*v1.DeleteWebhookRequest)(nil),             // 326: granary.v1.DeleteWebhookRequest
+	(*v1.TestWebhookRequest)(nil),               // 327: granary.v1.TestWebhookRequest
+	(*v1.ListWebhookDeliveriesRequest)(nil),     // 328: granary.v1.ListWebhookDeliveriesRequest
+	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 329: granary.v1.ResendWebhookDeliveriesRequest
+	(*v1.FileSpec)(nil),                         // 330: granary.v1.FileSpec
+	(*v1.File)(nil),                             // 331: granary.v1.File
+	(*v1.Tenant)(nil),                           // 332: granary.v1.Tenant
+	(*v1.ListKnowledgeBasesResponse)(nil),       // 333: granary.v1.ListKnowledgeBasesResponse
+	(*v1.ApiKey)(nil),                           // 334: granary.v1.ApiKey
+	(*v1.ListApiKeysResponse)(nil),              // 335: granary.v1.ListApiKeysResponse
+	(*v1.ListRoleBindingsResponse)(nil),         // 336: granary.v1.ListRoleBindingsResponse
+	(*v1.Group)(nil),                            // 337: granary.v1.Group
+	(*v1.ListGroupsResponse)(nil),               // 338: granary.v1.ListGroupsResponse
+	(*v1.ListGroupMembersResponse)(nil),         // 339: granary.v1.ListGroupMembersResponse
+	(*v1.ListSourceAccountsResponse)(nil),       // 340: granary.v1.ListSourceAccountsResponse
+	(*v1.ListMembersResponse)(nil),              // 341: granary.v1.ListMembersResponse
+	(*v1.GetAccountResponse)(nil),               // 342: granary.v1.GetAccountResponse
+	(*v1.ListWorkspacesResponse)(nil),           // 343: granary.v1.ListWorkspacesResponse
+	(*AppRotation)(nil),                         // 344: granary.node.v1.AppRotation
+	(*v1.ListConnectedAppsResponse)(nil),        // 345: granary.v1.ListConnectedAppsResponse
+	(*v1.CreateTenantResponse)(nil),             // 346: granary.v1.CreateTenantResponse
+	(*v1.Usage)(nil),                            // 347: granary.v1.Usage
+	(*v1.Quota)(nil),                            // 348: granary.v1.Quota
+	(*v1.RecountUsageResponse)(nil),             // 349: granary.v1.RecountUsageResponse
+	(*v1.ListWebhooksResponse)(nil),             // 350: granary.v1.ListWebhooksResponse
+	(*v1.WebhookDelivery)(nil),                  // 351: granary.v1.WebhookDelivery
+	(*v1.ListWebhookDeliveriesResponse)(nil),    // 352: granary.v1.ListWebhookDeliveriesResponse
+	(*v1.TestLlmRequest)(nil),                   // 353: granary.v1.TestLlmRequest
+	(*v1.Llm)(nil),                              // 354: granary.v1.Llm
 }
 var file_granary_node_v1_node_proto_depIdxs = []int32{
-	129, // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
+	130, // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
 	4,   // 1: granary.node.v1.Header.grants:type_name -> granary.node.v1.Grant
 	2,   // 2: granary.node.v1.Header.scoped_caller:type_name -> granary.node.v1.ScopedCaller
 	5,   // 3: granary.node.v1.Header.reader:type_name -> granary.node.v1.Reader
 	5,   // 4: granary.node.v1.Header.as_user:type_name -> granary.node.v1.Reader
-	130, // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
-	131, // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
-	118, // 7: granary.node.v1.ReportAccounts.names:type_name -> granary.node.v1.ReportAccounts.NamesEntry
-	119, // 8: granary.node.v1.ReportAccounts.proven:type_name -> granary.node.v1.ReportAccounts.ProvenEntry
-	120, // 9: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
+	131, // 5: granary.node.v1.ScopedTokenClaims.scope:type_name -> granary.v1.TokenScope
+	132, // 6: granary.node.v1.ScopedTokenClaims.expire_time:type_name -> google.protobuf.Timestamp
+	119, // 7: granary.node.v1.ReportAccounts.names:type_name -> granary.node.v1.ReportAccounts.NamesEntry
+	120, // 8: granary.node.v1.ReportAccounts.proven:type_name -> granary.node.v1.ReportAccounts.ProvenEntry
+	121, // 9: granary.node.v1.Error.metadata:type_name -> granary.node.v1.Error.MetadataEntry
 	15,  // 10: granary.node.v1.Error.fields:type_name -> granary.node.v1.FieldViolation
-	129, // 11: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
-	132, // 12: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
+	130, // 11: granary.node.v1.Error.retry_after:type_name -> google.protobuf.Duration
+	133, // 12: granary.node.v1.AddDocument.spec:type_name -> granary.v1.DocumentSpec
 	16,  // 13: granary.node.v1.AddDocument.source:type_name -> granary.node.v1.SourceRef
 	17,  // 14: granary.node.v1.AddDocuments.documents:type_name -> granary.node.v1.AddDocument
 	17,  // 15: granary.node.v1.UpsertDocuments.documents:type_name -> granary.node.v1.AddDocument
-	133, // 16: granary.node.v1.RecordResults.results:type_name -> granary.v1.RecordResult
+	134, // 16: granary.node.v1.RecordResults.results:type_name -> granary.v1.RecordResult
 	17,  // 17: granary.node.v1.AddEach.documents:type_name -> granary.node.v1.AddDocument
 	23,  // 18: granary.node.v1.AddEachResults.results:type_name -> granary.node.v1.AddEachResult
 	27,  // 19: granary.node.v1.AddEachResult.added:type_name -> granary.node.v1.AddDocumentResult
 	14,  // 20: granary.node.v1.AddEachResult.error:type_name -> granary.node.v1.Error
 	17,  // 21: granary.node.v1.SyncItem.document:type_name -> granary.node.v1.AddDocument
-	134, // 22: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
-	132, // 23: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
+	135, // 22: granary.node.v1.AddDocumentResult.document:type_name -> granary.v1.Document
+	133, // 23: granary.node.v1.AddDraftSource.spec:type_name -> granary.v1.DocumentSpec
 	16,  // 24: granary.node.v1.AddDraftSource.source:type_name -> granary.node.v1.SourceRef
-	129, // 25: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
-	131, // 26: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
-	135, // 27: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
-	136, // 28: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
-	121, // 29: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
-	137, // 30: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	130, // 25: granary.node.v1.ReadEvents.wait:type_name -> google.protobuf.Duration
+	132, // 26: granary.node.v1.ReadEvents.since:type_name -> google.protobuf.Timestamp
+	136, // 27: granary.node.v1.ReadEventsResult.events:type_name -> granary.v1.Event
+	137, // 28: granary.node.v1.ReadEventsResult.progress:type_name -> granary.v1.Progress
+	122, // 29: granary.node.v1.ReadEventsResult.documents:type_name -> granary.node.v1.ReadEventsResult.DocumentsEntry
+	138, // 30: granary.node.v1.ExportPage.knowledge_base:type_name -> granary.v1.KnowledgeBase
 	35,  // 31: granary.node.v1.ExportPage.documents:type_name -> granary.node.v1.ExportDocument
-	132, // 32: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
+	133, // 32: granary.node.v1.ExportDocument.spec:type_name -> granary.v1.DocumentSpec
 	16,  // 33: granary.node.v1.ExportDocument.source:type_name -> granary.node.v1.SourceRef
-	134, // 34: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
-	138, // 35: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	139, // 36: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
-	140, // 37: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
-	141, // 38: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
-	142, // 39: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
+	135, // 34: granary.node.v1.ExportDocument.document:type_name -> granary.v1.Document
+	139, // 35: granary.node.v1.BeginImport.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	140, // 36: granary.node.v1.GiveFeedback.feedback:type_name -> granary.v1.Feedback
+	141, // 37: granary.node.v1.SetTestQuestions.questions:type_name -> granary.v1.TestQuestion
+	142, // 38: granary.node.v1.RecordTestRun.request:type_name -> granary.v1.CreateTestRunRequest
+	143, // 39: granary.node.v1.RecordTestRun.run:type_name -> granary.v1.TestRun
 	1,   // 40: granary.node.v1.KnowledgeBaseCall.header:type_name -> granary.node.v1.Header
-	110, // 41: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
-	111, // 42: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
-	138, // 43: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
-	143, // 44: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
-	144, // 45: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
-	145, // 46: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
+	111, // 41: granary.node.v1.KnowledgeBaseCall.query_embeddings:type_name -> granary.node.v1.QueryEmbedding
+	112, // 42: granary.node.v1.KnowledgeBaseCall.search_part:type_name -> granary.node.v1.SearchPart
+	139, // 43: granary.node.v1.KnowledgeBaseCall.create:type_name -> granary.v1.CreateKnowledgeBaseRequest
+	144, // 44: granary.node.v1.KnowledgeBaseCall.get:type_name -> granary.v1.GetKnowledgeBaseRequest
+	145, // 45: granary.node.v1.KnowledgeBaseCall.update:type_name -> granary.v1.UpdateKnowledgeBaseRequest
+	146, // 46: granary.node.v1.KnowledgeBaseCall.delete:type_name -> granary.v1.DeleteKnowledgeBaseRequest
 	17,  // 47: granary.node.v1.KnowledgeBaseCall.add_document:type_name -> granary.node.v1.AddDocument
-	146, // 48: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
-	147, // 49: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
-	148, // 50: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
-	149, // 51: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
-	150, // 52: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
-	151, // 53: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
-	152, // 54: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
-	153, // 55: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
-	154, // 56: granary.node.v1.KnowledgeBaseCall.locate_passage:type_name -> granary.v1.LocatePassageRequest
-	155, // 57: granary.node.v1.KnowledgeBaseCall.get_image:type_name -> granary.v1.GetImageRequest
-	156, // 58: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
-	157, // 59: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
-	158, // 60: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
+	147, // 48: granary.node.v1.KnowledgeBaseCall.get_document:type_name -> granary.v1.GetDocumentRequest
+	148, // 49: granary.node.v1.KnowledgeBaseCall.list_documents:type_name -> granary.v1.ListDocumentsRequest
+	149, // 50: granary.node.v1.KnowledgeBaseCall.delete_document:type_name -> granary.v1.DeleteDocumentRequest
+	150, // 51: granary.node.v1.KnowledgeBaseCall.cancel_document:type_name -> granary.v1.CancelDocumentRequest
+	151, // 52: granary.node.v1.KnowledgeBaseCall.reprocess_document:type_name -> granary.v1.ReprocessDocumentRequest
+	152, // 53: granary.node.v1.KnowledgeBaseCall.list_chunks:type_name -> granary.v1.ListChunksRequest
+	153, // 54: granary.node.v1.KnowledgeBaseCall.get_text:type_name -> granary.v1.GetDocumentTextRequest
+	154, // 55: granary.node.v1.KnowledgeBaseCall.find_source:type_name -> granary.v1.DownloadDocumentRequest
+	155, // 56: granary.node.v1.KnowledgeBaseCall.locate_passage:type_name -> granary.v1.LocatePassageRequest
+	156, // 57: granary.node.v1.KnowledgeBaseCall.get_image:type_name -> granary.v1.GetImageRequest
+	157, // 58: granary.node.v1.KnowledgeBaseCall.list_document_events:type_name -> granary.v1.ListDocumentEventsRequest
+	158, // 59: granary.node.v1.KnowledgeBaseCall.search:type_name -> granary.v1.SearchRequest
+	159, // 60: granary.node.v1.KnowledgeBaseCall.suggest:type_name -> granary.v1.SuggestRequest
 	44,  // 61: granary.node.v1.KnowledgeBaseCall.list_facets:type_name -> granary.node.v1.ListFacets
 	45,  // 62: granary.node.v1.KnowledgeBaseCall.list_tables:type_name -> granary.node.v1.ListTables
-	159, // 63: granary.node.v1.KnowledgeBaseCall.query_tables:type_name -> granary.v1.QueryTablesRequest
-	160, // 64: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
-	161, // 65: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
-	162, // 66: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
-	163, // 67: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
-	164, // 68: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
+	160, // 63: granary.node.v1.KnowledgeBaseCall.query_tables:type_name -> granary.v1.QueryTablesRequest
+	161, // 64: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
+	162, // 65: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
+	163, // 66: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
+	164, // 67: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
+	165, // 68: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
 	12,  // 69: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
 	9,   // 70: granary.node.v1.KnowledgeBaseCall.check_replaced_text:type_name -> granary.node.v1.CheckReplacedText
 	10,  // 71: granary.node.v1.KnowledgeBaseCall.count_allowed:type_name -> granary.node.v1.CountAllowed
@@ -14253,337 +14326,339 @@ var file_granary_node_v1_node_proto_depIdxs = []int32{
 	100, // 79: granary.node.v1.KnowledgeBaseCall.erase_feedback:type_name -> granary.node.v1.EraseFeedback
 	37,  // 80: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
 	31,  // 81: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
-	165, // 82: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
-	166, // 83: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
-	167, // 84: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
-	168, // 85: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
-	169, // 86: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
-	170, // 87: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
-	171, // 88: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
-	172, // 89: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
-	173, // 90: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
-	174, // 91: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
-	175, // 92: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
+	166, // 82: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
+	167, // 83: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
+	168, // 84: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
+	169, // 85: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
+	170, // 86: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
+	171, // 87: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
+	172, // 88: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
+	173, // 89: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
+	174, // 90: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
+	175, // 91: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
+	176, // 92: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
 	25,  // 93: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
-	176, // 94: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
-	177, // 95: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
-	178, // 96: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
-	179, // 97: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
-	180, // 98: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
-	181, // 99: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
-	182, // 100: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
-	183, // 101: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
-	184, // 102: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
+	177, // 94: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
+	178, // 95: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
+	179, // 96: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
+	180, // 97: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
+	181, // 98: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
+	182, // 99: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
+	183, // 100: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
+	184, // 101: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
+	185, // 102: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
 	26,  // 103: granary.node.v1.KnowledgeBaseCall.sync_item:type_name -> granary.node.v1.SyncItem
-	185, // 104: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
-	186, // 105: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
-	187, // 106: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
-	188, // 107: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
-	189, // 108: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
+	186, // 104: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
+	187, // 105: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
+	188, // 106: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
+	189, // 107: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
+	190, // 108: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
 	38,  // 109: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
-	190, // 110: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
-	191, // 111: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
-	192, // 112: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
-	193, // 113: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
-	194, // 114: granary.node.v1.KnowledgeBaseCall.list_frequent:type_name -> granary.v1.ListFrequentQueriesRequest
+	191, // 110: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
+	192, // 111: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
+	193, // 112: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
+	194, // 113: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
+	195, // 114: granary.node.v1.KnowledgeBaseCall.list_frequent:type_name -> granary.v1.ListFrequentQueriesRequest
 	39,  // 115: granary.node.v1.KnowledgeBaseCall.record_declined:type_name -> granary.node.v1.RecordDeclined
-	195, // 116: granary.node.v1.KnowledgeBaseCall.get_assistant:type_name -> granary.v1.GetAssistantRequest
-	196, // 117: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
-	197, // 118: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
+	196, // 116: granary.node.v1.KnowledgeBaseCall.get_assistant:type_name -> granary.v1.GetAssistantRequest
+	197, // 117: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
+	198, // 118: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
 	40,  // 119: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
-	198, // 120: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
+	199, // 120: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
 	41,  // 121: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
-	199, // 122: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
-	200, // 123: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
+	200, // 122: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
+	201, // 123: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
 	47,  // 124: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
 	49,  // 125: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
-	201, // 126: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
-	202, // 127: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
-	203, // 128: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
-	28,  // 129: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
-	204, // 130: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
-	205, // 131: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
-	206, // 132: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
-	207, // 133: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
-	208, // 134: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
-	18,  // 135: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
-	19,  // 136: granary.node.v1.KnowledgeBaseCall.upsert_documents:type_name -> granary.node.v1.UpsertDocuments
-	21,  // 137: granary.node.v1.KnowledgeBaseCall.add_each:type_name -> granary.node.v1.AddEach
-	209, // 138: granary.node.v1.KnowledgeBaseCall.batch_update:type_name -> granary.v1.BatchUpdateDocumentsRequest
-	210, // 139: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
-	24,  // 140: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
-	211, // 141: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
-	212, // 142: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
-	213, // 143: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
-	214, // 144: granary.node.v1.ListTables.request:type_name -> granary.v1.ListTablesRequest
-	1,   // 145: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
-	115, // 146: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
-	116, // 147: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
-	14,  // 148: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
-	137, // 149: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	27,  // 150: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
-	134, // 151: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
-	215, // 152: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
-	216, // 153: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
-	217, // 154: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
-	46,  // 155: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
-	218, // 156: granary.node.v1.KnowledgeBaseReply.passage_boxes:type_name -> granary.v1.LocatePassageResponse
-	219, // 157: granary.node.v1.KnowledgeBaseReply.image:type_name -> granary.v1.GetImageResponse
-	220, // 158: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
-	221, // 159: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
-	222, // 160: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
-	223, // 161: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
-	224, // 162: granary.node.v1.KnowledgeBaseReply.tables:type_name -> granary.v1.ListTablesResponse
-	225, // 163: granary.node.v1.KnowledgeBaseReply.table_result:type_name -> granary.v1.QueryTablesResponse
-	226, // 164: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
-	227, // 165: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
-	228, // 166: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
-	13,  // 167: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
-	30,  // 168: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
-	42,  // 169: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
-	229, // 170: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
-	230, // 171: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
-	231, // 172: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
-	232, // 173: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
-	233, // 174: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
-	234, // 175: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
-	235, // 176: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
-	236, // 177: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
-	237, // 178: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
-	238, // 179: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
-	239, // 180: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
-	240, // 181: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
-	241, // 182: granary.node.v1.KnowledgeBaseReply.connector_check:type_name -> granary.v1.CheckConnectorResponse
-	242, // 183: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
-	139, // 184: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
-	243, // 185: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
-	244, // 186: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
-	245, // 187: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
-	246, // 188: granary.node.v1.KnowledgeBaseReply.frequent:type_name -> granary.v1.ListFrequentQueriesResponse
-	79,  // 189: granary.node.v1.KnowledgeBaseReply.assistant:type_name -> granary.node.v1.Assistant
-	247, // 190: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
-	142, // 191: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
-	248, // 192: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
-	34,  // 193: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
-	102, // 194: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
-	98,  // 195: granary.node.v1.KnowledgeBaseReply.found_feedback:type_name -> granary.node.v1.FoundFeedback
-	48,  // 196: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
-	50,  // 197: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
-	249, // 198: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
-	250, // 199: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
-	251, // 200: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
-	252, // 201: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
-	253, // 202: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
-	254, // 203: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
-	255, // 204: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
-	20,  // 205: granary.node.v1.KnowledgeBaseReply.records:type_name -> granary.node.v1.RecordResults
-	22,  // 206: granary.node.v1.KnowledgeBaseReply.add_each:type_name -> granary.node.v1.AddEachResults
-	256, // 207: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
-	257, // 208: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
-	258, // 209: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
-	259, // 210: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
-	260, // 211: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
-	261, // 212: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
-	53,  // 213: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
-	262, // 214: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
-	263, // 215: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
-	264, // 216: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
-	261, // 217: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
-	4,   // 218: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
-	131, // 219: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
-	75,  // 220: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
-	5,   // 221: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
-	265, // 222: granary.node.v1.Access.app:type_name -> granary.node.v1.AppAccess
-	266, // 223: granary.node.v1.Access.identity_provider:type_name -> granary.v1.IdentityProvider
-	131, // 224: granary.node.v1.Access.session_expire_time:type_name -> google.protobuf.Timestamp
-	129, // 225: granary.node.v1.NewInvitation.ttl:type_name -> google.protobuf.Duration
-	267, // 226: granary.node.v1.CreateMember.request:type_name -> granary.v1.CreateMemberRequest
-	60,  // 227: granary.node.v1.CreateMember.invitation:type_name -> granary.node.v1.NewInvitation
-	60,  // 228: granary.node.v1.ResetMemberPassword.invitation:type_name -> granary.node.v1.NewInvitation
-	268, // 229: granary.node.v1.MemberRecord.member:type_name -> granary.v1.Member
-	131, // 230: granary.node.v1.SignInCandidate.since:type_name -> google.protobuf.Timestamp
-	131, // 231: granary.node.v1.StartSession.expire_time:type_name -> google.protobuf.Timestamp
-	129, // 232: granary.node.v1.StartSession.idle_timeout:type_name -> google.protobuf.Duration
-	67,  // 233: granary.node.v1.StartSession.code:type_name -> granary.node.v1.CodeProof
-	68,  // 234: granary.node.v1.StartSession.second_factor_change:type_name -> granary.node.v1.SecondFactorChange
-	269, // 235: granary.node.v1.RevokeSessions.request:type_name -> granary.v1.RevokeSessionsRequest
-	131, // 236: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
-	270, // 237: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
-	271, // 238: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
-	272, // 239: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
-	273, // 240: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
-	274, // 241: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
-	81,  // 242: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
-	131, // 243: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
-	131, // 244: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	129, // 245: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
-	129, // 246: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
-	1,   // 247: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
-	275, // 248: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
-	276, // 249: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
-	82,  // 250: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
-	83,  // 251: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
-	84,  // 252: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
-	11,  // 253: granary.node.v1.TenantCall.claim_name:type_name -> granary.node.v1.ClaimName
-	277, // 254: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
-	32,  // 255: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
-	58,  // 256: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
-	80,  // 257: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
-	77,  // 258: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
-	278, // 259: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
-	279, // 260: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
-	280, // 261: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
-	78,  // 262: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
-	281, // 263: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
-	282, // 264: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
-	8,   // 265: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
-	283, // 266: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
-	284, // 267: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
-	285, // 268: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
-	6,   // 269: granary.node.v1.TenantCall.report_accounts:type_name -> granary.node.v1.ReportAccounts
-	286, // 270: granary.node.v1.TenantCall.list_source_accounts:type_name -> granary.v1.ListSourceAccountsRequest
-	287, // 271: granary.node.v1.TenantCall.link_source_account:type_name -> granary.v1.LinkSourceAccountRequest
-	61,  // 272: granary.node.v1.TenantCall.create_member:type_name -> granary.node.v1.CreateMember
-	288, // 273: granary.node.v1.TenantCall.get_member:type_name -> granary.v1.GetMemberRequest
-	289, // 274: granary.node.v1.TenantCall.list_members:type_name -> granary.v1.ListMembersRequest
-	290, // 275: granary.node.v1.TenantCall.update_member:type_name -> granary.v1.UpdateMemberRequest
-	62,  // 276: granary.node.v1.TenantCall.reset_member_password:type_name -> granary.node.v1.ResetMemberPassword
-	291, // 277: granary.node.v1.TenantCall.delete_member:type_name -> granary.v1.DeleteMemberRequest
-	64,  // 278: granary.node.v1.TenantCall.begin_sign_in:type_name -> granary.node.v1.BeginSignIn
-	66,  // 279: granary.node.v1.TenantCall.start_session:type_name -> granary.node.v1.StartSession
-	72,  // 280: granary.node.v1.TenantCall.renew_session:type_name -> granary.node.v1.RenewSession
-	73,  // 281: granary.node.v1.TenantCall.end_session:type_name -> granary.node.v1.EndSession
-	74,  // 282: granary.node.v1.TenantCall.repeat_member_revocation:type_name -> granary.node.v1.RepeatMemberRevocation
-	69,  // 283: granary.node.v1.TenantCall.refund_sign_in:type_name -> granary.node.v1.RefundSignIn
-	292, // 284: granary.node.v1.TenantCall.reset_member_second_factor:type_name -> granary.v1.ResetMemberSecondFactorRequest
-	293, // 285: granary.node.v1.TenantCall.get_sign_in_policy:type_name -> granary.v1.GetSignInPolicyRequest
-	294, // 286: granary.node.v1.TenantCall.update_sign_in_policy:type_name -> granary.v1.SignInPolicy
-	70,  // 287: granary.node.v1.TenantCall.get_account:type_name -> granary.node.v1.GetAccount
-	71,  // 288: granary.node.v1.TenantCall.revoke_sessions:type_name -> granary.node.v1.RevokeSessions
-	295, // 289: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
-	296, // 290: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
-	297, // 291: granary.node.v1.TenantCall.connect_app:type_name -> granary.node.v1.ConnectApp
-	298, // 292: granary.node.v1.TenantCall.rotate_app_token:type_name -> granary.node.v1.RotateAppToken
-	299, // 293: granary.node.v1.TenantCall.list_apps:type_name -> granary.node.v1.ListApps
-	300, // 294: granary.node.v1.TenantCall.disconnect_app:type_name -> granary.node.v1.DisconnectApp
-	301, // 295: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
-	302, // 296: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
-	303, // 297: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
-	304, // 298: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
-	271, // 299: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
-	305, // 300: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
-	306, // 301: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
-	307, // 302: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
-	308, // 303: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
-	309, // 304: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
-	310, // 305: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
-	76,  // 306: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
-	311, // 307: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
-	85,  // 308: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
-	312, // 309: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
-	90,  // 310: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
-	104, // 311: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
-	313, // 312: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
-	95,  // 313: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
-	89,  // 314: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
-	103, // 315: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
-	101, // 316: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
-	109, // 317: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
-	314, // 318: granary.node.v1.TenantCall.get_llm:type_name -> granary.v1.GetLlmRequest
-	315, // 319: granary.node.v1.TenantCall.set_llm:type_name -> granary.v1.SetLlmRequest
-	316, // 320: granary.node.v1.TenantCall.delete_llm:type_name -> granary.v1.DeleteLlmRequest
-	107, // 321: granary.node.v1.TenantCall.resolve_llm:type_name -> granary.node.v1.ResolveLlm
-	317, // 322: granary.node.v1.TenantCall.set_identity_provider:type_name -> granary.v1.SetIdentityProviderRequest
-	318, // 323: granary.node.v1.TenantCall.delete_identity_provider:type_name -> granary.v1.DeleteIdentityProviderRequest
-	319, // 324: granary.node.v1.TenantCall.get_conversation_settings:type_name -> granary.v1.GetConversationSettingsRequest
-	320, // 325: granary.node.v1.TenantCall.update_conversation_settings:type_name -> granary.v1.ConversationSettings
-	93,  // 326: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
-	92,  // 327: granary.node.v1.TenantCall.admit_knowledge_base:type_name -> granary.node.v1.AdmitKnowledgeBase
-	88,  // 328: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
-	321, // 329: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
-	55,  // 330: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
-	322, // 331: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
-	323, // 332: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
-	324, // 333: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
-	325, // 334: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
-	56,  // 335: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
-	326, // 336: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
-	327, // 337: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
-	328, // 338: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
-	54,  // 339: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
-	329, // 340: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
-	16,  // 341: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
-	330, // 342: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
-	259, // 343: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
-	303, // 344: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
-	282, // 345: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
-	14,  // 346: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
-	131, // 347: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
-	139, // 348: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
-	99,  // 349: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	99,  // 350: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	131, // 351: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
-	129, // 352: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
-	14,  // 353: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
-	331, // 354: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
-	52,  // 355: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
-	332, // 356: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
-	42,  // 357: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
-	59,  // 358: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
-	333, // 359: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
-	334, // 360: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
-	335, // 361: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
-	336, // 362: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
-	337, // 363: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
-	338, // 364: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
-	7,   // 365: granary.node.v1.TenantReply.unmatched_accounts:type_name -> granary.node.v1.UnmatchedAccounts
-	339, // 366: granary.node.v1.TenantReply.source_accounts:type_name -> granary.v1.ListSourceAccountsResponse
-	63,  // 367: granary.node.v1.TenantReply.member:type_name -> granary.node.v1.MemberRecord
-	340, // 368: granary.node.v1.TenantReply.members:type_name -> granary.v1.ListMembersResponse
-	65,  // 369: granary.node.v1.TenantReply.sign_in_candidate:type_name -> granary.node.v1.SignInCandidate
-	294, // 370: granary.node.v1.TenantReply.sign_in_policy:type_name -> granary.v1.SignInPolicy
-	341, // 371: granary.node.v1.TenantReply.account:type_name -> granary.v1.GetAccountResponse
-	303, // 372: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
-	342, // 373: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
-	343, // 374: granary.node.v1.TenantReply.app_rotation:type_name -> granary.node.v1.AppRotation
-	344, // 375: granary.node.v1.TenantReply.apps:type_name -> granary.v1.ListConnectedAppsResponse
-	345, // 376: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
-	86,  // 377: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
-	346, // 378: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
-	347, // 379: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
-	108, // 380: granary.node.v1.TenantReply.llm:type_name -> granary.node.v1.TenantLlm
-	266, // 381: granary.node.v1.TenantReply.identity_provider:type_name -> granary.v1.IdentityProvider
-	91,  // 382: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
-	105, // 383: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
-	348, // 384: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
-	320, // 385: granary.node.v1.TenantReply.conversation_settings:type_name -> granary.v1.ConversationSettings
-	94,  // 386: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
-	57,  // 387: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
-	349, // 388: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
-	350, // 389: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
-	351, // 390: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
-	352, // 391: granary.node.v1.ResolveLlm.trial:type_name -> granary.v1.TestLlmRequest
-	353, // 392: granary.node.v1.TenantLlm.settings:type_name -> granary.v1.Llm
-	0,   // 393: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
-	113, // 394: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
-	112, // 395: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
-	122, // 396: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
-	123, // 397: granary.node.v1.CorpusStatistics.profile_words:type_name -> granary.node.v1.CorpusStatistics.ProfileWordsEntry
-	124, // 398: granary.node.v1.CorpusStatistics.profile_best:type_name -> granary.node.v1.CorpusStatistics.ProfileBestEntry
-	113, // 399: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
-	125, // 400: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
-	110, // 401: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
-	126, // 402: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
-	127, // 403: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	131, // 404: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
-	128, // 405: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
-	134, // 406: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
-	114, // 407: granary.node.v1.CorpusStatistics.ProfileWordsEntry.value:type_name -> granary.node.v1.ProfileCounts
-	408, // [408:408] is the sub-list for method output_type
-	408, // [408:408] is the sub-list for method input_type
-	408, // [408:408] is the sub-list for extension type_name
-	408, // [408:408] is the sub-list for extension extendee
-	0,   // [0:408] is the sub-list for field type_name
+	109, // 126: granary.node.v1.KnowledgeBaseCall.record_storage:type_name -> granary.node.v1.RecordStorage
+	202, // 127: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
+	203, // 128: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
+	204, // 129: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
+	28,  // 130: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
+	205, // 131: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
+	206, // 132: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
+	207, // 133: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
+	208, // 134: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
+	209, // 135: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
+	18,  // 136: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
+	19,  // 137: granary.node.v1.KnowledgeBaseCall.upsert_documents:type_name -> granary.node.v1.UpsertDocuments
+	21,  // 138: granary.node.v1.KnowledgeBaseCall.add_each:type_name -> granary.node.v1.AddEach
+	210, // 139: granary.node.v1.KnowledgeBaseCall.batch_update:type_name -> granary.v1.BatchUpdateDocumentsRequest
+	211, // 140: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
+	24,  // 141: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
+	212, // 142: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
+	213, // 143: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
+	214, // 144: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
+	215, // 145: granary.node.v1.ListTables.request:type_name -> granary.v1.ListTablesRequest
+	1,   // 146: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
+	116, // 147: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
+	117, // 148: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
+	14,  // 149: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
+	138, // 150: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	27,  // 151: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
+	135, // 152: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
+	216, // 153: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
+	217, // 154: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
+	218, // 155: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
+	46,  // 156: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
+	219, // 157: granary.node.v1.KnowledgeBaseReply.passage_boxes:type_name -> granary.v1.LocatePassageResponse
+	220, // 158: granary.node.v1.KnowledgeBaseReply.image:type_name -> granary.v1.GetImageResponse
+	221, // 159: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
+	222, // 160: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
+	223, // 161: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
+	224, // 162: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
+	225, // 163: granary.node.v1.KnowledgeBaseReply.tables:type_name -> granary.v1.ListTablesResponse
+	226, // 164: granary.node.v1.KnowledgeBaseReply.table_result:type_name -> granary.v1.QueryTablesResponse
+	227, // 165: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
+	228, // 166: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
+	229, // 167: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
+	13,  // 168: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
+	30,  // 169: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
+	42,  // 170: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
+	230, // 171: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
+	231, // 172: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
+	232, // 173: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
+	233, // 174: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
+	234, // 175: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
+	235, // 176: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
+	236, // 177: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
+	237, // 178: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
+	238, // 179: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
+	239, // 180: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
+	240, // 181: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
+	241, // 182: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
+	242, // 183: granary.node.v1.KnowledgeBaseReply.connector_check:type_name -> granary.v1.CheckConnectorResponse
+	243, // 184: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
+	140, // 185: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
+	244, // 186: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
+	245, // 187: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
+	246, // 188: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
+	247, // 189: granary.node.v1.KnowledgeBaseReply.frequent:type_name -> granary.v1.ListFrequentQueriesResponse
+	79,  // 190: granary.node.v1.KnowledgeBaseReply.assistant:type_name -> granary.node.v1.Assistant
+	248, // 191: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
+	143, // 192: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
+	249, // 193: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
+	34,  // 194: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
+	102, // 195: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
+	98,  // 196: granary.node.v1.KnowledgeBaseReply.found_feedback:type_name -> granary.node.v1.FoundFeedback
+	48,  // 197: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
+	50,  // 198: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
+	250, // 199: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
+	251, // 200: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
+	252, // 201: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
+	253, // 202: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
+	254, // 203: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
+	255, // 204: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
+	256, // 205: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
+	20,  // 206: granary.node.v1.KnowledgeBaseReply.records:type_name -> granary.node.v1.RecordResults
+	22,  // 207: granary.node.v1.KnowledgeBaseReply.add_each:type_name -> granary.node.v1.AddEachResults
+	257, // 208: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
+	258, // 209: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
+	259, // 210: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
+	260, // 211: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
+	261, // 212: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
+	262, // 213: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
+	53,  // 214: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
+	263, // 215: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
+	264, // 216: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
+	265, // 217: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
+	262, // 218: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
+	4,   // 219: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
+	132, // 220: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
+	75,  // 221: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
+	5,   // 222: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
+	266, // 223: granary.node.v1.Access.app:type_name -> granary.node.v1.AppAccess
+	267, // 224: granary.node.v1.Access.identity_provider:type_name -> granary.v1.IdentityProvider
+	132, // 225: granary.node.v1.Access.session_expire_time:type_name -> google.protobuf.Timestamp
+	130, // 226: granary.node.v1.NewInvitation.ttl:type_name -> google.protobuf.Duration
+	268, // 227: granary.node.v1.CreateMember.request:type_name -> granary.v1.CreateMemberRequest
+	60,  // 228: granary.node.v1.CreateMember.invitation:type_name -> granary.node.v1.NewInvitation
+	60,  // 229: granary.node.v1.ResetMemberPassword.invitation:type_name -> granary.node.v1.NewInvitation
+	269, // 230: granary.node.v1.MemberRecord.member:type_name -> granary.v1.Member
+	132, // 231: granary.node.v1.SignInCandidate.since:type_name -> google.protobuf.Timestamp
+	132, // 232: granary.node.v1.StartSession.expire_time:type_name -> google.protobuf.Timestamp
+	130, // 233: granary.node.v1.StartSession.idle_timeout:type_name -> google.protobuf.Duration
+	67,  // 234: granary.node.v1.StartSession.code:type_name -> granary.node.v1.CodeProof
+	68,  // 235: granary.node.v1.StartSession.second_factor_change:type_name -> granary.node.v1.SecondFactorChange
+	270, // 236: granary.node.v1.RevokeSessions.request:type_name -> granary.v1.RevokeSessionsRequest
+	132, // 237: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
+	271, // 238: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
+	272, // 239: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
+	273, // 240: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
+	274, // 241: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
+	275, // 242: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
+	81,  // 243: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
+	132, // 244: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
+	132, // 245: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	130, // 246: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
+	130, // 247: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
+	1,   // 248: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
+	276, // 249: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
+	277, // 250: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
+	82,  // 251: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
+	83,  // 252: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
+	84,  // 253: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
+	11,  // 254: granary.node.v1.TenantCall.claim_name:type_name -> granary.node.v1.ClaimName
+	278, // 255: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
+	32,  // 256: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
+	58,  // 257: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
+	80,  // 258: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
+	77,  // 259: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
+	279, // 260: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
+	280, // 261: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
+	281, // 262: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
+	78,  // 263: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
+	282, // 264: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
+	283, // 265: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
+	8,   // 266: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
+	284, // 267: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
+	285, // 268: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
+	286, // 269: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
+	6,   // 270: granary.node.v1.TenantCall.report_accounts:type_name -> granary.node.v1.ReportAccounts
+	287, // 271: granary.node.v1.TenantCall.list_source_accounts:type_name -> granary.v1.ListSourceAccountsRequest
+	288, // 272: granary.node.v1.TenantCall.link_source_account:type_name -> granary.v1.LinkSourceAccountRequest
+	61,  // 273: granary.node.v1.TenantCall.create_member:type_name -> granary.node.v1.CreateMember
+	289, // 274: granary.node.v1.TenantCall.get_member:type_name -> granary.v1.GetMemberRequest
+	290, // 275: granary.node.v1.TenantCall.list_members:type_name -> granary.v1.ListMembersRequest
+	291, // 276: granary.node.v1.TenantCall.update_member:type_name -> granary.v1.UpdateMemberRequest
+	62,  // 277: granary.node.v1.TenantCall.reset_member_password:type_name -> granary.node.v1.ResetMemberPassword
+	292, // 278: granary.node.v1.TenantCall.delete_member:type_name -> granary.v1.DeleteMemberRequest
+	64,  // 279: granary.node.v1.TenantCall.begin_sign_in:type_name -> granary.node.v1.BeginSignIn
+	66,  // 280: granary.node.v1.TenantCall.start_session:type_name -> granary.node.v1.StartSession
+	72,  // 281: granary.node.v1.TenantCall.renew_session:type_name -> granary.node.v1.RenewSession
+	73,  // 282: granary.node.v1.TenantCall.end_session:type_name -> granary.node.v1.EndSession
+	74,  // 283: granary.node.v1.TenantCall.repeat_member_revocation:type_name -> granary.node.v1.RepeatMemberRevocation
+	69,  // 284: granary.node.v1.TenantCall.refund_sign_in:type_name -> granary.node.v1.RefundSignIn
+	293, // 285: granary.node.v1.TenantCall.reset_member_second_factor:type_name -> granary.v1.ResetMemberSecondFactorRequest
+	294, // 286: granary.node.v1.TenantCall.get_sign_in_policy:type_name -> granary.v1.GetSignInPolicyRequest
+	295, // 287: granary.node.v1.TenantCall.update_sign_in_policy:type_name -> granary.v1.SignInPolicy
+	70,  // 288: granary.node.v1.TenantCall.get_account:type_name -> granary.node.v1.GetAccount
+	71,  // 289: granary.node.v1.TenantCall.revoke_sessions:type_name -> granary.node.v1.RevokeSessions
+	296, // 290: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
+	297, // 291: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
+	298, // 292: granary.node.v1.TenantCall.connect_app:type_name -> granary.node.v1.ConnectApp
+	299, // 293: granary.node.v1.TenantCall.rotate_app_token:type_name -> granary.node.v1.RotateAppToken
+	300, // 294: granary.node.v1.TenantCall.list_apps:type_name -> granary.node.v1.ListApps
+	301, // 295: granary.node.v1.TenantCall.disconnect_app:type_name -> granary.node.v1.DisconnectApp
+	302, // 296: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
+	303, // 297: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
+	304, // 298: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
+	305, // 299: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
+	272, // 300: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
+	306, // 301: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
+	307, // 302: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
+	308, // 303: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
+	309, // 304: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
+	310, // 305: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
+	311, // 306: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
+	76,  // 307: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
+	312, // 308: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
+	85,  // 309: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
+	313, // 310: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
+	90,  // 311: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
+	104, // 312: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
+	314, // 313: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
+	95,  // 314: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
+	89,  // 315: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
+	103, // 316: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
+	101, // 317: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
+	110, // 318: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
+	109, // 319: granary.node.v1.TenantCall.record_storage:type_name -> granary.node.v1.RecordStorage
+	315, // 320: granary.node.v1.TenantCall.get_llm:type_name -> granary.v1.GetLlmRequest
+	316, // 321: granary.node.v1.TenantCall.set_llm:type_name -> granary.v1.SetLlmRequest
+	317, // 322: granary.node.v1.TenantCall.delete_llm:type_name -> granary.v1.DeleteLlmRequest
+	107, // 323: granary.node.v1.TenantCall.resolve_llm:type_name -> granary.node.v1.ResolveLlm
+	318, // 324: granary.node.v1.TenantCall.set_identity_provider:type_name -> granary.v1.SetIdentityProviderRequest
+	319, // 325: granary.node.v1.TenantCall.delete_identity_provider:type_name -> granary.v1.DeleteIdentityProviderRequest
+	320, // 326: granary.node.v1.TenantCall.get_conversation_settings:type_name -> granary.v1.GetConversationSettingsRequest
+	321, // 327: granary.node.v1.TenantCall.update_conversation_settings:type_name -> granary.v1.ConversationSettings
+	93,  // 328: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
+	92,  // 329: granary.node.v1.TenantCall.admit_knowledge_base:type_name -> granary.node.v1.AdmitKnowledgeBase
+	88,  // 330: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
+	322, // 331: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
+	55,  // 332: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
+	323, // 333: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
+	324, // 334: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
+	325, // 335: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
+	326, // 336: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
+	56,  // 337: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
+	327, // 338: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
+	328, // 339: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
+	329, // 340: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
+	54,  // 341: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
+	330, // 342: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
+	16,  // 343: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
+	331, // 344: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
+	260, // 345: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
+	304, // 346: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
+	283, // 347: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
+	14,  // 348: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
+	132, // 349: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
+	140, // 350: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
+	99,  // 351: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	99,  // 352: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	132, // 353: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
+	130, // 354: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
+	14,  // 355: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
+	332, // 356: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
+	52,  // 357: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
+	333, // 358: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
+	42,  // 359: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
+	59,  // 360: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
+	334, // 361: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
+	335, // 362: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
+	336, // 363: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
+	337, // 364: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
+	338, // 365: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
+	339, // 366: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
+	7,   // 367: granary.node.v1.TenantReply.unmatched_accounts:type_name -> granary.node.v1.UnmatchedAccounts
+	340, // 368: granary.node.v1.TenantReply.source_accounts:type_name -> granary.v1.ListSourceAccountsResponse
+	63,  // 369: granary.node.v1.TenantReply.member:type_name -> granary.node.v1.MemberRecord
+	341, // 370: granary.node.v1.TenantReply.members:type_name -> granary.v1.ListMembersResponse
+	65,  // 371: granary.node.v1.TenantReply.sign_in_candidate:type_name -> granary.node.v1.SignInCandidate
+	295, // 372: granary.node.v1.TenantReply.sign_in_policy:type_name -> granary.v1.SignInPolicy
+	342, // 373: granary.node.v1.TenantReply.account:type_name -> granary.v1.GetAccountResponse
+	304, // 374: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
+	343, // 375: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
+	344, // 376: granary.node.v1.TenantReply.app_rotation:type_name -> granary.node.v1.AppRotation
+	345, // 377: granary.node.v1.TenantReply.apps:type_name -> granary.v1.ListConnectedAppsResponse
+	346, // 378: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
+	86,  // 379: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
+	347, // 380: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
+	348, // 381: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
+	108, // 382: granary.node.v1.TenantReply.llm:type_name -> granary.node.v1.TenantLlm
+	267, // 383: granary.node.v1.TenantReply.identity_provider:type_name -> granary.v1.IdentityProvider
+	91,  // 384: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
+	105, // 385: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
+	349, // 386: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
+	321, // 387: granary.node.v1.TenantReply.conversation_settings:type_name -> granary.v1.ConversationSettings
+	94,  // 388: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
+	57,  // 389: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
+	350, // 390: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
+	351, // 391: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
+	352, // 392: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
+	353, // 393: granary.node.v1.ResolveLlm.trial:type_name -> granary.v1.TestLlmRequest
+	354, // 394: granary.node.v1.TenantLlm.settings:type_name -> granary.v1.Llm
+	0,   // 395: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
+	114, // 396: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
+	113, // 397: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
+	123, // 398: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
+	124, // 399: granary.node.v1.CorpusStatistics.profile_words:type_name -> granary.node.v1.CorpusStatistics.ProfileWordsEntry
+	125, // 400: granary.node.v1.CorpusStatistics.profile_best:type_name -> granary.node.v1.CorpusStatistics.ProfileBestEntry
+	114, // 401: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
+	126, // 402: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
+	111, // 403: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
+	127, // 404: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
+	128, // 405: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	132, // 406: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
+	129, // 407: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
+	135, // 408: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
+	115, // 409: granary.node.v1.CorpusStatistics.ProfileWordsEntry.value:type_name -> granary.node.v1.ProfileCounts
+	410, // [410:410] is the sub-list for method output_type
+	410, // [410:410] is the sub-list for method input_type
+	410, // [410:410] is the sub-list for extension type_name
+	410, // [410:410] is the sub-list for extension extendee
+	0,   // [0:410] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_node_proto_init() }
@@ -14677,6 +14752,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseCall_GetTestRun)(nil),
 		(*KnowledgeBaseCall_Storage)(nil),
 		(*KnowledgeBaseCall_GetUse)(nil),
+		(*KnowledgeBaseCall_RecordStorage)(nil),
 		(*KnowledgeBaseCall_CreateDraft)(nil),
 		(*KnowledgeBaseCall_GetDraft)(nil),
 		(*KnowledgeBaseCall_ListDrafts)(nil),
@@ -14831,6 +14907,7 @@ func file_granary_node_v1_node_proto_init() {
 		(*TenantCall_RestoreTenant)(nil),
 		(*TenantCall_IssueUserReceipt)(nil),
 		(*TenantCall_ChargeLlmTokens)(nil),
+		(*TenantCall_RecordStorage)(nil),
 		(*TenantCall_GetLlm)(nil),
 		(*TenantCall_SetLlm)(nil),
 		(*TenantCall_DeleteLlm)(nil),
@@ -14902,7 +14979,7 @@ func file_granary_node_v1_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_node_v1_node_proto_rawDesc), len(file_granary_node_v1_node_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   128,
+			NumMessages:   129,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -264,6 +264,9 @@ export type AuditEvent = Message<"granary.v1.AuditEvent"> & {
   duration?: Duration;
 
   /**
+   * Number of calls that the record stands for: 1, or more in a summary. A call that names several
+   * knowledge bases has a record for each, and all but one of them have 0.
+   *
    * @generated from field: int64 count = 13;
    */
   count: bigint;
