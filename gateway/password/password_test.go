@@ -34,6 +34,7 @@ func TestGuessablePasswordsAreRejected_M6(t *testing.T) {
 		"adminpassword1":               true,
 		"iloveyouforever":              true,
 		"Jennifer1987!":                true,
+		"P.a.s.s.w.o.r.d":              true,
 		"responsibility":               true,
 		"Qwerty123!@#":                 true,
 		"L0vel@ce-2026!":               true,

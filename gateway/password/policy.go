@@ -3,7 +3,6 @@ package password
 import (
 	"fmt"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 
 	"granary.dev/granary/internal/domain/apierror"
@@ -28,11 +27,8 @@ func Check(field, password string, context ...string) error {
 	}
 
 	unit := repeatedUnit(strings.ToLower(password))
-	undecorated := strings.TrimFunc(unit, func(r rune) bool { return !unicode.IsLetter(r) })
-	_, isOneWord := common[foldLeet(repeatedUnit(undecorated))]
-
 	e := estimator{common: common, known: knownWords(context)}
-	if isOneWord || e.bits(unit) < minBits {
+	if common.hasDecorated(unit) || e.bits(unit) < minBits {
 		return weakError(field, "is too easy to guess. Try several unrelated words")
 	}
 	return nil

@@ -41,7 +41,7 @@ var commonWords = sync.OnceValues(func() (ranks, error) {
 func knownWords(context []string) ranks {
 	text := strings.ToLower("granary " + strings.Join(context, " "))
 	known := ranks{}
-	known.add(strings.FieldsFunc(text, func(r rune) bool { return !unicode.IsLetter(r) }))
+	known.add(strings.FieldsFunc(text, isNoLetter))
 	return known
 }
 
@@ -54,6 +54,15 @@ func (all ranks) add(words []string) {
 		}
 	}
 }
+
+// hasDecorated reports whether a password is one word, with digits and symbols around it or between its letters.
+func (all ranks) hasDecorated(password string) bool {
+	trimmed := strings.TrimFunc(password, isNoLetter)
+	letters := strings.Join(strings.FieldsFunc(password, isNoLetter), "")
+	return all[foldLeet(repeatedUnit(trimmed))] > 0 || all[foldLeet(repeatedUnit(letters))] > 0
+}
+
+func isNoLetter(r rune) bool { return !unicode.IsLetter(r) }
 
 // The characters of leetspeak, and the letters that they stand for. "l" becomes "i" because "1" can mean either.
 const (

@@ -101,6 +101,10 @@ func TestARecoveryRevokesAgainAndNamesLostRevisions_O2(t *testing.T) {
 		&tenant.KeyRevoked{ID: "lost"},
 		&tenant.SessionEnded{Digest: "s"},
 		&tenant.CredentialsSet{ID: "m"},
+		&tenant.SecondFactorSet{ID: "m"},
+		&tenant.CodeUsed{RecoveryCode: "first"},
+		&tenant.CodeUsed{RecoveryCode: "second"},
+		&tenant.SignInPolicySet{RequireSecondFactor: true},
 		&tenant.MemberRemoved{ID: "m"},
 		&tenant.Suspended{},
 		&tenant.Resumed{},
@@ -129,6 +133,10 @@ func TestARecoveryRevokesAgainAndNamesLostRevisions_O2(t *testing.T) {
 		"acme revoke_key lost",
 		"acme repeat_member_revocation tenant.session_ended",
 		"acme repeat_member_revocation tenant.member_credentials_set",
+		"acme repeat_member_revocation tenant.member_second_factor_set",
+		"acme repeat_member_revocation tenant.member_code_used",
+		"acme repeat_member_revocation tenant.member_code_used",
+		"acme update_sign_in_policy ",
 		"acme repeat_member_revocation tenant.member_removed",
 		"acme unbind_role removed",
 		"acme bind_role demoted",
@@ -140,8 +148,8 @@ func TestARecoveryRevokesAgainAndNamesLostRevisions_O2(t *testing.T) {
 		t.Errorf("re-applied %q, want %q", db.changes, want)
 	}
 	report, err := r.Assess(t.Context(), env)
-	want := []Loss{{"acme", "", 3, 11}, {"acme", "handbook", 2, 3}, {"birch", "", 1, 1}}
-	if err != nil || !slices.Equal(report.Losses, want) || report.Reapplied != 7 || db.accesses != 3 {
+	want := []Loss{{"acme", "", 3, 15}, {"acme", "handbook", 2, 3}, {"birch", "", 1, 1}}
+	if err != nil || !slices.Equal(report.Losses, want) || report.Reapplied != 11 || db.accesses != 3 {
 		t.Errorf("%+v, %d audit records, %v; want the losses %v", report, db.accesses, err, want)
 	}
 }

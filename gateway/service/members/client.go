@@ -15,7 +15,7 @@ var (
 	programs = []product{
 		{"Edg", "Edge"}, {"OPR/", "Opera"}, {"Firefox/", "Firefox"}, {"FxiOS/", "Firefox"},
 		{"Chrome/", "Chrome"}, {"CriOS/", "Chrome"}, {"Safari/", "Safari"},
-		{"granary", "Granary client"}, {"curl/", "curl"},
+		{"connect-go/", "Command line or Go program"}, {"curl/", "curl"},
 	}
 	systems = []product{
 		{"Android", "Android"}, {"iPhone", "iPhone"}, {"iPad", "iPad"}, {"CrOS", "ChromeOS"},

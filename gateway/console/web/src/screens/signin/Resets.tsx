@@ -78,12 +78,14 @@ export default function ResetNotice({ caller }: { caller: WhoAmIResponse }): Rea
           {earlier.length > 0 && `, after ${earlier.length} more in the last 30 days`}. If you did not ask for that,
           somebody else may have signed in as you.
         </Text>
-        <Button component={Link} to="/account" variant="default" size="compact-sm">
-          Review
-        </Button>
-        <Button variant="default" size="compact-sm" onClick={() => dismiss(millisOf(latest))}>
-          Dismiss
-        </Button>
+        <Group gap="xs">
+          <Button component={Link} to="/account" variant="default" size="compact-sm">
+            Review
+          </Button>
+          <Button variant="default" size="compact-sm" onClick={() => dismiss(millisOf(latest))}>
+            Dismiss
+          </Button>
+        </Group>
       </Group>
     </div>
   );
