@@ -91,11 +91,26 @@ func pickMerge(segs []segView, budget int64) []segView {
 		}
 	}
 	for i := range segs {
-		if mostlyDead(&segs[i]) || segs[i].seg.lacksCodes() {
+		if mostlyDead(&segs[i]) {
 			return segs[i : i+1 : i+1]
 		}
 	}
-	return nil
+	return pickUncoded(segs, budget)
+}
+
+// pickUncoded returns as many segments without codes as one merge can take, and at least one if there are any. If each
+// got its codes alone, idle compaction would merge them and build the codes a second time.
+func pickUncoded(segs []segView, budget int64) (picked []segView) {
+	chunks, bytes := 0, int64(0)
+	for i := range segs {
+		s := segs[i].seg
+		fits := chunks+s.Chunks() <= largeSegment && bytes+s.fixedBytes <= budget && len(picked) < maxMergeSegments
+		if s.lacksCodes() && (fits || len(picked) == 0) {
+			chunks, bytes = chunks+s.Chunks(), bytes+s.fixedBytes
+			picked = append(picked, segs[i])
+		}
+	}
+	return picked
 }
 
 // mergeLoop merges until nothing is left to merge or the index is closed.
