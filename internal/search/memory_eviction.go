@@ -38,6 +38,7 @@ func (m *Memory) Run(ctx context.Context, shrink func(context.Context)) {
 			m.reclaim(ctx)
 			time.Sleep(reclaimPause) // while above the limit, every index change wakes this loop
 		case <-tick.C:
+			m.countGrowth()
 			m.reclaim(ctx)
 			for _, r := range m.residents() {
 				r.tick()
@@ -54,6 +55,18 @@ func (m *Memory) Run(ctx context.Context, shrink func(context.Context)) {
 				m.freeOSMemory(ctx, shrink)
 			}
 			changes = m.changes.Load()
+		}
+	}
+}
+
+// countGrowth charges the indexes for what searches have built since their last change: columns, sort orders and
+// caches. An index that is only read would otherwise grow unnoticed.
+func (m *Memory) countGrowth() {
+	for _, r := range m.residents() {
+		if r.idle < workingSetWindow && r.View().bytes() != r.usage.held.Load() {
+			r.mu.Lock()
+			r.updateUsage()
+			r.mu.Unlock()
 		}
 	}
 }

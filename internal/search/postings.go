@@ -130,6 +130,17 @@ type termCache struct {
 	tables                    bitmap // chunks that contain a table
 }
 
+// cachedBytes returns the size of what searches have added to the dictionary's cache. The skips are left out, because
+// [Segment.measure] allows for them.
+func (d *termDict) cachedBytes() int64 {
+	if d.cache == nil {
+		return 0
+	}
+
+	// The counter goes on when the arrays have reached their limit.
+	return min(d.cache.frequencyBytes.Load(), int64(len(d.postings))) + d.cache.merged.size()
+}
+
 // mergedListsShare limits the merged lists of a segment to this fraction of its postings.
 const mergedListsShare = 8
 

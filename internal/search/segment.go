@@ -172,7 +172,7 @@ func (s *Segment) orderByID() bool {
 
 // bytes returns the approximate memory that the segment holds.
 func (s *Segment) bytes() int64 {
-	n := s.fixedBytes + s.browse.bytes()
+	n := s.fixedBytes + s.browse.bytes() + s.terms.cachedBytes()
 	for i := range s.vectors {
 		n += int64(len(s.vectors[i].high.resident()) + len(s.vectors[i].low.resident()))
 	}
