@@ -145,6 +145,7 @@ func TestM6_BackgroundAnswers(t *testing.T) {
 		"reload":        (*historyEnv).answersSurviveTheirCaller,
 		"stop":          (*historyEnv).cancelingStopsTheLLM,
 		"foreground":    (*historyEnv).otherAnswersEndWithTheirCaller,
+		"signed-out":    (*historyEnv).signingOutStopsTheLLM,
 		"erased-user":   (*historyEnv).erasingTheUserStopsTheLLM,
 		"erased-source": (*historyEnv).partialAnswersAreErasedWithTheirSources,
 		"bounded":       (*historyEnv).backgroundAnswersAreBounded,
@@ -210,6 +211,16 @@ func (env *historyEnv) awaitNoProgress() {
 	nodetest.Await(env, "no turn is in progress", func() bool {
 		return len(ok(env.server.Store().ListEntries(env.Context(), env.tenant, "turns-in-progress/"))(env)) == 0
 	})
+}
+
+func (env *historyEnv) signingOutStopsTheLLM(llm pausedLLM) {
+	session := env.admin.Join(env.T, bobAddress, "viewer")
+	member := nodetest.Dial(env, env.server.URL, session)
+	askAndLeave(env.T, member)
+
+	ok(member.Sessions.SignOut(env.Context(), &v1.SignOutRequest{Token: session}))(env)
+	llm.awaitDrop(env.T)
+	env.awaitNoProgress()
 }
 
 func (env *historyEnv) erasingTheUserStopsTheLLM(llm pausedLLM) {

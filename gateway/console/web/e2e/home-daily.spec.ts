@@ -1,5 +1,5 @@
 import type { Locator, Page } from "@playwright/test";
-import { type Caller, checkAppearance, expect, markup, Server, test } from "./harness";
+import { type Caller, checkAppearance, duringOutage, expect, markup, Server, test } from "./harness";
 import { button } from "./harness/controls";
 import { cite, Model } from "./harness/model";
 
@@ -134,6 +134,19 @@ test("M6: Stop also works before the server has replied @long", async ({ page, o
   await expect.poll(() => model.openRequests).toBe(0);
 });
 
+test("M6: after a crash of the server, an unfinished answer can be asked again @long", async ({ page, open }) => {
+  await open("/home", { tenant: await newTeam("crash") });
+  const log = page.getByRole("log");
+  const resume = pauseModel();
+  await button(page, hotelQuestion).click();
+  await expect(log).toContainText(hotels);
+
+  await duringOutage(page, server);
+  resume();
+  await button(log, "Ask again").click();
+  await expect(log).toContainText(trains);
+});
+
 test("M6: a reader chooses knowledge bases, and gets their starter questions @long", async ({ page, open }) => {
   const admin = await newTeam("choice");
   const access = { allow: [{ principals: ["group:board"] }] };
@@ -146,6 +159,10 @@ test("M6: a reader chooses knowledge bases, and gets their starter questions @lo
   const starters = page.getByRole("group", { name: "Starter questions" }).getByRole("button");
   await expect(starters).toHaveText([hotelQuestion, "Summarize laptops.md"]);
   await checkAppearance(page, "home-starters");
+
+  await starters.last().click();
+  await expect(page.getByRole("log")).toContainText(laptops);
+  await page.getByRole("link", { name: "New conversation" }).click();
 
   await page.getByRole("button", { name: "Search in: All knowledge bases" }).click();
   await page.getByRole("checkbox", { name: "IT help" }).check();
@@ -175,6 +192,7 @@ test("M6: the box has several lines, cuts nothing, and leaves Enter to an input 
   await expect.poll(height).toBeGreaterThan(empty * 1.5);
 
   await checkBox(page, box(page));
+  await expect(page.getByRole("log").getByText(hotels)).toBeInViewport();
   await box(page).fill("A long text. ".repeat(700));
   await checkAppearance(page, "home-too-long");
 });

@@ -26,9 +26,7 @@ export function ChatTurn({ kb, turn, onRetry }: { kb: string; turn: Turn; onRetr
   const timeOf = (hit: Hit): TimeRange | undefined => citedTime(statements, hits.indexOf(hit) + 1);
   return (
     <Stack component="article" aria-label={question} gap="sm">
-      <Text className="chat-question written" dir="auto">
-        {question}
-      </Text>
+      <Question text={question} />
       {turn.steps.length > 0 && <Steps turn={turn} />}
       {statements.length > 0 && <Statements turn={turn} />}
       {streaming ? (
@@ -62,6 +60,19 @@ export function ChatTurn({ kb, turn, onRetry }: { kb: string; turn: Turn; onRetr
         </Group>
       )}
     </Stack>
+  );
+}
+
+/** A longer question may need more lines than its bubble shows. */
+const maxShortQuestion = 120;
+
+/** A long question scrolls in its bubble, so that the answer below it stays in view. */
+function Question({ text }: { text: string }): ReactNode {
+  const mayScroll = text.length > maxShortQuestion || text.includes("\n");
+  return (
+    <Text className="chat-question written" dir="auto" tabIndex={mayScroll ? 0 : undefined}>
+      {text}
+    </Text>
   );
 }
 

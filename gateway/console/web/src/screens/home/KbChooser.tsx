@@ -51,7 +51,14 @@ export function KbChooser({ all, chosen, choose }: KbChoice): ReactNode {
   return (
     <Popover position="top-start" width={280} shadow="md" trapFocus returnFocus withinPortal={false}>
       <Popover.Target>
-        <Button className="home-chooser" variant="subtle" px={8} aria-label={`Search in: ${describe(chosen)}`}>
+        <Button
+          className="home-chooser"
+          variant="subtle"
+          px={4}
+          fz={13}
+          fw={500}
+          aria-label={`Search in: ${describe(chosen)}`}
+        >
           <span className="home-chosen">{describe(chosen)}</span>
         </Button>
       </Popover.Target>

@@ -12,8 +12,8 @@ import { SharedAnswer } from "./SharedAnswer";
 
 const kinds = [
   { value: "", label: "All feedback", kind: FeedbackKind.UNSPECIFIED },
-  { value: "right", label: "Relevant", kind: FeedbackKind.RIGHT },
-  { value: "wrong", label: "Not relevant", kind: FeedbackKind.WRONG },
+  { value: "right", label: "Right", kind: FeedbackKind.RIGHT },
+  { value: "wrong", label: "Wrong", kind: FeedbackKind.WRONG },
   { value: "missing", label: "Missing", kind: FeedbackKind.MISSING },
 ];
 
