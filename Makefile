@@ -4,11 +4,6 @@ GO ?= go
 BUF := $(GO) tool -modfile=tools/buf/go.mod buf
 LINT := $(GO) tool -modfile=tools/lint/go.mod golangci-lint
 
-# The installed Go builds the programs if it is new enough, so that `make run` downloads no toolchain.
-# Tests and releases use the version that go.mod names, see deploy/goenv.sh.
-BUILD_TOOLCHAIN = $(or $(GOTOOLCHAIN),$(shell GOTOOLCHAIN=local $(GO) list -m >/dev/null 2>&1 && echo local || echo auto))
-BUILD_GO = GOTOOLCHAIN=$(BUILD_TOOLCHAIN) $(GO)
-
 .DEFAULT_GOAL := help
 
 .PHONY: help
@@ -17,15 +12,15 @@ help: ## List the tasks
 
 .PHONY: build
 build: ## Build bin/granary
-	$(BUILD_GO) build -o bin/granary ./cmd/granary
+	@deploy/build.sh . -o bin/granary ./cmd/granary
 
 .PHONY: build-kms
 build-kms: ## Build bin/granary-kms, the helper for key management services
-	cd cmd/granary-kms && $(BUILD_GO) build -o ../../bin/granary-kms .
+	@deploy/build.sh cmd/granary-kms -o ../../bin/granary-kms .
 
 .PHONY: build-autoscaler
 build-autoscaler: ## Build bin/granary-autoscaler, which scales a cluster on Kubernetes
-	cd cmd/granary-autoscaler && $(BUILD_GO) build -o ../../bin/granary-autoscaler .
+	@deploy/build.sh cmd/granary-autoscaler -o ../../bin/granary-autoscaler .
 
 PORT ?= 8080
 
@@ -39,7 +34,7 @@ cluster: build ## Run three nodes, a worker and a private PostgreSQL on this mac
 
 .PHONY: install
 install: ## Install granary into GOBIN
-	$(BUILD_GO) install ./cmd/granary
+	@bin=$$($(GO) env GOBIN) && deploy/build.sh . -o "$${bin:-$$($(GO) env GOPATH | cut -d: -f1)/bin}/" ./cmd/granary
 
 .PHONY: test
 test: ## Run every kind of test once, and concurrent code with the race detector

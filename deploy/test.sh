@@ -240,6 +240,7 @@ log=build/test.log
 : >"$log"
 
 # Compile the server first: the two go commands below would each do it.
+echo "test: compiling and running the tests; the first run takes several times as long as later ones"
 GOGC=300 go list -export -deps ./cmd/granary >/dev/null
 
 # The end-to-end tests start the binary as a process; the other tests find its races. They mostly
