@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"net/http"
 	"net/url"
 	"regexp"
 	"strings"
@@ -17,9 +18,10 @@ import (
 const memberPassword = "gravel heron tuba window"
 
 // connectAssistant connects the official Go client to the MCP address of a server. The member with a session consents.
-func connectAssistant(t *testing.T, server, session string) *mcp.ClientSession {
+func connectAssistant(t *testing.T, web *http.Client, server, session string) *mcp.ClientSession {
 	t.Helper()
 	handler, err := auth.NewAuthorizationCodeHandler(&auth.AuthorizationCodeHandlerConfig{
+		Client: web,
 		DynamicClientRegistrationConfig: &auth.DynamicClientRegistrationConfig{
 			Metadata: &oauthex.ClientRegistrationMetadata{
 				ClientName:   "Test assistant",
@@ -31,19 +33,19 @@ func connectAssistant(t *testing.T, server, session string) *mcp.ClientSession {
 			if err != nil {
 				return nil, err
 			}
-			back := apptest.Consent(t, server, session, page.RawQuery)
+			back, err := apptest.Consent(t, web, server, session, page.RawQuery)
 			return &auth.AuthorizationResult{
 				Code:  back.Get("code"),
 				State: back.Get("state"),
 				Iss:   back.Get("iss"),
-			}, nil
+			}, err
 		},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	transport := &mcp.StreamableClientTransport{Endpoint: server + "/mcp", OAuthHandler: handler}
+	transport := &mcp.StreamableClientTransport{Endpoint: server + "/mcp", HTTPClient: web, OAuthHandler: handler}
 	assistant, err := mcp.NewClient(&mcp.Implementation{Name: "test", Version: "1"}, nil).
 		Connect(t.Context(), transport, nil)
 	if err != nil {
@@ -83,7 +85,7 @@ func TestTheOfficialMCPClientsSignInAsAMember_M8_L1(t *testing.T) {
 	u.run(0, "The signing key is rotated each spring.", "doc", "add", "handbook", "-", "--name", "keys.md", "--wait")
 	session := u.joinAsMember(t, "ada@example.com")
 
-	assistant := connectAssistant(t, "http://"+u.server.addr, session)
+	assistant := connectAssistant(t, http.DefaultClient, "http://"+u.server.addr, session)
 	if found := callTool(t, assistant, "search", map[string]any{"query": "key"}); !strings.Contains(found, "spring") {
 		t.Error(found)
 	}

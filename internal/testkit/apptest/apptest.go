@@ -3,6 +3,7 @@ package apptest
 
 import (
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"net/url"
@@ -22,7 +23,8 @@ type App struct {
 	Secret   string
 	Verifier string
 
-	t testing.TB
+	t   testing.TB
+	web *http.Client
 }
 
 // Response is an answer with a JSON object, of which it keeps the strings.
@@ -38,7 +40,7 @@ type Tokens struct{ Access, Refresh string }
 // Register registers an app. authMethod is its token_endpoint_auth_method.
 func Register(t testing.TB, server, authMethod string) *App {
 	t.Helper()
-	a := &App{Server: server, Verifier: oauth2.GenerateVerifier(), t: t}
+	a := &App{Server: server, Verifier: oauth2.GenerateVerifier(), t: t, web: http.DefaultClient}
 
 	r := a.PostJSON("/oauth/register", "", map[string]any{
 		"client_name":                "Test assistant",
@@ -75,21 +77,24 @@ func (a *App) Request(path string) url.Values {
 // Consent approves a request as the console does, and returns the parameters that the app receives.
 func (a *App) Consent(credential string, request url.Values) url.Values {
 	a.t.Helper()
-	return Consent(a.t, a.Server, credential, request.Encode())
+	back, err := Consent(a.t, a.web, a.Server, credential, request.Encode())
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	return back
 }
 
 // Consent approves the query of any client's authorization request, and returns the parameters that the client receives.
-func Consent(t testing.TB, server, credential, query string) url.Values {
-	t.Helper()
-	console := &App{Server: server, t: t}
+func Consent(t testing.TB, web *http.Client, server, credential, query string) (url.Values, error) {
+	console := &App{Server: server, t: t, web: web}
 	r := console.PostJSON("/granary.v1.AppService/DecideAuthorization", credential,
 		map[string]any{"query": query, "approve": true})
 
 	back, err := url.Parse(r.Fields["redirectUrl"])
 	if err != nil || r.Status != http.StatusOK {
-		t.Fatalf("consent: %d %s", r.Status, r.Body)
+		return nil, fmt.Errorf("consent: %d %s", r.Status, r.Body)
 	}
-	return back.Query()
+	return back.Query(), nil
 }
 
 // Redeem exchanges an authorization code.
@@ -155,7 +160,7 @@ func (a *App) post(path, token, contentType, body string) Response {
 		req.Header.Set("Authorization", "Bearer "+token)
 	}
 
-	res, err := http.DefaultClient.Do(req)
+	res, err := a.web.Do(req)
 	if err != nil {
 		a.t.Fatal(err)
 	}
