@@ -64,8 +64,12 @@ tags:
       webhooks.
   - name: LlmService
     description: The tenant's own LLM. It replaces the server's LLM for all of the tenant's answers.
+  - name: IdentityProviderService
+    description: The tenant's own OpenID Connect provider, for single sign-on. Its tokens are valid in this tenant only.
   - name: TenantService
     description: Settings, limits and usage of the caller's tenant.
+  - name: UsageService
+    description: What the caller's tenant has used over time. TenantService.GetUsage shows its current quotas.
   - name: AccessService
     description: |-
       Manages API keys, role bindings and workspaces in the caller's tenant. A caller can grant only
@@ -83,12 +87,27 @@ tags:
     description: |-
       Manages the members of the caller's tenant: people who sign in with their email address. A
       member's roles are the role bindings of that address, and their groups are those of the directory
-      that contain user:{address}. Changes take effect on every node within one second.
+      that contain user:{address}. Changes take effect on every node within one second. A change that
+      would leave the tenant without an admin fails with FAILED_PRECONDITION (LAST_ADMIN).
   - name: SessionService
     description: |-
       Signs members in and out. These methods need no Authorization header, because each request
       contains its own proof: a password, an invitation or a session. If the operator has turned
       passwords off, all but SignOut fail with FAILED_PRECONDITION (PASSWORDS_DISABLED).
+
+      Every method that starts a session needs a code if the member has a second factor. Errors:
+      UNAUTHENTICATED (CODE_REQUIRED, CODE_INVALID), RESOURCE_EXHAUSTED (SIGN_IN_LIMIT), and
+      FAILED_PRECONDITION (SECOND_FACTOR_REQUIRED) if the tenant requires one that the member lacks.
+  - name: AppService
+    description: |-
+      Manages connected apps: MCP clients, such as assistants and editors, that a member has allowed to
+      read their documents. Apps do not call this service, but the OAuth endpoints below /oauth. If the
+      operator has turned apps off, only listing and revoking work, and the other methods fail with
+      FAILED_PRECONDITION (APPS_DISABLED).
+  - name: AccountService
+    description: |-
+      Shows members their own account, whether they signed in with a password or with single sign-on.
+      Passwords and second factors are changed with SessionService, which asks for them again.
   - name: ArchiveService
     description: |-
       Exports and imports knowledge bases and tenants. The archive format is documented in
@@ -2750,8 +2769,9 @@ paths:
         Records relevance feedback on a search or a document.
 
         Errors: NOT_FOUND
-        (KNOWLEDGE_BASE_NOT_FOUND, DOCUMENT_NOT_FOUND); INVALID_ARGUMENT if the feedback has neither a
-        rating nor a kind, or refers to neither a search nor a document.
+        (KNOWLEDGE_BASE_NOT_FOUND, DOCUMENT_NOT_FOUND, and with shareAnswer ANSWER_NOT_FOUND);
+        INVALID_ARGUMENT if the feedback has neither a rating nor a kind, or refers to neither a search nor a
+        document.
 
         Required role: viewer.
       x-granary-role: viewer
@@ -2821,7 +2841,8 @@ paths:
         (ANSWERS_UNAVAILABLE) if the LLM fails, even in the middle of an answer; NOT_FOUND
         (ANSWER_NOT_FOUND) if previousAnswerId is unknown or has expired; RESOURCE_EXHAUSTED
         (LLM_TOKEN_LIMIT); PERMISSION_DENIED (RESEARCH_NOT_ALLOWED); FAILED_PRECONDITION
-        (CONVERSATIONS_DISABLED, CONVERSATION_FULL) with conversationId.
+        (CONVERSATIONS_DISABLED, CONVERSATION_FULL) with conversationId; ABORTED (ANSWER_CANCELED) with
+        background.
 
         Required role: viewer.
       x-granary-role: viewer
@@ -2961,6 +2982,68 @@ paths:
                 $ref: "#/components/schemas/GetConversationResponse"
         default:
           $ref: "#/components/responses/Error"
+  /granary.v1.ConversationService/WatchTurn:
+    post:
+      tags:
+        - ConversationService
+      operationId: watchTurn
+      summary: "Streams a turn of one of the caller's conversations: at once, and again when its background answer has grown"
+      description: |-
+        Streams a turn of one of the caller's conversations: at once, and again when its background answer has
+        grown. The last message has a turn that is not in progress.
+
+        Errors: NOT_FOUND (CONVERSATION_NOT_FOUND), RESOURCE_EXHAUSTED (ANSWERS_BUSY).
+
+        Required role: viewer.
+      x-granary-role: viewer
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/WatchTurnRequest"
+            example:
+              conversationId: 7b1c2f0e-5d3a-4e8b-9c46-0a1f2e3d4c5b
+              turnId: ID
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/x-ndjson:
+              schema:
+                $ref: "#/components/schemas/WatchTurnResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.ConversationService/CancelTurn:
+    post:
+      tags:
+        - ConversationService
+      operationId: cancelTurn
+      summary: Stops the background answer of a turn within a second, on whichever node it runs
+      description: |-
+        Stops the background answer of a turn within a second, on whichever node it runs. The turn keeps what
+        was written. It succeeds also if there is no such answer.
+
+        Required role: viewer.
+      x-granary-role: viewer
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/CancelTurnRequest"
+            example:
+              conversationId: 7b1c2f0e-5d3a-4e8b-9c46-0a1f2e3d4c5b
+              turnId: ID
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: "#/components/responses/Error"
   /granary.v1.ConversationService/DeleteConversation:
     post:
       tags:
@@ -3079,10 +3162,10 @@ paths:
       tags:
         - QualityService
       operationId: listUnansweredQuestions
-      summary: Lists queries from the last 30 days that found no good result
+      summary: Lists queries from the last 30 days that found no good result, or that the LLM declined to answer
       description: |-
-        Lists queries from the last 30 days that found no good result. Returns up to 200, most frequent
-        first.
+        Lists queries from the last 30 days that found no good result, or that the LLM declined to answer.
+        Returns up to 200, most frequent first.
 
         Required role: editor.
       x-granary-role: editor
@@ -3160,6 +3243,37 @@ paths:
             application/json:
               schema:
                 $ref: "#/components/schemas/DeleteUnansweredQuestionsResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.QualityService/GetSharedAnswer:
+    post:
+      tags:
+        - QualityService
+      operationId: getSharedAnswer
+      summary: Returns the answer that a user shared with their feedback, if the caller may read all its sources
+      description: |-
+        Returns the answer that a user shared with their feedback, if the caller may read all its sources.
+
+        Errors: those of ListFeedback; NOT_FOUND (ANSWER_NOT_FOUND).
+
+        Required role: editor.
+      x-granary-role: editor
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/GetSharedAnswerRequest"
+            example:
+              knowledgeBase: handbook
+              feedbackId: ID
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/GetSharedAnswerResponse"
         default:
           $ref: "#/components/responses/Error"
   /granary.v1.QualityService/ListTestQuestions:
@@ -3800,6 +3914,97 @@ paths:
                 type: object
         default:
           $ref: "#/components/responses/Error"
+  /granary.v1.IdentityProviderService/GetIdentityProvider:
+    post:
+      tags:
+        - IdentityProviderService
+      operationId: getIdentityProvider
+      summary: Returns the tenant's identity provider, and the values to register there
+      description: |-
+        Returns the tenant's identity provider, and the values to register there.
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/GetIdentityProviderRequest"
+            example: {}
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/GetIdentityProviderResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.IdentityProviderService/SetIdentityProvider:
+    post:
+      tags:
+        - IdentityProviderService
+      operationId: setIdentityProvider
+      summary: Sets or replaces the identity provider, after reading its discovery document and signing keys
+      description: |-
+        Sets or replaces the identity provider, after reading its discovery document and signing keys.
+        Within a second, every node checks tokens against the new settings.
+
+        Errors: INVALID_ARGUMENT
+        (IDENTITY_PROVIDER_INVALID), FAILED_PRECONDITION (IDENTITY_PROVIDER_UNREACHABLE,
+        IDENTITY_PROVIDER_FORBIDDEN).
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/SetIdentityProviderRequest"
+            example:
+              identityProvider:
+                issuer: https://login.example.com
+                clientId: granary-console
+                roles:
+                  staff: viewer
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/SetIdentityProviderResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.IdentityProviderService/DeleteIdentityProvider:
+    post:
+      tags:
+        - IdentityProviderService
+      operationId: deleteIdentityProvider
+      summary: Removes the identity provider, if the tenant has one
+      description: |-
+        Removes the identity provider, if the tenant has one. Its tokens stop working within a second.
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/DeleteIdentityProviderRequest"
+            example: {}
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: "#/components/responses/Error"
   /granary.v1.TenantService/GetTenant:
     post:
       tags:
@@ -3912,6 +4117,37 @@ paths:
             application/json:
               schema:
                 $ref: "#/components/schemas/UpdateTenantConfigResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.UsageService/GetDailyUsage:
+    post:
+      tags:
+        - UsageService
+      operationId: getDailyUsage
+      summary: Returns the tenant's usage by day (UTC)
+      description: |-
+        Returns the tenant's usage by day (UTC). These are the figures that operators see for it.
+
+        Errors: INVALID_ARGUMENT (PERIOD_INVALID).
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/GetDailyUsageRequest"
+            example:
+              days: 7
+              csv: true
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/GetDailyUsageResponse"
         default:
           $ref: "#/components/responses/Error"
   /granary.v1.AccessService/WhoAmI:
@@ -4759,6 +4995,38 @@ paths:
                 $ref: "#/components/schemas/CreateMemberResponse"
         default:
           $ref: "#/components/responses/Error"
+  /granary.v1.MemberService/BatchCreateMembers:
+    post:
+      tags:
+        - MemberService
+      operationId: batchCreateMembers
+      summary: Adds the people in a pasted list, and returns their invitation links
+      description: |-
+        Adds the people in a pasted list, and returns their invitation links. Each address succeeds or
+        fails by itself, and a retry finds those that were added to be members already. Errors:
+        INVALID_ARGUMENT for a list with no address or more than 200.
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/BatchCreateMembersRequest"
+            example:
+              list: Grace Hopper <grace@example.com>; alan@example.com
+              grants:
+                - role: viewer
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/BatchCreateMembersResponse"
+        default:
+          $ref: "#/components/responses/Error"
   /granary.v1.MemberService/GetMember:
     post:
       tags:
@@ -4857,7 +5125,7 @@ paths:
       summary: Ends a member's password, sessions and previous link, and returns a link with which they set a new password
       description: |-
         Ends a member's password, sessions and previous link, and returns a link with which they set a
-        new password.
+        new password. Their second factor stays, and their account shows the reset.
 
         Errors: NOT_FOUND (MEMBER_NOT_FOUND), FAILED_PRECONDITION (PASSWORDS_DISABLED),
         ALREADY_EXISTS (INVITATION_EXISTS) for a retry, which cannot return the link again.
@@ -4879,6 +5147,37 @@ paths:
             application/json:
               schema:
                 $ref: "#/components/schemas/ResetMemberPasswordResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.MemberService/ResetMemberSecondFactor:
+    post:
+      tags:
+        - MemberService
+      operationId: resetMemberSecondFactor
+      summary: Removes the second factor of a member who has lost it, and ends their sessions
+      description: |-
+        Removes the second factor of a member who has lost it, and ends their sessions. Their password
+        stays.
+
+        Errors: NOT_FOUND (MEMBER_NOT_FOUND), FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ResetMemberSecondFactorRequest"
+            example:
+              name: ada@example.com
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ResetMemberSecondFactorResponse"
         default:
           $ref: "#/components/responses/Error"
   /granary.v1.MemberService/DeleteMember:
@@ -4910,6 +5209,64 @@ paths:
             application/json:
               schema:
                 type: object
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.MemberService/GetSignInPolicy:
+    post:
+      tags:
+        - MemberService
+      operationId: getSignInPolicy
+      summary: Returns the tenant's rules for signing in with a password
+      description: |-
+        Returns the tenant's rules for signing in with a password.
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/GetSignInPolicyRequest"
+            example: {}
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/GetSignInPolicyResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.MemberService/UpdateSignInPolicy:
+    post:
+      tags:
+        - MemberService
+      operationId: updateSignInPolicy
+      summary: Replaces those rules
+      description: |-
+        Replaces those rules. Requiring a second factor ends the sessions of the members who have none.
+
+        Errors: FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+
+        Required role: admin.
+      x-granary-role: admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/UpdateSignInPolicyRequest"
+            example:
+              policy:
+                requireSecondFactor: false
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/UpdateSignInPolicyResponse"
         default:
           $ref: "#/components/responses/Error"
   /granary.v1.MemberService/ListSourceAccounts:
@@ -5110,6 +5467,81 @@ paths:
                 $ref: "#/components/schemas/ChangePasswordResponse"
         default:
           $ref: "#/components/responses/Error"
+  /granary.v1.SessionService/PrepareSecondFactor:
+    post:
+      tags:
+        - SessionService
+      operationId: prepareSecondFactor
+      summary: Generates a second factor for an authenticator app (TOTP, RFC 6238)
+      description: |-
+        Generates a second factor for an authenticator app (TOTP, RFC 6238). Nothing changes until
+        ChangeSecondFactor or AcceptInvitation confirms it.
+
+        Errors: UNAUTHENTICATED (SIGN_IN_FAILED,
+        INVITATION_INVALID), RESOURCE_EXHAUSTED (SIGN_IN_LIMIT), FAILED_PRECONDITION
+        (UPGRADE_UNFINISHED).
+
+        Required role: none.
+      x-granary-role: none
+      security:
+        - {}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/PrepareSecondFactorRequest"
+            example:
+              tenant: dev
+              email: ada@example.com
+              password: maple drum canyon spoon
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/PrepareSecondFactorResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.SessionService/ChangeSecondFactor:
+    post:
+      tags:
+        - SessionService
+      operationId: changeSecondFactor
+      summary: Sets, replaces or removes a member's second factor, or replaces its recovery codes
+      description: |-
+        Sets, replaces or removes a member's second factor, or replaces its recovery codes. It ends all
+        their sessions, and starts a new one.
+
+        Errors: those of PrepareSecondFactor.
+
+        Required role: none.
+      x-granary-role: none
+      security:
+        - {}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ChangeSecondFactorRequest"
+            example:
+              tenant: dev
+              email: ada@example.com
+              password: maple drum canyon spoon
+              newSecondFactor:
+                id: apiKeys/rmmte5szszkvxxe4
+                code: "287082"
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ChangeSecondFactorResponse"
+        default:
+          $ref: "#/components/responses/Error"
   /granary.v1.SessionService/SignOut:
     post:
       tags:
@@ -5131,6 +5563,257 @@ paths:
               $ref: "#/components/schemas/SignOutRequest"
             example:
               token: grnm_dev_h6wd3zq5nkt2yb7rc4mxe2ajuf_9b2e4d7c1a6f3e80
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.AppService/DescribeAuthorization:
+    post:
+      tags:
+        - AppService
+      operationId: describeAuthorization
+      summary: Checks an app's OAuth authorization request, and returns what a member needs to decide on it
+      description: |-
+        Checks an app's OAuth authorization request, and returns what a member needs to decide on it.
+
+        Errors: INVALID_ARGUMENT (AUTHORIZATION_INVALID), FAILED_PRECONDITION (MEMBER_REQUIRED).
+
+        Required role: viewer.
+      x-granary-role: viewer
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/DescribeAuthorizationRequest"
+            example:
+              query: response_type=code&client_id=grnoc_example
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/DescribeAuthorizationResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.AppService/DecideAuthorization:
+    post:
+      tags:
+        - AppService
+      operationId: decideAuthorization
+      summary: Approves or denies an authorization request as the calling member, and returns the URL that leads back to the app
+      description: |-
+        Approves or denies an authorization request as the calling member, and returns the URL that
+        leads back to the app.
+
+        Errors: those of DescribeAuthorization, FAILED_PRECONDITION
+        (UPGRADE_UNFINISHED).
+
+        Required role: viewer.
+      x-granary-role: viewer
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/DecideAuthorizationRequest"
+            example:
+              query: response_type=code&client_id=grnoc_example
+              approve: true
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/DecideAuthorizationResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.AppService/ListConnectedApps:
+    post:
+      tags:
+        - AppService
+      operationId: listConnectedApps
+      summary: Lists a member's connected apps, oldest first
+      description: |-
+        Lists a member's connected apps, oldest first. A member has at most 20.
+
+        Errors: NOT_FOUND
+        (MEMBER_NOT_FOUND), FAILED_PRECONDITION (MEMBER_REQUIRED).
+
+        Required role: viewer.
+      x-granary-role: viewer
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ListConnectedAppsRequest"
+            example: {}
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListConnectedAppsResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.AppService/DisconnectApp:
+    post:
+      tags:
+        - AppService
+      operationId: disconnectApp
+      summary: Ends an app's access on every node within one second
+      description: |-
+        Ends an app's access on every node within one second. Members disconnect their own apps, and
+        admins of the tenant anybody's. If the caller has no such app, the call succeeds with a warning.
+
+        Required role: viewer.
+      x-granary-role: viewer
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/DisconnectAppRequest"
+            example:
+              name: connectedApps/x4kq2mzt7bnw5hd3ry6cfa2plv
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.AppService/IssueAppTokens:
+    post:
+      tags:
+        - AppService
+      operationId: issueAppTokens
+      summary: Exchanges an authorization code or a refresh token for new tokens
+      description: |-
+        Exchanges an authorization code or a refresh token for new tokens. It backs /oauth/token.
+
+        Errors: UNAUTHENTICATED (APP_CLIENT_INVALID, APP_GRANT_INVALID), INVALID_ARGUMENT
+        (APP_RESOURCE_INVALID), RESOURCE_EXHAUSTED (SIGN_IN_LIMIT).
+
+        Required role: none.
+      x-granary-role: none
+      security:
+        - {}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/IssueAppTokensRequest"
+            example:
+              client:
+                clientId: grnoc_example
+              refreshToken: grnor_example
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/IssueAppTokensResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.AppService/RevokeAppToken:
+    post:
+      tags:
+        - AppService
+      operationId: revokeAppToken
+      summary: Disconnects the app that holds a token
+      description: |-
+        Disconnects the app that holds a token. It backs /oauth/revoke, and succeeds for an unknown
+        token.
+
+        Errors: UNAUTHENTICATED (APP_CLIENT_INVALID).
+
+        Required role: none.
+      x-granary-role: none
+      security:
+        - {}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RevokeAppTokenRequest"
+            example:
+              client:
+                clientId: grnoc_example
+              token: grnor_example
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.AccountService/GetAccount:
+    post:
+      tags:
+        - AccountService
+      operationId: getAccount
+      summary: Returns the caller's account
+      description: |-
+        Returns the caller's account. It is unset if the caller is not a member. Errors:
+        FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+
+        Required role: viewer.
+      x-granary-role: viewer
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/GetAccountRequest"
+            example: {}
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/GetAccountResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.AccountService/RevokeSessions:
+    post:
+      tags:
+        - AccountService
+      operationId: revokeSessions
+      summary: Ends sessions of the caller on every node within one second
+      description: |-
+        Ends sessions of the caller on every node within one second. Succeeds with a warning if the
+        caller has no such session.
+
+        Errors: FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+
+        Required role: viewer.
+      x-granary-role: viewer
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RevokeSessionsRequest"
+            example:
+              others: true
       responses:
         "200":
           description: Success.
@@ -6681,12 +7364,12 @@ paths:
       tags:
         - ClusterService
       operationId: getUsageReport
-      summary: Returns daily usage figures (UTC)
+      summary: "Returns usage for billing: by day (UTC), or by tenant"
       description: |-
-        Returns daily usage figures (UTC). Node failures neither lose nor duplicate counts. Also works
-        on a standalone server.
+        Returns usage for billing: by day (UTC), or by tenant. Nothing is counted twice. Also works on a
+        standalone server.
 
-        Errors: UNAVAILABLE if the store does not respond.
+        Errors: INVALID_ARGUMENT (PERIOD_INVALID), UNAVAILABLE if the store does not respond.
 
         Required role: operator.
       x-granary-role: operator
@@ -7016,11 +7699,23 @@ components:
           description: 12 to 256 characters of any kind. Passwords that are easy to guess are rejected.
           type: string
           maxLength: 256
+        code:
+          description: As in SignInRequest. A reset link does not replace a second factor.
+          type: string
+          maxLength: 64
+        newSecondFactor:
+          $ref: "#/components/schemas/NewSecondFactor"
+          description: Also sets a second factor. The tenant may require that.
     AcceptInvitationResponse:
       type: object
       properties:
         session:
           $ref: "#/components/schemas/Session"
+        recoveryCodes:
+          description: With newSecondFactor, as in ChangeSecondFactorResponse.
+          type: array
+          items:
+            type: string
     AccessGrant:
       description: |-
         A role and its scope: one knowledge base, all knowledge bases of one workspace, or the whole
@@ -7079,6 +7774,94 @@ components:
           description: Number of documents that have the rule. Set by AccessRuleService only.
           type: string
           format: int64
+    Account:
+      description: What a member can know about their own sign-in.
+      type: object
+      properties:
+        email:
+          type: string
+        hasPassword:
+          type: boolean
+        hasSecondFactor:
+          type: boolean
+        recoveryCodesLeft:
+          description: The number of recovery codes that have not been used.
+          type: integer
+          format: int32
+        secondFactorRequired:
+          description: The tenant requires a second factor with a password.
+          type: boolean
+        sessions:
+          description: The sessions that were started with a password, newest first. There are at most 20.
+          type: array
+          items:
+            $ref: "#/components/schemas/AccountSession"
+        events:
+          description: The last 20 resets and uses of links, newest first. Nobody can remove them.
+          type: array
+          items:
+            $ref: "#/components/schemas/AccountEvent"
+    AccountEvent:
+      description: Something that could have given another person access to an account.
+      type: object
+      properties:
+        kind:
+          $ref: "#/components/schemas/AccountEventKind"
+        time:
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
+        admin:
+          description: The subject of the admin who made a reset.
+          type: string
+        ipAddress:
+          description: The IP address that used a link.
+          type: string
+    AccountEventKind:
+      description: |-
+        - `ACCOUNT_EVENT_KIND_PASSWORD_RESET`: An admin ended the password, and got a link that sets a new one.
+        - `ACCOUNT_EVENT_KIND_SECOND_FACTOR_RESET`: An admin removed the second factor.
+        - `ACCOUNT_EVENT_KIND_LINK_USED`: Somebody set the password with an invitation or reset link, and was signed in.
+      type: string
+      enum:
+        - ACCOUNT_EVENT_KIND_UNSPECIFIED
+        - ACCOUNT_EVENT_KIND_PASSWORD_RESET
+        - ACCOUNT_EVENT_KIND_SECOND_FACTOR_RESET
+        - ACCOUNT_EVENT_KIND_LINK_USED
+    AccountSession:
+      description: A session, without its token.
+      type: object
+      properties:
+        id:
+          type: string
+        current:
+          description: The request was made with this session.
+          type: boolean
+        client:
+          description: The program that signed in, such as "Firefox on Windows", as it described itself.
+          type: string
+        ipAddress:
+          description: The IP address that signed in.
+          type: string
+        createTime:
+          description: Unset, like client and ipAddress, for a session that release 0.5 started.
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
+        lastUseTime:
+          description: Use is recorded only eight times in each idle timeout, so it may have been used later.
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
+        expireTime:
+          description: When the session ends at the latest.
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
     AcknowledgeRewindRequest:
       type: object
     AcknowledgeRewindResponse:
@@ -7371,6 +8154,19 @@ components:
         publicKey:
           $ref: "#/components/schemas/PublicKey"
           description: Set only for a public key.
+    AppCredentials:
+      description: How an app identifies itself.
+      type: object
+      properties:
+        clientId:
+          description: At most 4 KiB in UTF-8.
+          type: string
+        clientSecret:
+          description: |-
+            Only for an app that got one when it registered.
+
+            At most 256 bytes in UTF-8.
+          type: string
     AppendUploadRequest:
       type: object
       properties:
@@ -7492,6 +8288,12 @@ components:
           type: string
           pattern: ^([0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})?$
           maxLength: 36
+        background:
+          description: |-
+            With conversationId only: the answer continues if the caller disconnects, for up to 15 minutes from
+            the question. WatchTurn follows it, and CancelTurn stops it. The stream starts with a message that has
+            only turnId. If that is empty, the turn cannot be saved now, and the answer ends with the stream.
+          type: boolean
         knowledgeBases:
           description: Answers from up to 16 knowledge bases, as in SearchRequest.
           type: array
@@ -7548,6 +8350,11 @@ components:
         answerId:
           description: "With found only, if the request sets store: the id to send as previousAnswerId."
           type: string
+        turnId:
+          description: |-
+            With found, and in the first message of a background answer: the id of the turn that
+            conversationId saved.
+          type: string
     AssistantConfig:
       description: Settings of the chat assistant. They are not part of SearchResponse.applied.
       type: object
@@ -7600,7 +8407,7 @@ components:
           description: The subject of the caller's credential. Empty if authentication failed.
           type: string
         credential:
-          description: "The credential type: token, apiKey, scoped_token, session, password or operator."
+          description: "The credential type: token, provider_token, apiKey, scoped_token, session, password, app or operator."
           type: string
         keyId:
           description: |-
@@ -7632,6 +8439,9 @@ components:
           examples:
             - 90s
         count:
+          description: |-
+            Number of calls that the record stands for: 1, or more in a summary. A call that names several
+            knowledge bases has a record for each, and all but one of them have 0.
           type: string
           format: int64
         stream:
@@ -7894,6 +8704,50 @@ components:
           additionalProperties:
             type: string
             format: int64
+    BatchCreateMembersRequest:
+      type: object
+      required:
+        - list
+      properties:
+        list:
+          description: |-
+            The addresses as people paste them: separated by commas, semicolons, spaces or lines, and with
+            or without names, as in "Ada Lovelace <ada@example.com>". Repeated addresses count once.
+
+            At most 64 KiB in UTF-8.
+          type: string
+          minLength: 1
+        grants:
+          description: These apply to each member, as in CreateMemberRequest.
+          type: array
+          items:
+            $ref: "#/components/schemas/AccessGrant"
+          maxItems: 64
+        groups:
+          type: array
+          items:
+            type: string
+          maxItems: 256
+        invitationTtl:
+          description: At least `60s`. At most `2592000s`.
+          type: string
+          pattern: "^-?[0-9]+(\\.[0-9]{1,9})?s$"
+          examples:
+            - 90s
+        skipInvitation:
+          type: boolean
+    BatchCreateMembersResponse:
+      type: object
+      properties:
+        added:
+          description: The new members, in the order of the list.
+          type: array
+          items:
+            $ref: "#/components/schemas/CreateMemberResponse"
+        skipped:
+          type: array
+          items:
+            $ref: "#/components/schemas/SkippedEntry"
     BatchDeleteDocumentsRequest:
       type: object
       required:
@@ -8119,6 +8973,21 @@ components:
       properties:
         document:
           $ref: "#/components/schemas/Document"
+    CancelTurnRequest:
+      type: object
+      required:
+        - conversationId
+        - turnId
+      properties:
+        conversationId:
+          type: string
+          pattern: ^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$
+          maxLength: 36
+        turnId:
+          description: The turnId of AskResponse or ConversationTurn.
+          type: string
+          minLength: 1
+          maxLength: 64
     ChangePasswordRequest:
       type: object
       required:
@@ -8140,11 +9009,61 @@ components:
           description: As in AcceptInvitationRequest.
           type: string
           maxLength: 256
+        code:
+          description: As in SignInRequest.
+          type: string
+          maxLength: 64
     ChangePasswordResponse:
       type: object
       properties:
         session:
           $ref: "#/components/schemas/Session"
+    ChangeSecondFactorRequest:
+      description: Exactly one of `newSecondFactor`, `newRecoveryCodes` and `remove` is set.
+      type: object
+      required:
+        - password
+      properties:
+        tenant:
+          description: The id of the tenant, as in SignInRequest.
+          type: string
+          maxLength: 63
+        email:
+          description: "At most 250 bytes in UTF-8. Constraint email: true."
+          type: string
+        password:
+          type: string
+          minLength: 1
+          maxLength: 256
+        code:
+          description: A code of the present second factor, as in SignInRequest.
+          type: string
+          maxLength: 64
+        newSecondFactor:
+          $ref: "#/components/schemas/NewSecondFactor"
+          description: Sets or replaces the second factor, with new recovery codes.
+        newRecoveryCodes:
+          description: |-
+            Replaces only the recovery codes.
+
+            Constraint const: true.
+          type: boolean
+        remove:
+          description: |-
+            Removes the second factor, unless the tenant requires one.
+
+            Constraint const: true.
+          type: boolean
+    ChangeSecondFactorResponse:
+      type: object
+      properties:
+        session:
+          $ref: "#/components/schemas/Session"
+        recoveryCodes:
+          description: Each works once in place of a code. They are returned only here.
+          type: array
+          items:
+            type: string
     CheckConnectorRequest:
       type: object
       required:
@@ -8515,6 +9434,39 @@ components:
         - CONFIG_LAYER_TENANT
         - CONFIG_LAYER_KNOWLEDGE_BASE
         - CONFIG_LAYER_CALL
+    ConnectedApp:
+      description: An app that reads documents as a member.
+      type: object
+      properties:
+        name:
+          description: "Format: connectedApps/{id}. The audit log names the app by this id."
+          type: string
+        displayName:
+          description: The name that the app gives itself. It proves nothing.
+          type: string
+        destination:
+          description: "Where the member's browser delivered the authorization: a host, or the URL scheme of a program."
+          type: string
+        knowledgeBase:
+          description: "The id of the only knowledge base that the app may read. Empty: all that the member may read."
+          type: string
+        createTime:
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
+        refreshTime:
+          description: When the app last got tokens. An app that is in use does that every hour.
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
+        expireTime:
+          description: When the app's access ends, unless it gets tokens again and that extends it.
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
     Connector:
       description: A source that is synced into a knowledge base.
       type: object
@@ -8814,7 +9766,13 @@ components:
           $ref: "#/components/schemas/GetAnswerResponse"
           description: |-
             Unset if the answer was interrupted or could not be saved, or if one of its sources has since been
-            deleted, replaced or hidden from the caller.
+            deleted or hidden from the caller. A background answer that is in progress or was interrupted has the
+            statements so far, and no end.
+        turnId:
+          type: string
+        inProgress:
+          description: Its background answer is waiting in the queue, or being written.
+          type: boolean
     Correction:
       description: A word of a query that seems misspelled, and the word that was probably meant.
       type: object
@@ -9411,6 +10369,23 @@ components:
           format: date-time
           examples:
             - "2027-01-01T09:00:00Z"
+    DecideAuthorizationRequest:
+      type: object
+      properties:
+        query:
+          description: |-
+            As in DescribeAuthorizationRequest.
+
+            At most 16 KiB in UTF-8.
+          type: string
+        approve:
+          type: boolean
+    DecideAuthorizationResponse:
+      type: object
+      properties:
+        redirectUrl:
+          description: The app's redirect URI, with an authorization code or an error.
+          type: string
     DeleteAccessRuleRequest:
       type: object
       required:
@@ -9526,6 +10501,14 @@ components:
             At most 256 bytes in UTF-8.
           type: string
           minLength: 1
+        requestId:
+          description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
+          type: string
+          maxLength: 128
+    DeleteIdentityProviderRequest:
+      description: The request of DeleteIdentityProvider.
+      type: object
+      properties:
         requestId:
           description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
           type: string
@@ -9700,6 +10683,27 @@ components:
           description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
           type: string
           maxLength: 128
+    DescribeAuthorizationRequest:
+      type: object
+      properties:
+        query:
+          description: |-
+            The query string that the app sent to /oauth/authorize, without the question mark.
+
+            At most 16 KiB in UTF-8.
+          type: string
+    DescribeAuthorizationResponse:
+      type: object
+      properties:
+        app:
+          $ref: "#/components/schemas/ConnectedApp"
+          description: The app as it would be connected. It has no name and no times yet.
+        local:
+          description: The destination is a program on the member's device, not a website.
+          type: boolean
+        publisher:
+          description: The host that publishes the app's name and destinations. Empty if the app registered itself.
+          type: string
     DescribeTenantRequest:
       type: object
       required:
@@ -9754,6 +10758,18 @@ components:
           type: object
           additionalProperties:
             type: string
+    DisconnectAppRequest:
+      type: object
+      required:
+        - name
+      properties:
+        name:
+          description: |-
+            Format: connectedApps/{id} or {id}.
+
+            At most 64 bytes in UTF-8.
+          type: string
+          minLength: 1
     Document:
       description: A document in a knowledge base.
       type: object
@@ -10563,13 +11579,19 @@ components:
                       - ANSWERS_BUSY
                       - ANSWERS_NOT_CONFIGURED
                       - ANSWERS_UNAVAILABLE
+                      - ANSWER_CANCELED
                       - ANSWER_NOT_FOUND
                       - API_CALL_LIMIT
                       - API_KEY_EXISTS
                       - API_KEY_NOT_FOUND
+                      - APPS_DISABLED
+                      - APP_CLIENT_INVALID
+                      - APP_GRANT_INVALID
+                      - APP_RESOURCE_INVALID
                       - ARCHIVE_INVALID
                       - AUDIT_BROKEN
                       - AUDIT_UNAVAILABLE
+                      - AUTHORIZATION_INVALID
                       - BACKUP_INVALID
                       - BACKUP_NOT_SCHEDULED
                       - BACKUP_RUNNING
@@ -10582,6 +11604,8 @@ components:
                       - CLUSTER_MOVING
                       - CLUSTER_PAUSED
                       - CLUSTER_SINGLE_NODE
+                      - CODE_INVALID
+                      - CODE_REQUIRED
                       - CONCURRENCY_LIMIT
                       - CONFIG_INVALID
                       - CONNECTOR_EXISTS
@@ -10608,6 +11632,9 @@ components:
                       - GENERATION_STATE
                       - GROUP_NOT_FOUND
                       - IDEMPOTENCY_KEY_REUSED
+                      - IDENTITY_PROVIDER_FORBIDDEN
+                      - IDENTITY_PROVIDER_INVALID
+                      - IDENTITY_PROVIDER_UNREACHABLE
                       - IMAGE_LIMIT
                       - IMAGE_NOT_FOUND
                       - IMAGE_TOO_LARGE
@@ -10620,6 +11647,7 @@ components:
                       - KEYS_NOT_FOUND
                       - KNOWLEDGE_BASE_EXISTS
                       - KNOWLEDGE_BASE_NOT_FOUND
+                      - LAST_ADMIN
                       - LLM_INVALID
                       - LLM_KEY_REQUIRED
                       - LLM_NOT_FOUND
@@ -10627,15 +11655,18 @@ components:
                       - MASTER_KEY_MISSING
                       - MEMBER_EXISTS
                       - MEMBER_NOT_FOUND
+                      - MEMBER_REQUIRED
                       - NODE_NOT_FOUND
                       - NODE_STATE
                       - NODE_UNREACHABLE
+                      - NO_EMBEDDING_MODEL
                       - NO_PAGES
                       - ORIGIN_NOT_ALLOWED
                       - OUTCOME_UNKNOWN
                       - PAGE_TOKEN_INVALID
                       - PASSWORDS_DISABLED
                       - PASSWORD_WEAK
+                      - PERIOD_INVALID
                       - PERMISSION_DENIED
                       - QUERY_EMPTY
                       - RECEIPT_NOT_FOUND
@@ -10644,6 +11675,7 @@ components:
                       - RESUME_TOKEN_INVALID
                       - REVISION_NOT_KEPT
                       - REVISION_NOT_REACHED
+                      - SECOND_FACTOR_REQUIRED
                       - SIGN_IN_FAILED
                       - SIGN_IN_LIMIT
                       - SITE_EXISTS
@@ -11183,6 +12215,9 @@ components:
           format: date-time
           examples:
             - "2027-01-01T09:00:00Z"
+        answerShared:
+          description: The user shared the answer that the feedback is about; see GetSharedAnswer. Output only.
+          type: boolean
     FeedbackKind:
       description: |-
         A user's verdict on a search result.
@@ -11638,6 +12673,13 @@ components:
       properties:
         rule:
           $ref: "#/components/schemas/AccessRule"
+    GetAccountRequest:
+      type: object
+    GetAccountResponse:
+      type: object
+      properties:
+        account:
+          $ref: "#/components/schemas/Account"
     GetAdviceRequest:
       type: object
     GetAdviceResponse:
@@ -11909,6 +12951,40 @@ components:
       properties:
         settings:
           $ref: "#/components/schemas/ConversationSettings"
+    GetDailyUsageRequest:
+      type: object
+      properties:
+        days:
+          description: "Number of days to report, ending with endDate. Default: 30. It excludes startDate."
+          type: integer
+          format: int32
+          minimum: 0
+          maximum: 400
+        startDate:
+          description: The first day, such as 2026-11-01. A period has at most 400 days.
+          type: string
+          maxLength: 32
+        endDate:
+          description: "The last day, which is included. Default, and at the latest: today."
+          type: string
+          maxLength: 32
+        csv:
+          description: Also returns the report as CSV.
+          type: boolean
+    GetDailyUsageResponse:
+      type: object
+      properties:
+        days:
+          description: One entry for every day, oldest first.
+          type: array
+          items:
+            $ref: "#/components/schemas/UsageFigures"
+        total:
+          $ref: "#/components/schemas/UsageFigures"
+          description: Totals for the whole period.
+        csv:
+          description: "If requested: a header line, and one line for each day."
+          type: string
     GetDiagnosticFileRequest:
       type: object
       required:
@@ -12063,6 +13139,28 @@ components:
       properties:
         file:
           $ref: "#/components/schemas/File"
+    GetIdentityProviderRequest:
+      description: The request of GetIdentityProvider.
+      type: object
+    GetIdentityProviderResponse:
+      description: The response of GetIdentityProvider.
+      type: object
+      properties:
+        identityProvider:
+          $ref: "#/components/schemas/IdentityProvider"
+          description: Unset if the tenant has none.
+        redirectUri:
+          description: The redirect URI to register for the console's client. Each tenant has its own.
+          type: string
+        tenantAudience:
+          description: The audience by which a token names this tenant.
+          type: string
+        signInUrl:
+          description: The address at which the tenant's users sign in to the console.
+          type: string
+        forbidden:
+          description: Whether the operator forbids tenants' own providers. If so, identityProvider is not used.
+          type: boolean
     GetImageRequest:
       type: object
       required:
@@ -12240,6 +13338,45 @@ components:
           type: array
           items:
             type: string
+    GetSharedAnswerRequest:
+      type: object
+      required:
+        - knowledgeBase
+        - feedbackId
+      properties:
+        knowledgeBase:
+          description: "Format: knowledgeBases/{id} or {id}."
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+        feedbackId:
+          description: The id of feedback that has answerShared.
+          type: string
+          minLength: 1
+          maxLength: 64
+    GetSharedAnswerResponse:
+      type: object
+      properties:
+        statements:
+          type: array
+          items:
+            $ref: "#/components/schemas/AnswerStatement"
+        hits:
+          description: The hits that citations refer to. Only cited hits are filled in, and without their text.
+          type: array
+          items:
+            $ref: "#/components/schemas/Hit"
+        outcome:
+          $ref: "#/components/schemas/AnswerOutcome"
+          description: Unspecified if the answer was interrupted.
+    GetSignInPolicyRequest:
+      type: object
+    GetSignInPolicyResponse:
+      type: object
+      properties:
+        policy:
+          $ref: "#/components/schemas/SignInPolicy"
     GetSiteRequest:
       type: object
       required:
@@ -12310,7 +13447,7 @@ components:
       type: object
       properties:
         days:
-          description: "Number of days to report, ending today. Default: 30."
+          description: "Number of days to report, ending with endDate. Default: 30. It excludes startDate."
           type: integer
           format: int32
           minimum: 0
@@ -12320,6 +13457,29 @@ components:
           type: string
           pattern: ^((tenants/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?)?$
           maxLength: 71
+        startDate:
+          description: The first day, such as 2026-11-01. A period has at most 400 days.
+          type: string
+          maxLength: 32
+        endDate:
+          description: "The last day, which is included. Default, and at the latest: today."
+          type: string
+          maxLength: 32
+        csv:
+          description: Also returns the report as CSV.
+          type: boolean
+        byTenant:
+          description: Returns each tenant's totals for the period, instead of days. It excludes tenant.
+          type: boolean
+        pageSize:
+          description: "With byTenant: the most tenants in one response. Default: 50. A page may have fewer, or none."
+          type: integer
+          format: int32
+          minimum: 0
+          maximum: 200
+        pageToken:
+          type: string
+          maxLength: 256
     GetUsageReportResponse:
       type: object
       properties:
@@ -12331,6 +13491,19 @@ components:
         total:
           $ref: "#/components/schemas/UsageFigures"
           description: Totals for the whole period.
+        tenants:
+          description: |-
+            With byTenant, instead of days and total: the totals of each tenant that has any usage, ordered
+            by id.
+          type: array
+          items:
+            $ref: "#/components/schemas/UsageFigures"
+        nextPageToken:
+          description: Empty on the last page. Later pages keep the period of the first.
+          type: string
+        csv:
+          description: "If requested: one line for each day or tenant. Only the first page has the header line."
+          type: string
     GetUsageRequest:
       type: object
     GetUsageResponse:
@@ -12395,6 +13568,11 @@ components:
           description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
           type: string
           maxLength: 128
+        shareAnswer:
+          $ref: "#/components/schemas/SharedTurn"
+          description: |-
+            Shares the answer of one of the caller's saved turns with those who may read both this feedback and all
+            sources of the answer. Set it only with the user's consent.
     GiveFeedbackResponse:
       type: object
       properties:
@@ -12606,6 +13784,115 @@ components:
         time:
           $ref: "#/components/schemas/TimeRange"
           description: "Set for recordings and subtitles: when the text is spoken."
+    IdentityProvider:
+      description: |-
+        The settings of an OpenID Connect provider. None of them is a secret. A claim is named at the top
+        level, such as `roles`, or by a JSON pointer, such as `/realm_access/roles`.
+      type: object
+      required:
+        - issuer
+      properties:
+        issuer:
+          description: |-
+            The exact `iss` claim of its tokens. It must be an HTTPS URL that passes the same address guard as
+            the URL of a connector.
+          type: string
+          minLength: 1
+          maxLength: 1024
+        audience:
+          description: |-
+            The value that the `aud` claim must contain. Default: `urn:granary:tenant:TENANT`, or clientId if
+            useIdToken is set. A token without that URN is sent as `TENANT~TOKEN`.
+          type: string
+          pattern: ^[!-~]*$
+          maxLength: 512
+        displayName:
+          description: "The label of the console's sign-in button. Default: the issuer's host."
+          type: string
+          pattern: "^\\P{C}*$"
+          maxLength: 64
+        clientId:
+          description: The console's public OAuth client at the provider. Without it, only the API accepts the provider.
+          type: string
+          pattern: ^[!-~]*$
+          maxLength: 512
+        scopes:
+          description: "The scopes that the console requests in addition to `openid`. Default: `email`."
+          type: array
+          items:
+            type: string
+            maxLength: 256
+          maxItems: 16
+        parameters:
+          description: Further parameters of the console's authorization request, such as `audience`.
+          type: object
+          propertyNames:
+            minLength: 1
+            maxLength: 64
+          additionalProperties:
+            type: string
+            maxLength: 512
+          maxProperties: 8
+        useIdToken:
+          description: Makes the console use the ID token, for providers whose access tokens are not JWTs for Granary.
+          type: boolean
+        subjectClaim:
+          description: "The claim that identifies the user. Default: `sub`."
+          type: string
+          maxLength: 256
+        rolesClaim:
+          description: "The claim that lists the user's roles at the provider. Default: `roles`."
+          type: string
+          maxLength: 256
+        groupsClaim:
+          description: "The claim that lists the user's groups. Default: `groups`."
+          type: string
+          maxLength: 256
+        emailClaim:
+          description: "The claim with an email address that the user also matches in access rules. Default: none."
+          type: string
+          maxLength: 256
+        roles:
+          description: Maps the provider's roles to viewer, editor or admin. Roles that are not listed grant nothing.
+          type: object
+          propertyNames:
+            minLength: 1
+            maxLength: 256
+          additionalProperties:
+            type: string
+            maxLength: 16
+          maxProperties: 32
+        endpoints:
+          $ref: "#/components/schemas/IdentityProviderEndpoints"
+          description: What the discovery document said when the provider was set. Output only, and unset without clientId.
+        updateTime:
+          description: When the settings last changed. Output only.
+          type: string
+          format: date-time
+          examples:
+            - "2027-01-01T09:00:00Z"
+    IdentityProviderEndpoints:
+      description: The addresses that a browser needs to sign in at a provider.
+      type: object
+      properties:
+        authorization:
+          type: string
+        token:
+          type: string
+        revocation:
+          description: Empty if the provider has none.
+          type: string
+        endSession:
+          description: Empty if the provider has none.
+          type: string
+        idTokenAlgorithms:
+          description: The algorithms with which the provider signs ID tokens.
+          type: array
+          items:
+            type: string
+        sendsIssuer:
+          description: Whether authorization responses name the issuer (RFC 9207).
+          type: boolean
     ImportKnowledgeBaseRequest:
       description: Exactly one of `spec` and `data` is set.
       type: object
@@ -13024,6 +14311,55 @@ components:
           format: date-time
           examples:
             - "2027-01-01T09:00:00Z"
+    IssueAppTokensRequest:
+      type: object
+      properties:
+        client:
+          $ref: "#/components/schemas/AppCredentials"
+        code:
+          description: |-
+            An authorization code. It works once.
+
+            At most 2 KiB in UTF-8.
+          type: string
+        codeVerifier:
+          description: |-
+            With a code: the PKCE verifier of the authorization request.
+
+            At most 256 bytes in UTF-8.
+          type: string
+        redirectUri:
+          description: |-
+            With a code, and optional: the redirect URI of the authorization request.
+
+            At most 2 KiB in UTF-8.
+          type: string
+        refreshToken:
+          description: |-
+            Instead of a code. The response has its successor.
+
+            At most 2 KiB in UTF-8.
+          type: string
+        knowledgeBase:
+          description: |-
+            The id of the knowledge base for which the app wants tokens, or empty for all. If set, it must
+            be what the member has authorized.
+
+            At most 256 bytes in UTF-8.
+          type: string
+    IssueAppTokensResponse:
+      type: object
+      properties:
+        accessToken:
+          description: Valid only at the MCP address.
+          type: string
+        accessTokenTtl:
+          type: string
+          pattern: "^-?[0-9]+(\\.[0-9]{1,9})?s$"
+          examples:
+            - 90s
+        refreshToken:
+          type: string
     KeptChunks:
       description: A document that could not be rechunked.
       type: object
@@ -13419,6 +14755,23 @@ components:
           description: Total number of chunks in that version.
           type: integer
           format: int32
+    ListConnectedAppsRequest:
+      type: object
+      properties:
+        member:
+          description: |-
+            Format: members/{email} or {email}. Default: the caller. Other members require the admin role
+            in the whole tenant.
+
+            At most 258 bytes in UTF-8.
+          type: string
+    ListConnectedAppsResponse:
+      type: object
+      properties:
+        apps:
+          type: array
+          items:
+            $ref: "#/components/schemas/ConnectedApp"
     ListConnectorRunsRequest:
       type: object
       required:
@@ -14042,6 +15395,10 @@ components:
           description: The nextPageToken of the previous page.
           type: string
           maxLength: 512
+        query:
+          description: Lists only the members whose address or groups contain each of these words, in any case.
+          type: string
+          maxLength: 256
     ListMembersResponse:
       type: object
       properties:
@@ -14667,6 +16024,9 @@ components:
           type: array
           items:
             type: string
+        hasSecondFactor:
+          description: The member has set up an authenticator app.
+          type: boolean
     MetadataList:
       description: |-
         A list in metadata, such as tags. Its text form is a JSON array, which may have at most 1,024
@@ -14779,6 +16139,22 @@ components:
           description: Number of files whose stored bytes are missing or damaged. They are left where they are.
           type: string
           format: int64
+    NewSecondFactor:
+      description: Confirms that an authenticator app has the key of a PrepareSecondFactorResponse.
+      type: object
+      required:
+        - id
+        - code
+      properties:
+        id:
+          type: string
+          minLength: 1
+          maxLength: 64
+        code:
+          description: The code that the app shows for it.
+          type: string
+          minLength: 1
+          maxLength: 64
     Node:
       description: A cluster node.
       type: object
@@ -15004,6 +16380,41 @@ components:
           description: "Network proximity: 1 for no latency, 0 for the slowest node."
           type: number
           format: double
+    PrepareSecondFactorRequest:
+      type: object
+      properties:
+        tenant:
+          description: The id of the tenant, as in SignInRequest.
+          type: string
+          maxLength: 63
+        email:
+          description: At most 250 bytes in UTF-8.
+          type: string
+        password:
+          type: string
+          maxLength: 256
+        invitationToken:
+          description: "Instead of the other fields: the token of an invitation or reset link."
+          type: string
+          maxLength: 256
+    PrepareSecondFactorResponse:
+      type: object
+      properties:
+        id:
+          description: For NewSecondFactor.
+          type: string
+        secret:
+          description: |-
+            The key in Base32, for typing into the app. Codes have 6 digits, use SHA-1, and change every
+            30 seconds.
+          type: string
+        uri:
+          description: The key as an otpauth:// URI.
+          type: string
+        qrCode:
+          description: The URI as a QR code, in PNG format.
+          type: string
+          contentEncoding: base64
     PreviewConnectorRequest:
       type: object
       required:
@@ -15881,6 +17292,27 @@ components:
           $ref: "#/components/schemas/Member"
         invitation:
           $ref: "#/components/schemas/Invitation"
+    ResetMemberSecondFactorRequest:
+      type: object
+      required:
+        - name
+      properties:
+        name:
+          description: |-
+            Format: members/{email} or {email}.
+
+            At most 258 bytes in UTF-8.
+          type: string
+          minLength: 1
+        requestId:
+          description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
+          type: string
+          maxLength: 128
+    ResetMemberSecondFactorResponse:
+      type: object
+      properties:
+        member:
+          $ref: "#/components/schemas/Member"
     RestoreBackupRequest:
       description: Exactly one of `spec`, `replay` and `data` is set.
       type: object
@@ -16286,6 +17718,32 @@ components:
           description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
           type: string
           maxLength: 128
+    RevokeAppTokenRequest:
+      type: object
+      properties:
+        client:
+          $ref: "#/components/schemas/AppCredentials"
+        token:
+          description: |-
+            An access token or a refresh token.
+
+            At most 2 KiB in UTF-8.
+          type: string
+    RevokeSessionsRequest:
+      description: Exactly one of `id` and `others` is set.
+      type: object
+      properties:
+        id:
+          description: The id of one session.
+          type: string
+          minLength: 1
+          maxLength: 64
+        others:
+          description: |-
+            All sessions but the one with which this request is made.
+
+            Constraint const: true.
+          type: boolean
     RoleBinding:
       description: Assigns a role to a subject.
       type: object
@@ -16611,7 +18069,7 @@ components:
           type: string
           format: int64
         unanswered:
-          description: Number of searches with no hits or with low confidence (doubtful).
+          description: Number of searches with no hits or with low confidence (doubtful), and of questions that the LLM declined.
           type: string
           format: int64
         meanLatency:
@@ -17000,6 +18458,25 @@ components:
       properties:
         group:
           $ref: "#/components/schemas/Group"
+    SetIdentityProviderRequest:
+      description: The request of SetIdentityProvider.
+      type: object
+      required:
+        - identityProvider
+      properties:
+        identityProvider:
+          $ref: "#/components/schemas/IdentityProvider"
+          description: Replaces all settings.
+        requestId:
+          description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
+          type: string
+          maxLength: 128
+    SetIdentityProviderResponse:
+      description: The response of SetIdentityProvider.
+      type: object
+      properties:
+        identityProvider:
+          $ref: "#/components/schemas/IdentityProvider"
     SetLlmRequest:
       description: The request of SetLlm.
       type: object
@@ -17084,6 +18561,31 @@ components:
         - SHARED_CACHE_STATE_UNSPECIFIED
         - SHARED_CACHE_STATE_DROPPED
         - SHARED_CACHE_STATE_UNREACHABLE
+    SharedTurn:
+      description: Names a turn of a saved conversation.
+      type: object
+      required:
+        - conversationId
+        - turnId
+      properties:
+        conversationId:
+          type: string
+          pattern: ^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$
+          maxLength: 36
+        turnId:
+          description: The turnId of AskResponse or ConversationTurn.
+          type: string
+          minLength: 1
+          maxLength: 64
+    SignInPolicy:
+      description: |-
+        A tenant's rules for signing in with a password. They do not apply to single sign-on, where the
+        identity provider decides.
+      type: object
+      properties:
+        requireSecondFactor:
+          description: A member without a second factor gets no session until they have set one up.
+          type: boolean
     SignInRequest:
       type: object
       required:
@@ -17100,6 +18602,12 @@ components:
           type: string
           minLength: 1
           maxLength: 256
+        code:
+          description: |-
+            If the member has a second factor: the code of their authenticator app, or a recovery code.
+            Either works only once.
+          type: string
+          maxLength: 64
     SignInResponse:
       type: object
       properties:
@@ -17255,6 +18763,17 @@ components:
           description: Number of documents whose page moved to a new URL.
           type: integer
           format: int32
+    SkippedEntry:
+      description: A part of a list for which no member was added.
+      type: object
+      properties:
+        text:
+          type: string
+        reason:
+          description: The reason of the error, such as MEMBER_EXISTS, or REQUEST_INVALID for text that is no address.
+          type: string
+        message:
+          type: string
     SourceAccount:
       description: A person's account at the source of a connector, which hides its email address.
       type: object
@@ -18060,7 +19579,9 @@ components:
           description: The query, truncated to 512 bytes.
           type: string
         searches:
-          description: Number of searches for this query with no hits or with low confidence (doubtful).
+          description: |-
+            Number of searches for this query with no hits or with low confidence (doubtful), or whose hits did not
+            let the LLM answer.
           type: string
           format: int64
         reports:
@@ -18334,6 +19855,22 @@ components:
       properties:
         apiKey:
           $ref: "#/components/schemas/ApiKey"
+    UpdateSignInPolicyRequest:
+      type: object
+      required:
+        - policy
+      properties:
+        policy:
+          $ref: "#/components/schemas/SignInPolicy"
+        requestId:
+          description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
+          type: string
+          maxLength: 128
+    UpdateSignInPolicyResponse:
+      type: object
+      properties:
+        policy:
+          $ref: "#/components/schemas/SignInPolicy"
     UpdateSiteRequest:
       type: object
       required:
@@ -18587,7 +20124,7 @@ components:
           type: string
           format: int64
         calls:
-          description: Number of API calls by tenants.
+          description: Number of API calls by tenants, whatever their outcome. See servedCalls.
           type: string
           format: int64
         failedCalls:
@@ -18636,6 +20173,72 @@ components:
             share of calls without a server error.
           type: number
           format: double
+        endDate:
+          description: The last day. For a single day, it equals date.
+          type: string
+        tenant:
+          description: "Format: tenants/{tenant}. Empty in a report for all tenants."
+          type: string
+        servedCalls:
+          description: Number of calls that succeeded.
+          type: string
+          format: int64
+        refusedCalls:
+          description: Number of calls that were refused, for example for a limit, a missing permission or bad input.
+          type: string
+          format: int64
+        limitedCalls:
+          description: Number of the refused calls that exceeded a rate limit or a quota (RESOURCE_EXHAUSTED).
+          type: string
+          format: int64
+        answers:
+          description: Number of questions that were answered to the end, also with "not found".
+          type: string
+          format: int64
+        llmInputTokens:
+          description: |-
+            Tokens of the server's LLM, as its provider reported them: for answers, rewriting, research, table
+            queries and descriptions of figures.
+          type: string
+          format: int64
+        llmOutputTokens:
+          type: string
+          format: int64
+        llmEstimatedTokens:
+          description: |-
+            Estimated input and output tokens of calls for which the provider reported none, such as
+            interrupted ones. They are in addition to the reported tokens.
+          type: string
+          format: int64
+        ownLlmInputTokens:
+          description: The same for the tenant's own LLM, which the tenant pays for.
+          type: string
+          format: int64
+        ownLlmOutputTokens:
+          type: string
+          format: int64
+        ownLlmEstimatedTokens:
+          type: string
+          format: int64
+        embeddedChunks:
+          description: Chunks that were embedded for ingestion and reindexing, and the size of their text.
+          type: string
+          format: int64
+        embeddedBytes:
+          type: string
+          format: int64
+        transcribedMinutes:
+          description: Minutes of sound that the transcription service has transcribed.
+          type: number
+          format: double
+        storageBytes:
+          description: "Bytes that count against the storage quota at the end of the last day. For today: now."
+          type: string
+          format: int64
+        storageByteDays:
+          description: The sum of each day's storageBytes. Divide it by the number of days for the average.
+          type: string
+          format: int64
     VerifyAuditRequest:
       type: object
     VerifyAuditResponse:
@@ -18748,6 +20351,26 @@ components:
         resumeToken:
           description: Pass this token to WatchEvents to resume after this message.
           type: string
+    WatchTurnRequest:
+      type: object
+      required:
+        - conversationId
+        - turnId
+      properties:
+        conversationId:
+          type: string
+          pattern: ^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$
+          maxLength: 36
+        turnId:
+          description: The turnId of AskResponse or ConversationTurn.
+          type: string
+          minLength: 1
+          maxLength: 64
+    WatchTurnResponse:
+      type: object
+      properties:
+        turn:
+          $ref: "#/components/schemas/ConversationTurn"
     Webhook:
       type: object
       properties:

@@ -1,0 +1,1 @@
+var e=`none`;export{e as t};
