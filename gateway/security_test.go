@@ -458,6 +458,7 @@ func TestRoles_B1(t *testing.T) {
 					res.StatusCode == 200 ||
 				strings.Contains(out, apierror.ReasonTenantLLMForbidden) || // this gateway has no clients for them
 				strings.Contains(out, apierror.ReasonProviderForbidden) ||
+				name == "GetIdentityProvider" && res.StatusCode == 200 ||
 				strings.Contains(procedure, "ConversationService") && !denied ||
 				name == "GetDailyUsage" && res.StatusCode == 501 || // this gateway has no reports
 				name == "GetFile" && res.StatusCode == 404

@@ -32,7 +32,7 @@ async function untilOffered(tenant: string, isOffered = true): Promise<void> {
 }
 
 async function typeTenant(page: Page, tenant: string): Promise<void> {
-  await page.getByLabel("Organization").fill(tenant);
+  await page.locator("input[name=organization]").fill(tenant);
   await page.getByRole("button", { name: "Continue", exact: true }).click();
 }
 

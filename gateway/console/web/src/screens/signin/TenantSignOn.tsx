@@ -44,8 +44,8 @@ export function TenantSignOn({ defaultTenant = "" }: { defaultTenant?: string })
         <Group align="end" gap="xs" wrap="nowrap">
           <TextInput
             name="organization"
-            label="Organization"
-            description="Its tenant ID, such as acme"
+            label="Organization for SSO"
+            description="Its short name, such as acme"
             autoCapitalize="none"
             maxLength={63}
             flex={1}
