@@ -80,11 +80,10 @@ func publicMethods(t *testing.T) (out []protoreflect.MethodDescriptor) {
 	t.Helper()
 	protoregistry.GlobalFiles.RangeFilesByPackage("granary.v1", func(f protoreflect.FileDescriptor) bool {
 		for i := range f.Services().Len() {
-			if f.Services().Get(i).Name() == sessionService {
-				continue
-			}
 			for j := range f.Services().Get(i).Methods().Len() {
-				out = append(out, f.Services().Get(i).Methods().Get(j))
+				if m := f.Services().Get(i).Methods().Get(j); needsCredential(m) {
+					out = append(out, m)
+				}
 			}
 		}
 		return true

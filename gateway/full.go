@@ -22,8 +22,8 @@ var adding = []string{
 
 // Verbs that free space or revoke access. BatchChange checks its own action.
 var freeing = []string{
-	"BatchCancel", "BatchChange", "BatchDelete", "Cancel", "Delete", "Erase", "Remove", "ResetMember", "Revoke",
-	"SignOut", "Suspend", "Sweep",
+	"BatchCancel", "BatchChange", "BatchDelete", "Cancel", "Delete", "Disconnect", "Erase", "Remove", "ResetMember",
+	"Revoke", "SignOut", "Suspend", "Sweep",
 }
 
 func hasVerb(procedure string, verbs []string) bool {

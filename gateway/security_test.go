@@ -232,6 +232,11 @@ func unaryMethods(t *testing.T) map[string]string {
 		"GetAccount":              `{}`,
 		"RevokeSessions":          `{"others":true}`,
 
+		"DescribeAuthorization": `{}`,
+		"DecideAuthorization":   `{}`,
+		"ListConnectedApps":     `{}`,
+		"DisconnectApp":         `{"name":"a"}`,
+
 		"ListConversations":          `{}`,
 		"GetConversation":            `{"conversationId":"7b1c2f0e-5d3a-4e8b-9c46-0a1f2e3d4c5b"}`,
 		"DeleteConversation":         `{"conversationId":"7b1c2f0e-5d3a-4e8b-9c46-0a1f2e3d4c5b"}`,
@@ -246,7 +251,7 @@ func unaryMethods(t *testing.T) map[string]string {
 			s := f.Services().Get(i)
 			for j := range s.Methods().Len() {
 				m := s.Methods().Get(j)
-				if m.IsStreamingClient() || m.IsStreamingServer() || s.Name() == sessionService {
+				if m.IsStreamingClient() || m.IsStreamingServer() || !needsCredential(m) {
 					continue
 				}
 				body, ok := least[string(m.Name())]
@@ -264,8 +269,11 @@ func unaryMethods(t *testing.T) map[string]string {
 	return out
 }
 
-// sessionService is the only service whose methods need no credential.
-const sessionService = "SessionService"
+// needsCredential is false for the methods whose request contains its own proof.
+func needsCredential(m protoreflect.MethodDescriptor) bool {
+	p, _ := proto.GetExtension(m.Options(), v1.E_Permission).(*v1.Permission)
+	return p.GetScope() != v1.PermissionScope_PERMISSION_SCOPE_PUBLIC
+}
 
 func TestEveryRPCNeedsACredential_B1(t *testing.T) {
 	env := start(t)
@@ -458,6 +466,7 @@ func TestRoles_B1(t *testing.T) {
 					res.StatusCode == 200 ||
 				strings.Contains(out, apierror.ReasonTenantLLMForbidden) || // this gateway has no clients for them
 				strings.Contains(out, apierror.ReasonProviderForbidden) ||
+				strings.Contains(out, apierror.ReasonMemberRequired) ||
 				name == "GetIdentityProvider" && res.StatusCode == 200 ||
 				strings.Contains(procedure, "ConversationService") && !denied ||
 				name == "GetDailyUsage" && res.StatusCode == 501 || // this gateway has no reports
