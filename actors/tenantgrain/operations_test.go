@@ -73,6 +73,7 @@ func TestExceptionsAreTheReviewedOnes(t *testing.T) {
 		"describe_tenant",
 		"end_session",
 		"onboard_tenant",
+		"record_storage",
 		"renew_session",
 		"repeat_member_revocation",
 		"report_accounts",
