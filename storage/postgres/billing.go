@@ -74,10 +74,12 @@ func (s *Store) Meters(ctx context.Context, tenant string, from, to storeapi.Day
 			GROUP BY day, meter ORDER BY day, meter`,
 			[]any{int32(from), int32(to)}, pgx.RowToStructByPos[storeapi.MeterDay])
 	}
+
+	// Under row-level security, only a plain value is a condition of the index, so coalesce has a subquery of its own.
 	return collect(ctx, s.commits.forTenant(tenant), `
 		SELECT day, meter, sum(amount)::bigint FROM (
-			SELECT * FROM usage_meters WHERE tenant = $3 AND day BETWEEN $1 AND $2 AND since = coalesce(
-				(SELECT (extract(epoch FROM time) * 1000000)::bigint FROM usage_ended WHERE tenant = $3), 0)
+			SELECT * FROM usage_meters WHERE tenant = $3 AND day BETWEEN $1 AND $2 AND since = (SELECT coalesce(
+				(SELECT (extract(epoch FROM time) * 1000000)::bigint FROM usage_ended WHERE tenant = $3), 0))
 			ORDER BY day, meter, part) AS u
 		GROUP BY day, meter ORDER BY day, meter`,
 		[]any{int32(from), int32(to), tenant}, pgx.RowToStructByPos[storeapi.MeterDay])
