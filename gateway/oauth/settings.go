@@ -19,13 +19,13 @@ type Settings struct {
 	// RegistrationOnly makes clients register, for a server that cannot fetch their metadata from the internet.
 	RegistrationOnly bool `yaml:"registration_only"`
 	// SSOLifetime ends an app that was connected with single sign-on, because the server does not learn of later changes
-	// at the identity provider. 0 means [DefaultSSOLifetime].
+	// at the identity provider.
 	SSOLifetime time.Duration `yaml:"sso_lifetime"`
 }
 
 // Check validates the settings. Its error starts with the name of the setting.
 func (s Settings) Check() error {
-	if s.SSOLifetime != 0 && s.SSOLifetime < time.Minute {
+	if s.SSOLifetime < time.Minute {
 		return errors.New("sso_lifetime must be at least 1m")
 	}
 	return nil

@@ -307,6 +307,7 @@ func (c Config) Complete() (Completed, error) {
 	}
 	out.setDefaultLimits()
 	out.defaultPasswords()
+	out.Auth.Apps.SSOLifetime = cmp.Or(out.Auth.Apps.SSOLifetime, oauth.DefaultSSOLifetime)
 	out.defaultRedis()
 	out.defaultCluster()
 	return out, errors.Join(

@@ -1,7 +1,6 @@
 package apps
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"strings"
@@ -111,7 +110,7 @@ func (s apps) connect(ctx context.Context, a oauth.Authorization) (string, error
 	consent := &nodev1.ConnectApp{Email: p.Member, App: appOf(a), Claims: p.TokenClaims(), Session: p.Session}
 	consent.App.Name = tenant.AppPrefix + id
 	if consent.GetClaims() != nil {
-		consent.App.ExpireTime = timestamppb.New(time.Now().Add(cmp.Or(s.cfg.SSOLifetime, oauth.DefaultSSOLifetime)))
+		consent.App.ExpireTime = timestamppb.New(time.Now().Add(s.cfg.SSOLifetime))
 	}
 
 	call := &nodev1.TenantCall{Operation: &nodev1.TenantCall_ConnectApp{ConnectApp: consent}}
