@@ -272,7 +272,7 @@ func (m *matrix) outsiders() map[string]string {
 }
 
 // unlike lists the methods whose responses differ between calls anyway, so only their codes are compared.
-// GetUsage counts its own calls.
+// GetUsage and GetDailyUsage count their own calls.
 var unlike = map[string]bool{
 	"SetLlm":             true,
 	"AppendUpload":       true,
@@ -283,6 +283,7 @@ var unlike = map[string]bool{
 	"GetApiKey":          true,
 	"WhoAmI":             true,
 	"GetUsage":           true,
+	"GetDailyUsage":      true,
 	"ExportTenant":       true,
 	"CreateFile":         true,
 	"UploadFile":         true,
