@@ -29,6 +29,13 @@ func (g *tenantGrain) setIdentityProvider(c grain.Call, h *nodev1.Header, op *no
 			stored := wire.IdentityProviderProto(g.tenant.IdentityProvider())
 			return &nodev1.TenantReply{Result: &nodev1.TenantReply_IdentityProvider{IdentityProvider: stored}}
 		},
+		warn: func(events []kb.Event) []string {
+			ending := g.tenant.CountAppsOfProvider(g.cfg.Now())
+			if len(events) == 0 || ending == 0 {
+				return nil
+			}
+			return warningf("Apps that members connected through the provider must be connected again: %d.", ending)
+		},
 	})
 }
 

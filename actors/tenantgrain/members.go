@@ -127,7 +127,9 @@ func (p *membership) resetPassword(c grain.Call, h *nodev1.Header, op *nodev1.Te
 
 func (p *membership) remove(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_DeleteMember) {
 	var remaining []tenant.APIKey
+	var endingLinks int
 	rule := func(m tenant.Member) ([]kb.Event, error) {
+		endingLinks = p.tenant.CountInvitationsBy(m.Email, p.cfg.Now())
 		events, keys := p.tenant.RemoveMember(m), p.tenant.KeysOfMember(m.Email)
 		if !op.DeleteMember.GetRevokeApiKeys() {
 			remaining = keys
@@ -143,7 +145,9 @@ func (p *membership) remove(c grain.Call, h *nodev1.Header, op *nodev1.TenantCal
 	p.execute(c, h, command{
 		rule:  p.withMember(op.DeleteMember.GetName(), rule),
 		reply: doneReply,
-		warn:  func([]kb.Event) []string { return describeRemainingKeys(remaining) },
+		warn: func([]kb.Event) []string {
+			return append(describeRemainingKeys(remaining), describeEndingLinks(endingLinks)...)
+		},
 	})
 }
 

@@ -74,3 +74,14 @@ func describeRemainingKeys(keys []tenant.APIKey) []string {
 		strings.Join(names, ", "),
 	)
 }
+
+// describeEndingLinks reports the invitation and reset links that end with the admin who issued them.
+func describeEndingLinks(count int) []string {
+	if count == 0 {
+		return nil
+	}
+	return warningf(
+		"Unused links that the member issued no longer work: %d. Replace them with granary member reset.",
+		count,
+	)
+}

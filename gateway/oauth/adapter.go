@@ -3,6 +3,7 @@ package oauth
 import (
 	"encoding/json"
 	"net/http"
+	"net/url"
 
 	"connectrpc.com/connect/v2"
 	"github.com/zitadel/oidc/v3/pkg/oidc"
@@ -37,11 +38,12 @@ func Adapter(cfg Config) inprocess.Adapter {
 	return inprocess.Adapter{Protocol: "oauth", Routes: func(api *connect.Client) map[string]http.Handler {
 		a := adapter{Config: cfg, apps: granaryv1connect.NewAppServiceClient(api)}
 		return map[string]http.Handler{
-			"GET /.well-known/oauth-authorization-server": a.ifEnabled(a.describeServer),
-			"POST /oauth/register":                        a.ifEnabled(a.register),
-			"GET /oauth/authorize":                        a.ifEnabled(authorize),
-			"POST /oauth/token":                           a.ifEnabled(a.issueTokens),
-			"POST /oauth/revoke":                          http.HandlerFunc(a.revoke),
+			"GET /.well-known/oauth-authorization-server/{path...}": a.ifEnabled(a.describeServerWithPath),
+			"GET /.well-known/oauth-authorization-server":           a.ifEnabled(a.describeServer),
+			"POST /oauth/register":                                  a.ifEnabled(a.register),
+			"GET /oauth/authorize":                                  a.ifEnabled(authorize),
+			"POST /oauth/token":                                     a.ifEnabled(a.issueTokens),
+			"POST /oauth/revoke":                                    http.HandlerFunc(a.revoke),
 		}
 	}}
 }
@@ -76,6 +78,16 @@ func (a adapter) describeServer(w http.ResponseWriter, r *http.Request) {
 		"authorization_response_iss_parameter_supported": true,
 		"client_id_metadata_document_supported":          a.Clients.Web != nil,
 	})
+}
+
+// describeServerWithPath serves the metadata where clients look for it if the public URL has a path.
+func (a adapter) describeServerWithPath(w http.ResponseWriter, r *http.Request) {
+	public, err := url.Parse(a.PublicURL)
+	if err != nil || public.Path != "/"+r.PathValue("path") {
+		http.NotFound(w, r)
+		return
+	}
+	a.describeServer(w, r)
 }
 
 // authorize leads to the console, which has the member sign in, and only then has the request checked.

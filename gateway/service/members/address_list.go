@@ -10,6 +10,8 @@ var (
 	// quotedName matches the name in `"Lovelace, Ada" <ada@example.com>`, which may contain separators and addresses.
 	quotedName = regexp.MustCompile(`(^|[\s,;])"[^"\n]*" *<`)
 	bracketed  = regexp.MustCompile(`<([^<>]*@[^<>]*)>`)
+	// splitAddress matches "mary ann@example.com". Its first word is likely a part of the address, since names have capitals.
+	splitAddress = regexp.MustCompile(`^([a-z0-9._-]+) [^\s<>]+@\S+$`)
 )
 
 // addressList is what a pasted text says. It is more lenient than package net/mail, which rejects a whole list for
@@ -24,6 +26,7 @@ type addressList struct {
 func parseAddressList(text string) addressList {
 	list := addressList{seen: make(map[string]bool)}
 	text = quotedName.ReplaceAllString(text, "$1<")
+	text = strings.ReplaceAll(text, "](", " ") // the two halves of a Markdown link
 
 	for group := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == '\n' || r == '\r' || r == ';' }) {
 		entries := strings.Split(group, ",")
@@ -47,6 +50,12 @@ func (l *addressList) addEntry(entry string) {
 		return
 	}
 
+	// Its second half may be another person's address.
+	if match := splitAddress.FindStringSubmatch(entry); match != nil && match[1] != "and" {
+		l.ignored = append(l.ignored, entry)
+		return
+	}
+
 	inBrackets := bracketed.FindAllStringSubmatch(entry, -1)
 	for _, match := range inBrackets {
 		l.add(trimAddress(match[1]))
@@ -64,6 +73,12 @@ func (l *addressList) addEntry(entry string) {
 }
 
 func (l *addressList) add(address string) {
+	// A domain without a dot is valid, but in a list it is what a comma or a space has left of one.
+	if _, domain, _ := strings.Cut(address, "@"); !strings.Contains(domain, ".") {
+		l.ignored = append(l.ignored, address)
+		return
+	}
+
 	if key := lowerASCII(address); !l.seen[key] {
 		l.seen[key] = true
 		l.addresses = append(l.addresses, address)
@@ -75,7 +90,7 @@ func trimAddress(word string) string {
 	word = strings.TrimFunc(word, func(r rune) bool {
 		return strings.ContainsRune(`"'“”‘’()[]<>.:`, r) || unicode.IsSpace(r) || unicode.Is(unicode.Cf, r)
 	})
-	return strings.TrimPrefix(word, "mailto:")
+	return word[strings.LastIndexByte(word, ':')+1:] // after a label such as mailto:, To: or SMTP:
 }
 
 // lowerASCII leaves other letters alone, because Unicode's case mapping can turn one address into another.

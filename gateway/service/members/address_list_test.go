@@ -13,6 +13,8 @@ func TestAListIsReadAsPeoplePasteIt_M6(t *testing.T) {
 		"Name\tMail\nAda L.\ta@x.org\tFinance":                "a@x.org | Name\tMail",
 		`"a@x.org","o'hara@x.org"`:                            "a@x.org o'hara@x.org | ",
 		"\ufeffmailto:a@x.org\u00a0(Ada), and b+hr@x.org.":    "a@x.org b+hr@x.org | ",
+		"a@x,org\nb@x .org\nmary ann@x.org":                   " | a@x org b@x mary ann@x.org",
+		"To:a@x.org; SMTP:b@x.org; [c@x.org](mailto:c@x.org)": "a@x.org b@x.org c@x.org | ",
 		"a@x.org <mailto:a@x.org>":                            "a@x.org | ",
 		"a@x.org, bob.x.org, Cy <c@x.org>":                    "a@x.org c@x.org | bob.x.org",
 		`"boss@x.org" <a@x.org>, ceo@x.org <b@x.org>`:         "a@x.org b@x.org | ceo@x.org",

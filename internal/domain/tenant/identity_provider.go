@@ -124,6 +124,18 @@ func (t *Tenant) IsFromFormerProvider(a App) bool {
 	return t.provider == nil || t.provider.Updated.UnixNano() != a.Claims.ProviderVersion
 }
 
+// CountAppsOfProvider returns how many connected apps would end with a change of the identity provider.
+func (t *Tenant) CountAppsOfProvider(now time.Time) (n int) {
+	for _, m := range t.members.list {
+		for _, a := range m.Apps {
+			if a.Claims != nil && a.Claims.ProviderVersion != 0 && a.IsConnected(now) {
+				n++
+			}
+		}
+	}
+	return n
+}
+
 func (t *Tenant) dropAppsOfFormerProviders() {
 	for _, member := range t.members.list {
 		if slices.ContainsFunc(member.Apps, t.IsFromFormerProvider) {

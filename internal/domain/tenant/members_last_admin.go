@@ -18,7 +18,8 @@ func (t *Tenant) CheckAdminRemains(caller string, events []kb.Event, now time.Ti
 		return nil
 	}
 	return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonLastAdmin,
-		"This would leave the tenant without an admin. First give the admin role to another member who can sign in.")
+		"This would leave the tenant without an admin. First give the admin role to another member who can sign in. "+
+			"One whose invitation is still open does not count, even with single sign-on: let them make this change.")
 }
 
 func mayDemote(e kb.Event) bool {

@@ -167,8 +167,11 @@ func (m Member) useCode(code *CodeProof, now time.Time) ([]kb.Event, error) {
 	}
 
 	return []kb.Event{&CodeRejected{Email: m.Email, Time: now}},
-		apierror.Errorf(apierror.CodeUnauthenticated, apierror.ReasonCodeInvalid,
-			"The code is wrong, or has already been used. Enter the next one that your app shows.")
+		apierror.Errorf(
+			apierror.CodeUnauthenticated,
+			apierror.ReasonCodeInvalid,
+			"The code is wrong, or has already been used. Enter the next one that your app shows, or another recovery code.",
+		)
 }
 
 // nextAttempt returns the time from which a code is checked again.

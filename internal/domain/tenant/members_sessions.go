@@ -16,13 +16,28 @@ func SignInFailedError() error {
 // InvitationInvalidError is the one error for a link that is forged, used, replaced or expired.
 func InvitationInvalidError() error {
 	return apierror.Errorf(apierror.CodeUnauthenticated, apierror.ReasonInvitationInvalid,
-		"This link has expired or has already been used. Ask an admin for a new one.")
+		"This link has expired, has already been used, or was issued by a former admin. Ask an admin for a new one.")
 }
 
 // HasValidInvitation reports whether a member has a link that works.
 func (t *Tenant) HasValidInvitation(m Member, now time.Time) bool {
 	link := m.Invitation
 	return link != nil && now.Before(link.Expires) && (link.Sponsor == "" || t.isAdmin(link.Sponsor, now))
+}
+
+// CountInvitationsBy returns how many working links would end if a subject lost the admin role.
+func (t *Tenant) CountInvitationsBy(sponsor string, now time.Time) (n int) {
+	for _, m := range t.members.list {
+		if m.Email != sponsor && m.Invitation != nil && m.Invitation.Sponsor == sponsor &&
+			now.Before(m.Invitation.Expires) {
+			n++
+		}
+	}
+
+	if n == 0 || !t.isAdmin(sponsor, now) {
+		return 0
+	}
+	return n
 }
 
 // Invitee returns the member whose valid link has a digest.

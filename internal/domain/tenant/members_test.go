@@ -146,6 +146,20 @@ func TestALinkEndsWithItsIssuersAdminRole_M6(t *testing.T) {
 	}
 }
 
+func TestTheLinksThatEndWithAnAdminAreCounted_M6(t *testing.T) {
+	tm := newTeam(t)
+	tm.invite(adminNamed("root"), adaEmail, RoleAdmin)
+	tm.invite(adminNamed(adaEmail), "bob@example.com", RoleViewer)
+	tm.invite(adminNamed("root"), "cy@example.com", RoleViewer)
+
+	if n := tm.tenant.CountInvitationsBy(adaEmail, tm.now); n != 1 {
+		t.Errorf("%d links now", n)
+	}
+	if n := tm.tenant.CountInvitationsBy(adaEmail, tm.now.Add(time.Hour)); n != 0 {
+		t.Errorf("%d links after their expiry", n)
+	}
+}
+
 func TestSessionsEndWhenIdleOldOrTooMany_M6(t *testing.T) {
 	tm := newTeam(t)
 	tm.invite(adminNamed("root"), adaEmail, RoleViewer)

@@ -37,7 +37,7 @@ function ChangePolicy({ require }: { require: boolean }): ReactNode {
       title={require ? "Require a second factor?" : "Make the second factor optional?"}
       says={
         require
-          ? "Members who have none are signed out, and set one up at their next sign-in. Single sign-on and API keys are not affected."
+          ? "Members who have none are signed out, lose their connected apps, and set one up at their next sign-in. Single sign-on and API keys are not affected."
           : "Members keep their second factor until they turn it off."
       }
       action={require ? "Require" : "Make optional"}

@@ -69,6 +69,7 @@ function SetUp({ tenant, account: { email, hasSecondFactor } }: Props): ReactNod
   const step = prepare.data ? confirm : prepare;
   return (
     <Dialog title="Set up a second factor" action="Continue" change={step} onSubmit={step.mutate} onClose={close}>
+      {!prepare.data && <Text size="sm">This ends your other sessions, and disconnects your connected apps.</Text>}
       {prepare.data ? <SetupFields setup={prepare.data.setup} /> : <CurrentPasswordField label="Your password" />}
       {prepare.data && hasSecondFactor && <CodeField label="Code for your previous key" />}
     </Dialog>

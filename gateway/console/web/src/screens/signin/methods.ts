@@ -37,7 +37,9 @@ async function failureOf(response: Response): Promise<Error> {
   const body: ErrorBody = await response.json().catch(() => ({}));
   const reason = body.details?.[0]?.debug?.reason;
   if (reason === "PERMISSION_DENIED") {
-    return new Error("You have no role here. Ask an admin to add your verified email address as a member.");
+    return new Error(
+      "You have no role here. Ask an admin to add you as a member. If you are one, your identity provider has not marked your email address as verified.",
+    );
   }
   return new Error(body.message ?? `The server returned HTTP ${response.status}.`, { cause: reason });
 }
