@@ -15,10 +15,12 @@ import (
 	"connectrpc.com/connect/v2/connecthttp"
 
 	"granary.dev/granary/gateway/caller"
+	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
+	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
 // Auditor makes records of calls durable; [granary.dev/granary/gateway/audit.Log] is one.
@@ -122,6 +124,15 @@ func (s *auditedStream) changes() bool {
 	return s.spec.IdempotencyLevel != connect.IdempotencyNoSideEffects
 }
 
+// isCredentialCheck reports whether a protocol adapter makes the call only to authenticate its caller.
+func (s *auditedStream) isCredentialCheck() bool {
+	if s.spec.Procedure != granaryv1connect.AccessServiceWhoAmIProcedure {
+		return false
+	}
+	_, _, _, isAdapter := inprocess.Caller(s.ctx)
+	return isAdapter
+}
+
 func (s *auditedStream) record(phase string, err error) error {
 	c := caller.FromContext(s.ctx)
 	a := storeapi.Access{
@@ -155,6 +166,9 @@ func (s *auditedStream) record(phase string, err error) error {
 		a.Credential = caller.CredentialProvider
 	case c.Principal.Subject != "":
 		a.Credential = caller.CredentialToken
+	}
+	if s.isCredentialCheck() && err == nil {
+		a.Count = 0 // usage reports count what the adapter then calls, which may be nothing
 	}
 	if s.spec.Schema != nil { // only known methods: other names are untrusted input
 		a.Method = strings.TrimPrefix(s.spec.Procedure, "/")

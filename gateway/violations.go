@@ -71,6 +71,7 @@ var patternRules = map[string]string{
 	`[A-Za-z0-9._-]*`: "must " + nameRule,
 	`[a-z0-9]*`:       "must " + randomRule,
 	`[!-~]*`:          "must consist of printable ASCII characters, without spaces",
+	`\P{C}*`:          "must not contain control or invisible characters",
 
 	`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`: "must be a UUID in lower case",
 

@@ -52,8 +52,13 @@ func PeriodOf(req PeriodRequest, now time.Time) (Period, error) {
 		return Period{}, rpc.Invalid(apierror.ReasonPeriodInvalid, "days",
 			"Give either a start date or a number of days, not both.")
 	case from > to:
-		return Period{}, rpc.Invalid(apierror.ReasonPeriodInvalid, "start_date",
-			"The period starts on %s, after its last day, %s (UTC).", formatDay(from), formatDay(to))
+		return Period{}, rpc.Invalid(
+			apierror.ReasonPeriodInvalid,
+			"start_date",
+			"The period starts on %s, after its last day, %s. A report ends today (UTC) at the latest.",
+			formatDay(from),
+			formatDay(to),
+		)
 	case to-from >= maxDays:
 		return Period{}, rpc.Invalid(apierror.ReasonPeriodInvalid, "start_date",
 			"The period has %d days, and a report has at most %d. Request it in parts.", to-from+1, maxDays)

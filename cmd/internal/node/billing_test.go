@@ -3,6 +3,7 @@ package node_test
 import (
 	"fmt"
 	"math"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/pipeline/answer/answertest"
+	"granary.dev/granary/internal/testkit/apptest"
 	"granary.dev/granary/internal/testkit/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -92,6 +94,36 @@ func TestO5_EachCallIsServedOrRefusedOnce(t *testing.T) {
 	if limited == 0 || r.GetCalls() != 40 || r.GetServedCalls() != served || r.GetLimitedCalls() != limited ||
 		r.GetRefusedCalls() != limited+1 || r.GetSearches() != 1 {
 		t.Errorf("%d calls were served and %d limited: %v", served, limited, r)
+	}
+}
+
+func TestO5_AnAdaptersCheckOfTheCredentialIsNotBilled(t *testing.T) {
+	t.Parallel()
+	s := nodetest.Start(t)
+	shop := onboardTenant(t, s, "shop", nil)
+	shop.CreateKB(t, "a")
+	key := ok(shop.Access.CreateApiKey(t.Context(), &granaryv1.CreateApiKeyRequest{
+		Grants: []*granaryv1.AccessGrant{{Role: "viewer"}},
+	}))(t).GetSecret()
+
+	web := apptest.Register(t, s.URL, "none")
+	web.CallTool("/mcp/a", key, "query", map[string]any{"query": "rye"})
+	if r := web.PostJSON(
+		"/v1/chat/completions",
+		key,
+		map[string]any{"messages": []any{}},
+	); r.Status != http.StatusBadRequest {
+		t.Fatalf("%d %s", r.Status, r.Body)
+	}
+
+	s.Restart() // stores the audit log
+	total := ok(
+		s.Operator.Cluster.GetUsageReport(t.Context(), &granaryv1.GetUsageReportRequest{Tenant: "shop"}),
+	)(
+		t,
+	).GetTotal()
+	if total.GetServedCalls() != 3 {
+		t.Errorf("two creations and a search are %d served calls", total.GetServedCalls())
 	}
 }
 

@@ -101,6 +101,9 @@ func (r *reader) add(piece string) error {
 		r.truncated = true
 		return errStop
 	}
+	if r.refused {
+		return stopIfWordy(piece)
+	}
 	if r.waiting.IsZero() {
 		r.waiting = time.Now()
 	}
@@ -127,12 +130,21 @@ func (r *reader) add(piece string) error {
 	switch {
 	case strings.HasPrefix(text, noAnswer):
 		r.refused = true
-		return errStop
+		return stopIfWordy(text[len(noAnswer):])
 	case strings.HasPrefix(noAnswer, text), mayThink.MatchString(text), thinking.MatchString(text), r.mayBeReasoning():
 		return nil
 	}
 	r.begun = true
 	return r.split(strings.TrimLeft(r.head, " \t\r\n"))
+}
+
+// stopIfWordy stops a model that goes on after its refusal. Otherwise the stream is read to its end, where the provider
+// reports the tokens to bill.
+func stopIfWordy(afterRefusal string) error {
+	if strings.ContainsFunc(afterRefusal, unicode.IsLetter) {
+		return errStop
+	}
+	return nil
 }
 
 // split emits the statements that a fragment completes, or else a sentence that is overdue.

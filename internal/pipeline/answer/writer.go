@@ -312,13 +312,16 @@ func (w *Writer) send(parent context.Context, to *api, body []byte, r *reader) (
 	}
 	s.accepted = true
 	err = s.read(resp)
+	if r.refused { // that is the whole answer, however the stream has ended
+		return s.outcome, nil
+	}
 	if s.broken != nil && s.finish == "" {
 		return s.outcome, w.client.TransportError(parent, ctx, s.broken)
 	}
 	if err == nil || errors.Is(err, errStop) {
 		err = nil
 		onlyReasoning := s.truncated && !r.begun && style(w.style.Load()) == styleUntagged && r.style == styleUntagged
-		if !r.refused && (!r.truncated || !r.begun) && !onlyReasoning {
+		if (!r.truncated || !r.begun) && !onlyReasoning {
 			err = r.end()
 		}
 		if errors.Is(err, errStop) {

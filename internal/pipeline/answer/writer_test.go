@@ -118,6 +118,16 @@ func TestL3_ModelsSayThatPassagesHoldNoAnswer(t *testing.T) {
 	}
 }
 
+func TestO5_ARefusalKeepsTheTokensThatItsProviderReports(t *testing.T) {
+	q := hours
+	q.Usage = new(Usage)
+
+	_, end, err := write(t.Context(), writer(t, answertest.Start(t, "NO_ANSWER.")), q)
+	if err != nil || !end.Refused || q.Usage.Estimated || q.Usage.Input != 321 {
+		t.Errorf("%+v, %+v, %v", end, q.Usage, err)
+	}
+}
+
 // However a server misbehaves, the answer ends with a specific reason, and the API key never leaks.
 func TestL3_ServersThatMisbehaveEndInAClearError(t *testing.T) {
 	s := answertest.Start(t, "")

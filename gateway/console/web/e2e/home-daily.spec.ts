@@ -231,6 +231,8 @@ test("M6: feedback has a reason, and shows the answer only with consent @long", 
     }
     await button(dialog, "Send feedback").click();
     await expect(button(turn, "Not helpful")).toHaveAttribute("aria-pressed", "true");
+    await page.reload();
+    await expect(button(turn, "Not helpful")).toHaveAttribute("aria-pressed", "true");
   }
 
   await open("/kbs/handbook/quality/feedback", { tenant: admin });

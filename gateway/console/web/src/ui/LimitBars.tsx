@@ -3,7 +3,7 @@ import { type Quota, TenantService } from "@v1/tenant_pb";
 import type { ReactNode } from "react";
 import { useCallQuery } from "../api/calls";
 import { bytes, count, idOf } from "./format";
-import { fullestQuotas, limitName, nearLimit, percentUsed } from "./limits";
+import { fullestQuotas, limitName, nearLimit, percentUsed, unlimited } from "./limits";
 import { QueryResult } from "./QueryResult";
 import { RelativeTime } from "./RelativeTime";
 
@@ -35,7 +35,7 @@ function Bar({ quota }: { quota: Quota }): ReactNode {
           {name}
         </Text>
         <Text size="sm">
-          {amount(quota.used)} of {amount(quota.limit)}
+          {amount(quota.used)} of {quota.limit >= unlimited ? "unlimited" : amount(quota.limit)}
         </Text>
       </Group>
       <Progress my={4} aria-label={name} value={Math.ceil(percent)} color={`var(--mantine-color-${colour}-text)`} />

@@ -14,6 +14,9 @@ const names: Record<string, string> = {
 /** The usage, in percent, from which the console warns. */
 export const nearLimit = 80;
 
+/** The limit by which the API means that there is none. */
+export const unlimited = 2 ** 40;
+
 export function limitName({ metric }: Quota): string {
   return names[metric] ?? formatEnum(metric);
 }

@@ -7,6 +7,7 @@ import { Dialog } from "../../ui/Dialog";
 import { count, kbOf } from "../../ui/format";
 import { ErrorAlert } from "../../ui/QueryResult";
 import { contributorOf } from "../ask/Feedback";
+import { recallRating, rememberRating } from "./ratings";
 import type { Turn } from "./turn";
 
 const { giveFeedback, listFeedback } = SearchService.method;
@@ -34,7 +35,7 @@ export function TurnFeedback(props: Props): ReactNode {
   const knowledgeBase = recipientOf(props);
   const give = useCallMutation(giveFeedback, listFeedback);
   const [asksReason, setAsksReason] = useState(false);
-  const [given, setGiven] = useState<FeedbackKind>();
+  const [given, setGiven] = useState(() => recallRating(turn));
   if (!knowledgeBase) return null;
 
   const isHelpful = given === FeedbackKind.RIGHT;
@@ -45,6 +46,7 @@ export function TurnFeedback(props: Props): ReactNode {
     const feedback = { ...place, query: turn.question, kind, comment };
     const onSuccess = (): void => {
       setGiven(kind);
+      rememberRating(turn, kind);
       setAsksReason(false);
     };
     give.mutate({ knowledgeBase, feedback, shareAnswer: shares ? turn.saved : undefined }, { onSuccess });

@@ -57,7 +57,7 @@ export function fromSaved({ question, answer, inProgress }: ConversationTurn): O
 /** Returns the warning to show below a finished answer, or "". */
 export function caveatOf({ end, error, unavailable }: Turn): string {
   if (unavailable) {
-    return "This answer is not available. It was not saved, or a document that it used was deleted or is no longer shared with you.";
+    return "This answer is not available. It was stopped or not saved, or a document that it used was deleted or is no longer shared with you.";
   }
   if (!end) {
     return error ? "" : "Stopped.";

@@ -67,8 +67,9 @@ export function Row({
 
 /** Links a query to the search screen. */
 export function AskLink({ kb, query }: { kb: string; query: string }): ReactNode {
+  const search = `/kbs/${kb}/search${buildQuery({ q: query })}`;
   return (
-    <Anchor component={Link} to={`/kbs/${kb}/search${buildQuery({ q: query })}`} size="sm" fw={600} className="written">
+    <Anchor component={Link} to={search} size="sm" fw={600} lineClamp={4} className="written">
       {query}
     </Anchor>
   );

@@ -75,8 +75,9 @@ export default function ResetNotice({ caller }: { caller: WhoAmIResponse }): Rea
       <Group className="width" justify="space-between" align="start" gap="xs">
         <Text size="sm" flex="1 1 240px" className="written">
           {describe(latest)} <RelativeTime time={latest.time} />
-          {earlier.length > 0 && `, after ${earlier.length} other ${earlier.length === 1 ? "reset" : "resets"} in the last 30 days`}. If you did not ask for that,
-          somebody else may have signed in as you.
+          {earlier.length > 0 &&
+            `, after ${earlier.length} other ${earlier.length === 1 ? "reset" : "resets"} in the last 30 days`}
+          . If you did not ask for that, somebody else may have signed in as you.
         </Text>
         <Group gap="xs">
           <Button component={Link} to="/account" variant="default" size="compact-sm">
