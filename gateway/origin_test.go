@@ -79,6 +79,8 @@ var asksNoGrain = []string{
 	"GetErasureReceipt", "ListErasureReceipts", "GetReceiptKey", "ListTenantErasures",
 	"ListConversations", "GetConversation", "DeleteConversation", "WatchTurn", "CancelTurn", // this gateway stores none
 	"SetLlm", "TestLlm", // if tenants' LLMs are forbidden, as they are here
+	"GetIdentityProvider", "SetIdentityProvider", // likewise for their identity providers
+	"DescribeAuthorization", "DecideAuthorization", // the caller here is no member
 }
 
 // I1: every RPC passes the caller, the request id and the client's address to each grain that it calls, for

@@ -8712,7 +8712,7 @@ components:
         list:
           description: |-
             The addresses as people paste them: separated by commas, semicolons, spaces or lines, and with
-            or without names, as in "Ada Lovelace <ada@example.com>". Repeated addresses count once.
+            or without names, as in `Ada Lovelace <ada@example.com>`. Repeated addresses count once.
 
             At most 64 KiB in UTF-8.
           type: string

@@ -74,6 +74,7 @@ func TestExceptionsAreTheReviewedOnes(t *testing.T) {
 		"end_session",
 		"onboard_tenant",
 		"record_storage",
+		"refund_sign_in",
 		"renew_session",
 		"repeat_member_revocation",
 		"report_accounts",

@@ -126,7 +126,7 @@ var (
 	// as inferable: times, random ids, revisions, timings, and hashes over them.
 	incomparable = regexp.MustCompile(
 		`(?i)^(.*time|.*_at|created|.*revision|uid|etag|requestId|resumeToken|uploadToken|took|.*duration|meanLatency|` +
-			`entries|turnId|waitReason|hours|days)$`,
+			`entries|sessions|turnId|waitReason|hours|days)$`,
 	)
 	randomID = regexp.MustCompile(
 		`[0-9a-f]{8}-[0-9a-f-]{27}|(file|chatcmpl)-[\w-]+|webhooks/[\w/-]+|erasureReceipts/\w+|upload_[\w.-]{20,}|part_[\w.-]{20,}|\d{4}-\d\d-\d\dT[\d:.]+Z|vs_[0-9a-z-]{20,}|grn[sp]_[\w.-]+|apiKeys/\w+`,

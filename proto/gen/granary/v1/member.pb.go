@@ -435,7 +435,7 @@ func (x *CreateMemberResponse) GetWarnings() []string {
 type BatchCreateMembersRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The addresses as people paste them: separated by commas, semicolons, spaces or lines, and with
-	// or without names, as in "Ada Lovelace <ada@example.com>". Repeated addresses count once.
+	// or without names, as in `Ada Lovelace <ada@example.com>`. Repeated addresses count once.
 	List string `protobuf:"bytes,1,opt,name=list,proto3" json:"list,omitempty"`
 	// These apply to each member, as in CreateMemberRequest.
 	Grants         []*AccessGrant       `protobuf:"bytes,2,rep,name=grants,proto3" json:"grants,omitempty"`

@@ -88,7 +88,7 @@ class BatchCreateMembersRequest(Message):
     """The request of the method with this name."""
 
     # The addresses as people paste them: separated by commas, semicolons, spaces or lines, and with
-    # or without names, as in "Ada Lovelace <ada@example.com>". Repeated addresses count once.
+    # or without names, as in `Ada Lovelace <ada@example.com>`. Repeated addresses count once.
     list: str = ""
     # These apply to each member, as in CreateMemberRequest.
     grants: builtins.list[AccessGrant] = []

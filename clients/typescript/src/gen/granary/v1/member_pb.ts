@@ -257,7 +257,7 @@ export const CreateMemberResponseSchema: GenMessage<CreateMemberResponse> = /*@_
 export type BatchCreateMembersRequest = Message<"granary.v1.BatchCreateMembersRequest"> & {
   /**
    * The addresses as people paste them: separated by commas, semicolons, spaces or lines, and with
-   * or without names, as in "Ada Lovelace <ada@example.com>". Repeated addresses count once.
+   * or without names, as in `Ada Lovelace <ada@example.com>`. Repeated addresses count once.
    *
    * @generated from field: string list = 1;
    */
