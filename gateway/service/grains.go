@@ -247,3 +247,28 @@ func (b *Backend) AskAs(
 	h.RequiredRole = caller.RequiredRole(procedure)
 	return b.AskKnowledgeBaseWith(ctx, id, msg, h)
 }
+
+// AskTenantInternally sends a call whose proof the gateway has checked itself, such as a password or an app's code. The
+// call is in the name of the member, if they are known by now.
+func (b *Backend) AskTenantInternally(
+	ctx context.Context,
+	tenant string,
+	call *nodev1.TenantCall,
+) (*nodev1.TenantReply, error) {
+	c := caller.FromContext(ctx)
+	h := caller.SystemHeader(tenant)
+	h.Principal = cmp.Or(c.Principal.Subject, h.GetPrincipal())
+	h.RequestId = c.RequestID
+	h.Remote = c.Remote
+
+	reply, err := b.AskTenantWith(ctx, call, h)
+	return reply, ExplainUnknownOperation(err)
+}
+
+// ExplainUnknownOperation explains the error of a tenant on a node of the previous release.
+func ExplainUnknownOperation(err error) error {
+	if apierror.Is(err, apierror.ReasonUnknownOperation) {
+		return kb.UpgradeUnfinished()
+	}
+	return err
+}

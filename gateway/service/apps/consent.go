@@ -13,6 +13,7 @@ import (
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/oauth"
 	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/internal/domain/tenant"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -73,7 +74,7 @@ func (s apps) ListConnectedApps(
 ) (*v1.ListConnectedAppsResponse, error) {
 	list := &nodev1.ListApps{Member: req.GetMember(), Caller: callingMember(ctx)}
 	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_ListApps{ListApps: list}}, "")
-	return rpc.Result(reply.GetApps(), explainUnknownOperation(err))
+	return rpc.Result(reply.GetApps(), service.ExplainUnknownOperation(err))
 }
 
 // DisconnectApp implements the service.
@@ -81,7 +82,7 @@ func (s apps) DisconnectApp(ctx context.Context, req *v1.DisconnectAppRequest) (
 	done, err := s.ChangeTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_DisconnectApp{
 		DisconnectApp: &nodev1.DisconnectApp{App: req.GetName(), Caller: callingMember(ctx)},
 	}}, "")
-	return done, explainUnknownOperation(err)
+	return done, service.ExplainUnknownOperation(err)
 }
 
 // callingMember returns the address of the member who calls in person, or "".
@@ -114,7 +115,7 @@ func (s apps) connect(ctx context.Context, a oauth.Authorization) (string, error
 	}
 
 	call := &nodev1.TenantCall{Operation: &nodev1.TenantCall_ConnectApp{ConnectApp: consent}}
-	_, err := s.askInternally(ctx, p.Tenant, call)
+	_, err := s.AskTenantInternally(ctx, p.Tenant, call)
 	return id, err
 }
 

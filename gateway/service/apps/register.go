@@ -10,7 +10,6 @@
 package apps
 
 import (
-	"cmp"
 	"context"
 
 	"connectrpc.com/connect/v2"
@@ -18,9 +17,6 @@ import (
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/oauth"
 	"granary.dev/granary/gateway/service"
-	"granary.dev/granary/internal/domain/apierror"
-	"granary.dev/granary/internal/domain/kb"
-	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
@@ -43,24 +39,4 @@ type apps struct {
 // Register adds the service to the server of tenants.
 func Register(s *connect.Server, backend *service.Backend, cfg Config) {
 	granaryv1connect.RegisterAppServiceHandler(s, apps{Backend: backend, cfg: cfg})
-}
-
-// askInternally sends a call whose proof the gateway has checked, in the name of the member if they are known.
-func (s apps) askInternally(ctx context.Context, tenant string, call *nodev1.TenantCall) (*nodev1.TenantReply, error) {
-	c := caller.FromContext(ctx)
-	h := caller.SystemHeader(tenant)
-	h.Principal = cmp.Or(c.Principal.Subject, h.GetPrincipal())
-	h.RequestId = c.RequestID
-	h.Remote = c.Remote
-
-	reply, err := s.AskTenantWith(ctx, call, h)
-	return reply, explainUnknownOperation(err)
-}
-
-// explainUnknownOperation explains the error of a tenant on a node of the previous release.
-func explainUnknownOperation(err error) error {
-	if apierror.Is(err, apierror.ReasonUnknownOperation) {
-		return kb.UpgradeUnfinished()
-	}
-	return err
 }

@@ -34,9 +34,13 @@ func (s apps) IssueAppTokens(ctx context.Context, req *v1.IssueAppTokensRequest)
 		return nil, err
 	}
 
-	reply, err := s.askInternally(ctx, grant.Tenant, &nodev1.TenantCall{Operation: &nodev1.TenantCall_RotateAppToken{
-		RotateAppToken: &nodev1.RotateAppToken{App: grant.App, Generation: grant.Generation},
-	}})
+	reply, err := s.AskTenantInternally(
+		ctx,
+		grant.Tenant,
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_RotateAppToken{
+			RotateAppToken: &nodev1.RotateAppToken{App: grant.App, Generation: grant.Generation},
+		}},
+	)
 	rotation, err := rpc.Result(reply.GetAppRotation(), err)
 	if err != nil {
 		return nil, err
@@ -70,7 +74,7 @@ func (s apps) RevokeAppToken(ctx context.Context, req *v1.RevokeAppTokenRequest)
 		return nil, err
 	}
 
-	_, err := s.askInternally(ctx, token.Tenant, &nodev1.TenantCall{
+	_, err := s.AskTenantInternally(ctx, token.Tenant, &nodev1.TenantCall{
 		Operation: &nodev1.TenantCall_DisconnectApp{DisconnectApp: &nodev1.DisconnectApp{App: token.App}},
 	})
 	return &emptypb.Empty{}, err
@@ -105,7 +109,7 @@ func (s apps) checkGrant(req *v1.IssueAppTokensRequest) (apptoken.Claims, error)
 
 // noteApp puts the call into the audit log of the app's tenant, also if it fails.
 func (s apps) noteApp(ctx context.Context, claims apptoken.Claims) error {
-	reply, err := s.askInternally(ctx, claims.Tenant, &nodev1.TenantCall{
+	reply, err := s.AskTenantInternally(ctx, claims.Tenant, &nodev1.TenantCall{
 		Operation: &nodev1.TenantCall_GetAccess{GetAccess: &nodev1.GetAccess{App: claims.App}},
 	})
 	access, err := rpc.Result(reply.GetAccess(), err)

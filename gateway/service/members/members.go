@@ -66,7 +66,7 @@ func (s members) add(
 	}
 
 	reply, err := ask(&nodev1.TenantCall{Operation: &nodev1.TenantCall_CreateMember{CreateMember: create}})
-	record, err := rpc.Result(reply.GetMember(), explainUnknownOperation(err))
+	record, err := rpc.Result(reply.GetMember(), service.ExplainUnknownOperation(err))
 	if err != nil {
 		return nil, err
 	}
@@ -121,14 +121,14 @@ func (s members) ListMembers(ctx context.Context, req *v1.ListMembersRequest) (*
 	}
 
 	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_ListMembers{ListMembers: req}}, "")
-	return rpc.Result(reply.GetMembers(), explainUnknownOperation(err))
+	return rpc.Result(reply.GetMembers(), service.ExplainUnknownOperation(err))
 }
 
 // UpdateMember implements the service.
 func (s members) UpdateMember(ctx context.Context, req *v1.UpdateMemberRequest) (*v1.UpdateMemberResponse, error) {
 	call := &nodev1.TenantCall{Operation: &nodev1.TenantCall_UpdateMember{UpdateMember: req}}
 	reply, err := s.AskTenant(ctx, call, rpc.TakeRequestID(&req.RequestId))
-	record, err := rpc.Result(reply.GetMember(), explainUnknownOperation(err))
+	record, err := rpc.Result(reply.GetMember(), service.ExplainUnknownOperation(err))
 	return &v1.UpdateMemberResponse{Member: record.GetMember(), Warnings: reply.GetWarnings()}, err
 }
 
@@ -141,7 +141,7 @@ func (s members) DeleteMember(ctx context.Context, req *v1.DeleteMemberRequest) 
 	call := &nodev1.TenantCall{Operation: &nodev1.TenantCall_DeleteMember{DeleteMember: req}}
 	done, err := s.ChangeTenant(ctx, call, rpc.TakeRequestID(&req.RequestId))
 	if err != nil {
-		return nil, explainUnknownOperation(err)
+		return nil, service.ExplainUnknownOperation(err)
 	}
 	return done, s.eraseChatHistory(ctx, tenant.NormalizeEmail(strings.TrimPrefix(req.GetName(), tenant.MemberPrefix)))
 }
@@ -166,7 +166,7 @@ func (s members) eraseChatHistory(ctx context.Context, email string) error {
 
 func (s members) askForMember(ctx context.Context, call *nodev1.TenantCall, key string) (*nodev1.MemberRecord, error) {
 	reply, err := s.AskTenant(ctx, call, key)
-	return rpc.Result(reply.GetMember(), explainUnknownOperation(err))
+	return rpc.Result(reply.GetMember(), service.ExplainUnknownOperation(err))
 }
 
 // newInvitation generates the token of a link, and what the tenant stores of it.

@@ -25,7 +25,7 @@ func (s account) GetAccount(ctx context.Context, _ *v1.GetAccountRequest) (*v1.G
 
 	rpc.NoStore(ctx)
 	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_GetAccount{GetAccount: get}}, "")
-	return rpc.Result(reply.GetAccount(), explainUnknownOperation(err))
+	return rpc.Result(reply.GetAccount(), service.ExplainUnknownOperation(err))
 }
 
 // RevokeSessions implements the service.
@@ -35,5 +35,5 @@ func (s account) RevokeSessions(ctx context.Context, req *v1.RevokeSessionsReque
 
 	call := &nodev1.TenantCall{Operation: &nodev1.TenantCall_RevokeSessions{RevokeSessions: revoke}}
 	done, err := s.ChangeTenant(ctx, call, "")
-	return done, explainUnknownOperation(err)
+	return done, service.ExplainUnknownOperation(err)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/gateway/service"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -15,7 +16,7 @@ func (s members) GetSignInPolicy(
 ) (*v1.GetSignInPolicyResponse, error) {
 	call := &nodev1.TenantCall{Operation: &nodev1.TenantCall_GetSignInPolicy{GetSignInPolicy: req}}
 	reply, err := s.AskTenant(ctx, call, "")
-	policy, err := rpc.Result(reply.GetSignInPolicy(), explainUnknownOperation(err))
+	policy, err := rpc.Result(reply.GetSignInPolicy(), service.ExplainUnknownOperation(err))
 	return &v1.GetSignInPolicyResponse{Policy: policy}, err
 }
 
@@ -26,7 +27,7 @@ func (s members) UpdateSignInPolicy(
 ) (*v1.UpdateSignInPolicyResponse, error) {
 	call := &nodev1.TenantCall{Operation: &nodev1.TenantCall_UpdateSignInPolicy{UpdateSignInPolicy: req.GetPolicy()}}
 	reply, err := s.AskTenant(ctx, call, req.GetRequestId())
-	policy, err := rpc.Result(reply.GetSignInPolicy(), explainUnknownOperation(err))
+	policy, err := rpc.Result(reply.GetSignInPolicy(), service.ExplainUnknownOperation(err))
 	return &v1.UpdateSignInPolicyResponse{Policy: policy}, err
 }
 

@@ -22,7 +22,6 @@ import (
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/internal/domain/apierror"
-	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
 
@@ -92,12 +91,4 @@ func Register(s *connect.Server, backend *service.Backend, cfg Config) {
 		hasher:    password.NewHasher(cfg.Pepper),
 		addresses: newAddressThrottle(),
 	})
-}
-
-// explainUnknownOperation explains the error of a tenant on a node of the previous release.
-func explainUnknownOperation(err error) error {
-	if apierror.Is(err, apierror.ReasonUnknownOperation) {
-		return kb.UpgradeUnfinished()
-	}
-	return err
 }

@@ -52,7 +52,7 @@ func (s sessions) checkWithoutSession(ctx context.Context, req *v1.PrepareSecond
 	if err != nil {
 		return nil, err
 	}
-	_, err = s.ask(ctx, caller.FromContext(ctx).Principal.Tenant, &nodev1.TenantCall{
+	_, err = s.AskTenantInternally(ctx, caller.FromContext(ctx).Principal.Tenant, &nodev1.TenantCall{
 		Operation: &nodev1.TenantCall_RefundSignIn{RefundSignIn: &nodev1.RefundSignIn{Email: proof.GetEmail()}},
 	})
 	return proof, err

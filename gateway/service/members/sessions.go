@@ -118,7 +118,7 @@ func (s sessions) SignOut(ctx context.Context, req *v1.SignOutRequest) (*emptypb
 		return &emptypb.Empty{}, nil
 	}
 
-	reply, err := s.ask(ctx, tenantID, &nodev1.TenantCall{
+	reply, err := s.AskTenantInternally(ctx, tenantID, &nodev1.TenantCall{
 		Operation: &nodev1.TenantCall_GetAccess{GetAccess: &nodev1.GetAccess{Session: digest}},
 	})
 	if err != nil || reply.GetAccess().GetMember() == "" {
@@ -129,7 +129,7 @@ func (s sessions) SignOut(ctx context.Context, req *v1.SignOutRequest) (*emptypb
 	noteMember(ctx, reply.GetAccess().GetMember())
 	caller.FromContext(ctx).Principal.Session = digest
 
-	_, err = s.ask(ctx, tenantID, &nodev1.TenantCall{
+	_, err = s.AskTenantInternally(ctx, tenantID, &nodev1.TenantCall{
 		Operation: &nodev1.TenantCall_EndSession{EndSession: &nodev1.EndSession{Session: digest}},
 	})
 	return &emptypb.Empty{}, err
@@ -208,7 +208,11 @@ func (s sessions) checkInvitation(ctx context.Context, token string) (*signIn, e
 }
 
 func (s sessions) begin(ctx context.Context, tenantID string, r *nodev1.BeginSignIn) (*nodev1.SignInCandidate, error) {
-	reply, err := s.ask(ctx, tenantID, &nodev1.TenantCall{Operation: &nodev1.TenantCall_BeginSignIn{BeginSignIn: r}})
+	reply, err := s.AskTenantInternally(
+		ctx,
+		tenantID,
+		&nodev1.TenantCall{Operation: &nodev1.TenantCall_BeginSignIn{BeginSignIn: r}},
+	)
 	if err := rpc.Check(reply.GetSignInCandidate(), err); err != nil {
 		return nil, err
 	}
@@ -232,24 +236,12 @@ func (s sessions) start(ctx context.Context, proof *signIn, code string) (*v1.Se
 	proof.ExpireTime = timestamppb.New(time.Now().Add(s.cfg.SessionLifetime))
 	proof.IdleTimeout = durationpb.New(s.cfg.SessionIdleTimeout)
 	call := &nodev1.TenantCall{Operation: &nodev1.TenantCall_StartSession{StartSession: proof.StartSession}}
-	if _, err := s.ask(ctx, tenantID, call); err != nil {
+	if _, err := s.AskTenantInternally(ctx, tenantID, call); err != nil {
 		return nil, err
 	}
 
 	rpc.NoStore(ctx)
 	return &v1.Session{Token: token, ExpireTime: proof.GetExpireTime()}, nil
-}
-
-// ask sends an internal call to a tenant, in the name of the member if they are known by now.
-func (s sessions) ask(ctx context.Context, tenantID string, call *nodev1.TenantCall) (*nodev1.TenantReply, error) {
-	c := caller.FromContext(ctx)
-	h := caller.SystemHeader(tenantID)
-	h.Principal = cmp.Or(c.Principal.Subject, h.GetPrincipal())
-	h.RequestId = c.RequestID
-	h.Remote = c.Remote
-
-	reply, err := s.AskTenantWith(ctx, call, h)
-	return reply, explainUnknownOperation(err)
 }
 
 // chargedToTenant names the call's tenant for the hasher's queue. All tenants that do not exist count as one.
