@@ -137,7 +137,7 @@ func (n *Node) newIngestion() (actors.Ingestion, error) {
 		Renderer:   parser,
 		Tables:     tables,
 		Images:     images,
-		NewScratch: parser.newScratch,
+		NewScratch: parser.NewScratch,
 		Fetcher:    fetcher{guarded},
 		Describer:  n.newDescriber(),
 		Sites:      site.New(guarded),

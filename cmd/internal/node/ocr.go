@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"os"
 	"os/exec"
 	"regexp"
@@ -85,23 +84,4 @@ func (c *Completed) openRecognizer(pool *sandbox.Pool) (parse.Recognizer, func()
 			err)
 	}
 	return nil, func() {}, nil
-}
-
-// observeServiceCalls makes an engine that is a service report its calls to begin, unless that is nil.
-func observeServiceCalls(engine parse.Recognizer, begin func() (end func())) parse.Recognizer {
-	if s, ok := engine.(*ocr.Service); ok && begin != nil {
-		return observedOCR{service: s, begin: begin}
-	}
-	return engine
-}
-
-type observedOCR struct {
-	service *ocr.Service
-	begin   func() (end func())
-}
-
-// Recognize implements parse.Recognizer.
-func (o observedOCR) Recognize(ctx context.Context, p parse.Picture) ([]parse.Recognized, error) {
-	defer o.begin()()
-	return o.service.Recognize(ctx, p)
 }

@@ -3,22 +3,15 @@ package node
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
-	"errors"
-	"fmt"
-	"io"
 	"math/rand/v2"
-	"os"
 	"runtime"
 	"slices"
-
-	"github.com/google/uuid"
 
 	"granary.dev/granary/actors"
 	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/actors/offload"
 	"granary.dev/granary/cmd/internal/clusterops"
+	"granary.dev/granary/cmd/internal/parsing"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -44,7 +37,7 @@ func (c *Completed) offeredSlots() int {
 }
 
 // newOffloading returns nil on a single server.
-func (n *Node) newOffloading(p *parser) *actors.Offloading {
+func (n *Node) newOffloading(p *parsing.Parser) *actors.Offloading {
 	if !n.cfg.isCluster() {
 		return nil
 	}
@@ -52,12 +45,12 @@ func (n *Node) newOffloading(p *parser) *actors.Offloading {
 	return &actors.Offloading{
 		Network:      stepNetwork{n},
 		OfferedSlots: n.cfg.offeredSlots(),
-		Parser: &stepParser{
-			parser:    p,
-			blobs:     n.store,
-			version:   "parser of Granary " + cmp.Or(n.cfg.Doubles.Version, version()) + ", build " + buildID(),
-			ocrLimits: fmt.Sprintf(", limits %v and %v", n.cfg.OCR.PageTime, n.cfg.OCR.DocumentTime),
-		},
+		Parser: parsing.NewSteps(p, parsing.StepsConfig{
+			Blobs:           n.store,
+			Release:         cmp.Or(n.cfg.Doubles.Version, version()),
+			OCRPageTime:     n.cfg.OCR.PageTime,
+			OCRDocumentTime: n.cfg.OCR.DocumentTime,
+		}),
 	}
 }
 
@@ -90,26 +83,4 @@ func (s stepNetwork) Peers() (peers []offload.Peer) {
 // Send implements offload.Network.
 func (s stepNetwork) Send(ctx context.Context, to offload.Peer, step *nodev1.Step) (*nodev1.StepResult, error) {
 	return s.node.cluster.RunStep(ctx, to.Addr, step)
-}
-
-// buildID distinguishes builds that have the same version. If it cannot, it returns an id that no other node has.
-func buildID() string {
-	// The linker puts a hash of the program into the beginning of the file, where the go command looks for it.
-	const headBytes = 32 << 10
-
-	// On Linux, the first path is the running program even after an upgrade has replaced its file.
-	installed, _ := os.Executable()
-	for _, path := range []string{"/proc/self/exe", installed} {
-		f, err := os.Open(path)
-		if err != nil {
-			continue
-		}
-
-		hash := sha256.New()
-		_, err = io.CopyN(hash, f, headBytes)
-		if errors.Join(err, f.Close()) == nil {
-			return hex.EncodeToString(hash.Sum(nil)[:8])
-		}
-	}
-	return uuid.NewString()
 }

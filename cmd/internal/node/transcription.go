@@ -10,6 +10,7 @@ import (
 
 	"granary.dev/granary/actors/ingest"
 	"granary.dev/granary/actors/sched"
+	"granary.dev/granary/cmd/internal/parsing"
 	"granary.dev/granary/internal/pipeline/sandbox"
 	"granary.dev/granary/internal/pipeline/service"
 	"granary.dev/granary/internal/pipeline/transcribe"
@@ -91,12 +92,12 @@ func (c *Completed) newTranscriber(pool *sandbox.Pool, scratchDir string) (*tran
 }
 
 // newTranscription returns nil if no service is configured.
-func (n *Node) newTranscription(p *parser) (*ingest.Transcription, error) {
+func (n *Node) newTranscription(p *parsing.Parser) (*ingest.Transcription, error) {
 	if n.cfg.Transcription.URL == "" {
 		return nil, nil
 	}
 
-	transcriber, err := n.cfg.newTranscriber(p.pool, p.dir)
+	transcriber, err := n.cfg.newTranscriber(p.Pool, p.ScratchDir)
 	if err != nil {
 		return nil, err
 	}

@@ -1,10 +1,17 @@
-package node
+package parsing
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
+	"fmt"
+	"io"
+	"os"
 	"sync/atomic"
 	"time"
+
+	"github.com/google/uuid"
 
 	"granary.dev/granary/actors/offload"
 	"granary.dev/granary/internal/domain/storeapi"
@@ -19,13 +26,31 @@ const (
 	minSourceReadRate = 1 << 20 // bytes per second
 )
 
-// stepParser parses stored sources for other nodes, with the result that those would get.
-type stepParser struct {
-	parser     *parser
+// Steps parses stored sources for other nodes, with the result that those would get.
+type Steps struct {
+	parser     *Parser
 	blobs      storeapi.BlobStore
 	version    string
 	ocrLimits  string
 	ocrVersion atomic.Pointer[string] // nil until the engine has reported it
+}
+
+// StepsConfig configures [Steps]. Nodes compare the release and the limits, because they affect the result.
+type StepsConfig struct {
+	Blobs           storeapi.BlobStore
+	Release         string // Granary's version
+	OCRPageTime     time.Duration
+	OCRDocumentTime time.Duration
+}
+
+// NewSteps offers a parser to other nodes.
+func NewSteps(parser *Parser, cfg StepsConfig) *Steps {
+	return &Steps{
+		parser:    parser,
+		blobs:     cfg.Blobs,
+		version:   "parser of Granary " + cfg.Release + ", build " + buildID(),
+		ocrLimits: fmt.Sprintf(", limits %v and %v", cfg.OCRPageTime, cfg.OCRDocumentTime),
+	}
 }
 
 // versionedRecognizer is an OCR engine that can be compared with that of another node.
@@ -34,18 +59,18 @@ type versionedRecognizer interface {
 }
 
 // Version implements offload.Parser.
-func (s *stepParser) Version() string { return s.version }
+func (s *Steps) Version() string { return s.version }
 
 // OCRVersion implements offload.Parser.
-func (s *stepParser) OCRVersion(ctx context.Context) (string, error) {
-	if s.parser.ocr == nil {
+func (s *Steps) OCRVersion(ctx context.Context) (string, error) {
+	if s.parser.OCR == nil {
 		return "", nil
 	}
 	if known := s.ocrVersion.Load(); known != nil {
 		return *known, nil
 	}
 
-	engine, ok := s.parser.ocr.(versionedRecognizer)
+	engine, ok := s.parser.OCR.(versionedRecognizer)
 	if !ok {
 		return "", errors.ErrUnsupported
 	}
@@ -60,7 +85,7 @@ func (s *stepParser) OCRVersion(ctx context.Context) (string, error) {
 }
 
 // ParseStep implements offload.Parser.
-func (s *stepParser) ParseStep(ctx context.Context, r offload.ParseRequest) (*pipeline.Parsed, error) {
+func (s *Steps) ParseStep(ctx context.Context, r offload.ParseRequest) (*pipeline.Parsed, error) {
 	request := sandbox.Request{
 		Tenant:    r.Tenant,
 		Name:      r.Name,
@@ -76,10 +101,10 @@ func (s *stepParser) ParseStep(ctx context.Context, r offload.ParseRequest) (*pi
 	}
 	defer unload()
 
-	return s.parser.pool.Parse(ctx, request)
+	return s.parser.Pool.Parse(ctx, request)
 }
 
-func (s *stepParser) load(ctx context.Context, into *sandbox.Request, from offload.Source) (unload func(), err error) {
+func (s *Steps) load(ctx context.Context, into *sandbox.Request, from offload.Source) (unload func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, sourceReadTimeout+time.Duration(from.Size/minSourceReadRate)*time.Second)
 	defer cancel()
 
@@ -93,12 +118,12 @@ func (s *stepParser) load(ctx context.Context, into *sandbox.Request, from offlo
 }
 
 // chooseOCR returns an engine that reads pictures as the owner's does, or that ends the parse at the first one.
-func (s *stepParser) chooseOCR(ctx context.Context, owners string) parse.Recognizer {
+func (s *Steps) chooseOCR(ctx context.Context, owners string) parse.Recognizer {
 	if owners == "" {
 		return nil
 	}
 	if own, err := s.OCRVersion(ctx); err == nil && own == owners {
-		return s.parser.ocr
+		return s.parser.OCR
 	}
 	return missingOCR{}
 }
@@ -108,4 +133,26 @@ type missingOCR struct{}
 // Recognize implements parse.Recognizer.
 func (missingOCR) Recognize(context.Context, parse.Picture) ([]parse.Recognized, error) {
 	return nil, offload.ErrNeedsOCR
+}
+
+// buildID distinguishes builds that have the same version. If it cannot, it returns an id that no other node has.
+func buildID() string {
+	// The linker puts a hash of the program into the beginning of the file, where the go command looks for it.
+	const headBytes = 32 << 10
+
+	// On Linux, the first path is the running program even after an upgrade has replaced its file.
+	installed, _ := os.Executable()
+	for _, path := range []string{"/proc/self/exe", installed} {
+		f, err := os.Open(path)
+		if err != nil {
+			continue
+		}
+
+		hash := sha256.New()
+		_, err = io.CopyN(hash, f, headBytes)
+		if errors.Join(err, f.Close()) == nil {
+			return hex.EncodeToString(hash.Sum(nil)[:8])
+		}
+	}
+	return uuid.NewString()
 }
