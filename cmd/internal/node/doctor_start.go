@@ -13,6 +13,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/clusterops"
 	"granary.dev/granary/cmd/internal/doctor"
+	"granary.dev/granary/cmd/internal/ports"
 	"granary.dev/granary/gateway/auth"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/s3"
@@ -221,6 +222,6 @@ func (c *Completed) mayBeListening(addr netip.AddrPort) bool {
 	if !c.isCluster() {
 		return embedded.IsLocked(c.Data)
 	}
-	process := listeningProcess(addr)
+	process := ports.ListeningProcess(addr)
 	return process == "" || strings.Contains(process, "granary")
 }

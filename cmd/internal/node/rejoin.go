@@ -16,6 +16,7 @@ import (
 	"granary.dev/granary/cmd/internal/clusterops"
 	"granary.dev/granary/cmd/internal/doctor"
 	"granary.dev/granary/cmd/internal/lifecycle"
+	"granary.dev/granary/cmd/internal/ports"
 	"granary.dev/granary/cmd/internal/rewind"
 	"granary.dev/granary/gateway/report"
 	"granary.dev/granary/internal/ctxtime"
@@ -78,7 +79,7 @@ func start(ctx context.Context, cfg Completed, logs io.Writer, from inheritance)
 		}
 
 		// The parts that did start must stop even if ctx has ended.
-		err = errors.Join(cfg.explainPort(err), n.Stop(context.WithoutCancel(ctx)))
+		err = errors.Join(ports.Explain(err, cfg.addressByFlag()), n.Stop(context.WithoutCancel(ctx)))
 
 		isFirstStart := from.handover == nil
 		if isFirstStart || ctx.Err() != nil {

@@ -1,4 +1,4 @@
-package node
+package ports
 
 import (
 	"encoding/binary"
@@ -10,13 +10,14 @@ import (
 	"strings"
 )
 
-// listeningProcess names the process that listens on an address, or returns "" if it is not visible.
-func listeningProcess(addr netip.AddrPort) string {
+// ListeningProcess names the process that listens on an address, or returns "" if it is not visible.
+func ListeningProcess(addr netip.AddrPort) string {
 	for _, table := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
 		text, err := os.ReadFile(table)
 		if err != nil {
 			continue
 		}
+
 		for line := range strings.Lines(string(text)) {
 			// 0: 0100007F:1F90 00000000:0000 0A … inode
 			f := strings.Fields(line)
@@ -52,10 +53,12 @@ func processWithFile(file string) string {
 	if err != nil {
 		return ""
 	}
+
 	for _, fd := range open {
 		if to, err := os.Readlink(fd); err != nil || to != file {
 			continue
 		}
+
 		process := filepath.Dir(filepath.Dir(fd))
 		name, err := os.ReadFile(filepath.Join(process, "comm"))
 		if err != nil {
