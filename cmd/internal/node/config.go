@@ -20,6 +20,7 @@ import (
 
 	"granary.dev/granary/cluster/protocol"
 	"granary.dev/granary/cluster/transport"
+	"granary.dev/granary/cmd/internal/devserver"
 	"granary.dev/granary/cmd/internal/otlp"
 	"granary.dev/granary/gateway/audit"
 	"granary.dev/granary/gateway/auth"
@@ -303,7 +304,7 @@ func (c Config) Complete() (Completed, error) {
 		out.Store = Secret(os.Getenv("GRANARY_STORE"))
 	}
 	if c.Dev && out.Store == "" {
-		setDefault(&out.Auth.KeyFile, filepath.Join(out.Data, DevKeyFile))
+		setDefault(&out.Auth.KeyFile, filepath.Join(out.Data, devserver.KeyFile))
 	}
 	out.setDefaultLimits()
 	out.defaultPasswords()

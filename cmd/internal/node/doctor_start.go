@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"granary.dev/granary/cmd/internal/clusterops"
+	"granary.dev/granary/cmd/internal/devserver"
 	"granary.dev/granary/cmd/internal/doctor"
 	"granary.dev/granary/cmd/internal/ports"
 	"granary.dev/granary/gateway/auth"
@@ -52,20 +53,10 @@ func (c *Completed) checksBeforeStart(store *doctor.Store) []doctor.Check {
 	return slices.Concat(checks, c.signingKeyChecks(), c.portChecks())
 }
 
-// devTokenCheck checks that a start could replace the token files. Docker creates a directory in place of a
-// mounted file that does not exist yet.
 func (c *Completed) devTokenCheck() doctor.Check {
 	return doctor.Probe("disk", "development tokens in "+c.Data,
 		"Remove the directory. The server writes a token file there when it starts.",
-		func(context.Context) error {
-			for _, name := range []string{DevTokenFile, DevOperatorTokenFile} {
-				path := filepath.Join(c.Data, name)
-				if info, err := os.Lstat(path); err == nil && info.IsDir() {
-					return fmt.Errorf("%s is a directory", path)
-				}
-			}
-			return nil
-		})
+		func(context.Context) error { return devserver.CheckTokenFiles(c.Data) })
 }
 
 func (c *Completed) abandonedStoreCheck(store *doctor.Store) doctor.Check {

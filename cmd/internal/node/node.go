@@ -16,6 +16,7 @@ import (
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/cluster/transport"
 	"granary.dev/granary/cmd/internal/clusterops"
+	"granary.dev/granary/cmd/internal/devserver"
 	"granary.dev/granary/cmd/internal/lifecycle"
 	"granary.dev/granary/cmd/internal/metrics"
 	"granary.dev/granary/cmd/internal/otlp"
@@ -26,7 +27,6 @@ import (
 	"granary.dev/granary/gateway/audit"
 	"granary.dev/granary/gateway/auth"
 	"granary.dev/granary/gateway/caller"
-	"granary.dev/granary/gateway/console/signin"
 	"granary.dev/granary/gateway/report"
 	"granary.dev/granary/internal/breaker"
 	"granary.dev/granary/internal/cache"
@@ -76,12 +76,12 @@ type Node struct {
 	reads gateway.Reads
 
 	// Credentials and signatures.
-	auth       *auth.Authority // signsCheckpoints tokens; nil: only external issuers do
+	auth       *auth.Authority // signs tokens; nil: only external issuers do
 	tokens     *auth.Tokens
-	link       *signin.Link // signsCheckpoints a browser in to the console; only with --dev
+	dev        *devserver.Server // nil without --dev, or without the gateway role
 	uploadKey  caller.Secret
 	pepper     caller.Secret      // keys the MACs of API keys
-	receiptKey ed25519.PrivateKey // signsCheckpoints erasure receipts
+	receiptKey ed25519.PrivateKey // signs erasure receipts
 
 	// The audit log.
 	audit      *audit.Log // nil: the node does not serve the API
@@ -171,7 +171,7 @@ func (n *Node) startParts(ctx context.Context) error {
 
 		// The gateway comes last, when everything behind it answers and the tokens of --dev exist.
 		n.startBackups,
-		n.writeDevTokens,
+		n.prepareDevServer,
 		n.startGateway,
 		n.startUsage,
 

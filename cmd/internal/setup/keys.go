@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"granary.dev/granary/cmd/internal/devserver"
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/gateway/auth"
 	"granary.dev/granary/internal/atomicfile"
@@ -138,7 +139,7 @@ func removeCopiedMasterKey(cfg node.Config) (removed bool, err error) {
 // removeDevCredentials deletes the signing key and tokens of a development server. The server no longer trusts that key,
 // but the CLI would still send the tokens.
 func removeDevCredentials(data string) (removed bool, err error) {
-	for _, name := range []string{node.DevTokenFile, node.DevOperatorTokenFile, node.DevKeyFile} {
+	for _, name := range []string{devserver.TokenFile, devserver.OperatorTokenFile, devserver.KeyFile} {
 		switch err := os.Remove(filepath.Join(data, name)); {
 		case err == nil:
 			removed = true

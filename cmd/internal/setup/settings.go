@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"granary.dev/granary/cmd/internal/cli/cmdutil"
+	"granary.dev/granary/cmd/internal/devserver"
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/internal/domain/settings"
 )
@@ -91,7 +92,7 @@ func applyDefaults(file *configFile, cfg node.Config) {
 
 // chooseKeyFiles names a file beside the configuration for each key that has no setting yet.
 func chooseKeyFiles(file *configFile, cfg node.Config) error {
-	devKey := filepath.Join(cfg.Data, node.DevKeyFile)
+	devKey := filepath.Join(cfg.Data, devserver.KeyFile)
 	signingKey := cfg.Auth.KeyFile
 	if signingKey == "" || haveSameContent(signingKey, devKey) {
 		signingKey = filepath.Join(file.dir(), signingKeyName)
