@@ -2,15 +2,14 @@ package node
 
 import (
 	"context"
-	"fmt"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"time"
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/cmd/internal/clusterops"
+	"granary.dev/granary/cmd/internal/nodekeys"
 	"granary.dev/granary/gateway/audit"
 	"granary.dev/granary/internal/domain/auditchain"
 	"granary.dev/granary/internal/domain/kb"
@@ -55,12 +54,12 @@ func (n *Node) openAudit(ctx context.Context) error {
 		Retention:  n.cfg.Audit.Keep,
 		MayCompact: func() bool { return n.allows(kb.FeatureAuditCompaction) },
 	}
-	warnOfReplacedAuditKey(ctx, n.auditChain, n.sealed)
+	nodekeys.WarnOfReplacedAuditKey(ctx, n.auditChain, n.sealed)
 
 	if !n.cfg.hasRole(clusterops.RoleGateway) {
 		return n.instrumentAudit()
 	}
-	users, err := n.randomSecret(ctx, "usage-users")
+	users, err := n.secrets.Random(ctx, "usage-users")
 	if err != nil {
 		return err
 	}
@@ -86,33 +85,10 @@ func (n *Node) openAudit(ctx context.Context) error {
 
 // auditSigner loads the key that signs checkpoints, from audit.key_file or else from the encrypted store.
 func (n *Node) auditSigner(ctx context.Context) (*auditchain.Signer, error) {
-	path := n.cfg.Audit.KeyFile
-	if path == "" {
-		text, err := n.storedSecret(ctx, storedAuditKeyName, auditchain.NewKeyPEM)
-		if err != nil {
-			return nil, err
-		}
-		if n.cfg.isCluster() && !n.cfg.Dev {
-			n.log.Warn(
-				"audit log checkpoints are signed with a key stored in the database, so anyone with write access and the " +
-					"master key can forge them; set audit.key_file",
-			)
-		}
-		return auditchain.ParseSigner(text)
+	if path := n.cfg.Audit.KeyFile; path != "" {
+		return nodekeys.ReadAuditSigner(path)
 	}
-	return readAuditSigner(path)
-}
-
-func readAuditSigner(path string) (*auditchain.Signer, error) {
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return nil, fmt.Errorf("audit.key_file: %w", err)
-	}
-	signer, err := auditchain.ParseSigner(text)
-	if err != nil {
-		return nil, fmt.Errorf("audit.key_file %s: %w", path, err)
-	}
-	return signer, nil
+	return n.secrets.StoredAuditSigner(ctx, n.cfg.isCluster() && !n.cfg.Dev)
 }
 
 // clusterAudit places the checkpoints of the cluster's own audit chain, whose tenant is "".

@@ -58,7 +58,7 @@ func (n *Node) openAuthority(ctx context.Context) error {
 		return err
 	}
 	// The pepper of API keys is independent of the signing key, so that they survive its rotation.
-	if n.pepper, err = n.randomSecret(ctx, "api-key-pepper"); err != nil {
+	if n.pepper, err = n.secrets.Random(ctx, "api-key-pepper"); err != nil {
 		return err
 	}
 	// All nodes that share the signing key share the key of upload tokens.
@@ -72,7 +72,7 @@ func (n *Node) openAuthority(ctx context.Context) error {
 func (n *Node) openSigningKey(ctx context.Context) (key []byte, err error) {
 	switch {
 	case n.cfg.storesSigningKey():
-		if key, err = n.devSecret(ctx, "dev-signing-key", auth.NewKeyPEM); err == nil {
+		if key, err = n.devSecrets.Get(ctx, "dev-signing-key", auth.NewKeyPEM); err == nil {
 			n.auth, err = auth.FromPEM(key)
 		}
 	case n.cfg.Auth.KeyFile != "":
@@ -80,7 +80,7 @@ func (n *Node) openSigningKey(ctx context.Context) (key []byte, err error) {
 			key, err = os.ReadFile(n.cfg.Auth.KeyFile)
 		}
 	default:
-		key, err = n.randomSecret(ctx, "upload-secret")
+		key, err = n.secrets.Random(ctx, "upload-secret")
 	}
 	return key, err
 }

@@ -9,7 +9,6 @@ import (
 
 	"granary.dev/granary/internal/breaker"
 	"granary.dev/granary/internal/pipeline/answer"
-	"granary.dev/granary/storage/sealed"
 )
 
 // BreakerConfig configures the circuit breaker and the concurrency limit of a service.
@@ -49,29 +48,4 @@ func (n *Node) startBreakers(context.Context) error {
 	n.breakers = breaker.New(breaker.Config{Settings: numbers, Logger: n.log, Trace: traceCall})
 	n.push("breakers", func(context.Context) error { n.breakers.Close(); return nil })
 	return n.metrics.Breakers(n.breakers.States)
-}
-
-// guardedKMS puts a circuit breaker before the key service. Without it, every call that needs a missing master
-// key would start the helper program during an outage.
-type guardedKMS struct {
-	sealed.KMS
-	breaker *breaker.Breaker
-}
-
-// Wrap implements sealed.KMS.
-func (k guardedKMS) Wrap(ctx context.Context, plain sealed.Secret, bind []byte) (wrapped []byte, err error) {
-	err = k.breaker.Run(ctx, func(ctx context.Context) (err error) {
-		wrapped, err = k.KMS.Wrap(ctx, plain, bind)
-		return err
-	})
-	return wrapped, err
-}
-
-// Unwrap implements sealed.KMS.
-func (k guardedKMS) Unwrap(ctx context.Context, wrapped, bind []byte) (plain sealed.Secret, err error) {
-	err = k.breaker.Run(ctx, func(ctx context.Context) (err error) {
-		plain, err = k.KMS.Unwrap(ctx, wrapped, bind)
-		return err
-	})
-	return plain, err
 }

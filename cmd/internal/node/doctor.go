@@ -199,7 +199,7 @@ func (d diagnostics) checks() []doctor.Check {
 		doctor.BucketStatus(cmp.Or(n.bucket.Location, "not configured"), n.bucket.Check),
 	)
 	if n.cfg.Encryption.MasterKeyFile != "" { // the file may have changed since the start
-		out = append(out, n.cfg.masterKeyCheck(store))
+		out = append(out, doctor.MasterKey(store, n.cfg.masterSource()))
 	}
 	if n.audit != nil {
 		out = append(out, doctor.AuditLog(n.audit.Ready))

@@ -2,9 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"io/fs"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -14,12 +11,11 @@ import (
 	"granary.dev/granary/cmd/internal/clusterops"
 	"granary.dev/granary/cmd/internal/devserver"
 	"granary.dev/granary/cmd/internal/doctor"
+	"granary.dev/granary/cmd/internal/nodekeys"
 	"granary.dev/granary/cmd/internal/ports"
 	"granary.dev/granary/gateway/auth"
-	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/s3"
 	"granary.dev/granary/storage/embedded"
-	"granary.dev/granary/storage/sealed"
 )
 
 // The checks in this file predict whether a node would start. They use the same code as the start wherever that
@@ -30,7 +26,7 @@ func (c *Completed) checksBeforeStart(store *doctor.Store) []doctor.Check {
 	subdirectories := []string{"blobs", "tmp", "audit", "parse", "spool", "cache", filepath.Join("cache", "vectors")}
 	checks := []doctor.Check{
 		doctor.DataDirectory(c.Data, []string{"granary.db", "LOCK"}, subdirectories),
-		c.masterKeyCheck(store),
+		doctor.MasterKey(store, c.masterSource()),
 	}
 	if c.Dev && c.hasRole(clusterops.RoleGateway) {
 		checks = append(checks, c.devTokenCheck())
@@ -70,65 +66,18 @@ func (c *Completed) abandonedStoreCheck(store *doctor.Store) doctor.Check {
 		})
 }
 
-func (c *Completed) masterKeyCheck(store *doctor.Store) doctor.Check {
-	return doctor.Probe("keys", "master key",
-		"Configure the master key that the data was encrypted with; see docs/concepts/encryption.md.",
-		func(ctx context.Context) error {
-			// If the store cannot be read, the key is checked as for a new one.
-			state, _ := store.State(ctx)
-			keys := &sealed.DryRunKeys{State: state}
-
-			master, err := c.configuredMasterKey(ctx, keys, c.keyService())
-			if master == nil && err == nil {
-				master, err = c.defaultMasterKey(ctx, store, keys)
-			}
-			if err != nil {
-				return err
-			}
-			return keys.Check(ctx, master)
-		})
-}
-
-// defaultMasterKey loads the key that an earlier start generated. If there is none, it returns a new one, as the
-// next start would.
-func (c *Completed) defaultMasterKey(
-	ctx context.Context,
-	store *doctor.Store,
-	keys storeapi.KeyStore,
-) (*sealed.Master, error) {
-	if c.isCluster() {
-		if text := store.DevMasterKey(ctx); text != nil {
-			return sealed.FixedMaster(text)
-		}
-	} else if path := c.defaultMasterKeyFile(); !isMissing(path) {
-		return sealed.OpenMaster(ctx, masterKeyFile(path))
-	} else if err := checkStoreHasNoKeys(ctx, keys, path); err != nil {
-		return nil, err
-	}
-
-	text, err := sealed.NewMasterKey()
-	if err != nil {
-		return nil, err
-	}
-	return sealed.FixedMaster(text)
-}
-
 func (c *Completed) signingKeyChecks() (checks []doctor.Check) {
-	// A start generates some of these keys if they are missing.
+	// The only directory that a start creates before its keys is that of the embedded store.
+	var createdDir string
+	if !c.isCluster() {
+		createdDir = filepath.Clean(c.Data)
+	}
+
 	add := func(setting, path string, isGenerated bool, load func(path string) error) {
-		if path == "" {
-			return
+		if path != "" {
+			file := doctor.KeyFile{Setting: setting, Path: path, IsGenerated: isGenerated, CreatedDir: createdDir}
+			checks = append(checks, doctor.SigningKey(file, load))
 		}
-		fix := "Restore the key, or correct " + setting + " and the file's permissions."
-		checks = append(checks, doctor.Probe("keys", setting, fix, func(context.Context) error {
-			switch {
-			case !isMissing(path):
-				return load(path)
-			case isGenerated:
-				return c.checkCreatable(path)
-			}
-			return fmt.Errorf("%s does not exist", path)
-		}))
 	}
 
 	loadTokenKey := func(path string) error {
@@ -148,28 +97,10 @@ func (c *Completed) signingKeyChecks() (checks []doctor.Check) {
 		return err
 	})
 	add("audit.key_file", c.Audit.KeyFile, false, func(path string) error {
-		_, err := readAuditSigner(path)
+		_, err := nodekeys.ReadAuditSigner(path)
 		return err
 	})
 	return checks
-}
-
-func isMissing(path string) bool {
-	_, err := os.Stat(path)
-	return errors.Is(err, fs.ErrNotExist)
-}
-
-// checkCreatable checks that a start could create a file. The only directory that it creates first is that of
-// the embedded store.
-func (c *Completed) checkCreatable(path string) error {
-	dir := filepath.Dir(path)
-	if !c.isCluster() && dir == filepath.Clean(c.Data) {
-		return nil
-	}
-	if err := doctor.CheckWritable(dir); err != nil {
-		return fmt.Errorf("%s does not exist, and cannot be created: %w", path, err)
-	}
-	return nil
 }
 
 // listenAddresses returns the TCP addresses that the node would listen on.

@@ -19,6 +19,7 @@ import (
 	"granary.dev/granary/cmd/internal/devserver"
 	"granary.dev/granary/cmd/internal/lifecycle"
 	"granary.dev/granary/cmd/internal/metrics"
+	"granary.dev/granary/cmd/internal/nodekeys"
 	"granary.dev/granary/cmd/internal/otlp"
 	"granary.dev/granary/cmd/internal/readiness"
 	"granary.dev/granary/cmd/internal/rewind"
@@ -76,7 +77,9 @@ type Node struct {
 	reads gateway.Reads
 
 	// Credentials and signatures.
-	auth       *auth.Authority // signs tokens; nil: only external issuers do
+	secrets    nodekeys.Secrets // encrypted in the store
+	devSecrets nodekeys.Secrets // unencrypted, for the development servers of a cluster
+	auth       *auth.Authority  // signs tokens; nil: only external issuers do
 	tokens     *auth.Tokens
 	dev        *devserver.Server // nil without --dev, or without the gateway role
 	uploadKey  caller.Secret

@@ -6,6 +6,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/cmd/internal/lifecycle"
+	"granary.dev/granary/cmd/internal/nodekeys"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/bucket"
 	"granary.dev/granary/storage/embedded"
@@ -57,6 +58,8 @@ func (n *Node) openStore(ctx context.Context) error {
 	if err := n.instrumentStore(); err != nil {
 		return err
 	}
+
+	n.secrets = nodekeys.NewSecrets(n.sealed, n.log)
 	if err := n.openReceiptKey(ctx); err != nil {
 		return err
 	}
@@ -83,6 +86,7 @@ func (n *Node) openUnencryptedStore(ctx context.Context) (bucket.Inner, error) {
 		return nil, err
 	}
 	n.pause.Store = n.database
+	n.devSecrets = nodekeys.NewSecrets(n.database, n.log)
 
 	// Later steps retry while the database is unreachable, which a replaced one stays for good.
 	context.AfterFunc(n.database.Replaced(), n.cancelStart)

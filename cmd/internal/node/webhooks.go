@@ -14,7 +14,7 @@ const webhookTimeout = 15 * time.Second
 // openWebhookSender creates the sender of webhook deliveries. Endpoints are subject to the same
 // network restrictions as URL sources.
 func (n *Node) openWebhookSender(ctx context.Context) error {
-	key, err := n.randomSecret(ctx, "webhook-secrets")
+	key, err := n.secrets.Random(ctx, "webhook-secrets")
 	if err != nil {
 		return err
 	}

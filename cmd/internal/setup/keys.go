@@ -11,6 +11,7 @@ import (
 
 	"granary.dev/granary/cmd/internal/devserver"
 	"granary.dev/granary/cmd/internal/node"
+	"granary.dev/granary/cmd/internal/nodekeys"
 	"granary.dev/granary/gateway/auth"
 	"granary.dev/granary/internal/atomicfile"
 	"granary.dev/granary/internal/domain/auditchain"
@@ -102,7 +103,7 @@ func createFile(path string, content func() ([]byte, error)) error {
 
 // trustStoredAuditKey appends the public key of earlier checkpoints to the audit key's file, so that they still verify.
 func trustStoredAuditKey(ctx context.Context, n *node.Node, path string) error {
-	stored, err := node.StoredAuditKeys(ctx, n.Store())
+	stored, err := nodekeys.StoredAuditKeys(ctx, n.Store())
 	if err != nil {
 		return err
 	}
