@@ -18,6 +18,7 @@ import (
 	"granary.dev/granary/cmd/internal/clusterops"
 	"granary.dev/granary/cmd/internal/devserver"
 	"granary.dev/granary/cmd/internal/lifecycle"
+	"granary.dev/granary/cmd/internal/localmodels"
 	"granary.dev/granary/cmd/internal/metrics"
 	"granary.dev/granary/cmd/internal/nodekeys"
 	"granary.dev/granary/cmd/internal/otlp"
@@ -69,7 +70,9 @@ type Node struct {
 	format     clusterops.Format
 	schedule   atomic.Pointer[backup.Schedule] // nil without backup.directory
 
-	llms llms
+	// Models.
+	llms        llms
+	localModels localmodels.Loader
 
 	// Caches.
 	cache *cache.Cache  // nil: caching is off
@@ -151,7 +154,7 @@ func (n *Node) startParts(ctx context.Context) error {
 		n.startMetrics,
 		n.startTracing,
 
-		n.pullModel,
+		n.prepareLocalModels,
 		n.startBreakers,
 		n.startCache,
 		n.openLLMs,
