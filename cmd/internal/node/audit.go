@@ -6,8 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"granary.dev/granary/actors/grain"
-	"granary.dev/granary/cluster"
+	"granary.dev/granary/cmd/internal/bridge"
 	"granary.dev/granary/cmd/internal/clusterops"
 	"granary.dev/granary/cmd/internal/nodekeys"
 	"granary.dev/granary/gateway/audit"
@@ -46,11 +45,13 @@ func (n *Node) openAudit(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
+	checkpoints := bridge.Checkpoints{Bridge: n.asker, Node: n.cfg.Node, IsCluster: n.cfg.isCluster()}
 	n.auditChain = &auditchain.Service{
 		Store:      n.store,
 		Signer:     signer,
 		Logger:     n.log,
-		Owns:       n.signsCheckpoints,
+		Owns:       checkpoints.Owns,
 		Retention:  n.cfg.Audit.Keep,
 		MayCompact: func() bool { return n.allows(kb.FeatureAuditCompaction) },
 	}
@@ -89,22 +90,6 @@ func (n *Node) auditSigner(ctx context.Context) (*auditchain.Signer, error) {
 		return nodekeys.ReadAuditSigner(path)
 	}
 	return n.secrets.StoredAuditSigner(ctx, n.cfg.isCluster() && !n.cfg.Dev)
-}
-
-// clusterAudit places the checkpoints of the cluster's own audit chain, whose tenant is "".
-const clusterAudit = "granary"
-
-// signsCheckpoints reports whether this node writes a tenant's checkpoints. The node that owns the tenant
-// does.
-func (n *Node) signsCheckpoints(tenant string) bool {
-	if !n.cfg.isCluster() {
-		return true
-	}
-	if tenant == "" {
-		tenant = clusterAudit
-	}
-	p, err := n.cluster.Placement(cluster.Identity{Kind: grain.KindTenant, Tenant: tenant, ID: tenant})
-	return err == nil && p.Owner == n.cfg.Node
 }
 
 // startCheckpoints makes checkpoints at an interval, and compacts the records that they cover.

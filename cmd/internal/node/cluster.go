@@ -12,7 +12,6 @@ import (
 	"granary.dev/granary/cluster/protocol"
 	"granary.dev/granary/cmd/internal/clusterops"
 	"granary.dev/granary/internal/domain/kb"
-	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
@@ -102,31 +101,6 @@ func (n *Node) grainUsage() map[cluster.Identity]cluster.Usage {
 		all[id] = cluster.Usage{Cores: u.Cores, Memory: u.Memory.WorkingSet}
 	}
 	return all
-}
-
-// ownership gives grains access to the node's lease and to placement.
-type ownership struct{ node *cluster.Node } // set before the first grain is made
-
-// Claim implements grain.Ownership.
-func (o *ownership) Claim(id storeapi.Identity) (storeapi.Claim, bool) {
-	r, ok := o.node.Right(cluster.Identity{Kind: id.Kind, Tenant: id.Tenant, ID: id.ID})
-	return storeapi.Claim{Node: r.Node, View: r.View, Since: r.Since, SinceTime: r.SinceTime}, ok
-}
-
-// Lease implements grain.Ownership.
-func (o *ownership) Lease() (uint64, bool) { return o.node.Lease() }
-
-// IsSingleNode implements grain.Ownership. A single node does not use this type.
-func (o *ownership) IsSingleNode() bool { return false }
-
-// RefreshView implements grain.Ownership.
-func (o *ownership) RefreshView() { o.node.RefreshView() }
-
-// Gone reports whether an incarnation of a node (name#boot) can no longer run anything.
-func (o *ownership) Gone(node string) bool {
-	id, err := protocol.ParseNodeID(node)
-	v := o.node.View()
-	return err == nil && v.Version > 0 && v.Gone(id)
 }
 
 // View returns the node's current view of the cluster, or the zero view on a single node.

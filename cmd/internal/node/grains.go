@@ -11,6 +11,7 @@ import (
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/actors/sourcesync"
 	"granary.dev/granary/cluster"
+	"granary.dev/granary/cmd/internal/bridge"
 	"granary.dev/granary/cmd/internal/clusterops"
 	"granary.dev/granary/cmd/internal/memory"
 	"granary.dev/granary/internal/connector/registry"
@@ -22,15 +23,11 @@ import (
 // startGrains builds the grains with everything that they use, joins the cluster, and starts the background
 // work that needs grains.
 func (n *Node) startGrains(ctx context.Context) error {
-	// Grains call each other through the cluster, which in turn creates grains. These two adapters break that
-	// cycle: they get the cluster once it exists, before the first grain is activated.
-	n.asker = &asker{}
-	owner := &ownership{}
-
 	n.load = clusterops.NewLoadMeter()
-	n.meters = ratelimit.New(n.cfg.Node+"#"+uuid.NewString(), leaseClient{n.asker, n.metrics.Leases})
+	lessor := bridge.Lessor{Bridge: n.asker, Counts: n.metrics.Leases}
+	n.meters = ratelimit.New(n.cfg.Node+"#"+uuid.NewString(), lessor)
 
-	config, err := n.newGrainsConfig(ctx, owner)
+	config, err := n.newGrainsConfig(ctx)
 	if err != nil {
 		return err
 	}
@@ -39,8 +36,7 @@ func (n *Node) startGrains(ctx context.Context) error {
 	if n.cluster, err = n.newCluster(); err != nil {
 		return err
 	}
-	n.asker.node = n.cluster
-	owner.node = n.cluster
+	n.asker.Connect(n.cluster)
 	n.clusterOps = n.newClusterOps()
 
 	if err := n.instrumentGrains(); err != nil {
@@ -59,7 +55,7 @@ func (n *Node) startGrains(ctx context.Context) error {
 	return nil
 }
 
-func (n *Node) newGrainsConfig(ctx context.Context, owner *ownership) (config actors.Config, err error) {
+func (n *Node) newGrainsConfig(ctx context.Context) (config actors.Config, err error) {
 	config = actors.Config{
 		Node:       n.cfg.Node,
 		Asker:      n.asker,
@@ -99,6 +95,8 @@ func (n *Node) newGrainsConfig(ctx context.Context, owner *ownership) (config ac
 		if err := n.retryWhileUnreachable(ctx, func() error { return n.format.Load(ctx, n.database) }); err != nil {
 			return config, err
 		}
+
+		owner := bridge.Ownership{Bridge: n.asker}
 		config.Membership = actors.Membership{
 			Owner:    owner,
 			Gone:     owner.Gone,

@@ -15,6 +15,7 @@ import (
 	"granary.dev/granary/actors/webhook"
 	"granary.dev/granary/cluster"
 	"granary.dev/granary/cluster/transport"
+	"granary.dev/granary/cmd/internal/bridge"
 	"granary.dev/granary/cmd/internal/clusterops"
 	"granary.dev/granary/cmd/internal/devserver"
 	"granary.dev/granary/cmd/internal/lifecycle"
@@ -97,7 +98,7 @@ type Node struct {
 	cluster    *cluster.Node
 	clusterOps *clusterops.Service
 	grains     *actors.Grains
-	asker      *asker
+	asker      *bridge.Bridge
 	meters     *ratelimit.Holder
 	webhooks   *webhook.HTTPSender
 

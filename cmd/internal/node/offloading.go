@@ -2,17 +2,13 @@ package node
 
 import (
 	"cmp"
-	"context"
-	"math/rand/v2"
 	"runtime"
-	"slices"
 
 	"granary.dev/granary/actors"
 	"granary.dev/granary/actors/ingest"
-	"granary.dev/granary/actors/offload"
+	"granary.dev/granary/cmd/internal/bridge"
 	"granary.dev/granary/cmd/internal/clusterops"
 	"granary.dev/granary/cmd/internal/parsing"
-	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 )
 
 // processesDocuments reports whether the node parses and embeds.
@@ -43,7 +39,7 @@ func (n *Node) newOffloading(p *parsing.Parser) *actors.Offloading {
 	}
 
 	return &actors.Offloading{
-		Network:      stepNetwork{n},
+		Network:      bridge.StepNetwork{Bridge: n.asker},
 		OfferedSlots: n.cfg.offeredSlots(),
 		Parser: parsing.NewSteps(p, parsing.StepsConfig{
 			Blobs:           n.store,
@@ -59,28 +55,4 @@ func (n *Node) stopSteps() {
 	if steps := n.grains.Steps(); steps != nil {
 		steps.Stop()
 	}
-}
-
-// stepNetwork sends steps over the cluster's transport.
-type stepNetwork struct{ node *Node }
-
-// Peers implements offload.Network.
-func (s stepNetwork) Peers() (peers []offload.Peer) {
-	for _, m := range s.node.cluster.Helpers() {
-		peers = append(peers, offload.Peer{
-			ID:       m.ID,
-			Addr:     m.Meta.Actors,
-			Slots:    m.Meta.Slots,
-			IsWorker: !slices.Contains(m.Meta.Roles, clusterops.RoleHost),
-		})
-	}
-
-	// Owners that break ties in the same order would all choose the same node.
-	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
-	return peers
-}
-
-// Send implements offload.Network.
-func (s stepNetwork) Send(ctx context.Context, to offload.Peer, step *nodev1.Step) (*nodev1.StepResult, error) {
-	return s.node.cluster.RunStep(ctx, to.Addr, step)
 }

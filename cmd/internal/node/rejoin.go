@@ -13,6 +13,7 @@ import (
 	"github.com/google/uuid"
 
 	"granary.dev/granary/cluster"
+	"granary.dev/granary/cmd/internal/bridge"
 	"granary.dev/granary/cmd/internal/clusterops"
 	"granary.dev/granary/cmd/internal/doctor"
 	"granary.dev/granary/cmd/internal/lifecycle"
@@ -104,6 +105,7 @@ func newNode(cfg Completed, logs io.Writer, from inheritance) *Node {
 		log:       log,
 		billing:   report.NewRecorder(cfg.Node+"#"+uuid.NewString(), log),
 		format:    clusterops.Format{Shared: cfg.isCluster()},
+		asker:     &bridge.Bridge{},
 		served:    make(chan error, 1),
 		inherited: from,
 	}
