@@ -133,7 +133,7 @@ func (n *Node) backups() *storeops.Backups {
 		Bucket:      n.bucket.Store,
 		Audit:       n.audit,
 		Asker:       n.asker,
-		TenantIDs:   tenantList{n.store}.TenantIDs,
+		TenantIDs:   storeops.Tenants{Store: n.store}.TenantIDs,
 		KeyPepper:   n.pepper,
 		DefaultTier: settings.Tier(n.cfg.Tier),
 	}

@@ -152,8 +152,7 @@ func (n *Node) withBucket(inner bucket.Inner) (_ *bucket.Store, err error) {
 	return n.bucket.Store, nil
 }
 
-// startBucket checks the bucket. An outage does not prevent the start, because searches need no bucket.
-// Nor does anything in a paused copy, which may have a read-only access key.
+// startBucket checks the bucket, and starts its background work.
 func (n *Node) startBucket(ctx context.Context) (err error) {
 	b, id := n.bucket, n.clusterID
 	if own, ok := b.Store.Inner.(*embedded.Store); ok {
@@ -162,17 +161,11 @@ func (n *Node) startBucket(ctx context.Context) (err error) {
 		}
 	}
 	b.Store.Start(id)
-	warnings, err := b.Check(ctx)
-	switch {
-	case bucket.IsMisconfigured(err) && !n.pause.IsPaused():
-		return configErrorf("bucket %s: %s", b.Location, storeops.BucketProblem(err))
-	case err != nil:
-		n.log.Warn("the bucket is unavailable; large source files cannot be uploaded or read until it is back",
-			"bucket", b.Location, "error", storeops.BucketProblem(err))
+
+	if err := b.CheckAtStart(ctx, n.pause.IsPaused, n.log); err != nil {
+		return configErrorf("%w", err)
 	}
-	for _, warning := range warnings {
-		n.log.Warn("erasures in the bucket need attention", "bucket", b.Location, "detail", warning)
-	}
+
 	if b.Location == "" {
 		return nil
 	}

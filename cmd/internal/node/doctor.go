@@ -11,6 +11,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/cmd/internal/clusterops"
 	"granary.dev/granary/cmd/internal/doctor"
+	"granary.dev/granary/cmd/internal/storeops"
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/pipeline/hub"
@@ -166,7 +167,7 @@ func (d diagnostics) service() *doctor.Service {
 		Self:     n.cfg.Node,
 		Shared:   n.cfg.isCluster(),
 		Cluster:  n.clusterOps,
-		Tenants:  tenantList{n.store},
+		Tenants:  storeops.Tenants{Store: n.store},
 		Redactor: n.cfg.redactor(),
 		Versions: d.versions,
 		Ask:      n.cluster.DiagnoseOn,

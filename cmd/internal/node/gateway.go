@@ -63,7 +63,7 @@ func (n *Node) newGatewayConfig() gateway.Config {
 			AccessTimeout:        n.cfg.Doubles.AccessTimeout,
 			RefuseUnknownTenants: n.cfg.Tenants.RefuseUnknown,
 			Passwords:            n.cfg.Auth.Passwords,
-			HasTenant:            n.hasTenant,
+			HasTenant:            storeops.Tenants{Store: n.store}.Exists,
 			Providers:            n.startIdentityProviders(),
 			Issuers:              n.cfg.loginIssuers(),
 			Apps:                 n.cfg.Auth.Apps,
@@ -116,7 +116,7 @@ func (n *Node) newOperatorAPI() gateway.OperatorAPI {
 		Backups:    n.backups(),
 		Bucket:     n.bucket,
 		Doctor:     diagnostics{n}.service(),
-		Tenants:    tenantList{n.store},
+		Tenants:    storeops.Tenants{Store: n.store},
 		Usage:      n.usage,
 	}
 

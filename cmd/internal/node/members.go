@@ -2,13 +2,9 @@ package node
 
 import (
 	"cmp"
-	"context"
-	"errors"
 
-	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/gateway/console/signin"
 	"granary.dev/granary/gateway/service/members"
-	"granary.dev/granary/internal/domain/storeapi"
 )
 
 func (c *Completed) defaultPasswords() {
@@ -26,14 +22,4 @@ func (c *Completed) passwordForm() *signin.Passwords {
 		return nil
 	}
 	return &signin.Passwords{Tenant: c.Auth.Passwords.DefaultTenant}
-}
-
-// hasTenant reports whether a tenant has events of its own. It only reads the store, whereas activating the grain of
-// a name that somebody typed would write a row.
-func (n *Node) hasTenant(ctx context.Context, id string) (bool, error) {
-	owner, err := n.store.Owner(ctx, storeapi.Identity{Kind: grain.KindTenant, Tenant: id, ID: id})
-	if errors.Is(err, storeapi.ErrNotFound) {
-		return false, nil
-	}
-	return owner.Head > owner.Former, err
 }

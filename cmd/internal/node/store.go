@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/cmd/internal/lifecycle"
 	"granary.dev/granary/cmd/internal/nodekeys"
 	"granary.dev/granary/internal/domain/storeapi"
@@ -113,21 +112,4 @@ func (n *Node) openDatabase(ctx context.Context) (db *postgres.Store, err error)
 // retryWhileUnreachable waits for the database during the start.
 func (n *Node) retryWhileUnreachable(ctx context.Context, do func() error) error {
 	return lifecycle.RetryWhileUnreachable(ctx, n.log, do)
-}
-
-// tenantList lists tenants by their owner rows.
-type tenantList struct{ storeapi.Directory }
-
-// TenantIDs implements gateway.TenantDirectory.
-func (d tenantList) TenantIDs(ctx context.Context, after string, limit int) ([]string, error) {
-	q := storeapi.OwnerQuery{Kind: grain.KindTenant, Limit: limit}
-	if after != "" {
-		q.After = storeapi.Identity{Kind: grain.KindTenant, Tenant: after, ID: after}
-	}
-	owners, err := d.Owners(ctx, q)
-	ids := make([]string, len(owners))
-	for i, o := range owners {
-		ids[i] = o.Identity.Tenant
-	}
-	return ids, err
 }

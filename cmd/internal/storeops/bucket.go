@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"time"
 
@@ -37,6 +38,24 @@ func (b Bucket) Check(ctx context.Context) ([]string, error) {
 		err = fmt.Errorf("no answer within %v", bucketCheckTime)
 	}
 	return warnings, err
+}
+
+// CheckAtStart logs the bucket's problems, and fails only if it is misconfigured. An outage does not prevent the start,
+// because searches need no bucket. Nor does anything in a paused copy, which may have a read-only access key.
+func (b Bucket) CheckAtStart(ctx context.Context, isPaused func() bool, log *slog.Logger) error {
+	warnings, err := b.Check(ctx)
+	switch {
+	case bucket.IsMisconfigured(err) && !isPaused():
+		return fmt.Errorf("bucket %s: %s", b.Location, BucketProblem(err))
+	case err != nil:
+		log.Warn("the bucket is unavailable; large source files cannot be uploaded or read until it is back",
+			"bucket", b.Location, "error", BucketProblem(err))
+	}
+
+	for _, warning := range warnings {
+		log.Warn("erasures in the bucket need attention", "bucket", b.Location, "detail", warning)
+	}
+	return nil
 }
 
 // BucketProblem returns the cause of a bucket's failure, for operators.
