@@ -9,6 +9,7 @@ import (
 
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
+	"granary.dev/granary/internal/tracing"
 )
 
 // Appends records the outcome and latency of journal commits.
@@ -49,6 +50,37 @@ func newAppends() *Appends {
 
 func (a *Appends) collectors() []prometheus.Collector {
 	return []prometheus.Collector{a.all, a.seconds}
+}
+
+// Appender commits to journals.
+type Appender interface {
+	Append(ctx context.Context, f storeapi.Fence, b storeapi.Batch) error
+}
+
+// Observe commits a batch to a store, and records the outcome in the metrics and in a span.
+func (a *Appends) Observe(ctx context.Context, store Appender, f storeapi.Fence, b storeapi.Batch) error {
+	start := time.Now()
+	ctx, span := tracing.Start(ctx, "journal_commit")
+	span.SetInt("events", len(b.Events))
+
+	err := store.Append(ctx, f, b)
+
+	a.Ended(err, time.Since(start))
+	span.End(commitFailure(err))
+	return err
+}
+
+// commitFailure returns the status of a commit's span.
+func commitFailure(err error) string {
+	switch {
+	case err == nil:
+		return ""
+	case errors.Is(err, storeapi.ErrFenced):
+		return "FENCED"
+	case errors.Is(err, storeapi.ErrInDoubt):
+		return "IN_DOUBT"
+	}
+	return "NOT_COMMITTED"
 }
 
 // Ended records one commit.

@@ -15,7 +15,6 @@ import (
 	"granary.dev/granary/gateway"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/domain/storeapi"
-	"granary.dev/granary/internal/tracing"
 )
 
 // MetricsConfig configures the Prometheus endpoint.
@@ -154,13 +153,7 @@ type countedStore struct {
 
 // Append implements storeapi.Store.
 func (s countedStore) Append(ctx context.Context, f storeapi.Fence, b storeapi.Batch) error {
-	start := time.Now()
-	ctx, span := tracing.Start(ctx, "journal_commit")
-	span.SetInt("events", len(b.Events))
-	err := s.Store.Append(ctx, f, b)
-	s.appends.Ended(err, time.Since(start))
-	span.End(commitFailure(err))
-	return err
+	return s.appends.Observe(ctx, s.Store, f, b)
 }
 
 // observers reports each API call to the metrics and the load meter.

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"granary.dev/granary/cmd/internal/otlp"
-	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/tracing"
 )
 
@@ -152,17 +151,4 @@ func traceCall(ctx context.Context, service, operation string) (context.Context,
 	}
 	ctx, span := tracing.Call(ctx, service+" "+operation)
 	return ctx, span.End
-}
-
-// commitFailure returns the status of a commit's span.
-func commitFailure(err error) string {
-	switch {
-	case err == nil:
-		return ""
-	case errors.Is(err, storeapi.ErrFenced):
-		return "FENCED"
-	case errors.Is(err, storeapi.ErrInDoubt):
-		return "IN_DOUBT"
-	}
-	return "NOT_COMMITTED"
 }
