@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -31,11 +29,8 @@ func withLLM(s *answertest.Server) func(*node.Config) {
 			Provider:   "openai",
 			URL:        s.URL,
 			Model:      "small",
-			APIKeyFile: filepath.Join(c.Data, "answers-key"),
+			APIKeyFile: s.KeyFile,
 			PerTenant:  2,
-		}
-		if err := os.WriteFile(c.Answers.APIKeyFile, []byte(answertest.Key+"\n"), 0o600); err != nil {
-			c.Answers.Provider = err.Error()
 		}
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -56,7 +58,8 @@ func (r Request) HasToolResult() bool { return r.Messages[len(r.Messages)-1].Rol
 
 // Server is the fake server. Create it with [Start].
 type Server struct {
-	URL string // base URL, without /chat/completions
+	URL     string // base URL, without /chat/completions
+	KeyFile string // a file that holds [Key]
 
 	mu    sync.Mutex
 	asked []Request
@@ -65,8 +68,12 @@ type Server struct {
 
 // Start runs a server until the test ends. It answers with the text.
 func Start(t testing.TB, text string) *Server {
-	s := &Server{}
+	s := &Server{KeyFile: filepath.Join(t.TempDir(), "key")}
+	if err := os.WriteFile(s.KeyFile, []byte(Key+"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	s.Say(text)
+
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /v1/models", func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = fmt.Fprint(w, `{"data":[]}`)
