@@ -244,9 +244,13 @@ func (b *documentsBench) addSingles(ctx context.Context) error {
 // restart stops the server, unless it was killed, and measures its next start.
 func (b *documentsBench) restart(ctx context.Context) error {
 	s := b.server
-	if err := s.restart(ctx); err != nil {
+	if err := b.stopAndWeigh(); err != nil {
 		return err
 	}
+	if err := s.start(ctx); err != nil {
+		return err
+	}
+
 	began := time.Now()
 	err := b.ask(ctx, hybridSearch)
 	waited := time.Since(began)
@@ -262,6 +266,20 @@ func (b *documentsBench) restart(ctx context.Context) error {
 		s.resident(),
 		megabytes(s.peak),
 	)
+	return err
+}
+
+// stopAndWeigh stops the server, and reports the size of its embedded store. Unlike the size right after the import,
+// that has all shards, and no write-ahead log.
+func (b *documentsBench) stopAndWeigh() error {
+	wasRunning := b.server.process != nil
+	b.server.stop()
+	if !wasRunning || b.fleet != nil {
+		return nil
+	}
+
+	size, err := b.server.onDisk()
+	b.row("P15: stored after a stop", "%s", megabytes(size))
 	return err
 }
 
