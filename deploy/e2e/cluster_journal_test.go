@@ -154,32 +154,18 @@ func readJournal(ctx context.Context, pool *pgxpool.Pool, b kbRef) (*journal, er
 		if err := tx.QueryRow(ctx, owner, b.tenant, b.kb).Scan(&j.head, &j.erased); err != nil {
 			return err
 		}
-		rows, err := tx.Query(
-			ctx,
-			"SELECT seq, time, type, request_id, data FROM events WHERE tenant = $1 AND kind = 'kb' AND id = $2 ORDER BY seq",
-			b.tenant,
-			b.kb,
-		)
+		events, err := sealedtest.ReadJournal(ctx, unseal, tx, id)
 		if err != nil {
 			return err
 		}
-		defer rows.Close()
-		for rows.Next() {
-			var e event
-			var data []byte
-			if err := rows.Scan(&e.seq, &e.time, &e.kind, &e.requestID, &data); err != nil {
-				return err
-			}
-			row := storeapi.Event{Seq: e.seq, Type: e.kind, Data: data}
-			if err := unseal.UnsealEvent(ctx, id, &row); err != nil {
-				return err
-			}
-			if e.event, err = codec.Decode(e.kind, row.Data); err != nil {
+		for _, stored := range events {
+			e := event{seq: stored.Seq, time: stored.Time, kind: stored.Type, requestID: stored.RequestID}
+			if e.event, err = codec.Decode(e.kind, stored.Data); err != nil {
 				return err
 			}
 			j.events = append(j.events, e)
 		}
-		return rows.Err()
+		return nil
 	})
 	if err != nil {
 		return nil, fmt.Errorf("journal of %s: %w", b, err)

@@ -343,7 +343,7 @@ func (c *crashEnv) seesNothing(p erasureClient, tenant string) {
 		c.t.Errorf("the next of the name lists %v", docs)
 	}
 	if n := c.count(
-		"SELECT count(*) FROM events WHERE tenant = ?1 AND kind = 'kb' AND id = ?2 AND type LIKE 'document.%'",
+		"SELECT count(*) FROM events WHERE tenant = ?1 AND kind = 'kb' AND id = ?2 AND (type LIKE 'document.%' OR type LIKE 'block:%')",
 		tenant,
 		"notes",
 	); n != 0 {

@@ -19,8 +19,7 @@ import (
 // A reader allocates each section once, and the segment keeps pointing into it. A page has, for each vector set with
 // rows in it, a byte that says whether there is a low plane, and then the rows of each plane.
 //
-// Nothing is compressed, since that would double the time of a load. There is no checksum, because the store
-// authenticates its values.
+// The store compresses and authenticates its values, so there is no checksum.
 
 // ShardHeadMark is the first byte of a head. That of a forward shard is 1.
 const ShardHeadMark = 2

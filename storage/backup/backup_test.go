@@ -49,6 +49,25 @@ func verify(ctx context.Context, file []byte) (*backup.Summary, error) {
 	return backup.Verify(ctx, r, nil)
 }
 
+func TestO1_ASummaryCountsTheEventsInBlocks(t *testing.T) {
+	var file bytes.Buffer
+	w, err := backup.NewWriter(&file, backup.Header{})
+	check(t, err)
+	check(t,
+		w.StartTable(backup.Table{Name: "owner", Columns: []string{"tenant", "kind", "id", "head", "erased"}}),
+		w.WriteRow([]any{"acme", "kb", "shop", int64(41), int64(0)}),
+		w.StartTable(backup.Table{Name: "events", Columns: []string{"tenant", "type"}}),
+		w.WriteRow([]any{"acme", "kb.created"}),
+		w.WriteRow([]any{"acme", "block:40"}),
+		w.Close(nil))
+
+	summary, err := verify(t.Context(), file.Bytes())
+	check(t, err)
+	if got := summary.Tenants[0].Events; got != 41 {
+		t.Errorf("got %d events, want 41", got)
+	}
+}
+
 func TestO1_RowsAreReadAsWrittenAcrossFrames(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	values := []any{

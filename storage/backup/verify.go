@@ -9,6 +9,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/storage/internal/eventblock"
 )
 
 // A Keyring checks a backup against a master key.
@@ -133,7 +134,7 @@ func (c *counter) count(ctx context.Context, r *Reader, keys Keyring) error {
 	case "blobs":
 		t.SourceBytes += r.Int("size")
 	case "events":
-		t.Events++
+		t.Events += eventblock.Count(r.Text("type"))
 	case "accesses":
 		t.AuditRecords++
 	case "access_blocks":

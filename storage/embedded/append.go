@@ -3,8 +3,10 @@ package embedded
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/storage/internal/eventblock"
 )
 
 // Append implements storeapi.Store. A batch with an idempotency key that was already applied returns ErrFenced,
@@ -26,10 +28,10 @@ func checkBatch(f storeapi.Fence, b storeapi.Batch) error {
 	if b.Head < 0 {
 		return fmt.Errorf("embedded: batch at head %d", b.Head)
 	}
-	for i, e := range b.Events {
-		if want := b.Head + int64(i) + 1; e.Seq != want {
-			return fmt.Errorf("embedded: event %d of the batch has sequence number %d, want %d", i, e.Seq, want)
-		}
+	if err := eventblock.CheckSequence(b); err != nil {
+		return fmt.Errorf("embedded: %w", err)
+	}
+	for _, e := range b.Events {
 		if err := checkKeys("event type", e.Type); err != nil {
 			return err
 		}
@@ -78,7 +80,7 @@ func appendBatch(t *txn, f storeapi.Fence, b storeapi.Batch, now int64) error {
 		UPDATE owner SET head = head + ?1, hash = CASE WHEN ?1 > 0 THEN ?8 ELSE hash END
 		WHERE tenant = ?2 AND kind = ?3 AND id = ?4
 		  AND epoch = ?5 AND activation = ?6 AND released = 0 AND head = ?7`,
-		len(b.Events), id.Tenant, id.Kind, id.ID, f.Epoch, f.Activation, b.Head, lastHash(b))
+		eventblock.Total(b.Events), id.Tenant, id.Kind, id.ID, f.Epoch, f.Activation, b.Head, lastHash(b))
 	if err != nil {
 		return err
 	}
@@ -243,21 +245,22 @@ func applyDeadLetters(t *txn, id storeapi.Identity, b storeapi.Batch) error {
 	return nil
 }
 
+// claimBlobs claims all blobs with one statement, since a bulk load has a thousand in each commit.
 func claimBlobs(t *txn, id storeapi.Identity, blobs []string) error {
-	for _, b := range blobs {
-		n, err := t.execCount(`
-			UPDATE blobs SET owner_kind = ?1, owner_id = ?2
-			WHERE tenant = ?3 AND id = ?4
-			  AND (owner_kind = '' OR (owner_kind = ?1 AND owner_id = ?2))`,
-			id.Kind, id.ID, id.Tenant, b)
-		if err != nil {
-			return err
-		}
-		if n == 0 {
-			return fmt.Errorf("%w: blob to claim", storeapi.ErrNotFound)
-		}
+	if len(blobs) == 0 {
+		return nil
 	}
-	return nil
+
+	blobs = slices.Compact(slices.Sorted(slices.Values(blobs)))
+	claimed, err := t.execCount(`
+		UPDATE OR FAIL blobs SET owner_kind = ?1, owner_id = ?2
+		WHERE rowid IN (SELECT b.rowid FROM json_each(?4) j CROSS JOIN blobs b ON b.tenant = ?3 AND b.id = j.value)
+		  AND (owner_kind = '' OR (owner_kind = ?1 AND owner_id = ?2))`,
+		id.Kind, id.ID, id.Tenant, jsonList(blobs))
+	if err == nil && claimed < int64(len(blobs)) {
+		return fmt.Errorf("%w: blob to claim", storeapi.ErrNotFound)
+	}
+	return err
 }
 
 // blob turns nil into an empty slice, which the driver would otherwise store as NULL.

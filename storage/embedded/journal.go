@@ -10,6 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/storage/internal/eventblock"
 )
 
 // Acquire implements storeapi.Store.
@@ -94,11 +95,16 @@ func (s *Store) Events(ctx context.Context, id storeapi.Identity, after int64, l
 	if limit <= 0 {
 		return nil, nil
 	}
+
+	// The range ends with the row that has the last wanted event, which may be a block that extends beyond it.
+	after, limit = eventblock.ClampRange(after, limit)
 	return queryAll(ctx, s.read, `
-		SELECT seq, time, type, principal, request_id, data, remote, hash FROM events
-		WHERE tenant = ?1 AND kind = ?2 AND id = ?3
-		  AND seq > max(?4, (SELECT erased FROM owner WHERE tenant = ?1 AND kind = ?2 AND id = ?3))
-		ORDER BY seq LIMIT ?5`,
+		SELECT e.seq, e.time, e.type, e.principal, e.request_id, e.data, e.remote, e.hash
+		FROM owner o CROSS JOIN events e USING (tenant, kind, id)
+		WHERE o.tenant = ?1 AND o.kind = ?2 AND o.id = ?3 AND e.seq > max(?4, o.erased) AND e.seq <= coalesce(
+			(SELECT min(seq) FROM events WHERE tenant = ?1 AND kind = ?2 AND id = ?3 AND seq >= max(?4, o.erased) + ?5),
+			max(?4, o.erased) + ?5)
+		ORDER BY e.seq`,
 		[]any{id.Tenant, id.Kind, id.ID, after, limit}, func(e *storeapi.Event) []any {
 			return []any{
 				&e.Seq,

@@ -52,9 +52,9 @@ const (
 	RETURNING erasures)`
 	appendEvents = `, ev AS (
 	INSERT INTO events (tenant, kind, id, seq, time, type, principal, request_id, data, remote, hash)
-	SELECT $1, $2, $3, $6::bigint + e.n, e.time, e.type, e.principal, e.request_id, e.data, e.remote, e.hash
-	FROM fenced, unnest($%d::timestamptz[], $%d::text[], $%d::text[], $%d::text[], $%d::bytea[], $%d::text[], $%d::bytea[])
-		WITH ORDINALITY AS e (time, type, principal, request_id, data, remote, hash, n))`
+	SELECT $1, $2, $3, e.seq, e.time, e.type, e.principal, e.request_id, e.data, e.remote, e.hash
+	FROM fenced, unnest($%d::bigint[], $%d::timestamptz[], $%d::text[], $%d::text[], $%d::text[], $%d::bytea[], $%d::text[], $%d::bytea[])
+		AS e (seq, time, type, principal, request_id, data, remote, hash))`
 	appendKeys = `, keyed AS (
 	INSERT INTO idempotency AS i (tenant, kind, id, principal, method, key, erasures, request_hash, response, expires)
 	SELECT $1, $2, $3, k.principal, k.method, k.key, fenced.erasures, k.request_hash, k.response, k.expires

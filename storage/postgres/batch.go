@@ -7,11 +7,12 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/storage/internal/eventblock"
 )
 
 func appendArgs(f storeapi.Fence, b storeapi.Batch) (shape int, args []any) {
 	id := f.Identity
-	args = []any{id.Tenant, id.Kind, id.ID, f.Epoch, f.Activation, b.Head, len(b.Events), lastHash(b)}
+	args = []any{id.Tenant, id.Kind, id.ID, f.Epoch, f.Activation, b.Head, eventblock.Total(b.Events), lastHash(b)}
 	add := func(flag, n int, more ...any) {
 		if n > 0 {
 			shape |= flag
@@ -19,7 +20,8 @@ func appendArgs(f storeapi.Fence, b storeapi.Batch) (shape int, args []any) {
 		}
 	}
 	e := b.Events
-	add(withEvents, len(e), column(e, func(e *storeapi.Event) time.Time { return e.Time }),
+	add(withEvents, len(e), column(e, func(e *storeapi.Event) int64 { return e.Seq }),
+		column(e, func(e *storeapi.Event) time.Time { return e.Time }),
 		column(e, func(e *storeapi.Event) string { return e.Type }),
 		column(e, func(e *storeapi.Event) string { return e.Principal }),
 		column(e, func(e *storeapi.Event) string { return e.RequestID }),
@@ -161,10 +163,10 @@ func checkBatch(f storeapi.Fence, b storeapi.Batch) error {
 	if b.Head < 0 {
 		return fmt.Errorf("%w: batch at head %d", ErrInvalid, b.Head)
 	}
-	for i, e := range b.Events {
-		if want := b.Head + int64(i) + 1; e.Seq != want {
-			return fmt.Errorf("%w: event %d of the batch has sequence number %d, want %d", ErrInvalid, i, e.Seq, want)
-		}
+	if err := eventblock.CheckSequence(b); err != nil {
+		return fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+	for _, e := range b.Events {
 		if err := checkKeys("event type", e.Type); err != nil {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/storage/internal/eventblock"
 )
 
 // Release implements storeapi.Store.
@@ -74,10 +75,18 @@ func (s *Store) Events(ctx context.Context, id storeapi.Identity, after int64, l
 	if limit <= 0 {
 		return nil, nil
 	}
+
+	// The range ends with the row that has the last wanted event, which may be a block that extends beyond it.
+	after, limit = eventblock.ClampRange(after, limit)
 	return collect(ctx, s.commits.forTenant(id.Tenant), `
+		WITH start AS (
+			SELECT greatest($4::bigint, (SELECT erased FROM owner WHERE tenant = $1 AND kind = $2 AND id = $3)) AS seq)
 		SELECT seq, time, type, principal, request_id, data, remote, hash FROM events
-		WHERE tenant = $1 AND kind = $2 AND id = $3
-		  AND seq > greatest($4::bigint, (SELECT erased FROM owner WHERE tenant = $1 AND kind = $2 AND id = $3))
+		WHERE tenant = $1 AND kind = $2 AND id = $3 AND seq > (SELECT seq FROM start) AND seq <= (
+			SELECT coalesce((
+				SELECT seq FROM events WHERE tenant = $1 AND kind = $2 AND id = $3
+				  AND seq >= (SELECT seq + $5::bigint FROM start) ORDER BY seq LIMIT 1),
+				(SELECT seq + $5::bigint FROM start)))
 		ORDER BY seq LIMIT $5`,
 		[]any{id.Tenant, id.Kind, id.ID, after, limit}, func(r pgx.CollectableRow) (storeapi.Event, error) {
 			var e storeapi.Event

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
@@ -63,7 +64,7 @@ func (s *Store) newBlobWriter(ctx context.Context, k *keys, tenant string, w sto
 		hash:      sha256.New(),
 		primary:   k.primary,
 		began:     time.Now(),
-		inBlocks:  s.writesLatestFormat(),
+		inBlocks:  s.allows(kb.FeatureCompactEncoding),
 	}
 }
 
@@ -217,7 +218,7 @@ func (s *Store) OpenBlob(ctx context.Context, tenant, id string) (io.ReadCloser,
 	case err != nil:
 		return nil, note.BlobInfo, err
 	case note.inBlocks:
-		return &blockReader{blobReader: b, codec: s.codec}, note.BlobInfo, nil
+		return readCloser{&blockReader{src: b, codec: s.codec}, b}, note.BlobInfo, nil
 	}
 	return b, note.BlobInfo, nil
 }

@@ -49,9 +49,30 @@ func (w *blobWriter) endBlock() error {
 	return w.fill(body)
 }
 
-// blockReader decompresses the blocks of a blob.
+// packShard returns a value of an index shard as a stream of blocks. It compresses those that shrink by a quarter, as
+// terms and metadata do. Vectors shrink too little to pay for the slower load.
+func (s *Store) packShard(data []byte) []byte {
+	out := make([]byte, 0, len(data)+blockHead*int(frameCount(int64(len(data)))))
+	var packed []byte
+	for block := range slices.Chunk(data, frameSize) {
+		head := uint32(len(block))
+		if packed = s.codec.Deflate(packed[:0], block); 4*len(packed) <= 3*len(block) {
+			block, head = packed, uint32(len(packed))|blockPacked
+		}
+		out = append(binary.LittleEndian.AppendUint32(out, head), block...)
+	}
+	return out
+}
+
+// readCloser reads a decoded stream, and closes its source.
+type readCloser struct {
+	io.Reader
+	io.Closer
+}
+
+// blockReader decompresses a stream of blocks.
 type blockReader struct {
-	*blobReader
+	src      io.Reader
 	codec    *codec.Codec
 	block    []byte
 	inflated []byte
@@ -74,7 +95,7 @@ func (r *blockReader) Read(p []byte) (int, error) {
 
 func (r *blockReader) nextBlock() (_ []byte, err error) {
 	var raw [blockHead]byte
-	if _, err := io.ReadFull(r.blobReader, raw[:]); err != nil {
+	if _, err := io.ReadFull(r.src, raw[:]); err != nil {
 		return nil, err // io.EOF after the last one
 	}
 	head := binary.LittleEndian.Uint32(raw[:])
@@ -83,7 +104,7 @@ func (r *blockReader) nextBlock() (_ []byte, err error) {
 		return nil, errBadFormat
 	}
 	r.block = slices.Grow(r.block[:0], size)[:size]
-	if _, err := io.ReadFull(r.blobReader, r.block); err != nil || head&blockPacked == 0 {
+	if _, err := io.ReadFull(r.src, r.block); err != nil || head&blockPacked == 0 {
 		return r.block, err
 	}
 	r.inflated, err = r.codec.InflateTo(r.inflated[:0], r.block)

@@ -51,16 +51,17 @@ func (s *Store) openSmall(ctx context.Context, tenant string, b storeapi.SmallBl
 	if err != nil {
 		return nil, err
 	}
-	r := &blobReader{frameReader: frameReader{
+
+	var r io.Reader = &frameReader{
 		s:         s,
 		ctx:       ctx,
 		tenant:    tenant,
 		streamAAD: blobAAD(tenant, b.ID),
 		src:       bytes.NewReader(b.Data),
 		left:      frameCount(note.framed),
-	}}
+	}
 	if note.inBlocks {
-		return io.ReadAll(&blockReader{blobReader: r, codec: s.codec})
+		r = &blockReader{src: r, codec: s.codec}
 	}
 	return io.ReadAll(r)
 }

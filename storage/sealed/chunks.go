@@ -10,6 +10,7 @@ import (
 	"io"
 	"strings"
 
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/codec"
 )
@@ -82,7 +83,7 @@ func moveAnchors(from, to *string) {
 // other fields, compressed.
 func (s *Store) sealChunk(k *keys, c storeapi.Chunk, at []byte) ([]byte, error) {
 	moveAnchors(&c.Layout, &c.Language)
-	if !isSHA256(c.Hash) || !s.writesLatestFormat() {
+	if !isSHA256(c.Hash) || !s.allows(kb.FeatureCompactEncoding) {
 		return s.seal(k, encodeChunk(&c), false, at)
 	}
 	hash, _ := hex.AppendDecode(make([]byte, 0, 2*sha256.Size+len(c.Text)), []byte(c.Hash)) // checked above
@@ -235,7 +236,7 @@ func (s *Store) PutVectors(
 		return err
 	}
 	pack := s.codec.PackVectors
-	if s.writesLatestFormat() {
+	if s.allows(kb.FeatureCompactEncoding) {
 		pack = s.codec.PackSteps
 	}
 	out := make([]storeapi.Vectors, len(v))

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/sealed"
 )
@@ -73,7 +74,7 @@ func TestShortFormsAreWrittenOnceTheUpgradeIsFinished(t *testing.T) {
 		s := w.openOver(
 			t,
 			w.inner(t),
-			sealed.Config{SingleNode: true, MayWriteNewFormats: func() bool { return newest }},
+			sealed.Config{SingleNode: true, Allows: func(kb.Feature) bool { return newest }},
 		)
 		chunks, vectors := passages(0, 1)
 		text := []byte(chunks[0].Text)

@@ -23,6 +23,8 @@
 // SHA-256, the text, headings and language of chunks, vectors, TTL entries, file metadata, and the names of dead
 // letters. Values that the store must compare (chunk hashes, idempotency keys) are stored as keyed hashes.
 //
+// The events of a large commit are compressed and encrypted together, see storage/internal/eventblock.
+//
 // Not encrypted: the names of tenants, knowledge bases and documents (they are row keys), event types, times,
 // counts, sizes, principals, and which model and version were used.
 //

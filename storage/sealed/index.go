@@ -9,12 +9,14 @@ import (
 	"fmt"
 	"io"
 
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/codec"
 )
 
 // A sealed index is a header (mark, format, random ID, plaintext size) followed by frames. The header is part
-// of each frame's associated data, so frames from two indexes of the same grain cannot be mixed.
+// of each frame's associated data, so frames from two indexes of the same grain cannot be mixed. With
+// flagPacked in the format byte, the frames hold compressed blocks, see [Store.packShard].
 const (
 	indexIDLen = 16
 	indexHead  = headLen + indexIDLen + 8
@@ -34,7 +36,7 @@ func (s *Store) SaveIndexFrom(ctx context.Context, f storeapi.Fence, src io.Read
 	if f.Identity.Tenant == "" {
 		return s.Inner.SaveIndexFrom(ctx, f, src, size)
 	}
-	r, err := s.sealIndex(ctx, f.Identity, src, size)
+	r, err := s.sealIndex(ctx, f.Identity, src, size, 0)
 	if err != nil {
 		return err
 	}
@@ -45,8 +47,13 @@ func (s *Store) SaveIndexFrom(ctx context.Context, f storeapi.Fence, src io.Read
 func (s *Store) ChangeIndexShards(ctx context.Context, f storeapi.Fence, c storeapi.ShardChange) error {
 	sealed := make(map[string][]byte, len(c.Put))
 	for name, data := range c.Put {
+		var flags byte
+		if s.allows(kb.FeatureCompressedShards) {
+			data, flags = s.packShard(data), flagPacked
+		}
+
 		size := int64(len(data))
-		r, err := s.sealIndex(ctx, f.Identity.Shard(name), bytes.NewReader(data), size)
+		r, err := s.sealIndex(ctx, f.Identity.Shard(name), bytes.NewReader(data), size, flags)
 		if err != nil {
 			return err
 		}
@@ -58,12 +65,18 @@ func (s *Store) ChangeIndexShards(ctx context.Context, f storeapi.Fence, c store
 	return s.Inner.ChangeIndexShards(ctx, f, storeapi.ShardChange{Remove: c.Remove, Put: sealed})
 }
 
-func (s *Store) sealIndex(ctx context.Context, id storeapi.Identity, src io.Reader, size int64) (io.Reader, error) {
+func (s *Store) sealIndex(
+	ctx context.Context,
+	id storeapi.Identity,
+	src io.Reader,
+	size int64,
+	flags byte,
+) (io.Reader, error) {
 	if _, err := s.keysForWrite(ctx, id.Tenant); err != nil {
 		return nil, err
 	}
 	head := make([]byte, headLen+indexIDLen, indexHead)
-	head[0], head[1] = codec.SealedMark, formatOne
+	head[0], head[1] = codec.SealedMark, formatOne|flags
 	if _, err := rand.Read(head[headLen:]); err != nil {
 		return nil, fmt.Errorf("sealed: number of an index: %w", err)
 	}
@@ -97,10 +110,7 @@ func (s *Store) OpenIndex(ctx context.Context, id storeapi.Identity) (io.ReadClo
 	if err != nil {
 		return nil, errors.Join(err, stored.Close())
 	}
-	return struct {
-		io.Reader
-		io.Closer
-	}{r, stored}, nil
+	return readCloser{r, stored}, nil
 }
 
 func (s *Store) unsealIndex(ctx context.Context, id storeapi.Identity, stored io.Reader) (io.Reader, error) {
@@ -115,12 +125,17 @@ func (s *Store) unsealIndex(ctx context.Context, id storeapi.Identity, stored io
 	case n < indexHead || size < 0:
 		return nil, s.unreadable(id.Tenant, "index", errTampered)
 	}
-	return &frameReader{
+
+	frames := &frameReader{
 		s:         s,
 		ctx:       ctx,
 		tenant:    id.Tenant,
 		streamAAD: indexAAD(id, head),
 		src:       stored,
 		left:      frameCount(size),
-	}, nil
+	}
+	if head[1]&flagPacked != 0 {
+		return &blockReader{src: frames, codec: s.codec}, nil
+	}
+	return frames, nil
 }

@@ -8,7 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/storage/internal/eventblock"
 )
 
 func grainAAD(what string, id storeapi.Identity, more ...string) []byte {
@@ -36,8 +38,13 @@ func (s *Store) Append(ctx context.Context, f storeapi.Fence, b storeapi.Batch) 
 
 // sealBatch returns an encrypted copy of b. The caller's slices are not modified.
 func (s *Store) sealBatch(k *keys, id storeapi.Identity, b storeapi.Batch) (storeapi.Batch, error) {
+	if s.allows(kb.FeatureEventBlocks) {
+		b.Events = eventblock.Pack(id, b.Events)
+	} else {
+		b.Events = slices.Clone(b.Events)
+	}
+
 	var err error
-	b.Events = slices.Clone(b.Events)
 	for i := range b.Events {
 		e := &b.Events[i]
 		e.Hash = s.sealLink(id, e.Seq, e.Hash)
@@ -45,6 +52,7 @@ func (s *Store) sealBatch(k *keys, id storeapi.Identity, b storeapi.Batch) (stor
 			return b, err
 		}
 	}
+
 	b.Tombstones = slices.Clone(b.Tombstones)
 	for i := range b.Tombstones {
 		e := &b.Tombstones[i]
@@ -52,6 +60,7 @@ func (s *Store) sealBatch(k *keys, id storeapi.Identity, b storeapi.Batch) (stor
 			return b, err
 		}
 	}
+
 	b.Idempotency = slices.Clone(b.Idempotency)
 	for i := range b.Idempotency {
 		r := &b.Idempotency[i]
@@ -62,6 +71,7 @@ func (s *Store) sealBatch(k *keys, id storeapi.Identity, b storeapi.Batch) (stor
 		}
 		r.RequestHash = ""
 	}
+
 	b.SetFiles = slices.Clone(b.SetFiles)
 	for i := range b.SetFiles {
 		f := &b.SetFiles[i]
@@ -69,6 +79,7 @@ func (s *Store) sealBatch(k *keys, id storeapi.Identity, b storeapi.Batch) (stor
 			return b, err
 		}
 	}
+
 	b.SetDeadLetters = slices.Clone(b.SetDeadLetters)
 	for i := range b.SetDeadLetters {
 		d := &b.SetDeadLetters[i]
@@ -96,25 +107,38 @@ func decodeSealedText(column string) []byte {
 
 // Events implements storeapi.Store.
 func (s *Store) Events(ctx context.Context, id storeapi.Identity, after int64, limit int) ([]storeapi.Event, error) {
-	list, err := s.Inner.Events(ctx, id, after, limit)
+	rows, err := s.Inner.Events(ctx, id, after, limit)
+	if err != nil || len(rows) == 0 {
+		return nil, err
+	}
+	events, err := s.UnsealEvents(ctx, id, rows)
 	if err != nil {
 		return nil, err
 	}
-	for i := range list {
-		if err := s.UnsealEvent(ctx, id, &list[i]); err != nil {
-			return nil, err
-		}
-	}
-	return list, nil
+
+	// Blocks may extend beyond both ends of the range.
+	events = slices.DeleteFunc(events, func(e storeapi.Event) bool { return e.Seq <= after })
+	return events[:min(limit, len(events))], nil
 }
 
-// UnsealEvent decrypts an event that was read directly from the database.
-func (s *Store) UnsealEvent(ctx context.Context, id storeapi.Identity, e *storeapi.Event) (err error) {
-	if e.Data, err = s.unseal(ctx, id.Tenant, e.Data, eventAAD(id, e)); err != nil {
-		return fmt.Errorf("event %d of %s: %w", e.Seq, id, err)
+// UnsealEvents returns the events in rows of a journal, as they were read from the database.
+func (s *Store) UnsealEvents(
+	ctx context.Context,
+	id storeapi.Identity,
+	rows []storeapi.Event,
+) (events []storeapi.Event, err error) {
+	events = make([]storeapi.Event, 0, len(rows))
+	for _, row := range rows {
+		if row.Data, err = s.unseal(ctx, id.Tenant, row.Data, eventAAD(id, &row)); err != nil {
+			return nil, fmt.Errorf("event %d of %s: %w", row.Seq, id, err)
+		}
+		row.Hash = s.openLink(id, row.Seq, row.Hash)
+
+		if events, err = eventblock.Unpack(events, id, row); err != nil {
+			return nil, fmt.Errorf("event %d of %s: %w", row.Seq, id, s.unreadable(id.Tenant, "event", errBadFormat))
+		}
 	}
-	e.Hash = s.openLink(id, e.Seq, e.Hash)
-	return nil
+	return events, nil
 }
 
 func responseAAD(id storeapi.Identity, key storeapi.IdempotencyKey) []byte {

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/codec"
 )
@@ -54,8 +55,8 @@ type Config struct {
 
 	// Ended, if set, is called on every node when a tenant's keys are destroyed, possibly more than once.
 	OnKeysDestroyed func(tenant string)
-	// MayWriteNewFormats reports whether the store may write formats that the previous release cannot read. Nil means always.
-	MayWriteNewFormats func() bool
+	// Allows reports whether the store may write an encoding that earlier releases cannot read. Nil means always.
+	Allows func(kb.Feature) bool
 }
 
 // withDefaults returns cfg with its unset fields filled in.
@@ -138,8 +139,8 @@ func Open(ctx context.Context, inner Inner, cfg Config) (*Store, error) {
 	return s, nil
 }
 
-func (s *Store) writesLatestFormat() bool {
-	return s.keyCache.cfg.MayWriteNewFormats == nil || s.keyCache.cfg.MayWriteNewFormats()
+func (s *Store) allows(feature kb.Feature) bool {
+	return s.keyCache.cfg.Allows == nil || s.keyCache.cfg.Allows(feature)
 }
 
 func setDefault[T int | time.Duration](v *T, to T) {

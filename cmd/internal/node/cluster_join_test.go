@@ -58,33 +58,31 @@ func wantNoRestartedRuns(t *testing.T, c *nodetest.Cluster) {
 		t.Fatal(err)
 	}
 	defer unseal.Close()
-	rows, err := c.DB.Query(
-		t.Context(),
-		`SELECT tenant, kind, id, seq, type, data FROM events WHERE type LIKE 'document.%' ORDER BY tenant, kind, id, seq`,
-	)
+
+	rows, _ := c.DB.Query(t.Context(), `SELECT kind, tenant, id FROM owner WHERE kind = 'kb'`)
+	grains, err := pgx.CollectRows(rows, pgx.RowToStructByPos[storeapi.Identity])
 	if err != nil {
 		t.Fatal(err)
 	}
-	var id storeapi.Identity
-	var e storeapi.Event
-	before, again := make(map[string]string), 0
-	_, err = pgx.ForEachRow(rows, []any{&id.Tenant, &id.Kind, &id.ID, &e.Seq, &e.Type, &e.Data}, func() error {
-		if err := unseal.UnsealEvent(t.Context(), id, &e); err != nil {
-			return err
-		}
-		ev, err := event.Decode(e.Type, e.Data)
+
+	again := 0
+	for _, id := range grains {
+		events, err := sealedtest.ReadJournal(t.Context(), unseal, c.DB, id)
 		if err != nil {
-			return err
+			t.Fatal(err)
 		}
-		document := id.String() + "/" + kb.Subject(ev)
-		if e.Type == "document.started" && before[document] == e.Type {
-			again++
+
+		before := make(map[string]string) // the type of each document's latest event
+		for _, e := range events {
+			ev, err := event.Decode(e.Type, e.Data)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if e.Type == "document.started" && before[kb.Subject(ev)] == e.Type {
+				again++
+			}
+			before[kb.Subject(ev)] = e.Type
 		}
-		before[document] = e.Type
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
 	}
 	if again > 0 {
 		t.Errorf("%d runs started anew without a pause", again)

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 
 	"granary.dev/granary/cmd/internal/nodekeys"
-	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/storage/sealed"
 )
 
@@ -77,12 +76,12 @@ func (n *Node) openSealedStore(ctx context.Context, inner sealed.Inner) (*sealed
 			return fmt.Errorf("encryption: %w", err)
 		}
 		out, err = sealed.Open(ctx, inner, sealed.Config{
-			Master:             master,
-			Logger:             n.log,
-			SingleNode:         !n.cfg.isCluster(),
-			Idle:               n.cfg.Memory.TrimAfter,
-			OnKeysDestroyed:    n.cache.Forget,
-			MayWriteNewFormats: func() bool { return n.allows(kb.FeatureCompactEncoding) },
+			Master:          master,
+			Logger:          n.log,
+			SingleNode:      !n.cfg.isCluster(),
+			Idle:            n.cfg.Memory.TrimAfter,
+			OnKeysDestroyed: n.cache.Forget,
+			Allows:          n.allows,
 		})
 		if err != nil {
 			return fmt.Errorf("encryption: %w", err)

@@ -89,7 +89,9 @@ func (c *Cluster) auditEvents(ctx context.Context, t testing.TB) error {
 	t.Helper()
 	rows, err := c.DB.Query(ctx, `
 		SELECT o.tenant, o.kind, o.id, o.head, o.erased, coalesce(e.n, 0), coalesce(e.least, o.erased + 1), coalesce(e.most, o.erased)
-		FROM owner o LEFT JOIN (SELECT tenant, kind, id, count(*) AS n, min(seq) AS least, max(seq) AS most FROM events GROUP BY 1, 2, 3) e
+		FROM owner o LEFT JOIN (
+			SELECT tenant, kind, id, sum(in_row) AS n, min(seq - in_row + 1) AS least, max(seq) AS most
+			FROM events, coalesce(substring(type FROM '^block:(\d+)$')::int, 1) AS in_row GROUP BY 1, 2, 3) e
 		USING (tenant, kind, id)`)
 	if err != nil {
 		return err

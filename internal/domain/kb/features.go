@@ -57,6 +57,8 @@ const (
 	FeatureKnowledgeBaseMoves
 	FeatureNoModel
 	FeatureStorageHistory
+	FeatureEventBlocks
+	FeatureCompressedShards
 
 	FeatureLiveRestore
 
@@ -123,6 +125,8 @@ var features = [featureCount]struct {
 	FeatureNoModel:            {FormatSixth, "knowledge bases without vectors"},
 	FeatureIdentityProviders:  {FormatSixth, "a tenant's own identity provider"},
 	FeatureStorageHistory:     {FormatSixth, "storage in usage reports"},
+	FeatureCompressedShards:   {FormatSixth, ""},
+	FeatureEventBlocks:        {FormatSixth, ""},
 
 	// A backup may have events of any format.
 	FeatureLiveRestore: {FormatNewest, "restores into the running cluster"},

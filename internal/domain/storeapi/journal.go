@@ -258,7 +258,8 @@ type Store interface {
 	// Append commits b under f. ErrFenced, ErrInDoubt or ErrUnavailable on failure.
 	// A batch with no events may still carry wake-ups; the fence is checked all the same.
 	Append(ctx context.Context, f Fence, b Batch) error
-	// Events reads up to limit events with Seq > after, in order.
+	// Events reads up to limit events with Seq > after, in order. Below the encryption layer, it returns
+	// the rows that hold those events, which may be blocks; see storage/internal/eventblock.
 	Events(ctx context.Context, id Identity, after int64, limit int) ([]Event, error)
 	// FindIdempotency looks up a key and checks in the same database snapshot that f is current.
 	// Otherwise it returns ErrFenced, because a stale owner must not acknowledge its successor's

@@ -46,3 +46,24 @@ func Open(ctx context.Context, db *pgxpool.Pool) (*sealed.Store, error) {
 	}
 	return sealed.Open(ctx, tables{db: db}, sealed.Config{Master: master, SingleNode: true})
 }
+
+// Querier is a connection pool or a transaction.
+type Querier interface {
+	Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error)
+}
+
+// ReadJournal decrypts all rows that the database has of a journal. s comes from [Open].
+func ReadJournal(ctx context.Context, s *sealed.Store, db Querier, id storeapi.Identity) ([]storeapi.Event, error) {
+	result, err := db.Query(ctx, `
+		SELECT seq, time, type, data, principal, request_id, remote, hash FROM events
+		WHERE tenant = $1 AND kind = $2 AND id = $3 ORDER BY seq`, id.Tenant, id.Kind, id.ID)
+	if err != nil {
+		return nil, err
+	}
+
+	rows, err := pgx.CollectRows(result, pgx.RowToStructByName[storeapi.Event])
+	if err != nil {
+		return nil, err
+	}
+	return s.UnsealEvents(ctx, id, rows)
+}
