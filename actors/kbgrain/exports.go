@@ -176,6 +176,7 @@ func (g *kbGrain) readExport(m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseR
 		}
 		out.Export = exports.begin()
 		out.KnowledgeBase, out.HasAccessRules = g.knowledgeBaseProto(), exports.hasAccessRules(out.GetExport())
+		out.KnowledgeBase.Config = wire.ConfigProto(g.work.rebuilder.configForExport())
 	}
 	switch id := out.GetExport(); {
 	case !exports.has(id):

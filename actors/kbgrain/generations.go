@@ -51,6 +51,24 @@ func (r *rebuilder) targetModel(own settings.Config) string {
 	return r.chooseModel(own, r.settings.defaultModel())
 }
 
+// configForExport returns the knowledge base's own settings for an archive. After a cancelled reindex or a rollback,
+// they still ask for the abandoned model. An archive has no generations, so its import would use that one.
+func (r *rebuilder) configForExport() settings.Config {
+	own, serving, next := r.kb.Config(), r.recordedModel(), r.kb.Generations.Building()
+	isSwitching := next != nil && !next.Hold && next.Model != serving
+	if isSwitching || r.targetModel(own) == serving {
+		return own
+	}
+
+	// Without a setting, an import takes its server's default, which is never one of these.
+	needsSetting := serving == settings.NoModel || settings.IsExternalModel(serving)
+	if own.Embedding.Model != nil || needsSetting {
+		// Another server may have other weights of a local model.
+		own.Embedding.Model = new(cmp.Or(embed.LocalName(serving), serving))
+	}
+	return own
+}
+
 // modelOf returns the model that a generation is built with.
 func (r *rebuilder) modelOf(gen kb.Generation) *models.Model {
 	if gen.ID == r.kb.Generations.Serving().ID {

@@ -154,3 +154,34 @@ func TestAReindexAddsAndRemovesTheModel_L7(t *testing.T) {
 	ok(s.KBs.RollBackKnowledgeBase(ctx, &granaryv1.RollBackKnowledgeBaseRequest{Name: "tickets"}))(t)
 	expectMode(t, s, inMode("tickets", vectorMode), vectorMode)
 }
+
+func TestAnExportKeepsTheServingModelAfterAnAbandonedReindex_L7(t *testing.T) {
+	t.Parallel()
+	s, ctx := nodetest.Start(t), t.Context()
+	model := s.CreateKB(t, "notes").GetGenerations()[0].GetModel()
+	fillWithoutModel(t, s)
+
+	reindex := func(to string, hold bool) {
+		request := &granaryv1.RebuildKnowledgeBaseRequest{Name: "tickets", Model: to, Hold: hold}
+		ok(s.KBs.RebuildKnowledgeBase(ctx, request))(t)
+	}
+	expectCopy := func(id, want string) {
+		archive := exportKB(t, s.Clients, "tickets", granaryv1.Compression_COMPRESSION_NONE)
+		ok(importKB(t, s.Clients, id, "", archive))(t)
+		awaitTickets(t, s, id, want)
+	}
+
+	reindex(model, true)
+	expectCopy("held", settings.NoModel)
+
+	cancel := &granaryv1.ControlRebuildRequest{Name: "tickets", Action: granaryv1.RebuildAction_REBUILD_ACTION_CANCEL}
+	ok(s.KBs.ControlRebuild(ctx, cancel))(t)
+	expectCopy("cancelled", settings.NoModel)
+
+	for _, to := range []string{model, settings.NoModel} {
+		reindex(to, false)
+		awaitTickets(t, s, "tickets", to)
+	}
+	ok(s.KBs.RollBackKnowledgeBase(ctx, &granaryv1.RollBackKnowledgeBaseRequest{Name: "tickets"}))(t)
+	expectCopy("rolled-back", model)
+}
