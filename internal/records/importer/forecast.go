@@ -131,16 +131,19 @@ func (im *importer) predictRemoval(ctx context.Context, ids []string) error {
 
 // ruleID returns the id that the server gives to a rule, or "" if the rule is invalid.
 func ruleID(rule *v1.AccessRule) string {
-	var allow [][]string
-	for _, list := range rule.GetAllow() {
-		allow = append(allow, list.GetPrincipals())
-	}
-
-	normalized, err := kb.NewAccessRule("access", rule.GetId(), allow, rule.GetDeny())
+	normalized, err := parseRule(rule)
 	if err != nil {
 		return ""
 	}
 	return normalized.ID
+}
+
+func parseRule(rule *v1.AccessRule) (*kb.AccessRule, error) {
+	var allow [][]string
+	for _, list := range rule.GetAllow() {
+		allow = append(allow, list.GetPrincipals())
+	}
+	return kb.NewAccessRule("access", rule.GetId(), allow, rule.GetDeny())
 }
 
 // checkVector applies the server's rules for a record's vector, or for the lack of one.

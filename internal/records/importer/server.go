@@ -79,6 +79,13 @@ func (s *Server) ImportRecords(
 	file *io.LimitedReader,
 	send func(*v1.ImportRecordsResponse) error,
 ) (err error) {
+	// With an invalid rule, the call would succeed, and only its report would say that every record failed.
+	if rule := req.GetAccess(); rule != nil {
+		if _, err := parseRule(rule); err != nil {
+			return err
+		}
+	}
+
 	release, err := s.admit(tenant)
 	if err != nil {
 		return err
