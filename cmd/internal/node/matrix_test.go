@@ -35,10 +35,10 @@ import (
 // The isolation matrix: every RPC × every kind of wrong credential × every protocol. The RPCs come from the
 // proto descriptors, so a new one fails the test until it has a request in matrixRows.
 
-// safe reports whether a method can be called by GET.
+// safe reports whether a method can be called by GET. A stream cannot, even if it has no side effects.
 func safe(m protoreflect.MethodDescriptor) bool {
 	o, _ := m.Options().(*descriptorpb.MethodOptions)
-	return o.GetIdempotencyLevel() == descriptorpb.MethodOptions_NO_SIDE_EFFECTS
+	return o.GetIdempotencyLevel() == descriptorpb.MethodOptions_NO_SIDE_EFFECTS && !m.IsStreamingServer()
 }
 
 // permissionOf returns the permission that a method requires.

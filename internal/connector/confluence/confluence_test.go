@@ -181,7 +181,8 @@ func TestMembersWithoutAnEmailAddressAreAccounts_K6(t *testing.T) {
 }
 
 func TestCloudNamesARefusedReader_K6(t *testing.T) {
-	c := ct.Open(t, confluence.Type(), startFake(t, ct.NewTree(), cloud), ct.Loopback(t))
+	f := &fake{tree: ct.NewTree(), edition: cloud, unlicensed: "u2"}
+	c := ct.Open(t, confluence.Type(), f.start(t), ct.Loopback(t))
 	staff, _ := c.(connector.GroupReader).Members(t.Context(), "staff")
 
 	refused, err := c.(connector.ReaderChecker).FindRefused(t.Context(), connector.Item{ID: "4"}, staff)

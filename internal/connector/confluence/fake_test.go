@@ -25,13 +25,18 @@ const (
 // fake is Confluence as its documentation and its known bugs describe it. The folders below the root are
 // spaces. PDF files are attachments, and all other nodes are pages.
 type fake struct {
-	tree    *ct.Tree
-	edition string
+	tree       *ct.Tree
+	edition    string
+	unlicensed string // an account that may not use Confluence, whatever its groups
 }
 
 func startFake(t *testing.T, tree *ct.Tree, edition string) connector.Values {
-	address := ct.Serve(t, (&fake{tree, edition}).serve)
-	if edition == cloud {
+	return (&fake{tree: tree, edition: edition}).start(t)
+}
+
+func (f *fake) start(t *testing.T) connector.Values {
+	address := ct.Serve(t, f.serve)
+	if f.edition == cloud {
 		return connector.Values{
 			"url":      address,
 			"edition":  "cloud",
@@ -139,10 +144,10 @@ func (f *fake) answerCloud(r *http.Request, path string) any {
 			"results": []ct.Object{{"id": ct.SyncedID, "key": ct.Synced}},
 			"_links":  ct.Object{"base": "https://site.example.com/wiki"},
 		}
-	case strings.HasSuffix(path, "/permission/check"): // u2 may not use Confluence
+	case strings.HasSuffix(path, "/permission/check"):
 		var request struct{ Subject struct{ Identifier string } }
 		_ = json.NewDecoder(r.Body).Decode(&request)
-		return ct.Object{"hasPermission": request.Subject.Identifier != "u2"}
+		return ct.Object{"hasPermission": request.Subject.Identifier != f.unlicensed}
 	case path == "/api/v2/spaces":
 		return ct.Object{"results": []ct.Object{}}
 	case path == "/api/v2/spaces/"+ct.SyncedID+"/permissions":
