@@ -136,7 +136,8 @@ func TestErasureReachesTheEventsOfALargeCommit(t *testing.T) {
 
 		feedback := &j.events[j.erasable-1]
 		tombstone := storeapi.Tombstone(feedback.Seq, storeapi.DataHash(feedback.Type, feedback.Data))
-		check(t, j.store.Append(t.Context(), j.fence, storeapi.Batch{Head: 40, Tombstones: []storeapi.Event{tombstone}}))
+		erasure := storeapi.Batch{Head: 40, Tombstones: []storeapi.Event{tombstone}}
+		check(t, j.store.Append(t.Context(), j.fence, erasure))
 		feedback.Data = tombstone.Data
 		j.wantPage(t, 0, 100, j.events)
 

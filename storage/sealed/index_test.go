@@ -16,7 +16,11 @@ import (
 
 func TestA4_ShardsAreCompressedOnceTheUpgradeIsFinished(t *testing.T) {
 	terms := bytes.Repeat([]byte("harbour island ferry "), 10_000)
-	values := map[string][]byte{"head": slices.Concat(terms, noise(150_000), terms), "page": noise(1 << 17), "empty": {}}
+	values := map[string][]byte{
+		"head":  slices.Concat(terms, noise(150_000), terms),
+		"page":  noise(1 << 17),
+		"empty": {},
+	}
 
 	forEachBackend(t, func(t *testing.T, w *testEnv) {
 		var format int
