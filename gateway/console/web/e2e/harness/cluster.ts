@@ -7,7 +7,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { binary, Caller, env, root } from "./server";
 
-/** Three granary processes with a private PostgreSQL server, as `make cluster` runs them. */
+/** Each process takes one port for each use. */
+const processes = 4;
+const uses = ["api", "gossip", "actors", "metrics"];
+
+/** Three nodes and a worker with a private PostgreSQL server, as `make cluster` runs them. */
 export class Cluster {
   readonly nodes: { url: string; pid: number }[] = [];
   private readonly data = mkdtempSync(join(tmpdir(), "granary-console-"));
@@ -17,8 +21,8 @@ export class Cluster {
     chmodSync(this.data, 0o755); // PostgreSQL runs as another user when the test runs as root
     const program = join(root, "build/e2e/localcluster");
     execFileSync("go", ["build", "-ldflags=-w", "-o", program, "./cmd/dev/localcluster"], { cwd: root });
-    const first = await freePorts(12);
-    const ports = ["api", "gossip", "actors", "metrics"].map((use, i) => `-${use}-port=${first + 3 * i}`);
+    const first = await freePorts(processes * uses.length);
+    const ports = uses.map((use, i) => `-${use}-port=${first + processes * i}`);
     const child = spawn(program, ["-granary", binary, "-data", this.data, ...ports], { cwd: root, env });
     this.process = child;
     let output = "";
