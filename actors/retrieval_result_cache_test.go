@@ -22,7 +22,7 @@ import (
 // expiry. An explained search, which is never cached, is the reference.
 func TestCachedResultsAreNeverStale_D1(t *testing.T) {
 	t.Parallel()
-	for seed := range testsize.Of[uint64](6, 1) {
+	for seed := range testsize.Of[uint64](6, 4) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			withEnv(t, envOptions{cached: true, waker: true}, func(t *testing.T, env *testEnv) {
 				r := rand.New(rand.NewPCG(seed, 1))

@@ -73,14 +73,19 @@ func (k *keywordSearch) bestByWords(ctx context.Context) ([]scoredChunk, error) 
 	if anyMayRise {
 		return k.words.best(ctx, k.allowed, q.Candidates)
 	}
-	if q.Diversity == 0 {
+
+	// The strength of the document boost depends on the second best document, see [ranker.ambiguity].
+	documents := q.TopN
+	if len(k.named.identifiers) > 0 {
+		documents = max(documents, 2)
+	} else if q.Diversity == 0 {
 		return k.words.best(ctx, k.allowed, q.TopN)
 	}
 
-	// Diversity never demotes the best chunk of a document, so candidates from TopN documents are enough.
-	if few := candidatesPerHit * q.TopN; !q.Explain && 2*few <= q.Candidates {
+	// Diversity never demotes the best chunk of a document, so candidates from that many documents are enough.
+	if few := candidatesPerHit * documents; !q.Explain && 2*few <= q.Candidates {
 		best, err := k.words.best(ctx, k.allowed, few)
-		if err != nil || len(best) < few || k.view.countDocuments(best, q.TopN) == q.TopN {
+		if err != nil || len(best) < few || k.view.countDocuments(best, documents) == documents {
 			return best, err
 		}
 	}
