@@ -19,7 +19,7 @@ import (
 const (
 	// minEvents is the length from which a run of events is worth compressing.
 	minEvents = 8
-	// Reading one event decodes its whole block. These bounds keep that well below a millisecond.
+	// Reading one event decodes its whole block, so blocks stay small.
 	maxEvents = 256
 	maxBytes  = 128 << 10
 )
