@@ -46,7 +46,11 @@ func engineMode(fs *flag.FlagSet) measurement {
 	fs.IntVar(&r.recallTo, "recall-up-to", 100_000, "the largest size at which recall is measured")
 	fs.IntVar(&r.peerUpTo, "peer-up-to", 0, "the largest size at which pgvector is measured, too")
 	return func(ctx context.Context, e *env) error {
-		embedding := map[string]string{serviceModel: e.embedding, "builtin": "embedding: {provider: builtin}\n", "first": "embedding: {second_model: none}\n"}[r.model]
+		embedding := map[string]string{
+			serviceModel: e.embedding,
+			"builtin":    "embedding: {provider: builtin}\n",
+			"first":      "embedding: {provider: builtin, second_model: none}\n",
+		}[r.model]
 		if embedding == "" {
 			return fmt.Errorf("-model: %q is not service, builtin or first", r.model)
 		}

@@ -57,7 +57,8 @@ func (b *scaleBench) run(ctx context.Context, e *env) (err error) {
 		e.onExit(c.remove)
 	}
 	// The second model would embed the documents for minutes, and be counted as the cost of requests.
-	if b.fleet, err = e.newFleet(ctx, "scale", "embedding: {second_model: none}\n"); err != nil {
+	b.fleet, err = e.newFleet(ctx, "scale", "embedding: {provider: builtin, second_model: none}\n")
+	if err != nil {
 		return err
 	}
 	var first scaleResult

@@ -83,7 +83,7 @@ func (b *shopBench) run(ctx context.Context, e *env) error {
 
 	settings, vectors := e.embedding, "Granary also stores vectors from a simulated service"
 	if b.builtIn {
-		settings, vectors = "", "Granary also embeds with the built-in model"
+		settings, vectors = "embedding: {provider: builtin}\n", "Granary also embeds with the built-in model"
 	}
 	shop := granaryShop{server: e.newServer("granary", settings)}
 	if b.noVectors {
