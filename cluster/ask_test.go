@@ -128,27 +128,24 @@ func TestReplyWithNothingIsAnEmptyMessage(t *testing.T) {
 }
 
 func TestOnlyTheFirstReplyCounts(t *testing.T) {
-	kept := make(chan call, 1)
 	n := startNode(t, cluster.Config{Kinds: kinds(func(string) actor.Actor {
+		var previous call
 		return cooperativeGrain(func(_ actor.Context, c call) {
+			// Waiters are pooled, so a late reply to the previous call could wake the caller of this one.
+			if previous != nil {
+				previous.Reply(text("stale"), nil)
+			}
+			previous = c
+
 			c.Reply(text("first"), nil)
 			c.Reply(text("second"), nil)
-			select {
-			case kept <- c:
-			default:
-			}
 		})
 	})})
-	for range 100 { // the first call's waiter has been reused by now
+
+	for range 100 {
 		got, err := n.Ask(context.Background(), kb("a"), text(""))
 		if err != nil || textOf(got) != "first" {
 			t.Fatalf("Ask() = %q, %v", textOf(got), err)
-		}
-		select {
-		case old := <-kept:
-			old.Reply(text("stale"), nil)
-			kept <- old
-		default:
 		}
 	}
 }
