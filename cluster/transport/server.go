@@ -128,7 +128,8 @@ func (s *Server) Addr() net.Addr { return s.listener.Addr() }
 
 // Serve accepts connections until Stop, and returns nil then.
 func (s *Server) Serve() error {
-	if err := s.grpc.Serve(s.listener); err != nil {
+	// gRPC returns ErrServerStopped if Stop ran before the goroutine that calls Serve.
+	if err := s.grpc.Serve(s.listener); err != nil && !errors.Is(err, grpc.ErrServerStopped) {
 		return fmt.Errorf("transport: serve: %w", err)
 	}
 	return nil

@@ -19,7 +19,14 @@ import (
 func TestStopLetsCallsAnswerAndRefusesNewOnes_H3(t *testing.T) {
 	noLeaks(t)
 	arrived, release := make(chan struct{}), make(chan struct{})
+	var calls atomic.Int32
 	h := &handler{call: func(_ context.Context, call *nodev1.Call, reply func(*nodev1.Reply)) {
+		// The test polls with further calls, which can arrive before Stop begins.
+		if calls.Add(1) > 1 {
+			reply(&nodev1.Reply{Outcome: nodev1.Outcome_OUTCOME_REPLY})
+			return
+		}
+
 		close(arrived)
 		go func() {
 			<-release
@@ -96,8 +103,8 @@ func TestStopBeforeServe(t *testing.T) {
 	if err := s.Stop(t.Context()); err != nil {
 		t.Errorf("stop: %v", err)
 	}
-	if err := s.Serve(); err == nil {
-		t.Error("a stopped server serves")
+	if err := s.Serve(); err != nil { // it would block if it served
+		t.Errorf("serve after stop: %v", err)
 	}
 	if _, err := transport.Listen(t.Context(), "127.0.0.1:0", transport.ServerConfig{}); err == nil {
 		t.Error("a server without a handler")
