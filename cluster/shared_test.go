@@ -330,6 +330,7 @@ func TestCallIsRelayedAroundACutLink_E5(t *testing.T) {
 	start := func(name, bind string) *member {
 		return join(t, a, name, func(c *cluster.Config) {
 			c.Shared.Gossip = cluster.GossipConfig{Bind: bind, Join: []string{at}}
+			c.Shared.PeerTimeout = a.timing.CallTimeout // a stall of the machine must not look like a cut link
 		})
 	}
 	n1, n2, n3 := start("n1", at), start("n2", "127.0.0.1:0"), start("n3", "127.0.0.1:0")

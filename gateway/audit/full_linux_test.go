@@ -23,6 +23,15 @@ func big(n int) storeapi.Access {
 	return a
 }
 
+// awaitSpare waits for the attempt to create the next segment, which is how the log learns that the disk is full.
+func awaitSpare(l *Log) {
+	l.spare.mu.Lock()
+	defer l.spare.mu.Unlock()
+	for l.spare.made == nil && l.spare.err == nil {
+		l.spare.changed.Wait()
+	}
+}
+
 func TestI1_FullDiskRejectsNewCallsAndRecordsThoseInFlight(t *testing.T) {
 	storagetest.OnSmallDisk(t, 3*segmentBytes-8192, func(dir string) { // two segments, and not a third
 		inner, err := embedded.Open(t.Context(), embedded.Config{Dir: filepath.Join(t.TempDir(), "data")})
@@ -34,6 +43,7 @@ func TestI1_FullDiskRejectsNewCallsAndRecordsThoseInFlight(t *testing.T) {
 		n := 0
 		for l.Ready() == nil {
 			check(t, l.Record(big(n))) // an admitted call's record is never rejected
+			awaitSpare(l)
 			if n++; n > 10*segmentBytes/8000 {
 				t.Fatal("the disk never is full")
 			}

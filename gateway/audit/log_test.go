@@ -207,6 +207,9 @@ func folderSize(t testing.TB, dir string) (bytes int64) {
 	check(t, err)
 	for _, e := range list {
 		info, err := e.Info()
+		if isGone(err) { // the log renamed its spare segment after the listing
+			return folderSize(t, dir)
+		}
 		check(t, err)
 		bytes += info.Size()
 	}
@@ -279,8 +282,9 @@ func TestI1_BacklogIsBoundedAndReported(t *testing.T) {
 // failingDisk is a disk whose next writes or syncs fail.
 type failingDisk struct {
 	disk
-	write, sync, make atomic.Int64
-	cut               atomic.Int64 // bytes a failing write leaves; 0: half of them
+	write, sync atomic.Int64
+	cut         atomic.Int64 // bytes a failing write leaves; 0: half of them
+	noSpare     atomic.Bool  // only the first segment can be created
 }
 
 type failingFile struct {
@@ -306,7 +310,7 @@ func (f failingFile) Sync() error {
 func (f failingFile) Truncate(int64) error { return syscall.EIO }
 
 func (d *failingDisk) create(n, size int64) (*segment, error) {
-	if d.make.Load() > 0 && d.make.Add(-1) >= 0 {
+	if n > 1 && d.noSpare.Load() {
 		return nil, syscall.ENOSPC
 	}
 	s, err := d.disk.create(n, size)
@@ -321,10 +325,10 @@ func TestI1_FailedWriteFailsItsCallsAndLaterOnesUntilItWorksAgain(t *testing.T) 
 		t.Run(what, func(t *testing.T) {
 			s, dir := newStore(t), t.TempDir()
 			d := &failingDisk{disk: osDisk{dir}}
+			d.noSpare.Store(true) // keeps the log from recovering before the test has seen the failure
 			l, err := open(Config{Dir: dir, Node: "n", Store: s}, d)
 			check(t, err)
 			check(t, l.Record(call("acme", 0)), l.Record(call("acme", 1)))
-			d.make.Store(1) // the first attempt to recover fails too
 			map[string]*atomic.Int64{"write": &d.write, "sync": &d.sync}[what].Store(1)
 			if err := l.Record(call("acme", 100)); !errors.Is(err, ErrUnavailable) {
 				t.Fatalf("the call whose record was not written: %v", err)
@@ -335,6 +339,8 @@ func TestI1_FailedWriteFailsItsCallsAndLaterOnesUntilItWorksAgain(t *testing.T) 
 			if err := l.Record(call("acme", 101)); !errors.Is(err, ErrUnavailable) {
 				t.Fatalf("a later call: %v", err)
 			}
+
+			d.noSpare.Store(false)
 			for l.Ready() != nil {
 				time.Sleep(10 * time.Millisecond)
 			}
@@ -380,9 +386,27 @@ func TestI1_WriteCutAtAnyByteLosesNothingThatWasAcknowledged(t *testing.T) {
 	}
 }
 
+// unsyncedDisk is a disk whose syncs take no time.
+type unsyncedDisk struct{ disk }
+
+type unsyncedFile struct{ writer }
+
+func (unsyncedFile) Sync() error { return nil }
+
+func (d unsyncedDisk) create(n, size int64) (*segment, error) {
+	s, err := d.disk.create(n, size)
+	if err == nil {
+		s.file = unsyncedFile{s.file}
+	}
+	return s, err
+}
+
 func TestI1_UnauthenticatedFloodIsCountedAndCannotFillTheDisk(t *testing.T) {
-	s := newStore(t)
-	l := openLog(t, t.TempDir(), s)
+	// Slow syncs would keep the calls below the rate limit.
+	s, dir := newStore(t), t.TempDir()
+	l, err := open(Config{Dir: dir, Node: "n", Store: s}, unsyncedDisk{osDisk{dir}})
+	check(t, err)
+
 	for i := range 5000 {
 		check(t, l.Record(storeapi.Access{
 			Count:     1,
