@@ -16,6 +16,7 @@ package cache
 
 import (
 	"context"
+	"iter"
 	"sync/atomic"
 	"time"
 
@@ -46,9 +47,22 @@ type Config struct {
 // entryOverhead is the approximate bookkeeping size of an entry, in bytes.
 const entryOverhead = 256
 
+// memoryLevel is the part of [otter.Cache] that a [Cache] calls. With a field of that generic type instead, every
+// package that refers to a Cache would compile otter again, which takes seconds each time.
+type memoryLevel interface {
+	Get(ctx context.Context, key keyHash, loader otter.Loader[keyHash, entry]) (entry, error)
+	GetIfPresent(key keyHash) (entry, bool)
+	Set(key keyHash, value entry) (entry, bool)
+	All() iter.Seq2[keyHash, entry]
+	Invalidate(key keyHash) (entry, bool)
+	InvalidateAll()
+	WeightedSize() uint64
+	StopAllGoroutines() bool
+}
+
 // Cache is safe for concurrent use. Create it with [New], and close it.
 type Cache struct {
-	values       *otter.Cache[keyHash, entry]
+	values       memoryLevel
 	maxBytes     int64
 	hits, misses [numKinds]atomic.Int64
 	shared       atomic.Pointer[sharedLevel] // nil: no shared level

@@ -23,9 +23,21 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
+// database is the part of the driver's clients that [Client] calls.
+//
+// The fields and methods of this package's exported types do not name those clients or their options. Otherwise every
+// importer, and each of its tests, would compile a megabyte of wrappers for the driver's thousands of methods.
+type database interface {
+	Get(ctx context.Context, key string) *driver.StringCmd
+	Set(ctx context.Context, key string, value any, ttl time.Duration) *driver.StatusCmd
+	Ping(ctx context.Context) *driver.StatusCmd
+	PoolStats() *driver.PoolStats
+	Close() error
+}
+
 // Client is a client of one Redis deployment. It is safe for concurrent use.
 type Client struct {
-	db     driver.UniversalClient
+	db     database
 	config Config
 }
 
@@ -39,7 +51,7 @@ func Open(c Config) (*Client, error) {
 	// The driver's process-wide logger writes to standard error. Failures are returned as errors anyway.
 	logging.Disable()
 	c = c.withDefaults()
-	return &Client{db: driver.NewUniversalClient(c.options()), config: c}, nil
+	return &Client{db: driver.NewUniversalClient(driverOptions(c)), config: c}, nil
 }
 
 // Close closes all connections.
@@ -143,24 +155,17 @@ const scanCount = 2000
 // Forget implements storeapi.SharedCache. It scans all keys incrementally, so the server keeps serving other
 // clients. Only ctx limits its duration.
 func (c *Client) Forget(ctx context.Context, p storeapi.CachePattern) error {
-	pattern := c.config.Prefix + ":cache:" + cmp.Or(
-		p.Kind,
-		"*",
-	) + ":" + cmp.Or(
-		p.Tenant,
-		"*",
-	) + ":" + cmp.Or(
-		p.KnowledgeBase,
-		"*",
-	) + ":*"
-	err := c.eachServer(ctx, func(ctx context.Context, db *driver.Client) error {
+	kind, tenant, kb := cmp.Or(p.Kind, "*"), cmp.Or(p.Tenant, "*"), cmp.Or(p.KnowledgeBase, "*")
+	pattern := c.config.Prefix + ":cache:" + kind + ":" + tenant + ":" + kb + ":*"
+
+	err := eachServer(ctx, c.db, func(ctx context.Context, db *driver.Client) error {
 		for cursor := uint64(0); ; {
 			keys, next, err := db.Scan(ctx, cursor, pattern, scanCount).Result()
 			if err != nil {
 				return err
 			}
 			if len(keys) > 0 {
-				if err := c.unlink(ctx, db, keys); err != nil {
+				if err := unlink(ctx, db, keys, c.config.Cluster); err != nil {
 					return err
 				}
 			}
@@ -175,8 +180,8 @@ func (c *Client) Forget(ctx context.Context, p storeapi.CachePattern) error {
 	return nil
 }
 
-func (c *Client) unlink(ctx context.Context, db *driver.Client, keys []string) error {
-	if !c.config.Cluster {
+func unlink(ctx context.Context, db *driver.Client, keys []string, isCluster bool) error {
+	if !isCluster {
 		return db.Unlink(ctx, keys...).Err()
 	}
 	// Unlink keys one by one, because in a cluster all keys of a command must be in one slot.
@@ -190,8 +195,8 @@ func (c *Client) unlink(ctx context.Context, db *driver.Client, keys []string) e
 }
 
 // eachServer calls f for each primary.
-func (c *Client) eachServer(ctx context.Context, f func(context.Context, *driver.Client) error) error {
-	switch db := c.db.(type) {
+func eachServer(ctx context.Context, db database, f func(context.Context, *driver.Client) error) error {
+	switch db := db.(type) {
 	case *driver.ClusterClient:
 		return db.ForEachMaster(ctx, f)
 	case *driver.Client:

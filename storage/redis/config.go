@@ -77,8 +77,8 @@ func (c Config) Check() error {
 	return nil
 }
 
-// options converts c to the driver's options.
-func (c Config) options() *driver.UniversalOptions {
+// driverOptions converts c to the driver's options.
+func driverOptions(c Config) *driver.UniversalOptions {
 	o := &driver.UniversalOptions{
 		Addrs:                    c.Addresses,
 		MasterName:               c.Master,
