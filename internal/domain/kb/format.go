@@ -23,13 +23,14 @@ import (
 //
 // Other code compares no formats: it gives its [Feature] a row in features.go, and asks [Allows].
 const (
-	FormatFirst  = 1 // of release 4e08b37
-	FormatSecond = 2 // of release 85d7d99
-	FormatThird  = 3 // of release 9e7922e8
-	FormatFourth = 4 // of release ea741f59
-	FormatFifth  = 5 // of release 6c5257ad
-	FormatSixth  = 6 // unreleased
-	FormatNewest = 6 // the one that this code writes
+	FormatFirst   = 1 // of release 4e08b37
+	FormatSecond  = 2 // of release 85d7d99
+	FormatThird   = 3 // of release 9e7922e8
+	FormatFourth  = 4 // of release ea741f59
+	FormatFifth   = 5 // of release 6c5257ad
+	FormatSixth   = 6 // of release 604a1138
+	FormatSeventh = 7 // unreleased
+	FormatNewest  = 7 // the one that this code writes
 )
 
 // The released formats have a line for each kind of event, with its fields. They never change.
@@ -44,6 +45,8 @@ var (
 	formatFourth string
 	//go:embed formats/5.txt
 	formatFifth string
+	//go:embed formats/6.txt
+	formatSixth string
 
 	releasedFormats = map[int]fieldSet{
 		FormatFirst:  fieldsOf(formatFirst),
@@ -51,6 +54,7 @@ var (
 		FormatThird:  fieldsOf(formatThird),
 		FormatFourth: fieldsOf(formatFourth),
 		FormatFifth:  fieldsOf(formatFifth),
+		FormatSixth:  fieldsOf(formatSixth),
 	}
 )
 
