@@ -29,6 +29,8 @@ type fixtureBuilder struct {
 	recorder
 	start func() *server // starts another server on the same store
 	slow  string         // URL of a source that never responds
+
+	member []byte // what a member needs to sign in, as JSON; nil before format 6
 }
 
 // makeFixtures regenerates all fixtures of the first release.

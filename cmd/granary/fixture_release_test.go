@@ -25,6 +25,10 @@ type releaseFixtures struct {
 	ask func(*recorder)
 	// hasIncremental reports whether the release wrote incremental backups.
 	hasIncremental bool
+	// config returns further settings for the servers that write the fixtures. It may be nil.
+	config func() string
+	// check tests what recorded responses cannot show, in the fixture with a name. It may be nil.
+	check func(t *testing.T, s *server, fixture string)
 }
 
 // changingFields are the fields of responses that later versions may word or compute differently.
@@ -53,6 +57,9 @@ func (r releaseFixtures) test(t *testing.T) {
 			s := open(t, currentVersion)
 			s.compare(r.prefix + name)
 			s.checkAccessRules()
+			if r.check != nil {
+				r.check(t, s, name)
+			}
 
 			s.run("acme", "doc", "add", "handbook", zipFile(t, "The canteen opens at one."), "--id", "pack", "--wait")
 			s.finds("handbook", "canteen", "at one")
@@ -134,9 +141,24 @@ func serveWebDAV(t *testing.T) (url, config string) {
 	return dav.URL, "fetch: {allow_networks: [127.0.0.1/32], ports: [" + port + "]}\n"
 }
 
+// startServices starts what the release's server connects to, and returns the WebDAV URL and its configuration.
+func (r releaseFixtures) startServices(t *testing.T) (dav, config string) {
+	dav, config = serveWebDAV(t)
+	if r.config != nil {
+		config += r.config()
+	}
+	return dav, config
+}
+
+func (r releaseFixtures) saveCredentials(m *fixtureBuilder, store string) {
+	if m.member != nil {
+		write(m.t, r.prefix+store+"-member.json", m.member)
+	}
+}
+
 // makeFolder saves the data directory of a server that was killed.
 func (r releaseFixtures) makeFolder(t *testing.T, old program) {
-	dav, config := serveWebDAV(t)
+	dav, config := r.startServices(t)
 	dir := t.TempDir()
 	file := filepath.Join(t.TempDir(), "dav.yaml")
 	check(t, os.WriteFile(file, []byte(config), 0o600))
@@ -145,6 +167,7 @@ func (r releaseFixtures) makeFolder(t *testing.T, old program) {
 		return serve(t, old, filepath.Join(dir, "dev-key"), "--dev", "--data", dir, "--config", file)
 	})
 	m.end(errKill)
+	r.saveCredentials(m, "folder")
 
 	check(t, os.RemoveAll(filepath.Join(dir, "reserve"))) // empty space, which a server recreates
 	write(t, r.prefix+"folder.tar.zst", pack(t, dir))
@@ -153,7 +176,7 @@ func (r releaseFixtures) makeFolder(t *testing.T, old program) {
 
 // makeDatabase saves a dump of a PostgreSQL store, its backups, and an export of its tenant.
 func (r releaseFixtures) makeDatabase(t *testing.T, old program) {
-	dav, config := serveWebDAV(t)
+	dav, config := r.startServices(t)
 	backups := t.TempDir()
 	if r.hasIncremental {
 		config += "backup: {directory: " + backups + ", incremental: true}\n"
@@ -170,6 +193,7 @@ func (r releaseFixtures) makeDatabase(t *testing.T, old program) {
 	}
 	check(t, os.WriteFile(r.path("tenant.tar.zst"), []byte(m.run("acme", "tenant", "export")), 0o644))
 	m.end(nil)
+	r.saveCredentials(m, "database")
 	dumpDatabase(t, r.prefix, url, keys)
 
 	saveQuestions(r.openDatabase(t, old), r.prefix+"database", slices.Clone(m.list), changingFields...)
