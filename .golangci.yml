@@ -303,6 +303,12 @@ linters:
           files: ["**/*.go", "!**/storage/redis/*.go", "!**/storage/redistest/*.go", "!$test"]
           deny:
             - {pkg: github.com/redis, desc: "only in storage/redis"}
+        acceptance:
+          files: ["**/deploy/acceptance/*.go"]
+          list-mode: lax
+          allow: [granary.dev/granary/internal/testkit, granary.dev/granary/internal/pipeline/answer/answertest]
+          deny:
+            - {pkg: granary.dev/granary, desc: "scenarios know only the built binary"}
         client:
           files: ["**/client/*.go", "**/client/sources/*.go", "!$test"]
           list-mode: lax

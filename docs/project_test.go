@@ -5,6 +5,7 @@ import (
 	"go/token"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -35,12 +36,13 @@ func readAll(t *testing.T, root, suffix string) map[string]string {
 }
 
 var (
-	promiseRow = regexp.MustCompile(`(?m)^\| ([A-Z]\d[^|]*) \|.*\| ([^|]+) \|$`)
-	promiseID  = regexp.MustCompile(`(?:\b|_|Test)([A-Z]\d+)`)
-	quotedPath = regexp.MustCompile("`([a-z][\\w/-]*)`")
+	promiseRow  = regexp.MustCompile(`(?m)^\| ([A-Z]\d[^|]*) \|.*\| ([^|]+) \|$`)
+	promiseID   = regexp.MustCompile(`(?:\b|_|Test)([A-Z]\d+)`)
+	scenarioIDs = regexp.MustCompile(`(?m)^# ([A-Z]\d+(?:, [A-Z]+\d+)*):`)
+	quotedPath  = regexp.MustCompile("`([a-z][\\w/-]*)`")
 )
 
-// citedPromises returns the ids in the names and comments of the tests that make test runs below a directory.
+// citedPromises returns the ids in the names and comments of the tests below a directory, outside the long tier.
 func citedPromises(t *testing.T, dir string) (ids []string) {
 	for _, text := range readAll(t, dir, "_test.go") {
 		for declaration := range strings.SplitSeq(text, "\n}\n") {
@@ -52,10 +54,21 @@ func citedPromises(t *testing.T, dir string) (ids []string) {
 			}
 		}
 	}
+
+	scenarios, _ := filepath.Glob(filepath.Join("..", dir, "testdata", "*.txtar"))
+	for _, name := range scenarios {
+		text, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range scenarioIDs.FindAllSubmatch(text, -1) {
+			ids = append(ids, strings.Split(string(m[1]), ", ")...)
+		}
+	}
 	return ids
 }
 
-func TestEveryPromiseHasATestInMakeTest(t *testing.T) {
+func TestEveryPromiseHasATestInCI(t *testing.T) {
 	const measured = "D5" // a latency, which no test may assert
 	rows := promiseRow.FindAllStringSubmatch(readAll(t, "PROMISES.md", "")["PROMISES.md"], -1)
 	if len(rows) == 0 {
@@ -72,7 +85,7 @@ func TestEveryPromiseHasATestInMakeTest(t *testing.T) {
 		}
 		for id := range strings.SplitSeq(row[1], ", ") {
 			if id != measured && !slices.Contains(tested, id) {
-				t.Errorf("no test of make test in %s cites %s", row[2], id)
+				t.Errorf("no test in %s cites %s", row[2], id)
 			}
 		}
 	}

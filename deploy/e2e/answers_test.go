@@ -24,14 +24,12 @@ func modelConfig(t *testing.T) string {
 	return config
 }
 
-// The CLI and OpenAI's SDKs get answers with citations from a server with an LLM.
-func TestL3_CLIAndOpenAISDKsGetAnswers(t *testing.T) {
+// OpenAI's SDKs get answers with citations from a server with an LLM.
+func TestL3_OpenAISDKsGetAnswers(t *testing.T) {
 	testsize.Long(t)
 	u := newUser(t, "--config", modelConfig(t))
 	u.run(0, "", "kb", "create", "handbook")
 	u.run(0, "", "doc", "add", "handbook", "docs/leave.md", "--wait")
-	out := u.run(0, "", "ask", "handbook", "How long is parental leave?")
-	u.wants(out.out, "It lasts twelve weeks. [1] Enjoy it. (no source)", "[1] ", "leave.md")
 	pythonTools(t, "openai").run(t, u.server, "openai/answers.py")
 	nodeTools(t, "openai").run(t, u.server, "openai/answers.mjs")
 }

@@ -25,6 +25,7 @@ import (
 	"connectrpc.com/connect/v2/connecthttp"
 	_ "modernc.org/sqlite" // the test looks into the store behind the server's back
 
+	"granary.dev/granary/internal/testkit/testbinary"
 	"granary.dev/granary/internal/testkit/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -42,10 +43,9 @@ func TestMain(m *testing.M) {
 	flag.Parse()
 	binary = *otherBinary
 
-	// The binary stays in build/, where go build links it again only after a change.
-	path, err := filepath.Abs(filepath.Join("..", "..", "build", "e2e", "granary"))
-	if err == nil && binary == "" {
-		binary, err = build(path, "granary.dev/granary/cmd/granary")
+	var err error
+	if binary == "" {
+		binary, err = testbinary.Path(context.Background(), filepath.Join("..", "..", "build", "e2e"))
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"testing"
 	"time"
 
@@ -56,7 +55,8 @@ func TestTheServerImportsLikeTheCommand_L7(t *testing.T) {
 		expect(req, "", "2 created, 0 unchanged, 0 failed: <nil>")
 	}
 	expect(req, "", "already used")
-	u.wants(u.importTable(0, "k", "products.csv", products), "2 unchanged")
+	u.edit("products.csv", products)
+	u.wants(u.run(0, "", "doc", "import", "k", "products.csv").out, "2 unchanged")
 
 	const staff = "id,title,readers\n1,Salaries,user:ann\n2,Bonuses,\n"
 	req = request("staff.csv")
@@ -79,71 +79,6 @@ func TestTheServerImportsLikeTheCommand_L7(t *testing.T) {
 		})
 		if err != nil || res.GetRows()[0].GetCells()[0] != want {
 			t.Errorf("%s sees %v, want %s: %v", id, res.GetRows(), want, err)
-		}
-	}
-}
-
-func TestImportedRecordsKeepTheirTableAndTheirTypes_L8(t *testing.T) {
-	runInParallel(t)
-	u := newUser(t)
-	u.run(0, "", "kb", "create", "k")
-	load := func(file, content string, args ...string) string {
-		return u.importTable(0, "k", file, content, append(args, "--wait")...)
-	}
-	sql := func(query string) string {
-		r := u.run(0, "", "sql", "k", query)
-		return r.out + r.errOut
-	}
-
-	u.wants(load("crops.csv", "grain,tons\nrye,7\noats,13\nTotal,20\n"), "line 4 looks like a total")
-	u.wants(sql(`SELECT SUM(tons) * 11 FROM "crops.csv"`), "220", "Left out as a total")
-
-	load("bugs.csv", "id,subject,state\nb1,Lift,open\nb2,Door,open\nb3,Tap,open\n")
-	load("fixed.csv", "id,subject,state\nb2,Gate,closed\n")
-	u.wants(sql(`SELECT COUNT(*) FROM "bugs.csv"`), `warning: "bugs.csv" lacks`, `"fixed.csv": 1`)
-	u.wants(sql(`SELECT COUNT(*) * 111 FROM "bugs.csv/all"`), "333")
-	u.wants(u.importTable(1, "k", "fehler.csv", "id,subject,state\nb1,Aufzug,offen\nb3,Hahn,offen\n"),
-		"IMPORT_CONFLICT")
-
-	header := "id"
-	for i := range 80 {
-		header += fmt.Sprint(",q", i)
-	}
-	load("wide.csv", header+",fee\nw1"+strings.Repeat(",1", 80)+",400\nw2"+strings.Repeat(",", 80)+",44\n")
-	u.wants(sql(`SELECT SUM(fee) FROM "wide.csv"`), "444")
-
-	// As a list, these tags would pass the filter of a key that admits only tags = "public".
-	const pages = "id,text,tags\np1,Layoffs,\"public, embargo\"\n"
-	isPublic := func() bool {
-		return strings.Contains(u.run(0, "", "doc", "list", "k", "--filter", `metadata.tags = "public"`).out, "p1")
-	}
-	load("pages.csv", pages, "--list", "", "--type", "text/plain")
-	for _, file := range []string{"pages.csv", "pages-2.csv"} {
-		if u.wants(load(file, pages), `"tags" stays text`); isPublic() {
-			t.Errorf("%s has turned the text into a list", file)
-		}
-	}
-	if load("pages.csv", pages, "--list", "tags"); !isPublic() {
-		t.Error("--list has not turned the text into a list")
-	}
-
-	load("shirts.jsonl", `{"id": "s1", "brand": ["Alba", "ALBA"], "sizes": [10, 90]}`+"\n"+
-		`{"id": "s2", "brand": "alba ", "sizes": [40]}`)
-	page, err := u.server.clients().search.Search(t.Context(), &v1.SearchRequest{
-		KnowledgeBase: "k",
-		Facets: []*v1.FacetRequest{
-			{Field: "metadata.brand"},
-			{Field: "metadata.sizes", Ranges: []string{"25", "50"}},
-		},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	brand, size := page.GetFacets()[0].GetValues()[0], page.GetFacets()[1].GetValues()[1]
-	for want, v := range map[int]*v1.FacetValue{2: brand, 1: size} {
-		listed := strings.Count(u.run(0, "", "doc", "list", "k", "--filter", v.GetFilter()).out, "READY")
-		if int(v.GetCount()) != want || listed != want {
-			t.Errorf("%v selects %d documents, want %d", v, listed, want)
 		}
 	}
 }

@@ -11,31 +11,6 @@ import (
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-func TestImportingAgainUpdatesAndPrunes_N5(t *testing.T) {
-	runInParallel(t)
-	u := newUser(t)
-	u.run(0, "", "kb", "create", "shop", "--model", "external:m/2")
-	load := func(code int, rows string, args ...string) string {
-		u.edit("stock.csv", "id,text,tons,embedding\n"+rows)
-		r := u.run(code, "", append([]string{"doc", "import", "shop", "stock.csv"}, args...)...)
-		return r.out + r.errOut
-	}
-	const rye, oats, others = "1,rye,7,[1 0]\n", "2,oats,12,[0 1]\n", "3,spelt,1,[1 1]\n4,millet,2,[1 1]\n5,corn,3,[1 1]\n"
-	u.wants(load(0, rye, "--dry-run"), "tons (number)", "dry run: 1 record")
-	u.wants(load(1, rye+oats+rye+"9,rice,1,[1 2 3]\n"+others, "--wait"), "5 created",
-		"line 4: the id 1 was already used on line 2", "line 5: VECTOR_INVALID")
-	u.wants(u.run(0, "", "search", "shop", "grain", "--vector", "[0,1]", "--filter", "metadata.tons > 5",
-		"--top", "1").out, "oats")
-	u.wants(u.run(0, `{"id": "other", "text": "barley", "vector": [1, 1]}`, "doc", "import", "shop", "-").out,
-		"1 created")
-
-	u.wants(load(1, "1,wheat,7,[1 0]\n", "--prune"), "nothing was changed", "4 of the 5")
-	u.wants(load(1, rye+"2,\"oats\n"+others, "--prune"), "keeping 1 document", "4 unchanged, 0 deleted")
-	u.wants(load(0, "1,wheat,7,[1 0]\n"+others, "--prune"), "1 updated, 3 unchanged, 1 deleted")
-	u.wants(load(0, "", "--prune", "--force"), "4 deleted")
-	u.run(0, "", "doc", "get", "shop", "other")
-}
-
 // Each kill comes at a random time within a stream of calls, while earlier records are being processed.
 func TestAKillDuringAnImportLosesAndDuplicatesNothing_N5(t *testing.T) {
 	runInParallel(t)
