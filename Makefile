@@ -3,12 +3,14 @@ SHELL := /bin/bash
 GO ?= go
 BUF := $(GO) tool -modfile=tools/buf/go.mod buf
 LINT := $(GO) tool -modfile=tools/lint/go.mod golangci-lint
+GOTEST := GO="$(GO)" $(CURDIR)/deploy/gotest.sh
+PROVIDE := . deploy/provide.sh && provide
 
 .DEFAULT_GOAL := help
 
 .PHONY: help
 help: ## List the tasks
-	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  %-16s %s\n", $$1, $$2}'
+	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  %-17s %s\n", $$1, $$2}'
 
 .PHONY: build
 build: ## Build bin/granary
@@ -37,28 +39,34 @@ install: ## Install granary into GOBIN
 	@bin=$$($(GO) env GOBIN) && deploy/build.sh . -o "$${bin:-$$($(GO) env GOPATH | cut -d: -f1)/bin}/" ./cmd/granary
 
 .PHONY: test
-test: ## Run every kind of test once, and concurrent code with the race detector
-	@deploy/test.sh
+test: build ## Run the scenarios and the core packages' tests; needs only Go (PACKAGES, TESTFLAGS)
+	@deploy/test.sh short
+
+.PHONY: test-integration
+test-integration: build ## Install their tools and run the other tests: PostgreSQL, clusters, browser, SDKs, race detector
+	@deploy/test.sh integration
 
 .PHONY: test-long
-test-long: ## Run all tests with more seeds, full sizes, every store and protocol, and the race detector
+test-long: build ## Run all tests with more seeds, full sizes, every store and protocol, and the race detector
 	@deploy/test.sh long
 
 .PHONY: test-collector
 test-collector: build ## Send traces to the receiver of OpenTelemetry's own Collector
-	cd deploy/collector && $(GO) test -count 1 ./...
+	cd deploy/collector && $(GOTEST) -count 1 ./...
 
 .PHONY: test-models
 test-models: ## Compare four published models with their reference outputs (downloads 1 GB)
-	GRANARY_TEST_MODELS="$${GRANARY_TEST_MODELS:-$(CURDIR)/build/models}" $(GO) test -count 1 -v -run TestPublishedModels ./internal/pipeline/transformer
+	GRANARY_TEST_MODELS="$${GRANARY_TEST_MODELS:-$(CURDIR)/build/models}" $(GOTEST) -count 1 -v -run TestPublishedModels ./internal/pipeline/transformer
 
 .PHONY: test-mcp
 test-mcp: ## Test the server with each MCP client library, including those for Python
-	GRANARY_TEST_LONG=1 GRANARY_TEST_MCP=1 GRANARY_TEST_REQUIRE_TOOLS=1 $(GO) test -count 1 -run TestAssistants ./deploy/e2e
+	export GRANARY_TEST_MCP=1 && $(PROVIDE) sdks && \
+		GRANARY_TEST_LONG=1 GRANARY_TEST_REQUIRE_TOOLS=1 $(GOTEST) -count 1 -run TestAssistants ./deploy/e2e
 
 .PHONY: test-console
 test-console: ## Run the browser tests at both widths in both colour schemes, with screenshots
-	GRANARY_TEST_LONG=1 CONSOLE_TEST_QUICK=0 $(GO) test -count 1 -vet=off -timeout 30m -v -run TestTheConsole ./deploy/e2e
+	$(PROVIDE) postgres browser sdks && \
+		GRANARY_TEST_LONG=1 CONSOLE_TEST_QUICK=0 $(GOTEST) -count 1 -vet=off -timeout 30m -v -run TestTheConsole ./deploy/e2e
 
 .PHONY: screenshots
 screenshots: build ## Take the screenshots in docs/images from the browser tests
@@ -67,8 +75,7 @@ screenshots: build ## Take the screenshots in docs/images from the browser tests
 		node node_modules/@playwright/test/cli.js test --grep @manual
 
 .PHONY: test-short
-test-short: ## Run the quick tests: no cluster, database or second program, no race detector
-	@deploy/test.sh short
+test-short: test ## The same as make test
 
 .PHONY: test-kubernetes
 test-kubernetes: ## Run the tests against a real Kubernetes API server, and build it if it is missing
@@ -108,7 +115,8 @@ chaos: ## Kill, freeze and partition nodes 1,000 times under load, and check all
 
 .PHONY: test-failover
 test-failover: ## Fail PostgreSQL over to a lagging standby under load (FAILOVERS, default 100)
-	$(GO) test ./deploy/e2e -count=1 -vet=off -v -timeout 2h -run '^TestFailoverToALaggingStandby' -rewind.failovers=$(or $(FAILOVERS),100)
+	$(PROVIDE) postgres && \
+		$(GOTEST) ./deploy/e2e -count=1 -vet=off -v -timeout 2h -run '^TestFailoverToALaggingStandby' -rewind.failovers=$(or $(FAILOVERS),100)
 
 .PHONY: test-upgrade
 test-upgrade: ## Upgrade a cluster of the last release (FROM) under load, and roll it back
@@ -194,7 +202,7 @@ release: ## Build the packages of this commit in build/release (RELEASEFLAGS="-o
 
 .PHONY: test-release
 test-release: ## Install each package of make release in a clean location, and smoke-test it
-	cd tools/release && $(GO) vet ./... && $(GO) test -vet=off ./...
+	cd tools/release && $(GO) vet ./... && $(GOTEST) -vet=off ./...
 	@deploy/packages.sh
 
 .PHONY: licences

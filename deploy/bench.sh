@@ -6,6 +6,9 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
+. deploy/provide.sh
+provide postgres
+
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 bench="$work/bench"
@@ -92,7 +95,7 @@ shop() {
 	done
 }
 
-# bucket needs an rclone that can serve S3. make test installs one.
+# bucket needs an rclone that can serve S3. make test-integration installs one.
 bucket() {
 	local rclone=${GRANARY_TEST_RCLONE:-build/rclone/bin/rclone} mb=500
 	if [ ! -x "$rclone" ]; then

@@ -9,13 +9,11 @@
 # CHAOS_SEED replays the faults of a run, and CHAOS_RUN selects tests by a pattern.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-GO=${GO:-go}
 export GRANARY_TEST_LONG=1
-if [ "$(id -u)" -eq 0 ] && command -v apt-get >/dev/null 2>&1; then
-	export GRANARY_TEST_REQUIRE_POSTGRES=1
-fi
+. deploy/provide.sh
+provide postgres redis root
 if [ -z "${CHAOS_RUN:-}" ]; then
-	"$GO" test ./cmd/internal/node -count=1 -v -timeout 30m -run 'EvictsNobody|ComesAndGoes' -outages=20
+	deploy/gotest.sh ./cmd/internal/node -count=1 -v -timeout 30m -run 'EvictsNobody|ComesAndGoes' -outages=20
 fi
-exec "$GO" test ./deploy/e2e -count=1 -v -timeout 3h -run "${CHAOS_RUN:-^Test(Cluster|ServicesThatComeAndGo|KilledServer|NothingIsFound|OneOfManyUploads)}" \
+exec deploy/gotest.sh ./deploy/e2e -count=1 -v -timeout 3h -run "${CHAOS_RUN:-^Test(Cluster|ServicesThatComeAndGo|KilledServer|NothingIsFound|OneOfManyUploads)}" \
 	-chaos.faults="${CHAOS_FAULTS:-1000}" -chaos.seed="${CHAOS_SEED:-0}"

@@ -10,39 +10,13 @@ cd "$(dirname "$0")/.."
 typescript=clients/typescript
 python=clients/python
 
-# tools PROGRAM FILE… -- COMMAND… prints a cached folder with copies of the files and the packages
-# that the command installed there. Tests share it (deploy/e2e/tools_test.go).
-tools() {
-	local program=$1 files=() dir
-	shift
-	while [ "$1" != -- ]; do
-		files+=("$1")
-		shift
-	done
-	shift
-	dir=$PWD/build/tools/$program-$(cat "${files[@]}" | sha256sum | cut -c 1-12)
-	if [ ! -e "$dir/installed" ]; then
-		rm -rf "$dir"
-		mkdir -p "$dir"
-		cp "${files[@]}" "$dir"
-		(cd "$dir" && "$@") >"$dir/log" 2>&1 || { tail -n 3 "$dir/log" >&2 && return 1; }
-		touch "$dir/installed"
-	fi
-	echo "$dir"
-}
+. deploy/provide.sh
 
-node_tools() {
-	node --eval 'process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)' 2>/dev/null &&
-		tools node "$typescript/package.json" "$typescript/package-lock.json" -- npm ci --no-audit --no-fund --ignore-scripts --silent
-}
-
-uv() {
-	tools python3 deploy/e2e/testdata/tools/uv.txt -- python3 -m pip install --quiet --disable-pip-version-check --no-compile --target . -r uv.txt
-}
+node_tools() { node_packages "$typescript"; }
 
 python_tools() {
 	local uv
-	uv=$(uv)/bin/uv && tools lint "$python/lint.txt" -- \
+	uv=$(uv_folder)/bin/uv && tool_folder lint "$python/lint.txt" -- \
 		bash -ec "'$uv' venv --quiet --no-config --python python3 venv && '$uv' pip install --quiet --no-cache --no-config --python venv -r lint.txt"
 }
 

@@ -3,6 +3,8 @@
 # with their data in ./data/cluster. Ctrl-C stops them. `deploy/cluster.sh -h` lists the flags.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+. deploy/provide.sh
+provide postgres
 "${GO:-go}" build -o build/localcluster ./cmd/dev/localcluster
 # Use exec, so that signals reach the program.
 exec build/localcluster "$@"

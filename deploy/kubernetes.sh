@@ -36,9 +36,11 @@ build_programs() {
 }
 
 [ -n "${GRANARY_KUBE_PROGRAMS:-}" ] || in_path || build_programs
+. deploy/provide.sh
+provide postgres redis
 export GRANARY_TEST_REQUIRE_KUBERNETES=1 GRANARY_TEST_REQUIRE_POSTGRES=1 GRANARY_TEST_REQUIRE_REDIS=1
 failed=0
 for module in tools/kube cmd/granary-autoscaler/kubetest deploy/helm/test; do
-	go -C "$module" test -vet=off -timeout 30m ${TESTFLAGS:-} ./... || failed=1
+	deploy/gotest.sh -C "$module" -vet=off -timeout 30m ${TESTFLAGS:-} ./... || failed=1
 done
 exit "$failed"

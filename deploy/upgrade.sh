@@ -19,9 +19,8 @@ if [ ! -x "$program" ]; then
 	mkdir -p "$(dirname "$program")"
 	go -C "$tree" build -buildvcs=false -o "$program" ./cmd/granary
 fi
-if [ "$(id -u)" -eq 0 ] && command -v apt-get >/dev/null 2>&1; then
-	export GRANARY_TEST_REQUIRE_POSTGRES=1
-fi
+. deploy/provide.sh
+provide postgres
 # The first release had no constant for its format.
 format=$(git grep -hE 'FormatNewest += [0-9]+' "$commit" -- '*/kb/format.go' | awk '{print $3}' || true)
-go test ./deploy/e2e -count=1 -vet=off -v -timeout 30m -run '^TestClusterIsUpgraded' -upgrade.from="$program" -upgrade.format="${format:-1}" "$@"
+deploy/gotest.sh ./deploy/e2e -count=1 -vet=off -v -timeout 30m -run '^TestClusterIsUpgraded' -upgrade.from="$program" -upgrade.format="${format:-1}" "$@"

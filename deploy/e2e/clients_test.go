@@ -100,19 +100,9 @@ func (u user) runRetrieversOfTheGuide(t *testing.T, env []string) {
 	}
 }
 
-// typeScriptPackages installs the dependencies of the TypeScript client, and returns their directory.
+// typeScriptPackages returns the directory with the dependencies of the TypeScript client.
 func typeScriptPackages(t *testing.T) string {
-	folder := filepath.Join("..", "..", "clients", "typescript")
-	return installed(
-		t,
-		"node",
-		[]string{filepath.Join(folder, "package.json"), filepath.Join(folder, "package-lock.json")},
-		func(dir string) *exec.Cmd {
-			c := exec.Command("npm", "ci", "--no-audit", "--no-fund", "--ignore-scripts", "--silent")
-			c.Dir = dir
-			return c
-		},
-	)
+	return nodePackages(t, filepath.Join("..", "..", "clients", "typescript"))
 }
 
 func TestTheTypeScriptClient_L2(t *testing.T) {

@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"granary.dev/granary/internal/testkit/privileged"
 )
 
 // childAttributes makes a node die with the test process, even if that is killed, and shields it from ^C.
@@ -52,6 +54,8 @@ type cutLink struct {
 // newNetwork makes the namespaces; the test is skipped where that is not allowed.
 func newNetwork(t *testing.T, nodes int) *network {
 	t.Helper()
+	privileged.Require(t)
+
 	n := &network{
 		prefix: fmt.Sprintf("granary-%d-%d-", os.Getpid(), networks.Add(1)),
 		dir:    t.TempDir(),

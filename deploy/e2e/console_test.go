@@ -2,7 +2,7 @@ package e2e
 
 import (
 	"cmp"
-	"fmt"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -27,8 +27,8 @@ func TestTheConsole_J1_J3(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if out, err := exec.Command(filepath.Join(root, "deploy", "console.sh"), "tools").CombinedOutput(); err != nil {
-		without(t, fmt.Errorf("%w: %s", err, out))
+	if _, err := os.Stat(filepath.Join(root, "gateway/console/web/node_modules/.installed")); err != nil {
+		without(t, errors.New("the console's packages are not installed"))
 	}
 	python := filepath.Join(
 		root,

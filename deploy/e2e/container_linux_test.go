@@ -12,12 +12,15 @@ import (
 	"testing"
 	"time"
 
+	"granary.dev/granary/internal/testkit/privileged"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // memoryGroup creates a cgroup with a memory limit, as a container has, and returns its directory.
 func memoryGroup(t *testing.T, limit int64) string {
 	t.Helper()
+	privileged.Require(t)
+
 	name := fmt.Sprintf("granary-e2e-%d", os.Getpid())
 	for _, at := range []struct{ dir, file string }{{"/sys/fs/cgroup/memory", "memory.limit_in_bytes"}, {"/sys/fs/cgroup", "memory.max"}} {
 		dir := filepath.Join(at.dir, name)

@@ -3,18 +3,16 @@ package e2e
 import (
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 )
 
-// These tests run other projects' client packages against the binary. The packages are installed once into
-// build/tools. Without a registry, Node.js or Python the tests are skipped, or fail with
-// GRANARY_TEST_REQUIRE_TOOLS=1.
+// These tests run other projects' client packages against the binary. deploy/provide.sh installs the packages into
+// build/tools. Without them the tests are skipped, or fail with GRANARY_TEST_REQUIRE_TOOLS=1.
 
 // tools are installed packages, and the folder that scripts run in.
 type tools struct {
@@ -22,43 +20,27 @@ type tools struct {
 	env []string
 }
 
-var installing sync.Mutex
-
-// nodeTools installs testdata/tools/NAME/package.json with its lock file.
+// nodeTools returns the packages of testdata/tools/NAME/package.json.
 func nodeTools(t *testing.T, name string) tools {
 	t.Helper()
-	from := filepath.Join("testdata", "tools", name)
-	dir := installed(
-		t,
-		"node",
-		[]string{filepath.Join(from, "package.json"), filepath.Join(from, "package-lock.json")},
-		func(dir string) *exec.Cmd {
-			c := exec.Command("npm", "ci", "--no-audit", "--no-fund", "--ignore-scripts", "--silent")
-			c.Dir = dir
-			return c
-		},
-	)
-	return tools{dir: dir}
+	return tools{dir: nodePackages(t, filepath.Join("testdata", "tools", name))}
 }
 
-// pythonTools installs the requirements in testdata/tools/NAME.txt. It uses uv, installed with pip, which
-// needs two CPU seconds where pip needs thirty.
+// nodePackages returns the directory in which the dependencies of a folder's package.json are installed.
+func nodePackages(t *testing.T, folder string) string {
+	t.Helper()
+	return installed(t, "node", filepath.Join(folder, "package.json"), filepath.Join(folder, "package-lock.json"))
+}
+
+// pythonTools returns the packages of testdata/tools/NAME.txt.
 func pythonTools(t *testing.T, name string) tools {
 	t.Helper()
-	from := filepath.Join("testdata", "tools", name+".txt")
-	uv := installed(t, "python3", []string{filepath.Join("testdata", "tools", "uv.txt")}, func(dir string) *exec.Cmd {
-		return exec.Command("python3", "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-compile",
-			"--target", dir, "-r", filepath.Join(dir, "uv.txt"))
-	})
-	dir := installed(t, "python3", []string{from}, func(dir string) *exec.Cmd {
-		return exec.Command(filepath.Join(uv, "bin", "uv"), "pip", "install", "--quiet", "--no-cache", "--no-config",
-			"--target", dir, "-r", filepath.Join(dir, name+".txt"))
-	})
+	dir := installed(t, "python3", filepath.Join("testdata", "tools", name+".txt"))
 	return tools{dir: dir, env: []string{"PYTHONPATH=" + dir, "PYTHONDONTWRITEBYTECODE="}} // compiled once, in dir
 }
 
-// installed returns a directory below build/tools with these files, in which install has run.
-func installed(t *testing.T, program string, files []string, install func(dir string) *exec.Cmd) string {
+// installed returns the directory below build/tools that has the packages which these files list.
+func installed(t *testing.T, program string, files ...string) string {
 	t.Helper()
 	if _, err := exec.LookPath(program); err != nil {
 		without(t, err)
@@ -77,29 +59,9 @@ func installed(t *testing.T, program string, files []string, install func(dir st
 	if err != nil {
 		t.Fatal(err)
 	}
-	installing.Lock() // parallel installs would be no faster
-	defer installing.Unlock()
-	done := filepath.Join(dir, "installed")
-	if _, err := os.Stat(done); err == nil {
-		return dir
-	}
-	if err := errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o755)); err != nil {
-		t.Fatal(err)
-	}
-	for _, f := range files {
-		data, err := os.ReadFile(f)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(filepath.Join(dir, filepath.Base(f)), data, 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if out, err := install(dir).CombinedOutput(); err != nil {
-		without(t, errors.New(err.Error()+": "+string(out)))
-	}
-	if err := os.WriteFile(done, nil, 0o644); err != nil {
-		t.Fatal(err)
+
+	if _, err := os.Stat(filepath.Join(dir, "installed")); err != nil {
+		without(t, fmt.Errorf("the packages of %s are not installed", files[0]))
 	}
 	return dir
 }
@@ -109,7 +71,7 @@ func without(t *testing.T, err error) {
 	if os.Getenv("GRANARY_TEST_REQUIRE_TOOLS") != "" {
 		t.Fatal(err)
 	}
-	t.Skip("packages of other clients are not to be had here: ", err)
+	t.Skipf("%v; make test-integration installs packages if it finds Node.js 20 and pip", err)
 }
 
 // run runs a script and returns its output. A failing script fails the test.

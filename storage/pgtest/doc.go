@@ -1,5 +1,5 @@
 // Package pgtest gives tests a private PostgreSQL server. It runs in a temporary folder, from the binaries of
-// the Debian package, and is stopped by its process ID when the tests end. It uses no system cluster, fixed
+// an installed version, and is stopped by its process ID when the tests end. It uses no system cluster, fixed
 // port or shared folder.
 //
 //	var pg = pgtest.New(pgtest.Options{Migrate: migrate})   // in TestMain
@@ -10,11 +10,9 @@
 // database is migrated once and cloned for each test. Every server has a random password, which its URLs
 // include.
 //
-// If the binaries are missing and the tests run as root on a Debian-like system, the package postgresql is
-// installed, with a message on standard error and without the cluster that Debian would start. If that is not
-// possible the test is skipped, or fails if GRANARY_TEST_REQUIRE_POSTGRES is set. A build that relies on these
-// tests should set it. GRANARY_TEST_POSTGRES_BIN names a folder of binaries to use instead, for example of
-// another major version.
+// The binaries are those in the folder GRANARY_TEST_POSTGRES_BIN, in PATH, or of the newest Debian package. This
+// package installs nothing; deploy/provide.sh does. Without them a test is skipped, or fails if
+// GRANARY_TEST_REQUIRE_POSTGRES is set. A build that relies on these tests should set it.
 //
 // PostgreSQL does not run as root, so tests that do run it as the user postgres, or else nobody. On Linux the
 // server dies with the process that started it, even if that process is killed. Only its folder then remains.

@@ -80,10 +80,10 @@ func (h *Harness) Server(t testing.TB) *Server {
 	return h.server
 }
 
-// Require ends a test as [SkipWithout] does, unless PostgreSQL is installed or can be.
+// Require ends a test as [SkipWithout] does, unless PostgreSQL is installed.
 func Require(t testing.TB) {
 	t.Helper()
-	_, err := findBinaries(t.Context())
+	_, err := findBinaries(debianFolders)
 	SkipWithout(t, err)
 }
 

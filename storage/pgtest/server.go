@@ -51,7 +51,7 @@ type Server struct {
 // Start makes and starts a server: a fresh cluster in a temporary folder.
 // Stop it when done.
 func Start(ctx context.Context, opts Options) (*Server, error) {
-	bin, err := findBinaries(ctx)
+	bin, err := findBinaries(debianFolders)
 	if err != nil {
 		return nil, err
 	}

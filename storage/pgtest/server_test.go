@@ -3,12 +3,12 @@
 package pgtest
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
-	"slices"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -176,65 +176,77 @@ func TestEachTestGetsACloneOfTheTemplate(t *testing.T) {
 	})
 }
 
-func TestMissingServerIsInstalledWithoutACluster(t *testing.T) {
-	dir := t.TempDir()
-	var printed bytes.Buffer
-	var ran []string
-	m := machine{
-		glob: filepath.Join(dir, "pg", "*", "bin"), clusterConf: filepath.Join(dir, "etc", "createcluster.conf"),
-		root: true, stderr: &printed,
+// fakeInstallation runs the setup script's installation with an apt-get whose package lists are old.
+const fakeInstallation = `. ../../deploy/provide.sh
+can_install() { true; }
+as_root() { "$@"; }
+apt_get() {
+	echo "apt-get $*"
+	[ "$*" != "install postgresql" ] || cat "$CONFIGURATION"
+	[ "$1" != update ] || updated=$NETWORK
+	[ "$updated" = up ]
+}
+install_postgres "$CONFIGURATION"`
+
+func TestSetupInstallsTheServerWithoutACluster(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("packages are installed only on Debian")
 	}
-	m.run = func(_ context.Context, name string, args ...string) error {
-		ran = append(ran, name+" "+args[len(args)-1])
-		conf, _ := os.ReadFile(m.clusterConf)
-		switch args[len(args)-1] {
-		case "postgresql-common":
-			if len(ran) == 1 {
-				return errors.New("package lists are old")
-			}
-			_ = os.MkdirAll(filepath.Dir(m.clusterConf), 0o755)
-			return os.WriteFile(
-				m.clusterConf,
-				[]byte("#create_main_cluster = true\ncreate_main_cluster = true\nssl = on\n"),
-				0o600,
-			)
-		case "postgresql":
-			if !strings.Contains(string(conf), "\ncreate_main_cluster = false\n") ||
-				strings.Contains(string(conf),
-					"\ncreate_main_cluster = true") || !strings.Contains(string(conf), "ssl = on") {
-				t.Errorf("configuration before the installation: %s", conf)
-			}
-			fakeServer(t, filepath.Join(dir, "pg", "15", "bin"))
-		}
-		return nil
+	config := filepath.Join(t.TempDir(), "createcluster.conf")
+	if err := os.WriteFile(config, []byte("ssl = on\ncreate_main_cluster = true\n"), 0o600); err != nil {
+		t.Fatal(err)
 	}
-	got, err := m.binaries(t.Context())
-	if err != nil || got != filepath.Join(dir, "pg", "15", "bin") {
-		t.Fatal(got, err)
+	install := func(network string) ([]byte, error) {
+		cmd := exec.CommandContext(t.Context(), "bash", "-c", fakeInstallation)
+		cmd.Env = append(os.Environ(), "CONFIGURATION="+config, "NETWORK="+network)
+		return cmd.CombinedOutput()
 	}
-	want := []string{"apt-get postgresql-common", "apt-get update", "apt-get postgresql-common", "apt-get postgresql"}
-	if !slices.Equal(ran, want) {
-		t.Fatalf("ran %q", ran)
+
+	if out, err := install("down"); err == nil {
+		t.Errorf("a failed installation succeeds:\n%s", out)
 	}
-	if !strings.Contains(printed.String(), "installing the Debian package postgresql") {
-		t.Fatalf("said %q", printed.String())
-	}
-	fakeServer(t, filepath.Join(dir, "pg", "9.6", "bin")) // older, though later in the alphabet
-	if got, _ = m.binaries(t.Context()); got != filepath.Join(dir, "pg", "15", "bin") {
-		t.Fatalf("chose %s", got)
+
+	const want = `setup: installing the Debian packages postgresql-common
+apt-get install postgresql-common
+apt-get update
+apt-get install postgresql-common
+setup: installing the Debian packages postgresql
+apt-get install postgresql
+ssl = on
+create_main_cluster = false
+`
+	if out, err := install("up"); err != nil || string(out) != want {
+		t.Errorf("%v:\n%s", err, out)
 	}
 }
 
-func TestFailedInstallationIsErrNoServer(t *testing.T) {
-	m := machine{glob: filepath.Join(t.TempDir(), "*"), stderr: &bytes.Buffer{}}
-	if _, err := m.binaries(t.Context()); !errors.Is(err, ErrNoServer) {
+func TestBinariesAreFoundByVariablePathAndVersion(t *testing.T) {
+	dir, err := filepath.EvalSymlinks(t.TempDir())
+	if err != nil {
 		t.Fatal(err)
 	}
-	m.root = true
-	m.run = func(context.Context, string, ...string) error { return errors.New("no network") }
-	if _, err := m.binaries(t.Context()); !errors.Is(err, ErrNoServer) || !strings.Contains(err.Error(), "no network") {
+	t.Setenv(EnvBinaries, "")
+	t.Setenv("PATH", dir)
+	expect := func(want string, wantErr error) {
+		t.Helper()
+		if got, err := findBinaries(dir + "/*/bin"); got != want || !errors.Is(err, wantErr) {
+			t.Errorf("found %q (%v), want %q (%v)", got, err, want, wantErr)
+		}
+	}
+
+	expect("", ErrNoServer)
+
+	fakeServer(t, dir+"/15/bin")
+	fakeServer(t, dir+"/9.6/bin") // older, though later in the alphabet
+	expect(dir+"/15/bin", nil)
+
+	if err := os.Symlink(dir+"/9.6/bin/initdb", dir+"/initdb"); err != nil {
 		t.Fatal(err)
 	}
+	expect(dir+"/9.6/bin", nil)
+
+	t.Setenv(EnvBinaries, "/chosen")
+	expect("/chosen", nil)
 }
 
 func fakeServer(t *testing.T, dir string) {

@@ -5,9 +5,8 @@
 //	primary, replica, sentinel := redistest.StartSentinel(t) // with a Sentinel that watches them
 //	servers := redistest.StartCluster(t)                     // a cluster of three
 //
-// If redis-server is missing and the tests run as root on a Debian-like system, the package redis-tools is
-// installed, which contains the program and starts no service. If that is not possible the test is skipped, or
-// fails if GRANARY_TEST_REQUIRE_REDIS is set. A build that relies on these tests should set it.
+// The program is redis-server in PATH, or that of the Debian package redis-tools, which deploy/provide.sh installs.
+// Without it a test is skipped, or fails if GRANARY_TEST_REQUIRE_REDIS is set.
 //
 // On Linux a server dies with the process that started it, even if that process is killed. Only its folder then
 // remains.

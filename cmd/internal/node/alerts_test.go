@@ -190,7 +190,7 @@ func TestF1_DocsListAllMetrics(t *testing.T) {
 	}
 }
 
-// prometheusTool finds a Prometheus program in build/, where make test installs it, or in PATH.
+// prometheusTool finds a Prometheus program in build/, where make test-integration installs it, or in PATH.
 func prometheusTool(t *testing.T, program string) string {
 	t.Helper()
 	path, err := exec.LookPath(filepath.Join(repository, "build", program))

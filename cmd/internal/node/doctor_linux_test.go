@@ -12,11 +12,14 @@ import (
 
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
+	"granary.dev/granary/internal/testkit/privileged"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // mountSmallDisk mounts a file system of 64 MiB on dir until the test ends.
 func mountSmallDisk(t *testing.T, dir string) {
+	privileged.Require(t)
+
 	ok(0, os.MkdirAll(dir, 0o700))(t)
 	if err := unix.Mount("none", dir, "tmpfs", 0, "size=64m"); err != nil {
 		t.Skip("no file system can be mounted here: ", err)

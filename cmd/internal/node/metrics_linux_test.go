@@ -11,11 +11,14 @@ import (
 
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
+	"granary.dev/granary/internal/testkit/privileged"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // F4, I1: while the audit log cannot be written, calls fail, and metrics show it.
 func TestF4_AuditThatCannotBeWrittenIsCounted_I1(t *testing.T) {
+	privileged.Require(t)
+
 	var dir string
 	s := nodetest.Start(t, func(c *node.Config) {
 		dir = filepath.Join(c.Data, "audit")

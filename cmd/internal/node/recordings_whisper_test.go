@@ -21,7 +21,7 @@ import (
 // whisperPart is the length of a part, which fits in the reduced audio context of [startWhisper].
 const whisperPart = 20 * time.Second
 
-// startWhisper starts whisper.cpp from the directory that deploy/test.sh prepares, and returns its URL.
+// startWhisper starts whisper.cpp from the directory that deploy/provide.sh prepares, and returns its URL.
 func startWhisper(t *testing.T) string {
 	dir := os.Getenv("GRANARY_TEST_WHISPER")
 	if _, err := exec.LookPath("espeak-ng"); err != nil || dir == "" {

@@ -14,7 +14,7 @@ import (
 )
 
 // Rclone runs "rclone serve" with arguments until the test ends, and returns its address. It skips the test
-// unless GRANARY_TEST_RCLONE names the program, which deploy/test.sh arranges.
+// unless GRANARY_TEST_RCLONE names the program, which deploy/provide.sh arranges.
 //
 // Call refresh after changing the served files on disk: it empties rclone's directory cache. That cache cannot
 // be turned off, because with --dir-cache-time 0 its expiry timers spin and starve requests.

@@ -50,7 +50,7 @@ type instance struct {
 	dir      string // has cert.pem and key.pem
 }
 
-// newInstance skips the test unless GRANARY_TEST_SERVERS names the packages, which deploy/test.sh arranges.
+// newInstance skips the test unless GRANARY_TEST_SERVERS names the packages, which deploy/provide.sh arranges.
 func newInstance(t testing.TB) *instance {
 	packages := os.Getenv("GRANARY_TEST_SERVERS")
 	if packages == "" {

@@ -1,6 +1,7 @@
-// Package testsize divides tests between two tiers.
+// Package testsize sets the long tier of tests apart.
 //
-// `make test` runs each scenario once, at a small size. `make test-long` sets GRANARY_TEST_LONG=1 and adds
+// `make test` and `make test-integration` run each test once, at a small size.
+// `make test-long` sets GRANARY_TEST_LONG=1 and adds
 // repetition: more seeds and crash points, full sizes, and the same scenario over every store and protocol.
 // The long tier runs all tests without the race detector first. Repetition shows the detector no new code,
 // so sizes are always reduced under it.
@@ -20,7 +21,7 @@ func Of[T any](full, reduced T) T {
 }
 
 // Long skips a test outside the long tier. It is for tests that repeat, with another store, protocol or size,
-// or through a whole cluster, what tests of `make test` prove.
+// or through a whole cluster, what the other tiers prove.
 func Long(t testing.TB) {
 	t.Helper()
 	if !isLong() {

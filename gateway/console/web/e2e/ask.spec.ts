@@ -101,7 +101,7 @@ for (const [label, program] of [
   ["Python", "python3"],
 ] as const) {
   test(`J1: what is copied as ${label} asks the same @long`, async ({ page, admin, open }) => {
-    test.skip(label === "Python" && !env.PYTHONPATH, "make test brings the client for Python");
+    test.skip(label === "Python" && !env.PYTHONPATH, "deploy/e2e brings the client for Python");
     const q = 'it\'s "soup" $(echo no) 100% & \\ 🍮';
     await open(
       `/kbs/handbook/search?${new URLSearchParams({ q, filter: 'type = "text/markdown"', mode: "keyword", hits: "1", copy: "1" })}`,

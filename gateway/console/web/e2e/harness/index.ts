@@ -76,7 +76,7 @@ export const test = isolatedTest.extend({
   },
 });
 
-/** `make test` checks each width and each colour scheme once, and takes no screenshots. */
+/** `make test-integration` checks each width and each colour scheme once, and takes no screenshots. */
 const quick = process.env.CONSOLE_TEST_QUICK === "1";
 
 /** Without it, a quick run leaves out the accessibility rules in the dark scheme. */
