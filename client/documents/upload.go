@@ -8,6 +8,7 @@ import (
 	"connectrpc.com/connect/v2"
 
 	"granary.dev/granary/client/bodylimit"
+	"granary.dev/granary/client/streamio"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -20,8 +21,8 @@ func (c Calls) UploadParts(ctx context.Context, content io.Reader, partBytes int
 	upload := partUpload{calls: c, partBytes: partBytes}
 	buffer := make([]byte, partBytes)
 	for isLast := false; !isLast; {
-		n, err := io.ReadFull(content, buffer)
-		if isLast = errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF); err != nil && !isLast {
+		var n int
+		if n, isLast, err = streamio.ReadPart(content, buffer); err != nil {
 			return "", err
 		}
 		if err := upload.add(ctx, buffer[:n]); err != nil {

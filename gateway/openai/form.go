@@ -9,6 +9,8 @@ import (
 	"path"
 	"strings"
 
+	"granary.dev/granary/client/streamio"
+	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/gateway/openai/wire"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -31,7 +33,7 @@ type form struct {
 // receive reads a form with a file in the named field. Fields may come in any order: the Node.js client sends the file
 // first.
 func (s *server) receive(r *http.Request, field string) (*form, error) {
-	reader, err := r.MultipartReader()
+	reader, err := inprocess.MultipartReader(r)
 	if err != nil {
 		return nil, wire.Invalid(
 			field,
@@ -106,26 +108,16 @@ func (s *server) store(ctx context.Context, from io.Reader) (*v1.UploadPartRespo
 	// buffers suffice.
 	buf, other := make([]byte, piece), make([]byte, piece)
 	for ; ; buf, other = other, buf {
-		n, err := fill(from, buf)
-		if err != nil && !errors.Is(err, io.EOF) {
+		n, isLast, err := streamio.ReadPart(from, buf)
+		if err != nil {
 			return nil, brokenForm(err)
 		}
 		if n > 0 && stream.Send(&v1.UploadPartRequest{Data: buf[:n]}) != nil {
 			break // the response has the error
 		}
-		if err != nil {
+		if isLast {
 			break
 		}
 	}
 	return stream.CloseAndReceive()
-}
-
-// fill reads until buf is full or the reader ends. io.ReadFull cannot distinguish a complete part from a truncated one.
-func fill(r io.Reader, buf []byte) (n int, err error) {
-	for n < len(buf) && err == nil {
-		var more int
-		more, err = r.Read(buf[n:])
-		n += more
-	}
-	return n, err
 }

@@ -11,6 +11,8 @@ import (
 	"hash/crc32"
 	"io"
 	"slices"
+
+	"granary.dev/granary/client/streamio"
 )
 
 // Writer writes a backup. After an error, discard the output.
@@ -120,17 +122,14 @@ func (w *Writer) HasBlob() bool { return w.usesPacks() && w.increment.reused }
 func (w *Writer) writeParts(tenant, id any, body io.Reader) error {
 	data := make([]byte, BlobPartSize)
 	for part := int64(0); ; part++ {
-		n, err := io.ReadFull(body, data)
-		if errors.Is(err, io.EOF) {
-			return nil
+		n, isLast, err := streamio.ReadPart(body, data)
+		if err != nil || n == 0 {
+			return err
 		}
 		if part == 0 && n == 1 && w.usesPacks() { // the lost object may be recovered before the next backup
 			w.increment.preventReuse()
 		}
-		if err == nil || errors.Is(err, io.ErrUnexpectedEOF) {
-			err = w.writeRow([]any{tenant, id, part, data[:n]})
-		}
-		if err != nil {
+		if err := w.writeRow([]any{tenant, id, part, data[:n]}); err != nil || isLast {
 			return err
 		}
 	}

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 
 	"github.com/jackc/pgx/v5"
 
+	"granary.dev/granary/client/streamio"
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
@@ -92,13 +92,13 @@ func (s *Store) SwapBlob(ctx context.Context, swap storeapi.BlobSwap) (bool, err
 		}
 		part, parts := make([]byte, blobPart), int64(0)
 		for ; ; parts++ {
-			n, err := io.ReadFull(swap.Body, part)
-			if errors.Is(err, io.EOF) {
-				break
-			}
-			if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
+			n, _, err := streamio.ReadPart(swap.Body, part)
+			if err != nil {
 				sourceErr = err
 				return errBlobChanged
+			}
+			if n == 0 {
+				break
 			}
 			if _, err := tx.Exec(ctx, `INSERT INTO blob_parts (tenant, id, part, data) VALUES ($1, $2, $3, $4)`,
 				swap.Tenant, swap.ID, parts, part[:n]); err != nil {

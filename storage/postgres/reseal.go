@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"granary.dev/granary/client/streamio"
 	"granary.dev/granary/internal/domain/storeapi"
 )
 
@@ -201,8 +202,9 @@ func (s *Store) PutSealedBlob(
 		part := make([]byte, blobPart)
 		for n := int64(0); err == nil && n < parts; n++ {
 			var got int
-			if got, err = io.ReadFull(r, part); errors.Is(err, io.ErrUnexpectedEOF) && n == parts-1 {
-				err = nil
+			got, _, err = streamio.ReadPart(r, part)
+			if isShort := got == 0 || got < len(part) && n < parts-1; err == nil && isShort {
+				err = io.ErrUnexpectedEOF
 			}
 			if err != nil {
 				break

@@ -13,6 +13,7 @@ import (
 
 	"github.com/tink-crypto/tink-go/v2/keyset"
 
+	"granary.dev/granary/client/streamio"
 	"granary.dev/granary/internal/ctxtime"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/codec"
@@ -345,11 +346,11 @@ func (s *Store) resealBlob(ctx context.Context, k *keys, b storeapi.SealedBlob) 
 	}
 	buf := make([]byte, frameSize)
 	r.read = func() ([]byte, error) {
-		n, err := io.ReadFull(body, buf)
-		if err != nil && (r.left > 1 || !isTruncated(err)) {
-			return nil, err
+		n, isLast, err := streamio.ReadPart(body, buf)
+		if isLast && r.left > 1 {
+			err = io.ErrUnexpectedEOF
 		}
-		return buf[:n], nil
+		return buf[:n], err
 	}
 	return s.PutSealedBlob(ctx, k.tenant, b, r, note)
 }

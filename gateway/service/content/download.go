@@ -6,6 +6,7 @@ import (
 	"io"
 	"strings"
 
+	"granary.dev/granary/client/streamio"
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/domain/apierror"
@@ -125,8 +126,8 @@ func sendPieces(ctx context.Context, body io.Reader, send func(piece []byte, fir
 	for first := true; ; first = false {
 		// Allocate a buffer per message, because an in-process client copies it after it is sent.
 		piece := make([]byte, rpc.PieceBytes)
-		n, err := io.ReadFull(body, piece)
-		if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
+		n, isLast, err := streamio.ReadPart(body, piece)
+		if err != nil {
 			return err
 		}
 		if n > 0 || first {
@@ -134,7 +135,7 @@ func sendPieces(ctx context.Context, body io.Reader, send func(piece []byte, fir
 				return err
 			}
 		}
-		if err != nil { // the end
+		if isLast {
 			return nil
 		}
 	}

@@ -1,7 +1,6 @@
 package cmdutil
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -11,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"granary.dev/granary/client"
+	"granary.dev/granary/client/streamio"
 	"granary.dev/granary/cmd/internal/cli/output"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -192,21 +192,28 @@ func Upload[M, R any, S ClientStream[M, R]](
 	size int,
 	message func([]byte) M,
 ) (res R, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // makes the server discard an incomplete upload
+
 	stream, err := open(ctx)
 	if err != nil {
 		return res, err
 	}
 
 	err = stream.Send(first)
-	for part := make([]byte, size); err == nil; {
+	part := make([]byte, size)
+	for isLast := false; err == nil && !isLast; {
 		var n int
-		if n, err = io.ReadFull(body, part); n > 0 {
-			err = cmp.Or(stream.Send(message(part[:n])), err)
+		if n, isLast, err = streamio.ReadPart(body, part); err != nil {
+			return res, err
+		}
+		if n > 0 {
+			err = stream.Send(message(part[:n]))
 		}
 	}
 
-	if errors.Is(err, io.EOF) ||
-		errors.Is(err, io.ErrUnexpectedEOF) { // Send also returns EOF after an early response, which has the reason
+	// Send returns EOF after an early response, which has the reason.
+	if err == nil || errors.Is(err, io.EOF) {
 		return stream.CloseAndReceive()
 	}
 
