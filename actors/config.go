@@ -57,6 +57,7 @@ type Config struct {
 // Storage is where grains keep their state, and the caches in front of it.
 type Storage struct {
 	Store     storeapi.Store
+	Rewriter  storeapi.Rewriter
 	Blobs     storeapi.BlobStore
 	Chunks    storeapi.ChunkStore
 	Counters  storeapi.CounterStore

@@ -15,6 +15,7 @@ import (
 	"granary.dev/granary/actors/models"
 	"granary.dev/granary/actors/multisearch"
 	"granary.dev/granary/actors/offload"
+	"granary.dev/granary/actors/redaction"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/actors/sourcesync"
@@ -127,6 +128,7 @@ func New(d Config) *Grains {
 		OnLongLoad:  d.OnLongLoad,
 		Busy:        func() bool { return !d.Slots.Idle() || g.searcher.Busy() },
 	})
+	redactor := redaction.Redactor{Rewriter: d.Rewriter, Index: d.Store}
 	g.kbs = &kbgrain.Config{
 		Config:   g.core,
 		Queues:   g.queues,
@@ -135,6 +137,7 @@ func New(d Config) *Grains {
 		Vectors:  d.Vectors,
 		TTLStore: d.TTLStore,
 		Files:    d.Files,
+		Redactor: redactor,
 		Cache:    d.Cache,
 		Indexes:  indexes,
 		Models:   offered,
@@ -171,6 +174,7 @@ func New(d Config) *Grains {
 		Directory:  d.Directory,
 		TTLStore:   d.TTLStore,
 		Files:      d.Files,
+		Redactor:   redactor,
 		Receipts:   d.Receipts,
 		Usage:      d.Usage,
 		Shredder:   d.Shredder,
@@ -226,6 +230,16 @@ func (g *Grains) New(kind, tenant, id string) actor.Actor {
 // Preload loads a knowledge base that this node is expected to own soon, see [kbgrain.Preload].
 func (g *Grains) Preload(ctx context.Context, kind, tenant, id string, loaded func()) error {
 	return kbgrain.Preload(ctx, g.kbs, storeapi.Identity{Kind: kind, Tenant: tenant, ID: id}, loaded)
+}
+
+// BackfillRedactions runs a [redaction.Backfill].
+func (g *Grains) BackfillRedactions(ctx context.Context) {
+	redaction.Backfill{
+		Redactor:  g.kbs.Redactor,
+		Core:      g.core,
+		Directory: g.cfg.Directory,
+		Progress:  g.cfg.TTLStore,
+	}.Run(ctx)
 }
 
 // Failures returns the tracker of grains that cannot be loaded or written.

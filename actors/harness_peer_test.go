@@ -121,6 +121,7 @@ func (p *peer) boot() {
 			NewVectors: p.tc.newVectors,
 			Receipts:   p.tc.store,
 			Store:      &faultyStore{g, f, nil},
+			Rewriter:   faultyRewriter{p.tc.store, f},
 			Blobs:      &faultyBlobs{p.tc.store, f},
 			Counters:   p.tc.store,
 			Directory:  p.tc.store,

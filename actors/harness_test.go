@@ -153,6 +153,7 @@ func (env *testEnv) start() {
 		Storage: actors.Storage{
 			Receipts:  env.store,
 			Store:     &faultyStore{env.store, f, &env.wakeups},
+			Rewriter:  faultyRewriter{env.store, f},
 			Blobs:     &faultyBlobs{env.store, f},
 			Counters:  env.store,
 			Directory: env.store,

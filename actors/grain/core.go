@@ -110,6 +110,7 @@ type Core struct {
 	broken      error     // why this activation ended; no decision follows
 	cancelPhase func()    // cancels the running load, recovery or release
 	drainTimer  *time.Timer
+	lastSave    chan struct{} // closed when the newest background save has ended
 }
 
 // Init binds the core to its grain. Call it once, before the actor starts.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -16,14 +17,19 @@ import (
 type Frozen struct {
 	Encode func() ([]byte, error)
 	Parts  []kb.Part // that the snapshot refers to; nil unless it is paged
+
+	Overwrite bool // also write the parts that the store already has
 }
+
+// JournalIndexPrefix starts the names of the parts that index a grain's journal. No snapshot refers to them.
+const JournalIndexPrefix = "journal-"
 
 // FreezeKB freezes a knowledge base in the best form that a stored format has. See [kb.KB.FreezePaged] for swept.
 func FreezeKB(k *kb.KB, format int, swept bool) *Frozen {
 	switch {
 	case kb.Allows(format, kb.FeaturePagedSnapshots) && k.IsPaged():
 		encode, parts := k.FreezePaged(swept)
-		return &Frozen{encode, parts}
+		return &Frozen{Encode: encode, Parts: parts}
 	case kb.Allows(format, kb.FeatureCompactEncoding):
 		return &Frozen{Encode: k.FreezePacked()}
 	}
@@ -73,11 +79,13 @@ func (s *Frozen) saveParts(
 	if err != nil {
 		return nil, err
 	}
+	stored = slices.DeleteFunc(stored, func(name string) bool { return strings.HasPrefix(name, JournalIndexPrefix) })
 	slices.Sort(stored)
+
 	used := make(map[string]bool, len(s.Parts))
 	for _, p := range s.Parts {
 		used[p.Name] = true
-		if _, found := slices.BinarySearch(stored, p.Name); found {
+		if _, found := slices.BinarySearch(stored, p.Name); found && !s.Overwrite {
 			continue
 		}
 		data, err := p.Encode()
@@ -143,8 +151,57 @@ func (c *Core) Checkpoint(every int64) {
 	if state := c.grain.Freeze(); state != nil {
 		snap := c.SnapshotPosition()
 		c.snapshot = snap.Seq // prevents concurrent saves; the next checkpoint makes up for a failure
-		go c.save(c.fence, snap, state, loadTimeout)
+		fence := c.fence
+		c.saveInOrder(func() { c.save(fence, snap, state, loadTimeout) })
 	}
+}
+
+// replaceTimeout lets a snapshot write all pages of a large knowledge base.
+const replaceTimeout = 5 * time.Minute
+
+// ReplaceSnapshot saves the decided state as soon as it is committed, and calls done on any goroutine. After a success,
+// the store has nothing of any earlier snapshot.
+func (c *Core) ReplaceSnapshot(ctx context.Context, state *Frozen, done func(error)) {
+	if state.Parts == nil {
+		state.Parts = []kb.Part{} // deletes those that an interrupted save has left
+	}
+
+	// The save takes its turn now: one of a later state must not run first.
+	fence, at := c.fence, storeapi.Snapshot{Seq: c.head, Hash: c.hash}
+	committed := make(chan error, 1)
+	c.AfterCommitted(func(err error) { committed <- err })
+
+	c.saveInOrder(func() {
+		ctx, cancel := context.WithTimeout(ctx, replaceTimeout)
+		defer cancel()
+
+		var err error
+		select {
+		case err = <-committed:
+		case <-ctx.Done():
+			err = ctx.Err()
+		}
+
+		if err == nil {
+			err = state.Save(ctx, c.cfg.Store, fence, at)
+		}
+		done(err)
+	})
+}
+
+// saveInOrder runs a save in the background, after the earlier ones. A slow one could otherwise store a page that an
+// erasure has just replaced.
+func (c *Core) saveInOrder(save func()) {
+	previous, finished := c.lastSave, make(chan struct{})
+	c.lastSave = finished
+
+	go func() {
+		defer close(finished)
+		if previous != nil {
+			<-previous
+		}
+		save()
+	}()
 }
 
 // MarkJournalErased records that the journal is erased up to seq, leaving only a snapshot.

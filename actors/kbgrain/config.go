@@ -18,6 +18,7 @@ import (
 	"granary.dev/granary/actors/kbindex"
 	"granary.dev/granary/actors/kbtables"
 	"granary.dev/granary/actors/models"
+	"granary.dev/granary/actors/redaction"
 	"granary.dev/granary/actors/retrieval"
 	"granary.dev/granary/actors/sched"
 	"granary.dev/granary/actors/sourcesync"
@@ -35,6 +36,7 @@ type Config struct {
 	Vectors  storeapi.VectorStore // external vector store; nil: none
 	TTLStore storeapi.TTLStore
 	Files    storeapi.FileStore
+	Redactor redaction.Redactor
 	Queues   *sched.Queues
 	Cache    *cache.Cache // nil: nothing is cached
 	Indexes  *kbindex.Factory

@@ -8,6 +8,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/actors/redaction"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
@@ -225,6 +226,11 @@ func (b *base) whenCreated(c grain.Call, f func()) {
 // handleWake resumes the work of due wake-up rows. It does not wait for that work.
 func (g *kbGrain) handleWake(c grain.Call, m *nodev1.KnowledgeBaseCall) {
 	keys := m.GetWake().GetKeys()
+	if slices.Contains(keys, redaction.WakeBackfill) {
+		g.ensureWork().redactor.backfill(c)
+		return
+	}
+
 	g.Tell(&wakeMsg{
 		erasing: slices.Contains(keys, storeapi.WakeErasing),
 		work:    slices.Contains(keys, grain.WakeWork),

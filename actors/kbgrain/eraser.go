@@ -3,6 +3,7 @@ package kbgrain
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"granary.dev/granary/actors/grain"
@@ -23,12 +24,15 @@ const (
 	// A batch of small documents grows up to these bounds, because its commits would cost more than its rows.
 	maxEraseBatch      = 256
 	maxEraseBatchBytes = 4 << 20
+	// maxRedactAhead is how many waiting documents are redacted with a batch. A redaction's cost hardly depends on
+	// their number, so a mass deletion should need few.
+	maxRedactAhead = 8192
 	// snapshotPoll is the interval between checks whether an index snapshot has been saved.
 	snapshotPoll = 100 * time.Millisecond
 )
 
 // eraser erases deleted documents and deleted knowledge bases, and signs the erasure receipts. Each erasure has
-// three steps: count the data and commit the counts, remove the data, and commit the end with the receipt. The
+// three steps: count the data and commit the counts, remove and redact it, and commit the end with the receipt. The
 // next activation repeats an interrupted step, so the receipt always has the counts of the first attempt.
 type eraser struct {
 	part
@@ -36,6 +40,7 @@ type eraser struct {
 	index     *kbindex.Manager
 	collector *collector
 	quota     *storageQuota
+	redactor  *redactor
 	registrar *registrar
 	searchLog *searchLog
 	notifier  *notifier
@@ -250,7 +255,24 @@ func (e *eraser) removeBatch(batch []deletion) {
 			return
 		}
 		e.index.MarkErased(shardsRemoved)
+		e.redactBatch(batch)
+	})
+}
+
+// redactBatch finishes a batch once the store no longer describes its documents.
+func (e *eraser) redactBatch(batch []deletion) {
+	if !slices.ContainsFunc(e.stillDeleting(batch), e.redactor.isPending) {
 		e.finishBatch(batch)
+		return
+	}
+
+	ahead := e.queue[:min(len(e.queue), maxRedactAhead)]
+	e.redactor.redact(e.stillDeleting(slices.Concat(batch, ahead)), func(err error) {
+		if err != nil {
+			e.tasks.retryCleanup("documents not erased yet; will retry", err, func() { e.redactBatch(batch) })
+			return
+		}
+		e.redactBatch(batch)
 	})
 }
 
@@ -259,6 +281,7 @@ func (e *eraser) finishBatch(batch []deletion) {
 	var events []kb.Event
 	var receipts []storeapi.Receipt
 	for _, d := range e.stillDeleting(batch) {
+		e.redactor.forget(d)
 		ev := &kb.DocumentDeleted{ID: d.ID}
 		del := d.Deletion()
 		if p, err := e.signReceipt(wire.DocumentName(e.ID().ID, d.ID), d.ID, &del); err != nil {

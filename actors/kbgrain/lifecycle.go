@@ -92,6 +92,7 @@ func (g *kbGrain) AfterCommit(ctx actor.Context, done []*grain.Write) {
 	w.index.ApplyCommits(done)
 	w.quota.releaseFreed(done)
 	w.rebuilder.trackCommits(done)
+	w.redactor.trackCommits(done)
 	for _, wr := range done {
 		for _, e := range wr.Effects {
 			w.index.DropStaleOverlays(e.Event)

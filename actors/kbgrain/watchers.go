@@ -12,6 +12,7 @@ import (
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/event"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/storeapi"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -128,6 +129,7 @@ func (w *watchers) replyFromJournal(wt *watcher, after int64) {
 	}
 	result := w.emptyResult(wt)
 	upTo, restricted := w.Committed(), wt.reader != nil && w.kb.Access.InUse()
+	docs := w.kb.Documents.View()
 	go func() {
 		page, err := w.cfg.Store.Events(wt.call.Context(), w.ID(), after, limit)
 		if err != nil {
@@ -146,6 +148,10 @@ func (w *watchers) replyFromJournal(wt *watcher, after int64) {
 			if err != nil {
 				wt.call.Reply(nil, err)
 				return
+			}
+			// The journal is redacted only by the erasure, and not at all while an upgrade can be rolled back.
+			if storeapi.IsRedactable(e.Type) && docs.IsDeleted(kb.Subject(ev), e.Seq) {
+				kb.Redact(ev)
 			}
 			result.Events = append(
 				result.Events,

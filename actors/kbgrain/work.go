@@ -27,6 +27,7 @@ type kbWork struct {
 	switcher  switcher
 	collector collector
 	eraser    eraser
+	redactor  redactor
 	exports   exports
 	watchers  watchers
 	revisions revisionWaiters
@@ -109,12 +110,14 @@ func newWork(g *kbGrain) *kbWork {
 		rebuilder: &w.rebuilder,
 		eraser:    &w.eraser,
 	}
+	w.redactor = redactor{part: p, redacted: make(map[int64]bool)}
 	w.eraser = eraser{
 		part:      p,
 		host:      g,
 		index:     w.index,
 		collector: &w.collector,
 		quota:     &w.quota,
+		redactor:  &w.redactor,
 		registrar: &w.registrar,
 		searchLog: &w.searchLog,
 		notifier:  &w.notifier,

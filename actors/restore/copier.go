@@ -106,6 +106,12 @@ func (c *copier) copyEvent(ctx context.Context, e storeapi.Event) error {
 	if err != nil {
 		return err
 	}
+
+	// The backup of an earlier release still describes the documents that were erased before it.
+	if storeapi.IsRedactable(e.Type) && c.source.Documents.View().IsDeleted(kb.Subject(event), e.Seq) {
+		kb.Redact(event)
+	}
+
 	switch ev := event.(type) {
 	case *kb.Created:
 		ev.UID, ev.Importing = c.uid, kb.RestoreMarker

@@ -2,7 +2,9 @@ package restore
 
 import (
 	"context"
+	"maps"
 	"path"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
@@ -46,6 +48,7 @@ func (j *job) readNewer(
 	}
 	newer, changes := kb.New(id.ID), kb.MetadataChanges{}
 	newer.ResetTo(owner.Erased)
+	lost := make(map[string]bool) // documents whose changes were erased with them
 	err = replayDecoded(
 		ctx,
 		store,
@@ -54,8 +57,14 @@ func (j *job) readNewer(
 		func(e storeapi.Event, decoded kb.Event) (err error) {
 			document := kb.Subject(decoded)
 			before := newer.Document(document)
-			if err = newer.Apply(e.Seq, e.Time, decoded); e.Seq > common {
+			err = newer.Apply(e.Seq, e.Time, decoded)
+
+			switch {
+			case e.Seq <= common:
+			case !storeapi.IsRedacted(e.Type, e.Data):
 				changes.Observe(restored.Document(document), before, newer.Document(document))
+			case setsMetadata(decoded) && restored.Document(document) != nil:
+				lost[document] = true
 			}
 			return err
 		},
@@ -64,7 +73,33 @@ func (j *job) readNewer(
 	if err != nil || isTruncated || newer.Phase() != kb.PhaseActive || newer.Importing() {
 		return nil, nil, err
 	}
+
+	j.warnOfLostMetadata(restored.ID(), slices.Sorted(maps.Keys(lost)))
 	return newer, changes, nil
+}
+
+func setsMetadata(e kb.Event) bool {
+	switch e.(type) {
+	case *kb.DocumentAdded, *kb.DocumentUpdated:
+		return true
+	}
+	return false
+}
+
+// warnOfLostMetadata names the erased documents that come back without their last changes.
+func (j *job) warnOfLostMetadata(knowledgeBase string, ids []string) {
+	ids = slices.DeleteFunc(ids, func(id string) bool {
+		name := wire.DocumentName(knowledgeBase, id)
+		return !slices.ContainsFunc(j.BringBack, func(item string) bool {
+			return item == allItems || strings.HasSuffix(item, name) // a replay's items start with the tenant
+		})
+	})
+
+	if len(ids) > 0 {
+		j.warn("%s: documents that come back with the metadata of the backup, because their later changes "+
+			"were erased with them: %d (%s). Check them if scoped tokens filter by metadata.",
+			knowledgeBase, len(ids), strings.Join(ids[:min(len(ids), maxExamples)], ", "))
+	}
 }
 
 func (j *job) warnOfOmittedMetadata(restored, newer *kb.KB, changes kb.MetadataChanges) {

@@ -6,6 +6,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/models"
+	"granary.dev/granary/actors/redaction"
 	"granary.dev/granary/actors/webhook"
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/domain/storeapi"
@@ -19,6 +20,7 @@ type Config struct {
 	Directory storeapi.Directory
 	TTLStore  storeapi.TTLStore
 	Files     storeapi.FileStore
+	Redactor  redaction.Redactor
 	Receipts  storeapi.ReceiptStore
 	Usage     storeapi.UsageStore // nil: usage is not recorded
 	Shredder  Shredder            // nil: nothing is encrypted

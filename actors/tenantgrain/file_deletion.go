@@ -9,6 +9,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/storeio"
 	"granary.dev/granary/actors/internal/wire"
+	"granary.dev/granary/actors/redaction"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
@@ -68,18 +69,19 @@ func (fs *fileWork) resumeDeletions() {
 			continue
 		}
 		fs.deleting[f.ID] = true
+		fence := fs.Fence()
 		go func() {
 			ctx, cancel := context.WithTimeout(context.Background(), fileTimeout)
 			defer cancel()
-			err := fs.erase(ctx, f)
+			err := fs.erase(ctx, fence, f)
 			fs.Tell(&filesMsg{fs, func() { fs.finishDeletion(f, err) }})
 		}()
 	}
 }
 
-// erase deletes a file's documents and its blob, in the background. The list of users is complete,
+// erase deletes a file's documents, blob and name, in the background. The list of users is complete,
 // because the file's row is gone and no knowledge base can start to use it.
-func (fs *fileWork) erase(ctx context.Context, f tenant.DeletingFile) error {
+func (fs *fileWork) erase(ctx context.Context, fence storeapi.Fence, f tenant.DeletingFile) error {
 	users, err := storeio.ListAll(func(after string) ([]string, error) {
 		return fs.cfg.Files.FileUsers(ctx, fs.ID().Tenant, f.ID, after, storeio.PageSize)
 	})
@@ -104,6 +106,11 @@ func (fs *fileWork) erase(ctx context.Context, f tenant.DeletingFile) error {
 	}
 	if err := fs.cfg.Store.PurgeDeleted(ctx, fs.ID()); err != nil {
 		return err
+	}
+	if fs.cfg.Allows(kb.FeatureRedaction) { // otherwise the backfill does it
+		if err := fs.cfg.Redactor.Redact(ctx, fence, 1, redaction.Deletions{f.ID: f.Seq}); err != nil {
+			return err
+		}
 	}
 	return fs.cfg.Files.EndFileUses(ctx, fs.ID().Tenant, f.ID)
 }

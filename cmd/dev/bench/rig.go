@@ -97,6 +97,7 @@ func (r *rig) start(ctx context.Context, c rigConfig) error {
 		Tier:   settings.TierEnterprise,
 		Storage: actors.Storage{
 			Store:     r.store,
+			Rewriter:  r.store,
 			Blobs:     r.store,
 			Chunks:    r.store,
 			Counters:  r.store,

@@ -49,6 +49,9 @@ func (n *Node) startGrains(ctx context.Context) error {
 	// The waker resumes unfinished work without waiting for a client's call.
 	n.spawn("waker", n.grains.Waker().Run)
 	n.spawn("format", n.clusterOps.FollowUpgrade)
+	if n.cfg.hasRole(clusterops.RoleHost) {
+		n.spawn("redaction backfill", n.grains.BackfillRedactions)
+	}
 	n.startCheckpoints()
 	n.startMeters()
 	n.spawn("load meter", n.clusterOps.MeasureLoad)
@@ -186,6 +189,7 @@ func (n *Node) newStorage() (s actors.Storage, err error) {
 		Receipts:  n.store,
 		Usage:     n.store,
 		Shredder:  n.sealed,
+		Rewriter:  n.sealed,
 		Full:      n.isDiskFull,
 		Cache:     n.cache,
 	}

@@ -2,10 +2,12 @@ package node_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/cmd/testkit/nodetest"
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/testkit/testsize"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -65,6 +67,7 @@ func TestALargeKnowledgeBaseSurvivesReencryptionAndRestores_N5_O1(t *testing.T) 
 		expect(s, "farm")
 		s.Restart()
 		parts := ok(s.Store().SnapshotParts(ctx, storeapi.Identity{Kind: "kb", Tenant: "dev", ID: "farm"}))(t)
+		parts = slices.DeleteFunc(parts, func(name string) bool { return kb.PartRevision(name) == 0 }) // the index
 		if len(parts) != 9 {
 			t.Errorf("the snapshot has the parts %v", parts)
 		}

@@ -110,6 +110,7 @@ func (x *exporter) journal(listed storeapi.Owner) error {
 	if err := x.put(Item{Journal: begin}); err != nil {
 		return err
 	}
+	redacted := make(unexplainedRedactions)
 	for after := listed.Erased; ; {
 		page, err := x.store.Events(x.ctx, listed.Identity, after, pageSize)
 		if errors.Is(err, storeapi.ErrCorrupt) {
@@ -122,6 +123,7 @@ func (x *exporter) journal(listed storeapi.Owner) error {
 			if err := x.put(Item{Event: exportEvent(e, x.data)}); err != nil {
 				return err
 			}
+			redacted.observe(e)
 			after = e.Seq
 		}
 		if len(page) == 0 {
@@ -134,6 +136,11 @@ func (x *exporter) journal(listed storeapi.Owner) error {
 	}
 	if err != nil {
 		return err
+	}
+	for _, item := range redacted.items(now) {
+		if err := x.put(item); err != nil {
+			return err
+		}
 	}
 	return x.put(Item{JournalEnd: exportJournal(now)})
 }

@@ -104,6 +104,8 @@ type Access struct {
 type Unreadable struct {
 	Chain string `json:"chain"`
 	Seq   int64  `json:"seq"`
+	// Redacted marks an event that was redacted, although no deletion follows it.
+	Redacted bool `json:"redacted,omitempty"`
 }
 
 // End is the end marker. An export without it is truncated.
@@ -121,7 +123,9 @@ func exportEvent(e storeapi.Event, data bool) *Event {
 		RequestID: e.RequestID,
 		Hash:      e.Hash,
 	}
-	if data && !event.HasSecret(e.Type, e.Data) {
+
+	// No hash covers what remains of a redacted event, so an export does not vouch for it.
+	if data && !event.HasSecret(e.Type, e.Data) && !storeapi.IsRedacted(e.Type, e.Data) {
 		out.Data = e.Data
 	} else {
 		out.DataSHA256 = storeapi.DataHash(e.Type, e.Data)
@@ -131,7 +135,7 @@ func exportEvent(e storeapi.Event, data bool) *Event {
 
 func (e *Event) link(prev []byte, id storeapi.Identity) []byte {
 	data := e.DataSHA256
-	if data == nil {
+	if data == nil && !storeapi.IsRedacted(e.Type, e.Data) { // such data is forged, see exportEvent
 		data = storeapi.DataHash(e.Type, e.Data)
 	}
 	return storeapi.LinkData(prev, id, storeapi.Event{

@@ -3,6 +3,7 @@
 package auditchain_test
 
 import (
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"slices"
@@ -252,4 +253,26 @@ func (env *testEnv) forge(query string, args ...any) {
 	if n, err := r.RowsAffected(); err != nil || n != 1 {
 		env.Fatalf("%s changed %d rows, %v", query, n, err)
 	}
+}
+
+// A redaction keeps the chain valid, so it must not be a way to change an event.
+func TestI1_AChangeDisguisedAsARedactionIsNamed(t *testing.T) {
+	each(t, func(env *testEnv) {
+		env.fill()
+		list, err := env.Events(env.Context(), storeapi.Identity{Kind: "kb", Tenant: "acme", ID: "handbook"}, 1, 1)
+		check(env, err)
+		forged := storeapi.Redacted(list[0], []byte(`{"id":"salaries"}`))
+
+		encode := base64.StdEncoding.EncodeToString
+		export := strings.ReplaceAll(string(env.export(true)), encode(list[0].Data), encode(forged))
+		r, err := auditchain.Read(strings.NewReader(export), env.signer.Public())
+		if check(env, err); r.OK() {
+			env.Error("the change of an export is not noticed")
+		}
+
+		env.forge("UPDATE events SET data = $1 WHERE tenant = 'acme' AND id = 'handbook' AND seq = 2", forged)
+		if r := env.verify(); !names(r, "journal/kb/handbook", 2) {
+			env.Errorf("after a change of the store: %v", r.Problems)
+		}
+	})
 }

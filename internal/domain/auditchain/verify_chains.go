@@ -53,6 +53,11 @@ func (v *Verifier) event(e *Event) {
 }
 
 func (v *Verifier) unreadable(u Unreadable) {
+	if u.Redacted {
+		v.problem(u.Chain, u.Seq, "the event was redacted, but its document or file was never deleted")
+		return
+	}
+
 	if strings.HasPrefix(u.Chain, accessesPrefix) {
 		v.problem(u.Chain, u.Seq, "the block of compacted records that ends here was modified")
 	} else {

@@ -161,7 +161,7 @@ func (ds *Documents) resolveByOrigin(r *AddRequest) (*Document, string) {
 	}
 	for _, id := range []string{r.ID, deriveID(r.ID, r.Origin)} {
 		d := ds.get(id)
-		if d == nil || d.Origin == "" || d.Origin == r.Origin { // the last case is a document being deleted
+		if d == nil || d.Origin == "" || d.State == StateDeleting && d.Origin == originDigest(r.Origin) {
 			return d, id
 		}
 	}

@@ -61,6 +61,7 @@ func (k *KB) applyDocument(seq int64, at time.Time, e Event) error {
 		return k.change(seq, at, e.ID, e.Version, StateCancelled, endRun)
 	case *DocumentDeleteRequested:
 		k.Connectors.changeRun(e.Site, func(r *ConnectorRun) { r.Gone++ })
+		k.Generations.state.redactKept(func(id string) bool { return id == e.ID })
 		return k.change(seq, at, e.ID, 0, StateDeleting, func(d *Document) {
 			d.Erasure = &Erasure{By: e.By, At: at, Seq: seq, Expired: e.Expired, Garbage: GarbageBetween(d, nil)}
 			d.Erasure.Garbage.Blobs = append(d.Erasure.Garbage.Blobs, k.eraseFromArchive(d)...)
@@ -238,6 +239,9 @@ func (k *KB) change(seq int64, at time.Time, id string, version int64, to Docume
 	d.syncGenerations(old)
 	d.settleGuards()
 	k.Versions.retainPrevious(old, d, seq, at)
+	if to == StateDeleting {
+		d.redact()
+	}
 	k.put(old, d)
 	k.Generations.trackOrphans(old, d, at)
 	return nil

@@ -126,15 +126,8 @@ func (t *table) put(old, now *Document, revision int64) {
 	}
 	p := t.pages[at]
 	if p.epoch != t.epoch {
-		p = &page{
-			rows:     slices.Clone(p.rows),
-			open:     slices.Clone(p.open),
-			groups:   slices.Clone(p.groups),
-			records:  p.records,
-			earliest: p.earliest,
-			shown:    p.shown,
-			epoch:    t.epoch,
-		}
+		p = p.clone()
+		p.epoch = t.epoch
 		t.pages[at] = p
 	}
 	p.changed, t.size = revision, t.size-len(p.rows)
@@ -151,6 +144,18 @@ func (t *table) put(old, now *Document, revision int64) {
 		p.pack()
 	}
 	t.moveKeys(old, now, seq)
+}
+
+// clone returns an unsaved page with the same documents, which is safe to change.
+func (p *page) clone() *page {
+	return &page{
+		rows:     slices.Clone(p.rows),
+		open:     slices.Clone(p.open),
+		groups:   slices.Clone(p.groups),
+		records:  p.records,
+		earliest: p.earliest,
+		shown:    p.shown,
+	}
 }
 
 // pageAt returns the index of the page with the first document created at or after seq.

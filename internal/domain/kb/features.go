@@ -60,6 +60,8 @@ const (
 	FeatureEventBlocks
 	FeatureCompressedShards
 
+	FeatureRedaction
+
 	FeatureLiveRestore
 
 	featureCount
@@ -127,6 +129,8 @@ var features = [featureCount]struct {
 	FeatureStorageHistory:     {FormatSixth, "storage in usage reports"},
 	FeatureCompressedShards:   {FormatSixth, ""},
 	FeatureEventBlocks:        {FormatSixth, ""},
+
+	FeatureRedaction: {FormatSeventh, "removing the names and metadata of erased documents from the store"},
 
 	// A backup may have events of any format.
 	FeatureLiveRestore: {FormatNewest, "restores into the running cluster"},

@@ -112,11 +112,20 @@ func (env *testEnv) erase() {
 // fold replays the journal from its stored form.
 func (env *testEnv) fold() *kb.KB {
 	env.Helper()
+	return env.foldRedacting(func(int64) bool { return false })
+}
+
+// foldRedacting is fold, with the chosen events of deleted documents redacted.
+func (env *testEnv) foldRedacting(isChosen func(seq int64) bool) *kb.KB {
+	env.Helper()
 	k := kb.New(env.k.ID())
 	for _, s := range env.journal {
 		e, err := event.Decode(s.typ, s.data)
 		if err != nil {
 			env.Fatalf("decode: %v", err)
+		}
+		if isChosen(s.seq) && env.k.Documents.View().IsDeleted(kb.Subject(e), s.seq) {
+			kb.Redact(e)
 		}
 		if err := k.Apply(s.seq, s.at, e); err != nil {
 			env.Fatalf("replay: %v", err)

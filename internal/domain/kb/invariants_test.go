@@ -94,7 +94,11 @@ func (m *machine) judgeLive(e kb.Event, before, after *kb.Document) {
 		if before.Live != nil && before.Live.Embedded {
 			m.Fatalf("a whole version was hidden by chunks of %q", after.ID)
 		}
-	case *kb.DocumentFailed, *kb.DocumentCancelled, *kb.DocumentDeleteRequested:
+	case *kb.DocumentDeleteRequested: // searches see nothing of it, but the eraser needs its attempt
+		if !keywordOnly && after.Live.Attempt != before.Live.Attempt || keywordOnly && after.Live != nil {
+			m.Fatalf("deleted, and %s became %s", image(m, before.Live), image(m, after.Live))
+		}
+	case *kb.DocumentFailed, *kb.DocumentCancelled:
 		if !keywordOnly || after.Live != nil {
 			m.Fatalf("%s changed what searches see of %q from %s to %s",
 				e.Type(), after.ID, image(m, before.Live), image(m, after.Live))
@@ -156,6 +160,7 @@ func (m *machine) check(*rapid.T) {
 	}
 	m.sameDeeply(m.fold())
 	m.sameDeeply(m.restored())
+	m.checkRedaction()
 	m.recount()
 	for d := range m.k.Documents.All {
 		m.checkDocument(d)
@@ -163,6 +168,17 @@ func (m *machine) check(*rapid.T) {
 	}
 	m.checkOrigins()
 	m.checkExpiry()
+}
+
+// checkRedaction checks that a complete or an interrupted redaction changes no remaining document (M4).
+func (m *machine) checkRedaction() {
+	every := 1 + m.k.Revision()%3
+	redacted := m.foldRedacting(func(seq int64) bool { return seq%every == 0 })
+	for d := range m.k.Documents.All {
+		if got := redacted.Document(d.ID); d.State != kb.StateDeleting && !reflect.DeepEqual(got, d) {
+			m.Fatalf("after a redaction, %s folds to %s", image(m, d), image(m, got))
+		}
+	}
 }
 
 // checkExpiry checks that the next expiry is the earliest of all (I3).

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"regexp"
 	"slices"
 	"time"
@@ -152,10 +153,33 @@ func RestorePaged(id string, data []byte, readPart func(name string) ([]byte, er
 	if k.paged = paged; im.Swept {
 		k.sweptAt = im.Revision
 	}
+
+	var err error
 	if paged {
-		return k, k.restorePages(im.Pages, readPart)
+		err = k.restorePages(im.Pages, readPart)
+	} else {
+		err = k.restoreDocuments(&im)
 	}
-	return k, k.restoreDocuments(&im)
+	if err == nil {
+		k.redactDeleted()
+	}
+	return k, err
+}
+
+// redactDeleted removes what the snapshots of earlier releases say about deleted documents.
+func (k *KB) redactDeleted() {
+	k.Generations.state.redactKept(func(id string) bool { return k.Documents.View().IsDeleted(id, k.revision) })
+	if k.Documents.Count(StateDeleting) == 0 {
+		return
+	}
+
+	for old := range k.Documents.Where(func(d *Document) bool { return d.State == StateDeleting }) {
+		d := old.clone()
+		d.redact()
+		if !reflect.DeepEqual(d, old) {
+			k.put(old, d)
+		}
+	}
 }
 
 func (k *KB) restoreDocuments(im *image) error {

@@ -38,7 +38,8 @@ func (k *KB) IsPaged() bool {
 	return k.paged || k.Documents.Len() >= k.Documents.table.thresholds().Large
 }
 
-// FreezePaged is Freeze in the paged form. All events must be committed. swept is for [KB.WasSwept].
+// FreezePaged is Freeze in the paged form. All events must be committed before it is saved. swept is for
+// [KB.WasSwept].
 func (k *KB) FreezePaged(swept bool) (encode func() ([]byte, error), parts []Part) {
 	im := k.image()
 	k.paged, im.Swept, parts = true, swept, []Part{}
@@ -57,6 +58,7 @@ func (k *KB) FreezePaged(swept bool) (encode func() ([]byte, error), parts []Par
 func (k *KB) WasSwept() bool { return k.sweptAt > 0 && k.sweptAt == k.revision }
 
 func (p *page) encode() ([]byte, error) {
+	p = p.compacted()
 	docs := slices.Clone(p.open)
 	for _, g := range p.groups {
 		if !slices.Contains(docs[len(p.open):], g.shape) {
@@ -67,6 +69,23 @@ func (p *page) encode() ([]byte, error) {
 	c := recordCoder{writing: true}
 	p.layout(&c, docs, nil)
 	return append(appendRecord(appendRecord(nil, head), c.out), p.records...), err
+}
+
+// compacted returns the page without the records and shapes that documents left behind when they changed. Those may
+// describe a document that is being erased.
+func (p *page) compacted() *page {
+	used := 0
+	for _, r := range p.rows {
+		used += int(r.size)
+	}
+	if used == len(p.records) {
+		return p
+	}
+
+	c := p.clone()
+	c.changed = p.changed
+	c.pack()
+	return c
 }
 
 // layout writes or reads the groups, the rows and their summary. docs are the open documents and the shapes. Only reading needs ac.

@@ -32,9 +32,12 @@ func Link(prev []byte, id Identity, e Event) []byte {
 	return LinkData(prev, id, e, DataHash(e.Type, e.Data))
 }
 
-// DataHash returns the hash that represents an event's data in its link. For a tombstone, that is the hash of the
-// data that it replaced.
+// DataHash returns the hash that represents an event's data in its link. For a tombstone or a redacted event, that is
+// the hash of the data that it replaced.
 func DataHash(eventType string, data []byte) []byte {
+	if sum := hashBeforeRedaction(eventType, data); sum != nil {
+		return sum
+	}
 	if rest, ok := bytes.CutPrefix(data, []byte(tombstonePrefix)); ok && eventType == ErasableType {
 		if sum, err := hex.DecodeString(strings.TrimSuffix(string(rest), `"}`)); err == nil && len(sum) == HashSize {
 			return sum

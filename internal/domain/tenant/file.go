@@ -74,6 +74,12 @@ func ReadFile(data []byte) (File, error) {
 	return f, nil
 }
 
+// Redacted returns the file without what describes it, as it stays in the journal after its erasure.
+func (f File) Redacted() File {
+	f.Name, f.MediaType, f.SHA256 = "", "", ""
+	return f
+}
+
 // Unexpired reports whether the file is unexpired.
 func (f File) Unexpired(now time.Time) bool { return f.ExpireAt.IsZero() || f.ExpireAt.After(now) }
 

@@ -40,6 +40,14 @@ func Pack(id storeapi.Identity, events []storeapi.Event) (rows []storeapi.Event)
 	return append(rows, events...)
 }
 
+// Repack returns the data of the row from which [Unpack] took some events, after their data was changed.
+func Repack(events []storeapi.Event) []byte {
+	if len(events) == 1 {
+		return events[0].Data
+	}
+	return encode(events).Data
+}
+
 // measureRun returns how many events from the start of a list can share a block.
 func measureRun(id storeapi.Identity, events []storeapi.Event) int {
 	size := 0
