@@ -93,6 +93,11 @@ relevance: build ## Compare search with BM25 on the public data sets in the fold
 parsing: ## Score reading order, tables, headings, figures and main text on the public data sets in the folder SETS
 	$(GO) run ./cmd/dev/parsing $(PARSINGFLAGS) "$(SETS)"
 
+.PHONY: compare
+compare: $(if $(NEW),,build) ## List the words, rows, sums and hits that only the binary OLD has for the folder SETS, and compare CPU time
+	@[ -x "$(OLD)" ] && [ -d "$(SETS)" ] || { echo "usage: make compare OLD=BINARY SETS=FOLDER [NEW=BINARY]" >&2; exit 2; }
+	@. deploy/goenv.sh && $(GO) run ./cmd/dev/relevance -old "$(OLD)" -granary "$(or $(NEW),bin/granary)" $(COMPAREFLAGS) "$(SETS)"
+
 .PHONY: bench
 bench: ## Run the benchmarks, each compared with a peer or a goal (BENCH_ONLY, BENCH_LARGE)
 	@deploy/bench.sh
@@ -132,7 +137,7 @@ report-refresh: ## Pin the newest vulnerability database and SDKs for make repor
 	$(GO) list -m -f '{{.Path}}@{{.Version}}' $$(sed 's/@.*/@latest/' tools/report/sdks.txt) >tools/report/sdks.new && mv tools/report/sdks.new tools/report/sdks.txt
 
 .PHONY: report-baseline
-report-baseline: ## Accept the current allocations and speed as the baseline of make report
+report-baseline: ## Accept the current allocations as the baseline of make report
 	@deploy/report.sh baseline
 
 .PHONY: vulnerabilities

@@ -101,37 +101,31 @@ duplication() {
 	go tool -modfile=tools/lint/go.mod golangci-lint run --allow-parallel-runners --config=tools/report/dupl.yml ./...
 }
 
+# hotpaths prints the name and the allocations of each hot path. A collection can empty a pool, so it takes the best run.
 hotpaths() {
-	go test ./cmd/dev/bench/hotpaths -vet=off -run '^$' -bench . -benchtime 7x -count 6 -cpu 1 >"$work/out" ||
+	go test ./cmd/dev/bench/hotpaths -vet=off -run '^$' -bench . -benchtime 1x -count 3 -cpu 1 >"$work/out" ||
 		{ cat "$work/out" >&2; return 1; }
-	grep '^Benchmark' "$work/out"
+	awk '$4 == "mallocs/op" { print $1, $3 + 0 }' "$work/out" | sort -k1,1 -k2,2n | awk '!seen[$1]++' | grep .
 }
 
 baseline() { hotpaths >"$work/now" && cp "$work/now" tools/report/baseline.txt; }
 
-# speed fails if a hot path allocates a fifth more than in the baseline. Times are only shown,
-# because they vary on a busy machine.
-speed() {
-	hotpaths >"$work/now" && tool benchstat baseline=tools/report/baseline.txt now="$work/now" || return 1
+# allocations fails if a hot path allocates a fifth more than in the baseline.
+allocations() {
+	hotpaths >"$work/now" || return 1
 	awk '
-		$4 != "mallocs/op" { print "no allocations in: " $0; failed = 1 }
-		{ n = $3 + 0 }
-		NR == FNR { if (n > was[$1]) was[$1] = n; next }
-		!($1 in now) || n < now[$1] { now[$1] = n }
-		END {
-			for (name in now) if (now[name] > 1.2 * was[name]) {
-				print name " makes " now[name] " allocations instead of " was[name] + 0 ": find out why, or accept them with make report-baseline"
-				failed = 1
-			}
-			exit failed
-		}' tools/report/baseline.txt "$work/now"
+		NR == FNR { was[$1] = $2; next }
+		{ print $1 " makes " $2 " allocations, and " was[$1] + 0 " in the baseline" }
+		$2 > 1.2 * was[$1] { print "  find out why, or accept them with make report-baseline"; failed = 1 }
+		END { exit failed }' tools/report/baseline.txt "$work/now"
 }
 
-[ $# -gt 0 ] || set -- vulnerabilities models licences dependencies duplication speed
+[ $# -gt 0 ] || set -- vulnerabilities models licences dependencies duplication allocations
 failures=
 for check in "$@"; do
 	case $check in
-	vulnerabilities | calls | models | licences | dependencies | duplication | speed | baseline) ;;
+	vulnerabilities | calls | models | licences | dependencies | duplication | allocations | baseline) ;;
+	speed) check=allocations ;; # its former name
 	*) echo "report: there is no check $check" >&2; exit 2 ;;
 	esac
 	echo "== $check"

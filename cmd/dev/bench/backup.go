@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"time"
 
+	"granary.dev/granary/cmd/dev/internal/procstat"
 	"granary.dev/granary/internal/ctxtime"
 )
 
@@ -140,7 +141,7 @@ func (b *backupBench) row(what string, ours cost, peer string, theirs cost) {
 // run runs a command. Its CPU time includes PostgreSQL's finished sessions, and the server if there is one.
 func (b *backupBench) run(ctx context.Context, server *server, command []string) (cost, error) {
 	others := func() time.Duration {
-		used := cpuFromStat(strconv.Itoa(b.fleet.pg.PID()), false)
+		used := procstat.CPU(strconv.Itoa(b.fleet.pg.PID()), false)
 		if server != nil {
 			own, _ := server.cpu() // zero without /proc
 			used += own

@@ -4,13 +4,13 @@ import (
 	"bytes"
 	"fmt"
 	"os"
-	"path/filepath"
 	"runtime"
 	"slices"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
+
+	"granary.dev/granary/cmd/dev/internal/procstat"
 )
 
 // usage is the time used since a meter was started.
@@ -60,9 +60,6 @@ func cpuOf(who int) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// tick is the unit of /proc/stat, which Linux has fixed at 1/100 s.
-const tick = 10 * time.Millisecond
-
 // hostTime returns the total busy time of all the machine's CPUs.
 func hostTime() time.Duration {
 	data, err := os.ReadFile("/proc/stat")
@@ -75,7 +72,7 @@ func hostTime() time.Duration {
 	for _, i := range []int{1, 2, 3, 6, 7, 8} {
 		if i < len(fields) {
 			n, _ := strconv.ParseInt(string(fields[i]), 10, 64)
-			sum += time.Duration(n) * tick
+			sum += time.Duration(n) * procstat.Tick
 		}
 	}
 	return sum
@@ -129,25 +126,16 @@ func (c workCost) String() string {
 }
 
 // costOfChildren sums up the running descendants of this process, such as a server, its parsers and PostgreSQL.
-func costOfChildren() workCost { return costOfDescendants("self") }
-
-func costOfDescendants(root string) (c workCost) {
-	for parents := []string{root}; len(parents) > 0; parents = parents[1:] {
-		lists, _ := filepath.Glob("/proc/" + parents[0] + "/task/*/children")
-		for _, list := range lists {
-			pids, _ := os.ReadFile(list)
-			for pid := range strings.FieldsSeq(string(pids)) {
-				parents = append(parents, pid)
-				c.add(pid)
-			}
-		}
+func costOfChildren() (c workCost) {
+	for _, pid := range procstat.Descendants("self") {
+		c.add(pid)
 	}
 	return c
 }
 
 // add adds the cost of a process and its exited children.
 func (c *workCost) add(pid string) {
-	c.cpu += cpuFromStat(pid, true)
+	c.cpu += procstat.CPU(pid, true)
 	counters, _ := os.ReadFile("/proc/" + pid + "/io")
 	var read, written int64
 	_, _ = fmt.Sscanf(string(counters), "rchar: %d\nwchar: %d", &read, &written) // 0 if it has just ended
@@ -157,15 +145,3 @@ func (c *workCost) add(pid string) {
 func times[T ~int64 | ~float64](a, b T) string { return fmt.Sprintf("%.2f ×", float64(a)/float64(b)) }
 
 func megabytes(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
-
-// cpuFromStat returns the CPU time of a process's children that have exited, and optionally its own. It is zero without /proc.
-func cpuFromStat(pid string, own bool) (used time.Duration) {
-	stat, _ := os.ReadFile("/proc/" + pid + "/stat")
-	for i, field := range strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:])) {
-		if i == 13 || i == 14 || own && (i == 11 || i == 12) { // cutime, cstime; utime, stime
-			n, _ := strconv.ParseInt(field, 10, 64)
-			used += time.Duration(n) * tick
-		}
-	}
-	return used
-}

@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"granary.dev/granary/cmd/dev/internal/procstat"
 	"granary.dev/granary/gateway/auth"
 	"granary.dev/granary/internal/testkit/childproc"
 	"granary.dev/granary/internal/testkit/porttest"
@@ -218,7 +219,7 @@ func awaitIdle(ctx context.Context, cpu func() (time.Duration, error)) error {
 	before := -time.Second
 	return poll(ctx, 3*time.Second, func() (bool, error) {
 		now, err := cpu()
-		idle := now-before <= 12*tick // gossip and leases alone take about 7
+		idle := now-before <= 12*procstat.Tick // gossip and leases alone take about 7
 		before = now
 		return idle, err
 	})

@@ -12,10 +12,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
+	"granary.dev/granary/cmd/dev/internal/procstat"
 	"granary.dev/granary/internal/pipeline/hub"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -241,6 +241,5 @@ func (b *workersBench) hashHits(ctx context.Context, a api) (string, error) {
 
 // cpuWithChildren returns the CPU time of the server and of all processes that it has started.
 func (s *server) cpuWithChildren() time.Duration {
-	pid := strconv.Itoa(s.process.PID())
-	return cpuFromStat(pid, true) + costOfDescendants(pid).cpu
+	return procstat.TreeCPU(s.process.PID())
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"granary.dev/granary/cmd/dev/internal/devserver"
+	"granary.dev/granary/cmd/dev/internal/sampling"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -67,7 +68,7 @@ func countLowConfidence(
 		if other.topic() == s.topic() {
 			continue
 		}
-		for _, q := range spread(other.questions, offTopicQuestions) {
+		for _, q := range sampling.Spread(other.questions, offTopicQuestions) {
 			res, err := s.search(ctx, c, &granaryv1.SearchRequest{Query: q.text})
 			if err != nil {
 				return r, err

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"granary.dev/granary/cmd/dev/internal/catalogs"
+	"granary.dev/granary/cmd/dev/internal/sampling"
 )
 
 // The sets in this file consist of short documents, and their evidence is a whole document.
@@ -46,7 +47,7 @@ func readAWS(folder string) (*set, error) {
 		}
 	}
 	slices.Sort(others)
-	for _, page := range spread(others, otherPages) {
+	for _, page := range sampling.Spread(others, otherPages) {
 		s.addFile(page)
 	}
 	return s, nil

@@ -3,6 +3,8 @@
 //
 //	go run ./cmd/dev/relevance -granary ./bin/granary FOLDER
 //
+// With -old, it compares two binaries on those sets instead, see binaries.go.
+//
 // It downloads nothing: docs/relevance.md says what the folder holds.
 package main
 
@@ -33,6 +35,9 @@ type options struct {
 	folder      string
 	measurement string
 	selection   selection
+
+	old      string
+	maxFiles int
 }
 
 // measurement asks the questions of the sets, and prints its tables.
@@ -75,6 +80,8 @@ func parseFlags() (o options) {
 		o.selection.names, err = regexp.Compile(pattern)
 		return err
 	})
+	flag.StringVar(&o.old, "old", "", "an earlier binary: list what only it has, instead of measuring")
+	flag.IntVar(&o.maxFiles, "files", 100, "with -old, maximum number of files of one type in a folder, evenly spaced")
 	flag.Parse()
 
 	o.folder = flag.Arg(0)
@@ -85,6 +92,10 @@ func run(ctx context.Context, o options) error {
 	if o.folder == "" || flag.NArg() > 1 {
 		return errors.New(usage)
 	}
+	if o.old != "" {
+		return compareBinaries(ctx, o)
+	}
+
 	measure, ok := measurements[o.measurement]
 	if !ok {
 		return fmt.Errorf(

@@ -10,7 +10,7 @@ import (
 )
 
 // readOwnSets finds the sets below a folder that are not of the suite: BEIR folders and SQuAD files.
-func readOwnSets(root string) (sets []*set, err error) {
+func readOwnSets(root string, otherJSON bool) (sets []*set, err error) {
 	err = filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -23,7 +23,9 @@ func readOwnSets(root string) (sets []*set, err error) {
 		case exists(filepath.Join(path, "corpus.jsonl")):
 			s, err = readBEIR(path)
 		case !d.IsDir() && filepath.Ext(path) == ".json":
-			s, err = readSQuAD(path)
+			if s, err = readSQuAD(path); otherJSON && (err != nil || s.isEmpty()) {
+				return nil
+			}
 		default:
 			return nil
 		}

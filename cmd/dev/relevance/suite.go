@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+
+	"granary.dev/granary/cmd/dev/internal/sampling"
 )
 
 // The halves of the suite. Parameters are chosen on the first, so that the second shows how they do on
@@ -76,6 +78,7 @@ type selection struct {
 	names        *regexp.Regexp // nil: all
 	maxQuestions int
 	figures      bool // the sets of figureSuite, instead of all others
+	otherJSON    bool // the folder may have JSON files that are no sets
 }
 
 func (s selection) validate() error {
@@ -109,7 +112,7 @@ func readSets(root string, selected selection, notes io.Writer) ([]*set, error) 
 	if err != nil {
 		return nil, err
 	}
-	own, err := readOwnSets(root)
+	own, err := readOwnSets(root, selected.otherJSON)
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +123,7 @@ func readSets(root string, selected selection, notes io.Writer) ([]*set, error) 
 
 	for _, s := range sets {
 		s.root = root
-		s.questions = spread(s.questions, selected.maxQuestions)
+		s.questions = sampling.Spread(s.questions, selected.maxQuestions)
 	}
 	return sets, nil
 }
@@ -161,13 +164,4 @@ var errEmptySet = errors.New("no documents, or no questions that they answer")
 func isSuiteFolder(name string) bool {
 	return name == stopWordSource.folder ||
 		slices.ContainsFunc(suite, func(s suiteSet) bool { return s.source.folder == name })
-}
-
-// spread returns up to n evenly spaced items.
-func spread[T any](items []T, n int) []T {
-	out := make([]T, min(n, len(items)))
-	for i := range out {
-		out[i] = items[i*len(items)/len(out)]
-	}
-	return out
 }

@@ -17,6 +17,7 @@ import (
 	"granary.dev/granary/client"
 	"granary.dev/granary/cmd/dev/internal/catalogs"
 	"granary.dev/granary/cmd/dev/internal/devserver"
+	"granary.dev/granary/cmd/dev/internal/sampling"
 	"granary.dev/granary/internal/search/analysis"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -165,7 +166,7 @@ func (c *catalog) keystroke(typed string) *granaryv1.SearchRequest {
 }
 
 func (c *catalog) rateFirstHits(ctx context.Context, server *devserver.Client, titles int, r *typingRates) error {
-	for _, item := range spread(c.items, titles) {
+	for _, item := range sampling.Spread(c.items, titles) {
 		at, title := slices.Index(c.items, item), strings.ToLower(item.Name)
 		queries := map[*rate]string{&r.inFull: title}
 		if typo := misspell(title); typo != title {
@@ -190,7 +191,7 @@ func (c *catalog) rateFirstHits(ctx context.Context, server *devserver.Client, t
 // rateTotals types titles key by key. The server also matches inflections and parts of words, so its total may
 // exceed that of the scan.
 func (c *catalog) rateTotals(ctx context.Context, server *devserver.Client, r *typingRates) error {
-	for _, item := range spread(c.items, countedTitles) {
+	for _, item := range sampling.Spread(c.items, countedTitles) {
 		letters := []rune(strings.ToLower(item.Name))
 		for n, last := range letters[:min(countedKeys, len(letters))] {
 			if !unicode.In(last, unicode.Letter, unicode.Number) {

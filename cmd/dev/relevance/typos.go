@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"granary.dev/granary/cmd/dev/internal/devserver"
+	"granary.dev/granary/cmd/dev/internal/sampling"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -49,7 +50,7 @@ func misspell(text string) string {
 // readWords samples a word list, without possessives.
 func readWords(path string) ([]string, error) {
 	data, err := os.ReadFile(path)
-	return spread(
+	return sampling.Spread(
 		slices.DeleteFunc(strings.Fields(string(data)), func(w string) bool { return strings.HasSuffix(w, "'s") }),
 		listedWords,
 	), err

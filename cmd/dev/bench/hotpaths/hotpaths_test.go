@@ -5,9 +5,7 @@ package hotpaths
 import (
 	"context"
 	"fmt"
-	"math"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,7 +14,6 @@ import (
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/chunk"
 	"granary.dev/granary/internal/search"
-	"granary.dev/granary/internal/search/searchtest"
 )
 
 func BenchmarkChunk_I4(b *testing.B) {
@@ -70,29 +67,14 @@ func BenchmarkReplay_I4(b *testing.B) {
 	})
 }
 
-// measure reports the allocations of a step, and its minimum CPU time divided by that of sorting 100,000 numbers.
-// Only the allocations are the same on every machine: a sort depends less on memory than these steps do.
+// measure reports the allocations of a step, which are the same on every machine. For times, see make compare.
 func measure(b *testing.B, step func() error) {
-	run := func() {
+	allocations := testing.AllocsPerRun(5, func() {
 		if err := step(); err != nil {
 			b.Fatal(err)
 		}
-	}
-	allocations := testing.AllocsPerRun(5, run)
-	numbers, random := make([]uint32, 100_000), rand.New(rand.NewPCG(1, 2))
-	best, bestSort := time.Duration(math.MaxInt64), time.Duration(math.MaxInt64)
-	for b.Loop() {
-		start := searchtest.CPUTime()
-		for i := range numbers {
-			numbers[i] = random.Uint32()
-		}
-		slices.Sort(numbers)
-		sorted := searchtest.CPUTime()
-		run()
-		best, bestSort = min(best, searchtest.CPUTime()-sorted), min(bestSort, sorted-start)
-	}
+	})
 	b.ReportMetric(0, "ns/op")
-	b.ReportMetric(float64(best)/float64(bestSort), "sorts/op")
 	b.ReportMetric(allocations, "mallocs/op") // package testing would hide "allocs/op"
 }
 

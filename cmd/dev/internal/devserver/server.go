@@ -78,7 +78,15 @@ func Run(ctx context.Context, binary, dir string, flags []string, use func(*Clie
 		return err
 	}
 	defer c.Close()
+
+	c.PID, c.binary = process.PID(), binary
+	c.flags = []string{"--server", url, "--token-file", filepath.Join(dir, "dev-token")}
 	return use(c)
+}
+
+// Command returns a command of the server's own binary that calls this server. It requires a client from [Run].
+func (c *Client) Command(ctx context.Context, args ...string) *exec.Cmd {
+	return exec.CommandContext(ctx, c.binary, append(args, c.flags...)...)
 }
 
 // Client calls the public API as the development tenant.
@@ -88,6 +96,11 @@ type Client struct {
 	KBs       granaryv1connect.KnowledgeBaseServiceClient
 	Documents granaryv1connect.DocumentServiceClient
 	Search    granaryv1connect.SearchServiceClient
+
+	// Of a server that [Run] has started.
+	PID    int
+	binary string
+	flags  []string
 }
 
 // Dial returns a client of the server at url. The caller must close it.
