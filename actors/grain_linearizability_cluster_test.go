@@ -139,7 +139,7 @@ func (h *history) do(rng *rand.Rand, p *peer, doc, text string) {
 	case n < 9:
 		s.kind, m = "add", c.addCall(id, text)
 		m.GetAddDocument().GetSpec().OnDuplicate = granaryv1.OnDuplicate_ON_DUPLICATE_NEW_VERSION
-		s.hash = m.GetAddDocument().GetSource().GetSha256()
+		s.blob = m.GetAddDocument().GetSource().GetBlob()
 	default:
 		s.kind, m = "remove", removeCall(id)
 	}
@@ -245,7 +245,7 @@ func (h *history) check(tc *testCluster, kbs []string) {
 		if s.kind != "add" {
 			continue
 		}
-		n := there[s.doc+s.hash]
+		n := there[s.doc+s.blob]
 		if n > 1 || s.result == "ok" && n != 1 || s.result != "ok" && s.result != "unknown" && n != 0 {
 			h.t.Errorf("%+v is in the journal %d times", s, n)
 		}
@@ -289,7 +289,7 @@ func (h *history) readJournal(tc *testCluster, id string, there map[string]int) 
 			h.t.Fatal(err)
 		}
 		if added, ok := ev.(*kb.DocumentAdded); ok {
-			there[id+"/"+added.ID+added.Source.SHA256]++
+			there[id+"/"+added.ID+added.Source.Blob]++
 		}
 	}
 }

@@ -23,7 +23,7 @@ type step struct {
 	version    int64    // set on success
 	revision   int64    // from the response; 0 if it had none
 	doc        string   // set in a history of several documents
-	text, hash string   // the content of an add
+	text, blob string   // the content of an add; the blob stays in the journal after an erasure
 	found      []string // the results of a search
 	result     string   // "ok", "missing", "leaving" (being deleted), "unknown", "none" (rejected)
 }

@@ -65,6 +65,7 @@ var resendCases = []resendCase{
 	{
 		before:  []string{createKBText},
 		write:   addDocumentText,
+		erases:  true,
 		between: []string{`kb.delete_document {name: "a"}`},
 	},
 	{
@@ -122,6 +123,7 @@ var resendCases = []resendCase{
 	{
 		before: []string{`kb.create {keep_versions {seconds: 86400}}`, addDocumentText},
 		write:  `kb.restore {revision: 1 delete_newer: true}`,
+		erases: true,
 	},
 
 	// Access rules

@@ -35,6 +35,7 @@ type resendCase struct {
 
 	storesNothing bool // the first call changes nothing that resendEnv.state sees
 	logsEachCall  bool // the resend adds an identical event, which has no effect
+	erases        bool // the document is erased before the resend, so the stored reply has lost its name
 }
 
 // operationName returns the name of a call's operation, such as "kb.create".
@@ -171,7 +172,13 @@ func (r *resendEnv) check(c resendCase) {
 	if !slices.Equal(got, want) {
 		r.t.Errorf("the resend changed the state to\n%s\nfrom\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
-	if resendPolicy(write) == grain.ResendWithKey && !proto.Equal(secondReply, firstReply) {
+
+	isReplayed := proto.Equal(secondReply, firstReply)
+	if c.erases {
+		first, second := firstReply.(*nodev1.KnowledgeBaseReply), secondReply.(*nodev1.KnowledgeBaseReply)
+		isReplayed = second.GetRevision() == first.GetRevision() && !strings.Contains(second.String(), "a.txt")
+	}
+	if resendPolicy(write) == grain.ResendWithKey && !isReplayed {
 		r.t.Errorf("the resend got %v, want %v", secondReply, firstReply)
 	}
 }

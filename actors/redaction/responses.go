@@ -120,6 +120,7 @@ func redactDocument(m *granaryv1.Document) {
 		Version:    m.GetVersion(),
 		State:      m.GetState(),
 		Revision:   m.GetRevision(),
+		Access:     m.GetAccess(), // without it, clients report that the server has ignored their rule
 		CreateTime: m.GetCreateTime(),
 		UpdateTime: m.GetUpdateTime(),
 	}

@@ -70,9 +70,9 @@ func addMarked(env *backupEnv, s *nodetest.Server, prefix, marker string) (docum
 	return documents, file
 }
 
-// rowsWith decrypts all data of the tenant, and returns the kinds of rows that have a marker.
-func rowsWith(env *backupEnv, s *nodetest.Server, marker string) string {
-	plain, err := sealedtest.Plaintext(env.Context(), s.Store(), "dev")
+// rowsWith decrypts all data of a tenant, and returns the kinds of rows that have a marker.
+func rowsWith(env *backupEnv, s *nodetest.Server, tenant, marker string) string {
+	plain, err := sealedtest.Plaintext(env.Context(), s.Store(), tenant)
 	env.must(nil, err)
 	maps.DeleteFunc(plain, func(_ string, data []byte) bool { return !bytes.Contains(data, []byte(marker)) })
 	return strings.Join(slices.Sorted(maps.Keys(plain)), " ")
@@ -118,10 +118,10 @@ func checkRedaction(t *testing.T, layout func(*node.Doubles), store func(*node.C
 	env.must(s.Files.DeleteFile(ctx, &granaryv1.DeleteFileRequest{Name: file}))
 	env.awaitReceipts(s.Clients, len(documents)+2)
 
-	if left := rowsWith(env, s, "zqgone"); left != "" {
+	if left := rowsWith(env, s, "dev", "zqgone"); left != "" {
 		t.Errorf("after the receipts, the marker is in: %s", left)
 	}
-	kept := rowsWith(env, s, "zqkept")
+	kept := rowsWith(env, s, "dev", "zqkept")
 	for kind := range strings.FieldsSeq("blobs chunks events files idempotency snapshots") {
 		if !strings.Contains(kept, kind) {
 			t.Errorf("the other marker is not in %s, only in: %s", kind, kept)
@@ -141,5 +141,33 @@ func checkRedaction(t *testing.T, layout func(*node.Doubles), store func(*node.C
 		if len(list.GetDocuments()) != 26 || !strings.Contains(list.String(), "zqkept") {
 			t.Errorf("%s has %d documents: %v", base, len(list.GetDocuments()), err)
 		}
+	}
+}
+
+func TestWhatTheSixthReleaseErasedIsRedacted_M4_I5(t *testing.T) {
+	t.Parallel()
+	const fixtures = "../../granary/testdata/format6/"
+	const backup, marker = fixtures + "granary.backup", "zqerased"
+
+	for flag, store := range map[string]string{"--data": t.TempDir(), "--store": pg.EmptyDatabase(t)} {
+		env := newBackupEnv(t)
+		env.masterKey = env.writeFile(must(t)(os.ReadFile(fixtures + "master-key")))
+		env.run(nil, "restore", backup, "--master-key-file", env.masterKey, flag, store)
+		s := env.start(store)
+		nodetest.Await(t, "the backfill ends", func() bool { return s.Logged("redacted earlier erasures") })
+
+		// Someone has searched for the marker, and queries are no part of a document.
+		forget := &granaryv1.DeleteUnansweredQuestionsRequest{KnowledgeBase: "customers", Queries: []string{marker}}
+		env.must(env.admin(s, "acme").Quality.DeleteUnansweredQuestions(t.Context(), forget))
+
+		// The backfill is over, so this restore has to redact its copy by itself.
+		env.run(s, "restore", backup, "--tenant", "acme", "--kb", "customers", "--as", "copy")
+		if left := rowsWith(env, s, "acme", marker); left != "" {
+			t.Errorf("with %s, the erased record is in: %s", flag, left)
+		}
+		if kept := rowsWith(env, s, "acme", "town80"); !strings.Contains(kept, "events") {
+			t.Errorf("with %s, another record is only in: %s", flag, kept)
+		}
+		env.expectAuditVerifies(env.admin(s, "acme"))
 	}
 }
