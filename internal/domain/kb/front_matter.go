@@ -1,6 +1,7 @@
 package kb
 
 import (
+	"cmp"
 	"encoding/json"
 	"iter"
 	"maps"
@@ -8,6 +9,8 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"granary.dev/granary/internal/domain/draftmark"
 )
 
 // FrontMatterPrefix starts the metadata keys that come from a document's content. It keeps a file from setting
@@ -61,7 +64,7 @@ func (ds *Documents) SetFrontMatter(id string, fields FrontMatter) []Event {
 			types[key] = typ
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(fields.Texts)) {
+	for _, name := range namesByPriority(fields.Texts) {
 		if key := FrontMatterPrefix + name; len(texts) < MaxMetadata && len(key) <= 64 {
 			texts[key] = fields.Texts[name]
 			if text, typ := parseLiteral(fields.Literals[name]); typ != ValueText {
@@ -75,12 +78,27 @@ func (ds *Documents) SetFrontMatter(id string, fields FrontMatter) []Event {
 	return []Event{&DocumentUpdated{ID: id, Description: is}}
 }
 
+// namesByPriority returns the names or keys of front matter in the order in which they get the free places of a
+// document's metadata. A draft that lost its mark would be published, so those come first, and nested fields last.
+func namesByPriority(fields map[string]string) []string {
+	rank := func(key string) int {
+		name := strings.TrimPrefix(key, FrontMatterPrefix)
+		if _, isMark := draftmark.Named(name); isMark {
+			return -1
+		}
+		return strings.Count(name, ".")
+	}
+	return slices.SortedFunc(maps.Keys(fields), func(a, b string) int {
+		return cmp.Or(rank(a)-rank(b), strings.Compare(a, b))
+	})
+}
+
 // withFrontMatter returns metadata that replaces the document's, with the values from its front matter kept.
 func (d *Document) withFrontMatter(metadata map[string]string, types ValueTypes) (map[string]string, ValueTypes) {
 	allTexts, allTypes := make(map[string]string), make(ValueTypes)
 	maps.Copy(allTexts, metadata)
 	maps.Copy(allTypes, types)
-	for _, key := range slices.Sorted(maps.Keys(d.Metadata)) {
+	for _, key := range namesByPriority(d.Metadata) {
 		if _, set := metadata[key]; set || !isFrontMatterKey(key) || len(allTexts) >= MaxMetadata {
 			continue
 		}

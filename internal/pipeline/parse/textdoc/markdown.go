@@ -12,6 +12,7 @@ import (
 	"github.com/yuin/goldmark/util"
 
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/frontmatter"
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
@@ -26,17 +27,13 @@ func ParseMarkdown(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	if t.Text = withoutEmbeddedData(pictures.mark(j, t.Text)); len(t.Text) > j.Limits.TextBytes {
 		return nil, core.TextTooLarge(j.Limits)
 	}
-	front := frontMatterEnd(t.Text)
-	meta, fields, isFrontMatter := frontMatter(t.Text[:front])
-	body := t.Text
-	var literals map[string]string
-	if isFrontMatter {
-		literals = frontMatterLiterals(t.Text[:front])
-		body = strings.Repeat(" ", max(0, front-len(fields))) + t.Text[front:] // keeps the offsets of what follows
-	}
-	t.Text, front = fields+withoutMarkup(body, j.Extension() == ".mdx"), len(fields)
-	t.Text = pictures.unmark(t.Text)
-	m, err := markdownBlocks(j, t.Text, front)
+
+	front := frontmatter.Read(t.Text)
+	fields := frontMatterText(front)
+	body := strings.Repeat(" ", max(0, front.End-len(fields))) + t.Text[front.End:] // keeps the offsets of what follows
+	t.Text = pictures.unmark(fields + withoutMarkup(body, j.Extension() == ".mdx"))
+
+	m, err := markdownBlocks(j, t.Text, len(fields))
 	if err != nil {
 		return nil, err
 	}
@@ -45,7 +42,7 @@ func ParseMarkdown(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 		return nil, err
 	}
 	pictures.addFigures(j, out)
-	out.Metadata, out.MetadataLiterals = meta, literals
+	addFrontMatter(out, front)
 	out.Title = cmp.Or(out.Metadata["title"], m.title)
 	out.Language = cmp.Or(
 		core.LanguageTag(out.Metadata["lang"]),

@@ -9,6 +9,7 @@ import (
 
 	"granary.dev/granary/internal/picturelink"
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/frontmatter"
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
@@ -38,7 +39,7 @@ func (m *markdownPictures) mark(j *core.Job, src string) string {
 	}
 
 	var out strings.Builder
-	copied, body := 0, frontMatterEnd(src)
+	copied, body := 0, frontmatter.End(src)
 	for _, link := range links {
 		picture, ok := j.LinkedPicture(link.Target)
 		if !ok || link.Start < body || isInHeadingOrTable(src, link.Start) {
