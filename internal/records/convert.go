@@ -157,7 +157,9 @@ func (m *Mapping) noteWritten(name, key, text string, v *v1.MetadataValue) {
 		isGuessed = !isISO && m.keepsStrings[name] && m.file.DateOrder == ""
 	case *v1.MetadataValue_Number:
 		_, isPlain := kb.NumberOf(text)
-		isGuessed = !isPlain && m.file.DecimalSeparator == ""
+		isGuessed = (!isPlain || m.losesZeros[name]) && m.file.DecimalSeparator == ""
+	case nil: // a word such as "none", which was taken for a missing value
+		isGuessed = text != "" && m.file.DecimalSeparator == "" && m.file.DateOrder == ""
 	}
 
 	if isGuessed && utf8.RuneCountInString(text) <= maxValueChars {

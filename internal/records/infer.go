@@ -84,6 +84,7 @@ func (f *File) Infer(roles Roles, rows []Row) (*Mapping, error) {
 		notations:    make(map[string]notation),
 		Columns:      slices.Clone(s.names),
 		keepsStrings: make(map[string]bool),
+		losesZeros:   make(map[string]bool),
 		infersLists:  roles.List == nil,
 		needsDate:    roles.Date != nil,
 		file:         f,

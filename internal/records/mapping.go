@@ -44,6 +44,7 @@ type Mapping struct {
 	notations    map[string]notation
 	conventions  *sheet.Conventions
 	keepsStrings map[string]bool // fields that are typed only in the metadata, because some values have words or marks
+	losesZeros   map[string]bool // fields with numbers such as 2.50, which metadata spells differently
 	infersLists  bool
 	written      map[string]string // see [Entry.Written]
 	needsDate    bool              // an unreadable date fails its record

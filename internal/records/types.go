@@ -56,6 +56,15 @@ func (s *sample) inferType(m *Mapping, name string) {
 	cells := s.cellsOf(name)
 	_, isCell := s.values[name][0].(cell)
 	read, format := m.notationOf(cells, isCell)
+	if read != nil && format.Type == sheet.Number && format.Unit == "" && m.file.DecimalSeparator == "" {
+		if version := findVersion(name, cells); version != "" {
+			m.file.Note(fmt.Sprintf("the field %.64q stays text, because %.40q looks like a version; "+
+				`to read numbers, pass --decimal-separator "."`, name, version))
+			m.notations[name] = nil
+			return
+		}
+		m.losesZeros[name] = slices.ContainsFunc(cells, hasTrailingZero)
+	}
 	m.notations[name] = read
 
 	if read == nil && format.Ambiguous != "" {

@@ -3,8 +3,11 @@ package importer
 import (
 	"context"
 	"hash/maphash"
+	"maps"
 	"slices"
+	"strings"
 	"time"
+	"unique"
 
 	"connectrpc.com/connect/v2"
 
@@ -33,6 +36,8 @@ type storedDocument struct {
 	bytes  int64
 	date   time.Time // zero if it has none, or the one in its name
 	values []uint64  // a hash of each metadata key with its value
+
+	keys unique.Handle[string] // of its metadata, one per line; the records of a table share them
 }
 
 func newCatalog(api API, target *v1.KnowledgeBase, wants func(id string) bool) *catalog {
@@ -98,6 +103,7 @@ func (c *catalog) summarize(d *v1.Document) *storedDocument {
 		state:  d.GetState(),
 		bytes:  d.GetSizeBytes(),
 		values: hashValues(typedmeta.ToStored(d.GetMetadata(), d.GetTypedMetadata())),
+		keys:   unique.Make(strings.Join(slices.Sorted(maps.Keys(d.GetMetadata())), "\n")),
 	}
 
 	if date := d.GetDocumentTime(); date != nil && !date.AsTime().Equal(kb.DateInName(stored.name)) {

@@ -119,6 +119,9 @@ func (im *importer) add(ctx context.Context, e records.Entry) error {
 	if !im.admit(e) {
 		return nil
 	}
+	if err := im.keepStoredKeys(ctx, e.Record); err != nil {
+		return err
+	}
 
 	if im.unsent = append(im.unsent, e.Record); im.size.Add(e.Record) {
 		return im.send(ctx)

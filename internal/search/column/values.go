@@ -4,6 +4,7 @@ import (
 	"math/bits"
 	"slices"
 	"sort"
+	"strings"
 
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/search/filter"
@@ -142,6 +143,14 @@ func (r Reader) selectInto(out, candidates []uint64, block int, condition filter
 		}
 	case filter.HasKey:
 		addAmong(out, candidates, r.keysOf(block)[string(n)])
+	case *filter.NestedText:
+		nested := make([]uint64, len(out))
+		for key, docs := range r.keysOf(block) {
+			if strings.HasPrefix(key, n.Prefix) {
+				addAmong(nested, candidates, docs)
+			}
+		}
+		r.testEach(out, nested, block, condition)
 	case filter.ValueCondition:
 		if f, ok := n.Column(); ok {
 			r.valuesOf(block, f).selectInto(out, candidates, f, n)

@@ -286,6 +286,9 @@ func (p *parser) compare(f Kind, key string, op lexeme) (Node, error) {
 			return nil, &Error{ReasonBadOperator, op.at, `metadata supports only ":"; use metadata.KEY`}
 		}
 		p.keys = append(p.keys, value)
+		if p.effect == excludes {
+			return AnyOf{HasKey(value), newNestedText(value, "")}, nil
+		}
 		return HasKey(value), nil
 	}
 	if f == KindMetadata {
@@ -300,10 +303,13 @@ func (p *parser) compare(f Kind, key string, op lexeme) (Node, error) {
 
 	var n Node
 	switch {
+	case op.text == "IS" && f == KindMetadata:
+		n = effect.withOtherReadings(newAnySpelling(Field{f, key}, value), newMetadataComparison(key, opEqual, value))
 	case op.text == "IS" && f < KindVersion:
 		n = newAnySpelling(Field{f, key}, value)
 	case f == KindMetadata:
-		n = effect.metadataNode(newMetadataComparison(key, o, value))
+		m := newMetadataComparison(key, o, value)
+		n = effect.withOtherReadings(effect.metadataNode(m), m)
 	case f < KindVersion:
 		n = effect.textNode(&textComparison{field: f, op: o, value: value, like: newPattern(value)})
 	case o == opHas:

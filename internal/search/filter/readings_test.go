@@ -1,0 +1,45 @@
+package filter_test
+
+import (
+	"testing"
+
+	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/search/filter"
+)
+
+func TestARestrictionHidesEveryReadingOfAValue_M7(t *testing.T) {
+	for _, c := range []struct {
+		key, value  string
+		typ         kb.ValueType
+		restriction string
+		isHidden    bool
+	}{
+		// As release 0.6.0 stored front matter.
+		{"front_matter.draft", "true # for now", 0, `NOT metadata.front_matter.draft = true`, true},
+		{"front_matter.draft", `true image = "a.png"`, 0, `metadata.front_matter.draft != true`, true},
+		{"front_matter.draft", "true, false", 0, `NOT metadata.front_matter.draft IS true`, true},
+		{"front_matter.draft", "false # no, true", 0, `NOT metadata.front_matter.draft = true`, false},
+		{"front_matter.published", "No", 0, `NOT metadata.front_matter.published = false`, true},
+		{"front_matter.status", "draft approved", 0, `NOT metadata.front_matter.status = draft`, false},
+		{"front_matter.for", `"staff" # so far`, 0, `NOT metadata.front_matter.for = staff`, true},
+		{"front_matter.teams", `[ops, "hr"] # two`, 0, `NOT metadata.front_matter.teams = hr`, true},
+		{"front_matter.teams", `["hr # one"]`, kb.ValueList, `NOT metadata.front_matter.teams = hr`, true},
+		{"front_matter.public", "true # soon", 0, `metadata.front_matter.public = true`, true},
+
+		// Fields whose shape or type an import has changed.
+		{"labels.name", `["Secret"]`, kb.ValueList, `NOT metadata.labels : secret`, true},
+		{"labels.name", `["secret"]`, kb.ValueList, `metadata.labels != '{"name":"secret"}'`, true},
+		{"labels.name", `["secret"]`, kb.ValueList, `NOT metadata : labels`, true},
+		{"labels.name", `["news"]`, kb.ValueList, `NOT metadata.labels : secret`, false},
+		{"labels.name", `["news"]`, kb.ValueList, `metadata.labels : news`, true},
+		{"internal", "true", kb.ValueBoolean, `NOT metadata.internal = "TRUE"`, true},
+		{"release", "2.0", 0, `NOT metadata.release = 2`, true},
+		{"release", "1.1", 0, `NOT metadata.release = "1.10"`, false},
+	} {
+		doc := filter.Document{Metadata: []filter.Entry{{Key: c.key, Value: c.value, Type: c.typ}}}
+		f, err := filter.ParseRestriction(c.restriction)
+		if err != nil || f.Root().Match(&doc, 0) == c.isHidden {
+			t.Errorf("%+v: error %v", c, err)
+		}
+	}
+}
