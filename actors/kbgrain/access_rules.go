@@ -44,11 +44,19 @@ func (a accessRules) decideSet(m *nodev1.KnowledgeBaseCall) (decision, error) {
 		r = &granaryv1.AccessRule{}
 	}
 	rule, err := wire.AccessRuleOf(a.cfg.Format(), "rule", r)
+
+	var warnings []string
+	if err == nil && m.GetSetAccessRule().GetEdit() != nil {
+		rule, warnings, err = editNamedRule(a.base, m.GetSetAccessRule())
+	}
 	if err != nil {
 		return decision{}, err
 	}
+
 	events, err := a.kb.Access.SetRule(rule)
-	return decision{events: events, reply: func() *nodev1.KnowledgeBaseReply { return a.ruleReply(rule.ID) }}, err
+	d := decision{events: events, reply: func() *nodev1.KnowledgeBaseReply { return a.ruleReply(rule.ID) }}
+	d.warnAll(warnings)
+	return d, err
 }
 
 func (a accessRules) decideDelete(m *nodev1.KnowledgeBaseCall) (decision, error) {

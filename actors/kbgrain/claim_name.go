@@ -33,9 +33,7 @@ func claimName(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall, decide dec
 	decideClaimed := func(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, error) {
 		d, err := decide(g, m)
 		d.after = func(send func()) { g.ensureWork().registrar.registerCreated(claim.GetCreatedBy(), send) }
-		for _, warning := range reply.GetWarnings() {
-			d.warn("%s", warning)
-		}
+		d.warnAll(reply.GetWarnings())
 		return d, err
 	}
 	g.ensureWork().lookups.run(c, ask, grain.OrReply(c, func() { next(decideClaimed) }))

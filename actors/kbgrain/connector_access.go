@@ -17,6 +17,10 @@ func connectorRuleOf(b *base, in *granaryv1.AccessRule) (*kb.AccessRule, error) 
 	if rule == nil {
 		return nil, err
 	}
+	return resolveConnectorRule(b, rule)
+}
+
+func resolveConnectorRule(b *base, rule *kb.AccessRule) (*kb.AccessRule, error) {
 	if !b.cfg.Allows(kb.FeatureConnectorRules) {
 		return nil, kb.UpgradeUnfinished()
 	}
@@ -43,21 +47,18 @@ func (s *siteSyncs) restrict(d decision, by string) decision {
 	old := s.kb.Connectors.Get(set.ID)
 	if old != nil {
 		narrowing = s.cfg.Sites.Narrowing(old.Connection, set.Connection)
+
+		// Settings admit more readers if going back would take some away.
+		back := s.cfg.Sites.Narrowing(set.Connection, old.Connection)
+		d.widensBySettings = back.Unknown || len(s.kb.Access.Policy().Gained(back.Readers, narrowing.Readers)) > 0
 	}
 	narrows := narrowing != kb.Narrowing{}
 	if old != nil && !narrows && reflect.DeepEqual(old.Access, set.Access) {
 		return d
 	}
 
-	// A rule is replaced as a whole, so adding only a deny list drops the allow list.
-	policy := s.kb.Access.Policy()
-	if old != nil && set.Access != nil && policy.Narrow(set.Access, policy.Resolve(old.Access)) != nil {
-		d.warn("The new access rule replaces the earlier one, and may admit readers whom that one excluded.")
-	}
-
-	changes := s.kb.RestrictConnector(set.ID, set.Access, narrowing)
-	s.recordInBatches(changes)
-	if !narrows || len(changes) == 0 {
+	d.leading = s.kb.RestrictConnector(set.ID, set.Access, narrowing)
+	if !narrows || len(d.leading) == 0 {
 		return d
 	}
 

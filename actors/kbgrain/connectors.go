@@ -18,10 +18,10 @@ import (
 
 // The operations of ConnectorService. Their runs belong to siteSyncs.
 
-// connectorChange returns the connector that a call would store, and the events that store it.
-type connectorChange func(*kbGrain, *nodev1.KnowledgeBaseCall) (*kb.Connector, []kb.Event, error)
+// connectorChange returns the connector that a call would store, and the decision that stores it.
+type connectorChange func(*kbGrain, *nodev1.KnowledgeBaseCall) (*kb.Connector, decision, error)
 
-func createConnector(g *kbGrain, m *nodev1.KnowledgeBaseCall) (*kb.Connector, []kb.Event, error) {
+func createConnector(g *kbGrain, m *nodev1.KnowledgeBaseCall) (*kb.Connector, decision, error) {
 	r := m.GetCreateConnector()
 	s, err := g.cfg.Sites.Apply(
 		sourcesync.Blank(r.GetConnectorId(), r.GetConnector().GetType()),
@@ -32,47 +32,64 @@ func createConnector(g *kbGrain, m *nodev1.KnowledgeBaseCall) (*kb.Connector, []
 		s.Access, err = connectorRuleOf(&g.base, r.GetConnector().GetAccess())
 	}
 	if err != nil {
-		return nil, nil, err
+		return nil, decision{}, err
 	}
 	events, err := g.kb.Connectors.Create(*s)
-	return s, events, err
+	return s, connectorDecision(g, s.ID, events), err
 }
 
-func updateConnector(g *kbGrain, m *nodev1.KnowledgeBaseCall) (*kb.Connector, []kb.Event, error) {
+func updateConnector(g *kbGrain, m *nodev1.KnowledgeBaseCall) (*kb.Connector, decision, error) {
 	r := m.GetUpdateConnector()
+	edit, paths, err := ruleEditOf(&g.base, r)
+	if err != nil {
+		return nil, decision{}, err
+	}
+
 	s, err := g.kb.Connectors.Find(wire.ResourceID(r.GetConnector().GetName()))
 	if err == nil {
-		s, err = g.cfg.Sites.Apply(s, r.GetConnector(), r.GetUpdateMask().GetPaths())
+		s, err = g.cfg.Sites.Apply(s, r.GetConnector(), paths)
 	}
-	if err == nil && slices.Contains(r.GetUpdateMask().GetPaths(), pathAccess) {
+
+	var warnings []string
+	switch {
+	case err != nil:
+	case edit != nil:
+		s.Access, warnings, err = editConnectorRule(&g.base, s.ID, edit)
+	case slices.Contains(paths, pathAccess):
 		s.Access, err = connectorRuleOf(&g.base, r.GetConnector().GetAccess())
 	}
 	if err != nil {
-		return nil, nil, err
+		return nil, decision{}, err
 	}
+
 	events, err := g.kb.Connectors.Update(*s)
-	return s, events, err
+	d := connectorDecision(g, s.ID, events)
+	d.warnAll(warnings)
+	return s, d, err
+}
+
+func connectorDecision(g *kbGrain, id string, events []kb.Event) decision {
+	return decision{
+		events: events,
+		reply:  func() *nodev1.KnowledgeBaseReply { return connectorReply(g, g.kb.Connectors.Get(id)) },
+	}
 }
 
 // checkedChange makes the handler of a write that tests new settings against the source before it stores them.
 func checkedChange(change connectorChange) handler {
 	decide := func(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, error) {
-		s, events, err := change(g, m)
+		s, d, err := change(g, m)
 		if err != nil {
 			return decision{}, err
 		}
 		if old := g.kb.Connectors.Get(s.ID); old != nil && !old.SameSource(s) {
-			g.work.sites.stop(s.ID) // it starts again with the new settings
-		}
-		d := decision{
-			events: events,
-			reply:  func() *nodev1.KnowledgeBaseReply { return connectorReply(g, g.kb.Connectors.Get(s.ID)) },
+			d.before = func() { g.work.sites.stop(s.ID) } // it starts again with the new settings
 		}
 		return g.work.sites.restrict(d, m.GetHeader().GetPrincipal()), nil
 	}
 	return func(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		g.ServeOnce(c, m.GetHeader(), func() string { return requestHash(m) }, func(c grain.Call) {
-			if s, events, err := change(g, m); err == nil && len(events) > 0 && needsCheck(g, m, s) {
+			if s, d, err := change(g, m); err == nil && len(d.events) > 0 && needsCheck(g, m, s) {
 				inspectSource(g, c, s, (*sourcesync.Run).Check, func() { g.write(c, m, decide) })
 			} else {
 				g.write(c, m, decide)

@@ -243,7 +243,12 @@ func (q *storageQuota) completeRequest(r kb.AddRequest) kb.AddRequest {
 // decideUpdateDocument changes a document's name, origin, metadata, expiry or access rule.
 func (g *kbGrain) decideUpdateDocument(m *nodev1.KnowledgeBaseCall) (decision, error) {
 	r := m.GetUpdateDocument()
-	d, paths := r.GetDocument(), r.GetUpdateMask().GetPaths()
+	edit, paths, err := ruleEditOf(&g.base, r)
+	if err != nil {
+		return decision{}, err
+	}
+
+	d := r.GetDocument()
 	id := wire.ResourceID(d.GetName())
 	stored, err := g.findDocument(id)
 	if err != nil {
@@ -271,13 +276,21 @@ func (g *kbGrain) decideUpdateDocument(m *nodev1.KnowledgeBaseCall) (decision, e
 	}
 	q.Metadata, q.Types = wire.MetadataOf(untyped, typed)
 	wire.KeepExactNumbers(q.Metadata, typed, stored)
-	if slices.Contains(paths, "access") {
-		if q.Access, err = wire.AccessRuleOf(g.cfg.Format(), "document.access", d.GetAccess()); err != nil {
-			return decision{}, err
-		}
+
+	var warnings []string
+	if edit != nil {
+		q.Access, warnings, err = edit.ApplyToDocument(pathAccessEdit, stored)
+	} else if slices.Contains(paths, pathAccess) {
+		q.Access, err = wire.AccessRuleOf(g.cfg.Format(), "document.access", d.GetAccess())
 	}
+	if err != nil {
+		return decision{}, err
+	}
+
 	events, err := g.kb.UpdateDocument(q)
-	return decision{events: events, reply: g.documentReply(id)}, err
+	updated := decision{events: events, reply: g.documentReply(id)}
+	updated.warnAll(warnings)
+	return updated, err
 }
 
 func (g *kbGrain) decideReprocessDocument(m *nodev1.KnowledgeBaseCall) (decision, error) {

@@ -172,8 +172,18 @@ func (g *kbGrain) decideUpdateSite(m *nodev1.KnowledgeBaseCall) (decision, error
 		return decision{}, err
 	}
 
-	events, err := g.kb.Connectors.UpdateWebsite(id, site, r.GetUpdateMask().GetPaths())
+	var warnings []string
+	edit, paths, err := ruleEditOf(&g.base, r)
+	if edit != nil {
+		site.Access, warnings, err = editConnectorRule(&g.base, id, edit)
+	}
+	if err != nil {
+		return decision{}, err
+	}
+
+	events, err := g.kb.Connectors.UpdateWebsite(id, site, paths)
 	d := decision{events: events, reply: g.siteReply(id)}
+	d.warnAll(warnings)
 	return g.work.sites.restrict(d, m.GetHeader().GetPrincipal()), err
 }
 

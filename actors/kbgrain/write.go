@@ -26,6 +26,12 @@ type decision struct {
 	record bool                              // store the reply under the idempotency key even if there are no events
 
 	tombstones []storeapi.Event // replace the data of earlier events
+
+	// Deciding has no effects, because the decision may yet be refused. These take place just before its commit.
+	before  func()     // may be nil
+	leading []kb.Event // of a connector's documents, which may be too many for one commit
+
+	widensBySettings bool // a connector's settings may admit more readers, which no rule shows yet
 }
 
 // warn adds a warning to the decision's reply.
@@ -35,6 +41,12 @@ func (d *decision) warn(format string, args ...any) {
 		r := reply()
 		r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...))
 		return r
+	}
+}
+
+func (d *decision) warnAll(warnings []string) {
+	for _, warning := range warnings {
+		d.warn("%s", warning)
 	}
 }
 
@@ -85,6 +97,10 @@ func (g *kbGrain) decideAndReply(c grain.Call, m *nodev1.KnowledgeBaseCall, deci
 	if err == nil {
 		d, err = g.decideAsCaller(m, decide)
 	}
+	if err == nil {
+		err = reviewWidening(&g.base, m, &d)
+	}
+
 	short, isShort := errors.AsType[*kb.AllotmentShortfall](err)
 	switch {
 	case isShort && (verified || !g.AllCommitted() || g.HasReadLease()):
@@ -117,6 +133,11 @@ func isValidateOnly(m *nodev1.KnowledgeBaseCall) bool {
 }
 
 func (g *kbGrain) commitDecision(c grain.Call, m *nodev1.KnowledgeBaseCall, d decision) {
+	if d.before != nil {
+		d.before()
+	}
+	g.work.sites.recordInBatches(d.leading)
+
 	h := m.GetHeader()
 	linkTraces(c, h.GetPrincipal(), d.events)
 	w, err := g.appendEvents(grain.OriginOf(h), d.events)

@@ -250,6 +250,7 @@ func (g *tenantGrain) bindRole(c grain.Call, h *nodev1.Header, op *nodev1.Tenant
 			}
 			return nil
 		},
+		replacesRoles: true,
 	})
 }
 

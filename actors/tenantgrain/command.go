@@ -20,6 +20,8 @@ type command struct {
 
 	// warn is optional. It gets the events before they are applied, and returns what the caller should know about them.
 	warn func(events []kb.Event) []string
+	// replacesRoles makes a raised role a warning, or a refusal if the caller wants to ask its user first.
+	replacesRoles bool
 }
 
 // warnIfUnmatched is [command.warn] for a revocation. One that matches nothing succeeds, so that it can be repeated, but
@@ -53,8 +55,11 @@ func (g *tenantGrain) decideCommand(c grain.Call, h *nodev1.Header, cmd command,
 	}
 
 	var warnings []string
+	if err == nil && cmd.replacesRoles {
+		warnings, err = wire.ReportWidening(h, describeRaises(g.tenant.Raises(events)))
+	}
 	if err == nil && cmd.warn != nil {
-		warnings = cmd.warn(events)
+		warnings = append(warnings, cmd.warn(events)...)
 	}
 	reply := func() *nodev1.TenantReply {
 		r := cmd.reply()

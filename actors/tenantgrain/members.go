@@ -70,7 +70,8 @@ func (p *membership) change(
 	p.execute(c, h, command{
 		rule:  p.withMember(name, rule),
 		reply: func() *nodev1.TenantReply { return p.memberReply(name) },
-		warn:  p.describeWidening,
+
+		replacesRoles: true,
 	})
 }
 
@@ -89,18 +90,23 @@ func (p *membership) update(c grain.Call, h *nodev1.Header, op *nodev1.TenantCal
 	r := op.UpdateMember
 	p.change(c, h, r.GetName(), func(m tenant.Member) (events []kb.Event, err error) {
 		paths := slices.Compact(slices.Sorted(slices.Values(r.GetUpdateMask().GetPaths())))
-		if slices.Contains(paths, "role") && slices.Contains(paths, "grants") {
-			return nil, apierror.InvalidField("update_mask", "must not have both grants and role")
+		ofRoles := slices.DeleteFunc(slices.Clone(paths), func(path string) bool {
+			return path != "grants" && path != "role" && path != "role_in_scopes"
+		})
+		if len(ofRoles) > 1 {
+			return nil, apierror.InvalidField("update_mask", "must not have both "+ofRoles[0]+" and "+ofRoles[1])
 		}
 
+		role := tenant.Grant{Role: tenant.Role(r.GetRole()), AllDocuments: r.GetAllDocuments()}
 		for _, path := range paths {
 			var decided []kb.Event
 			switch path {
 			case "grants":
 				decided, err = p.tenant.SetMemberGrants(adminOf(h), m, grantsOf(r.GetGrants()))
 			case "role":
-				role := tenant.Grant{Role: tenant.Role(r.GetRole()), AllDocuments: r.GetAllDocuments()}
 				decided, err = p.tenant.SetMemberRole(adminOf(h), m, role)
+			case "role_in_scopes":
+				decided, err = p.tenant.SetMemberRoleInScopes(adminOf(h), m, role)
 			case "groups":
 				decided, err = p.tenant.SetMemberGroups(adminOf(h), m, r.GetGroups())
 			default:

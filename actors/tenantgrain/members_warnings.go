@@ -40,20 +40,20 @@ func (p *membership) describeInheritance(email string, events []kb.Event) (warni
 	return warnings
 }
 
-// describeWidening reports events that give the whole tenant to a member who was confined to parts of it.
-func (p *membership) describeWidening(events []kb.Event) []string {
-	for _, e := range events {
-		e, ok := e.(*tenant.RoleBound)
-		if !ok || !e.Binding.Grant.HasScopeOf(tenant.Grant{}) {
-			continue
-		}
+// describeRaises names the roles that a change raises for one subject. It returns "" if there are none.
+func describeRaises(raises []tenant.Raise) string {
+	if len(raises) == 0 {
+		return ""
+	}
 
-		held := p.tenant.GrantsOf(e.Binding.Subject)
-		if len(held) > 0 && !tenant.AllowsTenant(held, tenant.RoleViewer) {
-			return warningf("%s was %s, and is now %s.", e.Binding.Subject, held[0], e.Binding.Grant)
+	changes := make([]string, len(raises))
+	for i, r := range raises {
+		changes[i] = fmt.Sprintf("from %s to %s", r.From, r.Grant)
+		if r.Grant.AllDocuments {
+			changes[i] += " with all documents"
 		}
 	}
-	return nil
+	return fmt.Sprintf("This change widens access: %s goes %s.", raises[0].Subject, strings.Join(changes, ", and "))
 }
 
 // describeRemainingKeys lists the API keys that outlive the member who created them.

@@ -134,6 +134,7 @@ func newRestrictionEnv(t *testing.T) *restrictionEnv {
 // scenario is one rule in a knowledge base of its own. It replaces these placeholders in steps:
 //
 //	{kb}, {doc}                 the knowledge base's id, and the name of its document "pay"
+//	{dir}                       the folder with the files
 //	{site}                      the address of a website with one page
 //	{type}, {settings}          a connector, by default for that website
 //	{token}                     the credential of requests, by default an admin's
@@ -143,11 +144,15 @@ type scenario struct {
 	*restrictionEnv
 	rule   typedRule
 	values map[string]string
+
+	answer   string // what the user says when asked; "" in a script
+	messages string // the warnings and other output of the steps so far
 }
 
 func (env *restrictionEnv) newScenario(t *testing.T, rule typedRule) *scenario {
 	s := &scenario{restrictionEnv: env, rule: rule, values: map[string]string{
 		"{site}":     env.site,
+		"{dir}":      env.dir,
 		"{type}":     "website",
 		"{settings}": toJSON(map[string]string{"url": env.site}),
 		"{token}":    env.server.token(),

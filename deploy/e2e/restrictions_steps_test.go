@@ -79,11 +79,16 @@ func (s *scenario) post(t *testing.T, path, contentType string, body []byte, hea
 	for _, text := range append([]string{"Authorization", "Bearer {token}"}, headers...) {
 		all = append(all, s.expand(text))
 	}
+	if s.answer == "n" {
+		all = append(all, "Granary-Widening", "refuse")
+	}
 
 	response, err := s.server.send(http.MethodPost, s.expand(path), bytes.NewReader(body), all...)
 	if err != nil || response.status >= http.StatusInternalServerError {
 		t.Fatalf("failed: %s: %v %v", path, err, response) // that is no refusal
 	}
+
+	s.messages += fmt.Sprint(goclient.ParseWarnings(response.header), response.body)
 	if response.status != http.StatusOK || failureInBody.MatchString(response.body) {
 		return response.body, errors.New(response.String())
 	}
@@ -144,7 +149,19 @@ func viaCLI(command, arguments string) routeStep {
 				args = append(args, s.expand(word))
 			}
 		}
-		return outputOf(s.command(t.Context(), args...))
+		if s.answer != "" {
+			return "", s.runInTerminal(t, args)
+		}
+
+		var stderr strings.Builder
+		cmd := s.command(t.Context(), args...)
+		cmd.Stderr = &stderr
+		out, err := cmd.Output()
+		s.messages += stderr.String()
+		if err != nil {
+			err = fmt.Errorf("%w: %s", err, stderr.String())
+		}
+		return string(out), err
 	}}
 }
 
@@ -169,7 +186,7 @@ var viaAccessColumn = routeStep{"access column", "{rule}", func(t *testing.T, s 
 
 	table := fmt.Sprintf("id,body,acl,acl.deny\n1,Some text.,%q,%q\n", allow, strings.Join(s.rule.Deny, ", "))
 	s.edit("acl.csv", table)
-	return viaCLI("doc import", "{kb} acl.csv --access acl").run(t, s)
+	return viaCLI("doc import", "{kb} {dir}/acl.csv --access acl").run(t, s)
 }}
 
 var viaGoClient = routeStep{"Go", "{rule}", func(t *testing.T, s *scenario) (string, error) {

@@ -28,6 +28,14 @@ func TestARestrictionIsAppliedOrRefusedOnEveryRoute_M7(t *testing.T) {
 		t.Run("in/"+route.name(), func(t *testing.T) { env.checkInbound(t, route, nil) })
 	}
 
+	for _, route := range changeRoutes {
+		t.Run("change/"+route.change.name(), func(t *testing.T) { env.checkChange(t, route) })
+	}
+	for _, route := range editRoutes {
+		t.Run("edit/"+route.command, func(t *testing.T) { env.checkEdit(t, route) })
+	}
+	t.Run("change/role", env.checkRaisedRole)
+
 	for _, name := range slices.Sorted(maps.Keys(connectorSources)) {
 		t.Run("connector/"+name, func(t *testing.T) {
 			if name != "gdrive" { // each source is a program to link, and this one has permissions of its own
@@ -127,6 +135,11 @@ func TestEveryRouteThatTakesARestrictionHasARow_M7(t *testing.T) {
 		covers := func(s routeStep) bool { return s.route == route && s.restriction() == restriction }
 		if !slices.ContainsFunc(all, covers) && exemptRoutes[route] == "" {
 			t.Errorf("no row passes %s to %s", restriction, route)
+		}
+
+		changes := func(r changeRoute) bool { return slices.ContainsFunc(r.change, covers) }
+		if restriction == "{rule}" && !slices.ContainsFunc(changeRoutes, changes) && exemptRoutes[route] == "" {
+			t.Errorf("no row changes a rule through %s", route)
 		}
 	}
 

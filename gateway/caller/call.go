@@ -75,6 +75,15 @@ func completeHeader(ctx context.Context, h *nodev1.Header, key string) error {
 	if info.Spec.IdempotencyLevel == connect.IdempotencyNoSideEffects {
 		return nil
 	}
+
+	for _, value := range info.RequestHeader().Values(rpc.HeaderWidening) {
+		if value != "warn" && value != "refuse" {
+			return rpc.Invalid(apierror.ReasonRequestInvalid, "",
+				"The %s header must be warn or refuse.", rpc.HeaderWidening)
+		}
+		h.RefuseWidening = h.GetRefuseWidening() || value == "refuse"
+	}
+
 	key, err := idempotencyKey(info.RequestHeader().Values(headerIdempotencyKey), key)
 	if err != nil {
 		return err

@@ -7,10 +7,14 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"net/url"
 	"runtime/debug"
+	"slices"
 	"sync"
 
 	"connectrpc.com/connect/v2"
+
+	"granary.dev/granary/gateway/rpc"
 )
 
 // Adapter serves another protocol on top of the API.
@@ -28,7 +32,7 @@ const headerRequestID = "X-Request-Id"
 
 // requestHeaders are the request headers that are copied to each call. Idempotency-Key is not, because a request that
 // makes two changes would use it for both. An adapter sets the request_id of one change instead.
-var requestHeaders = []string{"Authorization", "Origin", "Traceparent", "X-Forwarded-For"}
+var requestHeaders = []string{"Authorization", "Origin", "Traceparent", "X-Forwarded-For", rpc.HeaderWidening}
 
 // responseHeaders are the calls' response headers that are copied to the HTTP response.
 var responseHeaders = []string{"RateLimit", "RateLimit-Policy", "Retry-After"}
@@ -178,10 +182,36 @@ func (s *callStream) Receive(msg any) error {
 			s.caller.answer.Set(name, v)
 		}
 	}
+	for _, warning := range s.info.ResponseHeader().Values(rpc.HeaderWarning) {
+		if kept := s.caller.answer[rpc.HeaderWarning]; len(kept) < maxWarnings && !slices.Contains(kept, warning) {
+			s.caller.answer.Add(rpc.HeaderWarning, warning)
+		}
+	}
 	return err
 }
 
-// writer adds the calls' rate limit headers to the response.
+// maxWarnings bounds the warnings that the calls of one request pass on, because proxies limit the size of headers.
+const maxWarnings = 3
+
+// TakeWarnings returns the warnings of the calls that were made with ctx since it was last called. It is for a stream,
+// whose own headers are sent before them.
+func TakeWarnings(ctx context.Context) (warnings []string) {
+	c, ok := ctx.Value(callerKey{}).(*caller)
+	if !ok {
+		return nil
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, encoded := range c.answer[rpc.HeaderWarning] {
+		warning, _ := url.PathUnescape(encoded) // rpc.Warn has encoded it
+		warnings = append(warnings, warning)
+	}
+	c.answer.Del(rpc.HeaderWarning)
+	return warnings
+}
+
+// writer adds the calls' rate limit headers and warnings to the response.
 type writer struct {
 	http.ResponseWriter
 	caller *caller

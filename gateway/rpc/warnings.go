@@ -12,6 +12,10 @@ import (
 // some released methods return an empty message.
 const HeaderWarning = "Granary-Warning"
 
+// HeaderWidening is the request header that says what becomes of a write that widens access: "warn", which is the
+// default, or "refuse".
+const HeaderWidening = "Granary-Widening"
+
 // maxWarningBytes keeps a few warnings within the 4 KiB that nginx allows for all headers of a response by default.
 const maxWarningBytes = 900
 

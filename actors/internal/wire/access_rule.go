@@ -1,7 +1,9 @@
 package wire
 
 import (
+	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/principal"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -44,4 +46,30 @@ func AccessRuleProto(r *kb.AccessRule) *granaryv1.AccessRule {
 		out.Allow = append(out.Allow, &granaryv1.AllowList{Principals: list})
 	}
 	return out
+}
+
+// RuleEditOf converts an edit of a rule. It folds allowed addresses as [AccessRuleOf] does.
+func RuleEditOf(format int, e *granaryv1.AccessRuleEdit) kb.RuleEdit {
+	edit := kb.RuleEdit{
+		AddAllow:    e.GetAddAllow(),
+		RemoveAllow: e.GetRemoveAllow(),
+		AddDeny:     e.GetAddDeny(),
+		RemoveDeny:  e.GetRemoveDeny(),
+	}
+	if kb.Allows(format, kb.FeatureFoldedAddresses) {
+		edit.AddAllow = principal.NormalizeAll(edit.AddAllow)
+	}
+	return edit
+}
+
+// ReportWidening turns the description of how a write widens access into a warning, or into a refusal if the caller
+// has asked for that. An empty description gives neither.
+func ReportWidening(h *nodev1.Header, description string) (warnings []string, err error) {
+	switch {
+	case description == "":
+		return nil, nil
+	case h.GetRefuseWidening():
+		return nil, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonAccessWidening, "%s", description)
+	}
+	return []string{description}, nil
 }

@@ -7774,6 +7774,36 @@ components:
           description: Number of documents that have the rule. Set by AccessRuleService only.
           type: string
           format: int64
+    AccessRuleEdit:
+      description: |-
+        Adds principals to a rule and removes others. The server applies it to the rule that it has, so
+        a concurrent change is not lost.
+      type: object
+      properties:
+        addAllow:
+          description: Principals to add to the first allow list.
+          type: array
+          items:
+            type: string
+          maxItems: 1000
+        removeAllow:
+          description: Principals to remove from all allow lists.
+          type: array
+          items:
+            type: string
+          maxItems: 1000
+        addDeny:
+          description: Principals to add to the deny list.
+          type: array
+          items:
+            type: string
+          maxItems: 1000
+        removeDeny:
+          description: Principals to remove from the deny list.
+          type: array
+          items:
+            type: string
+          maxItems: 1000
     Account:
       description: What a member can know about their own sign-in.
       type: object
@@ -10145,6 +10175,9 @@ components:
           description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
           type: string
           maxLength: 128
+        excludeDrafts:
+          description: Extends the filter so that it hides the documents that are marked as drafts or as unpublished.
+          type: boolean
     CreatePublicKeyResponse:
       type: object
       properties:
@@ -11574,7 +11607,9 @@ components:
                     type: string
                     examples:
                       - ACCESS_RULE_IN_USE
+                      - ACCESS_RULE_NOT_EDITABLE
                       - ACCESS_RULE_NOT_FOUND
+                      - ACCESS_WIDENING
                       - ALL_DOCUMENTS_REQUIRED
                       - ANSWERS_BUSY
                       - ANSWERS_NOT_CONFIGURED
@@ -14076,6 +14111,11 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/ImportRecordFailure"
+        warnings:
+          description: Up to 100 warnings, such as that the new rules of records admit more readers.
+          type: array
+          items:
+            type: string
     ImportRoles:
       description: The fields of a file that have a special meaning.
       type: object
@@ -18424,6 +18464,9 @@ components:
           description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
           type: string
           maxLength: 128
+        edit:
+          $ref: "#/components/schemas/AccessRuleEdit"
+          description: Changes an existing rule instead of replacing it. The field rule then has only the id.
     SetAccessRuleResponse:
       type: object
       properties:
@@ -19647,6 +19690,9 @@ components:
           description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
           type: string
           maxLength: 128
+        accessEdit:
+          $ref: "#/components/schemas/AccessRuleEdit"
+          description: "With the path \"accessEdit\" in updateMask: changes the access rule instead of replacing it."
     UpdateConnectorResponse:
       type: object
       properties:
@@ -19697,6 +19743,9 @@ components:
             At least 0.
           type: string
           format: int64
+        accessEdit:
+          $ref: "#/components/schemas/AccessRuleEdit"
+          description: "With the path \"accessEdit\" in updateMask: changes the access rule instead of replacing it."
     UpdateDocumentResponse:
       type: object
       properties:
@@ -19800,7 +19849,7 @@ components:
             type: string
           maxItems: 256
         updateMask:
-          description: "The fields to change: groups, and either grants or role."
+          description: "The fields to change: groups, and one of grants, role and role_in_scopes."
           type: string
           examples:
             - displayName,config.retrieval.topN
@@ -19811,11 +19860,12 @@ components:
         role:
           description: |-
             With the path "role": lowers the member's roles to this one, and keeps their scopes. A role above
-            all that the member has applies to the whole tenant.
+            all that the member has applies to the whole tenant. With the path "role_in_scopes": the member
+            gets this role in each scope in which they have one.
           type: string
           maxLength: 16
         allDocuments:
-          description: "With the path \"role\": the member sees all documents in those scopes."
+          description: "With either of those paths: the member sees all documents in those scopes."
           type: boolean
     UpdateMemberResponse:
       type: object
@@ -19823,7 +19873,7 @@ components:
         member:
           $ref: "#/components/schemas/Member"
         warnings:
-          description: Says so if the change extends a role to the whole tenant.
+          description: Says so if the change raises a role, or extends it to the whole tenant.
           type: array
           items:
             type: string
@@ -19888,6 +19938,9 @@ components:
           description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
           type: string
           maxLength: 128
+        accessEdit:
+          $ref: "#/components/schemas/AccessRuleEdit"
+          description: "With the path \"accessEdit\" in updateMask: changes the access rule instead of replacing it."
     UpdateSiteResponse:
       type: object
       properties:

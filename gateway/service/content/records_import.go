@@ -18,8 +18,9 @@ import (
 )
 
 const (
-	maxImportBytes = 50 << 20
-	maxImportTime  = time.Hour
+	maxImportBytes    = 50 << 20
+	maxImportTime     = time.Hour
+	maxImportWarnings = 100
 )
 
 // RecordImporter plans and runs the import of a file.
@@ -99,7 +100,12 @@ func (s documentService) importFile(
 	ctx, cancel := context.WithTimeout(inprocess.ForCallerOf(ctx, call.RequestID), maxImportTime)
 	defer cancel()
 
-	report := func(r *v1.ImportRecordsResponse) error { return connection.Send(func() error { return send(r) }) }
+	var warnings []string
+	report := func(r *v1.ImportRecordsResponse) error {
+		warnings = append(warnings, inprocess.TakeWarnings(ctx)...)
+		r.Warnings = warnings[:min(len(warnings), maxImportWarnings)]
+		return connection.Send(func() error { return send(r) })
+	}
 	return errorOfCall(s.importer.ImportRecords(ctx, call.Principal.Tenant, s.api, req, file, report))
 }
 

@@ -28,6 +28,15 @@ func (s access) CreatePublicKey(
 	); err != nil {
 		return nil, err
 	}
+
+	// The key stores an ordinary filter, which nodes of every release enforce.
+	if req.GetExcludeDrafts() {
+		req.Filter = withoutDrafts(req.GetFilter())
+		if err := s.cfg.CheckScopeFilter(req.GetFilter()); err != nil {
+			return nil, err
+		}
+	}
+
 	reply, err := s.AskTenant(ctx, &nodev1.TenantCall{Operation: &nodev1.TenantCall_CreatePublicKey{
 		CreatePublicKey: &nodev1.CreatePublicKey{Request: req, Id: k.ID}}}, rpc.TakeRequestID(&req.RequestId))
 	if err := rpc.Check(reply.GetKey(), err); err != nil {

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"granary.dev/granary/gateway/rpc"
+	"granary.dev/granary/internal/domain/draftmark"
+	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/settings"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -17,14 +19,23 @@ const maxNamedDrafts = 5
 
 // draftFilter matches the pages that site generators do not publish, and the records that say the same.
 var draftFilter = func() string {
-	var conditions []string
-	for _, prefix := range []string{"front_matter.", ""} {
-		for _, mark := range [][2]string{{"draft", "true"}, {"published", "false"}, {"status", `"draft"`}} {
-			conditions = append(conditions, fmt.Sprintf("metadata.%q = %s", prefix+mark[0], mark[1]))
+	conditions := []string{`name : "_drafts/*"`, `name : "/_drafts/"`} // Jekyll's folder
+	for _, mark := range draftmark.All() {
+		column := strings.ToUpper(mark.Name[:1]) + mark.Name[1:]
+		for _, key := range []string{kb.FrontMatterPrefix + mark.Name, mark.Name, column} {
+			conditions = append(conditions, fmt.Sprintf("metadata.%s IS %q", key, mark.Value))
 		}
 	}
 	return strings.Join(conditions, " OR ")
 }()
+
+// withoutDrafts extends a valid filter, which may be empty, so that it also hides drafts.
+func withoutDrafts(filter string) string {
+	if strings.TrimSpace(filter) == "" {
+		return "NOT (" + draftFilter + ")"
+	}
+	return "(" + filter + ") AND NOT (" + draftFilter + ")"
+}
 
 // describeExposure adds what a new public key shows to the response. It reads as the key's creator, so it may
 // also count documents that an access rule keeps from the key.
@@ -115,5 +126,5 @@ func draftWarning(drafts *v1.ListFacetsResponse) string {
 	}
 
 	return "The key shows documents that are marked as drafts or as unpublished: " + strings.Join(names, ", ") +
-		". Delete them, or replace the key with one whose filter excludes them."
+		". Delete them, or replace the key with one that excludes drafts (--exclude-drafts)."
 }

@@ -80,6 +80,8 @@ const (
 	ReasonAllDocumentsRequired  = "ALL_DOCUMENTS_REQUIRED"
 	ReasonAccessRuleNotFound    = "ACCESS_RULE_NOT_FOUND"
 	ReasonAccessRuleInUse       = "ACCESS_RULE_IN_USE"
+	ReasonAccessWidening        = "ACCESS_WIDENING"
+	ReasonAccessRuleNotEditable = "ACCESS_RULE_NOT_EDITABLE"
 	ReasonGroupNotFound         = "GROUP_NOT_FOUND"
 	ReasonMemberNotFound        = "MEMBER_NOT_FOUND"
 	ReasonMemberExists          = "MEMBER_EXISTS"

@@ -95,6 +95,19 @@ func (t *Tenant) SetMemberRole(by Admin, m Member, to Grant) ([]kb.Event, error)
 	return t.SetMemberGrants(by, m, grants)
 }
 
+// SetMemberRoleInScopes decides to give a member the role of a grant in each scope in which they have one.
+func (t *Tenant) SetMemberRoleInScopes(by Admin, m Member, to Grant) ([]kb.Event, error) {
+	grants := t.GrantsOf(m.Email)
+	if len(grants) == 0 {
+		return nil, apierror.InvalidField("role", "needs a scope, because the member has no role of their own")
+	}
+
+	for i := range grants {
+		grants[i].Role, grants[i].AllDocuments = to.Role, to.AllDocuments
+	}
+	return t.SetMemberGrants(by, m, grants)
+}
+
 // SetMemberGroups decides to replace the groups of [Tenant.GroupsOfMember].
 func (t *Tenant) SetMemberGroups(by Admin, m Member, groups []string) ([]kb.Event, error) {
 	if err := by.check(); err != nil {

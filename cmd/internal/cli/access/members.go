@@ -111,7 +111,8 @@ func newMemberUpdateCmd(a *cmdutil.App) *cobra.Command {
 		Use:   "update ADDRESS",
 		Short: "Change a member's roles or groups",
 		Long: `--role alone lowers the member's roles to that one, and keeps the workspaces and knowledge bases that
-they apply to. A role above all that the member has applies to the whole tenant, with a warning.
+they apply to. For a role above all that the member has, a terminal asks for the scope. In a script it
+applies to the whole tenant, with a warning, unless you pass --keep-scopes.
 With --kb, --workspace or --whole-tenant, the role replaces all their roles.`,
 		Example: `  granary member update ada@example.com --role viewer
   granary member update ada@example.com --role editor --kb handbook
@@ -120,9 +121,11 @@ With --kb, --workspace or --whole-tenant, the role replaces all their roles.`,
 	}
 	role := cmd.Flags().String("role", "", "new role: viewer, editor or admin")
 	wholeTenant := cmd.Flags().Bool("whole-tenant", false, "give the role in the whole tenant")
+	keepScopes := cmd.Flags().Bool("keep-scopes", false, "give the role wherever the member has one now")
 	scopes := addScopeFlags(cmd).withAllDocuments(cmd)
 	groups := cmd.Flags().StringSlice("group", nil, `replace the groups with these (repeatable; "" for none)`)
 
+	a.AddWideningFlag(cmd)
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		req := &granaryv1.UpdateMemberRequest{
 			Name:       args[0],
@@ -138,6 +141,11 @@ With --kb, --workspace or --whole-tenant, the role replaces all their roles.`,
 			return cmdutil.Usagef("--whole-tenant cannot be combined with --workspace or --kb")
 		case *role == "" && (hasScope || scopes.allDocuments):
 			return cmdutil.Usagef("--workspace, --kb, --whole-tenant and --all-documents require --role")
+		case *keepScopes && (hasScope || *role == ""):
+			return cmdutil.Usagef("--keep-scopes requires --role, and excludes --workspace, --kb and --whole-tenant")
+		case *keepScopes:
+			req.Role, req.AllDocuments = *role, scopes.allDocuments
+			req.UpdateMask.Paths = append(req.UpdateMask.Paths, "role_in_scopes")
 		case hasScope:
 			req.Grants = scopes.grants(*role)
 			req.UpdateMask.Paths = append(req.UpdateMask.Paths, "grants")
@@ -153,7 +161,7 @@ With --kb, --workspace or --whole-tenant, the role replaces all their roles.`,
 			return cmdutil.Usagef("specify --role, --group or both")
 		}
 
-		res, err := cmdutil.Call(ctx, s, s.Members.UpdateMember, req)
+		res, err := updateMember(ctx, a, s, req)
 		return out.Show(res, err, func() { out.Printf("updated %s\n", describeMember(res.GetMember())) })
 	})
 	return cmd

@@ -39,12 +39,18 @@ to a hosted page go to standard error, with the fields that the key shows and a 
 	cmd.Flags().StringVar(&req.DisplayName, "display-name", "", "what the key is used for")
 	filters := cmd.Flags().StringArray("filter", nil,
 		"filter expression that hides all other documents; it cannot be changed later")
+	cmd.Flags().BoolVar(&req.ExcludeDrafts, "exclude-drafts", false,
+		"hide the documents that are marked as drafts or as unpublished, also those added later")
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) (err error) {
 		if req.Filter, err = oneFilter(*filters); err != nil {
 			return err
 		}
 		req.KnowledgeBase, req.RequestId = args[0], cmdutil.RequestID()
 		res, err := cmdutil.Call(ctx, s, s.Access.CreatePublicKey, req)
+		if err == nil && req.GetExcludeDrafts() && res.GetApiKey().GetPublicKey().GetFilter() == req.GetFilter() {
+			return revokeUnfiltered(ctx, s, res.GetApiKey())
+		}
+
 		for _, warning := range res.GetWarnings() {
 			a.Warnings.Printf("%s", warning)
 		}
@@ -60,6 +66,15 @@ to a hosted page go to standard error, with the fields that the key shows and a 
 		})
 	})
 	return cmd
+}
+
+// revokeUnfiltered takes back a key for which a server of an earlier release has ignored --exclude-drafts.
+func revokeUnfiltered(ctx context.Context, s *cmdutil.Session, key *granaryv1.ApiKey) error {
+	_, err := cmdutil.Call(ctx, s, s.Access.RevokeApiKey, &granaryv1.RevokeApiKeyRequest{Name: key.GetName()})
+	if err != nil {
+		return err
+	}
+	return &cmdutil.Failure{Message: "the server does not support --exclude-drafts; upgrade it, or pass --filter"}
 }
 
 // showExposure tells the creator of a key what it makes public.

@@ -37,6 +37,7 @@ func newRoleGrantCmd(a *cmdutil.App) *cobra.Command {
 		Args: cmdutil.ExactArgs("SUBJECT", "ROLE"),
 	}
 	scopes := addScopeFlags(cmd).withAllDocuments(cmd)
+	a.AddWideningFlag(cmd)
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		grant, err := scopes.singleGrant(args[1])
 		if err != nil {

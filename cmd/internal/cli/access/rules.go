@@ -30,24 +30,35 @@ to all of them immediately, and reprocesses nothing.`,
 func newRuleSetCmd(a *cmdutil.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "set KB RULE",
-		Short:   "Create or replace a named rule",
+		Short:   "Create, replace or edit a named rule",
 		Example: "  granary rule set handbook payroll --allow group:hr --allow user:u17 --require group:employees",
 		Args:    cmdutil.ExactArgs("KB", "RULE"),
 	}
 	var flags cmdutil.RuleFlags
 	flags.AddLists(cmd.Flags())
+	editFlags := cmdutil.AddRuleEditFlags(cmd.Flags())
+	a.AddWideningFlag(cmd)
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		rule, err := flags.Rule()
 		if err != nil {
 			return err
 		}
-		if rule == nil {
-			return cmdutil.Usagef("specify --allow, --require or --deny")
+
+		edit, err := editFlags.Edit(s, rule != nil)
+		if err != nil {
+			return err
 		}
+		if edit != nil {
+			rule = &granaryv1.AccessRule{}
+		} else if rule == nil {
+			return cmdutil.Usagef("specify --allow, --require or --deny, or an edit such as --add-deny")
+		}
+
 		rule.Id = args[1]
 		res, err := cmdutil.Call(ctx, s, s.Rules.SetAccessRule, &granaryv1.SetAccessRuleRequest{
 			KnowledgeBase: resource.KBName(args[0]),
 			Rule:          rule,
+			Edit:          edit,
 			RequestId:     cmdutil.RequestID(),
 		})
 		return out.Show(res, err, func() { out.Pairs(nil, rulePairs(res.GetRule())) })

@@ -38,6 +38,7 @@ type Flags struct {
 	color     string
 	timeout   time.Duration
 	JSON      bool
+	widen     bool // see [App.AddWideningFlag]
 }
 
 // WithClientFlags adds the shared flags to cmd and its subcommands.
@@ -126,7 +127,13 @@ func (a *App) Confirm(ctx context.Context, question string) error {
 
 // Prompt asks a question on the terminal, and reports whether the user answers yes.
 func (a *App) Prompt(ctx context.Context, question string) (bool, error) {
-	_, _ = fmt.Fprintf(a.Env.Stderr, "%s [y/N] ", question)
+	answer, err := a.Ask(ctx, question+" [y/N]")
+	return answer == "y" || answer == "yes", err
+}
+
+// Ask asks a question on the terminal, and returns the answer in lower case.
+func (a *App) Ask(ctx context.Context, question string) (string, error) {
+	_, _ = fmt.Fprintf(a.Env.Stderr, "%s ", question)
 	answer, err := Interruptible(ctx, func() (string, error) {
 		line, err := bufio.NewReader(a.Env.Stdin).ReadString('\n')
 		if errors.Is(err, io.EOF) {
@@ -134,12 +141,7 @@ func (a *App) Prompt(ctx context.Context, question string) (bool, error) {
 		}
 		return line, err
 	})
-	if err != nil {
-		return false, err
-	}
-
-	answer = strings.ToLower(strings.TrimSpace(answer))
-	return answer == "y" || answer == "yes", nil
+	return strings.ToLower(strings.TrimSpace(answer)), err
 }
 
 // printer builds the Printer from the shared flags and the terminal's capabilities.

@@ -2,6 +2,7 @@ package cmdutil
 
 import (
 	"context"
+	"errors"
 
 	"connectrpc.com/connect/v2"
 
@@ -12,7 +13,9 @@ import (
 // Retry runs try until it succeeds, fails permanently, or exhausts the retry budget, and returns the last error.
 // A write must carry a request id, so that it is idempotent.
 func (s *Session) Retry(ctx context.Context, try func(context.Context) error) error {
-	return s.retrier().Do(ctx, func() error { return try(ctx) })
+	return s.Consent.run(ctx, func() error {
+		return s.retrier().Do(ctx, func() error { return try(ctx) })
+	})
 }
 
 func (s *Session) retrier() client.Retrier {
@@ -34,7 +37,7 @@ func (s *Session) IsFatal(err error) bool {
 		reason := ReasonOf(err)
 		return reason == apierror.ReasonCallLimit || reason == apierror.ReasonStoreFull
 	}
-	return IsDialError(err)
+	return IsDialError(err) || errors.Is(err, ErrNotWidened)
 }
 
 // CallWithRetry makes a unary call, and repeats it after transient failures. A write must carry a request id.
@@ -45,7 +48,7 @@ func CallWithRetry[Req, Res any](
 	req Req,
 ) (res Res, err error) {
 	err = s.Retry(ctx, func(ctx context.Context) (err error) {
-		res, err = Call(ctx, s, rpc, req)
+		res, err = CallWithoutAsking(ctx, s, rpc, req)
 		return err
 	})
 	return res, err

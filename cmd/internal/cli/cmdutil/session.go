@@ -29,6 +29,7 @@ type Session struct {
 	Token     Token
 	Timeout   time.Duration
 	Transport *Transport
+	Consent   *Consent
 	Sleep     func(context.Context, time.Duration) error
 	// CannotStream is set once the server or a proxy has rejected a streaming upload.
 	CannotStream atomic.Bool
@@ -93,13 +94,18 @@ func (a *App) NewSession(server *url.URL, found Token) (*Session, error) {
 		// The API never redirects, and following a redirect could send the token to another host.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
+	consent := a.newConsent()
 	client := connect.NewClient(
-		connecthttp.NewTransport(hc, address, connecthttp.WithReadMaxBytes(maxResponse)), authorize(found.Text))
+		connecthttp.NewTransport(hc, address, connecthttp.WithReadMaxBytes(maxResponse)),
+		authorize(found.Text),
+		consent.intercept,
+	)
 	return &Session{
 		Server:    strings.TrimRight(server.Redacted(), "/"),
 		Token:     found,
 		Timeout:   a.Flags.timeout,
 		Transport: tr,
+		Consent:   consent,
 		Sleep:     a.Env.Sleep,
 
 		KBs:        granaryv1connect.NewKnowledgeBaseServiceClient(client),
@@ -149,8 +155,22 @@ func authorize(token login.Token) connect.ClientInterceptor {
 	}
 }
 
-// Call makes one unary call within the session's time limit.
+// Call makes one unary call within the session's time limit. On a terminal, it asks before the call widens access.
 func Call[Req, Res any](
+	ctx context.Context,
+	s *Session,
+	rpc func(context.Context, Req) (Res, error),
+	req Req,
+) (res Res, err error) {
+	err = s.Consent.run(ctx, func() (err error) {
+		res, err = CallWithoutAsking(ctx, s, rpc, req)
+		return err
+	})
+	return res, err
+}
+
+// CallWithoutAsking is like Call, but fails with ACCESS_WIDENING where that would ask.
+func CallWithoutAsking[Req, Res any](
 	ctx context.Context,
 	s *Session,
 	rpc func(context.Context, Req) (Res, error),

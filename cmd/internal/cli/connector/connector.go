@@ -93,6 +93,7 @@ rule in addition to the permissions that an item has in its source.`,
 	}
 	typ := cmd.Flags().String("type", "", "the connector type, such as webdav (required)")
 	f := newConnectorFlags(group, cmd, a.Env.Stdin)
+	a.AddWideningFlag(cmd)
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		c, _, err := f.connector()
 		if err != nil {
@@ -138,11 +139,22 @@ A new access rule replaces the connector's rule, and applies to all its document
 	}
 	f := newConnectorFlags(group, cmd, a.Env.Stdin)
 	f.rule.AddRemoval(cmd.Flags(), "connector")
+	editFlags := cmdutil.AddRuleEditFlags(cmd.Flags())
+	a.AddWideningFlag(cmd)
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		c, paths, err := f.connector()
 		if err != nil {
 			return err
 		}
+
+		edit, err := editFlags.Edit(s, slices.Contains(paths, "access"))
+		if err != nil {
+			return err
+		}
+		if edit != nil {
+			paths = append(paths, "access_edit")
+		}
+
 		if c.Name = connectorName(args); len(paths) == 0 {
 			return cmdutil.Usagef(
 				"nothing to change: pass a setting, a rule, --include, --exclude, --every, --paused or --rate-limit",
@@ -164,6 +176,7 @@ A new access rule replaces the connector's rule, and applies to all its document
 		res, err := cmdutil.Call(ctx, s, s.Connectors.UpdateConnector, &granaryv1.UpdateConnectorRequest{
 			Connector:  c,
 			UpdateMask: &fieldmaskpb.FieldMask{Paths: paths},
+			AccessEdit: edit,
 			SkipCheck:  f.skipCheck,
 			RequestId:  cmdutil.RequestID(),
 		})

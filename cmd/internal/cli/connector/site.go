@@ -3,6 +3,7 @@ package connector
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -295,11 +296,22 @@ func newSiteUpdateCmd(a *cmdutil.App) *cobra.Command {
 	var f SiteFlags
 	f.Add(cmd, &rule)
 	paused := cmd.Flags().Bool("paused", false, "pause scheduled crawls; --paused=false resumes them")
+	editFlags := cmdutil.AddRuleEditFlags(cmd.Flags())
+	a.AddWideningFlag(cmd)
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		site, paths, err := f.Site(cmd)
 		if err != nil {
 			return err
 		}
+
+		edit, err := editFlags.Edit(s, slices.Contains(paths, "access"))
+		if err != nil {
+			return err
+		}
+		if edit != nil {
+			paths = append(paths, "access_edit")
+		}
+
 		if cmd.Flags().Changed("paused") {
 			site.Paused = *paused
 			paths = append(paths, "paused")
@@ -317,6 +329,7 @@ func newSiteUpdateCmd(a *cmdutil.App) *cobra.Command {
 		res, err := cmdutil.Call(ctx, s, s.Sites.UpdateSite, &granaryv1.UpdateSiteRequest{
 			Site:       site,
 			UpdateMask: &fieldmaskpb.FieldMask{Paths: paths},
+			AccessEdit: edit,
 			RequestId:  cmdutil.RequestID(),
 		})
 		return out.Show(res, err, func() { printSite(out, res.GetSite()) })

@@ -81,6 +81,7 @@ readable; it does not parse files or fetch URLs.
 	f.StringVar(&o.name, "name", "", "display name (single source only)")
 	f.BoolVar(&o.prune, "prune", false, "delete documents whose files were removed from the folder")
 	o.flags(f)
+	a.AddWideningFlag(cmd)
 	cmd.RunE = runAdd(a, &o)
 	return cmd
 }
@@ -127,6 +128,7 @@ func runAdd(a *cmdutil.App, o *addOptions) func(*cobra.Command, []string) error 
 		}
 		o.wait = o.wait || o.waitFinal
 		ad := &adder{session: s, options: *o, template: template, kb: resource.KBName(args[0]), show: newDisplay(out)}
+		s.Consent.Pause = ad.show.pause
 		if err := ad.run(ctx, set); err != nil || !o.wait || o.dryRun {
 			return err
 		}

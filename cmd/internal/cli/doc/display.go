@@ -193,6 +193,13 @@ func (d *display) close() {
 	d.bar = false
 }
 
+// pause takes the bar off the screen, and holds back all output until resume is called.
+func (d *display) pause() (resume func()) {
+	d.mu.Lock()
+	d.erase()
+	return d.mu.Unlock
+}
+
 func (d *display) erase() {
 	if d.drawn {
 		_, _ = fmt.Fprint(d.out.Err, "\r\x1b[K")

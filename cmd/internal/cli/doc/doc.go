@@ -380,9 +380,10 @@ func readText(
 func newSetAccessCmd(a *cmdutil.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "set-access KB DOC",
-		Short: "Replace or remove the access rule of a document",
+		Short: "Replace, edit or remove the access rule of a document",
 		Long:  `The change applies immediately, a narrower rule also to previous versions. The document is not reprocessed.`,
 		Example: `  granary doc set-access handbook salaries.md --allow group:hr --deny user:u42
+  granary doc set-access handbook salaries.md --add-deny user:u43
   granary doc set-access handbook salaries.md --none`,
 		Args: cmdutil.ExactArgs("KB", "DOC"),
 	}
@@ -390,14 +391,27 @@ func newSetAccessCmd(a *cmdutil.App) *cobra.Command {
 	flags.Add(cmd.Flags())
 	none := cmd.Flags().Bool("none", false,
 		"remove the rule, so that everyone who may view the knowledge base sees the document")
+	editFlags := cmdutil.AddRuleEditFlags(cmd.Flags())
+	a.AddWideningFlag(cmd)
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		rule, err := flags.Rule()
 		if err != nil {
 			return err
 		}
-		if *none == (rule != nil) {
-			return cmdutil.Usagef("specify either a rule (--allow, --require, --deny or --rule) or --none")
+
+		edit, err := editFlags.Edit(s, rule != nil || *none)
+		if err != nil {
+			return err
 		}
+
+		field := "access"
+		if edit != nil {
+			field = "access_edit"
+		} else if *none == (rule != nil) {
+			return cmdutil.Usagef("specify either a rule (--allow, --require, --deny or --rule) or --none, " +
+				"or an edit such as --add-deny")
+		}
+
 		res, err := cmdutil.WithDocument(
 			ctx,
 			s,
@@ -406,7 +420,8 @@ func newSetAccessCmd(a *cmdutil.App) *cobra.Command {
 			func(name string) (*granaryv1.UpdateDocumentResponse, error) {
 				return cmdutil.Call(ctx, s, s.Docs.UpdateDocument, &granaryv1.UpdateDocumentRequest{
 					Document:   &granaryv1.Document{Name: name, Access: rule},
-					UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"access"}},
+					UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{field}},
+					AccessEdit: edit,
 					RequestId:  cmdutil.RequestID(),
 				})
 			},

@@ -273,6 +273,7 @@ The command returns when all documents are durably queued, or with --wait when a
 	}
 	set := cmdutil.AddSettings(cmd, "chunking.")
 	wait := cmd.Flags().Bool("wait", false, "wait until all documents are processed; exit with 1 if any fails")
+	a.AddWideningFlag(cmd)
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		req := &granaryv1.CommitDraftRequest{
 			Name:      draftName(args[0], args[1]),

@@ -51,6 +51,7 @@ records of a different table is rejected.`,
 	}
 	var o importOptions
 	o.flags(cmd.Flags())
+	a.AddWideningFlag(cmd)
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		im := &fileImport{importOptions: o, path: args[1], stdin: a.Env.Stdin, out: out, reported: time.Now()}
 		return im.run(ctx, s, resource.KBName(args[0]))

@@ -42,6 +42,7 @@ because a disk is not mounted, it keeps them unless you pass --force.`,
 	o.flags(cmd.Flags())
 	var f connector.SiteFlags
 	f.Add(cmd, &o.access)
+	a.AddWideningFlag(cmd)
 	cmd.RunE = runSync(a, &o, &f)
 	return cmd
 }

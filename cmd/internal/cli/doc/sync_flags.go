@@ -22,7 +22,7 @@ func checkSyncFlags(cmd *cobra.Command, warnings *cmdutil.Warnings, hasFolders, 
 // checkSyncFlag names the flags that may come with a website, so that a new flag fails until it is implemented there.
 func checkSyncFlag(name string, warnings *cmdutil.Warnings, hasFolders, hasSites bool) error {
 	switch name {
-	case "allow", "require", "deny", "rule", "dry-run", "force", "wait":
+	case "allow", "require", "deny", "rule", "dry-run", "force", "wait", "yes":
 		return nil
 
 	case "every", "max-pages":

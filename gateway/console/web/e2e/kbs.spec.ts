@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { binary, checkAppearance, duringOutage, env, expect, isolatedTest, markup, tabTo, test } from "./harness";
 import { findViolations } from "./harness/axe";
-import { button, confirm, rows } from "./harness/controls";
+import { agreeToWidening, button, confirm, rows } from "./harness/controls";
 
 test("J1 J3: knowledge bases show their documents, failures and the limits", async ({ page, admin, open }) => {
   await admin.kb(
@@ -102,6 +102,7 @@ test("J1 M1: one is renamed, tuned and exported, and uploads get a named rule @l
   await button(page, "Edit: payroll").click();
   await expect(page.getByLabel("Allow")).toHaveValue("group:finance\n\nnobody");
   await page.getByLabel("Allow").fill("group:finance");
+  agreeToWidening(page);
   await page.getByLabel("Deny").fill("user:bob");
   await confirm(page, "Save");
   await expect(rows(page, "Access rules")).toContainText("user:bob");

@@ -1,6 +1,6 @@
 import type { Page } from "@playwright/test";
 import { Caller, checkAppearance, expect, test } from "./harness";
-import { button } from "./harness/controls";
+import { agreeToWidening, button } from "./harness/controls";
 
 const email = "ada.lovelace@example.com";
 const password = "lantern pickle orbit velvet";
@@ -33,6 +33,7 @@ test("M6: an admin adds, edits, resets and removes a member @long", async ({ pag
 
   await button(page, `Edit: ${email}`).click();
   await page.getByLabel("Groups").fill("finance");
+  agreeToWidening(page);
   await page.getByLabel("Change their role").check();
   await page.getByRole("combobox", { name: "Role" }).selectOption("editor");
   await checkAppearance(page, "members-edit");

@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import type { Page } from "@playwright/test";
 import { Caller, checkAppearance, expect, root, Server, test } from "./harness";
-import { button, confirm, rows } from "./harness/controls";
+import { agreeToWidening, button, confirm, rows } from "./harness/controls";
 
 interface TypedRule {
   name: string;
@@ -48,8 +48,9 @@ async function checkRules(page: Page, admin: Caller, opener: string): Promise<vo
     await dialog.getByLabel("Deny").fill(deny.join(", "));
     await dialog.getByLabel("Named rule").fill(id);
 
-    const [response] = await Promise.all([page.waitForResponse(/Service\/Update/), button(dialog, "Save").click()]);
-    if (response.ok()) {
+    await button(dialog, "Save").click();
+    await expect(dialog.filter({ hasNot: page.getByRole("alert") })).toBeHidden();
+    if (await dialog.isHidden()) {
       expect.soft([await finds(admin, admitted), await finds(admin, excluded)], name).toEqual([true, false]);
     } else {
       expect.soft(ambiguous, `${name} is refused`).toBe(true);
@@ -67,6 +68,7 @@ test("M7: a document's rule applies as it is typed", async ({ page, open, admin 
   const document = { name: "knowledgeBases/hr/documents/pay.md", access };
   await admin.call("DocumentService/UpdateDocument", { document, updateMask: "access" });
 
+  agreeToWidening(page);
   await open("/kbs/hr/documents/pay.md?tab=details");
   await button(page, "Change access").click();
   await confirm(page, "Save");
@@ -85,6 +87,7 @@ test("M7: a website's rule applies as it is typed, and stays until it is removed
   try {
     const admin = (await server.start()).caller("team");
     await createKb(admin);
+    agreeToWidening(page);
     await open("/kbs/hr/sources?dialog=new", { tenant: admin });
     await page.getByRole("textbox", { name: "ID" }).fill("intranet");
     await page.getByRole("textbox", { name: "URL" }).fill(`http://127.0.0.1:${(site.address() as AddressInfo).port}/`);
@@ -119,6 +122,7 @@ test("M7: changes of a member keep their scope, and show what is inherited or le
   await admin.kb("hr");
   await admin.call("GroupService/SetGroup", { group: "board", members: [`user:${email}`] });
 
+  agreeToWidening(page);
   await open("/access/members?dialog=add");
   await page.getByLabel("Email address").fill(email);
   await page.getByRole("combobox", { name: "Role" }).selectOption("editor");
@@ -166,4 +170,29 @@ test("M7: the server's warnings are shown until they are dismissed", async ({ pa
   await checkAppearance(page, "warnings");
   await button(banner, "Dismiss").click();
   await expect(banner).toBeHidden();
+});
+
+test("M7: the console asks before it widens access, and edits single principals", async ({ page, open, admin }) => {
+  await createKb(admin, { "pay.md": "Some text." });
+  const document = { name: "knowledgeBases/hr/documents/pay.md", access: { allow: [{ principals: ["group:hr"] }] } };
+  await admin.call("DocumentService/UpdateDocument", { document, updateMask: "access" });
+
+  await open("/kbs/hr/documents/pay.md?tab=details");
+  await button(page, "Add or remove").click();
+  await page.getByRole("textbox", { name: "User or group" }).fill(`user:${admitted.user}`);
+  await checkAppearance(page, "rule-edit");
+  await confirm(page, "Save");
+  expect([await finds(admin, admitted), await finds(admin, excluded)]).toEqual([false, false]);
+
+  await page.reload();
+  await button(page, "Change access").click();
+  const dialog = page.getByRole("dialog");
+  await dialog.getByLabel("Allow").clear();
+  await button(dialog, "Save").click();
+  await expect(dialog.getByRole("alert")).toContainText("would widen access");
+  expect(await finds(admin, excluded)).toBe(false);
+
+  agreeToWidening(page);
+  await confirm(page, "Save");
+  expect(await finds(admin, excluded)).toBe(true);
 });

@@ -932,7 +932,9 @@ type CreatePublicKeyRequest struct {
 	Filter string           `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
 	Limits *PublicKeyLimits `protobuf:"bytes,4,opt,name=limits,proto3" json:"limits,omitempty"`
 	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
-	RequestId     string `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	RequestId string `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Extends the filter so that it hides the documents that are marked as drafts or as unpublished.
+	ExcludeDrafts bool `protobuf:"varint,6,opt,name=exclude_drafts,json=excludeDrafts,proto3" json:"exclude_drafts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1000,6 +1002,13 @@ func (x *CreatePublicKeyRequest) GetRequestId() string {
 		return x.RequestId
 	}
 	return ""
+}
+
+func (x *CreatePublicKeyRequest) GetExcludeDrafts() bool {
+	if x != nil {
+		return x.ExcludeDrafts
+	}
+	return false
 }
 
 type CreatePublicKeyResponse struct {
@@ -2338,14 +2347,15 @@ const file_granary_v1_access_proto_rawDesc = "" +
 	"\x0fPublicKeyLimits\x128\n" +
 	"\x0fallowed_origins\x18\x01 \x03(\tB\x0f\xbaH\f\x92\x01\t\x10 \"\x05r\x03(\xac\x02R\x0eallowedOrigins\x125\n" +
 	"\x10calls_per_minute\x18\x02 \x01(\x05B\v\xbaH\b\x1a\x06\x18\xc0\x84=(\x00R\x0ecallsPerMinute\x124\n" +
-	"\x0fanswers_per_day\x18\x03 \x01(\x05B\f\xbaH\t\x1a\a\x18\x80\xc2\xd7/(\x00R\ranswersPerDay\"\xaa\x02\n" +
+	"\x0fanswers_per_day\x18\x03 \x01(\x05B\f\xbaH\t\x1a\a\x18\x80\xc2\xd7/(\x00R\ranswersPerDay\"\xd1\x02\n" +
 	"\x16CreatePublicKeyRequest\x12c\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12+\n" +
 	"\fdisplay_name\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\xc8\x01R\vdisplayName\x12 \n" +
 	"\x06filter\x18\x03 \x01(\tB\b\xbaH\x05r\x03(\x80 R\x06filter\x123\n" +
 	"\x06limits\x18\x04 \x01(\v2\x1b.granary.v1.PublicKeyLimitsR\x06limits\x12'\n" +
 	"\n" +
-	"request_id\x18\x05 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"\xae\x01\n" +
+	"request_id\x18\x05 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\x12%\n" +
+	"\x0eexclude_drafts\x18\x06 \x01(\bR\rexcludeDrafts\"\xae\x01\n" +
 	"\x17CreatePublicKeyResponse\x12+\n" +
 	"\aapi_key\x18\x01 \x01(\v2\x12.granary.v1.ApiKeyR\x06apiKey\x12%\n" +
 	"\x0evisible_fields\x18\x02 \x03(\tR\rvisibleFields\x12#\n" +

@@ -144,6 +144,80 @@ func (x *AllowList) GetPrincipals() []string {
 	return nil
 }
 
+// Adds principals to a rule and removes others. The server applies it to the rule that it has, so
+// a concurrent change is not lost.
+type AccessRuleEdit struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Principals to add to the first allow list.
+	AddAllow []string `protobuf:"bytes,1,rep,name=add_allow,json=addAllow,proto3" json:"add_allow,omitempty"`
+	// Principals to remove from all allow lists.
+	RemoveAllow []string `protobuf:"bytes,2,rep,name=remove_allow,json=removeAllow,proto3" json:"remove_allow,omitempty"`
+	// Principals to add to the deny list.
+	AddDeny []string `protobuf:"bytes,3,rep,name=add_deny,json=addDeny,proto3" json:"add_deny,omitempty"`
+	// Principals to remove from the deny list.
+	RemoveDeny    []string `protobuf:"bytes,4,rep,name=remove_deny,json=removeDeny,proto3" json:"remove_deny,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AccessRuleEdit) Reset() {
+	*x = AccessRuleEdit{}
+	mi := &file_granary_v1_access_rule_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AccessRuleEdit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccessRuleEdit) ProtoMessage() {}
+
+func (x *AccessRuleEdit) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_access_rule_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccessRuleEdit.ProtoReflect.Descriptor instead.
+func (*AccessRuleEdit) Descriptor() ([]byte, []int) {
+	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *AccessRuleEdit) GetAddAllow() []string {
+	if x != nil {
+		return x.AddAllow
+	}
+	return nil
+}
+
+func (x *AccessRuleEdit) GetRemoveAllow() []string {
+	if x != nil {
+		return x.RemoveAllow
+	}
+	return nil
+}
+
+func (x *AccessRuleEdit) GetAddDeny() []string {
+	if x != nil {
+		return x.AddDeny
+	}
+	return nil
+}
+
+func (x *AccessRuleEdit) GetRemoveDeny() []string {
+	if x != nil {
+		return x.RemoveDeny
+	}
+	return nil
+}
+
 // An end user. The tenant's group directory adds the groups that it has for them.
 type EndUser struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -157,7 +231,7 @@ type EndUser struct {
 
 func (x *EndUser) Reset() {
 	*x = EndUser{}
-	mi := &file_granary_v1_access_rule_proto_msgTypes[2]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -169,7 +243,7 @@ func (x *EndUser) String() string {
 func (*EndUser) ProtoMessage() {}
 
 func (x *EndUser) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_rule_proto_msgTypes[2]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -182,7 +256,7 @@ func (x *EndUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndUser.ProtoReflect.Descriptor instead.
 func (*EndUser) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{2}
+	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *EndUser) GetUser() string {
@@ -205,14 +279,16 @@ type SetAccessRuleRequest struct {
 	KnowledgeBase string      `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
 	Rule          *AccessRule `protobuf:"bytes,2,opt,name=rule,proto3" json:"rule,omitempty"`
 	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
-	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Changes an existing rule instead of replacing it. The field rule then has only the id.
+	Edit          *AccessRuleEdit `protobuf:"bytes,4,opt,name=edit,proto3" json:"edit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SetAccessRuleRequest) Reset() {
 	*x = SetAccessRuleRequest{}
-	mi := &file_granary_v1_access_rule_proto_msgTypes[3]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -224,7 +300,7 @@ func (x *SetAccessRuleRequest) String() string {
 func (*SetAccessRuleRequest) ProtoMessage() {}
 
 func (x *SetAccessRuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_rule_proto_msgTypes[3]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -237,7 +313,7 @@ func (x *SetAccessRuleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAccessRuleRequest.ProtoReflect.Descriptor instead.
 func (*SetAccessRuleRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{3}
+	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *SetAccessRuleRequest) GetKnowledgeBase() string {
@@ -261,6 +337,13 @@ func (x *SetAccessRuleRequest) GetRequestId() string {
 	return ""
 }
 
+func (x *SetAccessRuleRequest) GetEdit() *AccessRuleEdit {
+	if x != nil {
+		return x.Edit
+	}
+	return nil
+}
+
 type SetAccessRuleResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Rule          *AccessRule            `protobuf:"bytes,1,opt,name=rule,proto3" json:"rule,omitempty"`
@@ -270,7 +353,7 @@ type SetAccessRuleResponse struct {
 
 func (x *SetAccessRuleResponse) Reset() {
 	*x = SetAccessRuleResponse{}
-	mi := &file_granary_v1_access_rule_proto_msgTypes[4]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -282,7 +365,7 @@ func (x *SetAccessRuleResponse) String() string {
 func (*SetAccessRuleResponse) ProtoMessage() {}
 
 func (x *SetAccessRuleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_rule_proto_msgTypes[4]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -295,7 +378,7 @@ func (x *SetAccessRuleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAccessRuleResponse.ProtoReflect.Descriptor instead.
 func (*SetAccessRuleResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{4}
+	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *SetAccessRuleResponse) GetRule() *AccessRule {
@@ -317,7 +400,7 @@ type GetAccessRuleRequest struct {
 
 func (x *GetAccessRuleRequest) Reset() {
 	*x = GetAccessRuleRequest{}
-	mi := &file_granary_v1_access_rule_proto_msgTypes[5]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -329,7 +412,7 @@ func (x *GetAccessRuleRequest) String() string {
 func (*GetAccessRuleRequest) ProtoMessage() {}
 
 func (x *GetAccessRuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_rule_proto_msgTypes[5]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -342,7 +425,7 @@ func (x *GetAccessRuleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccessRuleRequest.ProtoReflect.Descriptor instead.
 func (*GetAccessRuleRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{5}
+	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *GetAccessRuleRequest) GetKnowledgeBase() string {
@@ -368,7 +451,7 @@ type GetAccessRuleResponse struct {
 
 func (x *GetAccessRuleResponse) Reset() {
 	*x = GetAccessRuleResponse{}
-	mi := &file_granary_v1_access_rule_proto_msgTypes[6]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -380,7 +463,7 @@ func (x *GetAccessRuleResponse) String() string {
 func (*GetAccessRuleResponse) ProtoMessage() {}
 
 func (x *GetAccessRuleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_rule_proto_msgTypes[6]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -393,7 +476,7 @@ func (x *GetAccessRuleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccessRuleResponse.ProtoReflect.Descriptor instead.
 func (*GetAccessRuleResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{6}
+	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *GetAccessRuleResponse) GetRule() *AccessRule {
@@ -417,7 +500,7 @@ type ListAccessRulesRequest struct {
 
 func (x *ListAccessRulesRequest) Reset() {
 	*x = ListAccessRulesRequest{}
-	mi := &file_granary_v1_access_rule_proto_msgTypes[7]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -429,7 +512,7 @@ func (x *ListAccessRulesRequest) String() string {
 func (*ListAccessRulesRequest) ProtoMessage() {}
 
 func (x *ListAccessRulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_rule_proto_msgTypes[7]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -442,7 +525,7 @@ func (x *ListAccessRulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccessRulesRequest.ProtoReflect.Descriptor instead.
 func (*ListAccessRulesRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{7}
+	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListAccessRulesRequest) GetKnowledgeBase() string {
@@ -477,7 +560,7 @@ type ListAccessRulesResponse struct {
 
 func (x *ListAccessRulesResponse) Reset() {
 	*x = ListAccessRulesResponse{}
-	mi := &file_granary_v1_access_rule_proto_msgTypes[8]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -489,7 +572,7 @@ func (x *ListAccessRulesResponse) String() string {
 func (*ListAccessRulesResponse) ProtoMessage() {}
 
 func (x *ListAccessRulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_rule_proto_msgTypes[8]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -502,7 +585,7 @@ func (x *ListAccessRulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAccessRulesResponse.ProtoReflect.Descriptor instead.
 func (*ListAccessRulesResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{8}
+	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListAccessRulesResponse) GetRules() []*AccessRule {
@@ -533,7 +616,7 @@ type DeleteAccessRuleRequest struct {
 
 func (x *DeleteAccessRuleRequest) Reset() {
 	*x = DeleteAccessRuleRequest{}
-	mi := &file_granary_v1_access_rule_proto_msgTypes[9]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -545,7 +628,7 @@ func (x *DeleteAccessRuleRequest) String() string {
 func (*DeleteAccessRuleRequest) ProtoMessage() {}
 
 func (x *DeleteAccessRuleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_rule_proto_msgTypes[9]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -558,7 +641,7 @@ func (x *DeleteAccessRuleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAccessRuleRequest.ProtoReflect.Descriptor instead.
 func (*DeleteAccessRuleRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{9}
+	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DeleteAccessRuleRequest) GetKnowledgeBase() string {
@@ -593,7 +676,7 @@ type ExplainAccessRequest struct {
 
 func (x *ExplainAccessRequest) Reset() {
 	*x = ExplainAccessRequest{}
-	mi := &file_granary_v1_access_rule_proto_msgTypes[10]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -605,7 +688,7 @@ func (x *ExplainAccessRequest) String() string {
 func (*ExplainAccessRequest) ProtoMessage() {}
 
 func (x *ExplainAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_rule_proto_msgTypes[10]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -618,7 +701,7 @@ func (x *ExplainAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainAccessRequest.ProtoReflect.Descriptor instead.
 func (*ExplainAccessRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{10}
+	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ExplainAccessRequest) GetDocument() string {
@@ -655,7 +738,7 @@ type ExplainAccessResponse struct {
 
 func (x *ExplainAccessResponse) Reset() {
 	*x = ExplainAccessResponse{}
-	mi := &file_granary_v1_access_rule_proto_msgTypes[11]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -667,7 +750,7 @@ func (x *ExplainAccessResponse) String() string {
 func (*ExplainAccessResponse) ProtoMessage() {}
 
 func (x *ExplainAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_access_rule_proto_msgTypes[11]
+	mi := &file_granary_v1_access_rule_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -680,7 +763,7 @@ func (x *ExplainAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainAccessResponse.ProtoReflect.Descriptor instead.
 func (*ExplainAccessResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{11}
+	return file_granary_v1_access_rule_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ExplainAccessResponse) GetVisible() bool {
@@ -740,15 +823,22 @@ const file_granary_v1_access_rule_proto_rawDesc = "" +
 	"\tAllowList\x12\x1e\n" +
 	"\n" +
 	"principals\x18\x01 \x03(\tR\n" +
-	"principals\"i\n" +
+	"principals\"\xb8\x01\n" +
+	"\x0eAccessRuleEdit\x12&\n" +
+	"\tadd_allow\x18\x01 \x03(\tB\t\xbaH\x06\x92\x01\x03\x10\xe8\aR\baddAllow\x12,\n" +
+	"\fremove_allow\x18\x02 \x03(\tB\t\xbaH\x06\x92\x01\x03\x10\xe8\aR\vremoveAllow\x12$\n" +
+	"\badd_deny\x18\x03 \x03(\tB\t\xbaH\x06\x92\x01\x03\x10\xe8\aR\aaddDeny\x12*\n" +
+	"\vremove_deny\x18\x04 \x03(\tB\t\xbaH\x06\x92\x01\x03\x10\xe8\aR\n" +
+	"removeDeny\"i\n" +
 	"\aEndUser\x12'\n" +
 	"\x04user\x18\x01 \x01(\tB\x13\xbaH\x10r\x0e(\x80\x022\t^\\P{Cc}*$R\x04user\x125\n" +
-	"\x06groups\x18\x02 \x03(\tB\x1d\xbaH\x1a\x92\x01\x17\x10\xe8\a\"\x12r\x10\x10\x01(\x80\x022\t^\\P{Cc}*$R\x06groups\"\xd8\x01\n" +
+	"\x06groups\x18\x02 \x03(\tB\x1d\xbaH\x1a\x92\x01\x17\x10\xe8\a\"\x12r\x10\x10\x01(\x80\x022\t^\\P{Cc}*$R\x06groups\"\x88\x02\n" +
 	"\x14SetAccessRuleRequest\x12c\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x122\n" +
 	"\x04rule\x18\x02 \x01(\v2\x16.granary.v1.AccessRuleB\x06\xbaH\x03\xc8\x01\x01R\x04rule\x12'\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"C\n" +
+	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\x12.\n" +
+	"\x04edit\x18\x04 \x01(\v2\x1a.granary.v1.AccessRuleEditR\x04edit\"C\n" +
 	"\x15SetAccessRuleResponse\x12*\n" +
 	"\x04rule\x18\x01 \x01(\v2\x16.granary.v1.AccessRuleR\x04rule\"\x97\x01\n" +
 	"\x14GetAccessRuleRequest\x12c\n" +
@@ -805,46 +895,48 @@ func file_granary_v1_access_rule_proto_rawDescGZIP() []byte {
 	return file_granary_v1_access_rule_proto_rawDescData
 }
 
-var file_granary_v1_access_rule_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_granary_v1_access_rule_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_granary_v1_access_rule_proto_goTypes = []any{
 	(*AccessRule)(nil),              // 0: granary.v1.AccessRule
 	(*AllowList)(nil),               // 1: granary.v1.AllowList
-	(*EndUser)(nil),                 // 2: granary.v1.EndUser
-	(*SetAccessRuleRequest)(nil),    // 3: granary.v1.SetAccessRuleRequest
-	(*SetAccessRuleResponse)(nil),   // 4: granary.v1.SetAccessRuleResponse
-	(*GetAccessRuleRequest)(nil),    // 5: granary.v1.GetAccessRuleRequest
-	(*GetAccessRuleResponse)(nil),   // 6: granary.v1.GetAccessRuleResponse
-	(*ListAccessRulesRequest)(nil),  // 7: granary.v1.ListAccessRulesRequest
-	(*ListAccessRulesResponse)(nil), // 8: granary.v1.ListAccessRulesResponse
-	(*DeleteAccessRuleRequest)(nil), // 9: granary.v1.DeleteAccessRuleRequest
-	(*ExplainAccessRequest)(nil),    // 10: granary.v1.ExplainAccessRequest
-	(*ExplainAccessResponse)(nil),   // 11: granary.v1.ExplainAccessResponse
-	(*emptypb.Empty)(nil),           // 12: google.protobuf.Empty
+	(*AccessRuleEdit)(nil),          // 2: granary.v1.AccessRuleEdit
+	(*EndUser)(nil),                 // 3: granary.v1.EndUser
+	(*SetAccessRuleRequest)(nil),    // 4: granary.v1.SetAccessRuleRequest
+	(*SetAccessRuleResponse)(nil),   // 5: granary.v1.SetAccessRuleResponse
+	(*GetAccessRuleRequest)(nil),    // 6: granary.v1.GetAccessRuleRequest
+	(*GetAccessRuleResponse)(nil),   // 7: granary.v1.GetAccessRuleResponse
+	(*ListAccessRulesRequest)(nil),  // 8: granary.v1.ListAccessRulesRequest
+	(*ListAccessRulesResponse)(nil), // 9: granary.v1.ListAccessRulesResponse
+	(*DeleteAccessRuleRequest)(nil), // 10: granary.v1.DeleteAccessRuleRequest
+	(*ExplainAccessRequest)(nil),    // 11: granary.v1.ExplainAccessRequest
+	(*ExplainAccessResponse)(nil),   // 12: granary.v1.ExplainAccessResponse
+	(*emptypb.Empty)(nil),           // 13: google.protobuf.Empty
 }
 var file_granary_v1_access_rule_proto_depIdxs = []int32{
 	1,  // 0: granary.v1.AccessRule.allow:type_name -> granary.v1.AllowList
 	0,  // 1: granary.v1.SetAccessRuleRequest.rule:type_name -> granary.v1.AccessRule
-	0,  // 2: granary.v1.SetAccessRuleResponse.rule:type_name -> granary.v1.AccessRule
-	0,  // 3: granary.v1.GetAccessRuleResponse.rule:type_name -> granary.v1.AccessRule
-	0,  // 4: granary.v1.ListAccessRulesResponse.rules:type_name -> granary.v1.AccessRule
-	2,  // 5: granary.v1.ExplainAccessRequest.as_user:type_name -> granary.v1.EndUser
-	0,  // 6: granary.v1.ExplainAccessResponse.rule:type_name -> granary.v1.AccessRule
-	1,  // 7: granary.v1.ExplainAccessResponse.allowed_by:type_name -> granary.v1.AllowList
-	3,  // 8: granary.v1.AccessRuleService.SetAccessRule:input_type -> granary.v1.SetAccessRuleRequest
-	5,  // 9: granary.v1.AccessRuleService.GetAccessRule:input_type -> granary.v1.GetAccessRuleRequest
-	7,  // 10: granary.v1.AccessRuleService.ListAccessRules:input_type -> granary.v1.ListAccessRulesRequest
-	9,  // 11: granary.v1.AccessRuleService.DeleteAccessRule:input_type -> granary.v1.DeleteAccessRuleRequest
-	10, // 12: granary.v1.AccessRuleService.ExplainAccess:input_type -> granary.v1.ExplainAccessRequest
-	4,  // 13: granary.v1.AccessRuleService.SetAccessRule:output_type -> granary.v1.SetAccessRuleResponse
-	6,  // 14: granary.v1.AccessRuleService.GetAccessRule:output_type -> granary.v1.GetAccessRuleResponse
-	8,  // 15: granary.v1.AccessRuleService.ListAccessRules:output_type -> granary.v1.ListAccessRulesResponse
-	12, // 16: granary.v1.AccessRuleService.DeleteAccessRule:output_type -> google.protobuf.Empty
-	11, // 17: granary.v1.AccessRuleService.ExplainAccess:output_type -> granary.v1.ExplainAccessResponse
-	13, // [13:18] is the sub-list for method output_type
-	8,  // [8:13] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	2,  // 2: granary.v1.SetAccessRuleRequest.edit:type_name -> granary.v1.AccessRuleEdit
+	0,  // 3: granary.v1.SetAccessRuleResponse.rule:type_name -> granary.v1.AccessRule
+	0,  // 4: granary.v1.GetAccessRuleResponse.rule:type_name -> granary.v1.AccessRule
+	0,  // 5: granary.v1.ListAccessRulesResponse.rules:type_name -> granary.v1.AccessRule
+	3,  // 6: granary.v1.ExplainAccessRequest.as_user:type_name -> granary.v1.EndUser
+	0,  // 7: granary.v1.ExplainAccessResponse.rule:type_name -> granary.v1.AccessRule
+	1,  // 8: granary.v1.ExplainAccessResponse.allowed_by:type_name -> granary.v1.AllowList
+	4,  // 9: granary.v1.AccessRuleService.SetAccessRule:input_type -> granary.v1.SetAccessRuleRequest
+	6,  // 10: granary.v1.AccessRuleService.GetAccessRule:input_type -> granary.v1.GetAccessRuleRequest
+	8,  // 11: granary.v1.AccessRuleService.ListAccessRules:input_type -> granary.v1.ListAccessRulesRequest
+	10, // 12: granary.v1.AccessRuleService.DeleteAccessRule:input_type -> granary.v1.DeleteAccessRuleRequest
+	11, // 13: granary.v1.AccessRuleService.ExplainAccess:input_type -> granary.v1.ExplainAccessRequest
+	5,  // 14: granary.v1.AccessRuleService.SetAccessRule:output_type -> granary.v1.SetAccessRuleResponse
+	7,  // 15: granary.v1.AccessRuleService.GetAccessRule:output_type -> granary.v1.GetAccessRuleResponse
+	9,  // 16: granary.v1.AccessRuleService.ListAccessRules:output_type -> granary.v1.ListAccessRulesResponse
+	13, // 17: granary.v1.AccessRuleService.DeleteAccessRule:output_type -> google.protobuf.Empty
+	12, // 18: granary.v1.AccessRuleService.ExplainAccess:output_type -> granary.v1.ExplainAccessResponse
+	14, // [14:19] is the sub-list for method output_type
+	9,  // [9:14] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_access_rule_proto_init() }
@@ -859,7 +951,7 @@ func file_granary_v1_access_rule_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_access_rule_proto_rawDesc), len(file_granary_v1_access_rule_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1064,7 +1064,9 @@ type UpdateConnectorRequest struct {
 	// Stores new settings without testing the connection.
 	SkipCheck bool `protobuf:"varint,3,opt,name=skip_check,json=skipCheck,proto3" json:"skip_check,omitempty"`
 	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
-	RequestId     string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	RequestId string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// With the path "access_edit" in update_mask: changes the access rule instead of replacing it.
+	AccessEdit    *AccessRuleEdit `protobuf:"bytes,5,opt,name=access_edit,json=accessEdit,proto3" json:"access_edit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1125,6 +1127,13 @@ func (x *UpdateConnectorRequest) GetRequestId() string {
 		return x.RequestId
 	}
 	return ""
+}
+
+func (x *UpdateConnectorRequest) GetAccessEdit() *AccessRuleEdit {
+	if x != nil {
+		return x.AccessEdit
+	}
+	return nil
 }
 
 type UpdateConnectorResponse struct {
@@ -1836,7 +1845,7 @@ const file_granary_v1_connector_proto_rawDesc = "" +
 	"\x16ListConnectorsResponse\x125\n" +
 	"\n" +
 	"connectors\x18\x01 \x03(\v2\x15.granary.v1.ConnectorR\n" +
-	"connectors\"\xda\x01\n" +
+	"connectors\"\x97\x02\n" +
 	"\x16UpdateConnectorRequest\x12;\n" +
 	"\tconnector\x18\x01 \x01(\v2\x15.granary.v1.ConnectorB\x06\xbaH\x03\xc8\x01\x01R\tconnector\x12;\n" +
 	"\vupdate_mask\x18\x02 \x01(\v2\x1a.google.protobuf.FieldMaskR\n" +
@@ -1844,7 +1853,9 @@ const file_granary_v1_connector_proto_rawDesc = "" +
 	"\n" +
 	"skip_check\x18\x03 \x01(\bR\tskipCheck\x12'\n" +
 	"\n" +
-	"request_id\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"N\n" +
+	"request_id\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\x12;\n" +
+	"\vaccess_edit\x18\x05 \x01(\v2\x1a.granary.v1.AccessRuleEditR\n" +
+	"accessEdit\"N\n" +
 	"\x17UpdateConnectorResponse\x123\n" +
 	"\tconnector\x18\x01 \x01(\v2\x15.granary.v1.ConnectorR\tconnector\"\xe2\x01\n" +
 	"\x16DeleteConnectorRequest\x12t\n" +
@@ -1946,7 +1957,8 @@ var file_granary_v1_connector_proto_goTypes = []any{
 	(*AccessRule)(nil),                 // 28: granary.v1.AccessRule
 	(*DocumentError)(nil),              // 29: granary.v1.DocumentError
 	(*fieldmaskpb.FieldMask)(nil),      // 30: google.protobuf.FieldMask
-	(*emptypb.Empty)(nil),              // 31: google.protobuf.Empty
+	(*AccessRuleEdit)(nil),             // 31: granary.v1.AccessRuleEdit
+	(*emptypb.Empty)(nil),              // 32: google.protobuf.Empty
 }
 var file_granary_v1_connector_proto_depIdxs = []int32{
 	1,  // 0: granary.v1.ConnectorType.settings:type_name -> granary.v1.ConnectorSetting
@@ -1970,37 +1982,38 @@ var file_granary_v1_connector_proto_depIdxs = []int32{
 	2,  // 18: granary.v1.ListConnectorsResponse.connectors:type_name -> granary.v1.Connector
 	2,  // 19: granary.v1.UpdateConnectorRequest.connector:type_name -> granary.v1.Connector
 	30, // 20: granary.v1.UpdateConnectorRequest.update_mask:type_name -> google.protobuf.FieldMask
-	2,  // 21: granary.v1.UpdateConnectorResponse.connector:type_name -> granary.v1.Connector
-	3,  // 22: granary.v1.RunConnectorResponse.run:type_name -> granary.v1.ConnectorRun
-	3,  // 23: granary.v1.ListConnectorRunsResponse.runs:type_name -> granary.v1.ConnectorRun
-	2,  // 24: granary.v1.CheckConnectorRequest.connector:type_name -> granary.v1.Connector
-	4,  // 25: granary.v1.CheckConnectorResponse.mismatches:type_name -> granary.v1.ConnectorItemFailure
-	2,  // 26: granary.v1.PreviewConnectorRequest.connector:type_name -> granary.v1.Connector
-	5,  // 27: granary.v1.ConnectorService.ListConnectorTypes:input_type -> granary.v1.ListConnectorTypesRequest
-	7,  // 28: granary.v1.ConnectorService.CreateConnector:input_type -> granary.v1.CreateConnectorRequest
-	9,  // 29: granary.v1.ConnectorService.GetConnector:input_type -> granary.v1.GetConnectorRequest
-	11, // 30: granary.v1.ConnectorService.ListConnectors:input_type -> granary.v1.ListConnectorsRequest
-	13, // 31: granary.v1.ConnectorService.UpdateConnector:input_type -> granary.v1.UpdateConnectorRequest
-	15, // 32: granary.v1.ConnectorService.DeleteConnector:input_type -> granary.v1.DeleteConnectorRequest
-	16, // 33: granary.v1.ConnectorService.RunConnector:input_type -> granary.v1.RunConnectorRequest
-	18, // 34: granary.v1.ConnectorService.ListConnectorRuns:input_type -> granary.v1.ListConnectorRunsRequest
-	20, // 35: granary.v1.ConnectorService.CheckConnector:input_type -> granary.v1.CheckConnectorRequest
-	22, // 36: granary.v1.ConnectorService.PreviewConnector:input_type -> granary.v1.PreviewConnectorRequest
-	6,  // 37: granary.v1.ConnectorService.ListConnectorTypes:output_type -> granary.v1.ListConnectorTypesResponse
-	8,  // 38: granary.v1.ConnectorService.CreateConnector:output_type -> granary.v1.CreateConnectorResponse
-	10, // 39: granary.v1.ConnectorService.GetConnector:output_type -> granary.v1.GetConnectorResponse
-	12, // 40: granary.v1.ConnectorService.ListConnectors:output_type -> granary.v1.ListConnectorsResponse
-	14, // 41: granary.v1.ConnectorService.UpdateConnector:output_type -> granary.v1.UpdateConnectorResponse
-	31, // 42: granary.v1.ConnectorService.DeleteConnector:output_type -> google.protobuf.Empty
-	17, // 43: granary.v1.ConnectorService.RunConnector:output_type -> granary.v1.RunConnectorResponse
-	19, // 44: granary.v1.ConnectorService.ListConnectorRuns:output_type -> granary.v1.ListConnectorRunsResponse
-	21, // 45: granary.v1.ConnectorService.CheckConnector:output_type -> granary.v1.CheckConnectorResponse
-	23, // 46: granary.v1.ConnectorService.PreviewConnector:output_type -> granary.v1.PreviewConnectorResponse
-	37, // [37:47] is the sub-list for method output_type
-	27, // [27:37] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	31, // 21: granary.v1.UpdateConnectorRequest.access_edit:type_name -> granary.v1.AccessRuleEdit
+	2,  // 22: granary.v1.UpdateConnectorResponse.connector:type_name -> granary.v1.Connector
+	3,  // 23: granary.v1.RunConnectorResponse.run:type_name -> granary.v1.ConnectorRun
+	3,  // 24: granary.v1.ListConnectorRunsResponse.runs:type_name -> granary.v1.ConnectorRun
+	2,  // 25: granary.v1.CheckConnectorRequest.connector:type_name -> granary.v1.Connector
+	4,  // 26: granary.v1.CheckConnectorResponse.mismatches:type_name -> granary.v1.ConnectorItemFailure
+	2,  // 27: granary.v1.PreviewConnectorRequest.connector:type_name -> granary.v1.Connector
+	5,  // 28: granary.v1.ConnectorService.ListConnectorTypes:input_type -> granary.v1.ListConnectorTypesRequest
+	7,  // 29: granary.v1.ConnectorService.CreateConnector:input_type -> granary.v1.CreateConnectorRequest
+	9,  // 30: granary.v1.ConnectorService.GetConnector:input_type -> granary.v1.GetConnectorRequest
+	11, // 31: granary.v1.ConnectorService.ListConnectors:input_type -> granary.v1.ListConnectorsRequest
+	13, // 32: granary.v1.ConnectorService.UpdateConnector:input_type -> granary.v1.UpdateConnectorRequest
+	15, // 33: granary.v1.ConnectorService.DeleteConnector:input_type -> granary.v1.DeleteConnectorRequest
+	16, // 34: granary.v1.ConnectorService.RunConnector:input_type -> granary.v1.RunConnectorRequest
+	18, // 35: granary.v1.ConnectorService.ListConnectorRuns:input_type -> granary.v1.ListConnectorRunsRequest
+	20, // 36: granary.v1.ConnectorService.CheckConnector:input_type -> granary.v1.CheckConnectorRequest
+	22, // 37: granary.v1.ConnectorService.PreviewConnector:input_type -> granary.v1.PreviewConnectorRequest
+	6,  // 38: granary.v1.ConnectorService.ListConnectorTypes:output_type -> granary.v1.ListConnectorTypesResponse
+	8,  // 39: granary.v1.ConnectorService.CreateConnector:output_type -> granary.v1.CreateConnectorResponse
+	10, // 40: granary.v1.ConnectorService.GetConnector:output_type -> granary.v1.GetConnectorResponse
+	12, // 41: granary.v1.ConnectorService.ListConnectors:output_type -> granary.v1.ListConnectorsResponse
+	14, // 42: granary.v1.ConnectorService.UpdateConnector:output_type -> granary.v1.UpdateConnectorResponse
+	32, // 43: granary.v1.ConnectorService.DeleteConnector:output_type -> google.protobuf.Empty
+	17, // 44: granary.v1.ConnectorService.RunConnector:output_type -> granary.v1.RunConnectorResponse
+	19, // 45: granary.v1.ConnectorService.ListConnectorRuns:output_type -> granary.v1.ListConnectorRunsResponse
+	21, // 46: granary.v1.ConnectorService.CheckConnector:output_type -> granary.v1.CheckConnectorResponse
+	23, // 47: granary.v1.ConnectorService.PreviewConnector:output_type -> granary.v1.PreviewConnectorResponse
+	38, // [38:48] is the sub-list for method output_type
+	28, // [28:38] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_connector_proto_init() }

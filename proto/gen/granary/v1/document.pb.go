@@ -3504,7 +3504,9 @@ type UpdateDocumentRequest struct {
 	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
 	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// Optimistic concurrency control: if set, it must equal the document's current revision.
-	Revision      int64 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
+	Revision int64 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
+	// With the path "access_edit" in update_mask: changes the access rule instead of replacing it.
+	AccessEdit    *AccessRuleEdit `protobuf:"bytes,5,opt,name=access_edit,json=accessEdit,proto3" json:"access_edit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3565,6 +3567,13 @@ func (x *UpdateDocumentRequest) GetRevision() int64 {
 		return x.Revision
 	}
 	return 0
+}
+
+func (x *UpdateDocumentRequest) GetAccessEdit() *AccessRuleEdit {
+	if x != nil {
+		return x.AccessEdit
+	}
+	return nil
 }
 
 type UpdateDocumentResponse struct {
@@ -5182,14 +5191,16 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\funknown_keys\x18< \x03(\v2\x16.granary.v1.UnknownKeyR\vunknownKeys\x1a>\n" +
 	"\x10StateCountsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xe4\x01\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xa1\x02\n" +
 	"\x15UpdateDocumentRequest\x128\n" +
 	"\bdocument\x18\x01 \x01(\v2\x14.granary.v1.DocumentB\x06\xbaH\x03\xc8\x01\x01R\bdocument\x12C\n" +
 	"\vupdate_mask\x18\x02 \x01(\v2\x1a.google.protobuf.FieldMaskB\x06\xbaH\x03\xc8\x01\x01R\n" +
 	"updateMask\x12'\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\x12#\n" +
-	"\brevision\x18\x04 \x01(\x03B\a\xbaH\x04\"\x02(\x00R\brevision\"J\n" +
+	"\brevision\x18\x04 \x01(\x03B\a\xbaH\x04\"\x02(\x00R\brevision\x12;\n" +
+	"\vaccess_edit\x18\x05 \x01(\v2\x1a.granary.v1.AccessRuleEditR\n" +
+	"accessEdit\"J\n" +
 	"\x16UpdateDocumentResponse\x120\n" +
 	"\bdocument\x18\x01 \x01(\v2\x14.granary.v1.DocumentR\bdocument\"\xc4\x01\n" +
 	"\x15DeleteDocumentRequest\x12\x81\x01\n" +
@@ -5459,15 +5470,16 @@ var file_granary_v1_document_proto_goTypes = []any{
 	(ListOrder)(0),                       // 79: granary.v1.ListOrder
 	(*UnknownKey)(nil),                   // 80: granary.v1.UnknownKey
 	(*fieldmaskpb.FieldMask)(nil),        // 81: google.protobuf.FieldMask
-	(*Figure)(nil),                       // 82: granary.v1.Figure
-	(*TimeRange)(nil),                    // 83: granary.v1.TimeRange
-	(*ImportRecordsRequest)(nil),         // 84: granary.v1.ImportRecordsRequest
-	(*LocatePassageRequest)(nil),         // 85: granary.v1.LocatePassageRequest
-	(*GetImageRequest)(nil),              // 86: granary.v1.GetImageRequest
-	(*ImportRecordsResponse)(nil),        // 87: granary.v1.ImportRecordsResponse
-	(*emptypb.Empty)(nil),                // 88: google.protobuf.Empty
-	(*LocatePassageResponse)(nil),        // 89: granary.v1.LocatePassageResponse
-	(*GetImageResponse)(nil),             // 90: granary.v1.GetImageResponse
+	(*AccessRuleEdit)(nil),               // 82: granary.v1.AccessRuleEdit
+	(*Figure)(nil),                       // 83: granary.v1.Figure
+	(*TimeRange)(nil),                    // 84: granary.v1.TimeRange
+	(*ImportRecordsRequest)(nil),         // 85: granary.v1.ImportRecordsRequest
+	(*LocatePassageRequest)(nil),         // 86: granary.v1.LocatePassageRequest
+	(*GetImageRequest)(nil),              // 87: granary.v1.GetImageRequest
+	(*ImportRecordsResponse)(nil),        // 88: granary.v1.ImportRecordsResponse
+	(*emptypb.Empty)(nil),                // 89: google.protobuf.Empty
+	(*LocatePassageResponse)(nil),        // 90: granary.v1.LocatePassageResponse
+	(*GetImageResponse)(nil),             // 91: granary.v1.GetImageResponse
 }
 var file_granary_v1_document_proto_depIdxs = []int32{
 	74,  // 0: granary.v1.MetadataValue.time:type_name -> google.protobuf.Timestamp
@@ -5534,74 +5546,75 @@ var file_granary_v1_document_proto_depIdxs = []int32{
 	80,  // 61: granary.v1.ListDocumentsResponse.unknown_keys:type_name -> granary.v1.UnknownKey
 	8,   // 62: granary.v1.UpdateDocumentRequest.document:type_name -> granary.v1.Document
 	81,  // 63: granary.v1.UpdateDocumentRequest.update_mask:type_name -> google.protobuf.FieldMask
-	8,   // 64: granary.v1.UpdateDocumentResponse.document:type_name -> granary.v1.Document
-	0,   // 65: granary.v1.DocumentFilter.states:type_name -> granary.v1.DocumentState
-	46,  // 66: granary.v1.BatchChangeDocumentsRequest.filter:type_name -> granary.v1.DocumentFilter
-	3,   // 67: granary.v1.BatchChangeDocumentsRequest.action:type_name -> granary.v1.DocumentAction
-	73,  // 68: granary.v1.BatchChangeDocumentsRequest.set_metadata:type_name -> granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
-	8,   // 69: granary.v1.CancelDocumentResponse.document:type_name -> granary.v1.Document
-	75,  // 70: granary.v1.ReprocessDocumentRequest.chunking:type_name -> granary.v1.ChunkingConfig
-	8,   // 71: granary.v1.ReprocessDocumentResponse.document:type_name -> granary.v1.Document
-	82,  // 72: granary.v1.Chunk.figure:type_name -> granary.v1.Figure
-	83,  // 73: granary.v1.Chunk.time:type_name -> granary.v1.TimeRange
-	53,  // 74: granary.v1.ListChunksResponse.chunks:type_name -> granary.v1.Chunk
-	4,   // 75: granary.v1.GetDocumentTextRequest.format:type_name -> granary.v1.TextFormat
-	4,   // 76: granary.v1.GetDocumentTextResponse.format:type_name -> granary.v1.TextFormat
-	5,   // 77: granary.v1.Document.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	5,   // 78: granary.v1.DocumentSpec.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	5,   // 79: granary.v1.FileDocument.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	5,   // 80: granary.v1.Record.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	5,   // 81: granary.v1.MetadataUpdate.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	5,   // 82: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	10,  // 83: granary.v1.DocumentService.CreateDocument:input_type -> granary.v1.CreateDocumentRequest
-	14,  // 84: granary.v1.DocumentService.BatchCreateDocuments:input_type -> granary.v1.BatchCreateDocumentsRequest
-	20,  // 85: granary.v1.DocumentService.BatchUpsertDocuments:input_type -> granary.v1.BatchUpsertDocumentsRequest
-	23,  // 86: granary.v1.DocumentService.BatchUpdateDocuments:input_type -> granary.v1.BatchUpdateDocumentsRequest
-	27,  // 87: granary.v1.DocumentService.UploadDocument:input_type -> granary.v1.UploadDocumentRequest
-	84,  // 88: granary.v1.DocumentService.ImportRecords:input_type -> granary.v1.ImportRecordsRequest
-	29,  // 89: granary.v1.DocumentService.BatchUploadDocuments:input_type -> granary.v1.BatchUploadDocumentsRequest
-	35,  // 90: granary.v1.DocumentService.AppendUpload:input_type -> granary.v1.AppendUploadRequest
-	37,  // 91: granary.v1.DocumentService.GetDocument:input_type -> granary.v1.GetDocumentRequest
-	39,  // 92: granary.v1.DocumentService.ListDocuments:input_type -> granary.v1.ListDocumentsRequest
-	41,  // 93: granary.v1.DocumentService.UpdateDocument:input_type -> granary.v1.UpdateDocumentRequest
-	43,  // 94: granary.v1.DocumentService.DeleteDocument:input_type -> granary.v1.DeleteDocumentRequest
-	44,  // 95: granary.v1.DocumentService.BatchDeleteDocuments:input_type -> granary.v1.BatchDeleteDocumentsRequest
-	47,  // 96: granary.v1.DocumentService.BatchChangeDocuments:input_type -> granary.v1.BatchChangeDocumentsRequest
-	49,  // 97: granary.v1.DocumentService.CancelDocument:input_type -> granary.v1.CancelDocumentRequest
-	25,  // 98: granary.v1.DocumentService.BatchCancelDocuments:input_type -> granary.v1.BatchCancelDocumentsRequest
-	51,  // 99: granary.v1.DocumentService.ReprocessDocument:input_type -> granary.v1.ReprocessDocumentRequest
-	54,  // 100: granary.v1.DocumentService.ListChunks:input_type -> granary.v1.ListChunksRequest
-	56,  // 101: granary.v1.DocumentService.GetDocumentText:input_type -> granary.v1.GetDocumentTextRequest
-	85,  // 102: granary.v1.DocumentService.LocatePassage:input_type -> granary.v1.LocatePassageRequest
-	86,  // 103: granary.v1.DocumentService.GetImage:input_type -> granary.v1.GetImageRequest
-	58,  // 104: granary.v1.DocumentService.DownloadDocument:input_type -> granary.v1.DownloadDocumentRequest
-	13,  // 105: granary.v1.DocumentService.CreateDocument:output_type -> granary.v1.CreateDocumentResponse
-	16,  // 106: granary.v1.DocumentService.BatchCreateDocuments:output_type -> granary.v1.BatchCreateDocumentsResponse
-	21,  // 107: granary.v1.DocumentService.BatchUpsertDocuments:output_type -> granary.v1.BatchUpsertDocumentsResponse
-	24,  // 108: granary.v1.DocumentService.BatchUpdateDocuments:output_type -> granary.v1.BatchUpdateDocumentsResponse
-	28,  // 109: granary.v1.DocumentService.UploadDocument:output_type -> granary.v1.UploadDocumentResponse
-	87,  // 110: granary.v1.DocumentService.ImportRecords:output_type -> granary.v1.ImportRecordsResponse
-	31,  // 111: granary.v1.DocumentService.BatchUploadDocuments:output_type -> granary.v1.BatchUploadDocumentsResponse
-	36,  // 112: granary.v1.DocumentService.AppendUpload:output_type -> granary.v1.AppendUploadResponse
-	38,  // 113: granary.v1.DocumentService.GetDocument:output_type -> granary.v1.GetDocumentResponse
-	40,  // 114: granary.v1.DocumentService.ListDocuments:output_type -> granary.v1.ListDocumentsResponse
-	42,  // 115: granary.v1.DocumentService.UpdateDocument:output_type -> granary.v1.UpdateDocumentResponse
-	88,  // 116: granary.v1.DocumentService.DeleteDocument:output_type -> google.protobuf.Empty
-	45,  // 117: granary.v1.DocumentService.BatchDeleteDocuments:output_type -> granary.v1.BatchDeleteDocumentsResponse
-	48,  // 118: granary.v1.DocumentService.BatchChangeDocuments:output_type -> granary.v1.BatchChangeDocumentsResponse
-	50,  // 119: granary.v1.DocumentService.CancelDocument:output_type -> granary.v1.CancelDocumentResponse
-	26,  // 120: granary.v1.DocumentService.BatchCancelDocuments:output_type -> granary.v1.BatchCancelDocumentsResponse
-	52,  // 121: granary.v1.DocumentService.ReprocessDocument:output_type -> granary.v1.ReprocessDocumentResponse
-	55,  // 122: granary.v1.DocumentService.ListChunks:output_type -> granary.v1.ListChunksResponse
-	57,  // 123: granary.v1.DocumentService.GetDocumentText:output_type -> granary.v1.GetDocumentTextResponse
-	89,  // 124: granary.v1.DocumentService.LocatePassage:output_type -> granary.v1.LocatePassageResponse
-	90,  // 125: granary.v1.DocumentService.GetImage:output_type -> granary.v1.GetImageResponse
-	59,  // 126: granary.v1.DocumentService.DownloadDocument:output_type -> granary.v1.DownloadDocumentResponse
-	105, // [105:127] is the sub-list for method output_type
-	83,  // [83:105] is the sub-list for method input_type
-	83,  // [83:83] is the sub-list for extension type_name
-	83,  // [83:83] is the sub-list for extension extendee
-	0,   // [0:83] is the sub-list for field type_name
+	82,  // 64: granary.v1.UpdateDocumentRequest.access_edit:type_name -> granary.v1.AccessRuleEdit
+	8,   // 65: granary.v1.UpdateDocumentResponse.document:type_name -> granary.v1.Document
+	0,   // 66: granary.v1.DocumentFilter.states:type_name -> granary.v1.DocumentState
+	46,  // 67: granary.v1.BatchChangeDocumentsRequest.filter:type_name -> granary.v1.DocumentFilter
+	3,   // 68: granary.v1.BatchChangeDocumentsRequest.action:type_name -> granary.v1.DocumentAction
+	73,  // 69: granary.v1.BatchChangeDocumentsRequest.set_metadata:type_name -> granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
+	8,   // 70: granary.v1.CancelDocumentResponse.document:type_name -> granary.v1.Document
+	75,  // 71: granary.v1.ReprocessDocumentRequest.chunking:type_name -> granary.v1.ChunkingConfig
+	8,   // 72: granary.v1.ReprocessDocumentResponse.document:type_name -> granary.v1.Document
+	83,  // 73: granary.v1.Chunk.figure:type_name -> granary.v1.Figure
+	84,  // 74: granary.v1.Chunk.time:type_name -> granary.v1.TimeRange
+	53,  // 75: granary.v1.ListChunksResponse.chunks:type_name -> granary.v1.Chunk
+	4,   // 76: granary.v1.GetDocumentTextRequest.format:type_name -> granary.v1.TextFormat
+	4,   // 77: granary.v1.GetDocumentTextResponse.format:type_name -> granary.v1.TextFormat
+	5,   // 78: granary.v1.Document.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	5,   // 79: granary.v1.DocumentSpec.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	5,   // 80: granary.v1.FileDocument.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	5,   // 81: granary.v1.Record.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	5,   // 82: granary.v1.MetadataUpdate.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	5,   // 83: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	10,  // 84: granary.v1.DocumentService.CreateDocument:input_type -> granary.v1.CreateDocumentRequest
+	14,  // 85: granary.v1.DocumentService.BatchCreateDocuments:input_type -> granary.v1.BatchCreateDocumentsRequest
+	20,  // 86: granary.v1.DocumentService.BatchUpsertDocuments:input_type -> granary.v1.BatchUpsertDocumentsRequest
+	23,  // 87: granary.v1.DocumentService.BatchUpdateDocuments:input_type -> granary.v1.BatchUpdateDocumentsRequest
+	27,  // 88: granary.v1.DocumentService.UploadDocument:input_type -> granary.v1.UploadDocumentRequest
+	85,  // 89: granary.v1.DocumentService.ImportRecords:input_type -> granary.v1.ImportRecordsRequest
+	29,  // 90: granary.v1.DocumentService.BatchUploadDocuments:input_type -> granary.v1.BatchUploadDocumentsRequest
+	35,  // 91: granary.v1.DocumentService.AppendUpload:input_type -> granary.v1.AppendUploadRequest
+	37,  // 92: granary.v1.DocumentService.GetDocument:input_type -> granary.v1.GetDocumentRequest
+	39,  // 93: granary.v1.DocumentService.ListDocuments:input_type -> granary.v1.ListDocumentsRequest
+	41,  // 94: granary.v1.DocumentService.UpdateDocument:input_type -> granary.v1.UpdateDocumentRequest
+	43,  // 95: granary.v1.DocumentService.DeleteDocument:input_type -> granary.v1.DeleteDocumentRequest
+	44,  // 96: granary.v1.DocumentService.BatchDeleteDocuments:input_type -> granary.v1.BatchDeleteDocumentsRequest
+	47,  // 97: granary.v1.DocumentService.BatchChangeDocuments:input_type -> granary.v1.BatchChangeDocumentsRequest
+	49,  // 98: granary.v1.DocumentService.CancelDocument:input_type -> granary.v1.CancelDocumentRequest
+	25,  // 99: granary.v1.DocumentService.BatchCancelDocuments:input_type -> granary.v1.BatchCancelDocumentsRequest
+	51,  // 100: granary.v1.DocumentService.ReprocessDocument:input_type -> granary.v1.ReprocessDocumentRequest
+	54,  // 101: granary.v1.DocumentService.ListChunks:input_type -> granary.v1.ListChunksRequest
+	56,  // 102: granary.v1.DocumentService.GetDocumentText:input_type -> granary.v1.GetDocumentTextRequest
+	86,  // 103: granary.v1.DocumentService.LocatePassage:input_type -> granary.v1.LocatePassageRequest
+	87,  // 104: granary.v1.DocumentService.GetImage:input_type -> granary.v1.GetImageRequest
+	58,  // 105: granary.v1.DocumentService.DownloadDocument:input_type -> granary.v1.DownloadDocumentRequest
+	13,  // 106: granary.v1.DocumentService.CreateDocument:output_type -> granary.v1.CreateDocumentResponse
+	16,  // 107: granary.v1.DocumentService.BatchCreateDocuments:output_type -> granary.v1.BatchCreateDocumentsResponse
+	21,  // 108: granary.v1.DocumentService.BatchUpsertDocuments:output_type -> granary.v1.BatchUpsertDocumentsResponse
+	24,  // 109: granary.v1.DocumentService.BatchUpdateDocuments:output_type -> granary.v1.BatchUpdateDocumentsResponse
+	28,  // 110: granary.v1.DocumentService.UploadDocument:output_type -> granary.v1.UploadDocumentResponse
+	88,  // 111: granary.v1.DocumentService.ImportRecords:output_type -> granary.v1.ImportRecordsResponse
+	31,  // 112: granary.v1.DocumentService.BatchUploadDocuments:output_type -> granary.v1.BatchUploadDocumentsResponse
+	36,  // 113: granary.v1.DocumentService.AppendUpload:output_type -> granary.v1.AppendUploadResponse
+	38,  // 114: granary.v1.DocumentService.GetDocument:output_type -> granary.v1.GetDocumentResponse
+	40,  // 115: granary.v1.DocumentService.ListDocuments:output_type -> granary.v1.ListDocumentsResponse
+	42,  // 116: granary.v1.DocumentService.UpdateDocument:output_type -> granary.v1.UpdateDocumentResponse
+	89,  // 117: granary.v1.DocumentService.DeleteDocument:output_type -> google.protobuf.Empty
+	45,  // 118: granary.v1.DocumentService.BatchDeleteDocuments:output_type -> granary.v1.BatchDeleteDocumentsResponse
+	48,  // 119: granary.v1.DocumentService.BatchChangeDocuments:output_type -> granary.v1.BatchChangeDocumentsResponse
+	50,  // 120: granary.v1.DocumentService.CancelDocument:output_type -> granary.v1.CancelDocumentResponse
+	26,  // 121: granary.v1.DocumentService.BatchCancelDocuments:output_type -> granary.v1.BatchCancelDocumentsResponse
+	52,  // 122: granary.v1.DocumentService.ReprocessDocument:output_type -> granary.v1.ReprocessDocumentResponse
+	55,  // 123: granary.v1.DocumentService.ListChunks:output_type -> granary.v1.ListChunksResponse
+	57,  // 124: granary.v1.DocumentService.GetDocumentText:output_type -> granary.v1.GetDocumentTextResponse
+	90,  // 125: granary.v1.DocumentService.LocatePassage:output_type -> granary.v1.LocatePassageResponse
+	91,  // 126: granary.v1.DocumentService.GetImage:output_type -> granary.v1.GetImageResponse
+	59,  // 127: granary.v1.DocumentService.DownloadDocument:output_type -> granary.v1.DownloadDocumentResponse
+	106, // [106:128] is the sub-list for method output_type
+	84,  // [84:106] is the sub-list for method input_type
+	84,  // [84:84] is the sub-list for extension type_name
+	84,  // [84:84] is the sub-list for extension extendee
+	0,   // [0:84] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_document_proto_init() }

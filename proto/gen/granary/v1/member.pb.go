@@ -837,14 +837,15 @@ type UpdateMemberRequest struct {
 	Name   string         `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Grants []*AccessGrant `protobuf:"bytes,2,rep,name=grants,proto3" json:"grants,omitempty"`
 	Groups []string       `protobuf:"bytes,3,rep,name=groups,proto3" json:"groups,omitempty"`
-	// The fields to change: groups, and either grants or role.
+	// The fields to change: groups, and one of grants, role and role_in_scopes.
 	UpdateMask *fieldmaskpb.FieldMask `protobuf:"bytes,4,opt,name=update_mask,json=updateMask,proto3" json:"update_mask,omitempty"`
 	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
 	RequestId string `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// With the path "role": lowers the member's roles to this one, and keeps their scopes. A role above
-	// all that the member has applies to the whole tenant.
+	// all that the member has applies to the whole tenant. With the path "role_in_scopes": the member
+	// gets this role in each scope in which they have one.
 	Role string `protobuf:"bytes,6,opt,name=role,proto3" json:"role,omitempty"`
-	// With the path "role": the member sees all documents in those scopes.
+	// With either of those paths: the member sees all documents in those scopes.
 	AllDocuments  bool `protobuf:"varint,7,opt,name=all_documents,json=allDocuments,proto3" json:"all_documents,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -932,7 +933,7 @@ func (x *UpdateMemberRequest) GetAllDocuments() bool {
 type UpdateMemberResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Member *Member                `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"`
-	// Says so if the change extends a role to the whole tenant.
+	// Says so if the change raises a role, or extends it to the whole tenant.
 	Warnings      []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -389,7 +389,9 @@ type ImportRecordsResponse struct {
 	// Number of records that were rejected.
 	FailedCount int32 `protobuf:"varint,11,opt,name=failed_count,json=failedCount,proto3" json:"failed_count,omitempty"`
 	// The first 100 of those.
-	Failures      []*ImportRecordFailure `protobuf:"bytes,12,rep,name=failures,proto3" json:"failures,omitempty"`
+	Failures []*ImportRecordFailure `protobuf:"bytes,12,rep,name=failures,proto3" json:"failures,omitempty"`
+	// Up to 100 warnings, such as that the new rules of records admit more readers.
+	Warnings      []string `protobuf:"bytes,13,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -508,6 +510,13 @@ func (x *ImportRecordsResponse) GetFailures() []*ImportRecordFailure {
 	return nil
 }
 
+func (x *ImportRecordsResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
 // A record that an import rejected.
 type ImportRecordFailure struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -620,7 +629,7 @@ const file_granary_v1_record_import_proto_rawDesc = "" +
 	"\x06access\x18\x06 \x03(\tB\b\xbaH\x05\x92\x01\x02\x10\x01R\x06access\x12 \n" +
 	"\x06vector\x18\a \x03(\tB\b\xbaH\x05\x92\x01\x02\x10\x01R\x06vector\x12\x1d\n" +
 	"\x04list\x18\b \x03(\tB\t\xbaH\x06\x92\x01\x03\x10\xe8\aR\x04list\x12!\n" +
-	"\x06ignore\x18\t \x03(\tB\t\xbaH\x06\x92\x01\x03\x10\xe8\aR\x06ignore\"\xc4\x04\n" +
+	"\x06ignore\x18\t \x03(\tB\t\xbaH\x06\x92\x01\x03\x10\xe8\aR\x06ignore\"\xe0\x04\n" +
 	"\x15ImportRecordsResponse\x12\x14\n" +
 	"\x05batch\x18\x01 \x01(\tR\x05batch\x12-\n" +
 	"\x05roles\x18\x02 \x01(\v2\x17.granary.v1.ImportRolesR\x05roles\x12\x16\n" +
@@ -634,7 +643,8 @@ const file_granary_v1_record_import_proto_rawDesc = "" +
 	"\rdeleted_count\x18\n" +
 	" \x01(\x05R\fdeletedCount\x12!\n" +
 	"\ffailed_count\x18\v \x01(\x05R\vfailedCount\x12;\n" +
-	"\bfailures\x18\f \x03(\v2\x1f.granary.v1.ImportRecordFailureR\bfailures\x1a@\n" +
+	"\bfailures\x18\f \x03(\v2\x1f.granary.v1.ImportRecordFailureR\bfailures\x12\x1a\n" +
+	"\bwarnings\x18\r \x03(\tR\bwarnings\x1a@\n" +
 	"\x12MetadataTypesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"|\n" +

@@ -705,7 +705,9 @@ type UpdateSiteRequest struct {
 	// The fields to update: max_pages, interval, paused and access.
 	UpdateMask *fieldmaskpb.FieldMask `protobuf:"bytes,2,opt,name=update_mask,json=updateMask,proto3" json:"update_mask,omitempty"`
 	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
-	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// With the path "access_edit" in update_mask: changes the access rule instead of replacing it.
+	AccessEdit    *AccessRuleEdit `protobuf:"bytes,4,opt,name=access_edit,json=accessEdit,proto3" json:"access_edit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -759,6 +761,13 @@ func (x *UpdateSiteRequest) GetRequestId() string {
 		return x.RequestId
 	}
 	return ""
+}
+
+func (x *UpdateSiteRequest) GetAccessEdit() *AccessRuleEdit {
+	if x != nil {
+		return x.AccessEdit
+	}
+	return nil
 }
 
 type UpdateSiteResponse struct {
@@ -1298,13 +1307,15 @@ const file_granary_v1_site_proto_rawDesc = "" +
 	"\x10ListSitesRequest\x12T\n" +
 	"\x06parent\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x06parent\";\n" +
 	"\x11ListSitesResponse\x12&\n" +
-	"\x05sites\x18\x01 \x03(\v2\x10.granary.v1.SiteR\x05sites\"\xa7\x01\n" +
+	"\x05sites\x18\x01 \x03(\v2\x10.granary.v1.SiteR\x05sites\"\xe4\x01\n" +
 	"\x11UpdateSiteRequest\x12,\n" +
 	"\x04site\x18\x01 \x01(\v2\x10.granary.v1.SiteB\x06\xbaH\x03\xc8\x01\x01R\x04site\x12;\n" +
 	"\vupdate_mask\x18\x02 \x01(\v2\x1a.google.protobuf.FieldMaskR\n" +
 	"updateMask\x12'\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\":\n" +
+	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\x12;\n" +
+	"\vaccess_edit\x18\x04 \x01(\v2\x1a.granary.v1.AccessRuleEditR\n" +
+	"accessEdit\":\n" +
 	"\x12UpdateSiteResponse\x12$\n" +
 	"\x04site\x18\x01 \x01(\v2\x10.granary.v1.SiteR\x04site\"\xd8\x01\n" +
 	"\x11DeleteSiteRequest\x12o\n" +
@@ -1392,7 +1403,8 @@ var file_granary_v1_site_proto_goTypes = []any{
 	(*AccessRule)(nil),            // 21: granary.v1.AccessRule
 	(*DocumentError)(nil),         // 22: granary.v1.DocumentError
 	(*fieldmaskpb.FieldMask)(nil), // 23: google.protobuf.FieldMask
-	(*emptypb.Empty)(nil),         // 24: google.protobuf.Empty
+	(*AccessRuleEdit)(nil),        // 24: granary.v1.AccessRuleEdit
+	(*emptypb.Empty)(nil),         // 25: google.protobuf.Empty
 }
 var file_granary_v1_site_proto_depIdxs = []int32{
 	19, // 0: granary.v1.Site.interval:type_name -> google.protobuf.Duration
@@ -1412,30 +1424,31 @@ var file_granary_v1_site_proto_depIdxs = []int32{
 	0,  // 14: granary.v1.ListSitesResponse.sites:type_name -> granary.v1.Site
 	0,  // 15: granary.v1.UpdateSiteRequest.site:type_name -> granary.v1.Site
 	23, // 16: granary.v1.UpdateSiteRequest.update_mask:type_name -> google.protobuf.FieldMask
-	0,  // 17: granary.v1.UpdateSiteResponse.site:type_name -> granary.v1.Site
-	1,  // 18: granary.v1.RunSiteResponse.run:type_name -> granary.v1.SiteRun
-	1,  // 19: granary.v1.ListSiteRunsResponse.runs:type_name -> granary.v1.SiteRun
-	3,  // 20: granary.v1.SiteService.CreateSite:input_type -> granary.v1.CreateSiteRequest
-	5,  // 21: granary.v1.SiteService.GetSite:input_type -> granary.v1.GetSiteRequest
-	7,  // 22: granary.v1.SiteService.ListSites:input_type -> granary.v1.ListSitesRequest
-	9,  // 23: granary.v1.SiteService.UpdateSite:input_type -> granary.v1.UpdateSiteRequest
-	11, // 24: granary.v1.SiteService.DeleteSite:input_type -> granary.v1.DeleteSiteRequest
-	12, // 25: granary.v1.SiteService.RunSite:input_type -> granary.v1.RunSiteRequest
-	14, // 26: granary.v1.SiteService.ListSiteRuns:input_type -> granary.v1.ListSiteRunsRequest
-	16, // 27: granary.v1.SiteService.PreviewSite:input_type -> granary.v1.PreviewSiteRequest
-	4,  // 28: granary.v1.SiteService.CreateSite:output_type -> granary.v1.CreateSiteResponse
-	6,  // 29: granary.v1.SiteService.GetSite:output_type -> granary.v1.GetSiteResponse
-	8,  // 30: granary.v1.SiteService.ListSites:output_type -> granary.v1.ListSitesResponse
-	10, // 31: granary.v1.SiteService.UpdateSite:output_type -> granary.v1.UpdateSiteResponse
-	24, // 32: granary.v1.SiteService.DeleteSite:output_type -> google.protobuf.Empty
-	13, // 33: granary.v1.SiteService.RunSite:output_type -> granary.v1.RunSiteResponse
-	15, // 34: granary.v1.SiteService.ListSiteRuns:output_type -> granary.v1.ListSiteRunsResponse
-	17, // 35: granary.v1.SiteService.PreviewSite:output_type -> granary.v1.PreviewSiteResponse
-	28, // [28:36] is the sub-list for method output_type
-	20, // [20:28] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	24, // 17: granary.v1.UpdateSiteRequest.access_edit:type_name -> granary.v1.AccessRuleEdit
+	0,  // 18: granary.v1.UpdateSiteResponse.site:type_name -> granary.v1.Site
+	1,  // 19: granary.v1.RunSiteResponse.run:type_name -> granary.v1.SiteRun
+	1,  // 20: granary.v1.ListSiteRunsResponse.runs:type_name -> granary.v1.SiteRun
+	3,  // 21: granary.v1.SiteService.CreateSite:input_type -> granary.v1.CreateSiteRequest
+	5,  // 22: granary.v1.SiteService.GetSite:input_type -> granary.v1.GetSiteRequest
+	7,  // 23: granary.v1.SiteService.ListSites:input_type -> granary.v1.ListSitesRequest
+	9,  // 24: granary.v1.SiteService.UpdateSite:input_type -> granary.v1.UpdateSiteRequest
+	11, // 25: granary.v1.SiteService.DeleteSite:input_type -> granary.v1.DeleteSiteRequest
+	12, // 26: granary.v1.SiteService.RunSite:input_type -> granary.v1.RunSiteRequest
+	14, // 27: granary.v1.SiteService.ListSiteRuns:input_type -> granary.v1.ListSiteRunsRequest
+	16, // 28: granary.v1.SiteService.PreviewSite:input_type -> granary.v1.PreviewSiteRequest
+	4,  // 29: granary.v1.SiteService.CreateSite:output_type -> granary.v1.CreateSiteResponse
+	6,  // 30: granary.v1.SiteService.GetSite:output_type -> granary.v1.GetSiteResponse
+	8,  // 31: granary.v1.SiteService.ListSites:output_type -> granary.v1.ListSitesResponse
+	10, // 32: granary.v1.SiteService.UpdateSite:output_type -> granary.v1.UpdateSiteResponse
+	25, // 33: granary.v1.SiteService.DeleteSite:output_type -> google.protobuf.Empty
+	13, // 34: granary.v1.SiteService.RunSite:output_type -> granary.v1.RunSiteResponse
+	15, // 35: granary.v1.SiteService.ListSiteRuns:output_type -> granary.v1.ListSiteRunsResponse
+	17, // 36: granary.v1.SiteService.PreviewSite:output_type -> granary.v1.PreviewSiteResponse
+	29, // [29:37] is the sub-list for method output_type
+	21, // [21:29] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_site_proto_init() }

@@ -3,7 +3,7 @@
 
 from .app import ConnectedApp, DescribeAuthorizationRequest, DescribeAuthorizationResponse, DecideAuthorizationRequest, DecideAuthorizationResponse, ListConnectedAppsRequest, ListConnectedAppsResponse, DisconnectAppRequest, AppCredentials, IssueAppTokensRequest, IssueAppTokensResponse, RevokeAppTokenRequest
 from .access import AccessGrant, WhoAmIRequest, WhoAmIResponse, ApiKey, CreateApiKeyRequest, CreateApiKeyResponse, GetApiKeyRequest, GetApiKeyResponse, ListApiKeysRequest, ListApiKeysResponse, RevokeApiKeyRequest, PublicKey, PublicKeyLimits, CreatePublicKeyRequest, CreatePublicKeyResponse, UpdatePublicKeyRequest, UpdatePublicKeyResponse, TokenScope, CreateScopedTokenRequest, CreateScopedTokenResponse, RoleBinding, SetRoleBindingRequest, SetRoleBindingResponse, RemoveRoleBindingRequest, ListRoleBindingsRequest, ListRoleBindingsResponse, Workspace, CreateWorkspaceRequest, CreateWorkspaceResponse, GetWorkspaceRequest, GetWorkspaceResponse, ListWorkspacesRequest, ListWorkspacesResponse, UpdateWorkspaceRequest, UpdateWorkspaceResponse, DeleteWorkspaceRequest
-from .access_rule import AccessRule, AllowList, EndUser, SetAccessRuleRequest, SetAccessRuleResponse, GetAccessRuleRequest, GetAccessRuleResponse, ListAccessRulesRequest, ListAccessRulesResponse, DeleteAccessRuleRequest, ExplainAccessRequest, ExplainAccessResponse
+from .access_rule import AccessRule, AllowList, AccessRuleEdit, EndUser, SetAccessRuleRequest, SetAccessRuleResponse, GetAccessRuleRequest, GetAccessRuleResponse, ListAccessRulesRequest, ListAccessRulesResponse, DeleteAccessRuleRequest, ExplainAccessRequest, ExplainAccessResponse
 from .account import AccountEventKind, Account, AccountSession, AccountEvent, GetAccountRequest, GetAccountResponse, RevokeSessionsRequest
 from .browse import SuggestionKind, Matching, SuggestRequest, SuggestResponse, Suggestion, ListFacetsRequest, ListFacetsResponse, Facet, FacetValue, CountedDocument, FacetRequest, Total, UnknownKey
 from .check import CheckKnowledgeBaseRequest, CheckKnowledgeBaseResponse
@@ -93,6 +93,7 @@ __all__ = [
     "DeleteWorkspaceRequest",
     "AccessRule",
     "AllowList",
+    "AccessRuleEdit",
     "EndUser",
     "SetAccessRuleRequest",
     "SetAccessRuleResponse",

@@ -172,6 +172,8 @@ class CreatePublicKeyRequest(Message):
     limits: PublicKeyLimits | None = None
     # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
+    # Extends the filter so that it hides the documents that are marked as drafts or as unpublished.
+    exclude_drafts: bool = False
 
 
 class CreatePublicKeyResponse(Message):

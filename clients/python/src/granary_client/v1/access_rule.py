@@ -28,6 +28,21 @@ class AllowList(Message):
     principals: list[str] = []
 
 
+class AccessRuleEdit(Message):
+    """Adds principals to a rule and removes others. The server applies it to the rule that it has, so
+    a concurrent change is not lost.
+    """
+
+    # Principals to add to the first allow list.
+    add_allow: list[str] = []
+    # Principals to remove from all allow lists.
+    remove_allow: list[str] = []
+    # Principals to add to the deny list.
+    add_deny: list[str] = []
+    # Principals to remove from the deny list.
+    remove_deny: list[str] = []
+
+
 class EndUser(Message):
     """An end user. The tenant's group directory adds the groups that it has for them."""
 
@@ -45,6 +60,8 @@ class SetAccessRuleRequest(Message):
     rule: AccessRule | None = None
     # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
+    # Changes an existing rule instead of replacing it. The field rule then has only the id.
+    edit: AccessRuleEdit | None = None
 
 
 class SetAccessRuleResponse(Message):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import datetime
 
 from .._message import FieldMask, Message
-from .access_rule import AccessRule
+from .access_rule import AccessRule, AccessRuleEdit
 from .document import DocumentError
 
 
@@ -199,6 +199,8 @@ class UpdateConnectorRequest(Message):
     skip_check: bool = False
     # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
+    # With the path "access_edit" in update_mask: changes the access rule instead of replacing it.
+    access_edit: AccessRuleEdit | None = None
 
 
 class UpdateConnectorResponse(Message):

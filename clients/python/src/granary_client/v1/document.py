@@ -6,7 +6,7 @@ import datetime
 
 from .._message import Enum, FieldMask, Message, Struct
 from .._hits import Identified
-from .access_rule import AccessRule
+from .access_rule import AccessRule, AccessRuleEdit
 from .browse import UnknownKey
 from .config import ChunkingConfig
 from .media import Figure, TimeRange
@@ -656,6 +656,8 @@ class UpdateDocumentRequest(Message):
     request_id: str = ""
     # Optimistic concurrency control: if set, it must equal the document's current revision.
     revision: int = 0
+    # With the path "access_edit" in update_mask: changes the access rule instead of replacing it.
+    access_edit: AccessRuleEdit | None = None
 
 
 class UpdateDocumentResponse(Message):

@@ -153,14 +153,15 @@ class UpdateMemberRequest(Message):
     name: str = ""
     grants: list[AccessGrant] = []
     groups: list[str] = []
-    # The fields to change: groups, and either grants or role.
+    # The fields to change: groups, and one of grants, role and role_in_scopes.
     update_mask: FieldMask | None = None
     # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
     request_id: str = ""
     # With the path "role": lowers the member's roles to this one, and keeps their scopes. A role above
-    # all that the member has applies to the whole tenant.
+    # all that the member has applies to the whole tenant. With the path "role_in_scopes": the member
+    # gets this role in each scope in which they have one.
     role: str = ""
-    # With the path "role": the member sees all documents in those scopes.
+    # With either of those paths: the member sees all documents in those scopes.
     all_documents: bool = False
 
 
@@ -168,7 +169,7 @@ class UpdateMemberResponse(Message):
     """The response of the method with this name."""
 
     member: Member | None = None
-    # Says so if the change extends a role to the whole tenant.
+    # Says so if the change raises a role, or extends it to the whole tenant.
     warnings: list[str] = []
 
 

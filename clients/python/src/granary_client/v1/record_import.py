@@ -99,6 +99,8 @@ class ImportRecordsResponse(Message):
     failed_count: int = 0
     # The first 100 of those.
     failures: list[ImportRecordFailure] = []
+    # Up to 100 warnings, such as that the new rules of records admit more readers.
+    warnings: list[str] = []
 
 
 class ImportRecordFailure(Message):

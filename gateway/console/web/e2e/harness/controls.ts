@@ -14,3 +14,8 @@ export async function confirm(page: Page, action: string): Promise<void> {
   await button(page.getByRole("dialog"), action).press("Enter");
   await expect(page.getByRole("dialog")).toBeHidden();
 }
+
+/** Answers yes whenever the console asks before it widens access. Otherwise Playwright answers no. */
+export function agreeToWidening(page: Page): void {
+  page.on("dialog", (question) => question.accept());
+}

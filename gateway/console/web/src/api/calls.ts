@@ -10,7 +10,7 @@ import {
 import { type Client, createClient, type Interceptor } from "@connectrpc/connect";
 import { createConnectTransport } from "@connectrpc/connect-web";
 import { errorOf, Unauthenticated, Unavailable } from "@granary/errors";
-import { backoff, Repeating } from "@granary/retry";
+import { backoff } from "@granary/retry";
 import {
   QueryClient,
   type UseMutationResult,
@@ -22,6 +22,7 @@ import {
 import { offline, serverUrl, waitForServer } from "./connection";
 import { getToken, handleRejectedToken, type Kind, session } from "./session";
 import { addWarning } from "./warnings";
+import { ConfirmingTransport } from "./widening";
 
 const authenticate: Interceptor = (next) => async (request) => {
   const kind: Kind = /(Cluster|Encryption|Admin)Service$/.test(request.service.name) ? "operator" : "tenant";
@@ -60,7 +61,7 @@ async function* untilTokenEnds<T>(messages: AsyncIterable<T>, kind: Kind, token:
 }
 
 /** Retries failed calls with the same idempotency key, and throws the client library's typed errors. */
-export const transport = new Repeating(
+export const transport = new ConfirmingTransport(
   createConnectTransport({
     baseUrl: serverUrl,
     useBinaryFormat: true,

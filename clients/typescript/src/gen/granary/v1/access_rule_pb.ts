@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file granary/v1/access_rule.proto.
  */
 export const file_granary_v1_access_rule: GenFile = /*@__PURE__*/
-  fileDesc("ChxncmFuYXJ5L3YxL2FjY2Vzc19ydWxlLnByb3RvEgpncmFuYXJ5LnYxImQKCkFjY2Vzc1J1bGUSCgoCaWQYASABKAkSJAoFYWxsb3cYAiADKAsyFS5ncmFuYXJ5LnYxLkFsbG93TGlzdBIMCgRkZW55GAMgAygJEhYKDmRvY3VtZW50X2NvdW50GAQgASgDIh8KCUFsbG93TGlzdBISCgpwcmluY2lwYWxzGAEgAygJIicKB0VuZFVzZXISDAoEdXNlchgBIAEoCRIOCgZncm91cHMYAiADKAkiaAoUU2V0QWNjZXNzUnVsZVJlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSJAoEcnVsZRgCIAEoCzIWLmdyYW5hcnkudjEuQWNjZXNzUnVsZRISCgpyZXF1ZXN0X2lkGAMgASgJIj0KFVNldEFjY2Vzc1J1bGVSZXNwb25zZRIkCgRydWxlGAEgASgLMhYuZ3JhbmFyeS52MS5BY2Nlc3NSdWxlIjoKFEdldEFjY2Vzc1J1bGVSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEgoKAmlkGAIgASgJIj0KFUdldEFjY2Vzc1J1bGVSZXNwb25zZRIkCgRydWxlGAEgASgLMhYuZ3JhbmFyeS52MS5BY2Nlc3NSdWxlIlcKFkxpc3RBY2Nlc3NSdWxlc1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSEQoJcGFnZV9zaXplGAIgASgFEhIKCnBhZ2VfdG9rZW4YAyABKAkiWQoXTGlzdEFjY2Vzc1J1bGVzUmVzcG9uc2USJQoFcnVsZXMYASADKAsyFi5ncmFuYXJ5LnYxLkFjY2Vzc1J1bGUSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJIlEKF0RlbGV0ZUFjY2Vzc1J1bGVSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEgoKAmlkGAIgASgJEhIKCnJlcXVlc3RfaWQYAyABKAkiTgoURXhwbGFpbkFjY2Vzc1JlcXVlc3QSEAoIZG9jdW1lbnQYASABKAkSJAoHYXNfdXNlchgCIAEoCzITLmdyYW5hcnkudjEuRW5kVXNlciK1AQoVRXhwbGFpbkFjY2Vzc1Jlc3BvbnNlEg8KB3Zpc2libGUYASABKAgSEwoLZXhwbGFuYXRpb24YAiABKAkSJAoEcnVsZRgDIAEoCzIWLmdyYW5hcnkudjEuQWNjZXNzUnVsZRIpCgphbGxvd2VkX2J5GAQgAygLMhUuZ3JhbmFyeS52MS5BbGxvd0xpc3QSEQoJZGVuaWVkX2J5GAUgAygJEhIKCnByaW5jaXBhbHMYBiADKAky2wMKEUFjY2Vzc1J1bGVTZXJ2aWNlElkKDVNldEFjY2Vzc1J1bGUSIC5ncmFuYXJ5LnYxLlNldEFjY2Vzc1J1bGVSZXF1ZXN0GiEuZ3JhbmFyeS52MS5TZXRBY2Nlc3NSdWxlUmVzcG9uc2UiA5ACAhJZCg1HZXRBY2Nlc3NSdWxlEiAuZ3JhbmFyeS52MS5HZXRBY2Nlc3NSdWxlUmVxdWVzdBohLmdyYW5hcnkudjEuR2V0QWNjZXNzUnVsZVJlc3BvbnNlIgOQAgESXwoPTGlzdEFjY2Vzc1J1bGVzEiIuZ3JhbmFyeS52MS5MaXN0QWNjZXNzUnVsZXNSZXF1ZXN0GiMuZ3JhbmFyeS52MS5MaXN0QWNjZXNzUnVsZXNSZXNwb25zZSIDkAIBElQKEERlbGV0ZUFjY2Vzc1J1bGUSIy5ncmFuYXJ5LnYxLkRlbGV0ZUFjY2Vzc1J1bGVSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5IgOQAgISWQoNRXhwbGFpbkFjY2VzcxIgLmdyYW5hcnkudjEuRXhwbGFpbkFjY2Vzc1JlcXVlc3QaIS5ncmFuYXJ5LnYxLkV4cGxhaW5BY2Nlc3NSZXNwb25zZSIDkAIBQjRaMmdyYW5hcnkuZGV2L2dyYW5hcnkvcHJvdG8vZ2VuL2dyYW5hcnkvdjE7Z3JhbmFyeXYxYgZwcm90bzM", [file_google_protobuf_empty]);
+  fileDesc("ChxncmFuYXJ5L3YxL2FjY2Vzc19ydWxlLnByb3RvEgpncmFuYXJ5LnYxImQKCkFjY2Vzc1J1bGUSCgoCaWQYASABKAkSJAoFYWxsb3cYAiADKAsyFS5ncmFuYXJ5LnYxLkFsbG93TGlzdBIMCgRkZW55GAMgAygJEhYKDmRvY3VtZW50X2NvdW50GAQgASgDIh8KCUFsbG93TGlzdBISCgpwcmluY2lwYWxzGAEgAygJImAKDkFjY2Vzc1J1bGVFZGl0EhEKCWFkZF9hbGxvdxgBIAMoCRIUCgxyZW1vdmVfYWxsb3cYAiADKAkSEAoIYWRkX2RlbnkYAyADKAkSEwoLcmVtb3ZlX2RlbnkYBCADKAkiJwoHRW5kVXNlchIMCgR1c2VyGAEgASgJEg4KBmdyb3VwcxgCIAMoCSKSAQoUU2V0QWNjZXNzUnVsZVJlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSJAoEcnVsZRgCIAEoCzIWLmdyYW5hcnkudjEuQWNjZXNzUnVsZRISCgpyZXF1ZXN0X2lkGAMgASgJEigKBGVkaXQYBCABKAsyGi5ncmFuYXJ5LnYxLkFjY2Vzc1J1bGVFZGl0Ij0KFVNldEFjY2Vzc1J1bGVSZXNwb25zZRIkCgRydWxlGAEgASgLMhYuZ3JhbmFyeS52MS5BY2Nlc3NSdWxlIjoKFEdldEFjY2Vzc1J1bGVSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEgoKAmlkGAIgASgJIj0KFUdldEFjY2Vzc1J1bGVSZXNwb25zZRIkCgRydWxlGAEgASgLMhYuZ3JhbmFyeS52MS5BY2Nlc3NSdWxlIlcKFkxpc3RBY2Nlc3NSdWxlc1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSEQoJcGFnZV9zaXplGAIgASgFEhIKCnBhZ2VfdG9rZW4YAyABKAkiWQoXTGlzdEFjY2Vzc1J1bGVzUmVzcG9uc2USJQoFcnVsZXMYASADKAsyFi5ncmFuYXJ5LnYxLkFjY2Vzc1J1bGUSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJIlEKF0RlbGV0ZUFjY2Vzc1J1bGVSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEgoKAmlkGAIgASgJEhIKCnJlcXVlc3RfaWQYAyABKAkiTgoURXhwbGFpbkFjY2Vzc1JlcXVlc3QSEAoIZG9jdW1lbnQYASABKAkSJAoHYXNfdXNlchgCIAEoCzITLmdyYW5hcnkudjEuRW5kVXNlciK1AQoVRXhwbGFpbkFjY2Vzc1Jlc3BvbnNlEg8KB3Zpc2libGUYASABKAgSEwoLZXhwbGFuYXRpb24YAiABKAkSJAoEcnVsZRgDIAEoCzIWLmdyYW5hcnkudjEuQWNjZXNzUnVsZRIpCgphbGxvd2VkX2J5GAQgAygLMhUuZ3JhbmFyeS52MS5BbGxvd0xpc3QSEQoJZGVuaWVkX2J5GAUgAygJEhIKCnByaW5jaXBhbHMYBiADKAky2wMKEUFjY2Vzc1J1bGVTZXJ2aWNlElkKDVNldEFjY2Vzc1J1bGUSIC5ncmFuYXJ5LnYxLlNldEFjY2Vzc1J1bGVSZXF1ZXN0GiEuZ3JhbmFyeS52MS5TZXRBY2Nlc3NSdWxlUmVzcG9uc2UiA5ACAhJZCg1HZXRBY2Nlc3NSdWxlEiAuZ3JhbmFyeS52MS5HZXRBY2Nlc3NSdWxlUmVxdWVzdBohLmdyYW5hcnkudjEuR2V0QWNjZXNzUnVsZVJlc3BvbnNlIgOQAgESXwoPTGlzdEFjY2Vzc1J1bGVzEiIuZ3JhbmFyeS52MS5MaXN0QWNjZXNzUnVsZXNSZXF1ZXN0GiMuZ3JhbmFyeS52MS5MaXN0QWNjZXNzUnVsZXNSZXNwb25zZSIDkAIBElQKEERlbGV0ZUFjY2Vzc1J1bGUSIy5ncmFuYXJ5LnYxLkRlbGV0ZUFjY2Vzc1J1bGVSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5IgOQAgISWQoNRXhwbGFpbkFjY2VzcxIgLmdyYW5hcnkudjEuRXhwbGFpbkFjY2Vzc1JlcXVlc3QaIS5ncmFuYXJ5LnYxLkV4cGxhaW5BY2Nlc3NSZXNwb25zZSIDkAIBQjRaMmdyYW5hcnkuZGV2L2dyYW5hcnkvcHJvdG8vZ2VuL2dyYW5hcnkvdjE7Z3JhbmFyeXYxYgZwcm90bzM", [file_google_protobuf_empty]);
 
 /**
  * Decides who may see a document. A caller must match every allow list, and must not match the deny
@@ -79,6 +79,49 @@ export const AllowListSchema: GenMessage<AllowList> = /*@__PURE__*/
   messageDesc(file_granary_v1_access_rule, 1);
 
 /**
+ * Adds principals to a rule and removes others. The server applies it to the rule that it has, so
+ * a concurrent change is not lost.
+ *
+ * @generated from message granary.v1.AccessRuleEdit
+ */
+export type AccessRuleEdit = Message<"granary.v1.AccessRuleEdit"> & {
+  /**
+   * Principals to add to the first allow list.
+   *
+   * @generated from field: repeated string add_allow = 1;
+   */
+  addAllow: string[];
+
+  /**
+   * Principals to remove from all allow lists.
+   *
+   * @generated from field: repeated string remove_allow = 2;
+   */
+  removeAllow: string[];
+
+  /**
+   * Principals to add to the deny list.
+   *
+   * @generated from field: repeated string add_deny = 3;
+   */
+  addDeny: string[];
+
+  /**
+   * Principals to remove from the deny list.
+   *
+   * @generated from field: repeated string remove_deny = 4;
+   */
+  removeDeny: string[];
+};
+
+/**
+ * Describes the message granary.v1.AccessRuleEdit.
+ * Use `create(AccessRuleEditSchema)` to create a new message.
+ */
+export const AccessRuleEditSchema: GenMessage<AccessRuleEdit> = /*@__PURE__*/
+  messageDesc(file_granary_v1_access_rule, 2);
+
+/**
  * An end user. The tenant's group directory adds the groups that it has for them.
  *
  * @generated from message granary.v1.EndUser
@@ -104,7 +147,7 @@ export type EndUser = Message<"granary.v1.EndUser"> & {
  * Use `create(EndUserSchema)` to create a new message.
  */
 export const EndUserSchema: GenMessage<EndUser> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access_rule, 2);
+  messageDesc(file_granary_v1_access_rule, 3);
 
 /**
  * @generated from message granary.v1.SetAccessRuleRequest
@@ -128,6 +171,13 @@ export type SetAccessRuleRequest = Message<"granary.v1.SetAccessRuleRequest"> & 
    * @generated from field: string request_id = 3;
    */
   requestId: string;
+
+  /**
+   * Changes an existing rule instead of replacing it. The field rule then has only the id.
+   *
+   * @generated from field: granary.v1.AccessRuleEdit edit = 4;
+   */
+  edit?: AccessRuleEdit;
 };
 
 /**
@@ -135,7 +185,7 @@ export type SetAccessRuleRequest = Message<"granary.v1.SetAccessRuleRequest"> & 
  * Use `create(SetAccessRuleRequestSchema)` to create a new message.
  */
 export const SetAccessRuleRequestSchema: GenMessage<SetAccessRuleRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access_rule, 3);
+  messageDesc(file_granary_v1_access_rule, 4);
 
 /**
  * @generated from message granary.v1.SetAccessRuleResponse
@@ -152,7 +202,7 @@ export type SetAccessRuleResponse = Message<"granary.v1.SetAccessRuleResponse"> 
  * Use `create(SetAccessRuleResponseSchema)` to create a new message.
  */
 export const SetAccessRuleResponseSchema: GenMessage<SetAccessRuleResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access_rule, 4);
+  messageDesc(file_granary_v1_access_rule, 5);
 
 /**
  * @generated from message granary.v1.GetAccessRuleRequest
@@ -178,7 +228,7 @@ export type GetAccessRuleRequest = Message<"granary.v1.GetAccessRuleRequest"> & 
  * Use `create(GetAccessRuleRequestSchema)` to create a new message.
  */
 export const GetAccessRuleRequestSchema: GenMessage<GetAccessRuleRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access_rule, 5);
+  messageDesc(file_granary_v1_access_rule, 6);
 
 /**
  * @generated from message granary.v1.GetAccessRuleResponse
@@ -195,7 +245,7 @@ export type GetAccessRuleResponse = Message<"granary.v1.GetAccessRuleResponse"> 
  * Use `create(GetAccessRuleResponseSchema)` to create a new message.
  */
 export const GetAccessRuleResponseSchema: GenMessage<GetAccessRuleResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access_rule, 6);
+  messageDesc(file_granary_v1_access_rule, 7);
 
 /**
  * @generated from message granary.v1.ListAccessRulesRequest
@@ -228,7 +278,7 @@ export type ListAccessRulesRequest = Message<"granary.v1.ListAccessRulesRequest"
  * Use `create(ListAccessRulesRequestSchema)` to create a new message.
  */
 export const ListAccessRulesRequestSchema: GenMessage<ListAccessRulesRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access_rule, 7);
+  messageDesc(file_granary_v1_access_rule, 8);
 
 /**
  * @generated from message granary.v1.ListAccessRulesResponse
@@ -252,7 +302,7 @@ export type ListAccessRulesResponse = Message<"granary.v1.ListAccessRulesRespons
  * Use `create(ListAccessRulesResponseSchema)` to create a new message.
  */
 export const ListAccessRulesResponseSchema: GenMessage<ListAccessRulesResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access_rule, 8);
+  messageDesc(file_granary_v1_access_rule, 9);
 
 /**
  * @generated from message granary.v1.DeleteAccessRuleRequest
@@ -285,7 +335,7 @@ export type DeleteAccessRuleRequest = Message<"granary.v1.DeleteAccessRuleReques
  * Use `create(DeleteAccessRuleRequestSchema)` to create a new message.
  */
 export const DeleteAccessRuleRequestSchema: GenMessage<DeleteAccessRuleRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access_rule, 9);
+  messageDesc(file_granary_v1_access_rule, 10);
 
 /**
  * @generated from message granary.v1.ExplainAccessRequest
@@ -309,7 +359,7 @@ export type ExplainAccessRequest = Message<"granary.v1.ExplainAccessRequest"> & 
  * Use `create(ExplainAccessRequestSchema)` to create a new message.
  */
 export const ExplainAccessRequestSchema: GenMessage<ExplainAccessRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access_rule, 10);
+  messageDesc(file_granary_v1_access_rule, 11);
 
 /**
  * @generated from message granary.v1.ExplainAccessResponse
@@ -363,7 +413,7 @@ export type ExplainAccessResponse = Message<"granary.v1.ExplainAccessResponse"> 
  * Use `create(ExplainAccessResponseSchema)` to create a new message.
  */
 export const ExplainAccessResponseSchema: GenMessage<ExplainAccessResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_access_rule, 11);
+  messageDesc(file_granary_v1_access_rule, 12);
 
 /**
  * Manages document-level permissions: the named access rules of a knowledge base. Documents get a

@@ -463,7 +463,7 @@ export type UpdateMemberRequest = Message<"granary.v1.UpdateMemberRequest"> & {
   groups: string[];
 
   /**
-   * The fields to change: groups, and either grants or role.
+   * The fields to change: groups, and one of grants, role and role_in_scopes.
    *
    * @generated from field: google.protobuf.FieldMask update_mask = 4;
    */
@@ -478,14 +478,15 @@ export type UpdateMemberRequest = Message<"granary.v1.UpdateMemberRequest"> & {
 
   /**
    * With the path "role": lowers the member's roles to this one, and keeps their scopes. A role above
-   * all that the member has applies to the whole tenant.
+   * all that the member has applies to the whole tenant. With the path "role_in_scopes": the member
+   * gets this role in each scope in which they have one.
    *
    * @generated from field: string role = 6;
    */
   role: string;
 
   /**
-   * With the path "role": the member sees all documents in those scopes.
+   * With either of those paths: the member sees all documents in those scopes.
    *
    * @generated from field: bool all_documents = 7;
    */
@@ -509,7 +510,7 @@ export type UpdateMemberResponse = Message<"granary.v1.UpdateMemberResponse"> & 
   member?: Member;
 
   /**
-   * Says so if the change extends a role to the whole tenant.
+   * Says so if the change raises a role, or extends it to the whole tenant.
    *
    * @generated from field: repeated string warnings = 2;
    */

@@ -9,7 +9,8 @@ import { CallDialog } from "../../ui/CallDialog";
 import { fieldValue, useDialog } from "../../ui/forms";
 import { Section } from "../../ui/Page";
 import { ErrorAlert } from "../../ui/QueryResult";
-import { describeAllow, RuleFields, ruleIn } from "../../ui/RuleFields";
+import { RuleEditFields, ruleEditIn } from "../../ui/RuleEditFields";
+import { describeAllow, isNamedRule, RuleFields, ruleIn } from "../../ui/RuleFields";
 import { DefinitionList } from "./Details";
 
 const { getAccessRule, explainAccess } = AccessRuleService.method;
@@ -23,9 +24,16 @@ export function Permissions({ document }: { document: Document }): ReactNode {
   const rule = useCallQuery(getAccessRule, { knowledgeBase, id }, { enabled: admin && id !== "" }).data?.rule;
   const { dialog, open } = useDialog();
   const change = editor && (
-    <Button variant="default" size="xs" disabled={admin && id !== "" && !rule} onClick={() => open("access")}>
-      Change access
-    </Button>
+    <Group gap="xs">
+      {!isNamedRule(id) && (
+        <Button variant="default" size="xs" onClick={() => open("reader")}>
+          Add or remove
+        </Button>
+      )}
+      <Button variant="default" size="xs" disabled={admin && id !== "" && !rule} onClick={() => open("access")}>
+        Change access
+      </Button>
+    </Group>
   );
   const facts = {
     Rule: id,
@@ -43,6 +51,22 @@ export function Permissions({ document }: { document: Document }): ReactNode {
         {admin && id && <Explanation key={id} name={document.name} />}
       </Section>
       {dialog === "access" && <ChangeAccess key={rule?.id} document={document} rule={rule} />}
+      {dialog === "reader" && (
+        <CallDialog
+          title="Add or remove a user or group"
+          says="The rest of the rule stays as it is."
+          action="Save"
+          method={DocumentService.method.updateDocument}
+          outdates={DocumentService.method.getDocument}
+          request={(form) => ({
+            document: { name: document.name },
+            accessEdit: ruleEditIn(form),
+            updateMask: { paths: ["access_edit"] },
+          })}
+        >
+          <RuleEditFields />
+        </CallDialog>
+      )}
     </Paper>
   );
 }

@@ -26,11 +26,13 @@ interface Props {
 export function AddDocuments({ target, slim, access, importInto, children }: Props): ReactNode {
   const [address, change] = useUrlParams();
   const queue = getUploadQueue(target);
-  const add = (sources: Source[], leftOut = 0): void =>
+  function add(sources: Source[], leftOut = 0): void {
+    const rule = access && { ...access }; // a copy, so that confirmWidening asks again for these files
     queue.add(
-      sources.map((source) => ({ ...source, access })),
+      sources.map((source) => ({ ...source, access: rule })),
       leftOut,
     );
+  }
   const [table, setTable] = useState<PickedFile>();
   function pick({ files, leftOut }: PickResult): void {
     if (importInto && files.length === 1 && /^[^/]+\.([ct]sv|xlsx|jsonl?|ndjson)$/i.test(files[0]?.path ?? "")) {

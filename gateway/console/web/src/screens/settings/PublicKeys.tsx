@@ -1,4 +1,4 @@
-import { Alert, Button, Group, Stack, Text, Textarea, TextInput } from "@mantine/core";
+import { Alert, Button, Checkbox, Group, Stack, Text, Textarea, TextInput } from "@mantine/core";
 import { AccessService, type ApiKey, type CreatePublicKeyResponse, type PublicKeyLimits } from "@v1/access_pb";
 import { type ReactNode, useState } from "react";
 import { useCallQuery } from "../../api/calls";
@@ -40,7 +40,12 @@ export function PublicKeys({ kb, snippet }: { kb: string; snippet(attribute: str
               method={createPublicKey}
               onDone={setCreated}
               outdates={listApiKeys}
-              request={(form) => ({ knowledgeBase: kb, filter: fieldValue(form, "filter"), limits: limitsIn(form) })}
+              request={(form) => ({
+                knowledgeBase: kb,
+                filter: fieldValue(form, "filter"),
+                excludeDrafts: form.has("excludeDrafts"),
+                limits: limitsIn(form),
+              })}
             >
               <LimitFields />
               <TextInput
@@ -48,6 +53,7 @@ export function PublicKeys({ kb, snippet }: { kb: string; snippet(attribute: str
                 label="Filter"
                 description="Hides all other documents. It cannot be changed later"
               />
+              <Checkbox name="excludeDrafts" label="Hide drafts and unpublished pages" />
             </CallDialog>
           )}
         </Stack>

@@ -8,6 +8,7 @@ import { count } from "../../ui/format";
 import { useDialog } from "../../ui/forms";
 import { Section } from "../../ui/Page";
 import { QueryResult } from "../../ui/QueryResult";
+import { RuleEditFields, ruleEditIn } from "../../ui/RuleEditFields";
 import { describeAllow, ListFields, ruleIn } from "../../ui/RuleFields";
 
 const { listAccessRules, setAccessRule, deleteAccessRule } = AccessRuleService.method;
@@ -35,6 +36,7 @@ export function Rules({ kb }: { kb: string }): ReactNode {
   const actions = ({ id }: AccessRule): ReactNode => (
     <>
       <RowAction verb="Edit" of={id} onClick={() => open("rule", id)} />
+      <RowAction verb="Add or remove" of={id} onClick={() => open("reader", id)} />
       <RowAction verb="Delete" of={id} onClick={() => open("delete", id)} />
     </>
   );
@@ -57,6 +59,18 @@ export function Rules({ kb }: { kb: string }): ReactNode {
         <Pager next={list.data?.nextPageToken} />
       </Section>
       {dialog === "rule" && (chosen || !about) && <EditRule kb={kb} rule={chosen} />}
+      {dialog === "reader" && (
+        <CallDialog
+          title="Add or remove a user or group"
+          says={`The rest of the rule ${about} stays as it is.`}
+          action="Save"
+          method={setAccessRule}
+          outdates={listAccessRules}
+          request={(form) => ({ knowledgeBase: kb, rule: { id: about }, edit: ruleEditIn(form) })}
+        >
+          <RuleEditFields />
+        </CallDialog>
+      )}
       {dialog === "delete" && (
         <CallDialog
           title={`Delete the rule ${about}?`}

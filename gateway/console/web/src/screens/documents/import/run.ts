@@ -2,6 +2,7 @@ import { DocumentService } from "@v1/document_pb";
 import type { ImportRecordsResponse } from "@v1/record_import_pb";
 import { useEffect, useMemo, useState } from "react";
 import { api } from "../../../api/calls";
+import { confirmWidening, refusingWidening } from "../../../api/widening";
 import type { Rule } from "../../../ui/RuleFields";
 import { contentOf } from "../upload";
 
@@ -35,7 +36,12 @@ export function useImport(kb: string, file: File, rule: Rule | undefined, closed
       }
       source ??= contentOf(file, { signal: closed });
       const request = { ...choices, parent: kb, fileName: file.name, source: await source, access, dryRun };
-      yield* api(DocumentService).importRecords(request, { signal });
+      try {
+        yield* api(DocumentService).importRecords(request, { signal, headers: refusingWidening() });
+      } catch (thrown) {
+        confirmWidening(thrown);
+        yield* api(DocumentService).importRecords(request, { signal }); // it skips what is imported already
+      }
     };
   }, [kb, file, access, closed]);
 }
