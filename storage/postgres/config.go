@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
@@ -60,6 +61,7 @@ type Config struct {
 	// After is set if the store succeeds one whose database was replaced.
 	After *Handover
 
+	schema string   // replaces the search path, unless it is empty
 	first  hostPort // the host to try first; zero: as in the URL
 	anchor *anchor  // checks the pools' new connections; nil disables the check
 }
@@ -100,6 +102,9 @@ func (c Config) parse() (*pgxpool.Config, error) {
 	tryFirst(&pc.ConnConfig.Config, c.first)
 	p := pc.ConnConfig.RuntimeParams
 	p["application_name"] = cmp.Or(p["application_name"], "granary")
+	if c.schema != "" {
+		setSession(pc, "search_path", pgx.Identifier{c.schema}.Sanitize())
+	}
 	setSession(pc, "timezone", "UTC")
 	setSession(pc, "jit", "off") // statements are short: compiling them costs more than it saves
 	setSession(pc, "default_transaction_isolation", "read committed")

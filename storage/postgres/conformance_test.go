@@ -20,7 +20,7 @@ import (
 
 // shared is the server of this package's tests.
 var shared = pgtest.New(pgtest.Options{Migrate: func(ctx context.Context, url string) error {
-	_, err := migrate(ctx, Config{URL: Secret(url)}, slog.New(slog.DiscardHandler))
+	_, err := migrate(ctx, &Config{URL: Secret(url)}, slog.New(slog.DiscardHandler))
 	return err
 }})
 

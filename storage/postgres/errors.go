@@ -71,6 +71,18 @@ func readError(ctx context.Context, err error) error {
 	return serverError(err)
 }
 
+// schemaError is readError for a change of the schema. A statement that the server finds wrong is no outage, and
+// retrying it does not help.
+func schemaError(ctx context.Context, err error) error {
+	// The classes are: syntax error or access rule violation, invalid schema name, and feature not supported.
+	for _, class := range []string{"42", "3F", "0A"} {
+		if strings.HasPrefix(sqlState(err), class) {
+			return err
+		}
+	}
+	return readError(ctx, err)
+}
+
 // writeError maps a failed write to a store error. The write is in doubt unless the server rejected it or it
 // was never sent.
 func writeError(err error) error {

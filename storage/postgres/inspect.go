@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/stdlib"
 	"github.com/pressly/goose/v3"
 
 	"granary.dev/granary/internal/domain/storeapi"
@@ -34,21 +33,22 @@ type Inspection struct {
 
 	State        storeapi.StoredState
 	DevMasterKey []byte // nil if there is none
+
+	ForeignTables []ForeignTable
 }
 
 // Inspect returns the error that [Open] would find in a database, or else describes it. It changes nothing.
 func Inspect(ctx context.Context, cfg Config) (in Inspection, err error) {
-	pc, err := cfg.parse()
+	ns, err := cfg.locate(ctx)
 	if err != nil {
 		return in, err
 	}
-	setSession(pc, "row_security", "off")
-	db := stdlib.OpenDB(*pc.ConnConfig)
-	defer func() { _ = db.Close() }() // nothing is committed
-
-	if err := checkSession(ctx, db); err != nil {
+	cfg.schema = ns.name
+	db, err := cfg.openAsLogin(ctx)
+	if err != nil {
 		return in, err
 	}
+	defer func() { _ = db.Close() }() // nothing is committed
 
 	in.Asked = time.Now()
 	err = db.QueryRowContext(ctx,
@@ -59,29 +59,42 @@ func Inspect(ctx context.Context, cfg Config) (in Inspection, err error) {
 		return in, readError(ctx, err)
 	}
 
-	if err := checkMigratable(ctx, db); err != nil {
-		return in, err
+	var isNewer bool
+	if !ns.isMissing {
+		if isNewer, err = checkMigratable(ctx, db); err != nil {
+			return in, err
+		}
 	}
 	err = in.readState(ctx, db)
+	if isNewer {
+		in.ForeignTables = nil // they may be that release's own
+	}
 	return in, err
 }
 
-// checkMigratable checks that the schema is up to date, or that this release and login could migrate it.
-func checkMigratable(ctx context.Context, db *sql.DB) error {
+// checkMigratable checks that the schema is up to date, or that this release and login could migrate it. It reports
+// whether a newer release has migrated it.
+func checkMigratable(ctx context.Context, db *sql.DB) (isNewer bool, err error) {
 	files, err := fs.Sub(migrations, "migrations")
 	if err != nil {
-		return fmt.Errorf("postgres: read migrations: %w", err)
+		return false, fmt.Errorf("postgres: read migrations: %w", err)
 	}
 	_, known, err := schema.Open(goose.DialectPostgres, db, files)
 	if err != nil {
-		return fmt.Errorf("postgres: prepare migrations: %w", err)
+		return false, fmt.Errorf("postgres: prepare migrations: %w", err)
 	}
 
 	m := &migrator{db: db, files: files}
-	if upToDate, err := m.compare(ctx, known); err != nil || upToDate {
-		return err
+	upToDate, err := m.compare(ctx, known)
+	if err != nil {
+		return false, err
 	}
-	return checkSchema(ctx, db)
+	if !upToDate {
+		return false, checkSchema(ctx, db)
+	}
+
+	state, err := m.state(ctx)
+	return len(state.ran) > len(known), readError(ctx, err)
 }
 
 // readState sets up the roles as a start would, and reads across tenants with them. It then rolls back.
@@ -103,6 +116,9 @@ func (in *Inspection) readState(ctx context.Context, db *sql.DB) error {
 
 	if err := tryRoles(ctx, tx, as, login, missing); err != nil {
 		return err
+	}
+	if in.ForeignTables, err = findForeignTables(ctx, tx, as); err != nil {
+		return fmt.Errorf("postgres: read policies and privileges: %w", readError(ctx, err))
 	}
 	if err := in.readAsSystem(ctx, tx, as); err != nil {
 		return fmt.Errorf("postgres: read the stored keys: %w", readError(ctx, err))

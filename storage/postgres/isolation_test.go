@@ -265,15 +265,19 @@ func TestB1_INV13_EveryTableHasItsPolicies(t *testing.T) {
 			}
 		}
 	}
-	_, err = runAs(t.Context(), all, `CREATE TABLE later (tenant text PRIMARY KEY, secret text NOT NULL)`)
+
+	// Leave one of Granary's tables as a migration would.
+	_, err = runAs(t.Context(), all, `DROP TABLE counters`)
 	check(t, err)
-	if list := unprotected(); !slices.Equal(list, []string{"later"}) {
+	_, err = runAs(t.Context(), all, `CREATE TABLE counters (tenant text PRIMARY KEY, secret text NOT NULL)`)
+	check(t, err)
+	if list := unprotected(); !slices.Equal(list, []string{"counters"}) {
 		t.Errorf("a new table without policies is not noticed: %v", list)
 	}
 	if _, err := runAs(
 		t.Context(),
 		s.commits.forTenant("acme"),
-		`SELECT * FROM later`,
+		`SELECT * FROM counters`,
 	); sqlState(
 		err,
 	) != codeNoPrivilege {
@@ -284,7 +288,7 @@ func TestB1_INV13_EveryTableHasItsPolicies(t *testing.T) {
 		t.Errorf("after the next start: %v", list)
 	}
 	if n, err := runAs(t.Context(), s.commits.forTenant("acme"),
-		`INSERT INTO later VALUES ('acme', 's')`); n != 1 || err != nil {
+		`INSERT INTO counters VALUES ('acme', 's')`); n != 1 || err != nil {
 		t.Errorf("a tenant's row in a new table: %v", err)
 	}
 }

@@ -3,6 +3,7 @@ package postgres
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -24,6 +25,14 @@ var errHasData = fmt.Errorf("%w: a Granary server has already used the database"
 // CheckEmpty returns [backup.ErrNotEmpty] if a server has used the database, or if its schema has
 // tables of another application. It does not migrate the database.
 func CheckEmpty(ctx context.Context, cfg Config) error {
+	ns, err := cfg.locate(ctx)
+	if err != nil && !errors.Is(err, ErrNameTaken) { // that table is reported below
+		return err
+	}
+	if !ns.isMissing { // without a schema for Granary, another application's database may be the wrong target
+		cfg.schema = ns.name
+	}
+
 	pc, err := cfg.parse()
 	if err != nil {
 		return err
@@ -45,7 +54,8 @@ func CheckEmpty(ctx context.Context, cfg Config) error {
 	case err != nil:
 		return fmt.Errorf("postgres: connect: %w", readError(ctx, err))
 	case table.Valid && !migrated:
-		return fmt.Errorf("%w: the database has a table named %s", backup.ErrNotEmpty, table.String)
+		return fmt.Errorf("%w: the database has a table named %s; to restore beside it, %s",
+			backup.ErrNotEmpty, table.String, ownSchemaHint)
 	case !hasKeys:
 		return nil
 	}
@@ -80,7 +90,7 @@ func Restore(ctx context.Context, cfg Config, r *backup.Reader) error {
 	if err := CheckEmpty(ctx, cfg); err != nil {
 		return err
 	}
-	if _, err := migrate(ctx, cfg, slog.New(slog.DiscardHandler)); err != nil {
+	if _, err := migrate(ctx, &cfg, slog.New(slog.DiscardHandler)); err != nil {
 		return err
 	}
 	pc, err := cfg.parse()

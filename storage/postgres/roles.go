@@ -139,29 +139,6 @@ func missingRoles(ctx context.Context, db *sql.DB, as roles, login string) (stat
 	return statements, nil
 }
 
-// countUnisolated counts the tables whose grants or policies are incomplete. A system policy of just "true" is
-// outdated: it lets the login see all rows.
-const countUnisolated = `
-	WITH t AS (SELECT c.*, EXISTS (SELECT 1 FROM pg_attribute a WHERE a.attrelid = c.oid AND a.attname = 'tenant' AND NOT a.attisdropped) AS of_tenants
-		FROM pg_class c WHERE c.relnamespace = current_schema()::regnamespace AND c.relkind IN ('r', 'p'))
-	SELECT count(*) FROM t WHERE NOT has_table_privilege($2, t.oid, 'DELETE') OR of_tenants AND NOT (
-		t.relrowsecurity AND t.relforcerowsecurity AND has_table_privilege($1, t.oid, 'DELETE')
-		AND 2 = (SELECT count(*) FROM pg_policy p JOIN pg_roles r ON p.polroles = ARRAY[r.oid] WHERE p.polrelid = t.oid AND pg_get_expr(p.polqual, p.polrelid) <> 'true'
-			AND (p.polname, r.rolname) IN (('granary_tenant', $1), ('granary_system', $2))))`
-
-// isolate enables row-level security on new tables.
-func (m *migrator) isolate(ctx context.Context, as roles) error {
-	var n int
-	if err := m.db.QueryRowContext(ctx, countUnisolated, as.tenant, as.system).Scan(&n); err != nil || n == 0 {
-		return err
-	}
-	if _, err := m.db.ExecContext(ctx, `SELECT granary_isolate_v2($1, $2)`, as.tenant, as.system); err != nil {
-		return err
-	}
-	m.log.Info("enabled row-level security on tables", "tables", n, "role", as.tenant)
-	return nil
-}
-
 // checkIsolation fails if the tenant role bypasses row-level security, for example because it was made a
 // superuser. A login that bypasses it only causes a warning, because sessions do not run as the login.
 func (s *Store) checkIsolation(ctx context.Context) error {

@@ -15,7 +15,6 @@ import (
 	"github.com/pressly/goose/v3/lock"
 
 	"granary.dev/granary/internal/ctxtime"
-	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/storage/internal/schema"
 )
 
@@ -38,13 +37,25 @@ const (
 	migrationTries       = 120
 )
 
-// migrate applies the migrations that the database lacks, even if it has higher-numbered ones. Nodes that start
+// migrate prepares Granary's schema, and makes cfg lead to it.
+func migrate(ctx context.Context, cfg *Config, log *slog.Logger) (as roles, err error) {
+	err = cfg.inNamespace(ctx, func() (err error) {
+		if cfg.schema != "" {
+			log.Info("using a separate database schema", "schema", cfg.schema)
+		}
+		as, err = migrateSchema(ctx, *cfg, log)
+		return err
+	})
+	return as, err
+}
+
+// migrateSchema applies the migrations that the database lacks, even if it has higher-numbered ones. Nodes that start
 // together take turns. A newer schema is left unchanged, because nodes of two versions run side by side in a
 // rolling upgrade. A database that applied a different migration under the same number is rejected.
 //
 // The roles are created first, so that nothing changes if that fails. Tables are granted to them last; until
 // then a new table is inaccessible.
-func migrate(ctx context.Context, cfg Config, log *slog.Logger) (as roles, err error) {
+func migrateSchema(ctx context.Context, cfg Config, log *slog.Logger) (as roles, err error) {
 	pc, err := cfg.parse()
 	if err != nil {
 		return as, err
@@ -59,9 +70,6 @@ func migrate(ctx context.Context, cfg Config, log *slog.Logger) (as roles, err e
 		return as, fmt.Errorf("postgres: read migrations: %w", err)
 	}
 	m := &migrator{db: db, files: files, log: log}
-	if err := checkSession(ctx, db); err != nil {
-		return as, err
-	}
 	if cfg.After != nil {
 		if err := checkRestored(ctx, db); err != nil {
 			return as, err
@@ -196,10 +204,7 @@ func (m *migrator) withLockRetry(ctx context.Context, what string, do func() err
 		case err == nil:
 			return nil
 		case sqlState(err) != codeLockWait || try == migrationTries:
-			if !errors.Is(err, storeapi.ErrUnavailable) {
-				err = readError(ctx, err)
-			}
-			return fmt.Errorf("postgres: %s: %w", what, err)
+			return fmt.Errorf("postgres: %s: %w", what, schemaError(ctx, err))
 		}
 		m.log.Info("schema migration is waiting for a table lock", "try", try)
 		if err := ctxtime.Sleep(ctx, migrationPause); err != nil {

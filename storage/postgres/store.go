@@ -59,7 +59,7 @@ var (
 func Open(ctx context.Context, cfg Config) (*Store, error) {
 	log := cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	cfg.first = cfg.findSuccessor(ctx)
-	roles, err := migrate(ctx, cfg, log)
+	roles, err := migrate(ctx, &cfg, log)
 	if err != nil {
 		return nil, err
 	}

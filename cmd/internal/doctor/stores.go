@@ -30,6 +30,7 @@ func Database(store *Store) Check {
 		}
 
 		r.Subject = "PostgreSQL takes writes, and its clock agrees"
+		reportForeignTables(r, in.ForeignTables)
 		if !in.Durable {
 			r.Warnf("Set fsync = on.",
 				"PostgreSQL runs with fsync off, so a power failure can lose acknowledged writes")
@@ -47,6 +48,9 @@ func Database(store *Store) Check {
 func databaseFix(err error) string {
 	if errors.Is(err, postgres.ErrNewerSchema) {
 		return newerSchemaFix
+	}
+	if errors.Is(err, postgres.ErrNameTaken) {
+		return "Give Granary a schema or a database of its own; see docs/guides/scale-out.md."
 	}
 	if _, ok := errors.AsType[*postgres.RolesError](err); ok {
 		return "Have a database administrator correct the roles; see docs/guides/scale-out.md."

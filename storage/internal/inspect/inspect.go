@@ -24,7 +24,7 @@ func ReadState(
 		return state, err
 	}
 
-	state.Keys, err = queryAll(ctx, tx,
+	state.Keys, err = QueryAll(ctx, tx,
 		func(r *storeapi.KeyRecord) []any { return []any{&r.Tenant, &r.Version, &r.Wrapped, &r.Master} },
 		`SELECT tenant, version, wrapped, master FROM tenant_keys WHERE tenant IN ($1, $2)`,
 		storeapi.StoreKeys, storeapi.MasterKeys)
@@ -32,7 +32,7 @@ func ReadState(
 		return state, err
 	}
 
-	state.MasterKeyIDs, err = queryAll(ctx, tx, scanString,
+	state.MasterKeyIDs, err = QueryAll(ctx, tx, ScanString,
 		`SELECT DISTINCT master FROM tenant_keys WHERE tenant <> $1 AND length(wrapped) > 0`, storeapi.MasterKeys)
 	if err != nil {
 		return state, err
@@ -41,14 +41,16 @@ func ReadState(
 	if exists, err := hasTable("object_namespaces"); err != nil || !exists {
 		return state, err
 	}
-	state.BucketNamespaces, err = queryAll(ctx, tx, scanString,
+	state.BucketNamespaces, err = QueryAll(ctx, tx, ScanString,
 		`SELECT id FROM object_namespaces n WHERE EXISTS (SELECT 1 FROM objects WHERE namespace = n.id)`)
 	return state, err
 }
 
-func scanString(s *string) []any { return []any{s} }
+// ScanString is the fields argument of [QueryAll] for one column of text.
+func ScanString(s *string) []any { return []any{s} }
 
-func queryAll[T any](ctx context.Context, tx *sql.Tx, fields func(*T) []any, query string, args ...any) ([]T, error) {
+// QueryAll returns the rows of a query. fields returns where the columns of a row go.
+func QueryAll[T any](ctx context.Context, tx *sql.Tx, fields func(*T) []any, query string, args ...any) ([]T, error) {
 	rows, err := tx.QueryContext(ctx, query, args...)
 	if err != nil {
 		return nil, err
