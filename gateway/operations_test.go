@@ -63,7 +63,9 @@ func (s *fakeCluster) FinishUpgrade(_ context.Context, dryRun bool) (*v1.FinishU
 	return &v1.FinishUpgradeResponse{}, s.note("upgrade %v", dryRun)
 }
 
-func (s *fakeCluster) Resume(context.Context) (bool, error) { return true, s.note("resume") }
+func (s *fakeCluster) Resume(context.Context, bool) (*v1.ResumeClusterResponse, error) {
+	return &v1.ResumeClusterResponse{Resumed: true}, s.note("resume")
+}
 
 func (s *fakeCluster) AcknowledgeRewind(context.Context) (int64, error) {
 	return 2, s.note("acknowledge")

@@ -29,7 +29,7 @@ import (
 // ReplayConfig describes the replay of one tenant. From is the newer backup, and To the restored cluster.
 type ReplayConfig struct {
 	Config
-	// DryRun lists the items and changes nothing.
+	// DryRun lists the items and changes nothing. It needs an Asker only to list drafts.
 	DryRun bool
 	// Conversations holds end users' conversations, under the prefix for the target of their receipt.
 	Conversations      storeapi.TTLStore

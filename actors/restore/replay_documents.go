@@ -98,7 +98,7 @@ func (r replayer) replayKnowledgeBase(ctx context.Context, name string, hasRecei
 // deleteDrafts deletes the drafts that may have been committed since the backup. They would keep the text of
 // documents that were then erased or restricted.
 func (r replayer) deleteDrafts(ctx context.Context, name string, lastAdded time.Time) error {
-	if lastAdded.IsZero() {
+	if lastAdded.IsZero() || r.Asker == nil {
 		return nil
 	}
 	reply, err := r.askKnowledgeBase(

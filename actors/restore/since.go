@@ -9,11 +9,9 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
-	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/domain/tenant"
-	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -195,42 +193,4 @@ func narrowedRule(older *kb.KB, before *kb.Document, newer *kb.KB, now *kb.Docum
 		version = before.Live.Version
 	}
 	return older.Access.Policy().Narrow(before.Access(), newer.Access.Policy().Resolve(now.AccessAt(version)))
-}
-
-// checkDeniedGroups refuses a knowledge base whose rules deny groups of the backup's directory that the target tenant
-// lacks, because their members could then read the documents.
-func (j *job) checkDeniedGroups(ctx context.Context, source *kb.KB) error {
-	denied := make(map[string]bool)
-	for d := range source.Documents.All {
-		if rule := source.Access.Policy().Resolve(d.Access()); rule != nil {
-			for _, p := range rule.Deny {
-				denied[p] = true
-			}
-		}
-	}
-	if len(denied) == 0 {
-		return nil
-	}
-	from, err := j.readTenant(ctx, j.From)
-	if err != nil {
-		return err
-	}
-	var missing []string
-	groups, _ := from.GroupIDs("", tenant.MaxGroups)
-	for _, id := range groups {
-		if !denied[kb.GroupPrefix+id] {
-			continue
-		}
-		_, err := j.askTenant(ctx, "", &nodev1.TenantCall{Operation: &nodev1.TenantCall_ListGroupMembers{
-			ListGroupMembers: &granaryv1.ListGroupMembersRequest{Group: id, PageSize: 1}}})
-		if apierror.Is(err, apierror.ReasonGroupNotFound) {
-			missing = append(missing, kb.GroupPrefix+id)
-		} else if err != nil {
-			return err
-		}
-	}
-	if len(missing) > 0 {
-		return tenant.MissingDenyGroupsError(missing)
-	}
-	return nil
 }

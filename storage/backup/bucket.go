@@ -188,6 +188,31 @@ func abortUploads(ctx context.Context, client *s3.Client, prefix string) error {
 	return nil
 }
 
+func (b Bucket) names(ctx context.Context, prefix string) (names []string, err error) {
+	err = b.retrying().List(ctx, prefix, func(page []s3.Object) error {
+		for _, o := range page {
+			if !strings.Contains(o.Key, "/") {
+				names = append(names, o.Key)
+			}
+		}
+		return nil
+	})
+	return names, err
+}
+
+func (b Bucket) discardUploads(ctx context.Context, prefix string, before time.Time) error {
+	uploads, err := b.Client.Uploads(ctx, prefix)
+	for _, u := range uploads {
+		if err == nil && u.Initiated.Before(before) {
+			err = b.Client.AbortUpload(ctx, u)
+		}
+	}
+	if s3.IsRejection(err) { // as in discard
+		return nil
+	}
+	return err
+}
+
 // Open implements [Folder].
 func (b Bucket) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 	body, _, err := b.retrying().Get(ctx, name)

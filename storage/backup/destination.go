@@ -24,6 +24,11 @@ type Destination interface {
 	// discardInterrupted deletes the incomplete backups of this owner. The caller holds the [Lock].
 	discardInterrupted(ctx context.Context) error
 
+	// names lists the files that start with prefix, of any store and without those in subfolders.
+	names(ctx context.Context, prefix string) ([]string, error)
+	// discardUploads deletes what is left of the files with a prefix that were begun before a time, and never committed.
+	discardUploads(ctx context.Context, prefix string, before time.Time) error
+
 	// dataFolder returns the folder of the packs, with a trailing slash. listData returns its files by name.
 	dataFolder() string
 	listData(ctx context.Context) (map[string]dataFile, error)

@@ -129,6 +129,28 @@ func (d Directory) discardInterrupted(context.Context) error {
 	})
 }
 
+func (d Directory) names(_ context.Context, prefix string) (names []string, err error) {
+	entries, err := os.ReadDir(d.Path)
+	for _, e := range entries {
+		isFile := e.Type().IsRegular() || e.Type() == fs.ModeSymlink
+		if isFile && strings.HasPrefix(e.Name(), prefix) {
+			names = append(names, e.Name())
+		}
+	}
+	return names, err
+}
+
+func (d Directory) discardUploads(ctx context.Context, prefix string, before time.Time) error {
+	names, err := d.names(ctx, prefix)
+	for _, name := range names {
+		info, statErr := os.Stat(filepath.Join(d.Path, name))
+		if statErr == nil && strings.HasSuffix(name, partialSuffix) && info.ModTime().Before(before) {
+			err = errors.Join(err, d.remove(ctx, name))
+		}
+	}
+	return err
+}
+
 // Open implements [Folder].
 func (d Directory) Open(_ context.Context, name string) (io.ReadCloser, error) {
 	return os.Open(filepath.Join(d.Path, name))

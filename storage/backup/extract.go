@@ -28,10 +28,16 @@ func ExtractTenant(out io.Writer, r *Reader, tenant string, rewrap Rewrap) error
 
 // ExtractLedger is like [ExtractTenant], for the keys, journals and receipts of all tenants.
 func ExtractLedger(out io.Writer, r *Reader, rewrap Rewrap) error {
-	return extract(out, r, rewrap, isLedgerTable, func(owner []byte) bool {
-		return string(owner) != storeapi.MasterKeys
-	})
+	return extract(out, r, rewrap, isLedgerTable, isNotMasterKey)
 }
+
+// ExtractErasable is [ExtractLedger] with the lists of files and conversations, in which a replay looks for what to erase.
+func ExtractErasable(out io.Writer, r *Reader, rewrap Rewrap) error {
+	wantsTable := func(table string) bool { return isLedgerTable(table) || table == "files" || table == "shelf" }
+	return extract(out, r, rewrap, wantsTable, isNotMasterKey)
+}
+
+func isNotMasterKey(owner []byte) bool { return string(owner) != storeapi.MasterKeys }
 
 func extract(
 	out io.Writer,

@@ -79,14 +79,18 @@ func (s *Schedule) Run(ctx context.Context) {
 		if err != nil && ctx.Err() == nil {
 			wait = min(s.Every, retryAfter)
 			s.Logger.Error("scheduled backup failed", "directory", s.Directory.String(), "retry_in", wait, "error", err)
-			s.mu.Lock()
-			s.status.Failures++
-			s.mu.Unlock()
+			s.countFailure()
 		}
 		if ctxtime.Sleep(ctx, wait) != nil {
 			return
 		}
 	}
+}
+
+func (s *Schedule) countFailure() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.status.Failures++
 }
 
 // step writes a backup if one is due, and returns how long to wait.

@@ -39,6 +39,7 @@ var leftOut = []string{
 	"schema_version", "schema_sums", "schema_floor", "data_format",
 	// The result of a restore is a new, paused cluster. Development clusters keep plaintext keys in cluster_secret.
 	"boot", "cluster_view", "node_lease", "cluster_secret", "cluster_pause", "cluster_home", "node_heartbeat",
+	"restore_revival",
 	"rewind_reports", "owner.view",
 	// Short keys of the embedded store. A backup has the names that they stand for.
 	"scopes", "models", "attempts.number", "chunks.row", "chunks.scope", "vectors.row", "vectors.scope",
@@ -181,7 +182,7 @@ func TestO1_SourceFileDeletedDuringABackupIsInItAndDelaysTheReceipt(t *testing.T
 	target := t.TempDir()
 	r, err := backup.NewReader(bytes.NewReader(file.Bytes()[:file.Len()-1]))
 	check(t, err)
-	if err := embedded.Restore(ctx, target, r); !errors.Is(err, backup.ErrInvalid) {
+	if err := embedded.Restore(ctx, target, r, storeapi.Revival{}); !errors.Is(err, backup.ErrInvalid) {
 		t.Fatalf("a truncated backup: %v", err)
 	}
 	if left, _ := os.ReadDir(target); len(left) > 0 {
@@ -189,7 +190,7 @@ func TestO1_SourceFileDeletedDuringABackupIsInItAndDelaysTheReceipt(t *testing.T
 	}
 	r, err = backup.NewReader(file)
 	check(t, err)
-	check(t, embedded.Restore(ctx, target, r))
+	check(t, embedded.Restore(ctx, target, r, storeapi.Revival{}))
 	restored, err := embedded.Open(ctx, embedded.Config{Dir: target})
 	check(t, err)
 	defer restored.Close()
@@ -217,7 +218,7 @@ func TestO1_InterruptedRestoreBlocksTheServerAndCanBeRepeated(t *testing.T) {
 	check(t, w.Close(nil))
 	r, err := backup.NewReader(&file)
 	check(t, err)
-	check(t, embedded.Restore(t.Context(), dir, r))
+	check(t, embedded.Restore(t.Context(), dir, r, storeapi.Revival{}))
 	if entries, _ := os.ReadDir(dir); len(entries) != 2 || !embedded.Exists(dir) {
 		t.Errorf("the directory has %v", entries)
 	}

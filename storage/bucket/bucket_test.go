@@ -258,7 +258,7 @@ func TestO1_BackupHasTheObjectsAndDelaysTheirErasure(t *testing.T) {
 		}
 		dir := filepath.Join(w.TempDir(), "restored")
 		in, err = backup.NewReader(&file)
-		w.must(err, embedded.Restore(ctx, dir, in))
+		w.must(err, embedded.Restore(ctx, dir, in, storeapi.Revival{}))
 		w.inner, err = embedded.Open(ctx, embedded.Config{Dir: dir})
 		w.must(err)
 		w.open("restored", nil)

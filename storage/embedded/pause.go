@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/storage/internal/inspect"
 )
 
 // Pause implements storeapi.PauseStore.
@@ -27,4 +28,18 @@ func (s *Store) Paused(ctx context.Context) (p storeapi.Pause, err error) {
 func (s *Store) Resume(ctx context.Context) (bool, error) {
 	deleted, err := s.execCount(ctx, storeapi.StoreKeys, 256, `DELETE FROM cluster_pause`)
 	return err == nil && deleted > 0, err
+}
+
+// Revival implements storeapi.RevivalStore.
+func (s *Store) Revival(ctx context.Context) (r storeapi.Revival, err error) {
+	err = s.read.row(ctx, inspect.SelectRevival, nil, &r.Ledger, &r.Written, &r.Summary)
+	if errors.Is(err, sql.ErrNoRows) {
+		return r, nil
+	}
+	return r, err
+}
+
+// ClearRevival implements storeapi.RevivalStore.
+func (s *Store) ClearRevival(ctx context.Context) error {
+	return s.exec(ctx, storeapi.StoreKeys, 256, `DELETE FROM restore_revival`)
 }

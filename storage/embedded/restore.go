@@ -55,7 +55,7 @@ func CheckEmpty(dir string) error {
 
 // Restore builds a store in an empty directory from a backup. The store appears only when it is
 // complete and on disk, and is paused.
-func Restore(ctx context.Context, dir string, r *backup.Reader) (err error) {
+func Restore(ctx context.Context, dir string, r *backup.Reader, revival storeapi.Revival) (err error) {
 	if err := CheckEmpty(dir); err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func Restore(ctx context.Context, dir string, r *backup.Reader) (err error) {
 			return err
 		}
 	}
-	if err := buildStore(ctx, staging, r); err != nil {
+	if err := buildStore(ctx, staging, r, revival); err != nil {
 		return err
 	}
 	for _, name := range []string{"blobs", databaseFile} {
@@ -107,7 +107,7 @@ func checkNoRestore(dir string) error {
 }
 
 // buildStore writes the database without syncing until the end, because a failed restore discards it.
-func buildStore(ctx context.Context, dir string, r *backup.Reader) (err error) {
+func buildStore(ctx context.Context, dir string, r *backup.Reader, revival storeapi.Revival) (err error) {
 	files, err := openBlobFiles(dir)
 	if err != nil {
 		return err
@@ -141,6 +141,10 @@ func buildStore(ctx context.Context, dir string, r *backup.Reader) (err error) {
 	}
 	_, err = tx.ExecContext(ctx, `INSERT INTO cluster_pause (one, reason, since) VALUES (1, ?, ?)`,
 		string(storeapi.PausedByRestore), micros(time.Now()))
+	if err == nil && revival.IsPending() {
+		_, err = tx.ExecContext(ctx, `INSERT INTO restore_revival (one, ledger, written, summary) VALUES (1, ?, ?, ?)`,
+			revival.Ledger, revival.Written, revival.Summary)
+	}
 	if err != nil {
 		return classify(err)
 	}

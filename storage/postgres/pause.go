@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/storage/internal/inspect"
 )
 
 // Pause implements storeapi.PauseStore.
@@ -34,4 +35,18 @@ func (s *Store) Paused(ctx context.Context) (p storeapi.Pause, err error) {
 func (s *Store) Resume(ctx context.Context) (resumed bool, err error) {
 	rows, err := execOn(ctx, s.crossTenant(forSecrets), `DELETE FROM cluster_pause`)
 	return rows > 0, err
+}
+
+// Revival implements storeapi.RevivalStore.
+func (s *Store) Revival(ctx context.Context) (r storeapi.Revival, err error) {
+	err = queryRowOn(ctx, s.crossTenant(forSecrets), inspect.SelectRevival, nil, &r.Ledger, &r.Written, &r.Summary)
+	if isNoRows(err) {
+		return r, nil
+	}
+	return r, err
+}
+
+// ClearRevival implements storeapi.RevivalStore.
+func (s *Store) ClearRevival(ctx context.Context) error {
+	return execute(ctx, s.crossTenant(forSecrets), `DELETE FROM restore_revival`)
 }

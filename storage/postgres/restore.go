@@ -86,7 +86,7 @@ func checkNoData(ctx context.Context, q querier) error {
 
 // Restore creates the schema in an empty database and loads a backup in one transaction. The
 // result is a new, paused cluster: a backup has no cluster id, leases or view.
-func Restore(ctx context.Context, cfg Config, r *backup.Reader) error {
+func Restore(ctx context.Context, cfg Config, r *backup.Reader, revival storeapi.Revival) error {
 	if err := CheckEmpty(ctx, cfg); err != nil {
 		return err
 	}
@@ -107,7 +107,14 @@ func Restore(ctx context.Context, cfg Config, r *backup.Reader) error {
 	if err := liftTimeouts(ctx, conn); err != nil {
 		return err
 	}
-	return pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error { return loadTables(ctx, tx, r) })
+	return pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
+		if err := loadTables(ctx, tx, r); err != nil || !revival.IsPending() {
+			return err
+		}
+		_, err := tx.Exec(ctx, `INSERT INTO restore_revival (ledger, written, summary) VALUES ($1, $2, $3)`,
+			asText(revival.Ledger), revival.Written, revival.Summary)
+		return err
+	})
 }
 
 func loadTables(ctx context.Context, tx pgx.Tx, r *backup.Reader) error {

@@ -131,7 +131,7 @@ func TestINV13_EveryTableBeginsItsKeyWithTheTenant(t *testing.T) {
 	bad, err := collect(t.Context(), superuserPool(t, s.commits), `
 		SELECT c.relname::text FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
 		WHERE n.nspname = 'public' AND c.relkind = 'r' AND c.relname NOT IN ('schema_version', 'schema_floor', 'schema_sums', 'data_format', 'usage_lives', 'usage_batches', 'node_lease', 'cluster_view', 'cluster_secret',
-		    'cluster_pause', 'cluster_home', 'node_heartbeat', 'rewind_reports', 'object_namespaces')
+		    'cluster_pause', 'restore_revival', 'cluster_home', 'node_heartbeat', 'rewind_reports', 'object_namespaces')
 		  AND NOT EXISTS (SELECT 1 FROM pg_index i JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum = i.indkey[0]
 		                  WHERE i.indrelid = c.oid AND i.indisprimary AND a.attname = 'tenant')`, nil, pgx.RowTo[string])
 	if check(t, err); len(bad) > 0 {

@@ -65,6 +65,14 @@ func (b *BackupKeyring) unwrap(ctx context.Context, rec storeapi.KeyRecord) ([]b
 	return data, err
 }
 
+// StoreID returns the [Store.ID] of the store whose keys were added, or "" before that.
+func (b *BackupKeyring) StoreID() string {
+	if b.storeKeys == nil {
+		return ""
+	}
+	return b.storeKeys.primary
+}
+
 // Authenticates reports whether the store whose keys were added signed the digest.
 func (b *BackupKeyring) Authenticates(digest, signature []byte) bool {
 	return b.storeKeys != nil && hmac.Equal(signature, b.storeKeys.signBackup(digest))

@@ -122,14 +122,32 @@ func BucketStatus(location string, check func(context.Context) (warnings []strin
 	}}
 }
 
-// BackupAge warns if the newest scheduled backup is overdue.
-func BackupAge(s *backup.Schedule) Check {
+// BackupAge warns if the newest scheduled backup is overdue, or the last ledger has failed.
+func BackupAge(s *backup.Schedule, ledgers *backup.Ledgers) Check {
 	const fix = `Run "granary backup run" to see the cause; see docs/runbooks/backup-stale.md.`
 	return Check{"backups", "the newest backup is recent", func(_ context.Context, r *Report) {
 		if created := s.Status().Newest.Created; created.IsZero() {
 			r.Warnf(fix, "there is no scheduled backup yet")
 		} else if time.Since(created) > 2*s.Every+time.Minute { // the status may be a minute old
 			r.Warnf(fix, "the newest backup is from %s", created.Format(time.RFC3339))
+		}
+
+		if ledgers.HasFailed() {
+			r.Warnf(`Search the node's log for "scheduled ledger failed".`,
+				"the last ledger failed, so a restore may not know of recent erasures and revocations")
+		}
+	}}
+}
+
+// Revival warns until the operator has decided on what a restore has brought back.
+func Revival(store *Store) Check {
+	return Check{"restore", "no restore awaits a decision", func(ctx context.Context, r *Report) {
+		state, ok := store.State(ctx)
+		if !ok {
+			r.Subject = "not checked, because the store cannot be read"
+		}
+		if state.Revival.IsPending() {
+			r.Warnf(state.Revival.Fix(), "%s", state.Revival.Problem())
 		}
 	}}
 }

@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -98,11 +99,17 @@ func testReplay(t *testing.T, original, targetFlag, target string) {
 	env.expectFailure(nil, "is a ledger", "restore", ledger, targetFlag, target, "--master-key-file", env.masterKey)
 	env.expectFailure(env.start(""), "another store", "replay", ledger)
 
+	preview := env.run(nil, "restore", older, "--dry-run", "--ledger", ledger, "--master-key-file", env.masterKey)
 	env.run(nil, "restore", older, targetFlag, target, "--master-key-file", env.masterKey)
 	s = env.start(target)
 	s.Settle(t, s.AddText(t, "farm", "later", "Added after the restore.").GetName())
 	bind("dave", "editor")
 	listed := env.run(s, "replay", newer)
+	for _, item := range regexp.MustCompile(`tenants/\S+\n`).FindAllString(listed, -1) {
+		if !strings.Contains(preview, item) && !strings.Contains(item, "/drafts/") {
+			t.Errorf("the restore did not announce %s", item)
+		}
+	}
 	if got := ok(
 		s.Erasures.ExportEndUser(ctx, &v1.ExportEndUserRequest{User: "u1"}),
 	)(

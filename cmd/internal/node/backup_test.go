@@ -292,7 +292,7 @@ func TestO1_ScheduledBackupRestoresWithTheKeyInTheDataDirectory(t *testing.T) {
 	nodetest.Await(t, "the metric shows a backup", func() bool {
 		return s.Metrics(t).Sum("granary_backup_size_bytes") > 0
 	})
-	files, err := filepath.Glob(filepath.Join(backups, "*"))
+	files, err := filepath.Glob(filepath.Join(backups, "*.backup"))
 	if env.must(nil, err); len(files) != 1 || s.Metrics(t).Sum("granary_backup_age_seconds") > time.Hour.Seconds() {
 		t.Fatalf("backups: %v", files)
 	}

@@ -28,23 +28,52 @@ type BackupConfig struct {
 	Keep int `yaml:"keep"`
 	// Incremental backups write only what changed, and share the rest.
 	Incremental bool `yaml:"incremental"`
+	// LedgerEvery is the interval between ledgers, and at most Every. Default 1h.
+	LedgerEvery time.Duration `yaml:"ledger_every"`
 }
 
 const (
 	defaultBackupEvery = 24 * time.Hour
 	defaultBackupKeep  = 7
+	defaultLedgerEvery = time.Hour
 )
 
 func (c *Completed) checkBackup() error {
 	b := &c.Backup
 	b.Every, b.Keep = cmp.Or(b.Every, defaultBackupEvery), cmp.Or(b.Keep, defaultBackupKeep)
+	b.LedgerEvery = cmp.Or(b.LedgerEvery, defaultLedgerEvery)
+
 	if b.Directory == "" && (b.Every != defaultBackupEvery || b.Keep != defaultBackupKeep || b.Incremental) {
 		return configErrorf("backup: every, keep and incremental require backup.directory")
+	}
+	if b.LedgerEvery < time.Second || b.Directory == "" && b.LedgerEvery != defaultLedgerEvery {
+		return configErrorf("backup: ledger_every must be at least 1s, and requires backup.directory")
 	}
 	if b.Every < time.Second || b.Keep < 1 {
 		return configErrorf("backup: every must be at least 1s, and keep at least 1")
 	}
+
+	if _, _, inBucket := s3.ParseURL(b.Directory); inBucket {
+		return nil
+	}
+	if err := backup.CheckLocalPath(b.Directory); err != nil {
+		return configErrorf("backup.directory: %w", err)
+	}
 	return nil
+}
+
+// newBackupClient completes cfg for the store of backups. That is the one of source files, unless it has its own variables.
+func (c *Completed) newBackupClient(cfg s3.Config) (*s3.Client, error) {
+	if !backup.OwnVariables().AreUsed(os.Getenv) {
+		return c.Bucket.newClient(cfg)
+	}
+
+	cfg.Addressing, cfg.CAFile = c.Bucket.Addressing, c.Bucket.CAFile
+	client, err := backup.OwnVariables().NewClient(os.Getenv, cfg)
+	if err != nil {
+		return nil, configErrorf("backup.directory: %w", err)
+	}
+	return client, nil
 }
 
 // startBackups starts the schedule. A paused copy writes no backups, because it may have the
@@ -60,7 +89,7 @@ func (n *Node) startBackups(context.Context) error {
 	owner := n.bucket.Store.ClusterID()
 	var to backup.Destination = backup.Directory{Path: c.Directory, StoreID: n.sealed.ID(), Owner: owner}
 	if name, prefix, ok := s3.ParseURL(c.Directory); ok {
-		client, err := n.openBucket(name, prefix, "backups")
+		client, err := n.openBucket(n.cfg.newBackupClient, name, prefix, "backups")
 		if err != nil {
 			return err
 		}
@@ -79,6 +108,18 @@ func (n *Node) startBackups(context.Context) error {
 	if n.database != nil {
 		s.Lock = n.database.LockBackups
 	}
+
+	// A ledger has the keys of tenants, so it must not outlast the backups of its time.
+	ledgers := &backup.Ledgers{
+		Schedule: s,
+		Every:    min(c.LedgerEvery, c.Every),
+		StoreID:  n.sealed.ID(),
+		Owner:    owner,
+		Revivals: n.pause.Store,
+	}
+	n.ledgers.Store(ledgers)
+	n.spawn("ledgers", ledgers.Run)
+
 	n.schedule.Store(s)
 	n.spawn("backups", s.Run)
 	return n.metrics.Backups(c.Every, s.Status)
@@ -127,6 +168,8 @@ func (n *Node) backups() *storeops.Backups {
 		Header:      n.cfg.backupHeader(),
 		StagingDir:  n.stagingDir(),
 		Schedule:    n.schedule.Load,
+		Ledgers:     n.ledgers.Load,
+		Revivals:    n.pause.Store,
 		IsPaused:    n.pause.IsPaused,
 		Store:       n.store,
 		Sealed:      n.sealed,

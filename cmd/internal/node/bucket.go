@@ -73,7 +73,7 @@ func (c *Completed) checkBucket() error {
 		errs = append(errs, err)
 	}
 	if backsUp {
-		_, err := b.newClient(s3.Config{Bucket: backupBucket, Prefix: backupPrefix})
+		_, err := c.newBackupClient(s3.Config{Bucket: backupBucket, Prefix: backupPrefix})
 		errs = append(errs, err)
 	}
 	return cmp.Or(errs...)
@@ -114,13 +114,16 @@ func (b *BucketConfig) newClient(cfg s3.Config) (*s3.Client, error) {
 	return client, keyErr
 }
 
+// newClientFunc completes a configuration with the address and the access key of a store.
+type newClientFunc func(s3.Config) (*s3.Client, error)
+
 // openBucket returns a client with a circuit breaker of its own.
-func (n *Node) openBucket(name, prefix, operation string) (*s3.Client, error) {
+func (n *Node) openBucket(newClient newClientFunc, name, prefix, operation string) (*s3.Client, error) {
 	spool := filepath.Join(n.cfg.Data, "spool")
 	if err := os.MkdirAll(spool, 0o700); err != nil {
 		return nil, err
 	}
-	client, err := n.cfg.Bucket.newClient(s3.Config{
+	client, err := newClient(s3.Config{
 		Bucket:   name,
 		Prefix:   prefix,
 		SpoolDir: spool,
@@ -143,7 +146,7 @@ func (n *Node) withBucket(inner bucket.Inner) (_ *bucket.Store, err error) {
 	}
 	n.bucket = storeops.Bucket{Allows: n.allows}
 	if b.Name != "" {
-		if cfg.Client, err = n.openBucket(b.Name, b.Prefix, "sources"); err != nil {
+		if cfg.Client, err = n.openBucket(b.newClient, b.Name, b.Prefix, "sources"); err != nil {
 			return nil, err
 		}
 		n.bucket.Location = cfg.Client.URL("")

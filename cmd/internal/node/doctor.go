@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"os"
 	"slices"
 	"strings"
 
@@ -21,6 +22,7 @@ import (
 	"granary.dev/granary/internal/s3"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
+	"granary.dev/granary/storage/backup"
 	"granary.dev/granary/storage/embedded"
 )
 
@@ -89,7 +91,8 @@ func (c *Completed) checks(store *doctor.Store, loadModels bool) (out []doctor.C
 	_, modelErr := c.modelCache().Find(c.wantedModel())
 	modelIsOptional := errors.Is(modelErr, hub.ErrNotFound) && (c.Embedding.Provider == autoProvider || c.PullModel)
 	add(c.isCluster(), doctor.Database(store))
-	add(inBucket, c.bucketCheck("backups", backupBucket, backupPrefix))
+	out = append(out, doctor.Revival(store))
+	add(inBucket, bucketCheck(c.newBackupClient, "backups", backupBucket, backupPrefix))
 	add(!inBucket && c.Backup.Directory != "", doctor.BackupDirectory(c.Backup.Directory))
 	add(len(c.Redis.Addresses) > 0, doctor.Redis(c.Redis.clientConfig))
 	add(c.Qdrant.URL != "", doctor.Qdrant(c.qdrant))
@@ -114,9 +117,9 @@ func (c *Completed) checks(store *doctor.Store, loadModels bool) (out []doctor.C
 	return out
 }
 
-func (c *Completed) bucketCheck(name, bucket, prefix string) doctor.Check {
+func bucketCheck(newClient newClientFunc, name, bucket, prefix string) doctor.Check {
 	return doctor.Bucket(name, "s3://"+bucket, func() (*s3.Client, error) {
-		return c.Bucket.newClient(s3.Config{Bucket: bucket, Prefix: prefix})
+		return newClient(s3.Config{Bucket: bucket, Prefix: prefix})
 	})
 }
 
@@ -154,6 +157,8 @@ func (c *Completed) redactor() doctor.Redactor {
 		c.qdrant.APIKey,
 		bucket.AccessKeyID,
 		bucket.SecretAccessKey,
+		os.Getenv(backup.OwnVariables().AccessKeyID),
+		os.Getenv(backup.OwnVariables().SecretAccessKey),
 		redis,
 	}
 }
@@ -206,7 +211,7 @@ func (d diagnostics) checks() []doctor.Check {
 		out = append(out, doctor.AuditLog(n.audit.Ready))
 	}
 	if schedule := n.schedule.Load(); schedule != nil {
-		out = append(out, doctor.BackupAge(schedule))
+		out = append(out, doctor.BackupAge(schedule, n.ledgers.Load()))
 	}
 	for _, peer := range n.clusterOps.RunningPeers() {
 		if !peer.Self {

@@ -70,6 +70,7 @@ type Node struct {
 	shrink     func(context.Context) // empties the store's caches; nil with PostgreSQL
 	format     clusterops.Format
 	schedule   atomic.Pointer[backup.Schedule] // nil without backup.directory
+	ledgers    atomic.Pointer[backup.Ledgers]
 
 	// Models.
 	llms        llms

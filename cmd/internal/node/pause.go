@@ -13,5 +13,10 @@ func (n *Node) openPause(ctx context.Context) error {
 		n.log.Warn("the cluster is paused", "detail", n.pause.Message())
 		n.spawn("pause", func(ctx context.Context) { n.pause.AwaitResume(ctx, n.log) })
 	}
+
+	// doctor reports it too, so a failed read need not end the start.
+	if revival, _ := n.pause.Store.Revival(ctx); revival.IsPending() {
+		n.log.Warn("a restore awaits a decision", "detail", revival.Problem(), "fix", revival.Fix())
+	}
 	return n.metrics.Recovery(n.pause.IsPaused, n.heartbeat.RewindReports)
 }

@@ -34,7 +34,9 @@ type Backups struct {
 	Header     backup.Header           // the fields that are the same in every backup of this node
 	StagingDir string                  // holds uploaded backups while they are restored
 	Schedule   func() *backup.Schedule // returns nil without backup.directory
+	Ledgers    func() *backup.Ledgers  // likewise
 	IsPaused   func() bool
+	Revivals   storeapi.RevivalStore
 
 	// The layers of the store, from the top. Backups read below encryption, and restores write above it.
 	Store  Store
@@ -78,6 +80,12 @@ func (b *Backups) Run(ctx context.Context, full bool) (*v1.RunBackupResponse, er
 			"A paused cluster writes no scheduled backups. Resume it, or use granary backup create.")
 	}
 	result, err := b.Schedule().RunNow(ctx, full)
+
+	// A ledger repeats all journals, which an incremental backup is meant to avoid.
+	if err == nil && !b.Schedule().Incremental {
+		b.Ledgers().WriteNow(ctx) // the backup is good without it, and doctor reports a failure
+	}
+
 	switch _, explained := errors.AsType[*apierror.Error](err); {
 	case errors.Is(err, backup.ErrBusy):
 		err = apierror.Errorf(apierror.CodeAborted, apierror.ReasonBackupRunning,

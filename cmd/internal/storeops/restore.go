@@ -39,7 +39,7 @@ func (b *Backups) Restore(
 	}
 
 	staged, err := b.stage(ctx, spec.GetMasterKey(), from)
-	if err == nil && staged.isLedger {
+	if err == nil && staged.header.Ledger {
 		err = backup.ErrLedger
 	}
 	defer staged.discard()
@@ -81,6 +81,28 @@ func (b *Backups) Replay(
 		return nil, restoreError(err)
 	}
 
+	result, err := b.replayStaged(ctx, h, spec, staged)
+	if err != nil || spec.GetValidateOnly() || len(result.GetWarnings()) > 0 {
+		return result, err
+	}
+
+	// An older file does not settle a revival. Neither does a later one that lists nothing: the restored server may have
+	// written it.
+	revival, err := b.Revivals.Revival(ctx)
+	written := staged.header.Created.UnixMicro()
+	hasItems := len(result.GetWithheld())+len(spec.GetBringBack()) > 0
+	if revival.IsPending() && (written == revival.Written || written > revival.Written && hasItems) {
+		err = b.Revivals.ClearRevival(ctx)
+	}
+	return result, err
+}
+
+func (b *Backups) replayStaged(
+	ctx context.Context,
+	h *nodev1.Header,
+	spec *v1.ReplayBackupSpec,
+	staged stagedBackup,
+) (*v1.RestoreBackupResponse, error) {
 	// Equal signatures prove the same keys, which the public store ID does not.
 	if !hmac.Equal(staged.SignBackup(nil), b.Sealed.SignBackup(nil)) {
 		return nil, apierror.Errorf(apierror.CodeInvalidArgument, apierror.ReasonBackupInvalid,
@@ -119,9 +141,9 @@ func (b *Backups) Replay(
 // stagedBackup is an uploaded backup in a temporary store.
 type stagedBackup struct {
 	*sealed.Store
-	dir      string
-	models   []string // that have vectors in it
-	isLedger bool
+	dir    string
+	models []string // that have vectors in it
+	header backup.Header
 }
 
 // discard ignores errors, because the next start removes what is left.
@@ -134,19 +156,19 @@ func (s stagedBackup) discard() {
 
 // stage loads and opens a backup. Discard the result even after an error.
 func (b *Backups) stage(ctx context.Context, masterKey string, from io.Reader) (s stagedBackup, err error) {
-	master := b.Sealed.Master()
-	if masterKey != "" {
-		if master, err = sealed.FixedMaster(sealed.Secret(masterKey)); err != nil {
-			return s, err
-		}
+	var master *sealed.Master
+	if masterKey == "" {
+		master = b.Sealed.Master()
+	} else if master, err = sealed.FixedMaster(sealed.Secret(masterKey)); err != nil {
+		return s, err
 	}
 
 	r, err := backup.NewReader(from)
 	if err = cmp.Or(err, os.MkdirAll(b.StagingDir, 0o700)); err != nil {
 		return s, err
 	}
-	if s.dir, err = os.MkdirTemp(b.StagingDir, ""); err == nil {
-		s.isLedger, err = r.Header.Ledger, embedded.Restore(ctx, s.dir, r)
+	if s.dir, err = os.MkdirTemp(b.StagingDir, "granary-"); err == nil {
+		s.header, err = r.Header, embedded.Restore(ctx, s.dir, r, storeapi.Revival{})
 	}
 	if err != nil {
 		return s, err

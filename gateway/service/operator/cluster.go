@@ -44,8 +44,8 @@ type Overview interface {
 	DeadLetters(ctx context.Context, after string, limit int) (items []*v1.DeadLetter, next string, err error)
 	// DeadLetter checks that a document is a dead letter, and returns DEAD_LETTER_NOT_FOUND otherwise.
 	DeadLetter(ctx context.Context, tenant, kb, document string) error
-	// Resume ends the pause of a restored or copied cluster, and reports whether it was paused.
-	Resume(ctx context.Context) (bool, error)
+	// Resume ends the pause of a restored or copied cluster, and warns of what the restore has brought back.
+	Resume(ctx context.Context, keepRestored bool) (*v1.ResumeClusterResponse, error)
 }
 
 // ActivationQuery selects active grains.

@@ -7,14 +7,13 @@ import (
 )
 
 // ResumeCluster implements the service.
-func (s operations) ResumeCluster(ctx context.Context, _ *v1.ResumeClusterRequest) (*v1.ResumeClusterResponse, error) {
+func (s operations) ResumeCluster(ctx context.Context, r *v1.ResumeClusterRequest) (*v1.ResumeClusterResponse, error) {
 	c, err := s.overview()
 	if err != nil {
 		return nil, err
 	}
 	s.record(ctx)
-	resumed, err := c.Resume(ctx)
-	return &v1.ResumeClusterResponse{Resumed: resumed}, err
+	return c.Resume(ctx, r.GetKeepRestored())
 }
 
 // AcknowledgeRewind implements the service.

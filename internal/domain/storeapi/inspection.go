@@ -11,4 +11,6 @@ type StoredState struct {
 	HasContent bool
 	// BucketNamespaces are the namespaces that have objects in a bucket.
 	BucketNamespaces []string
+	// Revival is what a restore has left for the operator to decide.
+	Revival Revival
 }

@@ -24,6 +24,8 @@ type Pause struct {
 
 // PauseStore stores whether the cluster is paused.
 type PauseStore interface {
+	RevivalStore
+
 	// Pause pauses the cluster until Resume. Call it before any node starts on the store.
 	Pause(ctx context.Context, reason PauseReason) error
 	// Paused reads the current state.

@@ -97,8 +97,12 @@ func (t *Tenant) KeepRevoked(present *Tenant, withhold func(name string) bool) {
 	if t.provider != nil && !t.provider.hasSettingsOf(present.provider) && withhold(IdentityProviderName) {
 		t.provider = present.provider
 	}
-	for id, before := range t.groups.members {
-		if now := present.groups.members[id]; !slices.Equal(before, now) && withhold("groups/"+id) {
+
+	// A rule can deny a group that got its first member only after the backup.
+	ids := slices.AppendSeq(slices.Collect(maps.Keys(t.groups.members)), maps.Keys(present.groups.members))
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
+		before, now := t.groups.members[id], present.groups.members[id]
+		if !slices.Equal(before, now) && withhold("groups/"+id) {
 			t.groups.apply(id, without(now, before), without(before, now))
 		}
 	}

@@ -4,9 +4,13 @@ package inspect
 import (
 	"context"
 	"database/sql"
+	"errors"
 
 	"granary.dev/granary/internal/domain/storeapi"
 )
+
+// SelectRevival reads the [storeapi.Revival], if there is one.
+const SelectRevival = `SELECT ledger, written, summary FROM restore_revival`
 
 // ReadState reads a store that any release has migrated. hasTable tests for tables that later releases added.
 func ReadState(
@@ -43,6 +47,18 @@ func ReadState(
 	}
 	state.BucketNamespaces, err = QueryAll(ctx, tx, ScanString,
 		`SELECT id FROM object_namespaces n WHERE EXISTS (SELECT 1 FROM objects WHERE namespace = n.id)`)
+	if err != nil {
+		return state, err
+	}
+
+	if exists, err := hasTable("restore_revival"); err != nil || !exists {
+		return state, err
+	}
+	r := &state.Revival
+	err = tx.QueryRowContext(ctx, SelectRevival).Scan(&r.Ledger, &r.Written, &r.Summary)
+	if errors.Is(err, sql.ErrNoRows) {
+		return state, nil
+	}
 	return state, err
 }
 

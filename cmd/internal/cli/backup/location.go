@@ -18,8 +18,9 @@ import (
 // bucketHelp ends the help of the commands that take a backup's location.
 const bucketHelp = `
 
-FILE can also be s3://BUCKET/KEY. Set GRANARY_BUCKET_URL, GRANARY_BUCKET_ACCESS_KEY_ID,
-GRANARY_BUCKET_SECRET_ACCESS_KEY and, if the URL does not contain it, GRANARY_BUCKET_REGION.`
+FILE can also be s3://BUCKET/KEY. Set GRANARY_BACKUP_BUCKET_URL, GRANARY_BACKUP_BUCKET_ACCESS_KEY_ID,
+GRANARY_BACKUP_BUCKET_SECRET_ACCESS_KEY and, if the URL does not contain it,
+GRANARY_BACKUP_BUCKET_REGION. If none of them is set, the same names without BACKUP_ are used.`
 
 // backupLocation is a backup's file or object.
 type backupLocation struct {
@@ -31,34 +32,51 @@ type backupLocation struct {
 func locateBackup(env cmdutil.Env, name string) (l backupLocation, err error) {
 	bucket, key, inBucket := s3.ParseURL(name)
 	if l.name = name; !inBucket {
+		if err := backup.CheckLocalPath(name); err != nil {
+			return l, cmdutil.Usagef("%v", err)
+		}
 		return l, nil
 	}
-
-	credentials := s3.Credentials{
-		AccessKeyID:     env.Getenv(s3.EnvAccessKeyID),
-		SecretAccessKey: env.Getenv(s3.EnvSecretAccessKey),
-	}
-	switch {
-	case key == "" || strings.HasSuffix(key, "/"):
+	if key == "" || strings.HasSuffix(key, "/") {
 		return l, cmdutil.Usagef("%s names no object; use s3://BUCKET/KEY", name)
-	case env.Getenv(s3.EnvURL) == "" || credentials.AccessKeyID == "" || credentials.SecretAccessKey == "":
-		return l, cmdutil.Usagef("a backup in a bucket requires %s, %s and %s",
-			s3.EnvURL, s3.EnvAccessKeyID, s3.EnvSecretAccessKey)
+	}
+
+	variables := backup.OwnVariables()
+	if shared := backup.SharedVariables(); !variables.AreUsed(env.Getenv) && shared.AreUsed(env.Getenv) {
+		variables = shared
 	}
 
 	var prefix string
 	prefix, l.key = path.Split(key)
-	l.bucket, err = s3.New(s3.Config{
-		Endpoint:    env.Getenv(s3.EnvURL),
-		Region:      env.Getenv(s3.EnvRegion),
-		Bucket:      bucket,
-		Prefix:      prefix,
-		Credentials: func() s3.Credentials { return credentials },
-	})
+	l.bucket, err = variables.NewClient(env.Getenv, s3.Config{Bucket: bucket, Prefix: prefix})
 	if err != nil {
 		return l, cmdutil.Usagef("%s: %v", name, err)
 	}
 	return l, nil
+}
+
+// folder returns the directory or the bucket's folder that holds the backup.
+func (l backupLocation) folder() backup.Destination {
+	if l.bucket != nil {
+		return backup.Bucket{Client: l.bucket}
+	}
+	return backup.Directory{Path: filepath.Dir(l.name)}
+}
+
+// sibling returns another file of the same folder.
+func (l backupLocation) sibling(name string) backupLocation {
+	if l.bucket != nil {
+		return backupLocation{name: strings.TrimSuffix(l.name, l.key) + name, bucket: l.bucket, key: name}
+	}
+	return backupLocation{name: filepath.Join(filepath.Dir(l.name), name)}
+}
+
+// absolute returns a name that does not depend on the working directory.
+func (l backupLocation) absolute() string {
+	if name, err := filepath.Abs(l.name); err == nil && l.bucket == nil {
+		return name
+	}
+	return l.name
 }
 
 // write creates or replaces the backup, but only if the callback succeeds.
@@ -77,9 +95,7 @@ func (l backupLocation) read(
 	label string,
 	read func(*backup.Reader) error,
 ) error {
-	var folder backup.Folder = backup.Directory{Path: filepath.Dir(l.name)}
 	if l.bucket != nil {
-		folder = backup.Bucket{Client: l.bucket}
 		defer l.bucket.Close()
 	}
 
@@ -97,7 +113,7 @@ func (l backupLocation) read(
 	}
 	defer r.Close()
 
-	r.UseFolder(ctx, countedFolder{folder, bar})
+	r.UseFolder(ctx, countedFolder{l.folder(), bar})
 	if r.Header.Incremental {
 		bar.Total = r.Header.EstimatedBytes
 	}

@@ -20,9 +20,9 @@ func newReplayCmd(a *cmdutil.App) *cobra.Command {
 	cmd := a.WithCredentialFlags(&cobra.Command{
 		Use:   "replay FILE",
 		Short: "Repeat a newer backup's erasures and revocations after a full restore",
-		Long: `FILE is a newer backup of the same store, or a ledger from "granary backup create --ledger". The command
-lists what FILE has erased or revoked and the running server has not, and with --yes repeats that. Run
-it before you admit clients. It needs the master key only if the server does not have FILE's.`,
+		Long: `FILE is a newer backup of the same store, or a ledger, such as the one that the restore has named. The
+command lists what FILE has erased or revoked and the running server has not, and with --yes repeats
+that. Run it before you admit clients. It needs the master key only if the server does not have FILE's.`,
 		Example: "  granary backup replay newest.backup --yes",
 		Args:    cmdutil.ExactArgs("FILE"),
 	}, cmdutil.OperatorCredential())

@@ -65,6 +65,8 @@ type restoreOptions struct {
 	data, store    string
 	tenant, kb, as string
 	bringBack      []string
+	ledger         string
+	dryRun         bool
 }
 
 func newRestoreCmd(a *cmdutil.App) *cobra.Command {
@@ -82,7 +84,8 @@ the master key only for another target tenant, or if the server does not have it
 overwritten: if the name is in use, choose another with --as.
 
 A running server keeps erased and revoked what it has erased and revoked since the backup, and the
-restore lists it. A full restore undoes these changes until you run "granary backup replay".` + bucketHelp,
+restore lists it. A full restore undoes these changes. It lists them from the newest ledger or
+backup in FILE's folder, and you decide whether to repeat them with "granary backup replay".` + bucketHelp,
 		Example: `  granary backup restore granary.backup --master-key-file master.key --data /var/lib/granary
   granary backup restore granary.backup --master-key-file master.key --store postgres://granary@db/granary
   granary backup restore granary.backup --tenant acme
@@ -98,6 +101,9 @@ restore lists it. A full restore undoes these changes until you run "granary bac
 		"new name of the tenant, or with --kb of the knowledge base; TENANT/NAME selects another tenant")
 	f.StringArrayVar(&o.bringBack, "bring-back", nil,
 		"restore this `item` although it was erased or revoked since the backup, or * for all; repeatable")
+	f.StringVar(&o.ledger, "ledger", "",
+		"newer ledger or backup `file` that tells what a full restore brings back (default: the newest beside FILE)")
+	f.BoolVar(&o.dryRun, "dry-run", false, "only list what a full restore would bring back; needs no target")
 	data := cmd.PersistentFlags().Lookup("data")
 	data.Usage, data.DefValue = "empty data directory to restore into; with --tenant or --kb, that of a development server, to read its token", ""
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -111,6 +117,9 @@ restore lists it. A full restore undoes these changes until you run "granary bac
 			return a.RunLocal(func(ctx context.Context, out *output.Printer, _ []string) error {
 				return backupFailure(restoreAll(ctx, a, out, o))
 			})(cmd, args)
+		}
+		if o.dryRun || o.ledger != "" {
+			return cmdutil.Usagef("--dry-run and --ledger are for a full restore, without --tenant and --kb")
 		}
 		return a.RunAsOperator(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, _ []string) error {
 			return backupFailure(restorePart(ctx, s, out, o))
@@ -132,7 +141,7 @@ func (o *restoreOptions) open(env cmdutil.Env, name string) (err error) {
 }
 
 func (o *restoreOptions) checkForFullRestore(env cmdutil.Env) error {
-	if o.data == "" {
+	if o.data == "" && !o.dryRun {
 		o.store = cmp.Or(o.store, env.Getenv("GRANARY_STORE"))
 	}
 	switch {
@@ -140,7 +149,9 @@ func (o *restoreOptions) checkForFullRestore(env cmdutil.Env) error {
 		return cmdutil.Usagef("--bring-back requires --tenant or --kb")
 	case o.as != "":
 		return cmdutil.Usagef("--as requires --tenant or --kb")
-	case (o.data == "") == (o.store == ""):
+	case backup.CheckLocalPath(o.data) != nil:
+		return cmdutil.Usagef("--data must be a local directory; for a database, use --store")
+	case o.data != "" && o.store != "", o.data == "" && o.store == "" && !o.dryRun:
 		return cmdutil.Usagef(
 			"name one target: --data DIR or --store URL for everything, or --tenant or --kb for a running server",
 		)
@@ -160,7 +171,7 @@ func restoreAll(ctx context.Context, a *cmdutil.App, out *output.Printer, o *res
 	database := postgres.Config{URL: postgres.Secret(o.store)}
 	if o.data != "" {
 		err = embedded.CheckEmpty(o.data)
-	} else {
+	} else if o.store != "" {
 		err = postgres.CheckEmpty(ctx, database)
 	}
 	if err != nil {
@@ -171,21 +182,60 @@ func restoreAll(ctx context.Context, a *cmdutil.App, out *output.Printer, o *res
 	if err != nil {
 		return err
 	}
+	if summary.Ledger {
+		return backup.ErrLedger
+	}
+
+	// The comparison comes first, so that the store never exists without its result.
+	revived, err := o.compare(ctx, a.Env, comparer{out, o.file, summary, o.keys})
+	if err != nil {
+		return err
+	}
+	if o.dryRun {
+		defer revived.print(out, true)
+		return printRestored(out, summary, revived, "the backup is intact; nothing was restored")
+	}
 
 	err = o.file.read(ctx, out, "restoring", func(r *backup.Reader) error {
-		if summary.Ledger {
-			return backup.ErrLedger
-		}
 		r.Expect(summary)
 		if o.data != "" {
-			return embedded.Restore(ctx, o.data, r)
+			return embedded.Restore(ctx, o.data, r, revived.revival())
 		}
-		return postgres.Restore(ctx, database, r)
+		return postgres.Restore(ctx, database, r, revived.revival())
 	})
 	if err != nil {
 		return err
 	}
-	return errors.Join(printBackupSummary(out, summary, "the backup is restored"), o.finish(out, summary))
+
+	defer revived.print(out, false)
+	return errors.Join(printRestored(out, summary, revived, "the backup is restored"), o.finish(out, summary))
+}
+
+// compare finds what the restore brings back. It fails only if the operator has named a ledger that cannot be used.
+func (o *restoreOptions) compare(ctx context.Context, env cmdutil.Env, c comparer) (comparison, error) {
+	if o.ledger == "" {
+		return c.withNewest(ctx), ctx.Err()
+	}
+
+	file, err := locateBackup(env, o.ledger)
+	if err != nil {
+		return comparison{}, err
+	}
+	result, err := c.with(ctx, file)
+	if err != nil {
+		return result, fmt.Errorf("--ledger: %w", err)
+	}
+	return result, nil
+}
+
+func printRestored(out *output.Printer, summary *backup.Summary, revived comparison, verdict string) error {
+	if !out.JSON {
+		return printBackupSummary(out, summary, verdict)
+	}
+	return out.JSONValue(struct {
+		*backup.Summary
+		BroughtBack comparison `json:"brought_back"`
+	}{summary, revived})
 }
 
 // finish puts the master key where the original server kept it, and prints the next steps.
@@ -205,9 +255,6 @@ func (o *restoreOptions) finish(out *output.Printer, summary *backup.Summary) er
 		out.Notef("start the server with the same master key: set encryption.master_key_file or GRANARY_MASTER_KEY")
 	}
 
-	out.Notef(
-		"the backup does not know what was erased or revoked after it; before you admit clients, repeat that by hand, or from a newer backup or ledger with: granary backup replay FILE",
-	)
 	out.Notef(
 		"webhooks and scheduled syncs are paused; when this server replaces the original, run: granary cluster resume",
 	)

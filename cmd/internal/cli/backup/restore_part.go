@@ -101,15 +101,21 @@ func oneTimeKey(ctx context.Context, keys *sealed.BackupKeyring) (string, backup
 	if keys == nil {
 		return "", nil, nil
 	}
+	text, oneTime, err := newOneTimeMaster()
+	return text, rewrapWith(ctx, keys, oneTime), err
+}
+
+func newOneTimeMaster() (string, *sealed.Master, error) {
 	text, err := sealed.NewMasterKey()
 	if err != nil {
 		return "", nil, err
 	}
-	oneTime, err := sealed.FixedMaster(text)
-	rewrap := func(record storeapi.KeyRecord) (storeapi.KeyRecord, error) {
-		return keys.Rewrap(ctx, record, oneTime)
-	}
-	return string(text), rewrap, err
+	master, err := sealed.FixedMaster(text)
+	return string(text), master, err
+}
+
+func rewrapWith(ctx context.Context, keys *sealed.BackupKeyring, to *sealed.Master) backup.Rewrap {
+	return func(record storeapi.KeyRecord) (storeapi.KeyRecord, error) { return keys.Rewrap(ctx, record, to) }
 }
 
 // upload sends the first message, and then the part of a backup that extract writes.

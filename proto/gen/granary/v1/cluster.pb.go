@@ -3976,7 +3976,10 @@ func (x *FinishUpgradeResponse) GetFinishTime() *timestamppb.Timestamp {
 }
 
 type ResumeClusterRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Accept that a full restore has brought back erased or revoked items, and end the warning about
+	// them. This also works after the cluster has been resumed.
+	KeepRestored  bool `protobuf:"varint,1,opt,name=keep_restored,json=keepRestored,proto3" json:"keep_restored,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4011,10 +4014,20 @@ func (*ResumeClusterRequest) Descriptor() ([]byte, []int) {
 	return file_granary_v1_cluster_proto_rawDescGZIP(), []int{48}
 }
 
+func (x *ResumeClusterRequest) GetKeepRestored() bool {
+	if x != nil {
+		return x.KeepRestored
+	}
+	return false
+}
+
 type ResumeClusterResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// False if the cluster was not paused.
-	Resumed       bool `protobuf:"varint,1,opt,name=resumed,proto3" json:"resumed,omitempty"`
+	Resumed bool `protobuf:"varint,1,opt,name=resumed,proto3" json:"resumed,omitempty"`
+	// Set while a full restore has brought back erased or revoked items, and the operator has neither
+	// replayed a ledger nor set keep_restored.
+	Warnings      []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4054,6 +4067,13 @@ func (x *ResumeClusterResponse) GetResumed() bool {
 		return x.Resumed
 	}
 	return false
+}
+
+func (x *ResumeClusterResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 type AcknowledgeRewindRequest struct {
@@ -4450,10 +4470,12 @@ const file_granary_v1_cluster_proto_rawDesc = "" +
 	"\volder_nodes\x18\x02 \x03(\tR\n" +
 	"olderNodes\x12;\n" +
 	"\vfinish_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
-	"finishTime\"\x16\n" +
-	"\x14ResumeClusterRequest\"1\n" +
+	"finishTime\";\n" +
+	"\x14ResumeClusterRequest\x12#\n" +
+	"\rkeep_restored\x18\x01 \x01(\bR\fkeepRestored\"M\n" +
 	"\x15ResumeClusterResponse\x12\x18\n" +
-	"\aresumed\x18\x01 \x01(\bR\aresumed\"\x1a\n" +
+	"\aresumed\x18\x01 \x01(\bR\aresumed\x12\x1a\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\x1a\n" +
 	"\x18AcknowledgeRewindRequest\">\n" +
 	"\x19AcknowledgeRewindResponse\x12!\n" +
 	"\freport_count\x18\x01 \x01(\x03R\vreportCount*\xae\x01\n" +

@@ -1401,12 +1401,12 @@ class ClusterService:
         """
         return self._connection.call("granary.v1.ClusterService/FinishUpgrade", request, v1.FinishUpgradeResponse, timeout)
 
-    def resume_cluster(self, request: v1.ResumeClusterRequest | None = None, *, timeout: float | None = None) -> v1.ResumeClusterResponse:
+    def resume_cluster(self, request: v1.ResumeClusterRequest, *, timeout: float | None = None) -> v1.ResumeClusterResponse:
         """Resumes a cluster that is paused because it runs on a restored backup or on a copy of another
         cluster's database. It starts to send webhooks, run scheduled syncs and use Qdrant and Redis.
         Succeeds if the cluster is not paused.
         """
-        return self._connection.call("granary.v1.ClusterService/ResumeCluster", request or v1.ResumeClusterRequest(), v1.ResumeClusterResponse, timeout)
+        return self._connection.call("granary.v1.ClusterService/ResumeCluster", request, v1.ResumeClusterResponse, timeout)
 
     def acknowledge_rewind(self, request: v1.AcknowledgeRewindRequest | None = None, *, timeout: float | None = None) -> v1.AcknowledgeRewindResponse:
         """Clears the DATABASE_REWOUND problems from the cluster's health, after an operator has dealt with

@@ -737,12 +737,19 @@ class FinishUpgradeResponse(Message):
 class ResumeClusterRequest(Message):
     """The request of the method with this name."""
 
+    # Accept that a full restore has brought back erased or revoked items, and end the warning about
+    # them. This also works after the cluster has been resumed.
+    keep_restored: bool = False
+
 
 class ResumeClusterResponse(Message):
     """The response of the method with this name."""
 
     # False if the cluster was not paused.
     resumed: bool = False
+    # Set while a full restore has brought back erased or revoked items, and the operator has neither
+    # replayed a ledger nor set keep_restored.
+    warnings: list[str] = []
 
 
 class AcknowledgeRewindRequest(Message):

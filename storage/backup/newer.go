@@ -1,0 +1,62 @@
+package backup
+
+import (
+	"context"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// scheduledName matches the names of scheduled backups and ledgers, and captures the store's ID and the time.
+var scheduledName = regexp.MustCompile(`^` + filePrefix + `(\w+)(?:\.at)?-(\d{8}T\d{6}Z)\.`)
+
+// A Successor is a ledger or backup that may continue the journals of an older backup. It is not verified.
+type Successor struct {
+	File
+	// IsScheduled is set if its name has the store's ID. Otherwise it may be from any store.
+	IsScheduled bool
+}
+
+// FindSuccessors returns the ledgers and backups in a folder that were created after a time, newest first.
+func FindSuccessors(ctx context.Context, in Destination, storeID string, after time.Time) ([]Successor, error) {
+	names, err := in.names(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+
+	var found []Successor
+	for _, name := range names {
+		match := scheduledName.FindStringSubmatch(name)
+		hasSuffix := strings.HasSuffix(name, ledgerSuffix) || strings.HasSuffix(name, fileSuffix)
+		if !hasSuffix || match != nil && match[1] != storeID || slices.Contains(names, name+partialSuffix) {
+			continue
+		}
+
+		// A scheduled file that cannot be read must not go unnoticed, so its name dates it.
+		created, err := readCreated(ctx, in, name)
+		if err != nil && match != nil {
+			created, err = time.Parse(timeLayout, match[2])
+		}
+		if err == nil && created.After(after) {
+			found = append(found, Successor{File{Name: name, Created: created}, match != nil})
+		}
+	}
+
+	slices.SortFunc(found, func(a, b Successor) int { return b.Created.Compare(a.Created) })
+	return found, ctx.Err()
+}
+
+func readCreated(ctx context.Context, in Folder, name string) (time.Time, error) {
+	body, err := in.Open(ctx, name)
+	if err != nil {
+		return time.Time{}, err
+	}
+	defer func() { _ = body.Close() }() // read-only
+
+	r, err := readHeader(body)
+	if err != nil {
+		return time.Time{}, err
+	}
+	return r.Header.Created, nil
+}
