@@ -33,7 +33,8 @@ func TestSixthReleasesDataOpens_I5(t *testing.T) {
 		},
 		config: func() string {
 			llm := answertest.Start(t, savedAnswer+" [1].")
-			return fmt.Sprintf("answers: {provider: openai, model: m, url: %q, api_key_file: %q}\n", llm.URL, llm.KeyFile)
+			const answers = "answers: {provider: openai, model: m, url: %q, api_key_file: %q}\n"
+			return fmt.Sprintf(answers, llm.URL, llm.KeyFile)
 		},
 	}.test(t)
 }

@@ -157,7 +157,8 @@ func (l *Ledgers) list(ctx context.Context) (files []ledgerFile, err error) {
 	for _, name := range names {
 		stamp, _, _ := strings.Cut(strings.TrimPrefix(name, l.prefix()), ".")
 		if created, err := time.Parse(timeLayout, stamp); err == nil && strings.HasSuffix(name, ledgerSuffix) {
-			files = append(files, ledgerFile{File{Name: name, Created: created}, strings.HasSuffix(name, l.ownSuffix())})
+			isOwn := strings.HasSuffix(name, l.ownSuffix())
+			files = append(files, ledgerFile{File{Name: name, Created: created}, isOwn})
 		}
 	}
 	return files, err

@@ -111,7 +111,7 @@ func TestOnlyRemoteLocationsAreRefusedAsPaths_O1(t *testing.T) {
 		}
 	}
 
-	for _, path := range []string{"", "-", "b", "/mnt/a:/b", "./gs:/b", `C:\b`, "C:/b", "at-12:30.backup", "me@home/b"} {
+	for _, path := range []string{"", "-", "b", "/mnt/a:/b", "./gs:/b", `C:\b`, "C:/b", "at-12:30", "me@home/b"} {
 		check(t, backup.CheckLocalPath(path))
 	}
 }

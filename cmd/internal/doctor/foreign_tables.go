@@ -19,13 +19,14 @@ func reportForeignTables(r *Report, tables []postgres.ForeignTable) {
 		}
 
 		// The catalog does not say who has enabled or forced row-level security.
-		caveat := "If that application had enabled row-level security without any policy, leave out the DISABLE clause. "
+		caveat := "If that application had enabled row-level security without a policy, omit the DISABLE clause. "
 		if t.HasOwnPolicies {
 			caveat = "The table has policies of its own, so row-level security stays on. " +
 				"If its owner was exempt from them, also set NO FORCE ROW LEVEL SECURITY. "
 		}
 		r.Errorf(caveat+repairIntro+t.Repair(),
-			"an earlier release forced row-level security on another application's table %s, which hides its rows", t.Name)
+			"an earlier release forced row-level security on another application's table %s, hiding its rows",
+			t.Name)
 	}
 
 	if len(granted) > 0 {

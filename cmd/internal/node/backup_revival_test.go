@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -74,6 +75,7 @@ func TestAFullRestoreWarnsOfWhatComesBackUntilTheOperatorDecides_M4(t *testing.T
 	env.must(s.Access.RevokeApiKey(ctx, &v1.RevokeApiKeyRequest{Name: key.GetApiKey().GetName()}))
 	ledger := beside("a.ledger")
 	env.run(s, "create", "--ledger", ledger)
+	env.expectRestore("no newer ledger", file, "--dry-run", "--ledger", "none")
 	env.run(env.start(""), "create", beside("other-store.backup"))
 	env.expectFailure(nil, "another store",
 		"restore", file, "--dry-run", "--master-key-file", env.masterKey, "--ledger", beside("other-store.backup"))
@@ -115,10 +117,11 @@ func TestARestoreFindsTheScheduledLedgerInABucketWithItsOwnVariables_O1(t *testi
 	s := env.startWithMill(func(c *node.Config) {
 		c.Backup = node.BackupConfig{Directory: folder, LedgerEvery: time.Second}
 	})
-	var written *v1.RunBackupResponse
+	var location string
 	nodetest.Await(t, "a backup has the document", func() bool {
-		written, _ = s.Operator.Backups.RunBackup(t.Context(), &v1.RunBackupRequest{})
-		return written != nil
+		out, code := env.try(s, "run") // the first scheduled backup may still be running
+		location = regexp.MustCompile(`s3://\S+`).FindString(out)
+		return code == 0
 	})
 	env.must(s.Documents.DeleteDocument(t.Context(), &v1.DeleteDocumentRequest{Name: millName}))
 
@@ -135,7 +138,7 @@ func TestARestoreFindsTheScheduledLedgerInABucketWithItsOwnVariables_O1(t *testi
 
 	var out bytes.Buffer
 	root := cli.Root(cmdutil.Env{Stdout: &out, Stderr: &out, Getenv: os.Getenv})
-	root.SetArgs([]string{"backup", "restore", written.GetLocation(), "--dry-run", "--master-key-file", env.masterKey})
+	root.SetArgs([]string{"backup", "restore", location, "--dry-run", "--master-key-file", env.masterKey})
 	if code := cli.Execute(t.Context(), root); code != 0 || !strings.Contains(out.String(), millName) {
 		t.Errorf("exit code %d: %s", code, &out)
 	}

@@ -102,7 +102,7 @@ backup in FILE's folder, and you decide whether to repeat them with "granary bac
 	f.StringArrayVar(&o.bringBack, "bring-back", nil,
 		"restore this `item` although it was erased or revoked since the backup, or * for all; repeatable")
 	f.StringVar(&o.ledger, "ledger", "",
-		"newer ledger or backup `file` that tells what a full restore brings back (default: the newest beside FILE)")
+		"newer ledger or backup `file` to compare a full restore with, or none (default: the newest beside FILE)")
 	f.BoolVar(&o.dryRun, "dry-run", false, "only list what a full restore would bring back; needs no target")
 	data := cmd.PersistentFlags().Lookup("data")
 	data.Usage, data.DefValue = "empty data directory to restore into; with --tenant or --kb, that of a development server, to read its token", ""
@@ -213,8 +213,11 @@ func restoreAll(ctx context.Context, a *cmdutil.App, out *output.Printer, o *res
 
 // compare finds what the restore brings back. It fails only if the operator has named a ledger that cannot be used.
 func (o *restoreOptions) compare(ctx context.Context, env cmdutil.Env, c comparer) (comparison, error) {
-	if o.ledger == "" {
+	switch o.ledger {
+	case "":
 		return c.withNewest(ctx), ctx.Err()
+	case "none":
+		return comparison{}, nil
 	}
 
 	file, err := locateBackup(env, o.ledger)

@@ -114,7 +114,7 @@ func (c comparison) revival() storeapi.Revival {
 // print writes to standard error, so that scripts find only the backup's summary on standard output.
 func (c comparison) print(out *output.Printer, isDryRun bool) {
 	if c.Ledger == "" {
-		out.Notef("no newer ledger or backup could be compared, so whatever was erased or revoked after the backup " +
+		out.Notef("no newer ledger or backup was compared, so whatever was erased or revoked after the backup " +
 			"comes back; before you admit clients, repeat that by hand, or with: granary backup replay FILE")
 	} else {
 		out.Notef("compared with %s; changes after %s are unknown",
