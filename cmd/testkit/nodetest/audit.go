@@ -17,10 +17,11 @@ import (
 )
 
 // historyTriggers record every version of the view and of the owner rows. A writer holds the row's lock, so
-// the serial numbers are in the order of the changes.
+// the serial numbers are in the order of the changes. The functions run as their owner, because the roles of nodes
+// have privileges only on the tables of the migrations.
 const historyTriggers = `
 CREATE TABLE audit_view (n bigserial PRIMARY KEY, version bigint NOT NULL, body jsonb NOT NULL, at timestamptz NOT NULL DEFAULT clock_timestamp());
-CREATE FUNCTION audit_view() RETURNS trigger LANGUAGE plpgsql AS $$
+CREATE FUNCTION audit_view() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER AS $$
 BEGIN
     INSERT INTO audit_view (version, body) VALUES (NEW.version, NEW.body);
     RETURN NULL;
@@ -31,7 +32,7 @@ CREATE TRIGGER audit AFTER INSERT OR UPDATE ON cluster_view FOR EACH ROW EXECUTE
 CREATE TABLE audit_owner (n bigserial PRIMARY KEY, tenant text NOT NULL, kind text NOT NULL, id text NOT NULL, epoch bigint NOT NULL,
     activation text NOT NULL, node text NOT NULL, view bigint NOT NULL, head bigint NOT NULL, released boolean NOT NULL,
     at timestamptz NOT NULL DEFAULT clock_timestamp());
-CREATE FUNCTION audit_owner() RETURNS trigger LANGUAGE plpgsql AS $$
+CREATE FUNCTION audit_owner() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER AS $$
 BEGIN
     INSERT INTO audit_owner (tenant, kind, id, epoch, activation, node, view, head, released)
     VALUES (NEW.tenant, NEW.kind, NEW.id, NEW.epoch, NEW.activation, NEW.node, NEW.view, NEW.head, NEW.released);
