@@ -13,7 +13,6 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"time"
 
@@ -145,17 +144,6 @@ func Disk(name, dir string, isFull func(dir string) bool) Check {
 		case free < min(all/10, ampleSpace):
 			r.Warnf(diskFix, "the disk of %s has %d of %d MiB free", dir, free>>20, all>>20)
 		}
-	}}
-}
-
-// BackupDirectory checks a backup.directory that is not in a bucket.
-func BackupDirectory(dir string) Check {
-	if !strings.Contains(dir, "://") {
-		return Disk("backups", dir, nil)
-	}
-	return Check{"backups", "backup.directory", func(_ context.Context, r *Report) {
-		r.Errorf("Write s3://BUCKET/PREFIX for any S3-compatible store, and set bucket.url to its endpoint.",
-			"backup.directory is a URL that does not start with s3://, so backups go to a local folder of that name")
 	}}
 }
 

@@ -26,7 +26,11 @@ const millName = "knowledgeBases/farm/documents/mill"
 func (env *backupEnv) startWithMill(edit ...func(*node.Config)) *nodetest.Server {
 	s := env.start("", edit...)
 	s.CreateKB(env, "farm")
-	s.Settle(env, s.AddText(env, "farm", "mill", "The mill grinds the grain.").GetName())
+	env.must(s.Documents.CreateDocument(env.Context(), &v1.CreateDocumentRequest{
+		Spec:   &v1.DocumentSpec{KnowledgeBase: "farm", DocumentId: "mill"},
+		Source: &v1.CreateDocumentRequest_Text{Text: "The mill grinds the grain."},
+	}))
+	s.Settle(env, millName)
 	return s
 }
 
@@ -150,7 +154,6 @@ func TestARestoreFindsTheScheduledLedgerInABucketWithItsOwnVariables_O1(t *testi
 func TestAnUnsupportedURLDoesNotBecomeAFolder_O1(t *testing.T) {
 	t.Parallel()
 	env := newBackupEnv(t)
-	expectFindings(t, checkConfig(t, `{dev: true, backup: {directory: "gs://b/c"}}`), "error configuration gs://")
 	if out, code := env.try(env.start(""), "create", "gs://b/c"); code == 0 || !strings.Contains(out, "not supported") {
 		t.Errorf("exit code %d: %s", code, out)
 	}

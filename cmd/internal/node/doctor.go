@@ -93,7 +93,7 @@ func (c *Completed) checks(store *doctor.Store, loadModels bool) (out []doctor.C
 	add(c.isCluster(), doctor.Database(store))
 	out = append(out, doctor.Revival(store))
 	add(inBucket, bucketCheck(c.newBackupClient, "backups", backupBucket, backupPrefix))
-	add(!inBucket && c.Backup.Directory != "", doctor.BackupDirectory(c.Backup.Directory))
+	add(!inBucket && c.Backup.Directory != "", doctor.Disk("backups", c.Backup.Directory, nil))
 	add(len(c.Redis.Addresses) > 0, doctor.Redis(c.Redis.clientConfig))
 	add(c.Qdrant.URL != "", doctor.Qdrant(c.qdrant))
 	add(c.Embedding.isService(), doctor.Embedding(c.embedderConfig()))

@@ -248,7 +248,7 @@ func TestO4_DoctorFailsIfBackupsWouldGoToAFolderNamedLikeAURL(t *testing.T) {
 	t.Parallel()
 	in := newInstallation(t, t.TempDir(), "")
 	in.settings["backup"] = `{directory: "gs://acme/backups"}`
-	expectFindings(t, runDoctor(t, nil, "--config", in.configFile()), "error backups local folder")
+	expectFindings(t, runDoctor(t, nil, "--config", in.configFile()), "error configuration gs://")
 }
 
 func TestO4_DoctorFailsIfTheBucketLacksTheSourceFiles(t *testing.T) {
