@@ -17543,12 +17543,25 @@ components:
           format: int64
     ResumeClusterRequest:
       type: object
+      properties:
+        keepRestored:
+          description: |-
+            Accept that a full restore has brought back erased or revoked items, and end the warning about
+            them. This also works after the cluster has been resumed.
+          type: boolean
     ResumeClusterResponse:
       type: object
       properties:
         resumed:
           description: False if the cluster was not paused.
           type: boolean
+        warnings:
+          description: |-
+            Set while a full restore has brought back erased or revoked items, and the operator has neither
+            replayed a ledger nor set keepRestored.
+          type: array
+          items:
+            type: string
     ResumeTenantRequest:
       type: object
       required:
