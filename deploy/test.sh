@@ -23,6 +23,9 @@ core=(
 	./docs
 )
 
+# The short tier also runs these tests of cmd/granary: the data folder and the commands of each release.
+released='^Test.*ReleasesDataOpens/^folder$|^TestReleasedCommandsAreAccepted'
+
 # Stores sync each write, which takes milliseconds on a disk and no time in memory. No test needs
 # the disk: a killed process loses nothing in either place. Go's cache of results is keyed by
 # TMPDIR, so the path is constant. GOTMPDIR stays unset, because t.TempDir would follow it.
@@ -105,6 +108,7 @@ end_to_end() {
 short_tier() {
 	trade_memory_for_speed
 	run "$module/deploy/acceptance" -count 1
+	run "$module/cmd/granary" -run "$released"
 	run "$core_packages"
 }
 
@@ -139,11 +143,11 @@ integration_tier() {
 	# tests of grains, the index and the embedded store. The tests of P1 and P5 measure memory, so they run without it.
 	if [ -n "${GRANARY_TEST_LONG:-}" ]; then
 		local sequential='/(internal/(domain/[a-z]+$|search/|pipeline/(chunk|parse|embed/uselite))|cluster/(protocol|scaling)|gateway/archive)'
-		run "$rest"
+		run "$rest" -skip "$released"
 		run_with_race_detector "$(grep -vE "$sequential" <<<"$all")"
 	else
 		local concurrent='/(granary/cluster|cluster/transport|actors/(grain|ingest|offload|ratelimit|sched|supervise|webhook)|gateway/(audit|auth|caller)|internal/(breaker|cache|fair))$'
-		run "$(grep -vE "$concurrent" <<<"$rest")"
+		run "$(grep -vE "$concurrent" <<<"$rest")" -skip "$released"
 		run "$module/cluster" -run '_P[15]$'
 		run_with_race_detector "$(grep -E "$concurrent" <<<"$all")"
 		run_with_race_detector "$(packages ./actors ./internal/search ./storage/embedded)" \
