@@ -112,11 +112,13 @@ short_tier() {
 	run "$core_packages"
 }
 
-integration_tier() {
+provide_tools() {
 	. deploy/provide.sh
 	provide compiler shell_tools postgres redis prometheus browser tesseract ffmpeg root rclone connector_servers nginx sdks
 	[ -z "${GRANARY_TEST_LONG:-}" ] || provide whisper qdrant_engine keycloak
+}
 
+integration_tier() {
 	set -m # a process group of their own, to which the trap passes ^C
 	end_to_end >"$results/e2e.log" 2>&1 &
 	beside=$!
@@ -189,8 +191,12 @@ go build -buildvcs=false -o build/testreport ./cmd/dev/testreport
 echo "test: compiling and running the tests; the first run takes longer than later ones"
 case $tier in
 short) short_tier ;;
-integration) integration_tier ;;
+integration)
+	provide_tools
+	integration_tier
+	;;
 long)
+	provide_tools # the core packages have long tests with PostgreSQL
 	(short_tier)
 	integration_tier
 	;;
