@@ -29,7 +29,8 @@ http {
 }
 `
 
-// findNginx returns the program that deploy/provide.sh has unpacked, or an installed one. Without either it skips the test.
+// findNginx returns the program that deploy/provide.sh has unpacked, or an installed one.
+// Without either it skips the test.
 func findNginx(t *testing.T) string {
 	t.Helper()
 	program, err := exec.LookPath(cmp.Or(os.Getenv("GRANARY_TEST_NGINX"), "nginx"))

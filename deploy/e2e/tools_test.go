@@ -71,7 +71,7 @@ func without(t *testing.T, err error) {
 	if os.Getenv("GRANARY_TEST_REQUIRE_TOOLS") != "" {
 		t.Fatal(err)
 	}
-	t.Skipf("%v; make test-integration installs packages if it finds Node.js 20 and pip", err)
+	t.Skip("no SDKs, which make test-integration installs if it finds Node.js 20 and pip:", err)
 }
 
 // run runs a script and returns its output. A failing script fails the test.

@@ -95,7 +95,7 @@ func SkipWithout(t testing.TB, err error) {
 	case err == nil:
 	case errors.Is(err, ErrNoServer) && os.Getenv(EnvRequire) == "":
 		fmt.Fprintf(os.Stderr, "pgtest: SKIPPED %s: %v\n", t.Name(), err)
-		t.Skipf("%v (set %s to make this a failure)", err, EnvRequire)
+		t.Skipf("PostgreSQL is not installed: %v (set %s to make this a failure)", err, EnvRequire)
 	default:
 		t.Fatal(err)
 	}

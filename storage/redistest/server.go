@@ -135,7 +135,7 @@ func skipWithout(t testing.TB, err error) {
 	case err == nil:
 	case errors.Is(err, ErrNoServer) && os.Getenv(EnvRequire) == "":
 		fmt.Fprintf(os.Stderr, "redistest: SKIPPED %s: %v\n", t.Name(), err)
-		t.Skipf("%v (set %s to make this a failure)", err, EnvRequire)
+		t.Skipf("Redis is not installed: %v (set %s to make this a failure)", err, EnvRequire)
 	default:
 		t.Fatal(err)
 	}

@@ -51,7 +51,7 @@ func skipWithout(t testing.TB, err error) {
 	}
 	if errors.Is(err, ErrNoPrograms) && os.Getenv(EnvRequire) == "" {
 		fmt.Fprintf(os.Stderr, "kube: SKIPPED %s: %v\n", t.Name(), err)
-		t.Skipf("%v (set %s to make this a failure)", err, EnvRequire)
+		t.Skipf("Kubernetes is not installed: %v (set %s to make this a failure)", err, EnvRequire)
 	}
 	t.Fatal(err)
 }

@@ -74,7 +74,9 @@ func readOutcomes(in io.Reader) (map[string]outcome, error) {
 		case "fail":
 			o.failed = true
 		case "skip":
-			o.skipReason = cmp.Or(o.lastMessage, "no reason given")
+			// What follows a colon, such as an error, differs between tests that skip for the same reason.
+			reason, _, _ := strings.Cut(o.lastMessage, ": ")
+			o.skipReason = cmp.Or(reason, "no reason given")
 		case "output":
 			if match := logLine.FindStringSubmatch(e.Output); match != nil {
 				o.lastMessage = match[1]

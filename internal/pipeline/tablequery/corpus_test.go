@@ -127,7 +127,7 @@ func (s *sumTally) add(t *testing.T, name string, got *Response, total statedTot
 // The sheets are read a second time without the word "total", so that only arithmetic can find their totals.
 func TestSumsOfRealSheets_L8(t *testing.T) {
 	if *corpus == "" {
-		t.Skip("pass -sheets")
+		t.Skip("it measures a data set, whose folder the flag -sheets names")
 	}
 	files, _ := filepath.Glob(filepath.Join(*corpus, "*.csv"))
 

@@ -11,7 +11,7 @@ func TestFails(t *testing.T) { t.Error("wrong sum") }
 
 func TestSkips(t *testing.T) {
 	t.Log("chatter")
-	t.Skip("no database")
+	t.Skip("no database:", t.Name())
 }
 
 func TestSubtests(t *testing.T) {
