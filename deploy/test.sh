@@ -169,7 +169,8 @@ print_left_out() {
 # print_failures repeats what failed, without what else the tests printed.
 print_failures() {
 	echo "test: failed (all of it is in $log):"
-	grep -aE '^ *--- FAIL|^ +[a-z0-9_]+_test\.go:[0-9]+: |^panic: |DATA RACE|^ *FAIL' "$log" | cut -c 1-300 | tail -n 60
+	grep -aE '^ *--- FAIL|^ +[a-z0-9_]+_test\.go:[0-9]+: |^panic: |DATA RACE|^ *FAIL' "$log" |
+		grep -avF '[rapid] draw' | cut -c 1-300 | tail -n 60
 	# The two accesses of the first data race come last: a rare race may not recur, and CI keeps only the end of a log.
 	sed -n '/^WARNING: DATA RACE/,/^Goroutine /{/^Goroutine /q;p;}' "$log" |
 		awk '/ at 0x/ { print; frames = 0 } /^      / && frames++ < 8 { print "  " $1 }'
