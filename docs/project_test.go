@@ -93,10 +93,10 @@ func TestEveryPromiseHasATestInCI(t *testing.T) {
 
 func TestLayersImportOnlyDownwards_A8_I4(t *testing.T) {
 	for layer, below := range map[string][]string{
-		"gateway": {"proto/", "internal/", "client/sources", "client/backoff"},
+		"gateway": {"proto/", "internal/", "client/sources", "client/backoff", "client/streamio"},
 		"actors":  {"proto/", "internal/", "client/sources", "client/backoff"},
 		"cluster": {"proto/", "internal/", "client/backoff"},
-		"storage": {"internal/", "cluster/protocol"},
+		"storage": {"internal/", "cluster/protocol", "client/streamio"},
 		"client":  {"proto/"},
 	} {
 		for name, text := range readAll(t, layer, ".go") {

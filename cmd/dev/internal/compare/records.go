@@ -3,7 +3,6 @@ package compare
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -17,6 +16,8 @@ const (
 	queriedRecords = 100
 	// pageHits is the API's largest page.
 	pageHits = 100
+	// maxTitleWords is how much of a title people type.
+	maxTitleWords = 3
 	// minTypoLetters is the length from which a word gets a typo.
 	minTypoLetters = 6
 )
@@ -27,7 +28,9 @@ func (c *comparison) compareImport(ctx context.Context, kb string, in Import) er
 	// The command reads the file, so each server gets it from its own binary.
 	_, _, ok := onBoth(c, pathImport, subject, func(server *devserver.Client) (any, error) {
 		for _, args := range [][]string{{"kb", "create", kb}, {"doc", "import", kb, in.Path, "--wait"}} {
-			if output, err := server.Command(ctx, args...).CombinedOutput(); err != nil {
+			// An import with a summary is compared even if some records have failed. Those show as lost rows.
+			output, err := server.Command(ctx, args...).CombinedOutput()
+			if err != nil && !strings.Contains(string(output), " created, ") {
 				return nil, fmt.Errorf("%w: %.300s", err, output)
 			}
 		}
@@ -37,17 +40,21 @@ func (c *comparison) compareImport(ctx context.Context, kb string, in Import) er
 		return ctx.Err()
 	}
 
-	older, newer, ok := onBoth(c, pathReading, subject, func(server *devserver.Client) ([]*granaryv1.Document, error) {
+	older, _, ok := onBoth(c, pathReading, subject, func(server *devserver.Client) ([]*granaryv1.Document, error) {
 		return listRecords(ctx, server, kb)
 	})
 	if !ok {
 		return ctx.Err()
 	}
-	c.report.compareWords(subject, valuesOf(older), valuesOf(newer))
 	c.compareTablesOf(ctx, subject, kb, "")
 
-	for _, q := range deriveQueries(sampling.Spread(older, queriedRecords)) {
-		c.compareMatches(ctx, subject, kb, q)
+	for kind, queries := range deriveQueries(sampling.Spread(older, queriedRecords)) {
+		group := subject + ", " + queryNames[kind]
+		c.report.summarize(lostHits, group, func() {
+			for _, query := range queries {
+				c.compareMatches(ctx, group, kb, query, kind == byPrefix)
+			}
+		})
 	}
 	return ctx.Err()
 }
@@ -63,26 +70,28 @@ func listRecords(ctx context.Context, server *devserver.Client, kb string) (all 
 	}
 }
 
-// valuesOf returns the values that filters see of some records.
-func valuesOf(records []*granaryv1.Document) string {
-	var values []string
-	for _, d := range records {
-		values = append(values, slices.Sorted(maps.Values(d.GetMetadata()))...)
-	}
-	return strings.Join(values, "\n")
+// The ways in which people look for a record.
+const (
+	byTitle = iota
+	byPrefix
+	byTypo
+	byValue
+	byNamedValue
+)
+
+var queryNames = [...]string{
+	byTitle:      "by title",
+	byPrefix:     "as you type",
+	byTypo:       "with a typo",
+	byValue:      "with a field's value",
+	byNamedValue: "with a field's name and value",
 }
 
-type query struct {
-	text string
-	path hotPath
-}
-
-// deriveQueries returns the ways in which people look for some records: by the title, its beginning or a word of it,
-// with a typo, and with the value of a field, with or without that field's name.
-func deriveQueries(records []*granaryv1.Document) (queries []query) {
-	add := func(path hotPath, words ...string) {
-		if q := (query{strings.Join(words, " "), path}); !slices.Contains(queries, q) {
-			queries = append(queries, q)
+// deriveQueries returns the distinct queries of each kind for some records.
+func deriveQueries(records []*granaryv1.Document) (queries [len(queryNames)][]string) {
+	add := func(kind int, words ...string) {
+		if query := strings.Join(words, " "); !slices.Contains(queries[kind], query) {
+			queries[kind] = append(queries[kind], query)
 		}
 	}
 
@@ -91,24 +100,25 @@ func deriveQueries(records []*granaryv1.Document) (queries []query) {
 		if len(title) == 0 {
 			continue
 		}
-		title = title[:min(len(title), 4)]
-		add(pathResultsPage, title...)
+		title = title[:min(len(title), maxTitleWords)]
+		add(byTitle, title...)
 
 		letters := []rune(strings.Join(title, " "))
-		add(pathTyping, string(letters[:(len(letters)+1)/2]))
-		add(pathTyping, string(letters[:max(1, len(letters)-1)]))
+		add(byPrefix, string(letters[:(len(letters)+1)/2]))
+		add(byPrefix, string(letters[:max(1, len(letters)-1)]))
 
-		// Successive records use different words and fields.
-		word := title[n%len(title)]
-		add(pathResultsPage, word)
-		if letters := []rune(word); len(letters) >= minTypoLetters {
-			add(pathResultsPage, string(slices.Delete(letters, 3, 4)))
-		}
+		fields := shortFields(d)
+		for _, word := range title {
+			add(byTitle, word)
+			if letters := []rune(word); len(letters) >= minTypoLetters {
+				add(byTypo, string(slices.Delete(letters, 3, 4)))
+			}
 
-		if fields := shortFields(d); len(fields) > 0 {
-			field := fields[n%len(fields)]
-			add(pathResultsPage, word, d.GetMetadata()[field])
-			add(pathResultsPage, word, field, d.GetMetadata()[field])
+			if len(fields) > 0 {
+				field := fields[n%len(fields)] // successive records use different ones
+				add(byValue, word, d.GetMetadata()[field])
+				add(byNamedValue, word, field, d.GetMetadata()[field])
+			}
 		}
 	}
 	return queries
@@ -125,15 +135,21 @@ func shortFields(d *granaryv1.Document) (fields []string) {
 	return fields
 }
 
-func (c *comparison) compareMatches(ctx context.Context, table, kb string, q query) {
-	subject := fmt.Sprintf("%s, %s for %q", table, pathNames[q.path], q.text)
-	older, newer, ok := onBoth(c, q.path, subject, func(server *devserver.Client) (titles []string, err error) {
+func (c *comparison) compareMatches(ctx context.Context, group, kb, query string, isTyping bool) {
+	subject, path := fmt.Sprintf("%s, %q", group, query), pathResultsPage
+	if isTyping {
+		path = pathTyping
+	}
+
+	older, newer, ok := onBoth(c, path, subject, func(server *devserver.Client) (titles []string, err error) {
 		res, err := server.Search.Search(ctx, &granaryv1.SearchRequest{
 			KnowledgeBase: kb,
-			Query:         q.text,
+			Query:         query,
 			CountTotal:    true,
 			PageSize:      pageHits,
-			AsYouType:     q.path == pathTyping,
+			AsYouType:     isTyping,
+			// A hybrid search fills a page with similar records, which are no matches.
+			Retrieval: &granaryv1.RetrievalConfig{Mode: granaryv1.SearchMode_SEARCH_MODE_KEYWORD.Enum()},
 		})
 		for _, hit := range res.GetHits() {
 			titles = append(titles, hit.GetDisplayName()) // generated IDs may differ between releases

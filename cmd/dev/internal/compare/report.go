@@ -21,7 +21,7 @@ const (
 )
 
 var sectionTitles = [...]string{
-	lostWords:   "Documents and imports that lose words",
+	lostWords:   "Documents that lose words",
 	lostRows:    "Tables that lose rows",
 	lostSums:    "Columns that lose their sum",
 	lostHits:    "Queries that lose hits",
@@ -61,6 +61,7 @@ const (
 // Report is the result of a comparison.
 type Report struct {
 	lines    [len(sectionTitles)][]string
+	findings [len(sectionTitles)]int
 	compared [len(sectionTitles)]int
 	timings  [len(pathNames)]timing
 }
@@ -72,6 +73,7 @@ type timing struct {
 }
 
 func (r *Report) add(to section, subject, format string, args ...any) {
+	r.findings[to]++
 	text := subject + ": " + fmt.Sprintf(format, args...)
 	r.lines[to] = append(r.lines[to], strings.Join(strings.Fields(text), " "))
 }
@@ -90,11 +92,22 @@ func (r *Report) addLost(to section, subject string, lost []string, total int) {
 	r.add(to, subject, "%d of %d: %s", len(lost), total, strings.Join(examples, ", "))
 }
 
+// summarize keeps only some of the lines that compare adds, so that one change does not bury the others.
+func (r *Report) summarize(in section, subject string, compare func()) {
+	start := len(r.lines[in])
+	compare()
+
+	if added := r.lines[in][start:]; len(added) > maxExamples {
+		r.lines[in] = append(r.lines[in][:start], sampling.Spread(added, maxExamples)...)
+		r.lines[in] = append(r.lines[in], fmt.Sprintf("%s: %d more", subject, len(added)-maxExamples))
+	}
+}
+
 // String returns the report as Markdown.
 func (r *Report) String() string {
 	var out strings.Builder
 	for s, title := range sectionTitles {
-		fmt.Fprintf(&out, "## %s: %d", title, len(r.lines[s]))
+		fmt.Fprintf(&out, "## %s: %d", title, r.findings[s])
 		if section(s) < newFailures {
 			fmt.Fprintf(&out, " of %d", r.compared[s])
 		}

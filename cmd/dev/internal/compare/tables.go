@@ -47,6 +47,11 @@ func readTables(ctx context.Context, server *devserver.Client, of *granaryv1.Lis
 		described = append(described, more.GetTables()...)
 	}
 
+	// These are other views of the same rows.
+	described = slices.DeleteFunc(described, func(t *granaryv1.Table) bool {
+		return t.GetName() == "documents" || strings.HasSuffix(t.GetName(), "/transposed")
+	})
+
 	tables := make([]table, len(described))
 	for i := range described {
 		tables[i].Table = described[i]
