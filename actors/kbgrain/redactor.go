@@ -51,7 +51,10 @@ func (r *redactor) redact(docs []*kb.Document, done func(error)) {
 			done(err)
 			return
 		}
-		r.tasks.run(func(ctx context.Context) error { return r.cfg.Redactor.Redact(ctx, fence, first, deleted) }, finish)
+		r.tasks.run(
+			func(ctx context.Context) error { return r.cfg.Redactor.Redact(ctx, fence, first, deleted) },
+			finish,
+		)
 	})
 }
 

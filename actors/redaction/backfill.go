@@ -24,7 +24,7 @@ const WakeBackfill = "redaction"
 
 const (
 	// The progress belongs to no tenant. A backup of an earlier release lacks it, so its restore is redacted too.
-	progressTenant = ":cluster"
+	progressTenant = storeapi.StoreKeys
 	progressKey    = "redaction"
 	progressTTL    = 10 * 365 * 24 * time.Hour
 
@@ -81,7 +81,8 @@ func (b Backfill) Run(ctx context.Context) {
 // resume continues the backfill if it is this node's. Two nodes that both think so only waste time.
 func (b Backfill) resume(ctx context.Context) (done bool, err error) {
 	at, err := b.loadProgress(ctx)
-	_, isOurs := b.Core.Owner.Claim(storeapi.Identity{Kind: grain.KindTenant, Tenant: progressTenant, ID: progressTenant})
+	placedLike := storeapi.Identity{Kind: grain.KindTenant, Tenant: progressTenant, ID: progressTenant}
+	_, isOurs := b.Core.Owner.Claim(placedLike)
 	if err != nil || at.Done || !isOurs {
 		return at.Done, err
 	}
@@ -127,14 +128,16 @@ func (b Backfill) redactGrain(ctx context.Context, owner storeapi.Owner) (int, e
 			deleted[event.Subject(e.Data)] = e.Seq
 		}
 	})
-	if err == nil && len(deleted) > 0 {
-		err = b.Redactor.redact(ctx, id, deleted, journal)
-	}
 
 	// A tenant's snapshot describes no files. A long journal gets its index now, so that no erasure has to build it.
 	isLong := journal.last-journal.after > pageEvents
 	if err == nil && id.Kind == grain.KindKB && (len(deleted) > 0 || isLong) {
 		err = b.wake(ctx, id)
+	}
+
+	// After that snapshot, no load replays the redacted events.
+	if err == nil && len(deleted) > 0 {
+		err = b.Redactor.redact(ctx, id, deleted, journal)
 	}
 	return len(deleted), err
 }

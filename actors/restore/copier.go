@@ -64,6 +64,11 @@ func (c *copier) run(ctx context.Context) error {
 		storeapi.Chain{Seq: from.Erased, Hash: from.Anchor},
 		func(e storeapi.Event) error { return c.copyEvent(ctx, e) },
 	)
+	for _, e := range c.state.AlignOrigins(c.source) {
+		if err == nil {
+			err = c.add(c.origin(), e)
+		}
+	}
 	if err == nil {
 		err = c.reapply(ctx)
 	}

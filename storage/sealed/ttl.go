@@ -16,10 +16,15 @@ func (s *Store) PutEntry(ctx context.Context, tenant, key string, value []byte, 
 	if tenant == "" {
 		return s.Inner.PutEntry(ctx, tenant, key, value, ttl) // returns the validation error
 	}
-	k, err := s.keysForWrite(ctx, tenant)
-	if err != nil {
-		return err
+
+	var err error
+	k := s.storeKeys // for the store's own entries
+	if tenant != storeapi.StoreKeys {
+		if k, err = s.keysForWrite(ctx, tenant); err != nil {
+			return err
+		}
 	}
+
 	if value, err = s.seal(k, value, true, ttlEntryAAD(tenant, key)); err != nil {
 		return err
 	}

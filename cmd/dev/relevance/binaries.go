@@ -36,7 +36,11 @@ func compareBinaries(ctx context.Context, o options) error {
 		return fmt.Errorf("%s holds no files that the flags select", o.folder)
 	}
 
-	report, err := binaries.Run(ctx, binaries.Options{Old: o.old, New: o.granary, Config: o.config, Progress: os.Stderr}, in)
+	report, err := binaries.Run(
+		ctx,
+		binaries.Options{Old: o.old, New: o.granary, Config: o.config, Progress: os.Stderr},
+		in,
+	)
 	if err == nil {
 		_, err = io.WriteString(os.Stdout, report.String())
 	}

@@ -174,8 +174,17 @@ func (m *machine) check(*rapid.T) {
 func (m *machine) checkRedaction() {
 	every := 1 + m.k.Revision()%3
 	redacted := m.foldRedacting(func(seq int64) bool { return seq%every == 0 })
+	aligned := make(map[string]string)
+	for _, e := range redacted.AlignOrigins(m.k) {
+		aligned[kb.Subject(e)] = e.(*kb.DocumentUpdated).Origin
+	}
+
 	for d := range m.k.Documents.All {
-		if got := redacted.Document(d.ID); d.State != kb.StateDeleting && !reflect.DeepEqual(got, d) {
+		got := new(*redacted.Document(d.ID))
+		if origin, isAligned := aligned[d.ID]; isAligned {
+			got.Origin = origin
+		}
+		if d.State != kb.StateDeleting && !reflect.DeepEqual(got, d) {
 			m.Fatalf("after a redaction, %s folds to %s", image(m, d), image(m, got))
 		}
 	}

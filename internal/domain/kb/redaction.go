@@ -13,7 +13,8 @@ import (
 // see its events: IDs, versions, sizes and access rules.
 
 // Redact removes from an event what describes its document. Any mix of redacted and original events of an erased
-// document folds to the same state of all other documents, so a redaction need not be atomic.
+// document folds to the same state of all other documents, so a redaction need not be atomic. The one exception is
+// for [KB.AlignOrigins].
 func Redact(e Event) {
 	switch e := e.(type) {
 	case *DocumentAdded:
@@ -44,6 +45,18 @@ func Redact(e Event) {
 	case *DocumentSynced:
 		e.Item = e.Item.redacted()
 	}
+}
+
+// AlignOrigins decides to give a fold of a redacted journal the origins of the original state. A URL becomes the origin
+// of its document only if no other has it, and a redacted document no longer shows that it had.
+func (k *KB) AlignOrigins(original *KB) (events []Event) {
+	for d := range original.Documents.All {
+		folded := k.Document(d.ID)
+		if d.State != StateDeleting && folded != nil && folded.Origin != d.Origin {
+			events = append(events, &DocumentUpdated{ID: d.ID, Description: d.description()})
+		}
+	}
+	return events
 }
 
 // IsDeleted reports whether the document that had an ID at a revision was deleted since. The view must not be older
