@@ -3,6 +3,7 @@ package ingest
 import (
 	"cmp"
 	"context"
+	"strings"
 	"time"
 
 	"granary.dev/granary/actors/internal/storeio"
@@ -15,6 +16,7 @@ import (
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/chunk"
+	"granary.dev/granary/internal/pipeline/frontmatter"
 	"granary.dev/granary/internal/pipeline/markdown"
 	"granary.dev/granary/internal/tracing"
 )
@@ -80,10 +82,17 @@ func endSourceSpan(span tracing.Span, start time.Time, failure string) {
 }
 
 func frontMatterOf(parsed *pipeline.Parsed) kb.FrontMatter {
-	if parsed.MediaType != "text/markdown" {
-		return kb.FrontMatter{}
+	if parsed.MediaType == "text/markdown" {
+		return kb.FrontMatter{Texts: parsed.Metadata, Literals: parsed.MetadataLiterals}
 	}
-	return kb.FrontMatter{Texts: parsed.Metadata, Literals: parsed.MetadataLiterals}
+
+	marks := make(map[string]string)
+	for key, text := range parsed.Metadata {
+		if name, isMark := strings.CutPrefix(key, frontmatter.MarkPrefix); isMark {
+			marks[name] = text
+		}
+	}
+	return kb.FrontMatter{Texts: marks, Literals: marks} // true and false are their own literals
 }
 
 // storedChunks returns the chunks that an earlier run stored.

@@ -66,7 +66,7 @@ func End(src string) int {
 func Read(src string) Block {
 	end := End(src)
 	if end == 0 {
-		return marksOnly(misplacedBlock(src))
+		return marksOnly(misplacedMarks(src))
 	}
 
 	body := strings.ReplaceAll(src[strings.Index(src, "\n")+1:end-len("---")], "\r\n", "\n")
@@ -80,7 +80,7 @@ func Read(src string) Block {
 		entries = salvage(body)
 	}
 	if len(entries) == 0 { // text between two rules
-		return marksOnly(body)
+		return marksOnly(withDraftMarks(nil, body))
 	}
 
 	block := Block{End: end, Fields: fieldsOf(entries)}

@@ -87,7 +87,7 @@ var looseEntry = regexp.MustCompile(`^\s*["']?(\w+)["']?\s*[:=]\s*["']?(\w+)["']
 // withDraftMarks sets the fields by which an unreadable block may mark a draft.
 func withDraftMarks(fields []Field, body string) []Field {
 	for part := range strings.FieldsFuncSeq(body, func(r rune) bool { return strings.ContainsRune("\n,{}", r) }) {
-		match := looseEntry.FindStringSubmatch(part)
+		match := looseEntry.FindStringSubmatch(strings.Join(strings.Fields(part), " ")) // also no-break spaces
 		if match == nil {
 			continue
 		}
@@ -107,8 +107,8 @@ func withDraftMarks(fields []Field, body string) []Field {
 }
 
 // marksOnly returns the block for a text that stays part of the document, but may be meant as front matter.
-func marksOnly(text string) Block {
-	block := Block{Fields: withDraftMarks(nil, text)}
+func marksOnly(marks []Field) Block {
+	block := Block{Fields: marks}
 	if len(block.Fields) > 0 {
 		block.Warning = "the top of the file is not valid YAML or TOML front matter; only its mark as a draft was read"
 	}
@@ -118,9 +118,8 @@ func marksOnly(text string) Block {
 // blockEnd matches a closing line, or the code that an unclosed block must not reach into.
 var blockEnd = regexp.MustCompile("(?m)^(?:--|\\+\\+|\\}|```|~~~)|\\}\\s*\n\\s*\n")
 
-// misplacedBlock returns what looks like front matter that follows blank lines, is not closed, or is JSON.
-func misplacedBlock(src string) string {
-	top := strings.TrimSpace(src[:min(len(src), maxParsedBytes)])
+// misplacedBlock returns what looks like front matter that is not closed, or is JSON.
+func misplacedBlock(top string) string {
 	isJSON := strings.HasPrefix(top, "{") && strings.HasPrefix(strings.TrimSpace(top[1:]), `"`)
 	if !isJSON && !strings.HasPrefix(top, "---") && !strings.HasPrefix(top, "+++") {
 		return ""

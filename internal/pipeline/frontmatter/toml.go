@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/pelletier/go-toml/v2/unstable"
+
+	"granary.dev/granary/internal/domain/draftmark"
 )
 
 // maxTableBytes bounds the name of a table, which each of its keys repeats.
@@ -44,13 +46,23 @@ func parseTOML(body string) ([]entry, error) {
 		}
 
 		isIndented := offset > 0 && body[offset-1] != '\n'
-		keepsName := !isIndented && (v.kind == kindList || !topLevel[strings.ToLower(name)])
+		keepsName := !isIndented && (v.kind == kindList || !topLevel[strings.ToLower(name)]) &&
+			!marksOtherDraft(table, name, v)
 		if keepsName {
 			entries = append(entries, entry{name: name, value: v})
 		}
 		byPath = append(byPath, entry{name: table + name, value: v, isRepetition: keepsName})
 	}
 	return append(entries, byPath...), p.Error()
+}
+
+// marksOtherDraft reports whether an entry says that the subject of its table is a draft, and not the page. Zola and
+// Hugo have a page's own fields in extra and params. "draft = true" is taken for the page's in any table, because a
+// line that is added at the end of a block lands in the last one.
+func marksOtherDraft(table, name string, v value) bool {
+	mark, _ := draftmark.Named(name)
+	isOfPage := strings.EqualFold(table, "extra.") || strings.EqualFold(table, "params.")
+	return mark.Name == "status" && mark.Matches(v.text) && !isOfPage
 }
 
 // tomlKey returns the dotted key of a table or an entry, and where it begins.

@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/frontmatter"
 	"granary.dev/granary/internal/pipeline/parse/core"
 	"granary.dev/granary/internal/pipeline/parse/mail"
 	"granary.dev/granary/internal/pipeline/parse/textdoc"
@@ -70,6 +71,12 @@ func (p *Parser) IsShortText(ctx context.Context, in Input) bool {
 		slices.ContainsFunc(text, func(b byte) bool { return b < '\t' }) {
 		return false // checked first, because detecting a binary format already parses it
 	}
+
+	hasFence := bytes.Contains(text, []byte("---")) || bytes.Contains(text, []byte("+++"))
+	if hasFence && frontmatter.HasBlock(core.DecodeText(text, "utf-8").Text) {
+		return false // a library parses it
+	}
+
 	k, err := detect(&core.Job{
 		Ctx:           ctx,
 		In:            in,

@@ -80,6 +80,9 @@ func (p *Parser) Parse(ctx context.Context, in Input) (out *pipeline.Parsed, err
 			out, err = j.Run(k)
 		}
 	}
+	if err == nil {
+		err = addDraftMarks(j, k, out)
+	}
 	if err != nil {
 		// A parser that the context interrupted may report only a symptom of that.
 		if ctxErr := j.CheckContext(); ctxErr != nil {
