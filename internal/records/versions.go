@@ -1,10 +1,13 @@
 package records
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
+	"granary.dev/granary/internal/domain/dotted"
 	"granary.dev/granary/internal/pipeline/sheet"
 )
 
@@ -15,11 +18,8 @@ var (
 	furtherParts = regexp.MustCompile(`^\d+\.\d{1,2}(\.(\d{1,2}|x)\b|-?(alpha|beta|rc|dev|pre))|^v\d+\.\d`)
 	paddedPart   = regexp.MustCompile(`^\d+\.0\d+$`) // as in 3.05 or 3.00
 	trailingZero = regexp.MustCompile(`^-?\d+\.\d*0$`)
-
-	versionName = regexp.MustCompile(
-		`(version|release|revision|firmware|chapter|clause|^section|^ver|^rev)(no|number)?$`,
-	)
-	amountName = regexp.MustCompile(`price|cost|amount|total|fee|rate|rating|score|weight|conversion`)
+	shortPart    = regexp.MustCompile(`^\d+\.\d$`)
+	roundPart    = regexp.MustCompile(`^\d+\.([3-9]0|75|95|99)$`)
 )
 
 // findVersion returns a cell which shows that a column of numbers has versions, or "".
@@ -33,9 +33,9 @@ func findVersion(name string, cells []sheet.Cell) string {
 	}
 
 	switch name = fold(name); {
-	case first(twoParts) == "" || amountName.MatchString(name):
+	case first(twoParts) == "" || dotted.NamesAmount(name):
 		return ""
-	case versionName.MatchString(name):
+	case dotted.NamesVersion(name):
 		return first(twoParts)
 	case first(paddedPart) != "":
 		return ""
@@ -43,17 +43,36 @@ func findVersion(name string, cells []sheet.Cell) string {
 		return first(furtherParts)
 	}
 
-	// A program writes one number in one way.
-	written := make(map[string]bool, len(cells))
+	return findUnevenZero(cells)
+}
+
+// findUnevenZero returns a cell such as 3.10 in a column that also has 3.8. A program would write 3.80 or 3.1. People
+// are less consistent, so it returns "" if another cell looks like an amount.
+func findUnevenZero(cells []sheet.Cell) (version string) {
+	written, hasShortPart := make(map[string]bool, len(cells)), false
 	for _, c := range cells {
 		written[c.Text] = true
+		hasShortPart = hasShortPart || shortPart.MatchString(c.Text)
 	}
+
 	for _, c := range cells {
-		if trailingZero.MatchString(c.Text) && written[strings.TrimRight(c.Text, "0")] {
-			return c.Text
+		hasTwin := hasTrailingZero(c) && written[strings.TrimRight(c.Text, "0")]
+		isCounted := written[previousVersion(c.Text)] // 2.50 is a likely version only after 2.49
+		switch {
+		case hasTwin, hasShortPart && hasTrailingZero(c) && (isCounted || strings.HasSuffix(c.Text, ".10")):
+			version = cmp.Or(version, c.Text)
+		case roundPart.MatchString(c.Text) && !isCounted:
+			return ""
 		}
 	}
-	return ""
+	return version
+}
+
+// previousVersion returns 2.49 for 2.50.
+func previousVersion(text string) string {
+	major, minor, _ := strings.Cut(text, ".")
+	n, _ := strconv.Atoi(minor)
+	return major + "." + strconv.Itoa(n-1)
 }
 
 func hasTrailingZero(c sheet.Cell) bool { return trailingZero.MatchString(c.Text) }

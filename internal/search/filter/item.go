@@ -43,10 +43,10 @@ func (c *itemCondition) Locate(p Position) int {
 	return c.locate(p)
 }
 
-// newRange returns the condition of RANGE. Two comparisons with AND could be met by different items of a list.
-func newRange(key, from, to string) Node {
+// rangeNode returns the condition of RANGE. Two comparisons with AND could be met by different items of a list.
+func (e effect) rangeNode(key, from, to string) Node {
 	low, high := newMetadataComparison(key, opGreaterEqual, from), newMetadataComparison(key, opLess, to)
-	return &itemCondition{
+	within := &itemCondition{
 		field: Field{KindMetadata, key},
 		match: func(value string, typ kb.ValueType, inList bool) bool {
 			return low.MatchValue(value, typ, inList) && high.MatchValue(value, typ, inList)
@@ -59,6 +59,7 @@ func newRange(key, from, to string) Node {
 			return 0
 		},
 	}
+	return e.withVersionOrder(within, low, high)
 }
 
 // newAnySpelling returns the condition of IS.

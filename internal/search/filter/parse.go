@@ -206,7 +206,7 @@ func (p *parser) bounds(key string, op lexeme) (Node, error) {
 	}
 
 	p.keys = append(p.keys, key)
-	return newRange(key, bounds[0], bounds[1]), nil
+	return p.effect.rangeNode(key, bounds[0], bounds[1]), nil
 }
 
 // atQuote reports whether a string follows without a space.
@@ -309,7 +309,7 @@ func (p *parser) compare(f Kind, key string, op lexeme) (Node, error) {
 		n = newAnySpelling(Field{f, key}, value)
 	case f == KindMetadata:
 		m := newMetadataComparison(key, o, value)
-		n = effect.withOtherReadings(effect.metadataNode(m), m)
+		n = effect.withOtherReadings(effect.withVersionOrder(effect.metadataNode(m), m), m)
 	case f < KindVersion:
 		n = effect.textNode(&textComparison{field: f, op: o, value: value, like: newPattern(value)})
 	case o == opHas:

@@ -35,6 +35,16 @@ func TestARestrictionHidesEveryReadingOfAValue_M7(t *testing.T) {
 		{"internal", "true", kb.ValueBoolean, `NOT metadata.internal = "TRUE"`, true},
 		{"release", "2.0", 0, `NOT metadata.release = 2`, true},
 		{"release", "1.1", 0, `NOT metadata.release = "1.10"`, false},
+
+		// Versions and decimal numbers.
+		{"version", "1.10", 0, `metadata.version <= "1.2"`, true},
+		{"version", "1.10.1", 0, `NOT metadata.version > 1.2`, true},
+		{"version", "1.10", 0, `metadata.version RANGE [1, 1.2]`, true},
+		{"version", "1.1", 0, `metadata.version <= "1.2"`, false},
+		{"version", `["1.1","1.10"]`, kb.ValueList, `metadata.version <= "1.2"`, false},
+		{"front_matter.version", "1.11", kb.ValueNumber, `metadata.front_matter.version <= 1.2`, true},
+		{"price", "1.10", 0, `metadata.price <= 1.2`, false},
+		{"gap", "1.15", kb.ValueNumber, `metadata.gap <= 1.2`, false},
 	} {
 		doc := filter.Document{Metadata: []filter.Entry{{Key: c.key, Value: c.value, Type: c.typ}}}
 		f, err := filter.ParseRestriction(c.restriction)
