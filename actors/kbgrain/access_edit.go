@@ -44,7 +44,7 @@ func editConnectorRule(b *base, id string, edit *kb.RuleEdit) (rule *kb.AccessRu
 	if err != nil {
 		return nil, nil, err
 	}
-	if rule, warnings, err = edit.Apply(pathAccessEdit, s.Access); err != nil {
+	if rule, warnings, err = warnIfClosed(edit.Apply(pathAccessEdit, s.Access)); err != nil {
 		return nil, nil, err
 	}
 
@@ -62,5 +62,13 @@ func editNamedRule(b *base, r *granaryv1.SetAccessRuleRequest) (*kb.AccessRule, 
 	if err != nil {
 		return nil, nil, err
 	}
-	return wire.RuleEditOf(b.cfg.Format(), r.GetEdit()).Apply("edit", rule)
+	return warnIfClosed(wire.RuleEditOf(b.cfg.Format(), r.GetEdit()).Apply("edit", rule))
+}
+
+// warnIfClosed adds a warning to the result of an edit that leaves an allow list empty.
+func warnIfClosed(rule *kb.AccessRule, warnings []string, err error) (*kb.AccessRule, []string, error) {
+	if err == nil && slices.ContainsFunc(rule.Allow, func(list []string) bool { return len(list) == 0 }) {
+		warnings = append(warnings, "An allow list is now empty, so the rule admits nobody.")
+	}
+	return rule, warnings, err
 }

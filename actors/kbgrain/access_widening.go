@@ -21,6 +21,8 @@ func reviewWidening(b *base, m *nodev1.KnowledgeBaseCall, d *decision) error {
 		return nil
 	}
 
+	d.warnAll(describeMissedMembers(b.kb, slices.Concat(d.leading, d.events)))
+
 	var ways []string
 	if w := b.kb.Access.Widening(slices.Concat(d.leading, d.events)); len(w.Principals) > 0 {
 		// Only of many records does the caller not know which it is. Otherwise all files of a folder get the same

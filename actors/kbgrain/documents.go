@@ -279,7 +279,7 @@ func (g *kbGrain) decideUpdateDocument(m *nodev1.KnowledgeBaseCall) (decision, e
 
 	var warnings []string
 	if edit != nil {
-		q.Access, warnings, err = edit.ApplyToDocument(pathAccessEdit, stored)
+		q.Access, warnings, err = warnIfClosed(edit.ApplyToDocument(pathAccessEdit, stored))
 	} else if slices.Contains(paths, pathAccess) {
 		q.Access, err = wire.AccessRuleOf(g.cfg.Format(), "document.access", d.GetAccess())
 	}

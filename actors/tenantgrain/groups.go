@@ -43,10 +43,18 @@ func (g *tenantGrain) changeGroup(c grain.Call, h *nodev1.Header, op *nodev1.Ten
 }
 
 func (g *tenantGrain) deleteGroup(c grain.Call, h *nodev1.Header, op *nodev1.TenantCall_DeleteGroup) {
+	id := op.DeleteGroup.GetGroup()
 	g.execute(c, h, command{
 		reply: doneReply,
-		rule:  func() ([]kb.Event, error) { return g.tenant.DeleteGroup(op.DeleteGroup.GetGroup()), nil },
-		warn:  warnIfUnmatched("Nothing was deleted: the directory has no group %q.", op.DeleteGroup.GetGroup()),
+		rule:  func() ([]kb.Event, error) { return g.tenant.DeleteGroup(id), nil },
+		warn: func(events []kb.Event) []string {
+			// The rules are in the knowledge bases, so the tenant cannot tell whether one denies the group.
+			if g.tenant.CountMembers(id) > 0 {
+				return warningf("This change may widen access: rules that deny %q no longer exclude its members.",
+					kb.GroupPrefix+id)
+			}
+			return warnIfUnmatched("Nothing was deleted: the directory has no group %q.", id)(events)
+		},
 	})
 }
 

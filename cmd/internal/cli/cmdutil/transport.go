@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,7 +25,7 @@ type Transport struct {
 	probeURL   string
 	// reached is set by the first response.
 	reached atomic.Bool
-	// warned is set by the first response that has a warning.
+	// warned is set by the first response that has a warning, except one about the effect of a change.
 	warned   atomic.Bool
 	warnings *Warnings
 
@@ -74,7 +75,9 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 
 	for _, warning := range client.ParseWarnings(res.Header) {
-		t.warned.Store(true)
+		if !strings.Contains(warning, "may widen access") {
+			t.warned.Store(true)
+		}
 		t.warnings.Printf("%s", warning)
 	}
 	return res, nil

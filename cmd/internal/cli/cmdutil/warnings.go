@@ -32,7 +32,7 @@ func (w *Warnings) Printf(format string, args ...any) {
 	}
 }
 
-// PrintRemoval confirms a revocation or deletion whose response is empty. The server warns of such a call only if
+// PrintRemoval confirms a revocation or deletion whose response is empty. The server warns of such a call if
 // it matched nothing, and then there is nothing to confirm.
 func (s *Session) PrintRemoval(out *output.Printer, format string, args ...any) {
 	if !s.Transport.warned.Load() {
