@@ -14,31 +14,28 @@ import (
 // A restored connector gets the restrictions that its rule has gained since the backup. Otherwise its next run would show
 // new items to its former readers.
 
-// narrowedConnectors returns the connectors that have lost readers, with rules that admit only those of both states.
-func narrowedConnectors(older, newer *kb.KB) (narrowed []kb.Connector) {
-	for _, s := range older.Connectors.All() {
-		now := newer.Connectors.Get(s.ID)
-		if now == nil {
-			continue
-		}
-
-		changed := *s
-		changed.Access = older.Access.Policy().Narrow(s.Access, newer.Access.Policy().Resolve(now.Access))
-		if changed.Access != nil {
-			narrowed = append(narrowed, changed)
-		}
+// compareConnector is compare for a restored connector.
+func (c *ruleComparison) compareConnector(s *kb.Connector) *lostReaders {
+	now := c.newer.Connectors.Get(s.ID)
+	if now == nil {
+		return nil
 	}
-	return narrowed
+	return c.compare(s.Access, now.Access)
 }
 
 // keepConnectorRules narrows the connectors of the copy as in the present knowledge base.
-func (c *copier) keepConnectorRules(present *kb.KB) error {
-	for _, s := range narrowedConnectors(c.state, present) {
-		if !c.withhold(wire.ConnectorName(c.from.ID, s.ID) + "/access") {
+func (c *copier) keepConnectorRules(rules *ruleComparison) error {
+	for _, s := range c.state.Connectors.All() {
+		changed, lost := *s, rules.compareConnector(s)
+		changed.Access = c.chooseRule(wire.ConnectorName(c.from.ID, s.ID)+accessSuffix, lost)
+		if changed.Access == nil {
 			continue
 		}
 
-		events, err := c.state.Connectors.Update(s)
+		events, err := c.state.Connectors.Update(changed)
+		if changed.Access == lost.ifBroughtBack { // its documents leave the named rule with it
+			events = append(events, c.state.RestrictConnector(s.ID, changed.Access, kb.Narrowing{})...)
+		}
 		for i := 0; err == nil && i < len(events); i++ {
 			err = c.add(c.origin(), events[i])
 		}
@@ -50,16 +47,29 @@ func (c *copier) keepConnectorRules(present *kb.KB) error {
 }
 
 // replayConnectorRules narrows the connectors as in a newer backup.
-func (r replayer) replayConnectorRules(ctx context.Context, present, newer *kb.KB) {
-	for _, s := range narrowedConnectors(present, newer) {
-		name := wire.ConnectorName(present.ID(), s.ID)
-		rule := wire.AccessRuleProto(&kb.AccessRule{Allow: s.Access.Allow, Deny: s.Access.Deny})
-		update := &granaryv1.UpdateConnectorRequest{
-			Connector:  &granaryv1.Connector{Name: name, Access: rule},
-			UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"access"}},
+func (r replayer) replayConnectorRules(ctx context.Context, rules *ruleComparison) error {
+	present := rules.restored
+	for _, s := range present.Connectors.All() {
+		name, lost := wire.ConnectorName(present.ID(), s.ID), rules.compareConnector(s)
+		r.replayRule(ctx, present.ID(), name, lost, setConnectorRuleCall)
+		if lost == nil || lost.ifBroughtBack == nil || !r.bringsBack(r.fullName(name+accessSuffix)) {
+			continue
 		}
 
-		call := &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_UpdateConnector{UpdateConnector: update}}
-		r.repeatInKnowledgeBase(ctx, present.ID(), name+"/access", call)
+		// The connector has left its named rule, which therefore no longer narrows its documents.
+		events := present.RestrictConnector(s.ID, lost.ifBroughtBack, kb.Narrowing{})
+		if err := applyInMemory(present, events...); err != nil {
+			return err
+		}
 	}
+	return nil
+}
+
+func setConnectorRuleCall(name string, rule *kb.AccessRule) *nodev1.KnowledgeBaseCall {
+	lists := wire.AccessRuleProto(&kb.AccessRule{Allow: rule.Allow, Deny: rule.Deny})
+	update := &granaryv1.UpdateConnectorRequest{
+		Connector:  &granaryv1.Connector{Name: name, Access: lists},
+		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"access"}},
+	}
+	return &nodev1.KnowledgeBaseCall{Operation: &nodev1.KnowledgeBaseCall_UpdateConnector{UpdateConnector: update}}
 }

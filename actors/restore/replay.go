@@ -53,9 +53,14 @@ func Replay(ctx context.Context, cfg ReplayConfig) *granaryv1.RestoreBackupRespo
 	return r.result
 }
 
+// fullName returns the name under which an item of the tenant is listed.
+func (r replayer) fullName(item string) string {
+	return strings.TrimSuffix(r.result.GetTenant()+"/"+item, "/")
+}
+
 // repeat lists an item of the tenant and changes it, unless the operator wants it back.
 func (r replayer) repeat(item string, change func() error) {
-	name := strings.TrimSuffix(r.result.GetTenant()+"/"+item, "/")
+	name := r.fullName(item)
 	if !r.withhold(name) || r.cfg.DryRun {
 		return
 	}

@@ -63,6 +63,16 @@ func (r replayer) replayKnowledgeBase(ctx context.Context, name string, hasRecei
 		r.replayMetadata(ctx, present, metadata)
 	}
 
+	var rules *ruleComparison
+	if newer != nil {
+		if rules, err = r.replayNamedRules(ctx, present, newer); err != nil {
+			return err
+		}
+		if err := r.replayConnectorRules(ctx, rules); err != nil {
+			return err
+		}
+	}
+
 	for d := range present.Documents.All {
 		item := wire.DocumentName(name, d.ID)
 		switch {
@@ -70,10 +80,8 @@ func (r replayer) replayKnowledgeBase(ctx context.Context, name string, hasRecei
 		case !r.erased[item].Before(d.Created):
 			r.repeatInKnowledgeBase(ctx, name, item, deleteDocumentCall(item))
 		case newer == nil || d.Created.After(last): // the latter was added after the restore
-		case newer.Document(d.ID) != nil:
-			if rule := narrowedRule(present, d, newer, newer.Document(d.ID)); rule != nil {
-				r.repeatInKnowledgeBase(ctx, name, item+"/access", setRuleCall(item, rule))
-			}
+		default:
+			r.replayDocumentRule(ctx, rules, d)
 		}
 	}
 
@@ -84,7 +92,6 @@ func (r replayer) replayKnowledgeBase(ctx context.Context, name string, hasRecei
 		return nil
 	}
 
-	r.replayConnectorRules(ctx, present, newer)
 	r.replayHiddenFields(ctx, present, newer)
 	err = r.deleteDrafts(ctx, name, lastAdded)
 	for _, seq := range feedback {

@@ -125,6 +125,8 @@ func (c *copier) reapply(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
+	var rules *ruleComparison
 	if present == nil {
 		c.warn(
 			"The original knowledge base %s no longer exists here, so changes of access rules and metadata since the backup are not known. Set them again.",
@@ -132,7 +134,10 @@ func (c *copier) reapply(ctx context.Context) error {
 		)
 	} else {
 		c.warnOfOmittedMetadata(c.source, present, metadata)
-		if err := c.keepConnectorRules(present); err != nil {
+		if rules, err = c.keepNamedRules(present); err != nil {
+			return err
+		}
+		if err := c.keepConnectorRules(rules); err != nil {
 			return err
 		}
 		if err := c.keepFieldsHidden(present); err != nil {
@@ -141,7 +146,7 @@ func (c *copier) reapply(ctx context.Context) error {
 	}
 	origin := c.origin()
 	for d := range c.source.Documents.All { // members of archives have receipts and rules of their own
-		if e := c.changeSince(c.state.Document(d.ID), present); e != nil {
+		if e := c.changeSince(c.state.Document(d.ID), rules); e != nil {
 			err = c.add(origin, e)
 		}
 		if is, ok := metadata[d.ID]; ok && err == nil && c.state.Document(d.ID).State != kb.StateDeleting &&
@@ -158,9 +163,9 @@ func (c *copier) reapply(ctx context.Context) error {
 	return nil
 }
 
-// changeSince returns the event that repeats a document's erasure or loss of readers, or nil. present is nil if the
+// changeSince returns the event that repeats a document's erasure or loss of readers, or nil. rules is nil if the
 // knowledge base no longer exists.
-func (c *copier) changeSince(d *kb.Document, present *kb.KB) kb.Event {
+func (c *copier) changeSince(d *kb.Document, rules *ruleComparison) kb.Event {
 	name := wire.DocumentName(c.from.ID, d.ID)
 	if d.State == kb.StateDeleting {
 		return nil
@@ -169,28 +174,12 @@ func (c *copier) changeSince(d *kb.Document, present *kb.KB) kb.Event {
 		return &kb.DocumentDeleteRequested{ID: d.ID, By: c.Header.GetPrincipal()}
 	}
 
-	if present == nil {
+	if rules == nil {
 		return nil
 	}
-	now := present.Document(d.ID)
-	if now == nil {
-		return nil
-	}
-	rule := narrowedRule(c.state, d, present, now)
-	if rule == nil || !c.withhold(name+"/access") {
+	rule := c.chooseRule(name+accessSuffix, rules.compareDocument(d))
+	if rule == nil {
 		return nil
 	}
 	return &kb.DocumentAccessChanged{ID: d.ID, Access: rule}
-}
-
-// narrowedRule returns the rule that admits only the readers of a document in both states, or nil if it has lost none.
-func narrowedRule(older *kb.KB, before *kb.Document, newer *kb.KB, now *kb.Document) *kb.AccessRule {
-	if before.Source.File != "" {
-		return nil
-	}
-	version := before.Version // a wider rule that came with a later version does not open this one
-	if before.Live != nil {
-		version = before.Live.Version
-	}
-	return older.Access.Policy().Narrow(before.Access(), newer.Access.Policy().Resolve(now.AccessAt(version)))
 }

@@ -66,6 +66,14 @@ type Header struct {
 	Incremental bool `json:"incremental,omitempty"`
 	// Ledger is set if the file has only keys, journals and receipts. It cannot be restored.
 	Ledger bool `json:"ledger,omitempty"`
+	// Owner tells the files of a store from those of its restored copies. It is empty up to release 0.6.0.
+	Owner string `json:"owner,omitempty"`
+}
+
+// OwnedBy returns the header with the tag of an owner, as in [Directory].
+func (h Header) OwnedBy(owner string) Header {
+	h.Owner = ownerTag(owner)
+	return h
 }
 
 // Table is the name and the columns of the rows that follow it.

@@ -8,14 +8,17 @@ import (
 	"time"
 )
 
-// scheduledName matches the names of scheduled backups and ledgers, and captures the store's ID and the time.
-var scheduledName = regexp.MustCompile(`^` + filePrefix + `(\w+)(?:\.at)?-(\d{8}T\d{6}Z)\.`)
+// scheduledName matches the names of scheduled backups and ledgers, and captures the store's ID, the time, and a
+// ledger's owner.
+var scheduledName = regexp.MustCompile(`^` + filePrefix + `(\w+)(?:\.at)?-(\d{8}T\d{6}Z)\.(owner-\w+)?`)
 
 // A Successor is a ledger or backup that may continue the journals of an older backup. It is not verified.
 type Successor struct {
 	File
 	// IsScheduled is set if its name has the store's ID. Otherwise it may be from any store.
 	IsScheduled bool
+	// Owner is that of its [Header], or empty if unknown.
+	Owner string
 }
 
 // FindSuccessors returns the ledgers and backups in a folder that were created after a time, newest first.
@@ -34,12 +37,13 @@ func FindSuccessors(ctx context.Context, in Destination, storeID string, after t
 		}
 
 		// A scheduled file that cannot be read must not go unnoticed, so its name dates it.
-		created, err := readCreated(ctx, in, name)
+		h, err := peekHeader(ctx, in, name)
 		if err != nil && match != nil {
-			created, err = time.Parse(timeLayout, match[2])
+			h.Owner = match[3]
+			h.Created, err = time.Parse(timeLayout, match[2])
 		}
-		if err == nil && created.After(after) {
-			found = append(found, Successor{File{Name: name, Created: created}, match != nil})
+		if err == nil && h.Created.After(after) {
+			found = append(found, Successor{File{Name: name, Created: h.Created}, match != nil, h.Owner})
 		}
 	}
 
@@ -47,16 +51,16 @@ func FindSuccessors(ctx context.Context, in Destination, storeID string, after t
 	return found, ctx.Err()
 }
 
-func readCreated(ctx context.Context, in Folder, name string) (time.Time, error) {
+func peekHeader(ctx context.Context, in Folder, name string) (Header, error) {
 	body, err := in.Open(ctx, name)
 	if err != nil {
-		return time.Time{}, err
+		return Header{}, err
 	}
 	defer func() { _ = body.Close() }() // read-only
 
 	r, err := readHeader(body)
 	if err != nil {
-		return time.Time{}, err
+		return Header{}, err
 	}
-	return r.Header.Created, nil
+	return r.Header, nil
 }

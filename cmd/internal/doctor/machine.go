@@ -13,6 +13,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
 
@@ -121,6 +122,11 @@ func CheckWritable(dir string) error {
 // the directory or its nearest existing parent. It reports whether the store rejects writes for lack of space.
 func Disk(name, dir string, isFull func(dir string) bool) Check {
 	return Check{name, "directory " + dir, func(_ context.Context, r *Report) {
+		if strings.HasPrefix(dir, "~") {
+			r.Warnf("Use an absolute path, and move the files that are already there.",
+				"%s is inside the server's working directory, because only a shell expands ~", dir)
+		}
+
 		existing := dir
 		err := CheckWritable(existing)
 		for errors.Is(err, fs.ErrNotExist) && existing != filepath.Dir(existing) {

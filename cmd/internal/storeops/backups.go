@@ -103,7 +103,7 @@ func (b *Backups) Write(ctx context.Context, start backup.StartFunc) error {
 		return fmt.Errorf("a store of type %T cannot be backed up", b.Bucket.Inner)
 	}
 
-	h := b.Header
+	h := b.Header.OwnedBy(b.Bucket.ClusterID())
 	h.Created = time.Now().UTC()
 	b.awaitAuditShipping(ctx)
 

@@ -187,7 +187,7 @@ type slowDownload struct {
 }
 
 func (d slowDownload) Write(message []byte) (int, error) {
-	if bytes.Contains(response{body: message}.data(), []byte(`"`+backupformat.Tables()[1]+`"`)) {
+	if bytes.Contains(response{body: message}.data(), []byte(`"name":"`+backupformat.Tables()[1]+`"`)) {
 		if err := d.pause(); err != nil {
 			return 0, err
 		}

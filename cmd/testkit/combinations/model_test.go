@@ -46,6 +46,7 @@ func (r *reader) matches(principal string) bool {
 type rule struct {
 	id          string
 	allow, deny []string
+	also        policy // the rules by which restores have narrowed the named rule; readers must pass all
 }
 
 var (
@@ -66,6 +67,9 @@ func (r *rule) admits(who *reader) bool {
 	if who.user == publicUser {
 		return r == unruled
 	}
+	if !r.also.must(who) {
+		return false
+	}
 	return who.role == "admin" || slices.ContainsFunc(r.allow, who.matches) && !slices.ContainsFunc(r.deny, who.matches)
 }
 
@@ -73,11 +77,17 @@ func (r *rule) hasListsOf(o *rule) bool {
 	return slices.Equal(r.allow, o.allow) && slices.Equal(r.deny, o.deny)
 }
 
+// sharesListsWith is hasListsOf for any of the parts of two narrowed rules.
+func (r *rule) sharesListsWith(o *rule) bool {
+	return r.hasListsOf(o) || slices.ContainsFunc(r.also, o.sharesListsWith) ||
+		slices.ContainsFunc(o.also, r.sharesListsWith)
+}
+
 // isSameAs reports whether the server takes two rules for one. It identifies an inline rule by its lists, so the copy
 // that a restore makes of a named rule can equal another rule.
 func (r *rule) isSameAs(o *rule) bool {
 	isInline := func(r *rule) bool { return r.id == "" && r != unruled }
-	return r == o || isInline(r) && isInline(o) && r.hasListsOf(o)
+	return r == o || isInline(r) && isInline(o) && r.sharesListsWith(o)
 }
 
 func (r *rule) String() string {
@@ -115,7 +125,7 @@ func (p policy) or(rules ...*rule) policy {
 func (p policy) frozen() (out policy) {
 	for _, r := range p {
 		if r.id != "" {
-			r = &rule{allow: r.allow, deny: r.deny}
+			r = &rule{allow: r.allow, deny: r.deny, also: r.also}
 		}
 		out = append(out, r)
 	}
@@ -296,6 +306,10 @@ func (m *model) snapshot() (restore func(keepRevoked bool)) {
 		texts[t] = *t
 	}
 	return func(keepRevoked bool) {
+		if keepRevoked {
+			named.also = named.also.or(policy{m.named}.frozen()...)
+		}
+
 		present := map[*document]policy{} // any of these may narrow the restored document
 		if a := m.find(
 			archive,
@@ -311,10 +325,8 @@ func (m *model) snapshot() (restore func(keepRevoked bool)) {
 			if saved := texts[t]; saved.doc != nil {
 				if keepRevoked && docs[t.doc].current == t {
 					kept := t.access.frozen()
-					if slices.ContainsFunc(
-						kept,
-						named.hasListsOf,
-					) { // nothing was revoked, so the named rule can be widened later
+					// The document may keep the named rule, which can be widened later.
+					if slices.ContainsFunc(kept, named.sharesListsWith) {
 						kept = kept.or(m.named)
 					}
 					saved.held, saved.label = append(slices.Clip(saved.held), kept), t.label
@@ -327,6 +339,9 @@ func (m *model) snapshot() (restore func(keepRevoked bool)) {
 		m.docs = slices.DeleteFunc(order, func(d *document) bool { return !slices.Contains(m.docs, d) })
 		for _, d := range m.docs {
 			*d = docs[d]
+			if keepRevoked && slices.Contains(d.access, m.named) { // an intersection copies the narrowed lists
+				present[d] = present[d].or(policy{&named}.frozen()...)
+			}
 			d.access = d.access.or(present[d]...)
 			for _, t := range m.textsOf(d) {
 				t.narrowed = t.narrowed.or(present[d]...)

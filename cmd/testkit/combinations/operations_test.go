@@ -293,6 +293,7 @@ func (env *testEnv) changeNamedRule() {
 }
 
 func (env *testEnv) setNamedRule() {
+	env.named.also = nil
 	env.check(env.admin.Rules.SetAccessRule(env.Context(), &granaryv1.SetAccessRuleRequest{KnowledgeBase: env.kb,
 		Rule: &granaryv1.AccessRule{
 			Id:    env.named.id,

@@ -169,7 +169,11 @@ func printRestoredPart(o *output.Printer, res *granaryv1.RestoreBackupResponse, 
 		o.Printf("restored tenant %s\n", tenant)
 	}
 	for _, name := range res.GetWithheld() {
-		o.Printf("stays erased or revoked: %s\n", output.OneLine(name))
+		outcome := "stays erased or revoked"
+		if strings.HasPrefix(name, "groups/") { // it may only have gained members
+			outcome = "keeps its present members"
+		}
+		o.Printf("%s: %s\n", outcome, output.OneLine(name))
 	}
 	for _, warning := range res.GetWarnings() {
 		o.Notef("%s", output.Sanitize(warning))

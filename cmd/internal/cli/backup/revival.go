@@ -22,11 +22,19 @@ const maxItemsShown = 20
 
 var errOtherStore = backup.Invalidf("the file is from another store")
 
-// comparison says what a full restore brings back, according to a newer ledger or backup.
-type comparison struct {
+// comparedFile is a newer ledger or backup.
+type comparedFile struct {
 	Ledger  string    `json:"ledger,omitempty"` // empty if there is none
 	Written time.Time `json:"written,omitzero"`
-	Items   []string  `json:"items,omitempty"`
+}
+
+// comparison says what a full restore brings back, according to newer ledgers or backups.
+type comparison struct {
+	// The newest file that lists items, or else the newest.
+	comparedFile
+	// Earlier has the files of other copies of the store that list items too, oldest first.
+	Earlier []comparedFile `json:"earlier,omitempty"`
+	Items   []string       `json:"items,omitempty"`
 
 	// Unreadable is a still newer file of the store that could not be compared.
 	Unreadable        string `json:"unreadable,omitempty"`
@@ -41,32 +49,57 @@ type comparer struct {
 	keys    *sealed.BackupKeyring
 }
 
-// withNewest compares with the newest usable file in the backup's folder. It only warns of failures, because nothing but
-// the backup itself may stand in the way of a recovery.
+// withNewest compares with the newest usable file of each owner in the backup's folder, since a restored copy does not
+// know what its original has erased. It only warns of failures, because nothing but the backup itself may stand in the
+// way of a recovery.
 func (c comparer) withNewest(ctx context.Context) (result comparison) {
 	successors, err := backup.FindSuccessors(ctx, c.file.folder(), c.keys.StoreID(), c.summary.Created)
 	if err != nil {
 		c.out.Notef("warning: cannot search for a newer ledger: %s", output.OneLine(err.Error()))
 	}
 
+	isDone := make(map[string]bool) // by owner
 	for _, s := range successors {
+		if isDone[s.Owner] {
+			continue
+		}
+
 		file := c.file.sibling(s.Name)
 		found, err := c.with(ctx, file)
-		if err == nil || ctx.Err() != nil {
-			result.Ledger, result.Written, result.Items = found.Ledger, found.Written, found.Items
-			break
-		}
-		if errors.Is(err, errOtherStore) {
+		switch {
+		case ctx.Err() != nil:
+			return result
+		case err == nil:
+			isDone[s.Owner] = true
+			result.addEarlier(found)
+			continue
+		case errors.Is(err, errOtherStore):
+			isDone[s.Owner] = s.Owner != ""
 			continue
 		}
 
 		c.out.Notef("warning: cannot compare the backup with %s", output.OneLine(file.name+": "+err.Error()))
 		mayBeForeign := !s.IsScheduled && errors.Is(err, sealed.ErrMasterKey)
-		if !mayBeForeign && result.Unreadable == "" {
+		mayBeReplaced := s.Owner == "" && result.Ledger != ""
+		if !mayBeForeign && !mayBeReplaced && result.Unreadable == "" {
 			result.Unreadable, result.unreadableWritten = file.absolute(), s.Created
 		}
 	}
 	return result
+}
+
+// addEarlier merges the comparison with a file that is older than those so far.
+func (c *comparison) addEarlier(found comparison) {
+	switch {
+	case c.Ledger == "", len(c.Items) == 0 && len(found.Items) > 0:
+		c.comparedFile = found.comparedFile
+	case len(found.Items) > 0:
+		c.Earlier = slices.Insert(c.Earlier, 0, found.comparedFile)
+	}
+
+	c.Items = append(c.Items, found.Items...)
+	slices.Sort(c.Items)
+	c.Items = slices.Compact(c.Items)
 }
 
 // with compares with one ledger or backup.
@@ -97,7 +130,7 @@ func (c comparer) with(ctx context.Context, file backupLocation) (comparison, er
 	}
 
 	items, err := storeops.PreviewReplay(ctx, key, extract(c.file, c.summary, c.keys), extract(file, newer, keys))
-	return comparison{Ledger: file.absolute(), Written: newer.Created, Items: items}, err
+	return comparison{comparedFile: comparedFile{file.absolute(), newer.Created}, Items: items}, err
 }
 
 // revival returns what the restored store keeps until the operator decides.
@@ -106,7 +139,12 @@ func (c comparison) revival() storeapi.Revival {
 	case c.Unreadable != "":
 		return storeapi.Revival{Ledger: c.Unreadable, Written: c.unreadableWritten.UnixMicro()}
 	case len(c.Items) > 0:
-		return storeapi.Revival{Ledger: c.Ledger, Written: c.Written.UnixMicro(), Summary: countByKind(c.Items)}
+		// Only the replay of the newest file ends the warning, so that one comes last.
+		summary := []string{countByKind(c.Items)}
+		for _, f := range c.Earlier {
+			summary = append(summary, "for the changes in another copy of the store, first replay "+f.Ledger)
+		}
+		return storeapi.Revival{Ledger: c.Ledger, Written: c.Written.UnixMicro(), Summary: strings.Join(summary, "; ")}
 	}
 	return storeapi.Revival{}
 }
@@ -119,6 +157,9 @@ func (c comparison) print(out *output.Printer, isDryRun bool) {
 	} else {
 		out.Notef("compared with %s; changes after %s are unknown",
 			output.OneLine(c.Ledger), c.Written.Format(time.RFC3339))
+	}
+	for _, f := range c.Earlier {
+		out.Notef("also compared with %s, from another copy of the store", output.OneLine(f.Ledger))
 	}
 	if c.Ledger != "" && len(c.Items) == 0 {
 		out.Notef("nothing that was erased or revoked until then comes back")
@@ -140,12 +181,13 @@ func (c comparison) print(out *output.Printer, isDryRun bool) {
 
 // itemKinds names the items of a replay by their resource names without the IDs.
 var itemKinds = map[string]string{
-	"tenants":                "tenant",
-	"tenants/apiKeys":        "API key",
-	"tenants/endUsers":       "end user",
-	"tenants/files":          "file",
-	"tenants/groups":         "outdated group",
-	"tenants/knowledgeBases": "knowledge base",
+	"tenants":                                   "tenant",
+	"tenants/apiKeys":                           "API key",
+	"tenants/endUsers":                          "end user",
+	"tenants/files":                             "file",
+	"tenants/groups":                            "outdated group",
+	"tenants/knowledgeBases":                    "knowledge base",
+	"tenants/knowledgeBases/accessRules":        "wider access rule",
 	"tenants/knowledgeBases/connectors/access":  "wider access rule",
 	"tenants/knowledgeBases/documents":          "document",
 	"tenants/knowledgeBases/documents/access":   "wider access rule",
