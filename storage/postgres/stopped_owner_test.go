@@ -14,7 +14,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/testkit/testsize"
@@ -135,7 +134,6 @@ func TestE5_StoppedOwnerInATransactionDoesNotBlockTheTakeover(t *testing.T) {
 			id := storeapi.Identity{Kind: "kb", Tenant: "acme", ID: name}
 			f, _, err := s.Acquire(t.Context(), id, storeapi.Claim{Node: "old#1"})
 			check(t, err)
-			before := time.Now() // the old owner's session becomes idle after this
 			child := stopWriter(t, childTask{URL: url, Fence: f})
 			renewals := make(chan error, 1)
 			go func() { renewals <- renewWhile(t.Context(), s, idleTimeout) }()
@@ -143,9 +141,14 @@ func TestE5_StoppedOwnerInATransactionDoesNotBlockTheTakeover(t *testing.T) {
 			if check(t, err); head != 0 || next.Epoch != f.Epoch+1 {
 				t.Fatalf("acquired %+v at head %d", next, head)
 			}
-			if took := time.Since(before); took < idleTimeout {
-				t.Fatalf("the takeover took %v; the session of the old owner ends after %v", took, idleTimeout)
+
+			const inTransaction = `SELECT EXISTS (SELECT FROM pg_stat_activity WHERE pid = $1 AND backend_xid IS NOT NULL)`
+			var isOpen bool
+			check(t, queryRowOn(t.Context(), superuserPool(t, s.commits), inTransaction, []any{child.session}, &isOpen))
+			if isOpen {
+				t.Fatal("the takeover did not wait for the end of the old owner's transaction")
 			}
+
 			check(t, <-renewals, s.Append(t.Context(), next, storeapi.Batch{Events: testEvents(0, 1, "new")}))
 			if got := child.wake(t); got != "refused" {
 				t.Fatalf("the old owner, awake again: %s", got)
