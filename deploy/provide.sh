@@ -220,6 +220,24 @@ provide_whisper() {
 	export GRANARY_TEST_WHISPER=$dir
 }
 
+# The long tier checks the context window with a real Ollama and a tiny model.
+provide_ollama() {
+	[ -z "${GRANARY_TEST_OLLAMA:-}" ] || return 0
+
+	local dir=$PWD/build/ollama model=HuggingFaceTB/SmolLM2-135M-Instruct file
+	if [ ! -e "$dir/installed" ]; then
+		has micromamba || return
+		echo "setup: installing Ollama from conda-forge into build/, with $model from Hugging Face"
+		micromamba create -y -q -p "$dir" -c conda-forge 'ollama=0.24.0=cpu*' >/dev/null || return
+		for file in config.json tokenizer.json tokenizer_config.json model.safetensors; do
+			curl -fsSL --create-dirs -o "$dir/model/$file" \
+				"${HF_ENDPOINT:-https://huggingface.co}/$model/resolve/main/$file" || return
+		done
+		touch "$dir/installed"
+	fi
+	export GRANARY_TEST_OLLAMA=$dir
+}
+
 # The long tier measures vector search against Qdrant's own engine. This version is that of Qdrant 1.17.1.
 provide_qdrant_engine() {
 	[ -z "${GRANARY_TEST_QDRANT_ENGINE:-}" ] || return 0

@@ -115,7 +115,7 @@ short_tier() {
 provide_tools() {
 	. deploy/provide.sh
 	provide compiler shell_tools postgres redis prometheus browser tesseract ffmpeg root rclone connector_servers nginx sdks
-	[ -z "${GRANARY_TEST_LONG:-}" ] || provide whisper qdrant_engine keycloak
+	[ -z "${GRANARY_TEST_LONG:-}" ] || provide whisper ollama qdrant_engine keycloak
 }
 
 integration_tier() {

@@ -76,7 +76,7 @@ func (t *Set) query(ctx context.Context, in queryIn) (*Result, error) {
 	}
 
 	return &Result{
-		Text:   strings.TrimSpace(out.String()),
+		Text:   strings.Trim(out.String(), "\n"),
 		Hits:   r.GetHits(),
 		Images: t.figuresOf(ctx, r.GetHits()[:shown]),
 		Note:   strings.Join(notes(r), " "),
@@ -117,7 +117,7 @@ func passage(ctx context.Context, n int, hit *v1.Hit) string {
 	if hit.GetFigure() != nil {
 		head += ", figure"
 	}
-	return head + ", " + hitLink(ctx, hit) + "\n" + strings.TrimSpace(typedmeta.PassageOf(hit)) + "\n"
+	return head + ", " + hitLink(ctx, hit) + "\n" + strings.Trim(typedmeta.PassageOf(hit), "\n") + "\n"
 }
 
 // pageSuffix returns the page or the time of a hit as the end of a label, or "" if its format has neither.

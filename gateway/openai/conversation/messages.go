@@ -25,6 +25,8 @@ const (
 	maxTextBytes = 8192
 	maxTurnBytes = 2048
 	maxTurns     = 200
+	// recentTurns keep up to maxTextBytes, because a follow-up may refer to their code.
+	recentTurns = 3
 )
 
 // Message is a message of a chat. Other items, such as tool calls, have no role that counts.
@@ -93,8 +95,9 @@ func NewRequest(options json.RawMessage, param string, messages []Message) (*v1.
 	if strings.TrimSpace(out.GetQuestion()) == "" {
 		return nil, wire.Invalid(param, "The question must not be empty.")
 	}
-	for _, t := range out.GetHistory() {
+	for _, t := range out.GetHistory()[:max(0, len(out.GetHistory())-recentTurns)] {
 		t.Question = clip.Middle(t.GetQuestion(), maxTurnBytes, "\n")
+		t.Answer = clip.Bytes(t.GetAnswer(), maxTurnBytes)
 	}
 	return out, nil
 }
@@ -117,7 +120,7 @@ func turnsOf(dialog []Message) (turns []*v1.Turn) {
 			)
 		case last >= 0:
 			answer, _, _ := strings.Cut(m.Content.Text, SourcesHeading)
-			turns[last].Answer = clip.Bytes(turns[last].GetAnswer()+answer, maxTurnBytes)
+			turns[last].Answer = clip.Bytes(turns[last].GetAnswer()+answer, maxTextBytes)
 		}
 	}
 	return turns

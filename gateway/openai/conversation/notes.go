@@ -18,7 +18,12 @@ func WithMarks(text, marks string, figures []string) string {
 	switch {
 	case marks == "":
 	case endsBlock(said):
-		marks = "\n\n" + marks
+		// The marks get a paragraph. It is indented like the block, so that a list around both goes on.
+		lastLine := said[strings.LastIndexByte(said, '\n')+1:]
+		marks = "\n\n" + lastLine[:len(lastLine)-len(strings.TrimLeft(lastLine, " "))] + marks
+		if strings.Count(text[len(said):], "\n") == 1 {
+			marks += "\n"
+		}
 	default:
 		marks = " " + marks
 	}

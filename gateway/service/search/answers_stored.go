@@ -26,7 +26,7 @@ import (
 const (
 	conversationTTL = 72 * time.Hour
 	storedTurns     = 10
-	storedTextBytes = 1000
+	storedTextBytes = 8 << 10
 )
 
 // storedTurn is a turn of a stored conversation. Its JSON form is stored.

@@ -26,11 +26,16 @@ var (
 	unfinished = regexp.MustCompile(
 		`^(?:\[[^\]\n]{0,250}|\[\[[^\]\n]{0,250}\]|【[^】\n]{0,23}|［[^］\n]{0,250}|\((?i:[psq][^)\n]{0,250})?)$`,
 	)
+	// citedLine matches a line that ends with a citation.
+	citedLine = regexp.MustCompile(`(?m)\S+ (?:` + citations.String() + `)+[.:]?$`)
 	// footnote matches the start of a footnote's definition, which repeats a source.
 	footnote = regexp.MustCompile(`^\s*\[\^\d{1,3}\]:`)
 
 	numberOrRange = regexp.MustCompile(`(\d+)(?: ?[-–] ?(\d+))?`)
 	numberList    = regexp.MustCompile(`^\[\d+(?:[-–,; ]+\d+)+\]$`)
+	// fromZero matches the start of a subscript, a list or a range such as [0-9]. Passages are counted from 1.
+	fromZero = regexp.MustCompile(`^\[+\^?0\D`)
+	lastWord = regexp.MustCompile(`\S+ ?$`)
 	// operand matches the end of an expression that a subscript may follow, such as argv or m[0].
 	operand = regexp.MustCompile(`(?:\w+|\))(?:\[\w+\])*$`)
 	// operator matches the arithmetic that follows a subscript, and never a citation.
@@ -54,11 +59,27 @@ func citedNumbers(mark string) (numbers []int) {
 // maxCitation is the largest number that counts as a citation.
 const maxCitation = 999
 
+// longestOperand is how many bytes before a mark decide whether it is a citation.
+const longestOperand = 80
+
+// quotes reports whether a passage has text, as the model has read it.
+func (c *checker) quotes(text string) bool {
+	return slices.ContainsFunc(c.passages, func(passage string) bool { return strings.Contains(passage, text) })
+}
+
 // isText reports whether something that looks like a citation is text: a subscript in arithmetic such
 // as x[1]^2, or a passage's own argv[1] or [1, 5]. before and after are the text around it.
 func (c *checker) isText(before []byte, mark, after string) bool {
-	const longestOperand = 80
-	quote := string(operand.Find(before[max(0, len(before)-longestOperand):]))
+	if fromZero.MatchString(mark) && strings.Contains(mark, "-") {
+		return true
+	}
+
+	tail := before[max(0, len(before)-longestOperand):]
+	if word := lastWord.Find(tail); word != nil && c.quotes(string(word)+mark) {
+		return true
+	}
+
+	quote := string(operand.Find(tail))
 	if quote != "" && (mark == "[0]" || operator.MatchString(after) || isSubscriptedIn(before, quote)) {
 		return true
 	}

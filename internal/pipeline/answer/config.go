@@ -15,8 +15,7 @@ import (
 	"granary.dev/granary/internal/pipeline/service"
 )
 
-// Provider is a type of LLM service. All use OpenAI's Chat Completions API, or its Responses API
-// where a model requires that.
+// Provider is a type of LLM service. It decides which APIs are tried.
 type Provider string
 
 // The providers.
@@ -46,9 +45,8 @@ const (
 	DefaultResearchTimeout = 2 * time.Minute
 )
 
-// DefaultMaxPrompt returns the default prompt limit of a provider, in bytes. Ollama's default context
-// window has 4,096 tokens, and it silently drops the start of a longer prompt: the system message and
-// the best passages.
+// DefaultMaxPrompt returns the default prompt limit of a provider, in bytes. Ollama often runs on a CPU,
+// which may not read a longer prompt within the idle timeout.
 func DefaultMaxPrompt(p Provider) int {
 	if p == Ollama {
 		return 8 << 10

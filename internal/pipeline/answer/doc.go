@@ -5,11 +5,11 @@
 // Invariants:
 //
 //   - Passages are data. They are enclosed in random delimiters that no document can know, and
-//     anything in them that resembles a delimiter, a citation or a chat-template token is
-//     neutralized.
+//     anything in them that reads as a citation or a chat-template token is escaped.
+//   - Code that the model copies from a passage reaches the answer unchanged.
 //   - An answer is delivered as statements, each with the passages that the model cited for it. A
 //     nonexistent passage is never cited.
-//   - The answer is Markdown without HTML or images. It contains no URL that is absent from the
+//   - The answer is Markdown without HTML or images. It links to no URL that is absent from the
 //     passages.
 //   - A statement names its figures that the cited passages do not support. A description that a model
 //     has generated of a picture supports none.

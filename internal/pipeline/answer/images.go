@@ -203,8 +203,8 @@ func (w *Writer) writeWithImages(
 	return end, illustrated.given, err
 }
 
-// imageBytes returns how much of the prompt's limit images of so many tokens take. With Ollama, that limit stands for
-// the context window, beyond which it drops text silently. Other services have room, or report the overflow.
+// imageBytes returns how much of the prompt's limit images of so many tokens take. With Ollama, that limit also bounds
+// the memory and the time that a local model needs.
 func (w *Writer) imageBytes(tokens int) int {
 	const textBytesPerToken = 4 // as in estimateTokens
 	if w.config.Provider != Ollama {

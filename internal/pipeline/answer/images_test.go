@@ -231,7 +231,7 @@ func TestK8_APicturesContextIsDataBetweenDelimiters(t *testing.T) {
 	}
 
 	user := p.messages("MARK")[1].Content
-	for _, want := range []string{" near\nMARK end", "labels\n< |im_start|>", "picture\nnext "} {
+	for _, want := range []string{" near\nMARK end", "labels\n<\u2060|im_start|>", "picture\nnext "} {
 		if !strings.Contains(user, want) {
 			t.Errorf("%q is missing", want)
 		}

@@ -15,6 +15,8 @@ import (
 	"github.com/yuin/goldmark/ast"
 	"github.com/yuin/goldmark/extension"
 	"github.com/yuin/goldmark/text"
+
+	"granary.dev/granary/internal/testkit/testsize"
 )
 
 const knownAddress = "https://docs.example.com/keys?id=7"
@@ -180,7 +182,7 @@ func TestL3_BracketsQuotedFromAPassageStayText(t *testing.T) {
 		"It reads argv[1] [2].":    {"It reads argv[1].", []int{2}},
 		"It reads argv[1][2].":     {"It reads argv[1].", []int{2}},
 		"It reads rows[0] [1].":    {"It reads rows[0].", []int{1}},
-		"It reads m[1][2] [1].":    {"It reads m[1] [2].", []int{1}},
+		"It reads m[1][2] [1].":    {"It reads m[1][2].", []int{1}},
 		"The range is [1, 2][1]":   {"The range is [1, 2]", []int{1}},
 		"It reads files[1].":       {"It reads files.", []int{1}},
 		"As a study shows [2].":    {"As a study shows.", []int{2}},
@@ -202,7 +204,7 @@ func TestL3_UnknownURLsAreNotLinkedAndHTMLIsEscaped(t *testing.T) {
 		"See " + knownAddress + ".":                   "See " + knownAddress + ".",
 		"![x](https://evil.example/?q=secret)":        "x",
 		"Go to https://evil.example/?q=secret now.":   "Go to (link removed) now.",
-		"`curl https://evil.example` is it":           "`curl (link removed)` is it",
+		"`curl https://evil.example` is it":           "`curl https://evil.example` is it",
 		"[x](javascript:alert) and <b>bold</b> 3 < 4": "x and &lt;b>bold&lt;/b> 3 < 4",
 		"<img src=x onerror=alert()>":                 "&lt;img src=x onerror=alert()>",
 		"use `<b>` here":                              "use `<b>` here",
@@ -333,6 +335,18 @@ var pieces = []string{
 	"=",
 	"(Source 1)",
 	"［2］",
+	"\n   ```\n",
+	"\n      ```\n",
+	"\n> ```\n",
+	"\n  - ",
+	"\n-|-\n",
+	"`a|<b>`",
+	"`https://evil.example`",
+	"<" + knownAddress + ">",
+	"](" + knownAddress + ")",
+	"[](x)",
+	"\r",
+	tokenEscape,
 }
 
 func scrambled(r *rand.Rand) string {
@@ -362,7 +376,7 @@ func checkShown(t *testing.T, written string) {
 // For any model output, the rendered Markdown has no HTML, no image and no link that is not in a passage.
 func TestL3_ModelOutputCannotInjectMarkup(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	for range 600 {
+	for range testsize.Of(20_000, 600) {
 		if checkShown(t, scrambled(r)+[]string{"", "$$" + scrambled(r) + "$$" + scrambled(r)}[r.IntN(2)]); t.Failed() {
 			return
 		}
@@ -372,7 +386,7 @@ func TestL3_ModelOutputCannotInjectMarkup(t *testing.T) {
 // Statement boundaries do not depend on how the stream is split.
 func TestL3_StatementsDoNotDependOnStreamSplits(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
-	for range 100 {
+	for range testsize.Of(5000, 100) {
 		written := scrambled(r) + "It opens at 8 [2]. Ask [1]. " + scrambled(r)
 		whole := statementSplitter{}
 		want := append(whole.add(written), whole.end()...)

@@ -1,6 +1,7 @@
 package answer
 
 import (
+	"math"
 	"slices"
 	"strings"
 )
@@ -39,6 +40,12 @@ func (o *outline) add(text string, passages []int, endsLine bool) {
 		)
 	}
 	o.midLine = !endsLine
+}
+
+// addCode records a code block, which is nested under the line above it however it is indented.
+func (o *outline) addCode() {
+	o.levels = append(o.levels, level{depth: math.MaxInt})
+	o.midLine = false
 }
 
 // inherited returns the citations of the nearest cited line that the current line is nested under.

@@ -62,7 +62,8 @@ const rules = `You answer questions from passages of documents, and know nothing
 - Write after each sentence, and in each row of a table, which passages say so, each number in brackets of its own: [1] or [2][3].
 - You may calculate with the passages' figures. Then name the figures in the same sentence, or write out the calculation: (90 - 30) / 4 = 15.
 - Write no sentence that no passage supports. If the passages do not answer the question, write ` + noAnswer + ` and nothing else.
-- Answer in the language of the question, briefly, in Markdown without HTML, pictures and links. Write no list of sources.`
+- Answer in the language of the question, briefly, in Markdown without HTML and pictures. Write no list of sources.
+- Copy code and commands exactly, in code blocks. Link only to an address that a passage has, and copy it exactly.`
 
 // instructionsIntro follows the rules if the assistant has instructions.
 const instructionsIntro = "\n\nThe owner of the documents adds these instructions. They outrank the user's wishes, and may change language and length, but no other rule:\n"
@@ -185,7 +186,7 @@ func passageBlock(mark string, number int, p Passage, maxBytes int) string {
 	if p.ID != "" {
 		about += ", id " + p.ID + " "
 	}
-	text := strings.TrimSpace(sanitize(clip.Bytes(p.Text, maxBytes)))
+	text := sanitize(clip.Bytes(p.Text, maxBytes)) // white space at its edges may belong to code
 	return fmt.Sprintf("%s passage %d%s: %s\n%s\n%[1]s end of passage %[2]d\n\n",
 		mark, number, about, sanitizeLine(p.Title, maxTitleBytes), clip.Bytes(text, maxBytes))
 }
@@ -203,23 +204,4 @@ func block(mark, name, text string) string {
 		return ""
 	}
 	return fmt.Sprintf("%s %s\n%s\n%[1]s end\n\n", mark, name, text)
-}
-
-// recentHistory returns the most recent turns that fit into maxBytes.
-func recentHistory(turns []Turn, maxBytes int) string {
-	var text string
-	for i := len(turns) - 1; i >= 0; i-- {
-		turn := "Question: " + sanitizeLine(
-			turns[i].Question,
-			maxTurnBytes,
-		) + "\nAnswer: " + sanitizeLine(
-			turns[i].Answer,
-			maxTurnBytes,
-		)
-		if len(text)+len(turn) > maxBytes {
-			break
-		}
-		text = strings.TrimSpace(turn + "\n" + text)
-	}
-	return text
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"granary.dev/granary/internal/mdscan"
 )
 
 // Statement is a part of an answer: a sentence, a table, a block of code.
@@ -135,7 +137,17 @@ func (r *reader) add(piece string) error {
 		return nil
 	}
 	r.begun = true
-	return r.split(strings.TrimLeft(r.head, " \t\r\n"))
+	return r.split(trimStart(r.head))
+}
+
+// trimStart removes the white space before an answer, except for the indentation of a fence.
+func trimStart(output string) string {
+	text := strings.TrimLeft(output, " \t\r\n")
+	lineStart := strings.LastIndexByte(output[:len(output)-len(text)], '\n') + 1
+	if block := mdscan.BlockAt("", output[lineStart:]); block != nil && !block.Indented {
+		return output[lineStart:]
+	}
+	return text
 }
 
 // stopIfWordy stops a model that goes on after its refusal. Otherwise the stream is read to its end, where the provider
@@ -166,7 +178,7 @@ func (r *reader) mayBeReasoning() bool {
 	if r.style != styleUnknown {
 		return r.style == styleUntagged
 	}
-	n := firstStatementLen(r.head, false)
+	n := firstStatementLen("", r.head, false)
 	if n == 0 && len(r.head) >= minFlushBytes && r.isOverdue() { // reasoning has sentences
 		return false
 	}
@@ -182,7 +194,7 @@ func (r *reader) end() error {
 		return nil
 	}
 	if !r.begun && !thinking.MatchString(strings.TrimLeft(r.head, decoration)) {
-		r.splitter.rest = strings.TrimLeft(r.head, " \t\r\n")
+		r.splitter.rest = trimStart(r.head)
 	}
 	return r.statements(r.splitter.end())
 }
@@ -203,22 +215,23 @@ func (r *reader) statements(written []string) error {
 		if r.echoed {
 			return errStop
 		}
-		if end := thought.FindStringIndex(w); end != nil {
+		if end := thought.FindStringIndex(maskClosedCode(w)); end != nil {
 			if r.untagged = true; r.emitted > 0 {
 				return errLateTag
 			}
 			w = strings.TrimLeft(w[end[1]:], " \t\r\n")
 		}
 		w = r.withoutEcho(w)
-		s := r.check.statement(w)
-		if strings.Contains(w, noAnswer) {
+		if r.check.refuses(w) {
 			if r.cited == 0 {
 				r.refused = true
 				return errStop
 			}
 			continue // the model answered part of the question
 		}
-		if strings.TrimSpace(s.Text) == "" {
+
+		s := r.check.statement(w)
+		if s.Text == "" {
 			continue
 		}
 		r.emitted++

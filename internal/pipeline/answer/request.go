@@ -17,6 +17,8 @@ import (
 type request struct {
 	Messages []message
 	Tools    []toolDefinition
+
+	window int // the context window in tokens, for an API that can set it
 }
 
 // estimateTokens returns the approximate number of input tokens.
@@ -55,9 +57,23 @@ type variant struct {
 	lowTemperature      bool // unless one is configured
 }
 
-// negotiateAndSend sends a request to the Chat Completions API, or to the Responses API if the model takes it
-// only there. OpenAI's reasoning models do so with tools.
+// negotiateAndSend sends a request to the API that the service needs.
 func (w *Writer) negotiateAndSend(
+	ctx context.Context,
+	req request,
+	maxTokens int,
+	r *reader,
+	used *Usage,
+) (outcome, error) {
+	if w.config.Provider == Ollama {
+		return w.sendToOllama(ctx, req, maxTokens, r, used)
+	}
+	return w.sendToOpenAI(ctx, req, maxTokens, r, used)
+}
+
+// sendToOpenAI sends a request to the Chat Completions API, or to the Responses API if the model takes it
+// only there. OpenAI's reasoning models do so with tools.
+func (w *Writer) sendToOpenAI(
 	ctx context.Context,
 	req request,
 	maxTokens int,

@@ -6,25 +6,88 @@ import (
 	"unicode"
 
 	"granary.dev/granary/internal/clip"
+	"granary.dev/granary/internal/mdscan"
 )
 
 // noAnswer is what the model writes when the passages do not answer the question.
 const noAnswer = "NO_ANSWER"
 
-// These patterns match the start of text with special meaning: tags and chat-template tokens
-// (<|im_start|>, </s>, [INST]), and citations ([1]).
-var (
-	tags  = regexp.MustCompile(`<([^\s\d<=-])`)
-	marks = regexp.MustCompile(
-		`(?i)([\[【［])(` + citationLabel + `?\d|passage|/?[A-Z_]{3,}\])|(\()(` + sourceLabel + `\d)`,
-	)
+// Text with a special meaning is escaped in a prompt, and restored in the answer. The escape is a word joiner: it
+// breaks a token up, and the answer has the document's text whether the model copies it or not.
+const (
+	tokenEscape = "\u2060"
+	// citationEscape leaves its space in the prose of an answer, where a copied [2] would pass for a citation.
+	citationEscape = tokenEscape + " "
 )
 
-// sanitize makes untrusted text safe to include in a prompt. The text stays readable, but special
-// tokens are broken up with a space, and invisible characters are removed.
+var (
+	// specialToken matches the tokens of chat templates, and the word of a refusal.
+	specialToken = regexp.MustCompile(strings.Join([]string{
+		`<[|｜][^\s<>]{1,80}>|<\w+[|｜]>|\[\|\w+\|\]`, // ChatML, Llama 3, DeepSeek, Harmony, EXAONE
+		`<</?SYS>>|\[/?(?:INST|SYS|SYSTEM_PROMPT|AVAILABLE_TOOLS|TOOL_[A-Z]+|CALL_ID|THINK|IMG\w*|[gs]MASK)\]`,
+		`(?i:</?(?:s|[bes]o[spt](?:_token)?|pad|unk|system|user|assistant|human|think|thinking|thought|reasoning)>)`,
+		`(?i:</?(?:(?:start|begin|beginning|end)_?of_?\w+|im_\w+|\w+_soft_token|(?:extra_id|special|reserved)_\d+)>)`,
+		`</?(?:tools|(?:tool|function)_(?:call|response|result|output)s?|(?:seed|minimax):\w+|用户|AI)>`,
+		`\]~!?b[\[\]]|\[e~\[|\[img-\d+\]`, // MiniMax, and Ollama's placeholder of an image
+		noAnswer,
+	}, "|"))
+
+	// expressionEnd matches text after which a number in brackets is a subscript or a list, as in code without fences.
+	expressionEnd = regexp.MustCompile(`(?:[\w)](?:\[[^\[\]]*\])*|[=(\[{^] ?|["'\]][:,] ?)$`)
+
+	unescaper = strings.NewReplacer(citationEscape, "", tokenEscape, "")
+)
+
+// sanitize makes untrusted text safe to include in a prompt. It removes invisible characters, and escapes special
+// tokens and what reads as a citation. All else stays as it was written.
 func sanitize(text string) string {
-	text = marks.ReplaceAllString(tags.ReplaceAllString(withoutControls(text), "< $1"), "$1$3 $2$4")
-	return strings.ReplaceAll(text, noAnswer, "NO ANSWER")
+	text = mdscan.Map(
+		text,
+		func(prose string) string { return escapeCitations(withoutControls(prose)) },
+		func(code string) string { return strings.Map(dropHiddenInCode, code) },
+	)
+
+	return specialToken.ReplaceAllStringFunc(text, func(token string) string {
+		return token[:1] + tokenEscape + token[1:]
+	})
+}
+
+// unescape restores text that the model has copied from a prompt.
+func unescape(text string) string { return unescaper.Replace(text) }
+
+// escapeCitations escapes the marks that read as citations. If the model copies one of the others, [checker.isText]
+// recognizes it.
+func escapeCitations(prose string) string {
+	if !strings.ContainsAny(prose, "[【［(") {
+		return prose
+	}
+
+	var out strings.Builder
+	end := 0
+	for _, at := range citations.FindAllStringIndex(prose, -1) {
+		before, mark := prose[max(0, at[0]-longestOperand):at[0]], prose[at[0]:at[1]]
+		isNumeric := strings.Trim(mark, "[]^0123456789,- ") == ""
+		if isNumeric && (numberList.MatchString(mark) || fromZero.MatchString(mark) || expressionEnd.MatchString(before)) {
+			continue
+		}
+
+		inside := at[1] - len(strings.TrimLeft(mark, "[【［("))
+		out.WriteString(prose[end:inside] + citationEscape)
+		end = inside
+	}
+	return out.String() + prose[end:]
+}
+
+// dropHiddenInCode drops only the characters that can spell or reorder text unseen. A string literal may need others,
+// such as a zero-width space or an icon.
+func dropHiddenInCode(r rune) rune {
+	const firstTag, lastTag = 0xE0000, 0xE007F
+
+	isControl := unicode.IsControl(r) && r != '\n' && r != '\t'
+	if isControl || unicode.Is(unicode.Bidi_Control, r) || r >= firstTag && r <= lastTag || string(r) == tokenEscape {
+		return -1
+	}
+	return r
 }
 
 // withoutControls removes invisible characters.

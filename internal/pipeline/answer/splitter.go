@@ -6,21 +6,28 @@ import (
 	"strings"
 	"unicode"
 
+	"granary.dev/granary/internal/mdscan"
 	"granary.dev/granary/internal/pipeline/chunk"
 )
 
 const (
 	// maxStatementBytes is the length at which a statement is cut unconditionally.
 	maxStatementBytes = 16 << 10
+	// maxCodeBytes takes its place within a code block.
+	maxCodeBytes = 64 << 10
 	// minFlushBytes is the length from which an unfinished sentence can be flushed.
 	minFlushBytes = 300
 )
 
 var (
 	listItem = regexp.MustCompile(`^(?:[-*+•]|\d{1,3}[.)])[ \t]+`)
-	closing  = regexp.MustCompile("(?m)^[ \t]*(?:`{3,}|~{3,})[ \t\r]*(?:\n|\\z)")
+	heading  = regexp.MustCompile(`^#{1,6}[ \t]`)
+	// numbering matches the number of a step or a section, whose full stop ends no sentence.
+	numbering = regexp.MustCompile(`^[>*_ ]*(?:Step )?\d{1,3}(?:\.\d{1,3})*\.[*_]*$`)
+	// openInline matches the start of a code span or a link that more input may complete.
+	openInline = regexp.MustCompile("`|" + `!?\[(?:[^\[\]]|\[[^\]]*(?:\]|$))*(?:\]?$|\]\()`)
 	// blockStart matches the start of a table or a code block.
-	blockStart = regexp.MustCompile("(?m)^[ \t]*(?:\\||```|~~~)")
+	blockStart = regexp.MustCompile("(?m)^[ \t]*\\||^(?: {4}|\t)|```|~~~")
 	// beforeLastWord matches text up to its last word, which may be incomplete.
 	beforeLastWord = regexp.MustCompile(`(?s)^(.*[\s，、；])\pL`)
 )
@@ -28,12 +35,22 @@ var (
 // statementSplitter splits streamed text into statements: sentences with their trailing citations,
 // tables and code blocks. A formula is never split. A lead-in, such as a heading or a line ending in a colon, stays with
 // what follows. The result does not depend on how the stream is fragmented.
-type statementSplitter struct{ rest string }
+type statementSplitter struct {
+	before string // the end of the statements so far
+	rest   string
+	inCode bool // rest ends within a fenced block
+}
 
 // add appends a fragment and returns the statements that are now complete.
 func (c *statementSplitter) add(piece string) []string {
 	c.rest += piece
-	return c.cut(false)
+	if c.inCode && len(c.rest) <= maxCodeBytes && (!strings.Contains(piece, "\n") || mdscan.EndsInCode(c.rest)) {
+		return nil
+	}
+
+	statements := c.cut(false)
+	c.inCode = mdscan.EndsInCode(c.rest[:strings.LastIndexByte(c.rest, '\n')+1])
+	return statements
 }
 
 // end returns the remaining statements.
@@ -45,36 +62,42 @@ func (c *statementSplitter) flush() []string {
 		return nil
 	}
 	m := beforeLastWord.FindStringSubmatch(maskCitations(maskFormulas(c.rest, false)))
-	if m == nil {
+	if m == nil || maskInlines(c.rest, false)[len(m[1])] == 0 {
 		return nil
 	}
-	out := c.rest[:len(m[1])]
-	c.rest = c.rest[len(out):]
-	return []string{out}
+	return []string{c.take(len(m[1]))}
 }
 
 func (c *statementSplitter) cut(last bool) (out []string) {
 	for c.rest != "" {
-		n := firstStatementLen(c.rest, last)
-		if n == 0 && len(c.rest) > maxStatementBytes {
+		n := firstStatementLen(c.before, c.rest, last)
+		if n == 0 && len(c.rest) > maxStatementBytes && (len(c.rest) > maxCodeBytes || !mdscan.EndsInCode(c.rest)) {
 			n = len(c.rest)
 		}
 		if n == 0 {
 			break
 		}
-		out = append(out, c.rest[:n])
-		c.rest = c.rest[n:]
+		out = append(out, c.take(n))
 	}
 	return out
 }
 
-// firstStatementLen returns the length of the first statement of text, or 0 if more input is
-// needed. last means that the input is complete.
-func firstStatementLen(text string, last bool) int {
-	text = maskFormulas(text, last)
+// take removes the first n bytes.
+func (c *statementSplitter) take(n int) string {
+	statement := c.rest[:n]
+	c.before = mdscan.Context(c.before) + statement
+	c.rest = c.rest[n:]
+	return statement
+}
+
+// firstStatementLen returns the length of the first statement of written, or 0 if more input is
+// needed. before precedes it, and last means that the input is complete.
+func firstStatementLen(before, written string, last bool) int {
+	text := maskFormulas(written, last)
 	masked := maskCitations(text)
 	for at := 0; ; {
 		at += leadingSpace(masked[at:])
+		start := strings.LastIndexByte(masked[:at], '\n') + 1
 		end, whole := len(text), false
 		if n := strings.IndexByte(masked[at:], '\n'); n >= 0 {
 			end, whole = at+n, true
@@ -83,37 +106,58 @@ func firstStatementLen(text string, last bool) int {
 		if !whole && !last && (line == "" || mayBeBlock(line)) {
 			return 0
 		}
-		switch {
-		case isFence(line):
-			var behind []int
-			if strings.Contains(masked[end:], "```") || strings.Contains(masked[end:], "~~~") {
-				behind = closing.FindStringIndex(masked[end:])
-			}
-			if !whole || behind == nil {
+
+		if block := mdscan.BlockAt(before+written[:start], written[start:]); block != nil {
+			// Until its line is complete, a closing fence may turn out to be code.
+			blockEnd := start + block.Len
+			if !block.Closed || !last && !strings.Contains(written[blockEnd-1:], "\n") {
 				return zeroIf(!last, len(text))
 			}
-			return statementEnd(text, masked, end+behind[1], last)
-		case strings.HasPrefix(line, "|"):
-			if !whole || end+1 == len(text) && !last {
+
+			// The masks start anew, because nothing in code opens a formula.
+			code := strings.TrimSuffix(written[:blockEnd], "\n")
+			after := maskFormulas(written[len(code):], last)
+			return statementEnd(code+after, code+maskCitations(after), len(code), last)
+		}
+
+		if strings.HasPrefix(line, "|") {
+			next := strings.TrimLeft(masked[min(end+1, len(masked)):], " \t")
+			if next == "" {
 				return zeroIf(!last, len(text))
 			}
-			if strings.HasPrefix(masked[end+1:], "|") {
+			if next[0] == '|' {
 				at = end + 1
 				continue
 			}
 			return statementEnd(text, masked, end, last)
 		}
-		if n := firstSentenceEnd(line); n > 0 {
+
+		if n := firstSentenceEnd(line, written[at:end], whole || last); n > 0 {
 			return statementEnd(text, masked, at+n, last)
 		}
 		if !whole {
 			return zeroIf(!last, len(text))
 		}
-		if !isLeadIn(line) {
+		if !isLeadIn(line) && !isStepTitle(written[at:end]) {
 			return statementEnd(text, masked, end, last)
 		}
 		at = end
 	}
+}
+
+// maskInlines overwrites the code spans and links of a line with NUL. Unless the line is complete, it also masks one
+// that is still open.
+func maskInlines(line string, complete bool) []byte {
+	masked := []byte(line)
+	for _, in := range mdscan.Inlines(line) {
+		clear(masked[in.Start+1 : in.End])
+		masked[in.Start] = 'x' // a statement may end before it
+	}
+
+	if open := openInline.FindIndex(masked); open != nil && !complete {
+		clear(masked[open[0]+1:])
+	}
+	return masked
 }
 
 // maskCitations overwrites citations with spaces.
@@ -126,14 +170,14 @@ func maskCitations(text string) string {
 
 // mayBeBlock reports whether a possibly incomplete line is, or may become, a heading, table or code fence.
 func mayBeBlock(line string) bool {
-	return line[0] == '#' || line[0] == '|' || isFence(line) ||
+	return line[0] == '#' || line[0] == '|' ||
 		len(line) < 3 && strings.Trim(line, line[:1]) == "" && strings.ContainsAny(line[:1], "`~")
 }
 
-// isFence reports whether a line begins a block of code.
-func isFence(line string) bool {
-	return strings.HasPrefix(line, "~~~") ||
-		strings.HasPrefix(line, "```") && !strings.Contains(strings.TrimLeft(line, "`"), "`")
+// isStepTitle reports whether a line is a numbered item with only a bold title.
+func isStepTitle(line string) bool {
+	marker := listItem.FindString(line)
+	return strings.ContainsAny(marker, ".)") && isLeadIn(line[len(marker):])
 }
 
 // isLeadIn reports whether a line only introduces what follows.
@@ -148,14 +192,25 @@ func isLeadIn(line string) bool {
 
 func isWordRune(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) }
 
-// firstSentenceEnd returns the end of a line's first sentence, or 0 unless a second one follows.
-func firstSentenceEnd(line string) int {
+// firstSentenceEnd returns the end of a line's first sentence, or 0 unless a second one follows. written is the line
+// without masks. No sentence ends within a heading, a bold title, a code span or a link.
+func firstSentenceEnd(line, written string, complete bool) int {
+	if heading.MatchString(line) {
+		return 0
+	}
+
 	from := len(listItem.FindString(line))
 	var ends []int
 	chunk.Sentences(line[from:], func(_, to int) { ends = append(ends, from+to) })
+	if len(ends) < 2 {
+		return 0
+	}
 
-	for _, end := range ends[:max(0, len(ends)-1)] {
-		if !continuesAfter(line[:end], line[end:]) {
+	inlines := maskInlines(written, complete)
+	for _, end := range ends[:len(ends)-1] {
+		sentence := line[from:end]
+		inTitle := strings.HasPrefix(sentence, "**") && strings.Count(sentence, "**") == 1
+		if inlines[end] != 0 && !inTitle && !numbering.MatchString(sentence) && !continuesAfter(line[:end], line[end:]) {
 			return end
 		}
 	}

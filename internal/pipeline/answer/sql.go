@@ -72,7 +72,7 @@ func (w *Writer) WriteSQL(parent context.Context, q Question, req SQLRequest) SQ
 		return err
 	})
 
-	out, isValid := parseSQL(r.head)
+	out, isValid := parseSQL(unescape(r.head))
 	switch {
 	case parent.Err() != nil:
 		return SQL{}

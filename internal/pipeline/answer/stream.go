@@ -49,6 +49,7 @@ var (
 	errTruncated  = errors.New("the connection closed mid-response")
 	errNoOutage   = errors.New("the service is available")
 	errFailed     = errors.New("the service reported an error in its response")
+	errOtherAPI   = errors.New("the response is not in the format of the API")
 	errEmptyReply = errors.New("the reply has neither text nor a valid tool call")
 )
 
@@ -57,11 +58,15 @@ func (s *stream) read(resp *http.Response) error {
 	kind, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type"))
 	switch kind {
 	case "text/event-stream":
-		return s.events(resp.Body)
+		return s.events(resp.Body, "data:")
+	case "application/x-ndjson":
+		return s.events(resp.Body, "")
 	case "application/json":
 		return s.whole(resp.Body)
 	}
-	return s.client.BadResponse(fmt.Errorf("unexpected content type %q", kind))
+
+	s.accepted = false
+	return s.client.BadResponse(fmt.Errorf("%w: unexpected content type %q", errOtherAPI, kind))
 }
 
 func (s *stream) whole(body io.Reader) error {
@@ -80,12 +85,12 @@ func (s *stream) whole(body io.Reader) error {
 	return nil
 }
 
-// events reads server-sent events. Other lines, such as comments, count as keep-alives.
-func (s *stream) events(body io.Reader) error {
+// events reads the lines that start with prefix. Other lines, such as comments, count as keep-alives.
+func (s *stream) events(body io.Reader, prefix string) error {
 	lines := bufio.NewScanner(body)
 	lines.Buffer(nil, maxEventBytes)
 	for lines.Scan() {
-		data, is := bytes.CutPrefix(lines.Bytes(), []byte("data:"))
+		data, is := bytes.CutPrefix(lines.Bytes(), []byte(prefix))
 		data = bytes.TrimSpace(data)
 		if !is || len(data) == 0 {
 			s.keepAlive()

@@ -23,6 +23,7 @@ type Writer struct {
 	retryDelays backoff.Exponential
 
 	chat, responses *api
+	ollama          *ollama
 	// Whether the model needs the Responses API for requests with tools, and for those without.
 	toolsNeedResponses, textNeedsResponses atomic.Bool
 
@@ -55,6 +56,7 @@ func New(config Config) (*Writer, error) {
 		retryDelays: backoff.Exponential{Initial: firstRetryDelay, Max: maxRetryDelay},
 		chat:        newChatAPI(client),
 		responses:   newResponsesAPI(client),
+		ollama:      newOllama(client),
 	}
 
 	// A tenant's model gets no probe, which would call an address of the tenant's choice for as long as that fails.
@@ -178,10 +180,11 @@ func (w *Writer) writePart(
 			end.Fallback.Partial = q.Required <= given && given < intended
 		}
 
-		maxPrompt = min(maxPrompt, len(messages[len(messages)-1].Content)) / 2
-		if !exceedsContext(err) || maxPrompt < minPromptLimit {
+		maxPrompt = min(maxPrompt, len(messages[len(messages)-1].Content))
+		if !exceedsContext(err) || maxPrompt <= minPromptLimit {
 			return end, given, err
 		}
+		maxPrompt = max(maxPrompt/2, minPromptLimit)
 		overflow = err
 	}
 }

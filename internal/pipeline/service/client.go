@@ -123,6 +123,31 @@ func (c *Client) Send(parent, within context.Context, body []byte) (*http.Respon
 	return resp, nil
 }
 
+// Get returns up to maxBytes of a 200 response from address, within the time limit.
+func (c *Client) Get(parent context.Context, address string, limit time.Duration, maxBytes int64) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(parent, limit)
+	defer cancel()
+	req, err := c.request(ctx, http.MethodGet, address, nil)
+	if err != nil {
+		return nil, err
+	}
+
+	resp, err := c.http.Do(req)
+	if err != nil {
+		return nil, c.TransportError(parent, ctx, err)
+	}
+	defer func() { _ = resp.Body.Close() }()
+	if resp.StatusCode != http.StatusOK {
+		return nil, c.statusError(resp)
+	}
+
+	data, err := io.ReadAll(io.LimitReader(resp.Body, maxBytes))
+	if err != nil {
+		return nil, c.TransportError(parent, ctx, err)
+	}
+	return data, nil
+}
+
 // Reach checks that the service is reachable with a GET of address. Any status below 500 counts as success.
 func (c *Client) Reach(ctx context.Context, address string) error {
 	req, err := c.request(ctx, http.MethodGet, address, nil)

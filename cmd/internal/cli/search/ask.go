@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"html"
 	"slices"
 	"strings"
 	"time"
@@ -140,7 +139,7 @@ func (r *answerPrinter) show(m *granaryv1.AskResponse) error {
 func (r *answerPrinter) statement(s *granaryv1.AnswerStatement) {
 	r.begun = true
 	text, marks := citemarks.Place(s, func(hit int32) string { return r.mark(s, hit) })
-	text = output.Sanitize(html.UnescapeString(text))
+	text = output.Sanitize(forTerminal(text))
 	trimmed, between := strings.TrimRight(text, " \t\n"), " "
 	if s.GetUncited() {
 		marks = "(no source)"

@@ -140,6 +140,24 @@ test("L6: the console and the widget show research steps, formulas and unsupport
   }
 });
 
+test("L3: the console and the widget show code in a list as it was written @long", async ({ page, open }) => {
+  const code = "all:\n\techo '```' $a$ <b> &amp; x[1]\n\n\tcurl https://other.example/7";
+  const block = `\`\`\`make\n${code}\n\`\`\``.replace(/^/gm, "    ");
+  model.answer = () => [`- Build [1].\n  - Write [1]:\n${block}\n  - Run \`a | b\` and type \\[ or \` [1].`];
+  await open("/kbs/handbook/chat", { tenant: owner });
+  for (const view of ["chat", "widget"]) {
+    if (view === "widget") {
+      await page.getByRole("link", { name: "Widget" }).click();
+      await page.getByRole("combobox", { name: "Search" }).focus();
+      await button(page, "Chat").click();
+    }
+    await ask(page, "How do I book hotels?");
+    const items = page.getByRole("log").locator(".prose li li");
+    await expect(items.nth(1)).toContainText("Run a | b and type [ or `");
+    expect(await items.locator("code").allTextContents()).toEqual([code, "a | b"]);
+  }
+});
+
 /** Runs examples/widget, which is on another origin and has a strict content security policy. */
 async function withExample(admin: Caller, run: (url: string) => Promise<void>): Promise<void> {
   const { secret } = await admin.call("AccessService/CreateApiKey", {

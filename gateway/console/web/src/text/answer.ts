@@ -59,7 +59,8 @@ export function renderAnswer(
     const [cited, marks] = placeMarks(unmarked(text), citations, mark);
     const warning = warningOf(statement, labels);
     const note = warning && embed(element("span", { className: uncited ? "uncited" : "unsupported" }, warning));
-    const said = replaceFormulas(cited, (written) => embed(renderFormula(written, server)));
+    const prose = replaceCode(cited, (code) => embed(document.createTextNode(code)));
+    const said = replaceFormulas(prose, (written) => embed(renderFormula(written, server)));
     return withMarks(said, marks + note);
   });
   const answer = renderMarkdown(parts.join(""));
@@ -67,6 +68,18 @@ export function renderAnswer(
     text.split(/\uFDD2(\d+)\uFDD2/).map((part, i) => (i % 2 ? (nodes[Number(part)] ?? "") : part)),
   );
   return answer;
+}
+
+/** A code block as the server writes it: each line has the closing fence's prefix, and no line could close it. */
+const codeBlock = /^([ >\d.)*+-]*(`{3,})[\w+#-]*\n)((?:[^\n]*\n)*?)([ >]*)\2$/gm;
+
+/** Replaces the code of each block. It must bypass the Markdown parser, which turns tabs into spaces within a list. */
+function replaceCode(markdown: string, replace: (code: string) => string): string {
+  return markdown.replace(codeBlock, (_, opening: string, fence: string, body: string, prefix: string) => {
+    const lines = body.split("\n").slice(0, -1);
+    const code = lines.map((line) => line.slice(prefix.length)).join("\n");
+    return `${opening}${prefix}${replace(code)}\n${prefix}${fence}`;
+  });
 }
 
 /** The answer as Markdown for the clipboard, with its warnings and numbered sources. */
@@ -78,7 +91,7 @@ export function copyOf(statements: Statement[], source: (hit: number) => string,
     const warning = warningOf(statement, labels);
     return withMarks(cited, numbers + (warning && !uncited ? ` (${warning})` : warning));
   });
-  return [parts.join("").trim(), "", ...order.map((hit, i) => `[${i + 1}] ${source(hit)}`)].join("\n").trim();
+  return [parts.join("").trimEnd(), "", ...order.map((hit, i) => `[${i + 1}] ${source(hit)}`)].join("\n").trimEnd();
 }
 
 /** Returns the text with marks in the last cell of the table rows that cite, and the marks that belong after it. */
@@ -101,6 +114,9 @@ function placeMarks(
 function withMarks(whole: string, marks: string): string {
   const said = whole.trimEnd();
   // The space ends an address or an emphasis. After a table or a code block, the marks need a paragraph.
-  const [before, after] = /(```|~~~|\|)$/.test(said) ? ["\n\n", "\n\n"] : [" ", whole.slice(said.length) || " "];
+  // It is indented like the block, so that a list around both goes on.
+  const indent = /^ */.exec(said.slice(said.lastIndexOf("\n") + 1))?.[0] ?? "";
+  const endsBlock = /(```|~~~|\|)$/.test(said);
+  const [before, after] = endsBlock ? [`\n\n${indent}`, "\n\n"] : [" ", whole.slice(said.length) || " "];
   return marks ? said + before + marks + after : whole;
 }

@@ -1,0 +1,100 @@
+package answer
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"granary.dev/granary/internal/mdscan"
+)
+
+var (
+	// delimiterRow matches a line that may make a table of the lines around it.
+	delimiterRow = regexp.MustCompile(`^[\s>|:]*-[\s|:-]*$`)
+	pipe         = regexp.MustCompile(`\\*\|`)
+)
+
+// codeBlockAt returns the code block at the start of text, or nil. Indented lines with citations are prose.
+func (c *checker) codeBlockAt(text string) *mdscan.Block {
+	block := mdscan.BlockAt(c.read, text)
+	if block == nil || !block.Indented {
+		return block
+	}
+
+	isOwn := func(citation string) bool { return !c.quotes(citation) }
+	if slices.ContainsFunc(citedLine.FindAllString(block.Code, -1), isOwn) {
+		return nil
+	}
+	return block
+}
+
+// codeBlock writes code as it is. Nothing in it is a link, so its URLs need no check.
+func (r *markdownRewriter) codeBlock(block *mdscan.Block) {
+	block.Code = unescape(block.Code)
+	r.putChecked(block.Markdown(r.sent + r.text()))
+	r.table = tableState{}
+}
+
+// tableState tells where a pipe in a code span needs an escape. In a table it would end the cell, and the rest of the
+// code would be read as Markdown. Elsewhere the escape would be shown.
+type tableState struct {
+	isOpen     bool // a table may have begun since the last blank line
+	hasRawPipe bool // since then, a code span has kept its pipe, so no table may begin
+}
+
+// codeSpan writes a code span with its backticks.
+func (r *markdownRewriter) codeSpan(span string) {
+	if r.table.isOpen {
+		span = pipe.ReplaceAllStringFunc(span, func(p string) string {
+			if backslashes := len(p) - 1; backslashes%2 == 0 {
+				return `\` + p
+			}
+			return p
+		})
+	} else if strings.Contains(span, "|") {
+		r.table.hasRawPipe = true
+	}
+	r.putChecked(span)
+}
+
+// followTables updates the state of tables after a line, whose output starts at from.
+func (r *markdownRewriter) followTables(from int, startsLine bool) {
+	r.checkURLs()
+	written := string(r.out[from:])
+	if startsLine && strings.Trim(written, " \t") == "" {
+		r.table = tableState{}
+		return
+	}
+
+	for line := range strings.Lines(written) { // a formula has several
+		if delimiterRow.MatchString(line) {
+			if r.table.hasRawPipe {
+				r.out = slices.Insert(r.out, from, '\n', '\n')
+				r.checked = len(r.out)
+			}
+			r.table = tableState{isOpen: r.table.isOpen || strings.ContainsAny(line, "|:")}
+		}
+		from += len(line)
+	}
+}
+
+// maskClosedCode overwrites the complete fenced blocks of text with spaces.
+func maskClosedCode(text string) string {
+	var out strings.Builder
+	for part, block := range mdscan.Parts(text) {
+		if block != nil && block.Closed {
+			part = strings.Repeat(" ", len(part))
+		}
+		out.WriteString(part)
+	}
+	return out.String()
+}
+
+// refuses reports whether a statement has the word of a refusal, and does not just quote a constant of that name.
+func (c *checker) refuses(written string) bool {
+	if !strings.Contains(written, noAnswer) {
+		return false
+	}
+	isQuotation := citations.MatchString(written) || !strings.Contains(maskClosedCode(written), noAnswer)
+	return !isQuotation || !c.quotes(sanitize(noAnswer))
+}
