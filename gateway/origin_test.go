@@ -77,7 +77,8 @@ var asksNoGrain = []string{
 	"Diagnose", "GetDiagnosticFile", "ListAuditEvents", "GetCheckpoint", "ExportAudit", "VerifyAudit",
 	"ListTenantAuditEvents", "GetTenantCheckpoint", "ExportTenantAudit", "VerifyTenantAudit",
 	"GetErasureReceipt", "ListErasureReceipts", "GetReceiptKey", "ListTenantErasures",
-	"ListConversations", "GetConversation", "DeleteConversation", "WatchTurn", "CancelTurn", // this gateway stores none
+	// This gateway stores no conversations.
+	"ListConversations", "GetConversation", "RenameConversation", "DeleteConversation", "WatchTurn", "CancelTurn",
 	"SetLlm", "TestLlm", // if tenants' LLMs are forbidden, as they are here
 	"GetIdentityProvider", "SetIdentityProvider", // likewise for their identity providers
 	"DescribeAuthorization", "DecideAuthorization", // the caller here is no member

@@ -239,6 +239,7 @@ func unaryMethods(t *testing.T) map[string]string {
 
 		"ListConversations":          `{}`,
 		"GetConversation":            `{"conversationId":"7b1c2f0e-5d3a-4e8b-9c46-0a1f2e3d4c5b"}`,
+		"RenameConversation":         `{"conversationId":"7b1c2f0e-5d3a-4e8b-9c46-0a1f2e3d4c5b"}`,
 		"DeleteConversation":         `{"conversationId":"7b1c2f0e-5d3a-4e8b-9c46-0a1f2e3d4c5b"}`,
 		"CancelTurn":                 `{"conversationId":"7b1c2f0e-5d3a-4e8b-9c46-0a1f2e3d4c5b","turnId":"t"}`,
 		"GetSharedAnswer":            `{"knowledgeBase":"handbook","feedbackId":"f"}`,

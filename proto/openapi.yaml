@@ -2842,7 +2842,7 @@ paths:
         (ANSWER_NOT_FOUND) if previousAnswerId is unknown or has expired; RESOURCE_EXHAUSTED
         (LLM_TOKEN_LIMIT); PERMISSION_DENIED (RESEARCH_NOT_ALLOWED); FAILED_PRECONDITION
         (CONVERSATIONS_DISABLED, CONVERSATION_FULL) with conversationId; ABORTED (ANSWER_CANCELED) with
-        background.
+        background; NOT_FOUND (CONVERSATION_NOT_FOUND) with replaceTurnId.
 
         Required role: viewer.
       x-granary-role: viewer
@@ -2930,9 +2930,9 @@ paths:
       tags:
         - ConversationService
       operationId: listConversations
-      summary: Lists the caller's conversations, the most recently continued first
+      summary: Lists or searches the caller's conversations, the most recently continued first
       description: |-
-        Lists the caller's conversations, the most recently continued first.
+        Lists or searches the caller's conversations, the most recently continued first.
 
         Required role: viewer.
       x-granary-role: viewer
@@ -3042,6 +3042,37 @@ paths:
             application/json:
               schema:
                 type: object
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.ConversationService/RenameConversation:
+    post:
+      tags:
+        - ConversationService
+      operationId: renameConversation
+      summary: Sets the title of one of the caller's conversations
+      description: |-
+        Sets the title of one of the caller's conversations.
+
+        Errors: NOT_FOUND (CONVERSATION_NOT_FOUND).
+
+        Required role: viewer.
+      x-granary-role: viewer
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RenameConversationRequest"
+            example:
+              conversationId: 7b1c2f0e-5d3a-4e8b-9c46-0a1f2e3d4c5b
+              title: Parental leave
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RenameConversationResponse"
         default:
           $ref: "#/components/responses/Error"
   /granary.v1.ConversationService/DeleteConversation:
@@ -8324,6 +8355,12 @@ components:
             the question. WatchTurn follows it, and CancelTurn stops it. The stream starts with a message that has
             only turnId. If that is empty, the turn cannot be saved now, and the answer ends with the stream.
           type: boolean
+        replaceTurnId:
+          description: |-
+            With conversationId only: the question replaces the turn with this id, which is erased with all later
+            turns. Use it to edit a question or to regenerate an answer.
+          type: string
+          maxLength: 64
         knowledgeBases:
           description: Answers from up to 16 knowledge bases, as in SearchRequest.
           type: array
@@ -9219,6 +9256,11 @@ components:
         embedded:
           description: Whether the chunk has been embedded.
           type: boolean
+        links:
+          description: The hyperlinks in the text, in order.
+          type: array
+          items:
+            $ref: "#/components/schemas/Link"
         figure:
           $ref: "#/components/schemas/Figure"
           description: Set if the chunk is about a figure. GetImage returns its picture.
@@ -9759,7 +9801,7 @@ components:
           description: The UUID that its first question chose.
           type: string
         title:
-          description: The beginning of its oldest question.
+          description: The title that its user gave it, or else the beginning of its oldest question.
           type: string
         updateTime:
           description: When its latest question was asked.
@@ -9767,6 +9809,9 @@ components:
           format: date-time
           examples:
             - "2027-01-01T09:00:00Z"
+        snippet:
+          description: "With a query only: an excerpt of a question or an answer that matches. Empty if the title has all words."
+          type: string
     ConversationSettings:
       description: How a tenant keeps conversations.
       type: object
@@ -13797,6 +13842,11 @@ components:
             The same as JSON text. Set only if record cannot hold it exactly: beside record if a number has
             more digits than a double, and instead of it if it is nested more than 20 levels deep.
           type: string
+        links:
+          description: The hyperlinks in the text, in order.
+          type: array
+          items:
+            $ref: "#/components/schemas/Link"
         sections:
           description: |-
             The sections that text consists of, in order. Set for web pages whose headings have anchors, and
@@ -14588,6 +14638,20 @@ components:
           description: Its part of NodeResources.recentReloads.
           type: string
           format: int64
+    Link:
+      description: A hyperlink in a chunk. Its address is not searched, unless the text spells it out.
+      type: object
+      properties:
+        text:
+          description: The anchor text as the chunk has it, or its first 200 bytes.
+          type: string
+        url:
+          description: An absolute URL with the scheme http, https, mailto or tel.
+          type: string
+        start:
+          description: Where the anchor text starts, as a byte offset into the document's extracted text.
+          type: string
+          format: int64
     LinkSourceAccountRequest:
       type: object
       required:
@@ -14874,6 +14938,12 @@ components:
           description: The nextPageToken of the previous page.
           type: string
           maxLength: 512
+        query:
+          description: |-
+            Lists only the conversations that contain each of these words, ignoring case and accents. It searches
+            titles, questions, and the answers that the caller may still read.
+          type: string
+          maxLength: 200
     ListConversationsResponse:
       type: object
       properties:
@@ -17218,6 +17288,24 @@ components:
           description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
           type: string
           maxLength: 128
+    RenameConversationRequest:
+      type: object
+      required:
+        - conversationId
+      properties:
+        conversationId:
+          type: string
+          pattern: ^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$
+          maxLength: 36
+        title:
+          description: An empty title restores the default, which is the beginning of the oldest question.
+          type: string
+          maxLength: 120
+    RenameConversationResponse:
+      type: object
+      properties:
+        conversation:
+          $ref: "#/components/schemas/Conversation"
     ReplayBackupSpec:
       description: Repeats, after a full restore, the erasures and revocations that a newer backup or ledger records.
       type: object
@@ -18911,6 +18999,9 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/Turn"
+        title:
+          description: Set if the user has renamed it.
+          type: string
     StreamBackupRequest:
       type: object
       properties:

@@ -214,6 +214,7 @@ func (r *Reader) fetch(ctx context.Context, s *kb.DraftSource) error {
 		MediaType:    got.MediaType,
 		ETag:         got.ETag,
 		LastModified: got.LastModified,
+		FinalURL:     r.cfg.Pipeline.FinalURL(s.Source.URL, got),
 	}
 	s.MediaType, s.Name = cmp.Or(s.MediaType, got.MediaType), cmp.Or(s.Name, got.FileName)
 	return nil

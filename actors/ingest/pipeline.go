@@ -41,7 +41,8 @@ type Fetched struct {
 	FileName     string
 	ETag         string
 	LastModified string
-	Unchanged    bool // the source has not changed, and nothing was written
+	FinalURL     string // after redirects
+	Unchanged    bool   // the source has not changed, and nothing was written
 }
 
 // Fetcher downloads a source's URL to w. It makes a conditional request if the source has validators from

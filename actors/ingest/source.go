@@ -148,6 +148,8 @@ func (j *Job) fetch(ctx context.Context) (kb.Source, error) {
 		}
 	}
 
+	source.FinalURL = j.Pipeline.FinalURL(previous.URL, got)
+
 	decided := make(chan bool, 1)
 	j.Report(&FetchedReport{
 		RunID:     j.id(),
@@ -157,13 +159,15 @@ func (j *Job) fetch(ctx context.Context) (kb.Source, error) {
 		Decided:   decided,
 	})
 
-	// The parser needs the type and name that the response gave. The knowledge base shares j.Doc, so change a copy.
-	if j.Doc.MediaType == "" {
-		d := *j.Doc
+	// Parsing needs the URL, type and name that the response gave. The knowledge base shares j.Doc, so change a copy.
+	d := *j.Doc
+	d.Source.FinalURL = source.FinalURL
+	if d.MediaType == "" {
 		d.MediaType = source.MediaType
 		d.Name = cmp.Or(d.Name, got.FileName)
-		j.Doc = &d
 	}
+	j.Doc = &d
+
 	if source.SHA256 == previous.SHA256 {
 		source.Blob = previous.Blob
 	}
@@ -243,6 +247,9 @@ func (j *Job) split(
 	if mayAnnotate {
 		markdown.SetAnchors(parsed.Anchors, chunks)
 		markdown.SetMedia(parsed.Blocks, chunks)
+	}
+	if j.Pipeline.allows(kb.FeatureChunkLinks) {
+		markdown.SetLinks(parsed.Blocks, chunks, linkResolver(j.Doc, parsed.MediaType))
 	}
 	j.Pipeline.ObserveStep(ctx, StepParse, start)
 

@@ -171,7 +171,7 @@ func cacheReplaced(ctx context.Context, store storeapi.ChunkStore, scope storeap
 
 		size := 0
 		for i := range rows {
-			size += len(rows[i].Text) + chunkOverhead
+			size += len(rows[i].Text) + len(rows[i].Layout) + chunkOverhead
 		}
 		if len(rows) == v.chunks && size <= maxPreviousTextBytes {
 			v.texts.Put(rows, size, v.document, strconv.FormatInt(v.version, 10))

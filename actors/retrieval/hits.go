@@ -112,6 +112,7 @@ func (q *Query) buildHit(h search.Hit, d *kb.Document, row *cachedChunk) *granar
 		Page:          int32(row.Page),
 		Figure:        wire.FigureProto(row.Layout),
 		Time:          wire.TimeProto(row.Layout),
+		Links:         wire.LinksProto(row.Layout, row.Text, row.End),
 		Language:      row.Language,
 		MediaType:     d.Live.MediaType,
 		Metadata:      metadata,

@@ -88,6 +88,7 @@ var permissions = map[string]permission{
 	"/granary.v1.ConversationService/GetConversation":            {RoleViewer, scopeAnywhere},
 	"/granary.v1.ConversationService/GetConversationSettings":    {RoleAdmin, scopeTenant},
 	"/granary.v1.ConversationService/ListConversations":          {RoleViewer, scopeAnywhere},
+	"/granary.v1.ConversationService/RenameConversation":         {RoleViewer, scopeAnywhere},
 	"/granary.v1.ConversationService/UpdateConversationSettings": {RoleAdmin, scopeTenant},
 	"/granary.v1.ConversationService/WatchTurn":                  {RoleViewer, scopeAnywhere},
 	"/granary.v1.DoctorService/Diagnose":                         {RoleOperator, scopeCluster},

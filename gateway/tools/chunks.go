@@ -3,7 +3,9 @@ package tools
 import (
 	"context"
 	"fmt"
+	"strings"
 
+	"granary.dev/granary/gateway/chunklinks"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -63,7 +65,7 @@ func (t *Set) chunks(ctx context.Context, name string, in extent, maxBytes int) 
 				continue
 			}
 
-			maxBytes -= len(c.GetText())
+			maxBytes -= len(chunklinks.Text(c, ""))
 			if len(hits) > 0 && (maxBytes < 0 || page.GetVersion() != hits[0].GetVersion()) {
 				return hits, true, nil
 			}
@@ -89,6 +91,7 @@ func (t *Set) chunks(ctx context.Context, name string, in extent, maxBytes int) 
 				Language:      c.GetLanguage(),
 				Figure:        c.GetFigure(),
 				Time:          c.GetTime(),
+				Links:         c.GetLinks(),
 			})
 		}
 		if token = page.GetNextPageToken(); token == "" {
@@ -115,4 +118,38 @@ func (t *Set) readChunks(ctx context.Context, name string, in extent, maxBytes i
 		out.Note = out.Resume(len(hits))
 	}
 	return out, nil
+}
+
+// linksIn returns the list of the links in a part of a document's text, or "".
+func (t *Set) linksIn(ctx context.Context, name string, p part) (string, error) {
+	var text strings.Builder
+	whole := &v1.Chunk{End: p.from}
+
+	// The chunks are joined again, because offsets do not apply to a part in Markdown.
+	for whole.GetEnd() < p.to {
+		page, err := t.Documents.ListChunks(ctx, &v1.ListChunksRequest{
+			Parent:   name,
+			PageSize: int32(min((p.to-whole.GetEnd())/smallChunkBytes+2, maxChunkPage)),
+			From:     &v1.ListChunksRequest_FromOffset{FromOffset: whole.GetEnd()},
+		})
+		if err != nil || page.GetVersion() != p.version || len(page.GetChunks()) == 0 {
+			return "", err
+		}
+
+		for _, c := range page.GetChunks() {
+			from, to := max(c.GetStart(), whole.GetEnd()), min(c.GetEnd(), p.to)
+			text.WriteString(strings.Repeat("\n", int(max(0, min(from, to)-whole.GetEnd()))))
+			if origin := c.GetEnd() - int64(len(c.GetText())); origin <= from && from < to {
+				text.WriteString(c.GetText()[from-origin : to-origin])
+				whole.Links = append(whole.Links, c.GetLinks()...)
+			}
+			whole.End = max(whole.GetEnd(), to)
+		}
+		if page.GetNextPageToken() == "" {
+			break
+		}
+	}
+
+	whole.Text = text.String()
+	return chunklinks.List(whole, ""), nil
 }

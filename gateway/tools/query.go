@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"granary.dev/granary/gateway/chunklinks"
 	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/internal/citemarks"
 	"granary.dev/granary/internal/clip"
@@ -60,7 +61,7 @@ func (t *Set) query(ctx context.Context, in queryIn) (*Result, error) {
 	room := max(200, capped(in.MaxChars, queryChars, maxQueryChars)-out.Len())
 	shown := 0
 	for i, hit := range r.GetHits() {
-		one := passage(ctx, i+1, hit)
+		one := passage(ctx, i+1, hit, in.Query)
 		if i == 0 && utf8.RuneCountInString(one) > room {
 			one = clip.Runes(one, room) + "\n[Passage truncated. Use read for the rest.]\n"
 		}
@@ -112,12 +113,13 @@ func caveats(r *v1.SearchResponse) []string {
 }
 
 // passage formats a hit for a model.
-func passage(ctx context.Context, n int, hit *v1.Hit) string {
+func passage(ctx context.Context, n int, hit *v1.Hit, query string) string {
 	head := fmt.Sprintf("\n%d. %s\nid: %s", n, Title(hit), ID(hit)) + pageSuffix(hit)
 	if hit.GetFigure() != nil {
 		head += ", figure"
 	}
-	return head + ", " + hitLink(ctx, hit) + "\n" + strings.Trim(typedmeta.PassageOf(hit), "\n") + "\n"
+	body := strings.Trim(typedmeta.PassageOf(hit), "\n") + chunklinks.List(hit, query)
+	return head + ", " + hitLink(ctx, hit) + "\n" + body + "\n"
 }
 
 // pageSuffix returns the page or the time of a hit as the end of a label, or "" if its format has neither.

@@ -14,7 +14,7 @@ func TestAPassageIsLabeledWithItsTimeOrPage_K8(t *testing.T) {
 		", page 3, ":           {Page: 3},
 	} {
 		hit.Document = "knowledgeBases/meetings/documents/weekly"
-		if got := passage(t.Context(), 1, hit); !strings.Contains(got, label) {
+		if got := passage(t.Context(), 1, hit, ""); !strings.Contains(got, label) {
 			t.Errorf("%q lacks %q", got, label)
 		}
 	}

@@ -83,7 +83,12 @@ func (t *Set) read(ctx context.Context, in readIn) (*Result, error) {
 	if note := part.changed(); note != "" {
 		head += "\n" + note
 	}
-	return text(head + "\n\n" + part.text), nil
+
+	links, err := t.linksIn(ctx, p.name(), part)
+	if err != nil {
+		return nil, err
+	}
+	return text(head + "\n\n" + part.text + links), nil
 }
 
 // capped clamps a requested size to a tool's limit.

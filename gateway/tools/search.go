@@ -136,11 +136,16 @@ func (t *Set) fetch(ctx context.Context, in fetchIn) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	links, err := t.linksIn(ctx, p.name(), part)
+	if err != nil {
+		return nil, err
+	}
+
 	d := doc.GetDocument()
 	out := fetchOut{
 		ID:    in.ID,
 		Title: cmp.Or(d.GetDisplayName(), d.GetTitle(), p.document),
-		Text:  part.text,
+		Text:  part.text + links,
 		URL: link(
 			inprocess.LinksFor(ctx, scopeOf(ctx).Server).Document(p.name()),
 			d.GetSourceUrl(),

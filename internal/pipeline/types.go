@@ -40,6 +40,8 @@ type Block struct {
 
 	Figure *Figure    `json:",omitempty"` // of a BlockFigure
 	Time   *TimeRange `json:",omitempty"` // when the text is spoken; nil unless it is a transcript or subtitles
+
+	Links []Link `json:",omitempty"` // in order, with offsets from Start
 }
 
 // Parsed is a parser's output.

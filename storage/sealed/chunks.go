@@ -68,8 +68,8 @@ func (s *Store) sealChunks(
 	return out, nil
 }
 
-// anchorSeparator precedes the anchors, figure and times in a chunk's layout. Unlike the rest they are content, so
-// a chunk outside a block encrypts them, appended to its language field.
+// anchorSeparator precedes the anchors, figure, times and links in a chunk's layout. Unlike the rest they are
+// content, so a chunk outside a block encrypts them, appended to its language field.
 const anchorSeparator = " "
 
 // moveAnchors moves the anchors from the end of one field to the end of another.

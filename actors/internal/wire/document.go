@@ -96,5 +96,6 @@ func ChunkProto(c storeapi.Chunk, d *kb.Document) *granaryv1.Chunk {
 		Embedded: d.Live.Embedded && d.Live.Model != settings.NoModel,
 		Figure:   FigureProto(c.Layout),
 		Time:     TimeProto(c.Layout),
+		Links:    LinksProto(c.Layout, c.Text, c.End),
 	}
 }

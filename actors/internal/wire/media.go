@@ -36,3 +36,15 @@ func BoxProto(b pipeline.Box) *granaryv1.Box {
 	}
 	return &granaryv1.Box{Left: b.Left, Top: b.Top, Right: b.Right, Bottom: b.Bottom}
 }
+
+// LinksProto returns the links in the layout of a chunk, whose text ends at an offset of its document's.
+func LinksProto(layout, text string, end int) (links []*granaryv1.Link) {
+	for _, l := range markdown.LinksOf(layout, text) {
+		links = append(links, &granaryv1.Link{
+			Text:  text[l.Start:l.End],
+			Url:   l.URL,
+			Start: int64(end - len(text) + l.Start),
+		})
+	}
+	return links
+}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"granary.dev/granary/cmd/internal/metrics"
+	"granary.dev/granary/gateway/chunklinks"
 	"granary.dev/granary/gateway/evidence"
 	"granary.dev/granary/gateway/service/search"
 	"granary.dev/granary/gateway/tools"
@@ -48,15 +49,15 @@ func questionOf(req *v1.AskRequest, hits []*v1.Hit, used *search.TokenUsage) ans
 		q.History = append(q.History, answer.Turn{Question: t.GetQuestion(), Answer: t.GetAnswer()})
 	}
 	for _, h := range hits {
-		q.Passages = append(q.Passages, passageOf(h))
+		q.Passages = append(q.Passages, passageOf(h, req.GetQuestion()))
 	}
 	return q
 }
 
-func passageOf(h *v1.Hit) answer.Passage {
+func passageOf(h *v1.Hit, question string) answer.Passage {
 	p := answer.Passage{
 		Title: tools.Title(h),
-		Text:  typedmeta.PassageOf(h),
+		Text:  typedmeta.PassageOf(h) + chunklinks.List(h, question),
 		URL:   h.GetSourceUrl(),
 		Page:  int(h.GetPage()),
 	}
@@ -120,7 +121,7 @@ func (a answerer) Research(
 	used *search.TokenUsage,
 ) error {
 	defer a.countTokens(*used, used)
-	found, err := a.writer.Research(ctx, questionOf(req, r.Hits, used), toolbox{r})
+	found, err := a.writer.Research(ctx, questionOf(req, r.Hits, used), toolbox{r, req.GetQuestion()})
 	r.Keep(found.Passages, found.Conclusions)
 	reportFallback(r.Evidence, found.Fallback)
 	if gap := found.Gap(); gap != "" {
@@ -142,7 +143,10 @@ func reportFallback(e *evidence.Evidence, f answer.Fallback) {
 	}
 }
 
-type toolbox struct{ *evidence.Research }
+type toolbox struct {
+	*evidence.Research
+	question string
+}
 
 // Tools implements [answer.Toolbox].
 func (t toolbox) Tools() (out []answer.Tool) {
@@ -153,7 +157,7 @@ func (t toolbox) Tools() (out []answer.Tool) {
 }
 
 // Passage implements [answer.Toolbox].
-func (t toolbox) Passage(index int) answer.Passage { return passageOf(t.Hits[index]) }
+func (t toolbox) Passage(index int) answer.Passage { return passageOf(t.Hits[index], t.question) }
 
 // Answer implements [search.Answerer].
 func (a answerer) Answer(

@@ -53,6 +53,9 @@ func TestM6_ChatHistory(t *testing.T) {
 		"erased-user":      (*historyEnv).usersAreExportedAndErased,
 		"removed-member":   (*historyEnv).removedMembersLoseTheirHistory,
 		"retention":        (*historyEnv).retentionAppliesToSavedTurns,
+		"replaced":         (*historyEnv).turnsAreReplaced,
+		"renamed":          (*historyEnv).titlesLiveAsLongAsTheirConversation,
+		"searched":         (*historyEnv).searchFindsOnlyReadableText,
 		"bounded":          (*historyEnv).historyIsBounded,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -364,12 +367,12 @@ func (env *historyEnv) historyIsBounded() {
 	ctx, owner := env.Context(), historyOfAda()
 	oldest := env.start(hoursQuestion)
 	for range chathistory.MaxTurns - 1 {
-		ok(env.history().AddQuestion(ctx, owner, oldest, "And?", time.Hour))(env)
+		ok(env.history().AddQuestion(ctx, owner, followUpIn(oldest)))(env)
 	}
 	env.wantReason("one more turn", env.tryAsk(env.ada, oldest, hoursQuestion), apierror.ReasonConversationFull)
 
 	for range chathistory.MaxConversations - 1 {
-		ok(env.history().AddQuestion(ctx, owner, uuid.NewString(), "And?", time.Hour))(env)
+		ok(env.history().AddQuestion(ctx, owner, followUpIn(uuid.NewString())))(env)
 	}
 	env.reopen(oldest)
 

@@ -414,6 +414,9 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	"GetSharedAnswer": one(func(m *matrix) proto.Message {
 		return &granaryv1.GetSharedAnswerRequest{KnowledgeBase: m.kb, FeedbackId: "none"}
 	}),
+	"RenameConversation": one(func(*matrix) proto.Message {
+		return &granaryv1.RenameConversationRequest{ConversationId: matrixConversation, Title: "Plans"}
+	}),
 	"DeleteConversation": one(func(*matrix) proto.Message {
 		return &granaryv1.DeleteConversationRequest{ConversationId: matrixConversation}
 	}),

@@ -97,6 +97,7 @@ func (a fetcher) Fetch(ctx context.Context, from kb.Source, w io.Writer) (ingest
 		FileName:     m.FileName,
 		ETag:         m.ETag,
 		LastModified: m.LastModified,
+		FinalURL:     m.FinalURL,
 		Unchanged:    m.Unchanged,
 	}, nil
 }

@@ -113,6 +113,7 @@ var routes = []route{
 		path: rpc + "ConversationService/GetConversation",
 		body: `{"conversationId": "{conversation}"}`,
 	},
+	{name: "search of conversations", path: rpc + "ConversationService/ListConversations", body: `{"query": "qx"}`},
 	{
 		name:    "follow-up in a saved conversation",
 		sampled: true,

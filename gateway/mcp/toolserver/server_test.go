@@ -29,6 +29,7 @@ type fakeAPI struct {
 
 	bases   int
 	text    string // of every document
+	links   []*v1.Link
 	version int64
 	hits    []*v1.Hit
 	asked   []*v1.SearchRequest
@@ -82,6 +83,11 @@ func (w *fakeAPI) GetDocumentText(
 		TotalBytes: int64(len(w.text)),
 		Version:    w.version,
 	}, nil
+}
+
+func (w *fakeAPI) ListChunks(context.Context, *v1.ListChunksRequest) (*v1.ListChunksResponse, error) {
+	whole := &v1.Chunk{Text: w.text, End: int64(len(w.text)), Links: w.links}
+	return &v1.ListChunksResponse{Chunks: []*v1.Chunk{whole}, Version: w.version}, nil
 }
 
 func (w *fakeAPI) Search(_ context.Context, r *v1.SearchRequest) (*v1.SearchResponse, error) {
@@ -205,6 +211,19 @@ func TestSearchToolsReportLowConfidence_L1(t *testing.T) {
 				t.Errorf("%s answered %q with %q", tool, query, got)
 			}
 		}
+	}
+}
+
+func TestReadListsTheLinksOfItsPart_L1(t *testing.T) {
+	w := &fakeAPI{text: "one two six", links: []*v1.Link{
+		{Text: "one", Url: "https://a.example/1"},
+		{Text: "two", Url: "https://a.example/2", Start: 4},
+		{Text: "six", Url: "https://a.example/6", Start: 8},
+	}}
+
+	got := read(w.call(t, "k0", "read", map[string]any{"id": "long.md", "offset": 4, "max_chars": 3}))
+	if !strings.HasSuffix(got, `"two": https://a.example/2`) || strings.Count(got, "a.example") != 1 {
+		t.Errorf("read returned %q", got)
 	}
 }
 

@@ -1,8 +1,10 @@
 package search
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"slices"
 	"time"
 
@@ -99,6 +101,7 @@ func (s conversations) ListConversations(
 		return nil, err
 	}
 
+	search := s.newSearch(ctx, req.GetQuery())
 	out := &v1.ListConversationsResponse{RetentionDays: int32(retention / day)}
 	for _, c := range all {
 		if after != "" && c.Latest().ID() >= after {
@@ -110,29 +113,90 @@ func (s conversations) ListConversations(
 		}
 		after = c.Latest().ID()
 
-		title, err := s.readTitle(ctx, c)
+		listed, err := s.describe(ctx, c)
 		if err != nil {
 			return nil, err
 		}
-		if title != "" {
-			out.Conversations = append(out.Conversations, &v1.Conversation{
-				ConversationId: c.ID,
-				Title:          title,
-				UpdateTime:     timestamppb.New(c.Latest().Asked()),
-			})
+		if listed == nil {
+			continue
+		}
+
+		snippet, matches, err := search.match(ctx, listed.GetTitle(), c.Turns)
+		if err != nil {
+			return nil, err
+		}
+		if matches {
+			listed.Snippet = snippet
+			out.Conversations = append(out.Conversations, listed)
 		}
 	}
 	return out, nil
 }
 
-// readTitle returns the beginning of a conversation's oldest question, or "" if all of its turns have expired.
-func (s conversations) readTitle(ctx context.Context, c chathistory.Conversation) (string, error) {
+// describe returns a conversation as the API lists it, or nil if all of its turns have expired.
+func (s conversations) describe(ctx context.Context, c chathistory.Conversation) (*v1.Conversation, error) {
 	for _, t := range c.Turns {
-		if question, err := s.history(ctx).Question(ctx, t); question != "" || err != nil {
-			return clip.Runes(question, titleRunes), err
+		question, err := s.history(ctx).Question(ctx, t)
+		if err != nil {
+			return nil, err
 		}
+		if question == "" {
+			continue
+		}
+
+		title, err := s.history(ctx).Title(ctx, c.Latest())
+		return &v1.Conversation{
+			ConversationId: c.ID,
+			Title:          cmp.Or(title, clip.Runes(question, titleRunes)),
+			UpdateTime:     timestamppb.New(c.Latest().Asked()),
+		}, err
 	}
-	return "", nil
+	return nil, nil
+}
+
+// RenameConversation implements the service.
+func (s conversations) RenameConversation(
+	ctx context.Context,
+	req *v1.RenameConversationRequest,
+) (*v1.RenameConversationResponse, error) {
+	owner, ok := s.historyOwner(ctx)
+	if !ok {
+		return nil, conversationNotFound()
+	}
+	if !s.Allows(kb.FeatureConversationEdits) { // a node of an earlier release would not erase the title
+		return nil, kb.UpgradeUnfinished()
+	}
+
+	// The check for a concurrent deletion must run also if the caller has left.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rpc.DefaultUnaryTime)
+	defer cancel()
+	retention, err := s.retention(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	c, err := s.history(ctx).Rename(ctx, owner, req.GetConversationId(), singleLine(req.GetTitle()), retention)
+	if errors.Is(err, chathistory.ErrNotFound) {
+		return nil, conversationNotFound()
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	// An admin may have shortened the retention period, too early to find this title.
+	current, err := s.retention(ctx)
+	if err == nil && current < retention {
+		err = s.history(ctx).Shorten(ctx, c.Turns, current)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	renamed, err := s.describe(ctx, c)
+	if renamed == nil && err == nil {
+		return nil, conversationNotFound()
+	}
+	return &v1.RenameConversationResponse{Conversation: renamed}, err
 }
 
 func conversationNotFound() error {

@@ -9,6 +9,7 @@ import (
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/chathistory"
+	"granary.dev/granary/internal/domain/kb"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -37,6 +38,10 @@ func (s conversations) checkConversationID(ctx context.Context, req *v1.AskReque
 			return rpc.Invalid(apierror.ReasonRequestInvalid, "background",
 				"background requires conversation_id, under which the answer is saved.")
 		}
+		if req.GetReplaceTurnId() != "" {
+			return rpc.Invalid(apierror.ReasonRequestInvalid, "replace_turn_id",
+				"replace_turn_id requires the conversation_id of that turn.")
+		}
 		return nil
 	}
 
@@ -50,6 +55,9 @@ func (s conversations) checkConversationID(ctx context.Context, req *v1.AskReque
 	if _, ok := s.historyOwner(ctx); !ok {
 		return apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonConversationsDisabled,
 			"Only a signed-in user can save conversations. With an API key or a scoped token, use store or history.")
+	}
+	if req.GetReplaceTurnId() != "" && !s.Allows(kb.FeatureConversationEdits) {
+		return kb.UpgradeUnfinished()
 	}
 	return nil
 }
@@ -74,7 +82,7 @@ func (s conversations) saveQuestion(
 
 	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultUnaryTime)
 	defer cancel()
-	out.earlier, err = s.readEarlierTurns(ctx, req.GetConversationId(), out.turn)
+	out.earlier, err = s.readEarlierTurns(ctx, req, out.turn)
 	return out, err
 }
 
@@ -103,12 +111,18 @@ func (s conversations) addQuestion(
 		return out, err
 	}
 
-	add := s.history(ctx).AddQuestion
-	if inProgress {
-		add = s.history(ctx).AddQuestionInProgress
-	}
 	owner, _ := s.historyOwner(ctx)
-	out.turn, err = add(ctx, owner, req.GetConversationId(), req.GetQuestion(), out.retention)
+	out.turn, err = s.history(ctx).AddQuestion(ctx, owner, chathistory.NewQuestion{
+		ConversationID: req.GetConversationId(),
+		Text:           req.GetQuestion(),
+		Retention:      out.retention,
+		Replaces:       req.GetReplaceTurnId(),
+		InProgress:     inProgress,
+	})
+	if errors.Is(err, chathistory.ErrNotFound) {
+		return out, apierror.Errorf(apierror.CodeNotFound, apierror.ReasonConversationNotFound,
+			"The question to replace is no longer in this conversation. Load the conversation again.")
+	}
 	if errors.Is(err, chathistory.ErrFull) {
 		return out, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonConversationFull,
 			"This conversation has reached its limit of %d questions. Start a new one.", chathistory.MaxTurns)
@@ -120,15 +134,18 @@ func (s conversations) addQuestion(
 // answer, so that an answer which repeats it is erased and hidden with them too.
 func (s conversations) readEarlierTurns(
 	ctx context.Context,
-	conversationID string,
+	req *v1.AskRequest,
 	current chathistory.Turn,
 ) ([]storedTurn, error) {
 	owner, _ := s.historyOwner(ctx)
-	keys, err := s.history(ctx).Turns(ctx, owner, conversationID)
+	keys, err := s.history(ctx).Turns(ctx, owner, req.GetConversationId())
 	if err != nil {
 		return nil, err
 	}
-	if at := slices.Index(keys, current); at >= 0 {
+
+	// A replaced turn is still there if the disk is full.
+	isCurrent := func(t chathistory.Turn) bool { return t == current || t.ID() == req.GetReplaceTurnId() }
+	if at := slices.IndexFunc(keys, isCurrent); at >= 0 {
 		keys = keys[:at]
 	}
 

@@ -13,7 +13,7 @@ func (b *base) chatHistory(ctx context.Context) chathistory.Store {
 	return chathistory.Store{Entries: b.cfg.Conversations, Tenant: caller.FromContext(ctx).Principal.Tenant}
 }
 
-// exportChatHistory returns the questions of a user's saved conversations.
+// exportChatHistory returns the questions and titles of a user's saved conversations.
 func (b *base) exportChatHistory(ctx context.Context, user string) ([]*v1.StoredConversation, error) {
 	if b.cfg.Conversations == nil {
 		return nil, nil
@@ -35,8 +35,13 @@ func (b *base) exportChatHistory(ctx context.Context, user string) ([]*v1.Stored
 				turns = append(turns, &v1.Turn{Question: question})
 			}
 		}
+
+		title, err := b.chatHistory(ctx).Title(ctx, c.Latest())
+		if err != nil {
+			return nil, err
+		}
 		if len(turns) > 0 {
-			out = append(out, &v1.StoredConversation{Turns: turns})
+			out = append(out, &v1.StoredConversation{Turns: turns, Title: title})
 		}
 	}
 	return out, nil

@@ -1,10 +1,11 @@
 // Package chathistory stores the conversations of signed-in users in the TTL store, which encrypts them, shares them
 // between nodes and removes them when they expire.
 //
-// A conversation has no entry of its own. It is the set of its turns, and a turn is two entries:
+// A conversation has no entry of its own. It is the set of its turns, and a turn is up to three entries:
 //
 //	conversations/{user}/{workspace}/{conversation id}/{turn id}    the question
 //	the answer under the turn id, in an [answertext.Store]          erased with any of its sources
+//	titles/{key of the question}                                    the title, with the latest turn
 //
 // Keys are not encrypted, so they have the user and the workspace as hashes.
 //
@@ -12,7 +13,7 @@
 //   - A question is written once, so no write brings back what a concurrent deletion removed.
 //   - No answer outlives its question. Both are deleted in one transaction, and [Store.PutAnswer] looks for the
 //     question after each write. A background answer is written again as it grows.
-//   - Only the key of the question names the user. The citation index has the turn id alone.
+//   - Only the keys of the question and the title name the user. The citation index has the turn id alone.
 //
 // Authority: none over access. The caller decides who the user is, and whether they may still read an answer.
 package chathistory
@@ -185,53 +186,69 @@ func (s Store) answers() answertext.Store {
 	return answertext.Store{Entries: s.Entries, Tenant: s.Tenant}
 }
 
-// ErrFull means that a conversation has [MaxTurns] turns.
-var ErrFull = errors.New("chathistory: the conversation is full")
+var (
+	// ErrFull means that a conversation has [MaxTurns] turns.
+	ErrFull = errors.New("chathistory: the conversation is full")
+	// ErrNotFound means that a conversation or a turn does not exist.
+	ErrNotFound = errors.New("chathistory: not found")
+)
+
+// NewQuestion is a question to add to a conversation.
+type NewQuestion struct {
+	ConversationID string
+	Text           string
+	Retention      time.Duration
+
+	Replaces   string // the id of a turn to erase with all later ones, if any
+	InProgress bool   // it gets a background answer
+}
 
 // AddQuestion appends a turn to a conversation, or starts the conversation with it.
-func (s Store) AddQuestion(
-	ctx context.Context,
-	owner Owner,
-	conversationID, question string,
-	retention time.Duration,
-) (Turn, error) {
-	t, isFirst, err := s.nextTurn(ctx, owner, conversationID)
+func (s Store) AddQuestion(ctx context.Context, owner Owner, q NewQuestion) (Turn, error) {
+	earlier, err := s.Turns(ctx, owner, q.ConversationID)
 	if err != nil {
 		return "", err
 	}
-	return t, s.putQuestion(ctx, owner, t, isFirst, question, retention)
+
+	kept := len(earlier)
+	if q.Replaces != "" {
+		kept = slices.IndexFunc(earlier, func(t Turn) bool { return t.ID() == q.Replaces })
+	}
+	switch {
+	case kept < 0:
+		return "", ErrNotFound
+	case kept >= MaxTurns:
+		return "", ErrFull
+	}
+
+	// The lease comes first, or a reader would take the turn for one that failed.
+	t := newTurn(owner, q.ConversationID, timeAfter(earlier))
+	if q.InProgress {
+		if err := s.RenewProgress(ctx, t); err != nil {
+			return "", err
+		}
+	}
+	if err := s.Entries.PutEntry(ctx, s.Tenant, string(t), []byte(q.Text), q.Retention); err != nil {
+		return "", err
+	}
+	if len(earlier) == 0 {
+		return t, s.evict(ctx, owner)
+	}
+
+	// The replaced turns go last, so that a failure cannot lose the conversation.
+	if err := s.moveTitle(ctx, earlier[len(earlier)-1], t, q.Retention); err != nil {
+		return t, err
+	}
+	return t, s.Shorten(ctx, earlier[kept:], 0)
 }
 
-// nextTurn chooses the key of a new turn. isFirst means that it starts its conversation.
-func (s Store) nextTurn(ctx context.Context, owner Owner, conversationID string) (t Turn, isFirst bool, err error) {
-	earlier, err := s.Turns(ctx, owner, conversationID)
-	if err != nil {
-		return "", false, err
+// timeAfter returns the time of a new question. The previous one may have been asked on a node whose clock is ahead.
+func timeAfter(earlier []Turn) time.Time {
+	now := time.Now().Truncate(time.Microsecond)
+	if n := len(earlier); n > 0 && !now.After(earlier[n-1].Asked()) {
+		return earlier[n-1].Asked().Add(time.Microsecond)
 	}
-	if len(earlier) >= MaxTurns {
-		return "", false, ErrFull
-	}
-
-	// The previous question may have been asked on a node whose clock is ahead.
-	asked := time.Now().Truncate(time.Microsecond)
-	if n := len(earlier); n > 0 && !asked.After(earlier[n-1].Asked()) {
-		asked = earlier[n-1].Asked().Add(time.Microsecond)
-	}
-	return newTurn(owner, conversationID, asked), len(earlier) == 0, nil
-}
-
-func (s Store) putQuestion(
-	ctx context.Context,
-	owner Owner,
-	t Turn,
-	isFirst bool,
-	question string,
-	retention time.Duration,
-) error {
-	if err := s.Entries.PutEntry(ctx, s.Tenant, string(t), []byte(question), retention); err != nil || !isFirst {
-		return err
-	}
-	return s.evict(ctx, owner)
+	return now
 }
 
 // evict deletes an owner's conversations beyond [MaxConversations].
@@ -288,6 +305,9 @@ func (s Store) EraseUser(ctx context.Context, user string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
+	if err := s.shortenTitled(ctx, userPrefix(user), 0); err != nil {
+		return 0, err
+	}
 	return len(all), s.deleteConversations(ctx, all)
 }
 
@@ -310,6 +330,9 @@ func (s Store) ApplyRetention(ctx context.Context, retention time.Duration) erro
 		if err := s.Shorten(ctx, turns, retention); err != nil {
 			return err
 		}
+		if err := s.shortenTitled(ctx, keyPrefix+string(digit), retention); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -318,13 +341,14 @@ func (s Store) ApplyRetention(ctx context.Context, retention time.Duration) erro
 // retention is 0.
 func (s Store) Shorten(ctx context.Context, turns []Turn, retention time.Duration) error {
 	for batch := range slices.Chunk(turns, batchTurns) {
-		ttls := make(map[string]time.Duration, 2*len(batch))
+		ttls := make(map[string]time.Duration, 3*len(batch))
 		for _, t := range batch {
 			var ttl time.Duration
 			if retention > 0 { // a deletion must not depend on the clock of the node that stored the turn
 				ttl = time.Until(t.Asked().Add(retention))
 			}
 			ttls[string(t)] = ttl
+			ttls[t.titleKey()] = ttl
 			ttls[answertext.EntryKey(t.answerKey())] = ttl
 		}
 

@@ -24,25 +24,6 @@ func (t Turn) progressKey() string { return "turns-in-progress/" + t.ID() }
 
 func (t Turn) cancelKey() string { return "turns-canceled/" + t.ID() }
 
-// AddQuestionInProgress is [Store.AddQuestion] for a background answer.
-func (s Store) AddQuestionInProgress(
-	ctx context.Context,
-	owner Owner,
-	conversationID, question string,
-	retention time.Duration,
-) (Turn, error) {
-	t, isFirst, err := s.nextTurn(ctx, owner, conversationID)
-	if err != nil {
-		return "", err
-	}
-
-	// The lease comes first, or a reader would take the turn for one that failed.
-	if err := s.RenewProgress(ctx, t); err != nil {
-		return "", err
-	}
-	return t, s.putQuestion(ctx, owner, t, isFirst, question, retention)
-}
-
 // RenewProgress marks a turn as in progress for the next [ProgressLease].
 func (s Store) RenewProgress(ctx context.Context, t Turn) error {
 	return s.Entries.PutEntry(ctx, s.Tenant, t.progressKey(), []byte{1}, ProgressLease)

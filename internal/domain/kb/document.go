@@ -108,6 +108,8 @@ type Source struct {
 	MediaType    string `json:"media_type,omitempty"`
 	ETag         string `json:"etag,omitempty"`
 	LastModified string `json:"last_modified,omitempty"`
+	// FinalURL is where URL redirected to, without the query. Relative links are resolved against it.
+	FinalURL string `json:"final_url,omitempty"`
 	// File is the id of the tenant file that owns the blob, or "" if the knowledge base owns it.
 	File string `json:"file,omitempty"`
 }

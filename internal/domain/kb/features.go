@@ -61,6 +61,8 @@ const (
 	FeatureCompressedShards
 
 	FeatureRedaction
+	FeatureChunkLinks
+	FeatureConversationEdits
 
 	FeatureLiveRestore
 
@@ -131,6 +133,9 @@ var features = [featureCount]struct {
 	FeatureEventBlocks:        {FormatSixth, ""},
 
 	FeatureRedaction: {FormatSeventh, "removing the names and metadata of erased documents from the store"},
+
+	FeatureChunkLinks:        {FormatSeventh, "keeping the hyperlinks of documents"},
+	FeatureConversationEdits: {FormatSeventh, "renaming conversations, and replacing their turns"},
 
 	// A backup may have events of any format.
 	FeatureLiveRestore: {FormatNewest, "restores into the running cluster"},

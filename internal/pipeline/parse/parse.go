@@ -90,6 +90,8 @@ func (p *Parser) Parse(ctx context.Context, in Input) (out *pipeline.Parsed, err
 		}
 		return nil, err
 	}
+
+	core.LimitLinks(out)
 	if *j.Uneven {
 		out.Warnings = append(out.Warnings, core.UnevenTable)
 	}

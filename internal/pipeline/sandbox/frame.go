@@ -53,7 +53,7 @@ type answerFrame struct {
 	Parsed *pipeline.Parsed `json:"parsed,omitempty"`
 	Text   int              `json:"text"`   // bytes
 	Blocks int              `json:"blocks"` // count
-	// Media is the number of blocks with a figure or a time. Unless it is 0, a frame with them follows the blocks.
+	// Media is the number of blocks with a figure, a time or links. Unless it is 0, their frame follows the blocks.
 	Media int `json:"media,omitempty"`
 	// Chunked announces one more frame, with Parsed.ChunkHeadings as JSON.
 	Chunked bool `json:"chunked,omitempty"`

@@ -157,7 +157,7 @@ test("M6: a reader chooses knowledge bases, and gets their starter questions @lo
 
   await open("/home", { tenant: server.caller("choice", "viewer") });
   const starters = page.getByRole("group", { name: "Starter questions" }).getByRole("button");
-  await expect(starters).toHaveText([hotelQuestion, "Summarize laptops.md"]);
+  await expect(starters).toHaveText([hotelQuestion, "Summarize “Laptops”"]);
   await checkAppearance(page, "home-starters");
 
   await starters.last().click();
@@ -166,7 +166,7 @@ test("M6: a reader chooses knowledge bases, and gets their starter questions @lo
 
   await page.getByRole("button", { name: "Search in: All knowledge bases" }).click();
   await page.getByRole("checkbox", { name: "IT help" }).check();
-  await expect(starters).toHaveText(["Summarize laptops.md"]);
+  await expect(starters).toHaveText(["Summarize “Laptops”"]);
   await checkAppearance(page, "home-chooser");
 
   await page.reload();
@@ -264,4 +264,57 @@ test("M6: on a phone, tabs take one row that shows the current one @long", async
   await tabs.getByRole("link", { name: "API keys" }).click();
   await expect(page).toHaveURL(/access\/keys$/);
   await checkAppearance(page, "access-tabs");
+});
+
+test("M6: a reader edits, regenerates, renames and finds a conversation @long", async ({ page, open }) => {
+  await newTeam("edits");
+  await open("/home", { tenant: server.caller("edits", "viewer") });
+  const log = page.getByRole("log");
+  const questions = log.locator(".chat-question");
+  const history = page.getByRole("navigation", { name: "Conversations" });
+
+  for (const question of ["What about hotels?", "And hotels abroad?"]) {
+    await box(page).fill(question);
+    await page.keyboard.press("Enter");
+    await expect(button(log.getByRole("article", { name: question }), "Regenerate")).toBeVisible();
+  }
+
+  await button(log, "Edit").first().click();
+  await expect(log).toContainText("deletes 1 later question");
+  await checkAppearance(page, "home-edit");
+  await page.getByLabel("Edited question").press("Escape");
+  await expect(button(log, "Edit").first()).toBeFocused();
+
+  // An edit that does not reach the server discards nothing.
+  await page.keyboard.press("Enter");
+  await page.getByLabel("Edited question").fill(hotelQuestion);
+  await page.route("**/Ask", (route) => route.fulfill({ body: "" }));
+  await page.keyboard.press("Enter");
+  await expect(questions).toHaveCount(3);
+  await page.unroute("**/Ask");
+  await button(log, "Try again").click();
+  await expect(questions).toHaveText([hotelQuestion]);
+  await expect(button(log, "Regenerate")).toBeVisible();
+
+  model.answer = (prompt) => [cite(prompt, trains)];
+  await button(log, "Regenerate").click();
+  await expect(log).toContainText(trains);
+
+  await button(history, `Rename ${hotelQuestion}`).click();
+  await page.getByLabel("Title").fill("Trip to Lyon");
+  await page.keyboard.press("Enter");
+  await expect(page.getByRole("dialog")).toBeHidden();
+
+  await page.reload();
+  await expect(questions).toHaveText([hotelQuestion]);
+  await expect(log).toContainText(trains);
+
+  await history.getByRole("searchbox").fill("abroad");
+  await expect(history.getByRole("status")).toHaveText("0 conversations found");
+  await history.getByRole("searchbox").fill("second class");
+  await expect(history.getByRole("listitem")).toContainText(`Trip to Lyon${trains}`);
+
+  await page.setViewportSize({ width: 390, height: 900 });
+  await button(page, "Your conversations").click();
+  await checkAppearance(page, "home-found");
 });

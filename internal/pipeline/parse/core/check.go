@@ -39,6 +39,11 @@ func Check(p *pipeline.Parsed) error {
 		case b.Time != nil && (b.Time.Start < 0 || b.Time.End < b.Time.Start):
 			return fmt.Errorf("block %d lasts from %v to %v", i, b.Time.Start, b.Time.End)
 		}
+		for _, l := range b.Links {
+			if !isValidLink(p.Text[b.Start:b.End], l) {
+				return fmt.Errorf("block %d has an invalid link", i)
+			}
+		}
 		end = b.End
 	}
 	if strings.TrimSpace(p.Text[end:]) != "" {

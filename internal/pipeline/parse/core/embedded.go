@@ -45,10 +45,11 @@ func (b *Builder) Include(p *pipeline.Parsed, demote int) error {
 		if level > 0 {
 			level = min(level+demote, 6)
 		}
-		n := len(b.Blocks)
+		n, from := len(b.Blocks), b.Text.Len()
 		if err := b.Add(block.Kind, level, p.Text[block.Start:block.End]); err != nil {
 			return err
 		}
+		b.LinkText(from, LinkedText{p.Text[block.Start:block.End], block.Links})
 		if block.Header > 0 && len(b.Blocks) > n && b.Blocks[n].End-b.Blocks[n].Start == block.End-block.Start {
 			b.Blocks[n].Header = b.Blocks[n].Start + block.Header - block.Start
 		}

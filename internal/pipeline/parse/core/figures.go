@@ -331,6 +331,7 @@ func (w *figureWriter) addFigure(f plannedFigure) {
 		w.separateFirstBlock()
 		w.copyText(w.source.Blocks[f.from].Start)
 		block.Start = w.text.Len()
+		block.Links = linksOf(w.source.Blocks[f.from:f.to], w.source.Blocks[f.from].Start)
 		w.copyText(w.source.Blocks[f.to-1].End)
 		if added != "" {
 			w.text.WriteString("\n" + added)

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"granary.dev/granary/internal/pipeline"
 )
 
 // RunStyle is the formatting of a run of text that changes its meaning.
@@ -16,6 +18,7 @@ type Line struct {
 	strings.Builder
 	last    RunStyle
 	pending string // white space at the end of struck text, which goes after the closing mark
+	links   []pipeline.Link
 }
 
 const struckMark = "~~"
@@ -50,6 +53,27 @@ func (l *Line) Add(text string, style RunStyle) {
 		l.WriteString(trailing)
 	}
 }
+
+// AddLinked appends a run that links to a URL, unless that is "". Adjacent runs with the same URL are one link.
+func (l *Line) AddLinked(text string, style RunStyle, url string) {
+	start := l.Len()
+	l.Add(text, style)
+	if !isLinkTarget(url) || len(l.links) == pipeline.MaxLinks {
+		return
+	}
+
+	if n := len(l.links); n > 0 && l.links[n-1].URL == url && !HasText(l.Builder.String()[l.links[n-1].End:start]) {
+		l.links[n-1].End = l.Len()
+		return
+	}
+	l.links = append(l.links, pipeline.Link{Start: start, End: l.Len(), URL: url})
+}
+
+// Links returns the links in the text so far.
+func (l *Line) Links() []pipeline.Link { return l.links }
+
+// Linked returns the text so far with its links.
+func (l *Line) Linked() LinkedText { return LinkedText{l.String(), l.links} }
 
 var (
 	// scriptBase matches the end of a number or word. Short words are units or symbols, as in m2.

@@ -10,6 +10,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"granary.dev/granary/internal/pipeline"
 )
 
 // officeKind detects the Office Open XML format of an archive, if any, and sets a.Main. The main part may have
@@ -114,9 +116,14 @@ func (a *Archive) ContentType(part string) (string, error) {
 }
 
 // Relation is one Relationship element of an OPC package.
-type Relation struct{ kind, Target string }
+type Relation struct {
+	kind   string
+	Target string // a part of the package
+	URL    string // of a hyperlink, which has no Target
+}
 
-// Relations returns the internal relationships of a part by id. The map is empty if the part has no .rels file.
+// Relations returns the internal relationships and the hyperlinks of a part by id. The map is empty if the part has no
+// .rels file.
 func (a *Archive) Relations(part string) (map[string]Relation, error) {
 	dir, file := path.Split(part)
 	name := dir + "_rels/" + file + ".rels"
@@ -125,8 +132,12 @@ func (a *Archive) Relations(part string) (map[string]Relation, error) {
 		return rels, nil
 	}
 	err := a.EachElement(name, func(_ *XMLWalk, e xml.StartElement) error {
-		if e.Name.Local == "Relationship" && Attr(e, "TargetMode") != "External" {
+		switch {
+		case e.Name.Local != "Relationship":
+		case Attr(e, "TargetMode") != "External":
 			rels[Attr(e, "Id")] = Relation{kind: Attr(e, "Type"), Target: a.partName(part, Attr(e, "Target"))}
+		case path.Base(Attr(e, "Type")) == "hyperlink" && len(rels) < pipeline.MaxLinks:
+			rels[Attr(e, "Id")] = Relation{URL: Attr(e, "Target")}
 		}
 		return nil
 	})

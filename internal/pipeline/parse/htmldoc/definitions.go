@@ -35,6 +35,7 @@ func (w *htmlWalk) addDefinition(n *html.Node) (bool, error) {
 	text = w.number + text
 	w.item, w.number = false, ""
 
+	defer w.b.LinkText(w.b.Text.Len(), linkedTextOf(n, w.href))
 	return true, addHeading(w.b, level, text, id)
 }
 

@@ -75,6 +75,7 @@ func styledPage(b *core.Builder, src string, selected selection, styles classSty
 		selected.mainContent = false
 		return styledPage(b, src, selected, styles)
 	}
+	resolveLinks(b.Blocks[before:], head.base)
 	head.needsScripts = b.Job.Depth == 0 && needsScripts(doc, b.Text.String())
 	return head, nil
 }
@@ -151,6 +152,7 @@ func isDeeperThan(n *html.Node, levels int) bool {
 // Head holds the metadata of a page, and the conditions to warn about.
 type Head struct {
 	title, lang  string
+	base         string // the URL of <base>
 	meta         map[string]string
 	needsScripts bool
 	noMatch      bool // the include selector matched nothing
@@ -177,6 +179,8 @@ func readHead(doc *html.Node) Head {
 			if h.title == "" && n.Namespace == "" && n.FirstChild != nil {
 				h.title = core.Collapse(core.StripControl(n.FirstChild.Data))
 			}
+		case atom.Base:
+			h.base = cmp.Or(h.base, hrefOf(n))
 		case atom.Meta:
 			name := strings.ToLower(cmp.Or(attribute(n, "name"), attribute(n, "property")))
 			if key := metaKey(name); key != "" {

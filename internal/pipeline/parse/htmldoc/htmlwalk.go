@@ -16,6 +16,7 @@ type htmlWalk struct {
 	b      *core.Builder // if nil, all text accumulates in inline, as for a heading or cell
 	inline core.Line
 	style  core.RunStyle
+	href   string   // of the open link
 	item   bool     // the next flush is the first text of a list item
 	number string   // pending marker of that item, after those of items that begin with it
 	list   htmlList // the innermost open list
@@ -56,7 +57,7 @@ func (w *htmlWalk) write(text string) {
 		w.inline.WriteString(w.number)
 		w.number = ""
 	}
-	w.inline.Add(text, w.style)
+	w.inline.AddLinked(text, w.style, w.href)
 }
 
 func (w *htmlWalk) space() { w.inline.Add(" ", core.RunStyle{}) }
@@ -103,6 +104,9 @@ func (w *htmlWalk) inlineElement(n *html.Node) error {
 	switch {
 	case n.DataAtom == atom.Br:
 		w.inline.Add(lineBreak, core.RunStyle{})
+	case n.DataAtom == atom.A:
+		defer func(outer string) { w.href = outer }(w.href)
+		w.href = hrefOf(n)
 	case n.DataAtom == atom.Img:
 		w.figures.visit(n)
 	case n.DataAtom == atom.Input, n.DataAtom == atom.Select:
@@ -127,6 +131,7 @@ func (w *htmlWalk) addWholeBlock(n *html.Node) (bool, error) {
 			text, w.item, w.number = w.number+text, false, ""
 		}
 		w.level = int(n.Data[1] - '0')
+		defer w.b.LinkText(w.b.Text.Len(), linkedTextOf(n, w.href))
 		return true, addHeading(w.b, w.level, text, headingAnchor(n))
 	case atom.Dt:
 		return w.addDefinition(n)
@@ -140,6 +145,7 @@ func (w *htmlWalk) addWholeBlock(n *html.Node) (bool, error) {
 			if err := w.flushMarker(); err != nil {
 				return true, err
 			}
+			defer w.b.LinkTable(w.b.Text.Len(), linkedRows(n))
 			return true, addTable(w.b, t)
 		}
 	}
@@ -166,6 +172,7 @@ func (w *htmlWalk) flush() error {
 	if w.inline.Len() == 0 {
 		return nil
 	}
+	defer w.b.LinkText(w.b.Text.Len(), w.inline.Linked())
 	text := core.Collapse(visibleText(w.inline.String()))
 	w.inline.Reset()
 	if strings.Contains(text, lineBreak) {
@@ -190,9 +197,7 @@ func (w *htmlWalk) flush() error {
 
 // textOf is all text below n, on one line.
 func textOf(n *html.Node) string {
-	w := htmlWalk{style: runStyle(n, core.RunStyle{})}
-	_ = w.children(n) // only a builder fails
-	return core.Collapse(visibleText(strings.ReplaceAll(w.inline.String(), lineBreak, " ")))
+	return core.Collapse(visibleText(strings.ReplaceAll(linkedTextOf(n, "").Text, lineBreak, " ")))
 }
 
 // visibleText removes soft hyphens and zero-width characters, which would split words for search.

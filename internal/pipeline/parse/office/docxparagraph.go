@@ -16,6 +16,7 @@ type docxParagraph struct {
 	format docxFormat
 	run    docxFormat    // of the open run
 	font   string        // of the open run
+	url    string        // of the open hyperlink or simple field
 	after  *core.Builder // text boxes, charts and objects anchored in it, which follow it
 }
 
@@ -24,6 +25,9 @@ type docxParagraph struct {
 type docxField struct {
 	result bool // the result is being read
 	mute   bool // the field is nested in the instruction of another
+
+	code string // the instruction
+	url  string // that the result links to
 }
 
 func (d *docxReader) muted() bool {
@@ -55,6 +59,7 @@ func (d *docxReader) endParagraph(p *docxParagraph, b *core.Builder) error {
 	}
 	out := officeParagraph{
 		text:  p.text.String(),
+		links: p.text.Links(),
 		label: d.numbering.next(p.format, p.props.At("pStyle").Val()),
 		style: p.format.name,
 		level: p.format.headingLevel(),
@@ -92,11 +97,16 @@ func (d *docxReader) write(p *docxParagraph, text string) error {
 		return nil
 	}
 	d.emphasis.count(text, p.run.bold == "true")
-	p.text.Add(text, core.RunStyle{
+
+	url := p.url
+	for _, f := range d.fields[max(0, len(d.fields)-maxLinkNesting):] {
+		url = cmp.Or(f.url, url)
+	}
+	p.text.AddLinked(text, core.RunStyle{
 		Raised:  p.run.position == "superscript",
 		Lowered: p.run.position == "subscript",
 		Struck:  p.run.struck == "true",
-	})
+	}, url)
 	return d.countText(len(text))
 }
 
@@ -117,6 +127,16 @@ func (d *docxReader) inline(w *core.XMLWalk, e xml.StartElement, p *docxParagrap
 			return err
 		}
 		return d.write(p, officeSymbolsIn(text, p.font))
+	case "hyperlink", "fldSimple":
+		defer func(outer string) { p.url = outer }(p.url)
+		target := withFragment(d.rels[core.Attr(e, "id")].URL, core.Attr(e, "anchor"))
+		p.url = cmp.Or(target, fieldURL(core.Attr(e, "instr")), p.url)
+	case "instrText":
+		code, err := w.InnerText()
+		if n := len(d.fields); n > 0 && len(d.fields[n-1].code) < maxLinkCode {
+			d.fields[n-1].code += code
+		}
+		return err
 	case "pPr", "rPr", "fldChar", "oMath":
 		n, err := w.Tree(e)
 		if err != nil {
@@ -204,6 +224,7 @@ func (d *docxReader) field(n *core.XMLNode, p *docxParagraph) error {
 		return err
 	case kind == "separate" && open > 0:
 		d.fields[open-1].result = true
+		d.fields[open-1].url = fieldURL(d.fields[open-1].code)
 	case kind == "end" && open > 0:
 		d.fields = d.fields[:open-1]
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"unicode"
 
+	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
@@ -25,6 +26,7 @@ const flowCellCost = 32
 
 type flowPara struct {
 	text     string
+	links    []pipeline.Link
 	label    string // number or bullet
 	style    string // name, in lower case
 	level    int    // of a heading
@@ -56,7 +58,7 @@ func (f *flow) paragraph(p flowPara) error {
 	if err := f.setTableDepth(p.depth); err != nil {
 		return err
 	}
-	out := officeParagraph{text: p.text, style: p.style, level: p.level, list: p.label != ""}
+	out := officeParagraph{text: p.text, links: p.links, style: p.style, level: p.level, list: p.label != ""}
 	if strings.ContainsFunc(p.label, isWordRune) { // no bullet
 		out.label = core.Collapse(p.label)
 	}
@@ -67,6 +69,7 @@ func (f *flow) paragraph(p flowPara) error {
 		out.level = 0
 		if mark, rest, ok := strings.Cut(out.text, "]"); ok && len(mark) < 8 && strings.HasPrefix(mark, "[") {
 			out.text = mark + "] " + strings.TrimLeft(rest, " \t") // a note's mark is followed by a tab or by nothing
+			out.links = shiftLinks(p.links, len(out.text)-len(p.text))
 		}
 	}
 	if p.depth > 0 {

@@ -48,6 +48,7 @@ type docStory struct {
 type docField struct {
 	code          strings.Builder
 	form          formField
+	url           string // that the result links to
 	result, shown bool
 }
 
@@ -165,10 +166,12 @@ func (s *docStory) write(text string) {
 		s.skipped.hidden = s.skipped.hidden || strings.ContainsFunc(text, isWordRune)
 	default:
 		s.emphasis.count(text, s.run.bold)
-		s.text.Add(text, s.run.style)
-		if len(s.fields) > 0 {
-			s.fields[len(s.fields)-1].shown = true
+		url := ""
+		if n := len(s.fields); n > 0 {
+			s.fields[n-1].shown = true
+			url = s.fields[n-1].url
 		}
+		s.text.AddLinked(text, s.run.style, url)
 	}
 }
 
@@ -255,6 +258,7 @@ func (s *docStory) field(c rune) error {
 	f := s.fields[n-1]
 	if !f.result {
 		f.result, s.openInstructions = true, s.openInstructions-1
+		f.url = fieldURL(f.code.String())
 		if !s.run.deleted && strings.HasPrefix(strings.TrimSpace(f.code.String()), "EMBED") {
 			if err := s.object(); err != nil {
 				return err
@@ -296,7 +300,14 @@ func (s *docStory) endParagraph(c rune) error {
 	if !cellEnd && (s.run.deleted || s.openInstructions > 0 || p.dropCap || s.run.hidden && s.text.Len() == 0) {
 		return nil // the text continues in the next paragraph
 	}
-	out := flowPara{text: s.text.String(), style: p.style, level: p.level, depth: p.depth, emphasis: s.emphasis}
+	out := flowPara{
+		text:     s.text.String(),
+		links:    s.text.Links(),
+		style:    p.style,
+		level:    p.level,
+		depth:    p.depth,
+		emphasis: s.emphasis,
+	}
 	if !s.run.deleted {
 		out.label = s.label(p)
 	}

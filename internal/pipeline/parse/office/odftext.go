@@ -95,6 +95,7 @@ type odfParagraph struct {
 	text  core.Line
 	space bool          // the text ends in XML white space, of which runs are collapsed
 	label string        // its list number, if the file stores it
+	url   string        // of the open link
 	after *core.Builder // frames that are anchored in it
 }
 
@@ -105,7 +106,13 @@ func (r *odfReader) paragraph(w *core.XMLWalk, e xml.StartElement, b *core.Build
 	if err := r.inlines(w, p, style); err != nil {
 		return err
 	}
-	out := officeParagraph{text: p.text.String(), label: label, style: style.name, list: at.item != nil}
+	out := officeParagraph{
+		text:  p.text.String(),
+		links: p.text.Links(),
+		label: label,
+		style: style.name,
+		list:  at.item != nil,
+	}
 	if strings.ContainsAny(p.label, "0123456789") || label != "" && p.label != "" {
 		out.label = p.label
 	}
@@ -134,10 +141,10 @@ func (r *odfReader) write(p *odfParagraph, style odfStyle, text string) error {
 		return nil
 	}
 	r.emphasis.count(text, style.weight == "bold" || core.XMLInt(style.weight, 0) >= 600)
-	p.text.Add(officeSymbolsIn(text, style.font), core.RunStyle{
+	p.text.AddLinked(officeSymbolsIn(text, style.font), core.RunStyle{
 		Raised: style.raised,
 		Struck: style.strike != "" && style.strike != "none",
-	})
+	}, p.url)
 	p.space = false
 	return r.countText(len(text))
 }
@@ -167,6 +174,9 @@ func (r *odfReader) inline(w *core.XMLWalk, e xml.StartElement, p *odfParagraph,
 		return r.write(p, style, "\t")
 	case "line-break":
 		return r.write(p, style, "\n")
+	case "a":
+		defer func(outer string) { p.url = outer }(p.url)
+		p.url = core.Attr(e, "href")
 	case "span":
 		style = r.styles.resolve("text", core.Attr(e, "style-name")).over(style)
 	case "fieldmark", "fieldmark-start":

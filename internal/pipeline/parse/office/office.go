@@ -91,6 +91,7 @@ func note(b *core.Builder, label string, body *core.Builder) error {
 	if len(body.Blocks) == 0 {
 		return nil
 	}
+	defer b.LinkText(b.Text.Len(), body.Linked())
 	return b.Paragraph(label + " " + strings.ReplaceAll(body.Text.String(), "\n\n", "\n"))
 }
 
@@ -133,9 +134,10 @@ func officeBlockKind(style string) pipeline.BlockKind {
 // officeParagraph is a paragraph of a text document, with its styles resolved.
 type officeParagraph struct {
 	text  string
-	label string // its number, as in "2.1"
-	style string // name of the style in lower case
-	level int    // of a heading
+	links []pipeline.Link // in text
+	label string          // its number, as in "2.1"
+	style string          // name of the style in lower case
+	level int             // of a heading
 	list  bool
 }
 
@@ -160,6 +162,8 @@ func (p officeParagraph) addTo(b *core.Builder) error {
 	if p.label != "" {
 		text = p.label + " " + strings.TrimSpace(text)
 	}
+	defer b.LinkText(b.Text.Len(), core.LinkedText{Text: p.text, Links: p.links})
+
 	kind := officeBlockKind(p.style)
 	switch {
 	case p.level > 0:

@@ -44,6 +44,9 @@ type officeTable struct {
 	styled bool     // its style highlights the first row
 	above  []string // the previous row
 
+	linkedRows [][]core.LinkedText // the cells with text
+	linkedRow  []core.LinkedText
+
 	cells int                // cells with their own text in the current row
 	wide  bool               // some row has text beyond its first cell
 	frame []*pipeline.Parsed // content of the cells, as long as the table has one column
@@ -66,6 +69,7 @@ func (t *officeTable) add(c officeCell) {
 	text := core.Collapse(c.body.Text.String())
 	if text != "" {
 		t.cells++
+		t.linkedRow = append(t.linkedRow, c.body.Linked())
 		if t.wide = t.wide || t.cells > 1 || len(t.Row) > 0; !t.wide {
 			t.frame = append(t.frame, contentOf(c.body))
 		}
@@ -90,6 +94,8 @@ func (t *officeTable) addMergedDown(across int) {
 // finishRow ends a row. One that only repeats merged cells from above is dropped.
 func (t *officeTable) finishRow(header bool) {
 	t.EndRow()
+	t.linkedRows, t.linkedRow = append(t.linkedRows, t.linkedRow), nil
+
 	last := len(t.Rows) - 1
 	t.above = t.Rows[last]
 	switch {
@@ -130,6 +136,7 @@ func (t *officeTable) header() int {
 // lists.
 func (t *officeTable) addTo(b *core.Builder) error {
 	if t.wide {
+		defer b.LinkTable(b.Text.Len(), t.linkedRows)
 		return b.LaidOutTable(t.Rows, t.header())
 	}
 	for _, cell := range t.frame {

@@ -148,6 +148,10 @@ func (p *pptxReader) page(part string) (err error) {
 	if err != nil {
 		return err
 	}
+
+	linked, first := slideText(root, p.rels), len(p.b.Blocks)
+	defer func() { core.LinkPage(p.b.Text.String(), p.b.Blocks[first:], linked) }()
+
 	for _, shape := range root.All("sp") {
 		if holder := pptxPlaceholderType(shape); !p.notes && (holder == "title" || holder == "ctrTitle") {
 			if text := drawingText(shape.At("txBody")); text != "" {

@@ -284,7 +284,7 @@ func (r *rtfReader) write(text string) {
 	case r.hidden:
 		r.skipped.hidden = r.skipped.hidden || strings.ContainsFunc(text, isWordRune)
 	default:
-		r.story.text.Add(text, r.run)
+		r.story.text.AddLinked(text, r.run, r.field.url())
 		r.textBytes += len(text)
 		r.story.emphasis.count(text, r.bold)
 		if r.field != nil && text != "" {
@@ -303,6 +303,7 @@ func (r *rtfReader) takeParagraph() flowPara {
 	style := r.styleOf(own.style)
 	p := flowPara{
 		text:     s.text.String(),
+		links:    s.text.Links(),
 		label:    s.label.String(),
 		style:    style.name,
 		depth:    max(own.depth, 0),

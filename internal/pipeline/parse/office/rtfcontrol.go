@@ -9,9 +9,21 @@ import (
 )
 
 type rtfField struct {
-	code  strings.Builder
-	form  formField
-	shown bool // its result has text
+	code   strings.Builder
+	target string // cache of url
+	form   formField
+	shown  bool // its result has text
+}
+
+// url returns the address that the field's result links to, or "". It accepts nil.
+func (f *rtfField) url() string {
+	if f == nil {
+		return ""
+	}
+	if !f.shown {
+		f.target = fieldURL(f.code.String())
+	}
+	return f.target
 }
 
 func (r *rtfReader) inFieldCode() bool { return r.field != nil && r.sink == &r.field.code }

@@ -156,6 +156,8 @@ func (d *pdfDoc) page(i int) (lines []pdfLine, err error) {
 		return nil, err
 	}
 
+	d.readLinks(p, i+1)
+
 	lines = arrange(lines, p.rotatedRules())
 	d.keepGraphics(p, i, lines)
 	return lines, nil

@@ -44,6 +44,7 @@ func (e *Engine) Parse(j *core.Job) (*pipeline.Parsed, error) {
 		return nil, err
 	}
 	b.Page = len(d.pages)
+	d.placeLinks(b)
 
 	out := b.Done(core.TypePDF)
 	out.Metadata = d.metadata()
@@ -87,6 +88,9 @@ type pdfDoc struct {
 
 	graphics   map[int]*pageGraphics // by index, of the pages that may have figures
 	shapeCount int
+
+	linkedPages map[int]core.LinkedText // by number, the text of the pages that have links
+	linkCount   int
 
 	glyphNames  glyphNames
 	objectCount int // of the pages that inst has read

@@ -41,6 +41,8 @@ func ParseMarkdown(j *core.Job, t core.Decoded) (*pipeline.Parsed, error) {
 	if err != nil {
 		return nil, err
 	}
+	addMarkdownLinks(out)
+	core.LinkPage(out.Text, out.Blocks, htmlLinks(body))
 	pictures.addFigures(j, out)
 	addFrontMatter(out, front)
 	out.Title = cmp.Or(out.Metadata["title"], m.title)

@@ -128,6 +128,9 @@ type AskRequest struct {
 	// the question. WatchTurn follows it, and CancelTurn stops it. The stream starts with a message that has
 	// only turn_id. If that is empty, the turn cannot be saved now, and the answer ends with the stream.
 	Background bool `protobuf:"varint,1170,opt,name=background,proto3" json:"background,omitempty"`
+	// With conversation_id only: the question replaces the turn with this id, which is erased with all later
+	// turns. Use it to edit a question or to regenerate an answer.
+	ReplaceTurnId string `protobuf:"bytes,11,opt,name=replace_turn_id,json=replaceTurnId,proto3" json:"replace_turn_id,omitempty"`
 	// Answers from up to 16 knowledge bases, as in SearchRequest.
 	KnowledgeBases []*SearchTarget `protobuf:"bytes,110,rep,name=knowledge_bases,json=knowledgeBases,proto3" json:"knowledge_bases,omitempty"`
 	// Research mode: the LLM searches and reads in several steps before it answers. Default: the
@@ -300,6 +303,13 @@ func (x *AskRequest) GetBackground() bool {
 		return x.Background
 	}
 	return false
+}
+
+func (x *AskRequest) GetReplaceTurnId() string {
+	if x != nil {
+		return x.ReplaceTurnId
+	}
+	return ""
 }
 
 func (x *AskRequest) GetKnowledgeBases() []*SearchTarget {
@@ -1187,7 +1197,7 @@ var File_granary_v1_ask_proto protoreflect.FileDescriptor
 const file_granary_v1_ask_proto_rawDesc = "" +
 	"\n" +
 	"\x14granary/v1/ask.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/config.proto\x1a\x16granary/v1/media.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xdd\b\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/config.proto\x1a\x16granary/v1/media.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\x8e\t\n" +
 	"\n" +
 	"AskRequest\x12d\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB=\xbaH:r8\x18N24^((knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?)?$R\rknowledgeBase\x12&\n" +
@@ -1212,7 +1222,8 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"\x0fconversation_id\x18o \x01(\tB7\xbaH4r2\x18$2.^([0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})?$R\x0econversationId\x12\x1f\n" +
 	"\n" +
 	"background\x18\x92\t \x01(\bR\n" +
-	"background\x12K\n" +
+	"background\x12/\n" +
+	"\x0freplace_turn_id\x18\v \x01(\tB\a\xbaH\x04r\x02\x18@R\rreplaceTurnId\x12K\n" +
 	"\x0fknowledge_bases\x18n \x03(\v2\x18.granary.v1.SearchTargetB\b\xbaH\x05\x92\x01\x02\x10\x10R\x0eknowledgeBases\x12 \n" +
 	"\bresearch\x18\xc0\x02 \x01(\bH\x00R\bresearch\x88\x01\x01\x12\x15\n" +
 	"\x05steps\x18\xc1\x02 \x01(\bR\x05steps\x12\x15\n" +

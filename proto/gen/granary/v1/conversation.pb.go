@@ -29,10 +29,12 @@ type Conversation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The UUID that its first question chose.
 	ConversationId string `protobuf:"bytes,1,opt,name=conversation_id,json=conversationId,proto3" json:"conversation_id,omitempty"`
-	// The beginning of its oldest question.
+	// The title that its user gave it, or else the beginning of its oldest question.
 	Title string `protobuf:"bytes,2,opt,name=title,proto3" json:"title,omitempty"`
 	// When its latest question was asked.
-	UpdateTime    *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=update_time,json=updateTime,proto3" json:"update_time,omitempty"`
+	UpdateTime *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=update_time,json=updateTime,proto3" json:"update_time,omitempty"`
+	// With a query only: an excerpt of a question or an answer that matches. Empty if the title has all words.
+	Snippet       string `protobuf:"bytes,4,opt,name=snippet,proto3" json:"snippet,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -86,6 +88,13 @@ func (x *Conversation) GetUpdateTime() *timestamppb.Timestamp {
 		return x.UpdateTime
 	}
 	return nil
+}
+
+func (x *Conversation) GetSnippet() string {
+	if x != nil {
+		return x.Snippet
+	}
+	return ""
 }
 
 // A question of a saved conversation, and its answer.
@@ -221,7 +230,10 @@ type ListConversationsRequest struct {
 	// Maximum number of results per page. Default: 50.
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The next_page_token of the previous page.
-	PageToken     string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// Lists only the conversations that contain each of these words, ignoring case and accents. It searches
+	// titles, questions, and the answers that the caller may still read.
+	Query         string `protobuf:"bytes,3,opt,name=query,proto3" json:"query,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -266,6 +278,13 @@ func (x *ListConversationsRequest) GetPageSize() int32 {
 func (x *ListConversationsRequest) GetPageToken() string {
 	if x != nil {
 		return x.PageToken
+	}
+	return ""
+}
+
+func (x *ListConversationsRequest) GetQuery() string {
+	if x != nil {
+		return x.Query
 	}
 	return ""
 }
@@ -571,6 +590,103 @@ func (x *CancelTurnRequest) GetTurnId() string {
 	return ""
 }
 
+type RenameConversationRequest struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	ConversationId string                 `protobuf:"bytes,1,opt,name=conversation_id,json=conversationId,proto3" json:"conversation_id,omitempty"`
+	// An empty title restores the default, which is the beginning of the oldest question.
+	Title         string `protobuf:"bytes,2,opt,name=title,proto3" json:"title,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RenameConversationRequest) Reset() {
+	*x = RenameConversationRequest{}
+	mi := &file_granary_v1_conversation_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RenameConversationRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RenameConversationRequest) ProtoMessage() {}
+
+func (x *RenameConversationRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_conversation_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RenameConversationRequest.ProtoReflect.Descriptor instead.
+func (*RenameConversationRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_conversation_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *RenameConversationRequest) GetConversationId() string {
+	if x != nil {
+		return x.ConversationId
+	}
+	return ""
+}
+
+func (x *RenameConversationRequest) GetTitle() string {
+	if x != nil {
+		return x.Title
+	}
+	return ""
+}
+
+type RenameConversationResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Conversation  *Conversation          `protobuf:"bytes,1,opt,name=conversation,proto3" json:"conversation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RenameConversationResponse) Reset() {
+	*x = RenameConversationResponse{}
+	mi := &file_granary_v1_conversation_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RenameConversationResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RenameConversationResponse) ProtoMessage() {}
+
+func (x *RenameConversationResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_conversation_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RenameConversationResponse.ProtoReflect.Descriptor instead.
+func (*RenameConversationResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_conversation_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *RenameConversationResponse) GetConversation() *Conversation {
+	if x != nil {
+		return x.Conversation
+	}
+	return nil
+}
+
 type DeleteConversationRequest struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	ConversationId string                 `protobuf:"bytes,1,opt,name=conversation_id,json=conversationId,proto3" json:"conversation_id,omitempty"`
@@ -580,7 +696,7 @@ type DeleteConversationRequest struct {
 
 func (x *DeleteConversationRequest) Reset() {
 	*x = DeleteConversationRequest{}
-	mi := &file_granary_v1_conversation_proto_msgTypes[10]
+	mi := &file_granary_v1_conversation_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -592,7 +708,7 @@ func (x *DeleteConversationRequest) String() string {
 func (*DeleteConversationRequest) ProtoMessage() {}
 
 func (x *DeleteConversationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_conversation_proto_msgTypes[10]
+	mi := &file_granary_v1_conversation_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -605,7 +721,7 @@ func (x *DeleteConversationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteConversationRequest.ProtoReflect.Descriptor instead.
 func (*DeleteConversationRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_conversation_proto_rawDescGZIP(), []int{10}
+	return file_granary_v1_conversation_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DeleteConversationRequest) GetConversationId() string {
@@ -623,7 +739,7 @@ type GetConversationSettingsRequest struct {
 
 func (x *GetConversationSettingsRequest) Reset() {
 	*x = GetConversationSettingsRequest{}
-	mi := &file_granary_v1_conversation_proto_msgTypes[11]
+	mi := &file_granary_v1_conversation_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -635,7 +751,7 @@ func (x *GetConversationSettingsRequest) String() string {
 func (*GetConversationSettingsRequest) ProtoMessage() {}
 
 func (x *GetConversationSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_conversation_proto_msgTypes[11]
+	mi := &file_granary_v1_conversation_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -648,7 +764,7 @@ func (x *GetConversationSettingsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetConversationSettingsRequest.ProtoReflect.Descriptor instead.
 func (*GetConversationSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_conversation_proto_rawDescGZIP(), []int{11}
+	return file_granary_v1_conversation_proto_rawDescGZIP(), []int{13}
 }
 
 type GetConversationSettingsResponse struct {
@@ -660,7 +776,7 @@ type GetConversationSettingsResponse struct {
 
 func (x *GetConversationSettingsResponse) Reset() {
 	*x = GetConversationSettingsResponse{}
-	mi := &file_granary_v1_conversation_proto_msgTypes[12]
+	mi := &file_granary_v1_conversation_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -672,7 +788,7 @@ func (x *GetConversationSettingsResponse) String() string {
 func (*GetConversationSettingsResponse) ProtoMessage() {}
 
 func (x *GetConversationSettingsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_conversation_proto_msgTypes[12]
+	mi := &file_granary_v1_conversation_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -685,7 +801,7 @@ func (x *GetConversationSettingsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetConversationSettingsResponse.ProtoReflect.Descriptor instead.
 func (*GetConversationSettingsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_conversation_proto_rawDescGZIP(), []int{12}
+	return file_granary_v1_conversation_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *GetConversationSettingsResponse) GetSettings() *ConversationSettings {
@@ -706,7 +822,7 @@ type UpdateConversationSettingsRequest struct {
 
 func (x *UpdateConversationSettingsRequest) Reset() {
 	*x = UpdateConversationSettingsRequest{}
-	mi := &file_granary_v1_conversation_proto_msgTypes[13]
+	mi := &file_granary_v1_conversation_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -718,7 +834,7 @@ func (x *UpdateConversationSettingsRequest) String() string {
 func (*UpdateConversationSettingsRequest) ProtoMessage() {}
 
 func (x *UpdateConversationSettingsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_conversation_proto_msgTypes[13]
+	mi := &file_granary_v1_conversation_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -731,7 +847,7 @@ func (x *UpdateConversationSettingsRequest) ProtoReflect() protoreflect.Message 
 
 // Deprecated: Use UpdateConversationSettingsRequest.ProtoReflect.Descriptor instead.
 func (*UpdateConversationSettingsRequest) Descriptor() ([]byte, []int) {
-	return file_granary_v1_conversation_proto_rawDescGZIP(), []int{13}
+	return file_granary_v1_conversation_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *UpdateConversationSettingsRequest) GetSettings() *ConversationSettings {
@@ -757,7 +873,7 @@ type UpdateConversationSettingsResponse struct {
 
 func (x *UpdateConversationSettingsResponse) Reset() {
 	*x = UpdateConversationSettingsResponse{}
-	mi := &file_granary_v1_conversation_proto_msgTypes[14]
+	mi := &file_granary_v1_conversation_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -769,7 +885,7 @@ func (x *UpdateConversationSettingsResponse) String() string {
 func (*UpdateConversationSettingsResponse) ProtoMessage() {}
 
 func (x *UpdateConversationSettingsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_granary_v1_conversation_proto_msgTypes[14]
+	mi := &file_granary_v1_conversation_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -782,7 +898,7 @@ func (x *UpdateConversationSettingsResponse) ProtoReflect() protoreflect.Message
 
 // Deprecated: Use UpdateConversationSettingsResponse.ProtoReflect.Descriptor instead.
 func (*UpdateConversationSettingsResponse) Descriptor() ([]byte, []int) {
-	return file_granary_v1_conversation_proto_rawDescGZIP(), []int{14}
+	return file_granary_v1_conversation_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *UpdateConversationSettingsResponse) GetSettings() *ConversationSettings {
@@ -797,12 +913,13 @@ var File_granary_v1_conversation_proto protoreflect.FileDescriptor
 const file_granary_v1_conversation_proto_rawDesc = "" +
 	"\n" +
 	"\x1dgranary/v1/conversation.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14granary/v1/ask.proto\x1a\x1bgranary/v1/permission.proto\"\x8a\x01\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14granary/v1/ask.proto\x1a\x1bgranary/v1/permission.proto\"\xa4\x01\n" +
 	"\fConversation\x12'\n" +
 	"\x0fconversation_id\x18\x01 \x01(\tR\x0econversationId\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12;\n" +
 	"\vupdate_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
-	"updateTime\"\xde\x01\n" +
+	"updateTime\x12\x18\n" +
+	"\asnippet\x18\x04 \x01(\tR\asnippet\"\xde\x01\n" +
 	"\x10ConversationTurn\x12\x1a\n" +
 	"\bquestion\x18\x01 \x01(\tR\bquestion\x12;\n" +
 	"\vcreate_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
@@ -814,12 +931,13 @@ const file_granary_v1_conversation_proto_rawDesc = "" +
 	"\x14ConversationSettings\x129\n" +
 	"\x0eretention_days\x18\x01 \x01(\x05B\r\xbaH\n" +
 	"\xc8\x01\x01\x1a\x05\x18\xc2\x1c(\x00H\x00R\rretentionDays\x88\x01\x01B\x11\n" +
-	"\x0f_retention_days\"l\n" +
+	"\x0f_retention_days\"\x8f\x01\n" +
 	"\x18ListConversationsRequest\x12'\n" +
 	"\tpage_size\x18\x01 \x01(\x05B\n" +
 	"\xbaH\a\x1a\x05\x18\xe8\a(\x00R\bpageSize\x12'\n" +
 	"\n" +
-	"page_token\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x04R\tpageToken\"\xaa\x01\n" +
+	"page_token\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x04R\tpageToken\x12!\n" +
+	"\x05query\x18\x03 \x01(\tB\v\xbaH\x05r\x03\x18\xc8\x01\x80\x01\x01R\x05query\"\xaa\x01\n" +
 	"\x19ListConversationsResponse\x12>\n" +
 	"\rconversations\x18\x01 \x03(\v2\x18.granary.v1.ConversationR\rconversations\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12%\n" +
@@ -835,7 +953,13 @@ const file_granary_v1_conversation_proto_rawDesc = "" +
 	"\x04turn\x18\x01 \x01(\v2\x1c.granary.v1.ConversationTurnR\x04turn\"\x96\x01\n" +
 	"\x11CancelTurnRequest\x12]\n" +
 	"\x0fconversation_id\x18\x01 \x01(\tB4\xbaH1r/\x18$2+^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$R\x0econversationId\x12\"\n" +
-	"\aturn_id\x18\x02 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18@R\x06turnId\"z\n" +
+	"\aturn_id\x18\x02 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18@R\x06turnId\"\x9c\x01\n" +
+	"\x19RenameConversationRequest\x12]\n" +
+	"\x0fconversation_id\x18\x01 \x01(\tB4\xbaH1r/\x18$2+^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$R\x0econversationId\x12 \n" +
+	"\x05title\x18\x02 \x01(\tB\n" +
+	"\xbaH\x04r\x02\x18x\x80\x01\x01R\x05title\"Z\n" +
+	"\x1aRenameConversationResponse\x12<\n" +
+	"\fconversation\x18\x01 \x01(\v2\x18.granary.v1.ConversationR\fconversation\"z\n" +
 	"\x19DeleteConversationRequest\x12]\n" +
 	"\x0fconversation_id\x18\x01 \x01(\tB4\xbaH1r/\x18$2+^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$R\x0econversationId\" \n" +
 	"\x1eGetConversationSettingsRequest\"_\n" +
@@ -846,13 +970,14 @@ const file_granary_v1_conversation_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"b\n" +
 	"\"UpdateConversationSettingsResponse\x12<\n" +
-	"\bsettings\x18\x01 \x01(\v2 .granary.v1.ConversationSettingsR\bsettings2\x86\x06\n" +
+	"\bsettings\x18\x01 \x01(\v2 .granary.v1.ConversationSettingsR\bsettings2\xf8\x06\n" +
 	"\x13ConversationService\x12m\n" +
 	"\x11ListConversations\x12$.granary.v1.ListConversationsRequest\x1a%.granary.v1.ListConversationsResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x03\x90\x02\x01\x12g\n" +
 	"\x0fGetConversation\x12\".granary.v1.GetConversationRequest\x1a#.granary.v1.GetConversationResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x03\x90\x02\x01\x12W\n" +
 	"\tWatchTurn\x12\x1c.granary.v1.WatchTurnRequest\x1a\x1d.granary.v1.WatchTurnResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x03\x90\x02\x010\x01\x12P\n" +
 	"\n" +
-	"CancelTurn\x12\x1d.granary.v1.CancelTurnRequest\x1a\x16.google.protobuf.Empty\"\v\xda\xd4\x18\x04\b\x01\x10\x03\x90\x02\x02\x12`\n" +
+	"CancelTurn\x12\x1d.granary.v1.CancelTurnRequest\x1a\x16.google.protobuf.Empty\"\v\xda\xd4\x18\x04\b\x01\x10\x03\x90\x02\x02\x12p\n" +
+	"\x12RenameConversation\x12%.granary.v1.RenameConversationRequest\x1a&.granary.v1.RenameConversationResponse\"\v\xda\xd4\x18\x04\b\x01\x10\x03\x90\x02\x02\x12`\n" +
 	"\x12DeleteConversation\x12%.granary.v1.DeleteConversationRequest\x1a\x16.google.protobuf.Empty\"\v\xda\xd4\x18\x04\b\x01\x10\x03\x90\x02\x02\x12\x7f\n" +
 	"\x17GetConversationSettings\x12*.granary.v1.GetConversationSettingsRequest\x1a+.granary.v1.GetConversationSettingsResponse\"\v\xda\xd4\x18\x04\b\x03\x10\x02\x90\x02\x01\x12\x88\x01\n" +
 	"\x1aUpdateConversationSettings\x12-.granary.v1.UpdateConversationSettingsRequest\x1a..granary.v1.UpdateConversationSettingsResponse\"\v\xda\xd4\x18\x04\b\x03\x10\x02\x90\x02\x02B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
@@ -869,7 +994,7 @@ func file_granary_v1_conversation_proto_rawDescGZIP() []byte {
 	return file_granary_v1_conversation_proto_rawDescData
 }
 
-var file_granary_v1_conversation_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_granary_v1_conversation_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_granary_v1_conversation_proto_goTypes = []any{
 	(*Conversation)(nil),                       // 0: granary.v1.Conversation
 	(*ConversationTurn)(nil),                   // 1: granary.v1.ConversationTurn
@@ -881,44 +1006,49 @@ var file_granary_v1_conversation_proto_goTypes = []any{
 	(*WatchTurnRequest)(nil),                   // 7: granary.v1.WatchTurnRequest
 	(*WatchTurnResponse)(nil),                  // 8: granary.v1.WatchTurnResponse
 	(*CancelTurnRequest)(nil),                  // 9: granary.v1.CancelTurnRequest
-	(*DeleteConversationRequest)(nil),          // 10: granary.v1.DeleteConversationRequest
-	(*GetConversationSettingsRequest)(nil),     // 11: granary.v1.GetConversationSettingsRequest
-	(*GetConversationSettingsResponse)(nil),    // 12: granary.v1.GetConversationSettingsResponse
-	(*UpdateConversationSettingsRequest)(nil),  // 13: granary.v1.UpdateConversationSettingsRequest
-	(*UpdateConversationSettingsResponse)(nil), // 14: granary.v1.UpdateConversationSettingsResponse
-	(*timestamppb.Timestamp)(nil),              // 15: google.protobuf.Timestamp
-	(*GetAnswerResponse)(nil),                  // 16: granary.v1.GetAnswerResponse
-	(*emptypb.Empty)(nil),                      // 17: google.protobuf.Empty
+	(*RenameConversationRequest)(nil),          // 10: granary.v1.RenameConversationRequest
+	(*RenameConversationResponse)(nil),         // 11: granary.v1.RenameConversationResponse
+	(*DeleteConversationRequest)(nil),          // 12: granary.v1.DeleteConversationRequest
+	(*GetConversationSettingsRequest)(nil),     // 13: granary.v1.GetConversationSettingsRequest
+	(*GetConversationSettingsResponse)(nil),    // 14: granary.v1.GetConversationSettingsResponse
+	(*UpdateConversationSettingsRequest)(nil),  // 15: granary.v1.UpdateConversationSettingsRequest
+	(*UpdateConversationSettingsResponse)(nil), // 16: granary.v1.UpdateConversationSettingsResponse
+	(*timestamppb.Timestamp)(nil),              // 17: google.protobuf.Timestamp
+	(*GetAnswerResponse)(nil),                  // 18: granary.v1.GetAnswerResponse
+	(*emptypb.Empty)(nil),                      // 19: google.protobuf.Empty
 }
 var file_granary_v1_conversation_proto_depIdxs = []int32{
-	15, // 0: granary.v1.Conversation.update_time:type_name -> google.protobuf.Timestamp
-	15, // 1: granary.v1.ConversationTurn.create_time:type_name -> google.protobuf.Timestamp
-	16, // 2: granary.v1.ConversationTurn.answer:type_name -> granary.v1.GetAnswerResponse
+	17, // 0: granary.v1.Conversation.update_time:type_name -> google.protobuf.Timestamp
+	17, // 1: granary.v1.ConversationTurn.create_time:type_name -> google.protobuf.Timestamp
+	18, // 2: granary.v1.ConversationTurn.answer:type_name -> granary.v1.GetAnswerResponse
 	0,  // 3: granary.v1.ListConversationsResponse.conversations:type_name -> granary.v1.Conversation
 	1,  // 4: granary.v1.GetConversationResponse.turns:type_name -> granary.v1.ConversationTurn
 	1,  // 5: granary.v1.WatchTurnResponse.turn:type_name -> granary.v1.ConversationTurn
-	2,  // 6: granary.v1.GetConversationSettingsResponse.settings:type_name -> granary.v1.ConversationSettings
-	2,  // 7: granary.v1.UpdateConversationSettingsRequest.settings:type_name -> granary.v1.ConversationSettings
-	2,  // 8: granary.v1.UpdateConversationSettingsResponse.settings:type_name -> granary.v1.ConversationSettings
-	3,  // 9: granary.v1.ConversationService.ListConversations:input_type -> granary.v1.ListConversationsRequest
-	5,  // 10: granary.v1.ConversationService.GetConversation:input_type -> granary.v1.GetConversationRequest
-	7,  // 11: granary.v1.ConversationService.WatchTurn:input_type -> granary.v1.WatchTurnRequest
-	9,  // 12: granary.v1.ConversationService.CancelTurn:input_type -> granary.v1.CancelTurnRequest
-	10, // 13: granary.v1.ConversationService.DeleteConversation:input_type -> granary.v1.DeleteConversationRequest
-	11, // 14: granary.v1.ConversationService.GetConversationSettings:input_type -> granary.v1.GetConversationSettingsRequest
-	13, // 15: granary.v1.ConversationService.UpdateConversationSettings:input_type -> granary.v1.UpdateConversationSettingsRequest
-	4,  // 16: granary.v1.ConversationService.ListConversations:output_type -> granary.v1.ListConversationsResponse
-	6,  // 17: granary.v1.ConversationService.GetConversation:output_type -> granary.v1.GetConversationResponse
-	8,  // 18: granary.v1.ConversationService.WatchTurn:output_type -> granary.v1.WatchTurnResponse
-	17, // 19: granary.v1.ConversationService.CancelTurn:output_type -> google.protobuf.Empty
-	17, // 20: granary.v1.ConversationService.DeleteConversation:output_type -> google.protobuf.Empty
-	12, // 21: granary.v1.ConversationService.GetConversationSettings:output_type -> granary.v1.GetConversationSettingsResponse
-	14, // 22: granary.v1.ConversationService.UpdateConversationSettings:output_type -> granary.v1.UpdateConversationSettingsResponse
-	16, // [16:23] is the sub-list for method output_type
-	9,  // [9:16] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	0,  // 6: granary.v1.RenameConversationResponse.conversation:type_name -> granary.v1.Conversation
+	2,  // 7: granary.v1.GetConversationSettingsResponse.settings:type_name -> granary.v1.ConversationSettings
+	2,  // 8: granary.v1.UpdateConversationSettingsRequest.settings:type_name -> granary.v1.ConversationSettings
+	2,  // 9: granary.v1.UpdateConversationSettingsResponse.settings:type_name -> granary.v1.ConversationSettings
+	3,  // 10: granary.v1.ConversationService.ListConversations:input_type -> granary.v1.ListConversationsRequest
+	5,  // 11: granary.v1.ConversationService.GetConversation:input_type -> granary.v1.GetConversationRequest
+	7,  // 12: granary.v1.ConversationService.WatchTurn:input_type -> granary.v1.WatchTurnRequest
+	9,  // 13: granary.v1.ConversationService.CancelTurn:input_type -> granary.v1.CancelTurnRequest
+	10, // 14: granary.v1.ConversationService.RenameConversation:input_type -> granary.v1.RenameConversationRequest
+	12, // 15: granary.v1.ConversationService.DeleteConversation:input_type -> granary.v1.DeleteConversationRequest
+	13, // 16: granary.v1.ConversationService.GetConversationSettings:input_type -> granary.v1.GetConversationSettingsRequest
+	15, // 17: granary.v1.ConversationService.UpdateConversationSettings:input_type -> granary.v1.UpdateConversationSettingsRequest
+	4,  // 18: granary.v1.ConversationService.ListConversations:output_type -> granary.v1.ListConversationsResponse
+	6,  // 19: granary.v1.ConversationService.GetConversation:output_type -> granary.v1.GetConversationResponse
+	8,  // 20: granary.v1.ConversationService.WatchTurn:output_type -> granary.v1.WatchTurnResponse
+	19, // 21: granary.v1.ConversationService.CancelTurn:output_type -> google.protobuf.Empty
+	11, // 22: granary.v1.ConversationService.RenameConversation:output_type -> granary.v1.RenameConversationResponse
+	19, // 23: granary.v1.ConversationService.DeleteConversation:output_type -> google.protobuf.Empty
+	14, // 24: granary.v1.ConversationService.GetConversationSettings:output_type -> granary.v1.GetConversationSettingsResponse
+	16, // 25: granary.v1.ConversationService.UpdateConversationSettings:output_type -> granary.v1.UpdateConversationSettingsResponse
+	18, // [18:26] is the sub-list for method output_type
+	10, // [10:18] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_conversation_proto_init() }
@@ -935,7 +1065,7 @@ func file_granary_v1_conversation_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_conversation_proto_rawDesc), len(file_granary_v1_conversation_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   15,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -4253,6 +4253,8 @@ type Chunk struct {
 	Language string   `protobuf:"bytes,7,opt,name=language,proto3" json:"language,omitempty"`
 	// Whether the chunk has been embedded.
 	Embedded bool `protobuf:"varint,8,opt,name=embedded,proto3" json:"embedded,omitempty"`
+	// The hyperlinks in the text, in order.
+	Links []*Link `protobuf:"bytes,9,rep,name=links,proto3" json:"links,omitempty"`
 	// Set if the chunk is about a figure. GetImage returns its picture.
 	Figure *Figure `protobuf:"bytes,500,opt,name=figure,proto3" json:"figure,omitempty"`
 	// Set for recordings and subtitles: when the text is spoken.
@@ -4345,6 +4347,13 @@ func (x *Chunk) GetEmbedded() bool {
 		return x.Embedded
 	}
 	return false
+}
+
+func (x *Chunk) GetLinks() []*Link {
+	if x != nil {
+		return x.Links
+	}
+	return nil
 }
 
 func (x *Chunk) GetFigure() *Figure {
@@ -5254,7 +5263,7 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"M\n" +
 	"\x19ReprocessDocumentResponse\x120\n" +
-	"\bdocument\x18\x01 \x01(\v2\x14.granary.v1.DocumentR\bdocument\"\x9e\x02\n" +
+	"\bdocument\x18\x01 \x01(\v2\x14.granary.v1.DocumentR\bdocument\"\xc6\x02\n" +
 	"\x05Chunk\x12\x18\n" +
 	"\aordinal\x18\x01 \x01(\x05R\aordinal\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x14\n" +
@@ -5263,7 +5272,8 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x04page\x18\x05 \x01(\x05R\x04page\x12\x1a\n" +
 	"\bheadings\x18\x06 \x03(\tR\bheadings\x12\x1a\n" +
 	"\blanguage\x18\a \x01(\tR\blanguage\x12\x1a\n" +
-	"\bembedded\x18\b \x01(\bR\bembedded\x12+\n" +
+	"\bembedded\x18\b \x01(\bR\bembedded\x12&\n" +
+	"\x05links\x18\t \x03(\v2\x10.granary.v1.LinkR\x05links\x12+\n" +
 	"\x06figure\x18\xf4\x03 \x01(\v2\x12.granary.v1.FigureR\x06figure\x12*\n" +
 	"\x04time\x18\xf5\x03 \x01(\v2\x15.granary.v1.TimeRangeR\x04time\"\xf7\x02\n" +
 	"\x11ListChunksRequest\x12\x85\x01\n" +
@@ -5471,15 +5481,16 @@ var file_granary_v1_document_proto_goTypes = []any{
 	(*UnknownKey)(nil),                   // 80: granary.v1.UnknownKey
 	(*fieldmaskpb.FieldMask)(nil),        // 81: google.protobuf.FieldMask
 	(*AccessRuleEdit)(nil),               // 82: granary.v1.AccessRuleEdit
-	(*Figure)(nil),                       // 83: granary.v1.Figure
-	(*TimeRange)(nil),                    // 84: granary.v1.TimeRange
-	(*ImportRecordsRequest)(nil),         // 85: granary.v1.ImportRecordsRequest
-	(*LocatePassageRequest)(nil),         // 86: granary.v1.LocatePassageRequest
-	(*GetImageRequest)(nil),              // 87: granary.v1.GetImageRequest
-	(*ImportRecordsResponse)(nil),        // 88: granary.v1.ImportRecordsResponse
-	(*emptypb.Empty)(nil),                // 89: google.protobuf.Empty
-	(*LocatePassageResponse)(nil),        // 90: granary.v1.LocatePassageResponse
-	(*GetImageResponse)(nil),             // 91: granary.v1.GetImageResponse
+	(*Link)(nil),                         // 83: granary.v1.Link
+	(*Figure)(nil),                       // 84: granary.v1.Figure
+	(*TimeRange)(nil),                    // 85: granary.v1.TimeRange
+	(*ImportRecordsRequest)(nil),         // 86: granary.v1.ImportRecordsRequest
+	(*LocatePassageRequest)(nil),         // 87: granary.v1.LocatePassageRequest
+	(*GetImageRequest)(nil),              // 88: granary.v1.GetImageRequest
+	(*ImportRecordsResponse)(nil),        // 89: granary.v1.ImportRecordsResponse
+	(*emptypb.Empty)(nil),                // 90: google.protobuf.Empty
+	(*LocatePassageResponse)(nil),        // 91: granary.v1.LocatePassageResponse
+	(*GetImageResponse)(nil),             // 92: granary.v1.GetImageResponse
 }
 var file_granary_v1_document_proto_depIdxs = []int32{
 	74,  // 0: granary.v1.MetadataValue.time:type_name -> google.protobuf.Timestamp
@@ -5555,66 +5566,67 @@ var file_granary_v1_document_proto_depIdxs = []int32{
 	8,   // 70: granary.v1.CancelDocumentResponse.document:type_name -> granary.v1.Document
 	75,  // 71: granary.v1.ReprocessDocumentRequest.chunking:type_name -> granary.v1.ChunkingConfig
 	8,   // 72: granary.v1.ReprocessDocumentResponse.document:type_name -> granary.v1.Document
-	83,  // 73: granary.v1.Chunk.figure:type_name -> granary.v1.Figure
-	84,  // 74: granary.v1.Chunk.time:type_name -> granary.v1.TimeRange
-	53,  // 75: granary.v1.ListChunksResponse.chunks:type_name -> granary.v1.Chunk
-	4,   // 76: granary.v1.GetDocumentTextRequest.format:type_name -> granary.v1.TextFormat
-	4,   // 77: granary.v1.GetDocumentTextResponse.format:type_name -> granary.v1.TextFormat
-	5,   // 78: granary.v1.Document.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	5,   // 79: granary.v1.DocumentSpec.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	5,   // 80: granary.v1.FileDocument.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	5,   // 81: granary.v1.Record.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	5,   // 82: granary.v1.MetadataUpdate.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	5,   // 83: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	10,  // 84: granary.v1.DocumentService.CreateDocument:input_type -> granary.v1.CreateDocumentRequest
-	14,  // 85: granary.v1.DocumentService.BatchCreateDocuments:input_type -> granary.v1.BatchCreateDocumentsRequest
-	20,  // 86: granary.v1.DocumentService.BatchUpsertDocuments:input_type -> granary.v1.BatchUpsertDocumentsRequest
-	23,  // 87: granary.v1.DocumentService.BatchUpdateDocuments:input_type -> granary.v1.BatchUpdateDocumentsRequest
-	27,  // 88: granary.v1.DocumentService.UploadDocument:input_type -> granary.v1.UploadDocumentRequest
-	85,  // 89: granary.v1.DocumentService.ImportRecords:input_type -> granary.v1.ImportRecordsRequest
-	29,  // 90: granary.v1.DocumentService.BatchUploadDocuments:input_type -> granary.v1.BatchUploadDocumentsRequest
-	35,  // 91: granary.v1.DocumentService.AppendUpload:input_type -> granary.v1.AppendUploadRequest
-	37,  // 92: granary.v1.DocumentService.GetDocument:input_type -> granary.v1.GetDocumentRequest
-	39,  // 93: granary.v1.DocumentService.ListDocuments:input_type -> granary.v1.ListDocumentsRequest
-	41,  // 94: granary.v1.DocumentService.UpdateDocument:input_type -> granary.v1.UpdateDocumentRequest
-	43,  // 95: granary.v1.DocumentService.DeleteDocument:input_type -> granary.v1.DeleteDocumentRequest
-	44,  // 96: granary.v1.DocumentService.BatchDeleteDocuments:input_type -> granary.v1.BatchDeleteDocumentsRequest
-	47,  // 97: granary.v1.DocumentService.BatchChangeDocuments:input_type -> granary.v1.BatchChangeDocumentsRequest
-	49,  // 98: granary.v1.DocumentService.CancelDocument:input_type -> granary.v1.CancelDocumentRequest
-	25,  // 99: granary.v1.DocumentService.BatchCancelDocuments:input_type -> granary.v1.BatchCancelDocumentsRequest
-	51,  // 100: granary.v1.DocumentService.ReprocessDocument:input_type -> granary.v1.ReprocessDocumentRequest
-	54,  // 101: granary.v1.DocumentService.ListChunks:input_type -> granary.v1.ListChunksRequest
-	56,  // 102: granary.v1.DocumentService.GetDocumentText:input_type -> granary.v1.GetDocumentTextRequest
-	86,  // 103: granary.v1.DocumentService.LocatePassage:input_type -> granary.v1.LocatePassageRequest
-	87,  // 104: granary.v1.DocumentService.GetImage:input_type -> granary.v1.GetImageRequest
-	58,  // 105: granary.v1.DocumentService.DownloadDocument:input_type -> granary.v1.DownloadDocumentRequest
-	13,  // 106: granary.v1.DocumentService.CreateDocument:output_type -> granary.v1.CreateDocumentResponse
-	16,  // 107: granary.v1.DocumentService.BatchCreateDocuments:output_type -> granary.v1.BatchCreateDocumentsResponse
-	21,  // 108: granary.v1.DocumentService.BatchUpsertDocuments:output_type -> granary.v1.BatchUpsertDocumentsResponse
-	24,  // 109: granary.v1.DocumentService.BatchUpdateDocuments:output_type -> granary.v1.BatchUpdateDocumentsResponse
-	28,  // 110: granary.v1.DocumentService.UploadDocument:output_type -> granary.v1.UploadDocumentResponse
-	88,  // 111: granary.v1.DocumentService.ImportRecords:output_type -> granary.v1.ImportRecordsResponse
-	31,  // 112: granary.v1.DocumentService.BatchUploadDocuments:output_type -> granary.v1.BatchUploadDocumentsResponse
-	36,  // 113: granary.v1.DocumentService.AppendUpload:output_type -> granary.v1.AppendUploadResponse
-	38,  // 114: granary.v1.DocumentService.GetDocument:output_type -> granary.v1.GetDocumentResponse
-	40,  // 115: granary.v1.DocumentService.ListDocuments:output_type -> granary.v1.ListDocumentsResponse
-	42,  // 116: granary.v1.DocumentService.UpdateDocument:output_type -> granary.v1.UpdateDocumentResponse
-	89,  // 117: granary.v1.DocumentService.DeleteDocument:output_type -> google.protobuf.Empty
-	45,  // 118: granary.v1.DocumentService.BatchDeleteDocuments:output_type -> granary.v1.BatchDeleteDocumentsResponse
-	48,  // 119: granary.v1.DocumentService.BatchChangeDocuments:output_type -> granary.v1.BatchChangeDocumentsResponse
-	50,  // 120: granary.v1.DocumentService.CancelDocument:output_type -> granary.v1.CancelDocumentResponse
-	26,  // 121: granary.v1.DocumentService.BatchCancelDocuments:output_type -> granary.v1.BatchCancelDocumentsResponse
-	52,  // 122: granary.v1.DocumentService.ReprocessDocument:output_type -> granary.v1.ReprocessDocumentResponse
-	55,  // 123: granary.v1.DocumentService.ListChunks:output_type -> granary.v1.ListChunksResponse
-	57,  // 124: granary.v1.DocumentService.GetDocumentText:output_type -> granary.v1.GetDocumentTextResponse
-	90,  // 125: granary.v1.DocumentService.LocatePassage:output_type -> granary.v1.LocatePassageResponse
-	91,  // 126: granary.v1.DocumentService.GetImage:output_type -> granary.v1.GetImageResponse
-	59,  // 127: granary.v1.DocumentService.DownloadDocument:output_type -> granary.v1.DownloadDocumentResponse
-	106, // [106:128] is the sub-list for method output_type
-	84,  // [84:106] is the sub-list for method input_type
-	84,  // [84:84] is the sub-list for extension type_name
-	84,  // [84:84] is the sub-list for extension extendee
-	0,   // [0:84] is the sub-list for field type_name
+	83,  // 73: granary.v1.Chunk.links:type_name -> granary.v1.Link
+	84,  // 74: granary.v1.Chunk.figure:type_name -> granary.v1.Figure
+	85,  // 75: granary.v1.Chunk.time:type_name -> granary.v1.TimeRange
+	53,  // 76: granary.v1.ListChunksResponse.chunks:type_name -> granary.v1.Chunk
+	4,   // 77: granary.v1.GetDocumentTextRequest.format:type_name -> granary.v1.TextFormat
+	4,   // 78: granary.v1.GetDocumentTextResponse.format:type_name -> granary.v1.TextFormat
+	5,   // 79: granary.v1.Document.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	5,   // 80: granary.v1.DocumentSpec.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	5,   // 81: granary.v1.FileDocument.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	5,   // 82: granary.v1.Record.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	5,   // 83: granary.v1.MetadataUpdate.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	5,   // 84: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	10,  // 85: granary.v1.DocumentService.CreateDocument:input_type -> granary.v1.CreateDocumentRequest
+	14,  // 86: granary.v1.DocumentService.BatchCreateDocuments:input_type -> granary.v1.BatchCreateDocumentsRequest
+	20,  // 87: granary.v1.DocumentService.BatchUpsertDocuments:input_type -> granary.v1.BatchUpsertDocumentsRequest
+	23,  // 88: granary.v1.DocumentService.BatchUpdateDocuments:input_type -> granary.v1.BatchUpdateDocumentsRequest
+	27,  // 89: granary.v1.DocumentService.UploadDocument:input_type -> granary.v1.UploadDocumentRequest
+	86,  // 90: granary.v1.DocumentService.ImportRecords:input_type -> granary.v1.ImportRecordsRequest
+	29,  // 91: granary.v1.DocumentService.BatchUploadDocuments:input_type -> granary.v1.BatchUploadDocumentsRequest
+	35,  // 92: granary.v1.DocumentService.AppendUpload:input_type -> granary.v1.AppendUploadRequest
+	37,  // 93: granary.v1.DocumentService.GetDocument:input_type -> granary.v1.GetDocumentRequest
+	39,  // 94: granary.v1.DocumentService.ListDocuments:input_type -> granary.v1.ListDocumentsRequest
+	41,  // 95: granary.v1.DocumentService.UpdateDocument:input_type -> granary.v1.UpdateDocumentRequest
+	43,  // 96: granary.v1.DocumentService.DeleteDocument:input_type -> granary.v1.DeleteDocumentRequest
+	44,  // 97: granary.v1.DocumentService.BatchDeleteDocuments:input_type -> granary.v1.BatchDeleteDocumentsRequest
+	47,  // 98: granary.v1.DocumentService.BatchChangeDocuments:input_type -> granary.v1.BatchChangeDocumentsRequest
+	49,  // 99: granary.v1.DocumentService.CancelDocument:input_type -> granary.v1.CancelDocumentRequest
+	25,  // 100: granary.v1.DocumentService.BatchCancelDocuments:input_type -> granary.v1.BatchCancelDocumentsRequest
+	51,  // 101: granary.v1.DocumentService.ReprocessDocument:input_type -> granary.v1.ReprocessDocumentRequest
+	54,  // 102: granary.v1.DocumentService.ListChunks:input_type -> granary.v1.ListChunksRequest
+	56,  // 103: granary.v1.DocumentService.GetDocumentText:input_type -> granary.v1.GetDocumentTextRequest
+	87,  // 104: granary.v1.DocumentService.LocatePassage:input_type -> granary.v1.LocatePassageRequest
+	88,  // 105: granary.v1.DocumentService.GetImage:input_type -> granary.v1.GetImageRequest
+	58,  // 106: granary.v1.DocumentService.DownloadDocument:input_type -> granary.v1.DownloadDocumentRequest
+	13,  // 107: granary.v1.DocumentService.CreateDocument:output_type -> granary.v1.CreateDocumentResponse
+	16,  // 108: granary.v1.DocumentService.BatchCreateDocuments:output_type -> granary.v1.BatchCreateDocumentsResponse
+	21,  // 109: granary.v1.DocumentService.BatchUpsertDocuments:output_type -> granary.v1.BatchUpsertDocumentsResponse
+	24,  // 110: granary.v1.DocumentService.BatchUpdateDocuments:output_type -> granary.v1.BatchUpdateDocumentsResponse
+	28,  // 111: granary.v1.DocumentService.UploadDocument:output_type -> granary.v1.UploadDocumentResponse
+	89,  // 112: granary.v1.DocumentService.ImportRecords:output_type -> granary.v1.ImportRecordsResponse
+	31,  // 113: granary.v1.DocumentService.BatchUploadDocuments:output_type -> granary.v1.BatchUploadDocumentsResponse
+	36,  // 114: granary.v1.DocumentService.AppendUpload:output_type -> granary.v1.AppendUploadResponse
+	38,  // 115: granary.v1.DocumentService.GetDocument:output_type -> granary.v1.GetDocumentResponse
+	40,  // 116: granary.v1.DocumentService.ListDocuments:output_type -> granary.v1.ListDocumentsResponse
+	42,  // 117: granary.v1.DocumentService.UpdateDocument:output_type -> granary.v1.UpdateDocumentResponse
+	90,  // 118: granary.v1.DocumentService.DeleteDocument:output_type -> google.protobuf.Empty
+	45,  // 119: granary.v1.DocumentService.BatchDeleteDocuments:output_type -> granary.v1.BatchDeleteDocumentsResponse
+	48,  // 120: granary.v1.DocumentService.BatchChangeDocuments:output_type -> granary.v1.BatchChangeDocumentsResponse
+	50,  // 121: granary.v1.DocumentService.CancelDocument:output_type -> granary.v1.CancelDocumentResponse
+	26,  // 122: granary.v1.DocumentService.BatchCancelDocuments:output_type -> granary.v1.BatchCancelDocumentsResponse
+	52,  // 123: granary.v1.DocumentService.ReprocessDocument:output_type -> granary.v1.ReprocessDocumentResponse
+	55,  // 124: granary.v1.DocumentService.ListChunks:output_type -> granary.v1.ListChunksResponse
+	57,  // 125: granary.v1.DocumentService.GetDocumentText:output_type -> granary.v1.GetDocumentTextResponse
+	91,  // 126: granary.v1.DocumentService.LocatePassage:output_type -> granary.v1.LocatePassageResponse
+	92,  // 127: granary.v1.DocumentService.GetImage:output_type -> granary.v1.GetImageResponse
+	59,  // 128: granary.v1.DocumentService.DownloadDocument:output_type -> granary.v1.DownloadDocumentResponse
+	107, // [107:129] is the sub-list for method output_type
+	85,  // [85:107] is the sub-list for method input_type
+	85,  // [85:85] is the sub-list for extension type_name
+	85,  // [85:85] is the sub-list for extension extendee
+	0,   // [0:85] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_document_proto_init() }

@@ -696,8 +696,10 @@ func (x *EndUserFeedback) GetFeedback() []*Feedback {
 
 // The turns of a saved conversation, or those that were stored with one answer, oldest first.
 type StoredConversation struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Turns         []*Turn                `protobuf:"bytes,1,rep,name=turns,proto3" json:"turns,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Turns []*Turn                `protobuf:"bytes,1,rep,name=turns,proto3" json:"turns,omitempty"`
+	// Set if the user has renamed it.
+	Title         string `protobuf:"bytes,2,opt,name=title,proto3" json:"title,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -737,6 +739,13 @@ func (x *StoredConversation) GetTurns() []*Turn {
 		return x.Turns
 	}
 	return nil
+}
+
+func (x *StoredConversation) GetTitle() string {
+	if x != nil {
+		return x.Title
+	}
+	return ""
 }
 
 type ExportEndUserResponse struct {
@@ -1080,9 +1089,10 @@ const file_granary_v1_erasure_proto_rawDesc = "" +
 	"\x04user\x18\x01 \x01(\tB\x15\xbaH\x12r\x10\x10\x01\x18\x80\x022\t^\\P{Cc}*$R\x04user\"j\n" +
 	"\x0fEndUserFeedback\x12%\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tR\rknowledgeBase\x120\n" +
-	"\bfeedback\x18\x02 \x03(\v2\x14.granary.v1.FeedbackR\bfeedback\"<\n" +
+	"\bfeedback\x18\x02 \x03(\v2\x14.granary.v1.FeedbackR\bfeedback\"R\n" +
 	"\x12StoredConversation\x12&\n" +
-	"\x05turns\x18\x01 \x03(\v2\x10.granary.v1.TurnR\x05turns\"\xda\x01\n" +
+	"\x05turns\x18\x01 \x03(\v2\x10.granary.v1.TurnR\x05turns\x12\x14\n" +
+	"\x05title\x18\x02 \x01(\tR\x05title\"\xda\x01\n" +
 	"\x15ExportEndUserResponse\x127\n" +
 	"\bfeedback\x18\x01 \x03(\v2\x1b.granary.v1.EndUserFeedbackR\bfeedback\x12D\n" +
 	"\rconversations\x18\x02 \x03(\v2\x1e.granary.v1.StoredConversationR\rconversations\x12\x16\n" +

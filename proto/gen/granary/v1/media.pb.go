@@ -640,6 +640,70 @@ func (x *GetImageResponse) GetVersion() int64 {
 	return 0
 }
 
+// A hyperlink in a chunk. Its address is not searched, unless the text spells it out.
+type Link struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The anchor text as the chunk has it, or its first 200 bytes.
+	Text string `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
+	// An absolute URL with the scheme http, https, mailto or tel.
+	Url string `protobuf:"bytes,2,opt,name=url,proto3" json:"url,omitempty"`
+	// Where the anchor text starts, as a byte offset into the document's extracted text.
+	Start         int64 `protobuf:"varint,3,opt,name=start,proto3" json:"start,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Link) Reset() {
+	*x = Link{}
+	mi := &file_granary_v1_media_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Link) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Link) ProtoMessage() {}
+
+func (x *Link) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_media_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Link.ProtoReflect.Descriptor instead.
+func (*Link) Descriptor() ([]byte, []int) {
+	return file_granary_v1_media_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Link) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *Link) GetUrl() string {
+	if x != nil {
+		return x.Url
+	}
+	return ""
+}
+
+func (x *Link) GetStart() int64 {
+	if x != nil {
+		return x.Start
+	}
+	return 0
+}
+
 var File_granary_v1_media_proto protoreflect.FileDescriptor
 
 const file_granary_v1_media_proto_rawDesc = "" +
@@ -698,7 +762,11 @@ const file_granary_v1_media_proto_rawDesc = "" +
 	"media_type\x18\x02 \x01(\tR\tmediaType\x12\x14\n" +
 	"\x05width\x18\x03 \x01(\x05R\x05width\x12\x16\n" +
 	"\x06height\x18\x04 \x01(\x05R\x06height\x12\x18\n" +
-	"\aversion\x18\x05 \x01(\x03R\aversionB4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
+	"\aversion\x18\x05 \x01(\x03R\aversion\"B\n" +
+	"\x04Link\x12\x12\n" +
+	"\x04text\x18\x01 \x01(\tR\x04text\x12\x10\n" +
+	"\x03url\x18\x02 \x01(\tR\x03url\x12\x14\n" +
+	"\x05start\x18\x03 \x01(\x03R\x05startB4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
 
 var (
 	file_granary_v1_media_proto_rawDescOnce sync.Once
@@ -712,7 +780,7 @@ func file_granary_v1_media_proto_rawDescGZIP() []byte {
 	return file_granary_v1_media_proto_rawDescData
 }
 
-var file_granary_v1_media_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_granary_v1_media_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_granary_v1_media_proto_goTypes = []any{
 	(*Box)(nil),                   // 0: granary.v1.Box
 	(*Figure)(nil),                // 1: granary.v1.Figure
@@ -723,21 +791,22 @@ var file_granary_v1_media_proto_goTypes = []any{
 	(*LocatePassageResponse)(nil), // 6: granary.v1.LocatePassageResponse
 	(*GetImageRequest)(nil),       // 7: granary.v1.GetImageRequest
 	(*GetImageResponse)(nil),      // 8: granary.v1.GetImageResponse
-	(*EndUser)(nil),               // 9: granary.v1.EndUser
+	(*Link)(nil),                  // 9: granary.v1.Link
+	(*EndUser)(nil),               // 10: granary.v1.EndUser
 }
 var file_granary_v1_media_proto_depIdxs = []int32{
-	0, // 0: granary.v1.Figure.box:type_name -> granary.v1.Box
-	3, // 1: granary.v1.TimeRange.marks:type_name -> granary.v1.TimeMark
-	0, // 2: granary.v1.PageBox.box:type_name -> granary.v1.Box
-	9, // 3: granary.v1.LocatePassageRequest.as_user:type_name -> granary.v1.EndUser
-	4, // 4: granary.v1.LocatePassageResponse.boxes:type_name -> granary.v1.PageBox
-	0, // 5: granary.v1.GetImageRequest.region:type_name -> granary.v1.Box
-	9, // 6: granary.v1.GetImageRequest.as_user:type_name -> granary.v1.EndUser
-	7, // [7:7] is the sub-list for method output_type
-	7, // [7:7] is the sub-list for method input_type
-	7, // [7:7] is the sub-list for extension type_name
-	7, // [7:7] is the sub-list for extension extendee
-	0, // [0:7] is the sub-list for field type_name
+	0,  // 0: granary.v1.Figure.box:type_name -> granary.v1.Box
+	3,  // 1: granary.v1.TimeRange.marks:type_name -> granary.v1.TimeMark
+	0,  // 2: granary.v1.PageBox.box:type_name -> granary.v1.Box
+	10, // 3: granary.v1.LocatePassageRequest.as_user:type_name -> granary.v1.EndUser
+	4,  // 4: granary.v1.LocatePassageResponse.boxes:type_name -> granary.v1.PageBox
+	0,  // 5: granary.v1.GetImageRequest.region:type_name -> granary.v1.Box
+	10, // 6: granary.v1.GetImageRequest.as_user:type_name -> granary.v1.EndUser
+	7,  // [7:7] is the sub-list for method output_type
+	7,  // [7:7] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_media_proto_init() }
@@ -752,7 +821,7 @@ func file_granary_v1_media_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_media_proto_rawDesc), len(file_granary_v1_media_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1414,6 +1414,8 @@ type Hit struct {
 	// The same as JSON text. Set only if record cannot hold it exactly: beside record if a number has
 	// more digits than a double, and instead of it if it is nested more than 20 levels deep.
 	RecordJson string `protobuf:"bytes,24,opt,name=record_json,json=recordJson,proto3" json:"record_json,omitempty"`
+	// The hyperlinks in the text, in order.
+	Links []*Link `protobuf:"bytes,25,rep,name=links,proto3" json:"links,omitempty"`
 	// The sections that text consists of, in order. Set for web pages whose headings have anchors, and
 	// with as_you_type.
 	Sections []*Section `protobuf:"bytes,200,rep,name=sections,proto3" json:"sections,omitempty"`
@@ -1625,6 +1627,13 @@ func (x *Hit) GetRecordJson() string {
 		return x.RecordJson
 	}
 	return ""
+}
+
+func (x *Hit) GetLinks() []*Link {
+	if x != nil {
+		return x.Links
+	}
+	return nil
 }
 
 func (x *Hit) GetSections() []*Section {
@@ -2203,7 +2212,7 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\thit_count\x18\b \x01(\x05R\bhitCount\"V\n" +
 	"\x11DocumentsOnTheWay\x12\x1b\n" +
 	"\tnot_found\x18\x01 \x01(\x05R\bnotFound\x12$\n" +
-	"\x0efound_by_words\x18\x02 \x01(\x05R\ffoundByWords\"\xb5\t\n" +
+	"\x0efound_by_words\x18\x02 \x01(\x05R\ffoundByWords\"\xdd\t\n" +
 	"\x03Hit\x12\x1a\n" +
 	"\bdocument\x18\x01 \x01(\tR\bdocument\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12\x18\n" +
@@ -2234,7 +2243,8 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\x05after\x18\x16 \x03(\v2\x11.granary.v1.ChunkR\x05after\x12/\n" +
 	"\x06record\x18\x17 \x01(\v2\x17.google.protobuf.StructR\x06record\x12\x1f\n" +
 	"\vrecord_json\x18\x18 \x01(\tR\n" +
-	"recordJson\x120\n" +
+	"recordJson\x12&\n" +
+	"\x05links\x18\x19 \x03(\v2\x10.granary.v1.LinkR\x05links\x120\n" +
 	"\bsections\x18\xc8\x01 \x03(\v2\x13.granary.v1.SectionR\bsections\x12\x1f\n" +
 	"\n" +
 	"restricted\x18\xc9\x01 \x01(\bR\n" +
@@ -2354,17 +2364,18 @@ var file_granary_v1_search_proto_goTypes = []any{
 	(*UnknownKey)(nil),            // 31: granary.v1.UnknownKey
 	(*Chunk)(nil),                 // 32: granary.v1.Chunk
 	(*structpb.Struct)(nil),       // 33: google.protobuf.Struct
-	(*Figure)(nil),                // 34: granary.v1.Figure
-	(*TimeRange)(nil),             // 35: granary.v1.TimeRange
-	(*MetadataValue)(nil),         // 36: granary.v1.MetadataValue
-	(*SuggestRequest)(nil),        // 37: granary.v1.SuggestRequest
-	(*ListFacetsRequest)(nil),     // 38: granary.v1.ListFacetsRequest
-	(*ListTablesRequest)(nil),     // 39: granary.v1.ListTablesRequest
-	(*QueryTablesRequest)(nil),    // 40: granary.v1.QueryTablesRequest
-	(*SuggestResponse)(nil),       // 41: granary.v1.SuggestResponse
-	(*ListFacetsResponse)(nil),    // 42: granary.v1.ListFacetsResponse
-	(*ListTablesResponse)(nil),    // 43: granary.v1.ListTablesResponse
-	(*QueryTablesResponse)(nil),   // 44: granary.v1.QueryTablesResponse
+	(*Link)(nil),                  // 34: granary.v1.Link
+	(*Figure)(nil),                // 35: granary.v1.Figure
+	(*TimeRange)(nil),             // 36: granary.v1.TimeRange
+	(*MetadataValue)(nil),         // 37: granary.v1.MetadataValue
+	(*SuggestRequest)(nil),        // 38: granary.v1.SuggestRequest
+	(*ListFacetsRequest)(nil),     // 39: granary.v1.ListFacetsRequest
+	(*ListTablesRequest)(nil),     // 40: granary.v1.ListTablesRequest
+	(*QueryTablesRequest)(nil),    // 41: granary.v1.QueryTablesRequest
+	(*SuggestResponse)(nil),       // 42: granary.v1.SuggestResponse
+	(*ListFacetsResponse)(nil),    // 43: granary.v1.ListFacetsResponse
+	(*ListTablesResponse)(nil),    // 44: granary.v1.ListTablesResponse
+	(*QueryTablesResponse)(nil),   // 45: granary.v1.QueryTablesResponse
 }
 var file_granary_v1_search_proto_depIdxs = []int32{
 	0,  // 0: granary.v1.Feedback.kind:type_name -> granary.v1.FeedbackKind
@@ -2398,34 +2409,35 @@ var file_granary_v1_search_proto_depIdxs = []int32{
 	32, // 28: granary.v1.Hit.before:type_name -> granary.v1.Chunk
 	32, // 29: granary.v1.Hit.after:type_name -> granary.v1.Chunk
 	33, // 30: granary.v1.Hit.record:type_name -> google.protobuf.Struct
-	15, // 31: granary.v1.Hit.sections:type_name -> granary.v1.Section
-	22, // 32: granary.v1.Hit.document_time:type_name -> google.protobuf.Timestamp
-	34, // 33: granary.v1.Hit.figure:type_name -> granary.v1.Figure
-	35, // 34: granary.v1.Hit.time:type_name -> granary.v1.TimeRange
-	19, // 35: granary.v1.Explain.steps:type_name -> granary.v1.ExplainStep
-	28, // 36: granary.v1.ExplainStep.took:type_name -> google.protobuf.Duration
-	36, // 37: granary.v1.Hit.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	7,  // 38: granary.v1.SearchService.Search:input_type -> granary.v1.SearchRequest
-	7,  // 39: granary.v1.SearchService.ExplainSearch:input_type -> granary.v1.SearchRequest
-	37, // 40: granary.v1.SearchService.Suggest:input_type -> granary.v1.SuggestRequest
-	38, // 41: granary.v1.SearchService.ListFacets:input_type -> granary.v1.ListFacetsRequest
-	39, // 42: granary.v1.SearchService.ListTables:input_type -> granary.v1.ListTablesRequest
-	40, // 43: granary.v1.SearchService.QueryTables:input_type -> granary.v1.QueryTablesRequest
-	2,  // 44: granary.v1.SearchService.GiveFeedback:input_type -> granary.v1.GiveFeedbackRequest
-	5,  // 45: granary.v1.SearchService.ListFeedback:input_type -> granary.v1.ListFeedbackRequest
-	10, // 46: granary.v1.SearchService.Search:output_type -> granary.v1.SearchResponse
-	12, // 47: granary.v1.SearchService.ExplainSearch:output_type -> granary.v1.ExplainSearchResponse
-	41, // 48: granary.v1.SearchService.Suggest:output_type -> granary.v1.SuggestResponse
-	42, // 49: granary.v1.SearchService.ListFacets:output_type -> granary.v1.ListFacetsResponse
-	43, // 50: granary.v1.SearchService.ListTables:output_type -> granary.v1.ListTablesResponse
-	44, // 51: granary.v1.SearchService.QueryTables:output_type -> granary.v1.QueryTablesResponse
-	4,  // 52: granary.v1.SearchService.GiveFeedback:output_type -> granary.v1.GiveFeedbackResponse
-	6,  // 53: granary.v1.SearchService.ListFeedback:output_type -> granary.v1.ListFeedbackResponse
-	46, // [46:54] is the sub-list for method output_type
-	38, // [38:46] is the sub-list for method input_type
-	38, // [38:38] is the sub-list for extension type_name
-	38, // [38:38] is the sub-list for extension extendee
-	0,  // [0:38] is the sub-list for field type_name
+	34, // 31: granary.v1.Hit.links:type_name -> granary.v1.Link
+	15, // 32: granary.v1.Hit.sections:type_name -> granary.v1.Section
+	22, // 33: granary.v1.Hit.document_time:type_name -> google.protobuf.Timestamp
+	35, // 34: granary.v1.Hit.figure:type_name -> granary.v1.Figure
+	36, // 35: granary.v1.Hit.time:type_name -> granary.v1.TimeRange
+	19, // 36: granary.v1.Explain.steps:type_name -> granary.v1.ExplainStep
+	28, // 37: granary.v1.ExplainStep.took:type_name -> google.protobuf.Duration
+	37, // 38: granary.v1.Hit.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	7,  // 39: granary.v1.SearchService.Search:input_type -> granary.v1.SearchRequest
+	7,  // 40: granary.v1.SearchService.ExplainSearch:input_type -> granary.v1.SearchRequest
+	38, // 41: granary.v1.SearchService.Suggest:input_type -> granary.v1.SuggestRequest
+	39, // 42: granary.v1.SearchService.ListFacets:input_type -> granary.v1.ListFacetsRequest
+	40, // 43: granary.v1.SearchService.ListTables:input_type -> granary.v1.ListTablesRequest
+	41, // 44: granary.v1.SearchService.QueryTables:input_type -> granary.v1.QueryTablesRequest
+	2,  // 45: granary.v1.SearchService.GiveFeedback:input_type -> granary.v1.GiveFeedbackRequest
+	5,  // 46: granary.v1.SearchService.ListFeedback:input_type -> granary.v1.ListFeedbackRequest
+	10, // 47: granary.v1.SearchService.Search:output_type -> granary.v1.SearchResponse
+	12, // 48: granary.v1.SearchService.ExplainSearch:output_type -> granary.v1.ExplainSearchResponse
+	42, // 49: granary.v1.SearchService.Suggest:output_type -> granary.v1.SuggestResponse
+	43, // 50: granary.v1.SearchService.ListFacets:output_type -> granary.v1.ListFacetsResponse
+	44, // 51: granary.v1.SearchService.ListTables:output_type -> granary.v1.ListTablesResponse
+	45, // 52: granary.v1.SearchService.QueryTables:output_type -> granary.v1.QueryTablesResponse
+	4,  // 53: granary.v1.SearchService.GiveFeedback:output_type -> granary.v1.GiveFeedbackResponse
+	6,  // 54: granary.v1.SearchService.ListFeedback:output_type -> granary.v1.ListFeedbackResponse
+	47, // [47:55] is the sub-list for method output_type
+	39, // [39:47] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_search_proto_init() }

@@ -524,7 +524,7 @@ class AskService:
         (ANSWER_NOT_FOUND) if previous_answer_id is unknown or has expired; RESOURCE_EXHAUSTED
         (LLM_TOKEN_LIMIT); PERMISSION_DENIED (RESEARCH_NOT_ALLOWED); FAILED_PRECONDITION
         (CONVERSATIONS_DISABLED, CONVERSATION_FULL) with conversation_id; ABORTED (ANSWER_CANCELED) with
-        background.
+        background; NOT_FOUND (CONVERSATION_NOT_FOUND) with replace_turn_id.
         """
         return self._connection.receive("granary.v1.AskService/Ask", request, v1.AskResponse, silence)
 
@@ -550,7 +550,7 @@ class ConversationService:
         self._connection = connection
 
     def list_conversations(self, request: v1.ListConversationsRequest, *, timeout: float | None = None) -> v1.ListConversationsResponse:
-        """Lists the caller's conversations, the most recently continued first."""
+        """Lists or searches the caller's conversations, the most recently continued first."""
         return self._connection.call("granary.v1.ConversationService/ListConversations", request, v1.ListConversationsResponse, timeout)
 
     def get_conversation(self, request: v1.GetConversationRequest, *, timeout: float | None = None) -> v1.GetConversationResponse:
@@ -571,6 +571,12 @@ class ConversationService:
         was written. It succeeds also if there is no such answer.
         """
         self._connection.call("granary.v1.ConversationService/CancelTurn", request, Message, timeout)
+
+    def rename_conversation(self, request: v1.RenameConversationRequest, *, timeout: float | None = None) -> v1.RenameConversationResponse:
+        """Sets the title of one of the caller's conversations.
+        Errors: NOT_FOUND (CONVERSATION_NOT_FOUND).
+        """
+        return self._connection.call("granary.v1.ConversationService/RenameConversation", request, v1.RenameConversationResponse, timeout)
 
     def delete_conversation(self, request: v1.DeleteConversationRequest, *, timeout: float | None = None) -> None:
         """Erases one of the caller's conversations. It succeeds also if there is none with this id."""

@@ -8,7 +8,7 @@ from .account import AccountEventKind, Account, AccountSession, AccountEvent, Ge
 from .browse import SuggestionKind, Matching, SuggestRequest, SuggestResponse, Suggestion, ListFacetsRequest, ListFacetsResponse, Facet, FacetValue, CountedDocument, FacetRequest, Total, UnknownKey
 from .check import CheckKnowledgeBaseRequest, CheckKnowledgeBaseResponse
 from .config import SearchMode, Fusion, ConfigLayer, Config, FieldsConfig, ChunkingConfig, AssistantConfig, EmbeddingConfig, RetrievalConfig, EffectiveConfig, FiguresConfig
-from .media import Box, Figure, TimeRange, TimeMark, PageBox, LocatePassageRequest, LocatePassageResponse, GetImageRequest, GetImageResponse
+from .media import Box, Figure, TimeRange, TimeMark, PageBox, LocatePassageRequest, LocatePassageResponse, GetImageRequest, GetImageResponse, Link
 from .order import ListOrder
 from .record_import import ImportRecordsRequest, ImportRoles, ImportRecordsResponse, ImportRecordFailure
 from .document import DocumentState, OnDuplicate, RecordOutcome, DocumentAction, TextFormat, MetadataValue, MetadataList, DocumentError, Document, DocumentSpec, CreateDocumentRequest, ChunkList, SourceChunk, CreateDocumentResponse, BatchCreateDocumentsRequest, FileDocument, BatchCreateDocumentsResponse, Record, FieldRoles, RecordResult, BatchUpsertDocumentsRequest, BatchUpsertDocumentsResponse, MetadataUpdate, BatchUpdateDocumentsRequest, BatchUpdateDocumentsResponse, BatchCancelDocumentsRequest, BatchCancelDocumentsResponse, UploadDocumentRequest, UploadDocumentResponse, BatchUploadDocumentsRequest, DocumentUpload, BatchUploadDocumentsResponse, UploadResult, UploadError, UploadViolation, AppendUploadRequest, AppendUploadResponse, GetDocumentRequest, GetDocumentResponse, ListDocumentsRequest, ListDocumentsResponse, UpdateDocumentRequest, UpdateDocumentResponse, DeleteDocumentRequest, BatchDeleteDocumentsRequest, BatchDeleteDocumentsResponse, DocumentFilter, BatchChangeDocumentsRequest, BatchChangeDocumentsResponse, CancelDocumentRequest, CancelDocumentResponse, ReprocessDocumentRequest, ReprocessDocumentResponse, Chunk, ListChunksRequest, ListChunksResponse, GetDocumentTextRequest, GetDocumentTextResponse, DownloadDocumentRequest, DownloadDocumentResponse
@@ -16,7 +16,7 @@ from .connector import ConnectorType, ConnectorSetting, Connector, ConnectorRun,
 from .table import ListTablesRequest, ListTablesResponse, Table, TableColumn, TableValue, TableRow, QueryTablesRequest, QueryTablesResponse
 from .search import FeedbackKind, Feedback, GiveFeedbackRequest, SharedTurn, GiveFeedbackResponse, ListFeedbackRequest, ListFeedbackResponse, SearchRequest, SearchTarget, SearchedKnowledgeBase, SearchResponse, Correction, ExplainSearchResponse, DocumentsOnTheWay, Hit, Section, ScoreParts, Range, Explain, ExplainStep
 from .ask import AnswerOutcome, AskRequest, Turn, AskResponse, AnswerStatement, Citation, AnswerEnd, ResearchStep, GetAnswerRequest, GetAnswerResponse, DeleteAnswerRequest, DeleteAnswerResponse
-from .conversation import Conversation, ConversationTurn, ConversationSettings, ListConversationsRequest, ListConversationsResponse, GetConversationRequest, GetConversationResponse, WatchTurnRequest, WatchTurnResponse, CancelTurnRequest, DeleteConversationRequest, GetConversationSettingsRequest, GetConversationSettingsResponse, UpdateConversationSettingsRequest, UpdateConversationSettingsResponse
+from .conversation import Conversation, ConversationTurn, ConversationSettings, ListConversationsRequest, ListConversationsResponse, GetConversationRequest, GetConversationResponse, WatchTurnRequest, WatchTurnResponse, CancelTurnRequest, RenameConversationRequest, RenameConversationResponse, DeleteConversationRequest, GetConversationSettingsRequest, GetConversationSettingsResponse, UpdateConversationSettingsRequest, UpdateConversationSettingsResponse
 from .draft import DraftEffect, Draft, DraftSource, CreateDraftRequest, CreateDraftResponse, GetDraftRequest, GetDraftResponse, ListDraftsRequest, ListDraftsResponse, AddDraftSourceRequest, AddDraftSourceResponse, RemoveDraftSourceRequest, PreviewDraftRequest, PreviewDraftResponse, EstimateDraftRequest, EstimateDraftResponse, CommitDraftRequest, CommitDraftResponse, CommittedSource, DeleteDraftRequest
 from .event import WatchEventsRequest, WatchEventsResponse, Event, Progress, Heartbeat, ListDocumentEventsRequest, ListDocumentEventsResponse
 from .file import File, FileSpec, CreateFileRequest, CreateFileResponse, UploadFileRequest, UploadFileResponse, UploadPartRequest, UploadPartResponse, GetFileRequest, GetFileResponse, ListFilesRequest, ListFilesResponse, DownloadFileRequest, DownloadFileResponse, DeleteFileRequest
@@ -146,6 +146,7 @@ __all__ = [
     "LocatePassageResponse",
     "GetImageRequest",
     "GetImageResponse",
+    "Link",
     "ListOrder",
     "ImportRecordsRequest",
     "ImportRoles",
@@ -285,6 +286,8 @@ __all__ = [
     "WatchTurnRequest",
     "WatchTurnResponse",
     "CancelTurnRequest",
+    "RenameConversationRequest",
+    "RenameConversationResponse",
     "DeleteConversationRequest",
     "GetConversationSettingsRequest",
     "GetConversationSettingsResponse",

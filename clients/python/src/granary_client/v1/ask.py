@@ -71,6 +71,9 @@ class AskRequest(Message):
     # the question. WatchTurn follows it, and CancelTurn stops it. The stream starts with a message that has
     # only turn_id. If that is empty, the turn cannot be saved now, and the answer ends with the stream.
     background: bool = False
+    # With conversation_id only: the question replaces the turn with this id, which is erased with all later
+    # turns. Use it to edit a question or to regenerate an answer.
+    replace_turn_id: str = ""
     # Answers from up to 16 knowledge bases, as in SearchRequest.
     knowledge_bases: list[SearchTarget] = []
     # Research mode: the LLM searches and reads in several steps before it answers. Default: the

@@ -13,10 +13,12 @@ class Conversation(Message):
 
     # The UUID that its first question chose.
     conversation_id: str = ""
-    # The beginning of its oldest question.
+    # The title that its user gave it, or else the beginning of its oldest question.
     title: str = ""
     # When its latest question was asked.
     update_time: datetime.datetime | None = None
+    # With a query only: an excerpt of a question or an answer that matches. Empty if the title has all words.
+    snippet: str = ""
 
 
 class ConversationTurn(Message):
@@ -48,6 +50,9 @@ class ListConversationsRequest(Message):
     page_size: int = 0
     # The next_page_token of the previous page.
     page_token: str = ""
+    # Lists only the conversations that contain each of these words, ignoring case and accents. It searches
+    # titles, questions, and the answers that the caller may still read.
+    query: str = ""
 
 
 class ListConversationsResponse(Message):
@@ -93,6 +98,20 @@ class CancelTurnRequest(Message):
     conversation_id: str = ""
     # The turn_id of AskResponse or ConversationTurn.
     turn_id: str = ""
+
+
+class RenameConversationRequest(Message):
+    """The request of the method with this name."""
+
+    conversation_id: str = ""
+    # An empty title restores the default, which is the beginning of the oldest question.
+    title: str = ""
+
+
+class RenameConversationResponse(Message):
+    """The response of the method with this name."""
+
+    conversation: Conversation | None = None
 
 
 class DeleteConversationRequest(Message):

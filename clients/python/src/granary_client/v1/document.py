@@ -9,7 +9,7 @@ from .._hits import Identified
 from .access_rule import AccessRule, AccessRuleEdit
 from .browse import UnknownKey
 from .config import ChunkingConfig
-from .media import Figure, TimeRange
+from .media import Figure, Link, TimeRange
 from .order import ListOrder
 
 
@@ -785,6 +785,8 @@ class Chunk(Message):
     language: str = ""
     # Whether the chunk has been embedded.
     embedded: bool = False
+    # The hyperlinks in the text, in order.
+    links: list[Link] = []
     # Set if the chunk is about a figure. GetImage returns its picture.
     figure: Figure | None = None
     # Set for recordings and subtitles: when the text is spoken.

@@ -126,6 +126,8 @@ class StoredConversation(Message):
     """The turns of a saved conversation, or those that were stored with one answer, oldest first."""
 
     turns: list[Turn] = []
+    # Set if the user has renamed it.
+    title: str = ""
 
 
 class ExportEndUserResponse(Message):

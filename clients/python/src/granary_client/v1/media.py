@@ -108,3 +108,14 @@ class GetImageResponse(Message):
     width: int = 0
     height: int = 0
     version: int = 0
+
+
+class Link(Message):
+    """A hyperlink in a chunk. Its address is not searched, unless the text spells it out."""
+
+    # The anchor text as the chunk has it, or its first 200 bytes.
+    text: str = ""
+    # An absolute URL with the scheme http, https, mailto or tel.
+    url: str = ""
+    # Where the anchor text starts, as a byte offset into the document's extracted text.
+    start: int = 0

@@ -10,7 +10,7 @@ from .access_rule import EndUser
 from .browse import Facet, FacetRequest, Matching, Total, UnknownKey
 from .config import EffectiveConfig, RetrievalConfig
 from .document import Chunk, MetadataValue
-from .media import Figure, TimeRange
+from .media import Figure, Link, TimeRange
 
 
 class FeedbackKind(Enum):
@@ -326,6 +326,8 @@ class Hit(Cited, Message):
     # The same as JSON text. Set only if record cannot hold it exactly: beside record if a number has
     # more digits than a double, and instead of it if it is nested more than 20 levels deep.
     record_json: str = ""
+    # The hyperlinks in the text, in order.
+    links: list[Link] = []
     # The sections that text consists of, in order. Set for web pages whose headings have anchors, and
     # with as_you_type.
     sections: list[Section] = []

@@ -69,7 +69,7 @@ type AskServiceClient interface {
 	// (ANSWER_NOT_FOUND) if previous_answer_id is unknown or has expired; RESOURCE_EXHAUSTED
 	// (LLM_TOKEN_LIMIT); PERMISSION_DENIED (RESEARCH_NOT_ALLOWED); FAILED_PRECONDITION
 	// (CONVERSATIONS_DISABLED, CONVERSATION_FULL) with conversation_id; ABORTED (ANSWER_CANCELED) with
-	// background.
+	// background; NOT_FOUND (CONVERSATION_NOT_FOUND) with replace_turn_id.
 	Ask(context.Context, *v1.AskRequest) (AskServiceAskClientStream, error)
 	// Returns an answer that the caller stored. Errors: NOT_FOUND (ANSWER_NOT_FOUND), also once one of
 	// its sources is deleted, replaced or hidden from the caller.
@@ -116,7 +116,7 @@ type AskServiceHandler interface {
 	// (ANSWER_NOT_FOUND) if previous_answer_id is unknown or has expired; RESOURCE_EXHAUSTED
 	// (LLM_TOKEN_LIMIT); PERMISSION_DENIED (RESEARCH_NOT_ALLOWED); FAILED_PRECONDITION
 	// (CONVERSATIONS_DISABLED, CONVERSATION_FULL) with conversation_id; ABORTED (ANSWER_CANCELED) with
-	// background.
+	// background; NOT_FOUND (CONVERSATION_NOT_FOUND) with replace_turn_id.
 	Ask(context.Context, *v1.AskRequest, AskServiceAskServerStream) error
 	// Returns an answer that the caller stored. Errors: NOT_FOUND (ANSWER_NOT_FOUND), also once one of
 	// its sources is deleted, replaced or hidden from the caller.

@@ -37,6 +37,9 @@ const (
 	// ConversationServiceCancelTurnProcedure is the procedure name of the ConversationService's
 	// CancelTurn RPC.
 	ConversationServiceCancelTurnProcedure = "/granary.v1.ConversationService/CancelTurn"
+	// ConversationServiceRenameConversationProcedure is the procedure name of the ConversationService's
+	// RenameConversation RPC.
+	ConversationServiceRenameConversationProcedure = "/granary.v1.ConversationService/RenameConversation"
 	// ConversationServiceDeleteConversationProcedure is the procedure name of the ConversationService's
 	// DeleteConversation RPC.
 	ConversationServiceDeleteConversationProcedure = "/granary.v1.ConversationService/DeleteConversation"
@@ -81,6 +84,14 @@ var (
 			IdempotencyLevel: connect.IdempotencyIdempotent,
 		}
 	})
+	conversationServiceRenameConversationSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_conversation_proto.Services().ByName("ConversationService").Methods().ByName("RenameConversation"),
+			Procedure:        ConversationServiceRenameConversationProcedure,
+			IdempotencyLevel: connect.IdempotencyIdempotent,
+		}
+	})
 	conversationServiceDeleteConversationSpec = sync.OnceValue(func() connect.Spec {
 		return connect.Spec{
 			StreamType:       connect.StreamTypeUnary,
@@ -109,7 +120,7 @@ var (
 
 // ConversationServiceClient is a client for the granary.v1.ConversationService service.
 type ConversationServiceClient interface {
-	// Lists the caller's conversations, the most recently continued first.
+	// Lists or searches the caller's conversations, the most recently continued first.
 	ListConversations(context.Context, *v1.ListConversationsRequest) (*v1.ListConversationsResponse, error)
 	// Returns the turns of one of the caller's conversations.
 	// Errors: NOT_FOUND (CONVERSATION_NOT_FOUND).
@@ -121,6 +132,9 @@ type ConversationServiceClient interface {
 	// Stops the background answer of a turn within a second, on whichever node it runs. The turn keeps what
 	// was written. It succeeds also if there is no such answer.
 	CancelTurn(context.Context, *v1.CancelTurnRequest) (*emptypb.Empty, error)
+	// Sets the title of one of the caller's conversations.
+	// Errors: NOT_FOUND (CONVERSATION_NOT_FOUND).
+	RenameConversation(context.Context, *v1.RenameConversationRequest) (*v1.RenameConversationResponse, error)
 	// Erases one of the caller's conversations. It succeeds also if there is none with this id.
 	DeleteConversation(context.Context, *v1.DeleteConversationRequest) (*emptypb.Empty, error)
 	// Returns how long the tenant keeps conversations.
@@ -159,7 +173,7 @@ func (s ConversationServiceWatchTurnClientStream) Close() error {
 
 // ConversationServiceHandler is an implementation of the granary.v1.ConversationService service.
 type ConversationServiceHandler interface {
-	// Lists the caller's conversations, the most recently continued first.
+	// Lists or searches the caller's conversations, the most recently continued first.
 	ListConversations(context.Context, *v1.ListConversationsRequest) (*v1.ListConversationsResponse, error)
 	// Returns the turns of one of the caller's conversations.
 	// Errors: NOT_FOUND (CONVERSATION_NOT_FOUND).
@@ -171,6 +185,9 @@ type ConversationServiceHandler interface {
 	// Stops the background answer of a turn within a second, on whichever node it runs. The turn keeps what
 	// was written. It succeeds also if there is no such answer.
 	CancelTurn(context.Context, *v1.CancelTurnRequest) (*emptypb.Empty, error)
+	// Sets the title of one of the caller's conversations.
+	// Errors: NOT_FOUND (CONVERSATION_NOT_FOUND).
+	RenameConversation(context.Context, *v1.RenameConversationRequest) (*v1.RenameConversationResponse, error)
 	// Erases one of the caller's conversations. It succeeds also if there is none with this id.
 	DeleteConversation(context.Context, *v1.DeleteConversationRequest) (*emptypb.Empty, error)
 	// Returns how long the tenant keeps conversations.
@@ -189,6 +206,7 @@ func RegisterConversationServiceHandler(server *connect.Server, svc Conversation
 		connect.Method{Spec: conversationServiceGetConversationSpec(), Handler: adapter.getConversation},
 		connect.Method{Spec: conversationServiceWatchTurnSpec(), Handler: adapter.watchTurn},
 		connect.Method{Spec: conversationServiceCancelTurnSpec(), Handler: adapter.cancelTurn},
+		connect.Method{Spec: conversationServiceRenameConversationSpec(), Handler: adapter.renameConversation},
 		connect.Method{Spec: conversationServiceDeleteConversationSpec(), Handler: adapter.deleteConversation},
 		connect.Method{Spec: conversationServiceGetConversationSettingsSpec(), Handler: adapter.getConversationSettings},
 		connect.Method{Spec: conversationServiceUpdateConversationSettingsSpec(), Handler: adapter.updateConversationSettings},
@@ -228,6 +246,10 @@ func (UnimplementedConversationServiceHandler) WatchTurn(context.Context, *v1.Wa
 
 func (UnimplementedConversationServiceHandler) CancelTurn(context.Context, *v1.CancelTurnRequest) (*emptypb.Empty, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.ConversationService.CancelTurn is not implemented")
+}
+
+func (UnimplementedConversationServiceHandler) RenameConversation(context.Context, *v1.RenameConversationRequest) (*v1.RenameConversationResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.ConversationService.RenameConversation is not implemented")
 }
 
 func (UnimplementedConversationServiceHandler) DeleteConversation(context.Context, *v1.DeleteConversationRequest) (*emptypb.Empty, error) {
@@ -273,6 +295,14 @@ func (c *conversationServiceClient) WatchTurn(ctx context.Context, req *v1.Watch
 func (c *conversationServiceClient) CancelTurn(ctx context.Context, req *v1.CancelTurnRequest) (*emptypb.Empty, error) {
 	var res emptypb.Empty
 	if err := c.client.CallUnary(ctx, conversationServiceCancelTurnSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *conversationServiceClient) RenameConversation(ctx context.Context, req *v1.RenameConversationRequest) (*v1.RenameConversationResponse, error) {
+	var res v1.RenameConversationResponse
+	if err := c.client.CallUnary(ctx, conversationServiceRenameConversationSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -342,6 +372,18 @@ func (h conversationServiceHandler) cancelTurn(ctx context.Context, _ connect.Sp
 		return err
 	}
 	res, err := h.svc.CancelTurn(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h conversationServiceHandler) renameConversation(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RenameConversationRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.RenameConversation(ctx, &req)
 	if err != nil {
 		return err
 	}

@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file granary/v1/conversation.proto.
  */
 export const file_granary_v1_conversation: GenFile = /*@__PURE__*/
-  fileDesc("Ch1ncmFuYXJ5L3YxL2NvbnZlcnNhdGlvbi5wcm90bxIKZ3JhbmFyeS52MSJnCgxDb252ZXJzYXRpb24SFwoPY29udmVyc2F0aW9uX2lkGAEgASgJEg0KBXRpdGxlGAIgASgJEi8KC3VwZGF0ZV90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCKsAQoQQ29udmVyc2F0aW9uVHVybhIQCghxdWVzdGlvbhgBIAEoCRIvCgtjcmVhdGVfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLQoGYW5zd2VyGAMgASgLMh0uZ3JhbmFyeS52MS5HZXRBbnN3ZXJSZXNwb25zZRIQCgd0dXJuX2lkGJIJIAEoCRIUCgtpbl9wcm9ncmVzcxiTCSABKAgiRgoUQ29udmVyc2F0aW9uU2V0dGluZ3MSGwoOcmV0ZW50aW9uX2RheXMYASABKAVIAIgBAUIRCg9fcmV0ZW50aW9uX2RheXMiQQoYTGlzdENvbnZlcnNhdGlvbnNSZXF1ZXN0EhEKCXBhZ2Vfc2l6ZRgBIAEoBRISCgpwYWdlX3Rva2VuGAIgASgJIn0KGUxpc3RDb252ZXJzYXRpb25zUmVzcG9uc2USLwoNY29udmVyc2F0aW9ucxgBIAMoCzIYLmdyYW5hcnkudjEuQ29udmVyc2F0aW9uEhcKD25leHRfcGFnZV90b2tlbhgCIAEoCRIWCg5yZXRlbnRpb25fZGF5cxgDIAEoBSIxChZHZXRDb252ZXJzYXRpb25SZXF1ZXN0EhcKD2NvbnZlcnNhdGlvbl9pZBgBIAEoCSJGChdHZXRDb252ZXJzYXRpb25SZXNwb25zZRIrCgV0dXJucxgBIAMoCzIcLmdyYW5hcnkudjEuQ29udmVyc2F0aW9uVHVybiI8ChBXYXRjaFR1cm5SZXF1ZXN0EhcKD2NvbnZlcnNhdGlvbl9pZBgBIAEoCRIPCgd0dXJuX2lkGAIgASgJIj8KEVdhdGNoVHVyblJlc3BvbnNlEioKBHR1cm4YASABKAsyHC5ncmFuYXJ5LnYxLkNvbnZlcnNhdGlvblR1cm4iPQoRQ2FuY2VsVHVyblJlcXVlc3QSFwoPY29udmVyc2F0aW9uX2lkGAEgASgJEg8KB3R1cm5faWQYAiABKAkiNAoZRGVsZXRlQ29udmVyc2F0aW9uUmVxdWVzdBIXCg9jb252ZXJzYXRpb25faWQYASABKAkiIAoeR2V0Q29udmVyc2F0aW9uU2V0dGluZ3NSZXF1ZXN0IlUKH0dldENvbnZlcnNhdGlvblNldHRpbmdzUmVzcG9uc2USMgoIc2V0dGluZ3MYASABKAsyIC5ncmFuYXJ5LnYxLkNvbnZlcnNhdGlvblNldHRpbmdzImsKIVVwZGF0ZUNvbnZlcnNhdGlvblNldHRpbmdzUmVxdWVzdBIyCghzZXR0aW5ncxgBIAEoCzIgLmdyYW5hcnkudjEuQ29udmVyc2F0aW9uU2V0dGluZ3MSEgoKcmVxdWVzdF9pZBgCIAEoCSJYCiJVcGRhdGVDb252ZXJzYXRpb25TZXR0aW5nc1Jlc3BvbnNlEjIKCHNldHRpbmdzGAEgASgLMiAuZ3JhbmFyeS52MS5Db252ZXJzYXRpb25TZXR0aW5nczLOBQoTQ29udmVyc2F0aW9uU2VydmljZRJlChFMaXN0Q29udmVyc2F0aW9ucxIkLmdyYW5hcnkudjEuTGlzdENvbnZlcnNhdGlvbnNSZXF1ZXN0GiUuZ3JhbmFyeS52MS5MaXN0Q29udmVyc2F0aW9uc1Jlc3BvbnNlIgOQAgESXwoPR2V0Q29udmVyc2F0aW9uEiIuZ3JhbmFyeS52MS5HZXRDb252ZXJzYXRpb25SZXF1ZXN0GiMuZ3JhbmFyeS52MS5HZXRDb252ZXJzYXRpb25SZXNwb25zZSIDkAIBEk8KCVdhdGNoVHVybhIcLmdyYW5hcnkudjEuV2F0Y2hUdXJuUmVxdWVzdBodLmdyYW5hcnkudjEuV2F0Y2hUdXJuUmVzcG9uc2UiA5ACATABEkgKCkNhbmNlbFR1cm4SHS5ncmFuYXJ5LnYxLkNhbmNlbFR1cm5SZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5IgOQAgISWAoSRGVsZXRlQ29udmVyc2F0aW9uEiUuZ3JhbmFyeS52MS5EZWxldGVDb252ZXJzYXRpb25SZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5IgOQAgISdwoXR2V0Q29udmVyc2F0aW9uU2V0dGluZ3MSKi5ncmFuYXJ5LnYxLkdldENvbnZlcnNhdGlvblNldHRpbmdzUmVxdWVzdBorLmdyYW5hcnkudjEuR2V0Q29udmVyc2F0aW9uU2V0dGluZ3NSZXNwb25zZSIDkAIBEoABChpVcGRhdGVDb252ZXJzYXRpb25TZXR0aW5ncxItLmdyYW5hcnkudjEuVXBkYXRlQ29udmVyc2F0aW9uU2V0dGluZ3NSZXF1ZXN0Gi4uZ3JhbmFyeS52MS5VcGRhdGVDb252ZXJzYXRpb25TZXR0aW5nc1Jlc3BvbnNlIgOQAgJCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_google_protobuf_empty, file_google_protobuf_timestamp, file_granary_v1_ask]);
+  fileDesc("Ch1ncmFuYXJ5L3YxL2NvbnZlcnNhdGlvbi5wcm90bxIKZ3JhbmFyeS52MSJ4CgxDb252ZXJzYXRpb24SFwoPY29udmVyc2F0aW9uX2lkGAEgASgJEg0KBXRpdGxlGAIgASgJEi8KC3VwZGF0ZV90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIPCgdzbmlwcGV0GAQgASgJIqwBChBDb252ZXJzYXRpb25UdXJuEhAKCHF1ZXN0aW9uGAEgASgJEi8KC2NyZWF0ZV90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBItCgZhbnN3ZXIYAyABKAsyHS5ncmFuYXJ5LnYxLkdldEFuc3dlclJlc3BvbnNlEhAKB3R1cm5faWQYkgkgASgJEhQKC2luX3Byb2dyZXNzGJMJIAEoCCJGChRDb252ZXJzYXRpb25TZXR0aW5ncxIbCg5yZXRlbnRpb25fZGF5cxgBIAEoBUgAiAEBQhEKD19yZXRlbnRpb25fZGF5cyJVChhMaXN0Q29udmVyc2F0aW9uc1JlcXVlc3QSEQoJcGFnZV9zaXplGAEgASgFEhIKCnBhZ2VfdG9rZW4YAiABKAkSEgoFcXVlcnkYAyABKAlCA4ABASJ9ChlMaXN0Q29udmVyc2F0aW9uc1Jlc3BvbnNlEi8KDWNvbnZlcnNhdGlvbnMYASADKAsyGC5ncmFuYXJ5LnYxLkNvbnZlcnNhdGlvbhIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkSFgoOcmV0ZW50aW9uX2RheXMYAyABKAUiMQoWR2V0Q29udmVyc2F0aW9uUmVxdWVzdBIXCg9jb252ZXJzYXRpb25faWQYASABKAkiRgoXR2V0Q29udmVyc2F0aW9uUmVzcG9uc2USKwoFdHVybnMYASADKAsyHC5ncmFuYXJ5LnYxLkNvbnZlcnNhdGlvblR1cm4iPAoQV2F0Y2hUdXJuUmVxdWVzdBIXCg9jb252ZXJzYXRpb25faWQYASABKAkSDwoHdHVybl9pZBgCIAEoCSI/ChFXYXRjaFR1cm5SZXNwb25zZRIqCgR0dXJuGAEgASgLMhwuZ3JhbmFyeS52MS5Db252ZXJzYXRpb25UdXJuIj0KEUNhbmNlbFR1cm5SZXF1ZXN0EhcKD2NvbnZlcnNhdGlvbl9pZBgBIAEoCRIPCgd0dXJuX2lkGAIgASgJIkgKGVJlbmFtZUNvbnZlcnNhdGlvblJlcXVlc3QSFwoPY29udmVyc2F0aW9uX2lkGAEgASgJEhIKBXRpdGxlGAIgASgJQgOAAQEiTAoaUmVuYW1lQ29udmVyc2F0aW9uUmVzcG9uc2USLgoMY29udmVyc2F0aW9uGAEgASgLMhguZ3JhbmFyeS52MS5Db252ZXJzYXRpb24iNAoZRGVsZXRlQ29udmVyc2F0aW9uUmVxdWVzdBIXCg9jb252ZXJzYXRpb25faWQYASABKAkiIAoeR2V0Q29udmVyc2F0aW9uU2V0dGluZ3NSZXF1ZXN0IlUKH0dldENvbnZlcnNhdGlvblNldHRpbmdzUmVzcG9uc2USMgoIc2V0dGluZ3MYASABKAsyIC5ncmFuYXJ5LnYxLkNvbnZlcnNhdGlvblNldHRpbmdzImsKIVVwZGF0ZUNvbnZlcnNhdGlvblNldHRpbmdzUmVxdWVzdBIyCghzZXR0aW5ncxgBIAEoCzIgLmdyYW5hcnkudjEuQ29udmVyc2F0aW9uU2V0dGluZ3MSEgoKcmVxdWVzdF9pZBgCIAEoCSJYCiJVcGRhdGVDb252ZXJzYXRpb25TZXR0aW5nc1Jlc3BvbnNlEjIKCHNldHRpbmdzGAEgASgLMiAuZ3JhbmFyeS52MS5Db252ZXJzYXRpb25TZXR0aW5nczK4BgoTQ29udmVyc2F0aW9uU2VydmljZRJlChFMaXN0Q29udmVyc2F0aW9ucxIkLmdyYW5hcnkudjEuTGlzdENvbnZlcnNhdGlvbnNSZXF1ZXN0GiUuZ3JhbmFyeS52MS5MaXN0Q29udmVyc2F0aW9uc1Jlc3BvbnNlIgOQAgESXwoPR2V0Q29udmVyc2F0aW9uEiIuZ3JhbmFyeS52MS5HZXRDb252ZXJzYXRpb25SZXF1ZXN0GiMuZ3JhbmFyeS52MS5HZXRDb252ZXJzYXRpb25SZXNwb25zZSIDkAIBEk8KCVdhdGNoVHVybhIcLmdyYW5hcnkudjEuV2F0Y2hUdXJuUmVxdWVzdBodLmdyYW5hcnkudjEuV2F0Y2hUdXJuUmVzcG9uc2UiA5ACATABEkgKCkNhbmNlbFR1cm4SHS5ncmFuYXJ5LnYxLkNhbmNlbFR1cm5SZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5IgOQAgISaAoSUmVuYW1lQ29udmVyc2F0aW9uEiUuZ3JhbmFyeS52MS5SZW5hbWVDb252ZXJzYXRpb25SZXF1ZXN0GiYuZ3JhbmFyeS52MS5SZW5hbWVDb252ZXJzYXRpb25SZXNwb25zZSIDkAICElgKEkRlbGV0ZUNvbnZlcnNhdGlvbhIlLmdyYW5hcnkudjEuRGVsZXRlQ29udmVyc2F0aW9uUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIDkAICEncKF0dldENvbnZlcnNhdGlvblNldHRpbmdzEiouZ3JhbmFyeS52MS5HZXRDb252ZXJzYXRpb25TZXR0aW5nc1JlcXVlc3QaKy5ncmFuYXJ5LnYxLkdldENvbnZlcnNhdGlvblNldHRpbmdzUmVzcG9uc2UiA5ACARKAAQoaVXBkYXRlQ29udmVyc2F0aW9uU2V0dGluZ3MSLS5ncmFuYXJ5LnYxLlVwZGF0ZUNvbnZlcnNhdGlvblNldHRpbmdzUmVxdWVzdBouLmdyYW5hcnkudjEuVXBkYXRlQ29udmVyc2F0aW9uU2V0dGluZ3NSZXNwb25zZSIDkAICQjRaMmdyYW5hcnkuZGV2L2dyYW5hcnkvcHJvdG8vZ2VuL2dyYW5hcnkvdjE7Z3JhbmFyeXYxYgZwcm90bzM", [file_google_protobuf_empty, file_google_protobuf_timestamp, file_granary_v1_ask]);
 
 /**
  * A saved conversation, without its turns.
@@ -30,7 +30,7 @@ export type Conversation = Message<"granary.v1.Conversation"> & {
   conversationId: string;
 
   /**
-   * The beginning of its oldest question.
+   * The title that its user gave it, or else the beginning of its oldest question.
    *
    * @generated from field: string title = 2;
    */
@@ -42,6 +42,13 @@ export type Conversation = Message<"granary.v1.Conversation"> & {
    * @generated from field: google.protobuf.Timestamp update_time = 3;
    */
   updateTime?: Timestamp;
+
+  /**
+   * With a query only: an excerpt of a question or an answer that matches. Empty if the title has all words.
+   *
+   * @generated from field: string snippet = 4;
+   */
+  snippet: string;
 };
 
 /**
@@ -135,6 +142,14 @@ export type ListConversationsRequest = Message<"granary.v1.ListConversationsRequ
    * @generated from field: string page_token = 2;
    */
   pageToken: string;
+
+  /**
+   * Lists only the conversations that contain each of these words, ignoring case and accents. It searches
+   * titles, questions, and the answers that the caller may still read.
+   *
+   * @generated from field: string query = 3;
+   */
+  query: string;
 };
 
 /**
@@ -277,6 +292,47 @@ export const CancelTurnRequestSchema: GenMessage<CancelTurnRequest> = /*@__PURE_
   messageDesc(file_granary_v1_conversation, 9);
 
 /**
+ * @generated from message granary.v1.RenameConversationRequest
+ */
+export type RenameConversationRequest = Message<"granary.v1.RenameConversationRequest"> & {
+  /**
+   * @generated from field: string conversation_id = 1;
+   */
+  conversationId: string;
+
+  /**
+   * An empty title restores the default, which is the beginning of the oldest question.
+   *
+   * @generated from field: string title = 2;
+   */
+  title: string;
+};
+
+/**
+ * Describes the message granary.v1.RenameConversationRequest.
+ * Use `create(RenameConversationRequestSchema)` to create a new message.
+ */
+export const RenameConversationRequestSchema: GenMessage<RenameConversationRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_conversation, 10);
+
+/**
+ * @generated from message granary.v1.RenameConversationResponse
+ */
+export type RenameConversationResponse = Message<"granary.v1.RenameConversationResponse"> & {
+  /**
+   * @generated from field: granary.v1.Conversation conversation = 1;
+   */
+  conversation?: Conversation;
+};
+
+/**
+ * Describes the message granary.v1.RenameConversationResponse.
+ * Use `create(RenameConversationResponseSchema)` to create a new message.
+ */
+export const RenameConversationResponseSchema: GenMessage<RenameConversationResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_conversation, 11);
+
+/**
  * @generated from message granary.v1.DeleteConversationRequest
  */
 export type DeleteConversationRequest = Message<"granary.v1.DeleteConversationRequest"> & {
@@ -291,7 +347,7 @@ export type DeleteConversationRequest = Message<"granary.v1.DeleteConversationRe
  * Use `create(DeleteConversationRequestSchema)` to create a new message.
  */
 export const DeleteConversationRequestSchema: GenMessage<DeleteConversationRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_conversation, 10);
+  messageDesc(file_granary_v1_conversation, 12);
 
 /**
  * @generated from message granary.v1.GetConversationSettingsRequest
@@ -304,7 +360,7 @@ export type GetConversationSettingsRequest = Message<"granary.v1.GetConversation
  * Use `create(GetConversationSettingsRequestSchema)` to create a new message.
  */
 export const GetConversationSettingsRequestSchema: GenMessage<GetConversationSettingsRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_conversation, 11);
+  messageDesc(file_granary_v1_conversation, 13);
 
 /**
  * @generated from message granary.v1.GetConversationSettingsResponse
@@ -321,7 +377,7 @@ export type GetConversationSettingsResponse = Message<"granary.v1.GetConversatio
  * Use `create(GetConversationSettingsResponseSchema)` to create a new message.
  */
 export const GetConversationSettingsResponseSchema: GenMessage<GetConversationSettingsResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_conversation, 12);
+  messageDesc(file_granary_v1_conversation, 14);
 
 /**
  * @generated from message granary.v1.UpdateConversationSettingsRequest
@@ -345,7 +401,7 @@ export type UpdateConversationSettingsRequest = Message<"granary.v1.UpdateConver
  * Use `create(UpdateConversationSettingsRequestSchema)` to create a new message.
  */
 export const UpdateConversationSettingsRequestSchema: GenMessage<UpdateConversationSettingsRequest> = /*@__PURE__*/
-  messageDesc(file_granary_v1_conversation, 13);
+  messageDesc(file_granary_v1_conversation, 15);
 
 /**
  * @generated from message granary.v1.UpdateConversationSettingsResponse
@@ -362,7 +418,7 @@ export type UpdateConversationSettingsResponse = Message<"granary.v1.UpdateConve
  * Use `create(UpdateConversationSettingsResponseSchema)` to create a new message.
  */
 export const UpdateConversationSettingsResponseSchema: GenMessage<UpdateConversationSettingsResponse> = /*@__PURE__*/
-  messageDesc(file_granary_v1_conversation, 14);
+  messageDesc(file_granary_v1_conversation, 16);
 
 /**
  * The chat history of a signed-in user: the conversations that AskRequest.conversation_id saved.
@@ -372,7 +428,7 @@ export const UpdateConversationSettingsResponseSchema: GenMessage<UpdateConversa
  */
 export const ConversationService: GenService<{
   /**
-   * Lists the caller's conversations, the most recently continued first.
+   * Lists or searches the caller's conversations, the most recently continued first.
    *
    * @generated from rpc granary.v1.ConversationService.ListConversations
    */
@@ -414,6 +470,17 @@ export const ConversationService: GenService<{
     methodKind: "unary";
     input: typeof CancelTurnRequestSchema;
     output: typeof EmptySchema;
+  },
+  /**
+   * Sets the title of one of the caller's conversations.
+   * Errors: NOT_FOUND (CONVERSATION_NOT_FOUND).
+   *
+   * @generated from rpc granary.v1.ConversationService.RenameConversation
+   */
+  renameConversation: {
+    methodKind: "unary";
+    input: typeof RenameConversationRequestSchema;
+    output: typeof RenameConversationResponseSchema;
   },
   /**
    * Erases one of the caller's conversations. It succeeds also if there is none with this id.

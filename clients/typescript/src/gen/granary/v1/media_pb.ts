@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file granary/v1/media.proto.
  */
 export const file_granary_v1_media: GenFile = /*@__PURE__*/
-  fileDesc("ChZncmFuYXJ5L3YxL21lZGlhLnByb3RvEgpncmFuYXJ5LnYxIj8KA0JveBIMCgRsZWZ0GAEgASgCEgsKA3RvcBgCIAEoAhINCgVyaWdodBgDIAEoAhIOCgZib3R0b20YBCABKAIiTQoGRmlndXJlEgoKAmlkGAEgASgJEhwKA2JveBgCIAEoCzIPLmdyYW5hcnkudjEuQm94EhkKEWRlc2NyaXB0aW9uX3N0YXJ0GAMgASgFIlwKCVRpbWVSYW5nZRIVCg1zdGFydF9zZWNvbmRzGAEgASgBEhMKC2VuZF9zZWNvbmRzGAIgASgBEiMKBW1hcmtzGAMgAygLMhQuZ3JhbmFyeS52MS5UaW1lTWFyayIrCghUaW1lTWFyaxIOCgZvZmZzZXQYASABKAUSDwoHc2Vjb25kcxgCIAEoASI1CgdQYWdlQm94EgwKBHBhZ2UYASABKAUSHAoDYm94GAIgASgLMg8uZ3JhbmFyeS52MS5Cb3gidwoUTG9jYXRlUGFzc2FnZVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgDEg0KBXN0YXJ0GAMgASgDEgsKA2VuZBgEIAEoAxIkCgdhc191c2VyGAUgASgLMhMuZ3JhbmFyeS52MS5FbmRVc2VyIkwKFUxvY2F0ZVBhc3NhZ2VSZXNwb25zZRIiCgVib3hlcxgBIAMoCzITLmdyYW5hcnkudjEuUGFnZUJveBIPCgd2ZXJzaW9uGAIgASgDIqoBCg9HZXRJbWFnZVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgDEgwKBHBhZ2UYAyABKAUSHwoGcmVnaW9uGAQgASgLMg8uZ3JhbmFyeS52MS5Cb3gSEQoJZmlndXJlX2lkGAUgASgJEhAKCG1heF9zaXplGAYgASgFEiQKB2FzX3VzZXIYByABKAsyEy5ncmFuYXJ5LnYxLkVuZFVzZXIiZAoQR2V0SW1hZ2VSZXNwb25zZRIMCgRkYXRhGAEgASgMEhIKCm1lZGlhX3R5cGUYAiABKAkSDQoFd2lkdGgYAyABKAUSDgoGaGVpZ2h0GAQgASgFEg8KB3ZlcnNpb24YBSABKANCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_granary_v1_access_rule]);
+  fileDesc("ChZncmFuYXJ5L3YxL21lZGlhLnByb3RvEgpncmFuYXJ5LnYxIj8KA0JveBIMCgRsZWZ0GAEgASgCEgsKA3RvcBgCIAEoAhINCgVyaWdodBgDIAEoAhIOCgZib3R0b20YBCABKAIiTQoGRmlndXJlEgoKAmlkGAEgASgJEhwKA2JveBgCIAEoCzIPLmdyYW5hcnkudjEuQm94EhkKEWRlc2NyaXB0aW9uX3N0YXJ0GAMgASgFIlwKCVRpbWVSYW5nZRIVCg1zdGFydF9zZWNvbmRzGAEgASgBEhMKC2VuZF9zZWNvbmRzGAIgASgBEiMKBW1hcmtzGAMgAygLMhQuZ3JhbmFyeS52MS5UaW1lTWFyayIrCghUaW1lTWFyaxIOCgZvZmZzZXQYASABKAUSDwoHc2Vjb25kcxgCIAEoASI1CgdQYWdlQm94EgwKBHBhZ2UYASABKAUSHAoDYm94GAIgASgLMg8uZ3JhbmFyeS52MS5Cb3gidwoUTG9jYXRlUGFzc2FnZVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgDEg0KBXN0YXJ0GAMgASgDEgsKA2VuZBgEIAEoAxIkCgdhc191c2VyGAUgASgLMhMuZ3JhbmFyeS52MS5FbmRVc2VyIkwKFUxvY2F0ZVBhc3NhZ2VSZXNwb25zZRIiCgVib3hlcxgBIAMoCzITLmdyYW5hcnkudjEuUGFnZUJveBIPCgd2ZXJzaW9uGAIgASgDIqoBCg9HZXRJbWFnZVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgDEgwKBHBhZ2UYAyABKAUSHwoGcmVnaW9uGAQgASgLMg8uZ3JhbmFyeS52MS5Cb3gSEQoJZmlndXJlX2lkGAUgASgJEhAKCG1heF9zaXplGAYgASgFEiQKB2FzX3VzZXIYByABKAsyEy5ncmFuYXJ5LnYxLkVuZFVzZXIiZAoQR2V0SW1hZ2VSZXNwb25zZRIMCgRkYXRhGAEgASgMEhIKCm1lZGlhX3R5cGUYAiABKAkSDQoFd2lkdGgYAyABKAUSDgoGaGVpZ2h0GAQgASgFEg8KB3ZlcnNpb24YBSABKAMiMAoETGluaxIMCgR0ZXh0GAEgASgJEgsKA3VybBgCIAEoCRINCgVzdGFydBgDIAEoA0I0WjJncmFuYXJ5LmRldi9ncmFuYXJ5L3Byb3RvL2dlbi9ncmFuYXJ5L3YxO2dyYW5hcnl2MWIGcHJvdG8z", [file_granary_v1_access_rule]);
 
 /**
  * A rectangle on a page, in fractions of the page's width and height as it is displayed: after
@@ -343,4 +343,39 @@ export type GetImageResponse = Message<"granary.v1.GetImageResponse"> & {
  */
 export const GetImageResponseSchema: GenMessage<GetImageResponse> = /*@__PURE__*/
   messageDesc(file_granary_v1_media, 8);
+
+/**
+ * A hyperlink in a chunk. Its address is not searched, unless the text spells it out.
+ *
+ * @generated from message granary.v1.Link
+ */
+export type Link = Message<"granary.v1.Link"> & {
+  /**
+   * The anchor text as the chunk has it, or its first 200 bytes.
+   *
+   * @generated from field: string text = 1;
+   */
+  text: string;
+
+  /**
+   * An absolute URL with the scheme http, https, mailto or tel.
+   *
+   * @generated from field: string url = 2;
+   */
+  url: string;
+
+  /**
+   * Where the anchor text starts, as a byte offset into the document's extracted text.
+   *
+   * @generated from field: int64 start = 3;
+   */
+  start: bigint;
+};
+
+/**
+ * Describes the message granary.v1.Link.
+ * Use `create(LinkSchema)` to create a new message.
+ */
+export const LinkSchema: GenMessage<Link> = /*@__PURE__*/
+  messageDesc(file_granary_v1_media, 9);
 

@@ -6,25 +6,42 @@ interface Props {
   /** The knowledge base of a chat that has only one, or "". */
   kb: string;
   turns: Turn[];
-  onAsk(question: string): void;
+  /** `replaced` is the id of the turn from which on the conversation is discarded. */
+  onAsk(question: string, replaced?: number): void;
+  editable?: boolean;
   /** Shown while there are no turns. */
   children: ReactNode;
 }
 
 /** The turns of a conversation, scrolled to the latest question. */
-export function ChatLog({ kb, turns, onAsk, children }: Props): ReactNode {
+export function ChatLog({ kb, turns, onAsk, editable, children }: Props): ReactNode {
   const log = useRef<HTMLDivElement>(null);
   const last = turns.at(-1)?.id;
   useEffect(() => {
     if (last) log.current?.scrollTo({ top: (log.current.lastElementChild as HTMLElement).offsetTop });
   }, [last]);
 
+  function replace(turn: Turn, question: string): void {
+    log.current?.focus(); // the control that has the focus goes away with its turn
+    onAsk(question, turn.replaces ?? turn.id);
+  }
+
   return (
     // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard has to reach what scrolls
     <div ref={log} className="chat-log" role="log" aria-label="Conversation" tabIndex={0}>
       {turns.length === 0 && children}
-      {turns.map((turn) => (
-        <ChatTurn key={turn.id} kb={kb} turn={turn} onRetry={() => onAsk(turn.question)} />
+      {turns.map((turn, i) => (
+        <ChatTurn
+          key={turn.id}
+          kb={kb}
+          turn={turn}
+          onRetry={() => onAsk(turn.question, turn.replaces)}
+          editing={
+            editable
+              ? { laterTurns: turns.length - 1 - i, onReplace: (question) => replace(turn, question) }
+              : undefined
+          }
+        />
       ))}
     </div>
   );

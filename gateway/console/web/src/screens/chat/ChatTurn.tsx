@@ -13,20 +13,28 @@ import { ErrorAlert } from "../../ui/QueryResult";
 import { useUrlParams } from "../../ui/urlParams";
 import { HitFigure, placeOf } from "../ask/HitList";
 import { citationOf, citedDocument } from "./CitationPane";
+import { type Editing, Question } from "./Question";
 import { TurnFeedback } from "./TurnFeedback";
 import { caveatOf, type Turn } from "./turn";
 
 /** How many hits are shown for an answer without citations. */
 const fallbackHitCount = 3;
 
-export function ChatTurn({ kb, turn, onRetry }: { kb: string; turn: Turn; onRetry(): void }): ReactNode {
+interface Props {
+  kb: string;
+  turn: Turn;
+  onRetry(): void;
+  editing?: Editing;
+}
+
+export function ChatTurn({ kb, turn, onRetry, editing }: Props): ReactNode {
   const { question, hits, statements, streaming, end } = turn;
   const cited = citedHits(statements).flatMap((hit) => hits[hit - 1] ?? []);
   const sources = cited.length === 0 && end ? hits.slice(0, fallbackHitCount) : cited;
   const timeOf = (hit: Hit): TimeRange | undefined => citedTime(statements, hits.indexOf(hit) + 1);
   return (
     <Stack component="article" aria-label={question} gap="sm">
-      <Question text={question} />
+      <Question text={question} editing={editing} />
       {turn.steps.length > 0 && <Steps turn={turn} />}
       {statements.length > 0 && <Statements turn={turn} />}
       {streaming ? (
@@ -56,23 +64,15 @@ export function ChatTurn({ kb, turn, onRetry }: { kb: string; turn: Turn; onRetr
               variant="default"
             />
           )}
+          {editing?.laterTurns === 0 && (
+            <Button size="xs" variant="default" onClick={() => editing.onReplace(question)}>
+              Regenerate
+            </Button>
+          )}
           <TurnFeedback kb={kb} turn={turn} cited={cited[0]} />
         </Group>
       )}
     </Stack>
-  );
-}
-
-/** A longer question may need more lines than its bubble shows. */
-const maxShortQuestion = 120;
-
-/** A long question scrolls in its bubble, so that the answer below it stays in view. */
-function Question({ text }: { text: string }): ReactNode {
-  const mayScroll = text.length > maxShortQuestion || text.includes("\n");
-  return (
-    <Text className="chat-question written" dir="auto" tabIndex={mayScroll ? 0 : undefined}>
-      {text}
-    </Text>
   );
 }
 

@@ -1,7 +1,7 @@
-import { Button, Group, Textarea } from "@mantine/core";
+import { Button, Group } from "@mantine/core";
 import { type ReactNode, useState } from "react";
-import { excessOf, isSendKey } from "../../text/question";
-import { count } from "../../ui/format";
+import { excessOf } from "../../text/question";
+import { QuestionField } from "./QuestionField";
 
 interface Props {
   /** Further controls, before the buttons. */
@@ -43,20 +43,13 @@ export function Composer(props: Props): ReactNode {
 
   return (
     <form className="chat-composer" onSubmit={send}>
-      <Textarea
+      <QuestionField
         aria-label="Question"
         placeholder={placeholder}
         flex="1 1 100%"
-        size="md"
-        autosize
-        minRows={2}
-        maxRows={7}
-        dir="auto"
-        value={text}
-        error={excess > 0 && `This text is ${count(excess, "character")} too long. Shorten it to send it.`}
-        errorProps={{ role: "alert" }}
-        onChange={(event) => setText(event.target.value)}
-        onKeyDown={(event) => isSendKey(event.nativeEvent) && send(event)}
+        text={text}
+        onText={setText}
+        onSend={send}
       />
       {children}
       <Group gap="xs" ml="auto" wrap="nowrap">

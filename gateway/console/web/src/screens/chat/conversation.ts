@@ -6,7 +6,7 @@ import { answerText, timeZone } from "../../text/answer";
 import { fromSaved, RunningTurn, type Turn } from "./turn";
 
 /** The fields of an AskRequest that say where and how to answer. */
-interface AskOptions {
+export interface AskOptions {
   knowledgeBase?: string;
   knowledgeBases?: { knowledgeBase: string }[];
   /** Has the server save the turn, and finish it after a reload. Without it, the earlier turns are sent along. */
@@ -17,29 +17,51 @@ interface AskOptions {
 
 const historyTurns = 20;
 
+function firstSavedId({ firstAttemptId, saved }: Turn): string | undefined {
+  return firstAttemptId ?? saved?.turnId;
+}
+
 /** A chat. It lives outside React, so that it continues while other screens are shown. */
 export class Conversation {
   readonly turns = new Value<Turn[]>([]);
   private readonly running = new Set<RunningTurn>();
   private lastId = 0;
 
-  async ask(question: string, getOptions: (signal: AbortSignal) => AskOptions | Promise<AskOptions>): Promise<void> {
+  /** Adds a turn. It takes the place of the one with the id `replaced`, if any, and of all later ones. */
+  async ask(
+    question: string,
+    getOptions: (signal: AbortSignal) => AskOptions | Promise<AskOptions>,
+    replaced?: number,
+  ): Promise<void> {
     this.stop();
-    const earlier = this.turns.get().filter(({ error }) => !error);
+    const kept = [...this.turns.get()];
+    const from = kept.findIndex(({ id }) => id === replaced);
+    const discarded = from < 0 ? [] : kept.splice(from);
+    const replaceTurnId = discarded.map(firstSavedId).find(Boolean);
+
+    const earlier = kept.filter(({ error }) => !error);
     const history = earlier
       .slice(-historyTurns)
       .map(({ question, statements }) => ({ question, answer: answerText(statements) }));
 
     const turn: Turn = { id: ++this.lastId, question, steps: [], hits: [], statements: [], streaming: true };
+    const previous = kept.at(-1);
+    if (previous?.error && previous.question === question) turn.firstAttemptId = firstSavedId(previous);
     this.turns.set([...earlier, turn]);
 
     await this.run(turn, (running) =>
       running.ask(async (signal) => {
         const options = await getOptions(signal);
-        const memory = options.conversationId ? { background: true } : { history };
+        const memory = options.conversationId ? { background: true, replaceTurnId } : { history };
         return { ...options, ...memory, question, wait: true, timeZone: timeZone() };
       }),
     );
+
+    // A server that has refused the question still has the discarded turns.
+    const result = this.turns.get().at(-1);
+    if (replaceTurnId && result?.id === turn.id && result.error && !result.saved) {
+      this.turns.set([...earlier, ...discarded.filter(({ saved }) => saved), { ...result, replaces: replaced }]);
+    }
   }
 
   /** Replaces the turns with the saved ones, unless an answer is arriving. It follows those that are in progress. */
@@ -50,12 +72,18 @@ export class Conversation {
     const { turns } = await api(ConversationService).getConversation({ conversationId }, { signal });
 
     // A question that failed and was asked again is shown once.
-    const saved = turns
-      .filter(({ question, answer, inProgress }, i) => answer || inProgress || question !== turns[i + 1]?.question)
-      .map((turn): Turn => {
-        const saved = { conversationId, turnId: turn.turnId };
-        return { ...fromSaved(turn), id: ++this.lastId, steps: [], saved };
+    const saved: Turn[] = [];
+    for (const turn of turns) {
+      const previous = saved.at(-1);
+      const failed = previous?.unavailable && previous.question === turn.question ? saved.pop() : undefined;
+      saved.push({
+        ...fromSaved(turn),
+        id: ++this.lastId,
+        steps: [],
+        saved: { conversationId, turnId: turn.turnId },
+        firstAttemptId: failed && firstSavedId(failed),
       });
+    }
     this.turns.set([...saved, ...this.turns.get()]);
 
     for (const turn of saved.filter(({ streaming }) => streaming)) {

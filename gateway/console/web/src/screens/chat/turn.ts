@@ -20,6 +20,10 @@ export interface Turn {
   question: string;
   /** Where the server has saved the turn, if it has. */
   saved?: { conversationId: string; turnId: string };
+  /** The saved turn that first asked this question, failed, and is not shown. */
+  firstAttemptId?: string;
+  /** The turn that this one failed to replace. */
+  replaces?: number;
   hits: Hit[];
   /** The knowledge bases of a question from the home page. */
   searched?: SearchedKnowledgeBase[];

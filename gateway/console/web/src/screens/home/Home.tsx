@@ -17,7 +17,7 @@ import { ChatLog } from "../chat/ChatLog";
 import { CitationPane, citedDocument, noCitation } from "../chat/CitationPane";
 import { Composer } from "../chat/Composer";
 import "../chat/chat.css";
-import { conversationOf, newConversationId } from "../chat/conversation";
+import { type AskOptions, conversationOf, newConversationId } from "../chat/conversation";
 import { History } from "./History";
 import "./home.css";
 import { KbChooser, useKbChoice } from "./KbChooser";
@@ -118,17 +118,20 @@ function Dialogue({ id, readable, saves }: { id: string; readable: KnowledgeBase
   // Turns from an earlier visit stay hidden until the server has confirmed that they may still be read.
   const isLoading = opened.isLoading && !streaming;
 
-  function ask(question: string): void {
+  function ask(question: string, replaced?: number): void {
     const conversationId = saves ? id || newConversationId() : "";
     // A follow-up alone may not say what it is about.
-    const withPrevious = `${turns.at(-1)?.question ?? ""} ${question}`.trim();
+    const previous = replaced ? turns[turns.findIndex((turn) => turn.id === replaced) - 1] : turns.at(-1);
+    const withPrevious = `${previous?.question ?? ""} ${question}`.trim();
     const subject = excessOf(withPrevious) > 0 ? question : withPrevious;
+    const getOptions = async (signal: AbortSignal): Promise<AskOptions> => ({
+      conversationId,
+      knowledgeBases: await chooseTargets(ids, subject, signal),
+      steps: true,
+    });
+
     void conversationOf(conversationId || UNSAVED)
-      .ask(question, async (signal) => ({
-        conversationId,
-        knowledgeBases: await chooseTargets(ids, subject, signal),
-        steps: true,
-      }))
+      .ask(question, getOptions, replaced)
       .then(() => invalidate(listConversations));
     navigate(conversationId ? `/home/${conversationId}` : "/home", { replace: !query });
   }
@@ -143,7 +146,7 @@ function Dialogue({ id, readable, saves }: { id: string; readable: KnowledgeBase
       {query ? (
         <SearchResults kbs={kbs} query={query} />
       ) : (
-        <ChatLog kb="" turns={isLoading ? [] : turns} onAsk={ask}>
+        <ChatLog kb="" turns={isLoading ? [] : turns} onAsk={ask} editable={canAsk && !streaming}>
           {isLoading ? <Spinner /> : <Welcome kbs={kbs} onAsk={canAsk ? ask : undefined} error={opened.error} />}
         </ChatLog>
       )}

@@ -1,6 +1,6 @@
 import { Stack } from "@mantine/core";
 import { useQueries } from "@tanstack/react-query";
-import { DocumentService, DocumentState } from "@v1/document_pb";
+import { type Document, DocumentService, DocumentState } from "@v1/document_pb";
 import { type KnowledgeBase, KnowledgeBaseService } from "@v1/knowledge_base_pb";
 import { ListOrder } from "@v1/order_pb";
 import type { ReactNode } from "react";
@@ -11,10 +11,17 @@ const maxStarters = 4;
 /** Each knowledge base costs up to two calls, so only the first few are asked. */
 const maxKbs = 4;
 
+/** How many of the newest documents are searched for good titles. */
+const maxDocuments = 20;
+const maxTitleLength = 100;
+
+/** What programs write when the author has set no title, such as "Microsoft Word - draft3.doc". */
+const placeholderTitle = /^(untitled|microsoft \w+ - )|\.(docx?|pptx?|xlsx?|pdf|indd|dvi|md|txt|html?)$/i;
+
 interface Offer {
   /** The starter questions that editors have set. */
   written: string[];
-  /** Made from the names of documents, for a knowledge base without any. */
+  /** Made from the titles of documents, for a knowledge base without any. */
   derived: string[];
 }
 
@@ -23,12 +30,18 @@ async function readOffer(name: string, signal: AbortSignal): Promise<Offer> {
   const { starterQuestions } = await api(KnowledgeBaseService).getAssistant({ knowledgeBase: name }, { signal });
   if (starterQuestions.length > 0) return { written: starterQuestions, derived: [] };
 
-  const newest = { parent: name, states: [DocumentState.READY], order: ListOrder.NEWEST_FIRST, pageSize: maxStarters };
+  const newest = { parent: name, states: [DocumentState.READY], order: ListOrder.NEWEST_FIRST, pageSize: maxDocuments };
   const { documents } = await api(DocumentService).listDocuments(newest, { signal });
-  return {
-    written: [],
-    derived: documents.flatMap(({ displayName }) => (displayName ? `Summarize ${displayName}` : [])),
-  };
+  return { written: [], derived: subjectsOf(documents).map((subject) => `Summarize “${subject}”`) };
+}
+
+/** Returns the titles that each name one document. Names stand in only if there is no such title. */
+function subjectsOf(documents: Document[]): string[] {
+  const titles = documents
+    .map(({ title }) => title)
+    .filter((title) => title && title.length <= maxTitleLength && !placeholderTitle.test(title))
+    .filter((title, _, all) => all.indexOf(title) === all.lastIndexOf(title));
+  return titles.length > 0 ? titles : documents.flatMap(({ displayName }) => displayName || []);
 }
 
 /** Takes the first of each list, then the second of each, and so on. */
