@@ -84,6 +84,8 @@ func listChunks(ctx context.Context, c *devserver.Client, s *set) (chunks []*gra
 				chunks = append(chunks, &granaryv1.Hit{
 					Document: req.GetParent(),
 					Chunk:    chunk.GetOrdinal(),
+					Start:    chunk.GetStart(),
+					End:      chunk.GetEnd(),
 					Page:     chunk.GetPage(),
 					Headings: chunk.GetHeadings(),
 					Text:     chunk.GetText(),

@@ -42,7 +42,7 @@ func containsMiddle(text, part string) bool {
 
 	words := strings.Fields(part)
 	middle := words[max(0, len(words)/2-around):min(len(words), len(words)/2+around)]
-	return strings.Contains(strings.Join(strings.Fields(text), ""), strings.Join(middle, ""))
+	return strings.Contains(withoutSpace(text), strings.Join(middle, ""))
 }
 
 // verdict is the quality of the results of one question, or the mean over several.

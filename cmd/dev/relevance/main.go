@@ -14,6 +14,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"net/http/httptest"
 	"os"
 	"os/signal"
 	"regexp"
@@ -43,14 +44,19 @@ type options struct {
 // measurement asks the questions of the sets, and prints its tables.
 type measurement func(ctx context.Context, out io.Writer, c *devserver.Client, sets []*set) error
 
-// measurements are the values of the flag -measure.
-var measurements = map[string]measurement{
-	"ranking":    measureRanking,
-	"boost":      measureBoost,
-	"reranker":   measureReranker,
-	"typos":      measureTypos,
-	"confidence": measureConfidence,
-	"figures":    measureFigures,
+const measurementNames = "ranking, prompt, boost, reranker, typos, confidence or figures"
+
+// measurements returns what each value of the flag -measure runs.
+func measurements(llm *recordingLLM) map[string][]measurement {
+	return map[string][]measurement{
+		"ranking":    {measureRanking, llm.measurePrompts},
+		"prompt":     {llm.measurePrompts},
+		"boost":      {measureBoost},
+		"reranker":   {measureReranker},
+		"typos":      {measureTypos},
+		"confidence": {measureConfidence},
+		"figures":    {measureFigures},
+	}
 }
 
 func main() {
@@ -73,7 +79,7 @@ func parseFlags() (o options) {
 		"data folder of the server, which keeps the embeddings (default a temporary one)",
 	)
 	flag.StringVar(&o.config, "config", "", "configuration file of the server")
-	flag.StringVar(&o.measurement, "measure", "ranking", "ranking, boost, reranker, typos, confidence or figures")
+	flag.StringVar(&o.measurement, "measure", "ranking", measurementNames)
 	flag.StringVar(&o.selection.half, "half", "", "use half of the suite's sets: tune or report (default both)")
 	flag.IntVar(&o.selection.maxQuestions, "questions", 400, "maximum number of questions of a set, evenly spaced")
 	flag.Func("sets", "use only the sets whose names match this regular expression", func(pattern string) (err error) {
@@ -96,12 +102,10 @@ func run(ctx context.Context, o options) error {
 		return compareBinaries(ctx, o)
 	}
 
-	measure, ok := measurements[o.measurement]
+	llm := &recordingLLM{}
+	measures, ok := measurements(llm)[o.measurement]
 	if !ok {
-		return fmt.Errorf(
-			"-measure must be ranking, boost, reranker, typos, confidence or figures, not %q",
-			o.measurement,
-		)
+		return fmt.Errorf("-measure must be %s, not %q", measurementNames, o.measurement)
 	}
 
 	o.selection.figures = o.measurement == "figures"
@@ -118,12 +122,20 @@ func run(ctx context.Context, o options) error {
 	}
 
 	flags := []string{"--config", o.config, "--tier", "unlimited"}
+	if !o.selection.figures { // a configured LLM may describe them
+		server := httptest.NewServer(llm)
+		defer server.Close()
+		flags = append(flags, "--llm-provider", "openai", "--llm-model", "recorder", "--llm-url", server.URL)
+	}
+
 	return devserver.Run(ctx, o.granary, o.data, flags, func(c *devserver.Client) error {
 		if err := ingest(ctx, c, sets); err != nil {
 			return err
 		}
-		if err := measure(ctx, os.Stdout, c, sets); err != nil {
-			return err
+		for _, measure := range measures {
+			if err := measure(ctx, os.Stdout, c, sets); err != nil {
+				return err
+			}
 		}
 		return measureTyping(ctx, os.Stdout, c, typed, o.selection.maxQuestions)
 	})

@@ -30,6 +30,7 @@ var (
 	coSQASource        = source{"CoCLR", "https://github.com/Jun-jie-Huang/CoCLR"}
 	covidSource        = source{"COVID-QA", "https://github.com/deepset-ai/COVID-QA"}
 	dittoSource        = source{"ditto", "https://github.com/megagonlabs/ditto"}
+	eManualsSource     = source{"EMNLP-2021-Findings", "https://github.com/abhi1nandy2/EMNLP-2021-Findings"}
 	financeBenchSource = source{"financebench", "https://github.com/patronus-ai/financebench"}
 	jaQuADSource       = source{"JaQuAD", "https://github.com/SkelterLabsInc/JaQuAD"}
 	legalBenchSource   = source{"LegalBench-RAG", "https://github.com/zeroentropy-ai/legalbenchrag"}
@@ -56,6 +57,7 @@ var suite = []suiteSet{
 	{"aws-docs", tuningHalf, awsSource, readAWS},
 	{"covid-faq-de", tuningHalf, covidSource, covidFAQ("de", "faq_200327.tsv")},
 	{"financebench", tuningHalf, financeBenchSource, readFinanceBench},
+	{"manual-tv", tuningHalf, eManualsSource, readTelevisionManual},
 	{"mmlongbench", tuningHalf, mmLongBenchSource, readMMLongBench},
 	{"obliqa", tuningHalf, obliQASource, obliQA("dev", math.MaxInt)},
 	{"obliqa-short", tuningHalf, obliQASource, obliQA("test", 150)},
@@ -68,6 +70,7 @@ var suite = []suiteSet{
 	{"covid-faq-en", reportingHalf, covidSource, covidFAQ("en", "faq_covidbert.csv")},
 	{"financebench-pages", reportingHalf, financeBenchSource, readFinanceBenchPages},
 	{"jaquad", reportingHalf, jaQuADSource, readJaQuAD},
+	{"manual-phone", reportingHalf, eManualsSource, readPhoneManual},
 	{"qmsum-product", reportingHalf, qmSumSource, qmSum("Product", "test")},
 	{"xquad-zh", reportingHalf, xQuADSource, xQuAD("zh")},
 }

@@ -96,6 +96,7 @@ type Client struct {
 	KBs       granaryv1connect.KnowledgeBaseServiceClient
 	Documents granaryv1connect.DocumentServiceClient
 	Search    granaryv1connect.SearchServiceClient
+	Answers   granaryv1connect.AskServiceClient
 
 	// Of a server that [Run] has started.
 	PID    int
@@ -118,6 +119,7 @@ func Dial(url, token string) (*Client, error) {
 		KBs:       granaryv1connect.NewKnowledgeBaseServiceClient(c),
 		Documents: granaryv1connect.NewDocumentServiceClient(c),
 		Search:    granaryv1connect.NewSearchServiceClient(c),
+		Answers:   granaryv1connect.NewAskServiceClient(c),
 	}, nil
 }
 
