@@ -22,6 +22,7 @@ type candidate struct {
 	implied       float64 // added to bm25 for the words that name its document, and for its length
 	lift          float64 // see [Parts.Document]
 	documentBoost float64 // see [Hit.DocumentBoost]
+	onlyInName    float64 // see [ranker.creditFileNames]
 
 	// The place of the chunk, once [View.locate] has looked it up.
 	doc     *docMeta

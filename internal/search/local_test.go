@@ -1,6 +1,7 @@
 package search
 
 import (
+	"fmt"
 	"math"
 	"slices"
 	"testing"
@@ -115,5 +116,25 @@ func TestKeywordsWeighMoreAgainstALocalModelInLongDocuments_N7(t *testing.T) {
 
 	if short, long := weightWith(1), weightWith(20); short > 0.15 || long < 0.3 {
 		t.Errorf("the keyword weight is %.2f in short documents, and %.2f in long ones", short, long)
+	}
+}
+
+func TestAFileThatTheQueryNamesRanksFirstWithALocalModel_L9(t *testing.T) {
+	doc := func(name, text string, cosine float64) SegmentDoc {
+		return SegmentDoc{ID: name, Name: name, Language: "en", Chunks: []pipeline.Chunk{{Text: text}},
+			Embeddings: []pipeline.Embedding{{Space: pipeline.SpaceLocal, Vectors: [][]float32{withCosine(cosine)}}}}
+	}
+	docs := []SegmentDoc{doc("garage-rules-oslo.txt", "Reverse into your bay.", 0.74)}
+	for i := range 10 {
+		docs = append(docs, doc(fmt.Sprint("memo", i), "The garage has rules for bicycles.", 0.9))
+	}
+
+	for query, isFirst := range map[string]bool{
+		"What do the garage rules of Oslo say?":   true,
+		"Which rules does the garage have for bicycles?": false,
+	} {
+		if got, _ := searchLocalDocs(t, ModeHybrid, query, docs); (got[0] == docs[0].ID) != isFirst {
+			t.Errorf("%q finds %q", query, got)
+		}
 	}
 }

@@ -34,10 +34,13 @@ func (r *ranker) fuse() {
 func (r *ranker) fuseScores() {
 	w := r.keywordWeight()
 	r.result.Plan.KeywordWeight = w
+	if w > 0 { // otherwise the caller wants the words ignored
+		r.creditFileNames()
+	}
 
 	for i := range r.found {
 		c := &r.found[i]
-		c.score = w*r.keywords.keywordScore(c) + (1-w)*r.similarity(c)
+		c.score = w*r.keywords.keywordScore(c) + (1-w)*r.similarityWithName(c)
 	}
 }
 

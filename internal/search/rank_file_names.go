@@ -1,0 +1,43 @@
+package search
+
+import "granary.dev/granary/internal/pipeline"
+
+// A document's name is not embedded, because it can change without reindexing. So the model rates a passage as if the
+// words by which a query names its file were missing. Keywords make up for that where they weigh much, but beside a
+// local model they do not.
+
+// creditFileNames gives each candidate of a local model the share of the query that only its document's name has.
+func (r *ranker) creditFileNames() {
+	terms := r.keywords.terms
+	total := 0.0
+	for i := range terms {
+		total += terms[i].idf
+	}
+
+	for i := range terms {
+		t := &terms[i]
+		if len(t.named) == 0 || r.query.Local.Scale == (pipeline.CosineScale{}) {
+			continue
+		}
+
+		shares := make(map[uint32]float64, len(t.named)) // by the first chunk of a document
+		for _, n := range t.named {
+			s := &r.view.segs[n.seg]
+			shares[s.base+s.seg.docStart[n.doc]] = float64(n.share) * t.idf / total
+		}
+		for j := range r.found {
+			c := &r.found[j]
+			share := shares[r.view.firstOfDocument(c.chunk)]
+			if share > 0 && c.near.space == pipeline.SpaceLocal && !r.view.hasInText(t, c.chunk) {
+				c.onlyInName += share
+			}
+		}
+	}
+}
+
+// similarityWithName estimates the similarity that a candidate would have if the model had read its document's name.
+// If that has the whole query, even an unrelated passage counts as related.
+func (r *ranker) similarityWithName(c *candidate) float64 {
+	similarity := r.similarity(c)
+	return similarity + (1-similarity)*relatedSimilarity*c.onlyInName
+}
