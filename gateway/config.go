@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"time"
 
+	"granary.dev/granary/gateway/answering"
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/gateway/mcp"
@@ -112,7 +113,7 @@ type TenantAPI struct {
 	// MultiSearcher runs paged searches and those in several knowledge bases; nil: they answer UNIMPLEMENTED.
 	MultiSearcher search.MultiSearcher
 	// Answers is the server's LLM, which answers for tenants without their own; nil: none is configured.
-	Answers search.Answerer
+	Answers answering.LLM
 	// TenantLLMs calls the LLMs of tenants; nil: the operator forbids them.
 	TenantLLMs search.TenantLLMs
 	// AnswersAtOnce limits a tenant's concurrent answers; 0: no limit.

@@ -75,7 +75,10 @@ func (q *Query) loadHits(ctx context.Context, found []search.Hit) (out []*granar
 		} else if d.IsRecord() && !withoutTexts {
 			return nil, false, grain.ChangedError() // its source was replaced meanwhile
 		}
-		hit.Before, hit.After = q.neighborsOf(h, d, rows)
+		hit.Before, hit.After = q.neighborsOf(h, len(out), d, rows)
+		if q.request.GetContextBytes() > 0 {
+			hit.ChunkCount = int32(d.Live.Chunks)
+		}
 		out = append(out, hit)
 	}
 	q.recordStep("texts", time.Since(start), strconv.Itoa(len(out))+" chunks")

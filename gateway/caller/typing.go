@@ -114,7 +114,8 @@ func continues(previous, query string) bool {
 func isSmallSearch(req *v1.SearchRequest) bool {
 	isPaged := req.GetPageSize() > 0 || req.GetPageToken() != "" || len(req.GetKnowledgeBases()) > 0
 	isOfThePast := req.GetAsOfRevision() != 0 || req.GetGeneration() != 0
-	hasExtras := req.GetExplain() || req.GetNeighbours() > 0 || req.GetRetrieval().GetRerank()
+	readsAround := req.GetNeighbours() > 0 || req.GetContextBytes() > 0
+	hasExtras := req.GetExplain() || readsAround || req.GetRetrieval().GetRerank()
 	isLarge := req.GetRetrieval().GetTopN() > maxKeystrokeHits || req.GetRetrieval().GetCandidates() > 0 ||
 		req.GetCountTotal()
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"granary.dev/granary/gateway/inprocess"
+	"granary.dev/granary/gateway/passages"
 	"granary.dev/granary/gateway/tools"
 	"granary.dev/granary/internal/domain/kb"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -143,7 +144,7 @@ func (e *Evidence) addPeriods(ctx context.Context, n needs, b Budget) (found boo
 		}
 		best = append(best, withoutHits(hits, best)...)
 	}
-	e.prepend(firstBytes(best, b.Prompt/2))
+	e.prepend(passages.FirstBytes(best, b.Prompt/2))
 
 	if n.summary {
 		e.Gaps = append(e.Gaps, onlyPassages)
@@ -153,7 +154,11 @@ func (e *Evidence) addPeriods(ctx context.Context, n needs, b Budget) (found boo
 
 // searchWithin searches the documents that match a filter.
 func (e *Evidence) searchWithin(ctx context.Context, question, filter string) ([]*v1.Hit, error) {
-	req := &v1.SearchRequest{Query: question, Filter: filter}
+	return e.searchBases(ctx, &v1.SearchRequest{Query: question, Filter: filter})
+}
+
+// searchBases runs a search in all knowledge bases of the question.
+func (e *Evidence) searchBases(ctx context.Context, req *v1.SearchRequest) ([]*v1.Hit, error) {
 	if len(e.api.bases) == 1 {
 		req.KnowledgeBase = e.api.bases[0]
 	} else {

@@ -15,6 +15,8 @@ type Evidence struct {
 	Hits []*v1.Hit // the most important first
 	// Required is how many of the first hits the LLM must read, in several calls if need be.
 	Required int
+	// Optional is how many of the last hits only surround the others.
+	Optional int
 	// Summary means that the hits are a document to summarize.
 	Summary bool
 	// Listed names the documents that are no hits, but that a list or the conclusions may quote.
@@ -78,14 +80,4 @@ func (e *Evidence) prepend(hits []*v1.Hit) {
 // withoutHits deletes the hits that are among others.
 func withoutHits(hits, others []*v1.Hit) []*v1.Hit {
 	return slices.DeleteFunc(hits, func(h *v1.Hit) bool { return indexOf(others, h) >= 0 })
-}
-
-// firstBytes returns the first hits with up to maxBytes of text, and at least one.
-func firstBytes(hits []*v1.Hit, maxBytes int) []*v1.Hit {
-	for i, h := range hits {
-		if maxBytes -= len(h.GetText()); maxBytes < 0 && i > 0 {
-			return hits[:i]
-		}
-	}
-	return hits
 }

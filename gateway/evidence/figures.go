@@ -13,9 +13,10 @@ type Images interface {
 	GetImage(ctx context.Context, req *v1.GetImageRequest) (*v1.GetImageResponse, error)
 }
 
-// Figures returns the indexes of the hits that are figures, the best first.
+// Figures returns the indexes of the hits that are figures, the best first. One that is only near a hit is not worth
+// the tokens of an image.
 func (e *Evidence) Figures() (indexes []int) {
-	for i, h := range e.Hits {
+	for i, h := range e.Hits[:len(e.Hits)-e.Optional] {
 		if h.GetFigure() != nil &&
 			!slices.ContainsFunc(indexes, func(o int) bool { return isSameFigure(h, e.Hits[o]) }) {
 			indexes = append(indexes, i)

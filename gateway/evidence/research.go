@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"granary.dev/granary/gateway/chunklinks"
 	"granary.dev/granary/gateway/tools"
 	"granary.dev/granary/internal/clip"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -100,7 +101,7 @@ func (r *Research) add(result *tools.Result, maxBytes int) (hits []int) {
 	const headerBytes = 100 // of a passage in the prompt, without its id and title
 	r.Listed = append(r.Listed, result.Documents...)
 	for _, h := range result.Hits {
-		maxBytes -= len(h.GetText()) + len(tools.ID(h)) + len(tools.Title(h)) + headerBytes
+		maxBytes -= len(chunklinks.Text(h, "")) + len(tools.ID(h)) + len(tools.Title(h)) + headerBytes
 		if maxBytes < 0 && len(hits) > 0 {
 			break
 		}

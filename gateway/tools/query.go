@@ -17,7 +17,7 @@ import (
 const (
 	queryAbout = "Runs a hybrid (semantic and keyword) search in one or several knowledge bases. Returns the full text of each passage, " +
 		"most relevant first. Use quotation marks for an exact phrase. Pass a passage's id to read for the surrounding " +
-		"text."
+		"text. To answer a question in one call, set context."
 	filterAbout = `A filter looks like metadata.team = "search" AND (type = "application/pdf" OR name : "*.md") AND created >= 2026-01-31. ` +
 		"Fields: name, title, type, language, page, date (of the document), created (when it was added), " +
 		"document (an id), metadata.KEY. Operators: = != < <= > >= IN, and : for contains. " +
@@ -26,7 +26,9 @@ const (
 
 const (
 	queryChars    = 12_000
+	minQueryChars = 200
 	maxQueryChars = 40_000
+	contextChars  = 24_000
 	queryTop      = 8
 	maxQueryTop   = 50
 )
@@ -37,6 +39,7 @@ type queryIn struct {
 	Filter        string `json:"filter,omitempty" jsonschema:"filter expression that restricts the documents, such as metadata.team = \"search\" AND type = \"application/pdf\" AND date >= 2026-01-31"`
 	TopN          int    `json:"top_n,omitempty" jsonschema:"maximum number of passages (default 8, at most 50)"`
 	MaxChars      int    `json:"max_chars,omitempty" jsonschema:"maximum characters in the response (default 12000, at most 40000)"`
+	Context       bool   `json:"context,omitempty" jsonschema:"also return the sections around the best passages, in document order (max_chars then defaults to 24000)"`
 }
 
 func (t *Set) query(ctx context.Context, in queryIn) (*Result, error) {
@@ -50,6 +53,11 @@ func (t *Set) query(ctx context.Context, in queryIn) (*Result, error) {
 		Retrieval: &v1.RetrievalConfig{TopN: new(int32(capped(in.TopN, queryTop, maxQueryTop)))},
 	}
 	setTargets(req, bases)
+	if in.Context {
+		req.Retrieval.TopN = new(int32(capped(in.TopN, searchResults, maxQueryTop)))
+		return t.queryContext(ctx, req, capped(in.MaxChars, contextChars, maxQueryChars))
+	}
+
 	r, err := t.Searches.Search(ctx, req)
 	if err != nil {
 		return nil, err
@@ -58,7 +66,7 @@ func (t *Set) query(ctx context.Context, in queryIn) (*Result, error) {
 	for _, note := range notes(r) {
 		out.WriteString(note + "\n")
 	}
-	room := max(200, capped(in.MaxChars, queryChars, maxQueryChars)-out.Len())
+	room := max(minQueryChars, capped(in.MaxChars, queryChars, maxQueryChars)-out.Len())
 	shown := 0
 	for i, hit := range r.GetHits() {
 		one := passage(ctx, i+1, hit, in.Query)

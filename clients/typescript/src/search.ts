@@ -16,7 +16,7 @@ export type Hit = WireHit & {
 };
 
 /** A search response. Iterate over it to get the hits, best first. */
-export type Answer = Omit<SearchResponse, "hits"> & Iterable<Hit> & { hits: Hit[] };
+export type Answer = Omit<SearchResponse, "hits" | "context"> & Iterable<Hit> & { hits: Hit[]; context: Hit[] };
 
 /** The other fields of a SearchRequest, and shortcuts for its retrieval settings. */
 export type SearchOptions = Omit<
@@ -60,7 +60,8 @@ export async function search(
     retrieval: { ...retrieval, ...Object.fromEntries(shortcuts) } as NonNullable<typeof retrieval>,
   });
   const hits = answer.hits.map(hitOf);
-  return serializable({ ...answer, hits, [Symbol.iterator]: () => hits[Symbol.iterator]() });
+  const context = answer.context.map(hitOf);
+  return serializable({ ...answer, hits, context, [Symbol.iterator]: () => hits[Symbol.iterator]() });
 }
 
 export function hitOf(hit: WireHit): Hit {

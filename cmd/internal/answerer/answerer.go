@@ -1,5 +1,5 @@
 // Package answerer adapts the LLM client, which knows nothing of the API's protobuf messages, to the gateway's
-// Answerer interface. It also records the metrics of answers, and keeps the clients of tenants' own LLMs.
+// LLM interface. It also records the metrics of answers, and keeps the clients of tenants' own LLMs.
 // Its [Describer] offers the same LLMs to ingestion.
 package answerer
 
@@ -11,9 +11,10 @@ import (
 	"time"
 
 	"granary.dev/granary/cmd/internal/metrics"
+	"granary.dev/granary/gateway/answering"
 	"granary.dev/granary/gateway/chunklinks"
 	"granary.dev/granary/gateway/evidence"
-	"granary.dev/granary/gateway/service/search"
+	"granary.dev/granary/gateway/passages"
 	"granary.dev/granary/gateway/tools"
 	"granary.dev/granary/internal/breaker"
 	"granary.dev/granary/internal/domain/apierror"
@@ -31,25 +32,45 @@ type answerer struct {
 }
 
 // New returns an answerer that uses w. count may be nil.
-func New(w *answer.Writer, count *metrics.Answers, log *slog.Logger) search.Answerer {
+func New(w *answer.Writer, count *metrics.Answers, log *slog.Logger) answering.LLM {
 	return answerer{w, count, log}
 }
 
-func questionOf(req *v1.AskRequest, hits []*v1.Hit, used *search.TokenUsage) answer.Question {
-	now, _ := evidence.Now(req) // Ask has rejected an invalid zone
+func questionOf(in answering.Question, hits []*v1.Hit) answer.Question {
 	q := answer.Question{
-		Text:         req.GetQuestion(),
-		Instructions: req.GetInstructions(),
-		Style:        req.GetStyle(),
-		MaxTokens:    int(req.GetMaxTokens()),
-		Today:        now,
-		Usage:        (*answer.Usage)(used),
+		Text:         in.Text,
+		Instructions: in.Instructions,
+		Style:        in.Style,
+		MaxTokens:    in.MaxTokens,
+		Today:        in.Now,
+		Usage:        (*answer.Usage)(in.Used),
 	}
-	for _, t := range req.GetHistory() {
+	for _, t := range in.History {
 		q.History = append(q.History, answer.Turn{Question: t.GetQuestion(), Answer: t.GetAnswer()})
 	}
 	for _, h := range hits {
-		q.Passages = append(q.Passages, passageOf(h, req.GetQuestion()))
+		q.Passages = append(q.Passages, passageOf(h, in.Text))
+	}
+	return q
+}
+
+// questionWith returns the input of the prompt that writes the answer.
+func questionWith(in answering.Question, e *evidence.Evidence) answer.Question {
+	q := questionOf(in, e.Hits)
+	q.Required = e.Required
+	q.Optional = e.Optional
+	q.Conclusions = e.Conclusions
+	q.MayLackRows = e.MayLackRows()
+	q.Figures = figuresOf(e)
+
+	var previous *v1.Hit
+	for position, at := range passages.ReadingOrder(e.Hits) {
+		hit := e.Hits[at]
+		q.Passages[at].Position = position
+		if passages.Follows(hit, previous) {
+			q.Passages[at].Continuation = passageOf(passages.WithoutOverlap(hit, previous), in.Text).Text
+		}
+		previous = hit
 	}
 	return q
 }
@@ -91,21 +112,26 @@ func statementOf(s answer.Statement, hits []*v1.Hit) *v1.AnswerStatement {
 	return out
 }
 
-func (a answerer) countTokens(before search.TokenUsage, now *search.TokenUsage) {
+func (a answerer) countTokens(before answering.TokenUsage, now *answering.TokenUsage) {
 	a.count.AddTokens(now.Input-before.Input, now.Output-before.Output)
 }
 
-// Budget implements [search.Answerer].
+// Budget implements [answering.LLM].
 func (a answerer) Budget() (b evidence.Budget) {
 	b.Prompt, b.Document = a.writer.Budget()
 	return b
 }
 
-// Plan implements [search.Answerer].
-func (a answerer) Plan(ctx context.Context, req *v1.AskRequest, used *search.TokenUsage) search.QueryPlan {
-	defer a.countTokens(*used, used)
-	plan := a.writer.Plan(ctx, questionOf(req, nil, used))
-	return search.QueryPlan{
+// Fit implements [answering.LLM].
+func (a answerer) Fit(q answering.Question, e *evidence.Evidence) int {
+	return a.writer.Fit(questionWith(q, e))
+}
+
+// Plan implements [answering.LLM].
+func (a answerer) Plan(ctx context.Context, q answering.Question) answering.Plan {
+	defer a.countTokens(*q.Used, q.Used)
+	plan := a.writer.Plan(ctx, questionOf(q, nil))
+	return answering.Plan{
 		Queries:    plan.Queries,
 		Standalone: plan.Standalone,
 		Intent:     evidence.Intent(plan.Intent),
@@ -113,15 +139,17 @@ func (a answerer) Plan(ctx context.Context, req *v1.AskRequest, used *search.Tok
 	}
 }
 
-// Research implements [search.Answerer].
-func (a answerer) Research(
-	ctx context.Context,
-	req *v1.AskRequest,
-	r *evidence.Research,
-	used *search.TokenUsage,
-) error {
-	defer a.countTokens(*used, used)
-	found, err := a.writer.Research(ctx, questionOf(req, r.Hits, used), toolbox{r, req.GetQuestion()})
+// Rephrase implements [answering.LLM].
+func (a answerer) Rephrase(ctx context.Context, q answering.Question, tried, languages []string) answering.Rephrased {
+	defer a.countTokens(*q.Used, q.Used)
+	out := a.writer.Rephrase(ctx, questionOf(q, nil), tried, languages)
+	return answering.Rephrased{Queries: out.Queries, Refusal: out.Refusal, Note: out.Fallback.Message}
+}
+
+// Research implements [answering.LLM].
+func (a answerer) Research(ctx context.Context, q answering.Question, r *evidence.Research) error {
+	defer a.countTokens(*q.Used, q.Used)
+	found, err := a.writer.Research(ctx, questionOf(q, r.Hits), toolbox{r, q.Text})
 	r.Keep(found.Passages, found.Conclusions)
 	reportFallback(r.Evidence, found.Fallback)
 	if gap := found.Gap(); gap != "" {
@@ -159,21 +187,19 @@ func (t toolbox) Tools() (out []answer.Tool) {
 // Passage implements [answer.Toolbox].
 func (t toolbox) Passage(index int) answer.Passage { return passageOf(t.Hits[index], t.question) }
 
-// Answer implements [search.Answerer].
+// Answer implements [answering.LLM].
 func (a answerer) Answer(
 	ctx context.Context,
-	req *v1.AskRequest,
+	q answering.Question,
 	e *evidence.Evidence,
-	used *search.TokenUsage,
 	emit func(*v1.AnswerStatement) error,
 ) (*v1.AnswerEnd, error) {
-	defer a.countTokens(*used, used)
-	q, began := questionOf(req, e.Hits, used), time.Now()
-	q.Required = e.Required
-	q.Conclusions = e.Conclusions
-	q.MayLackRows = e.MayLackRows()
-	q.Figures = figuresOf(e)
-	end, err := a.writer.Write(ctx, q, func(s answer.Statement) error { return emit(statementOf(s, e.Hits)) })
+	defer a.countTokens(*q.Used, q.Used)
+
+	began := time.Now()
+	end, err := a.writer.Write(ctx, questionWith(q, e), func(s answer.Statement) error {
+		return emit(statementOf(s, e.Hits))
+	})
 	if err != nil {
 		if failed, ok := errors.AsType[*pipeline.Error](err); ok {
 			a.count.Ended(metrics.AnswerFailed, time.Since(began))
@@ -192,17 +218,25 @@ func (a answerer) Answer(
 		out.ImageHits = append(out.ImageHits, int32(hit))
 	}
 
-	outcome := metrics.AnswerCited
 	switch {
 	case end.Refused || end.Cited+end.Uncited == 0:
-		outcome = metrics.AnswerNotFound
 		out.Outcome, out.Message = v1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND, "The retrieved passages do not answer the question."
 	case end.Cited == 0:
-		outcome = metrics.AnswerUncited
 		out.Outcome, out.Message = v1.AnswerOutcome_ANSWER_OUTCOME_UNCITED, "The answer cites no sources and may be hallucinated."
 	}
-	a.count.Ended(outcome, time.Since(began))
 	return out, nil
+}
+
+// RecordOutcome implements [answering.LLM].
+func (a answerer) RecordOutcome(outcome v1.AnswerOutcome, took time.Duration) {
+	switch outcome {
+	case v1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND:
+		a.count.Ended(metrics.AnswerNotFound, took)
+	case v1.AnswerOutcome_ANSWER_OUTCOME_UNCITED:
+		a.count.Ended(metrics.AnswerUncited, took)
+	default:
+		a.count.Ended(metrics.AnswerCited, took)
+	}
 }
 
 // answerError converts a failure of the LLM, or a rejection by its circuit breaker, to an API error.

@@ -78,6 +78,7 @@ func (w *testEnv) scoped(scope *v1.TokenScope) *nodetest.Clients {
 type exchange struct {
 	order      string // a letter for each message: step, found, text or end
 	all        string
+	answerID   string
 	hits       []*v1.Hit
 	statements []*v1.AnswerStatement
 	end        *v1.AnswerEnd
@@ -101,6 +102,7 @@ func (w *testEnv) ask(c *nodetest.Clients, req *v1.AskRequest) (out exchange) {
 			out.order += "s"
 		case m.GetFound() != nil:
 			out.order, out.hits = out.order+"f", m.GetFound().GetHits()
+			out.answerID = m.GetAnswerId()
 		case m.GetStatement() != nil:
 			out.order, out.statements = out.order+"t", append(out.statements, m.GetStatement())
 		case m.GetEnd() != nil:

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/protobuf/proto"
 
-	"granary.dev/granary/gateway/service/search"
+	"granary.dev/granary/gateway/answering"
 	"granary.dev/granary/internal/breaker"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/storeapi"
@@ -110,7 +110,7 @@ func invalidError(why string) *apierror.Error {
 }
 
 // Answerer implements [search.TenantLLMs].
-func (t *Tenants) Answerer(tenant string, llm *nodev1.TenantLlm) (search.Answerer, error) {
+func (t *Tenants) Answerer(tenant string, llm *nodev1.TenantLlm) (answering.LLM, error) {
 	c, err := t.client(tenant, llm)
 	if err != nil {
 		return nil, err

@@ -8,6 +8,7 @@ import (
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/cmd/internal/answerer"
+	"granary.dev/granary/gateway/answering"
 	"granary.dev/granary/gateway/service/search"
 	"granary.dev/granary/internal/breaker"
 	"granary.dev/granary/internal/pipeline/answer"
@@ -177,7 +178,7 @@ func (n *Node) openLLMs(context.Context) error {
 }
 
 // newAnswers returns the answer generator, or nil if no LLM is configured.
-func (n *Node) newAnswers() search.Answerer {
+func (n *Node) newAnswers() answering.LLM {
 	if n.llms.server == nil {
 		return nil
 	}

@@ -12,9 +12,6 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// nearest is how many hits are listed when none answers the question.
-const nearest = 5
-
 // source is a passage as Open WebUI shows it below an answer, where [1] opens the first one.
 type source struct {
 	Source    sourceName `json:"source"`
@@ -104,17 +101,11 @@ func (t *text) statement(s *v1.AnswerStatement) string {
 	return out
 }
 
-// end renders what follows the statements: the fallback if there is no answer, and the sources.
+// end renders what follows the statements: the refusal if there is no answer, and the sources.
 func (t *text) end(e *v1.AnswerEnd) string {
 	out := conversation.PartialNote(e)
 	if e.GetOutcome() == v1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND {
 		out = conversation.Escape(e.GetMessage())
-		for i := range t.hits[:min(len(t.hits), nearest)] {
-			t.cite(int32(i + 1))
-		}
-		if len(t.hits) > 0 {
-			out += " These are the closest passages."
-		}
 	}
 	note := inprocess.CorrectionNote(t.corrections) // in the text, because chat front ends show no other field
 	if note != "" {

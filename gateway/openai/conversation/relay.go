@@ -95,7 +95,10 @@ type Relay struct {
 //
 // A reasoning effort selects the mode. Clients send one by default, so it is ignored if the caller may not use research mode.
 func (a API) Ask(ctx context.Context, w http.ResponseWriter, req *v1.AskRequest, effort string) (*Relay, error) {
-	if req.Steps = true; effort != "" && req.Research == nil {
+	req.Steps = true
+	req.Progress = true // the stream and its heartbeat begin with the first message
+
+	if effort != "" && req.Research == nil {
 		chosen := proto.CloneOf(req)
 		chosen.Research = new(effort != "none" && effort != "minimal" && effort != "low")
 		if r, err := a.open(ctx, w, chosen); err == nil || wire.ErrorOf(err).Code != "RESEARCH_NOT_ALLOWED" {

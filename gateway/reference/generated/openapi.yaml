@@ -8078,6 +8078,11 @@ components:
         cutShort:
           description: The answer was truncated at the length limit.
           type: boolean
+        refusal:
+          description: |-
+            With NOT_FOUND: the reply to show, in plain text. It is the setting assistant.refusal, or a sentence
+            in the user's language. message starts with it. Empty if there is neither.
+          type: string
         model:
           description: The model name that the LLM reported. Empty if the LLM was not called.
           type: string
@@ -8116,7 +8121,7 @@ components:
         - `ANSWER_OUTCOME_ANSWERED`: At least one statement has a citation.
         - `ANSWER_OUTCOME_NOT_FOUND`: The search or the LLM found no answer. The hits are the closest matches.
         - `ANSWER_OUTCOME_UNCITED`: The LLM generated text but cited no hit.
-        - `ANSWER_OUTCOME_COURTESY`: The message only said thanks. Nothing was searched, and the LLM was not called.
+        - `ANSWER_OUTCOME_COURTESY`: The message was only a greeting or thanks. Nothing was searched, and the LLM was not called.
       type: string
       enum:
         - ANSWER_OUTCOME_UNSPECIFIED
@@ -8375,6 +8380,11 @@ components:
         steps:
           description: Streams the steps also if it is the setting, not this request, that turns research mode on.
           type: boolean
+        progress:
+          description: |-
+            Sends a message with only queries after each search. Otherwise the stream may be silent until the
+            LLM starts to answer, because found waits for a possible second search.
+          type: boolean
         trial:
           description: Marks a test question, which is excluded from analytics, as in SearchRequest.
           type: boolean
@@ -8397,8 +8407,8 @@ components:
         found:
           $ref: "#/components/schemas/SearchResponse"
           description: |-
-            The passages given to the LLM as context. A hit without a document is a list or count of
-            documents, and has only a display name and a text.
+            The passages given to the LLM as context, the most important first. A hit without a document is
+            a list or count of documents, and has only a display name and a text.
         statement:
           $ref: "#/components/schemas/AnswerStatement"
         end:
@@ -8406,7 +8416,7 @@ components:
         step:
           $ref: "#/components/schemas/ResearchStep"
         queries:
-          description: "With found only: the queries that were searched for."
+          description: "With found, or alone if the request sets progress: the queries that were searched for."
           type: array
           items:
             type: string
@@ -8443,6 +8453,13 @@ components:
             The questions that an empty chat offers, one per line.
 
             At most 2 KiB in UTF-8.
+          type: string
+        refusal:
+          description: |-
+            The reply to a question that the documents do not answer, in plain text. By default the LLM says
+            so in the user's language.
+
+            At most 1 KiB in UTF-8.
           type: string
     AuditErasure:
       description: A journal that was erased up to a sequence number.
@@ -13847,6 +13864,15 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/Link"
+        supplementary:
+          description: |-
+            In an answer or a context: the search did not rank this chunk among its hits. It was added because it
+            is near one, or because the previous answer cited it.
+          type: boolean
+        chunkCount:
+          description: "In an answer or with contextBytes: the number of chunks of the document, if known."
+          type: integer
+          format: int32
         sections:
           description: |-
             The sections that text consists of, in order. Set for web pages whose headings have anchors, and
@@ -17800,6 +17826,16 @@ components:
         research:
           description: "Whether Ask uses research mode. It has no effect on searches. Default: false."
           type: boolean
+        expandContext:
+          description: |-
+            Whether Ask fills the prompt with the text around the best hits. Default: true, unless topN or
+            maxPerDocument is set. Searches use SearchRequest.contextBytes instead.
+          type: boolean
+        secondSearch:
+          description: |-
+            Whether Ask searches once more, in the LLM's words, before it reports that there is no answer. It
+            has no effect on searches. Default: true.
+          type: boolean
     RetryDeadLetterRequest:
       type: object
       required:
@@ -18295,6 +18331,14 @@ components:
           format: int32
           minimum: 0
           maximum: 5
+        contextBytes:
+          description: |-
+            Requests SearchResponse.context with up to this many bytes of text. Cannot be combined with
+            neighbours, paging or a results page.
+          type: integer
+          format: int32
+          minimum: 0
+          maximum: 4194304
         asOfRevision:
           description: |-
             Point-in-time search: searches the documents as they were at this revision, except those erased
@@ -18385,6 +18429,14 @@ components:
       properties:
         hits:
           description: The matching chunks, best first.
+          type: array
+          items:
+            $ref: "#/components/schemas/Hit"
+        context:
+          description: |-
+            With contextBytes only: the passages to give to an LLM, as Ask chooses them. They are the hits and
+            the text around the best ones, without overlaps. The best document comes first, and the passages
+            of a document are in its order.
           type: array
           items:
             $ref: "#/components/schemas/Hit"

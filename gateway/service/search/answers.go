@@ -3,6 +3,7 @@ package search
 import (
 	"context"
 
+	"granary.dev/granary/gateway/answering"
 	"granary.dev/granary/gateway/evidence"
 	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/gateway/rpc"
@@ -11,35 +12,6 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
 )
-
-// Answerer is the LLM. Each method adds the tokens that it used to a [TokenUsage], also if it fails. An error of a
-// callback is returned as it is; others are a *apierror.Error, or the context's.
-type Answerer interface {
-	// Budget returns how much text the LLM reads.
-	Budget() evidence.Budget
-	// Plan derives the queries to search for in addition to the question.
-	Plan(ctx context.Context, req *v1.AskRequest, used *TokenUsage) QueryPlan
-	// SQLWriter returns a function that asks the LLM for a query over tables, and reports its failures to e.
-	SQLWriter(ctx context.Context, req *v1.AskRequest, e *evidence.Evidence, used *TokenUsage) evidence.SQLWriter
-	// Research lets the LLM call tools, and keeps the evidence that it chose.
-	Research(ctx context.Context, req *v1.AskRequest, r *evidence.Research, used *TokenUsage) error
-	// Answer calls tell with each statement as soon as it is complete.
-	Answer(
-		ctx context.Context,
-		req *v1.AskRequest,
-		e *evidence.Evidence,
-		used *TokenUsage,
-		tell func(*v1.AnswerStatement) error,
-	) (*v1.AnswerEnd, error)
-}
-
-// QueryPlan lists search queries.
-type QueryPlan struct {
-	Queries    []string
-	Standalone string // the question as the LLM rewrote it, or ""
-	Intent     evidence.Intent
-	Note       string // says why rules wrote the queries in place of the LLM, or ""
-}
 
 // answers serves granary.v1.AskService.
 type answers struct{ *base }
@@ -64,6 +36,9 @@ func (s answers) ask(ctx context.Context, req *v1.AskRequest, send func(*v1.AskR
 	if err != nil {
 		return err
 	}
+	if len(req.GetKnowledgeBases()) == 0 {
+		req.KnowledgeBase = rpc.KnowledgeBasesPrefix + id
+	}
 	if _, err := evidence.Now(req); err != nil {
 		return err
 	}
@@ -75,15 +50,15 @@ func (s answers) ask(ctx context.Context, req *v1.AskRequest, send func(*v1.AskR
 	if err != nil {
 		return err
 	}
-	if llm.Answerer == nil {
+	if llm.LLM == nil {
 		return s.noAnswers(ctx, id)
 	}
 
-	stored, readable, err := s.applyAssistant(ctx, req)
+	assistants, err := s.readAssistants(ctx, req)
 	if err != nil {
 		return err
 	}
-	if reply := courtesyReply(req.GetQuestion()); reply != "" && readable {
+	if reply := answering.CourtesyReply(req.GetQuestion()); reply != "" && len(assistants) > 0 {
 		return s.sendCourtesy(ctx, req, reply, send)
 	}
 
@@ -93,7 +68,7 @@ func (s answers) ask(ctx context.Context, req *v1.AskRequest, send func(*v1.AskR
 			return err
 		}
 		defer done()
-		return s.answer(ctx, llm, req, stored, run, send)
+		return s.answer(ctx, llm, req, assistants, run, send)
 	}
 	if req.GetBackground() {
 		return s.respondInBackground(ctx, req, send, respond)

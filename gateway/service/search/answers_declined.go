@@ -4,6 +4,7 @@ import (
 	"context"
 	"path"
 
+	"granary.dev/granary/gateway/answering"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
@@ -16,7 +17,7 @@ func countedAsAnswered(req *v1.AskRequest, found *v1.SearchResponse) (ids []stri
 	if req.GetTrial() || req.GetAsOfRevision() != 0 {
 		return nil // analytics leave these out
 	}
-	if len(req.GetKnowledgeBases()) == 0 && hasConfidentHit(found) {
+	if len(req.GetKnowledgeBases()) == 0 && answering.HasConfidentHit(found) {
 		return []string{path.Base(req.GetKnowledgeBase())}
 	}
 

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"granary.dev/granary/gateway/answering"
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/gateway/service"
@@ -27,6 +28,7 @@ const (
 	conversationTTL = 72 * time.Hour
 	storedTurns     = 10
 	storedTextBytes = 8 << 10
+	storedPassages  = 30
 )
 
 // storedTurn is a turn of a stored conversation. Its JSON form is stored.
@@ -40,6 +42,8 @@ type storedTurn struct {
 	Asked    time.Time        `json:"asked,omitzero"`
 	// Cited has the versions of the sources that the answer cites. Up to release 0.5.0, those were all.
 	Cited map[string]int64 `json:"cited,omitempty"`
+	// Passages has the first places that the answer cites. Up to release 0.6.0, they were not stored.
+	Passages []answering.Citation `json:"passages,omitempty"`
 }
 
 func newTurn(question string) storedTurn {
@@ -52,6 +56,13 @@ func newTurn(question string) storedTurn {
 
 // add appends a statement to the answer. One without sources of its own is left out, because no document says who may still read it.
 func (t *storedTurn) add(s *v1.AnswerStatement) {
+	for _, c := range s.GetCitations() {
+		place := answering.Citation{Document: c.GetDocument(), Version: c.GetVersion(), End: c.GetEnd()}
+		if place.Document != "" && len(t.Passages) < storedPassages && !slices.Contains(t.Passages, place) {
+			t.Passages = append(t.Passages, place)
+		}
+	}
+
 	if !citesOnlyDocuments(s) || len(t.Answer) >= storedTextBytes {
 		return
 	}

@@ -5,25 +5,19 @@ import (
 	"fmt"
 	"time"
 
+	"granary.dev/granary/gateway/answering"
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/internal/domain/apierror"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// TokenUsage counts the LLM tokens of one answer.
-type TokenUsage struct {
-	Input, Output int64
-	Estimated     bool
-	Allowance     int64 // what the tenant had left when the answer began; 0: no limit
-}
-
 const chargeTimeout = 10 * time.Second
 
 // admitTokens refuses a question if the tenant has no LLM tokens left today.
-func (s answers) admitTokens(ctx context.Context, llm chosenLLM) (*TokenUsage, error) {
+func (s answers) admitTokens(ctx context.Context, llm chosenLLM) (*answering.TokenUsage, error) {
 	if llm.isOwn {
-		return &TokenUsage{}, nil
+		return &answering.TokenUsage{}, nil
 	}
 
 	quota, err := s.addTokens(ctx, 0)
@@ -32,11 +26,11 @@ func (s answers) admitTokens(ctx context.Context, llm chosenLLM) (*TokenUsage, e
 			"The daily limit of %d LLM tokens is reached. It resets at midnight UTC.", quota.GetLimit()).
 			With("limit", fmt.Sprint(quota.GetLimit())).After(time.Until(quota.GetResetTime().AsTime()))
 	}
-	return &TokenUsage{Allowance: quota.GetRemaining()}, err
+	return &answering.TokenUsage{Allowance: quota.GetRemaining()}, err
 }
 
 // chargeTokens records the tokens of an answer, also if its caller has left.
-func (s answers) chargeTokens(ctx context.Context, llm chosenLLM, used *TokenUsage) {
+func (s answers) chargeTokens(ctx context.Context, llm chosenLLM, used *answering.TokenUsage) {
 	if n := used.Input + used.Output; n > 0 && !llm.isOwn {
 		if _, err := s.addTokens(context.WithoutCancel(ctx), n); err != nil {
 			s.Log.WarnContext(ctx, "failed to record LLM tokens", "tokens", n, "error", err)

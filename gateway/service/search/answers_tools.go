@@ -11,7 +11,7 @@ import (
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
-// toolAPI serves the reads of tools inside a call of Ask. It implements evidence.API.
+// toolAPI serves the reads of tools inside a call of Ask. It implements answering.Backend.
 type toolAPI struct {
 	*base
 	asUser *v1.EndUser
@@ -32,6 +32,22 @@ func (a toolAPI) Search(ctx context.Context, req *v1.SearchRequest) (*v1.SearchR
 	}
 	return searches{a.base}.Search(actingAs(ctx, a.asUser), req)
 }
+
+// SearchQuestion implements answering.Backend.
+func (a toolAPI) SearchQuestion(ctx context.Context, req *v1.SearchRequest) (*v1.SearchResponse, error) {
+	return searches{a.base}.search(ctx, MultiSearcher.SearchForAnswer, req)
+}
+
+// SearchDerived implements answering.Backend.
+func (a toolAPI) SearchDerived(ctx context.Context, req *v1.SearchRequest) (*v1.SearchResponse, error) {
+	return searches{a.base}.search(ctx, MultiSearcher.Search, req)
+}
+
+// AdmitStep implements answering.Backend.
+func (a toolAPI) AdmitStep(ctx context.Context) error { return a.Auth.AdmitStep(ctx) }
+
+// Reauthenticate implements answering.Backend.
+func (a toolAPI) Reauthenticate(ctx context.Context) error { return a.Auth.Reauthenticate(ctx) }
 
 // ListFacets implements tools.Searches.
 func (a toolAPI) ListFacets(ctx context.Context, req *v1.ListFacetsRequest) (*v1.ListFacetsResponse, error) {

@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"granary.dev/granary/gateway/answering"
 	"granary.dev/granary/gateway/caller"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/domain/apierror"
@@ -17,22 +18,22 @@ type TenantLLMs interface {
 	// Normalize validates settings without calling the LLM, and completes their URL. Its error is an *apierror.Error.
 	Normalize(llm *v1.Llm) error
 	// Answerer returns the client of a tenant's LLM.
-	Answerer(tenant string, llm *nodev1.TenantLlm) (Answerer, error)
+	Answerer(tenant string, llm *nodev1.TenantLlm) (answering.LLM, error)
 	// Test calls an LLM, and describes how it failed.
 	Test(ctx context.Context, llm *nodev1.TenantLlm) (*v1.TestLlmResponse, error)
 }
 
 // chosenLLM is the LLM that serves all steps of one question.
 type chosenLLM struct {
-	Answerer      // nil: neither the tenant nor the server has an LLM
-	isOwn    bool // the tenant pays for it, so the token quota does not apply
+	answering.LLM      // nil: neither the tenant nor the server has an LLM
+	isOwn         bool // the tenant pays for it, so the token quota does not apply
 }
 
 // chooseLLM returns the LLM of the caller's tenant, or else the server's. An error does not fall back to the server's,
 // because the tenant may have chosen its own to keep its documents from that provider.
 func (b *base) chooseLLM(ctx context.Context) (chosenLLM, error) {
 	if b.cfg.TenantLLMs == nil {
-		return chosenLLM{Answerer: b.cfg.Answers}, nil
+		return chosenLLM{LLM: b.cfg.Answers}, nil
 	}
 
 	own, err := b.ResolveLLM(ctx, nil)
@@ -40,11 +41,11 @@ func (b *base) chooseLLM(ctx context.Context) (chosenLLM, error) {
 		return chosenLLM{}, err
 	}
 	if own.GetSettings() == nil {
-		return chosenLLM{Answerer: b.cfg.Answers}, nil
+		return chosenLLM{LLM: b.cfg.Answers}, nil
 	}
 
 	answerer, err := b.cfg.TenantLLMs.Answerer(caller.FromContext(ctx).Principal.Tenant, own)
-	return chosenLLM{Answerer: answerer, isOwn: true}, err
+	return chosenLLM{LLM: answerer, isOwn: true}, err
 }
 
 // llms serves granary.v1.LlmService.
@@ -104,7 +105,7 @@ func (s llms) TestLlm(ctx context.Context, req *v1.TestLlmRequest) (*v1.TestLlmR
 	}
 
 	// A test takes one of the tenant's slots for answers, which limits its calls in flight.
-	release, err := s.answering.acquire(ctx, caller.FromContext(ctx).Principal.Tenant, "", nil)
+	release, err := s.answerQueue.acquire(ctx, caller.FromContext(ctx).Principal.Tenant, "", nil)
 	if err != nil {
 		return nil, err
 	}

@@ -138,9 +138,11 @@ func expectationOf(q *v1.TestQuestion) kb.TestQuestion {
 }
 
 func trialOf(q *v1.TestQuestion, found *v1.SearchResponse) trial {
-	hits := make([]quality.Hit, len(found.GetHits()))
-	for i, h := range found.GetHits() {
-		hits[i] = quality.Hit{Document: path.Base(h.GetDocument()), Text: h.GetText()}
+	var hits []quality.Hit
+	for _, h := range found.GetHits() {
+		if !h.GetSupplementary() { // it has no rank
+			hits = append(hits, quality.Hit{Document: path.Base(h.GetDocument()), Text: h.GetText()})
+		}
 	}
 	return trial{
 		rank:            quality.Rank(expectationOf(q), hits),

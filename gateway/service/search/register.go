@@ -5,6 +5,7 @@ import (
 
 	"connectrpc.com/connect/v2"
 
+	"granary.dev/granary/gateway/answering"
 	"granary.dev/granary/gateway/service"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/proto/gen/granary/v1/granaryv1connect"
@@ -13,7 +14,7 @@ import (
 // Config is what the services need besides the backend. The gateway's Config documents each field.
 type Config struct {
 	MultiSearcher MultiSearcher
-	Answers       Answerer
+	Answers       answering.LLM
 	TenantLLMs    TenantLLMs
 	AnswersAtOnce int
 	OnConsumption storeapi.ConsumptionFunc
@@ -25,8 +26,8 @@ type Config struct {
 // base is embedded in each service.
 type base struct {
 	*service.Backend
-	cfg       Config
-	answering answerQueue
+	cfg         Config
+	answerQueue answerQueue
 
 	backgroundAnswers, turnWatches callLimit
 }
@@ -36,7 +37,7 @@ func Register(s *connect.Server, backend *service.Backend, cfg Config) {
 	b := &base{
 		Backend:           backend,
 		cfg:               cfg,
-		answering:         answerQueue{slots: cfg.AnswersAtOnce},
+		answerQueue:       answerQueue{slots: cfg.AnswersAtOnce},
 		backgroundAnswers: callLimit{what: "answers in progress"},
 		turnWatches:       callLimit{what: "open calls of WatchTurn"},
 	}

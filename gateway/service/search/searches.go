@@ -17,6 +17,9 @@ type searches struct{ *base }
 
 // Search implements the service.
 func (s searches) Search(ctx context.Context, req *v1.SearchRequest) (*v1.SearchResponse, error) {
+	if req.GetContextBytes() > 0 {
+		return s.searchWithContext(ctx, req)
+	}
 	return s.search(ctx, MultiSearcher.Search, req)
 }
 
@@ -84,7 +87,7 @@ func (s searches) countSearch(ctx context.Context, req *v1.SearchRequest) error 
 
 // ExplainSearch implements the service.
 func (s searches) ExplainSearch(ctx context.Context, req *v1.SearchRequest) (*v1.ExplainSearchResponse, error) {
-	req.Explain, req.Neighbours = true, 0
+	req.Explain, req.Neighbours, req.ContextBytes = true, 0, 0
 	found, err := s.Search(ctx, req)
 	if err != nil {
 		return nil, err

@@ -6,6 +6,7 @@ type AssistantConfig struct {
 	Instructions     *string `json:"instructions,omitempty"`
 	Greeting         *string `json:"greeting,omitempty"`
 	StarterQuestions *string `json:"starter_questions,omitempty"` // one per line
+	Refusal          *string `json:"refusal,omitempty"`
 }
 
 // ResolveAssistant lays a knowledge base's settings over its tenant's. It also returns the layer of each that is set.

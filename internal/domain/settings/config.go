@@ -89,6 +89,8 @@ type RetrievalConfig struct {
 	PreferLatest        *bool    `json:"prefer_latest,omitempty"`
 	Research            *bool    `json:"research,omitempty"`
 	DocumentBoost       *bool    `json:"document_boost,omitempty"`
+	ExpandContext       *bool    `json:"expand_context,omitempty"`
+	SecondSearch        *bool    `json:"second_search,omitempty"`
 }
 
 // WithoutNewDefaults unsets the settings that storage format 2 lacks if they have their built-in values, so that
@@ -126,6 +128,8 @@ type Effective struct {
 	PreferLatest        bool
 	DocumentBoost       bool
 	Research            bool // answers use research mode
+	ExpandContext       bool // answers get the text around their hits
+	SecondSearch        bool // answers search again before they refuse
 }
 
 // Sources has the layer that decided each of [SettingPaths], at the same index. It is an array so that

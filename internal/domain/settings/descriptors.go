@@ -168,6 +168,20 @@ var effectiveDescriptors = []descriptor{
 		builtIn:      false,
 		afterFormat2: true,
 	},
+	&setting[bool]{
+		path:         "retrieval.expand_context",
+		field:        func(c *Config) **bool { return &c.Retrieval.ExpandContext },
+		effective:    func(e *Effective) *bool { return &e.ExpandContext },
+		builtIn:      true,
+		afterFormat2: true,
+	},
+	&setting[bool]{
+		path:         "retrieval.second_search",
+		field:        func(c *Config) **bool { return &c.Retrieval.SecondSearch },
+		effective:    func(e *Effective) *bool { return &e.SecondSearch },
+		builtIn:      true,
+		afterFormat2: true,
+	},
 }
 
 // assistantDescriptors describes the settings of [AssistantConfig]. They have no built-in values.
@@ -183,6 +197,10 @@ var assistantDescriptors = []descriptor{
 	&setting[string]{
 		path:  "assistant.starter_questions",
 		field: func(c *Config) **string { return &c.Assistant.StarterQuestions },
+	},
+	&setting[string]{
+		path:  "assistant.refusal",
+		field: func(c *Config) **string { return &c.Assistant.Refusal },
 	},
 }
 

@@ -20,6 +20,7 @@ type Fallback struct {
 const (
 	queriesByRules    = "Rules wrote the search queries"
 	researchByQueries = "Research could only search, and not read, count or list documents"
+	noSecondSearch    = "There was no second search"
 	shorterPrompt     = "The prompt was shortened"
 	withoutImages     = "The figures were not sent as images"
 )

@@ -90,34 +90,46 @@ func (w *Writer) rewrite(parent context.Context, q Question) (string, error) {
 	ctx, cancel := context.WithTimeout(parent, w.config.RewriteTimeout)
 	defer cancel()
 
-	history := recentHistory(q.History, min(rewriteHistoryBytes, w.config.MaxPrompt))
-	conversation := history + "\nLast question: " + sanitizeLine(q.Text, maxTurnBytes)
-	messages := newMessages(fmt.Sprintf(rewriteRules, q.today()), strings.TrimSpace(conversation))
-	maxTokens := min(rewriteTokens, w.config.MaxTokens)
-
-	var got outcome
-	r := &reader{raw: true, maxBytes: maxTokens * bytesPerToken}
-	rules := breaker.Rules{Kind: pipeline.ReasonOf, IsFailure: isOutage}
-	err := w.breaker.WithRules(rules).Run(ctx, func(ctx context.Context) (err error) {
-		got, err = w.negotiateAndSend(ctx, request{Messages: messages}, maxTokens, r, q.Usage)
-		return err
-	})
-	truncated := got.truncated || r.truncated
+	messages := newMessages(fmt.Sprintf(rewriteRules, q.today()), w.conversationOf(q))
+	reply, truncated, err := w.askBriefly(ctx, messages, min(rewriteTokens, w.config.MaxTokens), q.Usage)
 	if parent.Err() == nil {
 		w.slowRewrites.record(ctx.Err() != nil || truncated)
 	}
 
 	// The queries may have arrived before an error.
-	_, hasIntent := parseIntent(r.head, q.Today)
+	_, hasIntent := parseIntent(reply, q.Today)
 	switch {
-	case hasIntent || len(parseQueries(r.head)) > 0:
-		return r.head, nil
+	case hasIntent || len(parseQueries(reply)) > 0:
+		return reply, nil
 	case err != nil:
 		return "", err
 	case truncated:
 		return "", errOutOfTokens
 	}
 	return "", errNoQueries
+}
+
+// conversationOf renders a question and its history for a prompt that asks for queries.
+func (w *Writer) conversationOf(q Question) string {
+	history := recentHistory(q.History, min(rewriteHistoryBytes, w.config.MaxPrompt))
+	return strings.TrimSpace(history + "\nLast question: " + sanitizeLine(q.Text, maxTurnBytes))
+}
+
+// askBriefly calls the model once, and returns what it wrote, also before an error.
+func (w *Writer) askBriefly(
+	ctx context.Context,
+	messages []message,
+	maxTokens int,
+	used *Usage,
+) (reply string, truncated bool, err error) {
+	var got outcome
+	r := &reader{raw: true, maxBytes: maxTokens * bytesPerToken}
+	rules := breaker.Rules{Kind: pipeline.ReasonOf, IsFailure: isOutage}
+	err = w.breaker.WithRules(rules).Run(ctx, func(ctx context.Context) (err error) {
+		got, err = w.negotiateAndSend(ctx, request{Messages: messages}, maxTokens, r, used)
+		return err
+	})
+	return r.head, got.truncated || r.truncated, err
 }
 
 var arrayStart = regexp.MustCompile(`\[\s*"`)

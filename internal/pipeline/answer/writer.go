@@ -157,7 +157,7 @@ type builtPrompt struct {
 }
 
 // writePart answers from the first passages, and returns their number. If the prompt exceeds the model's
-// context window, it halves the prompt and tries again.
+// context window, it tries again without the optional passages, and then with half the prompt.
 func (w *Writer) writePart(
 	ctx context.Context,
 	q Question,
@@ -165,12 +165,14 @@ func (w *Writer) writePart(
 	emit func(Statement) error,
 ) (End, int, error) {
 	var overflow error
-	var intended int // passages of the first prompt
+	var intended int // essential passages of the first prompt
+	essential := len(q.Passages) - q.Optional
 
 	for maxPrompt := w.config.MaxPrompt; ; {
 		mark := newMark()
 		messages, given := prompt(q, mark, maxPrompt)
-		intended = max(intended, given)
+		intended = max(intended, min(given, essential))
+		hasOptional := given > essential
 
 		call := builtPrompt{mark: mark, maxBytes: maxPrompt, messages: messages, given: given}
 		end, given, err := w.writeWithImages(ctx, q, call, images, emit)
@@ -178,6 +180,11 @@ func (w *Writer) writePart(
 			end.Fallback = w.reportFallback(ctx, shorterPrompt, overflow)
 			// The next part has the required passages that did not fit, but not the others.
 			end.Fallback.Partial = q.Required <= given && given < intended
+		}
+
+		if exceedsContext(err) && hasOptional {
+			q.Passages, overflow = q.Passages[:essential], err
+			continue
 		}
 
 		maxPrompt = min(maxPrompt, len(messages[len(messages)-1].Content))

@@ -16,8 +16,12 @@ import (
 // Setting is a configuration setting that has a flag of its own.
 type Setting struct{ Flag, Path, usage string }
 
-// ResearchSetting is the one retrieval setting that searches ignore, so they have no flag for it.
-const ResearchSetting = "retrieval.research"
+// The retrieval settings that searches ignore, so they have no flags for them.
+const (
+	ResearchSetting      = "retrieval.research"
+	ExpandContextSetting = "retrieval.expand_context"
+	SecondSearchSetting  = "retrieval.second_search"
+)
 
 // SettingFlags lists the settings that have flags. The server validates their ranges.
 func SettingFlags() []Setting {
@@ -33,6 +37,7 @@ func SettingFlags() []Setting {
 		{"instructions", "assistant.instructions", "instructions that the LLM gets with every question"},
 		{"greeting", "assistant.greeting", "text that an empty chat shows"},
 		{"starter-questions", "assistant.starter_questions", "questions that an empty chat offers, one per line"},
+		{"refusal", "assistant.refusal", "reply to a question that the documents do not answer"},
 		{"searched-fields", "fields.searched", `fields of records to search, with weights, such as "name^3, brand, *"`},
 		{"hidden-fields", "fields.hidden", "fields and metadata keys to hide from public keys and scoped tokens"},
 		{
@@ -85,6 +90,16 @@ func SettingFlags() []Setting {
 			"rank hits higher if the query names their document; --document-boost=false disables it",
 		},
 		{"research", ResearchSetting, "answer in research mode: the LLM searches and reads in several steps"},
+		{
+			"expand-context",
+			ExpandContextSetting,
+			"give the LLM the text around the best hits; --expand-context=false keeps prompts small",
+		},
+		{
+			"second-search",
+			SecondSearchSetting,
+			"search again in the LLM's words before refusing; --second-search=false disables it",
+		},
 	}
 }
 
@@ -94,11 +109,14 @@ type Settings struct {
 	Paths  []string
 }
 
-// AddSettings adds a flag to cmd for each setting whose path starts with prefix.
-func AddSettings(cmd *cobra.Command, prefix string) *Settings {
+// AddSettings adds a flag to cmd for each setting whose path starts with prefix. Those that searches ignore need
+// an empty prefix, or a place in also.
+func AddSettings(cmd *cobra.Command, prefix string, also ...string) *Settings {
 	s := &Settings{Config: &granaryv1.Config{}}
 	for _, f := range SettingFlags() {
-		if strings.HasPrefix(f.Path, prefix) && (f.Path != ResearchSetting || prefix == "") {
+		isForAnswers := slices.Contains([]string{ResearchSetting, ExpandContextSetting, SecondSearchSetting}, f.Path)
+		isWanted := !isForAnswers || prefix == "" || slices.Contains(also, f.Path)
+		if strings.HasPrefix(f.Path, prefix) && isWanted {
 			flag := cmd.Flags().VarPF(&settingValue{to: s, path: f.Path}, f.Flag, "", f.usage)
 			if flag.Value.Type() == "bool" {
 				flag.NoOptDefVal = "true"

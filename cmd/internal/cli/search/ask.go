@@ -28,7 +28,7 @@ func NewAskCmd(a *cmdutil.App) *cobra.Command {
 		Short: "Answer a question from a knowledge base, with citations (RAG)",
 		Long: `Searches the knowledge base and has the server's LLM write an answer from the results. Each sentence
 is followed by the numbers of the passages it cites, or by "(no source)". The cited passages are
-listed below the answer. If no passage answers the question, the closest matches are listed instead.
+listed below the answer. If no passage answers the question, a note says so.
 Figures that the cited passages do not support are marked "not in the source".`,
 		Example: `  granary ask handbook "how do I take parental leave?"
   granary ask handbook "what changed for trains?" --filter 'metadata.year = 2027' --top 20
@@ -51,7 +51,7 @@ Figures that the cited passages do not support are marked "not in the source".`,
 	research := cmd.Flags().Bool("research", false,
 		"let the LLM search and read in several steps (default: the setting retrieval.research)")
 	user := cmdutil.AddEndUser(cmd.Flags(), "as-", cmdutil.AsUserUsage)
-	set := cmdutil.AddSettings(cmd, "retrieval.")
+	set := cmdutil.AddSettings(cmd, "retrieval.", cmdutil.ExpandContextSetting, cmdutil.SecondSearchSetting)
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) (err error) {
 		if req.KnowledgeBase, req.KnowledgeBases, err = parseTargets(args[0]); err != nil {
 			return err
@@ -181,7 +181,7 @@ func (r *answerPrinter) cite(hit int32) int {
 	return slices.Index(r.cited, hit) + 1
 }
 
-// end prints the list of cited passages or, if there is no answer, the closest matches.
+// end prints the notes, and the list of cited passages.
 func (r *answerPrinter) end(e *granaryv1.AnswerEnd) {
 	if r.begun {
 		r.Printf("\n\n")
@@ -194,12 +194,6 @@ func (r *answerPrinter) end(e *granaryv1.AnswerEnd) {
 	}
 	if e.GetResearch() {
 		r.Notef("%s, %d tokens", output.Plural(int(e.GetStepCount()), "step"), e.GetInputTokens()+e.GetOutputTokens())
-	}
-
-	if e.GetOutcome() == granaryv1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND {
-		for i := range r.hits {
-			r.cite(int32(i + 1))
-		}
 	}
 
 	for i, hit := range r.cited {

@@ -15,6 +15,7 @@ import (
 	"granary.dev/granary/cmd/internal/cli/output"
 	"granary.dev/granary/cmd/internal/cli/resource"
 	"granary.dev/granary/internal/citemarks"
+	"granary.dev/granary/internal/typedmeta"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -61,6 +62,8 @@ processed, go to standard error.`,
 		"query language as an ISO 639-1 code (default: detected from matching documents)")
 	cmd.Flags().Int32Var(&req.Neighbours, "neighbours", 0,
 		"number of adjacent chunks to show before and after each hit")
+	cmd.Flags().Int32Var(&req.ContextBytes, "context-bytes", 0,
+		"print the context for an LLM, up to this size: the hits and the text around them, in document order")
 	cmd.Flags().Int32Var(&req.PageSize, "page-size", 0,
 		"return this many hits and a token for the next page, up to 500 in all or 10,000 on results pages")
 	cmd.Flags().StringVar(&req.PageToken, "page-token", "",
@@ -117,6 +120,8 @@ func printResults(o *output.Printer, req *granaryv1.SearchRequest, res *granaryv
 		printResultsPage(o, req, res)
 	case len(res.GetHits()) == 0:
 		o.Notef("no hits")
+	case len(res.GetContext()) > 0:
+		printContext(o, res.GetContext())
 	case o.TTY:
 		printHitBlocks(o, res.GetHits(), explain)
 	default:
@@ -138,6 +143,19 @@ func noteCorrections(o *output.Printer, res *granaryv1.SearchResponse) {
 	}
 	if len(words) > 0 {
 		o.Notef("note: corrected %s; use --typo-tolerance=false to search as typed", strings.Join(words, ", "))
+	}
+}
+
+// printContext prints whole passages, numbered so that an LLM can cite them.
+func printContext(o *output.Printer, passages []*granaryv1.Hit) {
+	for i, h := range passages {
+		o.Printf(
+			"%s %s  %s\n%s\n\n",
+			o.Paint(output.Cyan, fmt.Sprintf("[%d]", i+1)),
+			o.Paint(output.Bold, hitName(h)),
+			o.Paint(output.Dim, strings.Join(hitLocation(h), " · ")),
+			output.Sanitize(typedmeta.PassageOf(h)),
+		)
 	}
 }
 

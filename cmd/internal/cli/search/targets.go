@@ -1,6 +1,7 @@
 package search
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -38,7 +39,7 @@ func nameKnowledgeBases(res *granaryv1.SearchResponse) {
 	if len(res.GetKnowledgeBases()) < 2 {
 		return
 	}
-	for _, h := range res.GetHits() {
+	for _, h := range slices.Concat(res.GetHits(), res.GetContext()) {
 		if kb, _, _ := strings.Cut(resource.KBID(h.GetDocument()), "/"); kb != "" {
 			h.DisplayName = kb + ": " + hitName(h)
 		}

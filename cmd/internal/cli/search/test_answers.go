@@ -30,7 +30,7 @@ come from a file. See "granary kb compare" for its format.`,
 	research := cmd.Flags().Bool("research", false,
 		"test only research mode, or with --research=false only the default mode")
 	label := cmd.Flags().String("label", "", "label of the test runs")
-	set := cmdutil.AddSettings(cmd, "retrieval.")
+	set := cmdutil.AddSettings(cmd, "retrieval.", cmdutil.ExpandContextSetting, cmdutil.SecondSearchSetting)
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		req := &granaryv1.TestAnswersRequest{
 			KnowledgeBase: resource.KBName(args[0]),

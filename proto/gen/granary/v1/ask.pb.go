@@ -34,7 +34,7 @@ const (
 	AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND AnswerOutcome = 2
 	// The LLM generated text but cited no hit.
 	AnswerOutcome_ANSWER_OUTCOME_UNCITED AnswerOutcome = 3
-	// The message only said thanks. Nothing was searched, and the LLM was not called.
+	// The message was only a greeting or thanks. Nothing was searched, and the LLM was not called.
 	AnswerOutcome_ANSWER_OUTCOME_COURTESY AnswerOutcome = 200
 )
 
@@ -138,6 +138,9 @@ type AskRequest struct {
 	Research *bool `protobuf:"varint,320,opt,name=research,proto3,oneof" json:"research,omitempty"`
 	// Streams the steps also if it is the setting, not this request, that turns research mode on.
 	Steps bool `protobuf:"varint,321,opt,name=steps,proto3" json:"steps,omitempty"`
+	// Sends a message with only queries after each search. Otherwise the stream may be silent until the
+	// LLM starts to answer, because found waits for a possible second search.
+	Progress bool `protobuf:"varint,12,opt,name=progress,proto3" json:"progress,omitempty"`
 	// Marks a test question, which is excluded from analytics, as in SearchRequest.
 	Trial bool `protobuf:"varint,322,opt,name=trial,proto3" json:"trial,omitempty"`
 	// With store only: your own data, which GetAnswer returns.
@@ -333,6 +336,13 @@ func (x *AskRequest) GetSteps() bool {
 	return false
 }
 
+func (x *AskRequest) GetProgress() bool {
+	if x != nil {
+		return x.Progress
+	}
+	return false
+}
+
 func (x *AskRequest) GetTrial() bool {
 	if x != nil {
 		return x.Trial
@@ -416,7 +426,7 @@ type AskResponse struct {
 	//	*AskResponse_End
 	//	*AskResponse_Step
 	Item isAskResponse_Item `protobuf_oneof:"item"`
-	// With found only: the queries that were searched for.
+	// With found, or alone if the request sets progress: the queries that were searched for.
 	Queries []string `protobuf:"bytes,130,rep,name=queries,proto3" json:"queries,omitempty"`
 	// Before found, if the request sets wait: the position in the queue, starting at 1.
 	QueuePosition int32 `protobuf:"varint,200,opt,name=queue_position,json=queuePosition,proto3" json:"queue_position,omitempty"`
@@ -535,8 +545,8 @@ type isAskResponse_Item interface {
 }
 
 type AskResponse_Found struct {
-	// The passages given to the LLM as context. A hit without a document is a list or count of
-	// documents, and has only a display name and a text.
+	// The passages given to the LLM as context, the most important first. A hit without a document is
+	// a list or count of documents, and has only a display name and a text.
 	Found *SearchResponse `protobuf:"bytes,1,opt,name=found,proto3,oneof"`
 }
 
@@ -761,6 +771,9 @@ type AnswerEnd struct {
 	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
 	// The answer was truncated at the length limit.
 	CutShort bool `protobuf:"varint,3,opt,name=cut_short,json=cutShort,proto3" json:"cut_short,omitempty"`
+	// With NOT_FOUND: the reply to show, in plain text. It is the setting assistant.refusal, or a sentence
+	// in the user's language. message starts with it. Empty if there is neither.
+	Refusal string `protobuf:"bytes,7,opt,name=refusal,proto3" json:"refusal,omitempty"`
 	// The model name that the LLM reported. Empty if the LLM was not called.
 	Model string `protobuf:"bytes,4,opt,name=model,proto3" json:"model,omitempty"`
 	// Token usage (input_tokens and output_tokens) of all LLM calls for this answer.
@@ -830,6 +843,13 @@ func (x *AnswerEnd) GetCutShort() bool {
 		return x.CutShort
 	}
 	return false
+}
+
+func (x *AnswerEnd) GetRefusal() string {
+	if x != nil {
+		return x.Refusal
+	}
+	return ""
 }
 
 func (x *AnswerEnd) GetModel() string {
@@ -1197,7 +1217,7 @@ var File_granary_v1_ask_proto protoreflect.FileDescriptor
 const file_granary_v1_ask_proto_rawDesc = "" +
 	"\n" +
 	"\x14granary/v1/ask.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/config.proto\x1a\x16granary/v1/media.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\x8e\t\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/config.proto\x1a\x16granary/v1/media.proto\x1a\x1bgranary/v1/permission.proto\x1a\x17granary/v1/search.proto\"\xaa\t\n" +
 	"\n" +
 	"AskRequest\x12d\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB=\xbaH:r8\x18N24^((knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?)?$R\rknowledgeBase\x12&\n" +
@@ -1226,7 +1246,8 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"\x0freplace_turn_id\x18\v \x01(\tB\a\xbaH\x04r\x02\x18@R\rreplaceTurnId\x12K\n" +
 	"\x0fknowledge_bases\x18n \x03(\v2\x18.granary.v1.SearchTargetB\b\xbaH\x05\x92\x01\x02\x10\x10R\x0eknowledgeBases\x12 \n" +
 	"\bresearch\x18\xc0\x02 \x01(\bH\x00R\bresearch\x88\x01\x01\x12\x15\n" +
-	"\x05steps\x18\xc1\x02 \x01(\bR\x05steps\x12\x15\n" +
+	"\x05steps\x18\xc1\x02 \x01(\bR\x05steps\x12\x1a\n" +
+	"\bprogress\x18\f \x01(\bR\bprogress\x12\x15\n" +
 	"\x05trial\x18\xc2\x02 \x01(\bR\x05trial\x12+\n" +
 	"\vclient_data\x18\xc3\x02 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x04R\n" +
 	"clientData\x12$\n" +
@@ -1259,11 +1280,12 @@ const file_granary_v1_ask_proto_rawDesc = "" +
 	"\x04page\x18\x06 \x01(\x05R\x04page\x12\x12\n" +
 	"\x04rows\x18P \x03(\x05R\x04rows\x12+\n" +
 	"\x06figure\x18\xf4\x03 \x01(\v2\x12.granary.v1.FigureR\x06figure\x12*\n" +
-	"\x04time\x18\xf5\x03 \x01(\v2\x15.granary.v1.TimeRangeR\x04time\"\xf9\x02\n" +
+	"\x04time\x18\xf5\x03 \x01(\v2\x15.granary.v1.TimeRangeR\x04time\"\x93\x03\n" +
 	"\tAnswerEnd\x123\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2\x19.granary.v1.AnswerOutcomeR\aoutcome\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1b\n" +
-	"\tcut_short\x18\x03 \x01(\bR\bcutShort\x12\x14\n" +
+	"\tcut_short\x18\x03 \x01(\bR\bcutShort\x12\x18\n" +
+	"\arefusal\x18\a \x01(\tR\arefusal\x12\x14\n" +
 	"\x05model\x18\x04 \x01(\tR\x05model\x12!\n" +
 	"\finput_tokens\x18\x05 \x01(\x03R\vinputTokens\x12#\n" +
 	"\routput_tokens\x18\x06 \x01(\x03R\foutputTokens\x12\x19\n" +

@@ -433,8 +433,11 @@ type AssistantConfig struct {
 	Greeting *string `protobuf:"bytes,2,opt,name=greeting,proto3,oneof" json:"greeting,omitempty"`
 	// The questions that an empty chat offers, one per line.
 	StarterQuestions *string `protobuf:"bytes,3,opt,name=starter_questions,json=starterQuestions,proto3,oneof" json:"starter_questions,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The reply to a question that the documents do not answer, in plain text. By default the LLM says
+	// so in the user's language.
+	Refusal       *string `protobuf:"bytes,4,opt,name=refusal,proto3,oneof" json:"refusal,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AssistantConfig) Reset() {
@@ -484,6 +487,13 @@ func (x *AssistantConfig) GetGreeting() string {
 func (x *AssistantConfig) GetStarterQuestions() string {
 	if x != nil && x.StarterQuestions != nil {
 		return *x.StarterQuestions
+	}
+	return ""
+}
+
+func (x *AssistantConfig) GetRefusal() string {
+	if x != nil && x.Refusal != nil {
+		return *x.Refusal
 	}
 	return ""
 }
@@ -580,7 +590,13 @@ type RetrievalConfig struct {
 	// Default: true.
 	DocumentBoost *bool `protobuf:"varint,115,opt,name=document_boost,json=documentBoost,proto3,oneof" json:"document_boost,omitempty"`
 	// Whether Ask uses research mode. It has no effect on searches. Default: false.
-	Research      *bool `protobuf:"varint,320,opt,name=research,proto3,oneof" json:"research,omitempty"`
+	Research *bool `protobuf:"varint,320,opt,name=research,proto3,oneof" json:"research,omitempty"`
+	// Whether Ask fills the prompt with the text around the best hits. Default: true, unless top_n or
+	// max_per_document is set. Searches use SearchRequest.context_bytes instead.
+	ExpandContext *bool `protobuf:"varint,11,opt,name=expand_context,json=expandContext,proto3,oneof" json:"expand_context,omitempty"`
+	// Whether Ask searches once more, in the LLM's words, before it reports that there is no answer. It
+	// has no effect on searches. Default: true.
+	SecondSearch  *bool `protobuf:"varint,12,opt,name=second_search,json=secondSearch,proto3,oneof" json:"second_search,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -730,6 +746,20 @@ func (x *RetrievalConfig) GetDocumentBoost() bool {
 func (x *RetrievalConfig) GetResearch() bool {
 	if x != nil && x.Research != nil {
 		return *x.Research
+	}
+	return false
+}
+
+func (x *RetrievalConfig) GetExpandContext() bool {
+	if x != nil && x.ExpandContext != nil {
+		return *x.ExpandContext
+	}
+	return false
+}
+
+func (x *RetrievalConfig) GetSecondSearch() bool {
+	if x != nil && x.SecondSearch != nil {
+		return *x.SecondSearch
 	}
 	return false
 }
@@ -896,17 +926,20 @@ const file_granary_v1_config_proto_rawDesc = "" +
 	"_max_wordsB\x14\n" +
 	"\x12_overlap_sentencesB\r\n" +
 	"\v_max_tokensB\x11\n" +
-	"\x0f_overlap_tokens\"\xdf\x01\n" +
+	"\x0f_overlap_tokens\"\x94\x02\n" +
 	"\x0fAssistantConfig\x121\n" +
 	"\finstructions\x18\x01 \x01(\tB\b\xbaH\x05r\x03(\x80 H\x00R\finstructions\x88\x01\x01\x12)\n" +
 	"\bgreeting\x18\x02 \x01(\tB\b\xbaH\x05r\x03(\x80\bH\x01R\bgreeting\x88\x01\x01\x12:\n" +
-	"\x11starter_questions\x18\x03 \x01(\tB\b\xbaH\x05r\x03(\x80\x10H\x02R\x10starterQuestions\x88\x01\x01B\x0f\n" +
+	"\x11starter_questions\x18\x03 \x01(\tB\b\xbaH\x05r\x03(\x80\x10H\x02R\x10starterQuestions\x88\x01\x01\x12'\n" +
+	"\arefusal\x18\x04 \x01(\tB\b\xbaH\x05r\x03(\x80\bH\x03R\arefusal\x88\x01\x01B\x0f\n" +
 	"\r_instructionsB\v\n" +
 	"\t_greetingB\x14\n" +
-	"\x12_starter_questions\"b\n" +
+	"\x12_starter_questionsB\n" +
+	"\n" +
+	"\b_refusal\"b\n" +
 	"\x0fEmbeddingConfig\x12E\n" +
 	"\x05model\x18\x01 \x01(\tB*\xbaH'r%\x10\x01\x18\x80\x012\x1e^[A-Za-z0-9][A-Za-z0-9._:/-]*$H\x00R\x05model\x88\x01\x01B\b\n" +
-	"\x06_model\"\x82\t\n" +
+	"\x06_model\"\xfd\t\n" +
 	"\x0fRetrievalConfig\x12;\n" +
 	"\x04mode\x18\x01 \x01(\x0e2\x16.granary.v1.SearchModeB\n" +
 	"\xbaH\a\x82\x01\x04\x10\x01 \x00H\x00R\x04mode\x88\x01\x01\x12#\n" +
@@ -932,7 +965,9 @@ const file_granary_v1_config_proto_rawDesc = "" +
 	"\bdate_key\x18q \x01(\tB\a\xbaH\x04r\x02\x18@H\rR\adateKey\x88\x01\x01\x12(\n" +
 	"\rprefer_latest\x18r \x01(\bH\x0eR\fpreferLatest\x88\x01\x01\x12*\n" +
 	"\x0edocument_boost\x18s \x01(\bH\x0fR\rdocumentBoost\x88\x01\x01\x12 \n" +
-	"\bresearch\x18\xc0\x02 \x01(\bH\x10R\bresearch\x88\x01\x01B\a\n" +
+	"\bresearch\x18\xc0\x02 \x01(\bH\x10R\bresearch\x88\x01\x01\x12*\n" +
+	"\x0eexpand_context\x18\v \x01(\bH\x11R\rexpandContext\x88\x01\x01\x12(\n" +
+	"\rsecond_search\x18\f \x01(\bH\x12R\fsecondSearch\x88\x01\x01B\a\n" +
 	"\x05_modeB\b\n" +
 	"\x06_top_nB\x11\n" +
 	"\x0f_keyword_weightB\t\n" +
@@ -951,7 +986,9 @@ const file_granary_v1_config_proto_rawDesc = "" +
 	"\t_date_keyB\x10\n" +
 	"\x0e_prefer_latestB\x11\n" +
 	"\x0f_document_boostB\v\n" +
-	"\t_research\"\xa4\x02\n" +
+	"\t_researchB\x11\n" +
+	"\x0f_expand_contextB\x10\n" +
+	"\x0e_second_search\"\xa4\x02\n" +
 	"\x0fEffectiveConfig\x12*\n" +
 	"\x06config\x18\x01 \x01(\v2\x12.granary.v1.ConfigR\x06config\x12B\n" +
 	"\asources\x18\x02 \x03(\v2(.granary.v1.EffectiveConfig.SourcesEntryR\asources\x12%\n" +

@@ -536,6 +536,9 @@ type SearchRequest struct {
 	AllowStale bool `protobuf:"varint,8,opt,name=allow_stale,json=allowStale,proto3" json:"allow_stale,omitempty"`
 	// Number of adjacent chunks to return on each side of every hit, in Hit.before and Hit.after.
 	Neighbours int32 `protobuf:"varint,9,opt,name=neighbours,proto3" json:"neighbours,omitempty"`
+	// Requests SearchResponse.context with up to this many bytes of text. Cannot be combined with
+	// neighbours, paging or a results page.
+	ContextBytes int32 `protobuf:"varint,13,opt,name=context_bytes,json=contextBytes,proto3" json:"context_bytes,omitempty"`
 	// Point-in-time search: searches the documents as they were at this revision, except those erased
 	// since. Default: the current state. KnowledgeBase.history gives the oldest available revision.
 	AsOfRevision int64 `protobuf:"varint,10,opt,name=as_of_revision,json=asOfRevision,proto3" json:"as_of_revision,omitempty"`
@@ -675,6 +678,13 @@ func (x *SearchRequest) GetAllowStale() bool {
 func (x *SearchRequest) GetNeighbours() int32 {
 	if x != nil {
 		return x.Neighbours
+	}
+	return 0
+}
+
+func (x *SearchRequest) GetContextBytes() int32 {
+	if x != nil {
+		return x.ContextBytes
 	}
 	return 0
 }
@@ -919,6 +929,10 @@ type SearchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The matching chunks, best first.
 	Hits []*Hit `protobuf:"bytes,1,rep,name=hits,proto3" json:"hits,omitempty"`
+	// With context_bytes only: the passages to give to an LLM, as Ask chooses them. They are the hits and
+	// the text around the best ones, without overlaps. The best document comes first, and the passages
+	// of a document are in its order.
+	Context []*Hit `protobuf:"bytes,11,rep,name=context,proto3" json:"context,omitempty"`
 	// The knowledge base revision that was searched. 0 if the request sets knowledge_bases.
 	Revision int64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
 	// The settings that were applied and the layer that each comes from. The text of
@@ -1002,6 +1016,13 @@ func (*SearchResponse) Descriptor() ([]byte, []int) {
 func (x *SearchResponse) GetHits() []*Hit {
 	if x != nil {
 		return x.Hits
+	}
+	return nil
+}
+
+func (x *SearchResponse) GetContext() []*Hit {
+	if x != nil {
+		return x.Context
 	}
 	return nil
 }
@@ -1416,6 +1437,11 @@ type Hit struct {
 	RecordJson string `protobuf:"bytes,24,opt,name=record_json,json=recordJson,proto3" json:"record_json,omitempty"`
 	// The hyperlinks in the text, in order.
 	Links []*Link `protobuf:"bytes,25,rep,name=links,proto3" json:"links,omitempty"`
+	// In an answer or a context: the search did not rank this chunk among its hits. It was added because it
+	// is near one, or because the previous answer cited it.
+	Supplementary bool `protobuf:"varint,26,opt,name=supplementary,proto3" json:"supplementary,omitempty"`
+	// In an answer or with context_bytes: the number of chunks of the document, if known.
+	ChunkCount int32 `protobuf:"varint,27,opt,name=chunk_count,json=chunkCount,proto3" json:"chunk_count,omitempty"`
 	// The sections that text consists of, in order. Set for web pages whose headings have anchors, and
 	// with as_you_type.
 	Sections []*Section `protobuf:"bytes,200,rep,name=sections,proto3" json:"sections,omitempty"`
@@ -1634,6 +1660,20 @@ func (x *Hit) GetLinks() []*Link {
 		return x.Links
 	}
 	return nil
+}
+
+func (x *Hit) GetSupplementary() bool {
+	if x != nil {
+		return x.Supplementary
+	}
+	return false
+}
+
+func (x *Hit) GetChunkCount() int32 {
+	if x != nil {
+		return x.ChunkCount
+	}
+	return 0
 }
 
 func (x *Hit) GetSections() []*Section {
@@ -2122,7 +2162,7 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\x04kind\x18\x04 \x01(\x0e2\x18.granary.v1.FeedbackKindB\b\xbaH\x05\x82\x01\x02\x10\x01R\x04kind\"p\n" +
 	"\x14ListFeedbackResponse\x120\n" +
 	"\bfeedback\x18\x01 \x03(\v2\x14.granary.v1.FeedbackR\bfeedback\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xab\b\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xde\b\n" +
 	"\rSearchRequest\x12d\n" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB=\xbaH:r8\x18N24^((knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?)?$R\rknowledgeBase\x12\x1e\n" +
 	"\x05query\x18\x02 \x01(\tB\b\xbaH\x05r\x03(\x80@R\x05query\x12\"\n" +
@@ -2136,7 +2176,8 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"allowStale\x12)\n" +
 	"\n" +
 	"neighbours\x18\t \x01(\x05B\t\xbaH\x06\x1a\x04\x18\x05(\x00R\n" +
-	"neighbours\x12-\n" +
+	"neighbours\x121\n" +
+	"\rcontext_bytes\x18\r \x01(\x05B\f\xbaH\t\x1a\a\x18\x80\x80\x80\x02(\x00R\fcontextBytes\x12-\n" +
 	"\x0eas_of_revision\x18\n" +
 	" \x01(\x03B\a\xbaH\x04\"\x02(\x00R\fasOfRevision\x12'\n" +
 	"\n" +
@@ -2168,9 +2209,10 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\ferror_reason\x18\x03 \x01(\tR\verrorReason\x12#\n" +
 	"\rerror_message\x18\x04 \x01(\tR\ferrorMessage\x12 \n" +
 	"\vcontributed\x18\n" +
-	" \x01(\bR\vcontributed\"\xba\a\n" +
+	" \x01(\bR\vcontributed\"\xe5\a\n" +
 	"\x0eSearchResponse\x12#\n" +
-	"\x04hits\x18\x01 \x03(\v2\x0f.granary.v1.HitR\x04hits\x12\x1a\n" +
+	"\x04hits\x18\x01 \x03(\v2\x0f.granary.v1.HitR\x04hits\x12)\n" +
+	"\acontext\x18\v \x03(\v2\x0f.granary.v1.HitR\acontext\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x125\n" +
 	"\aapplied\x18\x03 \x01(\v2\x1b.granary.v1.EffectiveConfigR\aapplied\x12#\n" +
 	"\rfallback_used\x18\x04 \x01(\tR\ffallbackUsed\x12\x18\n" +
@@ -2212,7 +2254,8 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\thit_count\x18\b \x01(\x05R\bhitCount\"V\n" +
 	"\x11DocumentsOnTheWay\x12\x1b\n" +
 	"\tnot_found\x18\x01 \x01(\x05R\bnotFound\x12$\n" +
-	"\x0efound_by_words\x18\x02 \x01(\x05R\ffoundByWords\"\xdd\t\n" +
+	"\x0efound_by_words\x18\x02 \x01(\x05R\ffoundByWords\"\xa4\n" +
+	"\n" +
 	"\x03Hit\x12\x1a\n" +
 	"\bdocument\x18\x01 \x01(\tR\bdocument\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12\x18\n" +
@@ -2244,7 +2287,10 @@ const file_granary_v1_search_proto_rawDesc = "" +
 	"\x06record\x18\x17 \x01(\v2\x17.google.protobuf.StructR\x06record\x12\x1f\n" +
 	"\vrecord_json\x18\x18 \x01(\tR\n" +
 	"recordJson\x12&\n" +
-	"\x05links\x18\x19 \x03(\v2\x10.granary.v1.LinkR\x05links\x120\n" +
+	"\x05links\x18\x19 \x03(\v2\x10.granary.v1.LinkR\x05links\x12$\n" +
+	"\rsupplementary\x18\x1a \x01(\bR\rsupplementary\x12\x1f\n" +
+	"\vchunk_count\x18\x1b \x01(\x05R\n" +
+	"chunkCount\x120\n" +
 	"\bsections\x18\xc8\x01 \x03(\v2\x13.granary.v1.SectionR\bsections\x12\x1f\n" +
 	"\n" +
 	"restricted\x18\xc9\x01 \x01(\bR\n" +
@@ -2391,53 +2437,54 @@ var file_granary_v1_search_proto_depIdxs = []int32{
 	25, // 10: granary.v1.SearchRequest.facets:type_name -> granary.v1.FacetRequest
 	26, // 11: granary.v1.SearchRequest.matching:type_name -> granary.v1.Matching
 	14, // 12: granary.v1.SearchResponse.hits:type_name -> granary.v1.Hit
-	27, // 13: granary.v1.SearchResponse.applied:type_name -> granary.v1.EffectiveConfig
-	18, // 14: granary.v1.SearchResponse.explain:type_name -> granary.v1.Explain
-	13, // 15: granary.v1.SearchResponse.on_the_way:type_name -> granary.v1.DocumentsOnTheWay
-	11, // 16: granary.v1.SearchResponse.corrections:type_name -> granary.v1.Correction
-	9,  // 17: granary.v1.SearchResponse.knowledge_bases:type_name -> granary.v1.SearchedKnowledgeBase
-	28, // 18: granary.v1.SearchResponse.interim_time_left:type_name -> google.protobuf.Duration
-	29, // 19: granary.v1.SearchResponse.total:type_name -> granary.v1.Total
-	30, // 20: granary.v1.SearchResponse.facets:type_name -> granary.v1.Facet
-	31, // 21: granary.v1.SearchResponse.unknown_keys:type_name -> granary.v1.UnknownKey
-	18, // 22: granary.v1.ExplainSearchResponse.explain:type_name -> granary.v1.Explain
-	27, // 23: granary.v1.ExplainSearchResponse.applied:type_name -> granary.v1.EffectiveConfig
-	16, // 24: granary.v1.Hit.parts:type_name -> granary.v1.ScoreParts
-	17, // 25: granary.v1.Hit.highlights:type_name -> granary.v1.Range
-	20, // 26: granary.v1.Hit.metadata:type_name -> granary.v1.Hit.MetadataEntry
-	21, // 27: granary.v1.Hit.typed_metadata:type_name -> granary.v1.Hit.TypedMetadataEntry
-	32, // 28: granary.v1.Hit.before:type_name -> granary.v1.Chunk
-	32, // 29: granary.v1.Hit.after:type_name -> granary.v1.Chunk
-	33, // 30: granary.v1.Hit.record:type_name -> google.protobuf.Struct
-	34, // 31: granary.v1.Hit.links:type_name -> granary.v1.Link
-	15, // 32: granary.v1.Hit.sections:type_name -> granary.v1.Section
-	22, // 33: granary.v1.Hit.document_time:type_name -> google.protobuf.Timestamp
-	35, // 34: granary.v1.Hit.figure:type_name -> granary.v1.Figure
-	36, // 35: granary.v1.Hit.time:type_name -> granary.v1.TimeRange
-	19, // 36: granary.v1.Explain.steps:type_name -> granary.v1.ExplainStep
-	28, // 37: granary.v1.ExplainStep.took:type_name -> google.protobuf.Duration
-	37, // 38: granary.v1.Hit.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
-	7,  // 39: granary.v1.SearchService.Search:input_type -> granary.v1.SearchRequest
-	7,  // 40: granary.v1.SearchService.ExplainSearch:input_type -> granary.v1.SearchRequest
-	38, // 41: granary.v1.SearchService.Suggest:input_type -> granary.v1.SuggestRequest
-	39, // 42: granary.v1.SearchService.ListFacets:input_type -> granary.v1.ListFacetsRequest
-	40, // 43: granary.v1.SearchService.ListTables:input_type -> granary.v1.ListTablesRequest
-	41, // 44: granary.v1.SearchService.QueryTables:input_type -> granary.v1.QueryTablesRequest
-	2,  // 45: granary.v1.SearchService.GiveFeedback:input_type -> granary.v1.GiveFeedbackRequest
-	5,  // 46: granary.v1.SearchService.ListFeedback:input_type -> granary.v1.ListFeedbackRequest
-	10, // 47: granary.v1.SearchService.Search:output_type -> granary.v1.SearchResponse
-	12, // 48: granary.v1.SearchService.ExplainSearch:output_type -> granary.v1.ExplainSearchResponse
-	42, // 49: granary.v1.SearchService.Suggest:output_type -> granary.v1.SuggestResponse
-	43, // 50: granary.v1.SearchService.ListFacets:output_type -> granary.v1.ListFacetsResponse
-	44, // 51: granary.v1.SearchService.ListTables:output_type -> granary.v1.ListTablesResponse
-	45, // 52: granary.v1.SearchService.QueryTables:output_type -> granary.v1.QueryTablesResponse
-	4,  // 53: granary.v1.SearchService.GiveFeedback:output_type -> granary.v1.GiveFeedbackResponse
-	6,  // 54: granary.v1.SearchService.ListFeedback:output_type -> granary.v1.ListFeedbackResponse
-	47, // [47:55] is the sub-list for method output_type
-	39, // [39:47] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	14, // 13: granary.v1.SearchResponse.context:type_name -> granary.v1.Hit
+	27, // 14: granary.v1.SearchResponse.applied:type_name -> granary.v1.EffectiveConfig
+	18, // 15: granary.v1.SearchResponse.explain:type_name -> granary.v1.Explain
+	13, // 16: granary.v1.SearchResponse.on_the_way:type_name -> granary.v1.DocumentsOnTheWay
+	11, // 17: granary.v1.SearchResponse.corrections:type_name -> granary.v1.Correction
+	9,  // 18: granary.v1.SearchResponse.knowledge_bases:type_name -> granary.v1.SearchedKnowledgeBase
+	28, // 19: granary.v1.SearchResponse.interim_time_left:type_name -> google.protobuf.Duration
+	29, // 20: granary.v1.SearchResponse.total:type_name -> granary.v1.Total
+	30, // 21: granary.v1.SearchResponse.facets:type_name -> granary.v1.Facet
+	31, // 22: granary.v1.SearchResponse.unknown_keys:type_name -> granary.v1.UnknownKey
+	18, // 23: granary.v1.ExplainSearchResponse.explain:type_name -> granary.v1.Explain
+	27, // 24: granary.v1.ExplainSearchResponse.applied:type_name -> granary.v1.EffectiveConfig
+	16, // 25: granary.v1.Hit.parts:type_name -> granary.v1.ScoreParts
+	17, // 26: granary.v1.Hit.highlights:type_name -> granary.v1.Range
+	20, // 27: granary.v1.Hit.metadata:type_name -> granary.v1.Hit.MetadataEntry
+	21, // 28: granary.v1.Hit.typed_metadata:type_name -> granary.v1.Hit.TypedMetadataEntry
+	32, // 29: granary.v1.Hit.before:type_name -> granary.v1.Chunk
+	32, // 30: granary.v1.Hit.after:type_name -> granary.v1.Chunk
+	33, // 31: granary.v1.Hit.record:type_name -> google.protobuf.Struct
+	34, // 32: granary.v1.Hit.links:type_name -> granary.v1.Link
+	15, // 33: granary.v1.Hit.sections:type_name -> granary.v1.Section
+	22, // 34: granary.v1.Hit.document_time:type_name -> google.protobuf.Timestamp
+	35, // 35: granary.v1.Hit.figure:type_name -> granary.v1.Figure
+	36, // 36: granary.v1.Hit.time:type_name -> granary.v1.TimeRange
+	19, // 37: granary.v1.Explain.steps:type_name -> granary.v1.ExplainStep
+	28, // 38: granary.v1.ExplainStep.took:type_name -> google.protobuf.Duration
+	37, // 39: granary.v1.Hit.TypedMetadataEntry.value:type_name -> granary.v1.MetadataValue
+	7,  // 40: granary.v1.SearchService.Search:input_type -> granary.v1.SearchRequest
+	7,  // 41: granary.v1.SearchService.ExplainSearch:input_type -> granary.v1.SearchRequest
+	38, // 42: granary.v1.SearchService.Suggest:input_type -> granary.v1.SuggestRequest
+	39, // 43: granary.v1.SearchService.ListFacets:input_type -> granary.v1.ListFacetsRequest
+	40, // 44: granary.v1.SearchService.ListTables:input_type -> granary.v1.ListTablesRequest
+	41, // 45: granary.v1.SearchService.QueryTables:input_type -> granary.v1.QueryTablesRequest
+	2,  // 46: granary.v1.SearchService.GiveFeedback:input_type -> granary.v1.GiveFeedbackRequest
+	5,  // 47: granary.v1.SearchService.ListFeedback:input_type -> granary.v1.ListFeedbackRequest
+	10, // 48: granary.v1.SearchService.Search:output_type -> granary.v1.SearchResponse
+	12, // 49: granary.v1.SearchService.ExplainSearch:output_type -> granary.v1.ExplainSearchResponse
+	42, // 50: granary.v1.SearchService.Suggest:output_type -> granary.v1.SuggestResponse
+	43, // 51: granary.v1.SearchService.ListFacets:output_type -> granary.v1.ListFacetsResponse
+	44, // 52: granary.v1.SearchService.ListTables:output_type -> granary.v1.ListTablesResponse
+	45, // 53: granary.v1.SearchService.QueryTables:output_type -> granary.v1.QueryTablesResponse
+	4,  // 54: granary.v1.SearchService.GiveFeedback:output_type -> granary.v1.GiveFeedbackResponse
+	6,  // 55: granary.v1.SearchService.ListFeedback:output_type -> granary.v1.ListFeedbackResponse
+	48, // [48:56] is the sub-list for method output_type
+	40, // [40:48] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_search_proto_init() }

@@ -265,6 +265,7 @@ class AsyncKnowledgeBase(AsyncAsking, AsyncImages, AsyncRecords):
         offset: int | None = None,
         matching: v1.Matching = v1.Matching.UNSPECIFIED,
         neighbours: int = 0,
+        context_bytes: int = 0,
         language: str = "",
         min_revision: int = 0,
         as_of_revision: int = 0,
@@ -288,6 +289,9 @@ class AsyncKnowledgeBase(AsyncAsking, AsyncImages, AsyncRecords):
         ``recency_weight``, from 0 to 1, favours newer documents. With ``page_size``, pass the response's
         ``next_page_token`` as ``page_token`` to get the next page.
 
+        With ``context_bytes``, the response's ``context`` has up to that much text for an LLM: the hits and the
+        text around them, in document order.
+
         ``count_total``, ``sort``, ``facets``, ``offset`` or ``matching`` requests a results page: one hit for each
         matching document, with the response's ``total`` and ``facets``. The query may then be empty. ``sort`` is
         such as ``"metadata.price desc"``. A facet is a field, or a ``v1.FacetRequest`` with ranges or selected values.
@@ -303,6 +307,7 @@ class AsyncKnowledgeBase(AsyncAsking, AsyncImages, AsyncRecords):
                 filter=filter,
                 vector=list(vector),
                 neighbours=neighbours,
+                context_bytes=context_bytes,
                 language=language,
                 min_revision=min_revision,
                 as_of_revision=as_of_revision,

@@ -21,7 +21,7 @@ class AnswerOutcome(Enum):
     NOT_FOUND = "ANSWER_OUTCOME_NOT_FOUND"
     # The LLM generated text but cited no hit.
     UNCITED = "ANSWER_OUTCOME_UNCITED"
-    # The message only said thanks. Nothing was searched, and the LLM was not called.
+    # The message was only a greeting or thanks. Nothing was searched, and the LLM was not called.
     COURTESY = "ANSWER_OUTCOME_COURTESY"
 
 
@@ -81,6 +81,9 @@ class AskRequest(Message):
     research: bool | None = None
     # Streams the steps also if it is the setting, not this request, that turns research mode on.
     steps: bool = False
+    # Sends a message with only queries after each search. Otherwise the stream may be silent until the
+    # LLM starts to answer, because found waits for a possible second search.
+    progress: bool = False
     # Marks a test question, which is excluded from analytics, as in SearchRequest.
     trial: bool = False
     # With store only: your own data, which GetAnswer returns.
@@ -100,13 +103,13 @@ class Turn(Message):
 class AskResponse(Message):
     """The response of the method with this name."""
 
-    # The passages given to the LLM as context. A hit without a document is a list or count of
-    # documents, and has only a display name and a text.
+    # The passages given to the LLM as context, the most important first. A hit without a document is
+    # a list or count of documents, and has only a display name and a text.
     found: SearchResponse | None = None
     statement: AnswerStatement | None = None
     end: AnswerEnd | None = None
     step: ResearchStep | None = None
-    # With found only: the queries that were searched for.
+    # With found, or alone if the request sets progress: the queries that were searched for.
     queries: list[str] = []
     # Before found, if the request sets wait: the position in the queue, starting at 1.
     queue_position: int = 0
@@ -164,6 +167,9 @@ class AnswerEnd(Message):
     message: str = ""
     # The answer was truncated at the length limit.
     cut_short: bool = False
+    # With NOT_FOUND: the reply to show, in plain text. It is the setting assistant.refusal, or a sentence
+    # in the user's language. message starts with it. Empty if there is neither.
+    refusal: str = ""
     # The model name that the LLM reported. Empty if the LLM was not called.
     model: str = ""
     # Token usage (input_tokens and output_tokens) of all LLM calls for this answer.

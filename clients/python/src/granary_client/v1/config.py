@@ -99,6 +99,9 @@ class AssistantConfig(Message):
     greeting: str | None = None
     # The questions that an empty chat offers, one per line.
     starter_questions: str | None = None
+    # The reply to a question that the documents do not answer, in plain text. By default the LLM says
+    # so in the user's language.
+    refusal: str | None = None
 
 
 class EmbeddingConfig(Message):
@@ -155,6 +158,12 @@ class RetrievalConfig(Message):
     document_boost: bool | None = None
     # Whether Ask uses research mode. It has no effect on searches. Default: false.
     research: bool | None = None
+    # Whether Ask fills the prompt with the text around the best hits. Default: true, unless top_n or
+    # max_per_document is set. Searches use SearchRequest.context_bytes instead.
+    expand_context: bool | None = None
+    # Whether Ask searches once more, in the LLM's words, before it reports that there is no answer. It
+    # has no effect on searches. Default: true.
+    second_search: bool | None = None
 
 
 class EffectiveConfig(Message):

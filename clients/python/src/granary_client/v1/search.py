@@ -125,6 +125,9 @@ class SearchRequest(Message):
     allow_stale: bool = False
     # Number of adjacent chunks to return on each side of every hit, in Hit.before and Hit.after.
     neighbours: int = 0
+    # Requests SearchResponse.context with up to this many bytes of text. Cannot be combined with
+    # neighbours, paging or a results page.
+    context_bytes: int = 0
     # Point-in-time search: searches the documents as they were at this revision, except those erased
     # since. Default: the current state. KnowledgeBase.history gives the oldest available revision.
     as_of_revision: int = 0
@@ -196,6 +199,10 @@ class SearchResponse(Hits, Message):
 
     # The matching chunks, best first.
     hits: list[Hit] = []
+    # With context_bytes only: the passages to give to an LLM, as Ask chooses them. They are the hits and
+    # the text around the best ones, without overlaps. The best document comes first, and the passages
+    # of a document are in its order.
+    context: list[Hit] = []
     # The knowledge base revision that was searched. 0 if the request sets knowledge_bases.
     revision: int = 0
     # The settings that were applied and the layer that each comes from. The text of
@@ -328,6 +335,11 @@ class Hit(Cited, Message):
     record_json: str = ""
     # The hyperlinks in the text, in order.
     links: list[Link] = []
+    # In an answer or a context: the search did not rank this chunk among its hits. It was added because it
+    # is near one, or because the previous answer cited it.
+    supplementary: bool = False
+    # In an answer or with context_bytes: the number of chunks of the document, if known.
+    chunk_count: int = 0
     # The sections that text consists of, in order. Set for web pages whose headings have anchors, and
     # with as_you_type.
     sections: list[Section] = []

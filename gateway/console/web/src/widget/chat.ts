@@ -123,7 +123,8 @@ export class ChatView {
         .map(({ question, statements }) => ({ question, answer: answerText(statements) }));
       // An untouched switch leaves the choice to the knowledge base's setting.
       const research = this.research.checked === this.research.defaultChecked ? undefined : this.research.checked;
-      const request = { ...scope, question, history, research, steps: true, wait: true, timeZone: timeZone() };
+      const updates = { steps: true, progress: true, wait: true };
+      const request = { ...scope, ...updates, question, history, research, timeZone: timeZone() };
       for await (const message of this.context.api.stream<AskResponse>("AskService/Ask", request, signal)) {
         turn.receive(message);
         this.save();

@@ -4,6 +4,7 @@ import { titleOf, trailOf } from "../text/passage";
 import type { TimeRange } from "../text/time";
 import type { Hit } from "./api";
 import { figureOf } from "./figures";
+import { defaultLabels } from "./labels";
 import {
   addressOf,
   type Context,
@@ -23,12 +24,14 @@ import { correctionNote, type Found } from "./search";
 interface End {
   outcome?: string;
   message?: string;
+  refusal?: string;
   cutShort?: boolean;
   partial?: boolean;
 }
 
 export interface AskResponse {
   queuePosition?: number;
+  queries?: string[];
   step?: { description?: string; error?: string };
   found?: Found;
   statement?: Statement;
@@ -72,7 +75,7 @@ export class Turn {
     return { ...this.exchange, hits: Object.fromEntries(shown.map((position) => [position - 1, this.hit(position)])) };
   }
 
-  receive({ queuePosition, step, found, statement, end }: AskResponse): void {
+  receive({ queuePosition, queries, step, found, statement, end }: AskResponse): void {
     const { labels } = this.context;
     if (queuePosition) {
       fill(this.footer, progress(`${labels.waiting} ${queuePosition}`));
@@ -83,6 +86,8 @@ export class Turn {
     } else if (found) {
       this.exchange.hits = found.hits ?? [];
       this.answer.before(correctionNote(this.context, found) || "");
+      fill(this.footer, progress(labels.writing));
+    } else if (queries) {
       fill(this.footer, progress(labels.writing));
     } else if (statement) {
       if (this.exchange.statements.push(statement) === 1) this.research.open = false;
@@ -100,16 +105,19 @@ export class Turn {
     const { labels } = this.context;
     const { question, statements, end } = this.exchange;
     const cited = citedHits(statements).map((position) => this.citedHit(position, citedTime(statements, position)));
-    const sources = cited.length === 0 && end ? closest.flatMap((position) => this.hit(position) ?? []) : cited;
+    const isUncited = end?.outcome === "ANSWER_OUTCOME_UNCITED";
+    const sources = isUncited ? closest.flatMap((position) => this.hit(position) ?? []) : cited;
     const rows = sources.map((hit, i) => this.source(hit, cited.length && i + 1));
     const title = cited.length > 0 ? labels.sources : labels.closestSources;
+    // A page that has replaced the label keeps its own words.
+    const refusal = (labels.notFound === defaultLabels.notFound && end?.refusal) || labels.notFound;
     const actions = thumbs(this.context, question, cited[0]);
     if (statements.length > 0) actions.prepend(this.copyButton());
     fill(
       this.footer,
-      end?.outcome === "ANSWER_OUTCOME_NOT_FOUND" && element("p", { className: "prose" }, labels.notFound),
+      end?.outcome === "ANSWER_OUTCOME_NOT_FOUND" && element("p", { className: "prose", dir: "auto" }, refusal),
       end ? end.cutShort && note(labels.cutShort) : note(labels.stopped),
-      end?.partial && note(end.message),
+      end?.partial && note(end.message?.slice(end.refusal?.length)),
       rows.length > 0 && element("p", { className: "label" }, title),
       rows.length > 0 && element("ol", { className: "sources", ariaLabel: title }, ...rows),
       end && end.outcome !== "ANSWER_OUTCOME_COURTESY" && actions,

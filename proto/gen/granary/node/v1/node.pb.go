@@ -8059,6 +8059,7 @@ type Assistant struct {
 	state         protoimpl.MessageState   `protogen:"open.v1"`
 	Shown         *v1.GetAssistantResponse `protobuf:"bytes,1,opt,name=shown,proto3" json:"shown,omitempty"`
 	Instructions  string                   `protobuf:"bytes,2,opt,name=instructions,proto3" json:"instructions,omitempty"`
+	Refusal       string                   `protobuf:"bytes,3,opt,name=refusal,proto3" json:"refusal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8103,6 +8104,13 @@ func (x *Assistant) GetShown() *v1.GetAssistantResponse {
 func (x *Assistant) GetInstructions() string {
 	if x != nil {
 		return x.Instructions
+	}
+	return ""
+}
+
+func (x *Assistant) GetRefusal() string {
+	if x != nil {
+		return x.Refusal
 	}
 	return ""
 }
@@ -13487,10 +13495,11 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\x03mac\x18\x03 \x01(\fR\x03mac\"_\n" +
 	"\x0fCreatePublicKey\x12<\n" +
 	"\arequest\x18\x01 \x01(\v2\".granary.v1.CreatePublicKeyRequestR\arequest\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id\"g\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\"\x81\x01\n" +
 	"\tAssistant\x126\n" +
 	"\x05shown\x18\x01 \x01(\v2 .granary.v1.GetAssistantResponseR\x05shown\x12\"\n" +
-	"\finstructions\x18\x02 \x01(\tR\finstructions\";\n" +
+	"\finstructions\x18\x02 \x01(\tR\finstructions\x12\x18\n" +
+	"\arefusal\x18\x03 \x01(\tR\arefusal\";\n" +
 	"\fReportKeyUse\x12+\n" +
 	"\x04uses\x18\x01 \x03(\v2\x17.granary.node.v1.KeyUseR\x04uses\"g\n" +
 	"\x06KeyUse\x12\x15\n" +

@@ -30,7 +30,7 @@ interface Props {
 export function ChatTurn({ kb, turn, onRetry, editing }: Props): ReactNode {
   const { question, hits, statements, streaming, end } = turn;
   const cited = citedHits(statements).flatMap((hit) => hits[hit - 1] ?? []);
-  const sources = cited.length === 0 && end ? hits.slice(0, fallbackHitCount) : cited;
+  const sources = end?.outcome === AnswerOutcome.UNCITED ? hits.slice(0, fallbackHitCount) : cited;
   const timeOf = (hit: Hit): TimeRange | undefined => citedTime(statements, hits.indexOf(hit) + 1);
   return (
     <Stack component="article" aria-label={question} gap="sm">
@@ -76,9 +76,9 @@ export function ChatTurn({ kb, turn, onRetry, editing }: Props): ReactNode {
   );
 }
 
-function progressOf({ queuePosition, hits, reopened }: Turn): string {
+function progressOf({ queuePosition, hits, reopened, hasSearched }: Turn): string {
   if (queuePosition) return `Waiting for other answers. Your place in the queue: ${queuePosition}`;
-  return hits.length || reopened ? "Writing the answer" : "Searching";
+  return hasSearched || hits.length || reopened ? "Writing the answer" : "Searching";
 }
 
 function Steps({ turn: { steps, statements } }: { turn: Turn }): ReactNode {

@@ -25,6 +25,8 @@ export interface Turn {
   /** The turn that this one failed to replace. */
   replaces?: number;
   hits: Hit[];
+  /** The LLM is reading. The hits may arrive only with its first statement. */
+  hasSearched?: boolean;
   /** The knowledge bases of a question from the home page. */
   searched?: SearchedKnowledgeBase[];
   statements: AnswerStatement[];
@@ -107,8 +109,8 @@ export class RunningTurn {
     const { conversationId = "", background = false } = request;
     this.awaitsId = background;
 
-    const messages = api(AskService).ask(request, { signal: this.connection.signal });
-    for await (const { item, queuePosition, turnId } of messages) {
+    const messages = api(AskService).ask({ ...request, progress: true }, { signal: this.connection.signal });
+    for await (const { item, queries, queuePosition, turnId } of messages) {
       if (this.awaitsId) {
         this.awaitsId = false;
         if (turnId) this.update({ saved: { conversationId, turnId } });
@@ -117,6 +119,7 @@ export class RunningTurn {
       }
 
       this.update({ queuePosition });
+      if (queries.length > 0) this.update({ hasSearched: true });
       if (item.case === "step") this.update({ steps: [...this.turn.steps, item.value] });
       if (item.case === "found") this.update({ hits: item.value.hits, searched: item.value.knowledgeBases });
       if (item.case === "statement") this.update({ statements: [...this.turn.statements, item.value] });

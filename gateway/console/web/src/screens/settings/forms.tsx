@@ -108,6 +108,10 @@ const modes = [
 ];
 const switches = [unset, { value: "true", label: "On" }, { value: "false", label: "Off" }];
 
+function switchIn(form: FormData, name: string): boolean | undefined {
+  return { true: true, false: false }[fieldValue(form, name)];
+}
+
 export function Retrieval({ base }: { base: KnowledgeBase }): ReactNode {
   const [own, effective] = [base.config?.retrieval, base.effectiveConfig?.config?.retrieval];
   const path = (name: string): string => `config.retrieval.${name}`;
@@ -115,7 +119,7 @@ export function Retrieval({ base }: { base: KnowledgeBase }): ReactNode {
     mode: numberIn(form, path("mode")),
     topN: numberIn(form, path("top_n")),
     minScore: numberIn(form, path("min_score")),
-    typoTolerance: { true: true, false: false }[fieldValue(form, path("typo_tolerance"))],
+    typoTolerance: switchIn(form, path("typo_tolerance")),
     synonyms: fieldValue(form, path("synonyms")) || undefined,
   });
   return (
@@ -154,15 +158,22 @@ export function Assistant({ base }: { base: KnowledgeBase }): ReactNode {
   const [own, effective] = [base.config?.assistant, base.effectiveConfig?.config?.assistant];
   const path = (name: string): string => `config.assistant.${name}`;
   const research = "config.retrieval.research";
+  const expandContext = "config.retrieval.expand_context";
+  const secondSearch = "config.retrieval.second_search";
   const configIn = (form: FormData) => ({
     assistant: {
       instructions: fieldValue(form, path("instructions")) || undefined,
       greeting: fieldValue(form, path("greeting")) || undefined,
       starterQuestions: fieldValue(form, path("starter_questions")) || undefined,
+      refusal: fieldValue(form, path("refusal")) || undefined,
     },
-    retrieval: { research: { true: true, false: false }[fieldValue(form, research)] },
+    retrieval: {
+      research: switchIn(form, research),
+      expandContext: switchIn(form, expandContext),
+      secondSearch: switchIn(form, secondSearch),
+    },
   });
-  const text = (name: "instructions" | "greeting" | "starterQuestions") => ({
+  const text = (name: "instructions" | "greeting" | "starterQuestions" | "refusal") => ({
     defaultValue: own?.[name],
     placeholder: own?.[name] ? "" : effective?.[name],
   });
@@ -187,6 +198,27 @@ export function Assistant({ base }: { base: KnowledgeBase }): ReactNode {
         description="One per line"
         rows={3}
         {...text("starterQuestions")}
+      />
+      <Textarea
+        name={path("refusal")}
+        label="Reply if there is no answer"
+        description="By default the assistant says so in the user’s language"
+        rows={2}
+        {...text("refusal")}
+      />
+      <NativeSelect
+        name={expandContext}
+        label="Expand the context"
+        description="The LLM also reads the text around the best hits. Off uses fewer tokens"
+        data={switches}
+        defaultValue={String(base.config?.retrieval?.expandContext ?? "")}
+      />
+      <NativeSelect
+        name={secondSearch}
+        label="Try other words before refusing"
+        description="Costs up to two more LLM calls, only if the first search has no answer"
+        data={switches}
+        defaultValue={String(base.config?.retrieval?.secondSearch ?? "")}
       />
       <NativeSelect
         name={research}

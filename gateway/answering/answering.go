@@ -1,0 +1,109 @@
+// Package answering takes a question to its answer in stages: plan, retrieve, assemble, generate and check.
+//
+// Authority: it decides what the LLM reads. It reads as the caller of Ask, and stores nothing.
+//
+// Invariants:
+//   - Every passage could have been found by the question's own search: the request's knowledge bases, filter, user
+//     and revision apply to each.
+//   - The caller gets the passages once, before the first statement, and they are those that the citations number.
+//   - A question that is answered at once costs no call for a second search.
+package answering
+
+import (
+	"context"
+	"time"
+
+	"granary.dev/granary/gateway/evidence"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// Backend reads as the caller.
+type Backend interface {
+	evidence.API
+
+	// SearchQuestion returns the hits of the question itself, with their neighbours. Among several knowledge bases, it uses
+	// the settings of the first that can answer, which it lists first.
+	SearchQuestion(ctx context.Context, req *v1.SearchRequest) (*v1.SearchResponse, error)
+	// SearchDerived does the same for a further query, with the settings of the first knowledge base.
+	SearchDerived(ctx context.Context, req *v1.SearchRequest) (*v1.SearchResponse, error)
+
+	// AdmitStep charges a step of research to the caller's rate limit.
+	AdmitStep(ctx context.Context) error
+	// Reauthenticate fails if the caller's credential has ended since the question arrived.
+	Reauthenticate(ctx context.Context) error
+}
+
+// Listener receives an answer as it is written. An error ends the answer.
+type Listener interface {
+	Step(step *v1.ResearchStep) error
+	// Assembled precedes each attempt of the LLM. A second search replaces the context of the first.
+	Assembled(ctx context.Context, c *Context) error
+	// Found is called once, with the context that the statements cite.
+	Found(c *Context) error
+	Statement(s *v1.AnswerStatement) error
+}
+
+// Job is one admitted question. [Job.Run] changes none of its fields but Used.
+type Job struct {
+	Request    *v1.AskRequest // whose history has all earlier turns
+	Cited      []Citation     // by the last of those turns, if that is known
+	Assistants Assistants
+
+	Backend  Backend
+	LLM      LLM
+	Listener Listener
+	Used     *TokenUsage
+}
+
+// Result is how an answer ended.
+type Result struct {
+	End         *v1.AnswerEnd
+	FirstSearch *v1.SearchResponse // the only one that analytics have counted
+}
+
+// Run answers the question.
+func (j *Job) Run(ctx context.Context) (Result, error) {
+	// The question is searched first, so that a request that may not search, or has a bad filter, costs no call of the LLM.
+	first, err := j.searchQuestion(ctx)
+	if err != nil {
+		return Result{}, err
+	}
+
+	plan := j.LLM.Plan(ctx, j.question(""))
+
+	ranked, err := j.retrieve(ctx, first, plan.Queries)
+	if err != nil {
+		return Result{}, err
+	}
+
+	assembled, err := j.assemble(ctx, plan, ranked)
+	if err != nil {
+		return Result{}, err
+	}
+
+	began := time.Now()
+	written, err := j.generate(ctx, assembled, assembled.allowsSecondSearch())
+	if err == nil && written.isWithheld {
+		written, err = j.searchAgain(ctx, plan, first, written)
+	}
+	if err != nil {
+		return Result{}, err
+	}
+
+	end := j.check(plan, written)
+	j.LLM.RecordOutcome(end.GetOutcome(), time.Since(began))
+	return Result{End: end, FirstSearch: first}, nil
+}
+
+func (j *Job) question(instructions string) Question {
+	now, _ := evidence.Now(j.Request) // Ask has rejected an invalid zone
+	return Question{
+		Text:         j.Request.GetQuestion(),
+		History:      j.Request.GetHistory(),
+		Instructions: instructions,
+		Style:        j.Request.GetStyle(),
+		MaxTokens:    int(j.Request.GetMaxTokens()),
+		Now:          now,
+		Used:         j.Used,
+	}
+}

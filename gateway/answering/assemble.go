@@ -1,0 +1,104 @@
+package answering
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"granary.dev/granary/gateway/evidence"
+	"granary.dev/granary/gateway/passages"
+	"granary.dev/granary/internal/domain/apierror"
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// Context is what the LLM reads to write an answer.
+type Context struct {
+	*evidence.Evidence
+	Queries []string // that were searched for, starting with the question
+
+	search *v1.SearchResponse // see [ranking.search]
+	steps  int                // of research
+}
+
+// Found returns the context as the API shows it: as the hits of a search.
+func (c *Context) Found() *v1.SearchResponse {
+	found := proto.CloneOf(c.search)
+	found.Hits = c.Hits
+	return found
+}
+
+// assemble decides what the LLM reads. All passages share the budget of one prompt, in this order: what the question
+// asks for by name, date or calculation, the hits with what the previous answer cited, and the text around the hits.
+// Only a whole document may take several prompts.
+func (j *Job) assemble(ctx context.Context, plan Plan, ranked ranking) (*Context, error) {
+	c := &Context{
+		Evidence: evidence.New(j.Backend, j.Request, ranked.search),
+		Queries:  ranked.queries,
+		search:   ranked.search,
+	}
+	budget := j.LLM.Budget()
+	question := cmp.Or(plan.Standalone, j.Request.GetQuestion())
+
+	if c.mayExpand() {
+		j.recall(ctx, c, budget.Prompt)
+	}
+	c.Complete(ctx, question, plan.Intent, budget)
+
+	if !j.usesResearch(c) {
+		c.Calculate(ctx, question, plan.Intent, budget, j.LLM.SQLWriter(ctx, j.questionFor(c), c.Evidence))
+	} else if err := j.research(ctx, c); err != nil {
+		return nil, err
+	}
+
+	if c.mayExpand() && c.Required == 0 {
+		j.expand(c, ranked.withNeighbours)
+	}
+	return c, nil
+}
+
+// mayExpand reports whether the context may have more passages than the search has hits. Whoever limits the hits also
+// limits the prompt, unless they ask for both.
+func (c *Context) mayExpand() bool {
+	isSet := func(path string) bool {
+		return c.search.GetApplied().GetSources()[path] != v1.ConfigLayer_CONFIG_LAYER_BUILT_IN
+	}
+
+	settings := settingsOf(c.search)
+	isLimited := isSet("retrieval.top_n") || settings.GetMaxPerDocument() > 0
+	return settings.GetExpandContext() && (isSet("retrieval.expand_context") || !isLimited)
+}
+
+// expand fills what is left of the prompt with the text around the hits.
+func (j *Job) expand(c *Context, hits []*v1.Hit) {
+	isChosen := func(h *v1.Hit) bool { return passages.Contains(c.Hits, h) }
+	kept := slices.DeleteFunc(slices.Clone(hits), func(h *v1.Hit) bool { return !isChosen(h) }) // by research
+
+	chosen := len(c.Hits)
+	c.Hits = slices.Concat(c.Hits, slices.DeleteFunc(passages.Expand(kept), isChosen))
+	if len(c.Hits) > chosen {
+		c.Hits = c.Hits[:max(chosen, j.LLM.Fit(j.questionFor(c), c.Evidence))]
+	}
+	c.Optional = len(c.Hits) - chosen
+}
+
+func (j *Job) usesResearch(c *Context) bool {
+	isDefault := j.Request.Research == nil && settingsOf(c.search).GetResearch()
+	return !c.Summary && (j.Request.GetResearch() || isDefault)
+}
+
+// research lets the LLM choose the passages with tools.
+func (j *Job) research(ctx context.Context, c *Context) error {
+	r, err := c.Research(j.Backend.AdmitStep, j.Listener.Step)
+	if err != nil {
+		return err
+	}
+
+	if err = j.LLM.Research(ctx, j.questionFor(c), r); apierror.Is(err, apierror.ReasonCallLimit) {
+		c.Gaps = append(c.Gaps, "Research stopped at the rate limit of API calls, so the answer may be incomplete.")
+		err = nil
+	}
+	c.steps = r.Steps
+	return cmp.Or(err, j.Backend.Reauthenticate(ctx))
+}
