@@ -11,6 +11,7 @@ import (
 var (
 	// delimiterRow matches a line that may make a table of the lines around it.
 	delimiterRow = regexp.MustCompile(`^[\s>|:]*-[\s|:-]*$`)
+	spacedMark   = regexp.MustCompile(`[\[(] [^\[\]()\n]{1,30}[\])]`)
 	pipe         = regexp.MustCompile(`\\*\|`)
 )
 
@@ -30,9 +31,19 @@ func (c *checker) codeBlockAt(text string) *mdscan.Block {
 
 // codeBlock writes code as it is. Nothing in it is a link, so its URLs need no check.
 func (r *markdownRewriter) codeBlock(block *mdscan.Block) {
-	block.Code = unescape(block.Code)
+	block.Code = r.restoreCode(block.Code)
 	r.putChecked(block.Markdown(r.sent + r.text()))
 	r.table = tableState{}
+}
+
+// restoreCode undoes the escapes of the prompt, also where the model has copied only their visible part.
+func (c *checker) restoreCode(code string) string {
+	return spacedMark.ReplaceAllStringFunc(unescape(code), func(mark string) string {
+		if c.quotes(mark[:1]+tokenEscape+mark[1:]) && !c.quotes(mark) {
+			return mark[:1] + mark[2:]
+		}
+		return mark
+	})
 }
 
 // tableState tells where a pipe in a code span needs an escape. In a table it would end the cell, and the rest of the
@@ -42,8 +53,14 @@ type tableState struct {
 	hasRawPipe bool // since then, a code span has kept its pipe, so no table may begin
 }
 
+// mayCloseLink reports whether a code span could complete a link or its definition, which some parsers look for first.
+func (r *markdownRewriter) mayCloseLink(span string) bool {
+	return (r.inLabel || r.brackets > 0) && (strings.Contains(span, "](") || strings.Contains(span, "]:"))
+}
+
 // codeSpan writes a code span with its backticks.
 func (r *markdownRewriter) codeSpan(span string) {
+	span = r.restoreCode(span)
 	if r.table.isOpen {
 		span = pipe.ReplaceAllStringFunc(span, func(p string) string {
 			if backslashes := len(p) - 1; backslashes%2 == 0 {
@@ -57,12 +74,12 @@ func (r *markdownRewriter) codeSpan(span string) {
 	r.putChecked(span)
 }
 
-// followTables updates the state of tables after a line, whose output starts at from.
-func (r *markdownRewriter) followTables(from int, startsLine bool) {
+// endLine follows paragraphs and tables after a line, whose output starts at from.
+func (r *markdownRewriter) endLine(from int, startsLine bool) {
 	r.checkURLs()
 	written := string(r.out[from:])
 	if startsLine && strings.Trim(written, " \t") == "" {
-		r.table = tableState{}
+		r.table, r.brackets = tableState{}, 0
 		return
 	}
 

@@ -66,6 +66,15 @@ func TestL3_SpecialTokensAreEscapedForTheModelAndRestoredInCode(t *testing.T) {
 	}
 }
 
+func TestL3_CodeWithoutFencesGetsItsMarksBack(t *testing.T) {
+	const code = "return [2] or [ 3]"
+	for _, copied := range []string{sanitize(code), strings.ReplaceAll(sanitize(code), tokenEscape, "")} {
+		if got, _ := streamed(t, code, "`"+copied+"`:\n```\n"+copied); got != "`"+code+"`:\n```\n"+code+"\n```\n" {
+			t.Errorf("%q became %q", copied, got)
+		}
+	}
+}
+
 func TestL3_ACopiedMarkCitesNothing(t *testing.T) {
 	for _, passage := range []string{
 		"It is free [2]", "It is free.[2]", "It is free[2]", "It is free [[2]]", "It is = [2]", "It is free [1, 2]",
@@ -91,6 +100,7 @@ func TestL3_OrdinaryMarkdownStaysAsWritten(t *testing.T) {
 		"Write [1]:\n````md\n```sh\nls <a>\n```\n~~~\n````\n",
 		"Write [1]:\n```\n" + strings.Repeat(strings.Repeat("<a> ", 50)+"\n", 85) + "```\n",
 		"Use `echo Done. Next <b>` or `` a`b `` [1].",
+		"In [a], write `f() -> list[int]:` or `[b](c)` [1].",
 		`R&D keeps [a-z][0-9] in C:\Users [1].`,
 		"- Sizes [1]:\n\n  | a | b |\n  |---|---|\n  | `x \\| y` | 2 |\n",
 	} {

@@ -33,6 +33,7 @@ type checker struct {
 
 	read, sent  string // the end of the model's output so far, and of the answer
 	mayHaveMath bool   // a client may read a backslash as LaTeX
+	brackets    int    // that are open in the current paragraph
 	table       tableState
 	outline     outline
 }
@@ -56,7 +57,7 @@ func newChecker(passages []Passage) *checker {
 func (c *checker) statement(written string) Statement {
 	written = unprintable.ReplaceAllString(lineEnds.Replace(written), "")
 	c.mayHaveMath = c.mayHaveMath || mathStart.MatchString(unescape(written))
-	table := c.table
+	table, brackets := c.table, c.brackets
 
 	r := markdownRewriter{checker: c}
 	if last := r.lastByte(); last > ' ' && last < utf8.RuneSelf { // a citation separated the two statements
@@ -84,7 +85,7 @@ func (c *checker) statement(written string) Statement {
 
 	text := r.text()
 	if strings.TrimSpace(text) == "" { // no client gets it
-		c.table = table
+		c.table, c.brackets = table, brackets
 		return Statement{}
 	}
 	c.sent = mdscan.Context(c.sent) + text
@@ -112,7 +113,7 @@ func (r *markdownRewriter) prose(written string) []int {
 
 	r.cited = nil
 	r.line(line)
-	r.followTables(min(from, len(r.out)), startsLine && endsLine)
+	r.endLine(min(from, len(r.out)), startsLine && endsLine)
 
 	if isRow && len(r.cited) > 0 {
 		r.rows = append(r.rows, citedRow{
@@ -180,6 +181,12 @@ func (r *markdownRewriter) put(s string) {
 			r.out = append(r.out, ' ')
 		}
 	}
+
+	if s == "[" {
+		r.brackets++
+	} else if s == "]" && r.lastByte() != '\\' {
+		r.brackets = max(0, r.brackets-1)
+	}
 	r.out = append(r.out, s...)
 }
 
@@ -194,6 +201,8 @@ func (r *markdownRewriter) line(s string) {
 		in, found := inlines[at]
 		switch {
 		case !found, strings.Contains(s[at:in.End], "\n"): // only a formula continues on the next line
+			at += r.next(s[at:])
+		case in.Kind == mdscan.CodeSpan && r.mayCloseLink(s[at:in.End]):
 			at += r.next(s[at:])
 		case in.Kind == mdscan.CodeSpan:
 			r.codeSpan(s[at:in.End])

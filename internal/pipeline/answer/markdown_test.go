@@ -345,6 +345,7 @@ var pieces = []string{
 	"<" + knownAddress + ">",
 	"](" + knownAddress + ")",
 	"[](x)",
+	"``a](https://evil.example)``",
 	"\r",
 	tokenEscape,
 }
@@ -375,6 +376,8 @@ func checkShown(t *testing.T, written string) {
 
 // For any model output, the rendered Markdown has no HTML, no image and no link that is not in a passage.
 func TestL3_ModelOutputCannotInjectMarkup(t *testing.T) {
+	checkShown(t, "[`a]: https://evil.example/`\n\n[b][`a] c`")
+
 	r := rand.New(rand.NewPCG(1, 2))
 	for range testsize.Of(20_000, 600) {
 		if checkShown(t, scrambled(r)+[]string{"", "$$" + scrambled(r) + "$$" + scrambled(r)}[r.IntN(2)]); t.Failed() {

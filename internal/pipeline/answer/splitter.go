@@ -36,20 +36,22 @@ var (
 // tables and code blocks. A formula is never split. A lead-in, such as a heading or a line ending in a colon, stays with
 // what follows. The result does not depend on how the stream is fragmented.
 type statementSplitter struct {
-	before string // the end of the statements so far
-	rest   string
-	inCode bool // rest ends within a fenced block
+	before  string // the end of the statements so far
+	rest    string
+	nextCut int // the length of rest from which it is cut again
 }
 
 // add appends a fragment and returns the statements that are now complete.
 func (c *statementSplitter) add(piece string) []string {
 	c.rest += piece
-	if c.inCode && len(c.rest) <= maxCodeBytes && (!strings.Contains(piece, "\n") || mdscan.EndsInCode(c.rest)) {
+	if len(c.rest) < c.nextCut {
 		return nil
 	}
-
 	statements := c.cut(false)
-	c.inCode = mdscan.EndsInCode(c.rest[:strings.LastIndexByte(c.rest, '\n')+1])
+
+	// Each cut reads all that is pending, so a long statement is not cut for every fragment.
+	const longBytes, growthShare = 1 << 10, 16
+	c.nextCut = len(c.rest) + max(0, len(c.rest)-longBytes)/growthShare
 	return statements
 }
 
@@ -86,7 +88,7 @@ func (c *statementSplitter) cut(last bool) (out []string) {
 func (c *statementSplitter) take(n int) string {
 	statement := c.rest[:n]
 	c.before = mdscan.Context(c.before) + statement
-	c.rest = c.rest[n:]
+	c.rest, c.nextCut = c.rest[n:], 0
 	return statement
 }
 

@@ -43,6 +43,13 @@ func (p *packer) addCode(b pipeline.Block) {
 			s.blank = true
 			continue
 		}
+
+		// A line keeps its trailing blanks and the empty lines below it, so a cut takes only one line end out of the code.
+		if s.prev != "" {
+			previous := &p.units[len(p.units)-1]
+			previous.end += strings.LastIndexByte(text[previous.end:line.start], '\n')
+		}
+
 		depth := s.next(text[line.start:line.end])
 		if size := cost(text[line.start:line.end]); size <= p.maxPlain {
 			p.addUnit(b, line, size, false).depth = depth

@@ -168,6 +168,18 @@ func TestC4_IndentedCodeBlocksKeepTheIndentationOfTheirFirstLine(t *testing.T) {
 	}
 }
 
+func TestL3_TheChunksOfLongCodeAreItsLines(t *testing.T) {
+	text := strings.Repeat("  def f(a):\n\treturn a + 1 \n\n\n", 100) + "f(1)"
+
+	var parts []string
+	for _, c := range split(t, build(code(text)), chunk.DefaultOptions()) {
+		parts = append(parts, c.Text)
+	}
+	if len(parts) < 3 || strings.Join(parts, "\n") != text {
+		t.Errorf("%q", parts)
+	}
+}
+
 func BenchmarkSplitTablesAndCode(b *testing.B) {
 	doc := headed(
 		[]string{"Code", "Holder", "Share"},

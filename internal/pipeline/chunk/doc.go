@@ -4,7 +4,7 @@
 // It follows the document's structure: a heading opens a chunk, paragraphs are
 // joined up to the target size and cut between sentences, tables and code stay
 // whole when they fit and are cut between rows or statements when they do not;
-// later parts of a table repeat its header, and code keeps its indentation. Inside
+// later parts of a table repeat its header, and code keeps its white space. Inside
 // a section a chunk begins with the last sentence of the one before it, so that
 // an answer that straddles a cut is still found. A figure shares its chunk with
 // the text next to it, and with no other figure.

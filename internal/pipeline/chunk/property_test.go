@@ -37,7 +37,7 @@ func check(fail func(string, ...any), doc *pipeline.Parsed, opt chunk.Options) {
 			fail("chunk %d does not advance", i)
 		case c.Start > covered && blank(doc.Text[covered:c.Start]) != "":
 			fail("text lost before chunk %d: %q", i, doc.Text[covered:c.Start])
-		case strings.TrimSpace(c.Text) != strings.TrimLeft(c.Text, " \t"):
+		case strings.TrimSpace(c.Text) != strings.TrimLeft(c.Text, " \t") && !insideCode(doc, c.End):
 			fail("chunk %d has white space around it", i)
 		case strings.TrimLeft(c.Text,
 			" \t") != c.Text && c.Kind != pipeline.BlockCode && c.Kind != pipeline.BlockParagraph &&
@@ -175,4 +175,13 @@ func BenchmarkSplit(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
+}
+
+func insideCode(doc *pipeline.Parsed, at int) bool {
+	for _, b := range doc.Blocks {
+		if b.Kind == pipeline.BlockCode && b.Start < at && at < b.End {
+			return true
+		}
+	}
+	return false
 }

@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"strings"
 
+	"granary.dev/granary/internal/mdscan"
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
@@ -12,8 +13,10 @@ const (
 	embeddedMark = "\x00"
 	// minEmbedded is the shortest Base64 payload that is removed. Shorter ones are examples.
 	minEmbedded = 64
-	codeSpan    = "`[^`\n]*`"
-	jsxAttrs    = `(?:\s(?:[^<>"'{}]|"[^"]*"|'[^']*'|\{(?:[^{}]|\{(?:[^{}]|\{[^{}]*\})*\})*\})*)?`
+	// maxCodeWithData is the size of the largest fenced block that keeps its payloads, so that it can be copied.
+	maxCodeWithData = 4 << 10
+	codeSpan        = "`[^`\n]*`"
+	jsxAttrs        = `(?:\s(?:[^<>"'{}]|"[^"]*"|'[^']*'|\{(?:[^{}]|\{(?:[^{}]|\{[^{}]*\})*\})*\})*)?`
 )
 
 var (
@@ -30,6 +33,23 @@ var (
 
 // withoutEmbeddedData removes Base64 data URLs. An embedded image is replaced by its alt text.
 func withoutEmbeddedData(src string) string {
+	if !strings.Contains(src, ";base64,") {
+		return src
+	}
+
+	var out strings.Builder
+	start, end := 0, 0
+	for part, block := range mdscan.Parts(src) {
+		if block != nil && len(part) <= maxCodeWithData && strings.Contains(part, ";base64,") {
+			out.WriteString(removeDataURLs(src[start:end]) + part)
+			start = end + len(part)
+		}
+		end += len(part)
+	}
+	return out.String() + removeDataURLs(src[start:])
+}
+
+func removeDataURLs(src string) string {
 	const marker, alphabet = ";base64,", "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/="
 	var out strings.Builder
 	kept := 0
