@@ -224,15 +224,12 @@ provide_whisper() {
 provide_ollama() {
 	[ -z "${GRANARY_TEST_OLLAMA:-}" ] || return 0
 
-	local dir=$PWD/build/ollama model=HuggingFaceTB/SmolLM2-135M-Instruct file
+	local dir=$PWD/build/ollama model=HuggingFaceTB/SmolLM2-135M-Instruct
 	if [ ! -e "$dir/installed" ]; then
 		has micromamba || return
 		echo "setup: installing Ollama from conda-forge into build/, with $model from Hugging Face"
 		micromamba create -y -q -p "$dir" -c conda-forge 'ollama=0.24.0=cpu*' >/dev/null || return
-		for file in config.json tokenizer.json tokenizer_config.json model.safetensors; do
-			curl -fsSL --create-dirs -o "$dir/model/$file" \
-				"${HF_ENDPOINT:-https://huggingface.co}/$model/resolve/main/$file" || return
-		done
+		python3 deploy/ollama-model.py "$model" "$dir/model" || return
 		touch "$dir/installed"
 	fi
 	export GRANARY_TEST_OLLAMA=$dir

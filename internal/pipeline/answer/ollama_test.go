@@ -156,8 +156,10 @@ func startOllama(t *testing.T) (url, log string) {
 		t.Fatal(err)
 	}
 
-	// One thread is faster than several that wait for each other on a busy machine.
-	modelfile := "FROM " + filepath.Join(installed, "model") + "\nPARAMETER num_thread 1\n"
+	// One thread is faster than several that wait for each other on a busy machine. With its one layer, the model
+	// repeats the last token of the prompt, so that must be a word.
+	modelfile := "FROM " + filepath.Join(installed, "model") + "\nPARAMETER num_thread 1\n" +
+		`TEMPLATE "{{ .System }} {{ .Prompt }} Answer"`
 	if err := os.WriteFile(filepath.Join(home, "Modelfile"), []byte(modelfile), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -171,16 +173,23 @@ func TestL3_RealOllamaNeverTruncatesAPrompt(t *testing.T) {
 	url, log := startOllama(t)
 	w := ollamaWriter(t, url, func(c *Config) {
 		c.MaxPrompt, c.MaxTokens = 11<<10, 8
+		c.Temperature = new(0.0)
 		c.Timeout, c.IdleTimeout = time.Hour, time.Hour
 	})
 
-	// The prompt exceeds the model's largest window, and half of it still exceeds Ollama's default one.
-	q := fullQuestion(numberText)
-	q.Usage = &Usage{}
-	got, end, err := write(t.Context(), w, q)
-	t.Logf("%q, %+v, %+v", got, end, q.Usage)
-	if err != nil || !end.Fallback.Partial || q.Usage.Estimated || q.Usage.Input <= defaultWindow {
-		t.Errorf("want a shortened prompt above the default window; error: %v", err)
+	// The numbers exceed the model's largest window, and half of them still exceed Ollama's default one.
+	for _, text := range []string{numberText, chineseText} {
+		q := fullQuestion(text)
+		q.Usage = &Usage{}
+		got, end, err := write(t.Context(), w, q)
+		t.Logf("%q, %+v, %+v", got, end, q.Usage)
+
+		if err != nil || q.Usage.Estimated || q.Usage.Input <= defaultWindow {
+			t.Errorf("%q: want a prompt above the default window; error: %v", text, err)
+		}
+		if text == numberText && !end.Fallback.Partial {
+			t.Error("the answer does not say that its prompt was shortened")
+		}
 	}
 
 	if window := w.ollama.loadedWindow(t.Context()); window <= defaultWindow {

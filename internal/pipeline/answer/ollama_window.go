@@ -61,7 +61,7 @@ func (o *ollama) loadedWindow(ctx context.Context) int {
 	return 0
 }
 
-// countTokens estimates the tokens of a request for a local model, rather too high than too low.
+// countTokens estimates the tokens of a request for a local model. Ollama has no API that counts them.
 func (r request) countTokens() int {
 	tools, _ := json.Marshal(r.Tools) // sending reports the error
 	tokens, _ := r.imageSizes()
