@@ -2,7 +2,7 @@
 // that callers can change the text around them.
 //
 // goldmark parses inline syntax, indented code and the nesting of lists. Fences are read more leniently than CommonMark
-// does, because a fragment lacks the list that explains its indentation, and LLMs often indent a fence but not its code.
+// does, because a fragment lacks the list that explains its indentation, and LLMs often indent only the fence.
 package mdscan
 
 import (

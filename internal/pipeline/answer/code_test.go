@@ -35,7 +35,11 @@ const ordinaryCode = "\tif m[1][2] < len(argv[1]) && ok { \n\n  xs = [1]; ys := 
 	"cat <<EOF >a.html\n<p>&amp; List<String> <API_KEY> f <| x</p>\nGET https://api.example/{id}?a=1&copy=2  "
 
 func TestL3_CodeReachesTheModelAsWritten(t *testing.T) {
-	for _, code := range []string{ordinaryCode, "```r\n[1] 3\nreturn [2] \"\u200b\ue0a0\"\n```", "Use `see [2]` here."} {
+	for _, code := range []string{
+		ordinaryCode,
+		"```r\n[1] 3\nreturn [2] \"\u200b\ue0a0\"\n```",
+		"Use `see [2]` here.",
+	} {
 		q := Question{
 			Text:     "Why?\n" + code + "\nThanks.",
 			Passages: []Passage{{Text: code}},
@@ -72,6 +76,13 @@ func TestL3_CodeWithoutFencesGetsItsMarksBack(t *testing.T) {
 		if got, _ := streamed(t, code, "`"+copied+"`:\n```\n"+copied); got != "`"+code+"`:\n```\n"+code+"\n```\n" {
 			t.Errorf("%q became %q", copied, got)
 		}
+	}
+}
+
+func TestL6_CodeInAResearchersNoteIsNotRenumbered(t *testing.T) {
+	r := research{mark: "MARK", Findings: Findings{Passages: []int{1}}}
+	if got := r.renumber("Use `argv[2]` [2]. <[9]s>"); got != "Use `argv[2]` [1]. <"+tokenEscape+"s>" {
+		t.Errorf("got %q", got)
 	}
 }
 

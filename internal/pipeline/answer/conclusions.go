@@ -8,6 +8,7 @@ import (
 	"unicode"
 
 	"granary.dev/granary/internal/clip"
+	"granary.dev/granary/internal/mdscan"
 )
 
 // doneWord matches the word that ends a research, with the emphasis and punctuation that touch it.
@@ -45,6 +46,14 @@ func (r *research) conclusions() string {
 
 // renumber sanitizes a note, because it may repeat a passage, and has its citations count the chosen passages.
 func (r *research) renumber(note string) string {
+	// The researcher knows its own delimiter, and the writer gets another.
+	note = strings.ReplaceAll(note, r.mark, "")
+
+	code := func(code string) string { return sanitize(unescape(code)) }
+	return escapeTokens(mdscan.Map(note, r.renumberProse, code)) // removing a citation may have joined a token
+}
+
+func (r *research) renumberProse(note string) string {
 	var out strings.Builder
 
 	end := 0
@@ -58,7 +67,5 @@ func (r *research) renumber(note string) string {
 		end = at[1]
 	}
 	out.WriteString(sanitize(note[end:]))
-
-	// The researcher knows its own delimiter, and the writer gets another.
-	return strings.ReplaceAll(out.String(), r.mark, "")
+	return out.String()
 }

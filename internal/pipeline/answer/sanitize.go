@@ -46,7 +46,10 @@ func sanitize(text string) string {
 		func(prose string) string { return escapeCitations(withoutControls(prose)) },
 		func(code string) string { return strings.Map(dropHiddenInCode, code) },
 	)
+	return escapeTokens(text)
+}
 
+func escapeTokens(text string) string {
 	return specialToken.ReplaceAllStringFunc(text, func(token string) string {
 		return token[:1] + tokenEscape + token[1:]
 	})
@@ -67,7 +70,8 @@ func escapeCitations(prose string) string {
 	for _, at := range citations.FindAllStringIndex(prose, -1) {
 		before, mark := prose[max(0, at[0]-longestOperand):at[0]], prose[at[0]:at[1]]
 		isNumeric := strings.Trim(mark, "[]^0123456789,- ") == ""
-		if isNumeric && (numberList.MatchString(mark) || fromZero.MatchString(mark) || expressionEnd.MatchString(before)) {
+		mayBeCode := numberList.MatchString(mark) || fromZero.MatchString(mark) || expressionEnd.MatchString(before)
+		if isNumeric && mayBeCode {
 			continue
 		}
 

@@ -212,7 +212,8 @@ func firstSentenceEnd(line, written string, complete bool) int {
 	for _, end := range ends[:len(ends)-1] {
 		sentence := line[from:end]
 		inTitle := strings.HasPrefix(sentence, "**") && strings.Count(sentence, "**") == 1
-		if inlines[end] != 0 && !inTitle && !numbering.MatchString(sentence) && !continuesAfter(line[:end], line[end:]) {
+		inMarkup := inlines[end] == 0 || inTitle || numbering.MatchString(sentence)
+		if !inMarkup && !continuesAfter(line[:end], line[end:]) {
 			return end
 		}
 	}

@@ -44,7 +44,7 @@ func (p *packer) addCode(b pipeline.Block) {
 			continue
 		}
 
-		// A line keeps its trailing blanks and the empty lines below it, so a cut takes only one line end out of the code.
+		// A line keeps its trailing blanks and the empty lines below it, so a cut takes out only one line end.
 		if s.prev != "" {
 			previous := &p.units[len(p.units)-1]
 			previous.end += strings.LastIndexByte(text[previous.end:line.start], '\n')
