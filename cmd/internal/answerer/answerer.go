@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"time"
 
 	"granary.dev/granary/cmd/internal/metrics"
@@ -64,21 +65,40 @@ func questionWith(in answering.Question, e *evidence.Evidence) answer.Question {
 	q.Figures = figuresOf(e)
 
 	var previous *v1.Hit
-	for position, at := range passages.ReadingOrder(e.Hits) {
+	order := passages.ReadingOrder(e.Hits)
+	for position, at := range order {
 		hit := e.Hits[at]
+		isCut := position+1 < len(order) && continuesBlock(e.Hits[order[position+1]], hit)
+
+		q.Passages[at].Text = textOf(hit, in.Text, isCut)
 		q.Passages[at].Position = position
 		if passages.Follows(hit, previous) {
-			q.Passages[at].Continuation = passageOf(passages.WithoutOverlap(hit, previous), in.Text).Text
+			q.Passages[at].Continuation = textOf(passages.WithoutOverlap(hit, previous), in.Text, isCut)
 		}
 		previous = hit
 	}
 	return q
 }
 
+// continuesBlock reports whether only one byte lies between two hits, like the line end at a cut in a code block.
+func continuesBlock(h, previous *v1.Hit) bool {
+	return passages.Follows(h, previous) && h.GetStart() == previous.GetEnd()+1
+}
+
+// textOf returns a hit's text and its links. If it is cut within a block, the links go first, or they would stand in
+// the middle of code.
+func textOf(h *v1.Hit, question string, isCut bool) string {
+	text, links := typedmeta.PassageOf(h), chunklinks.List(h, question)
+	if isCut && links != "" {
+		return strings.TrimSpace(links) + "\n\n" + text
+	}
+	return text + links
+}
+
 func passageOf(h *v1.Hit, question string) answer.Passage {
 	p := answer.Passage{
 		Title: tools.Title(h),
-		Text:  typedmeta.PassageOf(h) + chunklinks.List(h, question),
+		Text:  textOf(h, question, false),
 		URL:   h.GetSourceUrl(),
 		Page:  int(h.GetPage()),
 	}

@@ -158,6 +158,11 @@ func TestL3_ALinkOfAPassageStaysALink(t *testing.T) {
 		}
 	}
 
+	const contacts = "[Call](tel:+4930123) or [write](mailto:hr@a.example)"
+	if got, _ := streamed(t, "tel:+4930123\nmailto:hr@a.example", contacts); got != contacts {
+		t.Errorf("got %q", got)
+	}
+
 	got, _ := streamed(t, "https://a.example/{id} [x](javascript:go)", "Open https://a.example/7 [x](javascript:go)")
 	if got != "Open `https://a.example/7` x" {
 		t.Errorf("got %q", got)

@@ -14,7 +14,7 @@ var (
 	origin  = regexp.MustCompile(`^\w+://[^/?#]+`)
 
 	// target matches what a link may lead to. It includes characters at which some parsers end a bare URL.
-	target       = regexp.MustCompile("(?i)(?:(?:https?|ftp)://|mailto:)[^\\s<>\"`]+")
+	target       = regexp.MustCompile("(?i)(?:(?:https?|ftp)://|mailto:|\\btel:)[^\\s<>\"`]+")
 	beginsTarget = regexp.MustCompile(`^(?:` + target.String() + `)`)
 	// targetEscaper encodes the characters that could end a link, or its table cell.
 	targetEscaper = strings.NewReplacer(

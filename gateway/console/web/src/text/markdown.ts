@@ -4,7 +4,7 @@ import { type Child, element, externalLink, webAddress } from "./dom";
 /** The server writes the first two into answers, and documents often have the others. */
 const entities: Record<string, string> = { lt: "<", amp: "&", gt: ">", quot: '"', nbsp: "\u00A0" };
 
-/** Renders Markdown as DOM nodes. HTML stays text, an image becomes its description, and links are for web or mail. */
+/** Renders Markdown as DOM nodes. HTML stays text, an image becomes its description, and no link runs a script. */
 export function renderMarkdown(markdown: string): HTMLElement {
   return element("div", { className: "prose", dir: "auto" }, ...render(Lexer.lex(markdown, { gfm: true })));
 }
@@ -55,8 +55,8 @@ function renderInline(token: MarkedToken): Child | Child[] {
     case "link": {
       const address = token.href.replace(/[\uFDD0-\uFDEF]/g, "");
       // The server does not check a bare mail address, so only one that is written as a link becomes one.
-      const isMailLink = address.startsWith("mailto:") && /^[[<]/.test(token.raw);
-      const href = isMailLink ? address : webAddress(address);
+      const isContact = /^(mailto|tel):/.test(address) && /^[[<]/.test(token.raw);
+      const href = isContact ? address : webAddress(address);
       return href ? externalLink(href, ...render(token.tokens)) : render(token.tokens);
     }
     case "text":
