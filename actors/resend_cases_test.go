@@ -88,6 +88,7 @@ var resendCases = []resendCase{
 		before: []string{createKBText, addDocumentText},
 		write:  `kb.batch_update {updates {document_id: "a" set_metadata {key: "k" value {text: "v"}}}}`,
 	},
+	{before: []string{createKBText}, write: `kb.declare_table {table: "t.csv" no_totals: true}`},
 	{before: []string{createKBText, addDocumentText}, write: reprocessText},
 	{
 		before: []string{createKBText, addDocumentText},

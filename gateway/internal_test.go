@@ -82,7 +82,7 @@ func TestEveryMethodKnowsWhatItDoesToAFullDisk(t *testing.T) {
 		"Rebalance", "Recount", "Relocate", "Resend", "Resume", "RollBack", "Rotate", "SetAccessRule",
 		"SetGroup", "SetLlm", "SetRole", "Test", "Undelete", "Update",
 		"AcceptInvitation", "ChangePassword", "ChangeSecondFactor", "Link", "PrepareSecondFactor", "SignIn",
-		"DecideAuthorization", "IssueAppTokens", "SetIdentityProvider", "Rename",
+		"DecideAuthorization", "Declare", "IssueAppTokens", "SetIdentityProvider", "Rename",
 	}
 	reading := []string{
 		"Ask", "Describe", "Diagnose", "Download", "Estimate", "Explain", "Export", "Get", "List", "Locate",

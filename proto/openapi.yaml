@@ -1425,6 +1425,75 @@ paths:
                 $ref: "#/components/schemas/DownloadDocumentResponse"
         default:
           $ref: "#/components/responses/Error"
+  /granary.v1.DocumentService/DeclareTable:
+    post:
+      tags:
+        - DocumentService
+      operationId: declareTable
+      summary: Declares the header, the types of columns and the total rows of a table, for queries, imports and later versions of its file
+      description: |-
+        Declares the header, the types of columns and the total rows of a table, for queries, imports and
+        later versions of its file.
+
+        Errors: INVALID_ARGUMENT (REQUEST_INVALID) if the file has no such
+        sheet, row or column; FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+
+        Required role: editor.
+      x-granary-role: editor
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/DeclareTableRequest"
+            example:
+              knowledgeBase: handbook
+              declaration:
+                table: sales.csv
+                headerRow: 2
+                columnTypes:
+                  zip: text
+                totals:
+                  - World
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/DeclareTableResponse"
+        default:
+          $ref: "#/components/responses/Error"
+  /granary.v1.DocumentService/ListTableDeclarations:
+    post:
+      tags:
+        - DocumentService
+      operationId: listTableDeclarations
+      summary: Lists what was declared about tables
+      description: |-
+        Lists what was declared about tables.
+
+        Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND).
+
+        Required role: editor.
+      x-granary-role: editor
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ListTableDeclarationsRequest"
+            example:
+              knowledgeBase: handbook
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ListTableDeclarationsResponse"
+        default:
+          $ref: "#/components/responses/Error"
   /granary.v1.EventService/WatchEvents:
     post:
       tags:
@@ -8749,6 +8818,9 @@ components:
         nextPageToken:
           description: Token for the next call. Empty when all documents are done.
           type: string
+        filterWarning:
+          description: "For a deletion: as in ListDocumentsResponse."
+          type: string
     BatchCreateDocumentsRequest:
       type: object
       required:
@@ -10481,6 +10553,35 @@ components:
         redirectUrl:
           description: The app's redirect URI, with an authorization code or an error.
           type: string
+    DeclareTableRequest:
+      type: object
+      required:
+        - knowledgeBase
+        - declaration
+      properties:
+        knowledgeBase:
+          description: "Format: knowledgeBases/{id} or {id}."
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+        declaration:
+          $ref: "#/components/schemas/TableDeclaration"
+          description: Replaces the table's declaration. One that has only the name of the table removes it.
+        requestId:
+          description: "Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header."
+          type: string
+          maxLength: 128
+    DeclareTableResponse:
+      type: object
+      properties:
+        declaration:
+          $ref: "#/components/schemas/TableDeclaration"
+        notes:
+          description: What takes effect only later, in a sentence each.
+          type: array
+          items:
+            type: string
     DeleteAccessRuleRequest:
       type: object
       required:
@@ -15142,6 +15243,11 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/UnknownKey"
+        filterWarning:
+          description: |-
+            Set if the filter selects documents of this page that it may not be meant to. Show it before
+            deleting them.
+          type: string
     ListDraftsRequest:
       type: object
       required:
@@ -15716,6 +15822,29 @@ components:
         nextPageToken:
           description: Token for the next page. Empty on the last page.
           type: string
+    ListTableDeclarationsRequest:
+      type: object
+      required:
+        - knowledgeBase
+      properties:
+        knowledgeBase:
+          description: "Format: knowledgeBases/{id} or {id}."
+          type: string
+          pattern: ^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+          minLength: 1
+          maxLength: 78
+        table:
+          description: Lists only the declarations of the table with this name, and of its sheets. Case is ignored.
+          type: string
+          maxLength: 1200
+    ListTableDeclarationsResponse:
+      type: object
+      properties:
+        declarations:
+          description: The oldest first.
+          type: array
+          items:
+            $ref: "#/components/schemas/TableDeclaration"
     ListTablesRequest:
       type: object
       required:
@@ -15759,6 +15888,11 @@ components:
           format: int32
         notes:
           description: What was skipped or guessed in reading the files, in a sentence each.
+          type: array
+          items:
+            type: string
+        warnings:
+          description: Those of the notes that mean that a count or sum may be wrong.
           type: array
           items:
             type: string
@@ -19272,6 +19406,74 @@ components:
         sum:
           description: For numbers.
           type: string
+    TableDeclaration:
+      description: How to read a table. Queries and imports obey it, and guess only what it leaves open.
+      type: object
+      required:
+        - table
+      properties:
+        table:
+          description: "The name of a file, a sheet or a batch of records, as in SQL: sales.csv or budget.xlsx/2026."
+          type: string
+          pattern: "^[^\\x00-\\x1f\\x7f-\\x9f]*$"
+          minLength: 1
+          maxLength: 1200
+        headerRow:
+          description: The row where the header begins, from 1, as a spreadsheet numbers it. Rows above it are skipped.
+          type: integer
+          format: int32
+          minimum: 0
+          maximum: 1000
+        headerRowCount:
+          description: "Number of rows of the header. Default: 1."
+          type: integer
+          format: int32
+          minimum: 0
+          maximum: 10
+        noHeader:
+          description: The first row is data, and the columns are named column_1, column_2 and so on.
+          type: boolean
+        columnTypes:
+          description: |-
+            Types by the names of columns: text, number or date. number:point and number:comma also name the
+            decimal separator, and date:dmy, date:mdy and date:ymd the order.
+          type: object
+          propertyNames:
+            minLength: 1
+            maxLength: 120
+          additionalProperties:
+            type: string
+            maxLength: 20
+          maxProperties: 100
+        totals:
+          description: |-
+            The total rows: those that have a cell with one of these texts. Case is ignored, and * at either
+            end stands for any text. COLUMN=TEXT looks only at one column, and COLUMN= means its empty cells.
+          type: array
+          items:
+            type: string
+            minLength: 1
+            maxLength: 200
+          maxItems: 100
+        footerRowCount:
+          description: So many rows at the end of the file are totals too. Empty rows do not count.
+          type: integer
+          format: int32
+          minimum: 0
+          maximum: 100
+        noTotals:
+          description: No row is a total.
+          type: boolean
+        documentId:
+          description: |-
+            Id of the file that the declaration belongs to, and is erased with. Empty if it was made for
+            records, or before the file was added. Output only.
+          type: string
+          maxLength: 256
+        sheet:
+          description: The sheet, if that file has several. Output only.
+          type: string
+          maxLength: 1200
     TableRow:
       description: A row of a table or of a result.
       type: object

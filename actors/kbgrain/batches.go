@@ -169,6 +169,7 @@ func decideBatchChange(g *kbGrain, m *nodev1.KnowledgeBaseCall, candidates []int
 	edit := kb.MetadataEdit{Remove: r.GetRemoveMetadata()}
 	edit.Set, edit.Types = wire.MetadataOf(nil, r.GetSetMetadata())
 	var events []kb.Event
+	var changed []*kb.Document
 	var bytes int
 	for _, seq := range candidates {
 		d := docs.At(seq)
@@ -188,11 +189,20 @@ func decideBatchChange(g *kbGrain, m *nodev1.KnowledgeBaseCall, candidates []int
 			continue
 		}
 		out.ChangedCount++
+		changed = append(changed, d)
 		events, bytes = append(events, more...), bytes+kb.MetadataBytes(d.Metadata)+kb.MetadataBytes(edit.Set)
 	}
+
+	var warnings []string
+	if r.GetAction() == granaryv1.DocumentAction_DOCUMENT_ACTION_DELETE {
+		if out.FilterWarning = kbread.FilterWarning(r.GetFilter().GetExpression(), changed); out.FilterWarning != "" {
+			warnings = []string{out.FilterWarning}
+		}
+	}
+
 	setRequester(events, m.GetHeader().GetPrincipal())
 	return decision{events: events, reply: func() *nodev1.KnowledgeBaseReply {
-		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Changed{Changed: out}}
+		return &nodev1.KnowledgeBaseReply{Warnings: warnings, Result: &nodev1.KnowledgeBaseReply_Changed{Changed: out}}
 	}}, nil
 }
 

@@ -178,6 +178,25 @@ func newOperations() operationTable {
 			restricted:  filtersItself,
 			scoped:      filtersItself,
 		},
+		key[nodev1.KnowledgeBaseCall_CheckTableDeclaration](): {
+			kind:   kindRead,
+			queue:  queueScan,
+			handle: onceCreated(checkTableDeclaration),
+			resend: grain.ResendRead,
+		},
+		key[nodev1.KnowledgeBaseCall_DeclareTable](): {
+			kind:        kindWrite,
+			handle:      decided(decideDeclareTable),
+			resend:      grain.ResendWithKey,
+			countsAsUse: true,
+			restricted:  filtersItself,
+		},
+		key[nodev1.KnowledgeBaseCall_ListTableDeclarations](): {
+			kind:       kindRead,
+			handle:     ifExists(fromState(listTableDeclarations)),
+			resend:     grain.ResendRead,
+			restricted: filtersItself,
+		},
 
 		// Documents
 		key[nodev1.KnowledgeBaseCall_GetDocument](): {

@@ -11,7 +11,10 @@ import (
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/storeapi"
+	"granary.dev/granary/internal/pipeline/tablequery"
+	"granary.dev/granary/internal/records"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
+	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 // listTables describes the tables that the caller may see.
@@ -32,6 +35,45 @@ func queryTables(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
 		return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_TableResult{TableResult: out}}, err
 	}
 	readTables(g, c, m, req.GetFilter(), read)
+}
+
+// checkTableDeclaration precedes decideDeclareTable, because it scans the documents and reads a file.
+func checkTableDeclaration(g *kbGrain, c grain.Call, m *nodev1.KnowledgeBaseCall) {
+	readTables(g, c, m, "", func(ctx context.Context, r *kbtables.Reader) (*nodev1.KnowledgeBaseReply, error) {
+		out, err := r.Check(ctx, m.GetCheckTableDeclaration())
+		return tableDeclaredReply(out), err
+	})
+}
+
+func decideDeclareTable(g *kbGrain, m *nodev1.KnowledgeBaseCall) (decision, error) {
+	d := m.GetDeclareTable()
+	events, err := g.kb.DeclareTable(d.GetTable(), d.GetDocumentId(), records.LayoutOf(d))
+
+	// The reply is stored under the idempotency key, so it has nothing that an erasure would have to remove.
+	reply := func() *nodev1.KnowledgeBaseReply { return tableDeclaredReply(&granaryv1.DeclareTableResponse{}) }
+	return decision{events: events, reply: reply}, err
+}
+
+func tableDeclaredReply(out *granaryv1.DeclareTableResponse) *nodev1.KnowledgeBaseReply {
+	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_TableDeclared{TableDeclared: out}}
+}
+
+// listTableDeclarations shows a restricted caller the declaration for a name only if it asks for that name, as an
+// import does.
+func listTableDeclarations(g *kbGrain, m *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBaseReply {
+	name, l := m.GetListTableDeclarations().GetTable(), newLister(g)
+
+	out := &granaryv1.ListTableDeclarationsResponse{}
+	for _, d := range kbtables.Declarations(g.kb.Tables.Declarations(), l.Docs, l.Hides) {
+		isListed := d.GetDocumentId() != "" || !g.kb.Access.IsRestricted()
+		if name != "" {
+			isListed = tablequery.IsWithin(d.GetTable(), name)
+		}
+		if isListed {
+			out.Declarations = append(out.Declarations, d)
+		}
+	}
+	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_TableDeclarations{TableDeclarations: out}}
 }
 
 // readTables runs read off the mailbox, on the documents as they are now.
@@ -64,6 +106,7 @@ func readTables(
 		l := newLister(g)
 		r.Docs = l.Docs
 		r.Hides = func(d *kb.Document) bool { return l.Hides(d) || d.MayExpose(hidden) }
+		r.Declarations = kbtables.Declarations(g.kb.Tables.Declarations(), l.Docs, l.Hides)
 	})
 
 	g.readAsync(c, func(ctx context.Context, _ storeapi.Scope) (*nodev1.KnowledgeBaseReply, error) {

@@ -53,8 +53,8 @@ func (e *entry) has(d *kb.Document) bool {
 
 // file is the searchable version of a spreadsheet.
 type file struct {
-	id, blob, mediaType string
-	isOutdated          bool // there is a newer version
+	id, name, blob, mediaType string
+	isOutdated                bool // there is a newer version
 }
 
 var spreadsheetTypes = []string{core.TypeCSV, core.TypeTSV, core.TypeXLSX, core.TypeXLSB, core.TypeXLS, core.TypeODS}
@@ -114,7 +114,7 @@ func (r *Reader) catalog(ctx context.Context, hits []string) ([]*entry, error) {
 		var e *entry
 		switch batch := batchOf(d); {
 		case isSpreadsheet(d):
-			e = &entry{name: cmp.Or(core.Collapse(d.Name), d.ID), file: fileOf(d)}
+			e = &entry{name: nameOfFile(d), file: fileOf(d)}
 			entries = append(entries, e)
 		case batch == "":
 			return nil
@@ -149,7 +149,13 @@ func (e *entry) count(d *kb.Document) {
 }
 
 func fileOf(d *kb.Document) *file {
-	f := &file{id: d.ID, blob: d.Live.Blob, mediaType: d.Live.MediaType, isOutdated: d.Live.Version != d.Version}
+	f := &file{
+		id:         d.ID,
+		name:       nameOfFile(d),
+		blob:       d.Live.Blob,
+		mediaType:  d.Live.MediaType,
+		isOutdated: d.Live.Version != d.Version,
+	}
 	if !f.isOutdated {
 		f.blob = cmp.Or(f.blob, d.Source.Blob)
 	}

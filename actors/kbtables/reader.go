@@ -48,6 +48,8 @@ type Reader struct {
 	HidesField func(key string) bool // of metadata; nil: none
 	Filter     *filter.Filter        // of the request and of the caller's token; nil: none
 
+	Declarations []*granaryv1.TableDeclaration // see [Declarations]
+
 	Blobs  BlobOpener
 	Engine Engine
 }
@@ -88,6 +90,7 @@ func (r *Reader) List(ctx context.Context, call *nodev1.ListTables) (*granaryv1.
 
 	warnings, remarks := notesOnRelated(entries[:described], all)
 	out.Notes = slices.Concat(out.GetNotes(), warnings, remarks)
+	out.Warnings = append(out.Warnings, warnings...)
 
 	others := append(out.GetOtherTables(), namesOf(entries[described:])...)
 	out.OtherTables = others[:min(len(others), maxListedNames)]
@@ -123,7 +126,7 @@ func (r *Reader) describe(ctx context.Context, entries []*entry, only string, ou
 		return nil
 	}
 
-	out.OtherTables = found.Others
+	out.OtherTables, out.Warnings = found.Others, found.Warnings
 	out.Notes = slices.Concat(found.Notes, notesOn(entries, func(string) bool { return true }))
 	for _, t := range found.Tables {
 		at := slices.IndexFunc(entries, func(e *entry) bool { return e.file == nil && e.name == t.Name })

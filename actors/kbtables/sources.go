@@ -12,6 +12,7 @@ import (
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/internal/wire"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/domain/storeapi"
 	"granary.dev/granary/internal/pipeline/tablequery"
 	granaryv1 "granary.dev/granary/proto/gen/granary/v1"
@@ -49,7 +50,7 @@ func (l *loader) load(ctx context.Context, send func(tablequery.Source) error) e
 	var tables []*recordTable
 	for _, e := range l.entries {
 		if e.file == nil {
-			tables = append(tables, &recordTable{entry: e})
+			tables = append(tables, &recordTable{entry: e, layouts: l.layoutsOf(e)})
 			continue
 		}
 
@@ -61,7 +62,7 @@ func (l *loader) load(ctx context.Context, send func(tablequery.Source) error) e
 
 		l.list(l.Docs.Get(e.file.id))
 		f := &tablequery.File{MediaType: e.file.mediaType, Data: data}
-		if err := send(tablequery.Source{Table: e.name, File: f}); err != nil {
+		if err := send(tablequery.Source{Table: e.name, File: f, Layouts: l.layoutsOf(e)}); err != nil {
 			return err
 		}
 	}
@@ -91,6 +92,7 @@ func (l *loader) readBlob(ctx context.Context, id string, maxBytes int64) ([]byt
 // recordTable buffers the records of a table.
 type recordTable struct {
 	*entry
+	layouts  []settings.TableLayout
 	buffered [][]tablequery.Field
 	loaded   int
 
@@ -118,7 +120,13 @@ func (l *loader) flush(ctx context.Context, t *recordTable, send func(tablequery
 
 	records := t.buffered
 	t.buffered = nil
-	return send(tablequery.Source{Table: t.name, Records: records, KeepTotals: t.batch == ""})
+	return send(tablequery.Source{
+		Table:      t.name,
+		Records:    records,
+		Layouts:    t.layouts,
+		KeepTotals: t.batch == "",
+		FromSheet:  sheetBatch.MatchString(t.batch),
+	})
 }
 
 // loadRecords fills all tables in one pass over the documents.

@@ -62,6 +62,7 @@ func (a *archivedKB) Source(sha string, _ int64, r io.Reader) error {
 	return err
 }
 
+func (a *archivedKB) Tables(format.Tables) error               { return nil }
 func (a *archivedKB) TestQuestions(format.TestQuestions) error { return nil }
 
 func (a *archivedKB) Feedback(format.Feedback) error {

@@ -43,7 +43,9 @@ func (s sink) Source(sha string, size int64, r io.Reader) error {
 	return err
 }
 
-func (s sink) Document(d archive.Document) error           { s.Docs = append(s.Docs, d); return nil }
+func (s sink) Document(d archive.Document) error { s.Docs = append(s.Docs, d); return nil }
+func (s sink) Tables(t archive.Tables) error     { return s.Feedback(t) }
+
 func (s sink) TestQuestions(q archive.TestQuestions) error { return s.Feedback(q) }
 
 func (s sink) Feedback(f archive.Feedback) error { s.Said = append(s.Said, string(f)); return nil }

@@ -25,16 +25,19 @@ func (r *reader) feedback(h *tar.Header) error {
 	return nil
 }
 
-// maxTestQuestions exceeds the size of the largest set, in bytes.
-const maxTestQuestions = 4 << 20
+// These exceed the sizes of the largest entries, in bytes.
+const (
+	maxTestQuestions = 4 << 20
+	maxTables        = 8 << 20
+)
 
-func (r *reader) testQuestions(h *tar.Header) error {
-	data, err := r.whole(h, maxTestQuestions)
+func (r *reader) wholeJSON(h *tar.Header, maxBytes int64, deliver func(json.RawMessage) error) error {
+	data, err := r.whole(h, maxBytes)
 	if err != nil {
 		return err
 	}
 	if !json.Valid(data) {
 		return invalidf("%s is not valid JSON", h.Name)
 	}
-	return r.sink.TestQuestions(data)
+	return deliver(data)
 }

@@ -21,6 +21,7 @@ const (
 	sourceDir    = "sources/"
 	documentDir  = "documents/"
 	feedbackDir  = "feedback/"
+	tablesName   = "tables.json"
 	testsName    = "test-questions.json"
 )
 
@@ -102,6 +103,9 @@ type Feedback = json.RawMessage
 
 // TestQuestions holds all test questions of a knowledge base, in protobuf JSON.
 type TestQuestions = json.RawMessage
+
+// Tables holds the declarations of tables, in protobuf JSON.
+type Tables = json.RawMessage
 
 // Manifest is the last entry.
 type Manifest struct {

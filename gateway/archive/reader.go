@@ -37,6 +37,8 @@ type Sink interface {
 	Document(Document) error
 	// Feedback comes after all documents, the oldest first.
 	Feedback(Feedback) error
+	// Tables come after the feedback, if there are any.
+	Tables(Tables) error
 	// TestQuestions come last, if there are any.
 	TestQuestions(TestQuestions) error
 }
@@ -169,6 +171,7 @@ type reader struct {
 	sink     Sink
 	began    bool
 	said     int              // pages of feedback read; no documents may follow
+	declared bool             // the tables were read; only the test questions may follow
 	tested   bool             // the test questions were read; only the manifest may follow
 	sources  map[string]int64 // sizes
 	bytes    int64
@@ -197,7 +200,11 @@ func (r *reader) entry(h *tar.Header) (done bool, err error) {
 	case r.tested:
 	case h.Name == testsName:
 		r.tested = true
-		return false, r.testQuestions(h)
+		return false, r.wholeJSON(h, maxTestQuestions, r.sink.TestQuestions)
+	case r.declared:
+	case h.Name == tablesName:
+		r.declared = true
+		return false, r.wholeJSON(h, maxTables, r.sink.Tables)
 	case sourceName.MatchString(h.Name):
 		return false, r.source(h.Name[len(sourceDir):], h.Size)
 	case docName.MatchString(h.Name) && h.Name == pageName(len(r.entries)) && r.said == 0:

@@ -93,6 +93,9 @@ func (w *Writer) Feedback(page []Feedback) error {
 	return w.entry(feedbackPage(w.said), b.Bytes())
 }
 
+// Tables writes the declarations of tables, after the feedback.
+func (w *Writer) Tables(t Tables) error { return w.entry(tablesName, t) }
+
 // TestQuestions writes the test questions, after all other entries.
 func (w *Writer) TestQuestions(q TestQuestions) error { return w.entry(testsName, q) }
 

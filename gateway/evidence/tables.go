@@ -107,6 +107,7 @@ func (e *Evidence) Calculate(ctx context.Context, question string, in Intent, b 
 		failure = sql + "\n" + tools.Explain(ctx, err)
 	}
 
+	summary.Warnings = tables.GetWarnings() // the answer now rests on its counts and sums
 	e.addTableResult(summary)
 	e.Gaps = append(e.Gaps, someRowsGap)
 }

@@ -23,7 +23,8 @@ const SQLRules = "" +
 	"of A to Z.\n" +
 	"- \"NAME (text)\" is the column NAME as it was written, also where a cell is no number or date.\n" +
 	"- rowid is a row's position from 1: use it for first, last, next and previous. Total rows are " +
-	"left out.\n" +
+	"left out. The table \"NAME/written\" has all rows of the table NAME, also its totals: use it to look one up. " +
+	"\"NAME/cells\" has a sheet's titles and header too, as the text columns column_1, column_2 and so on.\n" +
 	"- For text columns: number(x) is the first number in x, and number(x, 2) the second ('W 8-1', " +
 	"'12 km', '3rd'); seconds(x) reads durations ('1:02:03.5'); to_date(x) reads dates; " +
 	"regexp_extract(x, pattern) and REGEXP take RE2 patterns.\n" +

@@ -282,6 +282,9 @@ func (e *exporter) write(w *archive.Writer, page *nodev1.ExportPage) (erased int
 			if err := e.feedback(w); err != nil {
 				return erased, err
 			}
+			if err := e.tables(w); err != nil {
+				return erased, err
+			}
 			return erased, e.testQuestions(w)
 		}
 		if page, err = e.page(); err != nil {

@@ -94,6 +94,12 @@ type fileImporter struct {
 // Header implements archive.Sink.
 func (fi *fileImporter) Header(archive.Header) error { return nil }
 
+// Tables implements archive.Sink.
+func (fi *fileImporter) Tables(archive.Tables) error {
+	return rpc.Invalid(apierror.ReasonArchiveInvalid, "data",
+		"The files section of the archive must not contain declarations of tables.")
+}
+
 // TestQuestions implements archive.Sink.
 func (fi *fileImporter) TestQuestions(archive.TestQuestions) error {
 	return rpc.Invalid(apierror.ReasonArchiveInvalid, "data",

@@ -104,6 +104,8 @@ func (f *filler) addLine(line planLine) error {
 	}
 
 	switch {
+	case line.Tables != nil:
+		return f.declareTables(line.Tables)
 	case line.TestQuestions != nil:
 		return f.setTestQuestions(f.uid, line.TestQuestions)
 	case line.Feedback != nil:

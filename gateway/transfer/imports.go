@@ -282,7 +282,8 @@ type planLine struct {
 	Derived string `json:"derived,omitempty"`
 	// Feedback has a line of its own.
 	Feedback json.RawMessage `json:"feedback,omitempty"`
-	// So do the test questions.
+	// So do the declarations of tables, and the test questions.
+	Tables        json.RawMessage `json:"tables,omitempty"`
 	TestQuestions json.RawMessage `json:"test_questions,omitempty"`
 }
 

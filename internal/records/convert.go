@@ -11,6 +11,7 @@ import (
 
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/domain/record"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline/sheet"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -21,6 +22,7 @@ type Options struct {
 
 	Dialect Dialect
 	Roles   Roles
+	Layouts []settings.TableLayout
 
 	SendsFields  bool
 	MetadataOnly bool           // a record is only an id and the metadata to set
@@ -35,6 +37,8 @@ type Entry struct {
 
 	// Written has the cells that became lists, numbers or times by a guess of their notation, by metadata key.
 	Written map[string]string
+	// Percents has the numbers that earlier releases stored for the cells such as 15%, by metadata key.
+	Percents map[string]string
 	// The fields that it adds to [Mapping.Omitted] and [Mapping.Unconverted].
 	Omitted, Unconverted []string
 }
@@ -67,6 +71,7 @@ func Convert(ctx context.Context, o Options, data io.Reader, sink Sink) (err err
 		Note:        sink.Note,
 		IDPrefix:    o.IDPrefix,
 		Dialect:     o.Dialect,
+		Layouts:     o.Layouts,
 		SendsFields: o.SendsFields,
 		Imported:    o.Imported,
 	}
@@ -128,7 +133,7 @@ func (c *converter) entryOf(row Row) Entry {
 		convert = m.metadataRecord
 	}
 
-	m.written = nil
+	m.written, m.percents = nil, nil
 	clear(m.Omitted)
 	clear(m.Unconverted)
 
@@ -137,6 +142,7 @@ func (c *converter) entryOf(row Row) Entry {
 		Line:        row.Line,
 		Record:      r,
 		Written:     m.written,
+		Percents:    m.percents,
 		Omitted:     slices.Collect(maps.Keys(m.Omitted)),
 		Unconverted: slices.Collect(maps.Keys(m.Unconverted)),
 	}
@@ -162,7 +168,7 @@ func (m *Mapping) noteWritten(name, key, text string, v *v1.MetadataValue) {
 		isGuessed = text != "" && m.file.DecimalSeparator == "" && m.file.DateOrder == ""
 	}
 
-	if isGuessed && utf8.RuneCountInString(text) <= maxValueChars {
+	if isGuessed && m.file.layout.TypeOf(name) == "" && utf8.RuneCountInString(text) <= maxValueChars {
 		if m.written == nil {
 			m.written = make(map[string]string)
 		}

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/xuri/excelize/v2"
+
+	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
 func TestTablesAsPeopleSaveThem_N5(t *testing.T) {
@@ -45,7 +47,7 @@ func TestTablesAsPeopleSaveThem_N5(t *testing.T) {
 		{
 			name: "report.csv",
 			data: "id,text,off,net,price\n1,a,15%,(80.00),$1.2M\n2,b,5%,7,$4\n3,c,9%,2,Call us\n",
-			want: []string{`{"net":-80,"off":15,"price":1200000}`, `"price":4`, `"price":"Call us"`},
+			want: []string{`{"net":-80,"off":"15%","price":1200000}`, `"price":4`, `"price":"Call us"`},
 			note: `"Call us" is not a number`,
 		},
 		{
@@ -217,4 +219,28 @@ func TestDeepOrWideRecordsAreRejectedCheaply_N5(t *testing.T) {
 
 	table := "id,text\n1" + strings.Repeat(",a", maxFields) + "\n2,a\n3,a\n"
 	expectLines(t, convert(t, "a.csv", table, Roles{}), "more than 16384 fields", `2 "a"`, `3 "a"`)
+}
+
+func TestOnlyNewTablesReadPercentagesAndMergedNumbersAsSQLDoes_L8(t *testing.T) {
+	book := newWorkbook([]any{"text", "off", "fee"}, []any{"a", 0.15, "30"}, []any{"b", 0.075})
+	style, _ := book.NewStyle(&excelize.Style{NumFmt: 9})
+	book.SetCellStyle("Sheet1", "B2", "B3", style)
+	book.MergeCell("Sheet1", "C2", "C3")
+
+	fresh := convertWorkbook(t, book)
+	expectLines(t, fresh, `{"fee":30,"off":"15%"}`, `{"off":"7.5%"}`)
+
+	data, _ := book.WriteToBuffer()
+	stored := &File{Name: "book.xlsx", Data: data, Note: func(string) {}, Imported: []*v1.Document{
+		{Metadata: map[string]string{"text": "b", "off": "0.075", "fee": "30"}},
+		{Metadata: map[string]string{"text": "c"}},
+	}}
+	id := func(i int) string { return strings.Fields(fresh[i])[1] }
+	expectLines(t, convertFile(t, stored, Roles{}),
+		id(0)+` "a" {"fee":30,"off":0.15}`, id(1)+` "b" {"fee":30,"off":0.075}`)
+}
+
+func TestTheFirstBookingOfAFileIsNoHeader_L8(t *testing.T) {
+	lines := convert(t, "bank.csv", "2026-01-02,Rent,700\n2026-01-03,Fee,5\n", Roles{})
+	expectLines(t, lines, `"column_3":700`, `"column_3":5`)
 }

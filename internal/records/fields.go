@@ -78,7 +78,7 @@ func (m *Mapping) convertStrings(object record.Value, prefix string, row Row, me
 				v = &v1.MetadataValue{Value: &v1.MetadataValue_Time{Time: t}}
 			}
 		}
-		if m.notations[name] != nil && v.GetText() != "" {
+		if m.isUnconverted(name, v) {
 			m.Unconverted[name]++
 		}
 
@@ -101,7 +101,8 @@ func (m *Mapping) convert(s record.Value, name string, v *v1.MetadataValue) (_ r
 	case nil: // a placeholder such as n/a
 		return record.Value{}, false
 	case *v1.MetadataValue_Text:
-		return s, record.IsProse(s) && !slices.Contains(m.Prose, name)
+		isOwn := value.Text != s.Text || m.file.layout.TypeOf(name) != ""
+		return s, isOwn || record.IsProse(s) && !slices.Contains(m.Prose, name)
 	case *v1.MetadataValue_Time:
 		t, isISO := record.ParseTime(s.Text)
 		return s, !isISO || !t.Equal(value.Time.AsTime())

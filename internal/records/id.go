@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"path"
 	"regexp"
 	"slices"
@@ -32,6 +33,13 @@ func DocumentID(id string) string {
 }
 
 func (m *Mapping) id(row Row) (string, error) {
+	if row.percents != nil {
+		row.Fields = maps.Clone(row.Fields)
+		for name, fraction := range row.percents {
+			row.Fields[name] = cell(fraction)
+		}
+	}
+
 	if len(m.ID) == 0 {
 		sum := sha256.Sum256([]byte(m.labelled(row, row.derived...)))
 		return hex.EncodeToString(sum[:10]), nil

@@ -100,7 +100,7 @@ func (f *File) Infer(roles Roles, rows []Row) (*Mapping, error) {
 	s.names = slices.DeleteFunc(s.names, func(name string) bool { return m.isHidden(name) || s.values[name] == nil })
 
 	if m.List == nil {
-		m.List = s.inferLists()
+		m.List = slices.DeleteFunc(s.inferLists(), func(name string) bool { return f.layout.TypeOf(name) != "" })
 	}
 	s.inferTypes(m)
 	s.inferRoles(m)

@@ -35,7 +35,7 @@ type event struct {
 	Line                 int
 	Record               []byte
 	Problem              string
-	Written              map[string]string
+	Written, Percents    map[string]string
 	Omitted, Unconverted []string
 }
 
@@ -86,7 +86,14 @@ func Serve(ctx context.Context, options []byte, file io.Reader, w io.Writer) err
 }
 
 func eventOf(e Entry) event {
-	out := event{Line: e.Line, Problem: e.Problem, Written: e.Written, Omitted: e.Omitted, Unconverted: e.Unconverted}
+	out := event{
+		Line:        e.Line,
+		Problem:     e.Problem,
+		Written:     e.Written,
+		Percents:    e.Percents,
+		Omitted:     e.Omitted,
+		Unconverted: e.Unconverted,
+	}
 	if data, err := proto.Marshal(e.Record); err == nil {
 		out.Record = data
 	} else {
@@ -124,7 +131,14 @@ func (e *event) deliver(sink Sink) error {
 		return nil
 	}
 
-	entry := Entry{Line: e.Line, Problem: e.Problem, Written: e.Written, Omitted: e.Omitted, Unconverted: e.Unconverted}
+	entry := Entry{
+		Line:        e.Line,
+		Problem:     e.Problem,
+		Written:     e.Written,
+		Percents:    e.Percents,
+		Omitted:     e.Omitted,
+		Unconverted: e.Unconverted,
+	}
 	if e.Record != nil {
 		entry.Record = &v1.Record{}
 		if err := proto.Unmarshal(e.Record, entry.Record); err != nil {

@@ -47,6 +47,7 @@ type Mapping struct {
 	losesZeros   map[string]bool // fields with numbers such as 2.50, which metadata spells differently
 	infersLists  bool
 	written      map[string]string // see [Entry.Written]
+	percents     map[string]string // see [Entry.Percents]
 	needsDate    bool              // an unreadable date fails its record
 }
 
@@ -182,7 +183,7 @@ func (m *Mapping) metadata(row Row, withID bool) map[string]*v1.MetadataValue {
 		case v == nil:
 		case fitsMetadata(key, v):
 			out[key] = v
-			if m.notations[name] != nil && v.GetText() != "" {
+			if m.isUnconverted(name, v) {
 				m.Unconverted[name]++
 			}
 		default:
@@ -196,7 +197,10 @@ func (m *Mapping) metadata(row Row, withID bool) map[string]*v1.MetadataValue {
 func (m *Mapping) typedValue(row Row, name string) *v1.MetadataValue {
 	value := row.Fields[name]
 	v := m.value(name, value)
-	if m.notations[name] != nil && v.GetList() == nil && slices.Contains(row.fractions, name) {
+	if percent := m.percentValue(row, name, v); percent != nil {
+		return percent
+	}
+	if m.notations[name] != nil && v.GetList() == nil && v.GetTime() == nil && slices.Contains(row.fractions, name) {
 		if exact, err := typedmeta.ParseNumber(textOf(value)); err == nil {
 			return exact
 		}
@@ -223,7 +227,7 @@ func (m *Mapping) value(field string, value any) *v1.MetadataValue {
 	text, isText := stringOf(value)
 	read, sampled := m.notations[field]
 	if isText && !sampled {
-		read = m.notationOfOne(value)
+		read = m.notationOfOne(field, value)
 	}
 	if isText && read != nil {
 		if v := read(text); v != nil || celltext.IsPlaceholder(text) && !m.keepsStrings[field] {
@@ -242,7 +246,7 @@ func (m *Mapping) time(field string, value any) *timestamppb.Timestamp {
 	if t := m.value(field, text).GetTime(); t != nil {
 		return t
 	}
-	if read := m.notationOfOne(text); read != nil {
+	if read := m.notationOfOne(field, text); read != nil {
 		return read(text).GetTime()
 	}
 	if t := record.EpochTime(text); !t.IsZero() {

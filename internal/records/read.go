@@ -20,6 +20,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline/parse/core"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -51,6 +52,8 @@ type Row struct {
 	derived []string
 	// fractions names the fields whose fractions a workbook stores as numbers, so that their point is a decimal point.
 	fractions []string
+	// percents has the fractions that a workbook stores for the fields that became 15%. The hash uses those.
+	percents map[string]string
 }
 
 // keyOf returns the metadata key of a field.
@@ -73,6 +76,7 @@ type File struct {
 	Note     func(string) // is told what was guessed or skipped
 	IDPrefix string
 	Dialect
+	Layouts []settings.TableLayout // as declared, the oldest first
 
 	// SendsFields makes records JSON objects, from which the server derives their text. Otherwise they are a text
 	// and metadata, which is all that earlier releases take.
@@ -84,6 +88,7 @@ type File struct {
 	// Set before the first row of a table.
 	columns   []string
 	separator string
+	layout    settings.TableLayout // of its sheet
 
 	linkColumns []string // such as "Manual.url", for the addresses behind the cells of "Manual"
 }
@@ -111,6 +116,8 @@ func (d Dialect) Validate() error {
 
 // Read calls yield for each record until it returns false. An error means that the rest of the file is unknown.
 func (f *File) Read(ctx context.Context, yield func(Row) bool) error {
+	f.layout = settings.LayoutOfSheet(f.Layouts, "", true)
+
 	in, head, err := peek(f.Data)
 	if err == nil && bytes.HasPrefix(head, []byte("\x1f\x8b")) {
 		var unpacked io.Reader

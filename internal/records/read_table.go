@@ -10,6 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse/core"
 	"granary.dev/granary/internal/pipeline/parse/office"
@@ -27,8 +28,10 @@ const (
 func (f *File) readDelimited(in io.Reader, usual string, yield func(Row) bool) error {
 	t := &table{file: f, yield: yield}
 	f.separator = usual
+	number := 0
 	return t.finish(textdoc.ReadRows(in, &f.separator, func(line int, cells []string, unclosed bool) bool {
-		return t.add(tableRow{line: line, cells: cells, unclosed: unclosed})
+		number++
+		return t.add(tableRow{line: line, number: number, cells: cells, unclosed: unclosed})
 	}))
 }
 
@@ -46,9 +49,9 @@ func (f *File) readWorkbook(ctx context.Context, in io.Reader, yield func(Row) b
 	if kind, _ := j.DetectArchive(); kind != core.KindXLSX {
 		return errFormat
 	}
-	t := &table{file: f, yield: yield, aligned: true}
+	t := &table{file: f, yield: yield, aligned: true, fractional: map[string]bool{}, repeats: map[string]bool{}}
 	warnings, err := office.ReadXLSXRows(j, f.chooseSheet, func(row int, cells []office.Cell) bool {
-		r := tableRow{line: row, sheetCells: cells}
+		r := tableRow{line: row, number: row, sheetCells: cells}
 		for _, c := range cells {
 			r.cells = append(r.cells, c.Text)
 		}
@@ -68,9 +71,11 @@ func (f *File) chooseSheet(names []string) (int, error) {
 		if len(names) > 1 {
 			f.Note(fmt.Sprintf("reading only the first of the sheets %q; choose another with --sheet", names))
 		}
+		f.layout = settings.LayoutOfSheet(f.Layouts, names[0], true)
 		return 0, nil
 	}
 	if i := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, f.Sheet) }); i >= 0 {
+		f.layout = settings.LayoutOfSheet(f.Layouts, names[i], i == 0)
 		return i, nil
 	}
 	return 0, fmt.Errorf("there is no sheet %q; the sheets are %q", f.Sheet, names)
@@ -82,16 +87,22 @@ type table struct {
 	yield     func(Row) bool
 	aligned   bool       // a cell cannot have slipped into another column
 	first     []tableRow // held back until the header is known
+	hasBegun  bool       // it is known
 	header    []string
 	headerRow []string        // its first row as the file has it
 	named     map[string]bool // the names of the columns
 	stopped   bool
 
-	leading []core.Row // up to [SampleRows]
+	leading    []core.Row // up to [SampleRows]
+	totals     declaredTotals
+	fractional map[string]bool // see [table.keepsFractions]
+	repeats    map[string]bool // see [table.repeatsMerged]
+	err        error           // of a declared header
 }
 
 type tableRow struct {
 	line     int
+	number   int      // as a spreadsheet counts, in which a cell may have several lines
 	cells    []string // the last is not empty
 	unclosed bool
 
@@ -112,10 +123,10 @@ func (t *table) add(r tableRow) bool {
 
 	switch {
 	case width == 0, width == 1 && r.cells[0] == "```": // a table that was copied from a chat ends so
-	case t.header != nil || t.file.NoHeader:
+	case t.hasBegun || t.file.NoHeader:
 		t.emit(r)
 	default:
-		if t.first = append(t.first, r); len(t.first) == headerRows {
+		if t.first = append(t.first, r); len(t.first) == headerRows+t.file.layout.HeaderRow {
 			t.findHeader()
 		}
 	}
@@ -123,23 +134,26 @@ func (t *table) add(r tableRow) bool {
 }
 
 func (t *table) finish(err error) error {
-	if err == nil && t.header == nil && len(t.first) > 0 {
+	if err == nil && !t.hasBegun && len(t.first) > 0 {
 		t.findHeader()
 	}
 	if err == nil && !t.stopped && len(t.leading) < SampleRows && len(t.header) <= core.HeaderScanColumns {
 		t.noteLayout()
 	}
-	return err
+	if err == nil && !t.stopped {
+		t.totals.report(t.file)
+	}
+	return cmp.Or(t.err, err)
 }
 
 // noteLayout points out the rows of a small sheet that are no ordinary records.
 func (t *table) noteLayout() {
-	tables := sheet.Find(t.leading)
+	tables := sheet.Find(t.leading, t.file.layout)
 	if len(tables) > 1 {
 		t.file.Note(fmt.Sprintf("another table seems to begin on line %d, but its rows get the same header; "+
 			"to keep the tables apart, add the file as one document", tables[1].FirstRow))
 	}
-	if len(tables) > 0 && len(tables[0].Totals) > 0 {
+	if len(tables) > 0 && len(tables[0].Totals) > 0 && !t.file.layout.DeclaresTotals() {
 		t.file.Note(fmt.Sprintf("line %d looks like a total, and becomes a record like the others",
 			tables[0].Totals[0].Number))
 	}
@@ -148,6 +162,14 @@ func (t *table) noteLayout() {
 // chooseHeader returns the header that a query of the file would use. Scripts and the ids of records depend on the
 // names of the fields, so the plain header stays if it names all columns, or if an earlier import has used it.
 func (t *table) chooseHeader() sheet.Header {
+	if t.file.layout.DeclaresHeader() {
+		rows := make([]core.Row, len(t.first))
+		for i, r := range t.first {
+			rows[i] = core.Row{Number: r.number, Cells: r.cells}
+		}
+		return sheet.DeclaredHeader(rows, t.file.layout)
+	}
+
 	texts := make([][]string, len(t.first))
 	for i, r := range t.first {
 		texts[i] = r.cells[:min(len(r.cells), maxFields)]
@@ -159,6 +181,11 @@ func (t *table) chooseHeader() sheet.Header {
 			return d.GetMetadata()[name] != "" && !slices.Contains(found.Names, name)
 		})
 	})
+	if found.Names == nil && !found.IsDoubtful && !wasUsed { // the first row has its own date, as a booking does
+		t.file.Note(fmt.Sprintf("line %d is a record, so the fields are named column_1, column_2 and so on",
+			t.first[found.From].line))
+		return found
+	}
 	if found.Names == nil || wasUsed || plain.NamesAll(len(found.Names)) {
 		return plain
 	}
@@ -168,17 +195,14 @@ func (t *table) chooseHeader() sheet.Header {
 // findHeader skips the titles and the header, and emits the other rows that were held back.
 func (t *table) findHeader() {
 	h := t.chooseHeader()
-	at := h.From
-	t.header, t.headerRow = h.Names, t.first[at].cells
+	t.hasBegun, t.header = true, h.Names
 
-	if at > 0 {
-		t.file.Note(fmt.Sprintf("using line %d as the header, and skipping the lines above it", t.first[at].line))
-	}
-	if h.To > at+1 {
-		t.file.Note(fmt.Sprintf("the header goes on to line %d", t.first[h.To-1].line))
-	}
-	if slices.ContainsFunc(t.header, looksLikeValue) {
-		t.file.Note(fmt.Sprintf("using line %d as the header; if it is a record, pass --no-header", t.first[at].line))
+	switch layout := t.file.layout; {
+	case h.Names == nil && layout.HeaderRow > 0:
+		t.stopped, t.err = true, fmt.Errorf("row %d is declared as the header, but is empty", layout.HeaderRow)
+	case h.Names != nil:
+		t.headerRow = t.first[h.From].cells
+		t.noteHeader(h)
 	}
 
 	for _, name := range t.header {
@@ -186,6 +210,19 @@ func (t *table) findHeader() {
 	}
 	for _, r := range t.first[h.To:] {
 		t.emit(r)
+	}
+}
+
+func (t *table) noteHeader(h sheet.Header) {
+	at := h.From
+	if at > 0 {
+		t.file.Note(fmt.Sprintf("using line %d as the header, and skipping the lines above it", t.first[at].line))
+	}
+	if h.To > at+1 {
+		t.file.Note(fmt.Sprintf("the header goes on to line %d", t.first[h.To-1].line))
+	}
+	if slices.ContainsFunc(t.header, looksLikeValue) && !t.file.layout.DeclaresHeader() {
+		t.file.Note(fmt.Sprintf("using line %d as the header; if it is a record, pass --no-header", t.first[at].line))
 	}
 }
 
@@ -221,6 +258,11 @@ func (t *table) emit(r tableRow) {
 		return
 	}
 
+	r, isRecord := t.totals.pass(r, t.file)
+	if !isRecord {
+		return
+	}
+
 	row := Row{Line: r.line}
 	if row.Fields, row.Err = t.fields(r); row.Err == nil {
 		t.addSheetFields(&row, r.sheetCells)
@@ -237,9 +279,12 @@ func (t *table) addSheetFields(row *Row, cells []office.Cell) {
 			row.fractions = append(row.fractions, name)
 		}
 
-		if c.Merged != "" {
+		if c.Merged != "" && t.repeatsMerged(row, i, c.Merged) {
 			row.Fields[name] = cellOf(strings.TrimSpace(c.Merged))
 			row.derived = append(row.derived, name)
+		}
+		if c.IsPercent {
+			t.setPercent(row, name)
 		}
 
 		if c.Link != "" && !t.named[name+linkSuffix] {
@@ -261,7 +306,7 @@ func (t *table) fields(r tableRow) (map[string]any, error) {
 		return nil, errors.New("a quotation mark is not closed")
 	case len(r.cells) > maxFields:
 		return nil, errTooWide
-	case len(r.cells) > len(t.header) && !t.aligned && !t.file.NoHeader:
+	case len(r.cells) > len(t.header) && !t.aligned && t.header != nil:
 		return nil, fmt.Errorf("the row has %d fields, but the header has %d; quote values that contain the separator",
 			len(r.cells), len(t.header))
 	}

@@ -3,6 +3,7 @@ package records
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -41,6 +42,12 @@ func (s *sample) inferTypes(m *Mapping) {
 		m.conventions.Observe(s.cellsOf(name))
 	}
 
+	for _, name := range slices.Sorted(maps.Keys(f.layout.Types)) {
+		if !slices.ContainsFunc(m.Columns, func(column string) bool { return strings.EqualFold(column, name) }) {
+			f.Note(fmt.Sprintf("the file has no field %.64q, whose type is declared", name))
+		}
+	}
+
 	for _, name := range m.List {
 		m.notations[name] = separatedList
 	}
@@ -55,8 +62,9 @@ func (s *sample) inferTypes(m *Mapping) {
 func (s *sample) inferType(m *Mapping, name string) {
 	cells := s.cellsOf(name)
 	_, isCell := s.values[name][0].(cell)
-	read, format := m.notationOf(cells, isCell)
-	if read != nil && format.Type == sheet.Number && format.Unit == "" && m.file.DecimalSeparator == "" {
+	read, format := m.notationOf(name, cells, isCell)
+	isDeclared := m.file.layout.TypeOf(name) != ""
+	if read != nil && format.Type == sheet.Number && format.Unit == "" && m.file.DecimalSeparator == "" && !isDeclared {
 		if version := findVersion(name, cells); version != "" {
 			m.file.Note(fmt.Sprintf("the field %.64q stays text, because %.40q looks like a version; "+
 				`to read numbers, pass --decimal-separator "."`, name, version))
@@ -76,7 +84,7 @@ func (s *sample) inferType(m *Mapping, name string) {
 			name, format.Ambiguous, option))
 	}
 
-	if number, date, ok := format.FindSerialDate(name, cells); ok {
+	if number, date, ok := format.FindSerialDate(name, cells); ok && !isDeclared {
 		m.file.Note(fmt.Sprintf("reading the field %.64q as numbers, but %.40q may be a spreadsheet's serial number "+
 			"for %s; if so, format the column as dates and save the file again", name, number, date))
 	}
@@ -106,14 +114,16 @@ func (s *sample) inferType(m *Mapping, name string) {
 
 // notationOf returns the notation of some values, or nil if they stay text. areCells is false for those of JSON,
 // which has its own numbers, booleans and lists, but no amounts or dates.
-func (m *Mapping) notationOf(cells []sheet.Cell, areCells bool) (notation, sheet.Format) {
-	format := m.conventions.Infer(cells)
+func (m *Mapping) notationOf(name string, cells []sheet.Cell, areCells bool) (notation, sheet.Format) {
+	declaredType := m.file.layout.TypeOf(name)
+	format := m.conventions.FormatOf(declaredType, cells)
 	isOtherThanList := func(c sheet.Cell) bool { return parseList(c.Text) == nil }
 
 	switch {
 	case format.Type == sheet.Date:
 		return timeNotation(format), format
-	case format.Type == sheet.Number && !areCells && format.Unit == "":
+	case format.Type == sheet.Text && declaredType != "":
+	case format.Type == sheet.Number && !areCells && format.Unit == "" && declaredType == "":
 		return nil, sheet.Format{Type: sheet.Text}
 	case format.Type == sheet.Number && !m.isGuess(format):
 		return numberNotation(format), format
@@ -132,8 +142,8 @@ func (m *Mapping) isGuess(format sheet.Format) bool {
 }
 
 // notationOfOne is [Mapping.notationOf] for a value of a field that the sample lacks.
-func (m *Mapping) notationOfOne(value any) notation {
+func (m *Mapping) notationOfOne(name string, value any) notation {
 	_, isCell := value.(cell)
-	read, _ := m.notationOf([]sheet.Cell{{Text: textOf(value)}}, isCell)
+	read, _ := m.notationOf(name, []sheet.Cell{{Text: textOf(value)}}, isCell)
 	return read
 }

@@ -87,6 +87,8 @@ func describeDocumentEvent(out *granaryv1.Event, kbID string, ev kb.Event) {
 	case *kb.DocumentSynced:
 		setDocument(out, kbID, e.ID, 0, kb.StateNone)
 		setDetails(out, "site", e.Site, "source_url", e.Item.Link)
+	case *kb.DocumentTableDeclared:
+		setDocument(out, kbID, e.Document, 0, kb.StateNone)
 	case *kb.DocumentDerived:
 		setDocument(out, kbID, e.ID, 0, kb.StateNone)
 	case *kb.DocumentCancelled:

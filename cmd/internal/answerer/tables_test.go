@@ -109,7 +109,7 @@ func TestAnswersCiteACalculationOrSayThatRowsAreMissing_L8(t *testing.T) {
 
 	w.add("costs.csv", "item,cost\nRent,70\nPower,20\nTotal,95\n")
 	w.writeSQL(`SELECT SUM(cost) FROM "costs.csv"`)
-	if got = ask("What are the total costs?"); !strings.Contains(got.end.GetMessage(), "own total in row 4 is 95") {
+	if got = ask("What are the total costs?"); !strings.Contains(got.end.GetMessage(), "is 90 instead of 185") {
 		t.Errorf("the answer does not repeat the warning: %v", got.end)
 	}
 

@@ -92,6 +92,8 @@ func (c *content) Document(d archive.Document) error {
 	return nil
 }
 
+func (c *content) Tables(t archive.Tables) error { return c.Feedback(t) }
+
 func (c *content) TestQuestions(q archive.TestQuestions) error { return c.Feedback(q) }
 
 func (c *content) Feedback(f archive.Feedback) error {

@@ -483,6 +483,15 @@ var matrixRows = map[string]func(*matrix) []proto.Message{
 	}),
 	"ListFacets": one(func(m *matrix) proto.Message { return &granaryv1.ListFacetsRequest{KnowledgeBase: m.kb} }),
 	"ListTables": one(func(m *matrix) proto.Message { return &granaryv1.ListTablesRequest{KnowledgeBase: m.kb} }),
+	"DeclareTable": one(func(m *matrix) proto.Message {
+		return &granaryv1.DeclareTableRequest{
+			KnowledgeBase: m.kb,
+			Declaration:   &granaryv1.TableDeclaration{Table: "t.csv", NoTotals: true},
+		}
+	}),
+	"ListTableDeclarations": one(func(m *matrix) proto.Message {
+		return &granaryv1.ListTableDeclarationsRequest{KnowledgeBase: m.kb}
+	}),
 	"QueryTables": one(func(m *matrix) proto.Message {
 		return &granaryv1.QueryTablesRequest{KnowledgeBase: m.kb, Sql: "SELECT _id, _title FROM documents"}
 	}),

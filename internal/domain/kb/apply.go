@@ -31,6 +31,8 @@ func (k *KB) applyDocument(seq int64, at time.Time, e Event) error {
 		return k.edit(seq, at, e.ID, func(old, d *Document) { k.Access.applySynced(old, d, e, seq) })
 	case *DocumentDerived:
 		return k.edit(seq, at, e.ID, func(_, d *Document) { d.setDerived(e.Derived) })
+	case *DocumentTableDeclared:
+		return k.edit(seq, at, e.Document, func(_, _ *Document) { k.Tables.apply(TableDeclaration(*e)) })
 	case *DocumentStarted:
 		return k.applyStarted(seq, at, e)
 	case *DocumentFetched:
@@ -62,6 +64,7 @@ func (k *KB) applyDocument(seq int64, at time.Time, e Event) error {
 	case *DocumentDeleteRequested:
 		k.Connectors.changeRun(e.Site, func(r *ConnectorRun) { r.Gone++ })
 		k.Generations.state.redactKept(func(id string) bool { return id == e.ID })
+		k.Tables.remove(func(d TableDeclaration) bool { return d.Document == e.ID })
 		return k.change(seq, at, e.ID, 0, StateDeleting, func(d *Document) {
 			d.Erasure = &Erasure{By: e.By, At: at, Seq: seq, Expired: e.Expired, Garbage: GarbageBetween(d, nil)}
 			d.Erasure.Garbage.Blobs = append(d.Erasure.Garbage.Blobs, k.eraseFromArchive(d)...)

@@ -125,6 +125,15 @@ func samples() []kb.Event {
 			RunResult: kb.RunResult{Unchanged: 1, Failed: 2, Forbidden: 3, Error: &cause, Notes: []string{"n"},
 				Failures: []kb.PageFailure{{Address: "https://example.com/a", Reason: "R", Message: "m"}}},
 		},
+		&kb.TableDeclared{Name: "t.csv", Layout: settings.TableLayout{NoHeader: true, NoTotals: true}},
+		&kb.DocumentTableDeclared{Document: "a", Layout: settings.TableLayout{
+			Sheet:          "Q1",
+			HeaderRow:      2,
+			HeaderRowCount: 2,
+			Types:          map[string]string{"zip": "text"},
+			Totals:         []string{"World"},
+			FooterRowCount: 1,
+		}},
 		&kb.TestQuestionsChanged{
 			Set:     []kb.TestQuestion{{ID: "q2", Query: "q", Documents: []string{"a"}, Phrase: "p"}},
 			Removed: []string{"q1"},

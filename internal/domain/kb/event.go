@@ -231,6 +231,8 @@ func Subject(e Event) string {
 		return e.ID
 	case *DocumentAccessChanged:
 		return e.ID
+	case *DocumentTableDeclared:
+		return e.Document
 	case *DocumentDerived:
 		return e.ID
 	}
@@ -245,6 +247,8 @@ func Events() []Event {
 		&DocumentAccessChanged{},
 		&DocumentSynced{},
 		&DocumentDerived{},
+		&DocumentTableDeclared{},
+		&TableDeclared{},
 		&DocumentErasing{},
 		&Erasing{},
 		&Created{},

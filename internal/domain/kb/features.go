@@ -63,6 +63,7 @@ const (
 	FeatureRedaction
 	FeatureChunkLinks
 	FeatureConversationEdits
+	FeatureTableDeclarations
 
 	FeatureLiveRestore
 
@@ -136,6 +137,7 @@ var features = [featureCount]struct {
 
 	FeatureChunkLinks:        {FormatSeventh, "keeping the hyperlinks of documents"},
 	FeatureConversationEdits: {FormatSeventh, "renaming conversations, and replacing their turns"},
+	FeatureTableDeclarations: {FormatSeventh, "declarations of tables"},
 
 	// A backup may have events of any format.
 	FeatureLiveRestore: {FormatNewest, "restores into the running cluster"},

@@ -30,6 +30,7 @@ type KB struct {
 	Access      Access
 	Versions    Versions
 	Evaluation  Evaluation
+	Tables      Tables
 
 	uid           string
 	name          string
@@ -204,6 +205,8 @@ func (k *KB) ApplyToMany(seq int64, at time.Time, e Event, bulk *BulkChange) err
 		k.Access.applyNamedRule(seq, e.ID, nil)
 	case *FeedbackGiven, *FeedbackErased, *TestQuestionsChanged, *TestRunRecorded:
 		k.Evaluation.apply(seq, at, e)
+	case *TableDeclared:
+		k.Tables.apply(TableDeclaration(*e))
 	case *ConnectorSet, *ConnectorRemoved, *ConnectorRunBegun, *ConnectorRunEnded:
 		k.Connectors.apply(at, e)
 	case *GenerationBegun,

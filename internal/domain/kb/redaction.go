@@ -42,6 +42,8 @@ func Redact(e Event) {
 		if e.Kept != nil {
 			e.Kept.Message = ""
 		}
+	case *DocumentTableDeclared:
+		*e = DocumentTableDeclared{Document: e.Document}
 	case *DocumentSynced:
 		e.Item = e.Item.redacted()
 	}

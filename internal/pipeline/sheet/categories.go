@@ -58,10 +58,13 @@ func (f *finder) tryCategory(name string, groups [][]int, sums [][]float64, cand
 	}
 
 	v := f.judgeAmongAll(sums, candidate, l, len(own)*len(groups))
-	if v == isData || !f.sharesKeys(groups, candidate) {
+	if v == isData || f.namesBooking(own[0]) || !f.sharesKeys(groups, candidate) {
 		return false
 	}
 
+	if v == isSum && labelOfText(name).namesSum() { // the name may be a heading, which the rows do not have
+		v = isTotal
+	}
 	for _, row := range own {
 		f.verdicts[row] = max(f.verdicts[row], v)
 	}
@@ -71,7 +74,7 @@ func (f *finder) tryCategory(name string, groups [][]int, sums [][]float64, cand
 			f.categorySums[i] = sums[i][candidate]
 		}
 	}
-	return v == isTotal
+	return v >= isSum
 }
 
 // sharesKeys reports whether some column, such as the year, tells the rows of a category apart, and has the same
@@ -129,8 +132,12 @@ func (f *finder) findTotalOfAll() {
 
 	for _, largest := range largestOf(values) {
 		row := rows[largest]
+		if f.isBooking(row, evidence{}) {
+			continue
+		}
+
 		f.verdicts[row] = max(f.verdicts[row], f.judgeAmongAll(values, largest, f.labels[row], len(rows)))
-		if f.verdicts[row] == isTotal {
+		if f.verdicts[row] == isSum {
 			f.totals = append(f.totals, total{row: row, to: len(f.rows) - 1})
 			return
 		}

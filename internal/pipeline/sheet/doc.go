@@ -5,10 +5,11 @@
 //
 // Invariants:
 //   - Each row of a sheet is a header, or is in one of the lists of a [Table].
-//   - A row is a total because it adds up. A label lowers the evidence that this takes, and suffices only at the end.
+//   - A row is a total only if it is declared so, or if two independent signs agree. One sign makes it doubtful, and
+//     it stays. signs.go has that rule.
 //   - If a table has totals for a column, [Table.Checks] says whether the remaining rows agree with them.
 //
 // [Find] goes through these files in order: layout.go splits the sheet and finds the headers, totals.go and
-// categories.go find totals with the tests of evidence.go, check.go compares, and groups.go fills in the names of
-// groups. format.go gives a column its type.
+// categories.go find the rows that add up by the test of evidence.go, signs.go decides about them, check.go compares,
+// and groups.go finds the names of groups. format.go gives a column its type. declared.go overrides the guesses.
 package sheet

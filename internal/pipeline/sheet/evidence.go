@@ -57,6 +57,9 @@ func (e *evidence) add(total float64, parts iter.Seq[float64]) {
 	if difference > noise {
 		bits -= roundingPenalty
 	}
+	if total == 1 {
+		bits = 0 // probabilities always add up to it
+	}
 	w := witness{bits: min(max(bits, 0), maxWitnessBits), share: largest / size}
 
 	isProportional := func(other witness) bool { return math.Abs(other.share-w.share) <= sameShare*w.share }
@@ -89,50 +92,42 @@ type verdict uint8
 const (
 	isData verdict = iota
 	isDoubtful
+	isSum // it adds up, so it is no part of other sums; without a second sign it ends as doubtful
 	isTotal
 )
 
-// The bits that a total without a label needs, beyond those that the number of tries accounts for.
+// The bits that a match needs, beyond those that the number of tries accounts for.
 const (
-	certainBits  = 10
-	doubtfulBits = 5
+	certainBits = 10
+	likelyBits  = 5
 )
-
-// fewTries is how many labelled rows may be totals on any match with their sections, as in 1 + 2 = 3.
-const fewTries = 4
 
 // quorum means that one in so many amounts of a total must add up. The others may be ratios or averages.
 const quorum = 3
 
-// judge decides about a row that was one of many tries. Only a row that is setApart, by its place or its empty
-// cells, is a total on the word of one column.
+// judge says whether a row adds up, as one of many tries. setApart means that its parts are a whole section. It
+// returns no more than [isSum].
 func (e *evidence) judge(l label, tries int, setApart bool) verdict {
 	surplus := e.bits() - math.Log2(float64(tries))
 	hasQuorum := quorum*e.matched >= e.amounts
 	allMatch := e.matched == e.amounts
-	isStriking := setApart && surplus >= doubtfulBits
+	isStriking := setApart && surplus >= likelyBits
 
 	// A row with an ordinary name, in the midst of others, is what its other numbers say: data.
-	if !allMatch && tries > 1 && l != labelMissing && l != labelTotal {
+	if l != labelTotal && l != labelMissing && tries > 1 && !allMatch {
 		surplus -= mismatchPenalty
 	}
 
 	switch {
 	case len(e.witnesses) == 0:
 		return isData
-	case l >= labelHint && hasQuorum && setApart && (tries == 1 || allMatch && tries <= fewTries || surplus > 0):
-		return isTotal
-	case l == labelTotal && (surplus > 0 || hasQuorum && setApart), l >= labelPartial && surplus >= doubtfulBits:
-		return isTotal
-	case l >= labelPartial && len(e.witnesses) > 1 && (allMatch || isStriking):
-		return isTotal
-	case l == labelMissing && allMatch && surplus > 1:
-		return isTotal
-	case l >= labelMissing && hasQuorum && surplus >= doubtfulBits:
-		return isTotal
-	case surplus >= certainBits && hasQuorum && (setApart || len(e.witnesses) > 1):
-		return isTotal
-	case surplus >= doubtfulBits, isStriking:
+	case l == labelTotal && (surplus > 0 || hasQuorum && setApart):
+		return isSum
+	case l.namesSum() && (surplus >= likelyBits || allMatch && (setApart || len(e.witnesses) > 1)):
+		return isSum
+	case surplus >= certainBits && hasQuorum:
+		return isSum
+	case surplus >= likelyBits && hasQuorum, isStriking:
 		return isDoubtful
 	}
 	return isData

@@ -1,6 +1,7 @@
 package sheet
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -57,10 +58,14 @@ type Format struct {
 
 	// Ambiguous is a cell that can be read in two ways, if nothing decides between them. The notation of numbers is
 	// then a guess, and dates stay [Text].
-	Ambiguous string
+	Ambiguous       string
+	HasDecimalComma bool
 
 	notation celltext.NumberNotation
 	order    celltext.DateOrder
+
+	// Only a declaration makes 007 a number, and 46023 or 20260101 a date.
+	readsCodes bool
 }
 
 // Infer returns the format that most cells of a [Sample] have.
@@ -77,7 +82,7 @@ func (c *Conventions) Infer(sample []Cell) Format {
 	if f, numbers := c.numberFormat(sample); 2*numbers > len(sample) && !slices.ContainsFunc(sample, Cell.isCode) {
 		return f
 	}
-	return c.dateFormat(sample)
+	return c.dateFormat(sample, false)
 }
 
 // IsList reports whether the cell is a JSON array.
@@ -94,12 +99,22 @@ func (c Cell) isCode() bool { return celltext.HasLeadingZero(c.Text) }
 
 // ReadNumber reads a cell of a column of numbers. An amount in another currency is none of them.
 func (f Format) ReadNumber(c Cell) (plain string, ok bool) {
+	if f.readsCodes && c.isCode() {
+		return cmp.Or(strings.TrimLeft(c.Text, "0"), "0"), true
+	}
+
 	n, ok := c.number(f.notation)
 	return n.Plain, ok && (n.Unit == "" || n.Unit == f.Unit)
 }
 
 // ReadDate reads a cell of a column of dates.
-func (f Format) ReadDate(c Cell) (time.Time, bool) { return f.order.Read(c.Text) }
+func (f Format) ReadDate(c Cell) (time.Time, bool) {
+	t, ok := f.order.Read(c.Text)
+	if !ok && f.readsCodes {
+		return dateOfNumber(c.Text)
+	}
+	return t, ok
+}
 
 // numberVotes counts the cells that each notation reads.
 type numberVotes struct {
@@ -135,7 +150,7 @@ func (c *Conventions) numberFormat(sample []Cell) (f Format, numbers int) {
 		useComma, isGuess = c.usesDecimalComma()
 	}
 
-	f = Format{Type: Number, notation: celltext.PointNumber}
+	f = Format{Type: Number, HasDecimalComma: useComma, notation: celltext.PointNumber}
 	if useComma {
 		f.notation = celltext.CommaNumber
 	}
@@ -161,8 +176,8 @@ func (c *Conventions) numberFormat(sample []Cell) (f Format, numbers int) {
 	return f, numbers
 }
 
-// dateFormat returns [Text] unless most cells are dates, in an order that is evident.
-func (c *Conventions) dateFormat(sample []Cell) Format {
+// dateFormat returns [Text] unless most cells are dates or are declared so, in an order that is evident.
+func (c *Conventions) dateFormat(sample []Cell, isDeclared bool) Format {
 	var best []celltext.DateOrder // those that read the most cells
 	most := 0
 	for _, order := range celltext.DateOrders {
@@ -181,7 +196,7 @@ func (c *Conventions) dateFormat(sample []Cell) Format {
 			best = append(best, order)
 		}
 	}
-	if 2*most <= len(sample) {
+	if 2*most <= len(sample) && !isDeclared {
 		return Format{Type: Text}
 	}
 
@@ -193,5 +208,5 @@ func (c *Conventions) dateFormat(sample []Cell) Format {
 			}
 		}
 	}
-	return Format{Type: Date, order: best[0]}
+	return Format{Type: Date, order: best[0], readsCodes: isDeclared}
 }

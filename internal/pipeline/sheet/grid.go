@@ -18,6 +18,7 @@ type grid struct {
 	labels  []label
 	amounts []*amounts
 	names   []int // the columns that mostly have no numbers
+	keys    []*key
 }
 
 // amounts are the numbers of one column.
@@ -27,13 +28,18 @@ type amounts struct {
 	step   float64   // the unit of the last decimal place that is written
 }
 
-func newGrid(rows []core.Row, width int, conventions *Conventions) *grid {
+func newGrid(rows []core.Row, header []string, width int, conventions *Conventions) *grid {
 	g := &grid{rows: rows}
 	for column := range width {
 		sample := sampleOf(rows, column)
 		format, numbers := conventions.numberFormat(sample)
 		if 2*numbers < len(sample) {
 			g.names = append(g.names, column)
+		}
+
+		if k := newKey(column, TextAt(header, column), sample); k != nil {
+			g.keys = append(g.keys, k)
+			continue
 		}
 
 		// Years name rows, and repeat by chance.
@@ -86,7 +92,8 @@ func (g *grid) labelRows() {
 	g.labels = make([]label, len(g.rows))
 	for i, r := range g.rows {
 		g.labels[i] = labelOf(r.Cells)
-		if g.labels[i] == labelOther && at >= 0 && TextAt(r.Cells, candidates[at]) == "" {
+		lacksName := g.labels[i] == labelOther && at >= 0 && TextAt(r.Cells, candidates[at]) == ""
+		if lacksName && !slices.ContainsFunc(g.names, func(column int) bool { return TextAt(r.Cells, column) != "" }) {
 			g.labels[i] = labelMissing
 		}
 	}

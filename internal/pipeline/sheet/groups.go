@@ -11,9 +11,9 @@ type Grouping uint8
 
 // The groupings.
 const (
-	NotGrouped Grouping = iota
-	ProbablyGrouped
-	Grouped // a total ends each group
+	NotGrouped      Grouping = iota
+	ProbablyGrouped          // or it is optional
+	Grouped                  // a total ends each group
 )
 
 // findGroups returns the grouping of each column. If the columns are in their order, groups are in the first ones.
@@ -78,7 +78,7 @@ func (f *finder) groupingOf(column, outer int) Grouping {
 	return NotGrouped
 }
 
-// FillDown returns the n cells of a grouped column, each empty one replaced with the name above it.
+// FillDown returns the n cells of a column, each empty one replaced with the name above it.
 func FillDown(cells []Cell, n int) []Cell {
 	filled := make([]Cell, n)
 	copy(filled, cells)

@@ -10,12 +10,14 @@ type label uint8
 
 const (
 	labelOther   label = iota
-	labelMissing       // it lacks a name that most rows have
+	labelMissing       // it has only numbers, although most rows have a name
 	labelHint          // "All regions", or "Total" after another cell
 	labelPartial       // "North total", but also "Total Recall"
 	labelTotal
 	labelAverage
 )
+
+func (l label) namesSum() bool { return l != labelOther && l != labelAverage }
 
 //nolint:misspell // the words are of many languages
 var (

@@ -3,6 +3,7 @@ package sheet
 import (
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"granary.dev/granary/internal/pipeline/celltext"
@@ -16,12 +17,14 @@ type block struct {
 	headerRows [][]string
 	titles     []core.Row
 	rows       []core.Row
+
+	doubtfulHeader *core.Row // see [Table.DoubtfulHeader]
 }
 
 // splitTables divides a sheet where an empty row or a total is followed by another header.
 func splitTables(rows []core.Row) (blocks []block) {
 	for len(rows) > 0 {
-		b := newBlock(rows)
+		b := blockWithHeader(rows, FindHeader(leadingTexts(rows)))
 
 		end := 1
 		for end < len(b.rows) && !b.endsBefore(end) {
@@ -58,6 +61,8 @@ func shownTexts(r core.Row) []string {
 type Header struct {
 	From, To int      // its rows, which may be none; those before them are titles
 	Names    []string // of the columns
+
+	IsDoubtful bool // the row at From has figures, and may be the header or data
 }
 
 // FindHeader finds the header among the first rows of a sheet, of which there must be one. None may be empty.
@@ -68,15 +73,21 @@ func FindHeader(texts [][]string) Header {
 	}
 
 	h := core.FindHeader(texts)
-	from, to := h.From, h.To
+	from, to, isDoubtful := h.From, h.To, false
 	if first := firstWideRow(texts); to == from || from > first && isFullRow(texts, first) {
 		// The first row that is no title is the header, unless it looks like the rows below it.
 		from, to = first, first+1
-		if looksLikeNextRow(texts, first) {
-			to = first
+		if figures := figuresLikeNextRow(texts, first); len(figures) > 0 {
+			isDoubtful = !slices.ContainsFunc(figures, celltext.IsDate) // a row with its own date is data
+			if !isSeries(figures) {
+				to = first
+			}
 		}
 	}
-	return Header{From: from, To: to, Names: joinHeader(texts[from:to])}
+	if to > from && isDatedLikeNextRow(texts, to-1) {
+		to--
+	}
+	return Header{From: from, To: to, Names: joinHeader(texts[from:to]), IsDoubtful: isDoubtful}
 }
 
 // PlainHeader takes the first row that is not much narrower than most others for the header, whatever it says.
@@ -111,17 +122,19 @@ func isMergedTitle(row []string) bool {
 	return len(texts) >= minCells && len(slices.Compact(texts)) == 1 && !CellOf(texts[0]).isNumber()
 }
 
-// newBlock separates the titles and the header from the rows below them.
-func newBlock(rows []core.Row) block {
-	texts := leadingTexts(rows)
-	h := FindHeader(texts)
-	return block{
+// blockWithHeader separates the titles and the header from the rows below them.
+func blockWithHeader(rows []core.Row, h Header) block {
+	b := block{
 		firstRow:   rows[0].Number,
 		titles:     rows[:h.From],
 		header:     h.Names,
-		headerRows: texts[h.From:h.To],
+		headerRows: leadingTexts(rows[h.From:h.To]),
 		rows:       rows[h.To:],
 	}
+	if h.IsDoubtful {
+		b.doubtfulHeader = &rows[h.From]
+	}
+	return b
 }
 
 // firstWideRow skips titles and remarks, which are much narrower than most rows.
@@ -140,26 +153,52 @@ func isFullRow(texts [][]string, at int) bool {
 	return filled > 2 && !slices.ContainsFunc(texts, func(row []string) bool { return core.Filled(row) > filled+1 })
 }
 
-var year = regexp.MustCompile(`^(1[5-9]|2[01])\d\d$`)
+var (
+	year = regexp.MustCompile(`^(1[5-9]|2[01])\d\d$`)
+	// compactPeriod matches a month, week or day such as 202601.
+	compactPeriod = regexp.MustCompile(`^(19|20)\d\d[0-5]\d([0-3]\d)?$`)
+)
 
-// looksLikeNextRow reports whether a row has figures wherever the next row has. Years also name columns,
-// and so do 1, 2, 3.
-func looksLikeNextRow(texts [][]string, at int) bool {
+func isPeriod(text string) bool {
+	return year.MatchString(text) || compactPeriod.MatchString(text) || celltext.IsDate(text)
+}
+
+// figuresLikeNextRow returns the figures of a row that has one wherever the next row has. It leaves out the periods
+// above other numbers, which name their columns.
+func figuresLikeNextRow(texts [][]string, at int) (figures []string) {
 	if at+1 >= len(texts) {
-		return false
+		return nil
 	}
 
-	figures := 0
 	for i, below := range texts[at+1] {
 		switch text := TextAt(texts[at], i); {
-		case !IsFigure(below), text == "":
+		case !IsFigure(below), celltext.IsMissing(text):
 		case !IsFigure(text):
-			return false
-		case !year.MatchString(text) || year.MatchString(below):
-			figures++
+			return nil
+		case !isPeriod(text) || isPeriod(below) && year.MatchString(text) == year.MatchString(below):
+			figures = append(figures, text)
 		}
 	}
-	return figures > 0 && !strings.Contains(strings.Join(texts[at], "|")+"|", "|1|2|3|")
+	return figures
+}
+
+// isDatedLikeNextRow reports whether a row has a number, and a date where the next row has one.
+func isDatedLikeNextRow(texts [][]string, at int) bool {
+	column := slices.IndexFunc(texts[at], celltext.IsDate)
+	return column >= 0 && at+1 < len(texts) && celltext.IsDate(TextAt(texts[at+1], column)) &&
+		slices.ContainsFunc(texts[at], func(text string) bool { return CellOf(text).isNumber() })
+}
+
+// isSeries reports whether figures begin to rise in equal steps, as days and sizes do that name columns.
+func isSeries(figures []string) bool {
+	var x [3]float64
+	for i := range x {
+		var err error
+		if x[i], err = strconv.ParseFloat(TextAt(figures, i), 64); err != nil {
+			return false
+		}
+	}
+	return x[1] > x[0] && x[2]-x[1] == x[1]-x[0]
 }
 
 // joinHeader names each column by its cells in the rows of a header. A merged cell is part of several names.

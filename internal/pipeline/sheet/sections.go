@@ -12,8 +12,7 @@ import (
 // Section is a heading, which applies to the rows up to the next one.
 type Section struct {
 	Name     string
-	FirstRow int        // the number of the heading's row
-	totals   []core.Row // its rows, if they sum up the other sections
+	FirstRow int // the number of the heading's row
 }
 
 // SectionOf returns the heading above a row, or "".
@@ -32,11 +31,7 @@ func (f *finder) findSections() []Section {
 		return nil
 	}
 
-	total := f.findTotalGroup(groups, func(group int) string { return sections[group].Name })
-	if total >= 0 {
-		for _, row := range groups[total] {
-			sections[total].totals = append(sections[total].totals, f.rows[row])
-		}
+	if f.findTotalGroup(groups, func(group int) string { return sections[group].Name }) >= 0 {
 		return sections
 	}
 

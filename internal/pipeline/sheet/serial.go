@@ -52,3 +52,16 @@ func namesDate(name string) bool {
 	return loneDateWords[phrase] || slices.ContainsFunc([]string{" at", " on", "datum"}, hasSuffix) ||
 		slices.ContainsFunc(strings.Fields(phrase), func(word string) bool { return dateWords[word] })
 }
+
+// dateOfNumber reads 20260101, or a serial number.
+func dateOfNumber(text string) (time.Time, bool) {
+	if t, err := time.Parse("20060102", text); err == nil {
+		return t, true
+	}
+
+	days, err := strconv.ParseFloat(text, 64)
+	if err == nil && days >= minSerial && days <= maxSerial {
+		return serialEpoch.Add(time.Duration(days * float64(24*time.Hour))).Round(time.Second), true
+	}
+	return time.Time{}, false
+}

@@ -50,14 +50,14 @@ func findTotals(g *grid) *finder {
 }
 
 func (f *finder) addTotal(row, farthest int) {
-	f.verdicts[row] = isTotal
+	f.verdicts[row] = isSum
 	f.totals = append(f.totals, total{row: row, from: min(row, farthest), to: max(row, farthest)})
 }
 
 // dataRows returns the rows that are not known to be totals.
 func (f *finder) dataRows() (rows []int) {
 	for row, v := range f.verdicts {
-		if v != isTotal {
+		if v < isSum {
 			rows = append(rows, row)
 		}
 	}
@@ -128,12 +128,12 @@ func (s *scanner) beginSection() {
 func (s *scanner) visit(row int) {
 	s.row, s.present = row, s.amountsOf(row, s.present[:0])
 	isTried := len(s.rows) <= maxSearchedRows || s.labels[row] >= labelHint || s.isAtEdge()
-	if len(s.present) > 0 && s.verdicts[row] != isTotal && isTried {
+	if len(s.present) > 0 && s.verdicts[row] < isSum && isTried {
 		s.tryRuns()
 	}
 
 	switch {
-	case s.verdicts[row] == isTotal:
+	case s.verdicts[row] >= isSum:
 		s.subtotals.add(s.grid, row)
 		s.beginSection()
 	case len(s.present) == 0, s.labels[row] == labelAverage: // such as a heading
@@ -157,10 +157,11 @@ func (s *scanner) followsExample() bool {
 func (s *scanner) tryRuns() {
 	l := s.labels[s.row]
 	peers := max(2, s.labelCounts[l]) // the rows that are tried in the same way
-	isSparser := s.row > 0 && core.Filled(s.rows[s.row].Cells) < core.Filled(s.rows[s.row-1].Cells)
+
+	// Many products have "Total" in their names, so a part of a name counts fully only if the row stands out.
 	saysTotal := l >= labelHint && slices.ContainsFunc(s.rows[s.row].Cells, NamesTotal)
-	if saysTotal || l == labelPartial && (isSparser || s.followsExample()) {
-		l, peers = labelTotal, 1 // unlike the many products that have "Total" in their names
+	if saysTotal || l == labelPartial && (s.isSparser(s.row) || s.followsExample()) {
+		l, peers = labelTotal, 1
 	}
 
 	mostMatched, farthest := 0, 0
@@ -171,10 +172,16 @@ func (s *scanner) tryRuns() {
 		}
 
 		v := e.judge(l, tries, setApart)
-		if v == isTotal || setApart && passed == s.data && s.repeatsOnlyPart(e, from) {
+		if setApart && passed == s.data && s.repeatsOnlyPart(e, from) {
+			v = isSum
+		}
+
+		switch {
+		case v == isData, s.isBooking(s.row, e):
+		case v == isSum:
 			mostMatched, farthest = e.matched, passed.rows[from]
-		} else {
-			s.verdicts[s.row] = max(s.verdicts[s.row], v)
+		default:
+			s.verdicts[s.row] = v
 		}
 	}
 
@@ -237,34 +244,4 @@ func (s *scanner) repeatsOnlyPart(e evidence, from int) bool {
 		return isSparser || hasExample
 	}
 	return isSparser && hasExample && e.matched == e.amounts
-}
-
-// trustFooter takes the rows at the end of a table for totals if they are labelled so.
-func (f *finder) trustFooter() {
-	footer := len(f.rows)
-	for footer > 1 && f.labels[footer-1] >= labelTotal {
-		footer--
-	}
-	if footer == len(f.rows) && footer > 2 && f.labels[footer-1] == labelPartial {
-		footer--
-	}
-
-	for row := footer; row < len(f.rows); row++ {
-		if f.labels[row] != labelAverage && f.verdicts[row] != isTotal {
-			f.addTotal(row, 0)
-		}
-		f.verdicts[row] = isTotal
-	}
-}
-
-// doubtLabels marks the rows with numbers that stay although their label is at least as strong as some.
-func (f *finder) doubtLabels(weakest label) {
-	for row, l := range f.labels {
-		if f.verdicts[row] != isData || l < min(weakest, labelHint) || len(f.amountsOf(row, nil)) == 0 {
-			continue
-		}
-		if l >= weakest || slices.ContainsFunc(f.rows[row].Cells, NamesTotal) {
-			f.verdicts[row] = isDoubtful
-		}
-	}
 }

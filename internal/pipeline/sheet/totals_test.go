@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
@@ -17,10 +18,6 @@ func orders(r *rand.Rand, n int) []core.Row {
 	rows := []core.Row{{Number: 1, Cells: []string{"product", "quantity", "price", "cost", "tax", "stock"}}}
 	for i := range n {
 		product, quantity := r.IntN(len(names)), 1+r.IntN(6)
-		if i == n-1 {
-			product = 0 // at the end, a label is enough
-		}
-
 		cost := float64(quantity) * prices[product]
 		line := fmt.Sprintf("%s;%d;%.2f;%.2f;%.2f;%d",
 			names[product], quantity, prices[product], cost, 0.19*cost, r.IntN(500))
@@ -34,7 +31,7 @@ func TestRowsThatAddUpByChanceAreRarelyTotals_L8(t *testing.T) {
 	for size, tables := range []int{5: 300, 30: 200, 1000: 20} {
 		misread := 0
 		for range tables {
-			if totals := Find(orders(r, size))[0].Totals; len(totals) > 0 {
+			if totals := Find(orders(r, size), settings.TableLayout{})[0].Totals; len(totals) > 0 {
 				misread++
 				t.Log(size, totals[0])
 			}
@@ -48,7 +45,7 @@ func TestRowsThatAddUpByChanceAreRarelyTotals_L8(t *testing.T) {
 func BenchmarkFind(b *testing.B) {
 	rows := orders(rand.New(rand.NewPCG(1, 2)), 50_000)
 	for b.Loop() {
-		Find(rows)
+		Find(rows, settings.TableLayout{})
 	}
 }
 
@@ -64,7 +61,7 @@ func FuzzFind(f *testing.F) {
 			}
 		}
 
-		for _, table := range Find(rows) {
+		for _, table := range Find(rows, settings.TableLayout{}) {
 			table.HasHeaderInFirstColumn()
 			table.Transposed()
 		}

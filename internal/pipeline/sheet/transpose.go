@@ -15,8 +15,7 @@ func (t *Table) Transposed() *Table {
 		return nil
 	}
 
-	rows := slices.Concat(t.Rows, t.Totals)
-	slices.SortFunc(rows, func(a, b core.Row) int { return a.Number - b.Number })
+	rows := Merge(t.Rows, t.Totals)
 	if t.Header != nil {
 		rows = slices.Insert(rows, 0, core.Row{Cells: t.Header})
 	}
@@ -38,7 +37,7 @@ func (t *Table) Transposed() *Table {
 			b.rows = append(b.rows, turned)
 		}
 	}
-	return b.read()
+	return b.read(declared{})
 }
 
 // HasHeaderInFirstColumn reports whether the types of the cells run along the rows: each row has a name of its own

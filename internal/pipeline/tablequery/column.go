@@ -11,8 +11,12 @@ import (
 	"granary.dev/granary/internal/pipeline/sheet"
 )
 
-// textSuffix names the column that has the cells of another as they were written.
-const textSuffix = " (text)"
+const (
+	// textSuffix names the column that has the cells of another as they were written.
+	textSuffix = " (text)"
+	// filledSuffix names the one whose empty cells have the value above them.
+	filledSuffix = " (filled)"
+)
 
 // column is a column whose cells are still as they were written.
 type column struct {
@@ -21,8 +25,9 @@ type column struct {
 	isWanted bool         // else cells may be incomplete
 	cells    []sheet.Cell // may be shorter than the table
 
-	check    sheet.Check
-	grouping sheet.Grouping
+	check        sheet.Check
+	grouping     sheet.Grouping
+	declaredType string
 }
 
 func (c *column) set(row int, value sheet.Cell) {
@@ -39,28 +44,33 @@ type typedColumn struct {
 	typ        Type
 	values     []any // one for each row: nil, string, int64 or float64
 	check      sheet.Check
+	doubts     []doubt
 }
 
 // convert returns the column with its type, and with the name of each row's group.
 func (c *column) convert() *typedColumn {
-	if c.grouping == sheet.NotGrouped {
-		return c.asInferred()
+	if c.grouping == sheet.Grouped {
+		filled := *c
+		filled.cells = sheet.FillDown(c.cells, c.table.rows)
+		return filled.asInferred()
 	}
 
-	filled := *c
-	filled.cells = sheet.FillDown(c.cells, c.table.rows)
-	out := filled.asInferred()
-	if c.grouping == sheet.ProbablyGrouped {
-		out.warnf("%s seems to name each group once, so its empty cells got the name above them. "+
-			"The column %s has all cells as written.", Quote(c.name), Quote(c.name+textSuffix))
+	out := c.asInferred()
+	if c.grouping == sheet.ProbablyGrouped && c.declaredType == "" {
+		out.doubts = append(out.doubts, doubt{
+			text: fmt.Sprintf("The empty cells of %s are NULL, but it may name each group once. "+
+				"The column %s has the name above them.", Quote(c.name), Quote(c.name+filledSuffix)),
+			otherwise: "With that",
+			read:      c.readAs(func(c *column) { c.grouping = sheet.Grouped }),
+		})
 	}
 	return out
 }
 
-// asInferred gives the column the type that most of its cells have.
+// asInferred gives the column its declared type, or the one that most of its cells have.
 func (c *column) asInferred() *typedColumn {
 	sample := sheet.Sample(len(c.cells), func(i int) sheet.Cell { return c.cells[i] })
-	format := c.table.conventions.Infer(sample)
+	format := c.table.conventions.FormatOf(c.declaredType, sample)
 
 	switch {
 	case format.Type == Number:
@@ -165,10 +175,20 @@ func (c *column) asNumbers(format sheet.Format, sample []sheet.Cell) *typedColum
 
 	if format.Ambiguous != "" {
 		plain, _ := format.ReadNumber(sheet.Cell{Text: format.Ambiguous})
-		out.warnf("In %s, the decimal separator is a guess: %s is read as %s.",
-			Quote(c.name), quoteText(format.Ambiguous), plain)
+		other := "number:comma"
+		if format.HasDecimalComma {
+			other = "number:point"
+		}
+		out.doubts = append(out.doubts, doubt{
+			text: fmt.Sprintf("In %s, the decimal separator is a guess: %s is read as %s.",
+				Quote(c.name), quoteText(format.Ambiguous), plain),
+			otherwise: "With the other separator",
+			read:      c.readAs(func(c *column) { c.declaredType = other }),
+		})
 	}
-	if cell, date, ok := format.FindSerialDate(c.name, sample); ok && c.check.Outcome != sheet.Confirmed {
+
+	isCertain := c.declaredType != "" || c.check.Outcome == sheet.Confirmed
+	if cell, date, ok := format.FindSerialDate(c.name, sample); ok && !isCertain {
 		out.warnf("%s is read as numbers, but %s may be a spreadsheet's serial number for %s. "+
 			"If so, use date('1899-12-30', %[1]s || ' days').", Quote(c.name), quoteText(cell), date)
 	}

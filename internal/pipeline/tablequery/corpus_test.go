@@ -15,11 +15,12 @@ import (
 	"testing"
 	"time"
 
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline/parse/core"
 	"granary.dev/granary/internal/pipeline/sheet"
 )
 
-var corpus = flag.String("sheets", "", "`folder` of CSV files for TestSumsOfRealSheets_L8")
+var corpus = flag.String("sheets", "", "`folder` of CSV files for the tests of real sheets")
 
 // statedTotal is a cell in a row labelled "total" that equals the sum of at least three numbers above it.
 type statedTotal struct {
@@ -80,20 +81,21 @@ func sumAbove(t *testing.T, cells [][]string, total statedTotal) *Response {
 	}
 
 	name := "t"
-	for i, found := range sheet.Find(rows) {
+	for i, found := range sheet.Find(rows, settings.TableLayout{}) {
 		if i > 0 && found.FirstRow <= (total.firstPart+total.row)/2+1 {
 			name = fmt.Sprint("t/", i+1)
 		}
 	}
-	db := &database{}
-	db.addSheet("t", rows)
+	db := &database{started: time.Now()}
+	db.addSheet("t", rows, settings.TableLayout{})
 	columns := db.find(name).columns
 	if total.column >= len(columns) {
 		return &Response{Rows: [][]string{{""}}}
 	}
 
 	sql := fmt.Sprintf("SELECT SUM(%s) FROM %s", Quote(columns[total.column].name), Quote(name))
-	out, err := db.query(t.Context(), Request{SQL: sql, MaxRows: 1, Timeout: time.Minute}, ParseStatement(sql))
+	db.statement = ParseStatement(sql)
+	out, err := db.query(t.Context(), Request{SQL: sql, MaxRows: 1, Timeout: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -161,5 +163,36 @@ func TestSumsOfRealSheets_L8(t *testing.T) {
 	s := asWritten
 	if 100*s.silentlyWrong > s.right+s.wrongWithWarning+s.silentlyWrong || 10*s.rightWithWarning > s.right {
 		t.Error("more than 1% of the sums are silently wrong, or more than 10% of the right ones have a warning")
+	}
+}
+
+// It lists the rows that tables lose and the warnings on their counts, which a reader must judge. Ledgers and clean
+// tables should have neither.
+func TestRowsOfRealTables_L8(t *testing.T) {
+	if *corpus == "" {
+		t.Skip("it measures a data set, whose folder the flag -sheets names")
+	}
+	files, _ := filepath.Glob(filepath.Join(*corpus, "*.csv"))
+
+	var withTotals, warned int
+	for _, file := range files {
+		data, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		got := run(t, "SELECT COUNT(*) FROM t", csvSource("t", string(data)))
+		for _, note := range got.Notes {
+			t.Logf("%s: %s", filepath.Base(file), note)
+			if strings.HasPrefix(note, "Left out as a total") {
+				withTotals++
+			}
+		}
+		warned += min(1, len(got.Warnings))
+	}
+
+	t.Logf("%d tables, %d with totals left out, %d with a warning", len(files), withTotals, warned)
+	if 50*warned > len(files) {
+		t.Error("more than 2% of the counts have a warning")
 	}
 }

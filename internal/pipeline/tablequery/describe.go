@@ -33,7 +33,7 @@ func (db *database) describe(only string) *Response {
 		tables = []*table{t}
 	}
 
-	out := &Response{}
+	out := &Response{Misfits: boundNotes(db.misfits)}
 	for i, t := range tables[:min(len(tables), maxOtherTables)] {
 		if i >= maxDescribedTables {
 			out.Others = append(out.Others, t.name)
@@ -48,7 +48,7 @@ func (db *database) describe(only string) *Response {
 	return out
 }
 
-func (t *table) describe() (out Table, _ notes) {
+func (t *table) describe() (out Table, found notes) {
 	out = Table{Name: t.name, RowCount: t.rows, Sample: make([][]string, min(t.rows, sampleRows))}
 
 	if more := len(t.columns) - maxDescribedColumns; more > 0 {
@@ -66,7 +66,12 @@ func (t *table) describe() (out Table, _ notes) {
 			out.Sample[i] = append(out.Sample[i], shorten(formatValue(typed.values[i]), maxSampleRunes))
 		}
 	}
-	return out, t.notesOn(columns, func(column string) bool { return hasSum[column] })
+
+	for _, d := range (loadedTable{t, columns}).allDoubts() {
+		found.add(true, d.text)
+	}
+	found.addAll(t.notesOn(columns, func(column string) bool { return hasSum[column] }))
+	return out, found
 }
 
 func (c *typedColumn) describe() Column {

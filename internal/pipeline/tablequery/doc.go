@@ -9,7 +9,8 @@
 //   - A query ends at [Request.Timeout], unless it is between two rows of its result. The driver cannot interrupt it
 //     there, so the sandbox's limit of CPU time does.
 //   - A response is smaller than [MaxResponseBytes].
-//   - Whatever is skipped or guessed in the tables and columns that a query names has a note in the response.
+//   - Whatever is skipped in the tables and columns that a query names has a note in the response. A guess has a
+//     warning if its alternative gives another result, see doubts.go.
 //
 // A job goes through these files in order: job.go receives the sources, sheets.go and records.go make tables of what
 // package sheet finds in them, column.go converts the cells, and describe.go or query.go responds.

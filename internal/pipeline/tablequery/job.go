@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"granary.dev/granary/internal/clip"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline/sheet"
 )
 
@@ -32,7 +33,10 @@ type Source struct {
 	File    *File
 	Records [][]Field
 
-	KeepTotals bool // each record is a row, even if it sums up others
+	Layouts []settings.TableLayout // as declared, the oldest first
+
+	KeepTotals bool // no record is examined for being a total
+	FromSheet  bool // the records were the rows of a spreadsheet, which may have totals
 }
 
 // File is delimited text or a workbook.
@@ -66,6 +70,7 @@ type Response struct {
 	Others   []string // the names of the tables that are not described
 	Notes    []string
 	Warnings []string // the notes that mean that the result may be wrong
+	Misfits  []string // of a description: the parts of layouts that their files lack
 
 	Columns  []string
 	Rows     [][]string
@@ -143,7 +148,7 @@ func Serve(ctx context.Context, r *bufio.Reader) (*Response, error) {
 	}
 	statement := ParseStatement(req.SQL)
 
-	db := &database{statement: statement}
+	db := &database{statement: statement, described: req.Only, started: time.Now()}
 	for {
 		var s Source
 		if err := in.Decode(&s); err != nil {
@@ -154,7 +159,7 @@ func Serve(ctx context.Context, r *bufio.Reader) (*Response, error) {
 		}
 
 		if s.File != nil {
-			db.addFile(ctx, s.Table, s.File)
+			db.addFile(ctx, s)
 		} else {
 			db.addRecords(s)
 		}
@@ -165,7 +170,7 @@ func Serve(ctx context.Context, r *bufio.Reader) (*Response, error) {
 		return db.describe(req.Only), nil
 	}
 
-	out, err := db.query(ctx, req, statement)
+	out, err := db.query(ctx, req)
 	if failure, ok := errors.AsType[*Error](err); ok {
 		return &Response{Error: failure}, nil
 	}

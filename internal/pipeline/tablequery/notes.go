@@ -11,7 +11,7 @@ import (
 
 const (
 	maxNotes     = 20
-	maxNoteBytes = 1000
+	maxNoteBytes = 2000
 )
 
 // notes say what was skipped or guessed.
@@ -58,20 +58,11 @@ func boundNotes(notes []string) []string {
 func (t *table) notesOn(columns []*typedColumn, isAdded func(column string) bool) (out notes) {
 	out.addAll(t.notes)
 
-	added, confirmed := 0, 0
 	for _, c := range columns {
 		out.addAll(c.notes)
 		if isAdded(c.name) {
-			added++
 			t.warnOfSum(c, &out)
-			if c.check.Outcome == sheet.Confirmed {
-				confirmed++
-			}
 		}
-	}
-
-	if added == 0 || confirmed < added {
-		out.warnings = append(out.warnings, t.doubts...)
 	}
 	return out
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"granary.dev/granary/internal/clip"
+	"granary.dev/granary/internal/pipeline/sheet"
 )
 
 // Limits of a result.
@@ -18,53 +19,79 @@ const (
 )
 
 // query runs a statement over the tables that it names. Its own mistakes and limits are an [*Error].
-func (db *database) query(ctx context.Context, req Request, s Statement) (_ *Response, err error) {
+func (db *database) query(ctx context.Context, req Request) (*Response, error) {
+	s := db.statement
 	if err := s.check(); err != nil {
 		return nil, err
 	}
-
-	engine, err := openEngine(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, engine.close()) }()
 
 	out := &Response{}
 	var found notes
 	found.addAll(db.notes)
 
-	var loaded []*typedColumn
+	var tables []loadedTable
+	var allColumns []*typedColumn
 	for _, t := range db.tables {
 		if !s.Names(t.name) || db.find(t.name) != t { // a sheet may be named like the totals of another
 			continue
 		}
 
 		columns := t.columnsFor(s)
-		if err := engine.load(ctx, t, columns); err != nil {
-			return nil, invalidf("%s cannot be loaded: %s.", Quote(t.name), sqliteMessage(err))
-		}
-
-		loaded = append(loaded, columns...)
+		tables = append(tables, loadedTable{t, columns})
+		allColumns = append(allColumns, columns...)
 		out.Tables = append(out.Tables, Table{Name: t.name, RowCount: t.rows})
 		found.addAll(t.notesOn(columns, s.adds))
 	}
-	found.addAll(findPitfalls(s, loaded))
+	found.addAll(findPitfalls(s, allColumns))
 
+	got, err := db.run(ctx, req, tables)
+	if err != nil {
+		return nil, err
+	}
+	out.Columns, out.Rows, out.RowCount = got.columns, got.rows, got.count
+
+	all := db.weighDoubts(ctx, req, tables, got)
+	all.addAll(found)
+	all.writeTo(out)
+	return out, nil
+}
+
+// result is the outcome of one run of a query.
+type result struct {
+	columns []string
+	rows    [][]string // the first
+	count   int
+}
+
+// run runs the query in a new database with some tables.
+func (db *database) run(ctx context.Context, req Request, tables []loadedTable) (_ *result, err error) {
+	engine, err := openEngine(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, engine.close()) }()
+
+	for _, t := range tables {
+		if err := engine.load(ctx, t.table, t.typed); err != nil {
+			return nil, invalidf("%s cannot be loaded: %s.", Quote(t.name), sqliteMessage(err))
+		}
+	}
 	if err := engine.restrict(ctx); err != nil {
 		return nil, err
 	}
+
 	limited, cancel := context.WithTimeout(ctx, req.Timeout)
 	defer cancel()
 
+	out := &result{}
 	switch err := engine.readResult(limited, req, out); {
 	case err == nil:
-		found.writeTo(out)
 		return out, nil
 	case limited.Err() != nil:
 		return nil, &Error{Limit: true, Message: fmt.Sprintf(
 			"The query took longer than %v. Check its joins and recursion.", req.Timeout)}
 	default:
-		return nil, db.explain(err, s)
+		return nil, db.explain(err, db.statement)
 	}
 }
 
@@ -80,32 +107,39 @@ func (t *table) columnsFor(s Statement) (columns []*typedColumn) {
 		if name := c.name + textSuffix; s.Names(name) && !t.taken[strings.ToLower(name)] {
 			columns = append(columns, c.asText(name))
 		}
+		if name := c.name + filledSuffix; s.Names(name) && !t.taken[strings.ToLower(name)] {
+			filled := *c
+			filled.grouping = sheet.Grouped
+			typed := filled.convert()
+			typed.name = name
+			columns = append(columns, typed)
+		}
 	}
 	return columns
 }
 
 // readResult runs the query. It counts all rows, and keeps the first.
-func (e *engine) readResult(ctx context.Context, req Request, out *Response) error {
+func (e *engine) readResult(ctx context.Context, req Request, out *result) error {
 	rows, err := e.conn.QueryContext(ctx, req.SQL)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = rows.Close() }() // Err reports the failures
 
-	if out.Columns, err = rows.Columns(); err != nil {
+	if out.columns, err = rows.Columns(); err != nil {
 		return err
 	}
-	values := make([]any, len(out.Columns))
-	targets := make([]any, len(out.Columns))
-	for i, name := range out.Columns {
-		out.Columns[i] = shorten(strings.ToValidUTF8(name, "\uFFFD"), maxNameRunes)
+	values := make([]any, len(out.columns))
+	targets := make([]any, len(out.columns))
+	for i, name := range out.columns {
+		out.columns[i] = shorten(strings.ToValidUTF8(name, "\uFFFD"), maxNameRunes)
 		targets[i] = &values[i]
 	}
 
 	size := 0
 	for rows.Next() {
-		out.RowCount++
-		if len(out.Rows) >= req.MaxRows || size > maxResultBytes {
+		out.count++
+		if len(out.rows) >= req.MaxRows || size > maxResultBytes {
 			continue
 		}
 		if err := rows.Scan(targets...); err != nil {
@@ -117,7 +151,7 @@ func (e *engine) readResult(ctx context.Context, req Request, out *Response) err
 			cells[i] = clip.Runes(strings.ToValidUTF8(formatValue(v), "\uFFFD"), maxValueRunes)
 			size += len(cells[i]) + 1
 		}
-		out.Rows = append(out.Rows, cells)
+		out.rows = append(out.rows, cells)
 	}
 	return rows.Err()
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline/parse/core"
 	"granary.dev/granary/internal/pipeline/sheet"
 )
@@ -24,16 +25,19 @@ type recordTable struct {
 	table
 	byField    map[string]*column
 	keepTotals bool
+	fromSheet  bool
 }
 
 func (db *database) addRecords(s Source) {
 	at := slices.IndexFunc(db.collected, func(t *recordTable) bool { return t.name == s.Table })
 	if at < 0 {
 		at = len(db.collected)
+		layout := settings.LayoutOfSheet(s.Layouts, "", true)
 		db.collected = append(db.collected, &recordTable{
-			table:      table{name: s.Table, conventions: &sheet.Conventions{}},
+			table:      table{name: s.Table, conventions: &sheet.Conventions{}, layout: layout},
 			byField:    make(map[string]*column),
-			keepTotals: s.KeepTotals,
+			keepTotals: s.KeepTotals || layout.NoTotals,
+			fromSheet:  s.FromSheet,
 		})
 	}
 
@@ -59,7 +63,8 @@ func (t *recordTable) addRecord(fields []Field, wants func(column string) bool) 
 
 // keeps reports whether a column has all its cells so far.
 func (t *recordTable) keeps(c *column) bool {
-	return c.isWanted || !t.keepTotals && (c.name == TitleColumn || t.rows*len(t.columns) <= maxWholeCells)
+	return c.isWanted || len(t.layout.Totals) > 0 ||
+		!t.keepTotals && (c.name == TitleColumn || t.rows*len(t.columns) <= maxWholeCells)
 }
 
 // finishRecords adds the tables of the records, once all have arrived. An import keeps a file's totals as records.
@@ -67,13 +72,20 @@ func (db *database) finishRecords() {
 	for _, t := range db.collected {
 		if !t.mayHaveTotals() {
 			db.tables = append(db.tables, &t.table)
+			if name := t.name + writtenSuffix; db.requests(name) {
+				db.tables = append(db.tables, t.withRows(name, t.rowsOf(nil)))
+			}
 			continue
 		}
 
 		examined := slices.DeleteFunc(slices.Clone(t.columns), func(c *column) bool {
 			return c.name == IDColumn || !t.keeps(c)
 		})
-		found := sheet.OfRecords(t.rowsOf(examined), len(examined))
+		header := make([]string, len(examined))
+		for i, c := range examined {
+			header[i] = c.name
+		}
+		found := sheet.OfRecords(t.rowsOf(examined), header, t.fromSheet, t.layout)
 
 		added := db.addWithTotals(t.name, found, t.withRows)
 		for i, c := range examined {
@@ -89,7 +101,7 @@ func (t *recordTable) mayHaveTotals() bool {
 	if t.keepTotals || titles == nil {
 		return false
 	}
-	return t.rows <= maxUnlabelledRecords ||
+	return t.rows <= maxUnlabelledRecords || len(t.layout.Totals) > 0 ||
 		slices.ContainsFunc(titles.cells, func(c sheet.Cell) bool { return sheet.NamesTotal(c.Text) })
 }
 
@@ -109,7 +121,7 @@ func (t *recordTable) rowsOf(columns []*column) []core.Row {
 
 // withRows returns a table with some results of [recordTable.rowsOf].
 func (t *recordTable) withRows(name string, rows []core.Row) *table {
-	out := &table{name: name, rows: len(rows), conventions: t.conventions}
+	out := &table{name: name, rows: len(rows), conventions: t.conventions, layout: t.layout}
 	for _, c := range t.columns {
 		copied := out.addColumn(c.name)
 		copied.isWanted = c.isWanted

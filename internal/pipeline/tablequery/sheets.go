@@ -3,8 +3,10 @@ package tablequery
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline/parse/core"
 	"granary.dev/granary/internal/pipeline/sheet"
 )
@@ -12,19 +14,29 @@ import (
 const (
 	totalsSuffix     = "/totals"
 	transposedSuffix = "/transposed"
-	sectionColumn    = "_section"
+	writtenSuffix    = "/written"
+	cellsSuffix      = "/cells"
+
+	rowColumn     = "_row"
+	sectionColumn = "_section"
 )
 
 // addSheet adds the tables of one sheet. The second is named name/2, and so on.
-func (db *database) addSheet(name string, rows []core.Row) {
-	found := sheet.Find(rows)
+func (db *database) addSheet(name string, rows []core.Row, layout settings.TableLayout) {
+	if db.requests(name + cellsSuffix) {
+		db.addCells(name+cellsSuffix, rows)
+	}
+
+	var added []*table
+	found := sheet.Find(rows, layout)
 	for i, s := range found {
 		tableName := name
 		if i > 0 {
 			tableName = fmt.Sprintf("%s/%d", name, i+1)
 		}
 
-		t := db.addOriented(tableName, s)
+		t := db.addOriented(tableName, s, layout)
+		added = append(added, t)
 		if i+1 == len(found) {
 			break
 		}
@@ -38,6 +50,29 @@ func (db *database) addSheet(name string, rows []core.Row) {
 				Quote(tableName), found[i+1].FirstRow, Quote(fmt.Sprintf("%s/%d", name, i+2))))
 		}
 	}
+	db.checkLayout(layout, found, added)
+}
+
+// addCells adds a sheet without any guess: each row that is not empty, with its number and its cells as text.
+func (db *database) addCells(name string, rows []core.Row) {
+	t := &table{name: name, rows: len(rows), conventions: &sheet.Conventions{}}
+	numbers := &column{name: rowColumn, table: t, isWanted: true}
+
+	for n, r := range rows {
+		numbers.set(n, sheet.Cell{Text: strconv.Itoa(r.Number)})
+		for i := range r.Cells {
+			if i == len(t.columns) {
+				c := t.addColumn("")
+				c.isWanted, c.declaredType = db.wants(c.name), string(Text)
+			}
+			if c := t.columns[i]; c.isWanted {
+				c.set(n, sheet.Cell{Text: sheet.TextAt(r.Cells, i)})
+			}
+		}
+	}
+
+	t.columns = slices.Insert(t.columns, 0, numbers)
+	db.tables = append(db.tables, t)
 }
 
 // sharesColumns reports whether most of the names in a table's header are in that of another.
@@ -53,23 +88,24 @@ func sharesColumns(a, b *sheet.Table) bool {
 
 // addOriented adds a table with its header in the first row or, if the query takes its names from there, in the
 // first column.
-func (db *database) addOriented(name string, s *sheet.Table) *table {
-	isSideways, isRequested := s.HasHeaderInFirstColumn(), db.statement.Names(name+transposedSuffix)
+func (db *database) addOriented(name string, s *sheet.Table, layout settings.TableLayout) *table {
+	isSideways := !layout.DeclaresHeader() && s.HasHeaderInFirstColumn()
+	isRequested := db.requests(name + transposedSuffix)
 	if !isSideways && !isRequested {
-		return db.addFound(name, s)
+		return db.addFound(name, s, layout)
 	}
 
 	turned := s.Transposed()
 	if isRequested && turned != nil {
-		db.addFound(name+transposedSuffix, turned)
+		db.addFound(name+transposedSuffix, turned, layout)
 	}
 	if isSideways && db.namesValuesOf(turned) && !db.namesValuesOf(s) {
-		t := db.addFound(name, turned)
+		t := db.addFound(name, turned, layout)
 		t.notef("The header of %s is its first column, so each further column is a row.", Quote(name))
 		return t
 	}
 
-	t := db.addFound(name, s)
+	t := db.addFound(name, s, layout)
 	if isSideways {
 		t.add(db.statement.addsRows(), fmt.Sprintf("The header of %s seems to be its first column. %s reads it so.",
 			Quote(name), Quote(name+transposedSuffix)))
@@ -89,9 +125,9 @@ func (db *database) namesValuesOf(s *sheet.Table) bool {
 }
 
 // addFound adds a table of a sheet, and the table of its totals.
-func (db *database) addFound(name string, s *sheet.Table) *table {
-	t := db.addWithTotals(name, s, func(name string, rows []core.Row) *table {
-		t := &table{name: name, rows: len(rows), conventions: s.Conventions}
+func (db *database) addFound(name string, s *sheet.Table, layout settings.TableLayout) *table {
+	build := func(name string, rows []core.Row) *table {
+		t := &table{name: name, rows: len(rows), conventions: s.Conventions, layout: layout}
 		for i := range s.Width {
 			c := t.addColumn(sheet.TextAt(s.Header, i))
 			c.isWanted = db.wants(c.name)
@@ -103,7 +139,9 @@ func (db *database) addFound(name string, s *sheet.Table) *table {
 		}
 		db.addSectionColumn(t, s, rows)
 		return t
-	})
+	}
+
+	t := db.addWithTotals(name, s, build)
 	for i, c := range t.columns[:s.Width] {
 		c.check, c.grouping = s.Checks[i], s.Groupings[i]
 	}
@@ -113,9 +151,6 @@ func (db *database) addFound(name string, s *sheet.Table) *table {
 	}
 	if len(s.Remarks) > 0 {
 		t.remarks = slices.Insert(t.remarks, 0, "Skipped as a title or remark: "+t.quoteRows(s.Remarks)+".")
-	}
-	if s.HasFiguresInRemarks() {
-		t.doubts = append(t.doubts, "Some of the skipped rows of "+Quote(name)+" have numbers, and may be data.")
 	}
 	if len(s.Overlong) > 0 {
 		t.warnf("Skipped for having more cells than the header: %s.", t.quoteRows(s.Overlong))
@@ -137,30 +172,29 @@ func (db *database) addSectionColumn(t *table, s *sheet.Table, rows []core.Row) 
 	}
 }
 
-// addWithTotals adds a table without its totals, and another with those. build makes the table of some rows.
-func (db *database) addWithTotals(name string, s *sheet.Table, build func(string, []core.Row) *table) *table {
-	byNumber := func(a, b core.Row) int { return a.Number - b.Number }
+// builder makes the table of some rows.
+type builder func(name string, rows []core.Row) *table
+
+// addWithTotals adds a table without its totals, and another with those.
+func (db *database) addWithTotals(name string, s *sheet.Table, build builder) *table {
+	if db.requests(name + writtenSuffix) {
+		db.tables = append(db.tables, build(name+writtenSuffix, s.Written()))
+	}
 
 	// Whoever asks for the row of 'World' means it, although it sums up the countries.
 	rows, left := s.Rows, s.Totals
 	var named []core.Row
 	if !db.statement.Names(name + totalsSuffix) {
-		named = s.NamedTotals(db.statement.hasString)
+		named = s.Named(s.Totals, db.statement.hasString)
 	}
 	if len(named) > 0 {
-		rows = slices.SortedFunc(slices.Values(slices.Concat(rows, named)), byNumber)
-		left = slices.DeleteFunc(slices.Clone(left), func(r core.Row) bool {
-			_, isNamed := slices.BinarySearchFunc(named, r, byNumber)
-			return isNamed
-		})
+		rows, left = sheet.Merge(rows, named), sheet.Without(left, named)
 	}
 
 	t := build(name, rows)
-	if len(s.Doubtful) > 0 {
-		t.doubts = append(t.doubts, "Included, although it may be a total: "+t.quoteRows(s.Doubtful)+".")
-	}
+	db.addRowDoubts(t, s, rows, build)
 	db.tables = append(db.tables, t)
-	if len(s.Totals) == 0 {
+	if len(s.Totals) == 0 && !db.requests(name+totalsSuffix) {
 		return t
 	}
 
@@ -176,6 +210,49 @@ func (db *database) addWithTotals(name string, s *sheet.Table, build func(string
 			"Included because the query names it, although it is a total: "+t.quoteRows(named)+".")
 	}
 	return t
+}
+
+// addRowDoubts gives a table the readings that have other rows than its own.
+func (db *database) addRowDoubts(t *table, s *sheet.Table, rows []core.Row, build builder) {
+	add := func(text string, doubted []core.Row, areIncluded bool) {
+		if len(doubted) == 0 {
+			return
+		}
+
+		which := "that row"
+		if len(doubted) > 1 {
+			which = "those rows"
+		}
+		otherwise, otherRows := "With ", func() []core.Row { return sheet.Merge(rows, doubted) }
+		if areIncluded {
+			otherwise, otherRows = "Without ", func() []core.Row { return sheet.Without(rows, doubted) }
+		}
+
+		read := func() *table {
+			other := build(t.name, otherRows())
+			for i, c := range other.columns {
+				c.grouping = t.columns[i].grouping
+			}
+			return other
+		}
+		t.doubts = append(t.doubts, doubt{text + t.quoteRows(doubted) + ".", otherwise + which, read})
+	}
+
+	// A row that the query names is included even as a total.
+	add("Included, although it may be a total: ",
+		sheet.Without(s.Doubtful, s.Named(s.Doubtful, db.statement.hasString)), true)
+
+	switch r := s.DoubtfulHeader; {
+	case r == nil:
+	case s.Header == nil:
+		add("Included, although it may be the header: ", []core.Row{*r}, true)
+	default:
+		add("Taken for the header, although it may be data: ", []core.Row{*r}, false)
+	}
+
+	if !t.layout.DeclaresHeader() {
+		add("Skipped, although it may be data: ", s.RemarksWithFigures(), false)
+	}
 }
 
 // quoteRows quotes the first of some rows.

@@ -108,7 +108,7 @@ func IsWithin(name, table string) bool {
 
 // MayRead reports whether the statement may read a column.
 func (s Statement) MayRead(column string) bool {
-	return s.allColumns || s.Names(column) || s.Names(column+textSuffix)
+	return s.allColumns || s.Names(column) || s.Names(column+textSuffix) || s.Names(column+filledSuffix)
 }
 
 // keywords are common words of SQL that do not name a column unless they are quoted.
@@ -124,7 +124,8 @@ func (s Statement) Columns() (names []string, all bool) {
 		isKeyword := t.is(keywords...) || t.is("asc", "desc", "like", "end") && followsOperand
 
 		if t.isName() && !isNumber && !isKeyword && !previous.is("as", "from", "join") && !next.is("(", ".") {
-			names = append(names, strings.TrimSuffix(strings.ToLower(t.text), textSuffix))
+			name := strings.TrimSuffix(strings.ToLower(t.text), textSuffix)
+			names = append(names, strings.TrimSuffix(name, filledSuffix))
 		}
 	}
 	return names, s.allColumns

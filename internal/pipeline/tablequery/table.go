@@ -5,9 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 
 	"granary.dev/granary/internal/clip"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse"
 	"granary.dev/granary/internal/pipeline/parse/core"
@@ -27,6 +30,15 @@ type database struct {
 	statement Statement // empty for a description
 	tables    []*table
 	collected []*recordTable // not among the tables yet
+
+	described string // see [Request.Only]
+	misfits   []string
+	started   time.Time
+}
+
+// requests reports whether the job names a table.
+func (db *database) requests(table string) bool {
+	return db.statement.Names(table) || strings.EqualFold(db.described, table)
 }
 
 // wants reports whether the job needs the cells of a column.
@@ -43,8 +55,9 @@ type table struct {
 	taken   map[string]bool // the names of the columns, in lower case
 
 	conventions *sheet.Conventions
-	doubts      []string // warnings on its rows, which its own totals can dispel
-	isTotals    bool     // it has the rows that were left out of another table
+	layout      settings.TableLayout
+	doubts      []doubt // on its rows
+	isTotals    bool    // it has the rows that were left out of another table
 }
 
 // find returns a table, or nil.
@@ -75,13 +88,15 @@ func (t *table) addColumn(name string) *column {
 	}
 	t.taken[strings.ToLower(unique)] = true
 
-	c := &column{name: unique, table: t}
+	c := &column{name: unique, table: t, declaredType: t.layout.TypeOf(unique)}
 	t.columns = append(t.columns, c)
 	return c
 }
 
 // addFile adds the tables of a file. A file that cannot be read has only a note.
-func (db *database) addFile(ctx context.Context, name string, f *File) {
+func (db *database) addFile(ctx context.Context, s Source) {
+	name, f := s.Table, s.File
+
 	var sheets [][]core.Row
 	in := core.FromBytes("", f.MediaType, f.Data)
 	in.Limits.TextBytes = maxCellBytes
@@ -109,12 +124,19 @@ func (db *database) addFile(ctx context.Context, name string, f *File) {
 		db.notef("In %s, %s.", Quote(name), warning)
 	}
 
-	for _, rows := range sheets {
+	for _, l := range s.Layouts {
+		isNamed := func(rows []core.Row) bool { return strings.EqualFold(core.Collapse(rows[0].Sheet), l.Sheet) }
+		if l.Sheet != "" && !slices.ContainsFunc(sheets, isNamed) {
+			db.addMisfit(&db.notes, "%s has no sheet %s, which a declaration names.", Quote(name), Quote(l.Sheet))
+		}
+	}
+
+	for i, rows := range sheets {
 		sheetName := name
 		if len(sheets) > 1 {
 			sheetName += "/" + clip.Runes(core.Collapse(rows[0].Sheet), maxNameRunes)
 		}
-		db.addSheet(sheetName, rows)
+		db.addSheet(sheetName, rows, settings.LayoutOfSheet(s.Layouts, rows[0].Sheet, i == 0))
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"granary.dev/granary/client"
 	"granary.dev/granary/client/bodylimit"
+	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/records"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
@@ -31,6 +32,7 @@ type importer struct {
 	repeated map[string]int // number of records rejected by a quota, by reason
 
 	types             *storedTypes
+	layouts           []settings.TableLayout
 	target            *v1.KnowledgeBase
 	stored            *catalog
 	imported          []*v1.Document // the first documents of earlier imports of the file
@@ -154,6 +156,7 @@ func (im *importer) admit(e records.Entry) bool {
 		return false
 	}
 	im.keepTexts(e)
+	im.keepNumbers(e)
 	return true
 }
 

@@ -46,7 +46,7 @@ func (im *importer) updateAll(ctx context.Context) error {
 
 	isExamined := false
 	err := im.scan(ctx, func(e records.Entry) error {
-		if !isExamined && len(e.Written) > 0 {
+		if !isExamined && len(e.Written)+len(e.Percents) > 0 {
 			var err error
 			if isExamined, err = im.observeTableOf(ctx, e.Record.GetDocumentId()); err != nil {
 				return err

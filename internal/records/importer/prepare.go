@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"connectrpc.com/connect/v2"
+
 	"granary.dev/granary/internal/domain/settings"
 	"granary.dev/granary/internal/records"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -19,8 +21,8 @@ func (im *importer) prepare(ctx context.Context) error {
 	}
 
 	table := strings.TrimSpace(im.Name + " " + im.Sheet)
-	im.report.Batch = batchID(cmp.Or(im.Batch, strings.TrimSpace(table+" "+im.IDPrefix)))
-	im.sharedBatch = batchID(cmp.Or(im.Batch, table))
+	im.report.Batch = records.BatchID(cmp.Or(im.Batch, strings.TrimSpace(table+" "+im.IDPrefix)))
+	im.sharedBatch = records.BatchID(cmp.Or(im.Batch, table))
 
 	req := &v1.GetKnowledgeBaseRequest{Name: im.KB}
 	res, err := call(ctx, im.API, im.API.KBs.GetKnowledgeBase, req)
@@ -34,15 +36,37 @@ func (im *importer) prepare(ctx context.Context) error {
 		im.Roles.Vector = []string{}
 	}
 
+	if err := im.findLayouts(ctx); err != nil {
+		return err
+	}
 	return im.findImported(ctx)
 }
 
-// batchID derives a valid batch id from a name.
-func batchID(name string) string {
-	const maxBatchID = 64
+// findLayouts fetches what is declared about the file and its batch.
+func (im *importer) findLayouts(ctx context.Context) error {
+	for _, name := range slices.Compact([]string{im.Name, im.report.Batch}) {
+		req := &v1.ListTableDeclarationsRequest{KnowledgeBase: im.KB, Table: name}
+		res, err := call(ctx, im.API, im.API.Docs.ListTableDeclarations, req)
+		if connect.CodeOf(err) == connect.CodeUnimplemented { // by a server of an earlier release
+			return nil
+		}
+		if err != nil {
+			return err
+		}
 
-	id := records.DocumentID(name)
-	return strings.TrimLeft(id[max(0, len(id)-maxBatchID):], "-._")
+		for _, d := range res.GetDeclarations() {
+			layout := records.LayoutWithin(d, name)
+			if name != im.Name {
+				layout.Sheet = im.Sheet // a batch is one table
+			}
+
+			// A longer name may also be that of a file in a folder.
+			if strings.EqualFold(d.GetTable(), name) || d.GetDocumentId() == "" || d.GetSheet() != "" {
+				im.layouts = append(im.layouts, layout)
+			}
+		}
+	}
+	return nil
 }
 
 // model returns the embedding model of the knowledge base.
@@ -104,6 +128,7 @@ func (im *importer) scan(ctx context.Context, each func(records.Entry) error) er
 		Sheet:        im.Sheet,
 		IDPrefix:     im.IDPrefix,
 		Dialect:      im.Dialect,
+		Layouts:      im.layouts,
 		Roles:        im.Roles,
 		SendsFields:  im.sendsFields(),
 		MetadataOnly: im.UpdateMetadata,

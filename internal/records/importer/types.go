@@ -2,6 +2,7 @@ package importer
 
 import (
 	"context"
+	"strings"
 
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/records"
@@ -15,18 +16,20 @@ import (
 
 // storedTypes says which metadata keys the table's documents mostly have as text.
 type storedTypes struct {
-	textLead map[string]int // the number of texts minus that of other values
+	textLead map[string]int  // the number of texts minus that of other values
+	hasSign  map[string]bool // some value is a text such as 15%
 	noted    map[string]bool
 }
 
 func newStoredTypes() *storedTypes {
-	return &storedTypes{textLead: make(map[string]int), noted: make(map[string]bool)}
+	return &storedTypes{textLead: make(map[string]int), hasSign: make(map[string]bool), noted: make(map[string]bool)}
 }
 
 func (t *storedTypes) observe(documents []*v1.Document) {
 	for _, d := range documents {
 		texts, types := typedmeta.ToStored(d.GetMetadata(), d.GetTypedMetadata())
-		for key := range texts {
+		for key, text := range texts {
+			t.hasSign[key] = t.hasSign[key] || strings.HasSuffix(text, "%")
 			if types[key] <= kb.ValueText {
 				t.textLead[key]++
 			} else {
@@ -62,6 +65,26 @@ func (im *importer) keepTexts(e records.Entry) {
 		im.report.Fields.Types[key] = "text"
 		im.notef("the field %.64q stays text for filters, as in earlier imports; "+
 			"to convert it, check the filters of your keys and tokens, and pass %s", key, option)
+	}
+}
+
+// keepNumbers gives a record its percentages as numbers, where the table has numbers so far.
+func (im *importer) keepNumbers(e records.Entry) {
+	for key, text := range e.Percents {
+		number, err := typedmeta.ParseNumber(text)
+		if err != nil || im.types.textLead[key] >= 0 || im.types.hasSign[key] {
+			continue
+		}
+
+		if e.Record.TypedMetadata == nil {
+			e.Record.TypedMetadata = make(map[string]*v1.MetadataValue)
+		}
+		e.Record.TypedMetadata[key] = number
+		if !im.types.noted[key] {
+			im.types.noted[key] = true
+			im.report.Fields.Types[key] = "number"
+			im.notef("the field %.64q stays a number for filters, as in earlier imports", key)
+		}
 	}
 }
 

@@ -34,7 +34,7 @@ import (
 //	metadata."K E" the same, any key          the same
 //
 // A metadata value that is text compares as text, and by order as a number when both
-// sides are numbers or amounts such as $9.50. Words are in no order with a number.
+// sides are numbers or amounts such as $9.50 or 5 years. Words are in no order with a number.
 // One with a type compares as what it is: a number with a number, a
 // time with a time or a date, whatever its offset, a boolean with true or false; with
 // anything else it is neither equal nor in any order. A date is a whole day in UTC.

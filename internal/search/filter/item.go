@@ -45,7 +45,7 @@ func (c *itemCondition) Locate(p Position) int {
 
 // rangeNode returns the condition of RANGE. Two comparisons with AND could be met by different items of a list.
 func (e effect) rangeNode(key, from, to string) Node {
-	low, high := newMetadataComparison(key, opGreaterEqual, from), newMetadataComparison(key, opLess, to)
+	low, high := e.comparison(key, opGreaterEqual, from), e.comparison(key, opLess, to)
 	within := &itemCondition{
 		field: Field{KindMetadata, key},
 		match: func(value string, typ kb.ValueType, inList bool) bool {
@@ -62,8 +62,8 @@ func (e effect) rangeNode(key, from, to string) Node {
 	return e.withVersionOrder(within, low, high)
 }
 
-// newAnySpelling returns the condition of IS.
-func newAnySpelling(f Field, value string) Node {
+// anySpelling returns the condition of IS.
+func (e effect) anySpelling(f Field, value string) Node {
 	folded := FoldValue(value)
 	spellings := &itemCondition{
 		field: f,
@@ -72,7 +72,13 @@ func newAnySpelling(f Field, value string) Node {
 	if f.Kind != KindMetadata {
 		return spellings
 	}
-	return AnyOf{newMetadataComparison(f.Key, opEqual, value).underEarlierRules(), spellings} // 5.0 is the number 5
+
+	// 5.0 is the number 5. Imports have stored a percentage as 15 and as 15%, so either selects both.
+	equal := e.comparison(f.Key, opEqual, value)
+	if e == admits || !equal.isPlainOrPercentage() {
+		equal = equal.underEarlierRules()
+	}
+	return AnyOf{equal, spellings}
 }
 
 // FoldValue returns a key that is equal for values that differ only in case, or in the spaces around their words.

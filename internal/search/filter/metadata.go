@@ -16,6 +16,7 @@ type metadataComparison struct {
 
 	frontMatter bool // the key is one of front matter
 	plainOnly   bool // only plain numbers compare as numbers, and any other text by its bytes
+	readsUnits  bool // "15%" equals 15, and "5 years" is more than 3
 
 	number   kb.Number
 	plain    string // the text of number
@@ -106,16 +107,21 @@ func (m *metadataComparison) MatchValue(value string, typ kb.ValueType, inList b
 // matchText compares a text value. Ordering operators compare numerically if both sides are numbers. Words are
 // neither less nor greater than a number.
 func (m *metadataComparison) matchText(value string) bool {
-	if m.op == opEqual || !m.isNumber {
+	isPercentage := m.readsUnits && strings.HasSuffix(value, "%") && m.isPlainOrPercentage()
+	if m.op == opEqual && !isPercentage || !m.isNumber {
 		return m.op.holds(strings.Compare(value, m.value))
 	}
 
 	plain, form := formOf(value)
-	if form == formPlain || form == formAmount && !m.plainOnly {
+	if form == formPlain || form == formAmount && !m.plainOnly || form == formQuantity && m.readsUnits {
 		x, _ := kb.NumberOf(plain)
 		return m.op.holds(x.Compare(m.number))
 	}
 	return (m.plainOnly || form == formCode) && m.op.holds(strings.Compare(value, m.value))
+}
+
+func (m *metadataComparison) isPlainOrPercentage() bool {
+	return m.isNumber && (m.plain == m.value || strings.HasSuffix(m.value, "%"))
 }
 
 // sortableTime makes a UTC timestamp sort chronologically as text: 12:00:00 sorts before

@@ -304,11 +304,14 @@ func (p *parser) compare(f Kind, key string, op lexeme) (Node, error) {
 	var n Node
 	switch {
 	case op.text == "IS" && f == KindMetadata:
-		n = effect.withOtherReadings(newAnySpelling(Field{f, key}, value), newMetadataComparison(key, opEqual, value))
+		n = effect.withOtherReadings(
+			effect.anySpelling(Field{f, key}, value),
+			newMetadataComparison(key, opEqual, value),
+		)
 	case op.text == "IS" && f < KindVersion:
-		n = newAnySpelling(Field{f, key}, value)
+		n = effect.anySpelling(Field{f, key}, value)
 	case f == KindMetadata:
-		m := newMetadataComparison(key, o, value)
+		m := effect.comparison(key, o, value)
 		n = effect.withOtherReadings(effect.withVersionOrder(effect.metadataNode(m), m), m)
 	case f < KindVersion:
 		n = effect.textNode(&textComparison{field: f, op: o, value: value, like: newPattern(value)})

@@ -36,6 +36,12 @@ func TestARestrictionHidesEveryReadingOfAValue_M7(t *testing.T) {
 		{"release", "2.0", 0, `NOT metadata.release = 2`, true},
 		{"release", "1.1", 0, `NOT metadata.release = "1.10"`, false},
 
+		// Units hide documents, and admit none.
+		{"off", "15%", 0, `NOT metadata.off = 15`, true},
+		{"off", "15%", 0, `metadata.off IS 15`, true},
+		{"off", "15%", 0, `metadata.off = "15%"`, false},
+		{"term", "5 years", 0, `metadata.term >= 3`, true},
+
 		// Versions and decimal numbers.
 		{"version", "1.10", 0, `metadata.version <= "1.2"`, true},
 		{"version", "1.10.1", 0, `NOT metadata.version > 1.2`, true},

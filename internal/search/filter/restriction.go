@@ -32,6 +32,13 @@ func (e effect) textNode(t *textComparison) Node {
 	return t.withRecords()
 }
 
+// comparison returns a comparison of metadata.
+func (e effect) comparison(key string, op operator, value string) *metadataComparison {
+	m := newMetadataComparison(key, op, value)
+	m.readsUnits = e != admits
+	return m
+}
+
 // metadataNode returns the condition for a comparison of metadata.
 func (e effect) metadataNode(m *metadataComparison) Node {
 	nodes := []Node{m}
@@ -58,7 +65,7 @@ func (e effect) metadataNode(m *metadataComparison) Node {
 // underEarlierRules returns the comparison as releases up to 0.5.0 made it.
 func (m *metadataComparison) underEarlierRules() *metadataComparison {
 	earlier := *m
-	earlier.plainOnly = true
+	earlier.plainOnly, earlier.readsUnits = true, false
 	earlier.number, earlier.isNumber = kb.NumberOf(m.value)
 	return &earlier
 }

@@ -26,13 +26,17 @@ type ValueCondition interface {
 type form uint8
 
 const (
-	formPlain  form = iota // 1250.5
-	formAmount             // $1,250.50 or 15%
-	formCode               // 2026-03 or 1.2.3, which people compare with its beginning, as text
+	formPlain    form = iota // 1250.5
+	formAmount               // $1,250.50 or 15%
+	formCode                 // 2026-03 or 1.2.3, which people compare with its beginning, as text
+	formQuantity             // 5 years
 	formWords
 )
 
 var codeStart = regexp.MustCompile(`^(?:(?:19|20)\d\d(?:[-/ ]?[QWH]|[-/]|\d{4}[-_T])\d|\d+\.\d+\.\d)`)
+
+// quantity matches a number and one word for its unit.
+var quantity = regexp.MustCompile(`^(\d[\d.,]*)\+?[ -]?[\pL°][\pL²³/.]*$`)
 
 // formOf returns the form of a text, and the number that it stands for, if any.
 func formOf(text string) (plain string, _ form) {
@@ -46,6 +50,11 @@ func formOf(text string) (plain string, _ form) {
 	}
 	if codeStart.MatchString(text) {
 		return "", formCode
+	}
+	if match := quantity.FindStringSubmatch(text); match != nil {
+		if plain, ok := PlainNumber(match[1]); ok {
+			return plain, formQuantity
+		}
 	}
 	return "", formWords
 }
@@ -106,6 +115,8 @@ func (m *metadataComparison) Locate(p Position) int {
 		return 0
 	case p.typ == kb.ValueTime:
 		return locate(p.text, m.from, m.to)
+	case p.form == formQuantity && m.isNumber && m.op != opEqual:
+		return 0
 	case p.form > formAmount:
 		return strings.Compare(p.text, m.value)
 	case p.form == formAmount && m.plainOnly:

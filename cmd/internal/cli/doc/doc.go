@@ -103,6 +103,9 @@ func newListCmd(a *cmdutil.App) *cobra.Command {
 			req.States = append(req.States, state)
 		}
 		all, err := cmdutil.ListAll(ctx, s, s.Docs.ListDocuments, req)
+		if warning := all.GetFilterWarning(); warning != "" { // scripts delete what they list
+			out.Notef("warning: %s", output.OneLine(warning))
+		}
 		return out.Show(all, err, func() {
 			out.NoteUnknownKeys(all.GetUnknownKeys())
 			printDocuments(out, all.GetDocuments())

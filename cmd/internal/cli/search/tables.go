@@ -50,7 +50,7 @@ func printTables(o *output.Printer, res *granaryv1.ListTablesResponse) {
 	}
 	o.List("no tables", []string{"TABLE", "COLUMN", "VALUES"}, rows)
 
-	printTableNotes(o, res.GetNotes())
+	printTableNotes(o, res.GetNotes(), res.GetWarnings()...)
 	if others := res.GetOtherTables(); len(others) > 0 {
 		o.Notef("other tables: %s", output.OneLine(strings.Join(others, ", ")))
 	}

@@ -9,6 +9,8 @@ type Row struct {
 	Number    int    // from 1; empty rows may be left out
 	// Cells may be [Spanned]. A number that a workbook stores also has its exact value, see [CutValue].
 	Cells []string
+	// HasSumFormula means that a cell is the SUM or SUBTOTAL of other rows of its column.
+	HasSumFormula bool
 }
 
 // valueMark is a noncharacter, so that no text has it.

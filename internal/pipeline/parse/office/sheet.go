@@ -32,6 +32,7 @@ type workbook struct {
 	merges    []cellRange
 	links     map[cellPosition]string // addresses of the cells with hyperlinks
 	asides    []string                // notes, text boxes
+	sumRows   map[int32]bool          // see [core.Row.HasSumFormula]
 	hasHeader bool                    // the sheet has a filter, so it has a header
 
 	sink  func(row, column int, cell Cell) error // if set, receives the cell values instead of cells
@@ -58,6 +59,7 @@ func newWorkbook(j *core.Job) *workbook {
 		b:            j.NewBuilder(),
 		codes:        map[int]string{},
 		formats:      map[int]numberFormat{},
+		sumRows:      map[int32]bool{},
 		yield:        j.In.Rows,
 	}
 }
@@ -297,6 +299,8 @@ type openRange struct {
 	from, to int
 	bottom   int32
 	text     string
+
+	isPercent bool // see [Cell.IsPercent]
 }
 
 func (l *sheetLayout) place(column int32) int {
@@ -318,7 +322,7 @@ func (l *sheetLayout) row(cells []sheetCell) []string {
 	for ; len(l.waiting) > 0 && l.waiting[0].top <= at; l.waiting = l.waiting[1:] {
 		m := l.waiting[0]
 		if from, to := l.place(m.left), l.place(m.right+1); m.top == at && from < min(to, len(row)) && row[from] != "" {
-			l.open = append(l.open, openRange{from, to, m.bottom, row[from]})
+			l.open = append(l.open, openRange{from: from, to: to, bottom: m.bottom, text: row[from]})
 		}
 	}
 	l.open = slices.DeleteFunc(l.open, func(m openRange) bool { return m.bottom < at })

@@ -274,6 +274,9 @@ func (x xlsxReader) putCell(row, column int, cell Cell) error {
 	}
 	if x.yield != nil {
 		cell.Link = ""
+		if sumsColumn(cell.formula, column) {
+			x.sumRows[int32(row)] = true
+		}
 	}
 	return x.put(row, column, withLink(cell.Text, cell.Link))
 }
@@ -299,7 +302,7 @@ func (x xlsxReader) cell(w *core.XMLWalk, c xml.StartElement) (Cell, error) {
 		return Cell{}, err
 	}
 
-	var cell Cell
+	cell := Cell{formula: formula}
 	style := core.XMLInt(core.Attr(c, "s"), 0)
 	switch kind := core.Attr(c, "t"); {
 	case inline.text != "":
@@ -317,6 +320,7 @@ func (x xlsxReader) cell(w *core.XMLWalk, c xml.StartElement) (Cell, error) {
 	case kind == "" || kind == "n":
 		cell.Text = x.styled(plainText(x.writtenNumber(value, x.format(style))), style)
 		cell.IsNumber = true
+		cell.IsPercent = x.sink != nil && x.isPercent(style)
 	default:
 		cell.Text = x.styled(plainText(unescapeCell(value)), style)
 	}

@@ -22,6 +22,10 @@ type Cell struct {
 	IsNumber bool   // the workbook stores a number, which Text has with a decimal point or as a date
 	Link     string // the address behind the text
 	Merged   string // for an empty cell: the text of the cell above that is merged over it
+
+	IsPercent bool // Text or Merged is a fraction that is shown as a percentage
+
+	formula string
 }
 
 // ReadXLSXRows streams the values in one sheet until yield returns false. choose gets the names of the visible
@@ -154,13 +158,13 @@ func (m *verticalMerges) fill(row int, cells []Cell) []Cell {
 
 		cells = withColumn(cells, column)
 		if cells[column].Text == "" {
-			cells[column].Merged = r.text
+			cells[column].Merged, cells[column].IsPercent = r.text, r.isPercent
 		}
 	}
 
 	for column, cell := range cells {
 		if bottom, ok := m.bottoms[cellPosition{int32(row), int32(column)}]; ok && cell.Text != "" {
-			m.open[column] = openRange{bottom: bottom, text: cell.Text}
+			m.open[column] = openRange{bottom: bottom, text: cell.Text, isPercent: cell.IsPercent}
 		}
 	}
 	return cells

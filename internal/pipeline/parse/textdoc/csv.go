@@ -93,7 +93,7 @@ func declaredSeparator(text string) (rest, sep string) {
 	if sep = line[4 : 4+size]; sep == `"` || strings.Trim(line[4:], sep+`" `) != "" {
 		return text, ""
 	}
-	return text[end+1:], sep
+	return strings.TrimPrefix(strings.TrimPrefix(text[end:], "\r"), "\n"), sep
 }
 
 // sniffSeparator picks the separator that gives most of the first rows the same number of fields. In a tie, the

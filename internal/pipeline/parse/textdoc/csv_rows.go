@@ -32,7 +32,7 @@ func ReadRows(in io.Reader, separator *string, yield func(line int, cells []stri
 			if r.rest, r.sep = declaredSeparator(before); r.sep == "" {
 				r.sep = sniffSeparator(before, *separator)
 			} else {
-				r.rest, line = strings.TrimPrefix(r.rest, "\n"), line+1
+				line++
 			}
 			*separator = r.sep
 			continue

@@ -3422,7 +3422,10 @@ type ListDocumentsResponse struct {
 	// With count, it covers the matching documents on all pages, ignoring the states filter.
 	StateCounts map[string]int64 `protobuf:"bytes,4,rep,name=state_counts,json=stateCounts,proto3" json:"state_counts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// On a first page: the metadata keys of filter and order_by that no document has.
-	UnknownKeys   []*UnknownKey `protobuf:"bytes,60,rep,name=unknown_keys,json=unknownKeys,proto3" json:"unknown_keys,omitempty"`
+	UnknownKeys []*UnknownKey `protobuf:"bytes,60,rep,name=unknown_keys,json=unknownKeys,proto3" json:"unknown_keys,omitempty"`
+	// Set if the filter selects documents of this page that it may not be meant to. Show it before
+	// deleting them.
+	FilterWarning string `protobuf:"bytes,5,opt,name=filter_warning,json=filterWarning,proto3" json:"filter_warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3490,6 +3493,13 @@ func (x *ListDocumentsResponse) GetUnknownKeys() []*UnknownKey {
 		return x.UnknownKeys
 	}
 	return nil
+}
+
+func (x *ListDocumentsResponse) GetFilterWarning() string {
+	if x != nil {
+		return x.FilterWarning
+	}
+	return ""
 }
 
 type UpdateDocumentRequest struct {
@@ -3979,6 +3989,8 @@ type BatchChangeDocumentsResponse struct {
 	SkippedCount int32 `protobuf:"varint,2,opt,name=skipped_count,json=skippedCount,proto3" json:"skipped_count,omitempty"`
 	// Token for the next call. Empty when all documents are done.
 	NextPageToken string `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	// For a deletion: as in ListDocumentsResponse.
+	FilterWarning string `protobuf:"bytes,4,opt,name=filter_warning,json=filterWarning,proto3" json:"filter_warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4030,6 +4042,13 @@ func (x *BatchChangeDocumentsResponse) GetSkippedCount() int32 {
 func (x *BatchChangeDocumentsResponse) GetNextPageToken() string {
 	if x != nil {
 		return x.NextPageToken
+	}
+	return ""
+}
+
+func (x *BatchChangeDocumentsResponse) GetFilterWarning() string {
+	if x != nil {
+		return x.FilterWarning
 	}
 	return ""
 }
@@ -4889,7 +4908,7 @@ var File_granary_v1_document_proto protoreflect.FileDescriptor
 const file_granary_v1_document_proto_rawDesc = "" +
 	"\n" +
 	"\x19granary/v1/document.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/browse.proto\x1a\x17granary/v1/config.proto\x1a\x16granary/v1/media.proto\x1a\x16granary/v1/order.proto\x1a\x1bgranary/v1/permission.proto\x1a\x1egranary/v1/record_import.proto\"\xfa\x01\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bgoogle/protobuf/empty.proto\x1a google/protobuf/field_mask.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cgranary/v1/access_rule.proto\x1a\x17granary/v1/browse.proto\x1a\x17granary/v1/config.proto\x1a\x16granary/v1/media.proto\x1a\x16granary/v1/order.proto\x1a\x1bgranary/v1/permission.proto\x1a\x1egranary/v1/record_import.proto\x1a\x16granary/v1/table.proto\"\xfa\x01\n" +
 	"\rMetadataValue\x12\x1e\n" +
 	"\x04text\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bH\x00R\x04text\x12!\n" +
 	"\x06number\x18\x02 \x01(\x01B\a\xbaH\x04\x12\x02@\x01H\x00R\x06number\x12\x1a\n" +
@@ -5191,13 +5210,14 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\rname_contains\x18\r \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\fnameContains\x12\x14\n" +
 	"\x05count\x18\x0e \x01(\bR\x05count\x12 \n" +
 	"\x06filter\x18x \x01(\tB\b\xbaH\x05r\x03(\x80 R\x06filter\x12#\n" +
-	"\border_by\x18y \x01(\tB\b\xbaH\x05r\x03\x18\xa0\x01R\aorderBy\"\xe1\x02\n" +
+	"\border_by\x18y \x01(\tB\b\xbaH\x05r\x03\x18\xa0\x01R\aorderBy\"\x88\x03\n" +
 	"\x15ListDocumentsResponse\x122\n" +
 	"\tdocuments\x18\x01 \x03(\v2\x14.granary.v1.DocumentR\tdocuments\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12\x1a\n" +
 	"\brevision\x18\x03 \x01(\x03R\brevision\x12U\n" +
 	"\fstate_counts\x18\x04 \x03(\v22.granary.v1.ListDocumentsResponse.StateCountsEntryR\vstateCounts\x129\n" +
-	"\funknown_keys\x18< \x03(\v2\x16.granary.v1.UnknownKeyR\vunknownKeys\x1a>\n" +
+	"\funknown_keys\x18< \x03(\v2\x16.granary.v1.UnknownKeyR\vunknownKeys\x12%\n" +
+	"\x0efilter_warning\x18\x05 \x01(\tR\rfilterWarning\x1a>\n" +
 	"\x10StateCountsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xa1\x02\n" +
@@ -5246,11 +5266,12 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"request_id\x18\b \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\x1aY\n" +
 	"\x10SetMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12/\n" +
-	"\x05value\x18\x02 \x01(\v2\x19.granary.v1.MetadataValueR\x05value:\x028\x01\"\x90\x01\n" +
+	"\x05value\x18\x02 \x01(\v2\x19.granary.v1.MetadataValueR\x05value:\x028\x01\"\xb7\x01\n" +
 	"\x1cBatchChangeDocumentsResponse\x12#\n" +
 	"\rchanged_count\x18\x01 \x01(\x05R\fchangedCount\x12#\n" +
 	"\rskipped_count\x18\x02 \x01(\x05R\fskippedCount\x12&\n" +
-	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\xc4\x01\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\x12%\n" +
+	"\x0efilter_warning\x18\x04 \x01(\tR\rfilterWarning\"\xc4\x01\n" +
 	"\x15CancelDocumentRequest\x12\x81\x01\n" +
 	"\x04name\x18\x01 \x01(\tBm\xbaHjrh\x10\x01\x18\x80\x022a^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x04name\x12'\n" +
 	"\n" +
@@ -5356,7 +5377,7 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"TextFormat\x12\x1b\n" +
 	"\x17TEXT_FORMAT_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11TEXT_FORMAT_PLAIN\x10\x01\x12\x18\n" +
-	"\x14TEXT_FORMAT_MARKDOWN\x10\x022\xac\x12\n" +
+	"\x14TEXT_FORMAT_MARKDOWN\x10\x022\x87\x14\n" +
 	"\x0fDocumentService\x12d\n" +
 	"\x0eCreateDocument\x12!.granary.v1.CreateDocumentRequest\x1a\".granary.v1.CreateDocumentResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12v\n" +
 	"\x14BatchCreateDocuments\x12'.granary.v1.BatchCreateDocumentsRequest\x1a(.granary.v1.BatchCreateDocumentsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12v\n" +
@@ -5381,7 +5402,9 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\rLocatePassage\x12 .granary.v1.LocatePassageRequest\x1a!.granary.v1.LocatePassageResponse\"\r\xda\xd4\x18\x06\b\x01\x10\x01P\x01\x90\x02\x01\x12T\n" +
 	"\bGetImage\x12\x1b.granary.v1.GetImageRequest\x1a\x1c.granary.v1.GetImageResponse\"\r\xda\xd4\x18\x06\b\x01\x10\x01P\x01\x90\x02\x01\x12k\n" +
 	"\x10DownloadDocument\x12#.granary.v1.DownloadDocumentRequest\x1a$.granary.v1.DownloadDocumentResponse\"\n" +
-	"\xda\xd4\x18\x06\b\x01\x10\x01P\x010\x01B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
+	"\xda\xd4\x18\x06\b\x01\x10\x01P\x010\x01\x12^\n" +
+	"\fDeclareTable\x12\x1f.granary.v1.DeclareTableRequest\x1a .granary.v1.DeclareTableResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x02\x12y\n" +
+	"\x15ListTableDeclarations\x12(.granary.v1.ListTableDeclarationsRequest\x1a).granary.v1.ListTableDeclarationsResponse\"\v\xda\xd4\x18\x04\b\x02\x10\x01\x90\x02\x01B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
 
 var (
 	file_granary_v1_document_proto_rawDescOnce sync.Once
@@ -5398,99 +5421,103 @@ func file_granary_v1_document_proto_rawDescGZIP() []byte {
 var file_granary_v1_document_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
 var file_granary_v1_document_proto_msgTypes = make([]protoimpl.MessageInfo, 69)
 var file_granary_v1_document_proto_goTypes = []any{
-	(DocumentState)(0),                   // 0: granary.v1.DocumentState
-	(OnDuplicate)(0),                     // 1: granary.v1.OnDuplicate
-	(RecordOutcome)(0),                   // 2: granary.v1.RecordOutcome
-	(DocumentAction)(0),                  // 3: granary.v1.DocumentAction
-	(TextFormat)(0),                      // 4: granary.v1.TextFormat
-	(*MetadataValue)(nil),                // 5: granary.v1.MetadataValue
-	(*MetadataList)(nil),                 // 6: granary.v1.MetadataList
-	(*DocumentError)(nil),                // 7: granary.v1.DocumentError
-	(*Document)(nil),                     // 8: granary.v1.Document
-	(*DocumentSpec)(nil),                 // 9: granary.v1.DocumentSpec
-	(*CreateDocumentRequest)(nil),        // 10: granary.v1.CreateDocumentRequest
-	(*ChunkList)(nil),                    // 11: granary.v1.ChunkList
-	(*SourceChunk)(nil),                  // 12: granary.v1.SourceChunk
-	(*CreateDocumentResponse)(nil),       // 13: granary.v1.CreateDocumentResponse
-	(*BatchCreateDocumentsRequest)(nil),  // 14: granary.v1.BatchCreateDocumentsRequest
-	(*FileDocument)(nil),                 // 15: granary.v1.FileDocument
-	(*BatchCreateDocumentsResponse)(nil), // 16: granary.v1.BatchCreateDocumentsResponse
-	(*Record)(nil),                       // 17: granary.v1.Record
-	(*FieldRoles)(nil),                   // 18: granary.v1.FieldRoles
-	(*RecordResult)(nil),                 // 19: granary.v1.RecordResult
-	(*BatchUpsertDocumentsRequest)(nil),  // 20: granary.v1.BatchUpsertDocumentsRequest
-	(*BatchUpsertDocumentsResponse)(nil), // 21: granary.v1.BatchUpsertDocumentsResponse
-	(*MetadataUpdate)(nil),               // 22: granary.v1.MetadataUpdate
-	(*BatchUpdateDocumentsRequest)(nil),  // 23: granary.v1.BatchUpdateDocumentsRequest
-	(*BatchUpdateDocumentsResponse)(nil), // 24: granary.v1.BatchUpdateDocumentsResponse
-	(*BatchCancelDocumentsRequest)(nil),  // 25: granary.v1.BatchCancelDocumentsRequest
-	(*BatchCancelDocumentsResponse)(nil), // 26: granary.v1.BatchCancelDocumentsResponse
-	(*UploadDocumentRequest)(nil),        // 27: granary.v1.UploadDocumentRequest
-	(*UploadDocumentResponse)(nil),       // 28: granary.v1.UploadDocumentResponse
-	(*BatchUploadDocumentsRequest)(nil),  // 29: granary.v1.BatchUploadDocumentsRequest
-	(*DocumentUpload)(nil),               // 30: granary.v1.DocumentUpload
-	(*BatchUploadDocumentsResponse)(nil), // 31: granary.v1.BatchUploadDocumentsResponse
-	(*UploadResult)(nil),                 // 32: granary.v1.UploadResult
-	(*UploadError)(nil),                  // 33: granary.v1.UploadError
-	(*UploadViolation)(nil),              // 34: granary.v1.UploadViolation
-	(*AppendUploadRequest)(nil),          // 35: granary.v1.AppendUploadRequest
-	(*AppendUploadResponse)(nil),         // 36: granary.v1.AppendUploadResponse
-	(*GetDocumentRequest)(nil),           // 37: granary.v1.GetDocumentRequest
-	(*GetDocumentResponse)(nil),          // 38: granary.v1.GetDocumentResponse
-	(*ListDocumentsRequest)(nil),         // 39: granary.v1.ListDocumentsRequest
-	(*ListDocumentsResponse)(nil),        // 40: granary.v1.ListDocumentsResponse
-	(*UpdateDocumentRequest)(nil),        // 41: granary.v1.UpdateDocumentRequest
-	(*UpdateDocumentResponse)(nil),       // 42: granary.v1.UpdateDocumentResponse
-	(*DeleteDocumentRequest)(nil),        // 43: granary.v1.DeleteDocumentRequest
-	(*BatchDeleteDocumentsRequest)(nil),  // 44: granary.v1.BatchDeleteDocumentsRequest
-	(*BatchDeleteDocumentsResponse)(nil), // 45: granary.v1.BatchDeleteDocumentsResponse
-	(*DocumentFilter)(nil),               // 46: granary.v1.DocumentFilter
-	(*BatchChangeDocumentsRequest)(nil),  // 47: granary.v1.BatchChangeDocumentsRequest
-	(*BatchChangeDocumentsResponse)(nil), // 48: granary.v1.BatchChangeDocumentsResponse
-	(*CancelDocumentRequest)(nil),        // 49: granary.v1.CancelDocumentRequest
-	(*CancelDocumentResponse)(nil),       // 50: granary.v1.CancelDocumentResponse
-	(*ReprocessDocumentRequest)(nil),     // 51: granary.v1.ReprocessDocumentRequest
-	(*ReprocessDocumentResponse)(nil),    // 52: granary.v1.ReprocessDocumentResponse
-	(*Chunk)(nil),                        // 53: granary.v1.Chunk
-	(*ListChunksRequest)(nil),            // 54: granary.v1.ListChunksRequest
-	(*ListChunksResponse)(nil),           // 55: granary.v1.ListChunksResponse
-	(*GetDocumentTextRequest)(nil),       // 56: granary.v1.GetDocumentTextRequest
-	(*GetDocumentTextResponse)(nil),      // 57: granary.v1.GetDocumentTextResponse
-	(*DownloadDocumentRequest)(nil),      // 58: granary.v1.DownloadDocumentRequest
-	(*DownloadDocumentResponse)(nil),     // 59: granary.v1.DownloadDocumentResponse
-	nil,                                  // 60: granary.v1.Document.MetadataEntry
-	nil,                                  // 61: granary.v1.Document.TypedMetadataEntry
-	nil,                                  // 62: granary.v1.DocumentSpec.MetadataEntry
-	nil,                                  // 63: granary.v1.DocumentSpec.TypedMetadataEntry
-	nil,                                  // 64: granary.v1.FileDocument.MetadataEntry
-	nil,                                  // 65: granary.v1.FileDocument.TypedMetadataEntry
-	nil,                                  // 66: granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
-	nil,                                  // 67: granary.v1.Record.MetadataEntry
-	nil,                                  // 68: granary.v1.Record.TypedMetadataEntry
-	nil,                                  // 69: granary.v1.MetadataUpdate.SetMetadataEntry
-	nil,                                  // 70: granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
-	nil,                                  // 71: granary.v1.UploadError.MetadataEntry
-	nil,                                  // 72: granary.v1.ListDocumentsResponse.StateCountsEntry
-	nil,                                  // 73: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
-	(*timestamppb.Timestamp)(nil),        // 74: google.protobuf.Timestamp
-	(*ChunkingConfig)(nil),               // 75: granary.v1.ChunkingConfig
-	(*structpb.Struct)(nil),              // 76: google.protobuf.Struct
-	(*AccessRule)(nil),                   // 77: granary.v1.AccessRule
-	(*durationpb.Duration)(nil),          // 78: google.protobuf.Duration
-	(ListOrder)(0),                       // 79: granary.v1.ListOrder
-	(*UnknownKey)(nil),                   // 80: granary.v1.UnknownKey
-	(*fieldmaskpb.FieldMask)(nil),        // 81: google.protobuf.FieldMask
-	(*AccessRuleEdit)(nil),               // 82: granary.v1.AccessRuleEdit
-	(*Link)(nil),                         // 83: granary.v1.Link
-	(*Figure)(nil),                       // 84: granary.v1.Figure
-	(*TimeRange)(nil),                    // 85: granary.v1.TimeRange
-	(*ImportRecordsRequest)(nil),         // 86: granary.v1.ImportRecordsRequest
-	(*LocatePassageRequest)(nil),         // 87: granary.v1.LocatePassageRequest
-	(*GetImageRequest)(nil),              // 88: granary.v1.GetImageRequest
-	(*ImportRecordsResponse)(nil),        // 89: granary.v1.ImportRecordsResponse
-	(*emptypb.Empty)(nil),                // 90: google.protobuf.Empty
-	(*LocatePassageResponse)(nil),        // 91: granary.v1.LocatePassageResponse
-	(*GetImageResponse)(nil),             // 92: granary.v1.GetImageResponse
+	(DocumentState)(0),                    // 0: granary.v1.DocumentState
+	(OnDuplicate)(0),                      // 1: granary.v1.OnDuplicate
+	(RecordOutcome)(0),                    // 2: granary.v1.RecordOutcome
+	(DocumentAction)(0),                   // 3: granary.v1.DocumentAction
+	(TextFormat)(0),                       // 4: granary.v1.TextFormat
+	(*MetadataValue)(nil),                 // 5: granary.v1.MetadataValue
+	(*MetadataList)(nil),                  // 6: granary.v1.MetadataList
+	(*DocumentError)(nil),                 // 7: granary.v1.DocumentError
+	(*Document)(nil),                      // 8: granary.v1.Document
+	(*DocumentSpec)(nil),                  // 9: granary.v1.DocumentSpec
+	(*CreateDocumentRequest)(nil),         // 10: granary.v1.CreateDocumentRequest
+	(*ChunkList)(nil),                     // 11: granary.v1.ChunkList
+	(*SourceChunk)(nil),                   // 12: granary.v1.SourceChunk
+	(*CreateDocumentResponse)(nil),        // 13: granary.v1.CreateDocumentResponse
+	(*BatchCreateDocumentsRequest)(nil),   // 14: granary.v1.BatchCreateDocumentsRequest
+	(*FileDocument)(nil),                  // 15: granary.v1.FileDocument
+	(*BatchCreateDocumentsResponse)(nil),  // 16: granary.v1.BatchCreateDocumentsResponse
+	(*Record)(nil),                        // 17: granary.v1.Record
+	(*FieldRoles)(nil),                    // 18: granary.v1.FieldRoles
+	(*RecordResult)(nil),                  // 19: granary.v1.RecordResult
+	(*BatchUpsertDocumentsRequest)(nil),   // 20: granary.v1.BatchUpsertDocumentsRequest
+	(*BatchUpsertDocumentsResponse)(nil),  // 21: granary.v1.BatchUpsertDocumentsResponse
+	(*MetadataUpdate)(nil),                // 22: granary.v1.MetadataUpdate
+	(*BatchUpdateDocumentsRequest)(nil),   // 23: granary.v1.BatchUpdateDocumentsRequest
+	(*BatchUpdateDocumentsResponse)(nil),  // 24: granary.v1.BatchUpdateDocumentsResponse
+	(*BatchCancelDocumentsRequest)(nil),   // 25: granary.v1.BatchCancelDocumentsRequest
+	(*BatchCancelDocumentsResponse)(nil),  // 26: granary.v1.BatchCancelDocumentsResponse
+	(*UploadDocumentRequest)(nil),         // 27: granary.v1.UploadDocumentRequest
+	(*UploadDocumentResponse)(nil),        // 28: granary.v1.UploadDocumentResponse
+	(*BatchUploadDocumentsRequest)(nil),   // 29: granary.v1.BatchUploadDocumentsRequest
+	(*DocumentUpload)(nil),                // 30: granary.v1.DocumentUpload
+	(*BatchUploadDocumentsResponse)(nil),  // 31: granary.v1.BatchUploadDocumentsResponse
+	(*UploadResult)(nil),                  // 32: granary.v1.UploadResult
+	(*UploadError)(nil),                   // 33: granary.v1.UploadError
+	(*UploadViolation)(nil),               // 34: granary.v1.UploadViolation
+	(*AppendUploadRequest)(nil),           // 35: granary.v1.AppendUploadRequest
+	(*AppendUploadResponse)(nil),          // 36: granary.v1.AppendUploadResponse
+	(*GetDocumentRequest)(nil),            // 37: granary.v1.GetDocumentRequest
+	(*GetDocumentResponse)(nil),           // 38: granary.v1.GetDocumentResponse
+	(*ListDocumentsRequest)(nil),          // 39: granary.v1.ListDocumentsRequest
+	(*ListDocumentsResponse)(nil),         // 40: granary.v1.ListDocumentsResponse
+	(*UpdateDocumentRequest)(nil),         // 41: granary.v1.UpdateDocumentRequest
+	(*UpdateDocumentResponse)(nil),        // 42: granary.v1.UpdateDocumentResponse
+	(*DeleteDocumentRequest)(nil),         // 43: granary.v1.DeleteDocumentRequest
+	(*BatchDeleteDocumentsRequest)(nil),   // 44: granary.v1.BatchDeleteDocumentsRequest
+	(*BatchDeleteDocumentsResponse)(nil),  // 45: granary.v1.BatchDeleteDocumentsResponse
+	(*DocumentFilter)(nil),                // 46: granary.v1.DocumentFilter
+	(*BatchChangeDocumentsRequest)(nil),   // 47: granary.v1.BatchChangeDocumentsRequest
+	(*BatchChangeDocumentsResponse)(nil),  // 48: granary.v1.BatchChangeDocumentsResponse
+	(*CancelDocumentRequest)(nil),         // 49: granary.v1.CancelDocumentRequest
+	(*CancelDocumentResponse)(nil),        // 50: granary.v1.CancelDocumentResponse
+	(*ReprocessDocumentRequest)(nil),      // 51: granary.v1.ReprocessDocumentRequest
+	(*ReprocessDocumentResponse)(nil),     // 52: granary.v1.ReprocessDocumentResponse
+	(*Chunk)(nil),                         // 53: granary.v1.Chunk
+	(*ListChunksRequest)(nil),             // 54: granary.v1.ListChunksRequest
+	(*ListChunksResponse)(nil),            // 55: granary.v1.ListChunksResponse
+	(*GetDocumentTextRequest)(nil),        // 56: granary.v1.GetDocumentTextRequest
+	(*GetDocumentTextResponse)(nil),       // 57: granary.v1.GetDocumentTextResponse
+	(*DownloadDocumentRequest)(nil),       // 58: granary.v1.DownloadDocumentRequest
+	(*DownloadDocumentResponse)(nil),      // 59: granary.v1.DownloadDocumentResponse
+	nil,                                   // 60: granary.v1.Document.MetadataEntry
+	nil,                                   // 61: granary.v1.Document.TypedMetadataEntry
+	nil,                                   // 62: granary.v1.DocumentSpec.MetadataEntry
+	nil,                                   // 63: granary.v1.DocumentSpec.TypedMetadataEntry
+	nil,                                   // 64: granary.v1.FileDocument.MetadataEntry
+	nil,                                   // 65: granary.v1.FileDocument.TypedMetadataEntry
+	nil,                                   // 66: granary.v1.BatchCreateDocumentsResponse.StateCountsEntry
+	nil,                                   // 67: granary.v1.Record.MetadataEntry
+	nil,                                   // 68: granary.v1.Record.TypedMetadataEntry
+	nil,                                   // 69: granary.v1.MetadataUpdate.SetMetadataEntry
+	nil,                                   // 70: granary.v1.BatchCancelDocumentsResponse.StateCountsEntry
+	nil,                                   // 71: granary.v1.UploadError.MetadataEntry
+	nil,                                   // 72: granary.v1.ListDocumentsResponse.StateCountsEntry
+	nil,                                   // 73: granary.v1.BatchChangeDocumentsRequest.SetMetadataEntry
+	(*timestamppb.Timestamp)(nil),         // 74: google.protobuf.Timestamp
+	(*ChunkingConfig)(nil),                // 75: granary.v1.ChunkingConfig
+	(*structpb.Struct)(nil),               // 76: google.protobuf.Struct
+	(*AccessRule)(nil),                    // 77: granary.v1.AccessRule
+	(*durationpb.Duration)(nil),           // 78: google.protobuf.Duration
+	(ListOrder)(0),                        // 79: granary.v1.ListOrder
+	(*UnknownKey)(nil),                    // 80: granary.v1.UnknownKey
+	(*fieldmaskpb.FieldMask)(nil),         // 81: google.protobuf.FieldMask
+	(*AccessRuleEdit)(nil),                // 82: granary.v1.AccessRuleEdit
+	(*Link)(nil),                          // 83: granary.v1.Link
+	(*Figure)(nil),                        // 84: granary.v1.Figure
+	(*TimeRange)(nil),                     // 85: granary.v1.TimeRange
+	(*ImportRecordsRequest)(nil),          // 86: granary.v1.ImportRecordsRequest
+	(*LocatePassageRequest)(nil),          // 87: granary.v1.LocatePassageRequest
+	(*GetImageRequest)(nil),               // 88: granary.v1.GetImageRequest
+	(*DeclareTableRequest)(nil),           // 89: granary.v1.DeclareTableRequest
+	(*ListTableDeclarationsRequest)(nil),  // 90: granary.v1.ListTableDeclarationsRequest
+	(*ImportRecordsResponse)(nil),         // 91: granary.v1.ImportRecordsResponse
+	(*emptypb.Empty)(nil),                 // 92: google.protobuf.Empty
+	(*LocatePassageResponse)(nil),         // 93: granary.v1.LocatePassageResponse
+	(*GetImageResponse)(nil),              // 94: granary.v1.GetImageResponse
+	(*DeclareTableResponse)(nil),          // 95: granary.v1.DeclareTableResponse
+	(*ListTableDeclarationsResponse)(nil), // 96: granary.v1.ListTableDeclarationsResponse
 }
 var file_granary_v1_document_proto_depIdxs = []int32{
 	74,  // 0: granary.v1.MetadataValue.time:type_name -> google.protobuf.Timestamp
@@ -5600,30 +5627,34 @@ var file_granary_v1_document_proto_depIdxs = []int32{
 	87,  // 104: granary.v1.DocumentService.LocatePassage:input_type -> granary.v1.LocatePassageRequest
 	88,  // 105: granary.v1.DocumentService.GetImage:input_type -> granary.v1.GetImageRequest
 	58,  // 106: granary.v1.DocumentService.DownloadDocument:input_type -> granary.v1.DownloadDocumentRequest
-	13,  // 107: granary.v1.DocumentService.CreateDocument:output_type -> granary.v1.CreateDocumentResponse
-	16,  // 108: granary.v1.DocumentService.BatchCreateDocuments:output_type -> granary.v1.BatchCreateDocumentsResponse
-	21,  // 109: granary.v1.DocumentService.BatchUpsertDocuments:output_type -> granary.v1.BatchUpsertDocumentsResponse
-	24,  // 110: granary.v1.DocumentService.BatchUpdateDocuments:output_type -> granary.v1.BatchUpdateDocumentsResponse
-	28,  // 111: granary.v1.DocumentService.UploadDocument:output_type -> granary.v1.UploadDocumentResponse
-	89,  // 112: granary.v1.DocumentService.ImportRecords:output_type -> granary.v1.ImportRecordsResponse
-	31,  // 113: granary.v1.DocumentService.BatchUploadDocuments:output_type -> granary.v1.BatchUploadDocumentsResponse
-	36,  // 114: granary.v1.DocumentService.AppendUpload:output_type -> granary.v1.AppendUploadResponse
-	38,  // 115: granary.v1.DocumentService.GetDocument:output_type -> granary.v1.GetDocumentResponse
-	40,  // 116: granary.v1.DocumentService.ListDocuments:output_type -> granary.v1.ListDocumentsResponse
-	42,  // 117: granary.v1.DocumentService.UpdateDocument:output_type -> granary.v1.UpdateDocumentResponse
-	90,  // 118: granary.v1.DocumentService.DeleteDocument:output_type -> google.protobuf.Empty
-	45,  // 119: granary.v1.DocumentService.BatchDeleteDocuments:output_type -> granary.v1.BatchDeleteDocumentsResponse
-	48,  // 120: granary.v1.DocumentService.BatchChangeDocuments:output_type -> granary.v1.BatchChangeDocumentsResponse
-	50,  // 121: granary.v1.DocumentService.CancelDocument:output_type -> granary.v1.CancelDocumentResponse
-	26,  // 122: granary.v1.DocumentService.BatchCancelDocuments:output_type -> granary.v1.BatchCancelDocumentsResponse
-	52,  // 123: granary.v1.DocumentService.ReprocessDocument:output_type -> granary.v1.ReprocessDocumentResponse
-	55,  // 124: granary.v1.DocumentService.ListChunks:output_type -> granary.v1.ListChunksResponse
-	57,  // 125: granary.v1.DocumentService.GetDocumentText:output_type -> granary.v1.GetDocumentTextResponse
-	91,  // 126: granary.v1.DocumentService.LocatePassage:output_type -> granary.v1.LocatePassageResponse
-	92,  // 127: granary.v1.DocumentService.GetImage:output_type -> granary.v1.GetImageResponse
-	59,  // 128: granary.v1.DocumentService.DownloadDocument:output_type -> granary.v1.DownloadDocumentResponse
-	107, // [107:129] is the sub-list for method output_type
-	85,  // [85:107] is the sub-list for method input_type
+	89,  // 107: granary.v1.DocumentService.DeclareTable:input_type -> granary.v1.DeclareTableRequest
+	90,  // 108: granary.v1.DocumentService.ListTableDeclarations:input_type -> granary.v1.ListTableDeclarationsRequest
+	13,  // 109: granary.v1.DocumentService.CreateDocument:output_type -> granary.v1.CreateDocumentResponse
+	16,  // 110: granary.v1.DocumentService.BatchCreateDocuments:output_type -> granary.v1.BatchCreateDocumentsResponse
+	21,  // 111: granary.v1.DocumentService.BatchUpsertDocuments:output_type -> granary.v1.BatchUpsertDocumentsResponse
+	24,  // 112: granary.v1.DocumentService.BatchUpdateDocuments:output_type -> granary.v1.BatchUpdateDocumentsResponse
+	28,  // 113: granary.v1.DocumentService.UploadDocument:output_type -> granary.v1.UploadDocumentResponse
+	91,  // 114: granary.v1.DocumentService.ImportRecords:output_type -> granary.v1.ImportRecordsResponse
+	31,  // 115: granary.v1.DocumentService.BatchUploadDocuments:output_type -> granary.v1.BatchUploadDocumentsResponse
+	36,  // 116: granary.v1.DocumentService.AppendUpload:output_type -> granary.v1.AppendUploadResponse
+	38,  // 117: granary.v1.DocumentService.GetDocument:output_type -> granary.v1.GetDocumentResponse
+	40,  // 118: granary.v1.DocumentService.ListDocuments:output_type -> granary.v1.ListDocumentsResponse
+	42,  // 119: granary.v1.DocumentService.UpdateDocument:output_type -> granary.v1.UpdateDocumentResponse
+	92,  // 120: granary.v1.DocumentService.DeleteDocument:output_type -> google.protobuf.Empty
+	45,  // 121: granary.v1.DocumentService.BatchDeleteDocuments:output_type -> granary.v1.BatchDeleteDocumentsResponse
+	48,  // 122: granary.v1.DocumentService.BatchChangeDocuments:output_type -> granary.v1.BatchChangeDocumentsResponse
+	50,  // 123: granary.v1.DocumentService.CancelDocument:output_type -> granary.v1.CancelDocumentResponse
+	26,  // 124: granary.v1.DocumentService.BatchCancelDocuments:output_type -> granary.v1.BatchCancelDocumentsResponse
+	52,  // 125: granary.v1.DocumentService.ReprocessDocument:output_type -> granary.v1.ReprocessDocumentResponse
+	55,  // 126: granary.v1.DocumentService.ListChunks:output_type -> granary.v1.ListChunksResponse
+	57,  // 127: granary.v1.DocumentService.GetDocumentText:output_type -> granary.v1.GetDocumentTextResponse
+	93,  // 128: granary.v1.DocumentService.LocatePassage:output_type -> granary.v1.LocatePassageResponse
+	94,  // 129: granary.v1.DocumentService.GetImage:output_type -> granary.v1.GetImageResponse
+	59,  // 130: granary.v1.DocumentService.DownloadDocument:output_type -> granary.v1.DownloadDocumentResponse
+	95,  // 131: granary.v1.DocumentService.DeclareTable:output_type -> granary.v1.DeclareTableResponse
+	96,  // 132: granary.v1.DocumentService.ListTableDeclarations:output_type -> granary.v1.ListTableDeclarationsResponse
+	109, // [109:133] is the sub-list for method output_type
+	85,  // [85:109] is the sub-list for method input_type
 	85,  // [85:85] is the sub-list for extension type_name
 	85,  // [85:85] is the sub-list for extension extendee
 	0,   // [0:85] is the sub-list for field type_name
@@ -5641,6 +5672,7 @@ func file_granary_v1_document_proto_init() {
 	file_granary_v1_order_proto_init()
 	file_granary_v1_permission_proto_init()
 	file_granary_v1_record_import_proto_init()
+	file_granary_v1_table_proto_init()
 	file_granary_v1_document_proto_msgTypes[0].OneofWrappers = []any{
 		(*MetadataValue_Text)(nil),
 		(*MetadataValue_Number)(nil),

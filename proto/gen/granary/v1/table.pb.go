@@ -103,7 +103,9 @@ type ListTablesResponse struct {
 	// Number of tables or workbooks that are in neither list.
 	UnlistedCount int32 `protobuf:"varint,3,opt,name=unlisted_count,json=unlistedCount,proto3" json:"unlisted_count,omitempty"`
 	// What was skipped or guessed in reading the files, in a sentence each.
-	Notes         []string `protobuf:"bytes,4,rep,name=notes,proto3" json:"notes,omitempty"`
+	Notes []string `protobuf:"bytes,4,rep,name=notes,proto3" json:"notes,omitempty"`
+	// Those of the notes that mean that a count or sum may be wrong.
+	Warnings      []string `protobuf:"bytes,5,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -162,6 +164,13 @@ func (x *ListTablesResponse) GetUnlistedCount() int32 {
 func (x *ListTablesResponse) GetNotes() []string {
 	if x != nil {
 		return x.Notes
+	}
+	return nil
+}
+
+func (x *ListTablesResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
 	}
 	return nil
 }
@@ -647,6 +656,351 @@ func (x *QueryTablesResponse) GetWarnings() []string {
 	return nil
 }
 
+// How to read a table. Queries and imports obey it, and guess only what it leaves open.
+type TableDeclaration struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of a file, a sheet or a batch of records, as in SQL: sales.csv or budget.xlsx/2026.
+	Table string `protobuf:"bytes,1,opt,name=table,proto3" json:"table,omitempty"`
+	// The row where the header begins, from 1, as a spreadsheet numbers it. Rows above it are skipped.
+	HeaderRow int32 `protobuf:"varint,2,opt,name=header_row,json=headerRow,proto3" json:"header_row,omitempty"`
+	// Number of rows of the header. Default: 1.
+	HeaderRowCount int32 `protobuf:"varint,3,opt,name=header_row_count,json=headerRowCount,proto3" json:"header_row_count,omitempty"`
+	// The first row is data, and the columns are named column_1, column_2 and so on.
+	NoHeader bool `protobuf:"varint,4,opt,name=no_header,json=noHeader,proto3" json:"no_header,omitempty"`
+	// Types by the names of columns: text, number or date. number:point and number:comma also name the
+	// decimal separator, and date:dmy, date:mdy and date:ymd the order.
+	ColumnTypes map[string]string `protobuf:"bytes,5,rep,name=column_types,json=columnTypes,proto3" json:"column_types,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The total rows: those that have a cell with one of these texts. Case is ignored, and * at either
+	// end stands for any text. COLUMN=TEXT looks only at one column, and COLUMN= means its empty cells.
+	Totals []string `protobuf:"bytes,6,rep,name=totals,proto3" json:"totals,omitempty"`
+	// So many rows at the end of the file are totals too. Empty rows do not count.
+	FooterRowCount int32 `protobuf:"varint,7,opt,name=footer_row_count,json=footerRowCount,proto3" json:"footer_row_count,omitempty"`
+	// No row is a total.
+	NoTotals bool `protobuf:"varint,8,opt,name=no_totals,json=noTotals,proto3" json:"no_totals,omitempty"`
+	// Id of the file that the declaration belongs to, and is erased with. Empty if it was made for
+	// records, or before the file was added. Output only.
+	DocumentId string `protobuf:"bytes,9,opt,name=document_id,json=documentId,proto3" json:"document_id,omitempty"`
+	// The sheet, if that file has several. Output only.
+	Sheet         string `protobuf:"bytes,10,opt,name=sheet,proto3" json:"sheet,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TableDeclaration) Reset() {
+	*x = TableDeclaration{}
+	mi := &file_granary_v1_table_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TableDeclaration) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TableDeclaration) ProtoMessage() {}
+
+func (x *TableDeclaration) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_table_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TableDeclaration.ProtoReflect.Descriptor instead.
+func (*TableDeclaration) Descriptor() ([]byte, []int) {
+	return file_granary_v1_table_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *TableDeclaration) GetTable() string {
+	if x != nil {
+		return x.Table
+	}
+	return ""
+}
+
+func (x *TableDeclaration) GetHeaderRow() int32 {
+	if x != nil {
+		return x.HeaderRow
+	}
+	return 0
+}
+
+func (x *TableDeclaration) GetHeaderRowCount() int32 {
+	if x != nil {
+		return x.HeaderRowCount
+	}
+	return 0
+}
+
+func (x *TableDeclaration) GetNoHeader() bool {
+	if x != nil {
+		return x.NoHeader
+	}
+	return false
+}
+
+func (x *TableDeclaration) GetColumnTypes() map[string]string {
+	if x != nil {
+		return x.ColumnTypes
+	}
+	return nil
+}
+
+func (x *TableDeclaration) GetTotals() []string {
+	if x != nil {
+		return x.Totals
+	}
+	return nil
+}
+
+func (x *TableDeclaration) GetFooterRowCount() int32 {
+	if x != nil {
+		return x.FooterRowCount
+	}
+	return 0
+}
+
+func (x *TableDeclaration) GetNoTotals() bool {
+	if x != nil {
+		return x.NoTotals
+	}
+	return false
+}
+
+func (x *TableDeclaration) GetDocumentId() string {
+	if x != nil {
+		return x.DocumentId
+	}
+	return ""
+}
+
+func (x *TableDeclaration) GetSheet() string {
+	if x != nil {
+		return x.Sheet
+	}
+	return ""
+}
+
+type DeclareTableRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Format: knowledgeBases/{id} or {id}.
+	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
+	// Replaces the table's declaration. One that has only the name of the table removes it.
+	Declaration *TableDeclaration `protobuf:"bytes,2,opt,name=declaration,proto3" json:"declaration,omitempty"`
+	// Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeclareTableRequest) Reset() {
+	*x = DeclareTableRequest{}
+	mi := &file_granary_v1_table_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeclareTableRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeclareTableRequest) ProtoMessage() {}
+
+func (x *DeclareTableRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_table_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeclareTableRequest.ProtoReflect.Descriptor instead.
+func (*DeclareTableRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_table_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *DeclareTableRequest) GetKnowledgeBase() string {
+	if x != nil {
+		return x.KnowledgeBase
+	}
+	return ""
+}
+
+func (x *DeclareTableRequest) GetDeclaration() *TableDeclaration {
+	if x != nil {
+		return x.Declaration
+	}
+	return nil
+}
+
+func (x *DeclareTableRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+type DeclareTableResponse struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Declaration *TableDeclaration      `protobuf:"bytes,1,opt,name=declaration,proto3" json:"declaration,omitempty"`
+	// What takes effect only later, in a sentence each.
+	Notes         []string `protobuf:"bytes,2,rep,name=notes,proto3" json:"notes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeclareTableResponse) Reset() {
+	*x = DeclareTableResponse{}
+	mi := &file_granary_v1_table_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeclareTableResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeclareTableResponse) ProtoMessage() {}
+
+func (x *DeclareTableResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_table_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeclareTableResponse.ProtoReflect.Descriptor instead.
+func (*DeclareTableResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_table_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *DeclareTableResponse) GetDeclaration() *TableDeclaration {
+	if x != nil {
+		return x.Declaration
+	}
+	return nil
+}
+
+func (x *DeclareTableResponse) GetNotes() []string {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
+type ListTableDeclarationsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Format: knowledgeBases/{id} or {id}.
+	KnowledgeBase string `protobuf:"bytes,1,opt,name=knowledge_base,json=knowledgeBase,proto3" json:"knowledge_base,omitempty"`
+	// Lists only the declarations of the table with this name, and of its sheets. Case is ignored.
+	Table         string `protobuf:"bytes,2,opt,name=table,proto3" json:"table,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListTableDeclarationsRequest) Reset() {
+	*x = ListTableDeclarationsRequest{}
+	mi := &file_granary_v1_table_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListTableDeclarationsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListTableDeclarationsRequest) ProtoMessage() {}
+
+func (x *ListTableDeclarationsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_table_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListTableDeclarationsRequest.ProtoReflect.Descriptor instead.
+func (*ListTableDeclarationsRequest) Descriptor() ([]byte, []int) {
+	return file_granary_v1_table_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ListTableDeclarationsRequest) GetKnowledgeBase() string {
+	if x != nil {
+		return x.KnowledgeBase
+	}
+	return ""
+}
+
+func (x *ListTableDeclarationsRequest) GetTable() string {
+	if x != nil {
+		return x.Table
+	}
+	return ""
+}
+
+type ListTableDeclarationsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The oldest first.
+	Declarations  []*TableDeclaration `protobuf:"bytes,1,rep,name=declarations,proto3" json:"declarations,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListTableDeclarationsResponse) Reset() {
+	*x = ListTableDeclarationsResponse{}
+	mi := &file_granary_v1_table_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListTableDeclarationsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListTableDeclarationsResponse) ProtoMessage() {}
+
+func (x *ListTableDeclarationsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_table_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListTableDeclarationsResponse.ProtoReflect.Descriptor instead.
+func (*ListTableDeclarationsResponse) Descriptor() ([]byte, []int) {
+	return file_granary_v1_table_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ListTableDeclarationsResponse) GetDeclarations() []*TableDeclaration {
+	if x != nil {
+		return x.Declarations
+	}
+	return nil
+}
+
 var File_granary_v1_table_proto protoreflect.FileDescriptor
 
 const file_granary_v1_table_proto_rawDesc = "" +
@@ -657,12 +1011,13 @@ const file_granary_v1_table_proto_rawDesc = "" +
 	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12\x1e\n" +
 	"\x05table\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\xb0\tR\x05table\x12 \n" +
 	"\x06filter\x18\x03 \x01(\tB\b\xbaH\x05r\x03(\x80 R\x06filter\x12,\n" +
-	"\aas_user\x18\x04 \x01(\v2\x13.granary.v1.EndUserR\x06asUser\"\x9f\x01\n" +
+	"\aas_user\x18\x04 \x01(\v2\x13.granary.v1.EndUserR\x06asUser\"\xbb\x01\n" +
 	"\x12ListTablesResponse\x12)\n" +
 	"\x06tables\x18\x01 \x03(\v2\x11.granary.v1.TableR\x06tables\x12!\n" +
 	"\fother_tables\x18\x02 \x03(\tR\votherTables\x12%\n" +
 	"\x0eunlisted_count\x18\x03 \x01(\x05R\runlistedCount\x12\x14\n" +
-	"\x05notes\x18\x04 \x03(\tR\x05notes\"\xa2\x01\n" +
+	"\x05notes\x18\x04 \x03(\tR\x05notes\x12\x1a\n" +
+	"\bwarnings\x18\x05 \x03(\tR\bwarnings\"\xa2\x01\n" +
 	"\x05Table\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\trow_count\x18\x02 \x01(\x03R\browCount\x121\n" +
@@ -702,7 +1057,39 @@ const file_granary_v1_table_proto_rawDesc = "" +
 	"\x05notes\x18\x05 \x03(\tR\x05notes\x129\n" +
 	"\tdocuments\x18\x06 \x03(\v2\x1b.granary.v1.CountedDocumentR\tdocuments\x12%\n" +
 	"\x0edocument_count\x18\a \x01(\x03R\rdocumentCount\x12\x1a\n" +
-	"\bwarnings\x18\b \x03(\tR\bwarningsB4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
+	"\bwarnings\x18\b \x03(\tR\bwarnings\"\xae\x04\n" +
+	"\x10TableDeclaration\x12+\n" +
+	"\x05table\x18\x01 \x01(\tB\x15\xbaH\x12r\x10\x10\x01\x18\xb0\t2\t^\\P{Cc}*$R\x05table\x12)\n" +
+	"\n" +
+	"header_row\x18\x02 \x01(\x05B\n" +
+	"\xbaH\a\x1a\x05\x18\xe8\a(\x00R\theaderRow\x123\n" +
+	"\x10header_row_count\x18\x03 \x01(\x05B\t\xbaH\x06\x1a\x04\x18\n" +
+	"(\x00R\x0eheaderRowCount\x12\x1b\n" +
+	"\tno_header\x18\x04 \x01(\bR\bnoHeader\x12h\n" +
+	"\fcolumn_types\x18\x05 \x03(\v2-.granary.v1.TableDeclaration.ColumnTypesEntryB\x16\xbaH\x13\x9a\x01\x10\x10d\"\x06r\x04\x10\x01\x18x*\x04r\x02\x18\x14R\vcolumnTypes\x12)\n" +
+	"\x06totals\x18\x06 \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10d\"\ar\x05\x10\x01\x18\xc8\x01R\x06totals\x123\n" +
+	"\x10footer_row_count\x18\a \x01(\x05B\t\xbaH\x06\x1a\x04\x18d(\x00R\x0efooterRowCount\x12\x1b\n" +
+	"\tno_totals\x18\b \x01(\bR\bnoTotals\x12)\n" +
+	"\vdocument_id\x18\t \x01(\tB\b\xbaH\x05r\x03\x18\x80\x02R\n" +
+	"documentId\x12\x1e\n" +
+	"\x05sheet\x18\n" +
+	" \x01(\tB\b\xbaH\x05r\x03\x18\xb0\tR\x05sheet\x1a>\n" +
+	"\x10ColumnTypesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xeb\x01\n" +
+	"\x13DeclareTableRequest\x12c\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12F\n" +
+	"\vdeclaration\x18\x02 \x01(\v2\x1c.granary.v1.TableDeclarationB\x06\xbaH\x03\xc8\x01\x01R\vdeclaration\x12'\n" +
+	"\n" +
+	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"l\n" +
+	"\x14DeclareTableResponse\x12>\n" +
+	"\vdeclaration\x18\x01 \x01(\v2\x1c.granary.v1.TableDeclarationR\vdeclaration\x12\x14\n" +
+	"\x05notes\x18\x02 \x03(\tR\x05notes\"\xa3\x01\n" +
+	"\x1cListTableDeclarationsRequest\x12c\n" +
+	"\x0eknowledge_base\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\rknowledgeBase\x12\x1e\n" +
+	"\x05table\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\xb0\tR\x05table\"a\n" +
+	"\x1dListTableDeclarationsResponse\x12@\n" +
+	"\fdeclarations\x18\x01 \x03(\v2\x1c.granary.v1.TableDeclarationR\fdeclarationsB4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
 
 var (
 	file_granary_v1_table_proto_rawDescOnce sync.Once
@@ -716,34 +1103,44 @@ func file_granary_v1_table_proto_rawDescGZIP() []byte {
 	return file_granary_v1_table_proto_rawDescData
 }
 
-var file_granary_v1_table_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_granary_v1_table_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_granary_v1_table_proto_goTypes = []any{
-	(*ListTablesRequest)(nil),   // 0: granary.v1.ListTablesRequest
-	(*ListTablesResponse)(nil),  // 1: granary.v1.ListTablesResponse
-	(*Table)(nil),               // 2: granary.v1.Table
-	(*TableColumn)(nil),         // 3: granary.v1.TableColumn
-	(*TableValue)(nil),          // 4: granary.v1.TableValue
-	(*TableRow)(nil),            // 5: granary.v1.TableRow
-	(*QueryTablesRequest)(nil),  // 6: granary.v1.QueryTablesRequest
-	(*QueryTablesResponse)(nil), // 7: granary.v1.QueryTablesResponse
-	(*EndUser)(nil),             // 8: granary.v1.EndUser
-	(*CountedDocument)(nil),     // 9: granary.v1.CountedDocument
+	(*ListTablesRequest)(nil),             // 0: granary.v1.ListTablesRequest
+	(*ListTablesResponse)(nil),            // 1: granary.v1.ListTablesResponse
+	(*Table)(nil),                         // 2: granary.v1.Table
+	(*TableColumn)(nil),                   // 3: granary.v1.TableColumn
+	(*TableValue)(nil),                    // 4: granary.v1.TableValue
+	(*TableRow)(nil),                      // 5: granary.v1.TableRow
+	(*QueryTablesRequest)(nil),            // 6: granary.v1.QueryTablesRequest
+	(*QueryTablesResponse)(nil),           // 7: granary.v1.QueryTablesResponse
+	(*TableDeclaration)(nil),              // 8: granary.v1.TableDeclaration
+	(*DeclareTableRequest)(nil),           // 9: granary.v1.DeclareTableRequest
+	(*DeclareTableResponse)(nil),          // 10: granary.v1.DeclareTableResponse
+	(*ListTableDeclarationsRequest)(nil),  // 11: granary.v1.ListTableDeclarationsRequest
+	(*ListTableDeclarationsResponse)(nil), // 12: granary.v1.ListTableDeclarationsResponse
+	nil,                                   // 13: granary.v1.TableDeclaration.ColumnTypesEntry
+	(*EndUser)(nil),                       // 14: granary.v1.EndUser
+	(*CountedDocument)(nil),               // 15: granary.v1.CountedDocument
 }
 var file_granary_v1_table_proto_depIdxs = []int32{
-	8, // 0: granary.v1.ListTablesRequest.as_user:type_name -> granary.v1.EndUser
-	2, // 1: granary.v1.ListTablesResponse.tables:type_name -> granary.v1.Table
-	3, // 2: granary.v1.Table.columns:type_name -> granary.v1.TableColumn
-	5, // 3: granary.v1.Table.sample_rows:type_name -> granary.v1.TableRow
-	4, // 4: granary.v1.TableColumn.values:type_name -> granary.v1.TableValue
-	8, // 5: granary.v1.QueryTablesRequest.as_user:type_name -> granary.v1.EndUser
-	5, // 6: granary.v1.QueryTablesResponse.rows:type_name -> granary.v1.TableRow
-	2, // 7: granary.v1.QueryTablesResponse.tables:type_name -> granary.v1.Table
-	9, // 8: granary.v1.QueryTablesResponse.documents:type_name -> granary.v1.CountedDocument
-	9, // [9:9] is the sub-list for method output_type
-	9, // [9:9] is the sub-list for method input_type
-	9, // [9:9] is the sub-list for extension type_name
-	9, // [9:9] is the sub-list for extension extendee
-	0, // [0:9] is the sub-list for field type_name
+	14, // 0: granary.v1.ListTablesRequest.as_user:type_name -> granary.v1.EndUser
+	2,  // 1: granary.v1.ListTablesResponse.tables:type_name -> granary.v1.Table
+	3,  // 2: granary.v1.Table.columns:type_name -> granary.v1.TableColumn
+	5,  // 3: granary.v1.Table.sample_rows:type_name -> granary.v1.TableRow
+	4,  // 4: granary.v1.TableColumn.values:type_name -> granary.v1.TableValue
+	14, // 5: granary.v1.QueryTablesRequest.as_user:type_name -> granary.v1.EndUser
+	5,  // 6: granary.v1.QueryTablesResponse.rows:type_name -> granary.v1.TableRow
+	2,  // 7: granary.v1.QueryTablesResponse.tables:type_name -> granary.v1.Table
+	15, // 8: granary.v1.QueryTablesResponse.documents:type_name -> granary.v1.CountedDocument
+	13, // 9: granary.v1.TableDeclaration.column_types:type_name -> granary.v1.TableDeclaration.ColumnTypesEntry
+	8,  // 10: granary.v1.DeclareTableRequest.declaration:type_name -> granary.v1.TableDeclaration
+	8,  // 11: granary.v1.DeclareTableResponse.declaration:type_name -> granary.v1.TableDeclaration
+	8,  // 12: granary.v1.ListTableDeclarationsResponse.declarations:type_name -> granary.v1.TableDeclaration
+	13, // [13:13] is the sub-list for method output_type
+	13, // [13:13] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_table_proto_init() }
@@ -759,7 +1156,7 @@ func file_granary_v1_table_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_table_proto_rawDesc), len(file_granary_v1_table_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

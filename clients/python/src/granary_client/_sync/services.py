@@ -379,6 +379,17 @@ class DocumentService:
         """
         return self._connection.receive("granary.v1.DocumentService/DownloadDocument", request, v1.DownloadDocumentResponse, silence)
 
+    def declare_table(self, request: v1.DeclareTableRequest, *, timeout: float | None = None) -> v1.DeclareTableResponse:
+        """Declares the header, the types of columns and the total rows of a table, for queries, imports and
+        later versions of its file. Errors: INVALID_ARGUMENT (REQUEST_INVALID) if the file has no such
+        sheet, row or column; FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+        """
+        return self._connection.call("granary.v1.DocumentService/DeclareTable", request, v1.DeclareTableResponse, timeout)
+
+    def list_table_declarations(self, request: v1.ListTableDeclarationsRequest, *, timeout: float | None = None) -> v1.ListTableDeclarationsResponse:
+        """Lists what was declared about tables. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND)."""
+        return self._connection.call("granary.v1.DocumentService/ListTableDeclarations", request, v1.ListTableDeclarationsResponse, timeout)
+
 
 class ConnectorService:
     """Keeps a knowledge base in sync with external sources, such as a bucket, a drive or a wiki. Each

@@ -11,9 +11,9 @@ from .config import SearchMode, Fusion, ConfigLayer, Config, FieldsConfig, Chunk
 from .media import Box, Figure, TimeRange, TimeMark, PageBox, LocatePassageRequest, LocatePassageResponse, GetImageRequest, GetImageResponse, Link
 from .order import ListOrder
 from .record_import import ImportRecordsRequest, ImportRoles, ImportRecordsResponse, ImportRecordFailure
+from .table import ListTablesRequest, ListTablesResponse, Table, TableColumn, TableValue, TableRow, QueryTablesRequest, QueryTablesResponse, TableDeclaration, DeclareTableRequest, DeclareTableResponse, ListTableDeclarationsRequest, ListTableDeclarationsResponse
 from .document import DocumentState, OnDuplicate, RecordOutcome, DocumentAction, TextFormat, MetadataValue, MetadataList, DocumentError, Document, DocumentSpec, CreateDocumentRequest, ChunkList, SourceChunk, CreateDocumentResponse, BatchCreateDocumentsRequest, FileDocument, BatchCreateDocumentsResponse, Record, FieldRoles, RecordResult, BatchUpsertDocumentsRequest, BatchUpsertDocumentsResponse, MetadataUpdate, BatchUpdateDocumentsRequest, BatchUpdateDocumentsResponse, BatchCancelDocumentsRequest, BatchCancelDocumentsResponse, UploadDocumentRequest, UploadDocumentResponse, BatchUploadDocumentsRequest, DocumentUpload, BatchUploadDocumentsResponse, UploadResult, UploadError, UploadViolation, AppendUploadRequest, AppendUploadResponse, GetDocumentRequest, GetDocumentResponse, ListDocumentsRequest, ListDocumentsResponse, UpdateDocumentRequest, UpdateDocumentResponse, DeleteDocumentRequest, BatchDeleteDocumentsRequest, BatchDeleteDocumentsResponse, DocumentFilter, BatchChangeDocumentsRequest, BatchChangeDocumentsResponse, CancelDocumentRequest, CancelDocumentResponse, ReprocessDocumentRequest, ReprocessDocumentResponse, Chunk, ListChunksRequest, ListChunksResponse, GetDocumentTextRequest, GetDocumentTextResponse, DownloadDocumentRequest, DownloadDocumentResponse
 from .connector import ConnectorType, ConnectorSetting, Connector, ConnectorRun, ConnectorItemFailure, ListConnectorTypesRequest, ListConnectorTypesResponse, CreateConnectorRequest, CreateConnectorResponse, GetConnectorRequest, GetConnectorResponse, ListConnectorsRequest, ListConnectorsResponse, UpdateConnectorRequest, UpdateConnectorResponse, DeleteConnectorRequest, RunConnectorRequest, RunConnectorResponse, ListConnectorRunsRequest, ListConnectorRunsResponse, CheckConnectorRequest, CheckConnectorResponse, PreviewConnectorRequest, PreviewConnectorResponse
-from .table import ListTablesRequest, ListTablesResponse, Table, TableColumn, TableValue, TableRow, QueryTablesRequest, QueryTablesResponse
 from .search import FeedbackKind, Feedback, GiveFeedbackRequest, SharedTurn, GiveFeedbackResponse, ListFeedbackRequest, ListFeedbackResponse, SearchRequest, SearchTarget, SearchedKnowledgeBase, SearchResponse, Correction, ExplainSearchResponse, DocumentsOnTheWay, Hit, Section, ScoreParts, Range, Explain, ExplainStep
 from .ask import AnswerOutcome, AskRequest, Turn, AskResponse, AnswerStatement, Citation, AnswerEnd, ResearchStep, GetAnswerRequest, GetAnswerResponse, DeleteAnswerRequest, DeleteAnswerResponse
 from .conversation import Conversation, ConversationTurn, ConversationSettings, ListConversationsRequest, ListConversationsResponse, GetConversationRequest, GetConversationResponse, WatchTurnRequest, WatchTurnResponse, CancelTurnRequest, RenameConversationRequest, RenameConversationResponse, DeleteConversationRequest, GetConversationSettingsRequest, GetConversationSettingsResponse, UpdateConversationSettingsRequest, UpdateConversationSettingsResponse
@@ -152,6 +152,19 @@ __all__ = [
     "ImportRoles",
     "ImportRecordsResponse",
     "ImportRecordFailure",
+    "ListTablesRequest",
+    "ListTablesResponse",
+    "Table",
+    "TableColumn",
+    "TableValue",
+    "TableRow",
+    "QueryTablesRequest",
+    "QueryTablesResponse",
+    "TableDeclaration",
+    "DeclareTableRequest",
+    "DeclareTableResponse",
+    "ListTableDeclarationsRequest",
+    "ListTableDeclarationsResponse",
     "DocumentState",
     "OnDuplicate",
     "RecordOutcome",
@@ -236,14 +249,6 @@ __all__ = [
     "CheckConnectorResponse",
     "PreviewConnectorRequest",
     "PreviewConnectorResponse",
-    "ListTablesRequest",
-    "ListTablesResponse",
-    "Table",
-    "TableColumn",
-    "TableValue",
-    "TableRow",
-    "QueryTablesRequest",
-    "QueryTablesResponse",
     "FeedbackKind",
     "Feedback",
     "GiveFeedbackRequest",

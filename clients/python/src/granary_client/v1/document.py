@@ -640,6 +640,9 @@ class ListDocumentsResponse(Message):
     state_counts: dict[str, int] = {}
     # On a first page: the metadata keys of filter and order_by that no document has.
     unknown_keys: list[UnknownKey] = []
+    # Set if the filter selects documents of this page that it may not be meant to. Show it before
+    # deleting them.
+    filter_warning: str = ""
 
 
 class UpdateDocumentRequest(Message):
@@ -737,6 +740,8 @@ class BatchChangeDocumentsResponse(Message):
     skipped_count: int = 0
     # Token for the next call. Empty when all documents are done.
     next_page_token: str = ""
+    # For a deletion: as in ListDocumentsResponse.
+    filter_warning: str = ""
 
 
 class CancelDocumentRequest(Message):

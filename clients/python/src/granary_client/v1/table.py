@@ -31,6 +31,8 @@ class ListTablesResponse(Message):
     unlisted_count: int = 0
     # What was skipped or guessed in reading the files, in a sentence each.
     notes: list[str] = []
+    # Those of the notes that mean that a count or sum may be wrong.
+    warnings: list[str] = []
 
 
 class Table(Message):
@@ -119,3 +121,66 @@ class QueryTablesResponse(Message):
     document_count: int = 0
     # Those of the notes that mean that the result may be wrong or incomplete. Show them with it.
     warnings: list[str] = []
+
+
+class TableDeclaration(Message):
+    """How to read a table. Queries and imports obey it, and guess only what it leaves open."""
+
+    # The name of a file, a sheet or a batch of records, as in SQL: sales.csv or budget.xlsx/2026.
+    table: str = ""
+    # The row where the header begins, from 1, as a spreadsheet numbers it. Rows above it are skipped.
+    header_row: int = 0
+    # Number of rows of the header. Default: 1.
+    header_row_count: int = 0
+    # The first row is data, and the columns are named column_1, column_2 and so on.
+    no_header: bool = False
+    # Types by the names of columns: text, number or date. number:point and number:comma also name the
+    # decimal separator, and date:dmy, date:mdy and date:ymd the order.
+    column_types: dict[str, str] = {}
+    # The total rows: those that have a cell with one of these texts. Case is ignored, and * at either
+    # end stands for any text. COLUMN=TEXT looks only at one column, and COLUMN= means its empty cells.
+    totals: list[str] = []
+    # So many rows at the end of the file are totals too. Empty rows do not count.
+    footer_row_count: int = 0
+    # No row is a total.
+    no_totals: bool = False
+    # Id of the file that the declaration belongs to, and is erased with. Empty if it was made for
+    # records, or before the file was added. Output only.
+    document_id: str = ""
+    # The sheet, if that file has several. Output only.
+    sheet: str = ""
+
+
+class DeclareTableRequest(Message):
+    """The request of the method with this name."""
+
+    # Format: knowledgeBases/{id} or {id}.
+    knowledge_base: str = ""
+    # Replaces the table's declaration. One that has only the name of the table removes it.
+    declaration: TableDeclaration | None = None
+    # Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+    request_id: str = ""
+
+
+class DeclareTableResponse(Message):
+    """The response of the method with this name."""
+
+    declaration: TableDeclaration | None = None
+    # What takes effect only later, in a sentence each.
+    notes: list[str] = []
+
+
+class ListTableDeclarationsRequest(Message):
+    """The request of the method with this name."""
+
+    # Format: knowledgeBases/{id} or {id}.
+    knowledge_base: str = ""
+    # Lists only the declarations of the table with this name, and of its sheets. Case is ignored.
+    table: str = ""
+
+
+class ListTableDeclarationsResponse(Message):
+    """The response of the method with this name."""
+
+    # The oldest first.
+    declarations: list[TableDeclaration] = []

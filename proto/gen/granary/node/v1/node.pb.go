@@ -2964,6 +2964,9 @@ type KnowledgeBaseCall struct {
 	//	*KnowledgeBaseCall_ListFacets
 	//	*KnowledgeBaseCall_ListTables
 	//	*KnowledgeBaseCall_QueryTables
+	//	*KnowledgeBaseCall_CheckTableDeclaration
+	//	*KnowledgeBaseCall_DeclareTable
+	//	*KnowledgeBaseCall_ListTableDeclarations
 	//	*KnowledgeBaseCall_SetAccessRule
 	//	*KnowledgeBaseCall_GetAccessRule
 	//	*KnowledgeBaseCall_ListAccessRules
@@ -3298,6 +3301,33 @@ func (x *KnowledgeBaseCall) GetQueryTables() *v1.QueryTablesRequest {
 	if x != nil {
 		if x, ok := x.Operation.(*KnowledgeBaseCall_QueryTables); ok {
 			return x.QueryTables
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetCheckTableDeclaration() *v1.TableDeclaration {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_CheckTableDeclaration); ok {
+			return x.CheckTableDeclaration
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetDeclareTable() *v1.TableDeclaration {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_DeclareTable); ok {
+			return x.DeclareTable
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseCall) GetListTableDeclarations() *v1.ListTableDeclarationsRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*KnowledgeBaseCall_ListTableDeclarations); ok {
+			return x.ListTableDeclarations
 		}
 	}
 	return nil
@@ -4111,6 +4141,20 @@ type KnowledgeBaseCall_QueryTables struct {
 	QueryTables *v1.QueryTablesRequest `protobuf:"bytes,171,opt,name=query_tables,json=queryTables,proto3,oneof"`
 }
 
+type KnowledgeBaseCall_CheckTableDeclaration struct {
+	// Finds the file that a declaration is about, and tries the declaration on it.
+	CheckTableDeclaration *v1.TableDeclaration `protobuf:"bytes,18,opt,name=check_table_declaration,json=checkTableDeclaration,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_DeclareTable struct {
+	// Stores a declaration that was checked, or that comes from an archive.
+	DeclareTable *v1.TableDeclaration `protobuf:"bytes,19,opt,name=declare_table,json=declareTable,proto3,oneof"`
+}
+
+type KnowledgeBaseCall_ListTableDeclarations struct {
+	ListTableDeclarations *v1.ListTableDeclarationsRequest `protobuf:"bytes,20,opt,name=list_table_declarations,json=listTableDeclarations,proto3,oneof"`
+}
+
 type KnowledgeBaseCall_SetAccessRule struct {
 	SetAccessRule *v1.SetAccessRuleRequest `protobuf:"bytes,230,opt,name=set_access_rule,json=setAccessRule,proto3,oneof"`
 }
@@ -4472,6 +4516,12 @@ func (*KnowledgeBaseCall_ListFacets) isKnowledgeBaseCall_Operation() {}
 func (*KnowledgeBaseCall_ListTables) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_QueryTables) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_CheckTableDeclaration) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_DeclareTable) isKnowledgeBaseCall_Operation() {}
+
+func (*KnowledgeBaseCall_ListTableDeclarations) isKnowledgeBaseCall_Operation() {}
 
 func (*KnowledgeBaseCall_SetAccessRule) isKnowledgeBaseCall_Operation() {}
 
@@ -5158,6 +5208,8 @@ type KnowledgeBaseReply struct {
 	//	*KnowledgeBaseReply_Facets
 	//	*KnowledgeBaseReply_Tables
 	//	*KnowledgeBaseReply_TableResult
+	//	*KnowledgeBaseReply_TableDeclared
+	//	*KnowledgeBaseReply_TableDeclarations
 	//	*KnowledgeBaseReply_AccessRule
 	//	*KnowledgeBaseReply_AccessRules
 	//	*KnowledgeBaseReply_AccessExplanation
@@ -5421,6 +5473,24 @@ func (x *KnowledgeBaseReply) GetTableResult() *v1.QueryTablesResponse {
 	if x != nil {
 		if x, ok := x.Result.(*KnowledgeBaseReply_TableResult); ok {
 			return x.TableResult
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseReply) GetTableDeclared() *v1.DeclareTableResponse {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_TableDeclared); ok {
+			return x.TableDeclared
+		}
+	}
+	return nil
+}
+
+func (x *KnowledgeBaseReply) GetTableDeclarations() *v1.ListTableDeclarationsResponse {
+	if x != nil {
+		if x, ok := x.Result.(*KnowledgeBaseReply_TableDeclarations); ok {
+			return x.TableDeclarations
 		}
 	}
 	return nil
@@ -5938,6 +6008,14 @@ type KnowledgeBaseReply_TableResult struct {
 	TableResult *v1.QueryTablesResponse `protobuf:"bytes,171,opt,name=table_result,json=tableResult,proto3,oneof"`
 }
 
+type KnowledgeBaseReply_TableDeclared struct {
+	TableDeclared *v1.DeclareTableResponse `protobuf:"bytes,18,opt,name=table_declared,json=tableDeclared,proto3,oneof"`
+}
+
+type KnowledgeBaseReply_TableDeclarations struct {
+	TableDeclarations *v1.ListTableDeclarationsResponse `protobuf:"bytes,19,opt,name=table_declarations,json=tableDeclarations,proto3,oneof"`
+}
+
 type KnowledgeBaseReply_AccessRule struct {
 	AccessRule *v1.AccessRule `protobuf:"bytes,230,opt,name=access_rule,json=accessRule,proto3,oneof"`
 }
@@ -6157,6 +6235,10 @@ func (*KnowledgeBaseReply_Facets) isKnowledgeBaseReply_Result() {}
 func (*KnowledgeBaseReply_Tables) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_TableResult) isKnowledgeBaseReply_Result() {}
+
+func (*KnowledgeBaseReply_TableDeclared) isKnowledgeBaseReply_Result() {}
+
+func (*KnowledgeBaseReply_TableDeclarations) isKnowledgeBaseReply_Result() {}
 
 func (*KnowledgeBaseReply_AccessRule) isKnowledgeBaseReply_Result() {}
 
@@ -13114,7 +13196,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rRecordTestRun\x12:\n" +
 	"\arequest\x18\x01 \x01(\v2 .granary.v1.CreateTestRunRequestR\arequest\x12%\n" +
 	"\x03run\x18\x02 \x01(\v2\x13.granary.v1.TestRunR\x03run\"\x06\n" +
-	"\x04Done\"\xfe:\n" +
+	"\x04Done\"\xff<\n" +
 	"\x11KnowledgeBaseCall\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.granary.node.v1.HeaderR\x06header\x12\x14\n" +
 	"\x05trial\x18w \x01(\bR\x05trial\x12K\n" +
@@ -13146,7 +13228,10 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"listFacets\x12?\n" +
 	"\vlist_tables\x18\xaa\x01 \x01(\v2\x1b.granary.node.v1.ListTablesH\x00R\n" +
 	"listTables\x12D\n" +
-	"\fquery_tables\x18\xab\x01 \x01(\v2\x1e.granary.v1.QueryTablesRequestH\x00R\vqueryTables\x12K\n" +
+	"\fquery_tables\x18\xab\x01 \x01(\v2\x1e.granary.v1.QueryTablesRequestH\x00R\vqueryTables\x12V\n" +
+	"\x17check_table_declaration\x18\x12 \x01(\v2\x1c.granary.v1.TableDeclarationH\x00R\x15checkTableDeclaration\x12C\n" +
+	"\rdeclare_table\x18\x13 \x01(\v2\x1c.granary.v1.TableDeclarationH\x00R\fdeclareTable\x12b\n" +
+	"\x17list_table_declarations\x18\x14 \x01(\v2(.granary.v1.ListTableDeclarationsRequestH\x00R\x15listTableDeclarations\x12K\n" +
 	"\x0fset_access_rule\x18\xe6\x01 \x01(\v2 .granary.v1.SetAccessRuleRequestH\x00R\rsetAccessRule\x12K\n" +
 	"\x0fget_access_rule\x18\xe7\x01 \x01(\v2 .granary.v1.GetAccessRuleRequestH\x00R\rgetAccessRule\x12Q\n" +
 	"\x11list_access_rules\x18\xe8\x01 \x01(\v2\".granary.v1.ListAccessRulesRequestH\x00R\x0flistAccessRules\x12T\n" +
@@ -13274,7 +13359,7 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\rblobs_missing\x18\b \x01(\x03R\fblobsMissing\x12\x1a\n" +
 	"\bdeleting\x18\t \x01(\bR\bdeleting\x12)\n" +
 	"\x10hidden_documents\x182 \x01(\x03R\x0fhiddenDocuments\x12!\n" +
-	"\fhidden_bytes\x183 \x01(\x03R\vhiddenBytes\"\xd8\"\n" +
+	"\fhidden_bytes\x183 \x01(\x03R\vhiddenBytes\"\xff#\n" +
 	"\x12KnowledgeBaseReply\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\"\n" +
 	"\fquery_models\x18\xd2\x01 \x03(\tR\vqueryModels\x12C\n" +
@@ -13296,7 +13381,9 @@ const file_granary_node_v1_node_proto_rawDesc = "" +
 	"\vsuggestions\x18\xec\x01 \x01(\v2\x1b.granary.v1.SuggestResponseH\x00R\vsuggestions\x129\n" +
 	"\x06facets\x18\xed\x01 \x01(\v2\x1e.granary.v1.ListFacetsResponseH\x00R\x06facets\x129\n" +
 	"\x06tables\x18\xaa\x01 \x01(\v2\x1e.granary.v1.ListTablesResponseH\x00R\x06tables\x12E\n" +
-	"\ftable_result\x18\xab\x01 \x01(\v2\x1f.granary.v1.QueryTablesResponseH\x00R\vtableResult\x12:\n" +
+	"\ftable_result\x18\xab\x01 \x01(\v2\x1f.granary.v1.QueryTablesResponseH\x00R\vtableResult\x12I\n" +
+	"\x0etable_declared\x18\x12 \x01(\v2 .granary.v1.DeclareTableResponseH\x00R\rtableDeclared\x12Z\n" +
+	"\x12table_declarations\x18\x13 \x01(\v2).granary.v1.ListTableDeclarationsResponseH\x00R\x11tableDeclarations\x12:\n" +
 	"\vaccess_rule\x18\xe6\x01 \x01(\v2\x16.granary.v1.AccessRuleH\x00R\n" +
 	"accessRule\x12I\n" +
 	"\faccess_rules\x18\xe7\x01 \x01(\v2#.granary.v1.ListAccessRulesResponseH\x00R\vaccessRules\x12S\n" +
@@ -14067,200 +14154,204 @@ var file_granary_node_v1_node_proto_goTypes = []any{
 	(*v1.SearchRequest)(nil),                    // 158: granary.v1.SearchRequest
 	(*v1.SuggestRequest)(nil),                   // 159: granary.v1.SuggestRequest
 	(*v1.QueryTablesRequest)(nil),               // 160: granary.v1.QueryTablesRequest
-	(*v1.SetAccessRuleRequest)(nil),             // 161: granary.v1.SetAccessRuleRequest
-	(*v1.GetAccessRuleRequest)(nil),             // 162: granary.v1.GetAccessRuleRequest
-	(*v1.ListAccessRulesRequest)(nil),           // 163: granary.v1.ListAccessRulesRequest
-	(*v1.DeleteAccessRuleRequest)(nil),          // 164: granary.v1.DeleteAccessRuleRequest
-	(*v1.ExplainAccessRequest)(nil),             // 165: granary.v1.ExplainAccessRequest
-	(*v1.UpdateDocumentRequest)(nil),            // 166: granary.v1.UpdateDocumentRequest
-	(*v1.BatchDeleteDocumentsRequest)(nil),      // 167: granary.v1.BatchDeleteDocumentsRequest
-	(*v1.BatchChangeDocumentsRequest)(nil),      // 168: granary.v1.BatchChangeDocumentsRequest
-	(*v1.CreateSiteRequest)(nil),                // 169: granary.v1.CreateSiteRequest
-	(*v1.GetSiteRequest)(nil),                   // 170: granary.v1.GetSiteRequest
-	(*v1.ListSitesRequest)(nil),                 // 171: granary.v1.ListSitesRequest
-	(*v1.UpdateSiteRequest)(nil),                // 172: granary.v1.UpdateSiteRequest
-	(*v1.DeleteSiteRequest)(nil),                // 173: granary.v1.DeleteSiteRequest
-	(*v1.RunSiteRequest)(nil),                   // 174: granary.v1.RunSiteRequest
-	(*v1.ListSiteRunsRequest)(nil),              // 175: granary.v1.ListSiteRunsRequest
-	(*v1.PreviewSiteRequest)(nil),               // 176: granary.v1.PreviewSiteRequest
-	(*v1.CreateConnectorRequest)(nil),           // 177: granary.v1.CreateConnectorRequest
-	(*v1.GetConnectorRequest)(nil),              // 178: granary.v1.GetConnectorRequest
-	(*v1.ListConnectorsRequest)(nil),            // 179: granary.v1.ListConnectorsRequest
-	(*v1.UpdateConnectorRequest)(nil),           // 180: granary.v1.UpdateConnectorRequest
-	(*v1.DeleteConnectorRequest)(nil),           // 181: granary.v1.DeleteConnectorRequest
-	(*v1.RunConnectorRequest)(nil),              // 182: granary.v1.RunConnectorRequest
-	(*v1.ListConnectorRunsRequest)(nil),         // 183: granary.v1.ListConnectorRunsRequest
-	(*v1.CheckConnectorRequest)(nil),            // 184: granary.v1.CheckConnectorRequest
-	(*v1.PreviewConnectorRequest)(nil),          // 185: granary.v1.PreviewConnectorRequest
-	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 186: granary.v1.RebuildKnowledgeBaseRequest
-	(*v1.ControlRebuildRequest)(nil),            // 187: granary.v1.ControlRebuildRequest
-	(*v1.PromoteRebuildRequest)(nil),            // 188: granary.v1.PromoteRebuildRequest
-	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 189: granary.v1.RollBackKnowledgeBaseRequest
-	(*v1.CheckKnowledgeBaseRequest)(nil),        // 190: granary.v1.CheckKnowledgeBaseRequest
-	(*v1.ListFeedbackRequest)(nil),              // 191: granary.v1.ListFeedbackRequest
-	(*v1.GetAnalyticsRequest)(nil),              // 192: granary.v1.GetAnalyticsRequest
-	(*v1.ListUnansweredQuestionsRequest)(nil),   // 193: granary.v1.ListUnansweredQuestionsRequest
-	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 194: granary.v1.DeleteUnansweredQuestionsRequest
-	(*v1.ListFrequentQueriesRequest)(nil),       // 195: granary.v1.ListFrequentQueriesRequest
-	(*v1.GetAssistantRequest)(nil),              // 196: granary.v1.GetAssistantRequest
-	(*v1.ListTestQuestionsRequest)(nil),         // 197: granary.v1.ListTestQuestionsRequest
-	(*v1.SuggestTestQuestionsRequest)(nil),      // 198: granary.v1.SuggestTestQuestionsRequest
-	(*v1.DeleteTestQuestionsRequest)(nil),       // 199: granary.v1.DeleteTestQuestionsRequest
-	(*v1.ListTestRunsRequest)(nil),              // 200: granary.v1.ListTestRunsRequest
-	(*v1.GetTestRunRequest)(nil),                // 201: granary.v1.GetTestRunRequest
-	(*v1.CreateDraftRequest)(nil),               // 202: granary.v1.CreateDraftRequest
-	(*v1.GetDraftRequest)(nil),                  // 203: granary.v1.GetDraftRequest
-	(*v1.ListDraftsRequest)(nil),                // 204: granary.v1.ListDraftsRequest
-	(*v1.RemoveDraftSourceRequest)(nil),         // 205: granary.v1.RemoveDraftSourceRequest
-	(*v1.PreviewDraftRequest)(nil),              // 206: granary.v1.PreviewDraftRequest
-	(*v1.EstimateDraftRequest)(nil),             // 207: granary.v1.EstimateDraftRequest
-	(*v1.CommitDraftRequest)(nil),               // 208: granary.v1.CommitDraftRequest
-	(*v1.DeleteDraftRequest)(nil),               // 209: granary.v1.DeleteDraftRequest
-	(*v1.BatchUpdateDocumentsRequest)(nil),      // 210: granary.v1.BatchUpdateDocumentsRequest
-	(*v1.BatchCancelDocumentsRequest)(nil),      // 211: granary.v1.BatchCancelDocumentsRequest
-	(*v1.ListRevisionsRequest)(nil),             // 212: granary.v1.ListRevisionsRequest
-	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 213: granary.v1.RestoreKnowledgeBaseRequest
-	(*v1.ListFacetsRequest)(nil),                // 214: granary.v1.ListFacetsRequest
-	(*v1.ListTablesRequest)(nil),                // 215: granary.v1.ListTablesRequest
-	(*v1.ListDocumentsResponse)(nil),            // 216: granary.v1.ListDocumentsResponse
-	(*v1.ListChunksResponse)(nil),               // 217: granary.v1.ListChunksResponse
-	(*v1.GetDocumentTextResponse)(nil),          // 218: granary.v1.GetDocumentTextResponse
-	(*v1.LocatePassageResponse)(nil),            // 219: granary.v1.LocatePassageResponse
-	(*v1.GetImageResponse)(nil),                 // 220: granary.v1.GetImageResponse
-	(*v1.ListDocumentEventsResponse)(nil),       // 221: granary.v1.ListDocumentEventsResponse
-	(*v1.SearchResponse)(nil),                   // 222: granary.v1.SearchResponse
-	(*v1.SuggestResponse)(nil),                  // 223: granary.v1.SuggestResponse
-	(*v1.ListFacetsResponse)(nil),               // 224: granary.v1.ListFacetsResponse
-	(*v1.ListTablesResponse)(nil),               // 225: granary.v1.ListTablesResponse
-	(*v1.QueryTablesResponse)(nil),              // 226: granary.v1.QueryTablesResponse
-	(*v1.AccessRule)(nil),                       // 227: granary.v1.AccessRule
-	(*v1.ListAccessRulesResponse)(nil),          // 228: granary.v1.ListAccessRulesResponse
-	(*v1.ExplainAccessResponse)(nil),            // 229: granary.v1.ExplainAccessResponse
-	(*v1.BatchDeleteDocumentsResponse)(nil),     // 230: granary.v1.BatchDeleteDocumentsResponse
-	(*v1.BatchChangeDocumentsResponse)(nil),     // 231: granary.v1.BatchChangeDocumentsResponse
-	(*v1.Site)(nil),                             // 232: granary.v1.Site
-	(*v1.ListSitesResponse)(nil),                // 233: granary.v1.ListSitesResponse
-	(*v1.SiteRun)(nil),                          // 234: granary.v1.SiteRun
-	(*v1.ListSiteRunsResponse)(nil),             // 235: granary.v1.ListSiteRunsResponse
-	(*v1.PreviewSiteResponse)(nil),              // 236: granary.v1.PreviewSiteResponse
-	(*v1.Connector)(nil),                        // 237: granary.v1.Connector
-	(*v1.ListConnectorsResponse)(nil),           // 238: granary.v1.ListConnectorsResponse
-	(*v1.ConnectorRun)(nil),                     // 239: granary.v1.ConnectorRun
-	(*v1.ListConnectorRunsResponse)(nil),        // 240: granary.v1.ListConnectorRunsResponse
-	(*v1.PreviewConnectorResponse)(nil),         // 241: granary.v1.PreviewConnectorResponse
-	(*v1.CheckConnectorResponse)(nil),           // 242: granary.v1.CheckConnectorResponse
-	(*v1.CheckKnowledgeBaseResponse)(nil),       // 243: granary.v1.CheckKnowledgeBaseResponse
-	(*v1.ListFeedbackResponse)(nil),             // 244: granary.v1.ListFeedbackResponse
-	(*v1.GetAnalyticsResponse)(nil),             // 245: granary.v1.GetAnalyticsResponse
-	(*v1.ListUnansweredQuestionsResponse)(nil),  // 246: granary.v1.ListUnansweredQuestionsResponse
-	(*v1.ListFrequentQueriesResponse)(nil),      // 247: granary.v1.ListFrequentQueriesResponse
-	(*v1.ListTestQuestionsResponse)(nil),        // 248: granary.v1.ListTestQuestionsResponse
-	(*v1.ListTestRunsResponse)(nil),             // 249: granary.v1.ListTestRunsResponse
-	(*v1.Draft)(nil),                            // 250: granary.v1.Draft
-	(*v1.ListDraftsResponse)(nil),               // 251: granary.v1.ListDraftsResponse
-	(*v1.AddDraftSourceResponse)(nil),           // 252: granary.v1.AddDraftSourceResponse
-	(*v1.PreviewDraftResponse)(nil),             // 253: granary.v1.PreviewDraftResponse
-	(*v1.EstimateDraftResponse)(nil),            // 254: granary.v1.EstimateDraftResponse
-	(*v1.CommitDraftResponse)(nil),              // 255: granary.v1.CommitDraftResponse
-	(*v1.BatchCreateDocumentsResponse)(nil),     // 256: granary.v1.BatchCreateDocumentsResponse
-	(*v1.BatchCancelDocumentsResponse)(nil),     // 257: granary.v1.BatchCancelDocumentsResponse
-	(*v1.ListRevisionsResponse)(nil),            // 258: granary.v1.ListRevisionsResponse
-	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 259: granary.v1.RestoreKnowledgeBaseResponse
-	(*v1.Config)(nil),                           // 260: granary.v1.Config
-	(*v1.TenantLimits)(nil),                     // 261: granary.v1.TenantLimits
-	(v1.TenantState)(0),                         // 262: granary.v1.TenantState
-	(*v1.CreateWebhookRequest)(nil),             // 263: granary.v1.CreateWebhookRequest
-	(*v1.RotateWebhookSecretRequest)(nil),       // 264: granary.v1.RotateWebhookSecretRequest
-	(*v1.Webhook)(nil),                          // 265: granary.v1.Webhook
-	(*AppAccess)(nil),                           // 266: granary.node.v1.AppAccess
-	(*v1.IdentityProvider)(nil),                 // 267: granary.v1.IdentityProvider
-	(*v1.CreateMemberRequest)(nil),              // 268: granary.v1.CreateMemberRequest
-	(*v1.Member)(nil),                           // 269: granary.v1.Member
-	(*v1.RevokeSessionsRequest)(nil),            // 270: granary.v1.RevokeSessionsRequest
-	(*v1.PublicKey)(nil),                        // 271: granary.v1.PublicKey
-	(*v1.CreateTenantRequest)(nil),              // 272: granary.v1.CreateTenantRequest
-	(*v1.CreateApiKeyRequest)(nil),              // 273: granary.v1.CreateApiKeyRequest
-	(*v1.CreatePublicKeyRequest)(nil),           // 274: granary.v1.CreatePublicKeyRequest
-	(*v1.GetAssistantResponse)(nil),             // 275: granary.v1.GetAssistantResponse
-	(*v1.GetTenantRequest)(nil),                 // 276: granary.v1.GetTenantRequest
-	(*v1.UpdateTenantConfigRequest)(nil),        // 277: granary.v1.UpdateTenantConfigRequest
-	(*v1.ListKnowledgeBasesRequest)(nil),        // 278: granary.v1.ListKnowledgeBasesRequest
-	(*v1.GetApiKeyRequest)(nil),                 // 279: granary.v1.GetApiKeyRequest
-	(*v1.ListApiKeysRequest)(nil),               // 280: granary.v1.ListApiKeysRequest
-	(*v1.RevokeApiKeyRequest)(nil),              // 281: granary.v1.RevokeApiKeyRequest
-	(*v1.UpdatePublicKeyRequest)(nil),           // 282: granary.v1.UpdatePublicKeyRequest
-	(*v1.RoleBinding)(nil),                      // 283: granary.v1.RoleBinding
-	(*v1.DeleteGroupRequest)(nil),               // 284: granary.v1.DeleteGroupRequest
-	(*v1.ListGroupsRequest)(nil),                // 285: granary.v1.ListGroupsRequest
-	(*v1.ListGroupMembersRequest)(nil),          // 286: granary.v1.ListGroupMembersRequest
-	(*v1.ListSourceAccountsRequest)(nil),        // 287: granary.v1.ListSourceAccountsRequest
-	(*v1.LinkSourceAccountRequest)(nil),         // 288: granary.v1.LinkSourceAccountRequest
-	(*v1.GetMemberRequest)(nil),                 // 289: granary.v1.GetMemberRequest
-	(*v1.ListMembersRequest)(nil),               // 290: granary.v1.ListMembersRequest
-	(*v1.UpdateMemberRequest)(nil),              // 291: granary.v1.UpdateMemberRequest
-	(*v1.DeleteMemberRequest)(nil),              // 292: granary.v1.DeleteMemberRequest
-	(*v1.ResetMemberSecondFactorRequest)(nil),   // 293: granary.v1.ResetMemberSecondFactorRequest
-	(*v1.GetSignInPolicyRequest)(nil),           // 294: granary.v1.GetSignInPolicyRequest
-	(*v1.SignInPolicy)(nil),                     // 295: granary.v1.SignInPolicy
-	(*v1.RemoveRoleBindingRequest)(nil),         // 296: granary.v1.RemoveRoleBindingRequest
-	(*v1.ListRoleBindingsRequest)(nil),          // 297: granary.v1.ListRoleBindingsRequest
-	(*ConnectApp)(nil),                          // 298: granary.node.v1.ConnectApp
-	(*RotateAppToken)(nil),                      // 299: granary.node.v1.RotateAppToken
-	(*ListApps)(nil),                            // 300: granary.node.v1.ListApps
-	(*DisconnectApp)(nil),                       // 301: granary.node.v1.DisconnectApp
-	(*v1.CreateWorkspaceRequest)(nil),           // 302: granary.v1.CreateWorkspaceRequest
-	(*v1.ListWorkspacesRequest)(nil),            // 303: granary.v1.ListWorkspacesRequest
-	(*v1.Workspace)(nil),                        // 304: granary.v1.Workspace
-	(*v1.DeleteWorkspaceRequest)(nil),           // 305: granary.v1.DeleteWorkspaceRequest
-	(*v1.UpdateTenantRequest)(nil),              // 306: granary.v1.UpdateTenantRequest
-	(*v1.SuspendTenantRequest)(nil),             // 307: granary.v1.SuspendTenantRequest
-	(*v1.ResumeTenantRequest)(nil),              // 308: granary.v1.ResumeTenantRequest
-	(*v1.DeleteTenantRequest)(nil),              // 309: granary.v1.DeleteTenantRequest
-	(*v1.UndeleteTenantRequest)(nil),            // 310: granary.v1.UndeleteTenantRequest
-	(*v1.DescribeTenantRequest)(nil),            // 311: granary.v1.DescribeTenantRequest
-	(*v1.GetWorkspaceRequest)(nil),              // 312: granary.v1.GetWorkspaceRequest
-	(*v1.GetUsageRequest)(nil),                  // 313: granary.v1.GetUsageRequest
-	(*v1.RecountUsageRequest)(nil),              // 314: granary.v1.RecountUsageRequest
-	(*v1.GetLlmRequest)(nil),                    // 315: granary.v1.GetLlmRequest
-	(*v1.SetLlmRequest)(nil),                    // 316: granary.v1.SetLlmRequest
-	(*v1.DeleteLlmRequest)(nil),                 // 317: granary.v1.DeleteLlmRequest
-	(*v1.SetIdentityProviderRequest)(nil),       // 318: granary.v1.SetIdentityProviderRequest
-	(*v1.DeleteIdentityProviderRequest)(nil),    // 319: granary.v1.DeleteIdentityProviderRequest
-	(*v1.GetConversationSettingsRequest)(nil),   // 320: granary.v1.GetConversationSettingsRequest
-	(*v1.ConversationSettings)(nil),             // 321: granary.v1.ConversationSettings
-	(*v1.DeleteFileRequest)(nil),                // 322: granary.v1.DeleteFileRequest
-	(*v1.GetWebhookRequest)(nil),                // 323: granary.v1.GetWebhookRequest
-	(*v1.ListWebhooksRequest)(nil),              // 324: granary.v1.ListWebhooksRequest
-	(*v1.UpdateWebhookRequest)(nil),             // 325: granary.v1.UpdateWebhookRequest
-	(*v1.DeleteWebhookRequest)(nil),             // 326: granary.v1.DeleteWebhookRequest
-	(*v1.TestWebhookRequest)(nil),               // 327: granary.v1.TestWebhookRequest
-	(*v1.ListWebhookDeliveriesRequest)(nil),     // 328: granary.v1.ListWebhookDeliveriesRequest
-	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 329: granary.v1.ResendWebhookDeliveriesRequest
-	(*v1.FileSpec)(nil),                         // 330: granary.v1.FileSpec
-	(*v1.File)(nil),                             // 331: granary.v1.File
-	(*v1.Tenant)(nil),                           // 332: granary.v1.Tenant
-	(*v1.ListKnowledgeBasesResponse)(nil),       // 333: granary.v1.ListKnowledgeBasesResponse
-	(*v1.ApiKey)(nil),                           // 334: granary.v1.ApiKey
-	(*v1.ListApiKeysResponse)(nil),              // 335: granary.v1.ListApiKeysResponse
-	(*v1.ListRoleBindingsResponse)(nil),         // 336: granary.v1.ListRoleBindingsResponse
-	(*v1.Group)(nil),                            // 337: granary.v1.Group
-	(*v1.ListGroupsResponse)(nil),               // 338: granary.v1.ListGroupsResponse
-	(*v1.ListGroupMembersResponse)(nil),         // 339: granary.v1.ListGroupMembersResponse
-	(*v1.ListSourceAccountsResponse)(nil),       // 340: granary.v1.ListSourceAccountsResponse
-	(*v1.ListMembersResponse)(nil),              // 341: granary.v1.ListMembersResponse
-	(*v1.GetAccountResponse)(nil),               // 342: granary.v1.GetAccountResponse
-	(*v1.ListWorkspacesResponse)(nil),           // 343: granary.v1.ListWorkspacesResponse
-	(*AppRotation)(nil),                         // 344: granary.node.v1.AppRotation
-	(*v1.ListConnectedAppsResponse)(nil),        // 345: granary.v1.ListConnectedAppsResponse
-	(*v1.CreateTenantResponse)(nil),             // 346: granary.v1.CreateTenantResponse
-	(*v1.Usage)(nil),                            // 347: granary.v1.Usage
-	(*v1.Quota)(nil),                            // 348: granary.v1.Quota
-	(*v1.RecountUsageResponse)(nil),             // 349: granary.v1.RecountUsageResponse
-	(*v1.ListWebhooksResponse)(nil),             // 350: granary.v1.ListWebhooksResponse
-	(*v1.WebhookDelivery)(nil),                  // 351: granary.v1.WebhookDelivery
-	(*v1.ListWebhookDeliveriesResponse)(nil),    // 352: granary.v1.ListWebhookDeliveriesResponse
-	(*v1.TestLlmRequest)(nil),                   // 353: granary.v1.TestLlmRequest
-	(*v1.Llm)(nil),                              // 354: granary.v1.Llm
+	(*v1.TableDeclaration)(nil),                 // 161: granary.v1.TableDeclaration
+	(*v1.ListTableDeclarationsRequest)(nil),     // 162: granary.v1.ListTableDeclarationsRequest
+	(*v1.SetAccessRuleRequest)(nil),             // 163: granary.v1.SetAccessRuleRequest
+	(*v1.GetAccessRuleRequest)(nil),             // 164: granary.v1.GetAccessRuleRequest
+	(*v1.ListAccessRulesRequest)(nil),           // 165: granary.v1.ListAccessRulesRequest
+	(*v1.DeleteAccessRuleRequest)(nil),          // 166: granary.v1.DeleteAccessRuleRequest
+	(*v1.ExplainAccessRequest)(nil),             // 167: granary.v1.ExplainAccessRequest
+	(*v1.UpdateDocumentRequest)(nil),            // 168: granary.v1.UpdateDocumentRequest
+	(*v1.BatchDeleteDocumentsRequest)(nil),      // 169: granary.v1.BatchDeleteDocumentsRequest
+	(*v1.BatchChangeDocumentsRequest)(nil),      // 170: granary.v1.BatchChangeDocumentsRequest
+	(*v1.CreateSiteRequest)(nil),                // 171: granary.v1.CreateSiteRequest
+	(*v1.GetSiteRequest)(nil),                   // 172: granary.v1.GetSiteRequest
+	(*v1.ListSitesRequest)(nil),                 // 173: granary.v1.ListSitesRequest
+	(*v1.UpdateSiteRequest)(nil),                // 174: granary.v1.UpdateSiteRequest
+	(*v1.DeleteSiteRequest)(nil),                // 175: granary.v1.DeleteSiteRequest
+	(*v1.RunSiteRequest)(nil),                   // 176: granary.v1.RunSiteRequest
+	(*v1.ListSiteRunsRequest)(nil),              // 177: granary.v1.ListSiteRunsRequest
+	(*v1.PreviewSiteRequest)(nil),               // 178: granary.v1.PreviewSiteRequest
+	(*v1.CreateConnectorRequest)(nil),           // 179: granary.v1.CreateConnectorRequest
+	(*v1.GetConnectorRequest)(nil),              // 180: granary.v1.GetConnectorRequest
+	(*v1.ListConnectorsRequest)(nil),            // 181: granary.v1.ListConnectorsRequest
+	(*v1.UpdateConnectorRequest)(nil),           // 182: granary.v1.UpdateConnectorRequest
+	(*v1.DeleteConnectorRequest)(nil),           // 183: granary.v1.DeleteConnectorRequest
+	(*v1.RunConnectorRequest)(nil),              // 184: granary.v1.RunConnectorRequest
+	(*v1.ListConnectorRunsRequest)(nil),         // 185: granary.v1.ListConnectorRunsRequest
+	(*v1.CheckConnectorRequest)(nil),            // 186: granary.v1.CheckConnectorRequest
+	(*v1.PreviewConnectorRequest)(nil),          // 187: granary.v1.PreviewConnectorRequest
+	(*v1.RebuildKnowledgeBaseRequest)(nil),      // 188: granary.v1.RebuildKnowledgeBaseRequest
+	(*v1.ControlRebuildRequest)(nil),            // 189: granary.v1.ControlRebuildRequest
+	(*v1.PromoteRebuildRequest)(nil),            // 190: granary.v1.PromoteRebuildRequest
+	(*v1.RollBackKnowledgeBaseRequest)(nil),     // 191: granary.v1.RollBackKnowledgeBaseRequest
+	(*v1.CheckKnowledgeBaseRequest)(nil),        // 192: granary.v1.CheckKnowledgeBaseRequest
+	(*v1.ListFeedbackRequest)(nil),              // 193: granary.v1.ListFeedbackRequest
+	(*v1.GetAnalyticsRequest)(nil),              // 194: granary.v1.GetAnalyticsRequest
+	(*v1.ListUnansweredQuestionsRequest)(nil),   // 195: granary.v1.ListUnansweredQuestionsRequest
+	(*v1.DeleteUnansweredQuestionsRequest)(nil), // 196: granary.v1.DeleteUnansweredQuestionsRequest
+	(*v1.ListFrequentQueriesRequest)(nil),       // 197: granary.v1.ListFrequentQueriesRequest
+	(*v1.GetAssistantRequest)(nil),              // 198: granary.v1.GetAssistantRequest
+	(*v1.ListTestQuestionsRequest)(nil),         // 199: granary.v1.ListTestQuestionsRequest
+	(*v1.SuggestTestQuestionsRequest)(nil),      // 200: granary.v1.SuggestTestQuestionsRequest
+	(*v1.DeleteTestQuestionsRequest)(nil),       // 201: granary.v1.DeleteTestQuestionsRequest
+	(*v1.ListTestRunsRequest)(nil),              // 202: granary.v1.ListTestRunsRequest
+	(*v1.GetTestRunRequest)(nil),                // 203: granary.v1.GetTestRunRequest
+	(*v1.CreateDraftRequest)(nil),               // 204: granary.v1.CreateDraftRequest
+	(*v1.GetDraftRequest)(nil),                  // 205: granary.v1.GetDraftRequest
+	(*v1.ListDraftsRequest)(nil),                // 206: granary.v1.ListDraftsRequest
+	(*v1.RemoveDraftSourceRequest)(nil),         // 207: granary.v1.RemoveDraftSourceRequest
+	(*v1.PreviewDraftRequest)(nil),              // 208: granary.v1.PreviewDraftRequest
+	(*v1.EstimateDraftRequest)(nil),             // 209: granary.v1.EstimateDraftRequest
+	(*v1.CommitDraftRequest)(nil),               // 210: granary.v1.CommitDraftRequest
+	(*v1.DeleteDraftRequest)(nil),               // 211: granary.v1.DeleteDraftRequest
+	(*v1.BatchUpdateDocumentsRequest)(nil),      // 212: granary.v1.BatchUpdateDocumentsRequest
+	(*v1.BatchCancelDocumentsRequest)(nil),      // 213: granary.v1.BatchCancelDocumentsRequest
+	(*v1.ListRevisionsRequest)(nil),             // 214: granary.v1.ListRevisionsRequest
+	(*v1.RestoreKnowledgeBaseRequest)(nil),      // 215: granary.v1.RestoreKnowledgeBaseRequest
+	(*v1.ListFacetsRequest)(nil),                // 216: granary.v1.ListFacetsRequest
+	(*v1.ListTablesRequest)(nil),                // 217: granary.v1.ListTablesRequest
+	(*v1.ListDocumentsResponse)(nil),            // 218: granary.v1.ListDocumentsResponse
+	(*v1.ListChunksResponse)(nil),               // 219: granary.v1.ListChunksResponse
+	(*v1.GetDocumentTextResponse)(nil),          // 220: granary.v1.GetDocumentTextResponse
+	(*v1.LocatePassageResponse)(nil),            // 221: granary.v1.LocatePassageResponse
+	(*v1.GetImageResponse)(nil),                 // 222: granary.v1.GetImageResponse
+	(*v1.ListDocumentEventsResponse)(nil),       // 223: granary.v1.ListDocumentEventsResponse
+	(*v1.SearchResponse)(nil),                   // 224: granary.v1.SearchResponse
+	(*v1.SuggestResponse)(nil),                  // 225: granary.v1.SuggestResponse
+	(*v1.ListFacetsResponse)(nil),               // 226: granary.v1.ListFacetsResponse
+	(*v1.ListTablesResponse)(nil),               // 227: granary.v1.ListTablesResponse
+	(*v1.QueryTablesResponse)(nil),              // 228: granary.v1.QueryTablesResponse
+	(*v1.DeclareTableResponse)(nil),             // 229: granary.v1.DeclareTableResponse
+	(*v1.ListTableDeclarationsResponse)(nil),    // 230: granary.v1.ListTableDeclarationsResponse
+	(*v1.AccessRule)(nil),                       // 231: granary.v1.AccessRule
+	(*v1.ListAccessRulesResponse)(nil),          // 232: granary.v1.ListAccessRulesResponse
+	(*v1.ExplainAccessResponse)(nil),            // 233: granary.v1.ExplainAccessResponse
+	(*v1.BatchDeleteDocumentsResponse)(nil),     // 234: granary.v1.BatchDeleteDocumentsResponse
+	(*v1.BatchChangeDocumentsResponse)(nil),     // 235: granary.v1.BatchChangeDocumentsResponse
+	(*v1.Site)(nil),                             // 236: granary.v1.Site
+	(*v1.ListSitesResponse)(nil),                // 237: granary.v1.ListSitesResponse
+	(*v1.SiteRun)(nil),                          // 238: granary.v1.SiteRun
+	(*v1.ListSiteRunsResponse)(nil),             // 239: granary.v1.ListSiteRunsResponse
+	(*v1.PreviewSiteResponse)(nil),              // 240: granary.v1.PreviewSiteResponse
+	(*v1.Connector)(nil),                        // 241: granary.v1.Connector
+	(*v1.ListConnectorsResponse)(nil),           // 242: granary.v1.ListConnectorsResponse
+	(*v1.ConnectorRun)(nil),                     // 243: granary.v1.ConnectorRun
+	(*v1.ListConnectorRunsResponse)(nil),        // 244: granary.v1.ListConnectorRunsResponse
+	(*v1.PreviewConnectorResponse)(nil),         // 245: granary.v1.PreviewConnectorResponse
+	(*v1.CheckConnectorResponse)(nil),           // 246: granary.v1.CheckConnectorResponse
+	(*v1.CheckKnowledgeBaseResponse)(nil),       // 247: granary.v1.CheckKnowledgeBaseResponse
+	(*v1.ListFeedbackResponse)(nil),             // 248: granary.v1.ListFeedbackResponse
+	(*v1.GetAnalyticsResponse)(nil),             // 249: granary.v1.GetAnalyticsResponse
+	(*v1.ListUnansweredQuestionsResponse)(nil),  // 250: granary.v1.ListUnansweredQuestionsResponse
+	(*v1.ListFrequentQueriesResponse)(nil),      // 251: granary.v1.ListFrequentQueriesResponse
+	(*v1.ListTestQuestionsResponse)(nil),        // 252: granary.v1.ListTestQuestionsResponse
+	(*v1.ListTestRunsResponse)(nil),             // 253: granary.v1.ListTestRunsResponse
+	(*v1.Draft)(nil),                            // 254: granary.v1.Draft
+	(*v1.ListDraftsResponse)(nil),               // 255: granary.v1.ListDraftsResponse
+	(*v1.AddDraftSourceResponse)(nil),           // 256: granary.v1.AddDraftSourceResponse
+	(*v1.PreviewDraftResponse)(nil),             // 257: granary.v1.PreviewDraftResponse
+	(*v1.EstimateDraftResponse)(nil),            // 258: granary.v1.EstimateDraftResponse
+	(*v1.CommitDraftResponse)(nil),              // 259: granary.v1.CommitDraftResponse
+	(*v1.BatchCreateDocumentsResponse)(nil),     // 260: granary.v1.BatchCreateDocumentsResponse
+	(*v1.BatchCancelDocumentsResponse)(nil),     // 261: granary.v1.BatchCancelDocumentsResponse
+	(*v1.ListRevisionsResponse)(nil),            // 262: granary.v1.ListRevisionsResponse
+	(*v1.RestoreKnowledgeBaseResponse)(nil),     // 263: granary.v1.RestoreKnowledgeBaseResponse
+	(*v1.Config)(nil),                           // 264: granary.v1.Config
+	(*v1.TenantLimits)(nil),                     // 265: granary.v1.TenantLimits
+	(v1.TenantState)(0),                         // 266: granary.v1.TenantState
+	(*v1.CreateWebhookRequest)(nil),             // 267: granary.v1.CreateWebhookRequest
+	(*v1.RotateWebhookSecretRequest)(nil),       // 268: granary.v1.RotateWebhookSecretRequest
+	(*v1.Webhook)(nil),                          // 269: granary.v1.Webhook
+	(*AppAccess)(nil),                           // 270: granary.node.v1.AppAccess
+	(*v1.IdentityProvider)(nil),                 // 271: granary.v1.IdentityProvider
+	(*v1.CreateMemberRequest)(nil),              // 272: granary.v1.CreateMemberRequest
+	(*v1.Member)(nil),                           // 273: granary.v1.Member
+	(*v1.RevokeSessionsRequest)(nil),            // 274: granary.v1.RevokeSessionsRequest
+	(*v1.PublicKey)(nil),                        // 275: granary.v1.PublicKey
+	(*v1.CreateTenantRequest)(nil),              // 276: granary.v1.CreateTenantRequest
+	(*v1.CreateApiKeyRequest)(nil),              // 277: granary.v1.CreateApiKeyRequest
+	(*v1.CreatePublicKeyRequest)(nil),           // 278: granary.v1.CreatePublicKeyRequest
+	(*v1.GetAssistantResponse)(nil),             // 279: granary.v1.GetAssistantResponse
+	(*v1.GetTenantRequest)(nil),                 // 280: granary.v1.GetTenantRequest
+	(*v1.UpdateTenantConfigRequest)(nil),        // 281: granary.v1.UpdateTenantConfigRequest
+	(*v1.ListKnowledgeBasesRequest)(nil),        // 282: granary.v1.ListKnowledgeBasesRequest
+	(*v1.GetApiKeyRequest)(nil),                 // 283: granary.v1.GetApiKeyRequest
+	(*v1.ListApiKeysRequest)(nil),               // 284: granary.v1.ListApiKeysRequest
+	(*v1.RevokeApiKeyRequest)(nil),              // 285: granary.v1.RevokeApiKeyRequest
+	(*v1.UpdatePublicKeyRequest)(nil),           // 286: granary.v1.UpdatePublicKeyRequest
+	(*v1.RoleBinding)(nil),                      // 287: granary.v1.RoleBinding
+	(*v1.DeleteGroupRequest)(nil),               // 288: granary.v1.DeleteGroupRequest
+	(*v1.ListGroupsRequest)(nil),                // 289: granary.v1.ListGroupsRequest
+	(*v1.ListGroupMembersRequest)(nil),          // 290: granary.v1.ListGroupMembersRequest
+	(*v1.ListSourceAccountsRequest)(nil),        // 291: granary.v1.ListSourceAccountsRequest
+	(*v1.LinkSourceAccountRequest)(nil),         // 292: granary.v1.LinkSourceAccountRequest
+	(*v1.GetMemberRequest)(nil),                 // 293: granary.v1.GetMemberRequest
+	(*v1.ListMembersRequest)(nil),               // 294: granary.v1.ListMembersRequest
+	(*v1.UpdateMemberRequest)(nil),              // 295: granary.v1.UpdateMemberRequest
+	(*v1.DeleteMemberRequest)(nil),              // 296: granary.v1.DeleteMemberRequest
+	(*v1.ResetMemberSecondFactorRequest)(nil),   // 297: granary.v1.ResetMemberSecondFactorRequest
+	(*v1.GetSignInPolicyRequest)(nil),           // 298: granary.v1.GetSignInPolicyRequest
+	(*v1.SignInPolicy)(nil),                     // 299: granary.v1.SignInPolicy
+	(*v1.RemoveRoleBindingRequest)(nil),         // 300: granary.v1.RemoveRoleBindingRequest
+	(*v1.ListRoleBindingsRequest)(nil),          // 301: granary.v1.ListRoleBindingsRequest
+	(*ConnectApp)(nil),                          // 302: granary.node.v1.ConnectApp
+	(*RotateAppToken)(nil),                      // 303: granary.node.v1.RotateAppToken
+	(*ListApps)(nil),                            // 304: granary.node.v1.ListApps
+	(*DisconnectApp)(nil),                       // 305: granary.node.v1.DisconnectApp
+	(*v1.CreateWorkspaceRequest)(nil),           // 306: granary.v1.CreateWorkspaceRequest
+	(*v1.ListWorkspacesRequest)(nil),            // 307: granary.v1.ListWorkspacesRequest
+	(*v1.Workspace)(nil),                        // 308: granary.v1.Workspace
+	(*v1.DeleteWorkspaceRequest)(nil),           // 309: granary.v1.DeleteWorkspaceRequest
+	(*v1.UpdateTenantRequest)(nil),              // 310: granary.v1.UpdateTenantRequest
+	(*v1.SuspendTenantRequest)(nil),             // 311: granary.v1.SuspendTenantRequest
+	(*v1.ResumeTenantRequest)(nil),              // 312: granary.v1.ResumeTenantRequest
+	(*v1.DeleteTenantRequest)(nil),              // 313: granary.v1.DeleteTenantRequest
+	(*v1.UndeleteTenantRequest)(nil),            // 314: granary.v1.UndeleteTenantRequest
+	(*v1.DescribeTenantRequest)(nil),            // 315: granary.v1.DescribeTenantRequest
+	(*v1.GetWorkspaceRequest)(nil),              // 316: granary.v1.GetWorkspaceRequest
+	(*v1.GetUsageRequest)(nil),                  // 317: granary.v1.GetUsageRequest
+	(*v1.RecountUsageRequest)(nil),              // 318: granary.v1.RecountUsageRequest
+	(*v1.GetLlmRequest)(nil),                    // 319: granary.v1.GetLlmRequest
+	(*v1.SetLlmRequest)(nil),                    // 320: granary.v1.SetLlmRequest
+	(*v1.DeleteLlmRequest)(nil),                 // 321: granary.v1.DeleteLlmRequest
+	(*v1.SetIdentityProviderRequest)(nil),       // 322: granary.v1.SetIdentityProviderRequest
+	(*v1.DeleteIdentityProviderRequest)(nil),    // 323: granary.v1.DeleteIdentityProviderRequest
+	(*v1.GetConversationSettingsRequest)(nil),   // 324: granary.v1.GetConversationSettingsRequest
+	(*v1.ConversationSettings)(nil),             // 325: granary.v1.ConversationSettings
+	(*v1.DeleteFileRequest)(nil),                // 326: granary.v1.DeleteFileRequest
+	(*v1.GetWebhookRequest)(nil),                // 327: granary.v1.GetWebhookRequest
+	(*v1.ListWebhooksRequest)(nil),              // 328: granary.v1.ListWebhooksRequest
+	(*v1.UpdateWebhookRequest)(nil),             // 329: granary.v1.UpdateWebhookRequest
+	(*v1.DeleteWebhookRequest)(nil),             // 330: granary.v1.DeleteWebhookRequest
+	(*v1.TestWebhookRequest)(nil),               // 331: granary.v1.TestWebhookRequest
+	(*v1.ListWebhookDeliveriesRequest)(nil),     // 332: granary.v1.ListWebhookDeliveriesRequest
+	(*v1.ResendWebhookDeliveriesRequest)(nil),   // 333: granary.v1.ResendWebhookDeliveriesRequest
+	(*v1.FileSpec)(nil),                         // 334: granary.v1.FileSpec
+	(*v1.File)(nil),                             // 335: granary.v1.File
+	(*v1.Tenant)(nil),                           // 336: granary.v1.Tenant
+	(*v1.ListKnowledgeBasesResponse)(nil),       // 337: granary.v1.ListKnowledgeBasesResponse
+	(*v1.ApiKey)(nil),                           // 338: granary.v1.ApiKey
+	(*v1.ListApiKeysResponse)(nil),              // 339: granary.v1.ListApiKeysResponse
+	(*v1.ListRoleBindingsResponse)(nil),         // 340: granary.v1.ListRoleBindingsResponse
+	(*v1.Group)(nil),                            // 341: granary.v1.Group
+	(*v1.ListGroupsResponse)(nil),               // 342: granary.v1.ListGroupsResponse
+	(*v1.ListGroupMembersResponse)(nil),         // 343: granary.v1.ListGroupMembersResponse
+	(*v1.ListSourceAccountsResponse)(nil),       // 344: granary.v1.ListSourceAccountsResponse
+	(*v1.ListMembersResponse)(nil),              // 345: granary.v1.ListMembersResponse
+	(*v1.GetAccountResponse)(nil),               // 346: granary.v1.GetAccountResponse
+	(*v1.ListWorkspacesResponse)(nil),           // 347: granary.v1.ListWorkspacesResponse
+	(*AppRotation)(nil),                         // 348: granary.node.v1.AppRotation
+	(*v1.ListConnectedAppsResponse)(nil),        // 349: granary.v1.ListConnectedAppsResponse
+	(*v1.CreateTenantResponse)(nil),             // 350: granary.v1.CreateTenantResponse
+	(*v1.Usage)(nil),                            // 351: granary.v1.Usage
+	(*v1.Quota)(nil),                            // 352: granary.v1.Quota
+	(*v1.RecountUsageResponse)(nil),             // 353: granary.v1.RecountUsageResponse
+	(*v1.ListWebhooksResponse)(nil),             // 354: granary.v1.ListWebhooksResponse
+	(*v1.WebhookDelivery)(nil),                  // 355: granary.v1.WebhookDelivery
+	(*v1.ListWebhookDeliveriesResponse)(nil),    // 356: granary.v1.ListWebhookDeliveriesResponse
+	(*v1.TestLlmRequest)(nil),                   // 357: granary.v1.TestLlmRequest
+	(*v1.Llm)(nil),                              // 358: granary.v1.Llm
 }
 var file_granary_node_v1_node_proto_depIdxs = []int32{
 	130, // 0: granary.node.v1.Header.remaining:type_name -> google.protobuf.Duration
@@ -14327,357 +14418,362 @@ var file_granary_node_v1_node_proto_depIdxs = []int32{
 	44,  // 61: granary.node.v1.KnowledgeBaseCall.list_facets:type_name -> granary.node.v1.ListFacets
 	45,  // 62: granary.node.v1.KnowledgeBaseCall.list_tables:type_name -> granary.node.v1.ListTables
 	160, // 63: granary.node.v1.KnowledgeBaseCall.query_tables:type_name -> granary.v1.QueryTablesRequest
-	161, // 64: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
-	162, // 65: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
-	163, // 66: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
-	164, // 67: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
-	165, // 68: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
-	12,  // 69: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
-	9,   // 70: granary.node.v1.KnowledgeBaseCall.check_replaced_text:type_name -> granary.node.v1.CheckReplacedText
-	10,  // 71: granary.node.v1.KnowledgeBaseCall.count_allowed:type_name -> granary.node.v1.CountAllowed
-	29,  // 72: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
-	32,  // 73: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
-	52,  // 74: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
-	33,  // 75: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
-	36,  // 76: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
-	96,  // 77: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
-	97,  // 78: granary.node.v1.KnowledgeBaseCall.find_feedback:type_name -> granary.node.v1.FindFeedback
-	100, // 79: granary.node.v1.KnowledgeBaseCall.erase_feedback:type_name -> granary.node.v1.EraseFeedback
-	37,  // 80: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
-	31,  // 81: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
-	166, // 82: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
-	167, // 83: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
-	168, // 84: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
-	169, // 85: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
-	170, // 86: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
-	171, // 87: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
-	172, // 88: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
-	173, // 89: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
-	174, // 90: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
-	175, // 91: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
-	176, // 92: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
-	25,  // 93: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
-	177, // 94: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
-	178, // 95: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
-	179, // 96: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
-	180, // 97: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
-	181, // 98: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
-	182, // 99: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
-	183, // 100: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
-	184, // 101: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
-	185, // 102: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
-	26,  // 103: granary.node.v1.KnowledgeBaseCall.sync_item:type_name -> granary.node.v1.SyncItem
-	186, // 104: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
-	187, // 105: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
-	188, // 106: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
-	189, // 107: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
-	190, // 108: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
-	38,  // 109: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
-	191, // 110: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
-	192, // 111: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
-	193, // 112: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
-	194, // 113: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
-	195, // 114: granary.node.v1.KnowledgeBaseCall.list_frequent:type_name -> granary.v1.ListFrequentQueriesRequest
-	39,  // 115: granary.node.v1.KnowledgeBaseCall.record_declined:type_name -> granary.node.v1.RecordDeclined
-	196, // 116: granary.node.v1.KnowledgeBaseCall.get_assistant:type_name -> granary.v1.GetAssistantRequest
-	197, // 117: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
-	198, // 118: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
-	40,  // 119: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
-	199, // 120: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
-	41,  // 121: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
-	200, // 122: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
-	201, // 123: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
-	47,  // 124: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
-	49,  // 125: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
-	109, // 126: granary.node.v1.KnowledgeBaseCall.record_storage:type_name -> granary.node.v1.RecordStorage
-	202, // 127: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
-	203, // 128: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
-	204, // 129: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
-	28,  // 130: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
-	205, // 131: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
-	206, // 132: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
-	207, // 133: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
-	208, // 134: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
-	209, // 135: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
-	18,  // 136: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
-	19,  // 137: granary.node.v1.KnowledgeBaseCall.upsert_documents:type_name -> granary.node.v1.UpsertDocuments
-	21,  // 138: granary.node.v1.KnowledgeBaseCall.add_each:type_name -> granary.node.v1.AddEach
-	210, // 139: granary.node.v1.KnowledgeBaseCall.batch_update:type_name -> granary.v1.BatchUpdateDocumentsRequest
-	211, // 140: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
-	24,  // 141: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
-	212, // 142: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
-	213, // 143: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
-	214, // 144: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
-	215, // 145: granary.node.v1.ListTables.request:type_name -> granary.v1.ListTablesRequest
-	1,   // 146: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
-	116, // 147: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
-	117, // 148: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
-	14,  // 149: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
-	138, // 150: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
-	27,  // 151: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
-	135, // 152: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
-	216, // 153: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
-	217, // 154: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
-	218, // 155: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
-	46,  // 156: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
-	219, // 157: granary.node.v1.KnowledgeBaseReply.passage_boxes:type_name -> granary.v1.LocatePassageResponse
-	220, // 158: granary.node.v1.KnowledgeBaseReply.image:type_name -> granary.v1.GetImageResponse
-	221, // 159: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
-	222, // 160: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
-	223, // 161: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
-	224, // 162: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
-	225, // 163: granary.node.v1.KnowledgeBaseReply.tables:type_name -> granary.v1.ListTablesResponse
-	226, // 164: granary.node.v1.KnowledgeBaseReply.table_result:type_name -> granary.v1.QueryTablesResponse
-	227, // 165: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
-	228, // 166: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
-	229, // 167: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
-	13,  // 168: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
-	30,  // 169: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
-	42,  // 170: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
-	230, // 171: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
-	231, // 172: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
-	232, // 173: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
-	233, // 174: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
-	234, // 175: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
-	235, // 176: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
-	236, // 177: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
-	237, // 178: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
-	238, // 179: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
-	239, // 180: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
-	240, // 181: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
-	241, // 182: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
-	242, // 183: granary.node.v1.KnowledgeBaseReply.connector_check:type_name -> granary.v1.CheckConnectorResponse
-	243, // 184: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
-	140, // 185: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
-	244, // 186: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
-	245, // 187: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
-	246, // 188: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
-	247, // 189: granary.node.v1.KnowledgeBaseReply.frequent:type_name -> granary.v1.ListFrequentQueriesResponse
-	79,  // 190: granary.node.v1.KnowledgeBaseReply.assistant:type_name -> granary.node.v1.Assistant
-	248, // 191: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
-	143, // 192: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
-	249, // 193: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
-	34,  // 194: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
-	102, // 195: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
-	98,  // 196: granary.node.v1.KnowledgeBaseReply.found_feedback:type_name -> granary.node.v1.FoundFeedback
-	48,  // 197: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
-	50,  // 198: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
-	250, // 199: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
-	251, // 200: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
-	252, // 201: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
-	253, // 202: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
-	254, // 203: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
-	255, // 204: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
-	256, // 205: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
-	20,  // 206: granary.node.v1.KnowledgeBaseReply.records:type_name -> granary.node.v1.RecordResults
-	22,  // 207: granary.node.v1.KnowledgeBaseReply.add_each:type_name -> granary.node.v1.AddEachResults
-	257, // 208: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
-	258, // 209: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
-	259, // 210: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
-	260, // 211: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
-	261, // 212: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
-	262, // 213: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
-	53,  // 214: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
-	263, // 215: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
-	264, // 216: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
-	265, // 217: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
-	262, // 218: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
-	4,   // 219: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
-	132, // 220: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
-	75,  // 221: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
-	5,   // 222: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
-	266, // 223: granary.node.v1.Access.app:type_name -> granary.node.v1.AppAccess
-	267, // 224: granary.node.v1.Access.identity_provider:type_name -> granary.v1.IdentityProvider
-	132, // 225: granary.node.v1.Access.session_expire_time:type_name -> google.protobuf.Timestamp
-	130, // 226: granary.node.v1.NewInvitation.ttl:type_name -> google.protobuf.Duration
-	268, // 227: granary.node.v1.CreateMember.request:type_name -> granary.v1.CreateMemberRequest
-	60,  // 228: granary.node.v1.CreateMember.invitation:type_name -> granary.node.v1.NewInvitation
-	60,  // 229: granary.node.v1.ResetMemberPassword.invitation:type_name -> granary.node.v1.NewInvitation
-	269, // 230: granary.node.v1.MemberRecord.member:type_name -> granary.v1.Member
-	132, // 231: granary.node.v1.SignInCandidate.since:type_name -> google.protobuf.Timestamp
-	132, // 232: granary.node.v1.StartSession.expire_time:type_name -> google.protobuf.Timestamp
-	130, // 233: granary.node.v1.StartSession.idle_timeout:type_name -> google.protobuf.Duration
-	67,  // 234: granary.node.v1.StartSession.code:type_name -> granary.node.v1.CodeProof
-	68,  // 235: granary.node.v1.StartSession.second_factor_change:type_name -> granary.node.v1.SecondFactorChange
-	270, // 236: granary.node.v1.RevokeSessions.request:type_name -> granary.v1.RevokeSessionsRequest
-	132, // 237: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
-	271, // 238: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
-	272, // 239: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
-	273, // 240: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
-	274, // 241: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
-	275, // 242: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
-	81,  // 243: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
-	132, // 244: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
-	132, // 245: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
-	130, // 246: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
-	130, // 247: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
-	1,   // 248: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
-	276, // 249: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
-	277, // 250: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
-	82,  // 251: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
-	83,  // 252: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
-	84,  // 253: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
-	11,  // 254: granary.node.v1.TenantCall.claim_name:type_name -> granary.node.v1.ClaimName
-	278, // 255: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
-	32,  // 256: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
-	58,  // 257: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
-	80,  // 258: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
-	77,  // 259: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
-	279, // 260: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
-	280, // 261: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
-	281, // 262: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
-	78,  // 263: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
-	282, // 264: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
-	283, // 265: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
-	8,   // 266: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
-	284, // 267: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
-	285, // 268: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
-	286, // 269: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
-	6,   // 270: granary.node.v1.TenantCall.report_accounts:type_name -> granary.node.v1.ReportAccounts
-	287, // 271: granary.node.v1.TenantCall.list_source_accounts:type_name -> granary.v1.ListSourceAccountsRequest
-	288, // 272: granary.node.v1.TenantCall.link_source_account:type_name -> granary.v1.LinkSourceAccountRequest
-	61,  // 273: granary.node.v1.TenantCall.create_member:type_name -> granary.node.v1.CreateMember
-	289, // 274: granary.node.v1.TenantCall.get_member:type_name -> granary.v1.GetMemberRequest
-	290, // 275: granary.node.v1.TenantCall.list_members:type_name -> granary.v1.ListMembersRequest
-	291, // 276: granary.node.v1.TenantCall.update_member:type_name -> granary.v1.UpdateMemberRequest
-	62,  // 277: granary.node.v1.TenantCall.reset_member_password:type_name -> granary.node.v1.ResetMemberPassword
-	292, // 278: granary.node.v1.TenantCall.delete_member:type_name -> granary.v1.DeleteMemberRequest
-	64,  // 279: granary.node.v1.TenantCall.begin_sign_in:type_name -> granary.node.v1.BeginSignIn
-	66,  // 280: granary.node.v1.TenantCall.start_session:type_name -> granary.node.v1.StartSession
-	72,  // 281: granary.node.v1.TenantCall.renew_session:type_name -> granary.node.v1.RenewSession
-	73,  // 282: granary.node.v1.TenantCall.end_session:type_name -> granary.node.v1.EndSession
-	74,  // 283: granary.node.v1.TenantCall.repeat_member_revocation:type_name -> granary.node.v1.RepeatMemberRevocation
-	69,  // 284: granary.node.v1.TenantCall.refund_sign_in:type_name -> granary.node.v1.RefundSignIn
-	293, // 285: granary.node.v1.TenantCall.reset_member_second_factor:type_name -> granary.v1.ResetMemberSecondFactorRequest
-	294, // 286: granary.node.v1.TenantCall.get_sign_in_policy:type_name -> granary.v1.GetSignInPolicyRequest
-	295, // 287: granary.node.v1.TenantCall.update_sign_in_policy:type_name -> granary.v1.SignInPolicy
-	70,  // 288: granary.node.v1.TenantCall.get_account:type_name -> granary.node.v1.GetAccount
-	71,  // 289: granary.node.v1.TenantCall.revoke_sessions:type_name -> granary.node.v1.RevokeSessions
-	296, // 290: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
-	297, // 291: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
-	298, // 292: granary.node.v1.TenantCall.connect_app:type_name -> granary.node.v1.ConnectApp
-	299, // 293: granary.node.v1.TenantCall.rotate_app_token:type_name -> granary.node.v1.RotateAppToken
-	300, // 294: granary.node.v1.TenantCall.list_apps:type_name -> granary.node.v1.ListApps
-	301, // 295: granary.node.v1.TenantCall.disconnect_app:type_name -> granary.node.v1.DisconnectApp
-	302, // 296: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
-	303, // 297: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
-	304, // 298: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
-	305, // 299: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
-	272, // 300: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
-	306, // 301: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
-	307, // 302: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
-	308, // 303: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
-	309, // 304: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
-	310, // 305: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
-	311, // 306: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
-	76,  // 307: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
-	312, // 308: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
-	85,  // 309: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
-	313, // 310: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
-	90,  // 311: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
-	104, // 312: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
-	314, // 313: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
-	95,  // 314: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
-	89,  // 315: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
-	103, // 316: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
-	101, // 317: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
-	110, // 318: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
-	109, // 319: granary.node.v1.TenantCall.record_storage:type_name -> granary.node.v1.RecordStorage
-	315, // 320: granary.node.v1.TenantCall.get_llm:type_name -> granary.v1.GetLlmRequest
-	316, // 321: granary.node.v1.TenantCall.set_llm:type_name -> granary.v1.SetLlmRequest
-	317, // 322: granary.node.v1.TenantCall.delete_llm:type_name -> granary.v1.DeleteLlmRequest
-	107, // 323: granary.node.v1.TenantCall.resolve_llm:type_name -> granary.node.v1.ResolveLlm
-	318, // 324: granary.node.v1.TenantCall.set_identity_provider:type_name -> granary.v1.SetIdentityProviderRequest
-	319, // 325: granary.node.v1.TenantCall.delete_identity_provider:type_name -> granary.v1.DeleteIdentityProviderRequest
-	320, // 326: granary.node.v1.TenantCall.get_conversation_settings:type_name -> granary.v1.GetConversationSettingsRequest
-	321, // 327: granary.node.v1.TenantCall.update_conversation_settings:type_name -> granary.v1.ConversationSettings
-	93,  // 328: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
-	92,  // 329: granary.node.v1.TenantCall.admit_knowledge_base:type_name -> granary.node.v1.AdmitKnowledgeBase
-	88,  // 330: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
-	322, // 331: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
-	55,  // 332: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
-	323, // 333: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
-	324, // 334: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
-	325, // 335: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
-	326, // 336: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
-	56,  // 337: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
-	327, // 338: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
-	328, // 339: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
-	329, // 340: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
-	54,  // 341: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
-	330, // 342: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
-	16,  // 343: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
-	331, // 344: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
-	260, // 345: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
-	304, // 346: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
-	283, // 347: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
-	14,  // 348: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
-	132, // 349: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
-	140, // 350: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
-	99,  // 351: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	99,  // 352: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
-	132, // 353: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
-	130, // 354: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
-	14,  // 355: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
-	332, // 356: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
-	52,  // 357: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
-	333, // 358: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
-	42,  // 359: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
-	59,  // 360: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
-	334, // 361: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
-	335, // 362: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
-	336, // 363: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
-	337, // 364: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
-	338, // 365: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
-	339, // 366: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
-	7,   // 367: granary.node.v1.TenantReply.unmatched_accounts:type_name -> granary.node.v1.UnmatchedAccounts
-	340, // 368: granary.node.v1.TenantReply.source_accounts:type_name -> granary.v1.ListSourceAccountsResponse
-	63,  // 369: granary.node.v1.TenantReply.member:type_name -> granary.node.v1.MemberRecord
-	341, // 370: granary.node.v1.TenantReply.members:type_name -> granary.v1.ListMembersResponse
-	65,  // 371: granary.node.v1.TenantReply.sign_in_candidate:type_name -> granary.node.v1.SignInCandidate
-	295, // 372: granary.node.v1.TenantReply.sign_in_policy:type_name -> granary.v1.SignInPolicy
-	342, // 373: granary.node.v1.TenantReply.account:type_name -> granary.v1.GetAccountResponse
-	304, // 374: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
-	343, // 375: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
-	344, // 376: granary.node.v1.TenantReply.app_rotation:type_name -> granary.node.v1.AppRotation
-	345, // 377: granary.node.v1.TenantReply.apps:type_name -> granary.v1.ListConnectedAppsResponse
-	346, // 378: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
-	86,  // 379: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
-	347, // 380: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
-	348, // 381: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
-	108, // 382: granary.node.v1.TenantReply.llm:type_name -> granary.node.v1.TenantLlm
-	267, // 383: granary.node.v1.TenantReply.identity_provider:type_name -> granary.v1.IdentityProvider
-	91,  // 384: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
-	105, // 385: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
-	349, // 386: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
-	321, // 387: granary.node.v1.TenantReply.conversation_settings:type_name -> granary.v1.ConversationSettings
-	94,  // 388: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
-	57,  // 389: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
-	350, // 390: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
-	351, // 391: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
-	352, // 392: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
-	353, // 393: granary.node.v1.ResolveLlm.trial:type_name -> granary.v1.TestLlmRequest
-	354, // 394: granary.node.v1.TenantLlm.settings:type_name -> granary.v1.Llm
-	0,   // 395: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
-	114, // 396: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
-	113, // 397: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
-	123, // 398: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
-	124, // 399: granary.node.v1.CorpusStatistics.profile_words:type_name -> granary.node.v1.CorpusStatistics.ProfileWordsEntry
-	125, // 400: granary.node.v1.CorpusStatistics.profile_best:type_name -> granary.node.v1.CorpusStatistics.ProfileBestEntry
-	114, // 401: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
-	126, // 402: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
-	111, // 403: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
-	127, // 404: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
-	128, // 405: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
-	132, // 406: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
-	129, // 407: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
-	135, // 408: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
-	115, // 409: granary.node.v1.CorpusStatistics.ProfileWordsEntry.value:type_name -> granary.node.v1.ProfileCounts
-	410, // [410:410] is the sub-list for method output_type
-	410, // [410:410] is the sub-list for method input_type
-	410, // [410:410] is the sub-list for extension type_name
-	410, // [410:410] is the sub-list for extension extendee
-	0,   // [0:410] is the sub-list for field type_name
+	161, // 64: granary.node.v1.KnowledgeBaseCall.check_table_declaration:type_name -> granary.v1.TableDeclaration
+	161, // 65: granary.node.v1.KnowledgeBaseCall.declare_table:type_name -> granary.v1.TableDeclaration
+	162, // 66: granary.node.v1.KnowledgeBaseCall.list_table_declarations:type_name -> granary.v1.ListTableDeclarationsRequest
+	163, // 67: granary.node.v1.KnowledgeBaseCall.set_access_rule:type_name -> granary.v1.SetAccessRuleRequest
+	164, // 68: granary.node.v1.KnowledgeBaseCall.get_access_rule:type_name -> granary.v1.GetAccessRuleRequest
+	165, // 69: granary.node.v1.KnowledgeBaseCall.list_access_rules:type_name -> granary.v1.ListAccessRulesRequest
+	166, // 70: granary.node.v1.KnowledgeBaseCall.delete_access_rule:type_name -> granary.v1.DeleteAccessRuleRequest
+	167, // 71: granary.node.v1.KnowledgeBaseCall.explain_access:type_name -> granary.v1.ExplainAccessRequest
+	12,  // 72: granary.node.v1.KnowledgeBaseCall.check_visible:type_name -> granary.node.v1.CheckVisible
+	9,   // 73: granary.node.v1.KnowledgeBaseCall.check_replaced_text:type_name -> granary.node.v1.CheckReplacedText
+	10,  // 74: granary.node.v1.KnowledgeBaseCall.count_allowed:type_name -> granary.node.v1.CountAllowed
+	29,  // 75: granary.node.v1.KnowledgeBaseCall.read_events:type_name -> granary.node.v1.ReadEvents
+	32,  // 76: granary.node.v1.KnowledgeBaseCall.wake:type_name -> granary.node.v1.Wake
+	52,  // 77: granary.node.v1.KnowledgeBaseCall.tenant_changed:type_name -> granary.node.v1.TenantSettings
+	33,  // 78: granary.node.v1.KnowledgeBaseCall.read_export:type_name -> granary.node.v1.ReadExport
+	36,  // 79: granary.node.v1.KnowledgeBaseCall.begin_import:type_name -> granary.node.v1.BeginImport
+	96,  // 80: granary.node.v1.KnowledgeBaseCall.reserve_for_restore:type_name -> granary.node.v1.ReserveForRestore
+	97,  // 81: granary.node.v1.KnowledgeBaseCall.find_feedback:type_name -> granary.node.v1.FindFeedback
+	100, // 82: granary.node.v1.KnowledgeBaseCall.erase_feedback:type_name -> granary.node.v1.EraseFeedback
+	37,  // 83: granary.node.v1.KnowledgeBaseCall.end_import:type_name -> granary.node.v1.EndImport
+	31,  // 84: granary.node.v1.KnowledgeBaseCall.erased:type_name -> granary.node.v1.CheckErased
+	168, // 85: granary.node.v1.KnowledgeBaseCall.update_document:type_name -> granary.v1.UpdateDocumentRequest
+	169, // 86: granary.node.v1.KnowledgeBaseCall.batch_delete:type_name -> granary.v1.BatchDeleteDocumentsRequest
+	170, // 87: granary.node.v1.KnowledgeBaseCall.batch_change:type_name -> granary.v1.BatchChangeDocumentsRequest
+	171, // 88: granary.node.v1.KnowledgeBaseCall.create_site:type_name -> granary.v1.CreateSiteRequest
+	172, // 89: granary.node.v1.KnowledgeBaseCall.get_site:type_name -> granary.v1.GetSiteRequest
+	173, // 90: granary.node.v1.KnowledgeBaseCall.list_sites:type_name -> granary.v1.ListSitesRequest
+	174, // 91: granary.node.v1.KnowledgeBaseCall.update_site:type_name -> granary.v1.UpdateSiteRequest
+	175, // 92: granary.node.v1.KnowledgeBaseCall.delete_site:type_name -> granary.v1.DeleteSiteRequest
+	176, // 93: granary.node.v1.KnowledgeBaseCall.run_site:type_name -> granary.v1.RunSiteRequest
+	177, // 94: granary.node.v1.KnowledgeBaseCall.list_site_runs:type_name -> granary.v1.ListSiteRunsRequest
+	178, // 95: granary.node.v1.KnowledgeBaseCall.preview_site:type_name -> granary.v1.PreviewSiteRequest
+	25,  // 96: granary.node.v1.KnowledgeBaseCall.move_document:type_name -> granary.node.v1.MoveDocument
+	179, // 97: granary.node.v1.KnowledgeBaseCall.create_connector:type_name -> granary.v1.CreateConnectorRequest
+	180, // 98: granary.node.v1.KnowledgeBaseCall.get_connector:type_name -> granary.v1.GetConnectorRequest
+	181, // 99: granary.node.v1.KnowledgeBaseCall.list_connectors:type_name -> granary.v1.ListConnectorsRequest
+	182, // 100: granary.node.v1.KnowledgeBaseCall.update_connector:type_name -> granary.v1.UpdateConnectorRequest
+	183, // 101: granary.node.v1.KnowledgeBaseCall.delete_connector:type_name -> granary.v1.DeleteConnectorRequest
+	184, // 102: granary.node.v1.KnowledgeBaseCall.run_connector:type_name -> granary.v1.RunConnectorRequest
+	185, // 103: granary.node.v1.KnowledgeBaseCall.list_connector_runs:type_name -> granary.v1.ListConnectorRunsRequest
+	186, // 104: granary.node.v1.KnowledgeBaseCall.check_connector:type_name -> granary.v1.CheckConnectorRequest
+	187, // 105: granary.node.v1.KnowledgeBaseCall.preview_connector:type_name -> granary.v1.PreviewConnectorRequest
+	26,  // 106: granary.node.v1.KnowledgeBaseCall.sync_item:type_name -> granary.node.v1.SyncItem
+	188, // 107: granary.node.v1.KnowledgeBaseCall.rebuild:type_name -> granary.v1.RebuildKnowledgeBaseRequest
+	189, // 108: granary.node.v1.KnowledgeBaseCall.control_rebuild:type_name -> granary.v1.ControlRebuildRequest
+	190, // 109: granary.node.v1.KnowledgeBaseCall.promote_rebuild:type_name -> granary.v1.PromoteRebuildRequest
+	191, // 110: granary.node.v1.KnowledgeBaseCall.roll_back:type_name -> granary.v1.RollBackKnowledgeBaseRequest
+	192, // 111: granary.node.v1.KnowledgeBaseCall.check:type_name -> granary.v1.CheckKnowledgeBaseRequest
+	38,  // 112: granary.node.v1.KnowledgeBaseCall.give_feedback:type_name -> granary.node.v1.GiveFeedback
+	193, // 113: granary.node.v1.KnowledgeBaseCall.list_feedback:type_name -> granary.v1.ListFeedbackRequest
+	194, // 114: granary.node.v1.KnowledgeBaseCall.get_analytics:type_name -> granary.v1.GetAnalyticsRequest
+	195, // 115: granary.node.v1.KnowledgeBaseCall.list_unanswered:type_name -> granary.v1.ListUnansweredQuestionsRequest
+	196, // 116: granary.node.v1.KnowledgeBaseCall.delete_unanswered:type_name -> granary.v1.DeleteUnansweredQuestionsRequest
+	197, // 117: granary.node.v1.KnowledgeBaseCall.list_frequent:type_name -> granary.v1.ListFrequentQueriesRequest
+	39,  // 118: granary.node.v1.KnowledgeBaseCall.record_declined:type_name -> granary.node.v1.RecordDeclined
+	198, // 119: granary.node.v1.KnowledgeBaseCall.get_assistant:type_name -> granary.v1.GetAssistantRequest
+	199, // 120: granary.node.v1.KnowledgeBaseCall.list_test_questions:type_name -> granary.v1.ListTestQuestionsRequest
+	200, // 121: granary.node.v1.KnowledgeBaseCall.suggest_test_questions:type_name -> granary.v1.SuggestTestQuestionsRequest
+	40,  // 122: granary.node.v1.KnowledgeBaseCall.set_test_questions:type_name -> granary.node.v1.SetTestQuestions
+	201, // 123: granary.node.v1.KnowledgeBaseCall.delete_test_questions:type_name -> granary.v1.DeleteTestQuestionsRequest
+	41,  // 124: granary.node.v1.KnowledgeBaseCall.record_test_run:type_name -> granary.node.v1.RecordTestRun
+	202, // 125: granary.node.v1.KnowledgeBaseCall.list_test_runs:type_name -> granary.v1.ListTestRunsRequest
+	203, // 126: granary.node.v1.KnowledgeBaseCall.get_test_run:type_name -> granary.v1.GetTestRunRequest
+	47,  // 127: granary.node.v1.KnowledgeBaseCall.storage:type_name -> granary.node.v1.StorageCall
+	49,  // 128: granary.node.v1.KnowledgeBaseCall.get_use:type_name -> granary.node.v1.GetUse
+	109, // 129: granary.node.v1.KnowledgeBaseCall.record_storage:type_name -> granary.node.v1.RecordStorage
+	204, // 130: granary.node.v1.KnowledgeBaseCall.create_draft:type_name -> granary.v1.CreateDraftRequest
+	205, // 131: granary.node.v1.KnowledgeBaseCall.get_draft:type_name -> granary.v1.GetDraftRequest
+	206, // 132: granary.node.v1.KnowledgeBaseCall.list_drafts:type_name -> granary.v1.ListDraftsRequest
+	28,  // 133: granary.node.v1.KnowledgeBaseCall.add_draft_source:type_name -> granary.node.v1.AddDraftSource
+	207, // 134: granary.node.v1.KnowledgeBaseCall.remove_draft_source:type_name -> granary.v1.RemoveDraftSourceRequest
+	208, // 135: granary.node.v1.KnowledgeBaseCall.preview_draft:type_name -> granary.v1.PreviewDraftRequest
+	209, // 136: granary.node.v1.KnowledgeBaseCall.estimate_draft:type_name -> granary.v1.EstimateDraftRequest
+	210, // 137: granary.node.v1.KnowledgeBaseCall.commit_draft:type_name -> granary.v1.CommitDraftRequest
+	211, // 138: granary.node.v1.KnowledgeBaseCall.delete_draft:type_name -> granary.v1.DeleteDraftRequest
+	18,  // 139: granary.node.v1.KnowledgeBaseCall.add_documents:type_name -> granary.node.v1.AddDocuments
+	19,  // 140: granary.node.v1.KnowledgeBaseCall.upsert_documents:type_name -> granary.node.v1.UpsertDocuments
+	21,  // 141: granary.node.v1.KnowledgeBaseCall.add_each:type_name -> granary.node.v1.AddEach
+	212, // 142: granary.node.v1.KnowledgeBaseCall.batch_update:type_name -> granary.v1.BatchUpdateDocumentsRequest
+	213, // 143: granary.node.v1.KnowledgeBaseCall.batch_cancel:type_name -> granary.v1.BatchCancelDocumentsRequest
+	24,  // 144: granary.node.v1.KnowledgeBaseCall.drop_file:type_name -> granary.node.v1.DropFile
+	214, // 145: granary.node.v1.KnowledgeBaseCall.list_revisions:type_name -> granary.v1.ListRevisionsRequest
+	215, // 146: granary.node.v1.KnowledgeBaseCall.restore:type_name -> granary.v1.RestoreKnowledgeBaseRequest
+	216, // 147: granary.node.v1.ListFacets.request:type_name -> granary.v1.ListFacetsRequest
+	217, // 148: granary.node.v1.ListTables.request:type_name -> granary.v1.ListTablesRequest
+	1,   // 149: granary.node.v1.GetUse.caller:type_name -> granary.node.v1.Header
+	116, // 150: granary.node.v1.KnowledgeBaseReply.search_survey:type_name -> granary.node.v1.SearchSurvey
+	117, // 151: granary.node.v1.KnowledgeBaseReply.hit_signals:type_name -> granary.node.v1.HitSignals
+	14,  // 152: granary.node.v1.KnowledgeBaseReply.error:type_name -> granary.node.v1.Error
+	138, // 153: granary.node.v1.KnowledgeBaseReply.knowledge_base:type_name -> granary.v1.KnowledgeBase
+	27,  // 154: granary.node.v1.KnowledgeBaseReply.add_document:type_name -> granary.node.v1.AddDocumentResult
+	135, // 155: granary.node.v1.KnowledgeBaseReply.document:type_name -> granary.v1.Document
+	218, // 156: granary.node.v1.KnowledgeBaseReply.documents:type_name -> granary.v1.ListDocumentsResponse
+	219, // 157: granary.node.v1.KnowledgeBaseReply.chunks:type_name -> granary.v1.ListChunksResponse
+	220, // 158: granary.node.v1.KnowledgeBaseReply.text:type_name -> granary.v1.GetDocumentTextResponse
+	46,  // 159: granary.node.v1.KnowledgeBaseReply.source:type_name -> granary.node.v1.FoundSource
+	221, // 160: granary.node.v1.KnowledgeBaseReply.passage_boxes:type_name -> granary.v1.LocatePassageResponse
+	222, // 161: granary.node.v1.KnowledgeBaseReply.image:type_name -> granary.v1.GetImageResponse
+	223, // 162: granary.node.v1.KnowledgeBaseReply.document_events:type_name -> granary.v1.ListDocumentEventsResponse
+	224, // 163: granary.node.v1.KnowledgeBaseReply.search:type_name -> granary.v1.SearchResponse
+	225, // 164: granary.node.v1.KnowledgeBaseReply.suggestions:type_name -> granary.v1.SuggestResponse
+	226, // 165: granary.node.v1.KnowledgeBaseReply.facets:type_name -> granary.v1.ListFacetsResponse
+	227, // 166: granary.node.v1.KnowledgeBaseReply.tables:type_name -> granary.v1.ListTablesResponse
+	228, // 167: granary.node.v1.KnowledgeBaseReply.table_result:type_name -> granary.v1.QueryTablesResponse
+	229, // 168: granary.node.v1.KnowledgeBaseReply.table_declared:type_name -> granary.v1.DeclareTableResponse
+	230, // 169: granary.node.v1.KnowledgeBaseReply.table_declarations:type_name -> granary.v1.ListTableDeclarationsResponse
+	231, // 170: granary.node.v1.KnowledgeBaseReply.access_rule:type_name -> granary.v1.AccessRule
+	232, // 171: granary.node.v1.KnowledgeBaseReply.access_rules:type_name -> granary.v1.ListAccessRulesResponse
+	233, // 172: granary.node.v1.KnowledgeBaseReply.access_explanation:type_name -> granary.v1.ExplainAccessResponse
+	13,  // 173: granary.node.v1.KnowledgeBaseReply.visible:type_name -> granary.node.v1.Visible
+	30,  // 174: granary.node.v1.KnowledgeBaseReply.events:type_name -> granary.node.v1.ReadEventsResult
+	42,  // 175: granary.node.v1.KnowledgeBaseReply.done:type_name -> granary.node.v1.Done
+	234, // 176: granary.node.v1.KnowledgeBaseReply.deleted:type_name -> granary.v1.BatchDeleteDocumentsResponse
+	235, // 177: granary.node.v1.KnowledgeBaseReply.changed:type_name -> granary.v1.BatchChangeDocumentsResponse
+	236, // 178: granary.node.v1.KnowledgeBaseReply.site:type_name -> granary.v1.Site
+	237, // 179: granary.node.v1.KnowledgeBaseReply.sites:type_name -> granary.v1.ListSitesResponse
+	238, // 180: granary.node.v1.KnowledgeBaseReply.site_run:type_name -> granary.v1.SiteRun
+	239, // 181: granary.node.v1.KnowledgeBaseReply.site_runs:type_name -> granary.v1.ListSiteRunsResponse
+	240, // 182: granary.node.v1.KnowledgeBaseReply.site_preview:type_name -> granary.v1.PreviewSiteResponse
+	241, // 183: granary.node.v1.KnowledgeBaseReply.connector:type_name -> granary.v1.Connector
+	242, // 184: granary.node.v1.KnowledgeBaseReply.connectors:type_name -> granary.v1.ListConnectorsResponse
+	243, // 185: granary.node.v1.KnowledgeBaseReply.connector_run:type_name -> granary.v1.ConnectorRun
+	244, // 186: granary.node.v1.KnowledgeBaseReply.connector_runs:type_name -> granary.v1.ListConnectorRunsResponse
+	245, // 187: granary.node.v1.KnowledgeBaseReply.connector_preview:type_name -> granary.v1.PreviewConnectorResponse
+	246, // 188: granary.node.v1.KnowledgeBaseReply.connector_check:type_name -> granary.v1.CheckConnectorResponse
+	247, // 189: granary.node.v1.KnowledgeBaseReply.checked:type_name -> granary.v1.CheckKnowledgeBaseResponse
+	140, // 190: granary.node.v1.KnowledgeBaseReply.feedback:type_name -> granary.v1.Feedback
+	248, // 191: granary.node.v1.KnowledgeBaseReply.feedback_list:type_name -> granary.v1.ListFeedbackResponse
+	249, // 192: granary.node.v1.KnowledgeBaseReply.analytics:type_name -> granary.v1.GetAnalyticsResponse
+	250, // 193: granary.node.v1.KnowledgeBaseReply.unanswered:type_name -> granary.v1.ListUnansweredQuestionsResponse
+	251, // 194: granary.node.v1.KnowledgeBaseReply.frequent:type_name -> granary.v1.ListFrequentQueriesResponse
+	79,  // 195: granary.node.v1.KnowledgeBaseReply.assistant:type_name -> granary.node.v1.Assistant
+	252, // 196: granary.node.v1.KnowledgeBaseReply.test_questions:type_name -> granary.v1.ListTestQuestionsResponse
+	143, // 197: granary.node.v1.KnowledgeBaseReply.test_run:type_name -> granary.v1.TestRun
+	253, // 198: granary.node.v1.KnowledgeBaseReply.test_runs:type_name -> granary.v1.ListTestRunsResponse
+	34,  // 199: granary.node.v1.KnowledgeBaseReply.export_page:type_name -> granary.node.v1.ExportPage
+	102, // 200: granary.node.v1.KnowledgeBaseReply.restore_reservation:type_name -> granary.node.v1.RestoreReservation
+	98,  // 201: granary.node.v1.KnowledgeBaseReply.found_feedback:type_name -> granary.node.v1.FoundFeedback
+	48,  // 202: granary.node.v1.KnowledgeBaseReply.storage_held:type_name -> granary.node.v1.StorageHeld
+	50,  // 203: granary.node.v1.KnowledgeBaseReply.use:type_name -> granary.node.v1.Use
+	254, // 204: granary.node.v1.KnowledgeBaseReply.draft:type_name -> granary.v1.Draft
+	255, // 205: granary.node.v1.KnowledgeBaseReply.drafts:type_name -> granary.v1.ListDraftsResponse
+	256, // 206: granary.node.v1.KnowledgeBaseReply.draft_source:type_name -> granary.v1.AddDraftSourceResponse
+	257, // 207: granary.node.v1.KnowledgeBaseReply.draft_preview:type_name -> granary.v1.PreviewDraftResponse
+	258, // 208: granary.node.v1.KnowledgeBaseReply.draft_estimate:type_name -> granary.v1.EstimateDraftResponse
+	259, // 209: granary.node.v1.KnowledgeBaseReply.draft_committed:type_name -> granary.v1.CommitDraftResponse
+	260, // 210: granary.node.v1.KnowledgeBaseReply.added:type_name -> granary.v1.BatchCreateDocumentsResponse
+	20,  // 211: granary.node.v1.KnowledgeBaseReply.records:type_name -> granary.node.v1.RecordResults
+	22,  // 212: granary.node.v1.KnowledgeBaseReply.add_each:type_name -> granary.node.v1.AddEachResults
+	261, // 213: granary.node.v1.KnowledgeBaseReply.cancelled:type_name -> granary.v1.BatchCancelDocumentsResponse
+	262, // 214: granary.node.v1.KnowledgeBaseReply.revisions:type_name -> granary.v1.ListRevisionsResponse
+	263, // 215: granary.node.v1.KnowledgeBaseReply.restored:type_name -> granary.v1.RestoreKnowledgeBaseResponse
+	264, // 216: granary.node.v1.TenantSettings.default_config:type_name -> granary.v1.Config
+	265, // 217: granary.node.v1.TenantSettings.limits:type_name -> granary.v1.TenantLimits
+	266, // 218: granary.node.v1.TenantSettings.state:type_name -> granary.v1.TenantState
+	53,  // 219: granary.node.v1.TenantSettings.webhooks:type_name -> granary.node.v1.WebhookWish
+	267, // 220: granary.node.v1.CreateWebhook.request:type_name -> granary.v1.CreateWebhookRequest
+	268, // 221: granary.node.v1.RotateWebhookSecret.request:type_name -> granary.v1.RotateWebhookSecretRequest
+	269, // 222: granary.node.v1.WebhookRecord.webhook:type_name -> granary.v1.Webhook
+	266, // 223: granary.node.v1.Access.state:type_name -> granary.v1.TenantState
+	4,   // 224: granary.node.v1.Access.grants:type_name -> granary.node.v1.Grant
+	132, // 225: granary.node.v1.Access.since:type_name -> google.protobuf.Timestamp
+	75,  // 226: granary.node.v1.Access.key:type_name -> granary.node.v1.KeyRecord
+	5,   // 227: granary.node.v1.Access.reader:type_name -> granary.node.v1.Reader
+	270, // 228: granary.node.v1.Access.app:type_name -> granary.node.v1.AppAccess
+	271, // 229: granary.node.v1.Access.identity_provider:type_name -> granary.v1.IdentityProvider
+	132, // 230: granary.node.v1.Access.session_expire_time:type_name -> google.protobuf.Timestamp
+	130, // 231: granary.node.v1.NewInvitation.ttl:type_name -> google.protobuf.Duration
+	272, // 232: granary.node.v1.CreateMember.request:type_name -> granary.v1.CreateMemberRequest
+	60,  // 233: granary.node.v1.CreateMember.invitation:type_name -> granary.node.v1.NewInvitation
+	60,  // 234: granary.node.v1.ResetMemberPassword.invitation:type_name -> granary.node.v1.NewInvitation
+	273, // 235: granary.node.v1.MemberRecord.member:type_name -> granary.v1.Member
+	132, // 236: granary.node.v1.SignInCandidate.since:type_name -> google.protobuf.Timestamp
+	132, // 237: granary.node.v1.StartSession.expire_time:type_name -> google.protobuf.Timestamp
+	130, // 238: granary.node.v1.StartSession.idle_timeout:type_name -> google.protobuf.Duration
+	67,  // 239: granary.node.v1.StartSession.code:type_name -> granary.node.v1.CodeProof
+	68,  // 240: granary.node.v1.StartSession.second_factor_change:type_name -> granary.node.v1.SecondFactorChange
+	274, // 241: granary.node.v1.RevokeSessions.request:type_name -> granary.v1.RevokeSessionsRequest
+	132, // 242: granary.node.v1.KeyRecord.expire_time:type_name -> google.protobuf.Timestamp
+	275, // 243: granary.node.v1.KeyRecord.public_key:type_name -> granary.v1.PublicKey
+	276, // 244: granary.node.v1.OnboardTenant.request:type_name -> granary.v1.CreateTenantRequest
+	277, // 245: granary.node.v1.CreateKey.request:type_name -> granary.v1.CreateApiKeyRequest
+	278, // 246: granary.node.v1.CreatePublicKey.request:type_name -> granary.v1.CreatePublicKeyRequest
+	279, // 247: granary.node.v1.Assistant.shown:type_name -> granary.v1.GetAssistantResponse
+	81,  // 248: granary.node.v1.ReportKeyUse.uses:type_name -> granary.node.v1.KeyUse
+	132, // 249: granary.node.v1.KeyUse.time:type_name -> google.protobuf.Timestamp
+	132, // 250: granary.node.v1.RegisterKnowledgeBase.create_time:type_name -> google.protobuf.Timestamp
+	130, // 251: granary.node.v1.TokenLease.left:type_name -> google.protobuf.Duration
+	130, // 252: granary.node.v1.TokenLease.retry_after:type_name -> google.protobuf.Duration
+	1,   // 253: granary.node.v1.TenantCall.header:type_name -> granary.node.v1.Header
+	280, // 254: granary.node.v1.TenantCall.get:type_name -> granary.v1.GetTenantRequest
+	281, // 255: granary.node.v1.TenantCall.update_config:type_name -> granary.v1.UpdateTenantConfigRequest
+	82,  // 256: granary.node.v1.TenantCall.get_settings:type_name -> granary.node.v1.GetSettings
+	83,  // 257: granary.node.v1.TenantCall.register:type_name -> granary.node.v1.RegisterKnowledgeBase
+	84,  // 258: granary.node.v1.TenantCall.unregister:type_name -> granary.node.v1.UnregisterKnowledgeBase
+	11,  // 259: granary.node.v1.TenantCall.claim_name:type_name -> granary.node.v1.ClaimName
+	282, // 260: granary.node.v1.TenantCall.list:type_name -> granary.v1.ListKnowledgeBasesRequest
+	32,  // 261: granary.node.v1.TenantCall.wake:type_name -> granary.node.v1.Wake
+	58,  // 262: granary.node.v1.TenantCall.get_access:type_name -> granary.node.v1.GetAccess
+	80,  // 263: granary.node.v1.TenantCall.report_key_use:type_name -> granary.node.v1.ReportKeyUse
+	77,  // 264: granary.node.v1.TenantCall.create_key:type_name -> granary.node.v1.CreateKey
+	283, // 265: granary.node.v1.TenantCall.get_key:type_name -> granary.v1.GetApiKeyRequest
+	284, // 266: granary.node.v1.TenantCall.list_keys:type_name -> granary.v1.ListApiKeysRequest
+	285, // 267: granary.node.v1.TenantCall.revoke_key:type_name -> granary.v1.RevokeApiKeyRequest
+	78,  // 268: granary.node.v1.TenantCall.create_public_key:type_name -> granary.node.v1.CreatePublicKey
+	286, // 269: granary.node.v1.TenantCall.update_public_key:type_name -> granary.v1.UpdatePublicKeyRequest
+	287, // 270: granary.node.v1.TenantCall.bind_role:type_name -> granary.v1.RoleBinding
+	8,   // 271: granary.node.v1.TenantCall.change_group:type_name -> granary.node.v1.ChangeGroup
+	288, // 272: granary.node.v1.TenantCall.delete_group:type_name -> granary.v1.DeleteGroupRequest
+	289, // 273: granary.node.v1.TenantCall.list_groups:type_name -> granary.v1.ListGroupsRequest
+	290, // 274: granary.node.v1.TenantCall.list_group_members:type_name -> granary.v1.ListGroupMembersRequest
+	6,   // 275: granary.node.v1.TenantCall.report_accounts:type_name -> granary.node.v1.ReportAccounts
+	291, // 276: granary.node.v1.TenantCall.list_source_accounts:type_name -> granary.v1.ListSourceAccountsRequest
+	292, // 277: granary.node.v1.TenantCall.link_source_account:type_name -> granary.v1.LinkSourceAccountRequest
+	61,  // 278: granary.node.v1.TenantCall.create_member:type_name -> granary.node.v1.CreateMember
+	293, // 279: granary.node.v1.TenantCall.get_member:type_name -> granary.v1.GetMemberRequest
+	294, // 280: granary.node.v1.TenantCall.list_members:type_name -> granary.v1.ListMembersRequest
+	295, // 281: granary.node.v1.TenantCall.update_member:type_name -> granary.v1.UpdateMemberRequest
+	62,  // 282: granary.node.v1.TenantCall.reset_member_password:type_name -> granary.node.v1.ResetMemberPassword
+	296, // 283: granary.node.v1.TenantCall.delete_member:type_name -> granary.v1.DeleteMemberRequest
+	64,  // 284: granary.node.v1.TenantCall.begin_sign_in:type_name -> granary.node.v1.BeginSignIn
+	66,  // 285: granary.node.v1.TenantCall.start_session:type_name -> granary.node.v1.StartSession
+	72,  // 286: granary.node.v1.TenantCall.renew_session:type_name -> granary.node.v1.RenewSession
+	73,  // 287: granary.node.v1.TenantCall.end_session:type_name -> granary.node.v1.EndSession
+	74,  // 288: granary.node.v1.TenantCall.repeat_member_revocation:type_name -> granary.node.v1.RepeatMemberRevocation
+	69,  // 289: granary.node.v1.TenantCall.refund_sign_in:type_name -> granary.node.v1.RefundSignIn
+	297, // 290: granary.node.v1.TenantCall.reset_member_second_factor:type_name -> granary.v1.ResetMemberSecondFactorRequest
+	298, // 291: granary.node.v1.TenantCall.get_sign_in_policy:type_name -> granary.v1.GetSignInPolicyRequest
+	299, // 292: granary.node.v1.TenantCall.update_sign_in_policy:type_name -> granary.v1.SignInPolicy
+	70,  // 293: granary.node.v1.TenantCall.get_account:type_name -> granary.node.v1.GetAccount
+	71,  // 294: granary.node.v1.TenantCall.revoke_sessions:type_name -> granary.node.v1.RevokeSessions
+	300, // 295: granary.node.v1.TenantCall.unbind_role:type_name -> granary.v1.RemoveRoleBindingRequest
+	301, // 296: granary.node.v1.TenantCall.list_roles:type_name -> granary.v1.ListRoleBindingsRequest
+	302, // 297: granary.node.v1.TenantCall.connect_app:type_name -> granary.node.v1.ConnectApp
+	303, // 298: granary.node.v1.TenantCall.rotate_app_token:type_name -> granary.node.v1.RotateAppToken
+	304, // 299: granary.node.v1.TenantCall.list_apps:type_name -> granary.node.v1.ListApps
+	305, // 300: granary.node.v1.TenantCall.disconnect_app:type_name -> granary.node.v1.DisconnectApp
+	306, // 301: granary.node.v1.TenantCall.create_workspace:type_name -> granary.v1.CreateWorkspaceRequest
+	307, // 302: granary.node.v1.TenantCall.list_workspaces:type_name -> granary.v1.ListWorkspacesRequest
+	308, // 303: granary.node.v1.TenantCall.update_workspace:type_name -> granary.v1.Workspace
+	309, // 304: granary.node.v1.TenantCall.delete_workspace:type_name -> granary.v1.DeleteWorkspaceRequest
+	276, // 305: granary.node.v1.TenantCall.create_tenant:type_name -> granary.v1.CreateTenantRequest
+	310, // 306: granary.node.v1.TenantCall.update_tenant:type_name -> granary.v1.UpdateTenantRequest
+	311, // 307: granary.node.v1.TenantCall.suspend_tenant:type_name -> granary.v1.SuspendTenantRequest
+	312, // 308: granary.node.v1.TenantCall.resume_tenant:type_name -> granary.v1.ResumeTenantRequest
+	313, // 309: granary.node.v1.TenantCall.delete_tenant:type_name -> granary.v1.DeleteTenantRequest
+	314, // 310: granary.node.v1.TenantCall.undelete_tenant:type_name -> granary.v1.UndeleteTenantRequest
+	315, // 311: granary.node.v1.TenantCall.describe_tenant:type_name -> granary.v1.DescribeTenantRequest
+	76,  // 312: granary.node.v1.TenantCall.onboard_tenant:type_name -> granary.node.v1.OnboardTenant
+	316, // 313: granary.node.v1.TenantCall.get_workspace:type_name -> granary.v1.GetWorkspaceRequest
+	85,  // 314: granary.node.v1.TenantCall.lease_tokens:type_name -> granary.node.v1.LeaseTokens
+	317, // 315: granary.node.v1.TenantCall.get_usage:type_name -> granary.v1.GetUsageRequest
+	90,  // 316: granary.node.v1.TenantCall.lease_storage:type_name -> granary.node.v1.LeaseStorage
+	104, // 317: granary.node.v1.TenantCall.lease_places:type_name -> granary.node.v1.LeasePlaces
+	318, // 318: granary.node.v1.TenantCall.recount_usage:type_name -> granary.v1.RecountUsageRequest
+	95,  // 319: granary.node.v1.TenantCall.check_storage:type_name -> granary.node.v1.CheckStorage
+	89,  // 320: granary.node.v1.TenantCall.import_settings:type_name -> granary.node.v1.ImportSettings
+	103, // 321: granary.node.v1.TenantCall.restore_tenant:type_name -> granary.node.v1.RestoreTenant
+	101, // 322: granary.node.v1.TenantCall.issue_user_receipt:type_name -> granary.node.v1.IssueUserReceipt
+	110, // 323: granary.node.v1.TenantCall.charge_llm_tokens:type_name -> granary.node.v1.ChargeLlmTokens
+	109, // 324: granary.node.v1.TenantCall.record_storage:type_name -> granary.node.v1.RecordStorage
+	319, // 325: granary.node.v1.TenantCall.get_llm:type_name -> granary.v1.GetLlmRequest
+	320, // 326: granary.node.v1.TenantCall.set_llm:type_name -> granary.v1.SetLlmRequest
+	321, // 327: granary.node.v1.TenantCall.delete_llm:type_name -> granary.v1.DeleteLlmRequest
+	107, // 328: granary.node.v1.TenantCall.resolve_llm:type_name -> granary.node.v1.ResolveLlm
+	322, // 329: granary.node.v1.TenantCall.set_identity_provider:type_name -> granary.v1.SetIdentityProviderRequest
+	323, // 330: granary.node.v1.TenantCall.delete_identity_provider:type_name -> granary.v1.DeleteIdentityProviderRequest
+	324, // 331: granary.node.v1.TenantCall.get_conversation_settings:type_name -> granary.v1.GetConversationSettingsRequest
+	325, // 332: granary.node.v1.TenantCall.update_conversation_settings:type_name -> granary.v1.ConversationSettings
+	93,  // 333: granary.node.v1.TenantCall.hold_draft:type_name -> granary.node.v1.HoldDraft
+	92,  // 334: granary.node.v1.TenantCall.admit_knowledge_base:type_name -> granary.node.v1.AdmitKnowledgeBase
+	88,  // 335: granary.node.v1.TenantCall.add_file:type_name -> granary.node.v1.AddFile
+	326, // 336: granary.node.v1.TenantCall.delete_file:type_name -> granary.v1.DeleteFileRequest
+	55,  // 337: granary.node.v1.TenantCall.create_webhook:type_name -> granary.node.v1.CreateWebhook
+	327, // 338: granary.node.v1.TenantCall.get_webhook:type_name -> granary.v1.GetWebhookRequest
+	328, // 339: granary.node.v1.TenantCall.list_webhooks:type_name -> granary.v1.ListWebhooksRequest
+	329, // 340: granary.node.v1.TenantCall.update_webhook:type_name -> granary.v1.UpdateWebhookRequest
+	330, // 341: granary.node.v1.TenantCall.delete_webhook:type_name -> granary.v1.DeleteWebhookRequest
+	56,  // 342: granary.node.v1.TenantCall.rotate_webhook_secret:type_name -> granary.node.v1.RotateWebhookSecret
+	331, // 343: granary.node.v1.TenantCall.test_webhook:type_name -> granary.v1.TestWebhookRequest
+	332, // 344: granary.node.v1.TenantCall.list_webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesRequest
+	333, // 345: granary.node.v1.TenantCall.resend_webhook_deliveries:type_name -> granary.v1.ResendWebhookDeliveriesRequest
+	54,  // 346: granary.node.v1.TenantCall.report_events:type_name -> granary.node.v1.ReportEvents
+	334, // 347: granary.node.v1.AddFile.spec:type_name -> granary.v1.FileSpec
+	16,  // 348: granary.node.v1.AddFile.source:type_name -> granary.node.v1.SourceRef
+	335, // 349: granary.node.v1.AddFile.archived:type_name -> granary.v1.File
+	264, // 350: granary.node.v1.ImportSettings.default_config:type_name -> granary.v1.Config
+	308, // 351: granary.node.v1.ImportSettings.workspaces:type_name -> granary.v1.Workspace
+	287, // 352: granary.node.v1.ImportSettings.bindings:type_name -> granary.v1.RoleBinding
+	14,  // 353: granary.node.v1.StorageGrant.refusal:type_name -> granary.node.v1.Error
+	132, // 354: granary.node.v1.HoldDraft.expire_time:type_name -> google.protobuf.Timestamp
+	140, // 355: granary.node.v1.FoundFeedback.feedback:type_name -> granary.v1.Feedback
+	99,  // 356: granary.node.v1.FoundFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	99,  // 357: granary.node.v1.EraseFeedback.events:type_name -> granary.node.v1.FeedbackEvent
+	132, // 358: granary.node.v1.IssueUserReceipt.request_time:type_name -> google.protobuf.Timestamp
+	130, // 359: granary.node.v1.PlaceLease.ttl:type_name -> google.protobuf.Duration
+	14,  // 360: granary.node.v1.TenantReply.error:type_name -> granary.node.v1.Error
+	336, // 361: granary.node.v1.TenantReply.tenant:type_name -> granary.v1.Tenant
+	52,  // 362: granary.node.v1.TenantReply.settings:type_name -> granary.node.v1.TenantSettings
+	337, // 363: granary.node.v1.TenantReply.list:type_name -> granary.v1.ListKnowledgeBasesResponse
+	42,  // 364: granary.node.v1.TenantReply.done:type_name -> granary.node.v1.Done
+	59,  // 365: granary.node.v1.TenantReply.access:type_name -> granary.node.v1.Access
+	338, // 366: granary.node.v1.TenantReply.key:type_name -> granary.v1.ApiKey
+	339, // 367: granary.node.v1.TenantReply.keys:type_name -> granary.v1.ListApiKeysResponse
+	340, // 368: granary.node.v1.TenantReply.roles:type_name -> granary.v1.ListRoleBindingsResponse
+	341, // 369: granary.node.v1.TenantReply.group:type_name -> granary.v1.Group
+	342, // 370: granary.node.v1.TenantReply.groups:type_name -> granary.v1.ListGroupsResponse
+	343, // 371: granary.node.v1.TenantReply.group_members:type_name -> granary.v1.ListGroupMembersResponse
+	7,   // 372: granary.node.v1.TenantReply.unmatched_accounts:type_name -> granary.node.v1.UnmatchedAccounts
+	344, // 373: granary.node.v1.TenantReply.source_accounts:type_name -> granary.v1.ListSourceAccountsResponse
+	63,  // 374: granary.node.v1.TenantReply.member:type_name -> granary.node.v1.MemberRecord
+	345, // 375: granary.node.v1.TenantReply.members:type_name -> granary.v1.ListMembersResponse
+	65,  // 376: granary.node.v1.TenantReply.sign_in_candidate:type_name -> granary.node.v1.SignInCandidate
+	299, // 377: granary.node.v1.TenantReply.sign_in_policy:type_name -> granary.v1.SignInPolicy
+	346, // 378: granary.node.v1.TenantReply.account:type_name -> granary.v1.GetAccountResponse
+	308, // 379: granary.node.v1.TenantReply.workspace:type_name -> granary.v1.Workspace
+	347, // 380: granary.node.v1.TenantReply.workspaces:type_name -> granary.v1.ListWorkspacesResponse
+	348, // 381: granary.node.v1.TenantReply.app_rotation:type_name -> granary.node.v1.AppRotation
+	349, // 382: granary.node.v1.TenantReply.apps:type_name -> granary.v1.ListConnectedAppsResponse
+	350, // 383: granary.node.v1.TenantReply.onboarded:type_name -> granary.v1.CreateTenantResponse
+	86,  // 384: granary.node.v1.TenantReply.token_lease:type_name -> granary.node.v1.TokenLease
+	351, // 385: granary.node.v1.TenantReply.usage:type_name -> granary.v1.Usage
+	352, // 386: granary.node.v1.TenantReply.llm_tokens:type_name -> granary.v1.Quota
+	108, // 387: granary.node.v1.TenantReply.llm:type_name -> granary.node.v1.TenantLlm
+	271, // 388: granary.node.v1.TenantReply.identity_provider:type_name -> granary.v1.IdentityProvider
+	91,  // 389: granary.node.v1.TenantReply.storage_grant:type_name -> granary.node.v1.StorageGrant
+	105, // 390: granary.node.v1.TenantReply.place_lease:type_name -> granary.node.v1.PlaceLease
+	353, // 391: granary.node.v1.TenantReply.recount:type_name -> granary.v1.RecountUsageResponse
+	325, // 392: granary.node.v1.TenantReply.conversation_settings:type_name -> granary.v1.ConversationSettings
+	94,  // 393: granary.node.v1.TenantReply.held_drafts:type_name -> granary.node.v1.HeldDrafts
+	57,  // 394: granary.node.v1.TenantReply.webhook:type_name -> granary.node.v1.WebhookRecord
+	354, // 395: granary.node.v1.TenantReply.webhooks:type_name -> granary.v1.ListWebhooksResponse
+	355, // 396: granary.node.v1.TenantReply.webhook_delivery:type_name -> granary.v1.WebhookDelivery
+	356, // 397: granary.node.v1.TenantReply.webhook_deliveries:type_name -> granary.v1.ListWebhookDeliveriesResponse
+	357, // 398: granary.node.v1.ResolveLlm.trial:type_name -> granary.v1.TestLlmRequest
+	358, // 399: granary.node.v1.TenantLlm.settings:type_name -> granary.v1.Llm
+	0,   // 400: granary.node.v1.SearchPart.stage:type_name -> granary.node.v1.SearchStage
+	114, // 401: granary.node.v1.SearchPart.corpus:type_name -> granary.node.v1.CorpusStatistics
+	113, // 402: granary.node.v1.SearchPart.corrections:type_name -> granary.node.v1.AddedCorrection
+	123, // 403: granary.node.v1.CorpusStatistics.frequencies:type_name -> granary.node.v1.CorpusStatistics.FrequenciesEntry
+	124, // 404: granary.node.v1.CorpusStatistics.profile_words:type_name -> granary.node.v1.CorpusStatistics.ProfileWordsEntry
+	125, // 405: granary.node.v1.CorpusStatistics.profile_best:type_name -> granary.node.v1.CorpusStatistics.ProfileBestEntry
+	114, // 406: granary.node.v1.SearchSurvey.corpus:type_name -> granary.node.v1.CorpusStatistics
+	126, // 407: granary.node.v1.SearchSurvey.unknown_words:type_name -> granary.node.v1.SearchSurvey.UnknownWordsEntry
+	111, // 408: granary.node.v1.SearchSurvey.embeddings:type_name -> granary.node.v1.QueryEmbedding
+	127, // 409: granary.node.v1.SearchSurvey.rare_words:type_name -> granary.node.v1.SearchSurvey.RareWordsEntry
+	128, // 410: granary.node.v1.SearchSurvey.spelling_documents:type_name -> granary.node.v1.SearchSurvey.SpellingDocumentsEntry
+	132, // 411: granary.node.v1.HitSignals.date:type_name -> google.protobuf.Timestamp
+	129, // 412: granary.node.v1.HitSignals.similarities:type_name -> granary.node.v1.HitSignals.SimilaritiesEntry
+	135, // 413: granary.node.v1.ReadEventsResult.DocumentsEntry.value:type_name -> granary.v1.Document
+	115, // 414: granary.node.v1.CorpusStatistics.ProfileWordsEntry.value:type_name -> granary.node.v1.ProfileCounts
+	415, // [415:415] is the sub-list for method output_type
+	415, // [415:415] is the sub-list for method input_type
+	415, // [415:415] is the sub-list for extension type_name
+	415, // [415:415] is the sub-list for extension extendee
+	0,   // [0:415] is the sub-list for field type_name
 }
 
 func init() { file_granary_node_v1_node_proto_init() }
@@ -14709,6 +14805,9 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseCall_ListFacets)(nil),
 		(*KnowledgeBaseCall_ListTables)(nil),
 		(*KnowledgeBaseCall_QueryTables)(nil),
+		(*KnowledgeBaseCall_CheckTableDeclaration)(nil),
+		(*KnowledgeBaseCall_DeclareTable)(nil),
+		(*KnowledgeBaseCall_ListTableDeclarations)(nil),
 		(*KnowledgeBaseCall_SetAccessRule)(nil),
 		(*KnowledgeBaseCall_GetAccessRule)(nil),
 		(*KnowledgeBaseCall_ListAccessRules)(nil),
@@ -14807,6 +14906,8 @@ func file_granary_node_v1_node_proto_init() {
 		(*KnowledgeBaseReply_Facets)(nil),
 		(*KnowledgeBaseReply_Tables)(nil),
 		(*KnowledgeBaseReply_TableResult)(nil),
+		(*KnowledgeBaseReply_TableDeclared)(nil),
+		(*KnowledgeBaseReply_TableDeclarations)(nil),
 		(*KnowledgeBaseReply_AccessRule)(nil),
 		(*KnowledgeBaseReply_AccessRules)(nil),
 		(*KnowledgeBaseReply_AccessExplanation)(nil),

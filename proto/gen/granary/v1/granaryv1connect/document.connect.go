@@ -89,6 +89,12 @@ const (
 	// DocumentServiceDownloadDocumentProcedure is the procedure name of the DocumentService's
 	// DownloadDocument RPC.
 	DocumentServiceDownloadDocumentProcedure = "/granary.v1.DocumentService/DownloadDocument"
+	// DocumentServiceDeclareTableProcedure is the procedure name of the DocumentService's DeclareTable
+	// RPC.
+	DocumentServiceDeclareTableProcedure = "/granary.v1.DocumentService/DeclareTable"
+	// DocumentServiceListTableDeclarationsProcedure is the procedure name of the DocumentService's
+	// ListTableDeclarations RPC.
+	DocumentServiceListTableDeclarationsProcedure = "/granary.v1.DocumentService/ListTableDeclarations"
 )
 
 var (
@@ -265,6 +271,22 @@ var (
 			Procedure:  DocumentServiceDownloadDocumentProcedure,
 		}
 	})
+	documentServiceDeclareTableSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_document_proto.Services().ByName("DocumentService").Methods().ByName("DeclareTable"),
+			Procedure:        DocumentServiceDeclareTableProcedure,
+			IdempotencyLevel: connect.IdempotencyIdempotent,
+		}
+	})
+	documentServiceListTableDeclarationsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType:       connect.StreamTypeUnary,
+			Schema:           v1.File_granary_v1_document_proto.Services().ByName("DocumentService").Methods().ByName("ListTableDeclarations"),
+			Procedure:        DocumentServiceListTableDeclarationsProcedure,
+			IdempotencyLevel: connect.IdempotencyNoSideEffects,
+		}
+	})
 )
 
 // DocumentServiceClient is a client for the granary.v1.DocumentService service.
@@ -368,6 +390,12 @@ type DocumentServiceClient interface {
 	// (DOCUMENT_NOT_FOUND); FAILED_PRECONDITION (DOCUMENT_STATE) if the version was replaced or its
 	// URL has not been fetched.
 	DownloadDocument(context.Context, *v1.DownloadDocumentRequest) (DocumentServiceDownloadDocumentClientStream, error)
+	// Declares the header, the types of columns and the total rows of a table, for queries, imports and
+	// later versions of its file. Errors: INVALID_ARGUMENT (REQUEST_INVALID) if the file has no such
+	// sheet, row or column; FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+	DeclareTable(context.Context, *v1.DeclareTableRequest) (*v1.DeclareTableResponse, error)
+	// Lists what was declared about tables. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND).
+	ListTableDeclarations(context.Context, *v1.ListTableDeclarationsRequest) (*v1.ListTableDeclarationsResponse, error)
 }
 
 // NewDocumentServiceClient constructs a client for the granary.v1.DocumentService service. Multiple
@@ -549,6 +577,12 @@ type DocumentServiceHandler interface {
 	// (DOCUMENT_NOT_FOUND); FAILED_PRECONDITION (DOCUMENT_STATE) if the version was replaced or its
 	// URL has not been fetched.
 	DownloadDocument(context.Context, *v1.DownloadDocumentRequest, DocumentServiceDownloadDocumentServerStream) error
+	// Declares the header, the types of columns and the total rows of a table, for queries, imports and
+	// later versions of its file. Errors: INVALID_ARGUMENT (REQUEST_INVALID) if the file has no such
+	// sheet, row or column; FAILED_PRECONDITION (UPGRADE_UNFINISHED).
+	DeclareTable(context.Context, *v1.DeclareTableRequest) (*v1.DeclareTableResponse, error)
+	// Lists what was declared about tables. Errors: NOT_FOUND (KNOWLEDGE_BASE_NOT_FOUND).
+	ListTableDeclarations(context.Context, *v1.ListTableDeclarationsRequest) (*v1.ListTableDeclarationsResponse, error)
 }
 
 // RegisterDocumentServiceHandler registers svc as the granary.v1.DocumentService implementation on
@@ -578,6 +612,8 @@ func RegisterDocumentServiceHandler(server *connect.Server, svc DocumentServiceH
 		connect.Method{Spec: documentServiceLocatePassageSpec(), Handler: adapter.locatePassage},
 		connect.Method{Spec: documentServiceGetImageSpec(), Handler: adapter.getImage},
 		connect.Method{Spec: documentServiceDownloadDocumentSpec(), Handler: adapter.downloadDocument},
+		connect.Method{Spec: documentServiceDeclareTableSpec(), Handler: adapter.declareTable},
+		connect.Method{Spec: documentServiceListTableDeclarationsSpec(), Handler: adapter.listTableDeclarations},
 	)
 }
 
@@ -717,6 +753,14 @@ func (UnimplementedDocumentServiceHandler) GetImage(context.Context, *v1.GetImag
 
 func (UnimplementedDocumentServiceHandler) DownloadDocument(context.Context, *v1.DownloadDocumentRequest, DocumentServiceDownloadDocumentServerStream) error {
 	return connect.NewError(connect.CodeUnimplemented, "granary.v1.DocumentService.DownloadDocument is not implemented")
+}
+
+func (UnimplementedDocumentServiceHandler) DeclareTable(context.Context, *v1.DeclareTableRequest) (*v1.DeclareTableResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.DocumentService.DeclareTable is not implemented")
+}
+
+func (UnimplementedDocumentServiceHandler) ListTableDeclarations(context.Context, *v1.ListTableDeclarationsRequest) (*v1.ListTableDeclarationsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "granary.v1.DocumentService.ListTableDeclarations is not implemented")
 }
 
 type documentServiceClient struct {
@@ -897,6 +941,22 @@ func (c *documentServiceClient) DownloadDocument(ctx context.Context, req *v1.Do
 		return DocumentServiceDownloadDocumentClientStream{}, err
 	}
 	return DocumentServiceDownloadDocumentClientStream{stream: stream}, nil
+}
+
+func (c *documentServiceClient) DeclareTable(ctx context.Context, req *v1.DeclareTableRequest) (*v1.DeclareTableResponse, error) {
+	var res v1.DeclareTableResponse
+	if err := c.client.CallUnary(ctx, documentServiceDeclareTableSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *documentServiceClient) ListTableDeclarations(ctx context.Context, req *v1.ListTableDeclarationsRequest) (*v1.ListTableDeclarationsResponse, error) {
+	var res v1.ListTableDeclarationsResponse
+	if err := c.client.CallUnary(ctx, documentServiceListTableDeclarationsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
 }
 
 type documentServiceHandler struct{ svc DocumentServiceHandler }
@@ -1151,4 +1211,28 @@ func (h documentServiceHandler) downloadDocument(ctx context.Context, _ connect.
 		return err
 	}
 	return h.svc.DownloadDocument(ctx, &req, DocumentServiceDownloadDocumentServerStream{stream: stream})
+}
+
+func (h documentServiceHandler) declareTable(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.DeclareTableRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.DeclareTable(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h documentServiceHandler) listTableDeclarations(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListTableDeclarationsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ListTableDeclarations(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

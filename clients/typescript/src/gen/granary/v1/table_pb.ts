@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file granary/v1/table.proto.
  */
 export const file_granary_v1_table: GenFile = /*@__PURE__*/
-  fileDesc("ChZncmFuYXJ5L3YxL3RhYmxlLnByb3RvEgpncmFuYXJ5LnYxInAKEUxpc3RUYWJsZXNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEg0KBXRhYmxlGAIgASgJEg4KBmZpbHRlchgDIAEoCRIkCgdhc191c2VyGAQgASgLMhMuZ3JhbmFyeS52MS5FbmRVc2VyInQKEkxpc3RUYWJsZXNSZXNwb25zZRIhCgZ0YWJsZXMYASADKAsyES5ncmFuYXJ5LnYxLlRhYmxlEhQKDG90aGVyX3RhYmxlcxgCIAMoCRIWCg51bmxpc3RlZF9jb3VudBgDIAEoBRINCgVub3RlcxgEIAMoCSJ9CgVUYWJsZRIMCgRuYW1lGAEgASgJEhEKCXJvd19jb3VudBgCIAEoAxIoCgdjb2x1bW5zGAMgAygLMhcuZ3JhbmFyeS52MS5UYWJsZUNvbHVtbhIpCgtzYW1wbGVfcm93cxgEIAMoCzIULmdyYW5hcnkudjEuVGFibGVSb3ciswEKC1RhYmxlQ29sdW1uEgwKBG5hbWUYASABKAkSDAoEdHlwZRgCIAEoCRIMCgR1bml0GAMgASgJEhMKC2VtcHR5X2NvdW50GAQgASgDEhYKDmRpc3RpbmN0X2NvdW50GAUgASgDEiYKBnZhbHVlcxgGIAMoCzIWLmdyYW5hcnkudjEuVGFibGVWYWx1ZRILCgNtaW4YByABKAkSCwoDbWF4GAggASgJEgsKA3N1bRgJIAEoCSIqCgpUYWJsZVZhbHVlEg0KBXZhbHVlGAEgASgJEg0KBWNvdW50GAIgASgDIhkKCFRhYmxlUm93Eg0KBWNlbGxzGAEgAygJIoEBChJRdWVyeVRhYmxlc1JlcXVlc3QSFgoOa25vd2xlZGdlX2Jhc2UYASABKAkSCwoDc3FsGAIgASgJEg4KBmZpbHRlchgDIAEoCRIkCgdhc191c2VyGAQgASgLMhMuZ3JhbmFyeS52MS5FbmRVc2VyEhAKCG1heF9yb3dzGAUgASgFIukBChNRdWVyeVRhYmxlc1Jlc3BvbnNlEg8KB2NvbHVtbnMYASADKAkSIgoEcm93cxgCIAMoCzIULmdyYW5hcnkudjEuVGFibGVSb3cSEQoJcm93X2NvdW50GAMgASgDEiEKBnRhYmxlcxgEIAMoCzIRLmdyYW5hcnkudjEuVGFibGUSDQoFbm90ZXMYBSADKAkSLgoJZG9jdW1lbnRzGAYgAygLMhsuZ3JhbmFyeS52MS5Db3VudGVkRG9jdW1lbnQSFgoOZG9jdW1lbnRfY291bnQYByABKAMSEAoId2FybmluZ3MYCCADKAlCNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_granary_v1_access_rule, file_granary_v1_browse]);
+  fileDesc("ChZncmFuYXJ5L3YxL3RhYmxlLnByb3RvEgpncmFuYXJ5LnYxInAKEUxpc3RUYWJsZXNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEg0KBXRhYmxlGAIgASgJEg4KBmZpbHRlchgDIAEoCRIkCgdhc191c2VyGAQgASgLMhMuZ3JhbmFyeS52MS5FbmRVc2VyIoYBChJMaXN0VGFibGVzUmVzcG9uc2USIQoGdGFibGVzGAEgAygLMhEuZ3JhbmFyeS52MS5UYWJsZRIUCgxvdGhlcl90YWJsZXMYAiADKAkSFgoOdW5saXN0ZWRfY291bnQYAyABKAUSDQoFbm90ZXMYBCADKAkSEAoId2FybmluZ3MYBSADKAkifQoFVGFibGUSDAoEbmFtZRgBIAEoCRIRCglyb3dfY291bnQYAiABKAMSKAoHY29sdW1ucxgDIAMoCzIXLmdyYW5hcnkudjEuVGFibGVDb2x1bW4SKQoLc2FtcGxlX3Jvd3MYBCADKAsyFC5ncmFuYXJ5LnYxLlRhYmxlUm93IrMBCgtUYWJsZUNvbHVtbhIMCgRuYW1lGAEgASgJEgwKBHR5cGUYAiABKAkSDAoEdW5pdBgDIAEoCRITCgtlbXB0eV9jb3VudBgEIAEoAxIWCg5kaXN0aW5jdF9jb3VudBgFIAEoAxImCgZ2YWx1ZXMYBiADKAsyFi5ncmFuYXJ5LnYxLlRhYmxlVmFsdWUSCwoDbWluGAcgASgJEgsKA21heBgIIAEoCRILCgNzdW0YCSABKAkiKgoKVGFibGVWYWx1ZRINCgV2YWx1ZRgBIAEoCRINCgVjb3VudBgCIAEoAyIZCghUYWJsZVJvdxINCgVjZWxscxgBIAMoCSKBAQoSUXVlcnlUYWJsZXNSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEgsKA3NxbBgCIAEoCRIOCgZmaWx0ZXIYAyABKAkSJAoHYXNfdXNlchgEIAEoCzITLmdyYW5hcnkudjEuRW5kVXNlchIQCghtYXhfcm93cxgFIAEoBSLpAQoTUXVlcnlUYWJsZXNSZXNwb25zZRIPCgdjb2x1bW5zGAEgAygJEiIKBHJvd3MYAiADKAsyFC5ncmFuYXJ5LnYxLlRhYmxlUm93EhEKCXJvd19jb3VudBgDIAEoAxIhCgZ0YWJsZXMYBCADKAsyES5ncmFuYXJ5LnYxLlRhYmxlEg0KBW5vdGVzGAUgAygJEi4KCWRvY3VtZW50cxgGIAMoCzIbLmdyYW5hcnkudjEuQ291bnRlZERvY3VtZW50EhYKDmRvY3VtZW50X2NvdW50GAcgASgDEhAKCHdhcm5pbmdzGAggAygJIrwCChBUYWJsZURlY2xhcmF0aW9uEg0KBXRhYmxlGAEgASgJEhIKCmhlYWRlcl9yb3cYAiABKAUSGAoQaGVhZGVyX3Jvd19jb3VudBgDIAEoBRIRCglub19oZWFkZXIYBCABKAgSQwoMY29sdW1uX3R5cGVzGAUgAygLMi0uZ3JhbmFyeS52MS5UYWJsZURlY2xhcmF0aW9uLkNvbHVtblR5cGVzRW50cnkSDgoGdG90YWxzGAYgAygJEhgKEGZvb3Rlcl9yb3dfY291bnQYByABKAUSEQoJbm9fdG90YWxzGAggASgIEhMKC2RvY3VtZW50X2lkGAkgASgJEg0KBXNoZWV0GAogASgJGjIKEENvbHVtblR5cGVzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASJ0ChNEZWNsYXJlVGFibGVSZXF1ZXN0EhYKDmtub3dsZWRnZV9iYXNlGAEgASgJEjEKC2RlY2xhcmF0aW9uGAIgASgLMhwuZ3JhbmFyeS52MS5UYWJsZURlY2xhcmF0aW9uEhIKCnJlcXVlc3RfaWQYAyABKAkiWAoURGVjbGFyZVRhYmxlUmVzcG9uc2USMQoLZGVjbGFyYXRpb24YASABKAsyHC5ncmFuYXJ5LnYxLlRhYmxlRGVjbGFyYXRpb24SDQoFbm90ZXMYAiADKAkiRQocTGlzdFRhYmxlRGVjbGFyYXRpb25zUmVxdWVzdBIWCg5rbm93bGVkZ2VfYmFzZRgBIAEoCRINCgV0YWJsZRgCIAEoCSJTCh1MaXN0VGFibGVEZWNsYXJhdGlvbnNSZXNwb25zZRIyCgxkZWNsYXJhdGlvbnMYASADKAsyHC5ncmFuYXJ5LnYxLlRhYmxlRGVjbGFyYXRpb25CNFoyZ3JhbmFyeS5kZXYvZ3JhbmFyeS9wcm90by9nZW4vZ3JhbmFyeS92MTtncmFuYXJ5djFiBnByb3RvMw", [file_granary_v1_access_rule, file_granary_v1_browse]);
 
 /**
  * @generated from message granary.v1.ListTablesRequest
@@ -87,6 +87,13 @@ export type ListTablesResponse = Message<"granary.v1.ListTablesResponse"> & {
    * @generated from field: repeated string notes = 4;
    */
   notes: string[];
+
+  /**
+   * Those of the notes that mean that a count or sum may be wrong.
+   *
+   * @generated from field: repeated string warnings = 5;
+   */
+  warnings: string[];
 };
 
 /**
@@ -378,4 +385,193 @@ export type QueryTablesResponse = Message<"granary.v1.QueryTablesResponse"> & {
  */
 export const QueryTablesResponseSchema: GenMessage<QueryTablesResponse> = /*@__PURE__*/
   messageDesc(file_granary_v1_table, 7);
+
+/**
+ * How to read a table. Queries and imports obey it, and guess only what it leaves open.
+ *
+ * @generated from message granary.v1.TableDeclaration
+ */
+export type TableDeclaration = Message<"granary.v1.TableDeclaration"> & {
+  /**
+   * The name of a file, a sheet or a batch of records, as in SQL: sales.csv or budget.xlsx/2026.
+   *
+   * @generated from field: string table = 1;
+   */
+  table: string;
+
+  /**
+   * The row where the header begins, from 1, as a spreadsheet numbers it. Rows above it are skipped.
+   *
+   * @generated from field: int32 header_row = 2;
+   */
+  headerRow: number;
+
+  /**
+   * Number of rows of the header. Default: 1.
+   *
+   * @generated from field: int32 header_row_count = 3;
+   */
+  headerRowCount: number;
+
+  /**
+   * The first row is data, and the columns are named column_1, column_2 and so on.
+   *
+   * @generated from field: bool no_header = 4;
+   */
+  noHeader: boolean;
+
+  /**
+   * Types by the names of columns: text, number or date. number:point and number:comma also name the
+   * decimal separator, and date:dmy, date:mdy and date:ymd the order.
+   *
+   * @generated from field: map<string, string> column_types = 5;
+   */
+  columnTypes: { [key: string]: string };
+
+  /**
+   * The total rows: those that have a cell with one of these texts. Case is ignored, and * at either
+   * end stands for any text. COLUMN=TEXT looks only at one column, and COLUMN= means its empty cells.
+   *
+   * @generated from field: repeated string totals = 6;
+   */
+  totals: string[];
+
+  /**
+   * So many rows at the end of the file are totals too. Empty rows do not count.
+   *
+   * @generated from field: int32 footer_row_count = 7;
+   */
+  footerRowCount: number;
+
+  /**
+   * No row is a total.
+   *
+   * @generated from field: bool no_totals = 8;
+   */
+  noTotals: boolean;
+
+  /**
+   * Id of the file that the declaration belongs to, and is erased with. Empty if it was made for
+   * records, or before the file was added. Output only.
+   *
+   * @generated from field: string document_id = 9;
+   */
+  documentId: string;
+
+  /**
+   * The sheet, if that file has several. Output only.
+   *
+   * @generated from field: string sheet = 10;
+   */
+  sheet: string;
+};
+
+/**
+ * Describes the message granary.v1.TableDeclaration.
+ * Use `create(TableDeclarationSchema)` to create a new message.
+ */
+export const TableDeclarationSchema: GenMessage<TableDeclaration> = /*@__PURE__*/
+  messageDesc(file_granary_v1_table, 8);
+
+/**
+ * @generated from message granary.v1.DeclareTableRequest
+ */
+export type DeclareTableRequest = Message<"granary.v1.DeclareTableRequest"> & {
+  /**
+   * Format: knowledgeBases/{id} or {id}.
+   *
+   * @generated from field: string knowledge_base = 1;
+   */
+  knowledgeBase: string;
+
+  /**
+   * Replaces the table's declaration. One that has only the name of the table removes it.
+   *
+   * @generated from field: granary.v1.TableDeclaration declaration = 2;
+   */
+  declaration?: TableDeclaration;
+
+  /**
+   * Idempotency key: makes retries safe. Equivalent to the Idempotency-Key header.
+   *
+   * @generated from field: string request_id = 3;
+   */
+  requestId: string;
+};
+
+/**
+ * Describes the message granary.v1.DeclareTableRequest.
+ * Use `create(DeclareTableRequestSchema)` to create a new message.
+ */
+export const DeclareTableRequestSchema: GenMessage<DeclareTableRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_table, 9);
+
+/**
+ * @generated from message granary.v1.DeclareTableResponse
+ */
+export type DeclareTableResponse = Message<"granary.v1.DeclareTableResponse"> & {
+  /**
+   * @generated from field: granary.v1.TableDeclaration declaration = 1;
+   */
+  declaration?: TableDeclaration;
+
+  /**
+   * What takes effect only later, in a sentence each.
+   *
+   * @generated from field: repeated string notes = 2;
+   */
+  notes: string[];
+};
+
+/**
+ * Describes the message granary.v1.DeclareTableResponse.
+ * Use `create(DeclareTableResponseSchema)` to create a new message.
+ */
+export const DeclareTableResponseSchema: GenMessage<DeclareTableResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_table, 10);
+
+/**
+ * @generated from message granary.v1.ListTableDeclarationsRequest
+ */
+export type ListTableDeclarationsRequest = Message<"granary.v1.ListTableDeclarationsRequest"> & {
+  /**
+   * Format: knowledgeBases/{id} or {id}.
+   *
+   * @generated from field: string knowledge_base = 1;
+   */
+  knowledgeBase: string;
+
+  /**
+   * Lists only the declarations of the table with this name, and of its sheets. Case is ignored.
+   *
+   * @generated from field: string table = 2;
+   */
+  table: string;
+};
+
+/**
+ * Describes the message granary.v1.ListTableDeclarationsRequest.
+ * Use `create(ListTableDeclarationsRequestSchema)` to create a new message.
+ */
+export const ListTableDeclarationsRequestSchema: GenMessage<ListTableDeclarationsRequest> = /*@__PURE__*/
+  messageDesc(file_granary_v1_table, 11);
+
+/**
+ * @generated from message granary.v1.ListTableDeclarationsResponse
+ */
+export type ListTableDeclarationsResponse = Message<"granary.v1.ListTableDeclarationsResponse"> & {
+  /**
+   * The oldest first.
+   *
+   * @generated from field: repeated granary.v1.TableDeclaration declarations = 1;
+   */
+  declarations: TableDeclaration[];
+};
+
+/**
+ * Describes the message granary.v1.ListTableDeclarationsResponse.
+ * Use `create(ListTableDeclarationsResponseSchema)` to create a new message.
+ */
+export const ListTableDeclarationsResponseSchema: GenMessage<ListTableDeclarationsResponse> = /*@__PURE__*/
+  messageDesc(file_granary_v1_table, 12);
 

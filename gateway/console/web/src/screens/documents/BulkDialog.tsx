@@ -1,4 +1,4 @@
-import { Progress, Text } from "@mantine/core";
+import { Alert, Progress, Text } from "@mantine/core";
 import { useMutation } from "@tanstack/react-query";
 import { DocumentAction, DocumentService } from "@v1/document_pb";
 import { type ReactNode, useEffect, useRef, useState } from "react";
@@ -39,14 +39,16 @@ export function BulkDialog(props: Props): ReactNode {
     async mutationFn(form: FormData) {
       // A metadata edit restarts: the user may have corrected it, and it is idempotent.
       let { changed, skipped, pageToken } = edits ? { changed: 0, skipped: 0, pageToken: "" } : reached;
+      let warning = "";
       do {
         const page = await api(DocumentService).batchChangeDocuments({ ...request, ...metadataEdit(form), pageToken });
         changed += page.changedCount;
         skipped += page.skippedCount;
+        warning ||= page.filterWarning;
         pageToken = page.nextPageToken;
         setReached({ changed, skipped, pageToken });
       } while (pageToken && !closed.signal.aborted);
-      return `${count(changed, "document")} ${action.done}${skipped ? `, ${count(skipped)} skipped` : ""}.`;
+      return `${count(changed, "document")} ${action.done}${skipped ? `, ${count(skipped)} skipped` : ""}. ${warning}`.trim();
     },
     onSettled: () => void invalidate(DocumentService.method.listDocuments),
   });
@@ -61,6 +63,9 @@ export function BulkDialog(props: Props): ReactNode {
       onClose={onClose}
     >
       <Text size="sm">{action.about}</Text>
+      {action.value === DocumentAction.DELETE && props.rows.filterWarning && (
+        <Alert color="yellow">{props.rows.filterWarning}</Alert>
+      )}
       {edits && <MetadataFields />}
       {reached.pageToken && (
         <div>

@@ -21,6 +21,7 @@ import { upload, uploadBatch } from "./upload";
 import type { Outcome, Target } from "./uploadQueue";
 
 const Drafts = lazy(() => import("./drafts/Drafts"));
+const Tables = lazy(() => import("./tables/Tables"));
 
 export default function Documents({ kb }: { kb: string }): ReactNode {
   const [address] = useUrlParams();
@@ -28,7 +29,15 @@ export default function Documents({ kb }: { kb: string }): ReactNode {
   return (
     <KbPage kb={kb}>
       {(base) => (
-        <Suspense fallback={<Spinner />}>{drafts ? <Drafts kb={kb} /> : <List kb={kb} base={base} />}</Suspense>
+        <Suspense fallback={<Spinner />}>
+          {drafts ? (
+            <Drafts kb={kb} />
+          ) : address.has("tables") ? (
+            <Tables kb={kb} base={base} />
+          ) : (
+            <List kb={kb} base={base} />
+          )}
+        </Suspense>
       )}
     </KbPage>
   );
@@ -68,6 +77,11 @@ function List({ kb, base }: { kb: string; base: KnowledgeBase }): ReactNode {
           <Button variant="default" component={Link} to={`/kbs/${kb}/documents?drafts=1`}>
             Drafts
           </Button>
+          {!empty && (
+            <Button variant="default" component={Link} to={`/kbs/${kb}/documents?tables=1`}>
+              Tables
+            </Button>
+          )}
         </AddDocuments>
       )}
       {mayEdit && <UploadRule uid={base.uid} />}

@@ -18,6 +18,7 @@ export interface Rows {
   counts: Counts;
   total: number;
   revision: bigint;
+  filterWarning: string;
 }
 
 /** A new window is fetched each time the list scrolls by this many rows. */
@@ -30,8 +31,13 @@ async function readRows(kb: string, filter: Filter, skip: number, signal: AbortS
   const sorted = order === undefined ? { orderBy: filter.order } : { order };
   const part = { skip, pageSize: 2 * stride, count: true };
   const request = { parent: kb, states, nameContains, filter: expression, ...sorted, ...part };
-  const { documents, stateCounts: counts, revision } = await api(DocumentService).listDocuments(request, { signal });
-  return { filter, skip, documents, counts, revision, total: countIn(filter.group, counts) };
+  const {
+    documents,
+    stateCounts: counts,
+    revision,
+    filterWarning,
+  } = await api(DocumentService).listDocuments(request, { signal });
+  return { filter, skip, documents, counts, revision, filterWarning, total: countIn(filter.group, counts) };
 }
 
 /**

@@ -1,0 +1,40 @@
+package kb
+
+import (
+	"reflect"
+	"testing"
+
+	"granary.dev/granary/internal/domain/apierror"
+	"granary.dev/granary/internal/domain/settings"
+)
+
+func TestADeclarationIsStoredAndErasedWithItsFile_L8(t *testing.T) {
+	f := newRuleFixture(t)
+	layout := settings.TableLayout{Totals: []string{"World"}}
+	f.apply(f.DeclareTable("t.csv", "", settings.TableLayout{NoTotals: true}))
+	f.put("t", "a,1", f.only(Everyone), nil)
+
+	events, err := f.DeclareTable("t.csv", "t", layout)
+	f.apply(events, err)
+	if err := Fit(FormatSixth, events); !apierror.Is(err, apierror.ReasonUpgradeUnfinished) {
+		t.Errorf("in format 6: %v", err)
+	}
+
+	snapshot, _ := f.FreezePacked()()
+	restored, err := Restore(f.ID(), snapshot)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := restored.Tables.Declarations(); !reflect.DeepEqual(
+		got,
+		[]TableDeclaration{{Document: "t", Layout: layout}},
+	) {
+		t.Errorf("the snapshot has %+v", got)
+	}
+
+	f.apply([]Event{&DocumentDeleteRequested{ID: "t"}}, nil)
+	Redact(events[0])
+	if got := f.Tables.Declarations(); len(got) > 0 || !events[0].(*DocumentTableDeclared).Layout.IsEmpty() {
+		t.Errorf("the erasure leaves %+v and %+v", got, events[0])
+	}
+}
