@@ -145,6 +145,11 @@ func (c Config) complete() (Config, error) {
 
 	c.BaseURL = strings.TrimSuffix(strings.TrimSuffix(u.String(), "/"), "/chat/completions")
 
+	// Ollama is often set up as an OpenAI-compatible service, where it would cut a full prompt without notice.
+	if u.Port() == ollamaPort && strings.Trim(u.Path, "/") == "v1" {
+		c.Provider = Ollama
+	}
+
 	// Ollama prints its address without the path of its OpenAI-compatible API, and people copy it from there.
 	if c.Provider == Ollama && u.Port() == ollamaPort && strings.Trim(u.Path, "/") == "" {
 		c.BaseURL += "/v1"

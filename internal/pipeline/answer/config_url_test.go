@@ -16,3 +16,12 @@ func TestM6_OllamasAddressNeedsNoPath(t *testing.T) {
 		}
 	}
 }
+
+func TestL9_OllamaIsRecognizedByItsAddress(t *testing.T) {
+	for url, want := range map[string]Provider{"http://127.0.0.1:11434/v1": Ollama, "http://127.0.0.1:8000/v1": OpenAI} {
+		c, err := Config{Provider: OpenAI, BaseURL: url, Model: "m"}.complete()
+		if err != nil || c.Provider != want || c.MaxPrompt != DefaultMaxPrompt(OpenAI) {
+			t.Errorf("%s is %s with %d bytes: %v", url, c.Provider, c.MaxPrompt, err)
+		}
+	}
+}
