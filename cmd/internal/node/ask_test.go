@@ -109,7 +109,7 @@ func TestL3_AnswersCiteTheirPassages(t *testing.T) {
 		t.Errorf("the model was told %s", last)
 	}
 
-	// Without hits the model is not called. With any, it decides whether they answer the question.
+	// Without hits the model is asked only for other queries. With any, it decides whether they answer the question.
 	asked := len(model.Requests())
 	got, err = ask(t.Context(), s.Clients, &granaryv1.AskRequest{
 		KnowledgeBase: "handbook",
@@ -118,7 +118,7 @@ func TestL3_AnswersCiteTheirPassages(t *testing.T) {
 	})
 	if err != nil || got.end.GetOutcome() != granaryv1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND ||
 		got.end.GetMessage() == "" ||
-		len(model.Requests()) != asked {
+		len(model.Requests()) != asked+1 || strings.Contains(model.Requests()[asked].Prompt(), "NO_ANSWER") {
 		t.Errorf("without hits: %v, %v", got, err)
 	}
 	got, err = ask(t.Context(), s.Clients, &granaryv1.AskRequest{
@@ -318,10 +318,7 @@ func TestL3_ChatCompletionsAnswerFromKnowledgeBases(t *testing.T) {
 		t.Errorf("the source is told as %+v", events[1])
 	}
 	model.Say("NO_ANSWER")
-	if all, _ := stream(
-		"",
-	); !strings.HasPrefix(all, "The retrieved passages do not answer the question. These are the closest passages.") ||
-		!strings.Contains(all, "- [1] [hours.md") {
+	if all, _ := stream(""); all != "The retrieved passages do not answer the question." {
 		t.Errorf("without an answer: %q", all)
 	}
 	model.SetHandler(func(w http.ResponseWriter, _ *http.Request, _ answertest.Request) {

@@ -90,13 +90,14 @@ func mergedHitsKeepTheSettings(t *testing.T, s *nodetest.Server, model *answerte
 	req := &granaryv1.AskRequest{
 		KnowledgeBase: "fruit",
 		Question:      "Tell me something regarding tasty snacks",
-		History:       []*granaryv1.Turn{{Question: "Hello"}},
+		History:       []*granaryv1.Turn{{Question: "What is on offer?"}},
 	}
 	model.Say(`["apples", "plums"]`)
 	for perDocument, want := range []int{2, 1} {
 		req.Retrieval = &granaryv1.RetrievalConfig{
 			Mode:           granaryv1.SearchMode_SEARCH_MODE_KEYWORD.Enum(),
 			MaxPerDocument: new(int32(perDocument)),
+			ExpandContext:  new(false),
 		}
 		if got, err := ask(t.Context(), s.Clients, req); err != nil || len(got.found.GetHits()) != want {
 			t.Errorf("max_per_document %d: %d hits, want %d: %v", perDocument, len(got.found.GetHits()), want, err)

@@ -48,6 +48,12 @@ var routes = []route{
 		body:    `{"knowledgeBase": "{kb}", "query": "filed dossier", "explain": true, "neighbours": 1}`,
 	},
 	{
+		name:    "context",
+		sampled: true,
+		path:    rpc + "SearchService/Search",
+		body:    `{"knowledgeBase": "{kb}", "query": "filed dossier", "contextBytes": 20000, ` + keyword + `}`,
+	},
+	{
 		name:    "typo correction",
 		sampled: true,
 		path:    rpc + "SearchService/Search",

@@ -99,6 +99,8 @@ func (w *fakeAPI) Search(_ context.Context, r *v1.SearchRequest) (*v1.SearchResp
 			Hits:        w.hits,
 			Corrections: []*v1.Correction{{Original: "neddle", Corrected: "needle"}},
 		}, nil
+	case "around":
+		return &v1.SearchResponse{Hits: w.hits[:1], Context: w.hits[:min(len(w.hits), int(r.GetContextBytes()))]}, nil
 	case "volcanoes":
 		return &v1.SearchResponse{Hits: w.hits, Doubtful: true}, nil
 	case `"too common"`:
@@ -189,6 +191,25 @@ func TestResultsAreCappedAndSayHowToContinue_L1(t *testing.T) {
 			!strings.Contains(read(out), c.next) {
 			t.Errorf("%s %v: %d characters, ending in %q", c.tool, c.args, n, read(out)[max(0, len(read(out))-300):])
 		}
+	}
+}
+
+func TestQueryJoinsAContextAndKeepsItsHitWithinTheLimit_L9(t *testing.T) {
+	w := &fakeAPI{}
+	for i, word := range []string{"first ", "second ", "needle "} {
+		h := hit("steps.md", strings.Repeat(word, 40))
+		h.Chunk, h.Supplementary = int32(i), i < 2
+		w.hits = append(w.hits, h)
+	}
+
+	args := map[string]any{"query": "around", "context": true}
+	if got := read(w.call(t, "k0", "query", args)); strings.Count(got, "id: ") != 1 || !strings.Contains(got, "second") {
+		t.Errorf("the context is %s", got)
+	}
+
+	args["max_chars"] = 500
+	if got := read(w.call(t, "k0", "query", args)); len(got) > 500 || strings.Count(got, "needle") != 40 {
+		t.Errorf("the short context is %s", got)
 	}
 }
 

@@ -207,7 +207,8 @@ test("M7: feedback goes only to a knowledge base that contributed @long", async 
   try {
     await page.getByLabel("Question", { exact: true }).fill("Which symptoms does diabetes cause?");
     await page.keyboard.press("Enter");
-    await expect(page.getByRole("group", { name: "Closest passages" })).toBeVisible();
+    await expect(page.getByRole("article").getByText("do not answer the question")).toBeVisible();
+    await expect(page.getByRole("group", { name: "Closest passages" })).toHaveCount(0);
     await expect(button(page, "Not helpful")).toHaveCount(0);
 
     await page.goto(`${server.url}/console/home`);
