@@ -53,7 +53,7 @@ func (j *Job) assemble(ctx context.Context, plan Plan, ranked ranking) (*Context
 	}
 
 	if c.mayExpand() && c.Required == 0 {
-		j.expand(c, ranked.withNeighbours)
+		j.expand(c, ranked)
 	}
 	return c, nil
 }
@@ -61,22 +61,27 @@ func (j *Job) assemble(ctx context.Context, plan Plan, ranked ranking) (*Context
 // mayExpand reports whether the context may have more passages than the search has hits. Whoever limits the hits also
 // limits the prompt, unless they ask for both.
 func (c *Context) mayExpand() bool {
-	isSet := func(path string) bool {
-		return c.search.GetApplied().GetSources()[path] != v1.ConfigLayer_CONFIG_LAYER_BUILT_IN
-	}
-
 	settings := settingsOf(c.search)
-	isLimited := isSet("retrieval.top_n") || settings.GetMaxPerDocument() > 0
-	return settings.GetExpandContext() && (isSet("retrieval.expand_context") || !isLimited)
+	isLimited := c.isSet("retrieval.top_n") || settings.GetMaxPerDocument() > 0
+	return settings.GetExpandContext() && (c.isSet("retrieval.expand_context") || !isLimited)
 }
 
-// expand fills what is left of the prompt with the text around the hits.
-func (j *Job) expand(c *Context, hits []*v1.Hit) {
+func (c *Context) isSet(setting string) bool {
+	return c.search.GetApplied().GetSources()[setting] != v1.ConfigLayer_CONFIG_LAYER_BUILT_IN
+}
+
+// expand fills what is left of the prompt with the runners-up, and with the text around the hits.
+func (j *Job) expand(c *Context, ranked ranking) {
 	isChosen := func(h *v1.Hit) bool { return passages.Contains(c.Hits, h) }
-	kept := slices.DeleteFunc(slices.Clone(hits), func(h *v1.Hit) bool { return !isChosen(h) }) // by research
+	isRejected := func(h *v1.Hit) bool { return !isChosen(h) } // by research
+	kept := slices.DeleteFunc(slices.Clone(ranked.withNeighbours), isRejected)
 
 	chosen := len(c.Hits)
+	if c.steps == 0 && !c.isSet("retrieval.top_n") {
+		c.supplement(chosen, ranked.runnersUp)
+	}
 	c.Hits = slices.Concat(c.Hits, slices.DeleteFunc(passages.Expand(kept), isChosen))
+
 	if len(c.Hits) > chosen {
 		c.Hits = c.Hits[:max(chosen, j.LLM.Fit(j.questionFor(c), c.Evidence))]
 	}

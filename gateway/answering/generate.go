@@ -45,17 +45,22 @@ func (j *Job) generate(ctx context.Context, c *Context, isProvisional bool) (dra
 		return out, nil
 	}
 
-	end, err := j.LLM.Answer(ctx, j.questionFor(c), c.Evidence, func(s *v1.AnswerStatement) error {
+	filter := refusalFilter{next: func(s *v1.AnswerStatement) error {
 		if err := announce(); err != nil {
 			return err
 		}
 		return j.Listener.Statement(s)
-	})
+	}}
+	end, err := j.LLM.Answer(ctx, j.questionFor(c), c.Evidence, filter.add)
 	if err != nil {
 		// A client can still show the passages if the LLM is unavailable.
 		return draft{}, cmp.Or(err, announce())
 	}
 
+	if filter.hasRefused() || end.GetOutcome() == v1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND {
+		end.Outcome = v1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND
+		end.Message = "The retrieved passages do not answer the question."
+	}
 	out.end = end
 	return out, nil
 }

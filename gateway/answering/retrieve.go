@@ -19,7 +19,12 @@ type ranking struct {
 	search *v1.SearchResponse
 	// withNeighbours has the same hits, with the chunks around them.
 	withNeighbours []*v1.Hit
+	// runnersUp are the next best hits, which had to make way for those of other queries.
+	runnersUp []*v1.Hit
 }
+
+// runnersUpPerQuery is how many hits each further query may add to a context.
+const runnersUpPerQuery = 4
 
 func (j *Job) searchQuestion(ctx context.Context) (*v1.SearchResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultUnaryTime)
@@ -106,11 +111,18 @@ func (j *Job) fuse(first *v1.SearchResponse, results []*v1.SearchResponse, queri
 	if len(j.Request.GetKnowledgeBases()) > 1 { // the first one's limit does not apply to the others
 		perDocument = j.Request.GetRetrieval().GetMaxPerDocument()
 	}
-	hits := fuseHits(lists, int(settingsOf(first).GetTopN()), int(perDocument))
+	topN := int(settingsOf(first).GetTopN())
+	all := fuseHits(lists, topN+runnersUpPerQuery*max(0, len(lists)-1), int(perDocument))
+	hits := all[:min(len(all), topN)]
 
 	merged.Hits = passages.WithoutNeighbours(hits)
 	merged.Doubtful = len(hits) > 0 && !slices.ContainsFunc(results, HasConfidentHit)
-	return ranking{queries: queries, search: merged, withNeighbours: hits}
+	return ranking{
+		queries:        queries,
+		search:         merged,
+		withNeighbours: hits,
+		runnersUp:      passages.WithoutNeighbours(all[len(hits):]),
+	}
 }
 
 func settingsOf(found *v1.SearchResponse) *v1.RetrievalConfig {

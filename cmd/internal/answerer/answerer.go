@@ -240,7 +240,7 @@ func (a answerer) Answer(
 
 	switch {
 	case end.Refused || end.Cited+end.Uncited == 0:
-		out.Outcome, out.Message = v1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND, "The retrieved passages do not answer the question."
+		out.Outcome = v1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND
 	case end.Cited == 0:
 		out.Outcome, out.Message = v1.AnswerOutcome_ANSWER_OUTCOME_UNCITED, "The answer cites no sources and may be hallucinated."
 	}

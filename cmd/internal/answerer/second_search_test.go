@@ -81,12 +81,12 @@ func TestL9_ARefusalHasTheOwnersWordsAndNoSources(t *testing.T) {
 		t.Errorf("the default refusal is %s", reply)
 	}
 
-	config := &v1.Config{Assistant: &v1.AssistantConfig{Refusal: new("Ask the front desk")}}
+	config := &v1.Config{Assistant: &v1.AssistantConfig{Refusal: new("Ask at https://desk.example/new_ticket")}}
 	w.check(w.KBs.UpdateKnowledgeBase(t.Context(), &v1.UpdateKnowledgeBaseRequest{
 		KnowledgeBase: &v1.KnowledgeBase{Name: "k", Config: config},
 		UpdateMask:    &fieldmaskpb.FieldMask{Paths: []string{"config.assistant.refusal"}},
 	}))
-	if reply := chat(); !strings.Contains(reply, `"Ask the front desk"`) {
+	if reply := chat(); !strings.Contains(reply, `"Ask at https://desk.example/new_ticket"`) {
 		t.Errorf("the owner's refusal is %s", reply)
 	}
 }

@@ -105,7 +105,7 @@ func (t *text) statement(s *v1.AnswerStatement) string {
 func (t *text) end(e *v1.AnswerEnd) string {
 	out := conversation.PartialNote(e)
 	if e.GetOutcome() == v1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND {
-		out = conversation.Escape(e.GetMessage())
+		out = conversation.Refusal(e)
 	}
 	note := inprocess.CorrectionNote(t.corrections) // in the text, because chat front ends show no other field
 	if note != "" {

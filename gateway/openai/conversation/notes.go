@@ -38,6 +38,14 @@ func PartialNote(end *v1.AnswerEnd) string {
 	return "\n\n" + Escape(end.GetMessage())
 }
 
+// Refusal returns the text for a question that has no answer. An owner's own words keep their links, but like any
+// answer they have no image or HTML.
+func Refusal(end *v1.AnswerEnd) string {
+	refusal := strings.NewReplacer("![", "! [", "<", "&lt;").Replace(end.GetRefusal())
+	notes := Escape(strings.TrimPrefix(end.GetMessage(), end.GetRefusal()))
+	return strings.TrimSpace(refusal + " " + notes)
+}
+
 // endsBlock reports whether text ends with a code block, a table or a display formula, which a
 // citation on the same line would break.
 func endsBlock(text string) bool {

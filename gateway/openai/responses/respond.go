@@ -213,7 +213,7 @@ func (b *builder) addText(text string) {
 
 func (b *builder) finish(end *v1.AnswerEnd) {
 	if b.part.Text == "" {
-		b.addText(conversation.Escape(end.GetMessage()))
+		b.addText(conversation.Refusal(end))
 	} else if end.GetPartial() {
 		b.addText(conversation.PartialNote(end))
 	}

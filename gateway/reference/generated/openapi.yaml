@@ -8149,7 +8149,7 @@ components:
           type: boolean
         refusal:
           description: |-
-            With NOT_FOUND: the reply to show, in plain text. It is the setting assistant.refusal, or a sentence
+            With NOT_FOUND: the reply to show, in Markdown. It is the setting assistant.refusal, or a sentence
             in the user's language. message starts with it. Empty if there is neither.
           type: string
         model:
@@ -8525,7 +8525,7 @@ components:
           type: string
         refusal:
           description: |-
-            The reply to a question that the documents do not answer, in plain text. By default the LLM says
+            The reply to a question that the documents do not answer, in Markdown. By default the LLM says
             so in the user's language.
 
             At most 1 KiB in UTF-8.
@@ -13967,8 +13967,8 @@ components:
             $ref: "#/components/schemas/Link"
         supplementary:
           description: |-
-            In an answer or a context: the search did not rank this chunk among its hits. It was added because it
-            is near one, or because the previous answer cited it.
+            In an answer or a context: the search did not rank this chunk among its hits. It is near one, a
+            runner-up of several queries, or was cited by the previous answer.
           type: boolean
         chunkCount:
           description: "In an answer or with contextBytes: the number of chunks of the document, if known."

@@ -20,6 +20,7 @@ A search for the last question found no answer. The documents probably use other
 - Reply with a JSON object and nothing else: {"queries": ["...", "..."], "refusal": "..."}`
 
 const (
+	rephraseTimeouts     = 4 // its time limit, in those of a rewrite
 	maxRefusalBytes      = 300
 	maxDocumentLanguages = 3
 )
@@ -40,7 +41,7 @@ func (w *Writer) Rephrase(parent context.Context, q Question, tried, languages [
 	}
 
 	// A rewrite delays an answer, but this call only delays a refusal, so a slow model gets more time.
-	ctx, cancel := context.WithTimeout(parent, max(w.config.RewriteTimeout, w.config.IdleTimeout))
+	ctx, cancel := context.WithTimeout(parent, rephraseTimeouts*w.config.RewriteTimeout)
 	defer cancel()
 
 	conversation := w.conversationOf(q)

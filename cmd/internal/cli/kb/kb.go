@@ -117,9 +117,20 @@ func newGetCmd(a *cmdutil.App) *cobra.Command {
 				if !out.TTY && choosesKeywordWeight(res.GetKnowledgeBase().GetEffectiveConfig()) {
 					out.Notef("note: %s is chosen for each query; the value above is not used", keywordWeightSetting)
 				}
+				if limitsContext(res.GetKnowledgeBase().GetEffectiveConfig()) {
+					out.Notef("note: answers read only the hits, because their number is limited; " +
+						"to add the text around them, set --expand-context")
+				}
 			})
 		}),
 	}
+}
+
+// limitsContext reports whether a limit on the hits overrides the built-in value of retrieval.expand_context.
+func limitsContext(e *granaryv1.EffectiveConfig) bool {
+	isBuiltIn := func(path string) bool { return e.GetSources()[path] == granaryv1.ConfigLayer_CONFIG_LAYER_BUILT_IN }
+	isLimited := !isBuiltIn("retrieval.top_n") || e.GetConfig().GetRetrieval().GetMaxPerDocument() > 0
+	return isLimited && isBuiltIn(cmdutil.ExpandContextSetting)
 }
 
 func newListCmd(a *cmdutil.App) *cobra.Command {

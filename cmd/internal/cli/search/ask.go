@@ -29,9 +29,12 @@ func NewAskCmd(a *cmdutil.App) *cobra.Command {
 		Long: `Searches the knowledge base and has the server's LLM write an answer from the results. Each sentence
 is followed by the numbers of the passages it cites, or by "(no source)". The cited passages are
 listed below the answer. If no passage answers the question, a note says so.
-Figures that the cited passages do not support are marked "not in the source".`,
+Figures that the cited passages do not support are marked "not in the source".
+
+The LLM reads the hits and the text around the best of them. With --top or --max-per-document it
+reads only the hits, unless you add --expand-context.`,
 		Example: `  granary ask handbook "how do I take parental leave?"
-  granary ask handbook "what changed for trains?" --filter 'metadata.year = 2027' --top 20
+  granary ask handbook "what changed for trains?" --filter 'metadata.year = 2027'
   granary ask handbook "who leads the team that owns billing?" --research
   granary ask handbook,tickets:0.5 "why does the VPN drop?"
   granary ask handbook "who pays?" --json | jq -r '.statement.text // empty'`,

@@ -771,7 +771,7 @@ type AnswerEnd struct {
 	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
 	// The answer was truncated at the length limit.
 	CutShort bool `protobuf:"varint,3,opt,name=cut_short,json=cutShort,proto3" json:"cut_short,omitempty"`
-	// With NOT_FOUND: the reply to show, in plain text. It is the setting assistant.refusal, or a sentence
+	// With NOT_FOUND: the reply to show, in Markdown. It is the setting assistant.refusal, or a sentence
 	// in the user's language. message starts with it. Empty if there is neither.
 	Refusal string `protobuf:"bytes,7,opt,name=refusal,proto3" json:"refusal,omitempty"`
 	// The model name that the LLM reported. Empty if the LLM was not called.

@@ -433,7 +433,7 @@ type AssistantConfig struct {
 	Greeting *string `protobuf:"bytes,2,opt,name=greeting,proto3,oneof" json:"greeting,omitempty"`
 	// The questions that an empty chat offers, one per line.
 	StarterQuestions *string `protobuf:"bytes,3,opt,name=starter_questions,json=starterQuestions,proto3,oneof" json:"starter_questions,omitempty"`
-	// The reply to a question that the documents do not answer, in plain text. By default the LLM says
+	// The reply to a question that the documents do not answer, in Markdown. By default the LLM says
 	// so in the user's language.
 	Refusal       *string `protobuf:"bytes,4,opt,name=refusal,proto3,oneof" json:"refusal,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -1437,8 +1437,8 @@ type Hit struct {
 	RecordJson string `protobuf:"bytes,24,opt,name=record_json,json=recordJson,proto3" json:"record_json,omitempty"`
 	// The hyperlinks in the text, in order.
 	Links []*Link `protobuf:"bytes,25,rep,name=links,proto3" json:"links,omitempty"`
-	// In an answer or a context: the search did not rank this chunk among its hits. It was added because it
-	// is near one, or because the previous answer cited it.
+	// In an answer or a context: the search did not rank this chunk among its hits. It is near one, a
+	// runner-up of several queries, or was cited by the previous answer.
 	Supplementary bool `protobuf:"varint,26,opt,name=supplementary,proto3" json:"supplementary,omitempty"`
 	// In an answer or with context_bytes: the number of chunks of the document, if known.
 	ChunkCount int32 `protobuf:"varint,27,opt,name=chunk_count,json=chunkCount,proto3" json:"chunk_count,omitempty"`

@@ -167,7 +167,7 @@ class AnswerEnd(Message):
     message: str = ""
     # The answer was truncated at the length limit.
     cut_short: bool = False
-    # With NOT_FOUND: the reply to show, in plain text. It is the setting assistant.refusal, or a sentence
+    # With NOT_FOUND: the reply to show, in Markdown. It is the setting assistant.refusal, or a sentence
     # in the user's language. message starts with it. Empty if there is neither.
     refusal: str = ""
     # The model name that the LLM reported. Empty if the LLM was not called.

@@ -99,7 +99,7 @@ class AssistantConfig(Message):
     greeting: str | None = None
     # The questions that an empty chat offers, one per line.
     starter_questions: str | None = None
-    # The reply to a question that the documents do not answer, in plain text. By default the LLM says
+    # The reply to a question that the documents do not answer, in Markdown. By default the LLM says
     # so in the user's language.
     refusal: str | None = None
 

@@ -335,8 +335,8 @@ class Hit(Cited, Message):
     record_json: str = ""
     # The hyperlinks in the text, in order.
     links: list[Link] = []
-    # In an answer or a context: the search did not rank this chunk among its hits. It was added because it
-    # is near one, or because the previous answer cited it.
+    # In an answer or a context: the search did not rank this chunk among its hits. It is near one, a
+    # runner-up of several queries, or was cited by the previous answer.
     supplementary: bool = False
     # In an answer or with context_bytes: the number of chunks of the document, if known.
     chunk_count: int = 0

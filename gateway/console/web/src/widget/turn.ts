@@ -1,5 +1,6 @@
 import { citedHits, citedTime, copyOf, renderAnswer, type Statement } from "../text/answer";
 import { copyText, element, fill } from "../text/dom";
+import { renderMarkdown } from "../text/markdown";
 import { titleOf, trailOf } from "../text/passage";
 import type { TimeRange } from "../text/time";
 import type { Hit } from "./api";
@@ -110,12 +111,13 @@ export class Turn {
     const rows = sources.map((hit, i) => this.source(hit, cited.length && i + 1));
     const title = cited.length > 0 ? labels.sources : labels.closestSources;
     // A page that has replaced the label keeps its own words.
-    const refusal = (labels.notFound === defaultLabels.notFound && end?.refusal) || labels.notFound;
+    const written = labels.notFound === defaultLabels.notFound && end?.refusal;
+    const refusal = written ? renderMarkdown(written) : element("p", { className: "prose" }, labels.notFound);
     const actions = thumbs(this.context, question, cited[0]);
     if (statements.length > 0) actions.prepend(this.copyButton());
     fill(
       this.footer,
-      end?.outcome === "ANSWER_OUTCOME_NOT_FOUND" && element("p", { className: "prose", dir: "auto" }, refusal),
+      end?.outcome === "ANSWER_OUTCOME_NOT_FOUND" && refusal,
       end ? end.cutShort && note(labels.cutShort) : note(labels.stopped),
       end?.partial && note(end.message?.slice(end.refusal?.length)),
       rows.length > 0 && element("p", { className: "label" }, title),

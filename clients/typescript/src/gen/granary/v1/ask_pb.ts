@@ -467,7 +467,7 @@ export type AnswerEnd = Message<"granary.v1.AnswerEnd"> & {
   cutShort: boolean;
 
   /**
-   * With NOT_FOUND: the reply to show, in plain text. It is the setting assistant.refusal, or a sentence
+   * With NOT_FOUND: the reply to show, in Markdown. It is the setting assistant.refusal, or a sentence
    * in the user's language. message starts with it. Empty if there is neither.
    *
    * @generated from field: string refusal = 7;

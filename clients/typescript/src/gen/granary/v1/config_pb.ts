@@ -182,7 +182,7 @@ export type AssistantConfig = Message<"granary.v1.AssistantConfig"> & {
   starterQuestions?: string;
 
   /**
-   * The reply to a question that the documents do not answer, in plain text. By default the LLM says
+   * The reply to a question that the documents do not answer, in Markdown. By default the LLM says
    * so in the user's language.
    *
    * @generated from field: optional string refusal = 4;

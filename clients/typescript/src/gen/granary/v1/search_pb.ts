@@ -999,8 +999,8 @@ export type Hit = Message<"granary.v1.Hit"> & {
   links: Link[];
 
   /**
-   * In an answer or a context: the search did not rank this chunk among its hits. It was added because it
-   * is near one, or because the previous answer cited it.
+   * In an answer or a context: the search did not rank this chunk among its hits. It is near one, a
+   * runner-up of several queries, or was cited by the previous answer.
    *
    * @generated from field: bool supplementary = 26;
    */

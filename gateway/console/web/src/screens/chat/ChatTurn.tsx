@@ -5,6 +5,7 @@ import { Fragment, type ReactNode, useLayoutEffect, useRef } from "react";
 import { serverUrl } from "../../api/connection";
 import { citedHits, citedTime, copyOf, renderAnswer } from "../../text/answer";
 import { element } from "../../text/dom";
+import { renderMarkdown } from "../../text/markdown";
 import { nameOf, trailOf } from "../../text/passage";
 import type { TimeRange } from "../../text/time";
 import { CopyButton } from "../../ui/Copyable";
@@ -37,6 +38,7 @@ export function ChatTurn({ kb, turn, onRetry, editing }: Props): ReactNode {
       <Question text={question} editing={editing} />
       {turn.steps.length > 0 && <Steps turn={turn} />}
       {statements.length > 0 && <Statements turn={turn} />}
+      {!!end?.refusal && <Refusal text={end.refusal} />}
       {streaming ? (
         <Group gap="xs" c="dimmed" fz="sm">
           <Loader size="xs" type="dots" />
@@ -111,6 +113,12 @@ function Statements({ turn: { statements, hits, streaming } }: { turn: Turn }): 
     box.current?.replaceChildren(renderAnswer(statements, cite, serverUrl));
   }, [statements, hits, go]);
   return <div ref={box} aria-busy={streaming} />;
+}
+
+function Refusal({ text }: { text: string }): ReactNode {
+  const box = useRef<HTMLDivElement>(null);
+  useLayoutEffect(() => box.current?.replaceChildren(renderMarkdown(text)), [text]);
+  return <div ref={box} />;
 }
 
 interface SourcesProps {

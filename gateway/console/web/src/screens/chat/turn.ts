@@ -69,7 +69,7 @@ export function caveatOf({ end, error, unavailable }: Turn): string {
     return error ? "" : "Stopped.";
   }
   const message = end.outcome === AnswerOutcome.ANSWERED && !end.partial ? "" : end.message;
-  return message || (end.cutShort ? "The answer was cut off at the length limit." : "");
+  return message.slice(end.refusal.length) || (end.cutShort ? "The answer was cut off at the length limit." : "");
 }
 
 /** How often a saved turn is requested again after a lost connection. The pauses add up to about a minute. */

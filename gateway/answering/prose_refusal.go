@@ -1,0 +1,51 @@
+package answering
+
+import (
+	"regexp"
+
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+// Small models often refuse in a sentence, instead of with the word that the prompt asks for, or before it.
+var (
+	proseRefusal = regexp.MustCompile(`(?i)^\W*(?:(?:i(?:'m| am) )?sorry|unfortunately)?\W*(?:but )?(?:` +
+		`the (?:(?:provided|given) )?(?:passages?|documents|context)(?: provided)? (?:do|does)(?: not|n.t) ` +
+		`(?:say|answer|contain|mention|specify|provide|include|state)|` +
+		`there is no (?:information|mention)|i (?:do(?: not|n.t) know|(?:can|could) ?(?:not|n?.t) (?:find|answer)))\b`)
+	// goesOn matches the turn from a refusal to what the passages do say.
+	goesOn = regexp.MustCompile(`(?i)\b(?:but|however|although|except|only)\b|[:;]`)
+)
+
+// isProseRefusal reports whether a statement only says, in English, that the passages have no answer.
+func isProseRefusal(s *v1.AnswerStatement) bool {
+	start := proseRefusal.FindString(s.GetText())
+	return s.GetUncited() && start != "" && !goesOn.MatchString(s.GetText()[len(start):])
+}
+
+// refusalFilter holds back a first statement that sounds like a refusal, until another shows that it was none.
+type refusalFilter struct {
+	next func(*v1.AnswerStatement) error
+
+	held     *v1.AnswerStatement
+	hasBegun bool
+}
+
+func (f *refusalFilter) add(s *v1.AnswerStatement) error {
+	isFirst := !f.hasBegun
+	f.hasBegun = true
+	if isFirst && isProseRefusal(s) {
+		f.held = s
+		return nil
+	}
+
+	if held := f.held; held != nil {
+		f.held = nil
+		if err := f.next(held); err != nil {
+			return err
+		}
+	}
+	return f.next(s)
+}
+
+// hasRefused reports whether the answer so far is only a refusal.
+func (f *refusalFilter) hasRefused() bool { return f.held != nil }

@@ -1,0 +1,35 @@
+package answering
+
+import (
+	"strings"
+	"testing"
+
+	v1 "granary.dev/granary/proto/gen/granary/v1"
+)
+
+func TestL9_ASentenceCountsAsARefusalOnlyIfNothingElseIsSaid(t *testing.T) {
+	for reply, isRefusal := range map[string]bool{
+		"The passages do not contain this information.":        true,
+		"I'm sorry, but the provided context doesn't say who.": true,
+		"I can't find that.": true,
+
+		"The passages do not say when. It is yearly [1].":    false,
+		"The passages do not say when, but it is yearly.":    false,
+		"The documents do not include personal data [1].":    false,
+		"It is yearly [1]. The passages do not say when.":    false,
+		"The documents do not have to be signed by a notary": false,
+	} {
+		var sent string
+		f := refusalFilter{next: func(s *v1.AnswerStatement) error {
+			sent += s.GetText()
+			return nil
+		}}
+		for text := range strings.SplitAfterSeq(reply, ". ") {
+			_ = f.add(&v1.AnswerStatement{Text: text, Uncited: !strings.Contains(text, "[1]")})
+		}
+
+		if f.hasRefused() != isRefusal || isRefusal && sent != "" || !isRefusal && sent != reply {
+			t.Errorf("%q is sent as %q", reply, sent)
+		}
+	}
+}
