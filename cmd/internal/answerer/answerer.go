@@ -243,6 +243,8 @@ func (a answerer) Answer(
 		out.Outcome = v1.AnswerOutcome_ANSWER_OUTCOME_NOT_FOUND
 	case end.Cited == 0:
 		out.Outcome, out.Message = v1.AnswerOutcome_ANSWER_OUTCOME_UNCITED, "The answer cites no sources and may be hallucinated."
+	case end.Partial:
+		e.Gaps = append(e.Gaps, "The retrieved passages may answer only a part of the question.")
 	}
 	return out, nil
 }

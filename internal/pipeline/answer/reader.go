@@ -92,6 +92,7 @@ type reader struct {
 	emitted   int  // statements emitted
 	cited     int  // those with a citation
 	refused   bool // the passages do not answer the question
+	partial   bool // they answer only a part of it
 	echoed    bool // after its answer, the model went on to repeat the prompt
 	truncated bool // the answer was truncated at the read limit
 }
@@ -129,6 +130,8 @@ func (r *reader) add(piece string) error {
 			text = strings.TrimLeft(r.head, decoration)
 		}
 	}
+
+	text = strings.TrimSuffix(withPlainRefusal(text), `\`) // the fragment may end inside the escape
 	switch {
 	case strings.HasPrefix(text, noAnswer):
 		r.refused = true
@@ -222,12 +225,18 @@ func (r *reader) statements(written []string) error {
 			w = strings.TrimLeft(w[end[1]:], " \t\r\n")
 		}
 		w = r.withoutEcho(w)
-		if r.check.refuses(w) {
+		if plain := withPlainRefusal(w); r.check.refuses(plain) {
 			if r.cited == 0 {
 				r.refused = true
 				return errStop
 			}
-			continue // the model answered part of the question
+
+			// The words around the refusal tell the user which part of the question is open.
+			r.partial = true
+			if !strings.ContainsFunc(strings.ReplaceAll(plain, noAnswer, ""), unicode.IsLetter) {
+				continue
+			}
+			w = strings.ReplaceAll(plain, noAnswer, unanswered)
 		}
 
 		s := r.check.statement(w)

@@ -12,6 +12,14 @@ import (
 // noAnswer is what the model writes when the passages do not answer the question.
 const noAnswer = "NO_ANSWER"
 
+// unanswered takes the place of [noAnswer] in an answer to a part of the question.
+const unanswered = "(no answer)"
+
+// withPlainRefusal undoes the Markdown escape that some models put into [noAnswer].
+func withPlainRefusal(output string) string {
+	return strings.ReplaceAll(output, `NO\_ANSWER`, noAnswer)
+}
+
 // Text with a special meaning is escaped in a prompt, and restored in the answer. The escape is a word joiner: it
 // breaks a token up, and the answer has the document's text whether the model copies it or not.
 const (

@@ -80,6 +80,7 @@ func (w *Writer) Close() { w.client.Close() }
 // End describes how an answer ended.
 type End struct {
 	Refused   bool // the model says that the passages do not answer the question
+	Partial   bool // it says so of at least a part of the question, in each of its calls
 	Cited     int  // statements with a citation
 	Uncited   int  // statements without one
 	Truncated bool // the answer was truncated
@@ -109,7 +110,8 @@ func (w *Writer) Budget() (prompt, required int) {
 // Required passages that exceed the prompt are read in parts, each of which adds its statements.
 func (w *Writer) Write(ctx context.Context, q Question, emit func(Statement) error) (End, error) {
 	q.Usage = cmp.Or(q.Usage, &Usage{})
-	all, checker, limit, before := End{Refused: true}, newFigureChecker(q), q.MaxTokens, q.Usage.Output
+	all := End{Refused: true, Partial: true}
+	checker, limit, before := newFigureChecker(q), q.MaxTokens, q.Usage.Output
 	images := newImagePicker(q, w.config.MaxImages)
 
 	for parts := 1; ; parts++ {
@@ -132,6 +134,7 @@ func (w *Writer) Write(ctx context.Context, q Question, emit func(Statement) err
 		q.Required -= given
 		all = End{
 			Refused:   all.Refused && end.Refused,
+			Partial:   all.Partial && (end.Partial || end.Refused),
 			Cited:     all.Cited + end.Cited,
 			Uncited:   all.Uncited + end.Uncited,
 			Truncated: all.Truncated || end.Truncated,
@@ -246,6 +249,7 @@ func (w *Writer) write(ctx context.Context, q Question, built builtPrompt, emit 
 	}
 	return End{
 		Refused:   r.refused || got.refused && r.emitted == 0,
+		Partial:   r.partial,
 		Cited:     r.cited,
 		Uncited:   r.emitted - r.cited,
 		Truncated: r.truncated || got.truncated,

@@ -105,15 +105,19 @@ func TestL3_ModelsSayThatPassagesHoldNoAnswer(t *testing.T) {
 		"NO_ANSWER":                            "",
 		"**NO_ANSWER**. The rest":              "",
 		"I am afraid I cannot say. NO_ANSWER":  "I am afraid I cannot say.[]",
-		"It opens at 8 [2]. Closes: NO_ANSWER": "It opens at 8.[2]",
+		"It opens at 8 [2]. Closes: NO_ANSWER": "It opens at 8.[2]Closes: (no answer)[]",
+		"It opens at 8 [2]. NO_ANSWER":         "It opens at 8.[2]",
 		"None of them says so.":                "None of them says so.[]",
 	} {
-		s.Say(text)
-		got, end, err := write(t.Context(), w, hours)
-		if refused := !strings.Contains(text, "[2]") &&
-			strings.Contains(text, "NO_ANSWER"); err != nil || got != want ||
-			end.Refused != refused {
-			t.Errorf("%q: %q, %+v, %v", text, got, end, err)
+		partial := strings.Contains(text, "NO_ANSWER")
+		refused := partial && !strings.Contains(text, "[2]")
+
+		for _, output := range []string{text, strings.ReplaceAll(text, "_", `\_`)} {
+			s.Say(output)
+			got, end, err := write(t.Context(), w, hours)
+			if err != nil || got != want || end.Refused != refused || end.Partial != partial {
+				t.Errorf("%q: %q, %+v, %v", output, got, end, err)
+			}
 		}
 	}
 }
