@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"granary.dev/granary/cmd/testkit/nodetest"
 	"granary.dev/granary/internal/domain/apierror"
 	"granary.dev/granary/internal/domain/chathistory"
+	"granary.dev/granary/internal/pipeline/answer/answertest"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -51,7 +53,49 @@ func (env *historyEnv) turnsAreReplaced() {
 	for range chathistory.MaxTurns - 2 {
 		last = ok(env.history().AddQuestion(env.Context(), historyOfAda(), followUpIn(id)))(env)
 	}
+
+	// Attempts that crashed nodes have left behind do not add up.
+	abandoned := followUpIn(id)
+	abandoned.Replaces = last.ID()
+	for range 3 {
+		ok(env.history().AddQuestion(env.Context(), historyOfAda(), abandoned))(env)
+	}
+	env.wantStored(chathistory.MaxTurns+1, 2)
+
 	ok(0, env.replace(env.ada, id, last.ID(), edited))(env)
+	env.wantStored(chathistory.MaxTurns, 3)
+}
+
+func (env *historyEnv) failedReplacementsChangeNothing() {
+	id := env.start(hoursQuestion, "Is the office open on Sundays?")
+	ok(env.rename(env.ada, id, "Hours"))(env)
+	first := env.reopen(id)[0].GetTurnId()
+
+	regenerate := func(background bool) error {
+		_, err := ask(env.Context(), env.ada, &v1.AskRequest{
+			KnowledgeBase:  "handbook",
+			Question:       hoursQuestion,
+			ConversationId: id,
+			ReplaceTurnId:  first,
+			Background:     background,
+		})
+		return err
+	}
+
+	env.model.SetHandler(func(w http.ResponseWriter, _ *http.Request, _ answertest.Request) {
+		w.WriteHeader(http.StatusBadRequest) // an outage would open the circuit breaker for the other cases
+	})
+	for _, background := range []bool{false, true} {
+		env.wantReason("a failing LLM", regenerate(background), apierror.ReasonAnswersUnavailable)
+		env.wantStored(2, 2)
+		if got := env.list(env.ada, &v1.ListConversationsRequest{}).GetConversations()[0]; got.GetTitle() != "Hours" {
+			env.Errorf("after a failure with background=%t: %v", background, got)
+		}
+	}
+
+	env.model.Say(hoursAnswer + " [1].")
+	ok(0, regenerate(true))(env)
+	env.wantStored(1, 1)
 }
 
 func (env *historyEnv) titlesLiveAsLongAsTheirConversation() {

@@ -54,6 +54,7 @@ func TestM6_ChatHistory(t *testing.T) {
 		"removed-member":   (*historyEnv).removedMembersLoseTheirHistory,
 		"retention":        (*historyEnv).retentionAppliesToSavedTurns,
 		"replaced":         (*historyEnv).turnsAreReplaced,
+		"not-replaced":     (*historyEnv).failedReplacementsChangeNothing,
 		"renamed":          (*historyEnv).titlesLiveAsLongAsTheirConversation,
 		"searched":         (*historyEnv).searchFindsOnlyReadableText,
 		"bounded":          (*historyEnv).historyIsBounded,

@@ -53,6 +53,7 @@ func (s answers) respondInBackground(
 	if s.Allows(kb.FeatureBackgroundAnswers) {
 		question, err = conversations(s).addQuestion(detached, req, true)
 		if err != nil {
+			question.replacement.rollBack(detached)
 			return err
 		}
 	}
@@ -71,7 +72,13 @@ func (s answers) respondInBackground(
 	defer stopSupervising()
 
 	_ = run.send(&v1.AskResponse{TurnId: question.turnID()}) // it never fails
-	if err := respond(detached, run, run.send); err != nil {
+	deliver := func(m *v1.AskResponse) error {
+		if m.GetStatement() != nil { // it is saved however the answer ends
+			question.replacement.commit(detached)
+		}
+		return run.send(m)
+	}
+	if err := respond(detached, run, deliver); err != nil {
 		return cmp.Or(context.Cause(detached), err)
 	}
 	return run.deliveryErr()
@@ -218,6 +225,7 @@ func (r *backgroundRun) saveWhileDisconnected(ctx context.Context) {
 // finish saves what an interrupted answer has written, and ends the turn's progress.
 func (r *backgroundRun) finish(ctx context.Context) {
 	r.saveProgress(ctx)
+	r.question.replacement.rollBack(ctx)
 
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rpc.DefaultUnaryTime)
 	defer cancel()

@@ -25,6 +25,7 @@ func (s answers) sendCourtesy(
 	}
 	saved, err := conversations(s).saveQuestion(ctx, req, nil)
 	if err != nil {
+		saved.replacement.rollBack(ctx)
 		return err
 	}
 

@@ -62,6 +62,7 @@ func (s answers) write(
 ) (*v1.AnswerEnd, error) {
 	req := job.Request
 	stream := &answerStream{answers: s, req: req, run: run, send: send, turn: newTurn(req.GetQuestion())}
+	defer func() { stream.saved.replacement.rollBack(ctx) }()
 	if err := stream.open(ctx); err != nil {
 		return nil, err
 	}

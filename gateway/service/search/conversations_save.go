@@ -21,6 +21,8 @@ type savedQuestion struct {
 	turn      chathistory.Turn // "" if nothing was saved
 	retention time.Duration
 	earlier   []storedTurn // the turns that the LLM reads before it
+
+	replacement *pendingReplacement // nil unless it replaces turns
 }
 
 // turnID returns the id by which the API names the turn, or "" if nothing was saved.
@@ -127,6 +129,15 @@ func (s conversations) addQuestion(
 		return out, apierror.Errorf(apierror.CodeFailedPrecondition, apierror.ReasonConversationFull,
 			"This conversation has reached its limit of %d questions. Start a new one.", chathistory.MaxTurns)
 	}
+
+	if out.turn != "" && req.GetReplaceTurnId() != "" {
+		out.replacement = &pendingReplacement{conversations: s, replacement: chathistory.Replacement{
+			Owner:          owner,
+			ConversationID: req.GetConversationId(),
+			Turn:           out.turn,
+			Replaces:       req.GetReplaceTurnId(),
+		}}
+	}
 	return out, err
 }
 
@@ -143,7 +154,7 @@ func (s conversations) readEarlierTurns(
 		return nil, err
 	}
 
-	// A replaced turn is still there if the disk is full.
+	// A replaced turn stays until the new one has an answer.
 	isCurrent := func(t chathistory.Turn) bool { return t == current || t.ID() == req.GetReplaceTurnId() }
 	if at := slices.IndexFunc(keys, isCurrent); at >= 0 {
 		keys = keys[:at]
@@ -173,6 +184,7 @@ func (s conversations) saveAnswer(
 	whole *v1.GetAnswerResponse,
 	sources map[string]int64,
 ) {
+	q.replacement.commit(ctx)
 	if q.turn == "" || sources == nil {
 		return
 	}

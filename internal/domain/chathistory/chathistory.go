@@ -199,7 +199,7 @@ type NewQuestion struct {
 	Text           string
 	Retention      time.Duration
 
-	Replaces   string // the id of a turn to erase with all later ones, if any
+	Replaces   string // the id of the first turn that [Store.Commit] will erase, if any
 	InProgress bool   // it gets a background answer
 }
 
@@ -235,11 +235,12 @@ func (s Store) AddQuestion(ctx context.Context, owner Owner, q NewQuestion) (Tur
 		return t, s.evict(ctx, owner)
 	}
 
-	// The replaced turns go last, so that a failure cannot lose the conversation.
 	if err := s.moveTitle(ctx, earlier[len(earlier)-1], t, q.Retention); err != nil {
 		return t, err
 	}
-	return t, s.Shorten(ctx, earlier[kept:], 0)
+
+	// A full conversation has room for one pending replacement, so this one supersedes any other.
+	return t, s.Shorten(ctx, earlier[min(len(earlier), MaxTurns):], 0)
 }
 
 // timeAfter returns the time of a new question. The previous one may have been asked on a node whose clock is ahead.

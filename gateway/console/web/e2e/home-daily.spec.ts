@@ -296,8 +296,14 @@ test("M6: a reader edits, regenerates, renames and finds a conversation @long", 
   await expect(questions).toHaveText([hotelQuestion]);
   await expect(button(log, "Regenerate")).toBeVisible();
 
-  model.answer = (prompt) => [cite(prompt, trains)];
+  // Nor does an attempt that the LLM fails to answer.
+  model.answer = () => [];
   await button(log, "Regenerate").click();
+  await expect(button(log, "Try again")).toBeVisible();
+  await expect(questions).toHaveCount(2);
+
+  model.answer = (prompt) => [cite(prompt, trains)];
+  await button(log, "Try again").click();
   await expect(log).toContainText(trains);
 
   await button(history, `Rename ${hotelQuestion}`).click();
@@ -317,4 +323,49 @@ test("M6: a reader edits, regenerates, renames and finds a conversation @long", 
   await page.setViewportSize({ width: 390, height: 900 });
   await button(page, "Your conversations").click();
   await checkAppearance(page, "home-found");
+});
+
+test("M6: an answer stays until its regeneration has written something @long", async ({ page, open }) => {
+  await open("/home", { tenant: await newTeam("regenerate") });
+  const log = page.getByRole("log");
+  await button(page, hotelQuestion).click();
+  await expect(button(log, "Regenerate")).toBeVisible();
+
+  let resume = (): void => undefined;
+  model.answer = async function* (prompt) {
+    await new Promise<void>((resolve) => {
+      resume = resolve;
+    });
+    yield cite(prompt, trains);
+  };
+
+  await button(log, "Regenerate").click();
+  await expect.poll(() => model.openRequests).toBe(1);
+  await button(page, "Stop").click();
+  await expect(log).toContainText(hotels);
+  await expect.poll(() => model.openRequests).toBe(0);
+
+  await button(log, "Ask again").click();
+  await expect.poll(() => model.openRequests).toBe(1);
+  await page.reload();
+  await expect(log).toContainText(hotels);
+  resume();
+  await expect(log).toContainText(trains);
+  await expect(log.locator(".chat-question")).toHaveCount(1);
+});
+
+test("L3: an answer keeps contact links, and says what it leaves open @long", async ({ page, open }) => {
+  const admin = server.caller("contacts");
+  const html = '<p>About salary, <a href="tel:+123456">call</a> or <a href="mailto:hr@a.example">write</a> to us.</p>';
+  await admin.kb("handbook", { "salary.html": html });
+  model.answer = () => ["Please [call](tel:+123456) or [write](mailto:hr@a.example) [1]. Bonus: NO\\_ANSWER"];
+
+  await open("/home", { tenant: admin });
+  await box(page).fill("Whom do I call about salary and bonus?");
+  await page.keyboard.press("Enter");
+
+  const log = page.getByRole("log");
+  await expect(log.locator('a[href="tel:+123456"], a[href="mailto:hr@a.example"]')).toHaveCount(2);
+  await expect(log).toContainText("Bonus: (no answer)");
+  await expect(log).toContainText("only a part of the question");
 });

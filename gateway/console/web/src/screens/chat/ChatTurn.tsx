@@ -47,7 +47,7 @@ export function ChatTurn({ kb, turn, onRetry, editing }: Props): ReactNode {
       ) : (
         caveatOf(turn) && <Text c="dimmed">{caveatOf(turn)}</Text>
       )}
-      {turn.saved && !streaming && !end && !turn.error && (
+      {(turn.saved || turn.replaces) && !streaming && !end && !turn.error && (
         <Button size="xs" variant="default" w="fit-content" onClick={onRetry}>
           Ask again
         </Button>

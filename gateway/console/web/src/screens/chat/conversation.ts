@@ -3,7 +3,7 @@ import { api } from "../../api/calls";
 import { session } from "../../api/session";
 import { Value } from "../../api/value";
 import { answerText, timeZone } from "../../text/answer";
-import { fromSaved, RunningTurn, type Turn } from "./turn";
+import { type AskRequest, fromSaved, RunningTurn, type Turn } from "./turn";
 
 /** The fields of an AskRequest that say where and how to answer. */
 export interface AskOptions {
@@ -21,6 +21,19 @@ function firstSavedId({ firstAttemptId, saved }: Turn): string | undefined {
   return firstAttemptId ?? saved?.turnId;
 }
 
+function isFailure({ error, replaces }: Turn): boolean {
+  return Boolean(error || replaces);
+}
+
+/** Returns what to show for a changed turn. If it ends without an answer, the discarded turns stay, as on the server. */
+function withRestored(shown: Turn, changed: Turn, discarded: Turn[]): Turn[] {
+  const replaces = discarded[0]?.id;
+  if (!replaces || changed.streaming || changed.end || changed.statements.length > 0) return [changed];
+
+  const failed = { ...changed, saved: undefined, replaces };
+  return shown.replaces ? [failed] : [...discarded, failed];
+}
+
 /** A chat. It lives outside React, so that it continues while other screens are shown. */
 export class Conversation {
   readonly turns = new Value<Turn[]>([]);
@@ -35,11 +48,12 @@ export class Conversation {
   ): Promise<void> {
     this.stop();
     const kept = [...this.turns.get()];
-    const from = kept.findIndex(({ id }) => id === replaced);
+    const target = kept.find(({ id }) => id === replaced)?.replaces ?? replaced; // stopping may have restored turns
+    const from = kept.findIndex(({ id }) => id === target);
     const discarded = from < 0 ? [] : kept.splice(from);
     const replaceTurnId = discarded.map(firstSavedId).find(Boolean);
 
-    const earlier = kept.filter(({ error }) => !error);
+    const earlier = kept.filter((each) => !isFailure(each));
     const history = earlier
       .slice(-historyTurns)
       .map(({ question, statements }) => ({ question, answer: answerText(statements) }));
@@ -49,19 +63,13 @@ export class Conversation {
     if (previous?.error && previous.question === question) turn.firstAttemptId = firstSavedId(previous);
     this.turns.set([...earlier, turn]);
 
-    await this.run(turn, (running) =>
-      running.ask(async (signal) => {
-        const options = await getOptions(signal);
-        const memory = options.conversationId ? { background: true, replaceTurnId } : { history };
-        return { ...options, ...memory, question, wait: true, timeZone: timeZone() };
-      }),
-    );
-
-    // A server that has refused the question still has the discarded turns.
-    const result = this.turns.get().at(-1);
-    if (replaceTurnId && result?.id === turn.id && result.error && !result.saved) {
-      this.turns.set([...earlier, ...discarded.filter(({ saved }) => saved), { ...result, replaces: replaced }]);
-    }
+    const getRequest = async (signal: AbortSignal): Promise<AskRequest> => {
+      const options = await getOptions(signal);
+      const memory = options.conversationId ? { background: true, replaceTurnId } : { history };
+      return { ...options, ...memory, question, wait: true, timeZone: timeZone() };
+    };
+    const restorable = discarded.filter((each) => each.saved || !isFailure(each));
+    await this.run(turn, (running) => running.ask(getRequest), restorable);
   }
 
   /** Replaces the turns with the saved ones, unless an answer is arriving. It follows those that are in progress. */
@@ -87,14 +95,34 @@ export class Conversation {
     this.turns.set([...saved, ...this.turns.get()]);
 
     for (const turn of saved.filter(({ streaming }) => streaming)) {
-      void this.run(turn, (running) => running.watch());
+      void this.run(turn, (running) => running.watch()).then(() => this.dropErased(conversationId));
+    }
+  }
+
+  /** A followed turn may be a replacement. The server then erases either it or the turns that it replaces. */
+  private async dropErased(conversationId: string): Promise<void> {
+    const known = this.turns.get().filter(({ saved }) => saved);
+    if (known.length < 2) return;
+
+    try {
+      const { turns } = await api(ConversationService).getConversation({ conversationId });
+      const erased = known.filter(({ saved }) => !turns.some(({ turnId }) => turnId === saved?.turnId));
+      this.turns.set(this.turns.get().filter((each) => !erased.includes(each)));
+    } catch {
+      // They are shown until the conversation is opened again.
     }
   }
 
   /** Shows the changes of a turn while `receive` gets its answer. */
-  private async run(turn: Turn, receive: (running: RunningTurn) => Promise<void>): Promise<void> {
+  private async run(
+    turn: Turn,
+    receive: (running: RunningTurn) => Promise<void>,
+    discarded: Turn[] = [],
+  ): Promise<void> {
     const running = new RunningTurn(turn, (changed) =>
-      this.turns.set(this.turns.get().map((each) => (each.id === changed.id ? changed : each))),
+      this.turns.set(
+        this.turns.get().flatMap((each) => (each.id === changed.id ? withRestored(each, changed, discarded) : each)),
+      ),
     );
     this.running.add(running);
     await receive(running);
