@@ -62,7 +62,7 @@ func (e *FileError) Error() string { return e.Message }
 // Convert reads a file, infers its mapping from the first rows, and converts each row. The error is that of the
 // sink or the context, or a [*FileError].
 func Convert(ctx context.Context, o Options, data io.Reader, sink Sink) (err error) {
-	c := &converter{Options: o, sink: sink}
+	c := &converter{Options: o, sink: sink, occurrences: make(map[string]int)}
 	c.file = &File{
 		Name:        o.Name,
 		Data:        data,
@@ -98,6 +98,9 @@ type converter struct {
 	file     *File
 	mapping  *Mapping // nil until the sample is complete
 	buffered []Row
+
+	occurrences    map[string]int // of each id so far; see [converter.distinctID]
+	hasRepetitions bool
 }
 
 func (c *converter) flush() error {
@@ -138,6 +141,10 @@ func (c *converter) entryOf(row Row) Entry {
 	clear(m.Unconverted)
 
 	r, err := convert(row)
+	if r != nil {
+		r.DocumentId = c.distinctID(r.GetDocumentId(), row)
+	}
+
 	e := Entry{
 		Line:        row.Line,
 		Record:      r,

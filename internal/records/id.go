@@ -13,6 +13,7 @@ import (
 
 	"granary.dev/granary/client/sources"
 	"granary.dev/granary/internal/domain/kb"
+	"granary.dev/granary/internal/pipeline/sheet"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -41,8 +42,7 @@ func (m *Mapping) id(row Row) (string, error) {
 	}
 
 	if len(m.ID) == 0 {
-		sum := sha256.Sum256([]byte(m.labelled(row, row.derived...)))
-		return hex.EncodeToString(sum[:10]), nil
+		return hashID(m.labelled(row, row.derived...)), nil
 	}
 	for _, name := range m.ID {
 		if textOf(row.Fields[name]) == "" {
@@ -53,6 +53,37 @@ func (m *Mapping) id(row Row) (string, error) {
 		return strings.TrimSuffix(number.String(), ".0"), nil // pandas writes integers so if one is missing
 	}
 	return join(row, m.ID, "_"), nil
+}
+
+func hashID(content string) string {
+	sum := sha256.Sum256([]byte(content))
+	return hex.EncodeToString(sum[:10])
+}
+
+// distinctID gives each repetition of a booking its own id, because two equal fares on one day are both paid.
+// It counts them, so that the ids do not depend on the lines.
+func (c *converter) distinctID(id string, row Row) string {
+	if len(c.mapping.ID) > 0 || row.json != "" {
+		return id
+	}
+
+	if c.occurrences[id]++; c.occurrences[id] == 1 {
+		return id
+	}
+
+	var cells []string
+	for _, value := range row.Fields {
+		cells = append(cells, textOf(value))
+	}
+	if !sheet.IsDatedAmount(cells) {
+		return id
+	}
+
+	if !c.hasRepetitions {
+		c.hasRepetitions = true
+		c.sink.Note(fmt.Sprintf("line %d repeats an earlier row; equal rows with a date are all imported", row.Line))
+	}
+	return DocumentID(c.IDPrefix + hashID(fmt.Sprintf("%s %d", id, c.occurrences[id])))
 }
 
 // HasIDPrefix reports whether a document was imported with the mapping's id prefix.

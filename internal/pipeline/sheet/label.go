@@ -77,6 +77,9 @@ func labelOfText(text string) (found label) {
 			continue
 		case totalWords[word]:
 			found = labelTotal
+		case endsInTotal(word):
+			found = labelTotal
+			words++
 		case averageWords[word] && words == 0:
 			found = labelAverage
 		case hintWords[word] && found != labelTotal:
@@ -95,6 +98,12 @@ func labelOfText(text string) (found label) {
 		return labelOther
 	}
 	return found
+}
+
+// endsInTotal reports whether a name is followed by "total" in Chinese or Japanese, which have no spaces.
+func endsInTotal(word string) bool {
+	suffix := word[max(0, len(word)-len("合计")):]
+	return totalWords[suffix] && strings.ContainsAny(suffix, "计計")
 }
 
 // NamesTotal reports whether a text is a label such as "Total" or "Gesamt:".

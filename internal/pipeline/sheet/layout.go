@@ -24,7 +24,7 @@ type block struct {
 // splitTables divides a sheet where an empty row or a total is followed by another header.
 func splitTables(rows []core.Row) (blocks []block) {
 	for len(rows) > 0 {
-		b := blockWithHeader(rows, FindHeader(leadingTexts(rows)))
+		b := blockWithHeader(rows, headerOf(rows))
 
 		end := 1
 		for end < len(b.rows) && !b.endsBefore(end) {
@@ -37,6 +37,23 @@ func splitTables(rows []core.Row) (blocks []block) {
 		blocks = append(blocks, b)
 	}
 	return blocks
+}
+
+// headerOf finds the first header of some rows. A bank may put more lines of text above its bookings than
+// [FindHeader] looks at.
+func headerOf(rows []core.Row) Header {
+	lines := slices.IndexFunc(rows, func(r core.Row) bool {
+		return core.Filled(r.Cells) > 1 || slices.ContainsFunc(r.Cells, IsFigure)
+	})
+
+	if lines >= core.MaxTitleRows {
+		texts := leadingTexts(rows[lines:])
+		if h := FindHeader(texts); h.Names != nil && h.To < len(texts) && isDatedLikeNextRow(texts, h.To) {
+			h.From, h.To = lines+h.From, lines+h.To
+			return h
+		}
+	}
+	return FindHeader(leadingTexts(rows))
 }
 
 // leadingTexts returns the first rows as they are displayed.
@@ -78,14 +95,17 @@ func FindHeader(texts [][]string) Header {
 		// The first row that is no title is the header, unless it looks like the rows below it.
 		from, to = first, first+1
 		if figures := figuresLikeNextRow(texts, first); len(figures) > 0 {
-			isDoubtful = !slices.ContainsFunc(figures, celltext.IsDate) // a row with its own date is data
+			isDoubtful = !slices.ContainsFunc(figures, celltext.IsDate) && !isDatedLikeNextRow(texts, first)
 			if !isSeries(figures) {
 				to = first
 			}
 		}
 	}
-	if to > from && isDatedLikeNextRow(texts, to-1) {
+
+	// A booking is neither a header nor a title.
+	for to > 0 && isDatedLikeNextRow(texts, to-1) {
 		to--
+		from, isDoubtful = min(from, to), false
 	}
 	return Header{From: from, To: to, Names: joinHeader(texts[from:to]), IsDoubtful: isDoubtful}
 }
@@ -182,13 +202,6 @@ func figuresLikeNextRow(texts [][]string, at int) (figures []string) {
 	return figures
 }
 
-// isDatedLikeNextRow reports whether a row has a number, and a date where the next row has one.
-func isDatedLikeNextRow(texts [][]string, at int) bool {
-	column := slices.IndexFunc(texts[at], celltext.IsDate)
-	return column >= 0 && at+1 < len(texts) && celltext.IsDate(TextAt(texts[at+1], column)) &&
-		slices.ContainsFunc(texts[at], func(text string) bool { return CellOf(text).isNumber() })
-}
-
 // isSeries reports whether figures begin to rise in equal steps, as days and sizes do that name columns.
 func isSeries(figures []string) bool {
 	var x [3]float64
@@ -231,6 +244,9 @@ func (b block) endsBefore(at int) bool {
 	h := core.FindHeader(texts)
 	if h.To == h.From || h.Doubtful || b.repeatsHeader(texts[h.From]) {
 		return false
+	}
+	if isDatedLikeNextRow([][]string{shownTexts(above), texts[0]}, 0) && !isTitle(b.rows[at]) {
+		return false // the bookings go on
 	}
 
 	// A row of this table would have figures where the row above has.

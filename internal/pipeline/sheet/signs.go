@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"granary.dev/granary/internal/pipeline/celltext"
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
@@ -14,7 +13,7 @@ import (
 // measures "Total cholesterol". The signs are:
 //   - arithmetic: the row adds up;
 //   - a label: it says "Total", or has no name at all;
-//   - shape: it lacks the date or id that the other rows have;
+//   - shape: it follows the rows that have a date or id, and lacks one;
 //   - a SUM formula, which is both arithmetic and the author's word for it.
 
 // decide gives each row its final verdict.
@@ -26,7 +25,7 @@ func (f *finder) decide() {
 
 		addsUp := f.verdicts[row] >= isSum
 		hasTwoSigns := r.HasSumFormula || f.verdicts[row] == isTotal || addsUp && f.labels[row].namesSum() ||
-			f.labels[row] == labelTotal && f.lacksKey(row) || f.isAverage(row)
+			f.labels[row] == labelTotal && f.isFooter(row) || f.isAverage(row)
 
 		switch {
 		case hasTwoSigns && !f.hasOwnKey(row):
@@ -118,7 +117,7 @@ func newKey(column int, name string, sample []Cell) *key {
 
 	switch {
 	case !areMostly(hasDigit):
-	case dateName.MatchString(name), areMostly(celltext.IsDate):
+	case dateName.MatchString(name), areMostly(isDay):
 		return &key{column: column, isDate: varies}
 	case idName.MatchString(name), areMostly(idPattern.MatchString):
 		return &key{column: column}
@@ -139,6 +138,14 @@ func (g *grid) keyAt(row int, k *key) string {
 // lacksKey reports whether the table has dates or ids, and a row has none.
 func (g *grid) lacksKey(row int) bool {
 	return len(g.keys) > 0 && !slices.ContainsFunc(g.keys, func(k *key) bool { return g.keyAt(row, k) != "" })
+}
+
+// isFooter reports whether a row lacks a date or id, and no row with one follows directly. Among bookings, it may be
+// pending, or have the date of the row above.
+func (g *grid) isFooter(row int) bool {
+	next := row + 1
+	endsSection := next == len(g.rows) || g.lacksKey(next) || g.rows[next].Number > g.rows[row].Number+1
+	return g.lacksKey(row) && endsSection
 }
 
 // hasOwnKey reports whether a row has a date or id. The plain total of a day or an invoice shares that of its parts.

@@ -61,6 +61,35 @@ func TestLedgersLoseNoRow_L8(t *testing.T) {
 	}
 }
 
+func TestBankExportsKeepTheirBookings_L8(t *testing.T) {
+	const header, two = "Day,Text,Amount\n", "2026-01-02,Grocer,20.10\n2026-01-03,Baker,31.20\n"
+	preamble := strings.Repeat("This statement is no receipt\nCheck it in time\n\n", 13)
+
+	for name, c := range map[string]struct {
+		file, rows string
+		warns      bool
+	}{
+		"tabs after quotes":  {header + "2026-01-02,a,\"1,020.10\"\t\n2026-01-03,b,\"7.00\"\t\n2026-01-04,c,3", "3", false},
+		"long preamble":      {preamble + header + two, "2", false},
+		"list with a comma":  {"Name\n" + strings.Repeat("Ann\nBo\n", 15) + "Lee, Cy\nDi\n", "31", true},
+		"one booking":        {"2026-01-02,Grocer,20.10\n", "1", false},
+		"only a header":      {"Item,20260101,20260102\n", "0", false},
+		"compact dates":      {"20260102,cash,5.10\n20260103,1044,7.00\n20260104,1045,9.30\n", "3", false},
+		"sparse first row":   {"2026-01-01,,,,9\n2026-01-02,a,b,c,5\n2026-01-03,d,e,f,7\n", "3", false},
+		"days without years": {header + "Jan 3,Bill,120.50\nJan 9,Bill,310.25\nJan 20,Total paid,430.75\n", "3", true},
+		"pending at Total":   {header + ",TOTAL,55.00\n" + two, "3", true},
+		"outdated total":     {header + two + ",TOTAL,55.00\n", "2", false},
+		"Chinese total":      {header + two + "本月合计,,51.30\n", "2", false},
+		"no amount yet":      {header + two + "\n2026-01-04,Cash,open\n" + two, "5", false},
+		"no figure at all":   {header + two + "\npending,Cash,open\n" + two, "2", true},
+	} {
+		got := run(t, "SELECT COUNT(*) FROM t", csvSource("t", c.file))
+		if got.Rows[0][0] != c.rows || len(got.Warnings) > 0 != c.warns {
+			t.Errorf("%s: %v rows, want %s; the notes are %q", name, got.Rows, c.rows, got.Notes)
+		}
+	}
+}
+
 func TestADoubtIsShownOnlyWithItsEffect_L8(t *testing.T) {
 	const income = "k,2025,2026\nRevenue,91817,104263\nCost of sales,52309,55172\nGross profit,39508,49091\n"
 	const owners = "owner,task,n\nAnn,a,1\n,b,4\nBo,c,2\n,d,9\n"

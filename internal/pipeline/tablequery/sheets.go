@@ -44,7 +44,8 @@ func (db *database) addSheet(name string, rows []core.Row, layout settings.Table
 		// The first table has the name of the whole sheet, which is what a query may have meant. Any table may go on
 		// below, unless it ends with its total.
 		isAlike := func(other *sheet.Table) bool { return sharesColumns(s, other) }
-		mayBePart := i == 0 && slices.ContainsFunc(found[1:], isAlike) || len(s.Totals) == 0 && isAlike(found[i+1])
+		mayGoOn := len(s.Totals) == 0 && (isAlike(found[i+1]) || s.MayContinueIn(found[i+1]))
+		mayBePart := mayGoOn || i == 0 && slices.ContainsFunc(found[1:], isAlike)
 		if i == 0 || mayBePart {
 			t.add(mayBePart, fmt.Sprintf("%s ends before row %d, where the table %s begins.",
 				Quote(tableName), found[i+1].FirstRow, Quote(fmt.Sprintf("%s/%d", name, i+2))))

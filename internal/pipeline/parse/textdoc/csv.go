@@ -195,10 +195,7 @@ func (r *csvReader) quoted(s, escapes string) (string, bool) {
 			return "", false
 		}
 		i += n
-		after := s[i+1:]
-		if r.sep != " " {
-			after = strings.TrimLeft(after, " ")
-		}
+		after := strings.TrimLeftFunc(s[i+1:], r.isPadding)
 		escaped := i > 0 && s[i-1] == '\\'
 		switch {
 		case escaped && escapes == `\"` && !strings.HasSuffix(s[:i], `\\`): // also before a separator
@@ -214,6 +211,9 @@ func (r *csvReader) quoted(s, escapes string) (string, bool) {
 		}
 	}
 }
+
+// isPadding reports whether a character may follow a quoted field. Banks add a tab, so that Excel keeps it as text.
+func (r *csvReader) isPadding(c rune) bool { return (c == ' ' || c == '\t') && string(c) != r.sep }
 
 // unwrapFormula unwraps a formula that is only a string: ="007" becomes 007.
 func unwrapFormula(field string) string {
