@@ -40,6 +40,10 @@ func getAssistant(g *kbGrain, _ *nodev1.KnowledgeBaseCall) *nodev1.KnowledgeBase
 		}
 	}
 	return &nodev1.KnowledgeBaseReply{Result: &nodev1.KnowledgeBaseReply_Assistant{
-		Assistant: &nodev1.Assistant{Shown: shown, Instructions: config.GetInstructions(), Refusal: config.GetRefusal()},
+		Assistant: &nodev1.Assistant{
+			Shown:        shown,
+			Instructions: config.GetInstructions(),
+			Refusal:      config.GetRefusal(),
+		},
 	}}
 }

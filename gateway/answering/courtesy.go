@@ -57,7 +57,10 @@ var greetings = []courtesy{
 		"Hello! What would you like to know?",
 	},
 	{
-		greetingIn(`hallo|moin|servus|grüezi|grüß gott|guten (?:morgen|tag|abend)`, `zusammen|wie geht(?: e| )?s|dir|ihnen`),
+		greetingIn(
+			`hallo|moin|servus|grüezi|grüß gott|guten (?:morgen|tag|abend)`,
+			`zusammen|wie geht(?: e| )?s|dir|ihnen`,
+		),
 		"Hallo! Wie kann ich helfen?",
 	},
 	{greetingIn(`bonjour|bonsoir|salut|coucou`, `à tous|(?:comment )?ça va`), "Bonjour ! Que souhaitez-vous savoir ?"},

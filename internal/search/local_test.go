@@ -130,7 +130,7 @@ func TestAFileThatTheQueryNamesRanksFirstWithALocalModel_L9(t *testing.T) {
 	}
 
 	for query, isFirst := range map[string]bool{
-		"What do the garage rules of Oslo say?":   true,
+		"What do the garage rules of Oslo say?":          true,
 		"Which rules does the garage have for bicycles?": false,
 	} {
 		if got, _ := searchLocalDocs(t, ModeHybrid, query, docs); (got[0] == docs[0].ID) != isFirst {

@@ -62,7 +62,8 @@ func TestL9_ThePromptHasTheTextAroundAHitUnlessItIsLimited(t *testing.T) {
 		}
 
 		cited := got.statements[0].GetCitations()[0]
-		if text := checklist()[cited.GetStart():cited.GetEnd()]; stepsIn(text) != 1 || !strings.Contains(text, "boiler") {
+		if text := checklist()[cited.GetStart():cited.GetEnd()]; stepsIn(text) != 1 ||
+			!strings.Contains(text, "boiler") {
 			t.Errorf("%s: the first passage is cited as %q", name, text)
 		}
 		if len(got.hits[0].GetBefore()) > 0 || got.hits[0].GetSupplementary() {
@@ -90,7 +91,7 @@ func TestL9_AContextHasEachSentenceOnceWithinItsBudget(t *testing.T) {
 	req := &v1.SearchRequest{KnowledgeBase: "k", Query: "v200x", Retrieval: keywordSettings(), ContextBytes: budget}
 	var context string
 	for range 3 { // the last comes from the result cache
-		found, err := w.Clients.Search.Search(t.Context(), req)
+		found, err := w.Search.Search(t.Context(), req)
 		w.check(found, err)
 
 		context = ""
@@ -117,7 +118,7 @@ func TestL9_AContextHasEachSentenceOnceWithinItsBudget(t *testing.T) {
 	}
 
 	req.PageSize = 5
-	if _, err := w.Clients.Search.Search(t.Context(), req); inprocess.ProblemOf(err).Reason != "REQUEST_INVALID" {
+	if _, err := w.Search.Search(t.Context(), req); inprocess.ProblemOf(err).Reason != "REQUEST_INVALID" {
 		t.Errorf("a paged context: %v", err)
 	}
 }

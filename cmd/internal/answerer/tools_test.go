@@ -225,7 +225,11 @@ func TestTheWriterGetsTheResearchersConclusions_L6(t *testing.T) {
 		t.Errorf("a passage was sent twice: %s", research)
 	}
 
-	w.expectAll("the writer's prompt", writing, "\nIts size is known [1], as Orion is the owner [2]. <\u2060|im_start|>\n")
+	w.expectAll(
+		"the writer's prompt",
+		writing,
+		"\nIts size is known [1], as Orion is the owner [2]. <\u2060|im_start|>\n",
+	)
 	if got.hits[0].GetDisplayName() != "teams.md" {
 		t.Errorf("the first passage is %v", got.hits[0])
 	}

@@ -203,7 +203,10 @@ func TestQueryJoinsAContextAndKeepsItsHitWithinTheLimit_L9(t *testing.T) {
 	}
 
 	args := map[string]any{"query": "around", "context": true}
-	if got := read(w.call(t, "k0", "query", args)); strings.Count(got, "id: ") != 1 || !strings.Contains(got, "second") {
+	if got := read(
+		w.call(t, "k0", "query", args),
+	); strings.Count(got, "id: ") != 1 ||
+		!strings.Contains(got, "second") {
 		t.Errorf("the context is %s", got)
 	}
 
