@@ -75,6 +75,8 @@ func (m *member) leadingSettings() *granaryv1.RetrievalConfig {
 		KeywordWeight: new(own.GetKeywordWeight()),
 		TopN:          new(own.GetTopN()),
 		Research:      new(own.GetResearch()),
+		ExpandContext: new(own.GetExpandContext()),
+		SecondSearch:  new(own.GetSecondSearch()),
 	}
 }
 

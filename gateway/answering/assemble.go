@@ -41,9 +41,7 @@ func (j *Job) assemble(ctx context.Context, plan Plan, ranked ranking) (*Context
 	budget := j.LLM.Budget()
 	question := cmp.Or(plan.Standalone, j.Request.GetQuestion())
 
-	if c.mayExpand() {
-		j.recall(ctx, c, budget.Prompt)
-	}
+	j.recall(ctx, c, budget.Prompt)
 	c.Complete(ctx, question, plan.Intent, budget)
 
 	if !j.usesResearch(c) {

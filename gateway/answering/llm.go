@@ -54,6 +54,8 @@ type TokenUsage struct {
 	Allowance     int64 // what the tenant had left when the answer began; 0: no limit
 }
 
+func (u *TokenUsage) isSpent() bool { return u.Allowance > 0 && u.Input+u.Output >= u.Allowance }
+
 // Plan lists search queries.
 type Plan struct {
 	Queries    []string

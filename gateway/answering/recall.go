@@ -42,14 +42,11 @@ func (j *Job) recall(ctx context.Context, c *Context, promptBytes int) {
 	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultUnaryTime)
 	defer cancel()
 
-	var cited []*v1.Hit
-	for _, at := range j.Cited {
-		if h := c.ChunkEndingAt(ctx, at.Document, at.Version, at.End); h != nil {
-			cited = append(cited, h)
-		}
+	if cited := j.readCited(ctx, c, promptBytes/citedShare); len(cited) > 0 {
+		c.keepCited(cited)
+		return
 	}
-	if len(cited) > 0 {
-		c.supplement(min(hitsBeforeCited, len(c.Hits)), passages.FirstBytes(cited, promptBytes/citedShare))
+	if !c.mayExpand() {
 		return
 	}
 
@@ -58,6 +55,29 @@ func (j *Job) recall(ctx context.Context, c *Context, promptBytes int) {
 	words := previous.GetQuestion() + "\n" + citationMark.ReplaceAllString(previous.GetAnswer(), "")
 	similar := c.SearchWords(ctx, words)
 	c.supplement(len(c.Hits), passages.FirstBytes(similar, promptBytes/guessedShare))
+}
+
+// readCited returns the first cited passages that the caller may read, with about maxBytes of text.
+func (j *Job) readCited(ctx context.Context, c *Context, maxBytes int) (cited []*v1.Hit) {
+	for _, at := range j.Cited {
+		if h := c.ChunkEndingAt(ctx, at.Document, at.Version, at.End); h != nil {
+			cited = append(cited, h)
+			maxBytes -= len(h.GetText())
+		}
+		if maxBytes <= 0 {
+			break
+		}
+	}
+	return cited
+}
+
+// keepCited adds cited passages. If the context may not grow, they take the places of the last hits.
+func (c *Context) keepCited(cited []*v1.Hit) {
+	c.supplement(min(hitsBeforeCited, len(c.Hits)), cited)
+
+	if settings := settingsOf(c.search); !c.mayExpand() {
+		c.Hits = limitHits(c.Hits, int(settings.GetTopN()), int(settings.GetMaxPerDocument()))
+	}
 }
 
 // supplement inserts the passages that the context lacks at an index.

@@ -142,7 +142,7 @@ func fuseHits(lists [][]*v1.Hit, topN, perDocument int) (out []*v1.Hit) {
 	key := func(h *v1.Hit) chunk { return chunk{h.GetDocument(), h.GetChunk()} }
 	neighbours := func(h *v1.Hit) int { return len(h.GetBefore()) + len(h.GetAfter()) }
 
-	scores, seen := make(map[chunk]float64), make(map[string]int)
+	scores := make(map[chunk]float64)
 	for _, hits := range lists {
 		for i, h := range hits {
 			// The search that ranks a chunk highest has returned the most neighbours.
@@ -157,9 +157,15 @@ func fuseHits(lists [][]*v1.Hit, topN, perDocument int) (out []*v1.Hit) {
 	}
 
 	slices.SortStableFunc(out, func(a, b *v1.Hit) int { return cmp.Compare(scores[key(b)], scores[key(a)]) })
-	out = slices.DeleteFunc(out, func(h *v1.Hit) bool {
+	return limitHits(out, topN, perDocument)
+}
+
+// limitHits deletes the hits beyond either limit.
+func limitHits(hits []*v1.Hit, topN, perDocument int) []*v1.Hit {
+	seen := make(map[string]int)
+	hits = slices.DeleteFunc(hits, func(h *v1.Hit) bool {
 		seen[h.GetDocument()]++
 		return perDocument > 0 && seen[h.GetDocument()] > perDocument
 	})
-	return out[:min(len(out), topN)]
+	return hits[:min(len(hits), topN)]
 }

@@ -39,7 +39,7 @@ func (j *Job) searchAgain(ctx context.Context, plan Plan, first *v1.SearchRespon
 
 	ranked := j.fuse(first, results, seen.Queries)
 	isNew := func(h *v1.Hit) bool { return !passages.Contains(seen.Hits, h) }
-	if !slices.ContainsFunc(ranked.search.GetHits(), isNew) {
+	if !slices.ContainsFunc(ranked.search.GetHits(), isNew) || j.Used.isSpent() {
 		refused.refusal = rephrased.Refusal
 		return refused, j.Listener.Found(seen)
 	}

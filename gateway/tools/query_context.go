@@ -29,6 +29,9 @@ func (t *Set) queryContext(ctx context.Context, req *v1.SearchRequest, maxChars 
 	for len(shown) > 1 && utf8.RuneCountInString(render()) > maxChars {
 		at := leastImportant(shown)
 		shown = slices.Delete(shown, at, at+1)
+		if at < len(shown) {
+			shown[at] = withOverlap(shown[at], r.GetHits())
+		}
 	}
 
 	// Research takes the first hits that fit its own budget, so it gets them by importance.
@@ -57,6 +60,16 @@ func renderContext(ctx context.Context, shown []*v1.Hit, query string) string {
 		previous = h
 	}
 	return out.String()
+}
+
+// withOverlap returns the whole chunk of a passage if it is a hit. The context left its first sentence to the one before.
+func withOverlap(passage *v1.Hit, hits []*v1.Hit) *v1.Hit {
+	for _, h := range hits {
+		if h.GetDocument() == passage.GetDocument() && h.GetChunk() == passage.GetChunk() {
+			return h
+		}
+	}
+	return passage
 }
 
 // leastImportant returns the index of the last passage with the lowest score. A neighbour has the score of its hit,

@@ -1,6 +1,7 @@
 package answerer_test
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"slices"
@@ -171,12 +172,16 @@ func TestL9_AFollowUpKeepsTheCitedPassagesThatItMayRead(t *testing.T) {
 	first := w.ask(w.Clients, &v1.AskRequest{Question: question, Store: true, Retrieval: keywordSettings()})
 
 	followUp := func(req *v1.AskRequest) int {
-		req.Question, req.Retrieval = "Shorten that", keywordSettings()
+		req.Question, req.Retrieval = "Shorten that", cmp.Or(req.GetRetrieval(), keywordSettings())
 		hits := w.ask(w.Clients, req).hits
 		return len(slices.DeleteFunc(hits, func(h *v1.Hit) bool { return !strings.Contains(h.GetText(), "ladders") }))
 	}
 	if n := followUp(&v1.AskRequest{PreviousAnswerId: first.answerID}); n != sheds {
 		t.Errorf("a stored conversation keeps %d passages", n)
+	}
+	limited := keywordSettings(func(r *v1.RetrievalConfig) { r.TopN = new(int32(8)) })
+	if n := followUp(&v1.AskRequest{PreviousAnswerId: first.answerID, Retrieval: limited}); n < 5 || n > 8 {
+		t.Errorf("eight hits keep %d passages", n)
 	}
 	if n := followUp(&v1.AskRequest{History: []*v1.Turn{{Question: question, Answer: answer}}}); n != sheds {
 		t.Errorf("a client's history keeps %d passages", n)

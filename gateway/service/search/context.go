@@ -3,12 +3,14 @@ package search
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
 	"granary.dev/granary/gateway/passages"
 	"granary.dev/granary/gateway/rpc"
 	"granary.dev/granary/internal/domain/apierror"
+	"granary.dev/granary/internal/domain/kb"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
 )
 
@@ -28,6 +30,10 @@ func (s searches) searchWithContext(ctx context.Context, req *v1.SearchRequest) 
 	found, err := s.search(ctx, MultiSearcher.Search, req)
 	if err != nil {
 		return nil, err
+	}
+
+	if slices.ContainsFunc(found.GetHits(), func(h *v1.Hit) bool { return h.GetChunkCount() == 0 }) {
+		return nil, kb.UpgradeUnfinished() // a node of an earlier release returned no neighbours
 	}
 
 	out := proto.CloneOf(found) // the result cache shares the response
