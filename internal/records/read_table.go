@@ -153,6 +153,10 @@ func (t *table) noteLayout() {
 		t.file.Note(fmt.Sprintf("another table seems to begin on line %d, but its rows get the same header; "+
 			"to keep the tables apart, add the file as one document", tables[1].FirstRow))
 	}
+	if len(tables) > 0 && len(tables[0].OtherHeaders) > 0 {
+		t.file.Note(fmt.Sprintf("line %d looks like another header, so the values below it may be in the wrong fields",
+			tables[0].OtherHeaders[0].Number))
+	}
 	if len(tables) > 0 && len(tables[0].Totals) > 0 && !t.file.layout.DeclaresTotals() {
 		t.file.Note(fmt.Sprintf("line %d looks like a total, and becomes a record like the others",
 			tables[0].Totals[0].Number))

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"granary.dev/granary/internal/pipeline/celltext"
+	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
 // monthName matches the months of English, German, French and Spanish, and their abbreviations.
@@ -38,6 +39,23 @@ func IsDatedAmount(row []string) bool { return dayColumn(row) >= 0 }
 func isDatedLikeNextRow(texts [][]string, at int) bool {
 	column := dayColumn(texts[at])
 	return column >= 0 && (at+1 == len(texts) || isDay(TextAt(texts[at+1], column)))
+}
+
+// isLastBooking reports whether a row has a day and an amount, and only a footer below it: a few shorter rows. A day
+// that names a column would have numbers below it.
+func isLastBooking(texts [][]string, at int) bool {
+	const maxFooterRows = 2
+
+	row, footer := texts[at], texts[at+1:]
+	column := dayColumn(row)
+	isAmount := func(text string) bool { return CellOf(text).isNumber() && !isPeriod(text) }
+	if column < 0 || len(footer) > maxFooterRows || !slices.ContainsFunc(row, isAmount) {
+		return false
+	}
+
+	return !slices.ContainsFunc(footer, func(below []string) bool {
+		return core.Filled(below) >= core.Filled(row) || cellAt(below, column).isNumber() || IsDatedAmount(below)
+	})
 }
 
 // MayContinueIn reports whether the next table has bookings in the same columns, so that its header may be a booking

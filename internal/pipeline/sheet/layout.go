@@ -103,7 +103,7 @@ func FindHeader(texts [][]string) Header {
 	}
 
 	// A booking is neither a header nor a title.
-	for to > 0 && isDatedLikeNextRow(texts, to-1) {
+	for to > 0 && (isDatedLikeNextRow(texts, to-1) || isLastBooking(texts, to-1)) {
 		to--
 		from, isDoubtful = min(from, to), false
 	}
@@ -275,6 +275,49 @@ func (b block) repeatsHeader(row []string) bool {
 	})
 }
 
+// otherHeaders returns the rows that seem to begin a section with other columns, although nothing sets them apart.
+// Such a row has only words, between rows with digits. It shares names with the header, or stands above a booking.
+func (b block) otherHeaders() (headers []core.Row) {
+	const minSharedNames = 2
+
+	hasDigit := func(r core.Row) bool {
+		return slices.ContainsFunc(r.Cells, func(text string) bool { return strings.ContainsAny(text, "0123456789") })
+	}
+	isShared := func(name string) bool { return name != "" && slices.Contains(b.header, name) }
+
+	for at := 0; at+1 < len(b.rows); at++ {
+		// What was taken for the header may be a line with the day and balance of an account.
+		r := b.rows[at]
+		isBelowData := at > 0 && hasDigit(b.rows[at-1]) || at == 0 && IsDatedAmount(b.header)
+		if !isBelowData || hasDigit(r) || isTitle(r) || b.repeatsHeader(r.Cells) {
+			continue
+		}
+
+		names, below := shownTexts(r), shownTexts(b.rows[at+1])
+		if namesFigures(names, below) && (count(names, isShared) >= minSharedNames || IsDatedAmount(below)) {
+			headers = append(headers, r)
+		}
+	}
+	return headers
+}
+
+// namesFigures reports whether a row has figures, and each has a name of its own.
+func namesFigures(names, row []string) bool {
+	used := make(map[string]bool)
+	for i, text := range row {
+		if !IsFigure(text) {
+			continue
+		}
+
+		name := TextAt(names, i)
+		if celltext.IsMissing(name) || used[name] {
+			return false
+		}
+		used[name] = true
+	}
+	return len(used) > 0
+}
+
 // width returns the number of columns. In delimited text, it ignores rows with more cells than most others.
 func (b block) width() int {
 	counts := make(map[int]int)
@@ -304,6 +347,14 @@ func usedWidth(cells []string) int {
 }
 
 var remarkStart = regexp.MustCompile(`(?i)^(?:[*†©]|\x60{3}|(?:sources?|notes?|quelle|fuente)\s*:|\(\d+ rows?\b)`)
+
+// isSplitData reports whether a row with too many cells is data, and not a remark or total that commas have split.
+func isSplitData(r core.Row) bool {
+	if NamesTotal(TextAt(r.Cells, 0)) {
+		return IsDatedAmount(r.Cells)
+	}
+	return slices.ContainsFunc(r.Cells, IsFigure) && !remarkStart.MatchString(TextAt(r.Cells, 0))
+}
 
 // cutRemarks removes the lines of text below a table, such as its source. A number may be a total, or a part of one.
 func cutRemarks(rows []core.Row, width int) (data, remarks []core.Row) {

@@ -18,13 +18,16 @@ type Table struct {
 	// DoubtfulHeader is a row with figures that may be the header or data. It is the header if the table has one.
 	DoubtfulHeader *core.Row
 
+	// OtherHeaders seem to give the rows below them other columns.
+	OtherHeaders []core.Row
+
 	Rows     []core.Row
 	Doubtful []core.Row // those of Rows that may be totals
 	Sections []Section  // nil unless the table repeats its rows under headings
 
 	Totals   []core.Row
 	Remarks  []core.Row // titles above the header, and text below the table
-	Overlong []core.Row // have more cells than the header
+	Overlong []core.Row // have more cells than the header, and are no data, unlike [Table.WideRows]
 	titles   int        // how many of Remarks are above the header
 
 	UnusedTotals []string // the declared texts that no row has
@@ -78,6 +81,16 @@ func (t *Table) Written() []core.Row {
 	return Merge(t.Rows, t.Totals, t.Remarks[t.titles:], t.Overlong)
 }
 
+// WideRows returns those of Rows that have more cells than the header.
+func (t *Table) WideRows() (rows []core.Row) {
+	for _, r := range t.Rows {
+		if usedWidth(r.Cells) > t.Width {
+			rows = append(rows, r)
+		}
+	}
+	return rows
+}
+
 // Merge returns some lists of rows in the order of their sheet.
 func Merge(lists ...[]core.Row) []core.Row {
 	return slices.SortedFunc(slices.Values(slices.Concat(lists...)), byNumber)
@@ -106,7 +119,7 @@ func (b block) read(d declared) *Table {
 		t.Conventions.Separator = r.Separator
 		switch {
 		case b.repeatsHeader(r.Cells):
-		case usedWidth(r.Cells) > t.Width:
+		case usedWidth(r.Cells) > t.Width && !isSplitData(r):
 			t.Overlong = append(t.Overlong, r)
 		default:
 			rows = append(rows, r)
@@ -115,6 +128,9 @@ func (b block) read(d declared) *Table {
 	rows, remarks := cutRemarks(rows, t.Width)
 	t.Remarks, t.titles = slices.Concat(b.titles, remarks), len(b.titles)
 	t.DoubtfulHeader = b.doubtfulHeader
+	if !d.DeclaresHeader() {
+		t.OtherHeaders = b.otherHeaders()
+	}
 
 	for column := range t.Width {
 		t.Conventions.Observe(sampleOf(rows[:min(len(rows), SampleCells)], column))

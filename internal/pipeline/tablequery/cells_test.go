@@ -134,7 +134,7 @@ func TestFilesAsPeopleSaveThemAddUpOrSayWhatWasSkipped_L8(t *testing.T) {
 		{"empty row", "k,n\na,1\nb,2\n\nc,3\nd,4\n", sum, "4|10", ""},
 		{"two tables", "name,n\na,1\nb,2\n\ncity,price\nOslo,7\nRome,8\n", sum, "2|3", `the table "t/2" begins`},
 		{"second table", "name,n\na,1\nb,2\n\ncity,price\nOslo,7\nRome,8\n", `SELECT SUM(price) FROM "t/2"`, "15", ""},
-		{"overlong row", "k,n\na,1\nb,c,5\nd,2\n", sum, "2|3", "more cells than the header: row 3"},
+		{"overlong row", "k,n\na,1\nb,c,5\nd,2\n", sum, "3|3", "more cells than the header: row 3"},
 		{"no header", "a,1\nb,2\nc,3\n", "SELECT SUM(column_2) FROM t", "6", "has no header"},
 		{"years as names", "k,2023,2024\na,1,2\nb,3,4\n", `SELECT SUM("2024") FROM t`, "6", ""},
 		{"equal and empty names", ",n,N\na,1,2\nb,3,4\n", `SELECT MAX(column_1), SUM(N_2) FROM t`, "b|6", ""},

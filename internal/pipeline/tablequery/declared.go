@@ -24,6 +24,12 @@ func (db *database) checkLayout(layout settings.TableLayout, found []*sheet.Tabl
 			layout.HeaderRow, Quote(first.name))
 	}
 
+	hasRows := func(s *sheet.Table) bool { return len(s.Rows) > 0 }
+	if layout.FooterRowCount > 0 && !slices.ContainsFunc(found, hasRows) {
+		db.addMisfit(&first.notes, "%s has no data above the declared footer of %s.",
+			Quote(first.name), plural(layout.FooterRowCount, "row"))
+	}
+
 	for _, name := range slices.Sorted(maps.Keys(layout.Types)) {
 		if !slices.ContainsFunc(added, func(t *table) bool { return t.taken[strings.ToLower(name)] }) {
 			db.addMisfit(&first.notes, "%s has no column %s, whose type is declared.", Quote(first.name), Quote(name))

@@ -73,6 +73,9 @@ func TestBankExportsKeepTheirBookings_L8(t *testing.T) {
 		"long preamble":      {preamble + header + two, "2", false},
 		"list with a comma":  {"Name\n" + strings.Repeat("Ann\nBo\n", 15) + "Lee, Cy\nDi\n", "31", true},
 		"one booking":        {"2026-01-02,Grocer,20.10\n", "1", false},
+		"one and a footer":   {",7001,2026-01-02,Paid,Grocer,$20.10,,\n,,,,,,$3.00,Call us\n", "2", false},
+		"days as names":      {"Item,2025,2026-03-31\nDesk,5,\nLamp,7,\n", "2", false},
+		"facts of account":   {"7001,2026-01-01,2026-01-31,9.50\n\n" + header + "2026-01-02,a,2\n", "2", true},
 		"only a header":      {"Item,20260101,20260102\n", "0", false},
 		"compact dates":      {"20260102,cash,5.10\n20260103,1044,7.00\n20260104,1045,9.30\n", "3", false},
 		"sparse first row":   {"2026-01-01,,,,9\n2026-01-02,a,b,c,5\n2026-01-03,d,e,f,7\n", "3", false},
@@ -127,6 +130,33 @@ func TestADoubtIsShownOnlyWithItsEffect_L8(t *testing.T) {
 	}
 }
 
+func TestRowsThatDoNotFitTheHeaderStayWithAWarning_L8(t *testing.T) {
+	const header, two = "Day,Text,Amount\n", "2026-01-02,Grocer,20.10\n2026-01-03,Baker,31.20\n"
+	const wide, count = "2026-01-04,Lee, Cy,7.50\n", "SELECT COUNT(*) FROM t"
+
+	for _, c := range []struct{ more, sql, want, warning string }{
+		{wide, count, "3", "Included with more cells than the header: row 4"},
+		{wide, `SELECT COUNT(*) FROM "t/written"`, "3", ""},
+		{wide, `SELECT column_4 FROM "t/cells" WHERE _row = 4`, "7.50", ""},
+		{"Total,,51,30\n", count, "2", "Skipped for having more cells"},
+		{"Source: Bank, Leeds, 2026, online\n", count, "2", "Skipped for having more cells"},
+
+		{"Text,Amount,Fee\nCard,5,1\n", count, "4", "Another header seems to be in row 4"},
+		{"Due,Rate,Loan\n2026-02-01,4.5,Car\n", count, "4", "Another header seems to be in row 4"},
+		{header + two, count, "4", ""},
+		{"unknown,Cash,unknown\n" + two, count, "5", ""},
+		{",Paid abroad,\n" + two, count, "5", ""},
+	} {
+		t.Run(c.more, func(t *testing.T) {
+			got := run(t, c.sql, csvSource("t", header+two+c.more))
+			check(t, got, c.want, c.warning)
+			if c.warning != "" && len(got.Warnings) == 0 {
+				t.Error("the note is no warning")
+			}
+		})
+	}
+}
+
 func TestADeclarationReplacesTheGuesses_L8(t *testing.T) {
 	type layout = settings.TableLayout
 	const file = "k,n,d\na,1.200,01/02/2026\nb,007,46023\nNet total,5,\n"
@@ -145,6 +175,7 @@ func TestADeclarationReplacesTheGuesses_L8(t *testing.T) {
 		{layout{HeaderRow: 2, HeaderRowCount: 2, NoTotals: true}, `SELECT "a b" FROM t`, "Net total", "row 1"},
 		{layout{Totals: []string{"World"}}, count, "3", "No row of"},
 		{layout{Types: map[string]string{"zip": "text"}}, count, "3", `no column "zip"`},
+		{layout{FooterRowCount: 50}, count, "0", "no data above the declared footer of 50 rows"},
 		{layout{HeaderRow: 9}, count, "0", "is empty"},
 	} {
 		source := csvSource("t", file)

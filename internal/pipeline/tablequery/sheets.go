@@ -36,6 +36,7 @@ func (db *database) addSheet(name string, rows []core.Row, layout settings.Table
 		}
 
 		t := db.addOriented(tableName, s, layout)
+		t.warnOfShiftedCells(s, name+cellsSuffix)
 		added = append(added, t)
 		if i+1 == len(found) {
 			break
@@ -52,6 +53,19 @@ func (db *database) addSheet(name string, rows []core.Row, layout settings.Table
 		}
 	}
 	db.checkLayout(layout, found, added)
+}
+
+// warnOfShiftedCells names the rows that the header does not fit. No other reading would put their cells right, so
+// there is no result to compare with.
+func (t *table) warnOfShiftedCells(s *sheet.Table, cellsTable string) {
+	if rows := s.WideRows(); len(rows) > 0 {
+		t.warnf("Included with more cells than the header: %s. Values may be missing or in the wrong columns. "+
+			"%s has all cells.", t.quoteRows(rows), Quote(cellsTable))
+	}
+	if len(s.OtherHeaders) > 0 {
+		t.warnf("Another header seems to be in %s. The values below it may be in the wrong columns. %s has all cells.",
+			t.quoteRows(s.OtherHeaders), Quote(cellsTable))
+	}
 }
 
 // addCells adds a sheet without any guess: each row that is not empty, with its number and its cells as text.
