@@ -60,7 +60,7 @@ export async function search(
     retrieval: { ...retrieval, ...Object.fromEntries(shortcuts) } as NonNullable<typeof retrieval>,
   });
   const hits = answer.hits.map(hitOf);
-  const context = answer.context.map(hitOf);
+  const context = (answer.context ?? []).map(hitOf); // a mock of the service may leave it out
   return serializable({ ...answer, hits, context, [Symbol.iterator]: () => hits[Symbol.iterator]() });
 }
 

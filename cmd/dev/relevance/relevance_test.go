@@ -1,6 +1,8 @@
 package main
 
 import (
+	"archive/zip"
+	"errors"
 	"io"
 	"math"
 	"os"
@@ -9,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"granary.dev/granary/cmd/dev/internal/devserver"
 	"granary.dev/granary/cmd/testkit/nodetest"
@@ -140,7 +143,18 @@ func TestN7_EachSetOfTheSuiteIsReadFromItsPublishedLayout(t *testing.T) {
 		pairs = "question_1,question_2,similar\nright,q,1\nwrong,q,0\nunknown,q,1\n"
 		talk  = `{"meeting_transcripts": [{"speaker": "A", "content": "wrong"}, {"speaker": "B", "content": "right"}],
 			"specific_query_list": [{"query": "q", "relevant_text_span": [["1", "1"]]}]}`
+		guide = `{"section_0": {"title": "A", "text": ["wrong"]}, "section_1": {"title": "B", "text": ["right"]}}`
+		asked = `"Section Hierarchy": "A>B",
+			"Link": "",
+			"Question": "q",`
 	)
+
+	var archive strings.Builder
+	w := zip.NewWriter(&archive)
+	if err := errors.Join(w.AddFS(fstest.MapFS{"Normal/1.json": {Data: []byte(asked)}}), w.Close()); err != nil {
+		t.Fatal(err)
+	}
+
 	sets := read(
 		t,
 		everything,
@@ -162,6 +176,14 @@ func TestN7_EachSetOfTheSuiteIsReadFromItsPublishedLayout(t *testing.T) {
 		pairs,
 		"ditto/data/er_magellan/Textual/Abt-Buy/test.txt",
 		"COL name VAL q COL price VAL 1\tCOL name VAL wrong\t0\nCOL name VAL q \tCOL name VAL right COL price VAL\t1\n",
+		"EMNLP-2021-Findings/data/s10_manual_corpus.json",
+		guide,
+		"EMNLP-2021-Findings/data/s10_50_questions.csv",
+		"question,section_path\nq,A>B\nother,A>Missing\n",
+		"EMNLP-2021-Findings/data/smart_tv_remote_manual_corpus.json",
+		guide,
+		"EMNLP-2021-Findings/data/smart_remote_QA.zip",
+		archive.String(),
 		"financebench/"+financeBenchQuestions,
 		`{"question": "q", "evidence": [{"doc_name": "right", "evidence_page_num": 2, "evidence_text_full_page": "a"}]}`,
 		"financebench/pdfs/right.pdf",

@@ -123,7 +123,7 @@ and API keys, and with an operator token those of tenants and nodes.`
 func groupCommands(root *cobra.Command) {
 	for _, g := range []struct{ title, commands string }{
 		{"Knowledge bases and documents:", "kb doc file draft sync site connector watch"},
-		{"Search:", "search suggest facets ask sql tables feedback mcp"},
+		{"Search:", "search suggest facets ask sql tables table feedback mcp"},
 		{"Authentication:", "login logout whoami account"},
 		{"Tenant administration:", "tenant usage workspace member role group rule key sso llm webhook audit receipt user"},
 		{"Server and cluster:", "init serve ready doctor cluster backup token cert master-key model"},

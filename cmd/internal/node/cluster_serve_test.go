@@ -112,6 +112,7 @@ func everyMethod(t *testing.T, c *nodetest.Cluster, s *nodetest.Clients, owner *
 		t.Errorf("listed %v", list)
 	}
 	everyDocumentMethod(t, c, s, kb, web)
+	declaresTables(t, s, kb)
 	fromFiles(t, s, kb)
 	rebuilds(t, s, kb)
 	checkRestoreRevision(t, s, kb)
@@ -584,5 +585,22 @@ func rolesOfNodes(t *testing.T, c *nodetest.Cluster) {
 	}
 	if len(r.GetNodes()) != 5 {
 		t.Errorf("%d nodes are listed", len(r.GetNodes()))
+	}
+}
+
+func declaresTables(t *testing.T, s *nodetest.Clients, kb string) {
+	t.Helper()
+	declare := &granaryv1.DeclareTableRequest{
+		KnowledgeBase: kb,
+		Declaration:   &granaryv1.TableDeclaration{Table: "sales.csv", HeaderRow: 2},
+	}
+	if _, err := s.Documents.DeclareTable(t.Context(), declare); err != nil {
+		t.Fatal(err)
+	}
+
+	list := &granaryv1.ListTableDeclarationsRequest{KnowledgeBase: kb}
+	got, err := s.Documents.ListTableDeclarations(t.Context(), list)
+	if err != nil || len(got.GetDeclarations()) != 1 || got.GetDeclarations()[0].GetHeaderRow() != 2 {
+		t.Errorf("the declarations are %v: %v", got, err)
 	}
 }

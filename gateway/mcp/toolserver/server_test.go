@@ -300,7 +300,7 @@ func TestUnknownArgumentsAreReportedAndNullOnesIgnored_L1(t *testing.T) {
 		"knowledge_base": nil,
 	})
 	warning, got, _ := strings.Cut(read(out), "\n")
-	if out.IsError || got != want || !strings.Contains(warning, "ignored: toolCallId. query takes filter, ") {
+	if out.IsError || got != want || !strings.Contains(warning, "ignored: toolCallId. query takes context, ") {
 		t.Errorf("got %q, want a warning and %q", read(out), want)
 	}
 

@@ -25,6 +25,7 @@ func full(n int) settings.Config {
 			Instructions:     ptr(fmt.Sprint("rule ", n)),
 			Greeting:         ptr(fmt.Sprint("hello ", n)),
 			StarterQuestions: ptr(fmt.Sprint("why ", n)),
+			Refusal:          ptr(fmt.Sprint("sorry ", n)),
 		},
 		Embedding: settings.EmbeddingConfig{Model: ptr(fmt.Sprintf("model-%d", n))},
 		Fields:    settings.FieldsConfig{Searched: ptr(fmt.Sprint("name^", n)), Hidden: ptr(fmt.Sprint("cost", n))},
@@ -47,6 +48,8 @@ func full(n int) settings.Config {
 			PreferLatest:        ptr(n%2 == 1),
 			DocumentBoost:       ptr(n%2 == 1),
 			Research:            ptr(n%2 == 0),
+			ExpandContext:       ptr(n%2 == 1),
+			SecondSearch:        ptr(n%2 == 1),
 		},
 	}
 }
@@ -96,7 +99,7 @@ func TestAMaskPathChangesItsFieldsAndClearsWhatIsUnset_C7(t *testing.T) {
 	for path := range leaves(&have) {
 		paths = append(paths, path)
 	}
-	if len(paths) != 7+28 {
+	if len(paths) != 7+31 {
 		t.Fatalf("%d paths: a field has no test", len(paths))
 	}
 	for _, path := range paths {
@@ -274,6 +277,8 @@ func TestTheStrongestLayerThatHasAFieldDecidesItAndIsNamed_C7(t *testing.T) {
 			PreferLatest:        *c.Retrieval.PreferLatest,
 			DocumentBoost:       *c.Retrieval.DocumentBoost,
 			Research:            *c.Retrieval.Research,
+			ExpandContext:       *c.Retrieval.ExpandContext,
+			SecondSearch:        *c.Retrieval.SecondSearch,
 		}
 		for path := range effectiveLeaves(&c) {
 			at := slices.Index(settings.SettingPaths, strings.TrimPrefix(path, "config."))
