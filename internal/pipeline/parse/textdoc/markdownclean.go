@@ -83,8 +83,10 @@ func withoutMarkup(src string, mdx bool) string {
 		prose.Reset()
 	}
 	fence, module := "", false
+	indented := indentedCode{mayStart: true}
 	for line := range strings.Lines(src) {
 		start := strings.TrimLeft(line, " \t>")
+		isIndentedCode := fence == "" && !mdx && indented.has(line) // MDX has none
 		switch {
 		case fence != "":
 			out.WriteString(line)
@@ -96,6 +98,9 @@ func withoutMarkup(src string, mdx bool) string {
 			flush()
 			out.WriteString(line)
 			fence = start[:len(start)-len(strings.TrimLeft(start, start[:1]))]
+		case isIndentedCode:
+			flush()
+			out.WriteString(line)
 		case module || mdx && mdxModule.MatchString(line):
 			module = core.HasText(line) // it ends at a blank line
 		default:
@@ -104,6 +109,28 @@ func withoutMarkup(src string, mdx bool) string {
 	}
 	flush()
 	return out.String()
+}
+
+// containerStart matches a line whose indented continuation is no code: a list item, a definition, a footnote, an HTML
+// element, or an admonition or tab of MkDocs.
+var containerStart = regexp.MustCompile(`^ *(?:(?:[-*+:]|\d+[.)]|!!!|\?\?\?\+?|===)\s|<|\[\^)`)
+
+// indentedCode recognizes the code blocks without fences, outside containers.
+type indentedCode struct{ mayStart, inContainer bool }
+
+// has reports whether the next line is code.
+func (c *indentedCode) has(line string) bool {
+	switch {
+	case !core.HasText(line):
+		c.mayStart = true
+	case strings.HasPrefix(line, "    "), strings.HasPrefix(line, "\t"):
+		return c.mayStart && !c.inContainer
+	default:
+		continues := c.inContainer && (!c.mayStart || line[0] == ' ')
+		c.inContainer = continues || containerStart.MatchString(line)
+		c.mayStart = false
+	}
+	return false
 }
 
 func cleanProse(text string, mdx bool) string {

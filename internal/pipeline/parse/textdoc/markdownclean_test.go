@@ -14,3 +14,19 @@ func TestL3_ShortCodeKeepsItsDataURL(t *testing.T) {
 		t.Errorf("got %.300q", got)
 	}
 }
+
+func TestIndentedCodeKeepsItsAnchorTags_L9(t *testing.T) {
+	const tag = `    <a href="/x">x</a>`
+	for before, isCode := range map[string]bool{
+		"Write this:\n\n":              true,
+		"- A list\n\nThen:\n\n\t<p>\n": true,
+		"A paragraph goes\n":           false,
+		"1. An item\ngoes on.\n\n":     false,
+		"!!! note\n\n":                 false,
+		"<div>\n\n":                    false,
+	} {
+		if got := withoutMarkup(before+tag, false); (got == before+tag) != isCode {
+			t.Errorf("after %q, the text is %q", before, got)
+		}
+	}
+}
