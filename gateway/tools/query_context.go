@@ -26,18 +26,21 @@ func (t *Set) queryContext(ctx context.Context, req *v1.SearchRequest, maxChars 
 	render := func() string {
 		return strings.TrimSpace(strings.Join(append(notes(r), renderContext(ctx, shown, req.GetQuery())), "\n"))
 	}
-	for len(shown) > 1 && utf8.RuneCountInString(render()) > maxChars {
+
+	text := render()
+	for len(shown) > 1 && utf8.RuneCountInString(text) > maxChars {
 		at := leastImportant(shown)
 		shown = slices.Delete(shown, at, at+1)
 		if at < len(shown) {
 			shown[at] = withOverlap(shown[at], r.GetHits())
 		}
+		text = render()
 	}
 
 	// Research takes the first hits that fit its own budget, so it gets them by importance.
 	added := slices.DeleteFunc(slices.Clone(shown), func(h *v1.Hit) bool { return !h.GetSupplementary() })
 	return &Result{
-		Text:   clip.Runes(render(), maxChars),
+		Text:   clip.Runes(text, maxChars),
 		Hits:   slices.Concat(r.GetHits(), added),
 		Images: t.figuresOf(ctx, shown),
 		Note:   strings.Join(notes(r), " "),

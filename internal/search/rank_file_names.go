@@ -8,6 +8,10 @@ import "granary.dev/granary/internal/pipeline"
 
 // creditFileNames gives each candidate of a local model the share of the query that only its document's name has.
 func (r *ranker) creditFileNames() {
+	if r.query.Local.Scale == (pipeline.CosineScale{}) {
+		return
+	}
+
 	terms := r.keywords.terms
 	total := 0.0
 	for i := range terms {
@@ -16,7 +20,7 @@ func (r *ranker) creditFileNames() {
 
 	for i := range terms {
 		t := &terms[i]
-		if len(t.named) == 0 || r.query.Local.Scale == (pipeline.CosineScale{}) {
+		if len(t.named) == 0 {
 			continue
 		}
 

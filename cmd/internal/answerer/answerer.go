@@ -70,8 +70,10 @@ func questionWith(in answering.Question, e *evidence.Evidence) answer.Question {
 		hit := e.Hits[at]
 		isCut := position+1 < len(order) && continuesBlock(e.Hits[order[position+1]], hit)
 
-		q.Passages[at].Text = textOf(hit, in.Text, isCut)
 		q.Passages[at].Position = position
+		if isCut {
+			q.Passages[at].Text = textOf(hit, in.Text, isCut)
+		}
 		if passages.Follows(hit, previous) {
 			q.Passages[at].Continuation = textOf(passages.WithoutOverlap(hit, previous), in.Text, isCut)
 		}

@@ -203,11 +203,9 @@ func TestQueryJoinsAContextAndKeepsItsHitWithinTheLimit_L9(t *testing.T) {
 	}
 
 	args := map[string]any{"query": "around", "context": true}
-	if got := read(
-		w.call(t, "k0", "query", args),
-	); strings.Count(got, "id: ") != 1 ||
-		!strings.Contains(got, "second") {
-		t.Errorf("the context is %s", got)
+	whole := read(w.call(t, "k0", "query", args))
+	if strings.Count(whole, "id: ") != 1 || !strings.Contains(whole, "second") {
+		t.Errorf("the context is %s", whole)
 	}
 
 	args["max_chars"] = 500

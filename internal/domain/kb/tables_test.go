@@ -25,10 +25,8 @@ func TestADeclarationIsStoredAndErasedWithItsFile_L8(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := restored.Tables.Declarations(); !reflect.DeepEqual(
-		got,
-		[]TableDeclaration{{Document: "t", Layout: layout}},
-	) {
+	want := []TableDeclaration{{Document: "t", Layout: layout}}
+	if got := restored.Tables.Declarations(); !reflect.DeepEqual(got, want) {
 		t.Errorf("the snapshot has %+v", got)
 	}
 

@@ -11,8 +11,8 @@ import (
 
 // Sizes in tokens.
 const (
-	// defaultWindow is Ollama's context window on a small machine. Windows grow in steps of this size, because each
-	// change makes Ollama load the model again.
+	// defaultWindow is Ollama's default num_ctx with little GPU memory. A larger context window is a multiple of it,
+	// because Ollama reloads the model whenever num_ctx changes.
 	defaultWindow = 4096
 	// instructionTokens is for the system prompt, the chat template and the definitions of tools.
 	instructionTokens = 1500

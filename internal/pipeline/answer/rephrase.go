@@ -14,7 +14,8 @@ const rephraseRules = `You write queries for a search engine. Do not answer the 
 
 A search for the last question found no answer. The documents probably use other words than the user.
 
-- Write two or three other queries, in the terms that a handbook, manual or contract would use: formal names, synonyms, abbreviations written out, or the broader topic. Use different terms in each.
+- Write two or three other queries, in the terms that a handbook, manual or contract would use: ` +
+	`formal names, synonyms, abbreviations written out, or the broader topic. Use different terms in each.
 - Each query must be understood without the conversation. Keep names and numbers. Write in the language of the documents.
 - Also translate this sentence into the language of the last question, as "refusal": "I could not find an answer to that in the documents."
 - Reply with a JSON object and nothing else: {"queries": ["...", "..."], "refusal": "..."}`

@@ -116,7 +116,7 @@ func firstStatementLen(before, written string, last bool) int {
 				return zeroIf(!last, len(text))
 			}
 
-			// The masks start anew, because nothing in code opens a formula.
+			// Reset the masks, because nothing in code opens a formula.
 			code := strings.TrimSuffix(written[:blockEnd], "\n")
 			after := maskFormulas(written[len(code):], last)
 			return statementEnd(code+after, code+maskCitations(after), len(code), last)

@@ -280,16 +280,14 @@ func (b block) repeatsHeader(row []string) bool {
 func (b block) otherHeaders() (headers []core.Row) {
 	const minSharedNames = 2
 
-	hasDigit := func(r core.Row) bool {
-		return slices.ContainsFunc(r.Cells, func(text string) bool { return strings.ContainsAny(text, "0123456789") })
-	}
+	isData := func(r core.Row) bool { return slices.ContainsFunc(r.Cells, hasDigit) }
 	isShared := func(name string) bool { return name != "" && slices.Contains(b.header, name) }
 
 	for at := 0; at+1 < len(b.rows); at++ {
 		// What was taken for the header may be a line with the day and balance of an account.
 		r := b.rows[at]
-		isBelowData := at > 0 && hasDigit(b.rows[at-1]) || at == 0 && IsDatedAmount(b.header)
-		if !isBelowData || hasDigit(r) || isTitle(r) || b.repeatsHeader(r.Cells) {
+		isBelowData := at > 0 && isData(b.rows[at-1]) || at == 0 && IsDatedAmount(b.header)
+		if !isBelowData || isData(r) || isTitle(r) || b.repeatsHeader(r.Cells) {
 			continue
 		}
 

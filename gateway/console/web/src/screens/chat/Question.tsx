@@ -6,7 +6,7 @@ import { EditButton } from "../../ui/EditButton";
 import { count } from "../../ui/format";
 import { QuestionField } from "./QuestionField";
 
-/** How a turn is asked anew. */
+/** How a turn is resubmitted. */
 export interface Editing {
   /** How many turns would be lost with it. */
   laterTurns: number;
