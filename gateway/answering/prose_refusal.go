@@ -8,7 +8,7 @@ import (
 
 // Small models often refuse in a sentence, instead of with the word that the prompt asks for, or before it.
 var (
-	proseRefusal = regexp.MustCompile(`(?i)^\W*(?:(?:i(?:'m| am) )?sorry|unfortunately)?\W*(?:but )?(?:` +
+	proseRefusal = regexp.MustCompile(`(?i)^[^\pL\pN]*(?:(?:i(?:'m| am) )?sorry|unfortunately)?[^\pL\pN]*(?:but )?(?:` +
 		`the (?:(?:provided|given) )?(?:passages?|documents|context)(?: provided)? (?:do|does)(?: not|n.t) ` +
 		`(?:say|answer|contain|mention|specify|provide|include|state)|` +
 		`there is no (?:information|mention)|i (?:do(?: not|n.t) know|(?:can|could) ?(?:not|n?.t) (?:find|answer)))\b`)

@@ -18,6 +18,8 @@ func TestL9_ASentenceCountsAsARefusalOnlyIfNothingElseIsSaid(t *testing.T) {
 		"The documents do not include personal data [1].":    false,
 		"It is yearly [1]. The passages do not say when.":    false,
 		"The documents do not have to be signed by a notary": false,
+
+		`Ошибка гласит "I cannot find the file".`: false,
 	} {
 		var sent string
 		f := refusalFilter{next: func(s *v1.AnswerStatement) error {

@@ -43,7 +43,7 @@ func (j *Job) recall(ctx context.Context, c *Context, promptBytes int) {
 	defer cancel()
 
 	if cited := j.readCited(ctx, c, promptBytes/citedShare); len(cited) > 0 {
-		c.keepCited(cited)
+		j.keepCited(c, cited)
 		return
 	}
 	if !c.mayExpand() {
@@ -72,11 +72,11 @@ func (j *Job) readCited(ctx context.Context, c *Context, maxBytes int) (cited []
 }
 
 // keepCited adds cited passages. If the context may not grow, they take the places of the last hits.
-func (c *Context) keepCited(cited []*v1.Hit) {
+func (j *Job) keepCited(c *Context, cited []*v1.Hit) {
 	c.supplement(min(hitsBeforeCited, len(c.Hits)), cited)
 
-	if settings := settingsOf(c.search); !c.mayExpand() {
-		c.Hits = limitHits(c.Hits, int(settings.GetTopN()), int(settings.GetMaxPerDocument()))
+	if !c.mayExpand() {
+		c.Hits = limitHits(c.Hits, int(settingsOf(c.search).GetTopN()), j.maxPerDocument(c.search))
 	}
 }
 

@@ -107,12 +107,8 @@ func (j *Job) fuse(first *v1.SearchResponse, results []*v1.SearchResponse, queri
 		}
 	}
 
-	perDocument := settingsOf(first).GetMaxPerDocument()
-	if len(j.Request.GetKnowledgeBases()) > 1 { // the first one's limit does not apply to the others
-		perDocument = j.Request.GetRetrieval().GetMaxPerDocument()
-	}
 	topN := int(settingsOf(first).GetTopN())
-	all := fuseHits(lists, topN+runnersUpPerQuery*max(0, len(lists)-1), int(perDocument))
+	all := fuseHits(lists, topN+runnersUpPerQuery*max(0, len(lists)-1), j.maxPerDocument(first))
 	hits := all[:min(len(all), topN)]
 
 	merged.Hits = passages.WithoutNeighbours(hits)
@@ -123,6 +119,14 @@ func (j *Job) fuse(first *v1.SearchResponse, results []*v1.SearchResponse, queri
 		withNeighbours: hits,
 		runnersUp:      passages.WithoutNeighbours(all[len(hits):]),
 	}
+}
+
+// maxPerDocument returns the limit for merged hits, or 0. That of one knowledge base does not apply to the others.
+func (j *Job) maxPerDocument(found *v1.SearchResponse) int {
+	if len(j.Request.GetKnowledgeBases()) > 1 {
+		return int(j.Request.GetRetrieval().GetMaxPerDocument())
+	}
+	return int(settingsOf(found).GetMaxPerDocument())
 }
 
 func settingsOf(found *v1.SearchResponse) *v1.RetrievalConfig {

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/protobuf/types/known/fieldmaskpb"
+
 	"granary.dev/granary/cmd/internal/node"
 	"granary.dev/granary/gateway/inprocess"
 	"granary.dev/granary/internal/pipeline/answer/answertest"
@@ -188,5 +190,33 @@ func TestL9_AFollowUpKeepsTheCitedPassagesThatItMayRead(t *testing.T) {
 	}
 	if n := followUp(&v1.AskRequest{PreviousAnswerId: first.answerID, Filter: `NOT name : "shed*"`}); n != 0 {
 		t.Errorf("%d passages pass a filter that excludes them", n)
+	}
+}
+
+func TestL9_AFollowUpAppliesNoKnowledgeBasesLimitToAnother(t *testing.T) {
+	t.Parallel()
+	w := start(t, node.AnswersConfig{Rewrite: "rules"})
+	w.CreateKB(t, "other")
+	w.add("desk.md", "The front desk handles it.")
+	w.add("winter.md", checklist(), func(s *v1.DocumentSpec) { s.KnowledgeBase = "other" })
+
+	config := &v1.Config{Retrieval: &v1.RetrievalConfig{MaxPerDocument: new(int32(1))}}
+	w.check(w.KBs.UpdateKnowledgeBase(t.Context(), &v1.UpdateKnowledgeBaseRequest{
+		KnowledgeBase: &v1.KnowledgeBase{Name: "k", Config: config},
+		UpdateMask:    &fieldmaskpb.FieldMask{Paths: []string{"config.retrieval.max_per_document"}},
+	}))
+
+	req := &v1.AskRequest{
+		KnowledgeBases: []*v1.SearchTarget{{KnowledgeBase: "k"}, {KnowledgeBase: "other"}},
+		Question:       "Which desk handles it?",
+		Retrieval:      keywordSettings(),
+		Store:          true,
+	}
+	for turn := range 2 {
+		got := w.ask(w.Clients, req)
+		if n := stepsIn(got.prompts); n != checklistSteps {
+			t.Errorf("turn %d has %d steps", turn, n)
+		}
+		req.PreviousAnswerId = got.answerID
 	}
 }
