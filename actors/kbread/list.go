@@ -160,6 +160,7 @@ func (l *Lister) countStates(candidates iter.Seq[*kb.Document], listed func(*kb.
 func hasFieldFilters(r *granaryv1.ListDocumentsRequest) bool {
 	return cmp.Or(r.GetBatch(), r.GetNameContains(), r.GetOriginPrefix(), r.GetDisplayName()) != "" ||
 		r.GetWithoutOrigin() ||
+		r.GetWithWarnings() ||
 		len(r.GetSha256()) > 0
 }
 
@@ -168,6 +169,9 @@ func (l *Lister) listFilter(r *granaryv1.ListDocumentsRequest) func(*kb.Document
 	hashes, hasPart := setOf(r.GetSha256()), substringMatcher(r.GetNameContains())
 	return func(d *kb.Document) bool {
 		if d.State == kb.StateDeleting || l.Hides(d) || r.GetBatch() != "" && d.Batch != r.GetBatch() {
+			return false
+		}
+		if r.GetWithWarnings() && len(d.Content.Warnings) == 0 {
 			return false
 		}
 		if r.GetNameContains() != "" && !hasPart(cmp.Or(d.Name, d.ID)) {
@@ -233,7 +237,10 @@ func CountBatch(k *kb.KB, id string) map[string]int64 {
 // Select returns a predicate for the documents that a request selects.
 func (l *Lister) Select(r *granaryv1.BatchChangeDocumentsRequest) func(*kb.Document) bool {
 	f := r.GetFilter()
-	listed := l.listFilter(&granaryv1.ListDocumentsRequest{NameContains: f.GetNameContains()})
+	listed := l.listFilter(&granaryv1.ListDocumentsRequest{
+		NameContains: f.GetNameContains(),
+		WithWarnings: f.GetWithWarnings(),
+	})
 	if f == nil {
 		named := documentIDSet(r.GetNames())
 		return func(d *kb.Document) bool { return named[d.ID] && listed(d) }

@@ -154,12 +154,12 @@ func ID(name string) string {
 // that Granary can read or, as pictures, seldom do. So are recordings, whose transcription may cost money.
 // Anything else is left to the server, which looks inside.
 func Unsupported(name string) bool {
-	if IsRecording(name) {
+	if IsRecording(name) || IsImage(name) {
 		return true
 	}
 
 	switch strings.ToLower(filepath.Ext(name)) {
-	case ".png", ".jpg", ".jpeg", ".gif", ".bmp", ".ico", ".tif", ".tiff", ".webp", ".heic", ".avif", ".psd",
+	case ".ico", ".heic", ".avif", ".psd",
 		".ai", ".eps", ".raw", ".xz", ".7z", ".rar", ".jar", ".war", ".whl", ".deb", ".rpm", ".apk", ".dmg",
 		".iso", ".img", ".cab", ".msi", ".exe", ".dll", ".so", ".dylib", ".a", ".o", ".obj", ".lib", ".class",
 		".pyc", ".pyo", ".wasm", ".bin", ".dat", ".ttf", ".otf", ".woff", ".woff2", ".eot", ".db", ".sqlite",
@@ -168,6 +168,14 @@ func Unsupported(name string) bool {
 		return true
 	}
 	return false
+}
+
+// IsImage reports whether the extension is that of an image that Granary can read.
+func IsImage(name string) bool {
+	return slices.Contains(
+		[]string{".png", ".jpg", ".jpeg", ".gif", ".bmp", ".tif", ".tiff", ".webp"},
+		strings.ToLower(filepath.Ext(name)),
+	)
 }
 
 // IsRecording reports whether the extension is that of an audio or video file.

@@ -56,6 +56,11 @@ type Parsed struct {
 	Metadata  map[string]string // the file's own metadata (author, created …)
 	Warnings  []string          // what was skipped and why
 
+	// HardPages has the pages of a PDF or image file whose text layer lacks what they show, in ascending order.
+	HardPages []HardPage `json:",omitempty"`
+	// PageWarnings has those of Warnings again that say why the text of some pages is missing or unreliable.
+	PageWarnings []PageWarning `json:",omitempty"`
+
 	// MetadataLiterals has those values of Metadata again that the file does not mean as text. Each is a
 	// JSON array of scalars, a number, a boolean, a day or an RFC 3339 time.
 	MetadataLiterals map[string]string `json:",omitempty"`

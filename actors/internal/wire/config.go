@@ -30,6 +30,7 @@ func ConfigOf(c *granaryv1.Config) settings.Config {
 		Retrieval: RetrievalOf(c.GetRetrieval()),
 		Fields:    groupOf("fields", c.GetFields()).Fields,
 		Figures:   groupOf("figures", c.GetFigures()).Figures,
+		Vision:    groupOf("vision", c.GetVision()).Vision,
 	}
 }
 
@@ -80,7 +81,7 @@ func groupOf(group string, m proto.Message) settings.Config {
 	return out
 }
 
-// ConfigProto converts a configuration into its API form. The groups assistant, fields and figures are nil
+// ConfigProto converts a configuration into its API form. The groups assistant, fields, figures and vision are nil
 // if they set nothing.
 func ConfigProto(c settings.Config) *granaryv1.Config {
 	out := &granaryv1.Config{

@@ -86,6 +86,9 @@ func (s documents) BatchChangeDocuments(
 	ctx context.Context,
 	req *v1.BatchChangeDocumentsRequest,
 ) (*v1.BatchChangeDocumentsResponse, error) {
+	if req.GetFilter().GetWithWarnings() && !s.Allows(kb.FeatureWarningsFilter) {
+		return nil, kb.UpgradeUnfinished()
+	}
 	if err := s.RequireUpgradeFor(kb.FeatureDocumentFilters, req.GetFilter().GetExpression()); err != nil {
 		return nil, err
 	}

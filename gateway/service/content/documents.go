@@ -30,6 +30,9 @@ func (s documents) ListDocuments(ctx context.Context, req *v1.ListDocumentsReque
 	if err != nil {
 		return nil, err
 	}
+	if req.GetWithWarnings() && !s.Allows(kb.FeatureWarningsFilter) {
+		return nil, kb.UpgradeUnfinished()
+	}
 	if err := s.RequireUpgradeFor(kb.FeatureDocumentFilters, req.GetFilter(), req.GetOrderBy()); err != nil {
 		return nil, err
 	}

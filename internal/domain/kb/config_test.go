@@ -30,6 +30,7 @@ func full(n int) settings.Config {
 		Embedding: settings.EmbeddingConfig{Model: ptr(fmt.Sprintf("model-%d", n))},
 		Fields:    settings.FieldsConfig{Searched: ptr(fmt.Sprint("name^", n)), Hidden: ptr(fmt.Sprint("cost", n))},
 		Figures:   settings.FiguresConfig{Describe: ptr(n%2 == 0), MaxDescriptions: ptr(10 + n)},
+		Vision:    settings.VisionConfig{Pages: ptr(settings.VisionPages(1 + n%3)), MaxPages: ptr(20 + n)},
 		Retrieval: settings.RetrievalConfig{
 			Mode:                ptr(settings.SearchMode(1 + n%3)),
 			TopN:                ptr(1 + n),
@@ -75,12 +76,12 @@ func leaves(c *settings.Config) map[string]reflect.Value {
 	return out
 }
 
-// effectiveLeaves omits the settings of the assistant, fields and figures, which are not part of [settings.Effective].
+// effectiveLeaves omits the groups of settings that are not part of [settings.Effective].
 func effectiveLeaves(c *settings.Config) map[string]reflect.Value {
 	out := leaves(c)
 	maps.DeleteFunc(out, func(path string, _ reflect.Value) bool {
 		group := strings.Split(path, ".")[1]
-		return group == "assistant" || group == "fields" || group == "figures"
+		return group == "assistant" || group == "fields" || group == "figures" || group == "vision"
 	})
 	return out
 }
@@ -95,6 +96,7 @@ func TestAMaskPathChangesItsFieldsAndClearsWhatIsUnset_C7(t *testing.T) {
 		"config.assistant",
 		"config.fields",
 		"config.figures",
+		"config.vision",
 	}
 	for path := range leaves(&have) {
 		paths = append(paths, path)

@@ -64,6 +64,7 @@ const (
 	FeatureChunkLinks
 	FeatureConversationEdits
 	FeatureTableDeclarations
+	FeatureWarningsFilter
 
 	FeatureLiveRestore
 
@@ -138,6 +139,7 @@ var features = [featureCount]struct {
 	FeatureChunkLinks:        {FormatSeventh, "keeping the hyperlinks of documents"},
 	FeatureConversationEdits: {FormatSeventh, "renaming conversations, and replacing their turns"},
 	FeatureTableDeclarations: {FormatSeventh, "declarations of tables"},
+	FeatureWarningsFilter:    {FormatSeventh, "selecting the documents that have warnings"},
 
 	// A backup may have events of any format.
 	FeatureLiveRestore: {FormatNewest, "restores into the running cluster"},

@@ -37,6 +37,7 @@ type Config struct {
 	Retrieval RetrievalConfig `json:"retrieval,omitzero"`
 	Fields    FieldsConfig    `json:"fields,omitzero"`
 	Figures   FiguresConfig   `json:"figures,omitzero"`
+	Vision    VisionConfig    `json:"vision,omitzero"`
 }
 
 // ChunkingConfig configures chunking. Sizes are in words.
@@ -240,6 +241,8 @@ func (c *Config) CopyField(path string, src *Config) bool {
 		c.Fields = src.Fields
 	case "config.figures":
 		c.Figures = src.Figures
+	case "config.vision":
+		c.Vision = src.Vision
 	default:
 		path, hasPrefix := strings.CutPrefix(path, maskPrefix)
 		d, known := descriptorByPath[path]

@@ -233,8 +233,30 @@ var figuresDescriptors = []descriptor{
 	},
 }
 
+// visionDescriptors describes the settings of [VisionConfig].
+var visionDescriptors = []descriptor{
+	&setting[VisionPages]{
+		path:    "vision.pages",
+		field:   func(c *Config) **VisionPages { return &c.Vision.Pages },
+		builtIn: VisionNone,
+		check:   between(VisionNone, VisionAll),
+	},
+	&setting[int]{
+		path:    "vision.max_pages",
+		field:   func(c *Config) **int { return &c.Vision.MaxPages },
+		builtIn: 100,
+		check:   between(1, maxVisionPages),
+	},
+}
+
 // descriptors describes every setting.
-var descriptors = slices.Concat(effectiveDescriptors, assistantDescriptors, fieldsDescriptors, figuresDescriptors)
+var descriptors = slices.Concat(
+	effectiveDescriptors,
+	assistantDescriptors,
+	fieldsDescriptors,
+	figuresDescriptors,
+	visionDescriptors,
+)
 
 var descriptorByPath = func() map[string]descriptor {
 	index := make(map[string]descriptor, len(descriptors))

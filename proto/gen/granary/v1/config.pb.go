@@ -187,6 +187,61 @@ func (ConfigLayer) EnumDescriptor() ([]byte, []int) {
 	return file_granary_v1_config_proto_rawDescGZIP(), []int{2}
 }
 
+// The pages of PDFs and image files that an LLM with vision reads.
+type VisionPages int32
+
+const (
+	VisionPages_VISION_PAGES_UNSPECIFIED VisionPages = 0
+	VisionPages_VISION_PAGES_NONE        VisionPages = 1
+	// Pages whose text layer lacks what they show: scans, outlined text and unreadable fonts.
+	VisionPages_VISION_PAGES_HARD VisionPages = 2
+	// Every page, for forms and other difficult layouts.
+	VisionPages_VISION_PAGES_ALL VisionPages = 3
+)
+
+// Enum value maps for VisionPages.
+var (
+	VisionPages_name = map[int32]string{
+		0: "VISION_PAGES_UNSPECIFIED",
+		1: "VISION_PAGES_NONE",
+		2: "VISION_PAGES_HARD",
+		3: "VISION_PAGES_ALL",
+	}
+	VisionPages_value = map[string]int32{
+		"VISION_PAGES_UNSPECIFIED": 0,
+		"VISION_PAGES_NONE":        1,
+		"VISION_PAGES_HARD":        2,
+		"VISION_PAGES_ALL":         3,
+	}
+)
+
+func (x VisionPages) Enum() *VisionPages {
+	p := new(VisionPages)
+	*p = x
+	return p
+}
+
+func (x VisionPages) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (VisionPages) Descriptor() protoreflect.EnumDescriptor {
+	return file_granary_v1_config_proto_enumTypes[3].Descriptor()
+}
+
+func (VisionPages) Type() protoreflect.EnumType {
+	return &file_granary_v1_config_proto_enumTypes[3]
+}
+
+func (x VisionPages) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use VisionPages.Descriptor instead.
+func (VisionPages) EnumDescriptor() ([]byte, []int) {
+	return file_granary_v1_config_proto_rawDescGZIP(), []int{3}
+}
+
 // Settings of a knowledge base. An unset field inherits the tenant's default, and then the built-in
 // default.
 type Config struct {
@@ -204,7 +259,9 @@ type Config struct {
 	// Record.fields.
 	Fields *FieldsConfig `protobuf:"bytes,4,opt,name=fields,proto3" json:"fields,omitempty"`
 	// Whether an LLM describes figures.
-	Figures       *FiguresConfig `protobuf:"bytes,550,opt,name=figures,proto3" json:"figures,omitempty"`
+	Figures *FiguresConfig `protobuf:"bytes,550,opt,name=figures,proto3" json:"figures,omitempty"`
+	// Whether an LLM reads pages.
+	Vision        *VisionConfig `protobuf:"bytes,5,opt,name=vision,proto3" json:"vision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -277,6 +334,13 @@ func (x *Config) GetFields() *FieldsConfig {
 func (x *Config) GetFigures() *FiguresConfig {
 	if x != nil {
 		return x.Figures
+	}
+	return nil
+}
+
+func (x *Config) GetVision() *VisionConfig {
+	if x != nil {
+		return x.Vision
 	}
 	return nil
 }
@@ -892,19 +956,76 @@ func (x *FiguresConfig) GetMaxDescriptions() int32 {
 	return 0
 }
 
+// Settings for reading pages with an LLM. A change applies to documents processed afterwards, and to
+// the others when they are reindexed.
+type VisionConfig struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The pages that are sent to the LLM as images. Default: NONE.
+	Pages *VisionPages `protobuf:"varint,1,opt,name=pages,proto3,enum=granary.v1.VisionPages,oneof" json:"pages,omitempty"`
+	// Maximum number of pages that the LLM reads in one document. Default: 100.
+	MaxPages      *int32 `protobuf:"varint,2,opt,name=max_pages,json=maxPages,proto3,oneof" json:"max_pages,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VisionConfig) Reset() {
+	*x = VisionConfig{}
+	mi := &file_granary_v1_config_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VisionConfig) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VisionConfig) ProtoMessage() {}
+
+func (x *VisionConfig) ProtoReflect() protoreflect.Message {
+	mi := &file_granary_v1_config_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VisionConfig.ProtoReflect.Descriptor instead.
+func (*VisionConfig) Descriptor() ([]byte, []int) {
+	return file_granary_v1_config_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *VisionConfig) GetPages() VisionPages {
+	if x != nil && x.Pages != nil {
+		return *x.Pages
+	}
+	return VisionPages_VISION_PAGES_UNSPECIFIED
+}
+
+func (x *VisionConfig) GetMaxPages() int32 {
+	if x != nil && x.MaxPages != nil {
+		return *x.MaxPages
+	}
+	return 0
+}
+
 var File_granary_v1_config_proto protoreflect.FileDescriptor
 
 const file_granary_v1_config_proto_rawDesc = "" +
 	"\n" +
 	"\x17granary/v1/config.proto\x12\n" +
-	"granary.v1\x1a\x1bbuf/validate/validate.proto\"\xda\x02\n" +
+	"granary.v1\x1a\x1bbuf/validate/validate.proto\"\x8c\x03\n" +
 	"\x06Config\x126\n" +
 	"\bchunking\x18\x01 \x01(\v2\x1a.granary.v1.ChunkingConfigR\bchunking\x129\n" +
 	"\tembedding\x18\x02 \x01(\v2\x1b.granary.v1.EmbeddingConfigR\tembedding\x12:\n" +
 	"\tassistant\x18\xc8\x01 \x01(\v2\x1b.granary.v1.AssistantConfigR\tassistant\x129\n" +
 	"\tretrieval\x18\x03 \x01(\v2\x1b.granary.v1.RetrievalConfigR\tretrieval\x120\n" +
 	"\x06fields\x18\x04 \x01(\v2\x18.granary.v1.FieldsConfigR\x06fields\x124\n" +
-	"\afigures\x18\xa6\x04 \x01(\v2\x19.granary.v1.FiguresConfigR\afigures\"x\n" +
+	"\afigures\x18\xa6\x04 \x01(\v2\x19.granary.v1.FiguresConfigR\afigures\x120\n" +
+	"\x06vision\x18\x05 \x01(\v2\x18.granary.v1.VisionConfigR\x06vision\"x\n" +
 	"\fFieldsConfig\x12)\n" +
 	"\bsearched\x18\x01 \x01(\tB\b\xbaH\x05r\x03(\x80\x10H\x00R\bsearched\x88\x01\x01\x12%\n" +
 	"\x06hidden\x18\x02 \x01(\tB\b\xbaH\x05r\x03(\x80\x10H\x01R\x06hidden\x88\x01\x01B\v\n" +
@@ -1002,7 +1123,15 @@ const file_granary_v1_config_proto_rawDesc = "" +
 	"\x10max_descriptions\x18\x02 \x01(\x05B\n" +
 	"\xbaH\a\x1a\x05\x18\xe8\a(\x01H\x01R\x0fmaxDescriptions\x88\x01\x01B\v\n" +
 	"\t_describeB\x13\n" +
-	"\x11_max_descriptions*r\n" +
+	"\x11_max_descriptions\"\x94\x01\n" +
+	"\fVisionConfig\x12>\n" +
+	"\x05pages\x18\x01 \x01(\x0e2\x17.granary.v1.VisionPagesB\n" +
+	"\xbaH\a\x82\x01\x04\x10\x01 \x00H\x00R\x05pages\x88\x01\x01\x12,\n" +
+	"\tmax_pages\x18\x02 \x01(\x05B\n" +
+	"\xbaH\a\x1a\x05\x18\xe8\a(\x01H\x01R\bmaxPages\x88\x01\x01B\b\n" +
+	"\x06_pagesB\f\n" +
+	"\n" +
+	"_max_pages*r\n" +
 	"\n" +
 	"SearchMode\x12\x1b\n" +
 	"\x17SEARCH_MODE_UNSPECIFIED\x10\x00\x12\x16\n" +
@@ -1018,7 +1147,12 @@ const file_granary_v1_config_proto_rawDesc = "" +
 	"\x15CONFIG_LAYER_BUILT_IN\x10\x01\x12\x17\n" +
 	"\x13CONFIG_LAYER_TENANT\x10\x02\x12\x1f\n" +
 	"\x1bCONFIG_LAYER_KNOWLEDGE_BASE\x10\x03\x12\x15\n" +
-	"\x11CONFIG_LAYER_CALL\x10\x04B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
+	"\x11CONFIG_LAYER_CALL\x10\x04*o\n" +
+	"\vVisionPages\x12\x1c\n" +
+	"\x18VISION_PAGES_UNSPECIFIED\x10\x00\x12\x15\n" +
+	"\x11VISION_PAGES_NONE\x10\x01\x12\x15\n" +
+	"\x11VISION_PAGES_HARD\x10\x02\x12\x14\n" +
+	"\x10VISION_PAGES_ALL\x10\x03B4Z2granary.dev/granary/proto/gen/granary/v1;granaryv1b\x06proto3"
 
 var (
 	file_granary_v1_config_proto_rawDescOnce sync.Once
@@ -1032,39 +1166,43 @@ func file_granary_v1_config_proto_rawDescGZIP() []byte {
 	return file_granary_v1_config_proto_rawDescData
 }
 
-var file_granary_v1_config_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_granary_v1_config_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_granary_v1_config_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_granary_v1_config_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_granary_v1_config_proto_goTypes = []any{
 	(SearchMode)(0),         // 0: granary.v1.SearchMode
 	(Fusion)(0),             // 1: granary.v1.Fusion
 	(ConfigLayer)(0),        // 2: granary.v1.ConfigLayer
-	(*Config)(nil),          // 3: granary.v1.Config
-	(*FieldsConfig)(nil),    // 4: granary.v1.FieldsConfig
-	(*ChunkingConfig)(nil),  // 5: granary.v1.ChunkingConfig
-	(*AssistantConfig)(nil), // 6: granary.v1.AssistantConfig
-	(*EmbeddingConfig)(nil), // 7: granary.v1.EmbeddingConfig
-	(*RetrievalConfig)(nil), // 8: granary.v1.RetrievalConfig
-	(*EffectiveConfig)(nil), // 9: granary.v1.EffectiveConfig
-	(*FiguresConfig)(nil),   // 10: granary.v1.FiguresConfig
-	nil,                     // 11: granary.v1.EffectiveConfig.SourcesEntry
+	(VisionPages)(0),        // 3: granary.v1.VisionPages
+	(*Config)(nil),          // 4: granary.v1.Config
+	(*FieldsConfig)(nil),    // 5: granary.v1.FieldsConfig
+	(*ChunkingConfig)(nil),  // 6: granary.v1.ChunkingConfig
+	(*AssistantConfig)(nil), // 7: granary.v1.AssistantConfig
+	(*EmbeddingConfig)(nil), // 8: granary.v1.EmbeddingConfig
+	(*RetrievalConfig)(nil), // 9: granary.v1.RetrievalConfig
+	(*EffectiveConfig)(nil), // 10: granary.v1.EffectiveConfig
+	(*FiguresConfig)(nil),   // 11: granary.v1.FiguresConfig
+	(*VisionConfig)(nil),    // 12: granary.v1.VisionConfig
+	nil,                     // 13: granary.v1.EffectiveConfig.SourcesEntry
 }
 var file_granary_v1_config_proto_depIdxs = []int32{
-	5,  // 0: granary.v1.Config.chunking:type_name -> granary.v1.ChunkingConfig
-	7,  // 1: granary.v1.Config.embedding:type_name -> granary.v1.EmbeddingConfig
-	6,  // 2: granary.v1.Config.assistant:type_name -> granary.v1.AssistantConfig
-	8,  // 3: granary.v1.Config.retrieval:type_name -> granary.v1.RetrievalConfig
-	4,  // 4: granary.v1.Config.fields:type_name -> granary.v1.FieldsConfig
-	10, // 5: granary.v1.Config.figures:type_name -> granary.v1.FiguresConfig
-	0,  // 6: granary.v1.RetrievalConfig.mode:type_name -> granary.v1.SearchMode
-	1,  // 7: granary.v1.RetrievalConfig.fusion:type_name -> granary.v1.Fusion
-	3,  // 8: granary.v1.EffectiveConfig.config:type_name -> granary.v1.Config
-	11, // 9: granary.v1.EffectiveConfig.sources:type_name -> granary.v1.EffectiveConfig.SourcesEntry
-	2,  // 10: granary.v1.EffectiveConfig.SourcesEntry.value:type_name -> granary.v1.ConfigLayer
-	11, // [11:11] is the sub-list for method output_type
-	11, // [11:11] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	6,  // 0: granary.v1.Config.chunking:type_name -> granary.v1.ChunkingConfig
+	8,  // 1: granary.v1.Config.embedding:type_name -> granary.v1.EmbeddingConfig
+	7,  // 2: granary.v1.Config.assistant:type_name -> granary.v1.AssistantConfig
+	9,  // 3: granary.v1.Config.retrieval:type_name -> granary.v1.RetrievalConfig
+	5,  // 4: granary.v1.Config.fields:type_name -> granary.v1.FieldsConfig
+	11, // 5: granary.v1.Config.figures:type_name -> granary.v1.FiguresConfig
+	12, // 6: granary.v1.Config.vision:type_name -> granary.v1.VisionConfig
+	0,  // 7: granary.v1.RetrievalConfig.mode:type_name -> granary.v1.SearchMode
+	1,  // 8: granary.v1.RetrievalConfig.fusion:type_name -> granary.v1.Fusion
+	4,  // 9: granary.v1.EffectiveConfig.config:type_name -> granary.v1.Config
+	13, // 10: granary.v1.EffectiveConfig.sources:type_name -> granary.v1.EffectiveConfig.SourcesEntry
+	3,  // 11: granary.v1.VisionConfig.pages:type_name -> granary.v1.VisionPages
+	2,  // 12: granary.v1.EffectiveConfig.SourcesEntry.value:type_name -> granary.v1.ConfigLayer
+	13, // [13:13] is the sub-list for method output_type
+	13, // [13:13] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_granary_v1_config_proto_init() }
@@ -1078,13 +1216,14 @@ func file_granary_v1_config_proto_init() {
 	file_granary_v1_config_proto_msgTypes[4].OneofWrappers = []any{}
 	file_granary_v1_config_proto_msgTypes[5].OneofWrappers = []any{}
 	file_granary_v1_config_proto_msgTypes[7].OneofWrappers = []any{}
+	file_granary_v1_config_proto_msgTypes[8].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_granary_v1_config_proto_rawDesc), len(file_granary_v1_config_proto_rawDesc)),
-			NumEnums:      3,
-			NumMessages:   9,
+			NumEnums:      4,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -3259,6 +3259,8 @@ type ListDocumentsRequest struct {
 	NameContains string `protobuf:"bytes,13,opt,name=name_contains,json=nameContains,proto3" json:"name_contains,omitempty"`
 	// Includes state_counts in the response.
 	Count bool `protobuf:"varint,14,opt,name=count,proto3" json:"count,omitempty"`
+	// Returns only documents that have warnings, such as about pages that were not read.
+	WithWarnings bool `protobuf:"varint,15,opt,name=with_warnings,json=withWarnings,proto3" json:"with_warnings,omitempty"`
 	// Returns only documents that match this filter, as in SearchRequest. It cannot use page.
 	Filter string `protobuf:"bytes,120,opt,name=filter,proto3" json:"filter,omitempty"`
 	// Sorts by one field: name, title, type, language, date, created, updated, size or metadata.KEY,
@@ -3393,6 +3395,13 @@ func (x *ListDocumentsRequest) GetNameContains() string {
 func (x *ListDocumentsRequest) GetCount() bool {
 	if x != nil {
 		return x.Count
+	}
+	return false
+}
+
+func (x *ListDocumentsRequest) GetWithWarnings() bool {
+	if x != nil {
+		return x.WithWarnings
 	}
 	return false
 }
@@ -3797,6 +3806,8 @@ type DocumentFilter struct {
 	// This field and name_contains work as in ListDocumentsRequest.
 	States       []DocumentState `protobuf:"varint,1,rep,packed,name=states,proto3,enum=granary.v1.DocumentState" json:"states,omitempty"`
 	NameContains string          `protobuf:"bytes,2,opt,name=name_contains,json=nameContains,proto3" json:"name_contains,omitempty"`
+	// Matches only documents that have warnings.
+	WithWarnings bool `protobuf:"varint,5,opt,name=with_warnings,json=withWarnings,proto3" json:"with_warnings,omitempty"`
 	// A filter expression, as in ListDocumentsRequest.filter.
 	Expression string `protobuf:"bytes,120,opt,name=expression,proto3" json:"expression,omitempty"`
 	// If set, matches only documents that existed at this revision, such as the revision of a list
@@ -3850,6 +3861,13 @@ func (x *DocumentFilter) GetNameContains() string {
 		return x.NameContains
 	}
 	return ""
+}
+
+func (x *DocumentFilter) GetWithWarnings() bool {
+	if x != nil {
+		return x.WithWarnings
+	}
+	return false
 }
 
 func (x *DocumentFilter) GetExpression() string {
@@ -5190,7 +5208,7 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x12GetDocumentRequest\x12\x81\x01\n" +
 	"\x04name\x18\x01 \x01(\tBm\xbaHjrh\x10\x01\x18\x80\x022a^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/documents/[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$R\x04name\"G\n" +
 	"\x13GetDocumentResponse\x120\n" +
-	"\bdocument\x18\x01 \x01(\v2\x14.granary.v1.DocumentR\bdocument\"\xdd\x05\n" +
+	"\bdocument\x18\x01 \x01(\v2\x14.granary.v1.DocumentR\bdocument\"\x82\x06\n" +
 	"\x14ListDocumentsRequest\x12T\n" +
 	"\x06parent\x18\x01 \x01(\tB<\xbaH9r7\x10\x01\x18N21^(knowledgeBases/)?[a-z0-9]([a-z0-9-]*[a-z0-9])?$R\x06parent\x12'\n" +
 	"\tpage_size\x18\x02 \x01(\x05B\n" +
@@ -5208,7 +5226,8 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\x05after\x18\v \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\x05after\x12\x1b\n" +
 	"\x04skip\x18\f \x01(\x05B\a\xbaH\x04\x1a\x02(\x00R\x04skip\x12-\n" +
 	"\rname_contains\x18\r \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\fnameContains\x12\x14\n" +
-	"\x05count\x18\x0e \x01(\bR\x05count\x12 \n" +
+	"\x05count\x18\x0e \x01(\bR\x05count\x12#\n" +
+	"\rwith_warnings\x18\x0f \x01(\bR\fwithWarnings\x12 \n" +
 	"\x06filter\x18x \x01(\tB\b\xbaH\x05r\x03(\x80 R\x06filter\x12#\n" +
 	"\border_by\x18y \x01(\tB\b\xbaH\x05r\x03\x18\xa0\x01R\aorderBy\"\x88\x03\n" +
 	"\x15ListDocumentsResponse\x122\n" +
@@ -5242,10 +5261,11 @@ const file_granary_v1_document_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x01R\trequestId\"8\n" +
 	"\x1cBatchDeleteDocumentsResponse\x12\x18\n" +
-	"\amissing\x18\x01 \x03(\tR\amissing\"\xef\x02\n" +
+	"\amissing\x18\x01 \x03(\tR\amissing\"\x94\x03\n" +
 	"\x0eDocumentFilter\x12D\n" +
 	"\x06states\x18\x01 \x03(\x0e2\x19.granary.v1.DocumentStateB\x11\xbaH\x0e\x92\x01\v\x10\x10\"\a\x82\x01\x04\x10\x01 \x00R\x06states\x12-\n" +
-	"\rname_contains\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\fnameContains\x12(\n" +
+	"\rname_contains\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\fnameContains\x12#\n" +
+	"\rwith_warnings\x18\x05 \x01(\bR\fwithWarnings\x12(\n" +
 	"\n" +
 	"expression\x18x \x01(\tB\b\xbaH\x05r\x03(\x80 R\n" +
 	"expression\x12#\n" +

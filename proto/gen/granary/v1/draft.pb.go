@@ -1177,7 +1177,9 @@ type EstimateDraftResponse struct {
 	Sources []*DraftSource `protobuf:"bytes,15,rep,name=sources,proto3" json:"sources,omitempty"`
 	// Number of figures that the LLM would describe, at most. 0 unless figures.describe is set.
 	DescriptionCount int32 `protobuf:"varint,550,opt,name=description_count,json=descriptionCount,proto3" json:"description_count,omitempty"`
-	// Estimated LLM tokens of these descriptions, which count against the tenant's daily limit.
+	// Number of pages that the LLM would read. 0 unless vision.pages is set.
+	VisionPageCount int32 `protobuf:"varint,16,opt,name=vision_page_count,json=visionPageCount,proto3" json:"vision_page_count,omitempty"`
+	// Estimated LLM tokens of these figures and pages, which count against the tenant's daily limit.
 	LlmInputTokens  int64 `protobuf:"varint,551,opt,name=llm_input_tokens,json=llmInputTokens,proto3" json:"llm_input_tokens,omitempty"`
 	LlmOutputTokens int64 `protobuf:"varint,552,opt,name=llm_output_tokens,json=llmOutputTokens,proto3" json:"llm_output_tokens,omitempty"`
 	unknownFields   protoimpl.UnknownFields
@@ -1322,6 +1324,13 @@ func (x *EstimateDraftResponse) GetSources() []*DraftSource {
 func (x *EstimateDraftResponse) GetDescriptionCount() int32 {
 	if x != nil {
 		return x.DescriptionCount
+	}
+	return 0
+}
+
+func (x *EstimateDraftResponse) GetVisionPageCount() int32 {
+	if x != nil {
+		return x.VisionPageCount
 	}
 	return 0
 }
@@ -1655,7 +1664,7 @@ const file_granary_v1_draft_proto_rawDesc = "" +
 	"wordCounts\"\xc0\x01\n" +
 	"\x14EstimateDraftRequest\x12p\n" +
 	"\x04name\x18\x01 \x01(\tB\\\xbaHYrW\x10\x01\x18\xa0\x012P^knowledgeBases/[a-z0-9]([a-z0-9-]*[a-z0-9])?/drafts/[a-z]([a-z0-9-]*[a-z0-9])?$R\x04name\x126\n" +
-	"\bchunking\x18\x02 \x01(\v2\x1a.granary.v1.ChunkingConfigR\bchunking\"\xfb\x05\n" +
+	"\bchunking\x18\x02 \x01(\v2\x1a.granary.v1.ChunkingConfigR\bchunking\"\xa7\x06\n" +
 	"\x15EstimateDraftResponse\x12#\n" +
 	"\rpending_count\x18\x01 \x01(\x05R\fpendingCount\x12\x1b\n" +
 	"\tnew_count\x18\x02 \x01(\x05R\bnewCount\x12#\n" +
@@ -1675,7 +1684,8 @@ const file_granary_v1_draft_proto_rawDesc = "" +
 	"\x0erefusal_reason\x18\r \x01(\tR\rrefusalReason\x12'\n" +
 	"\x0frefusal_message\x18\x0e \x01(\tR\x0erefusalMessage\x121\n" +
 	"\asources\x18\x0f \x03(\v2\x17.granary.v1.DraftSourceR\asources\x12,\n" +
-	"\x11description_count\x18\xa6\x04 \x01(\x05R\x10descriptionCount\x12)\n" +
+	"\x11description_count\x18\xa6\x04 \x01(\x05R\x10descriptionCount\x12*\n" +
+	"\x11vision_page_count\x18\x10 \x01(\x05R\x0fvisionPageCount\x12)\n" +
 	"\x10llm_input_tokens\x18\xa7\x04 \x01(\x03R\x0ellmInputTokens\x12+\n" +
 	"\x11llm_output_tokens\x18\xa8\x04 \x01(\x03R\x0fllmOutputTokens\"\xe7\x01\n" +
 	"\x12CommitDraftRequest\x12p\n" +

@@ -7,7 +7,7 @@ from .access_rule import AccessRule, AllowList, AccessRuleEdit, EndUser, SetAcce
 from .account import AccountEventKind, Account, AccountSession, AccountEvent, GetAccountRequest, GetAccountResponse, RevokeSessionsRequest
 from .browse import SuggestionKind, Matching, SuggestRequest, SuggestResponse, Suggestion, ListFacetsRequest, ListFacetsResponse, Facet, FacetValue, CountedDocument, FacetRequest, Total, UnknownKey
 from .check import CheckKnowledgeBaseRequest, CheckKnowledgeBaseResponse
-from .config import SearchMode, Fusion, ConfigLayer, Config, FieldsConfig, ChunkingConfig, AssistantConfig, EmbeddingConfig, RetrievalConfig, EffectiveConfig, FiguresConfig
+from .config import SearchMode, Fusion, ConfigLayer, VisionPages, Config, FieldsConfig, ChunkingConfig, AssistantConfig, EmbeddingConfig, RetrievalConfig, EffectiveConfig, FiguresConfig, VisionConfig
 from .media import Box, Figure, TimeRange, TimeMark, PageBox, LocatePassageRequest, LocatePassageResponse, GetImageRequest, GetImageResponse, Link
 from .order import ListOrder
 from .record_import import ImportRecordsRequest, ImportRoles, ImportRecordsResponse, ImportRecordFailure
@@ -129,6 +129,7 @@ __all__ = [
     "SearchMode",
     "Fusion",
     "ConfigLayer",
+    "VisionPages",
     "Config",
     "FieldsConfig",
     "ChunkingConfig",
@@ -137,6 +138,7 @@ __all__ = [
     "RetrievalConfig",
     "EffectiveConfig",
     "FiguresConfig",
+    "VisionConfig",
     "Box",
     "Figure",
     "TimeRange",

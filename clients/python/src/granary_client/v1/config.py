@@ -38,6 +38,17 @@ class ConfigLayer(Enum):
     CALL = "CONFIG_LAYER_CALL"
 
 
+class VisionPages(Enum):
+    """The pages of PDFs and image files that an LLM with vision reads."""
+
+    UNSPECIFIED = "VISION_PAGES_UNSPECIFIED"
+    NONE = "VISION_PAGES_NONE"
+    # Pages whose text layer lacks what they show: scans, outlined text and unreadable fonts.
+    HARD = "VISION_PAGES_HARD"
+    # Every page, for forms and other difficult layouts.
+    ALL = "VISION_PAGES_ALL"
+
+
 class Config(Message):
     """Settings of a knowledge base. An unset field inherits the tenant's default, and then the built-in
     default.
@@ -57,6 +68,8 @@ class Config(Message):
     fields: FieldsConfig | None = None
     # Whether an LLM describes figures.
     figures: FiguresConfig | None = None
+    # Whether an LLM reads pages.
+    vision: VisionConfig | None = None
 
 
 class FieldsConfig(Message):
@@ -187,3 +200,14 @@ class FiguresConfig(Message):
     describe: bool | None = None
     # Maximum number of different pictures that are described in one document. Default: 100.
     max_descriptions: int | None = None
+
+
+class VisionConfig(Message):
+    """Settings for reading pages with an LLM. A change applies to documents processed afterwards, and to
+    the others when they are reindexed.
+    """
+
+    # The pages that are sent to the LLM as images. Default: NONE.
+    pages: VisionPages | None = None
+    # Maximum number of pages that the LLM reads in one document. Default: 100.
+    max_pages: int | None = None

@@ -619,6 +619,8 @@ class ListDocumentsRequest(Message):
     name_contains: str = ""
     # Includes state_counts in the response.
     count: bool = False
+    # Returns only documents that have warnings, such as about pages that were not read.
+    with_warnings: bool = False
     # Returns only documents that match this filter, as in SearchRequest. It cannot use page.
     filter: str = ""
     # Sorts by one field: name, title, type, language, date, created, updated, size or metadata.KEY,
@@ -701,6 +703,8 @@ class DocumentFilter(Message):
     # This field and name_contains work as in ListDocumentsRequest.
     states: list[DocumentState] = []
     name_contains: str = ""
+    # Matches only documents that have warnings.
+    with_warnings: bool = False
     # A filter expression, as in ListDocumentsRequest.filter.
     expression: str = ""
     # If set, matches only documents that existed at this revision, such as the revision of a list

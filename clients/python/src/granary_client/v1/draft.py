@@ -230,7 +230,9 @@ class EstimateDraftResponse(Message):
     sources: list[DraftSource] = []
     # Number of figures that the LLM would describe, at most. 0 unless figures.describe is set.
     description_count: int = 0
-    # Estimated LLM tokens of these descriptions, which count against the tenant's daily limit.
+    # Number of pages that the LLM would read. 0 unless vision.pages is set.
+    vision_page_count: int = 0
+    # Estimated LLM tokens of these figures and pages, which count against the tenant's daily limit.
     llm_input_tokens: int = 0
     llm_output_tokens: int = 0
 
