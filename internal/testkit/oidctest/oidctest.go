@@ -1,5 +1,8 @@
-// Package oidctest is an OpenID Connect provider for tests. It serves a discovery document and a signing key on
-// loopback, and signs any claims.
+// Package oidctest has OpenID Connect providers for tests, on loopback.
+//
+// A [Provider] serves a discovery document and a signing key, and signs any claims. A [Fake] has accounts and clients,
+// and performs the authorization code flow with the defaults of Google, Entra ID or Okta. The fakes follow what is
+// published about those providers, and were not compared with the live services, so do not rely on an error's wording.
 package oidctest
 
 import (
