@@ -39,6 +39,8 @@ type Config struct {
 	Tier          settings.Tier  // default for tenants that no operator created
 	Meters        Meters         // nil: no rate limits
 	WebhookSender webhook.Sender // nil: webhooks are unavailable
+	// RefreshGrace is how long the replaced refresh token of a connected app still works.
+	RefreshGrace time.Duration
 	// ReceiptKey signs erasure receipts. Nil generates a key, for tests.
 	ReceiptKey ed25519.PrivateKey
 	// Paused reports whether webhooks and scheduled syncs are on hold, see [storeapi.Pause]. It may be nil.

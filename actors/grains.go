@@ -182,6 +182,9 @@ func New(d Config) *Grains {
 		ReceiptKey: d.ReceiptKey,
 		Tier:       d.Tier,
 		Gone:       d.Gone,
+
+		RefreshGrace: d.RefreshGrace,
+
 		Webhooks: &webhook.Config{
 			Sender:   d.WebhookSender,
 			Paused:   d.Paused,

@@ -78,9 +78,14 @@ func (p *connectedApps) rotate(c grain.Call, h *nodev1.Header, op *nodev1.Tenant
 	id := op.RotateAppToken.GetApp()
 	m, _, _ := p.tenant.Members().FindApp(id)
 
+	policy := tenant.RotationPolicy{Limit: &p.rotations}
+	if p.cfg.Allows(kb.FeatureRefreshGrace) {
+		policy.Grace = p.cfg.RefreshGrace
+	}
+
 	p.execute(c, h, command{
 		rule: func() ([]kb.Event, error) {
-			return p.tenant.RotateAppToken(id, op.RotateAppToken.GetGeneration(), &p.rotations, p.cfg.Now())
+			return p.tenant.RotateAppToken(id, op.RotateAppToken.GetGeneration(), policy, p.cfg.Now())
 		},
 		reply: func() *nodev1.TenantReply {
 			rotation := &nodev1.AppRotation{Email: m.Email}

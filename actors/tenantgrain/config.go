@@ -3,6 +3,7 @@ package tenantgrain
 import (
 	"crypto/ed25519"
 	"sync/atomic"
+	"time"
 
 	"granary.dev/granary/actors/grain"
 	"granary.dev/granary/actors/models"
@@ -29,6 +30,8 @@ type Config struct {
 
 	ReceiptKey ed25519.PrivateKey // signs erasure receipts
 	Tier       settings.Tier      // default for tenants that no operator created
+	// RefreshGrace is how long the replaced refresh token of a connected app still works.
+	RefreshGrace time.Duration
 	// Gone reports whether an incarnation of a node (name#boot) can no longer run anything. It may be nil.
 	Gone func(node string) bool
 

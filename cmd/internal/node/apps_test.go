@@ -146,6 +146,26 @@ func TestAnAppEndsWithItsConsentOrItsMember_M8(t *testing.T) {
 	app.MustIssue(app.Refresh(kept.Refresh))
 }
 
+func TestAWindowWithAStaleRefreshTokenCatchesUp_M8(t *testing.T) {
+	t.Parallel()
+	s := nodetest.Start(t)
+	app := apptest.Register(t, s.URL, "none")
+	shared := app.Connect(s.Join(t, adaAddress, "viewer"), "/mcp")
+
+	busy := app.MustIssue(app.Refresh(shared.Refresh))
+	busy = app.MustIssue(app.Refresh(busy.Refresh))
+	s.Restart()
+	app.Server = s.URL
+
+	woken := app.MustIssue(app.Refresh(shared.Refresh))
+	app.MustIssue(app.Refresh(woken.Refresh))
+	app.MustIssue(app.Refresh(busy.Refresh))
+
+	// A revocation does not wait for grace periods.
+	app.PostForm("/oauth/revoke", url.Values{"token": {busy.Refresh}})
+	awaitDisconnection(t, app, shared)
+}
+
 func TestACodeServesOnlyItsClientVerifierAndResource_M8(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Start(t)

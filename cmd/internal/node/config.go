@@ -309,6 +309,7 @@ func (c Config) Complete() (Completed, error) {
 	out.setDefaultLimits()
 	out.defaultPasswords()
 	out.Auth.Apps.SSOLifetime = cmp.Or(out.Auth.Apps.SSOLifetime, oauth.DefaultSSOLifetime)
+	out.Auth.Apps.RefreshGrace = cmp.Or(out.Auth.Apps.RefreshGrace, oauth.DefaultRefreshGrace)
 	out.defaultRedis()
 	out.defaultCluster()
 	return out, errors.Join(

@@ -69,6 +69,9 @@ func (n *Node) newGrainsConfig(ctx context.Context) (config actors.Config, err e
 		Paused:     n.pause.IsPaused,
 		Tuning:     actors.Tuning{LargeIndex: n.cfg.Doubles.LargeIndex, DocumentTable: n.cfg.Doubles.DocumentTable},
 		Presence:   &n.presence,
+
+		RefreshGrace: n.cfg.Auth.Apps.RefreshGrace,
+
 		Observers: actors.Observers{
 			Tracer:        n.tracer,
 			OnStep:        n.metrics.Steps.Took,

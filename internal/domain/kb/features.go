@@ -60,6 +60,7 @@ const (
 	FeatureEventBlocks
 	FeatureCompressedShards
 
+	FeatureRefreshGrace
 	FeatureRedaction
 	FeatureChunkLinks
 	FeatureConversationEdits
@@ -133,6 +134,8 @@ var features = [featureCount]struct {
 	FeatureStorageHistory:     {FormatSixth, "storage in usage reports"},
 	FeatureCompressedShards:   {FormatSixth, ""},
 	FeatureEventBlocks:        {FormatSixth, ""},
+
+	FeatureRefreshGrace: {FormatSeventh, "`auth.apps.refresh_grace`"},
 
 	FeatureRedaction: {FormatSeventh, "removing the names and metadata of erased documents from the store"},
 

@@ -20,12 +20,17 @@ const (
 	AppIdleTimeout = 30 * 24 * time.Hour
 	AppLifetime    = 365 * 24 * time.Hour
 
-	// appReuseGrace lets an app repeat its last refresh, because it sent two at once or lost the response.
-	appReuseGrace = 30 * time.Second
+	// MinRefreshGrace lets an app repeat its last refresh, because it sent two at once or lost the response.
+	MinRefreshGrace = 30 * time.Second
+	// MaxRefreshGrace is the longest that an operator can let a replaced refresh token work.
+	MaxRefreshGrace = 7 * 24 * time.Hour
 )
 
 // maxApps is per member. A further app replaces the one that has gone longest without new tokens.
 const maxApps = 20
+
+// maxReplacedTokens is per app. It covers hourly refreshes for [MaxRefreshGrace].
+const maxReplacedTokens = 200
 
 // App is an OAuth client that a member has allowed to read their documents. Its tokens are signed statements that name
 // its id, so nothing secret is stored here.
@@ -41,9 +46,25 @@ type App struct {
 	// Claims is nil if the member had signed in with a password.
 	Claims *TokenClaims `json:"claims,omitempty"`
 
-	// Generation is that of the only valid refresh token. It is 0 until the authorization code is used.
+	// Generation is that of the current refresh token. It is 0 until the authorization code is used.
 	Generation int64     `json:"generation,omitempty"`
 	Refreshed  time.Time `json:"refreshed,omitzero"`
+
+	Replaced []ReplacedToken `json:"replaced,omitempty"` // oldest first
+}
+
+// ReplacedToken is a refresh token in its grace period. The windows of an assistant each keep a copy of one token in
+// memory, and present it long after another window has replaced it.
+type ReplacedToken struct {
+	Generation int64     `json:"generation"`
+	GraceEnd   time.Time `json:"grace_end"`
+}
+
+// RotationPolicy is how a server limits the use of refresh tokens.
+type RotationPolicy struct {
+	Limit *Throttle
+	// Grace is how long a token still works after this rotation. With 0, only [MinRefreshGrace] applies.
+	Grace time.Duration
 }
 
 // TokenClaims is what a member's access token said when they connected an app. The app must keep it, because a rule may
@@ -75,6 +96,14 @@ func (a App) End() time.Time {
 
 // IsConnected reports whether the app has got tokens, and may still use them.
 func (a App) IsConnected(now time.Time) bool { return a.Generation > 0 && now.Before(a.End()) }
+
+// isInGrace reports whether a refresh token has been replaced, but still works.
+func (a App) isInGrace(generation int64, now time.Time) bool {
+	isRepetition := generation > 0 && generation == a.Generation-1 && now.Sub(a.Refreshed) < MinRefreshGrace
+	return isRepetition || slices.ContainsFunc(a.Replaced, func(r ReplacedToken) bool {
+		return r.Generation == generation && now.Before(r.GraceEnd)
+	})
+}
 
 // AppGrants limits a member's grants to what their app gets: reading the same documents, and only those of one knowledge
 // base if it is named.
@@ -142,8 +171,8 @@ func (ms *Members) ConnectApp(email, session string, a App) ([]kb.Event, error) 
 }
 
 // RotateAppToken decides on the use of an app's refresh token, or of its authorization code, whose generation is 0. A
-// token that was used before may have been stolen, so it disconnects the app (RFC 9700, section 4.14).
-func (t *Tenant) RotateAppToken(id string, generation int64, limit *Throttle, now time.Time) ([]kb.Event, error) {
+// token that returns after its grace period may have been stolen, so it disconnects the app (RFC 9700, section 4.14).
+func (t *Tenant) RotateAppToken(id string, generation int64, p RotationPolicy, now time.Time) ([]kb.Event, error) {
 	m, a, found := t.members.FindApp(id)
 	if !found || !now.Before(a.End()) {
 		return nil, AppGrantInvalidError()
@@ -152,22 +181,26 @@ func (t *Tenant) RotateAppToken(id string, generation int64, limit *Throttle, no
 		return nil, err
 	}
 
-	isRepetition := generation > 0 && generation == a.Generation-1 && now.Sub(a.Refreshed) < appReuseGrace
 	switch {
-	case isRepetition:
+	case a.isInGrace(generation, now):
+		// The caller gets the current token, so all windows stay on one chain, and no use extends a grace period.
 		return nil, nil
 	case generation < a.Generation:
 		return []kb.Event{&AppDisconnected{Email: m.Email, ID: id}}, nil
 	}
 
 	// Only rotations are limited, so that a thief cannot delay the detection of a reuse.
-	if limit.Charge(id, now) != nil {
+	if p.Limit.Charge(id, now) != nil {
 		return nil, apierror.Errorf(apierror.CodeResourceExhausted, apierror.ReasonSignInLimit,
-			"The app asks for tokens too often. Use an access token until it expires.").After(limit.Interval)
+			"The app asks for tokens too often. Use an access token until it expires.").After(p.Limit.Interval)
 	}
 
 	// The token is ahead of the stored generation if the database went back in time.
-	return []kb.Event{&AppTokenRotated{Email: m.Email, ID: id, Generation: generation + 1, Time: now}}, nil
+	rotated := &AppTokenRotated{Email: m.Email, ID: id, Generation: generation + 1, Time: now}
+	if generation > 0 { // a code works only once
+		rotated.Grace = p.Grace
+	}
+	return []kb.Event{rotated}, nil
 }
 
 // ListApps returns the connected apps of the member with a name. caller is the address of the member who asks, if any.

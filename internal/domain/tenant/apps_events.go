@@ -14,12 +14,14 @@ type (
 		Email string `json:"email"`
 		App   App    `json:"app"`
 	}
-	// AppTokenRotated ends an app's authorization code, and its refresh tokens of earlier generations.
+	// AppTokenRotated replaces an app's authorization code or refresh token.
 	AppTokenRotated struct {
 		Email      string    `json:"email"`
 		ID         string    `json:"id"`
 		Generation int64     `json:"generation"`
 		Time       time.Time `json:"time"`
+
+		Grace time.Duration `json:"grace,omitempty"` // of the replaced token
 	}
 	// AppDisconnected ends an app with all its tokens.
 	AppDisconnected struct {
@@ -53,8 +55,7 @@ func (ms *Members) applyApps(event kb.Event) bool {
 			m.Apps = slices.Clone(m.Apps)
 			for i := range m.Apps {
 				if m.Apps[i].ID == e.ID {
-					m.Apps[i].Generation = e.Generation
-					m.Apps[i].Refreshed = e.Time
+					m.Apps[i].applyRotation(e)
 				}
 			}
 		})
@@ -68,6 +69,23 @@ func (ms *Members) applyApps(event kb.Event) bool {
 	return true
 }
 
+func (a *App) applyRotation(e *AppTokenRotated) {
+	a.Generation = e.Generation
+	a.Refreshed = e.Time
+
+	// The list is built anew, because a snapshot may be reading the old one.
+	var replaced []ReplacedToken
+	for _, r := range a.Replaced {
+		if e.Time.Before(r.GraceEnd) {
+			replaced = append(replaced, r)
+		}
+	}
+	if e.Grace > 0 {
+		replaced = append(replaced, ReplacedToken{Generation: e.Generation - 1, GraceEnd: e.Time.Add(e.Grace)})
+	}
+	a.Replaced = replaced[max(0, len(replaced)-maxReplacedTokens):]
+}
+
 // repeatAppRevocation is [Tenant.RepeatMemberRevocation] for the events of apps.
 func (ms *Members) repeatAppRevocation(lost kb.Event) []kb.Event {
 	switch e := lost.(type) {
@@ -77,7 +95,10 @@ func (ms *Members) repeatAppRevocation(lost kb.Event) []kb.Event {
 		}
 	case *AppTokenRotated:
 		if _, a, found := ms.FindApp(e.ID); found && a.Generation < e.Generation {
-			return []kb.Event{e}
+			// The restored store may be of a format that has no grace periods, and must still take the revocation.
+			repeated := *e
+			repeated.Grace = 0
+			return []kb.Event{&repeated}
 		}
 	}
 	return nil

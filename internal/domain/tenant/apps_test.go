@@ -25,7 +25,21 @@ func (tm *team) connectApp(id string) {
 }
 
 func (tm *team) rotate(id string, generation int64) ([]kb.Event, error) {
-	return tm.tenant.RotateAppToken(id, generation, &Throttle{Burst: 1, Interval: time.Minute}, tm.now)
+	return tm.tenant.RotateAppToken(id, generation, policyWithGrace(testGrace), tm.now)
+}
+
+const testGrace = 24 * time.Hour
+
+func policyWithGrace(grace time.Duration) RotationPolicy {
+	return RotationPolicy{Limit: &Throttle{Burst: 1, Interval: time.Minute}, Grace: grace}
+}
+
+// refreshAfter waits, and presents a token of the app "a". It returns the next one, or 0 if the app was disconnected.
+func (tm *team) refreshAfter(wait time.Duration, generation int64) int64 {
+	tm.now = tm.now.Add(wait)
+	tm.apply(tm.rotate("a", generation))
+	_, app, _ := tm.tenant.Members().FindApp("a")
+	return app.Generation
 }
 
 func (tm *team) hasApp(id string) bool {
@@ -47,10 +61,70 @@ func TestAReusedCodeOrRefreshTokenDisconnectsItsApp_M8(t *testing.T) {
 		t.Error("two refreshes at once end the app")
 	}
 
-	tm.now = tm.now.Add(appReuseGrace)
+	tm.now = tm.now.Add(testGrace)
 	tm.apply(tm.rotate("a", 1))
 	if tm.hasApp("a") {
 		t.Error("the app survives the later use of a replaced token")
+	}
+}
+
+func TestWindowsThatShareARefreshTokenStayConnected_M8(t *testing.T) {
+	tm := newAppTeam(t)
+	tm.now = tm.now.Add(3 * testGrace) // the grace period starts at a token's replacement, not at its issue
+
+	// Each window continues with its own successor, and refreshes at its own interval in hours.
+	windows := []struct{ interval, token int64 }{{1, 1}, {1, 1}, {2, 1}, {17, 1}}
+	for hour := int64(1); hour < 100; hour++ {
+		tm.now = tm.now.Add(time.Hour)
+		for i, w := range windows {
+			if hour%w.interval == 0 {
+				windows[i].token = tm.refreshAfter(33*time.Second, w.token)
+			}
+			if !tm.hasApp("a") {
+				t.Fatalf("window %d ends the app in hour %d", i, hour)
+			}
+		}
+	}
+
+	if kept := len(tm.member(adaEmail).Apps[0].Replaced); kept > 24 {
+		t.Errorf("the app keeps %d replaced tokens", kept)
+	}
+}
+
+func TestNoUseExtendsAGracePeriod_M8(t *testing.T) {
+	tm := newAppTeam(t)
+	tm.refreshAfter(0, 1)
+	current := tm.refreshAfter(testGrace-time.Second, 2)
+
+	tm = tm.backup() // a snapshot has the grace periods
+	if got := tm.refreshAfter(0, 1); got != current {
+		t.Errorf("in its last second, a replaced token gets generation %d", got)
+	}
+	if tm.refreshAfter(time.Second, 1) != 0 {
+		t.Error("the app survives a late reuse")
+	}
+}
+
+func TestOnlyTheLastReplacedTokensHaveAGracePeriod_M8(t *testing.T) {
+	tm := newAppTeam(t)
+	for i := range int64(maxReplacedTokens + 1) {
+		tm.refreshAfter(time.Minute, i+1)
+	}
+	if tm.refreshAfter(0, 2) == 0 || tm.refreshAfter(0, 1) != 0 {
+		t.Errorf("the app does not keep exactly %d tokens", maxReplacedTokens)
+	}
+}
+
+func TestTheUpgradeRevivesNoReplacedToken_M8(t *testing.T) {
+	tm := newAppTeam(t)
+	events, err := tm.tenant.RotateAppToken("a", 1, policyWithGrace(0), tm.now)
+	tm.apply(events, err)
+	if err := kb.Fit(kb.FormatSixth, events); err != nil {
+		t.Errorf("a rotation during the upgrade: %v", err)
+	}
+
+	if tm.refreshAfter(0, 1) == 0 || tm.refreshAfter(MinRefreshGrace, 1) != 0 {
+		t.Errorf("the token does not work for exactly %s", MinRefreshGrace)
 	}
 }
 
@@ -87,7 +161,7 @@ func TestAFurtherAppReplacesTheStalest_M8(t *testing.T) {
 
 func TestRotationsAreLimited_M8(t *testing.T) {
 	tm := newAppTeam(t)
-	limit := &Throttle{Burst: 1, Interval: time.Minute}
+	limit := policyWithGrace(testGrace)
 	tm.apply(tm.tenant.RotateAppToken("a", 1, limit, tm.now))
 
 	if _, err := tm.tenant.RotateAppToken("a", 2, limit, tm.now); !apierror.Is(err, apierror.ReasonSignInLimit) {
@@ -113,6 +187,9 @@ func TestARestoreRevivesNoAppAndNoReplacedToken_M8(t *testing.T) {
 	tm.apply(tm.rotate("b", 2))
 
 	missed := restored.tenant.MissedRevocations(tm.tenant, tm.events[since:])
+	if err := kb.Fit(kb.FormatSixth, missed); err != nil {
+		t.Errorf("a backup from before the upgrade: %v", err)
+	}
 	for _, e := range missed {
 		restored.apply(restored.tenant.RepeatMemberRevocation(e), nil)
 	}

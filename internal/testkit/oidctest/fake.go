@@ -38,7 +38,7 @@ type Account struct {
 	// Personal is a Google account outside any organization. It has no hd claim, whatever its address.
 	Personal bool `json:"personal"`
 
-	// Claims adds to the ID token, such as roles or xms_edov, or overrides it, such as aud. A nil value removes a claim.
+	// Claims adds to the ID token, such as roles or xms_edov, or overrides it, such as aud. Nil removes a claim.
 	Claims Claims `json:"claims"`
 }
 
