@@ -11,6 +11,7 @@ import (
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/chunk"
 	"granary.dev/granary/internal/pipeline/markdown"
+	"granary.dev/granary/internal/pipeline/pagetext"
 )
 
 // chunkCache holds a summary of each source for each set of chunking settings. It also holds the chunks of
@@ -34,6 +35,8 @@ type chunkSummary struct {
 	words, tokens int64        // tokens as estimated by ingest.EstimateTokens
 	stats         []chunkStats // nil if the cache is full
 	figureTokens  []int32      // for each figure, the LLM's input tokens to describe it
+
+	hardPages, otherPages int // that the LLM could read
 }
 
 // chunkStats describes one chunk.
@@ -59,6 +62,8 @@ func (m *Manager) cacheChunks(s *kb.DraftSource, o chunk.Options, chunks []pipel
 	title := ingest.ContentOf(parsed).Title
 	c := &chunkSummary{chunks: len(chunks), stats: make([]chunkStats, len(chunks))}
 	c.figureTokens = ingest.DescriptionTokens(parsed)
+	hard, others := pagetext.Open(parsed).Pages()
+	c.hardPages, c.otherPages = len(hard), len(others)
 
 	for i, x := range chunks {
 		text := chunk.EmbedText(x, title)

@@ -163,6 +163,7 @@ func (r *Reader) total(draft string, e *estimate, j *DryRun) *granaryv1.Estimate
 		p.ChunkCount = int32(c.chunks)
 		out.ChunkCount += int64(c.chunks)
 		c.addDescriptions(out, r.maxDescriptions)
+		c.addVision(out, r.vision)
 		load := c.unembedded(seen)
 		if r.job.Model.IsNone() {
 			load.tokens, load.batches = 0, 0
@@ -200,6 +201,19 @@ func (c *chunkSummary) addDescriptions(out *granaryv1.EstimateDraftResponse, lim
 		out.LlmInputTokens += int64(tokens)
 		out.LlmOutputTokens += answer.TypicalDescriptionTokens
 	}
+}
+
+// addVision adds the cost of having the LLM read the source's pages to an estimate.
+func (c *chunkSummary) addVision(out *granaryv1.EstimateDraftResponse, vision ingest.Vision) {
+	pages := c.hardPages
+	if vision.AllPages {
+		pages += c.otherPages
+	}
+	pages = min(pages, vision.MaxPages)
+
+	out.VisionPageCount += int32(pages)
+	out.LlmInputTokens += int64(pages * answer.PageInputTokens())
+	out.LlmOutputTokens += int64(pages * answer.TypicalPageTokens)
 }
 
 // embeddingLoad is the part of a source that must be embedded.

@@ -33,7 +33,8 @@ type Reader struct {
 	resolve   func(settings.Config) settings.Effective
 	maxRuns   int // sources read at a time
 
-	maxDescriptions int // for estimates only: a draft never calls the LLM
+	maxDescriptions int           // for estimates only: a draft never calls the LLM
+	vision          ingest.Vision // likewise
 
 	judge   func(context.Context, []*kb.DraftSource) (*DryRun, error)
 	started sync.WaitGroup
@@ -60,6 +61,7 @@ type ReaderOptions struct {
 	Judge func(ctx context.Context, sources []*kb.DraftSource) (*DryRun, error)
 
 	MaxDescriptions int // as in [ingest.Job]
+	Vision          ingest.Vision
 }
 
 // NewReader returns a reader for one call. Call [Reader.Finish] after the reply.
@@ -72,6 +74,7 @@ func (m Session) NewReader(o ReaderOptions) *Reader {
 		judge:     o.Judge,
 
 		maxDescriptions: o.MaxDescriptions,
+		vision:          o.Vision,
 
 		job: ingest.Job{
 			Pipeline: m.cfg.Pipeline,

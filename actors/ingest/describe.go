@@ -8,39 +8,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 
-	"golang.org/x/sync/errgroup"
-
-	"granary.dev/granary/actors/offload"
 	"granary.dev/granary/internal/domain/kb"
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/answer"
-)
-
-// Describer has a tenant's LLM describe pictures.
-type Describer interface {
-	// Describe returns one line of text. After a *[DescribeError] the document goes on without it. Any other error
-	// fails the run.
-	Describe(ctx context.Context, tenant string, p answer.Picture) (string, error)
-}
-
-// DescribeError says why a picture has no description.
-type DescribeError struct {
-	Cause       string // for the document's owner, such as "the language model timed out"
-	OnlyPicture bool   // other pictures may still get one
-}
-
-// Error implements error.
-func (e *DescribeError) Error() string { return e.Cause }
-
-const (
-	// renderBatch is how many pictures are rendered, and held in memory, at a time.
-	renderBatch = 8
-	// parallelDescriptions is how many calls one document has in flight.
-	parallelDescriptions = 4
-	// maxRejections is how many pictures in a row the LLM may reject before it counts as one without vision.
-	maxRejections = 3
 )
 
 // Keys of the derived text. A figure's id leads to the hash of its picture, so that a reindex renders nothing. The
@@ -83,7 +54,7 @@ func (j *Job) describeFigures(
 
 		pending, err := d.render(ctx, batch)
 		if err == nil && len(pending) > 0 {
-			err = yield(func() error { return d.describeAll(ctx, pending) })
+			err = yield(func() error { return callLLM(ctx, j, pending, d.describe) })
 		}
 		if err != nil {
 			return err
@@ -109,10 +80,7 @@ type describing struct {
 	store    *derivedText
 	pictures map[string]bool // hashes of those that count towards the limit
 
-	mu         sync.Mutex
-	failure    string // the cause of the last one
-	rejections int    // since the last description
-	stopped    bool   // further calls would fail too
+	llmFailures
 }
 
 // pendingPicture is a picture that needs a description.
@@ -190,20 +158,6 @@ func (d *describing) renderUndescribed(
 	return images, nil
 }
 
-// describeAll calls the LLM for each picture, and stores the descriptions.
-func (d *describing) describeAll(ctx context.Context, pictures []pendingPicture) error {
-	d.job.watch.stop() // the LLM's time says nothing about this node; taking the slot again starts it
-	defer d.job.Profile.Begin(offload.InService)()
-
-	// No call cancels the others, which are paid for.
-	var calls errgroup.Group
-	calls.SetLimit(parallelDescriptions)
-	for _, p := range pictures {
-		calls.Go(func() error { return d.describe(ctx, p) })
-	}
-	return calls.Wait()
-}
-
 func (d *describing) describe(ctx context.Context, p pendingPicture) error {
 	if d.isStopped() {
 		return nil
@@ -224,28 +178,6 @@ func (d *describing) describe(ctx context.Context, p pendingPicture) error {
 		d.record(&DescribeError{}) // the run fails, so further descriptions would be paid for and lost
 	}
 	return err
-}
-
-// record notes the outcome of a call, which is nil for a success.
-func (d *describing) record(failure *DescribeError) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-
-	switch {
-	case d.stopped: // the warning keeps the cause of that
-	case failure == nil:
-		d.rejections = 0
-	default:
-		d.failure = failure.Cause
-		d.rejections++
-		d.stopped = !failure.OnlyPicture || d.rejections >= maxRejections
-	}
-}
-
-func (d *describing) isStopped() bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.stopped
 }
 
 func (d *describing) isFull() bool { return len(d.pictures) >= d.job.MaxDescriptions }

@@ -43,6 +43,7 @@ type Job struct {
 	Report   func(any)        // sends a message to the knowledge base
 
 	MaxDescriptions int // pictures that the LLM describes; 0: none
+	Vision          Vision
 
 	Chunked     *Chunked // from an earlier run of the attempt; nil: read from the store
 	LowPriority bool     // no user is waiting for the document

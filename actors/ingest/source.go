@@ -228,6 +228,9 @@ func (j *Job) split(
 	if err := slot.Take(); err != nil {
 		return nil, err
 	}
+	if err := j.readPages(ctx, parsed, vectors.blob, slot.Yield); err != nil {
+		return nil, err
+	}
 	if err := j.describeFigures(ctx, parsed, vectors.blob, slot.Yield); err != nil {
 		return nil, err
 	}

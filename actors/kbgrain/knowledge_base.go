@@ -56,6 +56,7 @@ func (g *kbGrain) knowledgeBaseProto() *granaryv1.KnowledgeBase {
 	}
 	s.addAssistant(out.GetEffectiveConfig())
 	s.addFigures(out.GetEffectiveConfig())
+	s.addVision(out.GetEffectiveConfig())
 	g.addFields(out)
 	if keep := g.kb.Versions.KeptFor(); keep > 0 {
 		out.KeepVersions = durationpb.New(keep)

@@ -291,6 +291,7 @@ func (r *rebuilder) newJob(d *kb.Document, gen kb.Generation, permit *sched.Perm
 	j := newJob(r.base, r.settings, d, r.modelOf(gen), r.settings.resolve(own, call), permit)
 	j.Report, j.LowPriority, j.Vectors = r.forwardDerived, true, gen.Vectors
 	j.MaxDescriptions = r.settings.maxDescriptions()
+	j.Vision = r.settings.vision()
 	return j
 }
 

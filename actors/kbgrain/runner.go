@@ -256,6 +256,7 @@ func (r *runner) newJob(d *kb.Document, call settings.Config, permit *sched.Perm
 	model := r.cfg.Models.Of(r.kb)
 	j := newJob(r.base, r.settings, d, model.Ingest(), r.settings.effective(call), permit)
 	j.MaxDescriptions = r.settings.maxDescriptions()
+	j.Vision = r.settings.vision()
 	if model.Interim != nil {
 		j.Vectors = "" // interim vectors stay in the index
 	}

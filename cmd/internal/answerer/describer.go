@@ -16,6 +16,7 @@ import (
 	"granary.dev/granary/cmd/internal/metrics"
 	"granary.dev/granary/internal/breaker"
 	"granary.dev/granary/internal/ctxtime"
+	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/answer"
 	nodev1 "granary.dev/granary/proto/gen/granary/node/v1"
 	v1 "granary.dev/granary/proto/gen/granary/v1"
@@ -66,9 +67,38 @@ func NewDescriber(cfg DescriberConfig) *Describer {
 	}
 }
 
-// Describe implements [ingest.Describer]. A tenant's own LLM never falls back to the server's, because the tenant
-// may have chosen it to keep its documents from that provider.
+// imageTask is a call with an image.
+type imageTask struct {
+	failure string // the log message
+	tokens  int    // estimated, of input and output
+	call    func(context.Context, *answer.Writer, *answer.Usage) (string, error)
+}
+
+// Describe implements [ingest.Describer].
 func (d *Describer) Describe(ctx context.Context, tenant string, p answer.Picture) (string, error) {
+	return d.run(ctx, tenant, imageTask{
+		failure: "failed to describe a figure",
+		tokens:  p.InputTokens() + answer.TypicalDescriptionTokens,
+		call: func(ctx context.Context, w *answer.Writer, used *answer.Usage) (string, error) {
+			return w.Describe(ctx, p, used)
+		},
+	})
+}
+
+// ReadPage implements [ingest.Describer].
+func (d *Describer) ReadPage(ctx context.Context, tenant string, page pipeline.Image) (string, error) {
+	return d.run(ctx, tenant, imageTask{
+		failure: "failed to read a page",
+		tokens:  answer.PageInputTokens() + answer.TypicalPageTokens,
+		call: func(ctx context.Context, w *answer.Writer, used *answer.Usage) (string, error) {
+			return w.ReadPage(ctx, page, used)
+		},
+	})
+}
+
+// run gives a task to a tenant's LLM. Its own LLM never falls back to the server's, because the tenant may have chosen
+// it to keep its documents from that provider.
+func (d *Describer) run(ctx context.Context, tenant string, task imageTask) (string, error) {
 	ctx = withPayer(ctx, tenant)
 
 	own, err := d.ownClient(ctx, tenant)
@@ -78,14 +108,14 @@ func (d *Describer) Describe(ctx context.Context, tenant string, p answer.Pictur
 	case own == nil && d.cfg.Server == nil:
 		return "", &ingest.DescribeError{Cause: "no LLM is configured"}
 	case own == nil:
-		return d.describeCharged(ctx, tenant, p)
+		return d.runCharged(ctx, tenant, task)
 	}
 
 	if err := own.descriptions.Acquire(ctx, 1); err != nil {
 		return "", err
 	}
 	defer own.descriptions.Release(1)
-	return describe(ctx, own.writer, own.log, p, nil)
+	return task.run(ctx, own.writer, own.log, nil)
 }
 
 // ownClient returns the client of a tenant's own LLM, or nil if it has none.
@@ -107,21 +137,21 @@ func (d *Describer) ownClient(ctx context.Context, tenant string) (*tenantClient
 	return client, nil
 }
 
-// describeCharged calls the server's LLM within the tenant's daily limit of tokens.
-func (d *Describer) describeCharged(ctx context.Context, tenant string, p answer.Picture) (string, error) {
+// runCharged calls the server's LLM within the tenant's daily limit of tokens.
+func (d *Describer) runCharged(ctx context.Context, tenant string, task imageTask) (string, error) {
 	if err := d.serverSlots.Acquire(ctx, 1); err != nil {
 		return "", err
 	}
 	defer d.serverSlots.Release(1)
 
-	estimate := int64(p.InputTokens() + answer.TypicalDescriptionTokens)
+	estimate := int64(task.tokens)
 	if err := d.reserve(ctx, tenant, estimate); err != nil {
 		return "", err
 	}
 	defer d.addReserved(tenant, -estimate)
 
 	var used answer.Usage
-	description, err := describe(ctx, d.cfg.Server, d.cfg.Log.With("tenant", tenant), p, &used)
+	reply, err := task.run(ctx, d.cfg.Server, d.cfg.Log.With("tenant", tenant), &used)
 	d.cfg.Metrics.AddTokens(used.Input, used.Output)
 
 	// The tokens are spent, also if the run was cancelled.
@@ -130,7 +160,7 @@ func (d *Describer) describeCharged(ctx context.Context, tenant string, p answer
 			d.cfg.Log.WarnContext(ctx, "failed to record LLM tokens", "tenant", tenant, "tokens", tokens, "error", err)
 		}
 	}
-	return description, err
+	return reply, err
 }
 
 // reserve sets tokens aside for a call. If only the reservations of other calls are in its way, it waits for those.
@@ -182,27 +212,21 @@ func (d *Describer) charge(ctx context.Context, tenant string, tokens int64) (*v
 	return reply.GetLlmTokens(), cmp.Or(err, refusal)
 }
 
-// describe calls an LLM, and turns its failure into an *[ingest.DescribeError].
-func describe(
-	ctx context.Context,
-	w *answer.Writer,
-	log *slog.Logger,
-	p answer.Picture,
-	used *answer.Usage,
-) (string, error) {
-	description, err := w.Describe(ctx, p, used)
+// run calls an LLM, and turns its failure into an *[ingest.DescribeError].
+func (t imageTask) run(ctx context.Context, w *answer.Writer, log *slog.Logger, used *answer.Usage) (string, error) {
+	reply, err := t.call(ctx, w, used)
 	for tries := 1; tries < maxBusyTries && isBusy(err) && ctxtime.Sleep(ctx, pollDelay) == nil; tries++ {
-		description, err = w.Describe(ctx, p, used)
+		reply, err = t.call(ctx, w, used)
 	}
 
 	switch {
 	case err == nil:
-		return description, nil
+		return reply, nil
 	case ctx.Err() != nil:
 		return "", ctx.Err()
 	}
 
-	log.WarnContext(ctx, "failed to describe a figure", "error", err)
+	log.WarnContext(ctx, t.failure, "error", err)
 	return "", &ingest.DescribeError{
 		Cause:       "the language model " + answer.Explain(err),
 		OnlyPicture: errors.Is(err, answer.ErrPictureRejected),

@@ -9586,6 +9586,9 @@ components:
         figures:
           $ref: "#/components/schemas/FiguresConfig"
           description: Whether an LLM describes figures.
+        vision:
+          $ref: "#/components/schemas/VisionConfig"
+          description: Whether an LLM reads pages.
     ConfigLayer:
       description: The configuration layer that a setting comes from, in order of increasing precedence.
       type: string
@@ -11191,6 +11194,9 @@ components:
         nameContains:
           type: string
           maxLength: 1024
+        withWarnings:
+          description: Matches only documents that have warnings.
+          type: boolean
         expression:
           description: |-
             A filter expression, as in ListDocumentsRequest.filter.
@@ -12000,8 +12006,12 @@ components:
           description: Number of figures that the LLM would describe, at most. 0 unless figures.describe is set.
           type: integer
           format: int32
+        visionPageCount:
+          description: Number of pages that the LLM would read. 0 unless vision.pages is set.
+          type: integer
+          format: int32
         llmInputTokens:
-          description: Estimated LLM tokens of these descriptions, which count against the tenant's daily limit.
+          description: Estimated LLM tokens of these figures and pages, which count against the tenant's daily limit.
           type: string
           format: int64
         llmOutputTokens:
@@ -15202,6 +15212,9 @@ components:
           maxLength: 1024
         count:
           description: Includes stateCounts in the response.
+          type: boolean
+        withWarnings:
+          description: Returns only documents that have warnings, such as about pages that were not read.
           type: boolean
         filter:
           description: |-
@@ -20718,6 +20731,33 @@ components:
             Set if the override places only this knowledge base of the tenant. It then ends when the
             knowledge base is idle. Format: knowledgeBases/{id}.
           type: string
+    VisionConfig:
+      description: |-
+        Settings for reading pages with an LLM. A change applies to documents processed afterwards, and to
+        the others when they are reindexed.
+      type: object
+      properties:
+        pages:
+          $ref: "#/components/schemas/VisionPages"
+          description: "The pages that are sent to the LLM as images. Default: NONE."
+        maxPages:
+          description: "Maximum number of pages that the LLM reads in one document. Default: 100."
+          type: integer
+          format: int32
+          minimum: 1
+          maximum: 1000
+    VisionPages:
+      description: |-
+        The pages of PDFs and image files that an LLM with vision reads.
+
+        - `VISION_PAGES_HARD`: Pages whose text layer lacks what they show: scans, outlined text and unreadable fonts.
+        - `VISION_PAGES_ALL`: Every page, for forms and other difficult layouts.
+      type: string
+      enum:
+        - VISION_PAGES_UNSPECIFIED
+        - VISION_PAGES_NONE
+        - VISION_PAGES_HARD
+        - VISION_PAGES_ALL
     WatchEventsRequest:
       type: object
       required:

@@ -116,6 +116,7 @@ func (p *Parser) startJob(ctx context.Context, in Input) (*core.Job, core.Kind, 
 		Formats:       p.formats,
 		Detector:      detect,
 		EmbeddedBytes: new(int64),
+		DecodedPixels: new(int64),
 		Uneven:        new(bool),
 	}
 	if err := j.CheckContext(); err != nil {

@@ -50,6 +50,12 @@ func SettingFlags() []Setting {
 			"figures.max_descriptions",
 			"maximum number of figures that are described in one document",
 		},
+		{
+			"vision-pages",
+			"vision.pages",
+			"pages that the LLM reads, which uses its tokens: none, hard (such as scans) or all",
+		},
+		{"max-vision-pages", "vision.max_pages", "maximum number of pages that the LLM reads in one document"},
 		{"mode", "retrieval.mode", "search mode: hybrid, vector (semantic) or keyword"},
 		{"top", "retrieval.top_n", "maximum number of hits"},
 		{"keyword-weight", "retrieval.keyword_weight", "weight of the keyword score in hybrid search, 0 to 1"},

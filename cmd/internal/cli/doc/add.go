@@ -2,7 +2,6 @@ package doc
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -25,6 +24,7 @@ type addOptions struct {
 	meta        []string
 	onDuplicate string
 	noRecursive bool
+	images      bool
 	recordings  bool
 	concurrency int
 	ttl         string
@@ -46,7 +46,7 @@ func newAddCmd(a *cmdutil.App) *cobra.Command {
 
   file     the file, whatever its name; each file in a ZIP or tar archive becomes a document
   folder   all files below it, except hidden and system files, node_modules, symbolic links,
-           images, recordings (see --recordings), and file types that contain no text
+           images (see --images), recordings (see --recordings), and file types that contain no text
   'glob'   the matching files, except hidden ones
   URL      a web page (http or https), which the server fetches
   -        standard input
@@ -106,6 +106,7 @@ func (o *addOptions) sourceFlags(f *pflag.FlagSet) {
 		"action if the content is unchanged: return, new-version or fail (DOCUMENT_DUPLICATE)")
 	o.access.Add(f)
 	f.BoolVar(&o.noRecursive, "no-recursive", false, "skip subfolders")
+	f.BoolVar(&o.images, "images", false, "also add the images in folders, such as scans")
 	f.BoolVar(&o.recordings, "recordings", false, "also add the audio and video files in folders, to be transcribed")
 	f.StringVar(&o.date, "date", "",
 		"the documents' own `date` or time, for ranking by recency (default: from name, properties or title)")
@@ -180,17 +181,16 @@ func (o *addOptions) sources(ctx context.Context, a *cmdutil.App, args []string)
 		return nil, cmdutil.Usagef("--origin requires a single source")
 	}
 
-	set := &sourceSet{origin: o.origin, missingIsEmpty: o.prune && o.force, withRecordings: o.recordings}
+	set := &sourceSet{
+		origin:         o.origin,
+		missingIsEmpty: o.prune && o.force,
+		withImages:     o.images,
+		withRecordings: o.recordings,
+	}
 	set.expand(args, func() ([]byte, error) {
 		return cmdutil.Interruptible(ctx, func() ([]byte, error) { return readStdin(a.Env.Stdin) })
 	}, !o.noRecursive)
-	if set.hidden+set.unsupported > 0 {
-		_, _ = fmt.Fprintf(a.Env.Stderr, "skipped %d hidden, %d of unsupported types\n", set.hidden, set.unsupported)
-	}
-	if set.recordings > 0 {
-		_, _ = fmt.Fprintf(a.Env.Stderr, "skipped %s; pass --recordings to have them transcribed\n",
-			output.Plural(set.recordings, "recording"))
-	}
+	set.reportSkipped(a.Env.Stderr)
 	if len(set.list) == 0 && !o.prune {
 		return nil, &cmdutil.Failure{Message: "no supported files found in " + strings.Join(args, ", ")}
 	}

@@ -83,6 +83,7 @@ func newListCmd(a *cmdutil.App) *cobra.Command {
 	}
 	states := cmd.Flags().StringSlice("state", nil, "filter by `state` (repeatable)")
 	filter := cmd.Flags().String("filter", "", "filter `expression` on document fields and metadata")
+	withWarnings := cmd.Flags().Bool("with-warnings", false, "list only documents with warnings, and show those")
 	orderBy := cmd.Flags().String(
 		"sort",
 		"",
@@ -90,10 +91,11 @@ func newListCmd(a *cmdutil.App) *cobra.Command {
 	)
 	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
 		req := &granaryv1.ListDocumentsRequest{
-			Parent:   resource.KBName(args[0]),
-			PageSize: cmdutil.PageSize,
-			Filter:   *filter,
-			OrderBy:  *orderBy,
+			Parent:       resource.KBName(args[0]),
+			PageSize:     cmdutil.PageSize,
+			Filter:       *filter,
+			OrderBy:      *orderBy,
+			WithWarnings: *withWarnings,
 		}
 		for _, text := range *states {
 			state, err := cmdutil.ParseEnumFlag[granaryv1.DocumentState]("--state", text)
@@ -108,6 +110,10 @@ func newListCmd(a *cmdutil.App) *cobra.Command {
 		}
 		return out.Show(all, err, func() {
 			out.NoteUnknownKeys(all.GetUnknownKeys())
+			if *withWarnings {
+				printWarnings(out, all.GetDocuments())
+				return
+			}
 			printDocuments(out, all.GetDocuments())
 		})
 	})
@@ -139,6 +145,16 @@ func printDocuments(o *output.Printer, docs []*granaryv1.Document) {
 	}
 
 	o.List("no documents", []string{"ID", "VERSION", "STATE", "CHUNKS", "BYTES", "UPDATED", "NAME", "ERROR"}, rows)
+}
+
+func printWarnings(o *output.Printer, docs []*granaryv1.Document) {
+	var rows [][]output.Cell
+	for _, d := range docs {
+		for _, warning := range d.GetWarnings() {
+			rows = append(rows, output.Cells(resource.DocID(d.GetName()), d.GetDisplayName(), warning))
+		}
+	}
+	o.List("no documents with warnings", []string{"ID", "NAME", "WARNING"}, rows)
 }
 
 // progressText is a document's state, with the share of the stage that is done.
@@ -226,35 +242,6 @@ func newCancelCmd(a *cmdutil.App) *cobra.Command {
 			return showDocument(out, res, res.GetDocument(), err)
 		}),
 	}
-}
-
-func newReprocessCmd(a *cmdutil.App) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "reprocess KB DOC",
-		Short: "Reprocess a document from its source file",
-		Long: `Processes the document again with the current settings, as a new version. The existing version stays
-searchable until the new one is ready.`,
-		Example: "  granary doc reprocess handbook leave.md-1f3870be\n  granary doc reprocess handbook leave.md-1f3870be --target-words 80",
-		Args:    cmdutil.ExactArgs("KB", "DOC"),
-	}
-	set := cmdutil.AddSettings(cmd, "chunking.")
-	cmd.RunE = a.Run(func(ctx context.Context, s *cmdutil.Session, out *output.Printer, args []string) error {
-		res, err := cmdutil.WithDocument(
-			ctx,
-			s,
-			args[0],
-			args[1],
-			func(name string) (*granaryv1.ReprocessDocumentResponse, error) {
-				return cmdutil.Call(ctx, s, s.Docs.ReprocessDocument, &granaryv1.ReprocessDocumentRequest{
-					Name:      name,
-					Chunking:  set.Config.GetChunking(),
-					RequestId: cmdutil.RequestID(),
-				})
-			},
-		)
-		return showDocument(out, res, res.GetDocument(), err)
-	})
-	return cmd
 }
 
 func newChunksCmd(a *cmdutil.App) *cobra.Command {

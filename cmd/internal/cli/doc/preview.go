@@ -33,6 +33,7 @@ time, and whether they fit your quotas. Nothing is added.`,
 	cmd.Flags().StringVar(&o.mediaType, "type", "", "media type (default: detected from name and content)")
 	cmd.Flags().StringVar(&o.name, "name", "", "display name (single source only)")
 	cmd.Flags().BoolVar(&o.noRecursive, "no-recursive", false, "skip subfolders")
+	cmd.Flags().BoolVar(&o.images, "images", false, "also show the images in folders, such as scans")
 	cmd.Flags().BoolVar(
 		&o.recordings,
 		"recordings",
@@ -290,10 +291,17 @@ func printEstimate(o *output.Printer, e *granaryv1.EstimateDraftResponse) {
 		documents += fmt.Sprintf(", %d unreadable", e.GetFailedCount())
 	}
 
-	var descriptions string
+	var descriptions, pages string
+	tokens := fmt.Sprintf("about %d input and %d output tokens of the LLM",
+		e.GetLlmInputTokens(), e.GetLlmOutputTokens())
 	if n := e.GetDescriptionCount(); n > 0 {
-		descriptions = fmt.Sprintf("up to %d, about %d input and %d output tokens of the LLM",
-			n, e.GetLlmInputTokens(), e.GetLlmOutputTokens())
+		descriptions = fmt.Sprintf("up to %d, %s", n, tokens)
+		tokens = "whose tokens are included above"
+	}
+	if n := e.GetVisionPageCount(); n > 0 {
+		pages = fmt.Sprintf("%d, %s", n, tokens)
+	}
+	if e.GetLlmInputTokens() > 0 {
 		took += ", plus the LLM's time"
 	}
 
@@ -305,6 +313,7 @@ func printEstimate(o *output.Printer, e *granaryv1.EstimateDraftResponse) {
 		{"chunks", fmt.Sprint(e.GetChunkCount())},
 		{"words to embed", fmt.Sprint(e.GetWordCount())},
 		{"figures to describe", descriptions},
+		{"pages for the LLM", pages},
 		{"storage", o.Size(e.GetStorageBytes())},
 		{"vector operations", fmt.Sprint(e.GetVectorOperations())},
 		{"processing time", took},

@@ -43,9 +43,11 @@ type sourceSet struct {
 	list           []source
 	roots          []sourceRoot // folders that files are read from
 	hidden         int          // number of skipped hidden and system files
-	unsupported    int          // number of skipped links, devices and unsupported file types
-	withRecordings bool         // add the audio and video files in folders
-	recordings     int          // number of those that were skipped
+	unsupported    skippedTypes // links, devices and unsupported file types
+	withImages     bool         // add the images in folders
+	images         skippedTypes
+	withRecordings bool // add the audio and video files in folders
+	recordings     skippedTypes
 	seen           map[string]bool
 	slack          slackExports
 	origin         string // --origin, which replaces the path as the origin
@@ -181,13 +183,17 @@ func (set *sourceSet) addFolder(root string, recursive bool) {
 			}
 			return nil
 		}
-		switch isRecording := sources.IsRecording(entry.Name()); {
+		switch isImage, isRecording := sources.IsImage(name), sources.IsRecording(name); {
 		case isHidden(entry.Name()), sources.IsSystem(entry.Name()):
 			set.hidden++
-		case !entry.Type().IsRegular(), sources.Unsupported(entry.Name()) && !isRecording:
-			set.unsupported++
+		case !entry.Type().IsRegular():
+			set.unsupported.add("link or device")
+		case sources.Unsupported(name) && !isImage && !isRecording:
+			set.unsupported.add(filepath.Ext(name))
+		case isImage && !set.withImages:
+			set.images.add(filepath.Ext(name))
 		case isRecording && !set.withRecordings:
-			set.recordings++
+			set.recordings.add(filepath.Ext(name))
 		default:
 			set.addFile(p, rel, name)
 		}

@@ -36,7 +36,7 @@ func checkSyncFlag(name string, warnings *cmdutil.Warnings, hasFolders, hasSites
 		}
 
 	// These say how files are read and sent, so a website beside a folder loses nothing.
-	case "type", "on-duplicate", "origin", "no-recursive", "recordings", "wait-final":
+	case "type", "on-duplicate", "origin", "no-recursive", "images", "recordings", "wait-final":
 		if !hasFolders {
 			return cmdutil.Usagef("--%s applies only to folders", name)
 		}

@@ -53,6 +53,7 @@ test("J1: folders are dropped, updated and kept apart, and a large file arrives 
   await checkAppearance(page, "documents-empty");
   await drop(page, info.outputPath("a"));
   await expect(page.getByText("2 added, 2 skipped")).toBeVisible();
+  await expect(page.getByText("Skipped file types: .png")).toBeVisible();
   await expect(row(page, "docs/tea.md")).toContainText("ready");
   // The id that client/sources/testdata/names.json has for all clients.
   await expect(page.getByRole("link", { name: "keys.md" })).toHaveAttribute("href", /keys\.md-16af9751$/);
@@ -286,4 +287,32 @@ test("J1: a long list jumps to its end, keeps its place, and is deleted at once 
   await expect(page.getByText("600 documents deleted.")).toBeVisible();
   await open(`${address}?at=590`);
   await expect(page.getByRole("table").getByRole("link")).toHaveText(["first.txt"]);
+});
+
+test("K9: vision is turned on, and the documents with warnings are reprocessed @long", async ({
+  page,
+  open,
+  admin,
+}) => {
+  await admin.kb("notes");
+  await add(admin, "plain.txt");
+  const spec = { knowledgeBase: "notes", displayName: "odd.eml", mediaType: "message/rfc822" };
+  await admin.call("DocumentService/CreateDocument", { spec, text: "This has no header." });
+  await admin.processed("notes");
+
+  await open("/kbs/notes/settings");
+  await page.getByLabel("Pages that the LLM reads").selectOption("All pages");
+  await page.locator("form", { hasText: "Pages that the LLM reads" }).getByRole("button", { name: "Save" }).click();
+  await expect(page.getByText("Saved")).toBeVisible();
+  const { knowledgeBase } = await admin.call("KnowledgeBaseService/GetKnowledgeBase", { name: "notes" });
+  expect(knowledgeBase.config.vision).toEqual({ pages: "VISION_PAGES_ALL" });
+
+  await page.getByRole("link", { name: "documents with warnings" }).click();
+  await expect(row(page, "odd.eml")).toContainText("no email header");
+  await checkAppearance(page, "documents-warnings");
+  await page.getByLabel("Select all matching documents").check();
+  await act(page, "Reprocess");
+  await expect(page.getByText(/^1 document [a-z ]+\.$/)).toBeVisible();
+  await page.getByLabel("With warnings").click();
+  await expect(row(page, "plain.txt")).toBeVisible();
 });

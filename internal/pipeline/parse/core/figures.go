@@ -50,6 +50,10 @@ type PictureUse struct {
 	At int
 	// InBlock says that block At-1 is the picture's own markup, as in Markdown. No text is added then.
 	InBlock bool
+	// NoFigure says that only the text in the picture is wanted, as of a background.
+	NoFigure bool
+
+	text *pipeline.Parsed // what OCR has read in it, or nil
 }
 
 // Pictures collects the pictures of a document that has no page geometry, and makes figures of them.
@@ -57,6 +61,8 @@ type Pictures struct {
 	Uses []PictureUse
 	// Captions has the indexes of blocks whose style is that of a caption. Others are recognized by their number.
 	Captions map[int]bool
+
+	textBytes, textBlocks int // of the text in all pictures
 }
 
 // Add records a picture. Pictures must be added in the order of their places.
@@ -105,7 +111,8 @@ type figurePlan struct {
 	captionsAbove bool
 
 	figures []plannedFigure
-	claimed int // the blocks before this index cannot join another figure
+	steps   []plannedFigure // the figures, and the other pictures that have text
+	claimed int             // the blocks before this index cannot join another figure
 }
 
 // AddFigures turns the pictures into figure blocks of doc. A figure takes over the adjacent blocks with its
@@ -122,7 +129,7 @@ func (p *Pictures) AddFigures(doc *pipeline.Parsed, limits Limits) {
 	plan.captionsAbove = plan.hasCaptionsAbove(uses)
 
 	undecodable, skipped := 0, 0
-	room := limits.TextBytes - len(doc.Text)
+	room := limits.TextBytes - len(doc.Text) - p.textBytes
 	for _, use := range uses {
 		if use.InBlock && use.At <= plan.claimed && use.Pixels != (image.Point{}) {
 			continue // its block is the caption of the previous figure
@@ -130,10 +137,10 @@ func (p *Pictures) AddFigures(doc *pipeline.Parsed, limits Limits) {
 
 		figure, hasCaption := plan.gather(use)
 		size := len(use.Alt) + len(use.Caption) + len(use.Label) + len(pipeline.FigureMarker) + 2*len(blockSeparator)
-		fits := size <= room && len(doc.Blocks)+len(plan.figures) < limits.Blocks
+		fits := size <= room && len(doc.Blocks)+len(plan.figures)+p.textBlocks < limits.Blocks
 
 		switch {
-		case !hasCaption && repeats[use.ID] >= LogoRepeats:
+		case use.NoFigure, !hasCaption && repeats[use.ID] >= LogoRepeats:
 		case use.Pixels == image.Point{}:
 			undecodable++
 		case !fits || plan.isFull(figure):
@@ -141,7 +148,15 @@ func (p *Pictures) AddFigures(doc *pipeline.Parsed, limits Limits) {
 		default:
 			plan.figures = append(plan.figures, figure)
 			plan.claimed = figure.to
+			plan.steps = append(plan.steps, figure)
 			room -= size
+			continue
+		}
+
+		if use.text != nil {
+			use.NoFigure = true
+			plan.claimed = max(plan.claimed, use.At)
+			plan.steps = append(plan.steps, plannedFigure{use: use, from: plan.claimed})
 		}
 	}
 
@@ -261,14 +276,17 @@ const blockSeparator = "\n\n"
 
 // apply rewrites the document. It only inserts text, and shifts the offsets that follow.
 func (p *figurePlan) apply() {
-	if len(p.figures) == 0 {
+	if len(p.steps) == 0 {
 		return
 	}
 
 	w := figureWriter{source: p.doc}
-	for _, f := range p.figures {
+	for _, f := range p.steps {
 		w.copyBlocks(f.from)
-		w.addFigure(f)
+		if !f.use.NoFigure {
+			w.addFigure(f)
+		}
+		w.addPictureText(f.use)
 	}
 	w.copyBlocks(len(p.doc.Blocks))
 	w.copyText(len(p.doc.Text))

@@ -88,6 +88,9 @@ type Job struct {
 	EmbeddedBytes *int64 // total size of the embedded files parsed so far
 	Uneven        *bool  // a table's rows did not match its header, in the source or an embedded file
 
+	Picture       PictureOptions // for an embedded picture
+	DecodedPixels *int64         // of the embedded pictures so far
+
 	attachments    picturelink.Attachments // the pictures of a page that came in an archive
 	linkedPictures map[string]EmbeddedPicture
 }

@@ -31,7 +31,7 @@ const (
 // that of a TIFF may come last.
 const maxPictureHeader = 8 << 20
 
-// EmbeddedPicture is a picture that is stored in a source file. Its pixels are never decoded during a parse.
+// EmbeddedPicture is a picture that is stored in a source file.
 type EmbeddedPicture struct {
 	ID     string      // from its bytes, so equal pictures have the same
 	Pixels image.Point // zero if the format cannot be decoded

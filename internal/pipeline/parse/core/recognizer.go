@@ -35,3 +35,7 @@ type Word struct {
 // OCRTimeUsedUp is the error reason of a [Recognizer] whose time budget for this source is exhausted. It never
 // fails a parse.
 const OCRTimeUsedUp = "OCR_TIME_USED_UP"
+
+// NeedsOCR is the advice in a warning about text that only OCR can read.
+const NeedsOCR = "OCR is required: ask an operator to install tesseract (Debian: tesseract-ocr) or set ocr.url, " +
+	"then reprocess the document"

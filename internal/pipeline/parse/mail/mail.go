@@ -14,9 +14,8 @@ import (
 	"granary.dev/granary/internal/pipeline/parse/textdoc"
 )
 
-// maxMailWarnings is the number of warnings that a document keeps, minus one for inline images and one that
-// counts the omitted ones.
-const maxMailWarnings = 18
+// maxMailWarnings is the number of warnings that a document keeps, minus one that counts the omitted ones.
+const maxMailWarnings = 19
 
 // mailFile is an attachment.
 type mailFile struct {
@@ -30,7 +29,7 @@ type mailFile struct {
 type mailContent struct {
 	bodies   []*pipeline.Parsed
 	files    []mailFile
-	pictures []string // names of inline images
+	pictures []mailFile // inline images
 }
 
 // mailWriter builds the text of one email, or of all emails in a mailbox.
@@ -38,9 +37,9 @@ type mailWriter struct {
 	job      *core.Job
 	b        *core.Builder
 	warnings []string
-	omitted  int // number of warnings beyond maxMailWarnings
-	pictures []string
-	charset  string // charset of the last body that declared one
+	omitted  int             // number of warnings beyond maxMailWarnings
+	pictures map[string]bool // ids of the inline images so far
+	charset  string          // charset of the last body that declared one
 
 	// The remaining budget of text and blocks for attachments. The emails' own text has priority.
 	budgetBytes, budgetBlocks int
@@ -49,7 +48,13 @@ type mailWriter struct {
 }
 
 func newMailWriter(j *core.Job) *mailWriter {
-	return &mailWriter{job: j, b: j.NewBuilder(), budgetBytes: j.Limits.TextBytes, budgetBlocks: j.Limits.Blocks}
+	return &mailWriter{
+		job:          j,
+		b:            j.NewBuilder(),
+		pictures:     map[string]bool{},
+		budgetBytes:  j.Limits.TextBytes,
+		budgetBlocks: j.Limits.Blocks,
+	}
 }
 
 // Parse reads an email, an mbox mailbox, a winmail.dat or an MHTML page.
@@ -155,13 +160,42 @@ func (w *mailWriter) write(head mailHeader, c mailContent) error {
 			return err
 		}
 	}
-	w.pictures = append(w.pictures, c.pictures...)
+	for _, f := range c.pictures {
+		if err := w.addInlinePicture(f); err != nil {
+			return err
+		}
+	}
 	for _, f := range c.files {
 		if err := w.attach(f); err != nil {
 			return err
 		}
 	}
 	return w.job.CheckContext()
+}
+
+// addInlinePicture adds an image of the body like an attachment, if it shows text. Each image is read once, because
+// the emails of a mailbox repeat their signatures.
+func (w *mailWriter) addInlinePicture(f mailFile) error {
+	if f.load == nil {
+		return nil
+	}
+	data, err := f.load()
+	if err != nil {
+		return w.attach(f) // which warns
+	}
+
+	id := core.PictureID(data)
+	if w.pictures[id] {
+		return nil
+	}
+	w.pictures[id] = true
+
+	text, err := w.job.PictureText(data, core.PictureOptions{})
+	if err != nil || len(text.Blocks) == 0 && len(text.Warnings) == 0 {
+		return err
+	}
+	f.parse = func() (*pipeline.Parsed, error) { return text, nil }
+	return w.attach(f)
 }
 
 // attach adds an attachment. If that cannot be parsed, it adds a warning instead of failing.
@@ -192,7 +226,7 @@ func (w *mailWriter) attach(f mailFile) error {
 	for _, warning := range p.Warnings {
 		w.warn("attachment “%s”: %s", name, warning)
 	}
-	if len(p.Blocks) == 0 && len(p.Warnings) == 0 {
+	if len(p.Blocks) == 0 && len(p.Warnings) == 0 && !strings.HasPrefix(p.MediaType, "image/") {
 		w.warn("attachment “%s” has no text", name)
 	}
 	return w.b.Include(p, 2)
@@ -269,13 +303,6 @@ func (w *mailWriter) done(mediaType string, head mailHeader) *pipeline.Parsed {
 	out := w.b.Done(mediaType)
 	out.Title, out.Metadata, out.Warnings = head.subject, head.metadata(), w.warnings
 	out.Title = strings.ToValidUTF8(out.Title[:min(len(out.Title), core.MaxMetadataValue)], "")
-	if n := len(w.pictures); n > 0 {
-		names := strings.Join(w.pictures[:min(n, 3)], ", ")
-		if n > 3 {
-			names += fmt.Sprintf(" and %d more", n-3)
-		}
-		out.Warnings = append(out.Warnings, "inline images in the email were skipped: "+names)
-	}
 	if w.omitted > 0 {
 		out.Warnings = append(out.Warnings, fmt.Sprintf("%d more attachments or parts were skipped or truncated",
 			w.omitted))

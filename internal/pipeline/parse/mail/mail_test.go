@@ -56,7 +56,7 @@ func TestAMailGivesHeaderBodyAndAttachments_K4(t *testing.T) {
 			p,
 			mailTopText+"h2 News\np The rye is in.\np Yours\nh2 sacks.csv\ntable Grain: Rye; Sacks: 3\nh2 broken.docx\nh2 Attached mail\nh3 Order\np Three sacks, please.",
 		)
-		wantMailWarnings(t, p, "broken.docx", "logo.png")
+		wantMailWarnings(t, p, "broken.docx")
 		if p.Title != "Rye" || p.MediaType != core.TypeMail || p.Metadata["author"] != "mill@example.com" ||
 			p.Metadata["created"] != "2024-03-05T08:30:00Z" {
 			t.Errorf("%q %q %v", p.Title, p.MediaType, p.Metadata)

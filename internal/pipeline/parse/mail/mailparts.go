@@ -47,8 +47,7 @@ func (w *mailWriter) collect(c *mailContent, p mimePart, at mimePosition) error 
 	case isMailBodyType(t) && name == "" && (disposition != "attachment" || at.depth == 0) || at.depth == 0 && (t == core.TypePlain || t == core.TypeHTML) && disposition != "attachment":
 		return w.body(c, p)
 	case strings.HasPrefix(t, "image/") && (at.resource && disposition != "attachment" || disposition == "inline" && p.fields["content-id"] != ""):
-		c.pictures = append(c.pictures, mailFileName(cmp.Or(name, strings.Trim(p.fields["content-id"], "<>"),
-			"an unnamed image")))
+		c.pictures = append(c.pictures, w.mimeFile(p, cmp.Or(name, strings.Trim(p.fields["content-id"], "<>")), at))
 	case at.resource && name == "" && (t == "text/css" || strings.HasPrefix(t, "font/")):
 	default:
 		c.files = append(c.files, w.mimeFile(p, name, at))

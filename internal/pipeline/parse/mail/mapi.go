@@ -332,7 +332,8 @@ func (w *mailWriter) mapiAttachment(c *mailContent, m *mapiMessage, a mapiAttach
 	case a.load != nil && (mediaType == "multipart/signed" || strings.Contains(class, ".smime") && len(m.attachments) == 1 || strings.EqualFold(f.name, "smime.p7m")):
 		return w.mapiSigned(c, a)
 	case id != "" && len(m.attachments) <= maxBodyPictures && bytes.Contains(body, []byte("cid:"+id)):
-		c.pictures = append(c.pictures, mailFileName(cmp.Or(f.name, id)))
+		f.name = cmp.Or(f.name, id)
+		c.pictures = append(c.pictures, f)
 		return nil
 	case !strings.Contains(f.name, "."):
 		f.mediaType = mediaType

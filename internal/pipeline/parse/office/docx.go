@@ -58,6 +58,9 @@ func ParseDOCX(j *core.Job) (*pipeline.Parsed, error) {
 	out := b.Done(core.TypeDOCX)
 	out.Metadata, out.Warnings = meta, d.warnings
 	out.Title = cmp.Or(meta["title"], d.title.styled, d.title.heading)
+	if err := d.figures.ReadTexts(j, out); err != nil {
+		return nil, err
+	}
 	d.figures.AddFigures(out, j.Limits)
 	return out, nil
 }
@@ -77,9 +80,7 @@ func (d *docxReader) document(b *core.Builder) error {
 	if err := side("numbering", "list numbering", d.numbering.read); err != nil {
 		return err
 	}
-	if d.job.FindsFigures() {
-		d.figures.body = b
-	}
+	d.figures.body = b
 	if err := d.part(a.Main, func(w *core.XMLWalk, _ xml.StartElement) error { return d.story(w, b) }); err != nil {
 		return err
 	}

@@ -54,7 +54,7 @@ func cropOf(attribute func(name string) string, names ...string) pipeline.Box {
 type docxFigures struct {
 	core.Pictures
 
-	body     *core.Builder     // nil unless the body is being read, and may have figures
+	body     *core.Builder     // nil unless the body is being read
 	drawing  core.PictureUse   // the size and alternative text of the open drawing
 	inObject bool              // the drawing is the preview of an embedded object, such as a formula
 	mayCrop  bool              // the last pending picture is that of the last <blip>, which its <srcRect> follows
@@ -99,6 +99,7 @@ func (d *docxReader) notePicture(e xml.StartElement) {
 	}
 	use := f.drawing
 	use.EmbeddedPicture = picture
+	use.NoFigure = !d.job.FindsFigures()
 	f.pending = append(f.pending, use)
 	f.drawing.Alt = "" // the other pictures of a group do not repeat it
 
@@ -185,13 +186,12 @@ func (p *pptxReader) picture(pic *core.XMLNode) error {
 		return err
 	}
 	at := len(p.b.Blocks)
-	if err := p.b.Paragraph(p.labels[pic]); err != nil || p.notes || !p.job.FindsFigures() {
+	if err := p.b.Paragraph(p.labels[pic]); err != nil || p.notes {
 		return err
 	}
 
-	picture, ok := p.job.Zip.InspectPicture(p.rels[pic.At("blipFill", "blip").Attribute("embed")].Target)
-	picture, isVisible := picture.Cropped(cropOf(pic.At("blipFill", "srcRect").Attribute, "l", "t", "r", "b"))
-	if !ok || !isVisible {
+	picture, ok := p.pictureOf(pic.At("blipFill"))
+	if !ok {
 		return nil
 	}
 
@@ -204,27 +204,33 @@ func (p *pptxReader) picture(pic *core.XMLNode) error {
 		Alt:             alt,
 		Caption:         p.labels[pic],
 		At:              at,
+		NoFigure:        !p.job.FindsFigures(),
 	})
 	return nil
 }
 
-// dropBackgrounds forgets the pictures of the current slide that fill it, if text is drawn over them.
-func (p *pptxReader) dropBackgrounds() {
+// markBackgrounds keeps the pictures that fill the current slide from becoming figures, if text is drawn over them.
+// They may still be scans, and so may the slide's own background.
+func (p *pptxReader) markBackgrounds(root *core.XMLNode) {
 	slide := extentOf(p.size.Attribute("cx"), p.size.Attribute("cy"))
 	slideArea := float64(slide.X) * float64(slide.Y)
 
 	uses := p.pictures.Uses
-	first := len(uses)
-	for first > 0 && uses[first-1].Page == p.b.Page {
-		first--
-	}
-
-	p.pictures.Uses = uses[:first]
-	for _, use := range uses[first:] {
+	for i := len(uses) - 1; i >= 0 && uses[i].Page == p.b.Page; i-- {
+		use := &uses[i]
 		fillsSlide := slideArea > 0 && float64(use.Shown.X)*float64(use.Shown.Y) >= minBackgroundShare*slideArea
 		hasTextOnTop := use.At < len(p.b.Blocks)
-		if !fillsSlide || !hasTextOnTop {
-			p.pictures.Uses = append(p.pictures.Uses, use)
-		}
+		use.NoFigure = use.NoFigure || fillsSlide && hasTextOnTop
 	}
+
+	if picture, ok := p.pictureOf(root.At("cSld", "bg", "bgPr", "blipFill")); ok {
+		p.pictures.Add(core.PictureUse{EmbeddedPicture: picture, Page: p.b.Page, At: len(p.b.Blocks), NoFigure: true})
+	}
+}
+
+// pictureOf returns the visible part of the picture of a <blipFill>.
+func (p *pptxReader) pictureOf(fill *core.XMLNode) (core.EmbeddedPicture, bool) {
+	picture, ok := p.job.Zip.InspectPicture(p.rels[fill.At("blip").Attribute("embed")].Target)
+	picture, isVisible := picture.Cropped(cropOf(fill.At("srcRect").Attribute, "l", "t", "r", "b"))
+	return picture, ok && isVisible
 }

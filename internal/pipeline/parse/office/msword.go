@@ -106,6 +106,10 @@ func ParseDOC(j *core.Job) (*pipeline.Parsed, error) {
 	if d.budget <= 0 {
 		return nil, damagedDOC()
 	}
+	if d.skipped.pictures {
+		d.warnOfScanBlips(d.data)
+		d.warnOfScanBlips(d.main)
+	}
 	out := body.b.Done(core.TypeDOC)
 	out.Metadata = summary(j.OLE)
 	out.Title = cmp.Or(out.Metadata["title"], body.title.styled, body.title.heading)

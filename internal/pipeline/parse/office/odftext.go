@@ -63,6 +63,10 @@ func (r *odfReader) block(w *core.XMLWalk, e xml.StartElement, b *core.Builder, 
 			return err
 		}
 		return b.Paragraph(text)
+	case "image":
+		if isInBody := r.mediaType != ""; isInBody {
+			r.warnOfScanPart(core.Attr(e, "href"))
+		}
 	case "binary-data":
 		return nil
 	}

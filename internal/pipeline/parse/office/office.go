@@ -13,6 +13,8 @@ import (
 
 // officeReader is the state that all readers of this package share: warnings and the text budget.
 type officeReader struct {
+	hasScan bool // see [officeReader.warnOfScan]
+
 	job       *core.Job
 	warnings  []string
 	textBytes int             // bytes of text so far, including text buffered for cells, boxes and notes

@@ -85,6 +85,10 @@ func ParsePPT(j *core.Job) (*pipeline.Parsed, error) {
 			return nil, err
 		}
 	}
+	if p.skipped.pictures {
+		pictures, _ := j.OLE.Read("pictures") // the text does not depend on this stream
+		p.warnOfScanBlips(pictures)
+	}
 	out := p.b.Done(core.TypePPT)
 	out.Metadata = summary(j.OLE)
 	out.Title = p.title

@@ -49,6 +49,9 @@ func ParsePPTX(j *core.Job) (*pipeline.Parsed, error) {
 	if t := meta["title"]; t != "" && !strings.Contains(t, "PowerPoint") && t != "Slide 1" {
 		out.Title = t
 	}
+	if err := p.pictures.ReadTexts(j, out); err != nil {
+		return nil, err
+	}
 	p.pictures.AddFigures(out, j.Limits)
 	return out, nil
 }
@@ -166,7 +169,7 @@ func (p *pptxReader) page(part string) (err error) {
 	if err := p.shapes(root); err != nil || p.notes {
 		return err
 	}
-	p.dropBackgrounds()
+	p.markBackgrounds(root)
 	return p.skipOnError("the text of a layout", p.addInheritedText(root, p.rels, "slideLayout"))
 }
 

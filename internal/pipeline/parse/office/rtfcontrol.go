@@ -97,6 +97,7 @@ func (r *rtfReader) destination(name string) bool {
 	switch name {
 	case "pict":
 		r.skipped.pictures = true
+		r.picture()
 		r.skipGroup()
 	case "colortbl", "nonshppict", "nonesttables", "shprslt", "mmathPict", "xe", "tc", "txe", "rxe", "pn",
 		"template", "revtbl", "filetbl", "ftnsep", "ftnsepc", "ftncn", "aftnsep", "aftnsepc", "aftncn",

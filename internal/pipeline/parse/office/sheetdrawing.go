@@ -36,6 +36,10 @@ func (w *workbook) drawing(part string) error {
 			return walk.Skip()
 		case "chart", "relIds":
 			return w.graphic(w.b, rels, e)
+		case "blip":
+			if w.job.In.Rows == nil {
+				w.warnOfScanPart(rels[core.Attr(e, "embed")].Target)
+			}
 		case "cNvPr":
 			return w.b.Paragraph(officeAltText(core.Attr(e, "descr")))
 		case "p":

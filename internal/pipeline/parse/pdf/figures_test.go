@@ -201,7 +201,7 @@ func TestPictureFileIsOneFigureWithoutOCR_K8(t *testing.T) {
 	doc := parsetest.MustParse(t, "silo.png", "", []byte(parsetest.MakePNG(t, 300, 200)))
 	parsetest.WantOutline(t, doc, "figure@1 [Figure]")
 
-	if got := doc.Blocks[0].Figure.Box; got != pipeline.WholePage() || len(doc.Warnings) != 1 {
+	if got := doc.Blocks[0].Figure.Box; got != pipeline.WholePage() || len(doc.Warnings) != 0 {
 		t.Errorf("the box is %v, and the warnings are %q", got, doc.Warnings)
 	}
 }

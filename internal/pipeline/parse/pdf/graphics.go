@@ -270,6 +270,7 @@ func (p *pdfPage) readShapesOnly(objects int) {
 		}
 	}
 	p.shapes = scratch.shapes
+	p.placedImages, p.outlineSegments = scratch.placedImages, step*scratch.outlineSegments
 }
 
 // keepGraphics stores the shapes of the page with the zero-based index i.

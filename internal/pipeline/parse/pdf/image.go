@@ -10,11 +10,8 @@ import (
 
 const warnNotCleaned = "the image is too large, or has an unusual encoding, so text in ruled tables or on shading may be missing; convert it to PDF"
 
-// ParsePicture makes a figure of an image, and runs OCR on it. Images embedded in other files are mostly logos, so they are skipped.
+// ParsePicture makes a figure of an image, and runs OCR on it. One in another file is read only if it shows text.
 func ParsePicture(j *core.Job) (*pipeline.Parsed, error) {
-	if j.Depth > 0 {
-		return nil, core.Failf(core.ReasonUnsupported, "images embedded in other files are not extracted")
-	}
 	data, err := j.ReadAll()
 	if err != nil {
 		return nil, err
@@ -29,6 +26,9 @@ func ParsePicture(j *core.Job) (*pipeline.Parsed, error) {
 		if f.directories, err = tiffDirectories(data, j.Limits); err != nil {
 			return nil, err
 		}
+	}
+	if j.Depth > 0 && f.pages() == 1 {
+		return f.readEmbedded()
 	}
 	if j.In.OCR == nil {
 		return f.withoutText()
@@ -55,6 +55,11 @@ func ParsePicture(j *core.Job) (*pipeline.Parsed, error) {
 	}
 	out := b.Done(f.mediaType)
 	f.ocrPages.report(out)
+	out.HardPages = f.ocrPages.hardPages().sorted()
+	if foundLittle := len(f.ocrPages.empty)+len(f.ocrPages.doubtful) > 0; foundLittle && !f.mayBeScan() {
+		out.DropPageWarnings(func(int) bool { return true })
+		out.HardPages = nil
+	}
 	if f.undecoded {
 		out.Warnings = append(out.Warnings, warnNotCleaned)
 	}
@@ -80,7 +85,7 @@ func (f *imageFile) isFigure() bool {
 // withoutText returns the figure of a picture when there is no OCR. It is found by its name, or by a description.
 func (f *imageFile) withoutText() (*pipeline.Parsed, error) {
 	if !f.isFigure() {
-		return nil, core.Failf(core.ReasonUnsupported, "the file is an image; %s", needsOCR)
+		return nil, core.Failf(core.ReasonUnsupported, "the file is an image; %s", core.NeedsOCR)
 	}
 
 	b := f.ocrPages.job.NewBuilder()
@@ -90,7 +95,10 @@ func (f *imageFile) withoutText() (*pipeline.Parsed, error) {
 	}
 
 	out := b.Done(f.mediaType)
-	out.Warnings = []string{"text in the image, if any, was not extracted; " + needsOCR}
+	if f.mayBeScan() {
+		out.WarnOfPages("text in the image on ", []int{1}, " was not extracted; "+core.NeedsOCR)
+		out.HardPages = []pipeline.HardPage{{Number: 1, Text: pipeline.TextPartial}}
+	}
 	return out, nil
 }
 

@@ -76,7 +76,7 @@ func TestScannedPagesOfAPDFAreRecognisedAsLongAsThereIsTime_K4(t *testing.T) {
 	asked := 0
 	stamp := pdfLines(20, "Received in May")
 	scan := pdfSample{
-		pages: []string{pdfLines(300, "Typed."), pdfPicture + stamp, pdfPicture, pdfPicture, pdfPicture},
+		pages: []string{pdfLines(300, "Typed."), pdfScan() + stamp, pdfPicture, pdfPicture, pdfPicture},
 	}.bytes()
 	p, err := withOCR(t, scan, func(p core.Picture) ([]core.Recognized, error) {
 		if c, err := png.DecodeConfig(bytes.NewReader(p.Data)); err != nil || c.Width != 400*scanDPI/72 {
@@ -129,7 +129,7 @@ func FuzzPicture(f *testing.F) {
 }
 
 func TestPicturesBesideTextAreReadOrReported_K4(t *testing.T) {
-	picture := strings.Replace(pdfPicture, "400 0 0 400 0 0", "240 0 0 72 20 200", 1)
+	picture := parsetest.DrawPicture(parsetest.Scan(320, 96), 20, 200, 240, 72)
 	page := pdfSample{pages: []string{pdfLines(300,
 		"Our prices:") + pdfLines(150, "They include tax.") + picture}}.bytes()
 	if p := parsetest.MustParse(t, "a.pdf", "", page); len(p.Warnings) != 1 || !strings.HasPrefix(p.Warnings[0],
@@ -144,7 +144,7 @@ func TestPicturesBesideTextAreReadOrReported_K4(t *testing.T) {
 			}
 			return []core.Recognized{{Text: "Rye costs 7", Doubtful: doubtful}}, nil
 		})
-		if err != nil || p.Text != want || len(p.Warnings) > 0 {
+		if err != nil || p.Text != want || (len(p.Warnings) > 0) != doubtful {
 			t.Errorf("%+v, %v", p, err)
 		}
 	}

@@ -2,21 +2,18 @@ package pdf
 
 import (
 	"errors"
-	"fmt"
+	"maps"
 	"slices"
-	"strconv"
-	"strings"
 
 	"granary.dev/granary/internal/pipeline"
 	"granary.dev/granary/internal/pipeline/parse/core"
 )
 
-const needsOCR = "OCR is required: ask an operator to install tesseract (Debian: tesseract-ocr) or set ocr.url, then reprocess the document"
-
 // ocrPages runs OCR on the images of a source, and records their page numbers by outcome.
 type ocrPages struct {
 	job                                     *core.Job
 	done, doubtful, empty, failed, timedOut []int
+	whole                                   []int // of which OCR has read all, not only a picture
 	partial                                 []int // with ruled rows that were not read
 	cause                                   error // the error of the first page that failed
 }
@@ -56,6 +53,9 @@ func (s *ocrPages) read(first, count int, picture func() (scan, error)) ([][]pdf
 			s.partial = append(s.partial, first+i)
 		}
 		s.done = append(s.done, first+i)
+		if !drawn.isPart {
+			s.whole = append(s.whole, first+i)
+		}
 	}
 	s.failed = append(s.failed, numbers[len(pages):]...)
 	return pages, nil
@@ -106,20 +106,20 @@ func (s *ocrPages) skipPages(numbers []int, err error) error {
 	return nil
 }
 
+func (s *ocrPages) hasSkipped(number int) bool {
+	return slices.Contains(s.failed, number) || slices.Contains(s.timedOut, number)
+}
+
 // report adds the recognized pages to the metadata, and the others to the warnings.
 func (s *ocrPages) report(out *pipeline.Parsed) {
 	if len(s.done) > 0 {
-		out.Metadata["ocr"] = pageNumbers(s.done)
+		out.Metadata["ocr"] = pipeline.PageNumbers(s.done)
 	}
 	why := ""
 	if e, ok := errors.AsType[*pipeline.Error](s.cause); ok && e.Reason != core.OCRTimeUsedUp {
 		why = ": " + e.Message
 	}
-	warn := func(pages []int, before, after string) {
-		if len(pages) > 0 {
-			out.Warnings = append(out.Warnings, before+pageNumbers(pages)+after)
-		}
-	}
+	warn := func(pages []int, before, after string) { out.WarnOfPages(before, pages, after) }
 	warn(
 		s.doubtful,
 		"OCR confidence is low on ",
@@ -131,26 +131,27 @@ func (s *ocrPages) report(out *pipeline.Parsed) {
 	warn(s.timedOut, "the OCR time limit (ocr.document_time) was reached before ", "; split the file")
 }
 
-// pageNumbers writes ascending numbers as "page 3" or "pages 1-4, 7".
-func pageNumbers(pages []int) string {
-	if pages = slices.Compact(slices.Clone(pages)); len(pages) == 1 {
-		return "page " + strconv.Itoa(pages[0])
+// hardPages says how good the text of the hard pages is, by their numbers.
+type hardPages map[int]pipeline.PageText
+
+func (s *ocrPages) hardPages() hardPages {
+	hard := hardPages{}
+	hard.mark(pipeline.TextRecognized, s.whole)
+	hard.mark(pipeline.TextPartial, s.empty, s.failed, s.timedOut)
+	hard.mark(pipeline.TextUnreliable, s.doubtful)
+	return hard
+}
+
+// mark adds pages. One that is marked twice keeps the worse kind of text.
+func (h hardPages) mark(text pipeline.PageText, lists ...[]int) {
+	for _, page := range slices.Concat(lists...) {
+		h[page] = max(h[page], text)
 	}
-	const maxRanges = 30
-	var runs []string
-	for i := 0; i < len(pages); i++ {
-		if len(runs) == maxRanges {
-			return fmt.Sprintf("pages %s and %d more", strings.Join(runs, ", "), len(pages)-i)
-		}
-		from := i
-		for i+1 < len(pages) && pages[i+1] == pages[i]+1 {
-			i++
-		}
-		run := strconv.Itoa(pages[from])
-		if i > from {
-			run += "-" + strconv.Itoa(pages[i])
-		}
-		runs = append(runs, run)
+}
+
+func (h hardPages) sorted() (out []pipeline.HardPage) {
+	for _, page := range slices.Sorted(maps.Keys(h)) {
+		out = append(out, pipeline.HardPage{Number: page, Text: h[page]})
 	}
-	return "pages " + strings.Join(runs, ", ")
+	return out
 }

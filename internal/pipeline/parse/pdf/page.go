@@ -44,6 +44,11 @@ type pdfPage struct {
 	shapes        []pageShape // everything but text, for finding figures
 	pictures      int         // among the shapes, without icons
 
+	// For the [inspector].
+	placedImages    []placedImage // of any size
+	isTiled         bool          // see [pdfPage.joinTiles]
+	outlineSegments int           // of the paths that may be letters
+
 	// Statistics for [pdfPage.garbledShare].
 	words         int
 	nullChars     int  // glyphs that are mapped to U+0000

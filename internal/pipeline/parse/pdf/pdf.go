@@ -49,8 +49,8 @@ func (e *Engine) Parse(j *core.Job) (*pipeline.Parsed, error) {
 	out := b.Done(core.TypePDF)
 	out.Metadata = d.metadata()
 	out.Title = out.Metadata["title"]
-	out.Warnings = slices.Concat(d.pageWarnings(len(out.Blocks) == 0), d.skippedContentWarnings(), figures.warnings())
-	d.ocrPages.report(out)
+	d.reportPages(out)
+	out.Warnings = slices.Concat(out.Warnings, d.skippedContentWarnings(), figures.warnings())
 	return out, nil
 }
 
@@ -96,7 +96,11 @@ type pdfDoc struct {
 	objectCount int // of the pages that inst has read
 
 	// Page numbers with missing text, by cause.
-	damaged, pictures, mostlyPictures, unreadPictures, drawings, garbled, poorLayers, tooManyAnnotations []int
+	damaged, pictures, mostlyPictures, unreadPictures, drawings, outlined, garbled, poorLayers, tooManyAnnotations []int
+
+	inspector    inspector
+	mayBePhotos  []int // pages without a text layer, of which OCR has read little or nothing
+	readPictures []int // pages with a text layer, in whose pictures OCR has read a passage
 }
 
 // openDocument opens the source of a job. The caller must close the result.
@@ -106,6 +110,8 @@ func (e *Engine) openDocument(j *core.Job) (*pdfDoc, error) {
 		job:      j,
 		ocrPages: ocrPages{job: j},
 		source:   &countingReader{SectionReader: io.NewSectionReader(j.In.Data, 0, j.In.Size)},
+
+		inspector: inspector{pictures: map[pictureKey]int{}},
 	}
 	if err := d.open(); err != nil {
 		d.close()
@@ -246,29 +252,39 @@ func (d *pdfDoc) metadata() map[string]string {
 	return meta
 }
 
-// pageWarnings returns the warnings about pages with missing text.
-func (d *pdfDoc) pageWarnings(noText bool) []string {
-	var out []string
-	warn := func(pages []int, format, more string) {
-		if len(pages) > 0 {
-			out = append(out, fmt.Sprintf(format, pageNumbers(pages))+more)
-		}
-	}
+// reportPages adds the warnings about pages with missing text, and lists the hard pages.
+func (d *pdfDoc) reportPages(out *pipeline.Parsed) {
 	advice := ""
 	if d.job.In.OCR == nil {
-		advice = "; " + needsOCR
+		advice = "; " + core.NeedsOCR
 	}
-	warn(d.damaged, "%s could not be read", "")
-	warn(d.pictures, "no text layer: only images on %s", advice)
-	warn(d.mostlyPictures, "an image covers %s, and its text was not extracted", advice)
-	warn(d.unreadPictures, "text in the images on %s, if any, was not extracted", advice)
-	warn(d.garbled, "the fonts on %s have no Unicode mapping, so text is missing or garbled", advice)
-	warn(d.poorLayers, "the scanned text on %s has many misread words", advice)
-	warn(d.tooManyAnnotations, "some annotations and form fields on %s were skipped: there are too many", "")
-	if noText || d.job.In.OCR == nil {
-		warn(d.drawings, "no text layer: only vector graphics on %s, which may be outlined text", advice)
+
+	warn := out.WarnOfPages
+	warn("", d.damaged, " could not be read")
+	warn("no text layer: only images on ", d.pictures, advice)
+	warn("an image covers ", d.mostlyPictures, ", and its text was not extracted"+advice)
+	warn("text in the images on ", d.unreadPictures, " was not extracted"+advice)
+	warn("text that is drawn as outlines on ", d.outlined, " was not extracted"+advice)
+	warn("the fonts on ", d.garbled, " have no Unicode mapping, so text is missing or garbled"+advice)
+	warn("the scanned text on ", d.poorLayers, " has many misread words"+advice)
+	warn("some annotations and form fields on ", d.tooManyAnnotations, " were skipped: there are too many")
+	warn("no text layer: only vector graphics on ", d.drawings, ", which may be outlined text"+advice)
+	d.ocrPages.report(out)
+
+	hard := d.ocrPages.hardPages()
+	hard.mark(pipeline.TextRecognized, d.readPictures)
+	hard.mark(pipeline.TextPartial, d.pictures, d.mostlyPictures, d.unreadPictures, d.outlined, d.drawings)
+	hard.mark(pipeline.TextUnreliable, d.garbled, d.poorLayers)
+
+	// A file without any text keeps its warnings, because they may be the explanation.
+	if slices.ContainsFunc(out.Blocks, func(b pipeline.Block) bool { return b.Figure == nil }) {
+		photos := slices.DeleteFunc(d.mayBePhotos, d.mayBeScan)
+		out.DropPageWarnings(func(page int) bool { return slices.Contains(photos, page) })
+		for _, page := range photos {
+			delete(hard, page)
+		}
 	}
-	return out
+	out.HardPages = hard.sorted()
 }
 
 // skippedContentWarnings returns the warnings about content outside of the pages: XFA forms and attachments.

@@ -76,6 +76,7 @@ func (w objectWalk) read(o references.FPDF_PAGEOBJECT) {
 	}
 	if t.Type == enums.FPDF_PAGEOBJ_IMAGE {
 		w.addPicture(o, box)
+		w.placedImages = append(w.placedImages, placedImage{o, box})
 	}
 	switch width, height := box.right-box.left, box.top-box.bottom; {
 	case min(width, height) <= ruleWidth:
@@ -105,6 +106,7 @@ func (w objectWalk) readForm(o references.FPDF_PAGEOBJECT) {
 	}
 	if n.Count > *w.left {
 		w.addDenseForm(o)
+		w.outlineSegments += n.Count * segmentsPerLetter
 		return
 	}
 	*w.left -= n.Count
@@ -155,6 +157,9 @@ func (w objectWalk) onPage(b pdfBox) pdfBox {
 func (w objectWalk) readPath(o references.FPDF_PAGEOBJECT, box pdfBox) (outline pathOutline) {
 	const rectangle = 5 // segments
 	n, err := w.inst.FPDFPath_CountSegments(&requests.FPDFPath_CountSegments{PageObject: o})
+	if err == nil {
+		w.noteOutline(o, box, n.Count)
+	}
 	if err != nil || n.Count > min(maxSegments, *w.left) {
 		return pathOutline{isCurved: err == nil && n.Count > rectangle+1}
 	}

@@ -239,8 +239,8 @@ func TestPDFSaysWhichPagesLackTheirTextAndWhy_K4(t *testing.T) {
 		sample     pdfSample
 		text, want string
 	}{
-		{pdfSample{pages: []string{text, pdfPicture, pdfPicture, "", pdfPicture}}, "Grain is dry.", "no text layer: only images on pages 2-3, 5; OCR is required"},
-		{pdfSample{pages: []string{pdfPicture + text}}, "Grain is dry.", "an image covers page 1"},
+		{pdfSample{pages: []string{text, pdfScan(), pdfScan(), "", pdfScan()}}, "Grain is dry.", "no text layer: only images on pages 2-3, 5; OCR is required"},
+		{pdfSample{pages: []string{pdfScan() + text}}, "Grain is dry.", "an image covers page 1"},
 		{pdfSample{pages: []string{""}}, "", "the file has no text"},
 		{pdfSample{letters: "\uE001\uE002\uE003", pages: []string{text, pdfAt("FU", 20, 300,
 			"ABC CAB BCA")}}, "Grain is dry.", "the fonts on page 2 have no Unicode mapping"},

@@ -1,9 +1,7 @@
 package pdf
 
 import (
-	"errors"
 	"image"
-	"math"
 	"slices"
 	"strings"
 	"unicode"
@@ -11,11 +9,12 @@ import (
 	"github.com/klippa-app/go-pdfium/enums"
 	"github.com/klippa-app/go-pdfium/references"
 	"github.com/klippa-app/go-pdfium/requests"
+
+	"granary.dev/granary/internal/pipeline/parse/textdetect"
 )
 
 const (
-	maxStampChars        = 200 // maximum characters in the text layer of a scan, such as a stamp or page number
-	minOutlinedTextPaths = 20  // minimum number of paths that may be outlined text
+	minOutlinedTextPaths = 20 // minimum number of paths that may be outlined text
 	scanDPI              = 300
 	scanPixels           = 18_000_000 // A3 at that resolution; larger pages get less
 )
@@ -27,10 +26,32 @@ const (
 	discardGarbledShare = 0.5  // above this, the garbled lines are discarded
 )
 
-// withOCRText runs OCR on a page whose text layer is missing or garbled, and returns the resulting lines. Without
-// OCR, it records the page for a warning.
+// withOCRText adds what a page shows and its text layer lacks, and returns the resulting lines. Without OCR, it
+// records the page for a warning.
 func (d *pdfDoc) withOCRText(p *pdfPage, number int, lines []pdfLine) ([]pdfLine, error) {
-	missing, share := &d.garbled, p.garbledShare()
+	if share := p.garbledShare(); share >= warnGarbledShare {
+		return d.replaceGarbled(p, number, lines, share)
+	}
+	if len(lines) == 0 {
+		return d.readWithoutLayer(p, number)
+	}
+
+	if p.hasHiddenLayer() {
+		if qualityOf(lines).isPoor() {
+			return d.replacePoorLayer(p, number, lines)
+		}
+	} else if p.isStampedPicture(lines) {
+		return d.readScan(p, number, lines, &d.mostlyPictures)
+	}
+
+	if letters := d.inspector.outlinedLetters(p, lines); letters >= textdetect.Passage {
+		return d.withUnreadText(p, number, lines, letters, &d.outlined)
+	}
+	return d.withPictures(p, number, lines)
+}
+
+// replaceGarbled reads a page of whose characters a share is garbled.
+func (d *pdfDoc) replaceGarbled(p *pdfPage, number int, lines []pdfLine, share float64) ([]pdfLine, error) {
 	if share >= ocrGarbledShare {
 		if repaired := d.readByGlyphNumbers(number - 1); repaired != nil {
 			return d.withPictures(p, number, repaired)
@@ -39,40 +60,82 @@ func (d *pdfDoc) withOCRText(p *pdfPage, number int, lines []pdfLine) ([]pdfLine
 	if share > discardGarbledShare {
 		lines = slices.DeleteFunc(lines, pdfLine.isGarbled)
 	}
-	if share < warnGarbledShare {
-		if p.hasHiddenLayer() && qualityOf(lines).isPoor() {
-			return d.replacePoorLayer(p, number, lines)
+
+	// If only a few characters are garbled, the text layer is still better than the result of OCR.
+	if d.job.In.OCR != nil && share >= ocrGarbledShare {
+		pages, err := d.ocrPages.read(number, 1, func() (scan, error) { return p.picture(nil) })
+		if err != nil {
+			return nil, err
 		}
-		if len(p.chars) > maxStampChars {
-			return d.withPictures(p, number, lines)
-		}
-		switch c := p.content(); {
-		case len(lines) == 0 && c.pictures > 0:
-			missing = &d.pictures
-		case c.covered > 0.5:
-			missing = &d.mostlyPictures
-		case len(lines) == 0 && c.drawings > 0:
-			if missing = &d.drawings; c.drawings < minOutlinedTextPaths && number > 1 {
-				return nil, nil // an empty page with a rule or a background
-			}
-		default:
-			return d.withPictures(p, number, lines)
+		if len(pages) > 0 && len(pages[0]) > 0 {
+			return pages[0], nil
 		}
 	}
-	// If only a few characters are garbled, the text layer is still better than the result of OCR.
-	if d.job.In.OCR == nil || share >= warnGarbledShare && share < ocrGarbledShare {
-		*missing = append(*missing, number)
+
+	d.garbled = append(d.garbled, number)
+	return lines, nil
+}
+
+// readWithoutLayer reads a page that has no text of its own.
+func (d *pdfDoc) readWithoutLayer(p *pdfPage, number int) ([]pdfLine, error) {
+	switch c := p.content(); {
+	case c.pictures > 0:
+		return d.readScan(p, number, nil, &d.pictures)
+	case c.drawings >= minOutlinedTextPaths, c.drawings > 0 && number == 1:
+		return d.readScan(p, number, nil, &d.drawings)
+	}
+	return nil, nil // an empty page, perhaps with a rule or a background
+}
+
+// readScan reads a page whose lines, if it has any, are in its margins. It adds the page to unread if there is no OCR.
+// A photo or a blank sheet causes no warning.
+func (d *pdfDoc) readScan(p *pdfPage, number int, lines []pdfLine, unread *[]int) ([]pdfLine, error) {
+	if len(lines) > 0 && !d.inspector.mayBeScan(p, lines) {
+		return d.withPictures(p, number, lines)
+	}
+	if d.job.In.OCR == nil {
+		if len(lines) == 0 {
+			d.mayBePhotos = append(d.mayBePhotos, number)
+		}
+		*unread = append(*unread, number)
 		return lines, nil
 	}
-	pages, err := d.ocrPages.read(number, 1, func() (scan, error) { return p.picture(nil) })
+
+	pages, err := d.ocrPages.read(number, 1, func() (scan, error) { return p.picture(nil, p.textBoxes(lines)...) })
 	if err != nil || len(pages) == 0 {
 		return lines, err
 	}
-	if share >= ocrGarbledShare {
-		if len(pages[0]) > 0 {
-			return pages[0], nil
-		}
-		d.garbled = append(d.garbled, number)
+
+	foundLittle := len(pages[0]) == 0 || slices.Contains(d.ocrPages.doubtful, number)
+	if foundLittle && len(lines) == 0 {
+		d.mayBePhotos = append(d.mayBePhotos, number)
+	}
+	return append(lines, withoutKnown(pages[0], lines)...), nil
+}
+
+// withUnreadText runs OCR on a page that shows a number of letters besides its lines. It adds the page to unread if
+// there is no OCR.
+func (d *pdfDoc) withUnreadText(
+	p *pdfPage,
+	number int,
+	lines []pdfLine,
+	letters int,
+	unread *[]int,
+) ([]pdfLine, error) {
+	if d.job.In.OCR == nil {
+		*unread = append(*unread, number)
+		return lines, nil
+	}
+
+	// OCR should see the values that were typed onto a scanned form beside their labels, but not repeat a whole text.
+	hidden := p.textBoxes(lines)
+	if len(p.chars) < letters {
+		hidden = slices.DeleteFunc(hidden, p.body().hasCenterOf)
+	}
+
+	pages, err := d.ocrPages.read(number, 1, func() (scan, error) { return p.picture(nil, hidden...) })
+	if err != nil || len(pages) == 0 {
+		return lines, err
 	}
 	return append(lines, withoutKnown(pages[0], lines)...), nil
 }
@@ -100,35 +163,47 @@ func withoutKnown(recognized, lines []pdfLine) []pdfLine {
 	})
 }
 
-// withPictures adds the OCR text of the images on a page that has a text layer. Without OCR, it records the
-// page for a warning.
+// withPictures adds the text in the images of a page that has a text layer. It records the page for a warning if
+// more than a logo's text stays unread.
 func (d *pdfDoc) withPictures(p *pdfPage, number int, lines []pdfLine) ([]pdfLine, error) {
-	const maxImages = 8 // for each page
-	for n, area := range p.images[:min(len(p.images), maxImages)] {
-		box := p.rot.box(area)
-		under := func(l pdfLine) bool {
-			return l.base > box.bottom && l.base < box.top && l.left < box.right && l.right > box.left
+	p.joinTiles()
+	if len(p.images) == 0 {
+		return lines, nil
+	}
+
+	own, known := slices.Clone(lines), p.textBoxes(lines)
+	for n, area := range p.images {
+		// A letterhead is worth a warning only if it has more than a name and an address, such as bank details.
+		letters := d.inspector.pictureLetters(p, area, known)
+		isPassage := letters >= 2*textdetect.Passage || letters >= textdetect.Passage && p.body().hasCenterOf(area)
+		if isPassage && area.area() >= maxPageShare*p.bounds.area() {
+			return d.withUnreadText(p, number, own, letters, &d.mostlyPictures)
 		}
-		if first := slices.IndexFunc(lines, under); first >= 0 && slices.ContainsFunc(lines[first+1:], under) {
-			continue // a background, or a scan with a text layer
+
+		var found []pdfLine
+		if d.job.In.OCR != nil && letters >= textdetect.Word {
+			render := func() (scan, error) { return p.picture(&area, known...) }
+
+			var err error
+			found, err = d.ocrPages.readOptional(number, render, nil)
+			if err != nil {
+				return nil, err
+			}
 		}
-		if d.job.In.OCR == nil {
+		if isPassage && len(found) > 0 {
+			d.readPictures = append(d.readPictures, number)
+		} else if isPassage && !d.ocrPages.hasSkipped(number) {
 			d.unreadPictures = append(d.unreadPictures, number)
-			return lines, nil
+			if d.job.In.OCR == nil {
+				break
+			}
 		}
-		// Most such images are photos, in which OCR finds nothing or nonsense.
-		found, err := d.ocrPages.readOptional(number, func() (scan, error) { return p.picture(&area) }, nil)
-		if err != nil {
-			return nil, err
-		}
+
 		for i := range found {
 			found[i].notHeading = true
 			found[i].ocrArea = int8(n + 1)
 		}
-		lines = slices.Insert(lines, lineBelow(lines, box), withoutKnown(found, lines)...)
-	}
-	if len(p.images) > maxImages {
-		d.unreadPictures = append(d.unreadPictures, number)
+		lines = slices.Insert(lines, lineBelow(lines, p.rot.box(area)), withoutKnown(found, lines)...)
 	}
 	return lines, nil
 }
@@ -205,7 +280,6 @@ func looksLikeWord(w string) bool {
 // pdfContent summarizes the content of a page other than text.
 type pdfContent struct {
 	pictures, drawings, seen int
-	covered                  float32 // share of the page under pictures
 }
 
 func (p *pdfPage) content() (c pdfContent) {
@@ -213,22 +287,12 @@ func (p *pdfPage) content() (c pdfContent) {
 	if err != nil {
 		return c
 	}
-	width, height := p.size()
 	for i := 0; i < n.Count && c.seen < maxAnnotations; i++ {
 		o, err := p.inst.FPDFPage_GetObject(&requests.FPDFPage_GetObject{Page: p.page, Index: i})
 		if err != nil {
 			break
 		}
-		before := c.pictures
 		p.countObject(o.PageObject, &c, 0)
-		if c.pictures == before {
-			continue
-		}
-		if b, err := p.inst.FPDFPageObj_GetBounds(
-			&requests.FPDFPageObj_GetBounds{PageObject: o.PageObject},
-		); err == nil {
-			c.covered += (b.Right - b.Left) * (b.Top - b.Bottom) / float32(width*height)
-		}
 	}
 	return c
 }
@@ -287,69 +351,4 @@ func (p *pdfPage) pixels(area *pdfBox, size image.Rectangle) (image.Rectangle, e
 		at[i] = image.Pt(r.DeviceX, r.DeviceY)
 	}
 	return image.Rectangle{Min: at[0], Max: at[1]}.Canon().Intersect(size), nil
-}
-
-// picture renders an area of the page in grayscale for OCR, or the whole page if area is nil.
-func (p *pdfPage) picture(area *pdfBox) (out scan, err error) {
-	const maxSide = 30_000 // the longest side, in pixels, that Tesseract accepts
-
-	if err := p.checkPictureSizes(); err != nil {
-		return out, err
-	}
-
-	w, h := p.size()
-	scale := min(scanDPI/72.0, math.Sqrt(scanPixels/(w*h)), maxSide/max(w, h))
-	page := image.Rect(0, 0, max(int(w*scale), 1), max(int(h*scale), 1))
-	part, err := p.pixels(area, page)
-	if err != nil {
-		return out, err
-	}
-	width, height := max(part.Dx(), 1), max(part.Dy(), 1)
-	made, err := p.inst.FPDFBitmap_CreateEx(&requests.FPDFBitmap_CreateEx{
-		Width:   width,
-		Height:  height,
-		Format:  enums.FPDF_BITMAP_FORMAT_GRAY,
-		Pointer: uint64(0),
-	})
-	if err != nil {
-		return out, err
-	}
-	bitmap := made.Bitmap
-	defer func() {
-		_, derr := p.inst.FPDFBitmap_Destroy(&requests.FPDFBitmap_Destroy{Bitmap: bitmap})
-		err = errors.Join(err, derr)
-	}()
-	if _, err := p.inst.FPDFBitmap_FillRect(
-		&requests.FPDFBitmap_FillRect{Bitmap: bitmap, Width: width, Height: height, Color: 0xFFFFFFFF},
-	); err != nil {
-		return out, err
-	}
-	if _, err := p.inst.FPDF_RenderPageBitmap(&requests.FPDF_RenderPageBitmap{
-		Bitmap: bitmap,
-		Page:   p.page,
-		StartX: -part.Min.X,
-		StartY: -part.Min.Y,
-		SizeX:  page.Dx(),
-		SizeY:  page.Dy(),
-		Flags:  enums.FPDF_RENDER_FLAG_RENDER_LIMITEDIMAGECACHE,
-	}); err != nil {
-		return out, err
-	}
-	pixels, err := p.inst.FPDFBitmap_GetBuffer(&requests.FPDFBitmap_GetBuffer{Bitmap: bitmap})
-	if err != nil {
-		return out, err
-	}
-	if len(pixels.Buffer) < width*height {
-		return out, errors.New("not enough memory to render the page")
-	}
-	grey, turned := deskew(&image.Gray{
-		Pix:    pixels.Buffer,
-		Stride: len(pixels.Buffer) / height,
-		Rect:   image.Rect(0, 0, width, height),
-	})
-	out.skew, out.isPart = turned, area != nil
-	out.rules = clean(grey, scanDPI)
-	out.rows = filledRows(grey, out.rules, scanDPI)
-	out.data, err = encodeGrey(grey)
-	return out, err
 }

@@ -68,7 +68,7 @@ function List({ kb, base }: { kb: string; base: KnowledgeBase }): ReactNode {
   const selection = useSelection(read.data?.total ?? 0);
   const mayEdit = useHasRole("editor", base);
   const access = useUploadRule(base.uid);
-  const narrowed = read.data?.filter.nameContains || read.data?.filter.expression;
+  const narrowed = read.data?.filter.nameContains || read.data?.filter.expression || read.data?.filter.withWarnings;
   const empty = read.data && !narrowed && !Object.keys(read.data.counts).length;
   return (
     <>
@@ -97,7 +97,7 @@ function List({ kb, base }: { kb: string; base: KnowledgeBase }): ReactNode {
             ) : empty ? (
               <EmptyState title="No documents yet">Upload files or add URLs to get started.</EmptyState>
             ) : (
-              <EmptyState title="No matching documents">Change the state filter or the name filter.</EmptyState>
+              <EmptyState title="No matching documents">Change or remove a filter.</EmptyState>
             )}
           </>
         )}

@@ -19,10 +19,12 @@ export function DropZone({ onPick, slim, children }: Props): ReactNode {
   const files = useRef<HTMLInputElement>(null);
   const folder = useRef<HTMLInputElement>(null);
   const [skippedMedia, setSkippedMedia] = useState<PickedFile[]>([]);
+  const [skippedTypes, setSkippedTypes] = useState("");
   const { over, error } = useDrop(pick);
 
   function pick(picking: PickResult): void {
     setSkippedMedia(picking.media);
+    setSkippedTypes([...(picking.skippedTypes ?? [])].sort().join(", "));
     onPick(picking);
   }
 
@@ -50,11 +52,16 @@ export function DropZone({ onPick, slim, children }: Props): ReactNode {
         <input ref={files} type="file" hidden multiple onChange={take} />
         <input ref={folder} type="file" hidden onChange={take} {...{ webkitdirectory: "" }} />
       </div>
+      {skippedTypes && (
+        <Text size="sm" c="dimmed" w="100%">
+          Skipped file types: {skippedTypes}
+        </Text>
+      )}
       {skippedMedia.length > 0 && (
         <Group gap="xs">
           <Text size="sm">
-            Pictures and recordings in folders are skipped, because an LLM or a transcription service may charge for
-            them.
+            Pictures, scans and recordings in folders are skipped, because an LLM or a transcription service may charge
+            for them.
           </Text>
           <Button size="xs" variant="default" onClick={() => pick({ files: skippedMedia, leftOut: 0, media: [] })}>
             Add {count(skippedMedia.length, "media file")}

@@ -1,4 +1,4 @@
-import { Button, Group, NativeSelect, TextInput } from "@mantine/core";
+import { Button, Checkbox, Group, NativeSelect, TextInput } from "@mantine/core";
 import { useDebouncedCallback } from "@mantine/hooks";
 import { type ReactNode, useEffect, useState } from "react";
 import { count } from "../../ui/format";
@@ -42,6 +42,13 @@ export function Filters({ filter, counts }: { filter: Filter; counts?: Counts })
             </Button>
           );
         })}
+        <Checkbox
+          size="xs"
+          ml="xs"
+          label="With warnings"
+          checked={filter.withWarnings}
+          onChange={({ target }) => show({ warnings: target.checked ? "1" : "" })}
+        />
       </Group>
       <Group gap="xs" wrap="nowrap" w={{ base: "100%", md: 400 }}>
         <TextInput

@@ -11,6 +11,8 @@ export interface PickedFile {
 export interface PickResult {
   files: PickedFile[];
   leftOut: number;
+  /** The extensions for which files were skipped. */
+  skippedTypes?: Set<string>;
   /** Those of the skipped files that are pictures or recordings. The user may add them afterwards. */
   media: PickedFile[];
 }
@@ -37,13 +39,20 @@ function isMedia(path: string): boolean {
   return mediaExtensions.has(extensionOf(path)) && !path.split("/").slice(1).some(hidden);
 }
 
+function skip(picking: PickResult, path: string): void {
+  picking.leftOut++;
+  if (!path.split("/").slice(1).some(hidden)) {
+    picking.skippedTypes = (picking.skippedTypes ?? new Set<string>()).add(extensionOf(path));
+  }
+}
+
 /** Sorts a file into a result. */
 function addTo(picking: PickResult, picked: PickedFile): void {
   if (shouldUpload(picked.path)) {
     picking.files.push(picked);
     return;
   }
-  picking.leftOut++;
+  skip(picking, picked.path);
   if (isMedia(picked.path)) {
     picking.media.push(picked);
   }
@@ -84,7 +93,7 @@ async function walk(folder: FileSystemDirectoryEntry, way: string, picking: Pick
         const file = await new Promise<File>((read, failed) => (entry as FileSystemFileEntry).file(read, failed));
         addTo(picking, { file, path });
       } else {
-        picking.leftOut++;
+        skip(picking, path);
       }
     }
   }

@@ -41,6 +41,7 @@ export interface Filter {
   states: DocumentState[];
   nameContains: string;
   expression: string;
+  withWarnings: boolean;
   /** Empty for the newest first, "oldest", or an order_by of the API. */
   order: string;
   /** Identifies the list: equal filters have equal keys. */
@@ -53,10 +54,11 @@ export function useFilter(): Filter {
   const group = groups.find(({ id, states }) => id === state || states.includes(state)) ?? all;
   const nameContains = address.get("q") ?? "";
   const expression = address.get("filter") ?? "";
+  const withWarnings = address.has("warnings");
   const order = address.get("order") ?? "";
   const states = group.states.map((name) => DocumentState[name]);
-  const key = JSON.stringify([group.id, order, nameContains, expression]);
-  return { group, states, nameContains, expression, order, key };
+  const key = JSON.stringify([group.id, order, nameContains, expression, withWarnings]);
+  return { group, states, nameContains, expression, withWarnings, order, key };
 }
 
 /** Returns the index of the first visible row, from the URL. */

@@ -26,11 +26,11 @@ const stride = 100;
 const { listDocuments } = DocumentService.method;
 
 async function readRows(kb: string, filter: Filter, skip: number, signal: AbortSignal): Promise<Rows> {
-  const { states, nameContains, expression } = filter;
+  const { states, nameContains, expression, withWarnings } = filter;
   const order = { "": ListOrder.NEWEST_FIRST, oldest: ListOrder.OLDEST_FIRST }[filter.order];
   const sorted = order === undefined ? { orderBy: filter.order } : { order };
   const part = { skip, pageSize: 2 * stride, count: true };
-  const request = { parent: kb, states, nameContains, filter: expression, ...sorted, ...part };
+  const request = { parent: kb, states, nameContains, withWarnings, filter: expression, ...sorted, ...part };
   const {
     documents,
     stateCounts: counts,

@@ -9,7 +9,7 @@ import { KbPage } from "../../ui/KbPage";
 import { Section } from "../../ui/Page";
 import { ErrorAlert } from "../../ui/QueryResult";
 import { saveFile } from "../../ui/saveFile";
-import { Assistant, Chunking, Fields, Figures, General, Retrieval } from "./forms";
+import { Assistant, Chunking, Fields, Figures, General, Retrieval, Vision } from "./forms";
 import { Rules } from "./Rules";
 
 export default function Settings({ kb }: { kb: string }): ReactNode {
@@ -26,6 +26,7 @@ function Sections({ kb, base }: { kb: string; base: KnowledgeBase }): ReactNode 
       <Fields base={base} />
       <Chunking base={base} />
       <Figures base={base} />
+      <Vision base={base} />
       {admin && <Rules kb={kb} />}
       <Export kb={kb} />
     </Stack>

@@ -12,7 +12,7 @@ import {
   Textarea,
   TextInput,
 } from "@mantine/core";
-import { SearchMode } from "@v1/config_pb";
+import { SearchMode, VisionPages } from "@v1/config_pb";
 import { type KnowledgeBase, type KnowledgeBaseSchema, KnowledgeBaseService } from "@v1/knowledge_base_pb";
 import { type FormEvent, type ReactNode, useState } from "react";
 import { Link } from "wouter";
@@ -330,6 +330,51 @@ export function Figures({ base }: { base: KnowledgeBase }): ReactNode {
           draft
         </Anchor>
         : its estimate has the number of descriptions and tokens.
+      </Text>
+    </SettingsForm>
+  );
+}
+
+const visionPages = [
+  unset,
+  { value: String(VisionPages.NONE), label: "None" },
+  { value: String(VisionPages.HARD), label: "Hard pages, such as scans" },
+  { value: String(VisionPages.ALL), label: "All pages" },
+];
+
+export function Vision({ base }: { base: KnowledgeBase }): ReactNode {
+  const [own, effective] = [base.config?.vision, base.effectiveConfig?.config?.vision];
+  const path = (name: string): string => `config.vision.${name}`;
+  const visionIn = (form: FormData) => ({
+    pages: numberIn(form, path("pages")),
+    maxPages: numberIn(form, path("max_pages")),
+  });
+  return (
+    <SettingsForm
+      base={base}
+      title="Scans and hard pages"
+      about="An LLM with vision can read the pages of PDFs and image files. Applies to documents that are added or reprocessed later."
+      values={(form) => ({ config: { vision: visionIn(form) } })}
+    >
+      <SimpleGrid cols={{ base: 1, sm: 2 }}>
+        <NativeSelect
+          name={path("pages")}
+          label="Pages that the LLM reads"
+          data={visionPages}
+          defaultValue={String(own?.pages ?? "")}
+        />
+        <TextInput
+          label="Max pages per document"
+          {...numberField(path("max_pages"), own?.maxPages, effective?.maxPages, 1, 1000)}
+        />
+      </SimpleGrid>
+      <Text size="sm" c="dimmed">
+        Each page is sent to the LLM as an image, and counts against the daily token limit. To have earlier scans read,
+        reprocess the{" "}
+        <Anchor component={Link} to={`/kbs/${idOf(base.name)}/documents?warnings=1`} inherit underline="always">
+          documents with warnings
+        </Anchor>
+        .
       </Text>
     </SettingsForm>
   );

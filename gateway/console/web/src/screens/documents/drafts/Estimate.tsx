@@ -5,6 +5,9 @@ import { bytes, count, formatDuration } from "../../../ui/format";
 
 /** Summarizes the estimated result and cost of committing a draft. */
 export function Estimate({ of }: { of: EstimateDraftResponse }): ReactNode {
+  const descriptions = of.descriptionCount && `up to ${count(of.descriptionCount, "figure description")}`;
+  const pages = of.visionPageCount && `${count(of.visionPageCount, "page")} for the LLM`;
+  const llmWork = [descriptions, pages].filter(Boolean).join(" and ");
   const parts = [
     count(of.newCount, "new document"),
     of.changedCount && `${count(of.changedCount)} changed`,
@@ -13,8 +16,7 @@ export function Estimate({ of }: { of: EstimateDraftResponse }): ReactNode {
     count(of.chunkCount, "chunk"),
     of.storageBytes < 0 ? `${bytes(-of.storageBytes)} freed` : bytes(of.storageBytes),
     count(of.vectorOperations, "vector operation"),
-    of.descriptionCount &&
-      `up to ${count(of.descriptionCount, "figure description")} (about ${count(of.llmInputTokens + of.llmOutputTokens, "LLM token")})`,
+    llmWork && `${llmWork} (about ${count(of.llmInputTokens + of.llmOutputTokens, "LLM token")})`,
     of.processingTime && `ready in about ${formatDuration(of.processingTime)}`,
     of.pendingCount && `${count(of.pendingCount)} still being parsed`,
   ];

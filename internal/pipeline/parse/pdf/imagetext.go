@@ -1,0 +1,111 @@
+package pdf
+
+import (
+	"cmp"
+	"image"
+	"image/draw"
+
+	"granary.dev/granary/internal/pipeline"
+	"granary.dev/granary/internal/pipeline/parse/core"
+	"granary.dev/granary/internal/pipeline/parse/imaging"
+	"granary.dev/granary/internal/pipeline/parse/textdetect"
+)
+
+// greyPart returns a part of a picture on white, with bounds that start at the origin.
+func greyPart(decoded image.Image, part pipeline.Box) *image.Gray {
+	area := imaging.Pixels(part, decoded.Bounds())
+	out := image.NewGray(image.Rectangle{Max: area.Size()})
+
+	// Package draw is fast only with RGBA as the target, so other pictures take that way row by row.
+	row := image.NewRGBA(image.Rect(0, 0, area.Dx(), 1))
+	for y := range area.Dy() {
+		to, from := out.Pix[y*out.Stride:][:area.Dx()], area.Min.Add(image.Pt(0, y))
+		switch source := decoded.(type) {
+		case *image.YCbCr:
+			copy(to, source.Y[source.YOffset(from.X, from.Y):])
+		case *image.Gray:
+			copy(to, source.Pix[source.PixOffset(from.X, from.Y):])
+		default:
+			draw.Draw(row, row.Rect, source, from, draw.Src)
+			for x := range to {
+				r, g, b, alpha := int(row.Pix[4*x]), int(row.Pix[4*x+1]), int(row.Pix[4*x+2]), row.Pix[4*x+3]
+				to[x] = byte((5*r+9*g+2*b)/16) + (0xFF - alpha)
+			}
+		}
+	}
+	return out
+}
+
+// mayBeScan reports false for a photo or a logo.
+func (f *imageFile) mayBeScan() bool {
+	decoded, _ := f.decode(0)
+	if decoded == nil || f.pages() > 1 {
+		return true
+	}
+
+	grey := textdetect.Reduce(greyPart(decoded, pipeline.WholePage()))
+	return textdetect.MayBeScan(grey, nil)
+}
+
+// showsText reports whether an embedded picture has enough text to be read. A sheet of paper needs the least.
+func showsText(grey *image.Gray, options core.PictureOptions) bool {
+	const minSheetWidth, minSheetRatio, maxSheetRatio = 600, 1.25, 1.45 // US Letter has 1.29, and A4 1.41
+
+	ratio := float64(grey.Rect.Dy()) / float64(grey.Rect.Dx())
+	switch {
+	case grey.Rect.Dx() >= minSheetWidth && ratio >= minSheetRatio && ratio <= maxSheetRatio:
+		return textdetect.MayBeScan(grey, nil)
+	case options.OnlyWarn: // it may be a letterhead
+		return textdetect.Letters(grey, nil) >= textdetect.Page
+	}
+	return textdetect.Letters(grey, nil) >= textdetect.Passage
+}
+
+// readEmbedded returns the text of a picture in another file. For a photo or a logo, the result has neither text nor
+// warnings.
+func (f *imageFile) readEmbedded() (*pipeline.Parsed, error) {
+	j := f.ocrPages.job
+	b := j.NewBuilder()
+	result := func(warnings ...string) (*pipeline.Parsed, error) {
+		out := b.Done(f.mediaType)
+		out.Warnings = warnings
+		return out, nil
+	}
+
+	size := core.InspectPicture(f.data).Pixels
+	if size != (image.Point{}) && !core.MayShowText(size) {
+		return result()
+	}
+	if !j.MayDecode(size) {
+		return result("not checked for text, because the file has too many large images")
+	}
+	decoded, _ := f.decode(0)
+	if decoded == nil {
+		return result("not checked for text: the image is too large or corrupt, or has an unusual encoding")
+	}
+
+	grey := greyPart(decoded, cmp.Or(j.Picture.Shown, pipeline.WholePage()))
+	switch {
+	case !showsText(textdetect.Reduce(grey), j.Picture):
+		return result()
+	case j.Picture.OnlyWarn:
+		return result("the text was not extracted; save the file as PDF to have it read with OCR")
+	case j.In.OCR == nil:
+		return result("the text was not extracted; " + core.NeedsOCR)
+	}
+
+	pages, err := f.ocrPages.read(1, 1, func() (scan, error) { return scanOfImage(grey, nil) })
+	if err == nil {
+		err = layoutPages(b, pages, nil)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	out := b.Done(f.mediaType)
+	f.ocrPages.report(out)
+	for i, w := range out.PageWarnings {
+		out.Warnings[i] = w.Before + "the image" + w.After
+	}
+	return out, nil
+}
